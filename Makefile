@@ -99,7 +99,7 @@ $(B)/flags: FORCE
 # ---- Rooms -------------------------------------------------------------------------------------------------
 ROOMS :=
 include $(wildcard proto/room.mk common/room.mk dledger/*/room.mk dledger/room.mk broker/*/room.mk broker/room.mk \
-  nameserver/room.mk client/room.mk tools/room.mk)
+  nameserver/room.mk client/room.mk client/admin/room.mk tools/room.mk)
 
 # $(call archives,rooms) and $(call syslibs,rooms): what a program made of these rooms is linked with.
 archives = $(foreach r,$1,$(B)/lib/$($r_ARCHIVE))
@@ -242,7 +242,7 @@ $(eval $(call program,bin/traced,$(B)/obj/tests/system/lib/traced.o,client commo
 LOADS := $(patsubst tests/chaos/%.c,$(B)/bin/%,$(wildcard tests/chaos/load_*.c))
 $(foreach t,$(LOADS:$(B)/%=%),$(eval $(call program,$t,\
   $(patsubst %.c,$(B)/obj/%.o,tests/chaos/$(notdir $t).c $(filter-out tests/chaos/load_%,$(wildcard tests/chaos/*.c))),\
-  tools client common)))
+  tools admin client common)))
 
 # Every fuzz target sees all rooms but the nameserver, which has a settings_rows as well; it is linked by clang with libFuzzer's main().
 FUZZ_TARGETS := $(patsubst %.c,$(B)/%,$(wildcard tests/fuzz/fuzz_*.c))

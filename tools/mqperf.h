@@ -11,10 +11,10 @@
 
 #include <stdio.h>
 
+#include "client/admin/ask.h"
 #include "client/line.h"
 #include "client/scout.h"
 #include "common/durability.h"
-#include "tools/common_ask.h"
 #include "tools/common_hist.h"
 
 #define PERF_LANES_MAX  4096u

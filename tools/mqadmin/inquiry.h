@@ -2,8 +2,8 @@
 #ifndef TOOLS_MQADMIN_INQUIRY_H
 #define TOOLS_MQADMIN_INQUIRY_H
 
-#include "tools/common_life.h"
-#include "tools/common_traces.h"
+#include "client/admin/life.h"
+#include "client/admin/traces.h"
 #include "tools/mqadmin/find.h"
 
 /* The joined records about s->key in the trace topic s->topic; after an error, those found until then. Release both. */

@@ -4,8 +4,8 @@
  * Each broker group moves all of its offsets or none. So all are asked for a dry run first, and nothing is changed if
  * one objects. Then each gets the request once: after a lost answer a second one would tell wrong offsets "before".
  */
+#include "client/admin/plan.h"
 #include "common/mem.h"
-#include "tools/common_plan.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/report.h"
 
@@ -20,7 +20,7 @@ struct wish {
     const char *group;
     const char *cluster, *broker; /* only there; a broker by name or address */
     const char *source,
-        *list; /* where to: as this group; as this list says (common_plan.h); else by the rest */
+        *list; /* where to: as this group; as this list says (client/admin/plan.h); else by the rest */
     int64_t time_ms, queue_id, offset;
     bool force;
 };

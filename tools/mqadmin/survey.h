@@ -2,8 +2,8 @@
 #ifndef TOOLS_MQADMIN_SURVEY_H
 #define TOOLS_MQADMIN_SURVEY_H
 
-#include "tools/common_lags.h"
-#include "tools/common_overview.h"
+#include "client/admin/lags.h"
+#include "client/admin/overview.h"
 #include "tools/mqadmin/verb.h"
 
 /* Longer than a broker waits for a client. Else we would take the broker for dead, and ask the client again through

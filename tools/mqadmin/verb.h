@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#include "tools/common_ask.h"
+#include "client/admin/ask.h"
 
 #define ADMIN_OPTIONS_MAX 16u              /* of a verb, and the empty one that ends them */
 #define ADMIN_VERBS_MAX   16u              /* of a subject, and the NULL that ends them */

@@ -1,11 +1,11 @@
-/* common_life_json.c - the life of a message as JSON: in our own form, and as OpenTelemetry spans. */
+/* life_json.c - the life of a message as JSON: in our own form, and as OpenTelemetry spans. */
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "client/admin/life.h"
 #include "common/crc.h"
 #include "common/json_put.h"
-#include "tools/common_life.h"
 
 /* OTLP's SpanKind and StatusCode. */
 enum { SPAN_INTERNAL = 1, SPAN_PRODUCER = 4, SPAN_CONSUMER = 5 };

@@ -1,6 +1,6 @@
-/* common_traces.h - the trace records about one message, out of the trace messages that a search has found. No I/O. */
-#ifndef TOOLS_COMMON_TRACES_H
-#define TOOLS_COMMON_TRACES_H
+/* traces.h - the trace records about one message, out of the trace messages that a search has found. No I/O. */
+#ifndef CLIENT_ADMIN_TRACES_H
+#define CLIENT_ADMIN_TRACES_H
 
 #include "client/trace_record.h"
 #include "client/wire.h"

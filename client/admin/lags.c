@@ -1,5 +1,5 @@
-/* common_lags.c - see common_lags.h. */
-#include "tools/common_lags.h"
+/* lags.c - see client/admin/lags.h. */
+#include "client/admin/lags.h"
 
 #include <stdio.h>
 

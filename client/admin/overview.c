@@ -1,5 +1,5 @@
-/* common_overview.c - see common_overview.h. */
-#include "tools/common_overview.h"
+/* overview.c - see client/admin/overview.h. */
+#include "client/admin/overview.h"
 
 #include "common/codes.h"
 #include "common/mem.h"

@@ -1,9 +1,9 @@
 /*
- * common_overview.h - all topics and consumer groups of a cluster in one list: the records of a full pass of
+ * overview.h - all topics and consumer groups of a cluster in one list: the records of a full pass of
  * STATS_CHANGES (common/changes.h) from each broker group, summed up. No I/O.
  */
-#ifndef TOOLS_COMMON_OVERVIEW_H
-#define TOOLS_COMMON_OVERVIEW_H
+#ifndef CLIENT_ADMIN_OVERVIEW_H
+#define CLIENT_ADMIN_OVERVIEW_H
 
 #include "common/changes.h"
 

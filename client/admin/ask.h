@@ -1,9 +1,9 @@
 /*
- * common_ask.h - what command-line tools do over and over: ask one address one thing and wait for the answer; find
+ * ask.h - what command-line tools do over and over: ask one address one thing and wait for the answer; find
  * nameservers; ask for routes. There is one thread, and the loop turns inside these calls.
  */
-#ifndef TOOLS_COMMON_ASK_H
-#define TOOLS_COMMON_ASK_H
+#ifndef CLIENT_ADMIN_ASK_H
+#define CLIENT_ADMIN_ASK_H
 
 #include "client/route.h"
 #include "common/caller.h"

@@ -1,9 +1,9 @@
 /*
- * common_lags.h - reading what brokers say about one group's queues (208, 317; docs/formats/stats.md), and what a
+ * lags.h - reading what brokers say about one group's queues (208, 317; docs/formats/stats.md), and what a
  * client says about its threads (307). No I/O.
  */
-#ifndef TOOLS_COMMON_LAGS_H
-#define TOOLS_COMMON_LAGS_H
+#ifndef CLIENT_ADMIN_LAGS_H
+#define CLIENT_ADMIN_LAGS_H
 
 #include "client/ledgermq.h"
 #include "common/json.h"

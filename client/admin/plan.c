@@ -1,5 +1,5 @@
-/* common_plan.c - see common_plan.h. */
-#include "tools/common_plan.h"
+/* plan.c - see client/admin/plan.h. */
+#include "client/admin/plan.h"
 
 #include "common/cut.h"
 

@@ -1,11 +1,11 @@
 /*
- * common_plan.h - what moving a group's offsets on one topic does, or has done: the brokers' answers to MOVE_OFFSETS,
+ * plan.h - what moving a group's offsets on one topic does, or has done: the brokers' answers to MOVE_OFFSETS,
  * and the way back. No I/O.
  *
  * A *list* names offsets as text: "broker-a:0=17,1=-1;broker-b:0=4". -1 is none: the group has never committed one.
  */
-#ifndef TOOLS_COMMON_PLAN_H
-#define TOOLS_COMMON_PLAN_H
+#ifndef CLIENT_ADMIN_PLAN_H
+#define CLIENT_ADMIN_PLAN_H
 
 #include "common/json.h"
 

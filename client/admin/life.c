@@ -1,13 +1,13 @@
-/* common_life.c - see common_life.h. */
-#include "tools/common_life.h"
+/* life.c - see client/admin/life.h. */
+#include "client/admin/life.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "client/admin/traces.h"
 #include "common/codes.h"
 #include "common/mem.h"
-#include "tools/common_traces.h"
 
 struct copy {
     const struct json *facts;

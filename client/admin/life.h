@@ -1,5 +1,5 @@
 /*
- * common_life.h - the life of one message, put together from what brokers and clients say about it.
+ * life.h - the life of one message, put together from what brokers and clients say about it.
  *
  * A message is stored again for each retry, as a dead letter, and when its waiting is over. Each such copy is added
  * with what the brokers know of it. The result is a list of events, and for each consumer group a state, which the
@@ -7,8 +7,8 @@
  *
  * No I/O: the caller asks and prints. All texts are copied.
  */
-#ifndef TOOLS_COMMON_LIFE_H
-#define TOOLS_COMMON_LIFE_H
+#ifndef CLIENT_ADMIN_LIFE_H
+#define CLIENT_ADMIN_LIFE_H
 
 #include "client/trace_record.h"
 #include "common/json.h"
@@ -60,14 +60,14 @@ struct str life_topic_of(const struct json *facts);
 /* One copy: the answer to MESSAGE_FACTS, and those to MESSAGE_RECENT of the replicas that gave one. */
 void life_add_copy(struct life *l, const struct json *facts, const struct json *const *recent,
                    uint32_t count);
-/* What a client says, after all copies. Deliveries are joined already (common_traces.h). */
+/* What a client says, after all copies. Deliveries are joined already (client/admin/traces.h). */
 void life_add_record(struct life *l, const struct trace_record *r);
 void life_add_gap(struct life *l, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* Sort events and groups. Without `all_copies` a group may have given back a message that looks finished. */
 void life_conclude(struct life *l, bool all_copies);
 void life_release(struct life *l);
 
-/* ---- common_life_json.c ---- */
+/* ---- client/admin/life_json.c ---- */
 
 void life_write_json(const struct life *l, struct jw *w);
 /* OpenTelemetry's ExportTraceServiceRequest in OTLP/JSON: a span for the message, and below it one for each event. */

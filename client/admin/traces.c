@@ -1,5 +1,5 @@
-/* common_traces.c - see common_traces.h. */
-#include "tools/common_traces.h"
+/* traces.c - see client/admin/traces.h. */
+#include "client/admin/traces.h"
 
 #include <arpa/inet.h>
 

@@ -1,5 +1,5 @@
-/* common_ask.c - see common_ask.h. */
-#include "tools/common_ask.h"
+/* ask.c - see client/admin/ask.h. */
+#include "client/admin/ask.h"
 
 #include <stdio.h>
 #include <stdlib.h>
