@@ -1,20 +1,18 @@
-/*
- * ask.h - how verbs find brokers, and ask them and the nameservers. Any response code but 0 is an error with the
- * address and the server's words: ERR_NO_ROUTE for "no such topic", ERR_NOT_FOUND for "no such group", "no such key"
- * and "not online", ERR_UNSUPPORTED for an unknown request, else ERR_IO.
- */
+/* ask.h - how verbs find brokers, and ask them and the nameservers. Errors are those of client/admin/site.h. */
 #ifndef TOOLS_MQADMIN_ASK_H
 #define TOOLS_MQADMIN_ASK_H
 
 #include "common/codes.h"
 #include "tools/mqadmin/verb.h"
 
-#define ADMIN_NODES_MAX 4000000u /* of the JSON in one answer */
+#define ADMIN_NODES_MAX SITE_NODES_MAX
 
 /* The options for admin_targets. */
 #define TARGET_OPTIONS                                \
     {'b', "brokerAddr", OPT_VALUE, "at this broker"}, \
         {'c', "clusterName", OPT_VALUE, "at all brokers of this cluster"}
+
+struct site admin_site(const struct admin *a);
 
 /* All broker groups that a nameserver knows, by name. Routes are given back with free(). */
 int admin_cluster_load(struct admin *a, struct route **out, struct err *err) MUSTCHECK;

@@ -2,11 +2,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "client/admin/find.h"
 #include "client/compress.h"
 #include "common/codes.h"
 #include "common/json_put.h"
 #include "tools/mqadmin/ask.h"
-#include "tools/mqadmin/find.h"
 #include "tools/mqadmin/library.h"
 #include "tools/mqadmin/report.h"
 #include "tools/mqadmin/survey.h"
@@ -137,7 +137,7 @@ static int consume_directly(struct admin *a, const char *id, struct str topic, s
         return err_set(err, ERR_INVALID, "-g and -d go together");
     struct route_broker b;
     uint64_t position;
-    int rc = admin_find_id(a, id, &b, &position, err);
+    int rc = find_place(admin_site(a), id, &b, &position, err);
     if (rc != 0)
         return rc;
     struct remoting_out q;
@@ -244,7 +244,7 @@ static int find_copies(struct admin *a, const char *id, struct search *s, struct
     s->key = id;
     s->unique = true;
     s->max = COPIES_SHOWN;
-    int rc = admin_search(a, NULL, s, err);
+    int rc = find_by_key(admin_site(a), NULL, s, err);
     if (s->count > 0 && !admin_has(a, 'a')) /* one is enough, even if another group has not answered */
         return 0;
     if (rc == 0 && s->count == 0)
@@ -293,8 +293,8 @@ static int find_by_id(struct admin *a, const char *id, struct admin_out *json, s
     bool again;
     if (admin_bool(a, 's', false, &again, err) != 0)
         return ERR_INVALID;
-    int rc = admin_find_id(a, id, &b, &position, err);
-    rc = rc != 0 ? rc : admin_message_at(a, &b, position, &r, &m, err);
+    int rc = find_place(admin_site(a), id, &b, &position, err);
+    rc = rc != 0 ? rc : find_at(admin_site(a), &b, position, &r, &m, err);
     if (rc == 0) {
         rc = show(a, m, again, json, err);
         answer_release(&r);
@@ -427,7 +427,7 @@ static int query_msg_by_key(struct admin *a, struct err *err)
     if (rc != 0)
         return rc;
     s.max = (uint32_t)max;
-    rc = admin_search(a, NULL, &s, err);
+    rc = find_by_key(admin_site(a), NULL, &s, err);
     if (rc == 0 || s.count > 0)
         report_hits(a, &s);
     search_release(&s);

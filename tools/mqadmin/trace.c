@@ -1,8 +1,9 @@
 /* trace.c - verbs that tell what has happened to a message: queryMsgTraceById and messageLife. */
 #include <inttypes.h>
 
+#include "client/admin/inquiry.h"
 #include "common/codes.h"
-#include "tools/mqadmin/inquiry.h"
+#include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/report.h"
 
 static const char *trace_topic(const struct admin *a, char letter)
@@ -45,7 +46,7 @@ static int query_trace(struct admin *a, struct err *err)
         return ERR_INVALID;
     s.max = (uint32_t)max;
     struct traces t = {0};
-    int rc = inquire_traces(a, &s, &t, err);
+    int rc = inquire_traces(admin_site(a), &s, &t, err);
     if (t.count == 0 && (rc == 0 || rc == ERR_NO_ROUTE))
         rc = err_set(err, ERR_NOT_FOUND,
                      "no record of %s in %s. Records need enableMsgTrace, and are found by the sender's id; "
@@ -121,7 +122,8 @@ static void report_life(struct admin *a, const struct life *l)
 static int message_life(struct admin *a, struct err *err)
 {
     struct life l = {0};
-    int rc = inquire_life(a, admin_value(a, 'i'), admin_value(a, 't'), trace_topic(a, 'r'), &l, err);
+    int rc =
+        inquire_life(admin_site(a), admin_value(a, 'i'), admin_value(a, 't'), trace_topic(a, 'r'), &l, err);
     if (rc == 0 && (a->json || admin_has(a, 'o'))) {
         struct admin_out out;
         admin_out_begin(&out);

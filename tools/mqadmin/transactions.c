@@ -9,12 +9,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "client/admin/find.h"
 #include "client/wire.h"
 #include "common/clock.h"
 #include "common/codes.h"
 #include "common/json_put.h"
 #include "tools/mqadmin/ask.h"
-#include "tools/mqadmin/find.h"
 #include "tools/mqadmin/report.h"
 
 #define SHOWN_DEFAULT 100
@@ -46,7 +46,7 @@ static int load_half(struct admin *a, const struct route_broker *b, uint64_t pos
 {
     struct answer r;
     struct stored m;
-    int rc = admin_message_at(a, b, position, &r, &m, err);
+    int rc = find_at(admin_site(a), b, position, &r, &m, err);
     if (rc != 0)
         return rc;
     uint64_t half = (uint64_t)m.prepared_offset;
@@ -64,15 +64,15 @@ static int load_half(struct admin *a, const struct route_broker *b, uint64_t pos
 /* ---- ids that senders make ---- */
 
 /* The newest half message with this name in all broker groups: a sender that got no answer has sent it again. */
-static int find_named(struct admin *a, const struct route *c, const char *name, struct admin_copy *out,
+static int find_named(struct admin *a, const struct route *c, const char *name, struct found_copy *out,
                       struct err *err)
 {
-    struct admin_wanted want = {.name = name, .last = true};
+    struct wanted_copy want = {.name = name, .last = true};
     int rc = err_set(err, ERR_NOT_FOUND, "no broker is there");
     for (uint32_t i = 0; i < c->broker_count; i++) {
-        struct admin_copy copy;
+        struct found_copy copy;
         struct err why;
-        int failed = admin_find_copy(a, &c->brokers[i], TOPIC_HALVES, &want, &copy, &why);
+        int failed = find_copy(admin_site(a), &c->brokers[i], TOPIC_HALVES, &want, &copy, &why);
         if (failed == 0 && (rc != 0 || copy.store_ms > out->store_ms)) {
             *out = copy;
             rc = 0;
@@ -88,7 +88,7 @@ static int find_named(struct admin *a, const struct route *c, const char *name, 
 static int find_offset_id(struct admin *a, const char *id, char out[OFFSET_ID_MAX + 1], struct err *err)
 {
     struct route *c;
-    struct admin_copy half = {0};
+    struct found_copy half = {0};
     char address[64];
     uint64_t position;
     if (offset_id_parse(str_of(id), address, sizeof address, &position) == 0) {
@@ -231,21 +231,21 @@ static bool has_passed(struct admin *a, const struct route_broker *b, const char
 /* What a consumer gives back is stored three times over: it waits in SCHEDULE_TOPIC_XXXX, comes again from
  * %RETRY%group, and ends in %DLQ%group. */
 static int look_at_group(struct admin *a, const struct route_broker *b, const struct half *h,
-                         const char *group, const struct admin_copy *message, struct consumed *out,
+                         const char *group, const struct found_copy *message, struct consumed *out,
                          struct err *err)
 {
     char retry[300], dead[300];
-    struct admin_copy again, last;
+    struct found_copy again, last;
     snprintf(retry, sizeof retry, "%s%s", RETRY_PREFIX, group);
     snprintf(dead, sizeof dead, "%s%s", DLQ_PREFIX, group);
-    struct admin_wanted want = {.name = h->name, .after = message->position, .last = true};
+    struct wanted_copy want = {.name = h->name, .after = message->position, .last = true};
     *out = (struct consumed){"CONSUMED", 0};
-    int rc = admin_find_copy(a, b, dead, &want, &last, err);
+    int rc = find_copy(admin_site(a), b, dead, &want, &last, err);
     if (rc == 0) {
         *out = (struct consumed){"DEAD_LETTER", last.reconsume_times};
         return 0;
     }
-    rc = rc == ERR_NOT_FOUND ? admin_find_copy(a, b, retry, &want, &again, err) : rc;
+    rc = rc == ERR_NOT_FOUND ? find_copy(admin_site(a), b, retry, &want, &again, err) : rc;
     if (rc != 0 && rc != ERR_NOT_FOUND)
         return rc;
     bool came_again = rc == 0;
@@ -254,7 +254,7 @@ static int look_at_group(struct admin *a, const struct route_broker *b, const st
         want.after = again.position;
     }
     want.real_topic = retry;
-    rc = admin_find_copy(a, b, TOPIC_DELAYED, &want, &last, err);
+    rc = find_copy(admin_site(a), b, TOPIC_DELAYED, &want, &last, err);
     if (rc == 0)
         *out = (struct consumed){"WAITS_FOR_RETRY", last.reconsume_times};
     else if (rc != ERR_NOT_FOUND)
@@ -267,7 +267,7 @@ static int look_at_group(struct admin *a, const struct route_broker *b, const st
 
 /* Each group that reads the topic. */
 static int show_groups(struct admin *a, const struct route_broker *b, const struct half *h,
-                       const struct admin_copy *message, struct admin_out *json, struct err *err)
+                       const struct found_copy *message, struct admin_out *json, struct err *err)
 {
     struct remoting_out q;
     struct answer r;
@@ -340,9 +340,9 @@ static void show_half(const struct admin *a, const struct half *h, const struct 
 static int show_message(struct admin *a, const struct route_broker *b, const struct half *h,
                         struct admin_out *json, struct err *err)
 {
-    struct admin_copy m;
-    int rc = admin_find_copy(a, b, h->topic,
-                             &(struct admin_wanted){.name = h->name, .after = (int64_t)h->position}, &m, err);
+    struct found_copy m;
+    int rc = find_copy(admin_site(a), b, h->topic,
+                       &(struct wanted_copy){.name = h->name, .after = (int64_t)h->position}, &m, err);
     if (rc == ERR_NOT_FOUND && !a->json)
         printf("%-20s %s\n", "Message:", err->text);
     if (rc != 0)
@@ -371,7 +371,7 @@ static int tx_status(struct admin *a, struct err *err)
     char id[OFFSET_ID_MAX + 1];
     uint64_t position;
     int rc = find_offset_id(a, admin_value(a, 'i'), id, err);
-    rc = rc != 0 ? rc : admin_find_id(a, id, &b, &position, err);
+    rc = rc != 0 ? rc : find_place(admin_site(a), id, &b, &position, err);
     rc = rc != 0 ? rc : load_half(a, &b, position, &h, err);
     if (rc != 0)
         return rc;
@@ -418,7 +418,7 @@ static int resume_trans_check(struct admin *a, struct err *err)
     struct route_broker b;
     uint64_t position;
     int rc = find_offset_id(a, admin_value(a, 'i'), id, err);
-    rc = rc != 0 ? rc : admin_find_id(a, id, &b, &position, err);
+    rc = rc != 0 ? rc : find_place(admin_site(a), id, &b, &position, err);
     if (rc != 0)
         return rc;
     struct remoting_out q;

@@ -7,11 +7,10 @@
 
 #include <stdio.h>
 
-#include "client/admin/ask.h"
+#include "client/admin/site.h"
 
-#define ADMIN_OPTIONS_MAX 16u              /* of a verb, and the empty one that ends them */
-#define ADMIN_VERBS_MAX   16u              /* of a subject, and the NULL that ends them */
-#define TOOLS_GROUP       "TOOLS_CONSUMER" /* the consumer group of tools that read */
+#define ADMIN_OPTIONS_MAX 16u /* of a verb, and the empty one that ends them */
+#define ADMIN_VERBS_MAX   16u /* of a subject, and the NULL that ends them */
 
 enum option_kind {
     OPT_FLAG,     /* has no value */

@@ -6,17 +6,18 @@
  * A consumer gives a message back first and moves its offset then. So offsets are read first and retries are searched
  * then: the other way round, a message that fails just now could be called finished.
  */
-#include "tools/mqadmin/inquiry.h"
+#include "client/admin/inquiry.h"
+
+#include <stdio.h>
 
 #include "common/mem.h"
-#include "tools/mqadmin/ask.h"
 
 #define COPIES_MAX     256u    /* in one topic of one broker group; and trace messages */
 #define TOPICS_MAX     2000u   /* searched when the topic is not given */
 #define CLOCK_SLACK_MS 3600000 /* by which the clocks of brokers may differ */
 
 struct inquiry {
-    struct admin *a;
+    struct site site;
     struct life *life;
     struct route *cluster;
     const struct route_broker *first_at; /* the copy that has named the message, or NULL */
@@ -24,9 +25,9 @@ struct inquiry {
     bool all_copies; /* no search has failed */
 };
 
-int inquire_traces(struct admin *a, struct search *s, struct traces *out, struct err *err)
+int inquire_traces(struct site site, struct search *s, struct traces *out, struct err *err)
 {
-    int rc = admin_search(a, NULL, s, err);
+    int rc = find_by_key(site, NULL, s, err);
     for (uint32_t i = 0; i < s->count; i++)
         traces_add(out, &s->hits[i].m, str_of(s->key));
     traces_join(out);
@@ -49,7 +50,7 @@ static struct json_doc *ask_facts(struct inquiry *q, const struct route_broker *
     struct err err;
     remoting_request(&request, REMOTING_JSON, MESSAGE_FACTS, 0, false);
     remoting_put_i64(&request, "position", position);
-    int rc = admin_group_json(q->a, b, &request, &facts, &err);
+    int rc = site_group_json(q->site, b, &request, &facts, &err);
     if (rc != 0 && rc != ERR_NOT_FOUND)
         miss(q, b, err.text);
     return facts;
@@ -69,7 +70,7 @@ static void add_copy(struct inquiry *q, struct route_broker *b, const struct jso
     for (uint32_t i = 0; i < b->replica_count; i++) {
         struct route_replica replica = b->replicas[i];
         struct err err;
-        if (admin_address_json(q->a, replica.address, &request, &docs[count], &err) != 0)
+        if (site_address_json(q->site, replica.address, &request, &docs[count], &err) != 0)
             continue;
         recent[count] = json_root(docs[count]);
         b->replicas[count++] = replica;
@@ -110,7 +111,7 @@ static void search_topic(struct inquiry *q, const char *topic, const char *id, i
         struct err err;
         if (b->replica_count == 0) {
             q->all_copies = false;
-        } else if (admin_search(q->a, b, &s, &err) != 0) {
+        } else if (find_by_key(q->site, b, &s, &err) != 0) {
             miss(q, b, err.text);
             b->replica_count = 0;
         } else if (s.more) {
@@ -138,7 +139,7 @@ static void find_by_position(struct inquiry *q, const char *id)
         return;
     for (uint32_t i = 0; i < q->cluster->broker_count && !q->life->id; i++) {
         struct json_doc *facts = ask_facts(q, &q->cluster->brokers[i], (int64_t)position);
-        if (facts && admin_same_name(json_get_str(json_root(facts), "offsetMsgId"), id))
+        if (facts && find_same_id(json_get_str(json_root(facts), "offsetMsgId"), id))
             take_copy(q, &q->cluster->brokers[i], json_root(facts));
         json_free(facts);
     }
@@ -149,11 +150,11 @@ static int find_in_any_topic(struct inquiry *q, const char *id, struct err *err)
     struct remoting_out request;
     struct json_doc *doc;
     remoting_request(&request, REMOTING_JSON, GET_ALL_TOPIC_LIST_FROM_NAMESERVER, 0, false);
-    int rc = admin_namesrv_json(q->a, &request, &doc, err);
+    int rc = site_namesrv_json(q->site, &request, &doc, err);
     if (rc == 0 && json_count(json_get(json_root(doc), "topicList")) > TOPICS_MAX)
         rc = err_set(err, ERR_INVALID,
                      "more than %u topics are too many to search: name the message's with -t", TOPICS_MAX);
-    for (const struct json *t = admin_first(doc, "topicList"); rc == 0 && t && !q->life->id; t = t->next) {
+    for (const struct json *t = site_first(doc, "topicList"); rc == 0 && t && !q->life->id; t = t->next) {
         char topic[256];
         if (str_copy(json_str(t), topic, sizeof topic))
             search_topic(q, topic, id, 0);
@@ -182,7 +183,7 @@ static void find_traces(struct inquiry *q, const char *trace_topic)
     struct search s = {.topic = trace_topic, .key = q->life->id, .end_ms = INT64_MAX, .max = COPIES_MAX};
     struct traces t = {0};
     struct err err;
-    int rc = inquire_traces(q->a, &s, &t, &err);
+    int rc = inquire_traces(q->site, &s, &t, &err);
     if (rc != 0 && rc != ERR_NO_ROUTE)
         life_add_gap(q->life, "trace records: %s", err.text);
     if (s.more || t.unread > 0)
@@ -217,11 +218,11 @@ static int inquire(struct inquiry *q, const char *id, const char *topic, const c
     return 0;
 }
 
-int inquire_life(struct admin *a, const char *id, const char *topic, const char *trace_topic,
+int inquire_life(struct site site, const char *id, const char *topic, const char *trace_topic,
                  struct life *out, struct err *err)
 {
-    struct inquiry q = {.a = a, .life = out, .all_copies = true};
-    int rc = admin_cluster_load(a, &q.cluster, err);
+    struct inquiry q = {.site = site, .life = out, .all_copies = true};
+    int rc = site_brokers(site, &q.cluster, err);
     if (rc != 0)
         return rc;
     rc = inquire(&q, id, topic, trace_topic, err);

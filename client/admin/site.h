@@ -1,0 +1,51 @@
+/*
+ * site.h - questions to a broker group or to the nameservers, whichever of their addresses answers.
+ *
+ * Any response code but 0 is an error with the address and the server's words: ERR_NO_ROUTE for "no such topic",
+ * ERR_NOT_FOUND for "no such group", "no such key" and "not online", ERR_UNSUPPORTED for an unknown request, else
+ * ERR_IO. After an error there is no answer to release.
+ */
+#ifndef CLIENT_ADMIN_SITE_H
+#define CLIENT_ADMIN_SITE_H
+
+#include "client/admin/ask.h"
+#include "common/codes.h"
+
+#define SITE_NODES_MAX 4000000u         /* of the JSON in one answer */
+#define TOOLS_GROUP    "TOOLS_CONSUMER" /* the consumer group of tools that read */
+#define NO_NAMESRV     "no nameserver: give -n host:port or set NAMESRV_ADDR"
+
+/* All that one set of nameservers knows, and the connections to it. Both are lent. */
+struct site {
+    struct asker *asker;
+    const struct addresses *namesrv;
+};
+
+int site_ask_address(struct site site, const char *address, struct remoting_out *q, struct str body,
+                     struct answer *answer, struct err *err) MUSTCHECK;
+/* Any replica of a group answers for its leader: the leader is asked, and the others when it cannot be reached. */
+int site_ask_group(struct site site, const struct route_broker *b, struct remoting_out *q, struct str body,
+                   struct answer *answer, struct err *err) MUSTCHECK;
+/* The first nameserver that has an answer. */
+int site_ask_namesrv(struct site site, struct remoting_out *q, struct answer *answer,
+                     struct err *err) MUSTCHECK;
+
+/* The same with the body parsed. json_free(*out); it is NULL after an error. */
+int site_address_json(struct site site, const char *address, struct remoting_out *q, struct json_doc **out,
+                      struct err *err) MUSTCHECK;
+int site_group_json(struct site site, const struct route_broker *b, struct remoting_out *q,
+                    struct json_doc **out, struct err *err) MUSTCHECK;
+int site_namesrv_json(struct site site, struct remoting_out *q, struct json_doc **out,
+                      struct err *err) MUSTCHECK;
+/* The body of an answer as JSON; the answer is released. */
+int site_parse(struct answer *answer, struct json_doc **out, struct err *err) MUSTCHECK;
+/* The first element of the array or object `key` of an answer; NULL if there is none, or no answer. */
+const struct json *site_first(const struct json_doc *doc, const char *key);
+
+/* For the requests that are answered with the field "offset". *offset is untouched after an error. */
+int site_ask_offset(struct site site, const struct route_broker *b, struct remoting_out *q, int64_t *offset,
+                    struct err *err) MUSTCHECK;
+/* All broker groups, by name. free(*out). */
+int site_brokers(struct site site, struct route **out, struct err *err) MUSTCHECK;
+
+#endif
