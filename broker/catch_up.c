@@ -331,11 +331,18 @@ static int check_room(struct catch_up *c)
                                    c->opts.store_dir, needs >> 20, here >> 20);
 }
 
+/* Synced: a power cut must not bring back a fetch that was given up, perhaps because its files were damaged. */
+static int remove_fetched(struct catch_up *c)
+{
+    int rc = dir_remove(c->dir, &c->err);
+    return rc == 0 ? dir_sync(c->opts.store_dir, &c->err) : rc;
+}
+
 static void prepare_run(struct job *job)
 {
     struct catch_up *c = of(job);
     bool same = is_same(c);
-    c->rc = same ? 0 : dir_remove(c->dir, &c->err);
+    c->rc = same ? 0 : remove_fetched(c);
     /* Also when we go on: directories are synced at the end only, so a power cut may have taken one. */
     c->rc = c->rc != 0 ? c->rc : snapshot_make_dirs(c->dir, &c->err);
     c->rc = c->rc != 0 || same ? c->rc : write_manifest(c);
@@ -422,7 +429,7 @@ static void ask_manifest(struct catch_up *c, const struct dl_core_view *view)
 static void drop_run(struct job *job)
 {
     struct catch_up *c = of(job);
-    c->rc = dir_remove(c->dir, &c->err);
+    c->rc = remove_fetched(c);
 }
 
 static void drop_done(struct job *job)
