@@ -147,7 +147,7 @@ void checks_on_changed(struct checks *c, struct replica *r, const struct dl_node
     /* What was committed in this term or a later one is not its business: it may hear late that it has won. */
     dl_index_t must = c->applied;
 
-    while (must > 0 && entry_at(c, must)->term >= s->core.term)
+    while (must > 0 && entry_at(c, must)->commit_term >= s->core.term)
         must--;
     if (s->core.last < must)
         world_fail(c->w, "R4: n%u leads term %llu with a log up to %llu; %llu was committed",
@@ -349,7 +349,9 @@ static void add_canonical(struct checks *c, struct replica *r, const struct dl_e
                           const struct state_result *result, uint32_t crc)
 {
     struct message m;
-    struct entry_row row = {e->term, e->pos, e->kind, e->len, crc};
+    struct dl_node_status first;
+    dl_node_status(replica_node(r), &first);
+    struct entry_row row = {e->term, e->pos, e->kind, e->len, crc, first.core.term};
     c->applied = ring_add(&c->entries, &row, sizeof row) + 1;
     roster_on_apply(c->w->roster, e);
     later_on_apply(c->w->later, r, e);
@@ -434,6 +436,15 @@ struct list checks_list_of(struct checks *c, struct replica *r)
 }
 
 /* ---- the end ------------------------------------------------------------------------------------------ */
+
+uint64_t checks_entries_behind(struct checks *c)
+{
+    dl_index_t least = c->applied;
+    for (dl_peer_t id = 1; id <= c->w->replicas; id++)
+        if (roster_has(c->w->roster, id) && c->replicas[id - 1].applied < least)
+            least = c->replicas[id - 1].applied;
+    return c->applied - least;
+}
 
 bool checks_converged(struct checks *c)
 {

@@ -60,6 +60,7 @@ struct list checks_list_of(struct checks *c, struct replica *r); /* at the end o
 
 /* All members live, healed and idle: equal and complete. False while they still differ. */
 bool checks_converged(struct checks *c);
+uint64_t checks_entries_behind(struct checks *c); /* of the member that has applied least */
 void checks_at_end(struct checks *c);
 
 #endif

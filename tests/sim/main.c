@@ -39,7 +39,7 @@
 #include "tests/sim/rot.h"
 
 #define HEAL_ELECTIONS 10u            /* election time outs within which there must be progress */
-#define SETTLE_US      (300 * SECOND) /* with a window of one entry catching up takes its time */
+#define SETTLE_US      (300 * SECOND) /* for snapshots, repairs and timers */
 #define USUAL_SECONDS  60u
 #define BATCH_SEEDS    100u /* in so many, everything that is counted happens */
 #define HOUR           (3600 * SECOND)
@@ -75,15 +75,29 @@ static void run_until(struct world *w, uint64_t end_us)
         ;
 }
 
+/* What the slowest member may need for what it lacks: a round trip and a write for each window. With a window of one
+ * entry and a slow network, 200 entries take 15 s. */
+static uint64_t catch_up_us(struct world *w)
+{
+    const struct tunables *t = &w->tune;
+    return checks_entries_behind(w->checks) / t->window_entries * (2 * t->net_max_us + t->disk_max_us);
+}
+
 /* The faults are over: a leader and progress for every client within some election time outs, once all
  * processes are back. */
 static void demand_progress(struct world *w)
 {
     uint64_t limit_us = w->now_us + 10 * SECOND + HEAL_ELECTIONS * w->tune.election_max_ms * MS + 2 * SECOND;
+    uint64_t more_us = catch_up_us(w);
     faults_heal(w);
     (void)clients_least_acks(w->clients);
     run_until(w, limit_us);
-    if (!world_failed(w) && clients_least_acks(w->clients) == 0)
+    bool served = clients_least_acks(w->clients) > 0;
+    if (!served && more_us > 0) {
+        run_until(w, limit_us + more_us);
+        served = clients_least_acks(w->clients) > 0;
+    }
+    if (!world_failed(w) && !served)
         world_fail(w, "L1: a client had no acknowledgement long after everything was healed");
 }
 
@@ -94,7 +108,7 @@ static set_t rotten_members(struct world *w)
 
 static void demand_convergence(struct world *w)
 {
-    uint64_t limit_us = w->now_us + SETTLE_US;
+    uint64_t limit_us = w->now_us + SETTLE_US + catch_up_us(w);
     w->well_us = w->now_us;
     while (!world_failed(w) && w->now_us < limit_us) {
         run_until(w, w->now_us + 500 * MS);
