@@ -6,16 +6,19 @@
  * are the replicas of one group.
  */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/addr.h"
 #include "common/clock.h"
 #include "common/codes.h"
+#include "common/json_put.h"
 #include "common/mem.h"
 #include "tools/mqperf.h"
 
-#define TOPIC_WAIT_MS 5000u /* for a new topic to show up in the route */
-#define TOPIC_POLL_MS 20u
-#define WATCH_MS      250u /* between two looks at the route */
+#define TOPICS_AT_ONCE 1000u
+#define TOPIC_WAIT_MS  5000u /* for a new topic to show up in the route */
+#define TOPIC_POLL_MS  20u
+#define WATCH_MS       250u /* between two looks at the route */
 
 struct found {
     struct place *place;
@@ -112,27 +115,33 @@ static int find_route(struct place *p, const struct perf_options *o, const char 
     return 0;
 }
 
-static int create_at(struct place *p, const struct place_group *g, const char *topic, uint32_t queues,
-                     struct err *err)
+static int tell_group(struct place *p, const struct place_group *g, struct remoting_out *q, const void *body,
+                      size_t body_len, struct err *err)
 {
     int rc = err_set(err, ERR_NOT_FOUND, "broker %s has no replica", g->name);
     for (uint32_t i = 0; i < g->replica_count && rc != 0; i++) {
-        struct remoting_out q;
-        remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_TOPIC, 0, false);
-        remoting_put_str(&q, "topic", str_of(topic));
-        remoting_put_str(&q, "defaultTopic", STR("TBW102"));
-        remoting_put_i64(&q, "readQueueNums", queues);
-        remoting_put_i64(&q, "writeQueueNums", queues);
-        remoting_put_i64(&q, "perm", 6);
-        remoting_put_str(&q, "topicFilterType", STR("SINGLE_TAG"));
-        remoting_put_i64(&q, "topicSysFlag", 0);
-        remoting_put_bool(&q, "order", false);
         struct answer a;
-        rc = ask_ok(p->asker, g->replicas[i], &q, NULL, 0, &a, err);
+        rc = ask_ok(p->asker, g->replicas[i], q, body, body_len, &a, err);
         if (rc == 0)
             answer_release(&a);
     }
     return rc;
+}
+
+static int create_at(struct place *p, const struct place_group *g, const char *topic, uint32_t queues,
+                     struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_TOPIC, 0, false);
+    remoting_put_str(&q, "topic", str_of(topic));
+    remoting_put_str(&q, "defaultTopic", STR("TBW102"));
+    remoting_put_i64(&q, "readQueueNums", queues);
+    remoting_put_i64(&q, "writeQueueNums", queues);
+    remoting_put_i64(&q, "perm", 6);
+    remoting_put_str(&q, "topicFilterType", STR("SINGLE_TAG"));
+    remoting_put_i64(&q, "topicSysFlag", 0);
+    remoting_put_bool(&q, "order", false);
+    return tell_group(p, g, &q, NULL, 0, err);
 }
 
 /* Every group that has the template topic gets the topic; then wait until the route shows it. */
@@ -156,16 +165,42 @@ static int create_topic(struct place *p, const struct perf_options *o, struct er
                    TOPIC_WAIT_MS);
 }
 
+/* Many in one request, because each answer waits until the nameservers have the broker's whole table. */
+static int create_some(struct place *p, uint32_t from, uint32_t end, struct err *err)
+{
+    struct bld list = bld_of(TOPICS_AT_ONCE * (6 * sizeof *p->topics + 128));
+    struct jw w = jw_of(&list);
+    jw_object(&w);
+    jw_key(&w, "topicConfigList");
+    jw_array(&w);
+    for (uint32_t t = from; t < end; t++) {
+        jw_object(&w);
+        jw_put_cstr(&w, "topicName", p->topics[t]);
+        jw_put_u64(&w, "readQueueNums", p->queue_count / p->group_count);
+        jw_put_u64(&w, "writeQueueNums", p->queue_count / p->group_count);
+        jw_end_object(&w);
+    }
+    jw_end_array(&w);
+    jw_end_object(&w);
+    int rc = 0;
+    for (uint32_t i = 0; i < p->group_count && rc == 0; i++) {
+        struct remoting_out q;
+        remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_TOPIC_LIST, 0, false);
+        rc = tell_group(p, &p->groups[i], &q, list.b->data, list.b->len, err);
+    }
+    bld_drop(&list);
+    return rc;
+}
+
 static int create_further_topics(struct place *p, const struct perf_options *o, struct err *err)
 {
     int rc = 0;
     p->topics = mem_new(o->topics, sizeof *p->topics);
     snprintf(p->topics[0], sizeof *p->topics, "%s", o->topic);
-    for (uint32_t t = 1; t < o->topics && rc == 0; t++) {
+    for (uint32_t t = 1; t < o->topics; t++)
         snprintf(p->topics[t], sizeof *p->topics, "%s-%u", o->topic, t);
-        for (uint32_t i = 0; i < p->group_count && rc == 0; i++)
-            rc = create_at(p, &p->groups[i], p->topics[t], p->queue_count / p->group_count, err);
-    }
+    for (uint32_t t = 1; t < o->topics && rc == 0; t += TOPICS_AT_ONCE)
+        rc = create_some(p, t, MIN(t + TOPICS_AT_ONCE, o->topics), err);
     return rc;
 }
 
