@@ -18,6 +18,8 @@
 
 #define NAME_MAX_BYTES 16
 #define NAME_FORMAT    "%08u.qx"
+#define RUN_BLOCKS     16u
+_Static_assert(BLOCK_FILE_SLOTS % RUN_BLOCKS == 0, "a run stays within one file");
 
 static int io_failed(const struct block_files *f, const char *what, uint32_t number)
 {
@@ -132,12 +134,10 @@ static off_t slot_at(uint32_t slot)
     return (off_t)(slot % BLOCK_FILE_SLOTS) * CHECKPOINT_BLOCK_BYTES;
 }
 
-static int block_write(struct block_files *f, const struct checkpoint_block *block)
+static int write_at(struct block_files *f, const uint8_t *data, size_t len, off_t at)
 {
-    size_t done = 0;
-    while (done < CHECKPOINT_BLOCK_BYTES) {
-        ssize_t n = pwrite(f->fd, block->data + done, CHECKPOINT_BLOCK_BYTES - done,
-                           slot_at(block->slot) + (off_t)done);
+    for (size_t done = 0; done < len;) {
+        ssize_t n = pwrite(f->fd, data + done, len - done, at + (off_t)done);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
@@ -147,13 +147,25 @@ static int block_write(struct block_files *f, const struct checkpoint_block *blo
     return 0;
 }
 
+/* Write block *next and those that follow it in the file with one call: the kernel's cost is per call, not per byte. */
+static int write_run(struct block_files *f, const struct checkpoint_block *blocks, uint32_t count,
+                     uint32_t *next)
+{
+    uint8_t run[RUN_BLOCKS][CHECKPOINT_BLOCK_BYTES];
+    uint32_t first = blocks[*next].slot, n = 0;
+    do
+        memcpy(run[n++], blocks[(*next)++].data, CHECKPOINT_BLOCK_BYTES);
+    while (*next < count && blocks[*next].slot == first + n && (first + n) % RUN_BLOCKS != 0);
+    return write_at(f, (const uint8_t *)run, n * sizeof run[0], slot_at(first));
+}
+
 int block_files_write(struct block_files *f, const struct checkpoint_block *blocks, uint32_t count)
 {
     for (uint32_t i = 0; i < count;) {
         uint32_t number = blocks[i].slot / BLOCK_FILE_SLOTS;
         int rc = file_use(f, number, true);
-        for (; rc == 0 && i < count && blocks[i].slot / BLOCK_FILE_SLOTS == number; i++)
-            rc = block_write(f, &blocks[i]);
+        while (rc == 0 && i < count && blocks[i].slot / BLOCK_FILE_SLOTS == number)
+            rc = write_run(f, blocks, count, &i);
         if (rc)
             return rc;
         if (fdatasync(f->fd) != 0)

@@ -1,8 +1,8 @@
 /*
  * qindex.c - appends rows to queues and turns full tails into blocks. Runs once per message.
  *
- * Memory of a tail grows 4, 16, 64, 170 rows and is given back with each full block: 200,000 queues with a
- * few messages each cost some 150 bytes each, and a busy queue allocates a handful of times in 170 messages.
+ * Memory of a queue's first tail grows 4, 16, 64, 170 rows: 200,000 queues with a few messages each cost some 150 bytes
+ * each. Then it stays. Tails that grow again and again between the messages would make malloc slow for all.
  */
 #include "broker/state/qindex.h"
 
@@ -11,14 +11,10 @@
 
 #define JOURNAL_FROM_ROWS 8u /* a shorter tail is simply written again */
 
-static const uint32_t tail_sizes[] = {0, 4, 16, 64, ROWS_PER_BLOCK};
-#define TAIL_SIZES (sizeof tail_sizes / sizeof tail_sizes[0])
-
-static void tail_make_room(struct queue *q, uint32_t count)
+/* Rows for which the tail has room when its queue has had so many messages. */
+static uint32_t tail_room(uint64_t messages)
 {
-    for (size_t i = 0; i + 1 < TAIL_SIZES; i++)
-        if (tail_sizes[i] == count)
-            q->tail = mem_resize(q->tail, tail_sizes[i + 1], sizeof *q->tail);
+    return messages <= 4 ? 4 : messages <= 16 ? 16 : messages <= 64 ? 64 : ROWS_PER_BLOCK;
 }
 
 static void block_seal(uint8_t *data, uint64_t uid, uint32_t number)
@@ -89,8 +85,6 @@ static void tail_to_block(struct state *s, const struct topic_rec *t, uint32_t q
 
     struct block_ref ref = ref_of(q->tail, s->next_slot++);
     q->blocks = directory_add(q->blocks, ref);
-    free(q->tail);
-    q->tail = NULL;
     q->saved_rows = 0;
 
     uint8_t fields[BLOCK_RECORD_FIELDS];
@@ -107,9 +101,9 @@ static void tail_to_block(struct state *s, const struct topic_rec *t, uint32_t q
 void tail_add(struct queue *q, struct index_row row)
 {
     q->store_ms = row.store_ms;
-    uint32_t count = tail_rows(q);
-    tail_make_room(q, count);
-    q->tail[count] = row;
+    if (!q->tail || tail_room(q->max + 1) > tail_room(q->max))
+        q->tail = mem_resize(q->tail, tail_room(q->max + 1), sizeof *q->tail);
+    q->tail[tail_rows(q)] = row;
     q->max++;
     q->digest = digest_u64(q->digest, row.position);
     q->digest = digest_u64(q->digest, (uint64_t)row.size << 32 | (uint32_t)row.tag_hash);
@@ -214,11 +208,10 @@ static int load_queue(struct state *s, struct rd *key, struct rd *value)
     const uint8_t *rows = rd_take(value, (size_t)count * ROW_BYTES);
     if (!rows || rd_left(value) > 0)
         return ERR_DAMAGED;
-    for (size_t i = 0; i < TAIL_SIZES && !q->tail && count > 0; i++)
-        if (count <= tail_sizes[i])
-            q->tail = mem_new(tail_sizes[i], sizeof *q->tail);
-    if (count > 0)
+    if (count > 0) {
+        q->tail = mem_resize(q->tail, tail_room(q->max), sizeof *q->tail);
         memcpy(q->tail, rows, (size_t)count * ROW_BYTES);
+    }
     q->saved_rows = (uint8_t)count;
     return 0;
 }
