@@ -85,14 +85,17 @@ static void fail(struct harvest *h, const char *what, int err)
 
 /* ---- judging ---- */
 
-/* A message without a seal has a checksum of its body only. With a damaged tag it would look like one that the consumer
- * does not want, and nobody would ever get it: the index knows the tag as well. */
-static bool is_intact(struct harvest *h, const struct candidate *c)
+/* Decodes it, and checks all that a filter looks at. A message without a seal has a checksum of its body only. With a
+ * damaged tag it would look like one that the consumer does not want, and nobody would ever get it: the index knows the
+ * tag as well. */
+static bool can_be_judged(struct harvest *h, const struct candidate *c)
 {
     struct message *m = &h->message;
-    return message_decode(h->crop.body->data + c->at, c->size, h->from_file, m) == 0 &&
-           m->total_size == c->size &&
-           (!h->from_file || message_tag_hash(message_property(m->properties, "TAGS")) == c->tag_hash);
+    const uint8_t *data = h->crop.body->data + c->at;
+    if (message_decode(data, c->size, false, m) != 0 || m->total_size != c->size)
+        return false;
+    return !h->from_file || (message_seal_holds(data, m) &&
+                             message_tag_hash(message_property(m->properties, "TAGS")) == c->tag_hash);
 }
 
 /* The answer ends before it. Only when it is the round's first one, that is an error. */
@@ -138,12 +141,14 @@ static int judge(struct harvest *h)
     int64_t budget = SQL_PIECE_BUDGET;
     while (h->judged < h->count) {
         const struct candidate *c = &h->candidates[h->judged];
-        if (!h->halfway && !is_intact(h, c))
+        if (!h->halfway && !can_be_judged(h, c))
             return report_damage(h, c);
         enum sql_verdict verdict = verdict_on(h, &budget);
         h->halfway = verdict == SQL_UNFINISHED;
         if (h->halfway)
             return ERR_AGAIN;
+        if (verdict == SQL_PASSES && h->from_file && !message_body_is_intact(&h->message))
+            return report_damage(h, c);
         if (verdict == SQL_PASSES)
             keep(h, c);
         else if (verdict == SQL_MISMATCH)

@@ -89,6 +89,17 @@ static uint64_t seal_of(const uint8_t *data, const struct message *m)
     return (uint64_t)UINT32_MAX << 32 | crc32c(crc, rest, (size_t)(data + m->total_size - rest));
 }
 
+bool message_seal_holds(const uint8_t *data, const struct message *m)
+{
+    bool sealed = data[MESSAGE_POSITION_AT] == 0xFF; /* no position is so large */
+    return !sealed || m->position == seal_of(data, m);
+}
+
+bool message_body_is_intact(const struct message *m)
+{
+    return (crc32_zlib(m->body.p, m->body.len) & CRC_MASK) == m->body_crc;
+}
+
 int message_decode(const uint8_t *data, size_t len, bool check_crc, struct message *m)
 {
     if (len < MESSAGE_FIXED_BYTES)
@@ -127,10 +138,7 @@ int message_decode(const uint8_t *data, size_t len, bool check_crc, struct messa
     m->properties = rd_str(&r, properties_len);
     if (r.bad || rd_left(&r) != 0)
         return ERR_MALFORMED;
-    if (check_crc && (crc32_zlib(m->body.p, m->body.len) & CRC_MASK) != m->body_crc)
-        return ERR_MALFORMED;
-    bool sealed = data[MESSAGE_POSITION_AT] == 0xFF; /* no position is so large */
-    return check_crc && sealed && m->position != seal_of(data, m) ? ERR_MALFORMED : 0;
+    return !check_crc || (message_body_is_intact(m) && message_seal_holds(data, m)) ? 0 : ERR_MALFORMED;
 }
 
 void messages_seal(uint8_t *data, size_t len)

@@ -63,6 +63,9 @@ void messages_seal(uint8_t *data, size_t len);
 /* Read the message at the beginning of data, which may be any bytes; total_size says how far it goes. With check_crc
  * the checksum of its body and its seal are compared, too. ERR_MALFORMED. */
 int message_decode(const uint8_t *data, size_t len, bool check_crc, struct message *m) MUSTCHECK;
+/* The two comparisons of check_crc, for a message that was decoded from `data` without. */
+bool message_seal_holds(const uint8_t *data, const struct message *m);
+bool message_body_is_intact(const struct message *m);
 /* Put queue offset and position into an encoded message. */
 void message_patch(uint8_t *data, uint64_t queue_offset, uint64_t position);
 /* The value of one property; the text is: key 0x01 value 0x02, and so on. {NULL, 0} when there is none. */
