@@ -10,18 +10,12 @@
 #include "broker/front/handlers.h"
 #include "common/clock.h"
 #include "common/codes.h"
+#include "common/release.h"
 
 #define ASK_REPLICA_MS   1000u
 #define MEMBERS_TOLD_MAX 4096u /* producers that another replica names to the leader */
 
 /* ---- one connection ---- */
-
-static const char *language_name(int32_t language)
-{
-    static const char *const names[] = {"JAVA",  "CPP",  "DOTNET", "PYTHON", "DELPHI", "ERLANG", "RUBY",
-                                        "OTHER", "HTTP", "GO",     "PHP",    "OMS",    "RUST",   "NODE_JS"};
-    return language >= 0 && language < (int32_t)(sizeof names / sizeof names[0]) ? names[language] : "OTHER";
-}
 
 /* The members of a Connection (203, 204) or ProducerInfo (328) that both have. */
 static void write_client(struct jw *w, const char *address_key, const struct client *c)
@@ -34,7 +28,7 @@ static void write_client(struct jw *w, const char *address_key, const struct cli
     jw_key(w, "clientId");
     jw_cstr(w, c->id);
     jw_key(w, "language");
-    jw_cstr(w, language_name(c->language));
+    jw_cstr(w, release_language(c->language));
     jw_key(w, "version");
     jw_i64(w, c->version);
 }

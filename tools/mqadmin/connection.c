@@ -1,6 +1,7 @@
 /* connection.c - which consumers and producers are connected. */
 #include <stdlib.h>
 
+#include "common/release.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/report.h"
 
@@ -19,11 +20,11 @@ static int ask_any(struct admin *a, const struct route *groups, struct remoting_
 
 static void report_client(struct admin *a, const struct json *client)
 {
-    char version[32];
+    char version[RELEASE_NAME_SIZE];
     report_str(a, json_get_str(client, "clientId"));
     report_str(a, json_get_str(client, "clientAddr"));
     report_str(a, json_get_str(client, "language"));
-    report_text(a, admin_version(json_get_i64(client, "version", 0), version));
+    report_text(a, release_name(json_get_i64(client, "version", 0), version));
 }
 
 /* ---- consumerConnection ---- */

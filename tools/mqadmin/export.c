@@ -2,6 +2,7 @@
 #include "common/clock.h"
 #include "common/json_put.h"
 #include "common/mem.h"
+#include "common/release.h"
 #include "tools/mqadmin/each.h"
 #include "tools/mqadmin/files.h"
 
@@ -218,7 +219,7 @@ static void put_traffic(struct admin *a, const struct route_broker *b, const str
 static void put_client_kinds(struct admin *a, const struct route_broker *b, const struct configs *groups,
                              struct jw *w)
 {
-    char kinds[CLIENT_KINDS_MAX][64], version[32];
+    char kinds[CLIENT_KINDS_MAX][64], version[RELEASE_NAME_SIZE];
     uint32_t count = 0;
     for (uint32_t i = 0; i < groups->count; i++) {
         struct remoting_out q;
@@ -232,7 +233,7 @@ static void put_client_kinds(struct admin *a, const struct route_broker *b, cons
              c = c->next) {
             struct str language = json_get_str(c, "language");
             snprintf(kinds[count], sizeof kinds[0], "%.*s%%%s", (int)language.len, language.p,
-                     admin_version(json_get_i64(c, "version", 0), version));
+                     release_name(json_get_i64(c, "version", 0), version));
             uint32_t first = 0;
             while (strcmp(kinds[first], kinds[count]) != 0)
                 first++;

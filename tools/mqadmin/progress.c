@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "common/release.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/report.h"
 #include "tools/mqadmin/survey.h"
@@ -118,8 +119,8 @@ static void report_summary(struct admin *a, const struct overview_row *g)
 {
     report_text(a, g->group);
     report_i64(a, (int64_t)g->members);
-    char version[32];
-    report_text(a, g->members > 0 ? admin_version((int64_t)g->oldest_version, version) : "OFFLINE");
+    char version[RELEASE_NAME_SIZE];
+    report_text(a, g->members > 0 ? release_name((int64_t)g->oldest_version, version) : "OFFLINE");
     report_text(a, g->members == 0 ? "" : g->pushed ? "PUSH" : "PULL");
     report_text(a, !g->pushed ? "" : g->broadcasting ? "BROADCASTING" : "CLUSTERING");
     report_i64(a, (int64_t)g->tps);

@@ -310,20 +310,6 @@ const char *admin_time(int64_t wall_ms, char text[32])
     return text;
 }
 
-/* MQVersion.java counts each digit from 0 to 9, with a snapshot before every release. */
-const char *admin_version(int64_t version, char text[32])
-{
-    enum { V4_0_0_SNAPSHOT = 212, V5_9_9 = 611 };
-    if (version < V4_0_0_SNAPSHOT || version > V5_9_9) {
-        snprintf(text, 32, "%lld", (long long)version);
-        return text;
-    }
-    int digits = 400 + (int)(version - V4_0_0_SNAPSHOT) / 2;
-    snprintf(text, 32, "V%d_%d_%d%s", digits / 100, digits / 10 % 10, digits % 10,
-             version % 2 ? "" : "_SNAPSHOT");
-    return text;
-}
-
 /* By a writer of its own: the node may be as deep as a writer can go. */
 void admin_put_node(struct jw *w, const char *key, const struct json *node)
 {

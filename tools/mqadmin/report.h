@@ -69,7 +69,5 @@ int admin_by_key(const void *x, const void *y);
 void admin_put_node(struct jw *w, const char *key, const struct json *node); /* nothing for NULL */
 /* "2026-01-31 12:00:00,123"; "" for 0 and less. */
 const char *admin_time(int64_t wall_ms, char text[32]);
-/* RocketMQ's name for the version in a request: "V4_9_8" for 409. Those before 4 and after 5 stay numbers. */
-const char *admin_version(int64_t version, char text[32]);
 
 #endif
