@@ -1,0 +1,10 @@
+# The Prometheus beside Grafana in Compose. timeInterval is its scrape_interval.
+apiVersion: 1
+datasources:
+  - name: Prometheus
+    uid: prometheus
+    type: prometheus
+    access: proxy
+    url: http://prometheus:9090
+    isDefault: true
+    jsonData: {timeInterval: 15s}

@@ -1,0 +1,223 @@
+# Made by deploy/prometheus/make_rules.py; docs/monitoring.md explains it.
+groups:
+  - name: ledgermq
+    rules:
+      - alert: GroupWithoutLeader
+        expr: 'max by (cluster, broker) (max_over_time(ledgermq_serving[1h])) unless on (cluster, broker) ledgermq_serving == 1'
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.broker }} has no leader and takes no messages'
+          description: 'Start its replicas until a majority runs, and check the network between them. /readyz of each says what it waits for.'
+          summary_zh: '{{ $labels.broker }} 没有主节点，无法接收消息'
+          description_zh: '启动该组的副本直到多数派在线，并检查副本之间的网络。各副本的 /readyz 会说明它在等待什么。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: NoMajorityToSpare
+        expr: 'max by (cluster, broker) (ledgermq_replicas - ledgermq_replicas_answering) > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.broker }} lacks a replica: another failure may stop it'
+          description: 'mqadmin raftStatus names the replica. Start or replace it, and restart no other until it has joined.'
+          summary_zh: '{{ $labels.broker }} 缺少副本，再有故障可能停止服务'
+          description_zh: '用 mqadmin raftStatus 找出该副本，启动或替换它。在它加入之前不要重启其他副本。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: ReplicaBehind
+        expr: 'max by (cluster, broker, peer) (ledgermq_replica_behind_entries > 100000 and delta(ledgermq_replica_behind_entries[1m]) >= 0)'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.broker }} {{ $labels.peer }} is {{ $value | humanize }} entries behind and does not catch up'
+          description: 'See whether it runs, whether its disk is full or slow, and whether its network carries what the leader takes in.'
+          summary_zh: '{{ $labels.broker }} {{ $labels.peer }} 落后 {{ $value | humanize }} 条日志且未在追赶'
+          description_zh: '检查它是否在运行、磁盘是否已满或过慢，以及网络带宽是否足够。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: LeaderFlaps
+        expr: 'max by (cluster, broker) (round(increase(ledgermq_leader_changes_total[15m]))) > 3'
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.broker }} changes its leader again and again'
+          description: 'The failover history says why each leader went. Look for lost packets, a disk that stalls, and a lack of CPU.'
+          summary_zh: '{{ $labels.broker }} 频繁切换主节点'
+          description_zh: '切换历史记录了每次的原因。请排查丢包、磁盘卡顿和 CPU 不足。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: NotRegistered
+        expr: 'ledgermq_nameservers_lost == 1'
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.broker }} {{ $labels.replica }} reaches no nameserver: new clients cannot find it'
+          description: 'Start the nameservers; check namesrvAddr and the network.'
+          summary_zh: '{{ $labels.broker }} {{ $labels.replica }} 连不上任何 NameServer，新客户端找不到它'
+          description_zh: '启动 NameServer，并检查 namesrvAddr 和网络。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: ReplicaDown
+        expr: 'up{job="ledgermq"} == 0'
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} does not answer'
+          description: 'Read the end of its log and start it again. It catches up by itself.'
+          summary_zh: '{{ $labels.instance }} 无响应'
+          description_zh: '查看日志末尾并重新启动，它会自动追平数据。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: ConsumerStuck
+        expr: 'max by (cluster, topic, consumer_group) (ledgermq_group_state{state=~"stuck"})'
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.consumer_group }} / {{ $labels.topic }} is stuck'
+          description: 'The console names client, message and thread. Mend or restart that client, or skip the one message.'
+          summary_zh: '{{ $labels.consumer_group }} / {{ $labels.topic }} 消费卡住'
+          description_zh: '控制台会指出终端、消息和线程。修复或重启该终端，或跳过这一条消息。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/groups/{{ $labels.consumer_group | urlquery }}'
+
+      - alert: ConsumerGone
+        expr: 'max by (cluster, topic, consumer_group) (ledgermq_group_state{state=~"nobody"})'
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.consumer_group }} / {{ $labels.topic }}: messages wait and nobody consumes them'
+          description: 'Start the consumers. If the group is no longer used, delete it.'
+          summary_zh: '{{ $labels.consumer_group }} / {{ $labels.topic }} 有堆积但无人消费'
+          description_zh: '启动消费者。如果该消费组已不再使用，请删除它。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/groups/{{ $labels.consumer_group | urlquery }}'
+
+      - alert: BacklogGrows
+        expr: 'max by (cluster, topic, consumer_group) (rocketmq_consumer_lag_latency_milliseconds) / 1000 > 300 and max by (cluster, topic, consumer_group) (ledgermq_group_state{state=~"tooSlow"})'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.consumer_group }} / {{ $labels.topic }} is too slow, and {{ $value | humanizeDuration }} behind'
+          description: 'Add clients, up to the number of queues. Beyond that, relay the backlog into a wider topic, or skip it if it has no value.'
+          summary_zh: '{{ $labels.consumer_group }} / {{ $labels.topic }} 消费跟不上，已落后 {{ $value | humanizeDuration }}'
+          description_zh: '增加消费者（最多到队列数）。仍不够时，把堆积转发到队列更多的主题；消息已无价值时可跳过堆积。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/groups/{{ $labels.consumer_group | urlquery }}'
+
+      - alert: BacklogOld
+        expr: 'max by (cluster, topic, consumer_group) (rocketmq_consumer_lag_latency_milliseconds) / 1000 > 300 unless max by (cluster, topic, consumer_group) (ledgermq_group_state{state=~"stuck|nobody|tooSlow"})'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.consumer_group }} / {{ $labels.topic }} is {{ $value | humanizeDuration }} behind'
+          description: 'The console says when it will be done. If that is too late: Add clients, up to the number of queues. Beyond that, relay the backlog into a wider topic, or skip it if it has no value.'
+          summary_zh: '{{ $labels.consumer_group }} / {{ $labels.topic }} 已落后 {{ $value | humanizeDuration }}'
+          description_zh: '控制台会显示预计完成时间。如果太晚：增加消费者（最多到队列数）。仍不够时，把堆积转发到队列更多的主题；消息已无价值时可跳过堆积。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/groups/{{ $labels.consumer_group | urlquery }}'
+
+      - alert: BacklogLarge
+        expr: 'sum by (cluster, topic, consumer_group) (max without (instance, job) (rocketmq_consumer_lag_messages)) > 100000'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.consumer_group }} / {{ $labels.topic }}: {{ $value | humanize }} messages wait'
+          description: 'Add clients, up to the number of queues. Beyond that, relay the backlog into a wider topic, or skip it if it has no value.'
+          summary_zh: '{{ $labels.consumer_group }} / {{ $labels.topic }} 堆积 {{ $value | humanize }} 条消息'
+          description_zh: '增加消费者（最多到队列数）。仍不够时，把堆积转发到队列更多的主题；消息已无价值时可跳过堆积。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/groups/{{ $labels.consumer_group | urlquery }}'
+
+      - alert: BacklogHuge
+        expr: 'sum by (cluster, topic, consumer_group) (max without (instance, job) (rocketmq_consumer_lag_messages)) > 1000000'
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.consumer_group }} / {{ $labels.topic }}: {{ $value | humanize }} messages wait'
+          description: 'Add clients, up to the number of queues. Beyond that, relay the backlog into a wider topic, or skip it if it has no value.'
+          summary_zh: '{{ $labels.consumer_group }} / {{ $labels.topic }} 堆积 {{ $value | humanize }} 条消息'
+          description_zh: '增加消费者（最多到队列数）。仍不够时，把堆积转发到队列更多的主题；消息已无价值时可跳过堆积。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/groups/{{ $labels.consumer_group | urlquery }}'
+
+      - alert: DeadLetters
+        expr: 'min by (cluster, consumer_group) (ledgermq_dead_letter_age_seconds) < 600'
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.consumer_group }} has new dead letters'
+          description: 'Find out why its consumers fail on them, mend that, and resend them.'
+          summary_zh: '{{ $labels.consumer_group }} 产生了新的死信'
+          description_zh: '查明消费失败的原因，修复后重发这些消息。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/dead-letters'
+
+      - alert: DiskFullSoon
+        expr: 'predict_linear(ledgermq_disk_free_bytes[6h], 259200) < 0 unless ledgermq_disk_free_bytes > 3 * (ledgermq_disk_free_bytes offset 1d - ledgermq_disk_free_bytes)'
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'At this growth the disk of {{ $labels.broker }} {{ $labels.replica }} is full within days'
+          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not.'
+          summary_zh: '按当前增速，{{ $labels.broker }} {{ $labels.replica }} 的磁盘将在几天内写满'
+          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: DiskHigh
+        expr: 'ledgermq_disk_used_bytes / ledgermq_disk_bytes > 0.75'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The disk of {{ $labels.broker }} {{ $labels.replica }} is {{ $value | humanizePercentage }} full'
+          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not.'
+          summary_zh: '{{ $labels.broker }} {{ $labels.replica }} 的磁盘已使用 {{ $value | humanizePercentage }}'
+          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: DiskCritical
+        expr: 'ledgermq_disk_used_bytes / ledgermq_disk_bytes > 0.85'
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The disk of {{ $labels.broker }} {{ $labels.replica }} is {{ $value | humanizePercentage }} full'
+          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not.'
+          summary_zh: '{{ $labels.broker }} {{ $labels.replica }} 的磁盘已使用 {{ $value | humanizePercentage }}'
+          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: DiskSlow
+        expr: 'histogram_quantile(0.99, rate(ledgermq_fsync_seconds_bucket[5m])) > 0.1'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The disk of {{ $labels.broker }} {{ $labels.replica }} takes {{ $value | humanizeDuration }} for a sync (p99)'
+          description: 'See what else writes to it, and whether it has reached its limits. If this replica leads, hand over the leadership.'
+          summary_zh: '{{ $labels.broker }} {{ $labels.replica }} 刷盘耗时 {{ $value | humanizeDuration }}（p99）'
+          description_zh: '检查是否有其他程序在写该磁盘、是否达到性能上限。如果它是主节点，请切换主节点。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: SendsRefused
+        expr: 'sum by (cluster, broker) (rate(ledgermq_sends_refused_total[1m])) > 0'
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.broker }} refuses messages'
+          description: 'The producers'' error says why: a full disk, no permission to write, overload, or a bad message.'
+          summary_zh: '{{ $labels.broker }} 正在拒绝消息'
+          description_zh: '生产者收到的错误会说明原因：磁盘已满、没有写权限、过载或消息不合法。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: SendSlow
+        expr: 'histogram_quantile(0.99, sum by (cluster, broker, le) (rate(ledgermq_send_seconds_bucket[5m]))) > 0.5'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A send to {{ $labels.broker }} takes {{ $value | humanizeDuration }} (p99)'
+          description: 'A send waits for the disks of a majority. Compare the replicas'' sync times, then look at the network between them.'
+          summary_zh: '{{ $labels.broker }} 发送耗时 {{ $value | humanizeDuration }}（p99）'
+          description_zh: '发送需要等待多数副本刷盘。先比较各副本的刷盘耗时，再检查副本之间的网络。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: IntakeDropped
+        expr: 'sum by (cluster, broker) (rate(ledgermq_messages_in_total[5m])) < 0.1 * (sum by (cluster, broker) (rate(ledgermq_messages_in_total[5m] offset 1d)) > 10)'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.broker }} takes in far less than yesterday at this time'
+          description: 'See which topics have gone quiet, and whether their producers run.'
+          summary_zh: '{{ $labels.broker }} 的写入量远低于昨天同一时间'
+          description_zh: '查看哪些主题没有了流量，以及它们的生产者是否在运行。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/topics'

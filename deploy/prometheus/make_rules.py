@@ -1,0 +1,242 @@
+#!/usr/bin/env python3
+"""Writes the two rule files for Prometheus beside itself: the alerts, and rocketmq-exporter's names for our figures.
+
+To change a threshold, change Limits and run this. The test with real faults makes the same rules with short times."""
+
+import os
+from dataclasses import dataclass
+
+HEAD = "# Made by deploy/prometheus/make_rules.py; docs/monitoring.md explains it.\n"
+CONSOLE = '{{ or $externalLabels.console "http://127.0.0.1:8082" }}'
+GROUP_PAGE = "/groups/{{ $labels.consumer_group | urlquery }}"
+BROKER = "{{ $labels.broker }}"
+REPLICA = BROKER + " {{ $labels.replica }}"
+READER = "{{ $labels.consumer_group }} / {{ $labels.topic }}"
+
+
+@dataclass
+class Limits:
+    behind_entries: int = 100_000
+    leader_changes: int = 3
+    lag_time_s: int = 300
+    lag_large: int = 100_000
+    lag_huge: int = 1_000_000
+    disk_high: float = 0.75
+    disk_critical: float = 0.85
+    full_in_s: int = 3 * 86400
+    send_s: float = 0.5
+    fsync_s: float = 0.1
+    intake_share: float = 0.1
+    intake_least: int = 10  # messages a second
+    dead_letter_s: int = 600  # for so long one is new
+    # How far the rules look back.
+    moment: str = "1m"
+    lately: str = "5m"
+    flapping: str = "15m"
+    growth: str = "6h"
+    day: str = "1d"
+
+
+@dataclass
+class Alert:
+    name: str
+    severity: str
+    wait: str  # Prometheus' `for`
+    page: str  # of the console
+    expr: str
+    en: tuple  # what has happened, and what to do
+    zh: tuple
+
+
+def replica_alerts(at):
+    behind = "ledgermq_replica_behind_entries"
+    yield Alert(
+        "GroupWithoutLeader", "critical", "30s", "/cluster",
+        # The look back keeps a group known of which no replica answers any more.
+        "max by (cluster, broker) (max_over_time(ledgermq_serving[1h])) unless on (cluster, broker) ledgermq_serving == 1",
+        (f"{BROKER} has no leader and takes no messages",
+         "Start its replicas until a majority runs, and check the network between them. /readyz of each says what it waits for."),
+        (f"{BROKER} 没有主节点，无法接收消息", "启动该组的副本直到多数派在线，并检查副本之间的网络。各副本的 /readyz 会说明它在等待什么。"))
+    yield Alert(
+        "NoMajorityToSpare", "warning", "5m", "/cluster",
+        "max by (cluster, broker) (ledgermq_replicas - ledgermq_replicas_answering) > 0",
+        (f"{BROKER} lacks a replica: another failure may stop it",
+         "mqadmin raftStatus names the replica. Start or replace it, and restart no other until it has joined."),
+        (f"{BROKER} 缺少副本，再有故障可能停止服务", "用 mqadmin raftStatus 找出该副本，启动或替换它。在它加入之前不要重启其他副本。"))
+    yield Alert(
+        "ReplicaBehind", "warning", "5m", "/cluster",
+        f"max by (cluster, broker, peer) ({behind} > {at.behind_entries} and delta({behind}[{at.moment}]) >= 0)",
+        (BROKER + " {{ $labels.peer }} is {{ $value | humanize }} entries behind and does not catch up",
+         "See whether it runs, whether its disk is full or slow, and whether its network carries what the leader takes in."),
+        (BROKER + " {{ $labels.peer }} 落后 {{ $value | humanize }} 条日志且未在追赶", "检查它是否在运行、磁盘是否已满或过慢，以及网络带宽是否足够。"))
+    yield Alert(
+        "LeaderFlaps", "warning", "0s", "/cluster",
+        f"max by (cluster, broker) (round(increase(ledgermq_leader_changes_total[{at.flapping}]))) > {at.leader_changes}",
+        (f"{BROKER} changes its leader again and again",
+         "The failover history says why each leader went. Look for lost packets, a disk that stalls, and a lack of CPU."),
+        (f"{BROKER} 频繁切换主节点", "切换历史记录了每次的原因。请排查丢包、磁盘卡顿和 CPU 不足。"))
+    yield Alert(
+        "NotRegistered", "critical", "1m", "/cluster", "ledgermq_nameservers_lost == 1",
+        (f"{REPLICA} reaches no nameserver: new clients cannot find it", "Start the nameservers; check namesrvAddr and the network."),
+        (f"{REPLICA} 连不上任何 NameServer，新客户端找不到它", "启动 NameServer，并检查 namesrvAddr 和网络。"))
+    yield Alert(
+        "ReplicaDown", "critical", "1m", "/cluster", 'up{job="ledgermq"} == 0',
+        ("{{ $labels.instance }} does not answer", "Read the end of its log and start it again. It catches up by itself."),
+        ("{{ $labels.instance }} 无响应", "查看日志末尾并重新启动，它会自动追平数据。"))
+
+
+def consumer_alerts(at):
+    by = "by (cluster, topic, consumer_group)"
+    lag = f"sum {by} (max without (instance, job) (rocketmq_consumer_lag_messages))"  # an old and a new leader count once
+    old = f"max {by} (rocketmq_consumer_lag_latency_milliseconds) / 1000 > {at.lag_time_s}"
+    widen_en = "Add clients, up to the number of queues. Beyond that, relay the backlog into a wider topic, or skip it if it has no value."
+    widen_zh = "增加消费者（最多到队列数）。仍不够时，把堆积转发到队列更多的主题；消息已无价值时可跳过堆积。"
+
+    def state(names):
+        return f'max {by} (ledgermq_group_state{{state=~"{names}"}})'
+
+    yield Alert(
+        "ConsumerStuck", "critical", "5m", GROUP_PAGE, state("stuck"),
+        (f"{READER} is stuck", "The console names client, message and thread. Mend or restart that client, or skip the one message."),
+        (f"{READER} 消费卡住", "控制台会指出终端、消息和线程。修复或重启该终端，或跳过这一条消息。"))
+    yield Alert(
+        "ConsumerGone", "critical", "2m", GROUP_PAGE, state("nobody"),
+        (f"{READER}: messages wait and nobody consumes them", "Start the consumers. If the group is no longer used, delete it."),
+        (f"{READER} 有堆积但无人消费", "启动消费者。如果该消费组已不再使用，请删除它。"))
+    yield Alert(
+        "BacklogGrows", "warning", "10m", GROUP_PAGE, f"{old} and {state('tooSlow')}",
+        (READER + " is too slow, and {{ $value | humanizeDuration }} behind", widen_en),
+        (READER + " 消费跟不上，已落后 {{ $value | humanizeDuration }}", widen_zh))
+    yield Alert(
+        "BacklogOld", "warning", "10m", GROUP_PAGE, f"{old} unless {state('stuck|nobody|tooSlow')}",
+        (READER + " is {{ $value | humanizeDuration }} behind", "The console says when it will be done. If that is too late: " + widen_en),
+        (READER + " 已落后 {{ $value | humanizeDuration }}", "控制台会显示预计完成时间。如果太晚：" + widen_zh))
+    for name, severity, limit in (("BacklogLarge", "warning", at.lag_large), ("BacklogHuge", "critical", at.lag_huge)):
+        yield Alert(
+            name, severity, "5m", GROUP_PAGE, f"{lag} > {limit}",
+            (READER + ": {{ $value | humanize }} messages wait", widen_en), (READER + " 堆积 {{ $value | humanize }} 条消息", widen_zh))
+    yield Alert(
+        "DeadLetters", "warning", "0s", "/dead-letters",
+        f"min by (cluster, consumer_group) (ledgermq_dead_letter_age_seconds) < {at.dead_letter_s}",
+        ("{{ $labels.consumer_group }} has new dead letters", "Find out why its consumers fail on them, mend that, and resend them."),
+        ("{{ $labels.consumer_group }} 产生了新的死信", "查明消费失败的原因，修复后重发这些消息。"))
+
+
+def disk_alerts(at):
+    free = "ledgermq_disk_free_bytes"
+    room_en = "Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not."
+    room_zh = "扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除。"
+    yield Alert(
+        "DiskFullSoon", "warning", "1h", "/cluster",
+        # Retention frees the disk once a day. Growth that it takes back each night is no danger.
+        f"predict_linear({free}[{at.growth}], {at.full_in_s}) < 0 unless {free} > 3 * ({free} offset {at.day} - {free})",
+        (f"At this growth the disk of {REPLICA} is full within days", room_en), (f"按当前增速，{REPLICA} 的磁盘将在几天内写满", room_zh))
+    for name, severity, wait, limit in (("DiskHigh", "warning", "5m", at.disk_high), ("DiskCritical", "critical", "1m", at.disk_critical)):
+        yield Alert(
+            name, severity, wait, "/cluster", f"ledgermq_disk_used_bytes / ledgermq_disk_bytes > {limit}",
+            ("The disk of " + REPLICA + " is {{ $value | humanizePercentage }} full", room_en),
+            (REPLICA + " 的磁盘已使用 {{ $value | humanizePercentage }}", room_zh))
+    yield Alert(
+        "DiskSlow", "warning", "5m", "/cluster",
+        f"histogram_quantile(0.99, rate(ledgermq_fsync_seconds_bucket[{at.lately}])) > {at.fsync_s}",
+        ("The disk of " + REPLICA + " takes {{ $value | humanizeDuration }} for a sync (p99)",
+         "See what else writes to it, and whether it has reached its limits. If this replica leads, hand over the leadership."),
+        (REPLICA + " 刷盘耗时 {{ $value | humanizeDuration }}（p99）", "检查是否有其他程序在写该磁盘、是否达到性能上限。如果它是主节点，请切换主节点。"))
+
+
+def producer_alerts(at):
+    def intake(when=""):
+        return f"sum by (cluster, broker) (rate(ledgermq_messages_in_total[{at.lately}]{when}))"
+
+    yield Alert(
+        "SendsRefused", "critical", "2m", "/cluster", f"sum by (cluster, broker) (rate(ledgermq_sends_refused_total[{at.moment}])) > 0",
+        (f"{BROKER} refuses messages", "The producers' error says why: a full disk, no permission to write, overload, or a bad message."),
+        (f"{BROKER} 正在拒绝消息", "生产者收到的错误会说明原因：磁盘已满、没有写权限、过载或消息不合法。"))
+    yield Alert(
+        "SendSlow", "warning", "5m", "/cluster",
+        f"histogram_quantile(0.99, sum by (cluster, broker, le) (rate(ledgermq_send_seconds_bucket[{at.lately}]))) > {at.send_s}",
+        ("A send to " + BROKER + " takes {{ $value | humanizeDuration }} (p99)",
+         "A send waits for the disks of a majority. Compare the replicas' sync times, then look at the network between them."),
+        (BROKER + " 发送耗时 {{ $value | humanizeDuration }}（p99）", "发送需要等待多数副本刷盘。先比较各副本的刷盘耗时，再检查副本之间的网络。"))
+    yield Alert(
+        "IntakeDropped", "warning", "10m", "/topics", f"{intake()} < {at.intake_share} * ({intake(f' offset {at.day}')} > {at.intake_least})",
+        (f"{BROKER} takes in far less than yesterday at this time", "See which topics have gone quiet, and whether their producers run."),
+        (f"{BROKER} 的写入量远低于昨天同一时间", "查看哪些主题没有了流量，以及它们的生产者是否在运行。"))
+
+
+def alerts(at=Limits()):
+    return [*replica_alerts(at), *consumer_alerts(at), *disk_alerts(at), *producer_alerts(at)]
+
+
+def exporter_names(at=Limits()):
+    """{rocketmq-exporter's name: how it follows from ours}"""
+
+    def per_topic(expr):
+        return f"sum by (cluster, broker, topic) ({expr})"
+
+    def per_group(expr, by="cluster, broker, topic, group"):
+        return f'sum by ({by}) (label_replace({expr}, "group", "$1", "consumer_group", "(.*)"))'
+
+    def rate(name):
+        return f"rate({name}[{at.moment}])"
+
+    def lag(is_retry):
+        return per_group(f'rocketmq_consumer_lag_messages{{is_retry="{is_retry}"}}', "cluster, topic, group")
+
+    return {
+        "rocketmq_broker_tps": f"sum by (cluster, broker) ({rate('ledgermq_messages_in_total')})",
+        "rocketmq_broker_qps": f"sum by (cluster, broker) ({rate('ledgermq_messages_out_total')})",
+        "rocketmq_producer_tps": per_topic(rate("rocketmq_messages_in_total")),
+        "rocketmq_producer_message_size": per_topic(rate("rocketmq_throughput_in_total")),
+        "rocketmq_producer_offset": per_topic('ledgermq_topic_end_offset{topic!~"%(RETRY|DLQ)%.*"}'),
+        "rocketmq_topic_retry_offset": per_topic('ledgermq_topic_end_offset{topic=~"%RETRY%.*"}'),
+        "rocketmq_topic_dlq_offset": per_group("rocketmq_send_to_dlq_messages_total"),
+        "rocketmq_consumer_tps": per_group(rate("rocketmq_messages_out_total")),
+        "rocketmq_consumer_message_size": per_group(rate("rocketmq_throughput_out_total")),
+        "rocketmq_consumer_offset": per_group("ledgermq_group_offset"),
+        "rocketmq_group_diff": lag("false"),
+        "rocketmq_group_retrydiff": lag("true"),
+        "rocketmq_message_accumulation": lag("false"),
+        "rocketmq_group_get_latency_by_storetime": per_group("rocketmq_consumer_lag_latency_milliseconds"),
+        "rocketmq_brokeruntime_commitlog_disk_ratio": "ledgermq_disk_used_bytes / ledgermq_disk_bytes",
+        "rocketmq_brokeruntime_commitlogdir_capacity_free": "ledgermq_disk_free_bytes",
+        "rocketmq_brokeruntime_commitlogdir_capacity_total": "ledgermq_disk_bytes",
+    }
+
+
+def quoted(text):
+    return "'" + text.replace("'", "''") + "'"
+
+
+def alerts_file(rules):
+    return HEAD + "groups:\n  - name: ledgermq\n    rules:" + "".join(f"""
+      - alert: {a.name}
+        expr: {quoted(a.expr)}
+        for: {a.wait}
+        labels: {{severity: {a.severity}}}
+        annotations:
+          summary: {quoted(a.en[0])}
+          description: {quoted(a.en[1])}
+          summary_zh: {quoted(a.zh[0])}
+          description_zh: {quoted(a.zh[1])}
+          console: {quoted(CONSOLE + a.page)}
+""" for a in rules)
+
+
+def exporter_file(names):
+    """The exporter's own board selects by the labels Env and Cluster."""
+    return HEAD + "groups:\n  - name: rocketmq-exporter\n    rules:" + "".join(f"""
+      - record: {name}
+        expr: 'label_replace({expr}, "Cluster", "$1", "cluster", "(.*)")'
+        labels: {{Env: ledgermq}}
+""" for name, expr in names.items())
+
+
+def files():
+    return {"ledgermq.rules.yml": alerts_file(alerts()), "exporter.rules.yml": exporter_file(exporter_names())}
+
+
+if __name__ == "__main__":
+    for file_name, content in files().items():
+        with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), file_name), "w", encoding="utf-8") as f:
+            f.write(content)
