@@ -1,6 +1,6 @@
 /*
  * listen.h - a listening TCP socket with the settings and the error texts all our doors share. Used by
- * listener.c and http.c.
+ * listener.c and http_server.c.
  */
 #ifndef COMMON_LISTEN_H
 #define COMMON_LISTEN_H
