@@ -34,11 +34,14 @@ endif
 # Packages are installed before anything is compiled, for all goals at once: sudo may ask for a password, and whoever
 # typed `make check` is still there then.
 PACKAGES := build
-ifneq ($(filter check check-lint check-system check-clients chaos fuzz bench,$(MAKECMDGOALS)),)
+ifneq ($(filter check check-lint check-system check-console check-clients chaos fuzz bench,$(MAKECMDGOALS)),)
 PACKAGES += check
 endif
 ifneq ($(filter check-clients,$(MAKECMDGOALS)),)
 PACKAGES += clients
+endif
+ifneq ($(filter check-console,$(MAKECMDGOALS)),)
+PACKAGES += console
 endif
 ifneq ($(filter demo-orders demo-scores,$(MAKECMDGOALS)),)
 PACKAGES += demo
@@ -72,7 +75,7 @@ endif
 
 ALL_CPPFLAGS := -I. -I$(B)/gen -D_GNU_SOURCE -DLEDGERMQ_VERSION='"$(PACKAGE_VERSION)"' \
   $(sort $(EVENT_CFLAGS) $(PROTOBUF_C_CFLAGS) $(LMDB_CFLAGS) $(ZLIB_CFLAGS) $(LZ4_CFLAGS) \
-  $(ZSTD_CFLAGS)) $(CPPFLAGS)
+  $(ZSTD_CFLAGS) $(CRYPT_CFLAGS)) $(CPPFLAGS)
 ALL_CFLAGS   := -std=c11 -pthread $(WARNINGS) -fno-omit-frame-pointer -fstack-protector-strong \
   $(CFLAGS) $(flavour_$(FLAVOUR))
 ALL_LDFLAGS  := -pthread -Wl,--as-needed $(flavour_$(FLAVOUR)) $(link_$(FLAVOUR)) $(LDFLAGS)
@@ -99,7 +102,7 @@ $(B)/flags: FORCE
 # ---- Rooms -------------------------------------------------------------------------------------------------
 ROOMS :=
 include $(wildcard proto/room.mk common/room.mk dledger/*/room.mk dledger/room.mk broker/*/room.mk broker/room.mk \
-  nameserver/room.mk client/room.mk client/admin/room.mk tools/room.mk)
+  nameserver/room.mk client/room.mk client/admin/room.mk tools/room.mk console/room.mk)
 
 # $(call archives,rooms) and $(call syslibs,rooms): what a program made of these rooms is linked with.
 archives = $(foreach r,$1,$(B)/lib/$($r_ARCHIVE))
@@ -153,6 +156,7 @@ $(call program,bin/$1,$(2:%.c=$(B)/obj/%.o),$3)
 endef
 $(if $(wildcard nameserver/main.c),$(eval $(call installed,mqnamesrv,nameserver/main.c,$(call with_below,nameserver))))
 $(if $(wildcard broker/main.c),$(eval $(call installed,mqbroker,broker/main.c,$(BROKER_ROOMS))))
+$(eval $(call installed,mqconsole,console/main.c,$(call with_below,console)))
 $(foreach t,$(TOOLS),$(eval $(call installed,$t,$(wildcard tools/$t.c tools/$t_*.c tools/$t/*.c),$(call with_below,tools))))
 
 # ---- The client library, for others ------------------------------------------------------------------------
@@ -294,6 +298,8 @@ FUZZ_SECONDS    ?= 60
 CHAOS_SECONDS   ?= 60
 # Those with a number. bare-debian.sh needs a quarter of an hour and Debian's packages: .ci/run runs it.
 SYSTEM_TESTS    := $(sort $(wildcard tests/system/[0-9]*.sh tests/system/[0-9]*.py))
+# The programs there; what they import is not executable.
+CONSOLE_TESTS    = $(sort $(shell find tests/console -maxdepth 1 -type f -perm -u+x))
 LINTS           := $(sort $(wildcard tests/lint/check-*.sh tests/lint/check-*.py))
 
 RUN       := tests/run.sh
@@ -305,7 +311,7 @@ run_system = $(RUN) system $(SYSTEM_TESTS)
 begin      = @rm -f $(RESULTS)
 total      = $(RUN) --total
 
-.PHONY: all tests help packages check check-unit check-scenario check-lint check-sim check-system check-clients
+.PHONY: all tests help packages check check-unit check-scenario check-lint check-sim check-system check-console check-clients
 .PHONY: sim sim-long chaos bench demo demo-orders demo-scores fuzz format install install-system deb python uninstall clean distclean
 
 ifeq ($(FLAVOUR),fuzz)
@@ -339,6 +345,10 @@ check-sim: $(SIM) ## SIM_CHECK_COUNT=1000 seeds of SIM_SECONDS=60 simulated seco
 check-system: all $(TRACED) $(EXAMPLES) packages ## real processes, tests/system
 	$(begin)
 	@$(run_system); $(total)
+
+check-console: all $(TRACED) $(EXAMPLES) packages ## tests/console: with a browser, Prometheus and the API's description
+	$(begin)
+	@$(RUN) system $(CONSOLE_TESTS); $(total)
 
 check-clients: all $(TRACED) packages ## unmodified RocketMQ clients against a three-replica cluster
 	deploy/check-clients.sh

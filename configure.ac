@@ -45,6 +45,7 @@ NEED_PKG([LMDB], [lmdb >= 0.9.22])
 NEED_PKG([ZLIB], [zlib])
 NEED_PKG([LZ4], [liblz4 >= 1.9])
 NEED_PKG([ZSTD], [libzstd >= 1.4])
+NEED_PKG([CRYPT], [libxcrypt >= 4.1])
 NEED_PKG([CHECK], [check >= 0.12])
 
 dnl Older libdeflate packages carry no .pc file, and uthash is a header only: both are asked by compiling.
@@ -60,6 +61,15 @@ AC_LINK_IFELSE([AC_LANG_PROGRAM([[#include <libdeflate.h>]], [[return (int)libde
 LIBS=$lmq_save_LIBS
 AC_CHECK_HEADER([uthash.h], [],
   [AC_MSG_ERROR([uthash.h not found; "deploy/install-deps.sh build" installs it on Debian])])
+
+dnl The console draws its curves with dygraphs, which is put into the program.
+AC_ARG_WITH([dygraphs], [AS_HELP_STRING([--with-dygraphs=DIR], [where dygraph.min.js and dygraph.min.css are])],
+  [DYGRAPHS=$withval], [DYGRAPHS=/usr/share/javascript/dygraphs])
+AC_SUBST([DYGRAPHS])
+AC_MSG_CHECKING([for dygraphs])
+AS_IF([test -r "$DYGRAPHS/dygraph.min.js" && test -r "$DYGRAPHS/dygraph.min.css"], [AC_MSG_RESULT([$DYGRAPHS])],
+  [AC_MSG_RESULT([no])
+   AC_MSG_ERROR([dygraphs not found in $DYGRAPHS; "deploy/install-deps.sh build" installs it on Debian, or say --with-dygraphs=DIR])])
 
 dnl Only a program in client/examples calls SQLite: without the library all else is built.
 AC_ARG_VAR([SQLITE_LIBS], [linker flags for SQLite])

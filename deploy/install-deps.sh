@@ -5,12 +5,12 @@
 #
 # Groups: build (make), check (make check, fuzz and chaos as well), demo (make demo-orders, demo-scores), clients
 # (make check-clients), image (deploy/compose/Dockerfile), deb (make deb), engine and bare (tests/system/containers.sh and
-# bare-debian.sh). Default: build.
+# bare-debian.sh), console (make check-console). Default: build.
 # A thing is looked for by using it - the command, the header, the pkg-config module - not by asking dpkg, so that
 # a Java, Go or Node.js from somewhere else on PATH is respected. If nothing is missing, nothing is done.
 set -eu
 
-# group  package  how to see that it is there: command / pkg-config module / header / a function below
+# group  package  how to see that it is there: command / pkg-config module / header / file / module of Debian's Python / a function below
 table='
 build    gcc                    cmd gcc
 build    libc6-dev              hdr stdio.h
@@ -29,6 +29,8 @@ build    liblz4-dev             pc  liblz4
 build    libzstd-dev            pc  libzstd
 build    libdeflate-dev         hdr libdeflate.h
 build    uthash-dev             hdr uthash.h
+build    libcrypt-dev           pc  libxcrypt
+build    libjs-dygraphs         file /usr/share/javascript/dygraphs/dygraph.min.js
 check    clang                  cmd clang
 check    libclang-rt-dev        has libfuzzer
 check    clang-format-19        cmd clang-format-19
@@ -40,6 +42,14 @@ check    iproute2               cmd ip
 check    nftables               cmd nft
 check    e2fsprogs              cmd mkfs.ext4
 check    libsqlite3-dev         hdr sqlite3.h
+console  chromium-driver        cmd chromedriver
+console  chromium-headless-shell cmd chromium-headless-shell
+console  python3-selenium       py  selenium
+console  python3-yaml           py  yaml
+console  python3-jsonschema     py  jsonschema
+console  prometheus             cmd prometheus
+console  fonts-inter            file /usr/share/fonts/opentype/inter
+console  fonts-noto-cjk         file /usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc
 demo     libsqlite3-dev         hdr sqlite3.h
 clients  curl                   cmd curl
 clients  default-jdk-headless   cmd javac
@@ -74,6 +84,8 @@ present()
     cmd) command -v "$2" >/dev/null ;;
     pc) command -v pkg-config >/dev/null && pkg-config --exists "$2" ;;
     hdr) test -e "/usr/include/$2" || test -e "/usr/local/include/$2" ;;
+    file) test -e "$2" ;;
+    py) /usr/bin/python3 -c "import $2" 2>/dev/null ;;
     has) "has_$2" ;;
     esac
 }
@@ -88,9 +100,9 @@ fi
 missing=
 for group; do
     case $group in
-    build | check | demo | clients | image | deb | engine | bare) ;;
+    build | check | console | demo | clients | image | deb | engine | bare) ;;
     *)
-        echo "install-deps: unknown group \"$group\"; there are: build check demo clients image deb engine bare" >&2
+        echo "install-deps: unknown group \"$group\"; there are: build check console demo clients image deb engine bare" >&2
         exit 2
         ;;
     esac

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/admin/seats.h"
+#include "common/clock.h"
 #include "common/codes.h"
 #include "common/mem.h"
 
@@ -13,7 +15,9 @@
 struct asker {
     struct loop *loop;
     uint32_t timeout_ms;
-    ask_filter *passes; /* NULL: all do */
+    uint64_t end_ms;
+    struct seats *seats; /* NULL: none is needed */
+    ask_filter *passes;  /* NULL: all do */
     void *passes_arg;
     uint32_t count;
     struct caller *callers[ASK_ADDRESSES_MAX];
@@ -30,6 +34,7 @@ struct asker *asker_new(struct loop *loop)
     struct asker *a = mem_new(1, sizeof *a);
     a->loop = loop;
     a->timeout_ms = ASK_TIMEOUT_MS;
+    a->end_ms = UINT64_MAX;
     return a;
 }
 
@@ -45,6 +50,12 @@ void asker_free(struct asker *a)
 void asker_wait_for(struct asker *a, uint32_t timeout_ms)
 {
     a->timeout_ms = timeout_ms;
+}
+
+void asker_limit(struct asker *a, uint64_t end_ms, struct seats *seats)
+{
+    a->end_ms = end_ms;
+    a->seats = seats;
 }
 
 struct loop *asker_loop(struct asker *a)
@@ -152,12 +163,21 @@ int ask(struct asker *a, const char *address, struct remoting_out *out, const vo
         answer->body = buf_copy("{}", 2);
         return 0;
     }
-    caller_send(c, out, body, body_len, a->timeout_ms, on_answer, &q);
+    uint64_t now_ms = clock_mono_ms();
+    if (now_ms >= a->end_ms)
+        return err_set(err, ERR_TIMEOUT, "no time was left to ask %s", address);
+    uint32_t timeout_ms = a->end_ms - now_ms < a->timeout_ms ? (uint32_t)(a->end_ms - now_ms) : a->timeout_ms;
+    struct seat seat;
+    if (a->seats && !seats_take(a->seats, &seat, address))
+        return err_set(err, ERR_TIMEOUT, "%s has not answered earlier questions yet", address);
+    caller_send(c, out, body, body_len, timeout_ms, on_answer, &q);
     /* Connections write at the end of a turn: the first one must not wait for anything. */
     for (uint32_t wait_ms = 0; !q.done; wait_ms = ASK_TURN_MS)
         loop_turn(a->loop, wait_ms);
+    if (a->seats)
+        seats_leave(a->seats, &seat);
     if (q.err == ERR_TIMEOUT)
-        return err_set(err, q.err, "no answer from %s within %u ms", address, a->timeout_ms);
+        return err_set(err, q.err, "no answer from %s within %u ms", address, timeout_ms);
     if (q.err != 0)
         return err_set(err, q.err, "cannot reach %s: %s", address,
                        q.err == ERR_CLOSED ? caller_why(c) : err_text(q.err));

@@ -1,0 +1,11 @@
+/* health.h - how the console itself is doing, for Prometheus and for whoever starts it. Nothing of the cluster is told. */
+#ifndef CONSOLE_API_HEALTH_H
+#define CONSOLE_API_HEALTH_H
+
+#include "console/http/request.h"
+
+request_step health_ready, health_metrics;
+
+uint64_t health_resident_bytes(void); /* 0: the system does not tell */
+
+#endif

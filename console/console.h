@@ -1,0 +1,16 @@
+/* console.h - the parts of a running mqconsole. main.c makes them; steps on the loop reach them by rq->console. */
+#ifndef CONSOLE_CONSOLE_H
+#define CONSOLE_CONSOLE_H
+
+#include "common/loop.h"
+#include "console/settings.h"
+
+struct console {
+    const struct settings *settings;
+    struct loop *loop;
+    uint64_t started_wall_ms;
+    struct logins *logins;
+    struct server *server;
+};
+
+#endif

@@ -1,0 +1,172 @@
+/* users.c - see users.h. */
+#include "console/http/users.h"
+
+#include <crypt.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base64.h"
+#include "common/mem.h"
+
+/* ---- secrets ---- */
+
+void secret_draw(char out[SECRET_CHARS + 1])
+{
+    uint8_t bytes[16];
+    _Static_assert(BASE64_CHARS(sizeof bytes) == SECRET_CHARS, "a secret is these bytes as text");
+    ENSURE(getentropy(bytes, sizeof bytes) == 0);
+    base64_write(bytes, sizeof bytes, out);
+}
+
+bool secret_equals(struct str a, struct str b)
+{
+    volatile uint8_t difference = a.len != b.len;
+    for (size_t i = 0; i < a.len && i < b.len; i++)
+        difference |= (uint8_t)(a.p[i] ^ b.p[i]);
+    return difference == 0;
+}
+
+/* With the method and salt of the hash `like`; if that is no hash, with the system's best method and a new salt. */
+static bool hash_password(const char *password, const char *like, char out[USER_HASH_MAX])
+{
+    char salt[CRYPT_GENSALT_OUTPUT_SIZE];
+    if (like[0] != '$')
+        like = crypt_gensalt_rn(NULL, 0, NULL, 0, salt, sizeof salt);
+    struct crypt_data work = {0};
+    const char *hash = like ? crypt_rn(password, like, &work, sizeof work) : NULL;
+    return hash && str_copy(str_of(hash), out, USER_HASH_MAX);
+}
+
+bool users_password_fits(const char *hash, struct str password)
+{
+    char text[PASSWORD_MAX_BYTES + 1], again[USER_HASH_MAX];
+    return str_copy(password, text, sizeof text) && hash_password(text, hash, again) &&
+           secret_equals(str_of(hash), str_of(again));
+}
+
+/* ---- reading ---- */
+
+const struct user *users_find(const struct users *users, struct str name)
+{
+    for (uint32_t i = 0; i < users->count; i++)
+        if (str_is(name, users->at[i].name))
+            return &users->at[i];
+    return NULL;
+}
+
+int users_check_name(struct str name, struct err *err)
+{
+    bool good = name.len > 0 && name.len < USER_NAME_MAX;
+    for (size_t i = 0; good && i < name.len; i++)
+        good = (uint8_t)name.p[i] > ' ' && !strchr(":#\"", name.p[i]);
+    return good ? 0
+                : err_set(err, ERR_INVALID, "a user's name has 1 to %u bytes, and no blank, :, # or \"",
+                          USER_NAME_MAX - 1);
+}
+
+static int add_line(struct users *users, char *line, struct err *err)
+{
+    struct str name = str_of(strsep(&line, ":"));
+    struct user user = {.role = role_named(str_of(strsep(&line, ":")))};
+    if (!line || user.role == ROLE_NONE || !str_copy(str_trim(str_of(line)), user.hash, sizeof user.hash))
+        return err_set(err, ERR_INVALID, "not name:role:hash with the role viewer, operator or admin");
+    if (users_check_name(name, err) != 0)
+        return err->code;
+    memcpy(user.name, name.p, name.len);
+    if (users_find(users, name))
+        return err_set(err, ERR_INVALID, "%s has a line already", user.name);
+    if (users->count == USERS_MAX)
+        return err_set(err, ERR_INVALID, "more than %u users", USERS_MAX);
+    users->at = mem_grow(users->at, users->count, &users->cap, sizeof user);
+    users->at[users->count++] = user;
+    return 0;
+}
+
+static int file_failed(const char *verb, const char *path, struct err *err)
+{
+    return err_set(err, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "cannot %s %s: %s", verb, path,
+                   strerror(errno));
+}
+
+int users_read(const char *path, struct users *out, struct err *err)
+{
+    *out = (struct users){0};
+    FILE *file = fopen(path, "re");
+    if (!file)
+        return file_failed("read", path, err);
+    int rc = 0;
+    char *line = NULL;
+    size_t size = 0;
+    for (uint32_t number = 1; getline(&line, &size, file) > 0; number++)
+        if (line[0] != '#' && str_trim(str_of(line)).len > 0 && add_line(out, line, err) != 0)
+            rc = err_set(err, ERR_INVALID, "%s, line %u: %s", path, number, err->text);
+    if (ferror(file))
+        rc = file_failed("read", path, err);
+    free(line);
+    fclose(file);
+    return rc;
+}
+
+/* ---- writing ---- */
+
+/* The new file gets the owner of the old one: after `sudo mqconsole user` the daemon must still be able to read it. */
+static bool copy_others(const char *path, const char *name, int fd, bool *found)
+{
+    FILE *old = fopen(path, "re");
+    if (!old)
+        return errno == ENOENT;
+    struct stat st;
+    bool good = fstat(fileno(old), &st) == 0 && fchown(fd, st.st_uid, st.st_gid) == 0 &&
+                fchmod(fd, st.st_mode & 0777) == 0;
+    char *line = NULL;
+    size_t size = 0;
+    while (good && getline(&line, &size, old) > 0)
+        if (str_is((struct str){line, strcspn(line, ":")}, name))
+            *found = true;
+        else
+            good = dprintf(fd, "%.*s\n", (int)strcspn(line, "\n"), line) > 0;
+    good = good && !ferror(old);
+    free(line);
+    fclose(old);
+    return good;
+}
+
+static int replace_line(const char *path, const char *name, enum role role, const char *hash, struct err *err)
+{
+    char next[PATH_MAX];
+    snprintf(next, sizeof next, "%s.XXXXXX", path);
+    int fd = mkostemp(next, O_CLOEXEC);
+    if (fd < 0)
+        return file_failed("write beside", path, err);
+    bool found = false;
+    bool written = copy_others(path, name, fd, &found) &&
+                   (role == ROLE_NONE || dprintf(fd, "%s:%s:%s\n", name, role_name(role), hash) > 0);
+    int rc = 0;
+    if (written && role == ROLE_NONE && !found)
+        rc = err_set(err, ERR_NOT_FOUND, "there is no user %s in %s", name, path);
+    else if (!written || fsync(fd) != 0 || rename(next, path) != 0)
+        rc = file_failed("write", path, err);
+    close(fd);
+    if (rc != 0)
+        unlink(next);
+    return rc;
+}
+
+int users_put(const char *path, const char *name, enum role role, const char *password, struct err *err)
+{
+    if (users_check_name(str_of(name), err) != 0)
+        return err->code;
+    if (role == ROLE_NONE)
+        return replace_line(path, name, role, "", err);
+    if (strlen(password) < PASSWORD_MIN_BYTES || strlen(password) > PASSWORD_MAX_BYTES)
+        return err_set(err, ERR_INVALID, "a password has %u to %u bytes", PASSWORD_MIN_BYTES,
+                       PASSWORD_MAX_BYTES);
+    char hash[USER_HASH_MAX];
+    if (!hash_password(password, "", hash))
+        return err_set(err, ERR_IO, "cannot hash the password: %s", strerror(errno));
+    return replace_line(path, name, role, hash, err);
+}

@@ -1,0 +1,115 @@
+/* main.c - mqconsole: options and settings, then either the daemon or a change of the users file. */
+#include <errno.h>
+#include <malloc.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include "common/clock.h"
+#include "common/daemon.h"
+#include "common/log.h"
+#include "console/console.h"
+#include "console/http/server.h"
+#include "console/routes.h"
+
+#define OWN_MAPPING_BYTES (256 * 1024)
+
+static const char usage[] =
+    "usage: mqconsole [-c console.conf] [-n host:port;...] [-D key=value]... [-p] [-h] [-v]\n"
+    "       mqconsole user NAME viewer|operator|admin|none [-c console.conf] [-D key=value]...\n"
+    "  -c FILE   settings, key=value\n"
+    "  -n LIST   the nameservers; without it: the setting namesrvAddr, or NAMESRV_ADDR\n"
+    "  -D K=V    one setting, over the file\n"
+    "  -p        print every setting with value, default and meaning, and end\n"
+    "  -h, --help, -v, --version\n"
+    "  user      add or change a user, with the password from standard input; none removes the user\n";
+
+/* ---- users ---- */
+
+static int change_user(const struct settings *s, const char *name, const char *role_text, struct err *err)
+{
+    enum role role = role_named(str_of(role_text));
+    if (strcmp(role_name(role), role_text) != 0)
+        return err_set(err, ERR_INVALID, "the role \"%s\" is not viewer, operator, admin or none", role_text);
+    if (role == ROLE_NONE)
+        return users_put(s->users_file, name, role, "", err);
+    char line[PASSWORD_MAX_BYTES + 2];
+    char *password = isatty(STDIN_FILENO) ? getpass("password: ") : fgets(line, sizeof line, stdin);
+    return users_put(s->users_file, name, role, password ? strsep(&password, "\r\n") : "", err);
+}
+
+static int make_first_user(const struct settings *s, struct err *err)
+{
+    if (access(s->users_file, F_OK) == 0 || errno != ENOENT)
+        return 0;
+    char password[SECRET_CHARS + 1];
+    secret_draw(password);
+    int rc = users_put(s->users_file, "admin", ROLE_ADMIN, password, err);
+    if (rc == 0)
+        fprintf(stderr, "mqconsole: made %s. This is shown once: user admin, password %s\n", s->users_file,
+                password);
+    return rc;
+}
+
+/* ---- the daemon ---- */
+
+static int open_parts(struct console *c, struct err *err)
+{
+    int rc = logins_open(c->loop, c->settings, &c->logins, err);
+    if (rc != 0)
+        return rc;
+    struct server_parts parts = {c->loop, c->settings, c->logins, routes_api, routes_probes, c};
+    return server_open(&parts, &c->server, err);
+}
+
+/* The server goes first: its last requests still use the others. A part that was not opened is NULL. */
+static void close_parts(struct console *c)
+{
+    server_close(c->server);
+    logins_close(c->logins);
+}
+
+static void on_signal(void *loop)
+{
+    loop_stop(loop);
+}
+
+static int serve(const struct settings *s, struct err *err)
+{
+    /* Left alone, glibc lets each worker keep as much as its largest request ever needed. */
+    mallopt(M_ARENA_MAX, 2);
+    mallopt(M_MMAP_THRESHOLD, OWN_MAPPING_BYTES);
+    struct console c = {.settings = s, .loop = loop_new(), .started_wall_ms = clock_wall_ms()};
+    loop_on_signal(c.loop, SIGTERM, on_signal, c.loop);
+    loop_on_signal(c.loop, SIGINT, on_signal, c.loop);
+    int rc = make_first_user(s, err);
+    if (rc == 0)
+        rc = open_parts(&c, err);
+    if (rc == 0) {
+        LOG_INFO("console started", "version=" LEDGERMQ_VERSION " host=%s port=%d nameservers=%s",
+                 s->listen_host ? s->listen_host : "*", (int)s->listen_port, s->namesrv_addr);
+        loop_run(c.loop);
+    }
+    close_parts(&c);
+    loop_free(c.loop);
+    return rc;
+}
+
+int main(int argc, char **argv)
+{
+    int verb_words = argc > 3 && strcmp(argv[1], "user") == 0 ? 3 : 0;
+    struct settings settings = {0};
+    struct conf conf;
+    conf_init(&conf, settings_rows, settings_row_count, &settings);
+    int status = daemon_start("mqconsole", usage, argc - verb_words, argv + verb_words, &conf, "namesrvAddr");
+    if (status == DAEMON_GO_ON) {
+        struct err err;
+        int rc = settings_complete(&settings, &err);
+        if (rc == 0)
+            rc = verb_words > 0 ? change_user(&settings, argv[2], argv[3], &err) : serve(&settings, &err);
+        if (rc != 0)
+            fprintf(stderr, "mqconsole: %s\n", err.text);
+        status = rc != 0;
+    }
+    conf_release(&conf);
+    return status;
+}

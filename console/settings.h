@@ -1,0 +1,35 @@
+/* settings.h - every setting of mqconsole. The table in settings.c is the documentation (`mqconsole -p`). */
+#ifndef CONSOLE_SETTINGS_H
+#define CONSOLE_SETTINGS_H
+
+#include "client/admin/ask.h"
+#include "common/conf.h"
+
+struct settings {
+    char *namesrv_addr;
+    struct addresses namesrv; /* the same, taken apart */
+    char *listen_host;
+    int64_t listen_port;
+    char *data_dir; /* exists once the console runs */
+    char *web_dir, *other_consoles;
+    int64_t conns_max, idle_ms, request_timeout_ms;
+
+    /* who may do what */
+    char *users_file, *allowed_hosts, *trusted_proxies, *proxy_user_header;
+    int64_t proxy_role; /* enum role */
+    int64_t session_ms, lockout_ms;
+    bool read_only, viewer_sees_bodies;
+};
+
+extern const struct conf_row settings_rows[];
+extern const uint32_t settings_row_count;
+
+/* Fills in what follows from other settings, and makes dataDir. The error names the setting. */
+int settings_complete(struct settings *s, struct err *err) MUSTCHECK;
+/* Takes the first item off a list "a;b;c". False when none is left. */
+bool settings_next(struct str *list, struct str *item);
+/* An item of trustedProxies, and one of otherConsoles. False when it has another form. */
+bool settings_address(struct str text, union addr *out);
+bool settings_link(struct str item, struct str *name, struct str *url);
+
+#endif
