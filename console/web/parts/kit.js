@@ -104,10 +104,15 @@ export function tabs(list) {
     ];
 }
 
-/** One of a few options, each [value, text], side by side. */
+/** One of a few options, each [value, text, refused], side by side. */
 export function choice(options, chosen, choose) {
-    return h('.choice', {role: 'group'}, options.map(([value, text]) =>
-        h('button', {type: 'button', 'aria-pressed': String(value === chosen), onclick: () => choose(value)}, text)));
+    return h('.choice', {role: 'group'}, options.map(([value, text, refused]) => h('button', {
+        type: 'button',
+        title: refused,
+        'aria-pressed': String(value === chosen),
+        'aria-disabled': Boolean(refused),
+        onclick: !refused && (() => choose(value)),
+    }, text)));
 }
 
 /** A field whose text is the value `parameter` of the address. */

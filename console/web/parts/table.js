@@ -5,11 +5,11 @@
 //     id,                  unique on the page; the address has `ID.sort` (with a source: `sort`)
 //     rows | source,       all rows, or [path, parameters] of a list of the API
 //     key(row), columns,
-//     title, beside, actions, empty, footer, sort: '-lag', command: 'mqadmin ...', bare: true for no card,
+//     title, beside, actions, above(list), empty, footer, sort: '-lag', command: 'mqadmin ...', bare: true for no card,
 //     href(row) | open(row),   for a click and for Enter
 //     tone(row), selection(rows): the buttons for the ticked rows
 // })
-// A column is {field, title, hint, number: format, cell(row), text(row), value(row), grow, minor, sortable: false}.
+// A column is {field, title, hint, number: format, cell(row, rows), text(row), value(row), grow, minor, sortable: false}.
 // `number` aligns right; `grow` takes the spare width and cuts long text; `minor` is left out in narrow windows;
 // `value` (default: row[field]) is sorted by and copied, unless there is `text`.
 
@@ -44,7 +44,7 @@ export function table(options) {
     const actions = [selectionBar(view, answer.data), view.actions, copying];
     const footer = view.footer ?? (view.source && answer.data?.total > 0 && t('table.rows', {n: answer.data.total}));
     return card({key: view.id, title: view.title, beside: view.beside, actions, flush: true},
-        content, footer && h('footer', footer));
+        answer.data && view.above?.(answer.data), content, footer && h('footer', footer));
 }
 
 function windowOf({id, source: [path, parameters], sort, state}) {
@@ -54,7 +54,8 @@ function windowOf({id, source: [path, parameters], sort, state}) {
         state.scroller?.scrollTo({top: 0});
     }
     const after = Math.max(0, Math.floor(state.top / WINDOW_STEP) - 1) * WINDOW_STEP;
-    return steady(id, live(withQuery(path, {...parameters, sort, after, limit: WINDOW_ROWS})));
+    const {data, error} = live(withQuery(path, {...parameters, sort, after, limit: WINDOW_ROWS}));
+    return steady(id, {data: data && {...data, after}, error});
 }
 
 // Unknown values come last in both directions.
@@ -76,8 +77,10 @@ function grid(view, {rows, after, total}) {
     const drawn = isLong ? Math.ceil(innerHeight / ROW_PX) + 2 * SPARE_ROWS : total;
     const first = Math.max(0, Math.min(view.state.top - SPARE_ROWS, total - drawn));
     const end = Math.min(total, first + drawn);
-    const lines = Array.from({length: end - first}, (_, step) => first + step).map(index =>
-        rows[index - after] ? line(view, rows[index - after], index) : h('tr.awaited', h('td', {colspan: 99})));
+    const lines = Array.from({length: end - first}, (_, step) => {
+        const row = rows[first + step - after];
+        return row ? line(view, row, first + step, rows) : h('tr.awaited', h('td', {colspan: view.columns.length}));
+    });
     const onscroll = ({currentTarget: scroller}) => {
         Object.assign(view.state, {scroller, top: Math.floor(scroller.scrollTop / ROW_PX)});
         redraw();
@@ -104,7 +107,7 @@ function columnHead({sort, sortName}, column) {
         ? h('button', {type: 'button', onclick}, label, order && icon(order === 'ascending' ? 'up' : 'down')) : label);
 }
 
-function line(view, row, index) {
+function line(view, row, index, rows) {
     const open = view.open ?? (view.href && (() => go(view.href(row))));
     const onclick = event => {
         if (!event.target.closest('a, button, input, .tick') && getSelection().isCollapsed)
@@ -118,11 +121,12 @@ function line(view, row, index) {
         onclick: open && onclick,
     },
     view.selection && h('td.tick', tick(view, [row], t('table.tick'))),
-    view.columns.map(column => h('td', {class: classesOf(column), 'data-field': column.field}, cell(column, row))));
+    view.columns.map(column =>
+        h('td', {class: classesOf(column), 'data-field': column.field}, cell(column, row, rows))));
 }
 
-function cell(column, row) {
-    const value = column.cell ? column.cell(row) : valueOf(column, row);
+function cell(column, row, rows) {
+    const value = column.cell ? column.cell(row, rows) : valueOf(column, row);
     if (value === null || value === undefined)
         return unknown(row.why);
     if (column.cell || !column.number)
