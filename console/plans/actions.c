@@ -1,0 +1,41 @@
+/* actions.c - see actions.h. */
+#include "console/plans/actions.h"
+
+#include "client/admin/plans/brokers.h"
+#include "client/admin/plans/definitions.h"
+#include "client/admin/plans/groups.h"
+#include "client/admin/plans/offsets.h"
+#include "client/admin/plans/topics.h"
+#include "client/admin/plans/undo.h"
+
+const struct action actions[] = {
+    {"createTopic", RISK_LOW, preview_create_topic},
+    {"changeTopic", RISK_MEDIUM, preview_change_topic},
+    {"deleteTopics", RISK_HIGH, preview_delete_topics},
+    {"importDefinitions", RISK_MEDIUM, preview_import_definitions},
+
+    {"skipBacklog", RISK_MEDIUM, preview_skip_backlog},
+    {"skipMessage", RISK_MEDIUM, preview_skip_message},
+    {"resetOffset", RISK_MEDIUM, preview_reset_offset},
+    {"setOffset", RISK_MEDIUM, preview_set_offset},
+    {"copyOffsets", RISK_MEDIUM, preview_copy_offsets},
+
+    {"pauseGroup", RISK_MEDIUM, preview_pause_group},
+    {"resumeGroup", RISK_MEDIUM, preview_resume_group},
+    {"deleteGroups", RISK_HIGH, preview_delete_groups},
+
+    {"handOver", RISK_LOW, preview_hand_over},
+    {"stopWriting", RISK_MEDIUM, preview_stop_writing},
+    {"resumeWriting", RISK_MEDIUM, preview_resume_writing},
+
+    {"undo", RISK_MEDIUM, preview_undo},
+    {0},
+};
+
+const struct action *action_named(struct str name)
+{
+    for (const struct action *a = actions; a->name; a++)
+        if (str_is(name, a->name))
+            return a;
+    return NULL;
+}

@@ -1,0 +1,105 @@
+// What each action of console/plans/actions.c asks for before its preview. An action without a form asks nothing.
+//
+// A form is {fields(args), read(values, args)}: the inputs, drawn again and again like a page, and the arguments that
+// their values make; without `read` each value is the argument of its name. Its comment names what the page gives.
+
+import {path} from './address.js';
+import {HOUR, parseTime, time} from './format.js';
+import {field, ready} from './kit.js';
+import {once} from './screen.js';
+import {h} from './view.js';
+import {hasWord, t} from './words.js';
+
+const QUEUES_MAX = 65536;
+const NEW_TOPIC = {readQueueNums: 8, writeQueueNums: 8, perm: 6, order: false, attributes: {}};
+
+const hintOf = name => hasWord(`hint.${name}`) && t(`hint.${name}`);
+const labelled = (name, control) => field(t(`arg.${name}`), control, hintOf(name));
+const input = (name, value, more) =>
+    labelled(name, h('input', {name, value, required: true, autocomplete: 'off', spellcheck: 'false', ...more}));
+const number = (name, value, more) => input(name, value, {type: 'number', min: 0, ...more});
+const queues = (name, value) => number(name, value, {min: 1, max: QUEUES_MAX});
+const check = (name, checked) => h('label.inline', h('input', {type: 'checkbox', name, checked}), t(`arg.${name}`));
+const pair = (...fields) => h('.form-pair', fields);
+const optional = {required: false};
+
+const select = (name, chosen, options) => labelled(name,
+    h('select', {name}, options.map(([value, text]) => h('option', {value, selected: value === chosen}, text))));
+
+const ATTRIBUTE = String.raw`\s*[^=,\s]+=[^=,]+`;
+
+function settingsFields({readQueueNums, writeQueueNums, perm, order, attributes}) {
+    const permissions = [...new Set([6, 4, 2, 0, perm])].map(value => [value, `${t(`perm.${value & 6}`)} (${value})`]);
+    return [
+        pair(queues('writeQueueNums', writeQueueNums), queues('readQueueNums', readQueueNums)),
+        select('perm', perm, permissions),
+        input('attributes', Object.entries(attributes).map(entry => entry.join('=')).join(', '),
+            {...optional, pattern: `${ATTRIBUTE}(,${ATTRIBUTE})*`}),
+        check('order', order),
+    ];
+}
+
+const settingsOf = values => ({
+    readQueueNums: Number(values.readQueueNums),
+    writeQueueNums: Number(values.writeQueueNums),
+    perm: Number(values.perm),
+    order: Boolean(values.order),
+    attributes: Object.fromEntries(values.attributes.split(',').filter(Boolean).map(text => text.trim().split('='))),
+});
+
+// Only what the user has touched: the brokers may differ in the rest, and the form shows the first one's.
+function changedSettings(values) {
+    const shown = JSON.parse(values.shown);
+    const differs = ([name, value]) => JSON.stringify(value) !== JSON.stringify(shown[name]);
+    return Object.fromEntries(Object.entries(settingsOf(values)).filter(differs));
+}
+
+const withSettings = (topic, draw) => ready(once(path`/definitions?topic=${topic}`), all => draw(all.topics[0].settings));
+
+export const FORMS = {
+    createTopic: {
+        fields: args => [input('topic', args.topic), settingsFields({...NEW_TOPIC, ...args.settings})],
+        read: values => ({topic: values.topic, settings: settingsOf(values)}),
+    },
+    changeTopic: {          // topic
+        fields: args => withSettings(args.topic, shown => [
+            settingsFields({...shown, ...args.settings}),
+            h('input', {type: 'hidden', name: 'shown', value: JSON.stringify(shown)}),
+        ]),
+        read: values => ({settings: changedSettings(values)}),
+    },
+    resizeTopic: {          // topic
+        fields: args => withSettings(args.topic, shown =>
+            [queues('queues', args.queues ?? shown.writeQueueNums), check('keepOrder', args.keepOrder)]),
+        read: values => ({queues: Number(values.queues), keepOrder: Boolean(values.keepOrder)}),
+    },
+    importDefinitions: {
+        fields: () => labelled('file', h('input', {type: 'file', name: 'file', accept: '.json', required: true})),
+        read: async ({file}) => ({definitions: JSON.parse(await file.text())}),
+    },
+    resetOffset: {          // group [topic]
+        fields: args => [
+            input('time', time(args.time ?? args.openedAt - HOUR), {type: 'datetime-local', step: 1}),
+            check('onlyBack', args.onlyBack),
+        ],
+        read: values => ({time: parseTime(values.time), onlyBack: Boolean(values.onlyBack)}),
+    },
+    setOffset: {            // group topic broker queueId [offset]
+        fields: args => number('offset', args.offset),
+    },
+    copyOffsets: {          // from or group, [topic]
+        fields: args => [input('from', args.from), input('to', args.group)],
+        read: ({from, to}) => ({from, group: to}),
+    },
+    relayTopic: {           // topic [group]
+        fields: args => [
+            pair(input('target', args.target ?? `${args.topic}-wide`), queues('queues', args.queues ?? 32)),
+            pair(input('relayed', args.group, optional), input('readers', args.readers, optional)),
+            pair(number('rate', args.rate ?? 0), input('key', args.key, optional)),
+        ],
+        read: ({relayed, ...values}) => ({...values, group: relayed}),
+    },
+    resumeRelay: {          // target [rate]
+        fields: args => number('rate', args.rate ?? 0),
+    },
+};

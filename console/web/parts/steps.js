@@ -1,0 +1,85 @@
+// What a plan will do or has done: its sums, its warnings, and a row for each step.
+
+import {count} from './format.js';
+import {badge, figures, name, notice} from './kit.js';
+import {table} from './table.js';
+import {h} from './view.js';
+import {hasWord, t} from './words.js';
+
+const TONES = {done: 'good', unchanged: 'plain', notTried: 'plain', refused: 'bad', unknown: 'warn', partial: 'warn'};
+const REMARKS = ['clientsOnline', 'differsNow', 'keepsOrder', 'retires', 'queueByQueue'];   // no danger in these
+const AFTERWARDS = ['differsNow', 'notReadBack', 'nameserverNotTold', 'keepsOrder', 'retires'];
+const NAMES = ['topic', 'group', 'broker'];
+
+// A step is still "planned" in the log when the console has ended while applying it.
+export function resultBadge(result) {
+    const known = result === 'planned' ? 'unknown' : result;
+    return badge(TONES[known], t(`result.${known}`));
+}
+
+const isObject = value => value?.constructor === Object;
+const flat = ({attributes, ...settings}) => ({...settings, ...attributes});
+const plain = value => isObject(value) ? JSON.stringify(value) : String(value);
+
+// Of settings, those that differ from the other side; of something that is made or deleted, the gist.
+function settingsText(step, value, other) {
+    if (!other && step.kind === 'topic')
+        return t('step.queues', {n: value.writeQueueNums});
+    if (!other && step.kind === 'group')
+        return t('step.exists');
+    const others = flat(other ?? {});
+    return Object.entries(flat(value)).filter(([key, own]) => plain(own) !== plain(others[key]))
+        .map(([key, own]) => `${key} ${plain(own)}`).join(', ') || t('step.rest');
+}
+
+function valueText(step, value, other) {
+    if (value === null)
+        return t('step.none');
+    if (isObject(value))
+        return settingsText(step, value, other);
+    if (step.kind === 'permission')
+        return t(`perm.${value & 6}`);
+    return typeof value === 'number' ? count(value) : hasWord(`phase.${value}`) ? t(`phase.${value}`) : String(value);
+}
+
+function columnsOf({steps, result}, shared) {
+    const any = field => steps.some(step => step[field] !== 0);
+    const number = steps.every(step => step.kind === 'offset');
+    const value = (field, other) => ({
+        field, title: t(`step.${field}`), number,
+        cell: step => field in step ? h('span.step-value', {class: step[field] === null && 'muted', title: plain(step[field] ?? '')},
+            valueText(step, step[field], step[other])) : null,
+    });
+    return [
+        ...NAMES.filter(field => !shared.includes(field) && steps.some(step => step[field]))
+            .map(field => ({field, title: t(`arg.${field}`), cell: step => name(step[field])})),
+        steps.some(step => step.queueId !== null)
+            && {field: 'queueId', title: t('arg.queueId'), number: true, cell: step => step.queueId ?? ''},
+        steps.some(step => step.before !== null) && value('before', 'after'),
+        value('after', 'before'),
+        steps.some(step => 'now' in step) && value('now', 'before'),
+        ...['skipped', 'repeated', 'messages'].filter(any).map(field => ({field, title: t(`step.${field}`), number: true})),
+        result !== 'planned' && {field: 'result', title: t('step.result'), cell: step => resultBadge(step.result)},
+    ].filter(Boolean).map(column => ({...column, sortable: false}));
+}
+
+function outcome({result, error}) {
+    return notice(TONES[result], h('strong', t(`outcome.${result}`)), error && h('p', error));
+}
+
+export function planBody(plan) {
+    const {steps, result} = plan;
+    const isApplied = result !== 'planned';
+    const shared = ['group', 'topic'].filter(field => steps[0]?.[field] && steps.every(step => step[field] === steps[0][field]));
+    const sums = [
+        ...shared.map(field => [t(`arg.${field}`), name(steps[0][field])]),
+        ...['skipped', 'repeated', 'messages'].filter(field => plan[field] > 0)
+            .map(field => [t(`step.${field}`), count(plan[field])]),
+    ];
+    return h('.stack.plan', {'data-result': result},
+        isApplied && outcome(plan),
+        sums.length > 0 && figures(sums),
+        plan.warnings.filter(code => !isApplied || AFTERWARDS.includes(code))
+            .map(code => notice(REMARKS.includes(code) ? 'info' : 'warn', t(`warning.${code}`))),
+        steps.length > 0 && h('.card', table({id: 'steps', bare: true, rows: steps, columns: columnsOf(plan, shared)})));
+}
