@@ -5,26 +5,25 @@
 #include "client/consuming.h"
 #include "common/codes.h"
 #include "common/json.h"
+#include "common/queue_key.h"
 
 #define TABLE_NODES_MAX  400000u /* 65,536 queues */
-#define QUEUE_NODES_MAX  16u
 #define STATUS_MAX_BYTES (8u << 20)
 
-/* `queue`: a MessageQueue. One that is not ours is another member's business. */
-static void reset_queue(struct lmq_consumer *c, const struct json *queue, int64_t offset)
+/* A queue that is not ours is another member's business. */
+static void reset_queue(struct lmq_consumer *c, const struct queue_key *q, int64_t offset)
 {
-    int64_t id = json_get_i64(queue, "queueId", -1);
     struct process_queue *pq;
     TAILQ_FOREACH(pq, &c->queues, link)
-        if (offset >= 0 && pq->id == id && str_is(json_get_str(queue, "brokerName"), pq->group->name) &&
-            str_is(json_get_str(queue, "topic"), pq->subscription->topic))
+        if (offset >= 0 && pq->id == (uint32_t)q->id && strcmp(q->broker, pq->group->name) == 0 &&
+            strcmp(q->topic, pq->subscription->topic) == 0)
             pq_seek(pq, offset);
 }
 
 /* The table has queues as its keys. RocketMQ sends a list instead when the operator says that the clients are C++. */
 static void reset_offsets(struct lmq_consumer *c, struct str body)
 {
-    struct json_doc *doc, *key;
+    struct json_doc *doc;
     struct err err;
     if (json_parse(body, TABLE_NODES_MAX, &doc, &err) != 0) {
         client_trouble(c->client, LMQ_IO, "a reset of offsets cannot be read: %s", err.text);
@@ -32,12 +31,9 @@ static void reset_offsets(struct lmq_consumer *c, struct str body)
     }
     const struct json *table = json_get(json_root(doc), "offsetTable");
     for (const struct json *row = table ? table->first : NULL; row; row = row->next) {
-        if (table->type == JSON_ARRAY) {
-            reset_queue(c, row, json_get_i64(row, "offset", -1));
-        } else if (json_parse(row->key, QUEUE_NODES_MAX, &key, &err) == 0) {
-            reset_queue(c, json_root(key), json_i64(row, -1));
-            json_free(key);
-        }
+        struct queue_key q;
+        if (queue_key_read(row, &q))
+            reset_queue(c, &q, json_i64(table->type == JSON_ARRAY ? json_get(row, "offset") : row, -1));
     }
     json_free(doc);
 }

@@ -6,6 +6,7 @@
 
 #include "client/consuming.h"
 #include "common/codes.h"
+#include "common/queue_key.h"
 
 #define REST_FAILED_MS 1000u
 
@@ -50,14 +51,7 @@ void pq_name(const struct process_queue *pq, lmq_queue *out)
 
 void pq_write_key(struct jw *w, const struct process_queue *pq)
 {
-    jw_key_object(w);
-    jw_key(w, "brokerName");
-    jw_cstr(w, pq->group->name);
-    jw_key(w, "queueId");
-    jw_i64(w, pq->id);
-    jw_key(w, "topic");
-    jw_cstr(w, pq->subscription->topic);
-    jw_end_key_object(w);
+    queue_key_write(w, str_of(pq->subscription->topic), str_of(pq->group->name), pq->id);
 }
 
 void pq_begin_request(const struct process_queue *pq, int32_t code, bool with_group, struct remoting_out *out)

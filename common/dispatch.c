@@ -11,7 +11,6 @@
 
 #include "common/codes.h"
 #include "common/log.h"
-#include "common/unsupported.h"
 
 #define DISPATCH_INDEX        ((int32_t)(sizeof(((struct dispatch *)0)->index) / sizeof(int16_t)))
 #define DISPATCH_NO_ROW       (-1)
@@ -86,7 +85,7 @@ static void handle(struct dispatch *d, struct request *req)
     const struct dispatch_row *row = row_of(d, cmd->code);
     if (!row) {
         d->unknown++;
-        const char *reason = unsupported_reason(cmd->code);
+        const char *reason = d->why_not ? d->why_not(cmd->code) : NULL;
         reply_code(&req->reply, RC_NOT_SUPPORTED, "request code %d not supported%s%s", cmd->code,
                    reason ? ": " : "", reason ? reason : "");
         return;

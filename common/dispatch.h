@@ -57,6 +57,8 @@ struct dispatch {
     void (*run)(struct request *req, const struct dispatch_row *row);
     /* Answers of clients to requests that we sent them, for example for their running state. NULL: dropped. */
     void (*on_response)(void *user, struct conn *conn, const struct remoting_cmd *cmd);
+    /* Words for the refusal of a code without a row. It may be NULL, and may return NULL. */
+    const char *(*why_not)(int32_t code);
     struct remoting_cmd scratch;
     int16_t index[1024]; /* row of each code below 1024; the few others are searched for */
     uint64_t requests, unknown, malformed;

@@ -10,6 +10,12 @@ static inline void jw_put_cstr(struct jw *w, const char *key, const char *value)
     jw_cstr(w, value);
 }
 
+static inline void jw_put_str(struct jw *w, const char *key, struct str value)
+{
+    jw_key(w, key);
+    jw_str(w, value);
+}
+
 static inline void jw_put_i64(struct jw *w, const char *key, int64_t value)
 {
     jw_key(w, key);

@@ -1,6 +1,6 @@
 /*
- * unsupported.h - why LedgerMQ refuses some of RocketMQ's requests, in words for an operator. dispatch.c adds them to
- * its "not supported", so brokers and nameservers say the same. Any thread.
+ * unsupported.h - why LedgerMQ refuses some of RocketMQ's requests, in words for an operator. Brokers,
+ * nameservers and mqadmin say the same. Any thread.
  */
 #ifndef COMMON_UNSUPPORTED_H
 #define COMMON_UNSUPPORTED_H

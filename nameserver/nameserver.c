@@ -11,6 +11,7 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/unsupported.h"
 #include "nameserver/handlers.h"
 
 #define FRAME_MIN_BYTES 8u
@@ -129,6 +130,7 @@ int nameserver_new(struct conf *conf, struct nameserver **out, struct err *err)
     ns->worker = worker_new(ns->loop, "kv", 1);
     ns->routes = routes_new();
     dispatch_init(&ns->dispatch, handler_rows, handler_row_count, ns);
+    ns->dispatch.why_not = unsupported_reason;
     timer_init(&ns->scan, ns->loop, on_scan, ns);
     int rc = open_kv(ns, err);
     rc = rc != 0 ? rc : health_open(ns, err);

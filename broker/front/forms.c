@@ -1,29 +1,23 @@
 /*
  * forms.c - pieces of JSON that several answers and the registration with nameservers share: RocketMQ's TopicConfig,
- * DataVersion, MessageQueue, SubscriptionData and TopicConfigSerializeWrapper.
+ * DataVersion, SubscriptionData and TopicConfigSerializeWrapper.
  */
 #include "broker/front/clients.h"
 #include "broker/front/filter.h"
 #include "broker/front/front.h"
 #include "common/codes.h"
+#include "common/json_put.h"
 
 void front_topic_config_json(struct jw *w, const struct topic *t, uint32_t permission_mask)
 {
     jw_object(w);
-    jw_key(w, "topicName");
-    jw_str(w, (struct str){t->name, t->name_len});
-    jw_key(w, "readQueueNums");
-    jw_i64(w, t->read_queues);
-    jw_key(w, "writeQueueNums");
-    jw_i64(w, t->write_queues);
-    jw_key(w, "perm");
-    jw_i64(w, t->perm & (permission_mask | 1u));
-    jw_key(w, "topicFilterType");
-    jw_cstr(w, t->filter_type[0] ? t->filter_type : "SINGLE_TAG");
-    jw_key(w, "topicSysFlag");
-    jw_i64(w, t->sys_flag);
-    jw_key(w, "order");
-    jw_bool(w, t->order);
+    jw_put_str(w, "topicName", (struct str){t->name, t->name_len});
+    jw_put_i64(w, "readQueueNums", t->read_queues);
+    jw_put_i64(w, "writeQueueNums", t->write_queues);
+    jw_put_i64(w, "perm", t->perm & (permission_mask | 1u));
+    jw_put_cstr(w, "topicFilterType", t->filter_type[0] ? t->filter_type : "SINGLE_TAG");
+    jw_put_i64(w, "topicSysFlag", t->sys_flag);
+    jw_put_bool(w, "order", t->order);
     if (t->attributes) {
         jw_key(w, "attributes");
         jw_raw(w, str_of(t->attributes));
@@ -34,23 +28,10 @@ void front_topic_config_json(struct jw *w, const struct topic *t, uint32_t permi
 void front_data_version_json(struct jw *w, struct data_version v)
 {
     jw_object(w);
-    jw_key(w, "counter");
-    jw_i64(w, (int64_t)v.counter);
-    jw_key(w, "stateVersion");
-    jw_i64(w, (int64_t)v.state_version);
-    jw_key(w, "timestamp");
-    jw_i64(w, (int64_t)v.timestamp_ms);
+    jw_put_u64(w, "counter", v.counter);
+    jw_put_u64(w, "stateVersion", v.state_version);
+    jw_put_u64(w, "timestamp", v.timestamp_ms);
     jw_end_object(w);
-}
-
-void front_message_queue_members(struct jw *w, struct str topic, struct str broker, uint32_t queue_id)
-{
-    jw_key(w, "brokerName");
-    jw_str(w, broker);
-    jw_key(w, "queueId");
-    jw_i64(w, queue_id);
-    jw_key(w, "topic");
-    jw_str(w, topic);
 }
 
 /* By these RocketMQ's tools tell a message that a group has consumed from one that its filter has dropped. */
@@ -72,20 +53,15 @@ static void write_tags(struct jw *w, const struct subscription *s, bool hashes)
 void front_subscription_json(struct jw *w, const struct subscription *s)
 {
     jw_object(w);
-    jw_key(w, "classFilterMode");
-    jw_bool(w, false);
+    jw_put_bool(w, "classFilterMode", false);
     jw_key(w, "codeSet");
     write_tags(w, s, true);
-    jw_key(w, "expressionType");
-    jw_cstr(w, s->type);
-    jw_key(w, "subString");
-    jw_cstr(w, s->expression);
-    jw_key(w, "subVersion");
-    jw_i64(w, s->version);
+    jw_put_cstr(w, "expressionType", s->type);
+    jw_put_cstr(w, "subString", s->expression);
+    jw_put_i64(w, "subVersion", s->version);
     jw_key(w, "tagsSet");
     write_tags(w, s, false);
-    jw_key(w, "topic");
-    jw_cstr(w, s->topic);
+    jw_put_cstr(w, "topic", s->topic);
     jw_end_object(w);
 }
 
@@ -98,8 +74,7 @@ void front_bans_json(struct jw *w, const struct state *s)
         jw_key_str(w, group);
         jw_object(w);
         for (; (t = state_ban(s, place, &next)) && str_eq(next, group); place++) {
-            jw_key(w, t->name);
-            jw_i64(w, 4); /* to read */
+            jw_put_i64(w, t->name, 4); /* to read */
         }
         jw_end_object(w);
     }

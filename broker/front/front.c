@@ -30,6 +30,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/unsupported.h"
 
 static void run(struct request *req, const struct dispatch_row *row)
 {
@@ -82,6 +83,7 @@ void front_init(struct front *f)
 {
     dispatch_init(&f->dispatch, handler_rows, handler_row_count, f);
     f->dispatch.run = run;
+    f->dispatch.why_not = unsupported_reason;
     f->dispatch.on_response = pushes_on_response;
     f->live_settings = live_settings_new(f->conf, f->state);
     f->counters = mem_new(1, sizeof *f->counters);

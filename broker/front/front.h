@@ -178,7 +178,6 @@ void front_bans_json(struct jw *w, const struct state *s); /* forbiddenTable: {g
 /* How many messages of a delay level wait no more; and that for each level that has had some. */
 uint64_t front_delay_offset(const struct front *f, uint32_t level);
 void front_delay_offset_members(struct jw *w, const struct front *f);
-void front_message_queue_members(struct jw *w, struct str topic, struct str broker, uint32_t queue_id);
 /* TopicConfigSerializeWrapper: its beginning, a row for each topic, its end. */
 void front_topic_table_begin(struct jw *w, struct data_version version);
 void front_topic_table_row(struct jw *w, const struct topic *t, uint32_t permission_mask);

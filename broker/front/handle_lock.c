@@ -12,6 +12,7 @@
 #include "broker/front/handlers.h"
 #include "common/codes.h"
 #include "common/mem.h"
+#include "common/queue_key.h"
 #include "proto/command.pb-c.h"
 
 #define LOCK_NODES_MAX  8192u
@@ -109,8 +110,8 @@ static void answer_locked(struct pending *p, const struct state_result *r)
         if (!(r->mask[i / 64] >> (i % 64) & 1))
             continue;
         jw_object(&w);
-        front_message_queue_members(&w, str_of(wish.refs[i].topic), str_of(f->settings->broker_name),
-                                    wish.refs[i].queue_id);
+        queue_key_members(&w, str_of(wish.refs[i].topic), str_of(f->settings->broker_name),
+                          wish.refs[i].queue_id);
         jw_end_object(&w);
     }
     jw_end_array(&w);

@@ -6,6 +6,7 @@
 #include "broker/front/handlers.h"
 #include "broker/front/level.h"
 #include "common/codes.h"
+#include "common/json_put.h"
 #include "common/unsupported.h"
 #include "proto/command.pb-c.h"
 
@@ -16,12 +17,9 @@ static void reply_readable(const struct reply_to *to, const Ledgermq__Command__B
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    jw_key(&w, "group");
-    jw_cstr(&w, ban->group);
-    jw_key(&w, "topic");
-    jw_cstr(&w, ban->topic);
-    jw_key(&w, "readable");
-    jw_bool(&w, !ban->banned);
+    jw_put_cstr(&w, "group", ban->group);
+    jw_put_cstr(&w, "topic", ban->topic);
+    jw_put_bool(&w, "readable", !ban->banned);
     jw_end_object(&w);
     reply_body(to, &body);
 }

@@ -12,6 +12,7 @@
 #include "broker/front/reset.h"
 #include "common/codes.h"
 #include "common/json_put.h"
+#include "common/queue_key.h"
 
 /* ---- which queues, and where to ---- */
 
@@ -192,7 +193,7 @@ static void write_plan(const struct reset *r, struct jw *w)
     for (uint32_t i = 0; i < r->count; i++) {
         const struct reset_queue *q = &r->queues[i];
         jw_object(w);
-        front_message_queue_members(w, str_of(q->topic), str_of(r->f->settings->broker_name), q->queue_id);
+        queue_key_members(w, str_of(q->topic), str_of(r->f->settings->broker_name), q->queue_id);
         jw_put_i64(w, "before", q->before);
         jw_put_i64(w, "after", q->after);
         jw_put_i64(w, "minOffset", (int64_t)q->min);

@@ -9,6 +9,7 @@
 #include "broker/front/queue_ref.h"
 #include "common/clock.h"
 #include "common/codes.h"
+#include "common/queue_key.h"
 
 #define ROWS_MAX 10000 /* in one answer */
 
@@ -125,7 +126,7 @@ static bool write_span(struct answer *a)
     jw_object(&a->w);
     jw_key(&a->w, "messageQueue");
     jw_object(&a->w);
-    front_message_queue_members(&a->w, topic, str_of(a->f->settings->broker_name), s->queue_id++);
+    queue_key_members(&a->w, topic, str_of(a->f->settings->broker_name), s->queue_id++);
     jw_end_object(&a->w);
     jw_key(&a->w, "minTimeStamp");
     jw_i64(&a->w, first_ms);

@@ -14,6 +14,7 @@
 #include "common/codes.h"
 #include "common/json_put.h"
 #include "common/mem.h"
+#include "common/queue_key.h"
 #include "common/table.h"
 
 #define QUEUES_AT_ONCE 64u /* in one piece of an answer */
@@ -23,9 +24,7 @@
 
 static void write_queue_key(const struct front *f, struct jw *w, struct str topic, uint32_t queue_id)
 {
-    jw_key_object(w);
-    front_message_queue_members(w, topic, str_of(f->settings->broker_name), queue_id);
-    jw_end_key_object(w);
+    queue_key_write(w, topic, str_of(f->settings->broker_name), queue_id);
 }
 
 struct topic_stats {

@@ -7,6 +7,7 @@
 #include "broker/front/push.h"
 #include "common/codes.h"
 #include "common/mem.h"
+#include "common/queue_key.h"
 
 #define ASK_MS    2000u /* tools wait for 3 s or more */
 #define NODES_MAX (RESET_QUEUES_MAX + 8)
@@ -37,17 +38,11 @@ static void close_one(struct survey *s)
 /* Written anew and not copied, so that one client cannot spoil the answer about all. */
 static void write_offset(struct jw *w, const struct json *row)
 {
-    struct json_doc *key;
-    struct err err;
-    if (json_parse(row->key, 16, &key, &err) != 0)
+    struct queue_key q;
+    if (!queue_key_read(row, &q))
         return;
-    const struct json *queue = json_root(key);
-    jw_key_object(w);
-    front_message_queue_members(w, json_get_str(queue, "topic"), json_get_str(queue, "brokerName"),
-                                (uint16_t)json_get_i64(queue, "queueId", 0));
-    jw_end_key_object(w);
+    queue_key_write(w, str_of(q.topic), str_of(q.broker), (uint32_t)q.id);
     jw_i64(w, json_i64(row, -1));
-    json_free(key);
 }
 
 static void on_answer(const struct front *f, void *ctx, int failed, const struct remoting_cmd *answer)

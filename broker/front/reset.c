@@ -9,6 +9,7 @@
 #include "common/codes.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/queue_key.h"
 #include "proto/command.pb-c.h"
 
 struct reset *reset_new(const struct front *f)
@@ -51,7 +52,7 @@ static void write_table(const struct reset *r, uint32_t from, uint32_t to, bool 
         if (q->after == OFFSET_NONE)
             continue;
         (as_list ? jw_object : jw_key_object)(w);
-        front_message_queue_members(w, str_of(q->topic), str_of(r->f->settings->broker_name), q->queue_id);
+        queue_key_members(w, str_of(q->topic), str_of(r->f->settings->broker_name), q->queue_id);
         if (as_list) {
             jw_key(w, "offset");
             jw_i64(w, q->after);

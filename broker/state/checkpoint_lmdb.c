@@ -26,7 +26,7 @@
 #include "broker/state/checkpoint.h"
 #include "broker/state/levels.h"
 #include "broker/state/lmdb_check.h"
-#include "broker/state/lmdb_guard.h"
+#include "broker/state/lmdb_crash.h"
 #include "broker/state/record.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -145,9 +145,9 @@ static int lmdb_write(void *impl, const struct checkpoint_batch *batch)
                                       : block_files_write(&l->blocks, batch->blocks, batch->block_count);
     if (rc)
         return rc;
-    lmdb_guard_enter(l->dir);
+    lmdb_crash_watch(l->dir);
     int mdb_rc = commit(l, batch);
-    lmdb_guard_leave();
+    lmdb_crash_unwatch();
     if (mdb_rc == 0)
         block_files_forget(&l->blocks, batch->first_slot);
     return mdb_rc ? failed(l, "commit", mdb_rc) : 0;
@@ -194,7 +194,7 @@ static int lmdb_remove(void *impl, const struct str *prefixes, uint32_t count, u
     if (atomic_load(&l->damaged))
         return ERR_DAMAGED;
     MDB_txn *txn;
-    lmdb_guard_enter(l->dir);
+    lmdb_crash_watch(l->dir);
     int rc = mdb_txn_begin(l->env, NULL, 0, &txn);
     if (rc == 0) {
         rc = remove_in(l, txn, prefixes, count, max, gone);
@@ -203,7 +203,7 @@ static int lmdb_remove(void *impl, const struct str *prefixes, uint32_t count, u
         else
             mdb_txn_abort(txn);
     }
-    lmdb_guard_leave();
+    lmdb_crash_unwatch();
     return rc ? failed(l, "remove", rc) : 0;
 }
 
@@ -211,9 +211,9 @@ static int lmdb_remove(void *impl, const struct str *prefixes, uint32_t count, u
 
 static int read_begin(struct lmdb *l, MDB_txn **txn)
 {
-    lmdb_guard_enter(l->dir);
+    lmdb_crash_watch(l->dir);
     int rc = mdb_txn_begin(l->env, NULL, MDB_RDONLY, txn);
-    lmdb_guard_leave();
+    lmdb_crash_unwatch();
     return rc ? failed(l, "begin", rc) : 0;
 }
 
@@ -510,9 +510,9 @@ static int lmdb_copy(void *impl, const char *dir, struct dl_place *place, struct
     char path[4096], lock[4096];
     snprintf(path, sizeof path, "%s", dir);
     snprintf(lock, sizeof lock, "%s/lock.mdb", dir);
-    lmdb_guard_enter(l->dir);
+    lmdb_crash_watch(l->dir);
     int mdb_rc = mdb_env_copy2(l->env, dir, 0);
-    lmdb_guard_leave();
+    lmdb_crash_unwatch();
     if (mdb_rc)
         return err_set(err, code_of(mdb_rc), "%s: copy of %s: %s", dir, l->dir, mdb_strerror(mdb_rc));
     struct lmdb copy = {.dir = path, .lock_fd = -1};

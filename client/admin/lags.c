@@ -4,20 +4,16 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-
-#define QUEUE_NODES_MAX 16u
+#include "common/queue_key.h"
 
 bool lags_queue_of(const struct json *member, lmq_queue *out)
 {
-    struct json_doc *doc;
-    struct err err;
-    if (json_parse(member->key, QUEUE_NODES_MAX, &doc, &err) != 0)
+    struct queue_key q;
+    if (!queue_key_read(member, &q))
         return false;
-    out->id = (int32_t)json_get_i64(json_root(doc), "queueId", -1);
-    bool fits = str_copy(json_get_str(json_root(doc), "topic"), out->topic, sizeof out->topic) &&
-                str_copy(json_get_str(json_root(doc), "brokerName"), out->broker, sizeof out->broker);
-    json_free(doc);
-    return fits;
+    out->id = q.id;
+    return str_copy(str_of(q.topic), out->topic, sizeof out->topic) &&
+           str_copy(str_of(q.broker), out->broker, sizeof out->broker);
 }
 
 double lags_fraction(const struct json *node)

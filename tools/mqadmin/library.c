@@ -4,7 +4,7 @@
 
 #include "client/internal.h"
 #include "common/codes.h"
-#include "tools/mqadmin/guard.h"
+#include "tools/mqadmin/dry_run.h"
 
 int admin_failed(const lmq_error *e, struct err *err)
 {
@@ -40,7 +40,7 @@ lmq_status admin_send(struct admin *a, lmq_producer *producer, lmq_message *m, l
     remoting_put_str(&q, "keys", str_of(lmq_message_keys(m)));
     remoting_put_i64(&q, "bytes", (int64_t)size);
     memset(sent, 0, sizeof *sent);
-    return guard_passes(a, "(by route)", &q, STR("")) ? lmq_producer_send(producer, m, sent, e) : LMQ_OK;
+    return dry_run_passes(a, "(by route)", &q, STR("")) ? lmq_producer_send(producer, m, sent, e) : LMQ_OK;
 }
 
 lmq_status admin_commit(struct admin *a, lmq_puller *puller, const lmq_queue *q, int64_t offset, lmq_error *e)
@@ -50,7 +50,7 @@ lmq_status admin_commit(struct admin *a, lmq_puller *puller, const lmq_queue *q,
     remoting_put_str(&commit, "topic", str_of(q->topic));
     remoting_put_i64(&commit, "queueId", q->id);
     remoting_put_i64(&commit, "commitOffset", offset);
-    return guard_passes(a, q->broker, &commit, STR("")) ? lmq_puller_commit(puller, q, offset, e) : LMQ_OK;
+    return dry_run_passes(a, q->broker, &commit, STR("")) ? lmq_puller_commit(puller, q, offset, e) : LMQ_OK;
 }
 
 int admin_send_copy(struct admin *a, const struct stored *found, lmq_send_result *sent, struct err *err)

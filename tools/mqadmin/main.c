@@ -7,7 +7,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
-#include "tools/mqadmin/guard.h"
+#include "tools/mqadmin/dry_run.h"
 #include "tools/mqadmin/help.h"
 #include "tools/mqadmin/refused.h"
 
@@ -58,7 +58,7 @@ static const struct admin_verb *find_verb(const char *name)
 static int run_once(struct admin *a)
 {
     struct err err;
-    int rc = guard_run(a, &err);
+    int rc = dry_run_or_run(a, &err);
     fflush(stdout);
     if (rc != 0)
         fprintf(stderr, "mqadmin: %s: %s\n", a->verb->name, err.text);

@@ -6,6 +6,7 @@
  */
 #include "client/admin/plan.h"
 #include "common/mem.h"
+#include "common/queue_key.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/report.h"
 
@@ -295,15 +296,13 @@ static const struct admin_verb set_offsets_verb = {
 static void report_client(struct admin *a, const struct json *client)
 {
     for (const struct json *row = client->first; row; row = row->next) {
-        struct json_doc *queue;
-        struct err err;
-        if (json_parse(row->key, 16, &queue, &err) != 0)
+        struct queue_key q;
+        if (!queue_key_read(row, &q))
             continue;
         report_str(a, client->key);
-        report_str(a, json_get_str(json_root(queue), "brokerName"));
-        report_i64(a, json_get_i64(json_root(queue), "queueId", -1));
+        report_text(a, q.broker);
+        report_i64(a, q.id);
         report_number(a, json_i64(row, -1));
-        json_free(queue);
     }
     if (!client->first) { /* it has no queue, or has not answered */
         report_str(a, client->key);

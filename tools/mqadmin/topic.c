@@ -4,6 +4,7 @@
 #include "common/codes.h"
 #include "common/json_put.h"
 #include "common/mem.h"
+#include "common/queue_key.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/report.h"
 
@@ -212,18 +213,16 @@ static int compare_rows(const void *a, const void *b)
 
 static void take_row(const struct json *entry, struct queue_rows *rows)
 {
-    struct json_doc *key;
-    struct err err;
-    if (rows->count == ROWS_MAX || json_parse(entry->key, 16, &key, &err) != 0)
+    struct queue_key q;
+    if (rows->count == ROWS_MAX || !queue_key_read(entry, &q))
         return;
     rows->at = mem_grow(rows->at, rows->count, &rows->cap, sizeof rows->at[0]);
     struct queue_row *r = &rows->at[rows->count++];
-    text_of(json_get_str(json_root(key), "brokerName"), r->broker, sizeof r->broker);
-    r->id = json_get_i64(json_root(key), "queueId", -1);
+    text_of(str_of(q.broker), r->broker, sizeof r->broker);
+    r->id = q.id;
     r->min = json_get_i64(entry, "minOffset", 0);
     r->max = json_get_i64(entry, "maxOffset", 0);
     r->updated = json_get_i64(entry, "lastUpdateTimestamp", 0);
-    json_free(key);
 }
 
 static int load_rows(struct admin *a, const struct route_broker *b, const char *topic,

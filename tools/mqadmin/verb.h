@@ -27,7 +27,7 @@ struct admin_option {
 };
 
 enum verb_flags {
-    VERB_READS = 0,   /* has --watch, and cannot change the cluster: guard.h */
+    VERB_READS = 0,   /* has --watch, and cannot change the cluster: dry_run.h */
     VERB_CHANGES = 1, /* has --dry-run, which prints the requests that it would make instead of its output */
     VERB_PLANS = 2,   /* with VERB_CHANGES: in a dry run it says by itself what would happen */
     VERB_NAMESRV = 4, /* is of no use without a nameserver */
@@ -42,8 +42,8 @@ struct admin {
     bool json, dry_run, help;
     int64_t watch_s; /* 0: once */
     struct asker *asker;
-    struct report *report; /* of report.c */
-    struct guard *guard;   /* of guard.c */
+    struct report *report;  /* of report.c */
+    struct admin_out *held; /* of dry_run.c: an array of the requests held back */
 };
 
 struct admin_verb {

@@ -1,5 +1,5 @@
-/* lmdb_guard.c - see lmdb_guard.h. */
-#include "broker/state/lmdb_guard.h"
+/* lmdb_crash.c - see lmdb_crash.h. */
+#include "broker/state/lmdb_crash.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -13,7 +13,7 @@ static const int signals[] = {SIGSEGV, SIGBUS, SIGABRT};
 #define SIGNALS (sizeof signals / sizeof signals[0])
 
 static struct sigaction previous[SIGNALS];
-static _Thread_local const char *volatile guarded_dir;
+static _Thread_local const char *volatile watched_dir;
 
 /* Not through the logger, which a signal handler must not call. */
 static bool say(const char *text)
@@ -24,7 +24,7 @@ static bool say(const char *text)
 static void on_signal(int number, siginfo_t *info, void *context)
 {
     (void)context;
-    if (guarded_dir && say(guarded_dir)) {
+    if (watched_dir && say(watched_dir)) {
         say("/data.mdb: LMDB has crashed, so this file is probably damaged or cannot be read. "
             "Start the broker again: it checks the file, and repairs it\n");
         _exit(1);
@@ -42,14 +42,14 @@ static void install(void)
         ENSURE(sigaction(signals[i], &action, &previous[i]) == 0);
 }
 
-void lmdb_guard_enter(const char *dir)
+void lmdb_crash_watch(const char *dir)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     ENSURE(pthread_once(&once, install) == 0);
-    guarded_dir = dir;
+    watched_dir = dir;
 }
 
-void lmdb_guard_leave(void)
+void lmdb_crash_unwatch(void)
 {
-    guarded_dir = NULL;
+    watched_dir = NULL;
 }

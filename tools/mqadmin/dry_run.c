@@ -1,5 +1,5 @@
-/* guard.c - see guard.h. */
-#include "tools/mqadmin/guard.h"
+/* dry_run.c - see dry_run.h. */
+#include "tools/mqadmin/dry_run.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -90,10 +90,6 @@ static const struct request {
     CHANGES(WIPE_WRITE_PERM_OF_BROKER),
 };
 
-struct guard {
-    struct admin_out held; /* an array with an object for each request that was held back */
-};
-
 static const struct request *find_request(int32_t code)
 {
     for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++)
@@ -128,19 +124,19 @@ static void hold(struct jw *w, const char *address, const struct remoting_out *q
     jw_end_object(w);
 }
 
-bool guard_passes(struct admin *a, const char *address, const struct remoting_out *q, struct str body)
+bool dry_run_passes(struct admin *a, const char *address, const struct remoting_out *q, struct str body)
 {
     if (find_request(q->code)->reads || asks_for_plan(q))
         return true;
     ENSURE(a->verb->flags & VERB_CHANGES);
-    if (a->guard)
-        hold(&a->guard->held.w, address, q, body);
+    if (a->held)
+        hold(&a->held->w, address, q, body);
     return !a->dry_run;
 }
 
 static bool on_request(void *a, const char *address, const struct remoting_out *q, struct str body)
 {
-    return guard_passes(a, address, q, body);
+    return dry_run_passes(a, address, q, body);
 }
 
 /* ---- running ---- */
@@ -175,8 +171,8 @@ static int report_held(struct admin *a, struct err *err)
                                             {"#Fields", "fields", -7},
                                             {"#Body", "body", 0},
                                             {0}};
-    jw_end_array(&a->guard->held.w);
-    struct answer held = {.body = bld_take(&a->guard->held.text)};
+    jw_end_array(&a->held->w);
+    struct answer held = {.body = bld_take(&a->held->text)};
     struct json_doc *doc;
     if (admin_json(&held, &doc, err) != 0)
         return err_set(err, ERR_TOO_LARGE, "too many requests to list them; nothing was changed");
@@ -188,18 +184,18 @@ static int report_held(struct admin *a, struct err *err)
     return 0;
 }
 
-int guard_run(struct admin *a, struct err *err)
+int dry_run_or_run(struct admin *a, struct err *err)
 {
     asker_filter(a->asker, on_request, a);
     if (!a->dry_run || (a->verb->flags & VERB_PLANS))
         return run(a, a->verb->run, err);
-    struct guard guard;
-    admin_out_begin(&guard.held);
-    jw_array(&guard.held.w);
-    a->guard = &guard;
+    struct admin_out held;
+    admin_out_begin(&held);
+    jw_array(&held.w);
+    a->held = &held;
     int rc = run_unheard(a, err);
     rc = rc != 0 ? rc : run(a, report_held, err);
-    a->guard = NULL;
-    bld_drop(&guard.held.text);
+    a->held = NULL;
+    bld_drop(&held.text);
     return rc;
 }
