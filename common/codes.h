@@ -109,6 +109,9 @@ enum request_code {
     STATS_CHANGES = 30011,
     PRODUCER_MEMBERS = 30012, /* between replicas only: broker/front/handle_consumer.c */
     MOVE_OFFSETS = 30015,
+    ABSENT_BROKERS = 30016, /* to a nameserver, as the next */
+    FORGET_BROKER = 30017,
+    CONSUMERS_THERE = 30018, /* between replicas only: broker/front/hearsay.h */
     /* RocketMQ's POP codes do not fit 16 bits. */
     POP_MESSAGE = 200050,
 };

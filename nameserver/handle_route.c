@@ -42,6 +42,15 @@ void handle_cluster(struct request *req)
     reply_body(&req->reply, &body);
 }
 
+void handle_absent(struct request *req)
+{
+    struct nameserver *ns = req->user;
+    struct bld body = bld_of(BODY_MAX_BYTES);
+    absent_json(routes_absent(ns->routes), remoting_str(req->cmd, "topic"), remoting_str(req->cmd, "cluster"),
+                &body);
+    reply_body(&req->reply, &body);
+}
+
 /* ---- lists ---- */
 
 /* False: the settings forbid this list, and the client has been told so. */
@@ -124,6 +133,18 @@ void handle_add_write(struct request *req)
 {
     struct nameserver *ns = req->user;
     answer_count(req, "addTopicCount", routes_add_write(ns->routes, remoting_str(req->cmd, "brokerName")));
+}
+
+void handle_forget(struct request *req)
+{
+    struct nameserver *ns = req->user;
+    struct str broker = remoting_str(req->cmd, "brokerName");
+    if (!absent_forget(routes_absent(ns->routes), broker)) {
+        reply_code(&req->reply, RC_QUERY_NOT_FOUND, "no broker that is down is named %.*s", SHOWN(broker));
+        return;
+    }
+    LOG_INFO("broker forgotten", "broker=%.*s peer=%s", SHOWN(broker), conn_peer(req->conn));
+    reply_ok(&req->reply);
 }
 
 void handle_topic_delete(struct request *req)

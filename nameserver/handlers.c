@@ -23,7 +23,9 @@ const struct dispatch_row handler_rows[] = {
     ROW(GET_UNIT_TOPIC_LIST, handle_unit_topics, 0),
     ROW(GET_HAS_UNIT_SUB_TOPIC_LIST, handle_unit_topics, 0),
     ROW(GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST, handle_unit_topics, 0),
+    ROW(ABSENT_BROKERS, handle_absent, 0),
     /* changed by operators */
+    ROW(FORGET_BROKER, handle_forget, 0),
     ROW(WIPE_WRITE_PERM_OF_BROKER, handle_wipe_write, 0),
     ROW(ADD_WRITE_PERM_OF_BROKER, handle_add_write, 0),
     ROW(DELETE_TOPIC_IN_NAMESRV, handle_topic_delete, 0),

@@ -17,6 +17,8 @@ void handle_members(struct request *req);
 
 /* handle_route.c */
 void handle_route(struct request *req);
+void handle_absent(struct request *req);
+void handle_forget(struct request *req);
 void handle_cluster(struct request *req);
 void handle_all_topics(struct request *req);
 void handle_cluster_topics(struct request *req);

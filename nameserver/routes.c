@@ -26,7 +26,14 @@ static void set_text(char **field, struct str s)
 
 struct routes *routes_new(void)
 {
-    return mem_new(1, sizeof(struct routes));
+    struct routes *r = mem_new(1, sizeof *r);
+    r->absent = absent_new();
+    return r;
+}
+
+struct absent *routes_absent(struct routes *r)
+{
+    return r->absent;
 }
 
 /* ---- finding ---- */
@@ -153,8 +160,19 @@ static struct broker *broker_add(struct routes *r, struct str name, struct str c
     return b;
 }
 
+static void note_absent(struct routes *r, const struct broker *b)
+{
+    absent_add(r->absent, b->name, b->cluster, b->last_leader);
+    for (struct topic *t = r->topics; t; t = t->hh.next) {
+        if (find_queues(t, b))
+            absent_add_topic(r->absent, t->name);
+    }
+}
+
 static void broker_free(struct routes *r, struct broker *b)
 {
+    if (b->last_leader)
+        note_absent(r, b);
     sweep_queues(r, b, true);
     HASH_DEL(r->brokers, b);
     free(b->name);
@@ -241,6 +259,7 @@ static void drop_strangers(struct broker *b)
 int routes_register(struct routes *r, const struct routes_registration *reg, bool drop_missing,
                     uint64_t now_ms, struct routes_answer *answer, struct err *err)
 {
+    absent_expire(r->absent, now_ms);
     struct broker *b = routes_find_broker(r, reg->broker);
     int rc = claim_check(r, b, reg, now_ms, err);
     *answer = (struct routes_answer){.news = ROUTES_NOTHING_NEW};
@@ -258,6 +277,7 @@ int routes_register(struct routes *r, const struct routes_registration *reg, boo
         b->last_term = reg->version.state;
         b->last_group = reg->group;
         drop_strangers(b);
+        (void)absent_forget(r->absent, reg->broker); /* not before: only a leader brings the topics back */
         return take_topics(r, b, reg, drop_missing, err);
     }
     const struct member *leader = routes_leader(b);
@@ -326,6 +346,7 @@ void routes_conn_closed(struct routes *r, uint64_t conn_id, routes_gone_fn gone,
 
 void routes_expire(struct routes *r, uint64_t now_ms, routes_gone_fn gone, void *arg)
 {
+    absent_expire(r->absent, now_ms);
     struct broker *b, *next;
     HASH_ITER(hh, r->brokers, b, next) {
         remove_matching(r, b, match_silent, now_ms, gone, arg);
@@ -340,6 +361,7 @@ void routes_free(struct routes *r)
             member_remove(b, &b->members[0]);
         broker_free(r, b);
     }
+    absent_free(r->absent);
     free(r);
 }
 

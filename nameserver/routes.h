@@ -16,7 +16,7 @@
  *     write permission that an operator took away stays away until the topics really change.
  *   - An address has one id within a broker name. When it registers with another id, it moves there.
  *   - A replica is forgotten when its connection closes, or when it has been silent for its time-out. With the last
- *     replica the broker name and its queues go.
+ *     replica the broker name and its queues go; only absent.h remembers them.
  *   - The newest connection over which a replica has spoken is its own. What comes over an older one is late. Example:
  *     a broker is restarted, and the new process registers before the farewell of the old one is read.
  *
@@ -27,6 +27,7 @@
 
 #include "common/buf.h"
 #include "common/err.h"
+#include "nameserver/absent.h"
 
 #define ROUTES_BROKERS_MAX     4096u    /* broker names */
 #define ROUTES_MEMBERS_MAX     64u      /* replicas of one broker name */
@@ -75,6 +76,7 @@ struct routes_answer {
 
 struct routes *routes_new(void);
 void routes_free(struct routes *r);
+struct absent *routes_absent(struct routes *r); /* lent */
 
 /* ERR_INVALID: a bad name. ERR_FOREIGN: another group has the broker name. ERR_LOST: an older term or connection, or
  * one topic in place of a table. ERR_BUSY: a limit is reached. drop_missing: topics that are not in a new whole table

@@ -44,6 +44,7 @@ struct topic {
 struct routes {
     struct broker *brokers;
     struct topic *topics;
+    struct absent *absent;
 };
 
 struct broker *routes_find_broker(const struct routes *r, struct str name);

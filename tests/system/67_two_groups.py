@@ -44,6 +44,25 @@ def check_without_majority(second):
     assert json.loads(by_id.communicate(timeout=mqadmin.WAIT_S)[0])[0]["body"] == "broker-t" and by_id.returncode == 0
 
 
+def check_mistyped_names():
+    for line in ("statsAll -t Typo", "stuckQueues -g Typo", "raftStatus -g Typo", "raftStatus -c Typo", "consumerProgress -g Typo",
+                 "consumerProgress -g g -t Typo", "topicStatus -t Typo", "topicStatus -t T -c Typo", "queryMsgByKey -t Typo -k K",
+                 "printMsg -t Typo", "dlqList -g Typo", "consumerStatus -g Typo", "getConsumerConfig -g Typo",
+                 "skipAccumulatedMessage -g Typo -t T", "cloneGroupOffset -s Typo -d g -t T", "queryMsgTraceById -i 1 -t Typo",
+                 "consumerProgress -g Typo -t T", "cleanBrokerMetadata -bn Typo"):
+        assert "Typo" in admin(*line.split(), want=1), line
+
+
+def check_group_is_missed(other):
+    for line in "consumerProgress", "statsAll", "topicStatus -t T", "queryMsgByKey -t T -k K", "skipAccumulatedMessage -g g -t T":
+        assert "is down: broker-s" in admin(*line.split(), want=1), line
+    assert "is down: broker-s" in admin("clusterList")
+    admin("updateTopic", "-b", f"127.0.0.1:{other.port}", "-t", "Elsewhere")
+    admin("topicStatus", "-t", "Elsewhere")
+    admin("cleanBrokerMetadata", "-bn", "broker-s")
+    assert "Diff Total: 1\n" in admin("consumerProgress", "-g", "g")  # nothing was skipped
+
+
 def messages_are_found(root):
     other = Replica(root, 3, port=mqadmin.PORT, namesrvAddr=mqadmin.NAMESRV, brokerName="broker-t", dLegerSelfId="n0")
     group = mqadmin.start(root)
@@ -56,6 +75,7 @@ def messages_are_found(root):
     until(lambda: value("topicStatus", "-t", "T")["topicPutTps"] > 0, "a rate")
     check_times()
     check_group_is_introduced(other)
+    check_mistyped_names()
 
     name = first["offsetMsgId"]
     next(r for r in group.replicas if r.port == int(name[8:16], 16)).kill()
@@ -71,6 +91,7 @@ def messages_are_found(root):
     group.end()
     await_replicas(1)
     assert "group is down" in admin("messageLife", "-i", name, want=1)
+    check_group_is_missed(other)
 
 
 if __name__ == "__main__":

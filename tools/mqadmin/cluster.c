@@ -1,6 +1,7 @@
 /* cluster.c - the figures of brokers (clusterList, brokerStatus), and the verbs that make them clean up. */
 #include <stdlib.h>
 
+#include "client/admin/absent.h"
 #include "common/clock.h"
 #include "tools/mqadmin/each.h"
 #include "tools/mqadmin/report.h"
@@ -111,6 +112,9 @@ static int cluster_list(struct admin *a, struct err *err)
         for (uint32_t i = 0; i < b->replica_count; i++)
             list_replica(a, b, &b->replicas[i]);
     free(c);
+    struct err which;
+    if (absent_check(a->asker, &a->namesrv, admin_value(a, 'c'), NULL, &which) != 0)
+        report_note(a, "\n%s\n", which.text);
     return 0;
 }
 
@@ -150,8 +154,11 @@ static int broker_status(struct admin *a, struct err *err)
     return each_replica(a, show_figures, err);
 }
 
-static const struct admin_verb broker_status_verb = {
-    "brokerStatus", "Show all figures of each replica", broker_status, VERB_READS, {TARGET_OPTIONS}};
+static const struct admin_verb broker_status_verb = {"brokerStatus",
+                                                     "Show all figures of each replica",
+                                                     broker_status,
+                                                     VERB_READS | VERB_OF_CLUSTER,
+                                                     {TARGET_OPTIONS}};
 
 /* ---- cleaning up ---- */
 
@@ -183,7 +190,7 @@ static const struct admin_verb delete_expired_commit_log_verb = {
     "deleteExpiredCommitLog",
     "Delete expired messages now, whatever the hour",
     delete_expired_log,
-    VERB_CHANGES,
+    VERB_CHANGES | VERB_OF_CLUSTER,
     {CLEAN_OPTIONS}};
 
 static int clean_expired_cq(struct admin *a, struct err *err)

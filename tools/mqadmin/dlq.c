@@ -245,7 +245,7 @@ static int dlq_list(struct admin *a, struct err *err)
 static const struct admin_verb dlq_list_verb = {"dlqList",
                                                 "List messages that a consumer group could not handle",
                                                 dlq_list,
-                                                VERB_READS | VERB_NAMESRV,
+                                                VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
                                                 {{'g', "consumerGroup", OPT_REQUIRED, "consumer group"},
                                                  DLQ_FILTER,
                                                  {'c', "messageNumber", OPT_VALUE, "at most so many (100)"}}};
@@ -281,7 +281,7 @@ static int dlq_export(struct admin *a, struct err *err)
 static const struct admin_verb dlq_export_verb = {"dlqExport",
                                                   "Write such messages to a file, one JSON object a line",
                                                   dlq_export,
-                                                  VERB_READS | VERB_NAMESRV,
+                                                  VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
                                                   {{'g', "consumerGroup", OPT_REQUIRED, "consumer group"},
                                                    DLQ_FILTER,
                                                    {'o', "outputFile", OPT_REQUIRED, "path of the file"}}};
@@ -430,7 +430,7 @@ static const struct admin_verb dlq_resend_verb = {
     "dlqResend",
     "Give such messages to their consumer group again",
     dlq_resend,
-    VERB_CHANGES | VERB_NAMESRV,
+    VERB_CHANGES | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'g', "consumerGroup", OPT_REQUIRED, "consumer group"},
      {'i', "msgId", OPT_REQUIRED,
       "offset message ids with commas; or all, behind those that \"all\" without a filter sent before"},

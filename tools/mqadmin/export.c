@@ -142,7 +142,7 @@ static const struct admin_verb export_metadata_verb = {
     "exportMetadata",
     "Write topics and consumer groups to metadata.json, with the queues of all brokers added up",
     export_metadata,
-    VERB_READS,
+    VERB_READS | VERB_OF_CLUSTER,
     {TARGET_OPTIONS,
      EXPORT_OPTION,
      {'t', "topic", OPT_FLAG, "topics only, to topic.json"},
@@ -312,7 +312,7 @@ static const struct admin_verb export_metrics_verb = {
     "exportMetrics",
     "Write rates, disk use and versions of consumers to metrics.json",
     export_metrics,
-    VERB_READS | VERB_NAMESRV,
+    VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'c', "clusterName", OPT_REQUIRED, "cluster name"}, EXPORT_OPTION}};
 
 const struct admin_subject export_verbs = {"Exports", {&export_metadata_verb, &export_metrics_verb}};

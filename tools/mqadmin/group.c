@@ -109,7 +109,7 @@ static const struct admin_verb update_sub_group_verb = {
     "updateSubGroup",
     "Make or change a consumer group; what is not given gets its default",
     update_sub_group,
-    VERB_CHANGES,
+    VERB_CHANGES | VERB_OF_CLUSTER,
     {TARGET_OPTIONS,
      {'g', "groupName", OPT_REQUIRED, "consumer group"},
      {'s', "consumeEnable", OPT_VALUE, "false: it gets no messages (true)"},
@@ -143,7 +143,7 @@ static const struct admin_verb update_sub_group_list_verb = {
     "updateSubGroupList",
     "Make or change many consumer groups",
     update_sub_group_list,
-    VERB_CHANGES,
+    VERB_CHANGES | VERB_OF_CLUSTER,
     {TARGET_OPTIONS,
      {'f', "filename", OPT_REQUIRED, "JSON array of objects with the names that getConsumerConfig shows"}}};
 
@@ -183,7 +183,7 @@ static const struct admin_verb get_consumer_config_verb = {
     "getConsumerConfig",
     "Show the configuration of a consumer group at each broker",
     get_consumer_config,
-    VERB_READS | VERB_NAMESRV,
+    VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'g', "groupName", OPT_REQUIRED, "consumer group"}}};
 
 /* ---- setConsumeMode ---- */
@@ -252,7 +252,7 @@ static const struct admin_verb delete_sub_group_verb = {
     "deleteSubGroup",
     "Delete a consumer group; with -c its retries and dead letters as well",
     delete_sub_group,
-    VERB_CHANGES,
+    VERB_CHANGES | VERB_OF_CLUSTER,
     {TARGET_OPTIONS,
      {'g', "groupName", OPT_REQUIRED, "consumer group"},
      {'r', "removeOffset", OPT_VALUE, "true: forget its offsets (false)"}}};

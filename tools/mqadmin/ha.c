@@ -91,7 +91,7 @@ static int ha_status(struct admin *a, struct err *err)
 static const struct admin_verb ha_status_verb = {"haStatus",
                                                  "Show how many bytes followers are behind their leader",
                                                  ha_status,
-                                                 VERB_READS,
+                                                 VERB_READS | VERB_OF_CLUSTER,
                                                  {TARGET_OPTIONS, INTERVAL_OPTION}};
 
 /* ---- getSyncStateSet ---- */
@@ -148,7 +148,7 @@ static const struct admin_verb get_sync_state_set_verb = {
     "getSyncStateSet",
     "Show which replicas keep up with their leader",
     get_sync_state_set,
-    VERB_READS | VERB_NAMESRV,
+    VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'b', "brokerName", OPT_VALUE, "this group only"},
      {'c', "clusterName", OPT_VALUE, "this cluster only"},
      INTERVAL_OPTION,

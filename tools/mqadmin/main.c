@@ -7,9 +7,9 @@
 
 #include "common/clock.h"
 #include "common/log.h"
-#include "tools/mqadmin/dry_run.h"
 #include "tools/mqadmin/help.h"
 #include "tools/mqadmin/refused.h"
+#include "tools/mqadmin/whole.h"
 
 #define EXIT_USAGE 2
 
@@ -58,7 +58,7 @@ static const struct admin_verb *find_verb(const char *name)
 static int run_once(struct admin *a)
 {
     struct err err;
-    int rc = dry_run_or_run(a, &err);
+    int rc = whole_run(a, &err);
     fflush(stdout);
     if (rc != 0)
         fprintf(stderr, "mqadmin: %s: %s\n", a->verb->name, err.text);

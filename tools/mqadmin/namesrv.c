@@ -3,6 +3,7 @@
 
 #include "common/mem.h"
 #include "tools/mqadmin/ask.h"
+#include "tools/mqadmin/raft.h"
 #include "tools/mqadmin/report.h"
 
 #define ORDER_NAMESPACE "ORDER_TOPIC_CONFIG"
@@ -192,7 +193,38 @@ static const struct admin_verb add_write_perm_verb = {
     VERB_CHANGES | VERB_NAMESRV,
     {{'b', "brokerName", OPT_REQUIRED, "name of the group"}}};
 
+/* A nameserver that has started since the group went down has nothing to forget. */
+static int clean_broker_metadata(struct admin *a, struct err *err)
+{
+    const char *broker = admin_value(a, 'g');
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, FORGET_BROKER, 0, false);
+    remoting_put_str(&q, "brokerName", str_of(broker));
+    int rc = err_set(err, ERR_NOT_FOUND, "no nameserver misses a broker named %s", broker);
+    for (uint32_t i = 0; i < a->namesrv.count; i++) {
+        const char *address = a->namesrv.at[i];
+        struct err why;
+        int failed = admin_tell(a, address, &q, STR(""), &why);
+        if (!failed) {
+            report_done(a, address, "clear broker %s metadata from %s success!", broker, address);
+            rc = rc == ERR_NOT_FOUND ? 0 : rc;
+        } else if (failed != ERR_NOT_FOUND) {
+            rc = err_set(err, failed, "%s", why.text);
+        }
+    }
+    return rc;
+}
+
+static const struct admin_verb clean_broker_metadata_verb = {
+    "cleanBrokerMetadata",
+    "Say that a broker group that is down is gone for good",
+    clean_broker_metadata,
+    VERB_CHANGES | VERB_NAMESRV,
+    {{'g', "brokerName", OPT_REQUIRED, "name of the group; also -bn"},
+     {'c', "clusterName", OPT_VALUE, "changes nothing: no two groups have one name"},
+     CONTROLLER_OPTION}};
+
 const struct admin_subject namesrv_verbs = {"Nameservers",
                                             {&update_kv_config_verb, &delete_kv_config_verb,
                                              &update_order_conf_verb, &wipe_write_perm_verb,
-                                             &add_write_perm_verb}};
+                                             &add_write_perm_verb, &clean_broker_metadata_verb}};

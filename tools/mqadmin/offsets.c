@@ -234,7 +234,7 @@ static const struct admin_verb reset_by_time_verb = {
     "resetOffsetByTime",
     "Let a group go on at a time, or one of its queues at an offset",
     reset_by_time,
-    MOVES,
+    MOVES | VERB_OF_TOPIC,
     {GROUP_OPTION,
      TOPIC_OPTION,
      {'s', "timestamp", OPT_VALUE, "now, ms since 1970, or yyyy-MM-dd#HH:mm:ss:SSS"},
@@ -258,7 +258,7 @@ static int skip(struct admin *a, struct err *err)
 static const struct admin_verb skip_verb = {"skipAccumulatedMessage",
                                             "Let a group pass over all that it has not consumed",
                                             skip,
-                                            MOVES,
+                                            MOVES | VERB_OF_TOPIC,
                                             {GROUP_OPTION, TOPIC_OPTION, FORCE_OPTION, CLUSTER_OPTION}};
 
 static int clone_offsets(struct admin *a, struct err *err)
@@ -270,7 +270,7 @@ static const struct admin_verb clone_verb = {
     "cloneGroupOffset",
     "Give a group the offsets of another one",
     clone_offsets,
-    MOVES,
+    MOVES | VERB_OF_TOPIC,
     {{'s', "srcGroup", OPT_REQUIRED, "the group that has them"},
      {'d', "destGroup", OPT_REQUIRED, "the group that gets them"},
      TOPIC_OPTION,

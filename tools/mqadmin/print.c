@@ -227,7 +227,7 @@ static const struct admin_verb consume_message_verb = {
     "consumeMessage",
     "Print messages",
     consume_message,
-    VERB_READS | VERB_NAMESRV,
+    VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'t', "topic", OPT_REQUIRED, "topic name"},
      {'b', "brokerName", OPT_VALUE, "broker name"},
      {'i', "queueId", OPT_VALUE, "with -b: queue"},
@@ -256,7 +256,7 @@ static int print_msg(struct admin *a, struct err *err)
 static const struct admin_verb print_msg_verb = {"printMsg",
                                                  "Print the messages of a topic from a range of time",
                                                  print_msg,
-                                                 VERB_READS | VERB_NAMESRV,
+                                                 VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
                                                  {{'t', "topic", OPT_REQUIRED, "topic name"},
                                                   {'d', "printBody", OPT_VALUE, "true or false (true)"},
                                                   PRINT_OPTIONS}};

@@ -180,7 +180,7 @@ static const struct admin_verb cluster_rt_verb = {
     "clusterRT",
     "Time sends to every broker group, in ms",
     cluster_rt,
-    VERB_CHANGES | VERB_NAMESRV,
+    VERB_CHANGES | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'c', "cluster", OPT_VALUE, "this cluster only"},
      {'a', "amount", OPT_VALUE, "so many messages each (100)"},
      {'s', "size", OPT_VALUE, "of so many bytes (128)"},

@@ -80,6 +80,21 @@ static void report_group(struct admin *a, const struct lags *l, bool clients)
     report_i64(a, l->in_flight);
 }
 
+/* Asked about one topic, brokers list its queues for any name of a group, also a mistyped one. */
+static bool is_known(struct admin *a, const struct route *r, const char *group, const struct lags *l)
+{
+    bool known = !admin_has(a, 't');
+    for (uint32_t i = 0; i < l->count && !known; i++)
+        known = l->rows[i].offset >= 0;
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_SUBSCRIPTIONGROUP_CONFIG, 0, false);
+    remoting_put_str(&q, "group", str_of(group));
+    struct err why;
+    for (uint32_t i = 0; i < r->broker_count && !known; i++)
+        known = admin_tell_group(a, &r->brokers[i], &q, STR(""), &why) == 0;
+    return known;
+}
+
 static int show_group(struct admin *a, const char *group, bool by_lag, struct err *err)
 {
     bool clients;
@@ -97,11 +112,11 @@ static int show_group(struct admin *a, const char *group, bool by_lag, struct er
             survey_owners(a, &r->brokers[i], group, &l);
     }
     lags_sort(&l, by_lag);
-    if (l.count > 0)
+    if (l.count > 0 && is_known(a, r, group, &l))
         report_group(a, &l, clients);
     else if (rc == 0)
-        rc =
-            err_set(err, ERR_NOT_FOUND, "no broker has offsets or subscriptions of consumer group %s", group);
+        rc = err_set(err, ERR_NOT_FOUND, "no broker has offsets or subscriptions of consumer group %s on %s",
+                     group, admin_has(a, 't') ? admin_value(a, 't') : "any topic");
     free(l.rows);
     free(r);
     return rc;
@@ -158,6 +173,8 @@ static int consumer_progress(struct admin *a, struct err *err)
     bool by_lag = !admin_allows(a, 'S', "name");
     if (by_lag && !admin_allows(a, 'S', "lag"))
         return err_set(err, ERR_INVALID, "--sort is name or lag, not %s", admin_value(a, 'S'));
+    if (admin_has(a, 't') && !admin_has(a, 'g'))
+        return err_set(err, ERR_INVALID, "-t needs -g; statsAll -t shows all groups of a topic");
     return admin_has(a, 'g') ? show_group(a, admin_value(a, 'g'), by_lag, err) : show_groups(a, by_lag, err);
 }
 
@@ -165,7 +182,7 @@ static const struct admin_verb consumer_progress_verb = {
     "consumerProgress",
     "Show how far consumer groups are",
     consumer_progress,
-    VERB_READS | VERB_NAMESRV,
+    VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'g', "groupName", OPT_VALUE, "queues of this group"},
      {'t', "topicName", OPT_VALUE, "with -g: this topic only"},
      {'s', "showClientIP", OPT_VALUE, "with -g: true shows who consumes each queue (false)"},
@@ -202,8 +219,13 @@ static int stats_all(struct admin *a, struct err *err)
     static const struct column columns[] = {
         {"", "topic", -64}, {"", "group", -64},      {"", "accumulation", 11}, {"", "inTps", 10},
         {"", "outTps", 10}, {"", "inMsg24Hour", 13}, {"", "outMsg24Hour", 13}, {0}};
+    struct route *known = NULL;
+    int rc = admin_has(a, 't') ? ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &known, err) : 0;
+    free(known);
+    if (rc != 0)
+        return rc;
     struct overview o = {0};
-    int rc = survey_cluster(a, NULL, &o, err);
+    rc = survey_cluster(a, NULL, &o, err);
     overview_by_topic(&o);
     report_note(a, "%-66s%-65s%s%12s%12s%15s%15s\n", "#Topic", "#Consumer Group", "#Accumulation", "#InTPS",
                 "#OutTPS", "#InMsg24Hour", "#OutMsg24Hour");
@@ -225,7 +247,7 @@ static const struct admin_verb stats_all_verb = {
     "statsAll",
     "Show what goes into each topic, and out to each of its groups",
     stats_all,
-    VERB_READS | VERB_NAMESRV,
+    VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'a', "activeTopic", OPT_FLAG, "only topics with messages in the last 24 hours"},
      {'t', "topic", OPT_VALUE, "this topic only"}}};
 

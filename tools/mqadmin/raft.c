@@ -177,10 +177,14 @@ static int raft_status(struct admin *a, struct err *err)
 {
     struct route *c = NULL;
     struct addresses one;
-    int rc =
-        admin_has(a, 'b') ? addresses_parse(admin_value(a, 'b'), &one, err) : admin_cluster_load(a, &c, err);
+    int rc = admin_has(a, 'b') ? addresses_parse(admin_value(a, 'b'), &one, err)
+                               : admin_cluster_named(a, admin_value(a, 'c'), &c, err);
     if (rc != 0)
         return rc;
+    if (c && admin_has(a, 'g') && !route_find(c, admin_value(a, 'g'))) {
+        free(c);
+        return err_set(err, ERR_NOT_FOUND, "no nameserver knows a broker named %s", admin_value(a, 'g'));
+    }
     struct admin_out json;
     admin_out_begin(&json);
     if (a->json)

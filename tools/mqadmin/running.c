@@ -3,6 +3,7 @@
 
 #include "client/admin/find.h"
 #include "tools/mqadmin/ask.h"
+#include "tools/mqadmin/each.h"
 #include "tools/mqadmin/report.h"
 #include "tools/mqadmin/survey.h"
 
@@ -167,6 +168,9 @@ static int show_stuck_group(struct admin *a, const struct route_broker *b, const
 {
     struct lags l = {0};
     int rc = survey_group(a, b, group, NULL, &l, err);
+    if (rc == 0 && l.count == 0 && admin_has(a, 'g'))
+        return err_set(err, ERR_NOT_FOUND, "no broker has offsets or subscriptions of consumer group %s",
+                       group);
     uint32_t stuck = 0;
     for (uint32_t i = 0; i < l.count; i++)
         if (l.rows[i].stuck_ms >= 0)
@@ -189,8 +193,9 @@ static int show_stuck_group(struct admin *a, const struct route_broker *b, const
     return rc;
 }
 
-static int show_stuck_groups(struct admin *a, const struct route_broker *b, struct err *err)
+static int show_stuck_groups(struct admin *a, const struct route_broker *b, void *arg, struct err *err)
 {
+    (void)arg;
     if (admin_has(a, 'g'))
         return show_stuck_group(a, b, admin_value(a, 'g'), err);
     struct overview o = {0};
@@ -221,8 +226,7 @@ static int stuck_queues(struct admin *a, struct err *err)
     if (rc != 0)
         return rc;
     report_table(a, NULL, columns);
-    for (uint32_t i = 0; i < r->broker_count && rc == 0; i++)
-        rc = show_stuck_groups(a, &r->brokers[i], err);
+    rc = each_group(a, r, show_stuck_groups, NULL, err);
     free(r);
     return rc;
 }
@@ -231,7 +235,7 @@ static const struct admin_verb stuck_queues_verb = {
     "stuckQueues",
     "Name queues whose consumers do not get past a message, with client, message and thread",
     stuck_queues,
-    VERB_READS | VERB_NAMESRV,
+    VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'g', "groupName", OPT_VALUE, "of this group only"},
      {'c', "cluster", OPT_VALUE, "brokers of this cluster only"}}};
 

@@ -74,8 +74,11 @@ static int get_broker_config(struct admin *a, struct err *err)
     return each_replica(a, show_replica, err);
 }
 
-static const struct admin_verb get_broker_config_verb = {
-    "getBrokerConfig", "Show the settings of each replica", get_broker_config, VERB_READS, {TARGET_OPTIONS}};
+static const struct admin_verb get_broker_config_verb = {"getBrokerConfig",
+                                                         "Show the settings of each replica",
+                                                         get_broker_config,
+                                                         VERB_READS | VERB_OF_CLUSTER,
+                                                         {TARGET_OPTIONS}};
 
 static int get_namesrv_config(struct admin *a, struct err *err)
 {
@@ -125,7 +128,7 @@ static const struct admin_verb update_broker_config_verb = {
     "updateBrokerConfig",
     "Change a setting of running broker groups",
     update_broker_config,
-    VERB_CHANGES,
+    VERB_CHANGES | VERB_OF_CLUSTER,
     {TARGET_OPTIONS,
      SETTING_OPTIONS,
      {'a', "updateAllBroker", OPT_VALUE, "without effect: the change reaches all replicas through the log"}}};
@@ -197,7 +200,7 @@ static const struct admin_verb export_configs_verb = {
     "exportConfigs",
     "Write the settings of all leaders to configs.json",
     export_configs,
-    VERB_READS | VERB_NAMESRV,
+    VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'c', "clusterName", OPT_REQUIRED, "cluster name"}, EXPORT_OPTION}};
 
 const struct admin_subject settings_verbs = {"Settings",

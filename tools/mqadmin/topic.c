@@ -115,7 +115,7 @@ static const struct admin_verb topic_list_verb = {
     "topicList",
     "List topics",
     topic_list,
-    VERB_READS | VERB_NAMESRV,
+    VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'c', "clusterModel", OPT_FLAG, "with their cluster and consumer groups"}}};
 
 /* ---- topicRoute ---- */
@@ -276,6 +276,8 @@ static int topic_status(struct admin *a, struct err *err)
     for (uint32_t i = 0; rc == 0 && i < route->broker_count; i++)
         if (!admin_has(a, 'c') || strcmp(admin_value(a, 'c'), route->brokers[i].cluster) == 0)
             rc = load_rows(a, &route->brokers[i], topic, &rows, &tps, err);
+    if (rc == 0 && rows.count == 0 && admin_has(a, 'c'))
+        rc = err_set(err, ERR_NOT_FOUND, "topic %s has no queues in cluster %s", topic, admin_value(a, 'c'));
     if (rc == 0) {
         if (rows.count > 0)
             qsort(rows.at, rows.count, sizeof rows.at[0], compare_rows);
@@ -290,7 +292,7 @@ static const struct admin_verb topic_status_verb = {
     "topicStatus",
     "Show the offsets of a topic's queues",
     topic_status,
-    VERB_READS | VERB_NAMESRV,
+    VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'t', "topic", OPT_REQUIRED, "topic name"},
      {'c', "cluster", OPT_VALUE, "brokers of this cluster only"}}};
 

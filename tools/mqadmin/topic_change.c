@@ -140,7 +140,7 @@ static const struct admin_verb update_topic_verb = {
     "updateTopic",
     "Make or change a topic; numbers that are not given get their defaults",
     update_topic,
-    VERB_CHANGES,
+    VERB_CHANGES | VERB_OF_CLUSTER,
     {TARGET_OPTIONS,
      {'t', "topic", OPT_REQUIRED, "topic name"},
      {'r', "readQueueNums", OPT_VALUE, "queues to read (8)"},
@@ -170,7 +170,7 @@ static const struct admin_verb update_topic_list_verb = {
     "updateTopicList",
     "Make or change many topics",
     update_topic_list,
-    VERB_CHANGES,
+    VERB_CHANGES | VERB_OF_CLUSTER,
     {TARGET_OPTIONS,
      {'f', "filename", OPT_REQUIRED,
       "JSON array of objects with topicName, readQueueNums, writeQueueNums, perm"}}};
@@ -212,7 +212,7 @@ static const struct admin_verb update_topic_perm_verb = {
     "updateTopicPerm",
     "Allow or forbid writing and reading of a topic, and change nothing else",
     update_topic_perm,
-    VERB_CHANGES,
+    VERB_CHANGES | VERB_OF_TOPIC,
     {TARGET_OPTIONS,
      {'t', "topic", OPT_REQUIRED, "topic name"},
      {'p', "perm", OPT_REQUIRED, "2 write, 4 read, 6 both"}}};
@@ -247,7 +247,7 @@ static const struct admin_verb delete_topic_verb = {
     "deleteTopic",
     "Delete a topic with its messages",
     delete_topic,
-    VERB_CHANGES | VERB_NAMESRV,
+    VERB_CHANGES | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'t', "topic", OPT_REQUIRED, "topic name"},
      {'c', "clusterName", OPT_REQUIRED, "from all brokers of this cluster"}}};
 

@@ -202,7 +202,7 @@ static const struct admin_verb tx_list_verb = {
     "txList",
     "List transactions that are undecided, the oldest first",
     tx_list,
-    VERB_READS | VERB_NAMESRV,
+    VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'g', "producerGroup", OPT_VALUE, "of this producer group only"},
      {'c', "messageNumber", OPT_VALUE, "at most so many (100)"}}};
 

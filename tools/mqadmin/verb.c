@@ -37,7 +37,7 @@ bool admin_same_name(struct str word, const char *name)
 /* "-t" or "--topic". */
 static const struct admin_option *find_option(const struct admin_verb *v, struct str word)
 {
-    if (str_is(word, "-bn")) /* RocketMQ's one short option of two letters that we have: electMaster */
+    if (str_is(word, "-bn")) /* RocketMQ's one short option of two letters that we have */
         word = STR("--brokerName");
     const struct admin_option *o;
     for (uint32_t i = 0; (o = admin_option_at(v, i)); i++)

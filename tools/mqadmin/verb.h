@@ -31,6 +31,9 @@ enum verb_flags {
     VERB_CHANGES = 1, /* has --dry-run, which prints the requests that it would make instead of its output */
     VERB_PLANS = 2,   /* with VERB_CHANGES: in a dry run it says by itself what would happen */
     VERB_NAMESRV = 4, /* is of no use without a nameserver */
+    /* It needs all broker groups, of the cluster -c if that is given, unless -b names one: whole.h. */
+    VERB_OF_CLUSTER = 8,
+    VERB_OF_TOPIC = 16, /* the same, but with -t only those that have this topic */
 };
 
 /* One call of a verb. */

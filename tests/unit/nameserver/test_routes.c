@@ -109,6 +109,30 @@ START_TEST(route_of_two_brokers_is_exactly_this)
 }
 END_TEST
 
+static bool is_missed(const char *topic, const char *in_cluster)
+{
+    struct bld out = bld_of(JSON_MAX);
+    absent_json(routes_absent(routes), str_of(topic), str_of(in_cluster), &out);
+    return strstr(text_of(&out), "\"brokerName\":\"b\"");
+}
+
+START_TEST(a_group_is_missed_until_it_has_a_leader_or_time_is_up)
+{
+    put_ok(reg_of(0, "1.1.1.1:1", 1));
+    routes_conn_closed(routes, 101, NULL, NULL);
+    ck_assert(is_missed("", "") && is_missed("T2", "c") && !is_missed("T", "") && !is_missed("", "d"));
+    put_ok(reg_of(2, "1.1.1.1:2", 1));
+    ck_assert(is_missed("T1", ""));
+    put_ok(reg_of(0, "1.1.1.1:2", 2));
+    ck_assert(!is_missed("", ""));
+    routes_conn_closed(routes, 102, NULL, NULL);
+    routes_expire(routes, ABSENT_KEEP_MS - 1, NULL, NULL);
+    ck_assert(is_missed("", ""));
+    routes_expire(routes, ABSENT_KEEP_MS, NULL, NULL);
+    ck_assert(!is_missed("", ""));
+}
+END_TEST
+
 START_TEST(standard_form_quotes_ids_and_escapes)
 {
     struct routes_registration reg = reg_of(0, "1.1.1.1:1", 1);
@@ -816,6 +840,7 @@ int main(void)
     tcase_add_test(all, a_group_that_died_starts_anew);
     tcase_add_test(all, followers_bring_no_topics);
     tcase_add_test(all, topics_are_taken_when_the_version_changes);
+    tcase_add_test(all, a_group_is_missed_until_it_has_a_leader_or_time_is_up);
     tcase_add_test(all, pieces_of_one_version_make_a_table);
     tcase_add_test(all, one_topic_of_an_unknown_java_broker_is_refused);
     tcase_add_test(all, known_version_is_not_sent_again);

@@ -1,0 +1,43 @@
+/* absent.c - see client/admin/absent.h. */
+#include "client/admin/absent.h"
+
+#include <stdio.h>
+
+#include "common/codes.h"
+
+#define NODES_MAX 10000u
+
+static int name_groups(const struct json *list, struct err *err)
+{
+    char names[120];
+    size_t len = 0;
+    for (const struct json *g = list->first; g && len < sizeof names; g = g->next) {
+        struct str name = json_get_str(g, "brokerName");
+        len += (size_t)snprintf(names + len, sizeof names - len, "%s%.*s", len > 0 ? ", " : "", (int)name.len,
+                                name.p);
+    }
+    return len == 0 ? 0 : err_set(err, ERR_IO, "a whole broker group is down: %s", names);
+}
+
+int absent_check(struct asker *a, const struct addresses *namesrv, const char *cluster, const char *topic,
+                 struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, ABSENT_BROKERS, 0, false);
+    remoting_put_str(&q, "cluster", str_of(cluster ? cluster : ""));
+    remoting_put_str(&q, "topic", str_of(topic ? topic : ""));
+    for (uint32_t i = 0; i < namesrv->count; i++) {
+        struct answer r;
+        struct err why;
+        if (ask(a, namesrv->at[i], &q, NULL, 0, &r, &why) != 0)
+            continue;
+        struct json_doc *doc = NULL;
+        int rc = r.code == RC_SUCCESS ? json_parse(answer_body(&r), NODES_MAX, &doc, err) : 0;
+        if (doc)
+            rc = name_groups(json_root(doc), err);
+        json_free(doc);
+        answer_release(&r);
+        return rc;
+    }
+    return 0;
+}

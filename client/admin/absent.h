@@ -1,0 +1,15 @@
+/*
+ * absent.h - broker groups that are wholly down. They are in no route, so whatever goes through a route (a sum, a
+ * search, a reset) looks complete without them. Our nameservers remember them: nameserver/absent.h.
+ */
+#ifndef CLIENT_ADMIN_ABSENT_H
+#define CLIENT_ADMIN_ABSENT_H
+
+#include "client/admin/ask.h"
+
+/* ERR_IO names the groups of `cluster` that have `topic` and are down; NULL stands for any. The first nameserver that
+ * answers is believed, as for routes. 0 also when none can tell: they are RocketMQ's, or out of reach. */
+int absent_check(struct asker *a, const struct addresses *namesrv, const char *cluster, const char *topic,
+                 struct err *err) MUSTCHECK;
+
+#endif

@@ -1,0 +1,106 @@
+/* absent.c - see absent.h. */
+#include "nameserver/absent.h"
+
+#include "common/json_put.h"
+#include "common/mem.h"
+
+struct absentee {
+    char *broker, *cluster, *leader;
+    uint64_t since_ms;
+    struct bld topics; /* each ends with a NUL */
+};
+
+struct absent {
+    struct absentee groups[ABSENT_GROUPS_MAX]; /* the oldest first */
+    uint32_t count;
+    uint64_t now_ms;
+};
+
+static void drop(struct absent *a, uint32_t at)
+{
+    struct absentee *g = &a->groups[at];
+    free(g->broker);
+    free(g->cluster);
+    free(g->leader);
+    bld_drop(&g->topics);
+    a->count--;
+    memmove(g, g + 1, (a->count - at) * sizeof *g);
+}
+
+struct absent *absent_new(void)
+{
+    return mem_new(1, sizeof(struct absent));
+}
+
+void absent_free(struct absent *a)
+{
+    while (a->count > 0)
+        drop(a, 0);
+    free(a);
+}
+
+void absent_add(struct absent *a, const char *broker, const char *cluster, const char *leader)
+{
+    if (a->count == ABSENT_GROUPS_MAX)
+        drop(a, 0);
+    a->groups[a->count++] = (struct absentee){.broker = mem_copy(broker, strlen(broker)),
+                                              .cluster = mem_copy(cluster, strlen(cluster)),
+                                              .leader = mem_copy(leader, strlen(leader)),
+                                              .since_ms = a->now_ms,
+                                              .topics = bld_of(ABSENT_TOPICS_BYTES)};
+}
+
+void absent_add_topic(struct absent *a, const char *topic)
+{
+    bld_bytes(&a->groups[a->count - 1].topics, topic, strlen(topic) + 1);
+}
+
+bool absent_forget(struct absent *a, struct str broker)
+{
+    for (uint32_t i = 0; i < a->count; i++) {
+        if (str_is(broker, a->groups[i].broker)) {
+            drop(a, i);
+            return true;
+        }
+    }
+    return false;
+}
+
+void absent_expire(struct absent *a, uint64_t now_ms)
+{
+    if (now_ms > a->now_ms)
+        a->now_ms = now_ms;
+    while (a->count > 0 && now_ms >= a->groups[0].since_ms + ABSENT_KEEP_MS)
+        drop(a, 0);
+}
+
+static bool may_have(const struct absentee *g, struct str topic)
+{
+    if (topic.len == 0 || g->topics.full)
+        return true;
+    const struct buf *names = g->topics.b;
+    for (size_t at = 0; names && at < names->len;) {
+        struct str name = str_of((const char *)names->data + at);
+        if (str_eq(name, topic))
+            return true;
+        at += name.len + 1;
+    }
+    return false;
+}
+
+void absent_json(const struct absent *a, struct str topic, struct str cluster, struct bld *out)
+{
+    struct jw w = jw_of(out);
+    jw_array(&w);
+    for (const struct absentee *g = a->groups; g < a->groups + a->count; g++) {
+        if ((cluster.len > 0 && !str_is(cluster, g->cluster)) || !may_have(g, topic))
+            continue;
+        jw_object(&w);
+        jw_put_cstr(&w, "brokerName", g->broker);
+        jw_put_cstr(&w, "cluster", g->cluster);
+        jw_put_cstr(&w, "lastLeader", g->leader);
+        jw_put_u64(&w, "absentMillis", a->now_ms - g->since_ms);
+        jw_end_object(&w);
+    }
+    jw_end_array(&w);
+}

@@ -1,0 +1,40 @@
+/* whole.c - see whole.h. */
+#include "tools/mqadmin/whole.h"
+
+#include "client/admin/absent.h"
+#include "tools/mqadmin/dry_run.h"
+
+#define CURE "if it is gone for good, see cleanBrokerMetadata"
+
+/* -c is a count for some verbs, and -b a time. NULL: the option is not given, or its long name begins otherwise. */
+static const char *value_if(const struct admin *a, char letter, const char *name)
+{
+    for (const struct admin_option *o = a->verb->options; o->letter; o++)
+        if (o->letter == letter && str_starts(str_of(o->name), name))
+            return admin_value(a, letter);
+    return NULL;
+}
+
+static bool lacks_group(struct admin *a, struct err *which)
+{
+    if (!(a->verb->flags & (VERB_OF_CLUSTER | VERB_OF_TOPIC)) || value_if(a, 'b', "broker"))
+        return false;
+    const char *topic = a->verb->flags & VERB_OF_TOPIC ? admin_value(a, 't') : NULL;
+    return absent_check(a->asker, &a->namesrv, value_if(a, 'c', "cluster"), topic, which) != 0;
+}
+
+int whole_run(struct admin *a, struct err *err)
+{
+    struct err which;
+    if (!lacks_group(a, &which))
+        return dry_run_or_run(a, err);
+    if (a->verb->flags & VERB_PLANS)
+        return err_set(err, ERR_IO, "nothing was changed, %s; " CURE, which.text);
+    int rc = dry_run_or_run(a, err);
+    if (rc == ERR_INVALID)
+        return rc;
+    fflush(stdout);
+    if (rc != 0)
+        fprintf(stderr, "mqadmin: %s: %s\n", a->verb->name, err->text);
+    return err_set(err, ERR_IO, "incomplete, %s; " CURE, which.text);
+}

@@ -1,0 +1,14 @@
+/*
+ * whole.h - a verb that is about many broker groups must not succeed while one of them is wholly down, though it sees
+ * nothing of that: the group is in no route.
+ */
+#ifndef TOOLS_MQADMIN_WHOLE_H
+#define TOOLS_MQADMIN_WHOLE_H
+
+#include "tools/mqadmin/verb.h"
+
+/* Run a->verb once. If a group is missing, the verb does what it can at the others, and then this fails. One with
+ * VERB_PLANS wants all groups or none, and is not run. */
+int whole_run(struct admin *a, struct err *err) MUSTCHECK;
+
+#endif
