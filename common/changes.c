@@ -1,14 +1,16 @@
 /* changes.c - see changes.h. */
 #include "common/changes.h"
 
+#include "common/codes.h"
+
 #define VARINT_MAX 10u /* bytes */
 
 #define NUMBERS_OF(member) (sizeof((struct change *)0)->member / sizeof(uint64_t))
-static const uint8_t numbers_of[] = {
+static const uint8_t numbers_of[CHANGE_KINDS] = {
     [CHANGE_BEGIN] = NUMBERS_OF(begin), [CHANGE_TOPIC] = NUMBERS_OF(topic),
     [CHANGE_QUEUE] = NUMBERS_OF(queue), [CHANGE_READER] = NUMBERS_OF(reader),
     [CHANGE_PLACE] = NUMBERS_OF(place), [CHANGE_GROUP] = NUMBERS_OF(group),
-    [CHANGE_END] = NUMBERS_OF(end),
+    [CHANGE_END] = NUMBERS_OF(end),     [CHANGE_SETUP] = NUMBERS_OF(setup),
 };
 _Static_assert(NUMBERS_OF(place) == CHANGE_NUMBERS, "the longest record");
 
@@ -34,7 +36,7 @@ static uint64_t read_varint(struct rd *r)
 
 void change_write(struct bld *out, const struct change *c)
 {
-    ENSURE(c->kind <= CHANGE_END && c->name.len <= CHANGE_NAME_MAX);
+    ENSURE(c->kind < CHANGE_KINDS && c->name.len <= CHANGE_NAME_MAX);
     uint8_t bytes[2 + CHANGE_NAME_MAX + (1 + CHANGE_NUMBERS) * VARINT_MAX];
     struct wr w = wr_of(bytes, sizeof bytes);
     uint8_t count = numbers_of[c->kind];
@@ -62,4 +64,24 @@ int change_read(struct rd *page, struct change *c)
             c->numbers[i] = number;
     }
     return page->bad ? ERR_MALFORMED : 0;
+}
+
+static bool mentions(struct str text, const char *word)
+{
+    return text.len > 0 && memmem(text.p, text.len, word, strlen(word));
+}
+
+enum topic_type topic_type_of(struct str name, bool system, bool ordered, struct str attributes)
+{
+    if (system)
+        return TYPE_SYSTEM;
+    if (str_starts(name, RETRY_PREFIX))
+        return TYPE_RETRY;
+    if (str_starts(name, DLQ_PREFIX))
+        return TYPE_DLQ;
+    if (ordered || mentions(attributes, "FIFO"))
+        return TYPE_FIFO;
+    if (mentions(attributes, "DELAY"))
+        return TYPE_DELAY;
+    return mentions(attributes, "TRANSACTION") ? TYPE_TRANSACTION : TYPE_NORMAL;
 }

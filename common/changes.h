@@ -1,7 +1,7 @@
 /*
  * changes.h - the records of an answer to STATS_CHANGES <-> bytes (docs/formats/stats.md). No I/O; any thread.
  *
- *     BEGIN  { TOPIC  QUEUE...  { READER  PLACE... }... }...  GROUP...  END
+ *     BEGIN  { TOPIC  QUEUE...  { READER  { PLACE [LOCK] }... }... }...  SETUP...  { GROUP  WISH... }...  END
  *
  *     struct rd page = rd_of(body.p, body.len);
  *     struct change c;
@@ -16,7 +16,7 @@
 #include "common/buf.h"
 #include "common/err.h"
 
-#define CHANGE_NUMBERS  8u
+#define CHANGE_NUMBERS  12u
 #define CHANGE_NAME_MAX 400u
 
 /* With what the record's name is. Readers pass over kinds that they do not know. */
@@ -28,7 +28,24 @@ enum change_kind {
     CHANGE_PLACE,  /* the client of that group which pulled the queue last, or empty */
     CHANGE_GROUP,  /* a consumer group that is online; the last page has all of them */
     CHANGE_END,    /* the cursor for the next request */
+    CHANGE_LOCK,   /* the client that holds the lock on the queue of the PLACE before */
+    CHANGE_WISH,   /* a topic to which the GROUP before subscribes, and on which it may have no offsets */
+    CHANGE_SETUP,  /* a consumer group that exists, online or not; in a pass that begins anew */
+    CHANGE_KINDS
 };
+
+enum topic_type {
+    TYPE_NORMAL,
+    TYPE_FIFO,
+    TYPE_DELAY,
+    TYPE_TRANSACTION,
+    TYPE_RETRY,
+    TYPE_DLQ,
+    TYPE_SYSTEM,
+    TOPIC_TYPES
+};
+/* `attributes`: the topic's as JSON, or only the value of message.type. */
+enum topic_type topic_type_of(struct str name, bool system, bool ordered, struct str attributes);
 
 /* How far a group is on one queue. */
 struct place {
@@ -40,6 +57,15 @@ struct place {
     uint64_t oldest_ms; /* when the first unconsumed message was stored */
     uint64_t still_ms;  /* since then it waits, the group is online, and the offset has not moved */
     uint64_t pulled_ms;
+    uint64_t begin;       /* of the queue: the log has forgotten what lay before */
+    uint64_t consumed_ms; /* when the last consumed message was stored */
+    uint64_t growing_ms;  /* since then the offset moves, and the lag has not fallen */
+    uint64_t pace;        /* the rate at which the offset moved when it last did */
+};
+
+/* For how long a queue may stand still, be without a client, or fall behind, before that is said (diagnosis.h). */
+struct patience {
+    uint64_t stuck_ms, nobody_ms, slow_ms;
 };
 
 struct change {
@@ -50,9 +76,12 @@ struct change {
         struct {
             uint64_t now_ms, stuck_after_ms;
             uint64_t anew; /* 1: forget all topics; they all follow, on this page and the next ones */
+            uint64_t nobody_after_ms, slow_after_ms;
         } begin;
         struct {
             uint64_t queues, rate, in_a_day;
+            uint64_t type;       /* enum topic_type */
+            uint64_t mean_bytes; /* of its messages of the last day */
         } topic;
         struct {
             uint64_t id, min, max, newest_ms;
@@ -63,7 +92,11 @@ struct change {
         struct place place;
         struct {
             uint64_t members, oldest_version, pushed, broadcasting;
+            uint64_t differing; /* 1: its members subscribe differently */
         } group;
+        struct {
+            uint64_t paused;
+        } setup;
         struct {
             uint64_t more; /* 1: ask again at once */
         } end;

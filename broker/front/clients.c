@@ -23,6 +23,7 @@
 #define SUBSCRIPTIONS_MAX 200000u
 #define EXPRESSION_MAX    32768u              /* bytes of one */
 #define EXPRESSIONS_MAX   (64u * 1024 * 1024) /* bytes of all; more are not registered */
+#define OWN_WISHES_MAX    (16u * 1024 * 1024) /* bytes of all client.wishes */
 
 struct session;
 struct online_group;
@@ -71,6 +72,9 @@ struct clients {
     struct walks walks;
     uint64_t member_count, subscription_count, expression_bytes, editions;
     uint64_t filters_edition;
+    uint64_t own_wishes_bytes;
+    void (*on_topic)(void *arg, struct str topic);
+    void *on_topic_arg;
     struct timer expiry;
 };
 
@@ -168,6 +172,8 @@ static void mark_changed(struct clients *c, struct online_group *g)
 
 static void wish_free(struct clients *c, struct online_group *g, struct wish *w)
 {
+    if (c->on_topic)
+        c->on_topic(c->on_topic_arg, str_of(w->s.topic));
     walks_leave(&c->walks, w);
     HASH_DEL(g->wishes, w);
     c->subscription_count--;
@@ -257,7 +263,10 @@ struct client_group *clients_join(struct clients *c, enum client_kind kind, stru
         mark_changed(c, g);
     }
     session_join(c, m, who->conn_id);
-    m->c = *who;
+    m->c.conn_id = who->conn_id;
+    m->c.language = who->language;
+    m->c.version = who->version;
+    m->c.addr = who->addr;
     m->c.seen_ms = loop_now_ms(c->loop);
     TAILQ_REMOVE(&c->by_silence, m, by_silence);
     TAILQ_INSERT_TAIL(&c->by_silence, m, by_silence);
@@ -286,6 +295,8 @@ static struct wish *wish_new(struct clients *c, struct online_group *g, struct s
     w->s.since_ms = loop_now_ms(c->loop);
     HASH_ADD_KEYPTR(hh, g->wishes, w->s.topic, topic.len, w);
     c->subscription_count++;
+    if (c->on_topic)
+        c->on_topic(c->on_topic_arg, topic);
     mark_changed(c, g);
     return w;
 }
@@ -331,6 +342,23 @@ void clients_subscribed(struct clients *c, struct client_group *group)
     }
 }
 
+static void keep_wishes(struct clients *c, struct member *m, struct str json)
+{
+    c->own_wishes_bytes -= str_of(m->c.wishes).len;
+    free(m->c.wishes);
+    bool fits = json.len > 0 && c->own_wishes_bytes + json.len <= OWN_WISHES_MAX;
+    m->c.wishes = fits ? mem_copy(json.p, json.len) : NULL;
+    c->own_wishes_bytes += str_of(m->c.wishes).len;
+}
+
+void clients_set_wishes(struct clients *c, struct client_group *g, struct str client_id, struct str json,
+                        uint32_t digest)
+{
+    struct member *m = member_find(group_of(g), client_id);
+    m->c.wishes_digest = digest;
+    keep_wishes(c, m, json);
+}
+
 /* ---- leaving ---- */
 
 static void member_leave(struct clients *c, struct member *m)
@@ -343,6 +371,7 @@ static void member_leave(struct clients *c, struct member *m)
     HASH_DEL(m->group->members, m);
     TAILQ_REMOVE(&c->by_silence, m, by_silence);
     c->member_count--;
+    keep_wishes(c, m, STR(""));
     free(m);
 }
 
@@ -403,6 +432,17 @@ const struct client *clients_next_member(const struct client_group *g)
 bool clients_subscribes(const struct client_group *g)
 {
     return group_of(g)->wishes != NULL;
+}
+
+bool clients_differ(const struct client_group *g)
+{
+    uint32_t first = 0;
+    for (const struct member *m = group_of(g)->members; m; m = m->hh.next) {
+        first = first ? first : m->c.wishes_digest;
+        if (m->c.wishes_digest && m->c.wishes_digest != first)
+            return true;
+    }
+    return false;
 }
 
 const struct subscription *clients_subscription(const struct client_group *g, struct str topic)
@@ -467,8 +507,15 @@ struct clients *clients_new(struct loop *loop, const struct settings *settings, 
     return c;
 }
 
+void clients_on_topic(struct clients *c, void (*fn)(void *arg, struct str topic), void *arg)
+{
+    c->on_topic = fn;
+    c->on_topic_arg = arg;
+}
+
 void clients_free(struct clients *c)
 {
+    c->on_topic = NULL;
     struct member *m;
     while ((m = TAILQ_FIRST(&c->by_silence)))
         member_leave(c, m);

@@ -36,6 +36,9 @@ struct client {
     uint64_t conn_id, seen_ms; /* seen_ms: loop time of the heartbeat */
     int32_t language, version; /* as in the header of its requests */
     struct sockaddr_in addr;
+    /* What this one consumer subscribes to; its group follows whichever member has spoken last. */
+    char *wishes;           /* a JSON object of topics and expressions; NULL: not known, or too long */
+    uint32_t wishes_digest; /* equal for equal subscriptions; 0: not known */
 };
 
 /* How the members of a consumer group consume; names as in ConsumerData. */
@@ -64,6 +67,8 @@ struct subscription {
 struct clients *clients_new(struct loop *loop, const struct settings *settings, const struct state *state,
                             struct pushes *pushes);
 void clients_free(struct clients *c);
+/* Who is told when a consumer group begins or ceases to want a topic. */
+void clients_on_topic(struct clients *c, void (*fn)(void *arg, struct str topic), void *arg);
 
 /* ---- questions ---- */
 
@@ -75,6 +80,8 @@ const struct client *clients_member(const struct client_group *g, struct str cli
 const struct client *clients_next_member(const struct client_group *g);
 /* False: no heartbeat has said yet what this consumer group wants. */
 bool clients_subscribes(const struct client_group *g);
+/* Its members subscribe to different topics, or with different expressions. */
+bool clients_differ(const struct client_group *g);
 /* NULL: the group does not subscribe to this topic. */
 const struct subscription *clients_subscription(const struct client_group *g, struct str topic);
 /* What heartbeats on this connection call the client. NULL: none has come. */
@@ -104,6 +111,9 @@ void clients_subscribe(struct clients *c, struct client_group *g, struct str top
                        struct str expression, int64_t version);
 /* That were all of them: the group no longer wants the others. */
 void clients_subscribed(struct clients *c, struct client_group *g);
+/* The same once more, as this member's own: see struct client. `json` is copied, and may be empty. */
+void clients_set_wishes(struct clients *c, struct client_group *g, struct str client_id, struct str json,
+                        uint32_t digest);
 /* Tell the members of changed consumer groups, each once. */
 void clients_settle(struct clients *c);
 

@@ -45,6 +45,15 @@ static void on_arrival(void *arg, const struct topic *t, uint32_t queue_id, uint
     hold_on_arrival(f->hold, (struct str){t->name, t->name_len}, queue_id);
 }
 
+/* Whether a queue counts as stuck or as left alone depends on who subscribes. */
+static void on_subscribers_changed(void *arg, struct str topic)
+{
+    struct front *f = arg;
+    const struct topic *t = f->stopped ? NULL : state_topic(f->state, topic);
+    if (t)
+        flows_touch(f->flows, t->uid);
+}
+
 static void sample_rates(struct front *f)
 {
     front_rate_sample(&f->rates.put, metric_get(&f->counters->sends));
@@ -113,6 +122,7 @@ void front_init(struct front *f)
     f->questions = questions_new();
     f->pulls = pulls_new();
     f->flows = flows_new(f);
+    clients_on_topic(f->clients, on_subscribers_changed, f);
     f->stuck = stuck_new(f);
     f->filters = filters_new(f->settings);
     f->gather = gather_new(f);
@@ -206,11 +216,14 @@ static void want_groups(struct front *f)
 static void note_leader(struct front *f, dl_peer_t last, const struct gate_role *is)
 {
     bool is_down = last != DL_NOBODY && last != f->self && !f->transport->is_up(f->transport->impl, last);
+    struct gate_counters *gate = gate_counters(f->gate);
     leaders_note(&f->leaders, &(struct leaders_news){.term = is->term,
                                                      .self = f->self,
                                                      .leader = is->leader,
                                                      .serving = is->serving,
                                                      .last_is_down = is_down,
+                                                     .parked = metric_get(&gate->waited),
+                                                     .refused = metric_get(&gate->sends_refused),
                                                      .now_ms = clock_wall_ms()});
 }
 

@@ -35,6 +35,7 @@ enum {
 
 struct gate_counters {
     metric_t waited;            /* requests that found no leader at once */
+    metric_t sends_refused;     /* of our own clients: no leader, or no room */
     metric_t relayed;           /* sent to the leader */
     metric_t relayed_here;      /* sent to us by other replicas */
     metric_t early_unconfirmed; /* answered early, and then not seen committed */

@@ -93,6 +93,8 @@ bool gate_is_full(const struct gate *g, uint64_t more_bytes)
 
 void gate_refused(struct pending *p)
 {
+    if ((p->flags & ROW_SEND) && !p->relayed_here)
+        metric_add(&p->gate->counters.sends_refused, 1);
     connection_refused(&p->gate->connections, p);
 }
 

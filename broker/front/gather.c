@@ -219,9 +219,10 @@ int gather_commit(struct gather *g, struct str group, struct str topic, uint32_t
     if (HASH_COUNT(g->rows) >= ROWS_MAX || (done && g->waiters >= WAITERS_MAX))
         return ERR_BUSY;
     struct group_queue q = {group, state_topic(g->f->state, topic)->uid, queue_id};
-    uint64_t known;
+    uint64_t known, now_ms = loop_now_ms(g->f->loop);
     if (gather_offset(g, group, topic, queue_id, &known) != 0 || known != offset)
-        pulls_on_move(g->f->pulls, q, loop_now_ms(g->f->loop));
+        lag_trend_note(pulls_on_move(g->f->pulls, q, now_ms), offset, max, now_ms,
+                       (uint64_t)g->f->settings->slow_after_ms);
     struct row *row = row_get(g, group, q.topic_uid, queue_id);
     row->offset = offset;
     row->reset = last_reset(g, group, topic, queue_id);

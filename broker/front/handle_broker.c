@@ -93,6 +93,7 @@ void handle_runtime_info(struct request *req)
     jw_key(&w, "table");
     jw_object(&w);
     jw_put_cstr(&w, "brokerVersionDesc", "V5_3_3");
+    jw_put_cstr(&w, "ledgermqVersion", LEDGERMQ_VERSION);
     kv_u64(&w, "brokerVersion", REMOTING_VERSION);
     jw_put_cstr(&w, "brokerActive", gate_role(f->gate)->serving ? "true" : "false");
     write_rates(f, &w);

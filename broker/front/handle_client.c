@@ -9,8 +9,10 @@
 #include "broker/front/handlers.h"
 #include "broker/front/hasten.h"
 #include "common/codes.h"
+#include "common/crc.h"
 
 #define HEARTBEAT_NODES_MAX 200000u
+#define WISHES_TEXT_MAX     4096u /* bytes that are kept of one member's own subscriptions */
 
 static bool read_client(struct request *req, struct str id, struct client *who)
 {
@@ -62,6 +64,29 @@ static void join_producer(const struct front *f, struct str name, const struct c
         hasten_start(f->hasten);
 }
 
+/* The digest is a sum, since clients list their topics in any order. They add the retry topic by themselves, or not. */
+static void note_wishes(const struct front *f, struct client_group *g, const struct client *who,
+                        const struct json *list)
+{
+    struct bld text = bld_of(WISHES_TEXT_MAX);
+    struct jw w = jw_of(&text);
+    uint32_t digest = 0;
+    jw_object(&w);
+    for (const struct json *s = list ? list->first : NULL; s; s = s->next) {
+        struct str topic = json_get_str(s, "topic"), expression = json_get_str(s, "subString");
+        if (!topic_name_ok(topic) || str_starts(topic, RETRY_PREFIX))
+            continue;
+        expression = expression.len > 0 ? expression : STR("*");
+        digest += crc32c(crc32c(0, topic.p, topic.len), expression.p, expression.len);
+        jw_key_str(&w, topic);
+        jw_str(&w, expression);
+    }
+    jw_end_object(&w);
+    struct str json = text.full ? STR("") : (struct str){(const char *)text.b->data, text.b->len};
+    clients_set_wishes(f->clients, g, str_of(who->id), json, digest);
+    bld_drop(&text);
+}
+
 static void join_consumer(const struct front *f, const struct json *consumer, bool with_subscriptions,
                           const struct client *who)
 {
@@ -77,6 +102,7 @@ static void join_consumer(const struct front *f, const struct json *consumer, bo
             clients_subscribe(f->clients, g, json_get_str(s, "topic"), json_get_str(s, "expressionType"),
                               json_get_str(s, "subString"), json_get_i64(s, "subVersion", 0));
         clients_subscribed(f->clients, g);
+        note_wishes(f, g, who, list);
     }
     front_want_group(f, name, !model.broadcasting);
 }

@@ -83,6 +83,10 @@ static bool write_next_connection(struct answer *a)
         return false;
     jw_object(&a->w);
     write_client(&a->w, "clientAddr", client);
+    if (client->wishes) {
+        jw_key(&a->w, "subscriptions");
+        jw_raw(&a->w, str_of(client->wishes));
+    }
     jw_end_object(&a->w);
     return true;
 }

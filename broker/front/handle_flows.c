@@ -14,6 +14,7 @@
 
 #define PAGE_BYTES     (1 << 20) /* unless the request wants fewer */
 #define TOPICS_AT_ONCE 128u      /* unchanged ones are passed over in one piece */
+#define WISHES_MAX     1024u     /* subscriptions of one group that are looked at */
 
 /* ---- 315 ---- */
 
@@ -98,7 +99,7 @@ void handle_stats_data(struct request *req)
  *
  *   begin_page -> next_topic -> write_queues -> next_reader <-> write_places
  *                   |   ^---------------------------'
- *                   '-> write_group
+ *                   '-> write_setup -> write_group
  */
 
 struct page {
@@ -117,7 +118,8 @@ static bool next_reader(struct answer *a);
 /* Grows with all that changes topics without a mark in flows.h, or removes them. The next pass then has them all. */
 static uint64_t epoch_of(const struct front *f)
 {
-    return gate_role(f->gate)->term + state_topics_version(f->state).counter + state_log_begin(f->state);
+    return gate_role(f->gate)->term + state_topics_version(f->state).counter +
+           state_groups_version(f->state).counter + state_log_begin(f->state);
 }
 
 static bool read_cursor(struct str cursor, struct page *p)
@@ -149,6 +151,19 @@ static uint64_t in_a_day(const struct front *f, const struct topic *t, struct st
     return flows_read(f->flows, t->uid, group, METER_DAY).sum.messages;
 }
 
+static void write_wishes(struct answer *a, const struct client_group *g)
+{
+    struct walk walk;
+    clients_walk_subscriptions(a->f->clients, g, &walk);
+    for (uint32_t i = 0; i < WISHES_MAX && walk_peek(&walk); i++) {
+        const struct subscription *s = walk_next(&walk);
+        uint64_t offset;
+        if (state_offset(a->f->state, str_of(g->name), str_of(s->topic), 0, &offset) != 0)
+            change_write(a->w.out, &(struct change){.kind = CHANGE_WISH, .name = str_of(s->topic)});
+    }
+    walk_end(&walk);
+}
+
 static bool write_group(struct answer *a)
 {
     const struct client_group *g = walk_next(&a->walk);
@@ -157,7 +172,8 @@ static bool write_group(struct answer *a)
     struct change c = {CHANGE_GROUP, str_of(g->name),
                        .group = {.oldest_version = UINT32_MAX,
                                  .pushed = strcmp(g->model.consume_type, "CONSUME_ACTIVELY") != 0,
-                                 .broadcasting = g->model.broadcasting}};
+                                 .broadcasting = g->model.broadcasting,
+                                 .differing = clients_differ(g)}};
     struct walk members;
     clients_walk_members(a->f->clients, g, &members);
     for (const struct client *m; (m = walk_next(&members)); c.group.members++) {
@@ -166,6 +182,22 @@ static bool write_group(struct answer *a)
     }
     walk_end(&members);
     change_write(a->w.out, &c);
+    write_wishes(a, g);
+    return true;
+}
+
+static bool write_setup(struct answer *a)
+{
+    struct page *p = (struct page *)a;
+    const struct group *g = p->since == 0 ? state_group_after(a->f->state, str_of(p->group)) : NULL;
+    if (g) {
+        strcpy(p->group, g->name);
+        change_write(a->w.out,
+                     &(struct change){CHANGE_SETUP, str_of(g->name), .setup = {!g->consume_enable}});
+    } else {
+        clients_walk_groups(a->f->clients, CLIENT_CONSUMER, answer_new_walk(a));
+        a->next = write_group;
+    }
     return true;
 }
 
@@ -174,9 +206,12 @@ static bool write_places(struct answer *a)
     struct page *p = (struct page *)a;
     const struct topic *t = state_topic(a->f->state, str_of(a->last));
     for (uint32_t i = 0; t && i < LAG_QUEUES_AT_ONCE && p->queue_id < t->read_queues; i++) {
-        struct lag lag = lag_of(a->f, str_of(p->group), t, p->queue_id++);
-        if (lag.place.known || lag.client)
+        struct lag lag = lag_of(a->f, str_of(p->group), t, p->queue_id);
+        const char *holder = state_lock_holder(a->f->state, str_of(a->last), p->queue_id++, str_of(p->group));
+        if (lag.place.known || lag.client || holder)
             change_write(a->w.out, &(struct change){CHANGE_PLACE, str_of(lag.client), .place = lag.place});
+        if (holder)
+            change_write(a->w.out, &(struct change){.kind = CHANGE_LOCK, .name = str_of(holder)});
     }
     if (!t || p->queue_id >= t->read_queues)
         a->next = next_reader;
@@ -219,27 +254,38 @@ static bool write_queues(struct answer *a)
     return true;
 }
 
+static void write_topic(struct page *p, const struct topic *t)
+{
+    const struct front *f = p->answer.f;
+    struct amount day = flows_read(f->flows, t->uid, FLOWS_IN, METER_DAY).sum;
+    struct change c = {
+        CHANGE_TOPIC, str_of(t->name),
+        .topic = {.queues = t->read_queues, .rate = rate_of(f, t, FLOWS_IN), .in_a_day = day.messages}};
+    c.topic.type = topic_type_of(c.name, front_is_system_topic(f, c.name), t->order, str_of(t->attributes));
+    c.topic.mean_bytes = day.messages ? day.bytes / day.messages : 0;
+    change_write(p->answer.w.out, &c);
+    p->queue_id = 0;
+    p->answer.next = write_queues;
+}
+
 static bool next_topic(struct answer *a)
 {
     struct page *p = (struct page *)a;
-    for (uint32_t i = 0; i < TOPICS_AT_ONCE; i++) {
-        const struct topic *t = state_topic_after(a->f->state, str_of(a->last));
-        if (!t) {
-            clients_walk_groups(a->f->clients, CLIENT_CONSUMER, answer_new_walk(a));
-            a->next = write_group;
-            break;
-        }
-        memcpy(a->last, t->name, t->name_len + 1);
-        if (!flows_changed(a->f->flows, t->uid, p->since))
-            continue;
-        struct change c = {
-            CHANGE_TOPIC, str_of(t->name),
-            .topic = {t->read_queues, rate_of(a->f, t, FLOWS_IN), in_a_day(a->f, t, FLOWS_IN)}};
-        change_write(a->w.out, &c);
-        p->queue_id = 0;
-        a->next = write_queues;
-        break;
+    const struct topic *topics[TOPICS_AT_ONCE];
+    bool any_changed = flows_next_change(a->f->flows) > p->since;
+    uint32_t count =
+        any_changed ? state_topics_after(a->f->state, str_of(a->last), topics, TOPICS_AT_ONCE) : 0;
+    if (count == 0) {
+        p->group[0] = '\0';
+        a->next = write_setup;
+        return true;
     }
+    uint32_t i = 0;
+    while (i + 1 < count && !flows_changed(a->f->flows, topics[i]->uid, p->since))
+        i++;
+    memcpy(a->last, topics[i]->name, topics[i]->name_len + 1);
+    if (flows_changed(a->f->flows, topics[i]->uid, p->since))
+        write_topic(p, topics[i]);
     return true;
 }
 
@@ -248,7 +294,9 @@ static bool begin_page(struct answer *a)
     struct page *p = (struct page *)a;
     if (flows_catch_up(a->f->flows))
         return true;
-    struct change c = {CHANGE_BEGIN, .begin = {clock_wall_ms(), (uint64_t)a->f->settings->stuck_after_ms, 0}};
+    struct patience patience = lag_patience(a->f);
+    struct change c = {
+        CHANGE_BEGIN, .begin = {clock_wall_ms(), patience.stuck_ms, 0, patience.nobody_ms, patience.slow_ms}};
     if (!a->last[0]) { /* a new pass */
         p->since = p->epoch == epoch_of(a->f) ? p->next_since : 0;
         p->epoch = epoch_of(a->f);

@@ -2,6 +2,7 @@
  * handle_raft.c - how the log looks from this replica (RAFT_STATUS), and handing the lead over (RAFT_TRANSFER).
  * These are not RocketMQ's requests: `mqadmin raftStatus` and `mqadmin transferLeader` send them.
  */
+#include "broker/front/clients.h"
 #include "broker/front/forming.h"
 #include "broker/front/front.h"
 #include "broker/front/handlers.h"
@@ -112,6 +113,8 @@ static void put_history(const struct leaders *h, struct jw *w)
         jw_put_u64(w, "term", o->term);
         put_peer_id(w, "id", o->leader);
         jw_put_u64(w, "electedAt", o->elected_ms);
+        jw_put_u64(w, "parked", o->parked);
+        jw_put_u64(w, "refused", o->refused);
         if (o->serving_ms)
             jw_put_u64(w, "servingAt", o->serving_ms);
         if (o->ended_ms) {
@@ -122,6 +125,28 @@ static void put_history(const struct leaders *h, struct jw *w)
         jw_end_object(w);
     }
     jw_end_array(w);
+}
+
+static void put_buckets(struct jw *w, const char *key, struct metric_hist *h)
+{
+    jw_key(w, key);
+    jw_array(w);
+    for (uint32_t i = 0; i < METRIC_BUCKETS; i++)
+        jw_i64(w, (int64_t)metric_get(&h->bucket[i]));
+    jw_end_array(w);
+}
+
+/* Totals since the start: whoever asks twice has rates and percentiles of the time between. */
+static void put_load(const struct front *f, struct jw *w)
+{
+    struct front_counters *c = f->counters;
+    jw_key(w, "load");
+    jw_object(w);
+    jw_put_u64(w, "clients", clients_count(f->clients));
+    jw_put_u64(w, "sendsRefused", metric_get(&gate_counters(f->gate)->sends_refused));
+    put_buckets(w, "sendBuckets", &c->send_latency);
+    put_buckets(w, "fsyncBuckets", &c->fsync_latency);
+    jw_end_object(w);
 }
 
 void handle_raft_status(struct request *req)
@@ -165,6 +190,8 @@ void handle_raft_status(struct request *req)
     put_disk(f, &w);
     if (remoting_bool_or(req->cmd, "history", false))
         put_history(&f->leaders, &w);
+    if (remoting_bool_or(req->cmd, "load", false))
+        put_load(f, &w);
     jw_end_object(&w);
     reply_body(&req->reply, &body);
 }

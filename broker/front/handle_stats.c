@@ -256,7 +256,7 @@ static void write_lag(const struct front *f, struct jw *w, const struct lag *lag
     jw_object(w);
     jw_put_u64(w, "brokerOffset", p->end);
     jw_put_u64(w, "consumerOffset", p->offset);
-    jw_put_u64(w, "lastTimestamp", lag->consumed_ms);
+    jw_put_u64(w, "lastTimestamp", lag->place.consumed_ms);
     jw_put_u64(w, "pullOffset", p->offset + p->in_flight);
     if (!p->known) {
         jw_key(w, "neverCommitted");

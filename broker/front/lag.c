@@ -46,20 +46,21 @@ struct lag lag_of(const struct front *f, struct str group, const struct topic *t
     struct last_pull pull = pulls_last(f->pulls, (struct group_queue){group, t->uid, queue_id});
     struct lag lag = {.place.queue_id = queue_id, .client = pull.client};
     struct place *p = &lag.place;
-    uint64_t min = 0;
-    (void)!state_queue_bounds(f->state, topic, queue_id, &min, &p->end);
+    (void)!state_queue_bounds(f->state, topic, queue_id, &p->begin, &p->end);
     p->pulled_ms = pull.client ? wall_ms(f, pull.pulled_ms) : 0;
     p->known = gather_offset(f->gather, group, topic, queue_id, &p->offset) == 0;
     if (!p->known)
         return lag;
-    if (p->offset > min)
-        lag.consumed_ms = row_at(f, topic, p->offset - 1, &lag).store_ms;
-    if (later(p->offset, min) >= p->end)
+    if (p->offset > p->begin)
+        p->consumed_ms = row_at(f, topic, p->offset - 1, &lag).store_ms;
+    if (later(p->offset, p->begin) >= p->end)
         return lag;
 
-    struct index_row first = row_at(f, topic, later(p->offset, min), &lag);
+    struct index_row first = row_at(f, topic, later(p->offset, p->begin), &lag);
     lag.position = first.size > 0 ? first.position : 0;
     p->oldest_ms = first.store_ms;
+    p->growing_ms = pull.trend.growing_ms ? wall_ms(f, pull.trend.growing_ms) : 0;
+    p->pace = pull.trend.pace;
     /* After a reset the last pull counts only once a consumer has begun at the new offset; that is a move, too. */
     const struct reset_mark *reset = state_reset_mark(f->state, group, topic, queue_id);
     uint64_t begun_ms = reset && reset->until_ms ? reset->until_ms - RESET_GUARD_MS : 0;
@@ -74,4 +75,11 @@ struct lag lag_of(const struct front *f, struct str group, const struct topic *t
 bool lag_is_stuck(const struct front *f, const struct lag *lag)
 {
     return place_is_stuck(&lag->place, clock_wall_ms(), (uint64_t)f->settings->stuck_after_ms);
+}
+
+struct patience lag_patience(const struct front *f)
+{
+    const struct settings *s = f->settings;
+    return (struct patience){(uint64_t)s->stuck_after_ms, (uint64_t)s->nobody_after_ms,
+                             (uint64_t)s->slow_after_ms};
 }

@@ -6,15 +6,14 @@
 #define BROKER_FRONT_LAG_H
 
 #include "broker/front/front.h"
-#include "common/changes.h"
+#include "common/diagnosis.h"
 
 #define LAG_QUEUES_AT_ONCE 64u /* so many are looked at in one piece of a long work */
 
 struct lag {
     struct place place;
-    const char *client;   /* as in struct last_pull */
-    uint64_t consumed_ms; /* when the last consumed message was stored; 0: there is none */
-    uint64_t position; /* of the first unconsumed message in the log; 0: there is none, or its row is cold */
+    const char *client; /* as in struct last_pull */
+    uint64_t position;  /* of the first unconsumed message in the log; 0: there is none, or its row is cold */
     /* An index row is not in memory, and a time may be too late (state_store_time). Whoever can wait loads the row at
      * cold_offset and asks again. */
     bool cold;
@@ -23,6 +22,7 @@ struct lag {
 
 /* `group` has at most GROUP_NAME_MAX bytes. */
 struct lag lag_of(const struct front *f, struct str group, const struct topic *t, uint32_t queue_id);
+struct patience lag_patience(const struct front *f);
 bool lag_is_stuck(const struct front *f, const struct lag *lag);
 
 #endif

@@ -20,6 +20,12 @@ static struct office *begin_office(struct leaders *h, const struct leaders_news 
     return &h->offices[h->count++];
 }
 
+static void count_waiting(const struct leaders *h, struct office *o, const struct leaders_news *n)
+{
+    o->parked = n->parked - h->parked;
+    o->refused = n->refused - h->refused;
+}
+
 void leaders_note(struct leaders *h, const struct leaders_news *n)
 {
     struct office *o = h->count > 0 ? &h->offices[h->count - 1] : NULL;
@@ -29,11 +35,16 @@ void leaders_note(struct leaders *h, const struct leaders_news *n)
         if (o && o->ended_ms == 0) {
             o->ended_ms = n->now_ms;
             o->why = why_ended(o, n);
+            h->parked = n->parked;
+            h->refused = n->refused;
         }
         if (n->leader == DL_NOBODY)
             return;
         o = begin_office(h, n);
+        count_waiting(h, o, n);
     }
-    if (n->serving && o->serving_ms == 0)
+    if (n->serving && o->serving_ms == 0) {
         o->serving_ms = n->now_ms;
+        count_waiting(h, o, n);
+    }
 }

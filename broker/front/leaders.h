@@ -15,13 +15,15 @@ struct office {
     uint64_t elected_ms; /* when this replica learnt of it */
     uint64_t serving_ms; /* known of its own terms only */
     uint64_t ended_ms;
-    const char *why; /* it has ended, see docs/formats/stats.md */
+    const char *why;          /* it has ended, see docs/formats/stats.md */
+    uint64_t parked, refused; /* requests and sends, while this replica waited for this leader */
 };
 
 /* Zeroed memory is an empty history. */
 struct leaders {
     struct office offices[LEADERS_MAX]; /* the oldest first */
     uint32_t count;
+    uint64_t parked, refused; /* as in the news that ended the last office */
 };
 
 struct leaders_news {
@@ -30,6 +32,7 @@ struct leaders_news {
     bool serving;
     bool last_is_down; /* the connection to the last leader is lost */
     uint64_t now_ms;
+    uint64_t parked, refused; /* since this replica's start */
 };
 void leaders_note(struct leaders *h, const struct leaders_news *n);
 

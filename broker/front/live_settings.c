@@ -19,7 +19,7 @@ static const char *const live_keys[] = {
     /* consumers */
     "slaveReadEnable", "slaveReadBehindBytes", "longPollingEnable", "shortPollingTimeMills",
     "maxTransferCountOnMessageInMemory", "maxTransferBytesOnMessageInMemory",
-    "notifyConsumerIdsChangedEnable", "queueStuckMs",
+    "notifyConsumerIdsChangedEnable", "queueStuckMs", "queueNobodyMs", "queueSlowMs",
     /* producers */
     "transactionTimeOut", "transactionCheckInterval", "transactionCheckMax", "transactionOutcomesKept",
     "deduplicationWindow"};

@@ -12,6 +12,7 @@
 struct row {
     char *client;
     uint64_t offset, pulled_ms, moved_ms;
+    struct lag_trend trend;
     uint32_t office; /* pulls.office at the last pull */
     TAILQ_ENTRY(row) by_use;
     UT_hash_handle hh;
@@ -78,9 +79,10 @@ struct last_pull pulls_last(const struct pulls *p, struct group_queue q)
     uint64_t moved_ms = row ? row->moved_ms : p->forgotten_ms;
     if (moved_ms < p->begun_ms)
         moved_ms = p->begun_ms;
+    struct lag_trend trend = row && row->moved_ms >= p->begun_ms ? row->trend : (struct lag_trend){0};
     if (!row || row->office != p->office)
-        return (struct last_pull){.moved_ms = moved_ms};
-    return (struct last_pull){row->client, row->offset, row->pulled_ms, moved_ms};
+        return (struct last_pull){.moved_ms = moved_ms, .trend = trend};
+    return (struct last_pull){row->client, row->offset, row->pulled_ms, moved_ms, trend};
 }
 
 void pulls_begin(struct pulls *p, uint64_t now_ms)
@@ -113,9 +115,13 @@ void pulls_on_answer(struct pulls *p, struct group_queue q, uint64_t next)
         row->offset = next;
 }
 
-void pulls_on_move(struct pulls *p, struct group_queue q, uint64_t now_ms)
+struct lag_trend *pulls_on_move(struct pulls *p, struct group_queue q, uint64_t now_ms)
 {
-    use(p, q)->moved_ms = now_ms;
+    struct row *row = use(p, q);
+    if (row->moved_ms < p->begun_ms)
+        row->trend = (struct lag_trend){0};
+    row->moved_ms = now_ms;
+    return &row->trend;
 }
 
 struct pulls *pulls_new(void)

@@ -9,9 +9,9 @@
 #ifndef BROKER_FRONT_PULLS_H
 #define BROKER_FRONT_PULLS_H
 
-#include "common/bytes.h"
+#include "common/diagnosis.h"
 
-#define PULLS_MAX 100000u /* of about 200 bytes each */
+#define PULLS_MAX 100000u /* of about 240 bytes each */
 
 struct pulls;
 
@@ -25,6 +25,7 @@ struct last_pull {
     uint64_t offset;    /* the client has been given everything before it */
     uint64_t pulled_ms; /* when the pull came */
     uint64_t moved_ms;  /* the group has committed no other offset since then */
+    struct lag_trend trend;
 };
 
 struct pulls *pulls_new(void);
@@ -41,7 +42,7 @@ bool pulls_on_pull(struct pulls *p, struct group_queue q, const char *client, ui
                    uint64_t now_ms);
 /* It is answered with the messages before `next`. */
 void pulls_on_answer(struct pulls *p, struct group_queue q, uint64_t next);
-/* The group commits another offset than before. */
-void pulls_on_move(struct pulls *p, struct group_queue q, uint64_t now_ms);
+/* The group commits another offset than before. The result is lent for lag_trend_note. */
+struct lag_trend *pulls_on_move(struct pulls *p, struct group_queue q, uint64_t now_ms);
 
 #endif

@@ -175,6 +175,11 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("queueStuckMs", stuck_after_ms, "60000", 100, 86400000, "ms",
                  "a queue is reported as stuck when its consumers are online and do not get past a message "
                  "for so long"),
+    CONF_INT_ROW("queueNobodyMs", nobody_after_ms, "120000", 100, 86400000, "ms",
+                 "a queue is reported as being without consumers when a message has waited for so long "
+                 "and nobody has pulled"),
+    CONF_INT_ROW("queueSlowMs", slow_after_ms, "600000", 100, 86400000, "ms",
+                 "a group is reported as too slow when its lag on a queue has not fallen for so long"),
     CONF_STRING_ROW("messageDelayLevel", delay_levels,
                     "1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h",
                     "what DELAY=1, DELAY=2, ... of a message mean, and the pauses between retries"),

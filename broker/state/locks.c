@@ -217,13 +217,25 @@ const struct table locks_table = {
 
 /* ---- reading ---- */
 
+static const char *holder(const struct state *s, const struct topic_rec *t, uint32_t queue_id,
+                          struct str group)
+{
+    struct key key = key_of_group(locks_table.letter, t->t.uid, queue_id, group);
+    const struct lock *l = locks_find(t, &key);
+    return l && l->expires_ms >= s->clock_ms ? l->client_id : NULL;
+}
+
+const char *state_lock_holder(const struct state *s, struct str topic, uint32_t queue_id, struct str group)
+{
+    const struct topic_rec *t = topics_find(s, topic);
+    return t && t->locks ? holder(s, t, queue_id, group) : NULL;
+}
+
 bool state_locked(const struct state *s, struct str topic, struct str group)
 {
     const struct topic_rec *t = topics_find(s, topic);
     for (uint32_t queue = 0; t && t->locks && queue < t->t.queue_count; queue++) {
-        struct key key = key_of_group(locks_table.letter, t->t.uid, queue, group);
-        const struct lock *l = locks_find(t, &key);
-        if (l && l->expires_ms >= s->clock_ms)
+        if (holder(s, t, queue, group))
             return true;
     }
     return false;

@@ -261,6 +261,9 @@ uint32_t state_topics_like(const struct state *s, struct str prefix);
 /* The one whose name comes next in ascending order ("" = the first), NULL behind the last. So a table can be walked in
  * pieces: what comes or goes between two of them does no harm. */
 const struct topic *state_topic_after(const struct state *s, struct str name);
+/* The next `max` at once, which saves a search for each; returns how many there are. */
+uint32_t state_topics_after(const struct state *s, struct str name, const struct topic **topics,
+                            uint32_t max);
 const struct group *state_group_after(const struct state *s, struct str name);
 
 /* An operator has forbidden the group to read the topic (bans.c). */
@@ -320,6 +323,8 @@ int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_i
 
 /* A client of the group has the lock on a queue of the topic: the group consumes it in order. */
 bool state_locked(const struct state *s, struct str topic, struct str group);
+/* The client of the group that has the lock on this queue; NULL: none. */
+const char *state_lock_holder(const struct state *s, struct str topic, uint32_t queue_id, struct str group);
 
 struct index_row {
     uint64_t position;

@@ -304,3 +304,11 @@ const struct topic *state_topic_after(const struct state *s, struct str name)
     uint32_t i = sorted_behind(&s->topic_names, name);
     return i < s->topic_names.count ? (const struct topic *)(void *)s->topic_names.names[i] : NULL;
 }
+
+uint32_t state_topics_after(const struct state *s, struct str name, const struct topic **topics, uint32_t max)
+{
+    uint32_t count = 0;
+    for (uint32_t i = sorted_behind(&s->topic_names, name); i < s->topic_names.count && count < max; i++)
+        topics[count++] = (const struct topic *)(void *)s->topic_names.names[i];
+    return count;
+}
