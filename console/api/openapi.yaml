@@ -76,6 +76,216 @@ paths:
         default: { $ref: "#/components/responses/Problem" }
 
   # ---- what the mirror knows ----
+  # Rates are per second; `...Millis` are durations.
+  /overview:
+    get:
+      summary: Is anything wrong? Its curves are the series in, out, lag and sendP99 of /history.
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Overview'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /problems:
+    get:
+      summary: All problems, worst first, silenced ones last.
+      parameters: [{$ref: '#/components/parameters/limit'}, {$ref: '#/components/parameters/after'}]
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Problems'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /silences:
+    post:
+      summary: Silence a problem for up to 30 days; 0 ends the silence. Needs the role operator.
+      requestBody:
+        content:
+          application/json:
+            schema: {required: [id, millis], properties: {id: {type: string}, millis: {type: integer}}}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Silence'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /topics:
+    get:
+      summary: A window of the topics.
+      parameters:
+        - {name: type, in: query, schema: {type: string},
+           description: 'types with commas, or `all`; default: all but retry, dlq and system'}
+        - $ref: '#/components/parameters/q'
+        - $ref: '#/components/parameters/state'
+        - $ref: '#/components/parameters/sort'
+        - $ref: '#/components/parameters/limit'
+        - $ref: '#/components/parameters/after'
+        - $ref: '#/components/parameters/fields'
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Topics'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /topics/{topic}:
+    get:
+      summary: One row of /topics.
+      parameters: [{$ref: '#/components/parameters/topic'}]
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Topic'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /topics/{topic}/groups:
+    get:
+      summary: Consumer management. The groups of a topic, worst first, each with its queues.
+      parameters:
+        - $ref: '#/components/parameters/topic'
+        - $ref: '#/components/parameters/limit'
+        - $ref: '#/components/parameters/after'
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Readings'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /topics/{topic}/queues:
+    get:
+      summary: The queues of a topic.
+      parameters:
+        - $ref: '#/components/parameters/topic'
+        - $ref: '#/components/parameters/limit'
+        - $ref: '#/components/parameters/after'
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Queues'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /topics/{topic}/sample:
+    get:
+      summary: Up to 32 messages of a queue, without bodies. Which one hangs? Which key makes the queue hot?
+      parameters:
+        - $ref: '#/components/parameters/topic'
+        - {name: broker, in: query, required: true, schema: {type: string}}
+        - {name: queueId, in: query, required: true, schema: {type: integer}}
+        - {name: offset, in: query, schema: {type: integer}, description: 'default: the newest messages'}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Sample'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /topics/{topic}/clients:
+    get:
+      summary: Who has sent the newest messages, and the producers that are connected to the topic's brokers.
+      parameters: [{$ref: '#/components/parameters/topic'}]
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Producers'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /topics/{topic}/route:
+    get:
+      summary: What the nameservers tell clients.
+      parameters: [{$ref: '#/components/parameters/topic'}]
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Route'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /topics/{topic}/settings:
+    get:
+      summary: The topic's settings and attributes on each broker group.
+      parameters: [{$ref: '#/components/parameters/topic'}]
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Settings'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /groups:
+    get:
+      summary: A window of the consumer groups.
+      parameters:
+        - $ref: '#/components/parameters/q'
+        - $ref: '#/components/parameters/state'
+        - $ref: '#/components/parameters/sort'
+        - $ref: '#/components/parameters/limit'
+        - $ref: '#/components/parameters/after'
+        - $ref: '#/components/parameters/fields'
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Groups'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /groups/{group}:
+    get:
+      summary: One row of /groups, with `diagnosis`.
+      parameters: [{$ref: '#/components/parameters/group'}]
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Group'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /groups/{group}/queues:
+    get:
+      summary: The topics of a group, worst first, each with its queues.
+      parameters:
+        - $ref: '#/components/parameters/group'
+        - $ref: '#/components/parameters/limit'
+        - $ref: '#/components/parameters/after'
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Readings'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /groups/{group}/clients:
+    get:
+      summary: The members of a group.
+      parameters: [{$ref: '#/components/parameters/group'}]
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Consumers'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /groups/{group}/clients/{client}/stack:
+    get:
+      summary: What the threads of a client do, in its own words.
+      parameters:
+        - $ref: '#/components/parameters/group'
+        - {name: client, in: path, required: true, schema: {type: string}}
+        - {name: messageId, in: query, schema: {type: string}, description: whose thread is looked for}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Stack'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /cluster:
+    get:
+      summary: Broker groups with their replicas, and nameservers.
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Cluster'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /cluster/failovers:
+    get:
+      summary: The terms of the leaders of all broker groups, newest first.
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Terms'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /cluster/{broker}/replicas:
+    get:
+      summary: One broker group of /cluster.
+      parameters: [{$ref: '#/components/parameters/broker'}]
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/BrokerGroup'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /cluster/{broker}/settings:
+    get:
+      summary: The configuration of a replica.
+      parameters:
+        - $ref: '#/components/parameters/broker'
+        - {name: address, in: query, schema: {type: string}, description: 'of a replica; default: the leader'}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Settings'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /history:
+    get:
+      summary: Curves. Points of 10 s for an hour, of a minute for a day; older ones from `prometheusUrl`.
+      parameters:
+        - name: series
+          in: query
+          required: true
+          schema: {type: string}
+          description: >
+            Up to 16, with commas. Of the cluster: in, out, lag, sendP99 (ms), deadLetters. Else
+            broker:B:{in,out,sendP99,fsyncP99}, topic:T:{in,out,lag}, group:G:{in,out,lag,clients,deadLetters},
+            and reading:T@G:lag for one group on one topic.
+        - {name: from, in: query, schema: {type: integer}, description: 'below 0: ms before now; default -3600000'}
+        - {name: to, in: query, schema: {type: integer}, description: 'default: now'}
+        - {name: step, in: query, schema: {type: integer}, description: ms; rounded up to what is kept}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/History'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /search:
+    get:
+      summary: Topics, groups, clients and broker groups whose name contains `q`; up to 8 of each, the best first.
+      parameters: [{$ref: '#/components/parameters/q'}]
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Names'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /capabilities:
+    get:
+      summary: What the brokers can do, and how the console itself is.
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Capabilities'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /support:
+    get:
+      summary: A support bundle, without any message.
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Support'}}}}
+        default: {$ref: '#/components/responses/Problem'}
 
   # ---- messages ----
 
@@ -84,6 +294,16 @@ paths:
 components:
   securitySchemes:
     cookie: { type: apiKey, in: cookie, name: mqconsole8082, description: The number is the setting listenPort. }
+  parameters:
+    topic: {name: topic, in: path, required: true, schema: {type: string}}
+    group: {name: group, in: path, required: true, schema: {type: string}}
+    broker: {name: broker, in: path, required: true, schema: {type: string}}
+    q: {name: q, in: query, schema: {type: string}, description: a part of the name in any case}
+    state: {name: state, in: query, schema: {type: string}, description: states with commas}
+    sort: {name: sort, in: query, schema: {type: string}, description: 'a column, `-lag` descending; default -state'}
+    limit: {name: limit, in: query, schema: {type: integer, default: 200, maximum: 1000}}
+    after: {name: after, in: query, schema: {type: integer, default: 0}, description: so many rows are passed over}
+    fields: {name: fields, in: query, schema: {type: string}, description: 'columns with commas; default: all'}
   responses:
     Problem:
       description: It was not done.
@@ -120,6 +340,539 @@ components:
             properties: { name: { type: string }, url: { type: string } }
 
     # ---- what the mirror knows ----
+    # Every property is always there, unless `fields` leaves it out.
+    State: {type: string, enum: [unknown, fine, neverCommitted, tooSlow, uneven, differing, ahead, lost, nobody, stuck]}
+    Why:
+      description: >
+        Why numbers are null. partial: they are not, but lack a broker group. notAsked: RocketMQ's brokers are asked row
+        by row, and this one's turn has not come.
+      type: string
+      nullable: true
+      enum: [null, unreachable, silent, noLeader, malformed, tooLarge, notAsked, partial, neverCommitted, broadcasting]
+    Missing:
+      description: Broker groups of which the answer has nothing, or not all. `since` is their last good answer.
+      type: array
+      items:
+        properties:
+          broker: {type: string}
+          why: {$ref: '#/components/schemas/Why'}
+          since: {type: integer, nullable: true}
+    Overview:
+      type: object
+      additionalProperties: false
+      minProperties: 14
+      properties:
+        inRate: {type: number, nullable: true}
+        outRate: {type: number, nullable: true}
+        lag: {type: integer, nullable: true}
+        sendP99Millis: {type: number, nullable: true}
+        topics: {type: integer}
+        groups: {type: integer}
+        brokers: {type: integer}
+        replicas: {type: integer}
+        replicasUp: {type: integer}
+        problemCount: {type: integer}  # without silenced ones
+        problems: {type: array, items: {$ref: '#/components/schemas/Trouble'}}  # the first 100
+        failovers: {type: array, items: {$ref: '#/components/schemas/Term'}}  # the newest 20 that followed another
+        rowByRow: {type: boolean}  # a broker lacks bulk statistics: say so in the footer
+        missing: {$ref: '#/components/schemas/Missing'}
+    Problems:
+      type: object
+      additionalProperties: false
+      minProperties: 2
+      properties:
+        total: {type: integer}
+        rows: {type: array, items: {$ref: '#/components/schemas/Trouble'}}
+    Trouble:
+      type: object
+      additionalProperties: false
+      minProperties: 13
+      properties:
+        id: {type: string}
+        # a State, or noNameserver, nameserverDown, brokerDown, noLeader, replicaDown, replicaBehind (entries), damaged,
+        # leaderFlaps (elections), diskHigh (percent), diskFullSoon (ms), sendsRefused, sendSlow (ms), diskSlow (ms),
+        # backlogLarge, deadLetters, incomplete. In brackets the unit of `value`, else messages
+        kind: {type: string}
+        severity: {enum: [critical, warning]}
+        broker: {type: string, nullable: true}
+        replica: {type: string, nullable: true}  # its id, or a nameserver's address
+        group: {type: string, nullable: true}
+        topic: {type: string, nullable: true}
+        client: {type: string, nullable: true}
+        since: {type: integer}
+        value: {type: number, nullable: true}
+        link: {type: string}  # the page that explains it
+        silencedUntil: {type: integer, nullable: true}
+        silencedBy: {type: string, nullable: true}
+    Silence:
+      type: object
+      additionalProperties: false
+      minProperties: 2
+      properties:
+        id: {type: string}
+        until: {type: integer, nullable: true}
+    Topics:
+      type: object
+      additionalProperties: false
+      minProperties: 4
+      properties:
+        total: {type: integer}  # rows that match
+        after: {type: integer}
+        rows: {type: array, items: {$ref: '#/components/schemas/Topic'}}
+        missing: {$ref: '#/components/schemas/Missing'}
+    Topic:
+      type: object
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        type: {enum: [normal, fifo, delay, transaction, retry, dlq, system]}
+        state: {$ref: '#/components/schemas/State'}  # of its worst group
+        why: {$ref: '#/components/schemas/Why'}
+        asOf: {type: integer, nullable: true}  # only if the numbers are older than 10 s
+        inRate: {type: number, nullable: true}
+        outRate: {type: number, nullable: true}
+        lag: {type: integer, nullable: true}  # of the group with the greatest
+        lagMillis: {type: integer, nullable: true}
+        trend: {type: array, items: {type: number, nullable: true}}  # the lag: 60 points of 10 s, or none
+        groups: {type: integer, nullable: true}
+        queues: {type: integer}
+        messages: {type: integer, nullable: true}  # that are kept
+        diskShare: {type: number, nullable: true}  # 0 to 1, estimated
+        lastMessageAt: {type: integer, nullable: true}
+        brokers: {type: array, items: {type: string}}
+    Groups:
+      type: object
+      additionalProperties: false
+      minProperties: 4
+      properties:
+        total: {type: integer}
+        after: {type: integer}
+        rows: {type: array, items: {$ref: '#/components/schemas/Group'}}
+        missing: {$ref: '#/components/schemas/Missing'}
+    Group:
+      type: object
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        state: {$ref: '#/components/schemas/State'}
+        why: {$ref: '#/components/schemas/Why'}
+        asOf: {type: integer, nullable: true}
+        clients: {type: integer, nullable: true}
+        topics: {type: integer}
+        inRate: {type: number, nullable: true}
+        outRate: {type: number, nullable: true}
+        lag: {type: integer, nullable: true}
+        lagMillis: {type: integer, nullable: true}
+        doneInMillis: {type: integer, nullable: true}
+        trend: {type: array, items: {type: number, nullable: true}}
+        retries: {type: integer, nullable: true}  # wait in its retry topic
+        deadLetters: {type: integer, nullable: true}
+        paused: {type: boolean}
+        broadcasting: {type: boolean}
+        diagnosis: {$ref: '#/components/schemas/Diagnosis'}  # of its worst topic, not in lists
+    Diagnosis:
+      type: object
+      additionalProperties: false
+      minProperties: 14
+      properties:
+        state: {$ref: '#/components/schemas/State'}
+        cause: {enum: [none, catchingUp, noOffset, fewClients, fewQueues, hotQueue, subscriptionsDiffer,
+          offsetBeyondEnd, expired, clientsLeft, notSubscribed, paused, messageHangs, notPulled]}
+        # the mildest first
+        cures: {type: array, items: {enum: [showStack, skipMessage, restartClient, addClients, relayTopic, widenTopic,
+          skipBacklog, showKeys, startClient, resumeGroup, deleteGroup, resetOffset, setToMin, setToMax,
+          alignSubscriptions]}}
+        since: {type: integer, nullable: true}
+        topic: {type: string, nullable: true}
+        lag: {type: integer, nullable: true}
+        inRate: {type: number, nullable: true}
+        outRate: {type: number, nullable: true}
+        doneInMillis: {type: integer, nullable: true}
+        queues: {type: integer}
+        clients: {type: integer}
+        idleClients: {type: integer}
+        lostMessages: {type: integer}
+        # The one to look at. Its oldest message is at consumerOffset: see /topics/T/sample
+        queue: {nullable: true, allOf: [{$ref: '#/components/schemas/Place'}]}
+    Readings:
+      type: object
+      additionalProperties: false
+      minProperties: 4
+      properties:
+        total: {type: integer}
+        after: {type: integer}
+        rows: {type: array, items: {$ref: '#/components/schemas/Reading'}}
+        missing: {$ref: '#/components/schemas/Missing'}
+    Reading:
+      type: object
+      additionalProperties: false
+      minProperties: 13
+      properties:
+        topic: {type: string}
+        group: {type: string}
+        state: {$ref: '#/components/schemas/State'}
+        why: {$ref: '#/components/schemas/Why'}
+        asOf: {type: integer, nullable: true}
+        lag: {type: integer, nullable: true}  # the total diff
+        lagMillis: {type: integer, nullable: true}
+        inRate: {type: number, nullable: true}
+        outRate: {type: number, nullable: true}
+        doneInMillis: {type: integer, nullable: true}
+        lastTimestamp: {type: integer, nullable: true}
+        diagnosis: {$ref: '#/components/schemas/Diagnosis'}
+        queues: {type: array, items: {$ref: '#/components/schemas/Place'}}  # up to 1,024, and 10,000 in an answer
+    Place:
+      type: object
+      additionalProperties: false
+      minProperties: 15
+      properties:
+        broker: {type: string}
+        queueId: {type: integer}
+        state: {$ref: '#/components/schemas/State'}
+        why: {$ref: '#/components/schemas/Why'}
+        client: {type: string, nullable: true}  # that pulled last
+        minOffset: {type: integer, nullable: true}
+        brokerOffset: {type: integer, nullable: true}
+        consumerOffset: {type: integer, nullable: true}
+        diff: {type: integer, nullable: true}
+        lastTimestamp: {type: integer, nullable: true}  # when the last consumed message was STORED
+        ready: {type: integer, nullable: true}
+        inFlight: {type: integer, nullable: true}
+        lagMillis: {type: integer, nullable: true}
+        stillSince: {type: integer, nullable: true}  # a message waits, and the offset has not moved
+        lastPullAt: {type: integer, nullable: true}
+    Queues:
+      type: object
+      additionalProperties: false
+      minProperties: 4
+      properties:
+        total: {type: integer}
+        after: {type: integer}
+        rows: {type: array, items: {$ref: '#/components/schemas/Queue'}}
+        missing: {$ref: '#/components/schemas/Missing'}
+    Queue:
+      type: object
+      additionalProperties: false
+      minProperties: 9
+      properties:
+        broker: {type: string}
+        queueId: {type: integer}
+        why: {$ref: '#/components/schemas/Why'}
+        minOffset: {type: integer, nullable: true}
+        maxOffset: {type: integer, nullable: true}
+        messages: {type: integer, nullable: true}
+        inRate: {type: number, nullable: true}
+        lastMessageAt: {type: integer, nullable: true}
+        locks: {type: array, items: {$ref: '#/components/schemas/Lock'}}
+    Lock:
+      type: object
+      additionalProperties: false
+      minProperties: 2
+      properties:
+        group: {type: string}
+        client: {type: string}
+    Sample:
+      type: object
+      additionalProperties: false
+      minProperties: 3
+      properties:
+        count: {type: integer}
+        first: {nullable: true, allOf: [{$ref: '#/components/schemas/Sampled'}]}
+        # sharding keys, else keys. The most frequent first
+        keys: {type: array, items: {$ref: '#/components/schemas/KeyCount'}}
+    Sampled:
+      type: object
+      additionalProperties: false
+      minProperties: 6
+      properties:
+        id: {type: string}
+        offsetId: {type: string}  # for /messages/ID
+        offset: {type: integer}
+        tags: {type: string}
+        keys: {type: string}
+        storedAt: {type: integer}
+    KeyCount:
+      type: object
+      additionalProperties: false
+      minProperties: 2
+      properties:
+        key: {type: string}
+        count: {type: integer}
+    Producers:
+      type: object
+      additionalProperties: false
+      minProperties: 3
+      properties:
+        senders: {type: array, items: {$ref: '#/components/schemas/Sender'}}
+        rows: {type: array, items: {$ref: '#/components/schemas/Producer'}}
+        missing: {$ref: '#/components/schemas/Missing'}
+    Sender:
+      type: object
+      additionalProperties: false
+      minProperties: 3
+      properties:
+        address: {type: string}
+        messages: {type: integer}  # among the newest
+        lastMessageAt: {type: integer}
+    Producer:
+      type: object
+      additionalProperties: false
+      minProperties: 6
+      properties:
+        group: {type: string}
+        id: {type: string}
+        address: {type: string}
+        language: {type: string}
+        version: {type: string}
+        sends: {type: boolean}  # it is among the senders
+    Consumers:
+      type: object
+      additionalProperties: false
+      minProperties: 2
+      properties:
+        rows: {type: array, items: {$ref: '#/components/schemas/Consumer'}}
+        missing: {$ref: '#/components/schemas/Missing'}
+    Consumer:
+      type: object
+      additionalProperties: false
+      minProperties: 7
+      properties:
+        id: {type: string}
+        address: {type: string}
+        language: {type: string}
+        version: {type: string}
+        subscriptions: {type: array, items: {$ref: '#/components/schemas/Subscription'}}
+        queues: {type: integer, nullable: true}  # that it holds
+        lastPullAt: {type: integer, nullable: true}
+    Subscription:
+      type: object
+      additionalProperties: false
+      minProperties: 2
+      properties:
+        topic: {type: string}
+        expression: {type: string}
+    Stack:
+      type: object
+      additionalProperties: false
+      minProperties: 4
+      properties:
+        client: {type: string}
+        threads: {type: string}  # those that have the message or are in a listener
+        stack: {type: string}  # empty if the client tells none
+        properties: {type: object}
+    Route:
+      type: object
+      additionalProperties: false
+      minProperties: 1
+      properties:
+        rows: {type: array, items: {$ref: '#/components/schemas/RouteRow'}}
+    RouteRow:
+      type: object
+      additionalProperties: false
+      minProperties: 5
+      properties:
+        broker: {type: string}
+        readQueueNums: {type: integer}
+        writeQueueNums: {type: integer}
+        perm: {type: integer}
+        addresses: {type: array, items: {$ref: '#/components/schemas/RouteAddress'}}
+    RouteAddress:
+      type: object
+      additionalProperties: false
+      minProperties: 2
+      properties:
+        brokerId: {type: integer}  # 0 leads
+        address: {type: string}
+    Settings:
+      type: object
+      additionalProperties: false
+      minProperties: 2
+      properties:
+        rows: {type: array, items: {$ref: '#/components/schemas/Setting'}}
+        missing: {$ref: '#/components/schemas/Missing'}
+    Setting:
+      type: object
+      additionalProperties: false
+      minProperties: 4
+      properties:
+        broker: {type: string}
+        name: {type: string}
+        value: {type: string}
+        default: {type: string, nullable: true}
+    Cluster:
+      type: object
+      additionalProperties: false
+      minProperties: 2
+      properties:
+        brokers: {type: array, items: {$ref: '#/components/schemas/BrokerGroup'}}
+        nameservers: {type: array, items: {$ref: '#/components/schemas/Nameserver'}}
+    Nameserver:
+      type: object
+      additionalProperties: false
+      minProperties: 5
+      properties:
+        address: {type: string}
+        up: {type: boolean}
+        why: {$ref: '#/components/schemas/Why'}
+        answeredAt: {type: integer, nullable: true}
+        brokers: {type: integer, nullable: true}
+    BrokerGroup:
+      type: object
+      additionalProperties: false
+      minProperties: 20
+      properties:
+        name: {type: string}
+        cluster: {type: string}
+        state: {enum: [fine, degraded, noSpare, noLeader, down]}  # noSpare: one more failure stops it
+        raft: {type: boolean}  # false: RocketMQ, with null for all about the log
+        leader: {type: string, nullable: true}
+        term: {type: integer, nullable: true}
+        leadsSince: {type: integer, nullable: true}
+        voters: {type: integer}
+        inStep: {type: integer}
+        spare: {type: integer}  # failures that it survives now
+        writable: {type: boolean, nullable: true}  # false: taken out of writing
+        entriesRate: {type: number, nullable: true}
+        inRate: {type: number, nullable: true}
+        outRate: {type: number, nullable: true}
+        sendP99Millis: {type: number, nullable: true}
+        fsyncP99Millis: {type: number, nullable: true}
+        diskFreeBytes: {type: integer, nullable: true}  # the least of its replicas
+        fullInMillis: {type: integer, nullable: true}  # null: it does not fill
+        clients: {type: integer, nullable: true}
+        replicas: {type: array, items: {$ref: '#/components/schemas/Replica'}}
+    Replica:
+      type: object
+      additionalProperties: false
+      minProperties: 27
+      properties:
+        id: {type: string}
+        address: {type: string, nullable: true}
+        role: {enum: [leader, follower, candidate, precandidate, learner, unknown]}
+        up: {type: boolean}  # if not, persistedIndex and behind are what its leader says
+        why: {$ref: '#/components/schemas/Why'}
+        answeredAt: {type: integer, nullable: true}
+        inStep: {type: boolean}
+        joined: {type: boolean, nullable: true}
+        version: {type: string, nullable: true}
+        startedAt: {type: integer, nullable: true}
+        term: {type: integer, nullable: true}
+        ledgerBeginIndex: {type: integer, nullable: true}
+        ledgerEndIndex: {type: integer, nullable: true}
+        persistedIndex: {type: integer, nullable: true}
+        committedIndex: {type: integer, nullable: true}
+        appliedIndex: {type: integer, nullable: true}
+        checkpointedIndex: {type: integer, nullable: true}
+        behind: {type: integer, nullable: true}  # entries
+        catchesUpInMillis: {type: integer, nullable: true}
+        silentMillis: {type: integer, nullable: true}  # since its last ack
+        inflightEntries: {type: integer, nullable: true}
+        fsyncP99Millis: {type: number, nullable: true}
+        logBytes: {type: integer, nullable: true}
+        diskUsedBytes: {type: integer, nullable: true}
+        diskFreeBytes: {type: integer, nullable: true}
+        fullInMillis: {type: integer, nullable: true}
+        damaged: {type: string, nullable: true}
+    Terms:
+      type: object
+      additionalProperties: false
+      minProperties: 1
+      properties:
+        rows: {type: array, items: {$ref: '#/components/schemas/Term'}}
+    Term:
+      type: object
+      additionalProperties: false
+      minProperties: 11
+      properties:
+        broker: {type: string}
+        term: {type: integer}
+        leader: {type: string}
+        electedAt: {type: integer}
+        servingAt: {type: integer, nullable: true}
+        endedAt: {type: integer, nullable: true}
+        # The leader before. It and all below are null for the first known term
+        previous: {type: string, nullable: true}
+        cause: {type: string, nullable: true}  # why that one went: unreachable, silent, replaced, steppedDown
+        gapMillis: {type: integer, nullable: true}  # without a leader
+        parked: {type: integer, nullable: true}  # requests that waited for this leader
+        refused: {type: integer, nullable: true}  # requests that were refused meanwhile
+    History:
+      type: object
+      additionalProperties: false
+      minProperties: 5
+      properties:
+        step: {type: integer}
+        source: {enum: [memory, prometheus]}
+        times: {type: array, items: {type: integer}}
+        series: {type: array, items: {$ref: '#/components/schemas/Series'}}
+        marks: {type: array, items: {$ref: '#/components/schemas/Term'}}  # the failovers in the range
+    Series:
+      type: object
+      additionalProperties: false
+      minProperties: 2
+      properties:
+        name: {type: string}
+        values: {type: array, items: {type: number, nullable: true}}
+    Names:
+      type: object
+      additionalProperties: false
+      minProperties: 1
+      properties:
+        rows: {type: array, items: {$ref: '#/components/schemas/Name'}}
+    Name:
+      type: object
+      additionalProperties: false
+      minProperties: 3
+      properties:
+        kind: {enum: [topic, group, client, broker]}
+        name: {type: string}
+        group: {type: string, nullable: true}  # of a client
+    Capabilities:
+      type: object
+      additionalProperties: false
+      minProperties: 9
+      properties:
+        capabilities: {type: array, items: {$ref: '#/components/schemas/Capability'}}
+        version: {type: string}
+        startedAt: {type: integer}
+        residentBytes: {type: integer, nullable: true}
+        mirrorBytes: {type: integer}
+        mirrorMaxBytes: {type: integer}
+        historyBytes: {type: integer}
+        historyMaxBytes: {type: integer}
+        polls: {type: array, items: {$ref: '#/components/schemas/Poll'}}
+    Capability:
+      type: object
+      additionalProperties: false
+      minProperties: 4
+      properties:
+        name: {enum: [bulkStatistics, lastPull, raft, failoverHistory, atomicReset, messageLife, relay, longHistory]}
+        state: {enum: ['yes', 'no', partly, unknown]}
+        sinceLevel: {type: integer, nullable: true}  # of the log's format
+        lacking: {type: array, items: {type: string}}  # broker groups
+    Poll:
+      type: object
+      additionalProperties: false
+      minProperties: 6
+      properties:
+        address: {type: string}
+        what: {enum: [brokers, status, statistics]}
+        count: {type: integer}
+        failures: {type: integer}
+        tookMillis: {type: integer, nullable: true}
+        answeredAt: {type: integer, nullable: true}
+    Support:
+      type: object
+      additionalProperties: false
+      minProperties: 7
+      properties:
+        madeAt: {type: integer}
+        overview: {$ref: '#/components/schemas/Overview'}
+        cluster: {$ref: '#/components/schemas/Cluster'}
+        failovers: {$ref: '#/components/schemas/Terms'}
+        capabilities: {$ref: '#/components/schemas/Capabilities'}
+        topics: {$ref: '#/components/schemas/Topics'}
+        groups: {$ref: '#/components/schemas/Groups'}
 
     # ---- messages ----
 
