@@ -1,6 +1,7 @@
 // Ctrl-K: one search for pages, topics, groups, clients, brokers, messages and actions.
 
-import {go, path, withQuery} from '../parts/address.js';
+import {createTopic, definitionActions, groupActions, topicActions} from '../backlog/actions.js';
+import {go, match, path, withQuery} from '../parts/address.js';
 import {modal} from '../parts/dialog.js';
 import {icon} from '../parts/icons.js';
 import {CHOICES, prefer} from '../parts/preferences.js';
@@ -17,12 +18,21 @@ const KINDS = {
 
 const goTo = (kind, shape, text, href) => ({kind, shape, text, run: () => go(href)});
 
+// Those of the topic or group whose page is open.
+function actionsHere() {
+    const [topic, group] = [match('/topics/:name'), match('/groups/:name')];
+    const row = group && once(path`/groups/${group.name}`).data;
+    const actions = topic ? topicActions(topic.name) : row ? groupActions(row) : [];
+    return actions.map(action => ({...action, text: `${action.text}: ${(topic ?? group).name}`}));
+}
+
 function fixedEntries(places) {
     const setting = name => CHOICES[name].map(value =>
         ({text: `${t(`prefer.${name}`)}: ${t(`prefer.${value}`)}`, run: () => prefer(name, value)}));
+    const actions = [actionsHere(), createTopic(), definitionActions(), setting('theme'), setting('language')].flat();
     return [
         ...places.map(place => goTo('page', place.icon, t(place.title), place.pattern)),
-        ...[...setting('theme'), ...setting('language')].map(action => ({kind: 'action', shape: 'right', ...action})),
+        ...actions.map(action => ({kind: 'action', shape: 'right', ...action})),
     ];
 }
 
@@ -43,15 +53,18 @@ export function openPalette(places) {
     modal('palette', close => {
         const entries = entriesFor(state.text.trim(), places);
         const take = entry => {
+            if (entry.refused)
+                return;
             close();
             entry.run();
         };
         state.chosen = Math.min(state.chosen, entries.length - 1);
         return [
             h('label', icon('search'), input(state, entries, take), h('kbd', 'Esc')),
-            h('ul', {id: 'found', role: 'listbox'}, entries.map((entry, index) => h('li',
-                {id: `found-${index}`, role: 'option', 'aria-selected': index === state.chosen, onclick: () => take(entry)},
-                icon(entry.shape), h('span.name', entry.text), h('small', t(`palette.${entry.kind}`))))),
+            h('ul', {id: 'found', role: 'listbox'}, entries.map((entry, index) => h('li', {
+                id: `found-${index}`, role: 'option', class: entry.refused && 'muted', onclick: () => take(entry),
+                'aria-selected': index === state.chosen,
+            }, icon(entry.shape), h('span.name', entry.text), h('small', entry.refused || t(`palette.${entry.kind}`))))),
         ];
     });
 }
