@@ -15,6 +15,7 @@
 #include <event2/bufferevent.h>
 #include <event2/event.h>
 #include <event2/http.h>
+#include <event2/keyvalq_struct.h>
 #include <event2/listener.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -132,10 +133,10 @@ static void remember(struct http *http, struct bufferevent *bev)
     ENSURE(evbuffer_add_cb(input, on_input, http));
 }
 
-static void rest(struct http *http)
+static void rest(struct http *http, uint32_t ms)
 {
     evconnlistener_disable(http->listener);
-    timer_start(&http->pause, HTTP_PAUSE_MS);
+    timer_start(&http->pause, ms);
 }
 
 static void accept_if_room(void *arg)
@@ -144,7 +145,7 @@ static void accept_if_room(void *arg)
     if (http_conns(http) < http->limits.conns_max)
         evconnlistener_enable(http->listener);
     else
-        rest(http);
+        rest(http, HTTP_PAUSE_MS);
 }
 
 /* A connection was accepted; evhttp puts its socket into what is returned. The socket is closed together with
@@ -159,7 +160,7 @@ static struct bufferevent *on_accepted(struct event_base *base, void *arg)
     remember(http, bev);
     /* No sweep here: evhttp has not yet given this connection its events, so it would look as if it had gone. */
     if (http->conns == http->limits.conns_max)
-        rest(http);
+        rest(http, 0);
     return bev;
 }
 
@@ -172,7 +173,7 @@ static void on_accept_error(struct evconnlistener *listener, void *evhttp)
     loop_woke(http->loop);
     LOG_WARN_EVERY(HTTP_LOG_EVERY_MS, "accepting rests", "port=%u cause=\"%s\" pause_ms=%u", http->port,
                    evutil_socket_error_to_string(EVUTIL_SOCKET_ERROR()), HTTP_PAUSE_MS);
-    rest(http);
+    rest(http, HTTP_PAUSE_MS);
 }
 
 /* ---- exchanges ---- */
@@ -224,7 +225,11 @@ static void on_request(struct evhttp_request *req, void *arg)
 
 struct str http_header(const struct http_exchange *x, const char *name)
 {
-    return str_of(evhttp_find_header(evhttp_request_get_input_headers(x->req), name));
+    const char *last = NULL;
+    for (struct evkeyval *h = evhttp_request_get_input_headers(x->req)->tqh_first; h; h = h->next.tqe_next)
+        if (evutil_ascii_strcasecmp(h->key, name) == 0)
+            last = h->value;
+    return str_of(last);
 }
 
 void http_add_header(struct http_exchange *x, const char *name, const char *value)

@@ -46,7 +46,7 @@ void http_own_user(struct http *http);
 /* Connections are dropped. NULL is allowed. Before loop_free, and after every exchange has ended. */
 void http_close(struct http *http);
 
-/* A header of the request; {NULL, 0} when absent. */
+/* A header of the request, with a NUL behind it; {NULL, 0} when absent. Of several the last: a proxy adds its own there. */
 struct str http_header(const struct http_exchange *x, const char *name);
 /* A header for the reply; the texts are copied. */
 void http_add_header(struct http_exchange *x, const char *name, const char *value);

@@ -20,8 +20,8 @@ static const char usage[] =
     "  -n LIST   the nameservers; without it: the setting namesrvAddr, or NAMESRV_ADDR\n"
     "  -D K=V    one setting, over the file\n"
     "  -p        print every setting with value, default and meaning, and end\n"
-    "  -h, --help, -v, --version\n"
-    "  user      add or change a user, with the password from standard input; none removes the user\n";
+    "  user      add or change a user, with the password from standard input; none removes the user\n"
+    "  -h, --help, -v, --version\n";
 
 /* ---- users ---- */
 

@@ -9,7 +9,7 @@ import sys
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 PAGE = os.path.join(ROOT, "docs", "configuration.md")
 BIN = os.environ.get("BIN", os.path.join(ROOT, "build", "release", "bin"))
-PROGRAMS = ("mqbroker", "mqnamesrv")
+PROGRAMS = ("mqbroker", "mqnamesrv", "mqconsole")
 SETTING = re.compile(
     r"^(?P<key>\w+)=.*?  # default (?P<default>[^,]*), "
     r"(?P<allowed>text up to \d+ bytes(?:: \w+)?|-?\d+\.\.-?\d+(?: bytes, k m g allowed| \w+)?|[\w|]+), (?P<meaning>.*)$"
@@ -28,7 +28,7 @@ The names are those of RocketMQ's `broker.conf` and `namesrv.conf`, and such fil
 [`mqadmin updateBrokerConfig`](decisions/live-settings.md) changes some settings for a whole running group, and counts before all of these.
 `mqadmin getBrokerConfig` shows what is in force.
 
-`mqbroker -p` and `mqnamesrv -p` print what a start would use. A wrong value ends the start, with a message that names file, line and
+With `-p` each program prints what a start would use. A wrong value ends the start, with a message that names file, line and
 setting and says what is allowed. An unknown setting is a warning that names the nearest known one.
 
 This page is made from the tables in the programs, by `tests/system/22_configuration.py --write`, and `make check` compares the two.
