@@ -248,11 +248,12 @@ $(foreach t,$(LOADS:$(B)/%=%),$(eval $(call program,$t,\
   $(patsubst %.c,$(B)/obj/%.o,tests/chaos/$(notdir $t).c $(filter-out tests/chaos/load_%,$(wildcard tests/chaos/*.c))),\
   tools admin client common)))
 
-# Every fuzz target sees all rooms but the nameserver, which has a settings_rows as well; it is linked by clang with libFuzzer's main().
+# A fuzz target sees the broker's rooms or the console's, which has a settings_rows as well; it is linked by clang with libFuzzer's main().
 FUZZ_TARGETS := $(patsubst %.c,$(B)/%,$(wildcard tests/fuzz/fuzz_*.c))
 $(B)/obj/tests/fuzz/%.o: EXTRA_CFLAGS := -Wno-missing-prototypes
 ifeq ($(FLAVOUR),fuzz)
-$(foreach t,$(FUZZ_TARGETS:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/$t.o,fixtures client $(BROKER_ROOMS),-fsanitize=fuzzer)))
+$(foreach t,$(FUZZ_TARGETS:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/$t.o,\
+  $(if $(filter %/fuzz_console,$t),$(call with_below,console),fixtures client $(BROKER_ROOMS)),-fsanitize=fuzzer)))
 else
 # Compiled with the other tests, so that a change of what they call is noticed at once.
 FUZZ_OBJECTS := $(FUZZ_TARGETS:$(B)/%=$(B)/obj/%.o)
@@ -272,7 +273,8 @@ $(foreach t,$(BENCHES:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/bench/$(notdir
 # Programs to copy from: client/examples/<name>.c each. They see what a user sees, the library's header.
 EXAMPLES := $(patsubst client/examples/%.c,$(B)/bin/%,$(wildcard client/examples/*.c))
 $(B)/obj/client/examples/%.o: EXTRA_CFLAGS := -Iclient
-$(foreach t,$(EXAMPLES:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/client/examples/$(notdir $t).o,client common,$(SQLITE_LIBS))))
+$(foreach t,$(EXAMPLES:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/client/examples/$(notdir $t).o,client common,\
+  $(if $(filter bin/order_payment,$t),$(SQLITE_LIBS)))))
 
 -include $(OBJECTS:.o=.d)
 
@@ -312,7 +314,7 @@ begin      = @rm -f $(RESULTS)
 total      = $(RUN) --total
 
 .PHONY: all tests help packages check check-unit check-scenario check-lint check-sim check-system check-console check-clients
-.PHONY: sim sim-long chaos bench demo demo-orders demo-scores fuzz format install install-system deb python uninstall clean distclean
+.PHONY: sim sim-long chaos bench demo demo-backlog demo-orders demo-scores fuzz format install install-system deb python uninstall clean distclean
 
 ifeq ($(FLAVOUR),fuzz)
 all: $(FUZZ_TARGETS)
@@ -365,8 +367,11 @@ chaos: all packages $(LOADS) ## kill, stop and partition real processes under lo
 bench: all packages $(BENCHES) ## measure, with the raw disk figure of the same minute
 	bench/run.sh
 
-demo: all ## cluster up, leader killed under load, verdict
+demo: all ## cluster up, leader killed under load, verdict; with KEEP=1 cluster and console stay up
 	deploy/demo.sh
+
+demo-backlog: all $(B)/bin/shop ## a shop with a slow, a stuck and an abandoned group, to look at in the console
+	deploy/demo-backlog.sh
 
 demo-orders: all packages $(B)/bin/order_payment ## orders and payments in transactions, while database and leader are gone
 	deploy/demo-orders.sh
@@ -418,7 +423,7 @@ endif
 
 # Settings that are there already are kept.
 SYSTEM_DIR := $(DESTDIR)$(prefix)/lib
-install-system: ## for systemd: units, their user, kernel settings, and the settings of a nameserver
+install-system: ## for systemd: units, their user, kernel settings, and the settings of nameserver and console
 	install -d $(SYSTEM_DIR)/systemd/system/ledgermq-.service.d $(SYSTEM_DIR)/sysusers.d $(SYSTEM_DIR)/sysctl.d \
 	  $(DESTDIR)$(prefix)/share/doc/ledgermq/examples $(DESTDIR)/etc/ledgermq
 	install -m 644 deploy/systemd/*.service $(SYSTEM_DIR)/systemd/system
@@ -427,6 +432,7 @@ install-system: ## for systemd: units, their user, kernel settings, and the sett
 	install -m 644 deploy/sysctl/*.conf $(SYSTEM_DIR)/sysctl.d
 	install -m 644 deploy/conf/broker-*.conf $(DESTDIR)$(prefix)/share/doc/ledgermq/examples
 	test -e $(DESTDIR)/etc/ledgermq/namesrv.conf || install -m 644 deploy/conf/namesrv.conf $(DESTDIR)/etc/ledgermq
+	test -e $(DESTDIR)/etc/ledgermq/console.conf || install -m 644 deploy/conf/console.conf $(DESTDIR)/etc/ledgermq
 ifeq ($(DESTDIR),)
 	systemd-sysusers && systemctl daemon-reload && systemctl restart systemd-sysctl
 endif

@@ -5,7 +5,8 @@
 #   deploy/cluster.sh stop|status|memory|kill-leader|restart-dead|wipe [...] see usage below
 #
 # Ports: nameserver 9876; broker 30911 + 10 * node + 100 * group; replicas REPLICA_PORT + node + 10 * group; HTTP 25911 + node +
-# 10 * group. PORT_BASE is added to all of them. RocketMQ's replica ports (40911...) lie among those the kernel lends to outgoing
+# 10 * group; console 8082.
+# PORT_BASE is added to all of them. RocketMQ's replica ports (40911...) lie among those the kernel lends to outgoing
 # connections, which may hold one for a minute: REPLICA_PORT is 20911 unless given; fast-try.sh asks for RocketMQ's.
 # Group g is called RaftNode0g and prefers replica g % N as its leader, so that leaders are spread.
 set -euo pipefail
@@ -15,6 +16,8 @@ usage() {
     cat <<'TXT'
 usage: cluster.sh COMMAND [--groups G] [--nodes N] [--name NAME]
   start          start what is not running; returns when every group has a leader that the nameserver knows
+  console        start the web console too, and print its address and password (environment: CONSOLE_PASSWORD, else a random
+                 one; CONSOLE_EXTRA, more settings)
   stop           SIGTERM to all, wait until they have gone
   status         one line per process: role, term, log, memory
   memory         of each process
@@ -60,6 +63,7 @@ members=${MEMBERS:-$(seq 0 $((nodes - 1)))}
 namesrv_host=${NAMESRV_HOST:-127.0.0.1}
 
 namesrv_port=$((9876 + PORT_BASE))
+console_port=$((8082 + PORT_BASE))
 broker_port() { echo $((30911 + 10 * $2 + 100 * $1 + PORT_BASE)); }
 replica_port() { echo $((REPLICA_PORT + $2 + 10 * $1 + PORT_BASE)); }
 http_port() { echo $((25911 + $2 + 10 * $1 + PORT_BASE)); }
@@ -130,13 +134,37 @@ launch() {
         from=$(($(stat -c %s "$log") + 1))
         "$@" </dev/null >>"$log" 2>&1 &
         echo $! >"$RUN_DIR/$id.pid"
-        until tail -c "+$from" "$log" | grep -q 'broker started' || ! kill -0 $! 2>/dev/null; do sleep 0.005; done
+        until tail -c "+$from" "$log" | grep -qE '(broker|console) started' || ! kill -0 $! 2>/dev/null; do sleep 0.005; done
         port=$(tail -c "+$from" "$log" | sed -n 's/.*port \([0-9]*\) is in use.*/\1/p')
         [ -n "$port" ] && ! listens "$port" && [ $SECONDS -lt $until ] || return 0
         [ -n "$told" ] || echo "cluster.sh: port $port is held by an outgoing connection; $id is started when that has let go" >&2
         told=yes
         sleep 1
     done
+}
+
+# one_a_line "key=value key=value": a value may have blanks.
+one_a_line() { sed -E 's/ +([[:alnum:]]+=)/\n\1/g' <<<"$1"; }
+
+# The password stays in a file that only this user can read, so that every start can tell it.
+start_console() {
+    local conf=$RUN_DIR/console.conf password=$RUN_DIR/console.password
+    alive "$RUN_DIR/console.pid" && return
+    ended "$RUN_DIR/console.pid"
+    {
+        echo "listenPort=$console_port"
+        echo "namesrvAddr=$namesrv_host:$namesrv_port"
+        echo "dataDir=$RUN_DIR/console"
+        one_a_line "${CONSOLE_EXTRA:-}"
+    } >"$conf"
+    if [ ! -s "$password" ] || [ -n "${CONSOLE_PASSWORD:-}" ]; then
+        (umask 077 && echo "${CONSOLE_PASSWORD:-$(od -An -N8 -tx8 /dev/urandom | tr -d ' ')}" >"$password")
+    fi
+    "$BIN/mqconsole" user admin admin -c "$conf" <"$password"
+    launch console "$BIN/mqconsole" -c "$conf"
+    alive "$RUN_DIR/console.pid" && return
+    rm "$RUN_DIR/console.pid"
+    fail "no console: $(tail -n 1 "$RUN_DIR/console.log")"
 }
 
 start_broker() {
@@ -162,7 +190,7 @@ start_broker() {
         echo "dLegerSelfId=n$n"
         [ "$n" -lt "$nodes" ] || echo "dLegerJoin=true"
         [ "$groups" -gt 1 ] && echo "preferredLeaderId=n$((g % nodes))"
-        sed -E 's/ +([[:alnum:]]+=)/\n\1/g' <<<"${EXTRA:-}" # a value may have blanks
+        one_a_line "${EXTRA:-}"
     } >"$RUN_DIR/$id.conf"
     launch "$id" "${enter[@]}" "$BIN/mqbroker" -c "$RUN_DIR/$id.conf"
 }
@@ -269,6 +297,11 @@ start)
     wait_ready
     echo "cluster $name is ready: nameserver $namesrv_host:$namesrv_port, $groups group(s) of $nodes"
     ;;
+console)
+    mkdir -p "$RUN_DIR"
+    start_console
+    echo "console: http://127.0.0.1:$console_port   user admin, password $(cat "$RUN_DIR/console.password")"
+    ;;
 stop)
     stop_all
     [ ! -d "$RUN_DIR" ] || echo "cluster $name has stopped; its data and logs ($(du -sh "$RUN_DIR" | cut -f1)) are kept in $RUN_DIR"
@@ -280,6 +313,9 @@ status)
         printf '%-12s     down\n' nameserver
     fi
     each_broker show_broker
+    if alive "$RUN_DIR/console.pid"; then
+        printf '%-12s     pid %-7s %s\n' console "$(cat "$RUN_DIR/console.pid")" "http://127.0.0.1:$console_port"
+    fi
     ;;
 memory)
     for f in "$RUN_DIR"/*.pid; do

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # The demo: a fresh cluster of three, one producer and one consumer, and the leader killed three times while they work.
 #
-#   deploy/demo.sh         environment: DEMO_SECONDS (20), KILLS (3), and that of cluster.sh (BIN, RUN_DIR, PORT_BASE)
+#   deploy/demo.sh         environment: DEMO_SECONDS (20), KILLS (3), and that of cluster.sh (BIN, RUN_DIR, PORT_BASE);
+#                          with KEEP=1 cluster and console stay up at the end, until Ctrl-C
 #
 # Data and logs (some 400 MiB) are removed at the end when all held, else kept to be looked at.
 # What is counted comes from mqperf, which notes every acknowledgement, reads every message back and compares. Status 0: nothing
@@ -42,6 +43,7 @@ begin=$(now_ms)
 cluster start
 say "three replicas started and elected a leader in $(($(now_ms) - begin)) ms; every message is on the disks of two before it is acknowledged"
 cluster status
+cluster console || true # it has said why; the demo works without
 say ""
 
 # On a busy machine the kills take longer than planned. The load goes on until they are done.
@@ -108,5 +110,11 @@ if [ ${#kill_at[@]} -ne "$kills" ]; then
     say "demo: only ${#kill_at[@]} of $kills kills were done before the load ended"
     exit 1
 fi
-cluster wipe
+[ "${KEEP:-0}" = 1 ] || cluster wipe
 say "demo: all held: the leader was killed $kills times, and every acknowledged message is there, once"
+if [ "${KEEP:-0}" = 1 ]; then
+    trap 'trap "" INT TERM; cluster wipe; exit' INT TERM
+    cluster console || true
+    say "the cluster stays up; Ctrl-C ends it and removes its data"
+    while :; do sleep 1; done
+fi

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The quick start: one nameserver (9876) and one group of three (brokers 30911, 30921, 30931; replicas 40911-40913), the ports
-# of RocketMQ's own dledger/fast-try.sh.
+# of RocketMQ's own dledger/fast-try.sh; and the web console (8082).
 #
 #   deploy/fast-try.sh start|status|kill-leader|stop|wipe
 set -euo pipefail
@@ -15,6 +15,7 @@ top=$(cd "$(dirname "$0")/.." && pwd)
 export REPLICA_PORT=${REPLICA_PORT:-40911} RUN_DIR=${RUN_DIR:-$top/build/run/fast-try}
 "$top/deploy/cluster.sh" "$1" --groups 1 --nodes 3 --name fast-try
 [ "$1" = start ] || exit 0
+"$top/deploy/cluster.sh" console --name fast-try || true # it has said why; the cluster works without
 
 # What to type next, with paths that work from here.
 here() { echo "${1#"$PWD/"}"; }

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# The cluster of one-group.yaml, with those commands of ../cluster.sh that the demos use: what they do to processes, this does to
-# containers.
+# The cluster of one-group.yaml and its console, with those commands of ../cluster.sh that the demos use: what they do to processes,
+# this does to containers.
 #
-#   deploy/compose/cluster.sh start|stop|status|memory|kill-leader|restart-dead|wipe [--name NAME]
+#   deploy/compose/cluster.sh start|console|stop|status|memory|kill-leader|restart-dead|wipe [--name NAME]
 #
 # Environment: EXTRA (more broker settings, "key=value key=value").
 set -euo pipefail
@@ -14,7 +14,7 @@ ready_s=60
 
 SETTINGS=$(sed -E 's/(^| +)([[:alnum:]]+=)/ -D \2/g' <<<"${EXTRA:-}")
 export SETTINGS ADDRESS=127.0.0.1 # where the demos look for it
-compose() { docker compose -p "$name" -f "$here/one-group.yaml" "$@"; }
+compose() { docker compose -p "$name" -f "$here/one-group.yaml" -f "$here/console.yaml" "$@"; }
 # quietly COMMAND...: what it says is shown only when it fails.
 quietly() {
     local said
@@ -39,6 +39,7 @@ start)
     await_whole
     echo "cluster $name is ready: nameserver $ADDRESS:9876, 1 group of 3 containers"
     ;;
+console) echo "console: http://$ADDRESS:8082   $(compose logs console | grep -o 'user admin, password .*')" ;;
 stop) quietly compose stop ;;
 status) raft_status ;;
 memory) compose ps -q | xargs docker stats --no-stream --format '  {{.Name}}  {{.MemUsage}}' ;;

@@ -44,6 +44,9 @@ expect start "is ready: nameserver 127.0.0.1:$((9876 + PORT_BASE)), 1 group(s) o
 eval "$(sed -n 's/^  send a message *//p' <<<"$said")" >/dev/null
 expect "first message" "hello, ledger" 1 "$(eval "$(sed -n 's/^  read it *//p' <<<"$said")")"
 for words in "fast-try.sh kill-leader" "fast-try.sh stop" "$RUN_DIR"; do expect start "$words" 1 "$said"; done
+console=$(sed -n 's/^console: \([^ ]*\).*/\1/p' <<<"$said")
+expect "login at the console" '"role":"admin"' 1 "$(curl -s --noproxy '*' -H "Origin: $console" "$console/api/v1/session" \
+    --json "{\"user\":\"admin\",\"password\":\"$(sed -n 's/.*, password //p' <<<"$said")\"}")"
 # Another cluster that wants the same ports is told what to stop.
 said=$(RUN_DIR=$scratch/beside "$top/deploy/cluster.sh" start --name beside 2>&1 || true)
 expect "a second cluster" "fast-try is running.*fast-try.sh stop" 1 "$said"

@@ -3,7 +3,8 @@
 #
 #   tests/system/containers.sh [CASE...]     as root; all cases, or those named:
 #
-#   readme     every command of deploy/compose/README.md but the demos; how fast the three brokers are ready, and their memory
+#   readme     every command of deploy/compose/README.md but demos and monitoring; how fast the three brokers are ready, and their memory
+#   console    console.yaml: the password in its log lets us in, and it sees the cluster; monitoring.yaml is well-formed
 #   messages   deploy/compose/demo.sh, in short form
 #   orders     deploy/compose/demo.sh orders, in short form
 #   services   the packages of `make deb` are installed, run two brokers, are upgraded and removed
@@ -61,8 +62,10 @@ if [ "${1:-}" != --inside ]; then
     trap 'exit 130' INT TERM HUP
     ROOTS=${ROOTS:-$work/roots}
     mkdir -p "$ROOTS"
-    export ROOTS
-    { [ -e "$ROOTS/base.tar" ] || make_base "$ROOTS/base.tar"; } >"$work/base.log" 2>&1 &
+    # Named by what is in it: a kept image would lack a package that the build has come to need.
+    BASE_TAR=$ROOTS/base-$(grep -E '^(build|image) ' deploy/install-deps.sh | cksum | cut -d' ' -f1).tar
+    export BASE_TAR
+    { [ -e "$BASE_TAR" ] || make_base "$BASE_TAR"; } >"$work/base.log" 2>&1 &
     make deb >"$work/deb.log" 2>&1 || { tail -n 20 "$work/deb.log"; fail "no packages"; }
     wait $! || { tail -n 20 "$work/base.log"; fail "no base image"; }
     unshare --mount --pid --net --uts --fork --kill-child "$0" --inside "$work" "$@" &
@@ -94,7 +97,7 @@ until docker version >/dev/null 2>&1; do
     fi
     sleep 0.1
 done
-docker import "$ROOTS/base.tar" $BASE >/dev/null
+docker import "$BASE_TAR" $BASE >/dev/null
 
 # What a user types as `docker compose` is docker-compose 1 on Debian 12, and that has no --wait.
 mkdir "$work/bin"
@@ -153,6 +156,25 @@ readme() {
     docker compose -f deploy/compose/one-broker.yaml down -v
 }
 
+# sees_cluster LOG: logs in with the password in it, and asks until the console knows a group. BusyBox is all that it needs.
+sees_cluster() {
+    local url=http://127.0.0.1:8082 cookie
+    cookie=$(busybox wget -S -O /dev/null --header "Origin: $url" --header 'Content-Type: application/json' \
+        --post-data "{\"user\":\"admin\",\"password\":\"$(echo "$1" | sed -n 's/.*, password //p')\"}" $url/api/v1/session 2>&1 |
+        sed -n 's/.*Set-Cookie: \([^;]*\).*/\1/p')
+    until busybox wget -q -O - --header "Cookie: $cookie" $url/api/v1/cluster | grep -c RaftNode00; do sleep 0.1; done
+}
+
+console() {
+    export COMPOSE_FILE=deploy/compose/one-group.yaml:deploy/compose/console.yaml
+    COMPOSE_FILE=$COMPOSE_FILE:deploy/compose/monitoring.yaml docker compose config -q
+    docker compose up -d --wait
+    timeout $patience_s docker run --rm --init --network host ledgermq sh -ec "$(declare -f sees_cluster); sees_cluster \"\$0\"" \
+        "$(docker compose logs --no-color console)"
+    echo 'a long password' | docker compose exec -T console mqconsole user ann viewer
+    docker compose down -v
+}
+
 messages() {
     DEMO_SECONDS=15 KILLS=1 deploy/compose/demo.sh
 }
@@ -165,6 +187,7 @@ orders() {
 on_machine() {
     {
         echo "is_ready() { busybox wget -q -O - http://127.0.0.1:5550/readyz && busybox wget -q -O - http://127.0.0.1:5551/readyz; }"
+        declare -f sees_cluster
         cat
     } | timeout $patience_s docker exec -i machine bash -euxo pipefail 2>&1
 }
@@ -182,14 +205,19 @@ for group in 0 1; do
         -e 's/^namesrvAddr=.*/namesrvAddr=127.0.0.1:9876\nfastPortEnable=false/' \
         /usr/share/doc/ledgermq/examples/broker-n0.conf >/etc/ledgermq/RaftNode0$group.conf
 done
-systemctl enable --now ledgermq-namesrv ledgermq-broker@RaftNode00 ledgermq-broker@RaftNode01
+systemctl enable --now ledgermq-namesrv ledgermq-console ledgermq-broker@RaftNode00 ledgermq-broker@RaftNode01
 until is_ready; do sleep 0.1; done
 mqadmin clusterList -n 127.0.0.1:9876
 mqadmin sendMessage -n 127.0.0.1:9876 -t Hello -p 'hello, ledger'
+until busybox wget -q -O - http://127.0.0.1:8082/readyz && journalctl -u ledgermq-console | grep -c password; do sleep 0.1; done
+sees_cluster "$(journalctl -u ledgermq-console)"
+test "$(systemd-run -qP -p User=ledgermq ls "/proc/$(pidof mqconsole)/root/var/lib/ledgermq")" = console
+echo 'a long password' | mqconsole user ann viewer -c /etc/ledgermq/console.conf
+test "$(stat -c %U /var/lib/ledgermq/console/users)" = ledgermq
 MACHINE
     # An address at which others reach it, though it was not told one.
     grep -qE '^RaftCluster +RaftNode01 +0 +172[.]' "$work/shown"
-    for name in ledgermq-namesrv ledgermq-broker@RaftNode00; do
+    for name in ledgermq-namesrv ledgermq-console ledgermq-broker@RaftNode00; do
         exposure=$(docker exec machine systemd-analyze security "$name" | awk '/Overall exposure/ { print $(NF - 2) }')
         at_most "exposure of $name" "$exposure" $exposure_max
     done
@@ -207,7 +235,7 @@ mqadmin consumeMessage -n 127.0.0.1:9876 -t Hello
 mqshutdown broker
 until [ "$(systemctl is-active ledgermq-broker@RaftNode00)" = inactive ]; do sleep 0.1; done
 dpkg --purge ledgermq ledgermq-tools libledgermq-dev libledgermq0
-test -z "$(pidof mqbroker mqnamesrv)"
+test -z "$(pidof mqbroker mqnamesrv mqconsole)"
 test -d /var/lib/ledgermq/RaftNode00
 test "$(find /usr /etc -name '*ledgermq*' | paste -sd' ')" = /etc/ledgermq
 MACHINE
@@ -227,7 +255,7 @@ MACHINE
     docker rm -f machine
 }
 
-[ $# -gt 0 ] || set -- readme messages orders services
+[ $# -gt 0 ] || set -- readme console messages orders services
 passed=0 failed=0
 for name in "$@"; do
     from=$SECONDS status=0
