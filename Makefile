@@ -348,7 +348,7 @@ check-system: all $(TRACED) $(EXAMPLES) packages ## real processes, tests/system
 	$(begin)
 	@$(run_system); $(total)
 
-check-console: all $(TRACED) $(EXAMPLES) packages ## tests/console: with a browser, Prometheus and the API's description
+check-console: all $(TRACED) $(FRAGILE) $(EXAMPLES) packages ## tests/console: with a browser, Prometheus and the API's description
 	$(begin)
 	@$(RUN) system $(CONSOLE_TESTS); $(total)
 
@@ -390,18 +390,23 @@ endif
 format: ## put all C into the shape of .clang-format
 	tests/lint/check-format.py --write
 
+datadir ?= $(prefix)/share
 mandir  ?= $(prefix)/share/man
 bashdir ?= $(prefix)/share/bash-completion/completions
 zshdir  ?= $(prefix)/share/zsh/site-functions
 # $(call install_help,page,path): what `mqadmin help page` prints.
 install_help = install -D -m 644 /dev/null $(DESTDIR)$2 && $(B)/bin/mqadmin help $1 >$(DESTDIR)$2
 
+MONITORING := $(wildcard $(addprefix deploy/,prometheus/*.* grafana/*.* grafana/provisioning/*/*.yml notify/*.py))
 install: all $(if $(CLIENT_HEADER),$(B)/lib/ledgermq.pc) ## DESTDIR= and prefix= as usual
 	install -d $(DESTDIR)$(bindir) $(DESTDIR)$(libdir)/pkgconfig $(DESTDIR)$(includedir)
 	$(if $(PROGRAMS),install -m 755 $(PROGRAMS) deploy/mqshutdown $(DESTDIR)$(bindir))
 	$(call install_help,man,$(mandir)/man1/mqadmin.1)
 	$(call install_help,bash,$(bashdir)/mqadmin)
 	$(call install_help,zsh,$(zshdir)/_mqadmin)
+	for f in $(MONITORING:deploy/%=%); do \
+	  install -D -m $$(test -x deploy/$$f && echo 755 || echo 644) deploy/$$f $(DESTDIR)$(datadir)/ledgermq/$$f || exit; \
+	done
 ifneq ($(CLIENT_LIBRARIES),)
 	install -m 644 $(CLIENT_HEADER) $(DESTDIR)$(includedir)
 	install -m 644 $(CLIENT_STATIC) $(DESTDIR)$(libdir)
@@ -452,6 +457,7 @@ python: $(CLIENT_SHARED) ## a wheel with the client library in it, see client/py
 uninstall: ## remove what install and install-system put there, but for settings
 	rm -f $(addprefix $(DESTDIR)$(bindir)/,$(notdir $(PROGRAMS)) mqshutdown) $(DESTDIR)$(includedir)/ledgermq.h \
 	  $(DESTDIR)$(libdir)/libledgermq.* $(DESTDIR)$(libdir)/pkgconfig/ledgermq.pc
+	rm -rf $(addprefix $(DESTDIR)$(datadir)/ledgermq/,prometheus grafana notify)
 	rm -f $(addprefix $(DESTDIR),$(mandir)/man1/mqadmin.1 $(bashdir)/mqadmin $(zshdir)/_mqadmin)
 	rm -rf $(SYSTEM_DIR)/systemd/system/ledgermq-* $(SYSTEM_DIR)/sysusers.d/ledgermq.conf $(SYSTEM_DIR)/sysctl.d/60-ledgermq.conf \
 	  $(DESTDIR)$(prefix)/share/doc/ledgermq

@@ -45,6 +45,14 @@ def fill(client):
                                   for t in range(TOPICS) for q in range(QUEUES)])
 
 
+def leader_of(c):
+    """Its id, and a client."""
+    command = [os.path.join(programs(), "mqadmin"), "raftStatus", "--json", "-n", c.namesrv]
+    serving = until(lambda: [r for r in json.loads(subprocess.check_output(command)) if r["status"]["serving"]], "a leader")[0]
+    host, port = serving["address"].split(":")
+    return serving["status"]["self"], Client(int(port), host=host)
+
+
 def lists():
     report.section("mqadmin with %d topics and %d groups" % (TOPICS, GROUPS))
     c = wiped("lists")
@@ -54,7 +62,7 @@ def lists():
 
     def cpu_s():
         """Of the leader and of mqadmin."""
-        return usage(c.pid("g0-" + serving[0]["status"]["self"]))[1] + os.times().children_user + os.times().children_system
+        return usage(c.pid("g0-" + name))[1] + os.times().children_user + os.times().children_system
 
     def times_ms(line):
         """Of the verb, and of the slowest small request meanwhile: no turn of the leader's loop was longer."""
@@ -69,10 +77,7 @@ def lists():
         return (time.monotonic() - begin) * 1e3, slowest * 1e3
 
     try:
-        serving = until(lambda: [r for r in json.loads(subprocess.check_output(command("raftStatus --json"))) if r["status"]["serving"]],
-                        "a leader")
-        host, port = serving[0]["address"].split(":")
-        leader = Client(int(port), host=host)
+        name, leader = leader_of(c)
         fill(leader)
         for line, rows in LINES:
             until(lambda: subprocess.check_output(command(line)).count(b"\n") >= rows, "all rows of " + line)

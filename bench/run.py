@@ -18,6 +18,7 @@ import kills
 import later
 import lists
 import prices
+import scrapes
 import search
 import topics
 import traces
@@ -304,7 +305,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "consumers": kills.consumers, "order": kills.order, "busy": busy, "idle": idle,
             "outstanding": outstanding, "ready": ready, "delete": delete, "transactions": later.transactions, "halves": later.halves,
             "timers": later.timers, "topics": topics.topics, "join": years.join, "soak": years.soak,
-            "search": search.search, "keyed": search.keyed,
+            "search": search.search, "keyed": search.keyed, "scrapes": scrapes.scrapes,
             "sql": filters.sql, "batching": filters.batching, "lists": lists.lists,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before}
 

@@ -9,16 +9,16 @@
 #include "broker/front/parking.h"
 #include "broker/front/stuck.h"
 #include "common/clock.h"
-#include "common/codes.h"
 
 #define OWN_LABEL_MAX (TOPIC_NAME_MAX + 32u)
+#define SILENT_MS     5000u /* a follower that has not answered for so long is missing */
 
 struct printing {
     const struct front *f;
     const struct state *state;
     struct bld *out;
     const char *ours;
-    char rocketmq[512]; /* labels */
+    char rocketmq[GROUP_LABELS_MAX]; /* labels */
 };
 
 static void print_one(const struct printing *p, const char *name, const char *help, enum metric_kind kind,
@@ -101,33 +101,69 @@ static void print_totals(const struct printing *p)
         print_one(p, rows[i].name, rows[i].help, METRIC_COUNTER, state_total(p->state, rows[i].total));
 }
 
-/* ---- dead letters: as many as the queues of their topics have had ---- */
+/* ---- the store ---- */
 
-static uint64_t messages_in(const struct state *s, const struct topic *t)
+/* With and without the unit: see offer_lag in inventory_rows.c. */
+static void print_store(const struct printing *p, uint64_t now_ms)
 {
-    uint64_t sum = 0, min, max;
-    for (uint32_t i = 0; i < t->queue_count; i++)
-        if (state_queue_bounds(s, (struct str){t->name, t->name_len}, i, &min, &max) == 0)
-            sum += max;
-    return sum;
+    struct dl_store_view v;
+    dl_store_view(p->f->store, &v);
+    uint64_t earliest_ms = state_earliest_ms(p->state);
+    uint64_t age_ms = earliest_ms > 0 && earliest_ms < now_ms ? now_ms - earliest_ms : 0;
+    const struct {
+        const char *name, *help;
+        uint64_t value;
+    } rows[] = {
+        {"rocketmq_storage_size", "size of the log's files, bytes", v.disk_bytes},
+        {"rocketmq_storage_size_bytes", "size of the log's files", v.disk_bytes},
+        {"rocketmq_storage_message_reserve_time", "age of the oldest message, ms", age_ms},
+        {"rocketmq_storage_message_reserve_time_milliseconds", "age of the oldest message", age_ms},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        metrics_family(p->out, rows[i].name, rows[i].help, METRIC_GAUGE);
+        metrics_value(p->out, rows[i].name, p->rocketmq, "storage_type=\"local\",storage_medium=\"disk\"",
+                      rows[i].value);
+    }
+    print_one(p, "rocketmq_topic_number", "topics", METRIC_GAUGE, state_topic_count(p->state));
+    print_one(p, "rocketmq_consumer_group_number", "consumer groups", METRIC_GAUGE,
+              state_group_count(p->state));
+    print_one(p, "rocketmq_broker_permission", "brokerPermission: 4 read, 2 write", METRIC_GAUGE,
+              (uint64_t)p->f->settings->broker_permission);
 }
 
-static void print_dead(const struct printing *p)
+/* ---- the other replicas ---- */
+
+static void print_replicas(const struct printing *p)
 {
-    static const char name[] = "rocketmq_send_to_dlq_messages_total";
-    uint32_t count = state_topics_like(p->state, STR(DLQ_PREFIX));
-    uint32_t shown = count < DEAD_GROUPS_SHOWN ? count : DEAD_GROUPS_SHOWN;
-    struct str last = STR(DLQ_PREFIX);
-    metrics_family(p->out, name, "messages put among the dead letters, by consumer group", METRIC_COUNTER);
-    for (uint32_t i = 0; i < shown; i++) {
-        const struct topic *t = state_topic_after(p->state, last);
+    static const char name[] = "ledgermq_replica_behind_entries";
+    const struct front *f = p->f;
+    struct dl_node_status status;
+    dl_node_status(f->node, &status);
+    uint32_t voters = 1, answering = 1; /* this one */
+    metrics_family(p->out, name, "committed entries that a follower is not known to have", METRIC_GAUGE);
+    for (uint32_t i = 0; i < f->members->count; i++) {
+        dl_peer_t id = f->members->id[i];
+        struct dl_peer_view v;
+        if (id == f->self || !dl_node_peer_view(f->node, id, &v))
+            continue;
         char own[OWN_LABEL_MAX];
-        snprintf(own, sizeof own, "consumer_group=\"%s\"", t->name + strlen(DLQ_PREFIX));
-        metrics_value(p->out, name, p->rocketmq, own, messages_in(p->state, t));
-        last = (struct str){t->name, t->name_len};
+        snprintf(own, sizeof own, "peer=\"n%u\"", id - 1);
+        metrics_value(p->out, name, p->ours, own,
+                      status.core.commit > v.match ? status.core.commit - v.match : 0);
+        bool answers =
+            f->transport->is_up(f->transport->impl, id) && loop_now_ms(f->loop) < v.last_ack_ms + SILENT_MS;
+        voters += f->members->voter[i];
+        answering += f->members->voter[i] && v.joined && answers;
     }
-    print_one(p, "ledgermq_metrics_left_out", "consumer groups with dead letters that are not shown",
-              METRIC_GAUGE, count - shown);
+    print_one(p, "ledgermq_replicas", "voters in the list of members", METRIC_GAUGE, voters);
+    print_one(p, "ledgermq_replicas_answering", "voters that have joined and answer the leader", METRIC_GAUGE,
+              answering);
+}
+
+void group_metrics_labels(const struct settings *s, char labels[GROUP_LABELS_MAX])
+{
+    snprintf(labels, GROUP_LABELS_MAX, "cluster=\"%s\",node_type=\"broker\",node_id=\"%s\",broker=\"%s\"",
+             s->cluster_name, s->broker_name, s->broker_name);
 }
 
 void group_metrics_print(const struct front *f, const char *labels, struct bld *out)
@@ -136,14 +172,14 @@ void group_metrics_print(const struct front *f, const char *labels, struct bld *
     uint64_t now_ms = clock_wall_ms();
     if (!gate_role(f->gate)->serving)
         return;
-    snprintf(p.rocketmq, sizeof p.rocketmq, "cluster=\"%s\",node_type=\"broker\",node_id=\"%s\"",
-             f->settings->cluster_name, f->settings->broker_name);
+    group_metrics_labels(f->settings, p.rocketmq);
+    print_replicas(&p);
+    print_store(&p, now_ms);
     print_waiting(&p);
     print_late(&p, now_ms);
     print_halves(&p);
     print_oldest(&p, now_ms);
     print_totals(&p);
-    print_dead(&p);
     print_one(&p, "ledgermq_stuck_queues", "queues on which a consumer group has not moved for queueStuckMs",
               METRIC_GAUGE, stuck_count(f->stuck));
 }

@@ -10,6 +10,8 @@
 #include "broker/front/hold.h"
 #include "broker/group_metrics.h"
 #include "broker/ready.h"
+#include "broker/scrapes.h"
+#include "common/clock.h"
 #include "common/http.h"
 #include "common/mem.h"
 
@@ -18,6 +20,7 @@
 struct health {
     struct health_parts parts;
     struct http *http;
+    struct scrapes scrapes;
     char labels[HEALTH_LABELS_MAX];
 };
 
@@ -102,6 +105,8 @@ static void print_gauges(struct health *h, struct bld *out)
          state_checkpointed(f->state)},
         {"ledgermq_elections_total", "times this replica stood for election", METRIC_COUNTER,
          s.core.elections},
+        {"ledgermq_leader_changes_total", "leaders that this replica has seen after the first",
+         METRIC_COUNTER, f->leaders.changes},
         {"ledgermq_tails_in_doubt_total", "times it went on after a power cut of a majority with ASYNC_FLUSH",
          METRIC_COUNTER, dl_node_counters(f->node)->tails_in_doubt},
         {"ledgermq_proposals_waiting", "entries proposed and not applied", METRIC_GAUGE, s.proposals_waiting},
@@ -110,7 +115,8 @@ static void print_gauges(struct health *h, struct bld *out)
         {"ledgermq_log_disk_bytes", "size of its files", METRIC_GAUGE, v.disk_bytes},
         {"ledgermq_disk_used_bytes", "used on the disk that holds the log, by anybody", METRIC_GAUGE,
          space.used},
-        {"ledgermq_disk_available_bytes", "free there", METRIC_GAUGE, space.available},
+        {"ledgermq_disk_free_bytes", "free there", METRIC_GAUGE, space.available},
+        {"ledgermq_disk_bytes", "used and free together", METRIC_GAUGE, space.used + space.available},
         {"ledgermq_log_appended_bytes_total", "bytes appended", METRIC_COUNTER, v.appended_bytes},
         {"ledgermq_fsyncs_total", "fdatasyncs of the log", METRIC_COUNTER, v.fsyncs},
         {"ledgermq_connections", "open connections of clients, on the fast port too", METRIC_GAUGE,
@@ -145,6 +151,16 @@ static void print_gauges(struct health *h, struct bld *out)
             .name = gauges[i].name, .help = gauges[i].help, .kind = gauges[i].kind, .value = &values[i]};
     }
     metrics_print(out, rows, count, h->labels);
+}
+
+/* With a fraction: most gaps are shorter than a second. */
+static void print_vacancy(const struct health *h, struct bld *out)
+{
+    static const char name[] = "ledgermq_without_leader_seconds_total";
+    uint64_t vacant_ms = leaders_vacant_ms(&h->parts.front->leaders, clock_wall_ms());
+    metrics_family(out, name, "time in which this replica knew no leader, since it knew the first",
+                   METRIC_COUNTER);
+    bld_fmt(out, "%s{%s} %.3f\n", name, h->labels, (double)vacant_ms / 1000);
 }
 
 #define COUNTER(n, h, v) {.name = (n), .help = (h), .kind = METRIC_COUNTER, .value = (v)}
@@ -194,18 +210,29 @@ static void on_metrics(void *user, const struct http_query *query, struct http_a
         COUNTER("ledgermq_replica_losses_total", "connections to replicas lost", &p->downs),
     };
 
-    (void)query;
-    answer->type = "text/plain; version=0.0.4; charset=utf-8";
     print_gauges(h, &answer->body);
+    print_vacancy(h, &answer->body);
     metrics_print(&answer->body, rows, sizeof rows / sizeof rows[0], h->labels);
     damage_print_metrics(h->parts.front->damage, h->labels, &answer->body);
     group_metrics_print(h->parts.front, h->labels, &answer->body);
+    scrapes_begin(&h->scrapes, h->parts.front, INVENTORY_MAIN, query, answer);
+}
+
+static void on_topics(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    struct health *h = user;
+    scrapes_begin(&h->scrapes, h->parts.front, INVENTORY_TOPICS, query, answer);
+}
+
+static void on_queues(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    struct health *h = user;
+    scrapes_begin(&h->scrapes, h->parts.front, INVENTORY_QUEUES, query, answer);
 }
 
 static const struct http_route routes[] = {
-    {"/livez", health_on_livez},
-    {"/readyz", on_readyz},
-    {"/metrics", on_metrics},
+    {"/livez", health_on_livez},    {"/readyz", on_readyz},         {"/metrics", on_metrics},
+    {"/metrics/topics", on_topics}, {"/metrics/queues", on_queues},
 };
 
 void health_labels(const struct settings *s, dl_peer_t self, char labels[HEALTH_LABELS_MAX])
@@ -236,6 +263,7 @@ int health_open(const struct health_parts *parts, struct health **out, struct er
 
 void health_close(struct health *h)
 {
+    scrapes_release(&h->scrapes, h->parts.front);
     http_close(h->http);
     free(h);
 }

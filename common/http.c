@@ -29,7 +29,7 @@ static const struct http_route *route_of(const struct pages *pages, struct str p
     return NULL;
 }
 
-static void refuse(struct http_answer *answer, int status, const char *why)
+void http_refuse(struct http_answer *answer, int status, const char *why)
 {
     bld_drop(&answer->body);
     answer->status = status;
@@ -37,23 +37,36 @@ static void refuse(struct http_answer *answer, int status, const char *why)
     bld_fmt(&answer->body, "%s\n", why);
 }
 
+struct http_answer http_postpone(struct http_answer *answer)
+{
+    struct http_answer taken = *answer;
+    *answer = (struct http_answer){0};
+    return taken;
+}
+
+void http_finish(struct http_answer *answer)
+{
+    if (answer->body.full)
+        http_refuse(answer, HTTP_INTERNAL, "the answer is too long");
+    http_reply(answer->exchange, answer->status, answer->type, bld_take(&answer->body));
+}
+
 static void on_request(void *arg, struct http_exchange *x)
 {
     const struct pages *pages = arg;
     const struct http_route *route = route_of(pages, x->path);
-    struct http_answer answer = {HTTP_OK, "text/plain; charset=utf-8", bld_of(HTTP_BODY_OUT_MAX_BYTES)};
+    struct http_answer answer = {HTTP_OK, "text/plain; charset=utf-8", bld_of(HTTP_BODY_OUT_MAX_BYTES), x};
     const char *mark = strchr(x->target, '?');
     struct http_query query;
     if (evhttp_parse_query_str(mark ? mark + 1 : "", &query.params) != 0)
-        refuse(&answer, HTTP_BADREQUEST, "the query cannot be read");
+        http_refuse(&answer, HTTP_BADREQUEST, "the query cannot be read");
     else if (!route)
-        refuse(&answer, HTTP_NOTFOUND, "no such page");
+        http_refuse(&answer, HTTP_NOTFOUND, "no such page");
     else
         route->fn(pages->user, &query, &answer);
     evhttp_clear_headers(&query.params);
-    if (answer.body.full)
-        refuse(&answer, HTTP_INTERNAL, "the answer is too long");
-    http_reply(x, answer.status, answer.type, bld_take(&answer.body));
+    if (answer.exchange)
+        http_finish(&answer);
 }
 
 int http_open(struct loop *loop, const char *host, uint16_t port, const struct http_route *routes,

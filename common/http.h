@@ -20,7 +20,13 @@ struct http_answer {
     int status;       /* 200 at first */
     const char *type; /* static text; "text/plain; charset=utf-8" at first */
     struct bld body;
+    struct http_exchange *exchange; /* private */
 };
+/* Instead of all that was written so far. */
+void http_refuse(struct http_answer *answer, int status, const char *why);
+/* An answer is sent when its handler returns, unless that takes it away, writes on, and finishes it before http_close. */
+struct http_answer http_postpone(struct http_answer *answer);
+void http_finish(struct http_answer *answer);
 
 struct http_route {
     const char *path; /* exact, e.g. "/metrics" */

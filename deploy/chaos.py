@@ -159,7 +159,7 @@ def clear_disk(run, targets):
     for n in targets:
         run.disks[n].clear()
     run.expect("room on the disk is noticed",
-               lambda: all(run.cluster.metrics(n).get("ledgermq_disk_available_bytes", 0) > 1 << 30 for n in targets))
+               lambda: all(run.cluster.metrics(n).get("ledgermq_disk_free_bytes", 0) > 1 << 30 for n in targets))
 
 
 def replace(run, targets):

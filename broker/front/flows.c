@@ -10,6 +10,7 @@
 
 struct flow {
     struct meter meter;
+    struct flow_total total;
     TAILQ_ENTRY(flow) by_use;
     UT_hash_handle hh;
     char key[]; /* topic uid, group */
@@ -69,7 +70,7 @@ static void forget_oldest(struct flows *w)
     free(flow);
 }
 
-static void add(struct flows *w, uint32_t topic_uid, struct str group, struct amount a)
+static struct flow *add(struct flows *w, uint32_t topic_uid, struct str group, struct amount a)
 {
     uint64_t now_ms = loop_now_ms(w->f->loop);
     struct flow *flow = find(w, topic_uid, group);
@@ -85,6 +86,9 @@ static void add(struct flows *w, uint32_t topic_uid, struct str group, struct am
     }
     TAILQ_INSERT_TAIL(&w->by_use, flow, by_use);
     meter_add(&flow->meter, now_ms, a);
+    flow->total.messages += a.messages;
+    flow->total.bytes += a.bytes;
+    return flow;
 }
 
 void flows_on_get(struct flows *w, uint32_t topic_uid, struct str group, struct amount a)
@@ -104,7 +108,9 @@ bool flows_catch_up(struct flows *w)
         if (t.messages == 0)
             continue;
         struct amount a = {t.messages, t.bytes, t.messages};
-        add(w, t.topic_uid, FLOWS_IN, a);
+        struct flow *in = add(w, t.topic_uid, FLOWS_IN, a);
+        for (uint32_t size = 0; size < TRAFFIC_SIZES; size++)
+            in->total.larger[size] += t.larger[size];
         add(w, FLOWS_ALL_TOPICS, FLOWS_IN, a);
     }
     return true;
@@ -114,6 +120,12 @@ struct reading flows_read(const struct flows *w, uint32_t topic_uid, struct str 
 {
     const struct flow *flow = find(w, topic_uid, group);
     return flow ? meter_read(&flow->meter, loop_now_ms(w->f->loop), span) : (struct reading){.seconds = 1};
+}
+
+const struct flow_total *flows_total(const struct flows *w, uint32_t topic_uid, struct str group)
+{
+    const struct flow *flow = find(w, topic_uid, group);
+    return flow ? &flow->total : NULL;
 }
 
 /* ---- life ---- */

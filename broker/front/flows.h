@@ -11,7 +11,7 @@
 #include "broker/front/front.h"
 #include "broker/front/meter.h"
 
-#define FLOWS_MAX        100000u  /* of about 600 bytes each */
+#define FLOWS_MAX        100000u  /* of about 700 bytes each */
 #define FLOWS_ALL_TOPICS 0u       /* as a topic's uid */
 #define FLOWS_ALL_GROUPS STR("*") /* with FLOWS_ALL_TOPICS */
 #define FLOWS_IN         STR("")  /* as a group: not out to one, but into the topic */
@@ -28,6 +28,14 @@ void flows_on_get(struct flows *w, uint32_t topic_uid, struct str group, struct 
 
 /* All zero where nothing has flowed. */
 struct reading flows_read(const struct flows *w, uint32_t topic_uid, struct str group, enum meter_span span);
+
+/* Since the flow began. */
+struct flow_total {
+    uint64_t messages, bytes;
+    uint64_t larger[TRAFFIC_SIZES]; /* as in struct traffic; of FLOWS_IN of one topic only */
+};
+/* NULL where nothing has flowed. Lent until the next news. */
+const struct flow_total *flows_total(const struct flows *w, uint32_t topic_uid, struct str group);
 
 /* Changes are numbered from 1 on. Messages in and out and committed offsets are changes; flows_touch adds one. */
 void flows_touch(struct flows *w, uint32_t topic_uid);

@@ -1,5 +1,6 @@
 /*
- * leaders.h - who has led the group, as this replica has seen it since its start. For RAFT_STATUS. Pure.
+ * leaders.h - who has led the group, as this replica has seen it since its start. For RAFT_STATUS and
+ * /metrics. Pure.
  */
 #ifndef BROKER_FRONT_LEADERS_H
 #define BROKER_FRONT_LEADERS_H
@@ -24,6 +25,8 @@ struct leaders {
     struct office offices[LEADERS_MAX]; /* the oldest first */
     uint32_t count;
     uint64_t parked, refused; /* as in the news that ended the last office */
+    uint64_t changes;         /* offices after the first, forgotten ones too */
+    uint64_t vacant_ms;       /* all gaps that are over */
 };
 
 struct leaders_news {
@@ -35,5 +38,7 @@ struct leaders_news {
     uint64_t parked, refused; /* since this replica's start */
 };
 void leaders_note(struct leaders *h, const struct leaders_news *n);
+/* For how long in all no leader was known, since the first one. */
+uint64_t leaders_vacant_ms(const struct leaders *h, uint64_t now_ms);
 
 #endif

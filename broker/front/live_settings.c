@@ -22,7 +22,9 @@ static const char *const live_keys[] = {
     "notifyConsumerIdsChangedEnable", "queueStuckMs", "queueNobodyMs", "queueSlowMs",
     /* producers */
     "transactionTimeOut", "transactionCheckInterval", "transactionCheckMax", "transactionOutcomesKept",
-    "deduplicationWindow"};
+    "deduplicationWindow",
+    /* monitoring */
+    "metricsSeriesMax"};
 #define LIVE_KEYS (sizeof live_keys / sizeof live_keys[0])
 
 struct live_settings {

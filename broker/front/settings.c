@@ -38,6 +38,8 @@ const struct conf_row settings_rows[] = {
                     "nameservers, ip:port;ip:port; the group registers with all of them"),
     CONF_INT_ROW("httpPort", http_port, "5557", 0, 65535, NULL, "port of /livez /readyz /metrics; 0: none"),
     CONF_STRING_ROW("httpHost", http_host, NULL, "address of the HTTP port; unset: all"),
+    CONF_INT_ROW("metricsSeriesMax", metrics_series_max, "10000", 0, 100000, NULL,
+                 "series of topics, groups and queues on one page of metrics; the least active are left out"),
     CONF_STRING_ROW("storePathRootDir", store_dir, "./store", "directory of log and state; one per replica"),
     CONF_STRING_ROW(
         "storePathBackup", backup_dir, NULL,

@@ -15,7 +15,7 @@ struct settings {
     char *cluster_name, *broker_name, *broker_ip1, *advertised, *listen_host, *namesrv_addr;
     int64_t listen_port;
     bool fast_port; /* listenPort - 2: what clients call the VIP channel */
-    int64_t http_port;
+    int64_t http_port, metrics_series_max;
     char *http_host;
     char *store_dir, *backup_dir;
     int64_t snapshot_bytes_per_s;

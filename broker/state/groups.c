@@ -153,6 +153,11 @@ const struct group *state_group(const struct state *s, struct str name)
 _Static_assert(offsetof(struct group_rec, g.name) == 0,
                "sorted.h: the address of the name is that of the item");
 
+uint32_t state_group_count(const struct state *s)
+{
+    return s->group_count;
+}
+
 const struct group *state_group_after(const struct state *s, struct str name)
 {
     uint32_t i = sorted_behind(&s->group_names, name);

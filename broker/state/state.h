@@ -161,10 +161,15 @@ void state_on_arrival(struct state *s,
                       void (*fn)(void *arg, const struct topic *t, uint32_t queue_id, uint64_t max_offset),
                       void *arg);
 
+#define TRAFFIC_SIZES 6u
+extern const uint32_t
+    traffic_sizes[TRAFFIC_SIZES]; /* bytes, ascending: the bounds of rocketmq_message_size */
+
 /* A topic that has got messages, or on which offsets have changed, since it was last taken (traffic.c). */
 struct traffic {
     uint32_t topic_uid;
     uint64_t messages, bytes;
+    uint32_t larger[TRAFFIC_SIZES]; /* how many of them were larger than each of traffic_sizes */
 };
 /* Begin to note it. Messages stored before from_ms do not count: they come from replaying the log. */
 void state_watch_traffic(struct state *s, uint64_t from_ms);
@@ -256,8 +261,7 @@ uint64_t state_clock_ms(const struct state *s);
 const struct topic *state_topic(const struct state *s, struct str name);
 const struct group *state_group(const struct state *s, struct str name);
 uint32_t state_topic_count(const struct state *s);
-/* How many have a name that is longer than this and begins with it. */
-uint32_t state_topics_like(const struct state *s, struct str prefix);
+uint32_t state_group_count(const struct state *s);
 /* The one whose name comes next in ascending order ("" = the first), NULL behind the last. So a table can be walked in
  * pieces: what comes or goes between two of them does no harm. */
 const struct topic *state_topic_after(const struct state *s, struct str name);

@@ -287,15 +287,6 @@ uint32_t state_topic_count(const struct state *s)
     return s->topic_count;
 }
 
-uint32_t state_topics_like(const struct state *s, struct str prefix)
-{
-    char behind[TOPIC_NAME_MAX + 1]; /* all of them: "%DLQ&" when the prefix is "%DLQ%" */
-    if (prefix.len == 0 || !str_copy(prefix, behind, sizeof behind))
-        return 0;
-    behind[prefix.len - 1]++;
-    return sorted_behind(&s->topic_names, str_of(behind)) - sorted_behind(&s->topic_names, prefix);
-}
-
 _Static_assert(offsetof(struct topic_rec, t.name) == 0,
                "sorted.h: the address of the name is that of the item");
 

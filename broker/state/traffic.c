@@ -1,10 +1,12 @@
 /*
  * traffic.c - on which topics something has happened since the front last looked, for its statistics.
  *
- * A message costs two additions here and no search, since apply has its topic at hand; a quiet topic costs nothing.
+ * A message costs a few additions here and no search, since apply has its topic at hand; a quiet topic costs nothing.
  * This is no table: it is in no checkpoint and no digest.
  */
 #include "broker/state/internal.h"
+
+const uint32_t traffic_sizes[TRAFFIC_SIZES] = {1 << 10, 4 << 10, 512 << 10, 1 << 20, 2 << 20, 4 << 20};
 
 void state_watch_traffic(struct state *s, uint64_t from_ms)
 {
@@ -23,8 +25,11 @@ void traffic_note(struct state *s, struct topic_rec *t, const struct message *m)
         t->traffic_at = ++list->count;
     }
     if (m && m->store_ms >= list->from_ms) {
-        list->rows[t->traffic_at - 1].messages++;
-        list->rows[t->traffic_at - 1].bytes += m->total_size;
+        struct traffic *row = &list->rows[t->traffic_at - 1];
+        row->messages++;
+        row->bytes += m->total_size;
+        for (uint32_t i = 0; i < TRAFFIC_SIZES && m->total_size > traffic_sizes[i]; i++)
+            row->larger[i]++;
     }
 }
 

@@ -8,45 +8,19 @@ import sys
 import threading
 import time
 
-if __name__ == "__main__" and "DISKS" not in os.environ:  # in a mount namespace of our own, with or without root's rights
-    for way in (["unshare", "--mount"], ["unshare", "--mount", "--map-root-user"]):
-        if subprocess.run([*way, "true"], stderr=subprocess.DEVNULL).returncode == 0:
-            os.execvpe(way[0], [*way, sys.executable, *sys.argv], os.environ | {"DISKS": "1"})
-    print("SKIP: a small file system needs a mount, and this user may make none here; root may")
-    sys.exit(0)
-
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 from brokers import OFFSET_GET, OFFSET_PUT, RAFT_TRANSFER  # noqa: E402
 from brokers import Client, Group, Refused, run, until  # noqa: E402
+from disks import Disk, may_mount  # noqa: E402
+
+if __name__ == "__main__" and not may_mount():
+    print("SKIP: a small file system needs a mount, and this user may make none here; root may")
+    sys.exit(0)
 
 BODY = b"x" * 60000
 SERVICE_NOT_AVAILABLE, TOPIC_PUT, TOPIC_DELETE = 14, 17, 215
 SENDERS = 3
 STOP_S = 4  # 1 s is promised; the rest is for a busy machine
-
-
-class Disk:
-    """A file system in memory, with a ballast file as the other programs on it."""
-
-    def __init__(self, path, mib):
-        self.path, self.ballast = path, os.path.join(path, "ballast")
-        os.mkdir(path)
-        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mib}m", "tmpfs", path], check=True)
-
-    def fill(self):
-        """To the last byte."""
-        with open(self.ballast, "ab", buffering=0) as f:
-            while True:
-                try:
-                    f.write(b"b" * 4096)
-                except OSError:
-                    return
-
-    def clear(self):
-        os.remove(self.ballast)
-
-    def remove(self):
-        subprocess.run(["umount", self.path], check=True)
 
 
 def group_on(root, disks, **settings):

@@ -1,32 +1,46 @@
 #!/usr/bin/env python3
 """/metrics: a new leader goes on with what the last one counted, and docs/metrics.md (--write makes it anew) names all."""
 
+import json
 import os
+import re
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
-from brokers import SEND, Group, run, until  # noqa: E402
+from brokers import HEARTBEAT, OFFSET_PUT, SEND, Group, run, until  # noqa: E402
 
 PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs", "metrics.md")
 HEAD = """# Metrics
 
-What `/metrics` on `httpPort` says, for Prometheus. What RocketMQ 5 measures, too, has its name, unit and labels: `cluster`, `node_type`
-and `node_id` (the `brokerName`). What it breaks down by topic is one number here, or has the label named below. All others have `cluster`,
-`broker` and `replica`. Nothing has a row for each client, queue or message.
+What a broker says on `httpPort`, for Prometheus; [monitoring](monitoring.md) has the boards and alerts. Every series has the labels
+`cluster` and `broker`. What RocketMQ 5 measures, too, has its name, unit and labels. These, and all about topics and groups, have its
+`node_type` and `node_id` (the `brokerName`); the others have `replica`. No client and no message is ever a label.
 
 This page is made from the programs' own words, by `tests/system/29_metrics.py --write`, and `make check` compares the two.
 """
 EACH = """
-## Of each replica
+## `/metrics` of each replica
 
 Counters and histograms begin with the process.
 """
 LEADER = """
-## Of the group
+## `/metrics` of the leader
 
-Only its leader has these. They are counted in the replicated state: a new leader, and one that was restarted, goes on where the last
-one was.
+A new leader, and one that was restarted, goes on with the totals of transactions and dead letters. Messages in and out begin with the
+process, and anew after a day without any. Lag and state are here for groups that have members or lag.
 """
+TOPICS = """
+## `/metrics/topics` of the leader
+
+Lag and state of the other groups, and:
+"""
+QUEUES = """
+## `/metrics/queues` of the leader
+
+`?topic=T&group=G` narrows it down, as it does the other two.
+"""
+# Not in the replicated state, or changing as time goes by.
+FLEETING = re.compile("_seconds|_millis|_latency|_storage_|_(in|out)_total|_connections|_inflight|_ready")
 BACK, END = 36, 37
 COMMIT, ROLLBACK = 8, 12
 
@@ -55,7 +69,7 @@ def group_rows(replica):
     lines = [line for line in replica.get("/metrics")[1].splitlines() if line and line[0] != "#"]
     first = next((i for i, line in enumerate(lines) if line.startswith("rocketmq_")), len(lines))
     rows = {line.rpartition(" ")[0]: int(line.split()[-1]) for line in lines[first:]}
-    return {k.replace(f'replica="n{replica.number}"', ""): v for k, v in rows.items() if "_seconds" not in k and "_millis" not in k}
+    return {k.replace(f'replica="n{replica.number}"', ""): v for k, v in rows.items() if not FLEETING.search(k)}
 
 
 def live(client):
@@ -73,6 +87,7 @@ def live(client):
     _, data = client.pull("T", 1, 0)
     dead = {"offset": int.from_bytes(data[28:36], "big"), "group": "g", "delayLevel": -1, "originTopic": "T"}
     client.call(BACK, dead)
+    client.call(OFFSET_PUT, {"consumerGroup": "g", "topic": "T", "queueId": 1, "commitOffset": 0})
 
 
 def expect(rows):
@@ -88,15 +103,21 @@ def expect(rows):
 
 
 def metrics(root):
-    group = Group(root, 3, transactionTimeOut=60000, checkpointMs=10)
+    group = Group(root, 3, transactionTimeOut=60000, checkpointMs=10, queueNobodyMs=3600000)
     leader = group.start()
-    live(leader.client())
+    client = leader.client()
+    heartbeat = {"clientID": "c", "producerDataSet": [{"groupName": "p"}], "consumerDataSet": [{"groupName": "g"}]}
+    client.call(HEARTBEAT, body=json.dumps(heartbeat).encode())
+    live(client)
     rows = group_rows(leader)
     expect(rows)
     everything, follower = families(leader.get("/metrics")[1]), next(r for r in group.replicas if r is not leader)
     each = families(follower.get("/metrics")[1])
     assert not group_rows(follower), "a follower speaks for the group"
     page = HEAD + EACH + table(each) + LEADER + table({k: v for k, v in everything.items() if k not in each})
+    for head, path in ((TOPICS, "/metrics/topics"), (QUEUES, "/metrics/queues")):
+        assert follower.get(path) == (200, "")
+        page += head + table({k: v for k, v in families(leader.get(path)[1]).items() if k not in everything})
     if WRITE:
         with open(PAGE, "w", encoding="utf-8") as f:
             f.write(page)

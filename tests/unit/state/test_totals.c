@@ -174,18 +174,6 @@ START_TEST(groups_by_undecided_transactions)
 }
 END_TEST
 
-START_TEST(topics_that_begin_alike)
-{
-    static const char *const topics[] = {"%DLQ%a", "%DLQ%b", "%DLQ", "%DLR%a", "%RETRY%a", "%DLQ%"};
-    for (size_t i = 0; i < sizeof topics / sizeof topics[0]; i++)
-        ck_assert_int_eq(put_topic(topics[i], 1, 1), 0);
-    ck_assert_uint_eq(state_topics_like(rig.state, STR("%DLQ%")), 2);
-    ck_assert_uint_eq(state_topics_like(rig.state, STR("%RETRY%")), 1);
-    ck_assert_uint_eq(state_topics_like(rig.state, STR("%DLQ%c")), 0);
-    ck_assert_uint_eq(state_topics_like(rig.state, STR("")), 0);
-}
-END_TEST
-
 int main(void)
 {
     Suite *suite = suite_create("totals");
@@ -195,7 +183,6 @@ int main(void)
     tcase_add_test(tc, a_transaction_ends_as_a_delayed_message);
     tcase_add_test(tc, totals_go_on_after_a_restart);
     tcase_add_test(tc, groups_by_undecided_transactions);
-    tcase_add_test(tc, topics_that_begin_alike);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
 }

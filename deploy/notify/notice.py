@@ -1,0 +1,101 @@
+"""What the scripts for mqconsole's notifyCommand share: its JSON as text, and the call of a chat's webhook.
+
+Settings come from the environment, where `ps` does not show them. NOTIFY_LANGUAGE is zh or en; unset: both."""
+
+import base64
+import hmac
+import json
+import os
+import sys
+import time
+import urllib.request
+
+TIMEOUT_S = 10
+WORDS = {  # zh, en
+    "critical": ("严重", "CRITICAL"),
+    "warning": ("警告", "Warning"),
+    "lasts": ("仍未恢复", "Still"),
+    "over": ("已恢复", "Over"),
+    "since": ("开始于", "since"),
+    "more": ("另有", "further"),
+    "stuck": ("消费卡住", "consumer is stuck"),
+    "nobody": ("无人消费", "nobody consumes"),
+    "tooSlow": ("消费跟不上", "consumers are too slow"),
+    "uneven": ("堆积倾斜", "uneven backlog"),
+    "neverCommitted": ("从未提交位点", "never committed"),
+    "lost": ("消息已过期", "messages expired unconsumed"),
+    "ahead": ("位点超前", "offset is beyond the end"),
+    "differing": ("订阅不一致", "differing subscriptions"),
+    "backlogLarge": ("堆积过多", "large backlog"),
+    "backlogOld": ("堆积过久", "old backlog"),
+    "deadLetters": ("新的死信", "new dead letters"),
+    "noNameserver": ("NameServer 全部无响应", "no nameserver answers"),
+    "nameserverDown": ("NameServer 无响应", "nameserver is down"),
+    "notRegistered": ("未在 NameServer 注册", "not registered"),
+    "brokerDown": ("Broker 无响应", "broker is down"),
+    "noLeader": ("没有主节点", "no leader"),
+    "replicaDown": ("副本无响应", "replica is down"),
+    "replicaBehind": ("副本落后", "replica is behind"),
+    "leaderFlaps": ("频繁切换主节点", "leader changes often"),
+    "damaged": ("文件损坏", "damaged file"),
+    "diskHigh": ("磁盘使用率高", "disk is nearly full"),
+    "diskFullSoon": ("磁盘即将写满", "disk will be full"),
+    "diskSlow": ("刷盘慢", "disk is slow"),
+    "sendsRefused": ("消息被拒绝", "sends are refused"),
+    "sendSlow": ("发送慢", "sends are slow"),
+    "intakeDropped": ("写入量骤降", "intake has dropped"),
+    "incomplete": ("控制台数据不完整", "the console does not see everything"),
+}
+# The divisor and unit of a problem's value, unless that is a plain count.
+UNITS = {"diskHigh": (1, " %"), "intakeDropped": (1, " %"), "diskSlow": (1, " ms"), "sendSlow": (1, " ms"), "backlogOld": (60_000, " min"),
+         "diskFullSoon": (3_600_000, " h")}
+
+
+def setting(name):
+    return os.environ.get(name) or sys.exit(f"{sys.argv[0]}: {name} is not set")
+
+
+def word(key):
+    if key not in WORDS:  # from a newer console
+        return key
+    zh, en = WORDS[key]
+    return {"zh": zh, "en": en}.get(os.environ.get("NOTIFY_LANGUAGE"), f"{zh} {en}")
+
+
+def paragraph(console, news, problem):
+    where = " / ".join(filter(None, map(problem.get, ("group", "topic", "client", "broker", "replica"))))
+    head = f"[{word(problem['severity'] if news == 'began' else news)}] {word(problem['kind'])}"
+    if problem["value"] is not None and news != "over":
+        divisor, unit = UNITS.get(problem["kind"], (1, ""))
+        head += f" ({problem['value'] / divisor:,.0f}{unit})"
+    if where:
+        head += ": " + " ".join(where.split())  # a client chooses its own name, and must not add lines
+    since = time.strftime("%Y-%m-%d %H:%M:%S %Z", time.localtime(problem["since"] / 1000))
+    return f"{head}\n{word('since')} {since}\n{console.rstrip('/')}{problem['link']}"
+
+
+def text(max_bytes):
+    """The news on standard input. Those that do not fit are counted. It begins with "LedgerMQ", for robots that want a keyword."""
+    news = json.load(sys.stdin.buffer)
+    paragraphs = [paragraph(news["console"], event["news"], event["problem"]) for event in news["events"]]
+    for shown in range(len(paragraphs), -1, -1):
+        more = news["more"] + len(paragraphs) - shown
+        whole = "LedgerMQ " + "\n\n".join(paragraphs[:shown] + ([f"{word('more')}: {more}"] if more else []))
+        if len(whole.encode()) <= max_bytes:
+            return whole
+
+
+def signature(key, message):
+    return base64.b64encode(hmac.digest(key.encode(), message.encode(), "sha256")).decode()
+
+
+def post(url, body, code_key):
+    """The chats refuse with status 200 and a code other than 0."""
+    request = urllib.request.Request(url, json.dumps(body, ensure_ascii=False).encode(), {"Content-Type": "application/json; charset=utf-8"})
+    try:
+        with urllib.request.urlopen(request, timeout=TIMEOUT_S) as reply:
+            answer = json.load(reply)
+    except (OSError, ValueError) as error:
+        sys.exit(f"{sys.argv[0]}: {error}")
+    if answer.get(code_key) != 0:
+        sys.exit(f"{sys.argv[0]}: refused: {answer}")

@@ -1,0 +1,284 @@
+#!/usr/bin/python3
+"""A real Prometheus, configured as deploy/prometheus says, scrapes real brokers. Each alert fires at a real fault and clears
+when that is mended, and each query of the boards and each recording rule has data.
+
+The rules are made with short times and small numbers; tests/system/75_rules.py has the real ones. Five stories run side by
+side, each on brokers of its own. A fault lasts, or is repeated, until its alert was seen, so a slow machine only takes longer."""
+
+import dataclasses
+import json
+import math
+import os
+import re
+import shutil
+import string
+import subprocess
+import sys
+import time
+import urllib.parse
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from pathlib import Path
+
+import yaml
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "system", "lib"))
+from brokers import HEARTBEAT, OFFSET_PUT, PROCESSES, PROGRAM, RAFT_TRANSFER, TOP  # noqa: E402
+from brokers import Group, Refused, end_processes, messages, run, until  # noqa: E402
+from disks import Disk, may_mount  # noqa: E402
+from mqadmin import MQNAMESRV  # noqa: E402
+
+sys.path += [f"{TOP}/deploy/prometheus", f"{TOP}/deploy/grafana"]
+import make_boards  # noqa: E402
+import make_rules  # noqa: E402
+
+ADDRESS, NAMESRV_PORT, NAMESRV_HTTP = "127.0.0.1:19090", 19091, 19092
+SHORT = make_rules.Limits(behind_entries=20, leader_changes=1, lag_time_s=2, lag_large=50, lag_huge=100, full_in_s=3600, intake_least=1,
+                          dead_letter_s=3, moment="4s", lately="4s", flapping="6s", growth="4s", day="6s")
+PACE_S, PATIENCE_S = 0.2, 120
+SEND_BACK = 36
+
+
+def nothing():
+    pass
+
+
+class Prometheus:
+    def __init__(self, root, replicas):
+        self.fired = set()
+        config = yaml.safe_load(Path(TOP, "deploy/prometheus/prometheus.yml").read_text())
+        config["global"] |= {"scrape_interval": "1s", "evaluation_interval": "500ms", "external_labels": {"console": "http://console"}}
+        for job in config["scrape_configs"]:
+            ports = [NAMESRV_HTTP] if job["job_name"].endswith("namesrv") else [r.http for r in replicas]
+            job["static_configs"] = [{"targets": [f"127.0.0.1:{port}" for port in ports]}]
+        alerts = [a if a.wait == "0s" else dataclasses.replace(a, wait="1s") for a in make_rules.alerts(SHORT)]
+        Path(root, "prometheus.yml").write_text(json.dumps(config))
+        Path(root, "ledgermq.rules.yml").write_text(make_rules.alerts_file(alerts), encoding="utf-8")
+        Path(root, "exporter.rules.yml").write_text(make_rules.exporter_file(make_rules.exporter_names(SHORT)))
+        spawn(root, "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", f"--web.listen-address={ADDRESS}")
+        until(lambda: self.is_up(2 * len(replicas) + 1), "all targets are scraped", PATIENCE_S)
+
+    def is_up(self, targets):
+        time.sleep(PACE_S)
+        with suppress(OSError):
+            return len(self.values("up == 1")) == targets
+
+    def ask(self, path, **args):
+        with urllib.request.urlopen(f"http://{ADDRESS}/api/v1/{path}?{urllib.parse.urlencode(args)}", timeout=PATIENCE_S) as answer:
+            return json.load(answer)["data"]
+
+    def values(self, query):
+        return [x for row in self.ask("query", query=query)["result"] if math.isfinite(x := float(row["value"][1]))]
+
+    def firing(self, labels):
+        alerts = [a for a in self.ask("alerts")["alerts"] if a["state"] == "firing" and labels.items() <= a["labels"].items()]
+        for notes in (a["annotations"] for a in alerts):
+            assert notes["console"].startswith("http://console/") and not notes["console"].endswith("/"), notes
+            assert not any(re.search("error expanding|no value|  |^ ", text) for text in notes.values()), notes
+        return {a["labels"]["alertname"] for a in alerts}
+
+    def wait(self, left, are_done, meanwhile, what):
+        """Until each of the set `left` has been among are_done()."""
+        give_up = time.monotonic() + PATIENCE_S
+        while left:
+            assert time.monotonic() < give_up, f"{what}: {left}"
+            meanwhile()
+            time.sleep(PACE_S)
+            left -= are_done()
+
+    def fire(self, names, meanwhile=nothing, **labels):
+        self.wait(set(names.split()), lambda: self.firing(labels), meanwhile, f"does not fire for {labels}")
+        self.fired.update(names.split())
+
+    def quiet(self, names, meanwhile=nothing, **labels):
+        left = set(names.split())
+        self.wait(left, lambda: left - self.firing(labels), meanwhile, f"fires for {labels}")
+
+    def has_data(self, queries, meanwhile):
+        left = set(queries)
+        self.wait(left, lambda: set(filter(self.values, left)), meanwhile, "no data")
+
+
+def spawn(root, program, *args):
+    with open(os.path.join(root, os.path.basename(program) + ".log"), "ab") as log:
+        process = subprocess.Popen([program, *args], cwd=root, stdout=log, stderr=log)
+    PROCESSES.append(process)
+    return process
+
+
+def nameserver(root):
+    return spawn(root, os.path.abspath(MQNAMESRV), "-D", f"listenPort={NAMESRV_PORT}", "-D", f"httpPort={NAMESRV_HTTP}", "-D", "kvConfigPath=kv.json")
+
+
+class Stage(Group):
+    """The brokers of one story, on a disk of their own."""
+
+    def __init__(self, root, number, name, count=1, **settings):
+        self.root, self.name, self.disk = root, name, Disk(os.path.join(root, name), 64 * count)
+        super().__init__(self.disk.path, count, port=20000 + 100 * number, brokerName=name, **settings)
+        for r in self.replicas:
+            r.log = os.path.join(root, f"{name}-n{r.number}.log")
+
+    def send(self, count=5):
+        with closing(self.running()[0].client()) as client, suppress(Refused):
+            for _ in range(count):
+                client.put("Plain", b"x")
+
+
+# ---- the stories ----
+
+
+def replicas_die(prom, stage):
+    def hand_over():
+        leader = stage.wait()
+        with closing(leader.client()) as client, suppress(Refused):
+            client.call(RAFT_TRANSFER, {"to": (leader.number + 1) % 3})
+
+    leader = stage.wait()
+    follower = stage.replicas[leader.number - 1]
+    prom.quiet("NoMajorityToSpare ReplicaBehind GroupWithoutLeader LeaderFlaps", broker=stage.name)
+    follower.kill()
+    prom.fire("NoMajorityToSpare ReplicaBehind", stage.send, broker=stage.name)
+    prom.fire("ReplicaDown", instance=f"127.0.0.1:{follower.http}")
+    leader.kill()
+    prom.fire("GroupWithoutLeader", broker=stage.name)
+    stage.start()
+    prom.quiet("GroupWithoutLeader ReplicaDown")
+    prom.has_data(["ledgermq_without_leader_seconds_total > 0", "ledgermq_replicas_answering == 3", "max(ledgermq_replica_behind_entries) == 0"],
+                  nothing)
+    prom.quiet("NoMajorityToSpare ReplicaBehind LeaderFlaps")
+    prom.fire("LeaderFlaps", hand_over, broker=stage.name)
+    prom.quiet("LeaderFlaps")
+
+
+class Shop:
+    """Five consumer groups on one queue. `fine` keeps up, `slow` falls behind, and `stuck` and `gone` stand still, the one
+    online and the other not. `late` works off an old backlog on another topic."""
+
+    OLD = 2000
+
+    def __init__(self, client):
+        self.client, self.steps, self.end = client, 0, client.put("Orders", b"poison") + 1
+        self.poison = next(messages(client.pull("Orders", 0, 0, group="stuck")[1]))
+        for _ in range(self.OLD):
+            client.put("Archive", b"x")
+
+    def commit(self, group, offset, topic="Orders"):
+        self.client.call(OFFSET_PUT, {"consumerGroup": group, "topic": topic, "queueId": 0, "commitOffset": offset})
+
+    def trade(self):
+        online = {"fine": "Orders", "slow": "Orders", "stuck": "Orders", "late": "Archive"}
+        consumers = [{"groupName": g, "subscriptionDataSet": [{"topic": t, "subString": "*"}]} for g, t in online.items()]
+        heartbeat = {"clientID": "shop", "producerDataSet": [{"groupName": "tills"}], "consumerDataSet": consumers}
+        self.client.call(HEARTBEAT, body=json.dumps(heartbeat).encode())
+        begin, self.end = self.end, max(self.client.put("Orders", b"order") for _ in range(5)) + 1
+        self.client.pull("Orders", 0, begin, group="fine")
+        self.commit("fine", self.end)
+
+    def ail(self):
+        self.trade()
+        self.steps += 1
+        for group, offset in (("slow", self.steps), ("stuck", 0), ("gone", 0)):
+            self.commit(group, offset)
+        self.commit("late", self.steps, "Archive")
+        self.client.call(SEND_BACK, {"offset": self.poison["position"], "group": "slow", "delayLevel": -1})
+        self.commit("slow", 0, "%RETRY%slow")
+
+    def recover(self):
+        self.trade()
+        for group in ("slow", "stuck", "gone"):
+            self.commit(group, self.end)
+        self.commit("late", self.OLD, "Archive")
+
+
+def board_queries():
+    choice = {"cluster": "DefaultCluster", "broker": ".*", "topic": "Orders", "group": ".*"}
+    for board in make_boards.boards():
+        variables = [v for v in board["templating"]["list"] if v["type"] == "query"]
+        known = {v["name"]: choice[v["name"]] for v in variables} | {"__rate_interval": "1m"}
+        lists = [re.sub(r"label_values\((.*), (\w+)\)", r'count by (\2) (\1) unless vector(0)', v["query"]) for v in variables]
+        for query in lists + [target["expr"] for panel in board["panels"] for target in panel["targets"]]:
+            yield string.Template(query).substitute(known)
+
+
+def consumers_fail(prom, stage):
+    alerts = {"stuck": "ConsumerStuck BacklogLarge BacklogHuge", "gone": "ConsumerGone", "slow": "BacklogGrows DeadLetters", "late": "BacklogOld"}
+    shop = Shop(stage.wait().client())
+    prom.quiet(" ".join(alerts.values()), shop.recover)
+    for group, names in alerts.items():
+        prom.fire(names, shop.ail, consumer_group=group)
+    prom.quiet(" ".join(alerts.values()), shop.ail, consumer_group="fine")
+    prom.has_data([*board_queries(), *make_rules.exporter_names()], shop.ail)
+    prom.quiet(" ".join(alerts.values()), shop.recover)
+
+
+def disk_fills(prom, stage):
+    def grow():
+        usage = shutil.disk_usage(stage.disk.path)
+        stage.disk.fill_to(usage.used / usage.total + 0.0005)
+
+    prom.quiet("DiskFullSoon DiskHigh DiskCritical SendsRefused", broker=stage.name)
+    prom.fire("DiskFullSoon", grow, broker=stage.name)
+    stage.disk.fill_to(0.8)
+    prom.fire("DiskHigh", broker=stage.name)
+    prom.quiet("DiskCritical SendsRefused", broker=stage.name)
+    stage.disk.fill_to(0.95)
+    prom.fire("DiskCritical SendsRefused", stage.send, broker=stage.name)
+    stage.disk.clear()
+    prom.quiet("DiskFullSoon DiskHigh DiskCritical SendsRefused", stage.send, broker=stage.name)
+
+
+def disk_stalls(prom, stage):
+    """See tests/system/lib/fragile.c."""
+
+    def slow_send():
+        Path(os.environ["FRAGILE"]).touch()
+        with ThreadPoolExecutor() as pool, closing(stage.replicas[0].client()) as client:
+            pool.submit(client.put, "Plain", b"stays in the cache")
+            time.sleep(1.5 * SHORT.send_s)
+            os.remove(os.environ["FRAGILE"])
+
+    prom.quiet("SendSlow DiskSlow", stage.send, broker=stage.name)
+    prom.fire("SendSlow DiskSlow", slow_send, broker=stage.name)
+    prom.quiet("SendSlow DiskSlow", lambda: stage.send(1), broker=stage.name)
+
+
+def others_leave(prom, stage):
+    def every_other_day():
+        if (time.monotonic() - begun) % 13 < 5:
+            stage.send()
+
+    prom.quiet("NotRegistered IntakeDropped", broker=stage.name)
+    begun = time.monotonic()
+    stage.nameserver.kill()
+    prom.fire("NotRegistered IntakeDropped", every_other_day, broker=stage.name)
+    nameserver(stage.root)
+    prom.quiet("NotRegistered IntakeDropped", stage.send, broker=stage.name)
+
+
+def alerts_and_boards(root):
+    os.environ["FRAGILE"] = os.path.join(root, "stalls")
+    stages = {replicas_die: Stage(root, 0, "three", count=3),
+              consumers_fail: Stage(root, 1, "shop", queueStuckMs=3000, queueNobodyMs=2000, queueSlowMs=2000),
+              disk_fills: Stage(root, 2, "full"),
+              disk_stalls: Stage(root, 3, "stalling"),
+              others_leave: Stage(root, 4, "lonely", namesrvAddr=f"127.0.0.1:{NAMESRV_PORT}", registerNameServerPeriod=1000)}
+    stages[disk_stalls].replicas[0].program = PROGRAM + "_fragile"
+    stages[others_leave].nameserver = nameserver(root)
+    for stage in stages.values():
+        stage.start()
+    prom = Prometheus(root, [r for stage in stages.values() for r in stage.replicas])
+    with ThreadPoolExecutor(len(stages)) as pool:
+        for told in [pool.submit(story, prom, stage) for story, stage in stages.items()]:
+            told.result()
+    assert prom.fired == {a.name for a in make_rules.alerts()}, "an alert has no story"
+    assert "Evaluating rule failed" not in Path(root, "prometheus.log").read_text()
+    end_processes()
+    for stage in stages.values():
+        stage.disk.remove()
+
+
+if __name__ == "__main__":
+    assert may_mount(), "a disk that fills needs a mount, and this user may make none here; root may"
+    sys.exit(run([("alerts_and_boards", alerts_and_boards)]))
