@@ -10,8 +10,7 @@ name=demo-backlog
 [ -n "${BIN:-}" ] || make -s -C "$top" all build/release/bin/shop || exit
 . "$top/deploy/demo-common.sh"
 # Seconds, where a real cluster waits for minutes before it calls a group stuck, slow or abandoned.
-export EXTRA="traceTopicEnable=true queueStuckMs=8000 ${EXTRA:-}"
-export CONSOLE_EXTRA="${CONSOLE_EXTRA:-}"
+export EXTRA="traceTopicEnable=true queueStuckMs=8000 queueNobodyMs=6000 queueSlowMs=10000 ${EXTRA:-}"
 
 admin() { "$BIN/mqadmin" "$@" -n "$namesrv"; }
 # shows PATTERN VERB...
@@ -34,6 +33,7 @@ echo "the shop is open; its troubles take some 20 s to show"
 await shows order- dlqList -g mailer
 await shows invoicing stuckQueues
 
+ending=wipe
 cat <<TXT
 
 $address

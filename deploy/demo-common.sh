@@ -6,6 +6,7 @@ export LC_ALL=C
 export BIN=${BIN:-$top/build/release/bin} RUN_DIR=${RUN_DIR:-$top/build/run/$name}
 namesrv=127.0.0.1:$((9876 + ${PORT_BASE:-0}))
 load_pid=""
+ending=stop # or wipe, once nothing has gone wrong that somebody would want to look at
 patience_s=120
 
 # CLUSTER: another program with the commands of cluster.sh; deploy/compose has one for containers.
@@ -14,7 +15,7 @@ cluster() { "${CLUSTER:-$top/deploy/cluster.sh}" "$@" --name "$name"; }
 finish() {
     trap '' INT TERM # a second Ctrl-C leaves nothing running either
     [ -z "$load_pid" ] || kill "$load_pid" 2>/dev/null || true
-    cluster stop
+    cluster $ending
 }
 trap finish EXIT
 trap 'exit 130' INT TERM

@@ -113,7 +113,7 @@ fi
 [ "${KEEP:-0}" = 1 ] || cluster wipe
 say "demo: all held: the leader was killed $kills times, and every acknowledged message is there, once"
 if [ "${KEEP:-0}" = 1 ]; then
-    trap 'trap "" INT TERM; cluster wipe; exit' INT TERM
+    ending=wipe
     cluster console || true
     say "the cluster stays up; Ctrl-C ends it and removes its data"
     while :; do sleep 1; done

@@ -6,7 +6,7 @@ info:
     All that the pages of mqconsole use, so a script can do all that they do.
 
     Log in with `POST /session` and send its cookie from then on. Every POST needs `Content-Type: application/json` and an
-    `Origin` that names the console. `x-role` is the least role that may call an operation.
+    `Origin` that names the console. `x-role` is the least role that may call an operation; without it, viewer.
     Times are milliseconds since 1970. What is not known is `null`, never 0. Every GET has an ETag, and can be watched
     through `/events`.
 servers:
