@@ -40,7 +40,7 @@ endif
 ifneq ($(filter check-clients,$(MAKECMDGOALS)),)
 PACKAGES += clients
 endif
-ifneq ($(filter check-console,$(MAKECMDGOALS)),)
+ifneq ($(filter check-console pictures,$(MAKECMDGOALS)),)
 PACKAGES += console
 endif
 ifneq ($(filter demo-orders demo-scores,$(MAKECMDGOALS)),)
@@ -351,6 +351,10 @@ check-system: all $(TRACED) $(EXAMPLES) packages ## real processes, tests/system
 check-console: all $(TRACED) $(FRAGILE) $(EXAMPLES) packages ## tests/console: with a browser, Prometheus and the API's description
 	$(begin)
 	@$(RUN) system $(CONSOLE_TESTS); $(total)
+
+.PHONY: pictures
+pictures: all $(EXAMPLES) packages ## every page of the console, on the demo, into build/pictures
+	BIN=$(abspath $(B)/bin) /usr/bin/python3 -B tests/console/pictures.py build/pictures
 
 check-clients: all $(TRACED) packages ## unmodified RocketMQ clients against a three-replica cluster
 	deploy/check-clients.sh

@@ -145,7 +145,8 @@ export const loading = () => h('.loading', {role: 'status', 'aria-label': t('she
 /** An error of the API: what kind in the user's language, then the server's own words. */
 export function failure(error) {
     const kind = hasWord(`error.${error.status}`) ? t(`error.${error.status}`) : t('error.other');
-    return notice(error.status === 501 ? 'plain' : 'bad', h('strong', kind), h('p', error.detail ?? error.message));
+    const tone = error.status === 501 ? 'plain' : 'bad';
+    return notice(tone, h('strong.failure', kind), h('p', error.detail ?? error.message));
 }
 
 /** Draws an answer of `live` or `once`: a placeholder while it is awaited, its error, or draw(data). */

@@ -176,3 +176,8 @@ class Browser:
         with open(path, "wb") as f:
             f.write(base64.b64decode(self.driver.execute_cdp_cmd("Page.captureScreenshot", {})["data"]))
         self.resize(HEIGHT)
+
+    def flaws(self):
+        """Pale text, "undefined", a page wider than its window: see looks.js."""
+        with open(os.path.join(os.path.dirname(__file__), "looks.js")) as f:
+            return self.run(f.read())

@@ -1,0 +1,203 @@
+#!/usr/bin/python3
+"""The pages in a browser, on clusters whose every number is known: what they show, how they follow, what they survive."""
+
+import csv
+import json
+import sys
+
+from lib import demo
+from lib.browser import Browser, brokers, console
+from selenium.webdriver import ActionChains, Keys
+
+import mqadmin
+
+SCRIPT = "=<img src=x onerror=alert(1)><script>alert(2)</script>"
+TOPIC, GROUP = "orders%2F|" + "o" * 110, "billing%|" + "b" * 100  # as odd and as long as brokers allow
+TOPIC_PAGE, QUEUES = f"/topics/{console.quote(TOPIC)}", f"group:{GROUP}"
+MANY = 50_000
+
+
+def commit(client, queue, offset):
+    client.call(brokers.OFFSET_PUT, {"consumerGroup": GROUP, "topic": TOPIC, "queueId": queue, "commitOffset": offset})
+
+
+def fill(client):
+    """10, 20, 30 and 40 messages. The group has no offset on the last queue. All free texts are SCRIPT."""
+    for queue in range(4):
+        for _ in range(10 * queue + 10):
+            client.put(TOPIC, SCRIPT.encode(), queue, f"KEYS\x01{SCRIPT}\x02TAGS\x01{SCRIPT}\x02")
+    subscription = {"topic": TOPIC, "subString": SCRIPT, "subVersion": 1}
+    consumer = {"groupName": GROUP, "messageModel": "CLUSTERING", "subscriptionDataSet": [subscription]}
+    client.call(brokers.HEARTBEAT, body=json.dumps({"clientID": SCRIPT, "consumerDataSet": [consumer]}).encode())
+    for queue in range(3):
+        commit(client, queue, 5)
+        client.pull(TOPIC, queue, 5, count=2, group=GROUP)
+
+
+def shows(page, table, field, texts):
+    page.until(lambda: [row[field] for row in page.rows(table)] == texts, f"{field} is {texts}")
+
+
+def copied(page, item):
+    page.run("window.copied = null; addEventListener('copy', e => window.copied = e.clipboardData.getData('text/plain'))")
+    page.click("Copy the table")
+    page.click(item)
+    return page.until(lambda: page.run("return window.copied ?? document.querySelector('textarea')?.value"), "a copy")
+
+
+def numbers_equal_mqadmins(page):
+    page.open(TOPIC_PAGE)
+    shows(page, QUEUES, "diff", ["5", "15", "25", "–"])
+    page.find("[data-field=diff] .unknown[title*='never committed']")
+    assert copied(page, "Copy the mqadmin command") == f"mqadmin consumerProgress -g '{GROUP}' -t '{TOPIC}' -s true"
+    printed = mqadmin.value("consumerProgress", "-g", GROUP, "-t", TOPIC, "-s", "true")["queues"]
+    for field in "queueId", "brokerOffset", "consumerOffset", "diff":
+        shows(page, QUEUES, field, ["–" if row[field] is None else str(row[field]) for row in printed])
+    rows = list(csv.DictReader(copied(page, "Copy as CSV").splitlines()))
+    assert [row["Diff"] for row in rows] == ["5", "15", "25", ""] and rows[0]["Client"] == "'" + SCRIPT, rows
+    lines = copied(page, "Copy as text").splitlines()
+    assert lines[2][lines[0].index("Diff"):].startswith("15 "), lines
+
+
+def cells_change_in_place(page, client):
+    """The row that has focus and selection moves to the top, and keeps both."""
+    page.click("Diff")
+    page.open(page.address())
+    shows(page, QUEUES, "queueId", ["2", "1", "0", "3"])
+    page.press("jjjk")
+    page.run("getSelection().selectAllChildren(document.activeElement.cells[2])")
+    commit(client, 2, 29)
+    shows(page, QUEUES, "diff", ["15", "5", "1", "–"])
+    assert page.text("tr:focus [data-field=queueId]") == "1" and page.run("return String(getSelection())") == SCRIPT
+
+
+def keys_lead_everywhere(page):
+    page.press("gt")
+    shows(page, "topics", "name", [TOPIC])
+    page.press("j\n")
+    page.sees(TOPIC, "h1")
+    ActionChains(page.driver).key_down(Keys.CONTROL).send_keys("k").key_up(Keys.CONTROL).send_keys("onerror").perform()
+    page.sees(SCRIPT, "[aria-selected]")
+    page.press("\n")
+    shows(page, "clients", "id", [SCRIPT])
+    page.driver.back()
+    page.sees(TOPIC, "h1")
+    page.press("?")
+    page.sees("Go to Cluster", "dialog")
+    page.press(Keys.ESCAPE)
+
+
+def times_follow_the_zone(page):
+    page.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "Asia/Shanghai"})
+    for zone, text in ("local", "1970-01-01 08:00:01"), ("utc", "1970-01-01 00:00:01"):
+        page.look(zone=zone)
+        script = "return import('/parts/format.js').then(f => [f.time(1000), f.parseTime(f.time(1000))])"
+        assert page.run(script) == [text, 1000]
+
+
+def a_reset_is_undone(page):
+    page.go(TOPIC_PAGE)
+    page.click("Reset by time")
+    page.click("Preview")
+    page.find("dialog .wide footer [type=submit]").click()
+    shows(page, QUEUES, "consumerOffset", ["0"] * 4)
+    page.click("Undo")
+    page.sees("Undo", "dialog h2")
+    page.find("dialog .wide footer [type=submit]").click()
+    shows(page, QUEUES, "consumerOffset", ["5", "5", "29", "–"])
+    page.click("Close")
+
+
+def visit(page, pages, errors=False):
+    for address in pages.values():
+        page.go(address)
+        assert page.text("h1") and not page.count("main img, main script"), address
+        assert errors or not page.count(".failure"), address
+        assert not page.flaws(), (address, page.flaws())
+
+
+def the_leader_is_killed(page, group):
+    page.go(TOPIC_PAGE)
+    group.leader().kill()
+    brokers.until(group.leader, "a new leader").client().put(TOPIC, b"after", 0)
+    shows(page, QUEUES, "brokerOffset", ["11", "20", "30", "40"])
+    page.sees("Failover", ".curve")
+    page.go("/")
+    page.find(".failovers a")
+    page.sees("Replica down")
+    page.click("Silence")
+    page.click("Silence for 1 h")
+    page.sees("Silenced by admin")
+
+
+def all_brokers_die(page, group, pages):
+    page.go(TOPIC_PAGE)
+    for replica in group.running():
+        replica.kill()
+    page.sees("No fresh numbers from broker-s")
+    assert "0" not in [row["diff"] for row in page.rows(QUEUES)]
+    visit(page, pages, errors=True)
+    page.quiet(but="status of (404|50[234])")  # the browser itself notes each refused request
+
+
+def the_console_restarts(page, server):
+    page.go("/topics?q=ord")
+    server.stop()
+    page.sees("The connection to the console was lost")
+    server.start()
+    page.login("viewer", "wrong")
+    page.sees("The user or the password is wrong")
+    page.login("viewer", console.PASSWORD)
+    page.find("button[aria-disabled][title='Needs the role operator']")
+    page.sees("Live", ".status")
+    assert page.address() == "/topics?q=ord"
+    page.quiet(but="net::ERR_|status of 401")
+
+
+def small_cluster(root):
+    group = mqadmin.start(root)
+    client = group.leader().client()
+    fill(client)
+    server = console.Console(root, otherConsoles="Shanghai=https://mq.example.org/").start()
+    with Browser(server) as page:
+        page.sees("Shanghai", "a[href='https://mq.example.org/']")
+        numbers_equal_mqadmins(page)
+        pages = demo.pages(server.login(), TOPIC, GROUP)
+        cells_change_in_place(page, client)
+        keys_lead_everywhere(page)
+        times_follow_the_zone(page)
+        a_reset_is_undone(page)
+        for address in f"/topics/{console.quote(SCRIPT)}", f"/groups/{console.quote(SCRIPT)}":
+            page.go(address)
+            page.sees(SCRIPT, "h1")
+        the_leader_is_killed(page, group)
+        page.look(width=400)
+        visit(page, pages)
+        page.look()
+        page.quiet()
+        all_brokers_die(page, group, pages)
+        the_console_restarts(page, server)
+
+
+def many_topics(root):
+    mqadmin.start(root)
+    names = [f"topic-{number:05}" for number in range(MANY)]
+    with open(f"{root}/topics.json", "w") as f:
+        json.dump([{"topicName": name, "readQueueNums": 1, "writeQueueNums": 1, "perm": 6} for name in names], f)
+    with Browser(console.Console(root).start()) as page:
+        page.open("/topics?sort=name")
+        page.sees("No topics yet")
+        mqadmin.admin("updateTopicList", "-c", "DefaultCluster", "-f", f.name)
+        page.sees("50,000 rows")
+        for index in 25_000, MANY - 1, 77:
+            page.run("const s = document.querySelector('.scroller'); s.scrollTop = arguments[0] * 40", index)
+            page.sees(names[index], f"tr[aria-rowindex='{index + 2}']")
+            assert page.count("tr") < 60
+        assert [line.split(",")[0] for line in copied(page, "Copy as CSV").splitlines()[1:]] == names
+        page.open(page.address())
+        page.type(".filter input", "c-4999")
+        shows(page, "topics", "name", names[-10:])
+        assert page.address() == "/topics?sort=name&q=c-4999" and page.count(".filter input:focus")
+
+
+sys.exit(brokers.run([(test.__name__, test) for test in (small_cluster, many_topics)]))

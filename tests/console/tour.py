@@ -1,0 +1,63 @@
+#!/usr/bin/python3
+"""The console on deploy/demo-backlog.sh, in a browser: every page in every look, and the way of docs/console.md."""
+
+import re
+import sys
+
+from lib import demo
+from lib.browser import Browser, brokers
+
+
+def every_page_looks_right(page, api):
+    pages = demo.pages(api)
+    assert set(page.run("return [...document.querySelectorAll('.side nav a')].map(a => a.pathname)")) <= {
+        address.split("?")[0] for address in pages.values()}
+    for language, theme, width in ("zh", "dark", 400), ("en", "light", 1440):
+        page.look(language, theme, width)
+        for address in pages.values():
+            page.go(address)
+            assert page.text("h1") and not page.count(".failure"), address
+            assert bool(re.search("[\u4e00-\u9fff]", page.text("main"))) == (language == "zh"), address
+            assert not page.flaws(), (address, page.flaws())
+
+
+def two_clicks_tell_who_hangs_and_why(page):
+    page.open("/")
+    worst = page.rows("problems")[0]
+    assert worst["what"] == "Stuck" and "invoicing" in worst["where"], worst
+    client = re.search(r"\S+invoicing-\d\S*", worst["meaning"])[0]
+    page.click("See why")
+    page.sees(f"Client {client} hangs in one message", ".diagnosis")
+    page.sees("order-48212", ".diagnosis")
+    page.click("Show threads", ".diagnosis")
+    page.sees("Busy with a message", "dialog")
+    page.click("Close")
+
+
+def every_cure_opens(page):
+    for _, group in sorted(demo.TROUBLES):
+        page.go(f"/groups/{group}")
+        page.find(".cure button")
+        for cure in page.text(".cure button").splitlines():
+            page.click(cure, ".cure")
+            page.find("dialog:not(:has(.loading))")
+            assert not page.flaws(), (cure, page.flaws())
+            page.click("Close")
+
+
+def skipping_the_message_ends_the_problem(page):
+    page.go("/groups/invoicing")
+    page.click("Skip one message")
+    page.click("Skip 1 message")
+    page.until(lambda: "Stuck" not in page.text(".heading"), "the group goes on")
+
+
+def tour(root):
+    with demo.running(root) as shop, Browser(shop) as page:
+        two_clicks_tell_who_hangs_and_why(page)
+        every_page_looks_right(page, shop.api)
+        every_cure_opens(page)
+        skipping_the_message_ends_the_problem(page)
+
+
+sys.exit(brokers.run([("tour", tour)]))
