@@ -44,8 +44,11 @@ export const readingActions = ({group, topic}) => [
     relay({group, topic}),
 ];
 
-export const stackAction = (group, client, topic, queue) =>
-    ({text: t('evidence.stack'), run: () => showStack(group, client, topic, queue), refused: !client && t('why.noPull')});
+export const stackAction = (group, client, topic, queue) => ({
+    text: t('evidence.stack'),
+    run: () => showStack(group, client, topic, queue),
+    refused: !client && t('why.noPull'),
+});
 
 export const keysAction = (topic, queue) => ({text: t('evidence.keys'), run: () => showKeys(topic, queue)});
 
@@ -55,7 +58,7 @@ const planAt = (action, {group, topic}, {broker, queueId}, offset, more) =>
 export const queueActions = (reading, queue) => [
     stackAction(reading.group, queue.client, reading.topic, queue),
     keysAction(reading.topic, queue),
-    planAt('skipMessage', reading, queue, queue.consumerOffset, queue.diff > 0 ? {} : {refused: t('backlog.noneWaits')}),
+    planAt('skipMessage', reading, queue, queue.consumerOffset, !queue.diff && {refused: t('backlog.noneWaits')}),
     planAt('setOffset', reading, queue, queue.consumerOffset),
 ];
 

@@ -31,7 +31,8 @@ export const doubts = row => [
     row.why === 'partial' && h('span.age', {title: t('why.partial')}, icon('warn'), t('backlog.partial')),
 ];
 
-export const groupTags = group => [group.paused && tag(t('groups.paused')), group.broadcasting && tag(t('groups.broadcasting'))];
+export const groupTags = group =>
+    [group.paused && tag(t('groups.paused')), group.broadcasting && tag(t('groups.broadcasting'))];
 
 export const deadLetters = group => shown(group, 'deadLetters',
     n => n ? link(withQuery('/dead-letters', {group: group.name}), count(n)) : '0');

@@ -43,7 +43,8 @@ function evidence({state, topic, queue, since}) {
     const client = queue?.client ? h('strong', queue.client) : unknown('noPull');
     return [
         isAbout('stuck', 'uneven') && [t('column.client'), client],
-        isAbout('nobody') && [t('diagnosis.lastClient'), h('.row', client, queue.lastPullAt && moment(queue.lastPullAt))],
+        isAbout('nobody') && [t('diagnosis.lastClient'), client],
+        isAbout('nobody') && [t('column.lastPullAt'), moment(queue.lastPullAt)],
         topic && [t('column.topic'), name(topic, topicHref(topic))],
         isAbout('stuck', 'uneven', 'lost', 'ahead') && [t('column.queueId'), t('diagnosis.queue', queue)],
         queue?.diff > 0 && state !== 'lost' && [t('diagnosis.oldest'), oldestMessage(topic, queue)],
@@ -57,7 +58,9 @@ function oldestMessage(topic, queue) {
         return t('diagnosis.offset', {offset: count(queue.consumerOffset)});
     return [
         h('.mono', name(message.id || message.offsetId, path`/messages/${message.offsetId}`)),
-        h('.row.muted', message.keys && name(t('diagnosis.key', message)), message.tags && name(t('diagnosis.tag', message)),
+        h('.row.muted',
+            message.keys && name(t('diagnosis.key', message)),
+            message.tags && name(t('diagnosis.tag', message)),
             moment(message.storedAt)),
     ];
 }

@@ -35,6 +35,7 @@ function pager({after, total, rows}) {
 function readingCard(reading, by) {
     const {group, topic, state, queues, diagnosis} = reading;
     const [reset, skip, ...others] = readingActions({group, topic});
+    const allAlike = queues.every(queue => queue.state === state);
     return table({
         id: `${by}:${reading[by]}`,
         title: [h('span.kind', t(`column.${by}`)),
@@ -43,10 +44,11 @@ function readingCard(reading, by) {
         actions: [actionButton(reset), actionButton(skip), menu(null, others)],
         above: () => h('.totals', totals(reading), by === 'group' && cells.isTroubled(state)
             && h('p', headline(diagnosis), ' · ', link(cells.groupHref(group), t('diagnosis.open')))),
-        footer: queues.length < diagnosis.queues && t('backlog.page', {from: 1, to: queues.length, total: diagnosis.queues}),
+        footer: queues.length < diagnosis.queues
+            && t('backlog.page', {from: 1, to: queues.length, total: diagnosis.queues}),
         rows: queues,
         key: queue => `${queue.broker} ${queue.queueId}`,
-        tone: queue => queue.state === 'stuck' || queues.some(({state: other}) => other !== state) ? alarmTone(queue) : null,
+        tone: queue => !allAlike && alarmTone(queue),
         columns: queueColumns(reading),
         command: command`consumerProgress -g ${group} -t ${topic} -s true`,
     });
@@ -62,7 +64,8 @@ function totals(reading) {
     ].map(([label, value]) => h('span', label, h('b.number', value)));
 }
 
-const lastTime = ({lastTimestamp: at, why}) => at ? h('time', {title: time(at)}, shortTime(at)) : unknown(why ?? 'never');
+const lastTime = ({lastTimestamp: at, why}) =>
+    at ? h('time', {title: time(at)}, shortTime(at)) : unknown(why ?? 'never');
 
 function queueColumns(reading) {
     const greatest = Math.max(...reading.queues.map(({diff}) => diff));

@@ -60,7 +60,7 @@ function clientTable(group, {rows, missing}) {
             column('address'),
             column('language', {minor: true}),
             column('version', {minor: true}),
-            column('subscription', {value: subscriptionText, cell: client => name(subscriptionText(client)), grow: true}),
+            column('subscription', {value: subscriptionText, cell: row => name(subscriptionText(row)), grow: true}),
             cells.numberColumn('queuesHeld', count, {field: 'queues'}),
             cells.momentColumn('lastPullAt'),
             {cell: client => actionButton(stackAction(group, client.id), {kind: 'small'})},

@@ -33,7 +33,8 @@ export default function groupsPage() {
 }
 
 function columns() {
-    const title = group => h('.inline', name(group.name, groupHref(group.name)), cells.groupTags(group), cells.doubts(group));
+    const title = group =>
+        h('.inline', name(group.name, groupHref(group.name)), cells.groupTags(group), cells.doubts(group));
     return [
         column('group', {field: 'name', cell: title, grow: true}),
         cells.stateColumn(),

@@ -12,6 +12,7 @@ import {table} from '../parts/table.js';
 import {h} from '../parts/view.js';
 import {hasWord, t} from '../parts/words.js';
 
+const TONES = {critical: 'bad', warning: 'warn'};
 const SILENCES = [HOUR, 4 * HOUR, DAY, 7 * DAY];
 
 export default function overviewPage() {
@@ -36,7 +37,7 @@ function totals(overview) {
 }
 
 const kindOf = ({kind}) => hasWord(`problem.${kind}`) ? t(`problem.${kind}`) : t(`state.${kind}`);
-const placesOf = problem => [problem.group, problem.topic, !problem.group && problem.broker, problem.replica].filter(Boolean);
+const placesOf = ({group, topic, broker, replica}) => [group, topic, !group && broker, replica].filter(Boolean);
 const meaningOf = problem => t(`meaning.${problem.kind}`, problem);
 
 function valueOf({kind, value}) {
@@ -44,13 +45,11 @@ function valueOf({kind, value}) {
     return value === null ? '' : t(hasWord(`measure.${kind}`) ? `measure.${kind}` : 'measure.messages', values);
 }
 
-function what(problem) {
-    return badge(problem.silencedUntil ? 'plain' : {critical: 'bad', warning: 'warn'}[problem.severity], kindOf(problem));
-}
+const what = problem => badge(problem.silencedUntil ? 'plain' : TONES[problem.severity], kindOf(problem));
 
 function where(problem) {
     const [first = t('nav.cluster'), ...rest] = placesOf(problem);
-    return h('.inline', name(first, problem.link), rest.map(place => h('span.name.muted', {title: place}, `· ${place}`)));
+    return h('.inline', name(first, problem.link), rest.map(title => h('span.name.muted', {title}, `· ${title}`)));
 }
 
 function meaning(problem) {
@@ -93,8 +92,9 @@ function problemTable() {
 }
 
 function curves() {
+    const rates = [['in', t('backlog.in')], ['out', t('backlog.out')]];
     return historyCard({title: t('backlog.history')}, [
-        {id: 'rates', title: t('backlog.rates'), format: rate, lines: [['in', t('backlog.in')], ['out', t('backlog.out')]]},
+        {id: 'rates', title: t('backlog.rates'), format: rate, lines: rates},
         {id: 'lag', title: t('overview.lag'), lines: [['lag']]},
         {id: 'sendP99', title: t('overview.sendP99'), format: duration, axis: duration, lines: [['sendP99']]},
     ]);

@@ -20,7 +20,7 @@ const PERM_READ_WRITE = 6;
 
 export default function topicPage({name: topic}) {
     const answer = live(path`/topics/${topic}`);
-    const content = tabs(Object.entries(TABS).map(([id, draw]) => ({id, title: t(`tab.${id}`), draw: () => draw(topic)})));
+    const content = tabs(Object.keys(TABS).map(id => ({id, title: t(`tab.${id}`), draw: () => TABS[id](topic)})));
     return [
         heading({title: topic, parent: ['/topics', t('nav.topics')], ...(answer.data && headingOf(answer.data))}),
         ready(answer, row => [

@@ -15,8 +15,8 @@ const darkSystem = matchMedia('(prefers-color-scheme: dark)');
 
 /**
  * curve({id, title, times, series: [{title, values}], format, axis, marks: [{at, text}], range: [from, to], steps,
- * height, onzoom(from, to)}). A value of null is a gap. `format` is for the legend, `axis` for the scale. All curves of a
- * page show their values for the time that the pointer is on.
+ * height, onzoom(from, to)}). A value of null is a gap. `format` is for the legend, `axis` for the scale. All curves
+ * of a page show their values for the time that the pointer is on.
  */
 export function curve(options) {
     const {id, title, times, series, format = count, marks = [], height = 150} = options;

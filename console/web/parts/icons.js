@@ -40,4 +40,5 @@ const SHAPES = {
     silence: 'M3 11.5h10l-1.2-2v-3a3.8 3.8 0 0 0-7.6 0v3zM6.8 14h2.4M2 2l12 12',
 };
 
-export const icon = name => svg('svg.icon', {viewBox: '0 0 16 16', 'aria-hidden': true}, svg('path', {d: SHAPES[name]}));
+export const icon = name =>
+    svg('svg.icon', {viewBox: '0 0 16 16', 'aria-hidden': true}, svg('path', {d: SHAPES[name]}));

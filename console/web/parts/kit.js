@@ -47,7 +47,7 @@ export function card({title, beside, actions, flush, key}, ...content) {
         h('.card-body', {class: flush && 'flush'}, content));
 }
 
-/** `kind` is 'primary', 'danger', 'quiet', 'small', or several. With a reason in `refused` it is greyed and says why. */
+/** `kind`: 'primary', 'danger', 'quiet', 'small', or several. With a reason in `refused` it is greyed and says why. */
 export function button(text, onclick, {kind, icon: shape, refused, submit, title} = {}) {
     return h('button.button', {
         class: kind,

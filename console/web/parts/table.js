@@ -9,7 +9,7 @@
 //     href(row) | open(row),   for a click and for Enter
 //     tone(row), selection(rows): the buttons for the ticked rows
 // })
-// A column is {field, title, hint, number: format, cell(row, rows), text(row), value(row), grow, minor, sortable: false}.
+// A column is {field, title, hint, number: format, cell(row, rows), text(row), value(row), grow, minor, sortable}.
 // `number` aligns right; `grow` takes the spare width and cuts long text; `minor` is left out in narrow windows;
 // `value` (default: row[field]) is sorted by and copied, unless there is `text`.
 

@@ -64,7 +64,8 @@ export function openPalette(places) {
             h('ul', {id: 'found', role: 'listbox'}, entries.map((entry, index) => h('li', {
                 id: `found-${index}`, role: 'option', class: entry.refused && 'muted', onclick: () => take(entry),
                 'aria-selected': index === state.chosen,
-            }, icon(entry.shape), h('span.name', entry.text), h('small', entry.refused || t(`palette.${entry.kind}`))))),
+            },
+            icon(entry.shape), h('span.name', entry.text), h('small', entry.refused || t(`palette.${entry.kind}`))))),
         ];
     });
 }
