@@ -75,7 +75,7 @@ class Prometheus:
         alerts = [a for a in self.ask("alerts")["alerts"] if a["state"] == "firing" and labels.items() <= a["labels"].items()]
         for notes in (a["annotations"] for a in alerts):
             assert notes["console"].startswith("http://console/") and not notes["console"].endswith("/"), notes
-            assert not any(re.search("error expanding|no value|  |^ ", text) for text in notes.values()), notes
+            assert not any(re.search("error expanding|<no value>|  |^ ", text) for text in notes.values()), notes
         return {a["labels"]["alertname"] for a in alerts}
 
     def wait(self, left, are_done, meanwhile, what):
@@ -153,16 +153,16 @@ def replicas_die(prom, stage):
 
 
 class Shop:
-    """Five consumer groups on one queue. `fine` keeps up, `slow` falls behind, and `stuck` and `gone` stand still, the one
+    """Five consumer groups. `fine` keeps up, `slow` falls behind, and `stuck` and `gone` stand still, the one
     online and the other not. `late` works off an old backlog on another topic."""
 
     OLD = 2000
 
     def __init__(self, client):
-        self.client, self.steps, self.end = client, 0, client.put("Orders", b"poison") + 1
+        self.client, self.steps, self.end = client, 0, client.put("Orders", b"poison", queues=1) + 1
         self.poison = next(messages(client.pull("Orders", 0, 0, group="stuck")[1]))
         for _ in range(self.OLD):
-            client.put("Archive", b"x")
+            client.put("Archive", b"x", queues=1)
 
     def commit(self, group, offset, topic="Orders"):
         self.client.call(OFFSET_PUT, {"consumerGroup": group, "topic": topic, "queueId": 0, "commitOffset": offset})
