@@ -38,12 +38,17 @@ static bool has_word(struct str words, const char *word)
     return false;
 }
 
+bool search_has_key(const struct stored *m, const char *key, bool unique)
+{
+    return str_is(props_get(m->properties, PROP_UNIQ_KEY), key) ||
+           (!unique && has_word(props_get(m->properties, "KEYS"), key));
+}
+
 /* RocketMQ's brokers compare only hashes, and times only by the second. */
 static bool matches(const struct search *s, const struct stored *m)
 {
-    bool has_key = str_is(props_get(m->properties, PROP_UNIQ_KEY), s->key) ||
-                   (!s->unique && has_word(props_get(m->properties, "KEYS"), s->key));
-    return has_key && str_is(m->topic, s->topic) && m->store_ms >= s->begin_ms && m->store_ms <= s->end_ms;
+    return search_has_key(m, s->key, s->unique) && str_is(m->topic, s->topic) && m->store_ms >= s->begin_ms &&
+           m->store_ms <= s->end_ms;
 }
 
 int search_take(struct search *s, struct buf *body, int64_t before, struct err *err)

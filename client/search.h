@@ -39,6 +39,9 @@ struct search {
     } group;
 };
 
+/* `key` is the id that its sender made or, unless `unique`, one of its KEYS. */
+bool search_has_key(const struct stored *m, const char *key, bool unique);
+
 void search_turn_to(struct search *s, const char *broker); /* the name is lent until the next call */
 /* The request for the group's next page. False: it has been asked enough. */
 bool search_request(struct search *s, struct remoting_out *out);

@@ -173,22 +173,27 @@ int wire_request(struct remoting_out *out, const void *body, size_t body_len, st
 }
 
 /* Field names are those of SendMessageRequestHeaderV2. */
+void wire_send_head(struct remoting_out *out, const struct send_fields *f)
+{
+    remoting_request(out, REMOTING_BINARY, f->batch ? SEND_BATCH_MESSAGE : SEND_MESSAGE_V2, 0, f->oneway);
+    remoting_put_str(out, "a", f->group);
+    remoting_put_str(out, "b", f->topic);
+    remoting_put_str(out, "c", STR(DEFAULT_TOPIC));
+    remoting_put_i64(out, "d", DEFAULT_TOPIC_QUEUES);
+    remoting_put_i64(out, "e", f->queue_id);
+    remoting_put_i64(out, "f", f->sys_flag);
+    remoting_put_i64(out, "g", (int64_t)f->born_ms);
+    remoting_put_i64(out, "h", f->flag);
+    remoting_put_str(out, "i", f->properties);
+    remoting_put_i64(out, "j", f->reconsume_times);
+    remoting_put_bool(out, "k", false);
+    remoting_put_bool(out, "m", f->batch);
+}
+
 int wire_send(const struct send_fields *f, const void *body, size_t body_len, struct buf **frame)
 {
     struct remoting_out out;
-    remoting_request(&out, REMOTING_BINARY, f->batch ? SEND_BATCH_MESSAGE : SEND_MESSAGE_V2, 0, f->oneway);
-    remoting_put_str(&out, "a", f->group);
-    remoting_put_str(&out, "b", f->topic);
-    remoting_put_str(&out, "c", STR(DEFAULT_TOPIC));
-    remoting_put_i64(&out, "d", DEFAULT_TOPIC_QUEUES);
-    remoting_put_i64(&out, "e", f->queue_id);
-    remoting_put_i64(&out, "f", f->sys_flag);
-    remoting_put_i64(&out, "g", (int64_t)f->born_ms);
-    remoting_put_i64(&out, "h", f->flag);
-    remoting_put_str(&out, "i", f->properties);
-    remoting_put_i64(&out, "j", f->reconsume_times);
-    remoting_put_bool(&out, "k", false);
-    remoting_put_bool(&out, "m", f->batch);
+    wire_send_head(&out, f);
     return remoting_encode(&out, body, body_len, frame);
 }
 

@@ -60,6 +60,8 @@ struct send_fields {
 };
 /* A send request (310, or 320 for a batch) with its body copied behind. ERR_TOO_LARGE. */
 int wire_send(const struct send_fields *f, const void *body, size_t body_len, struct buf **frame) MUSTCHECK;
+/* The same request, not yet encoded. Texts are lent until it is. */
+void wire_send_head(struct remoting_out *out, const struct send_fields *f);
 /* Any request without a body, or with a copied one. */
 int wire_request(struct remoting_out *out, const void *body, size_t body_len, struct buf **frame) MUSTCHECK;
 

@@ -19,9 +19,10 @@ static int name_groups(const struct json *list, struct err *err)
     return len == 0 ? 0 : err_set(err, ERR_IO, "a whole broker group is down: %s", names);
 }
 
-int absent_check(struct asker *a, const struct addresses *namesrv, const char *cluster, const char *topic,
-                 struct err *err)
+int absent_list(struct asker *a, const struct addresses *namesrv, const char *cluster, const char *topic,
+                struct json_doc **out, struct err *err)
 {
+    *out = NULL;
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, ABSENT_BROKERS, 0, false);
     remoting_put_str(&q, "cluster", str_of(cluster ? cluster : ""));
@@ -31,13 +32,20 @@ int absent_check(struct asker *a, const struct addresses *namesrv, const char *c
         struct err why;
         if (ask(a, namesrv->at[i], &q, NULL, 0, &r, &why) != 0)
             continue;
-        struct json_doc *doc = NULL;
-        int rc = r.code == RC_SUCCESS ? json_parse(answer_body(&r), NODES_MAX, &doc, err) : 0;
-        if (doc)
-            rc = name_groups(json_root(doc), err);
-        json_free(doc);
+        int rc = r.code == RC_SUCCESS ? json_parse(answer_body(&r), NODES_MAX, out, err) : 0;
         answer_release(&r);
         return rc;
     }
     return 0;
+}
+
+int absent_check(struct asker *a, const struct addresses *namesrv, const char *cluster, const char *topic,
+                 struct err *err)
+{
+    struct json_doc *doc;
+    int rc = absent_list(a, namesrv, cluster, topic, &doc, err);
+    if (doc)
+        rc = name_groups(json_root(doc), err);
+    json_free(doc);
+    return rc;
 }

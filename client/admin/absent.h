@@ -11,5 +11,8 @@
  * answers is believed, as for routes. 0 also when none can tell: they are RocketMQ's, or out of reach. */
 int absent_check(struct asker *a, const struct addresses *namesrv, const char *cluster, const char *topic,
                  struct err *err) MUSTCHECK;
+/* The same groups as an array of objects with "brokerName"; NULL when none can tell. json_free(*out). */
+int absent_list(struct asker *a, const struct addresses *namesrv, const char *cluster, const char *topic,
+                struct json_doc **out, struct err *err) MUSTCHECK;
 
 #endif

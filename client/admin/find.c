@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "common/codes.h"
+#include "client/admin/jsonl.h"
 
 bool find_same_id(struct str id, const char *other)
 {
@@ -31,17 +31,42 @@ static const struct route_broker *group_with_address(const struct route *cluster
     return NULL;
 }
 
-static bool has_message(struct site site, const struct route_broker *b, const char *id, uint64_t position)
+static int ask_for_id(struct site site, const struct route_broker *b, const char *id, uint64_t position,
+                      struct found *out, struct err *err)
 {
-    struct answer answer;
-    struct stored m;
-    struct err err;
-    if (find_at(site, b, position, &answer, &m, &err) != 0)
-        return false;
-    char found[OFFSET_ID_MAX + 1];
-    offset_id_format(m.store_ip, m.store_ip_len, m.store_port, (uint64_t)m.physical_offset, found);
-    answer_release(&answer);
-    return find_same_id(str_of(id), found);
+    int rc = find_at(site, b, position, &out->answer, &out->m, err);
+    if (rc != 0)
+        return rc;
+    char its_id[OFFSET_ID_MAX + 1];
+    stored_offset_id(&out->m, its_id);
+    if (find_same_id(str_of(id), its_id))
+        return 0;
+    answer_release(&out->answer);
+    return ERR_NOT_FOUND;
+}
+
+/* The id names the leader that stored the message. Once that has died no nameserver knows its address, but its group
+ * still has the message. */
+int find_in_cluster(struct site site, const struct route *cluster, const char *id, struct found *out,
+                    struct err *err)
+{
+    char address[64];
+    uint64_t position;
+    *out = (struct found){0};
+    int rc = err_set(err, ERR_NOT_FOUND, "no broker has a message with the offset id %.64s", id);
+    if (offset_id_parse(str_of(id), address, sizeof address, &position) != 0)
+        return rc;
+    const struct route_broker *named = group_with_address(cluster, address);
+    for (uint32_t i = 0; i < cluster->broker_count && rc != 0; i++) {
+        const struct route_broker *b = &cluster->brokers[i];
+        struct err why;
+        int asked = named && b != named ? ERR_NOT_FOUND : ask_for_id(site, b, id, position, out, &why);
+        if (asked == ERR_NOT_FOUND)
+            continue;
+        out->broker = b;
+        rc = asked == 0 ? 0 : err_set(err, asked, "%s", why.text);
+    }
+    return rc;
 }
 
 int find_place(struct site site, const char *id, struct route_broker *out, uint64_t *position,
@@ -59,12 +84,11 @@ int find_place(struct site site, const char *id, struct route_broker *out, uint6
     rc = site_brokers(site, &c, err);
     if (rc != 0)
         return rc;
-    /* The id names the leader that stored the message. Once that has died no nameserver knows its address, but its
-     * group still has the message. */
     const struct route_broker *b = group_with_address(c, address);
-    for (uint32_t i = 0; i < c->broker_count && !b; i++)
-        if (has_message(site, &c->brokers[i], id, *position))
-            b = &c->brokers[i];
+    struct found found = {0};
+    if (!b && find_in_cluster(site, c, id, &found, err) == 0)
+        b = found.broker;
+    answer_release(&found.answer);
     if (b)
         *out = *b;
     free(c);
@@ -77,11 +101,16 @@ int find_at(struct site site, const struct route_broker *b, uint64_t position, s
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, VIEW_MESSAGE_BY_ID, 0, false);
     remoting_put_i64(&q, "offset", (int64_t)position);
-    int rc = site_ask_group(site, b, &q, STR(""), answer, err);
+    const char *address = "";
+    int rc = site_reach_group(site, b, &q, STR(""), answer, &address, err);
     if (rc != 0)
         return rc;
     struct rd left = rd_of(answer_body(answer).p, answer_body(answer).len);
-    rc = stored_next(&left, m, err);
+    /* RocketMQ has no code of its own for "no message begins there". */
+    rc = answer->code == RC_SUCCESS
+             ? stored_next(&left, m, err)
+             : err_set(err, answer->code == RC_SYSTEM_ERROR ? ERR_NOT_FOUND : ERR_IO, "%s answered %d: %.*s",
+                       address, answer->code, (int)answer->remark.len, answer->remark.p);
     if (rc != 0)
         answer_release(answer);
     return rc;
@@ -89,18 +118,24 @@ int find_at(struct site site, const struct route_broker *b, uint64_t position, s
 
 /* ---- by key ---- */
 
+int find_next_page(struct site site, const struct route_broker *b, struct search *s, struct err *err)
+{
+    struct remoting_out q;
+    if (!search_request(s, &q))
+        return 0;
+    struct answer r = {0};
+    int rc = site_ask_group(site, b, &q, STR(""), &r, err);
+    if (rc == 0 || rc == ERR_NOT_FOUND)
+        rc = search_take(s, r.body, answer_i64(&r, FIELD_BEFORE, 0), err);
+    answer_release(&r);
+    return rc == 0 ? 1 : rc;
+}
+
 static int search_group(struct site site, const struct route_broker *b, struct search *s, struct err *err)
 {
-    int rc = 0;
-    struct remoting_out q;
-    for (search_turn_to(s, b->name); rc == 0 && search_request(s, &q);) {
-        struct answer r;
-        rc = site_ask_group(site, b, &q, STR(""), &r, err);
-        if (rc != 0)
-            return rc == ERR_NOT_FOUND ? 0 : rc;
-        rc = search_take(s, r.body, answer_i64(&r, FIELD_BEFORE, 0), err);
-        answer_release(&r);
-    }
+    int rc = 1;
+    for (search_turn_to(s, b->name); rc > 0;)
+        rc = find_next_page(site, b, s, err);
     return rc;
 }
 
@@ -134,7 +169,7 @@ static void take_copy(const struct stored *m, struct found_copy *out)
                                .queue_offset = m->queue_offset,
                                .position = m->physical_offset,
                                .store_ms = m->store_ms};
-    offset_id_format(m->store_ip, m->store_ip_len, m->store_port, (uint64_t)m->physical_offset, out->id);
+    stored_offset_id(m, out->id);
 }
 
 int find_copy(struct site site, const struct route_broker *b, const char *topic,

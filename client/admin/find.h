@@ -14,6 +14,18 @@ int find_place(struct site site, const char *id, struct route_broker *out, uint6
 int find_at(struct site site, const struct route_broker *b, uint64_t position, struct answer *answer,
             struct stored *m, struct err *err) MUSTCHECK;
 
+struct found {
+    const struct route_broker *broker; /* after an error other than ERR_NOT_FOUND: the one that has failed */
+    struct stored m;
+    struct answer answer; /* holds the bytes of m; release it in any case */
+};
+/* The message with an offset id. Only these groups are asked, never the address in the id: anybody can make that up. */
+int find_in_cluster(struct site site, const struct route *cluster, const char *id, struct found *out,
+                    struct err *err) MUSTCHECK;
+
+/* One question to the group that the search has turned to. 1: it was asked; 0: it has no more; or ERR_*. */
+int find_next_page(struct site site, const struct route_broker *b, struct search *s,
+                   struct err *err) MUSTCHECK;
 /* Search one group; or, with b NULL, all that have the topic. The hits are sorted, and none is no error. When one
  * group fails, that is an error, and `s` has the hits of the others. Call search_release in any case. */
 int find_by_key(struct site site, const struct route_broker *b, struct search *s, struct err *err) MUSTCHECK;

@@ -10,6 +10,7 @@
 
 #include <stdio.h>
 
+#include "client/admin/facts.h"
 #include "common/mem.h"
 
 #define COPIES_MAX     256u    /* in one topic of one broker group; and trace messages */
@@ -39,7 +40,7 @@ int inquire_traces(struct site site, struct search *s, struct traces *out, struc
 static void miss(struct inquiry *q, const struct route_broker *b, const char *why)
 {
     q->all_copies = false;
-    life_add_gap(q->life, "copies at %s: %s", b->name, why);
+    life_add_gap(q->life, "copies", "copies at %s: %s", b->name, why);
 }
 
 /* NULL: there is no such message, or no answer. */
@@ -51,6 +52,8 @@ static struct json_doc *ask_facts(struct inquiry *q, const struct route_broker *
     remoting_request(&request, REMOTING_JSON, MESSAGE_FACTS, 0, false);
     remoting_put_i64(&request, "position", position);
     int rc = site_group_json(q->site, b, &request, &facts, &err);
+    if (rc == ERR_UNSUPPORTED)
+        rc = facts_gather(q->site, b, position, &facts, &err);
     if (rc != 0 && rc != ERR_NOT_FOUND)
         miss(q, b, err.text);
     return facts;
@@ -89,8 +92,12 @@ static void take_copy(struct inquiry *q, struct route_broker *b, const struct js
         q->first_position = json_get_i64(facts, "position", -1);
         life_name(q->life, json_get_str(facts, "msgId"), life_topic_of(facts));
     }
-    if (str_is(life_topic_of(facts), q->life->topic))
+    if (!str_is(life_topic_of(facts), q->life->topic))
+        return;
+    if (json_get(facts, "members"))
         add_copy(q, b, facts);
+    else /* RocketMQ's brokers remember no pulls */
+        life_add_copy(q->life, facts, NULL, 0);
 }
 
 /* ---- searches ---- */
@@ -185,9 +192,9 @@ static void find_traces(struct inquiry *q, const char *trace_topic)
     struct err err;
     int rc = inquire_traces(q->site, &s, &t, &err);
     if (rc != 0 && rc != ERR_NO_ROUTE)
-        life_add_gap(q->life, "trace records: %s", err.text);
+        life_add_gap(q->life, "traces", "trace records: %s", err.text);
     if (s.more || t.unread > 0)
-        life_add_gap(q->life, "trace records: there are too many, or some cannot be read");
+        life_add_gap(q->life, "traces", "trace records: there are too many, or some cannot be read");
     for (uint32_t i = 0; i < t.count; i++)
         life_add_record(q->life, &t.records[i]);
     traces_release(&t);
@@ -208,7 +215,7 @@ static int inquire(struct inquiry *q, const char *id, const char *topic, const c
         find_copies(q);
     find_traces(q, trace_topic); /* also without a copy: its send may have failed */
     if (l->event_count == 0 && l->gap_count > 0)
-        return err_set(err, ERR_IO, "message %s is not found, but unknown are %s", id, l->gaps[0]);
+        return err_set(err, ERR_IO, "message %s is not found, but unknown are %s", id, l->gaps[0].text);
     if (l->event_count == 0)
         return err_set(err, ERR_NOT_FOUND,
                        "no message %s in %s, and no record of it in %s: it was never stored, has expired, "
@@ -221,7 +228,7 @@ static int inquire(struct inquiry *q, const char *id, const char *topic, const c
 int inquire_life(struct site site, const char *id, const char *topic, const char *trace_topic,
                  struct life *out, struct err *err)
 {
-    struct inquiry q = {.site = site, .life = out, .all_copies = true};
+    struct inquiry q = {.site = site, .life = out, .all_copies = out->gap_count == 0};
     int rc = site_brokers(site, &q.cluster, err);
     if (rc != 0)
         return rc;

@@ -5,8 +5,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "client/admin/site.h"
 #include "client/admin/traces.h"
-#include "common/codes.h"
 #include "common/mem.h"
 
 struct copy {
@@ -15,6 +15,49 @@ struct copy {
     uint32_t recent_count;
     int64_t store_ms, position, offset, retries;
 };
+
+enum verdict {
+    CLIENTS_ONLY,
+    NO_OFFSET,
+    BEHIND,
+    IN_FLIGHT,
+    KEEPS_NO_OFFSET,
+    COMMITTED,
+    CLIENT_SAYS,
+    BEYOND,
+    COPIES_UNKNOWN,
+    LEFT_OUT,
+    OTHER_TAGS,
+    GIVEN_BACK,
+    DEAD
+};
+
+static const struct {
+    const char *state, *reason, *why;
+} verdicts[] = {
+    [CLIENTS_ONLY] = {"unknown", "clientsOnly", "only its clients tell of it"},
+    [NO_OFFSET] = {"unknown", "noOffset", "the group has no offset in its queue"},
+    [BEHIND] = {"waiting", "behind", "before it in its queue"},
+    [IN_FLIGHT] = {"delivered", "inFlight", "the group's offset has not passed it yet"},
+    [KEEPS_NO_OFFSET] = {"delivered", "keepsNoOffset", "the end is unknown: the group keeps no offset here"},
+    [COMMITTED] = {"finished", "committed", "delivered, and the group's offset is beyond it"},
+    [CLIENT_SAYS] = {"finished", "clientSays", "a client of the group says so"},
+    [BEYOND] = {"passed", "beyond", "the group's offset is beyond it; whether it was delivered is unknown"},
+    [COPIES_UNKNOWN] = {"passed", "copiesUnknown", "delivered; whether it was given back is unknown"},
+    [LEFT_OUT] = {"filtered", "leftOut", "the broker left it out of a pull"},
+    [OTHER_TAGS] = {"filtered", "otherTags",
+                    "by the subscription that the group has now; earlier ones are unknown"},
+    [GIVEN_BACK] = {"retrying", "givenBack", "it was given back, and will come again"},
+    [DEAD] = {"dead", "deadLetter", "it is among the group's dead letters"},
+};
+
+static void pronounce(struct life_group *g, enum verdict verdict)
+{
+    g->state = verdicts[verdict].state;
+    g->reason = verdicts[verdict].reason;
+    g->why = verdicts[verdict].why;
+    g->ahead = 0;
+}
 
 /* ---- texts, events, groups ---- */
 
@@ -37,7 +80,7 @@ static const struct json *first_of(const struct json *object, const char *key)
     return list ? list->first : NULL;
 }
 
-void life_add_gap(struct life *l, const char *fmt, ...)
+void life_add_gap(struct life *l, const char *code, const char *fmt, ...)
 {
     char text[2 * ERR_TEXT_MAX];
     va_list args;
@@ -45,10 +88,10 @@ void life_add_gap(struct life *l, const char *fmt, ...)
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
     for (uint32_t i = 0; i < l->gap_count; i++)
-        if (strcmp(l->gaps[i], text) == 0)
+        if (strcmp(l->gaps[i].text, text) == 0)
             return;
     if (l->gap_count < LIFE_GAPS_MAX)
-        l->gaps[l->gap_count++] = keep(l, str_of(text));
+        l->gaps[l->gap_count++] = (struct life_gap){code, keep(l, str_of(text))};
 }
 
 /* Lent until the next one. At the limit it takes the place of the last one. */
@@ -56,7 +99,7 @@ static struct life_event *add_event(struct life *l, const char *what, int64_t ti
                                     struct str who)
 {
     if (l->event_count == LIFE_EVENTS_MAX)
-        life_add_gap(l, "events beyond the first %u", l->event_count--);
+        life_add_gap(l, "events", "events beyond the first %u", l->event_count--);
     l->events = mem_grow(l->events, l->event_count, &l->event_cap, sizeof *l->events);
     struct life_event *e = &l->events[l->event_count];
     *e = (struct life_event){.what = what, .time_ms = time_ms, .took_ms = -1, .number = l->event_count++};
@@ -103,13 +146,13 @@ static struct life_group *find_group(struct life *l, struct str name, int64_t at
     while (at < l->group_count && !str_is(name, l->groups[at].name))
         at++;
     if (at == LIFE_GROUPS_MAX) {
-        life_add_gap(l, "groups beyond the first %u", LIFE_GROUPS_MAX);
+        life_add_gap(l, "groups", "groups beyond the first %u", LIFE_GROUPS_MAX);
         return NULL;
     }
     if (at == l->group_count) {
         l->groups = mem_grow(l->groups, l->group_count++, &l->group_cap, sizeof *l->groups);
-        l->groups[at] = (struct life_group){
-            .name = keep(l, name), .state = "unknown", .why = "only its clients tell of it"};
+        l->groups[at] = (struct life_group){.name = keep(l, name)};
+        pronounce(&l->groups[at], CLIENTS_ONLY);
     }
     if (l->groups[at].attempts < attempts)
         l->groups[at].attempts = attempts;
@@ -146,8 +189,8 @@ struct str life_topic_of(const struct json *facts)
     return owner(facts).len > 0 && first.len > 0 ? first : destination(facts);
 }
 
-static void decide(struct life *l, struct life_group *g, const struct copy *c, const char *state,
-                   const char *why)
+static void decide(struct life *l, struct life_group *g, const struct copy *c, enum verdict verdict,
+                   int64_t ahead)
 {
     if (!g)
         return;
@@ -155,11 +198,16 @@ static void decide(struct life *l, struct life_group *g, const struct copy *c, c
     struct str broker = json_get_str(c->facts, "broker");
     if (str_is(broker, g->broker) ? c->position < g->position : c->store_ms < g->store_ms)
         return;
-    g->state = state;
-    g->why = keep(l, str_of(why));
+    pronounce(g, verdict);
     g->broker = keep(l, broker);
     g->store_ms = c->store_ms;
     g->position = c->position;
+    if (verdict == BEHIND) {
+        char why[64];
+        snprintf(why, sizeof why, "%" PRId64 " %s", ahead, g->why);
+        g->why = keep(l, str_of(why));
+        g->ahead = ahead;
+    }
 }
 
 static bool was_pulled(const struct copy *c, struct str group, bool given)
@@ -178,24 +226,14 @@ static void judge(struct life *l, const struct copy *c, const struct json *row)
     int64_t offset = number_of(row, "offset");
     bool given = was_pulled(c, name, true), passed = offset > c->offset;
     struct life_group *g = find_group(l, name, (str_eq(name, owner(c->facts)) ? c->retries : 0) + given);
-    char before[64];
-    snprintf(before, sizeof before, "%" PRId64 " before it in its queue", c->offset - offset);
-    if (given && passed)
-        decide(l, g, c, "finished", "delivered, and the group's offset is beyond it");
-    else if (given)
-        decide(l, g, c, "delivered",
-               offset < 0 ? "the end is unknown: the group keeps no offset here"
-                          : "the group's offset has not passed it yet");
+    enum verdict verdict = passed ? BEYOND : offset >= 0 ? BEHIND : NO_OFFSET;
+    if (given)
+        verdict = passed ? COMMITTED : offset >= 0 ? IN_FLIGHT : KEEPS_NO_OFFSET;
     else if (was_pulled(c, name, false))
-        decide(l, g, c, "filtered", "the broker left it out of a pull");
+        verdict = LEFT_OUT;
     else if (!json_get_bool(row, "matches", true))
-        decide(l, g, c, "filtered", "by the subscription that the group has now; earlier ones are unknown");
-    else if (passed)
-        decide(l, g, c, "passed", "the group's offset is beyond it; whether it was delivered is unknown");
-    else if (offset >= 0)
-        decide(l, g, c, "waiting", before);
-    else
-        decide(l, g, c, "unknown", "the group has no offset in its queue");
+        verdict = OTHER_TAGS;
+    decide(l, g, c, verdict, c->offset - offset);
 }
 
 /* ---- copies ---- */
@@ -214,6 +252,8 @@ static void add_stored(struct life *l, const struct copy *c)
     struct life_event *e = add_event(l, what, c->store_ms, group, leader);
     e->failed = str_starts(topic, DLQ_PREFIX);
     put_members(l, e, c->facts, place);
+    if (!json_get(c->facts, "members")) /* a RocketMQ broker */
+        return;
     e = add_event(l, "on a majority", c->store_ms, group, leader);
     for (uint32_t i = 0; i < c->recent_count; i++)
         if (number_of(c->recent[i], "commitTime") >= c->store_ms)
@@ -223,13 +263,22 @@ static void add_stored(struct life *l, const struct copy *c)
     put_members(l, e, c->facts, (const char *[]){"index", "replicas", NULL});
 }
 
+/* An operator who looks at a message is no part of its life. */
+static bool is_of_tools(const struct json *row)
+{
+    return str_is(json_get_str(row, "group"), TOOLS_GROUP);
+}
+
 static void add_pulls(struct life *l, const struct copy *c, const struct json *recent)
 {
     struct str replica = json_get_str(recent, "replica");
     if (number_of(recent, "since") > c->store_ms)
-        life_add_gap(l, "deliveries by %.*s: its memory does not reach back to when the message was stored",
+        life_add_gap(l, "forgotten",
+                     "deliveries by %.*s: its memory does not reach back to when the message was stored",
                      (int)replica.len, replica.p);
     for (const struct json *p = first_of(recent, "pulls"); p; p = p->next) {
+        if (is_of_tools(p))
+            continue;
         struct life_event *e =
             add_event(l, json_get_bool(p, "given", false) ? "delivered" : "filtered", number_of(p, "time"),
                       json_get_str(p, "group"), json_get_str(p, "client"));
@@ -255,17 +304,18 @@ void life_add_copy(struct life *l, const struct json *facts, const struct json *
     add_stored(l, &c);
     struct str group = owner(facts);
     if (group.len > 0)
-        decide(l, find_group(l, group, c.retries), &c, "retrying", "it was given back, and will come again");
+        decide(l, find_group(l, group, c.retries), &c, GIVEN_BACK, 0);
     for (uint32_t i = 0; i < count; i++)
         add_pulls(l, &c, recent[i]);
     for (const struct json *row = first_of(facts, "groups"); row; row = row->next)
-        judge(l, &c, row);
+        if (!is_of_tools(row))
+            judge(l, &c, row);
     if (str_starts(destination(facts), DLQ_PREFIX))
-        decide(l, find_group(l, group, 0), &c, "dead", "it is among the group's dead letters");
+        decide(l, find_group(l, group, 0), &c, DEAD, 0);
     if (count < number_of(facts, "members"))
-        life_add_gap(l, "deliveries by replicas that cannot be asked");
+        life_add_gap(l, "replicas", "deliveries by replicas that cannot be asked");
     if (json_get_bool(facts, "more", false))
-        life_add_gap(l, "groups beyond those that fit into a broker's answer");
+        life_add_gap(l, "groups", "groups beyond those that fit into a broker's answer");
 }
 
 /* ---- what clients say ---- */
@@ -276,10 +326,8 @@ static void add_handled(struct life *l, struct life_event *e, const struct trace
     put_text(l, e, "result", str_of(traces_result(r)));
     struct life_group *g = r->group.len > 0 ? find_group(l, r->group, r->retries + 1) : NULL;
     if (g && r->kind == TRACE_SUB_AFTER && r->success &&
-        (strcmp(g->state, "passed") == 0 || strcmp(g->state, "unknown") == 0)) {
-        g->state = "finished";
-        g->why = "a client of the group says so";
-    }
+        (strcmp(g->state, "passed") == 0 || strcmp(g->state, "unknown") == 0))
+        pronounce(g, CLIENT_SAYS);
 }
 
 void life_add_record(struct life *l, const struct trace_record *r)
@@ -330,12 +378,9 @@ static int by_name(const void *left, const void *right)
 
 void life_conclude(struct life *l, bool all_copies)
 {
-    for (uint32_t i = 0; i < l->group_count && !all_copies; i++) {
-        if (strcmp(l->groups[i].state, "finished") == 0) {
-            l->groups[i].state = "passed";
-            l->groups[i].why = "delivered; whether it was given back is unknown";
-        }
-    }
+    for (uint32_t i = 0; i < l->group_count && !all_copies; i++)
+        if (strcmp(l->groups[i].state, "finished") == 0)
+            pronounce(&l->groups[i], COPIES_UNKNOWN);
     if (l->event_count > 0)
         qsort(l->events, l->event_count, sizeof *l->events, by_time);
     if (l->group_count > 0)

@@ -34,8 +34,9 @@ struct life_event {
 
 struct life_group {
     const char *name;
-    const char *state, *why; /* "finished"; and in words how that is known */
-    int64_t attempts;        /* at least */
+    const char *state, *reason, *why; /* "finished"; how that is known, as a code and in words */
+    int64_t ahead;                    /* while it is "waiting": messages before it */
+    int64_t attempts;                 /* at least */
     /* Of the copy that has decided. */
     const char *broker;
     int64_t store_ms, position;
@@ -47,7 +48,9 @@ struct life {
     int64_t store_ms;       /* of the oldest copy; 0: there is none */
     struct life_event *events;
     struct life_group *groups;
-    const char *gaps[LIFE_GAPS_MAX]; /* what could not be found out */
+    struct life_gap {
+        const char *code, *text;
+    } gaps[LIFE_GAPS_MAX]; /* what could not be found out */
     uint32_t event_count, group_count, gap_count;
     /* private */
     uint32_t event_cap, group_cap, text_count, text_cap;
@@ -62,7 +65,8 @@ void life_add_copy(struct life *l, const struct json *facts, const struct json *
                    uint32_t count);
 /* What a client says, after all copies. Deliveries are joined already (client/admin/traces.h). */
 void life_add_record(struct life *l, const struct trace_record *r);
-void life_add_gap(struct life *l, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* `code`, which is static, says of what: "events", "groups", "forgotten", "replicas", "copies", "traces". */
+void life_add_gap(struct life *l, const char *code, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /* Sort events and groups. Without `all_copies` a group may have given back a message that looks finished. */
 void life_conclude(struct life *l, bool all_copies);
 void life_release(struct life *l);

@@ -58,13 +58,19 @@ void life_write_json(const struct life *l, struct jw *w)
         jw_put_cstr(w, "group", l->groups[i].name);
         jw_put_cstr(w, "state", l->groups[i].state);
         jw_put_i64(w, "attempts", l->groups[i].attempts);
+        jw_put_i64(w, "ahead", l->groups[i].ahead);
+        jw_put_cstr(w, "reason", l->groups[i].reason);
         jw_put_cstr(w, "why", l->groups[i].why);
         jw_end_object(w);
     }
     jw_end_array(w);
     begin_array(w, "unknown");
     for (uint32_t i = 0; i < l->gap_count; i++)
-        jw_cstr(w, l->gaps[i]);
+        jw_cstr(w, l->gaps[i].text);
+    jw_end_array(w);
+    begin_array(w, "unknownCodes");
+    for (uint32_t i = 0; i < l->gap_count; i++)
+        jw_cstr(w, l->gaps[i].code);
     jw_end_array(w);
     jw_end_object(w);
 }

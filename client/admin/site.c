@@ -23,16 +23,24 @@ int site_ask_address(struct site site, const char *address, struct remoting_out 
     return rc != 0 ? rc : check(address, answer, err);
 }
 
+int site_reach_group(struct site site, const struct route_broker *b, struct remoting_out *q, struct str body,
+                     struct answer *answer, const char **address, struct err *err)
+{
+    int rc = err_set(err, ERR_NOT_FOUND, "broker %s has no address", b->name);
+    for (uint32_t i = 0; i < b->replica_count && rc != 0; i++) {
+        rc = ask(site.asker, b->replicas[i].address, q, body.p, body.len, answer, err);
+        if (address)
+            *address = b->replicas[i].address;
+    }
+    return rc;
+}
+
 int site_ask_group(struct site site, const struct route_broker *b, struct remoting_out *q, struct str body,
                    struct answer *answer, struct err *err)
 {
-    int rc = err_set(err, ERR_NOT_FOUND, "broker %s has no address", b->name);
-    for (uint32_t i = 0; i < b->replica_count; i++) {
-        rc = ask(site.asker, b->replicas[i].address, q, body.p, body.len, answer, err);
-        if (rc == 0)
-            return check(b->replicas[i].address, answer, err);
-    }
-    return rc;
+    const char *address = "";
+    int rc = site_reach_group(site, b, q, body, answer, &address, err);
+    return rc != 0 ? rc : check(address, answer, err);
 }
 
 int site_ask_namesrv(struct site site, struct remoting_out *q, struct answer *answer, struct err *err)

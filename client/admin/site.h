@@ -13,6 +13,7 @@
 
 #define SITE_NODES_MAX 4000000u         /* of the JSON in one answer */
 #define TOOLS_GROUP    "TOOLS_CONSUMER" /* the consumer group of tools that read */
+#define SITE_TOPIC_MAX 300u             /* bytes with the NUL: %RETRY% and the longest name of a group fit */
 #define NO_NAMESRV     "no nameserver: give -n host:port or set NAMESRV_ADDR"
 
 /* All that one set of nameservers knows, and the connections to it. Both are lent. */
@@ -26,6 +27,9 @@ int site_ask_address(struct site site, const char *address, struct remoting_out 
 /* Any replica of a group answers for its leader: the leader is asked, and the others when it cannot be reached. */
 int site_ask_group(struct site site, const struct route_broker *b, struct remoting_out *q, struct str body,
                    struct answer *answer, struct err *err) MUSTCHECK;
+/* The same, but a refusal is an answer, too. *address is who gave it; `address` may be NULL. */
+int site_reach_group(struct site site, const struct route_broker *b, struct remoting_out *q, struct str body,
+                     struct answer *answer, const char **address, struct err *err) MUSTCHECK;
 /* The first nameserver that has an answer. */
 int site_ask_namesrv(struct site site, struct remoting_out *q, struct answer *answer,
                      struct err *err) MUSTCHECK;

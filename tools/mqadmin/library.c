@@ -2,7 +2,7 @@
 #define MQADMIN_LIBRARY_C
 #include "tools/mqadmin/library.h"
 
-#include "client/internal.h"
+#include "client/admin/resend.h"
 #include "common/codes.h"
 #include "tools/mqadmin/dry_run.h"
 
@@ -43,32 +43,29 @@ lmq_status admin_send(struct admin *a, lmq_producer *producer, lmq_message *m, l
     return dry_run_passes(a, "(by route)", &q, STR("")) ? lmq_producer_send(producer, m, sent, e) : LMQ_OK;
 }
 
-lmq_status admin_commit(struct admin *a, lmq_puller *puller, const lmq_queue *q, int64_t offset, lmq_error *e)
+int admin_start_producer(struct admin *a, lmq_client **client, lmq_producer **producer, struct err *err)
 {
-    struct remoting_out commit;
-    remoting_request(&commit, REMOTING_JSON, UPDATE_CONSUMER_OFFSET, 0, false);
-    remoting_put_str(&commit, "topic", str_of(q->topic));
-    remoting_put_i64(&commit, "queueId", q->id);
-    remoting_put_i64(&commit, "commitOffset", offset);
-    return dry_run_passes(a, q->broker, &commit, STR("")) ? lmq_puller_commit(puller, q, offset, e) : LMQ_OK;
+    lmq_error e;
+    int rc = admin_start_client(a, client, err);
+    if (rc == 0 && lmq_producer_new(*client, "mqadmin_producer", producer, &e) != LMQ_OK)
+        rc = admin_failed(&e, err);
+    return rc;
 }
 
 int admin_send_copy(struct admin *a, const struct stored *found, lmq_send_result *sent, struct err *err)
 {
-    struct buf *no_bytes = buf_new(0); /* those of `found` outlive the message */
-    lmq_message *m = message_from_stored(no_bytes, found, "");
+    char topic[SITE_TOPIC_MAX];
+    (void)str_copy(found->topic, topic, sizeof topic);
+    lmq_message *m;
     lmq_client *client = NULL;
     lmq_producer *producer = NULL;
     lmq_error e;
-    int rc = lmq_message_is_raw(m)
-                 ? err_set(err, ERR_DAMAGED, "its body is damaged, or compressed in an unknown way")
-                 : admin_start_client(a, &client, err);
-    if (rc == 0 && (lmq_producer_new(client, "mqadmin_producer", &producer, &e) != LMQ_OK ||
-                    admin_send(a, producer, m, sent, &e) != LMQ_OK))
+    int rc = resend_copy(found, "", topic, STR(""), &m, err);
+    rc = rc != 0 ? rc : admin_start_producer(a, &client, &producer, err);
+    if (rc == 0 && admin_send(a, producer, m, sent, &e) != LMQ_OK)
         rc = admin_failed(&e, err);
     lmq_producer_free(producer);
     lmq_client_free(client);
     lmq_message_free(m);
-    buf_unref(no_bytes);
     return rc;
 }

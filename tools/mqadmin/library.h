@@ -9,13 +9,14 @@
 int admin_start_client(struct admin *a, lmq_client **out, struct err *err) MUSTCHECK;
 /* The same, with enableMsgTrace as given. */
 int admin_start_traced_client(struct admin *a, bool traced, lmq_client **out, struct err *err) MUSTCHECK;
+/* A client and a producer of it. Both begin NULL, and are to be freed in any case. */
+int admin_start_producer(struct admin *a, lmq_client **client, lmq_producer **producer,
+                         struct err *err) MUSTCHECK;
 /* The library's error as one of ours. */
 int admin_failed(const lmq_error *e, struct err *err);
-/* As lmq_producer_send and lmq_puller_commit. In a dry run they succeed, and *sent is zeroed. */
+/* As lmq_producer_send. In a dry run it succeeds, and *sent is zeroed. */
 lmq_status admin_send(struct admin *a, lmq_producer *producer, lmq_message *m, lmq_send_result *sent,
                       lmq_error *e);
-lmq_status admin_commit(struct admin *a, lmq_puller *puller, const lmq_queue *q, int64_t offset,
-                        lmq_error *e);
 /* Send what lmq_message_copy makes of a message that was found. */
 struct stored;
 int admin_send_copy(struct admin *a, const struct stored *found, lmq_send_result *sent,

@@ -32,6 +32,7 @@
     X(query_verbs) \
     X(trace_verbs) \
     X(transactions_verbs) \
+    X(transfer_verbs) \
     X(dlq_verbs) \
     X(probe_verbs) \
     X(export_verbs) \

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "client/admin/find.h"
+#include "client/admin/jsonl.h"
+#include "client/admin/resend.h"
 #include "client/compress.h"
 #include "common/codes.h"
 #include "common/json_put.h"
@@ -16,14 +18,6 @@
 #define ID_MAX       256
 
 /* ---- one message in full ---- */
-
-static void format_host(const uint8_t *ip, uint32_t len, uint32_t port, char text[64])
-{
-    if (len == 4)
-        snprintf(text, 64, "%u.%u.%u.%u:%u", ip[0], ip[1], ip[2], ip[3], port);
-    else
-        snprintf(text, 64, "[IPv6]:%u", port);
-}
 
 static const char *property(const struct stored *m, const char *key, char text[1024])
 {
@@ -58,10 +52,10 @@ static void print_stored(const struct admin *a, const char *id, const struct sto
     char time[32];
     printf("%-20s %s\n", "Born Timestamp:", admin_time(m->born_ms, time));
     printf("%-20s %s\n", "Store Timestamp:", admin_time(m->store_ms, time));
-    char host[64];
-    format_host(m->born_ip, m->born_ip_len, m->born_port, host);
+    char host[HOST_TEXT_MAX];
+    stored_host(m->born_ip, m->born_ip_len, m->born_port, host);
     printf("%-20s %s\n", "Born Host:", host);
-    format_host(m->store_ip, m->store_ip_len, m->store_port, host);
+    stored_host(m->store_ip, m->store_ip_len, m->store_port, host);
     printf("%-20s %s\n", "Store Host:", host);
     printf("%-20s %d\n", "System Flag:", m->sys_flag);
     print_properties(m);
@@ -84,10 +78,10 @@ static void put_stored(struct jw *w, const char *id, const struct stored *m)
     jw_put_i64(w, "reconsumeTimes", m->reconsume_times);
     jw_put_i64(w, "bornTimestamp", m->born_ms);
     jw_put_i64(w, "storeTimestamp", m->store_ms);
-    char host[64];
-    format_host(m->born_ip, m->born_ip_len, m->born_port, host);
+    char host[HOST_TEXT_MAX];
+    stored_host(m->born_ip, m->born_ip_len, m->born_port, host);
     jw_put_cstr(w, "bornHost", host);
-    format_host(m->store_ip, m->store_ip_len, m->store_port, host);
+    stored_host(m->store_ip, m->store_ip_len, m->store_port, host);
     jw_put_cstr(w, "storeHost", host);
     jw_put_i64(w, "sysFlag", m->sys_flag);
     jw_key(w, "properties");
@@ -102,11 +96,6 @@ static void put_stored(struct jw *w, const char *id, const struct stored *m)
     jw_end_object(w);
 }
 
-static void format_id(const struct stored *m, char id[OFFSET_ID_MAX + 1])
-{
-    offset_id_format(m->store_ip, m->store_ip_len, m->store_port, (uint64_t)m->physical_offset, id);
-}
-
 /* ---- one message, given to a consumer ---- */
 
 #define DIRECT_OPTIONS                                                                        \
@@ -115,12 +104,7 @@ static void format_id(const struct stored *m, char id[OFFSET_ID_MAX + 1])
 
 static void print_consumed(struct admin *a, const struct json *result)
 {
-    struct str outcome = json_get_str(result, "consumeResult"), remark = json_get_str(result, "remark");
-    static const char *const outcomes[] = {"CR_SUCCESS", "CR_LATER",           "CR_ROLLBACK",
-                                           "CR_COMMIT",  "CR_THROW_EXCEPTION", "CR_RETURN_NULL"};
-    uint64_t number = (uint64_t)json_get_i64(result, "consumeResult", -1); /* as Go's client says it */
-    if (number < sizeof outcomes / sizeof outcomes[0])
-        outcome = str_of(outcomes[number]);
+    struct str outcome = resend_outcome(result), remark = json_get_str(result, "remark");
     remark = remark.p ? remark : STR("null");
     report_field(a, "ConsumeMessageDirectlyResult ", NULL);
     report_fmt(a, "[order=%s, autoCommit=%s, consumeResult=%.*s, remark=%.*s, spentTimeMills=%" PRId64 "]",
@@ -141,11 +125,7 @@ static int consume_directly(struct admin *a, const char *id, struct str topic, s
     if (rc != 0)
         return rc;
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, CONSUME_MESSAGE_DIRECTLY, 0, false);
-    remoting_put_str(&q, "consumerGroup", str_of(admin_value(a, 'g')));
-    remoting_put_str(&q, "clientId", str_of(admin_value(a, 'd')));
-    remoting_put_str(&q, "msgId", str_of(id));
-    remoting_put_str(&q, "topic", topic);
+    resend_directly(&q, str_of(id), topic, str_of(admin_value(a, 'g')), str_of(admin_value(a, 'd')));
     if (a->dry_run) /* there is no answer to read */
         return admin_tell(a, b.replicas[0].address, &q, STR(""), err);
     struct json_doc *doc;
@@ -187,7 +167,7 @@ static int send_again(struct admin *a, const char *id, const struct stored *m, s
 static int show(struct admin *a, struct stored m, bool again, struct admin_out *json, struct err *err)
 {
     char id[OFFSET_ID_MAX + 1];
-    format_id(&m, id);
+    stored_offset_id(&m, id);
     if (m.damaged)
         return err_set(err, ERR_DAMAGED, "the body of message %s does not fit its CRC", id);
     if (admin_has(a, 'g') || admin_has(a, 'd'))
@@ -400,7 +380,7 @@ static void report_hits(struct admin *a, const struct search *s)
     for (uint32_t i = 0; i < s->count; i++) {
         const struct stored *m = &s->hits[i].m;
         char id[OFFSET_ID_MAX + 1];
-        format_id(m, id);
+        stored_offset_id(m, id);
         report_str(a, props_get(m->properties, PROP_UNIQ_KEY));
         report_i64(a, m->queue_id);
         report_i64(a, m->queue_offset);

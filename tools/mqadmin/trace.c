@@ -115,7 +115,7 @@ static void report_life(struct admin *a, const struct life *l)
     }
     for (uint32_t i = 0; i < l->gap_count; i++) {
         report_field(a, "unknown: ", NULL);
-        report_text(a, l->gaps[i]);
+        report_text(a, l->gaps[i].text);
     }
 }
 

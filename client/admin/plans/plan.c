@@ -274,6 +274,11 @@ static int error_of(int32_t response_code)
     switch (response_code) {
     case RC_SERVICE_NOT_AVAILABLE:
         return ERR_NOT_LEADER;
+    case RC_FLUSH_DISK_TIMEOUT: /* with these a message may be stored, or consumed */
+    case RC_SLAVE_NOT_AVAILABLE:
+    case RC_FLUSH_SLAVE_TIMEOUT:
+    case RC_CONSUME_MSG_TIMEOUT:
+        return ERR_TIMEOUT;
     case RC_TOPIC_NOT_EXIST:
         return ERR_NO_ROUTE;
     case RC_QUERY_NOT_FOUND:

@@ -1,0 +1,175 @@
+/* jsonl.c - see jsonl.h. */
+#include "client/admin/jsonl.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+
+#include "client/compress.h"
+#include "common/addr.h"
+#include "common/base64.h"
+#include "common/codes.h"
+#include "common/json_put.h"
+#include "common/jsonstr.h"
+#include "common/mem.h"
+
+#define JSONL_NODES_MAX PROPERTIES_MAX
+
+/* ---- parts of a stored message ---- */
+
+struct plain_body stored_body(const struct stored *m)
+{
+    struct plain_body body = {.bytes = m->body, .flaw = m->damaged ? "damaged" : NULL};
+    if (m->damaged || !(m->sys_flag & SYS_COMPRESSED))
+        return body;
+    int rc = body_inflate(m->sys_flag, m->body.p, m->body.len, BODY_MAX, &body.owned);
+    if (rc == 0)
+        body.bytes = (struct str){(const char *)body.owned->data, body.owned->len};
+    else
+        body.flaw = rc == ERR_TOO_LARGE     ? "tooLarge"
+                    : rc == ERR_UNSUPPORTED ? "unknownCompression"
+                                            : "damaged";
+    return body;
+}
+
+bool body_is_text(struct str bytes)
+{
+    for (size_t i = 0; i < bytes.len; i++)
+        if ((uint8_t)bytes.p[i] < ' ' && bytes.p[i] != '\t' && bytes.p[i] != '\n' && bytes.p[i] != '\r')
+            return false;
+    return jsonstr_is_utf8(bytes);
+}
+
+void stored_offset_id(const struct stored *m, char id[OFFSET_ID_MAX + 1])
+{
+    offset_id_format(m->store_ip, m->store_ip_len, m->store_port, (uint64_t)m->physical_offset, id);
+}
+
+void stored_host(const uint8_t *ip, uint32_t ip_len, uint32_t port, char text[HOST_TEXT_MAX])
+{
+    char address[INET6_ADDRSTRLEN];
+    ENSURE(inet_ntop(ip_len == 4 ? AF_INET : AF_INET6, ip, address, sizeof address));
+    addr_join(address, (uint16_t)port, text, HOST_TEXT_MAX);
+}
+
+struct str stored_first_topic(const struct stored *m)
+{
+    bool is_copy = str_starts(m->topic, RETRY_PREFIX) || str_starts(m->topic, DLQ_PREFIX);
+    struct str topic = is_copy ? props_get(m->properties, PROP_RETRY_TOPIC) : m->topic;
+    return topic.p ? topic : STR("");
+}
+
+/* ---- writing ---- */
+
+void jsonl_put_head(struct jw *w, const char *broker, const struct stored *m)
+{
+    char id[OFFSET_ID_MAX + 1], host[HOST_TEXT_MAX];
+    struct str name = props_get(m->properties, PROP_UNIQ_KEY);
+    stored_offset_id(m, id);
+    jw_put_cstr(w, "offsetMsgId", id);
+    jw_put_str(w, "msgId", name.len > 0 ? name : str_of(id));
+    jw_put_str(w, "topic", stored_first_topic(m));
+    jw_put_str(w, "storedIn", m->topic);
+    jw_put_cstr(w, "brokerName", broker);
+    jw_put_i64(w, "queueId", m->queue_id);
+    jw_put_i64(w, "queueOffset", m->queue_offset);
+    jw_put_i64(w, "reconsumeTimes", m->reconsume_times);
+    jw_put_i64(w, "bornTimestamp", m->born_ms);
+    jw_put_i64(w, "storeTimestamp", m->store_ms);
+    stored_host(m->born_ip, m->born_ip_len, m->born_port, host);
+    jw_put_cstr(w, "bornHost", host);
+    stored_host(m->store_ip, m->store_ip_len, m->store_port, host);
+    jw_put_cstr(w, "storeHost", host);
+    jw_put_i64(w, "flag", m->flag);
+    jw_put_i64(w, "sysFlag", m->sys_flag);
+}
+
+void jsonl_put_bytes(struct jw *w, const char *key, struct str bytes)
+{
+    if (body_is_text(bytes)) {
+        jw_put_str(w, key, bytes);
+        return;
+    }
+    char name[64], *text = mem_new(BASE64_CHARS(bytes.len) + 1, 1);
+    snprintf(name, sizeof name, "%sBase64", key);
+    base64_write(bytes.p, bytes.len, text);
+    jw_put_cstr(w, name, text);
+    free(text);
+}
+
+void jsonl_put_properties(struct jw *w, const struct stored *m)
+{
+    jw_key(w, "properties");
+    jw_object(w);
+    for (struct str left = m->properties, name, value; props_next(&left, &name, &value);) {
+        jw_key_str(w, name);
+        jw_str(w, value);
+    }
+    jw_end_object(w);
+    if (!jsonstr_is_utf8(m->properties))
+        jsonl_put_bytes(w, "properties", m->properties);
+}
+
+void jsonl_write(struct jw *w, const char *broker, const struct stored *m)
+{
+    struct plain_body body = stored_body(m);
+    jw_object(w);
+    jsonl_put_head(w, broker, m);
+    jsonl_put_properties(w, m);
+    if (body.flaw)
+        jw_put_cstr(w, "flaw", body.flaw);
+    jsonl_put_bytes(w, "body", body.bytes);
+    jw_end_object(w);
+    buf_unref(body.owned);
+}
+
+/* ---- reading ---- */
+
+static int read_base64(const struct json *member, struct buf **owned, struct str *out, struct err *err)
+{
+    *owned = buf_new(json_str(member).len);
+    int64_t len = base64_read(json_str(member), (*owned)->data, (*owned)->cap);
+    if (len < 0)
+        return err_set(err, ERR_INVALID, "%.*s is no base64url", (int)member->key.len, member->key.p);
+    *out = (struct str){(const char *)(*owned)->data, (size_t)len};
+    return 0;
+}
+
+static int read_properties(struct jsonl *l, const struct json *root, struct err *err)
+{
+    const struct json *exact = json_get(root, "propertiesBase64"), *object = json_get(root, "properties");
+    if (exact)
+        return read_base64(exact, &l->properties, &l->m.properties, err);
+    l->properties = buf_new(PROPERTIES_MAX);
+    struct wr w = wr_of(l->properties->data, PROPERTIES_MAX);
+    for (const struct json *p = object ? object->first : NULL; p; p = p->next)
+        if (props_put(&w, p->key, json_str(p)) != 0)
+            return err_set(err, ERR_INVALID, "a property is empty, too long, or has the byte 1 or 2");
+    l->m.properties = (struct str){(const char *)l->properties->data, (size_t)(w.p - l->properties->data)};
+    return 0;
+}
+
+int jsonl_read(struct str text, struct jsonl *l, struct err *err)
+{
+    *l = (struct jsonl){0};
+    int rc = json_parse(text, JSONL_NODES_MAX, &l->doc, err);
+    if (rc != 0)
+        return rc;
+    const struct json *root = json_root(l->doc), *binary = json_get(root, "bodyBase64");
+    if (json_get(root, "flaw"))
+        return err_set(err, ERR_INVALID, "its body could not be read when it was exported");
+    l->broker = json_get_str(root, "brokerName");
+    l->m.queue_id = (int32_t)json_get_i64(root, "queueId", 0);
+    l->m.flag = (int32_t)json_get_i64(root, "flag", 0);
+    l->m.body = json_get_str(root, "body");
+    rc = binary ? read_base64(binary, &l->body, &l->m.body, err) : 0;
+    if (rc == 0 && (l->m.body.len == 0 || l->m.body.len > BODY_MAX))
+        return err_set(err, ERR_INVALID, "body or bodyBase64 must have 1 to %u bytes", BODY_MAX);
+    return rc != 0 ? rc : read_properties(l, root, err);
+}
+
+void jsonl_release(struct jsonl *l)
+{
+    json_free(l->doc);
+    buf_unref(l->properties);
+    buf_unref(l->body);
+}
