@@ -354,6 +354,12 @@ struct caller *caller_new(struct loop *loop, const char *host, uint16_t port, ui
     return c;
 }
 
+void caller_limit_frames(struct caller *c, uint64_t max_bytes)
+{
+    c->limits.frame_max_bytes =
+        max_bytes < REMOTING_FRAME_MAX_BYTES ? (uint32_t)max_bytes : REMOTING_FRAME_MAX_BYTES;
+}
+
 void caller_free(struct caller *c)
 {
     if (!c || c->freed)

@@ -30,6 +30,8 @@ struct caller_ops {
 
 struct caller *caller_new(struct loop *loop, const char *host, uint16_t port, uint32_t connect_ms,
                           const struct caller_ops *ops, void *user);
+/* A larger frame ends the connection, from the next one on. Default and greatest value: REMOTING_FRAME_MAX_BYTES. */
+void caller_limit_frames(struct caller *c, uint64_t max_bytes);
 /* Requests without an answer end with ERR_CLOSED, inside this call. */
 void caller_free(struct caller *c);
 /* Send a request; its opaque is chosen here, the body is copied and may be NULL. `fn` gets the answer, or

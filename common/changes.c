@@ -3,7 +3,8 @@
 
 #include "common/codes.h"
 
-#define VARINT_MAX 10u /* bytes */
+#define VARINT_MAX 10u   /* bytes */
+#define PAGES_MAX  4096u /* of a pass */
 
 #define NUMBERS_OF(member) (sizeof((struct change *)0)->member / sizeof(uint64_t))
 static const uint8_t numbers_of[CHANGE_KINDS] = {
@@ -64,6 +65,22 @@ int change_read(struct rd *page, struct change *c)
             c->numbers[i] = number;
     }
     return page->bad ? ERR_MALFORMED : 0;
+}
+
+int change_read_page(struct str page, change_sink *add, void *arg, struct change_cursor *cursor)
+{
+    struct rd left = rd_of(page.p, page.len);
+    struct change c;
+    bool has_topic = false;
+    do {
+        int rc = change_read(&left, &c);
+        if (rc != 0 || (rc = add(arg, &c)) != 0)
+            return rc;
+        has_topic |= c.kind == CHANGE_TOPIC;
+    } while (c.kind != CHANGE_END);
+    cursor->pages = c.end.more ? cursor->pages + 1 : 0;
+    bool endless = c.end.more && (!has_topic || cursor->pages > PAGES_MAX);
+    return !endless && str_copy(c.name, cursor->text, sizeof cursor->text) ? 0 : ERR_MALFORMED;
 }
 
 static bool mentions(struct str text, const char *word)

@@ -77,11 +77,15 @@ struct change {
             uint64_t now_ms, stuck_after_ms;
             uint64_t anew; /* 1: forget all topics; they all follow, on this page and the next ones */
             uint64_t nobody_after_ms, slow_after_ms;
+            /* 1: made by client/admin/row_by_row.h, not by a broker. What the page leaves out may have changed, too,
+             * and place.still_ms does not know when the offset last moved. */
+            uint64_t row_by_row;
         } begin;
         struct {
             uint64_t queues, rate, in_a_day;
             uint64_t type;       /* enum topic_type */
             uint64_t mean_bytes; /* of its messages of the last day */
+            uint64_t name_only;  /* 1, row by row: it exists, and nothing more was asked */
         } topic;
         struct {
             uint64_t id, min, max, newest_ms;
@@ -106,6 +110,16 @@ struct change {
 void change_write(struct bld *out, const struct change *c);
 /* ERR_MALFORMED, also at the end of the bytes: a whole page ends with CHANGE_END. */
 int change_read(struct rd *page, struct change *c) MUSTCHECK;
+
+/* Takes a record; 0, or ERR_* to stop. */
+typedef int change_sink(void *arg, const struct change *c);
+/* Begins zeroed. */
+struct change_cursor {
+    char text[CHANGE_NAME_MAX + 1]; /* for the next request */
+    uint32_t pages;                 /* of the pass under way; 0: it is complete */
+};
+/* Give each record of a page to `add`. ERR_MALFORMED, also for a pass that does not end; or what `add` says. */
+int change_read_page(struct str page, change_sink *add, void *arg, struct change_cursor *cursor) MUSTCHECK;
 
 /* Messages that wait for the group; 0 when that is not known. */
 static inline uint64_t place_lag(const struct place *p)

@@ -9,6 +9,7 @@ struct console {
     const struct settings *settings;
     struct loop *loop;
     uint64_t started_wall_ms;
+    struct mirror *mirror;
     struct logins *logins;
     struct server *server;
 };

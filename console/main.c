@@ -9,6 +9,7 @@
 #include "common/log.h"
 #include "console/console.h"
 #include "console/http/server.h"
+#include "console/mirror/mirror.h"
 #include "console/routes.h"
 
 #define OWN_MAPPING_BYTES (256 * 1024)
@@ -54,6 +55,7 @@ static int make_first_user(const struct settings *s, struct err *err)
 
 static int open_parts(struct console *c, struct err *err)
 {
+    c->mirror = mirror_new(c->loop, c->settings);
     int rc = logins_open(c->loop, c->settings, &c->logins, err);
     if (rc != 0)
         return rc;
@@ -66,6 +68,7 @@ static void close_parts(struct console *c)
 {
     server_close(c->server);
     logins_close(c->logins);
+    mirror_free(c->mirror); /* last: the others may turn the loop */
 }
 
 static void on_signal(void *loop)

@@ -6,8 +6,19 @@
  */
 #include "console/routes.h"
 
+#include "console/api/about.h"
+#include "console/api/cluster.h"
+#include "console/api/groups.h"
 #include "console/api/health.h"
+#include "console/api/members.h"
+#include "console/api/names.h"
+#include "console/api/overview.h"
+#include "console/api/readings.h"
+#include "console/api/sample.h"
+#include "console/api/series.h"
 #include "console/api/session.h"
+#include "console/api/setup.h"
+#include "console/api/topics.h"
 
 const struct endpoint routes_api[] = {
     /* a visit */
@@ -18,6 +29,37 @@ const struct endpoint routes_api[] = {
     {"GET", "/events", ROLE_VIEWER, .on_loop = session_events},
 
     /* what the mirror knows */
+    {"GET", "/overview", ROLE_VIEWER, .on_loop = overview_get},
+    {"GET", "/problems", ROLE_VIEWER, .on_loop = overview_problems},
+    {"POST", "/silences", ROLE_OPERATOR, .on_loop = overview_silence},
+    {"GET", "/topics", ROLE_VIEWER, .on_loop = topics_list},
+    {"GET", "/topics/{topic}", ROLE_VIEWER, .on_loop = topics_one},
+    {"GET", "/topics/{topic}/groups", ROLE_VIEWER, .on_loop = readings_of_topic},
+    {"GET", "/topics/{topic}/queues", ROLE_VIEWER, .on_loop = topics_queues},
+    {"GET", "/topics/{topic}/sample", ROLE_VIEWER, .on_loop = sample_prepare_queue,
+     .on_worker = sample_queue},
+    {"GET", "/topics/{topic}/clients", ROLE_VIEWER, .on_loop = sample_prepare_senders,
+     .on_worker = sample_senders},
+    {"GET", "/topics/{topic}/route", ROLE_VIEWER, .on_worker = setup_route},
+    {"GET", "/topics/{topic}/settings", ROLE_VIEWER, .on_loop = setup_prepare_topic,
+     .on_worker = setup_topic},
+    {"GET", "/groups", ROLE_VIEWER, .on_loop = groups_list},
+    {"GET", "/groups/{group}", ROLE_VIEWER, .on_loop = groups_one},
+    {"GET", "/groups/{group}/queues", ROLE_VIEWER, .on_loop = readings_of_group},
+    {"GET", "/groups/{group}/clients", ROLE_VIEWER, .on_loop = members_prepare, .on_worker = members_ask,
+     .after = members_list},
+    {"GET", "/groups/{group}/clients/{client}/stack", ROLE_VIEWER, .on_loop = members_prepare,
+     .on_worker = members_stack},
+    {"GET", "/cluster", ROLE_VIEWER, .on_loop = cluster_get},
+    {"GET", "/cluster/failovers", ROLE_VIEWER, .on_loop = cluster_failovers},
+    {"GET", "/cluster/{broker}/replicas", ROLE_VIEWER, .on_loop = cluster_replicas},
+    {"GET", "/cluster/{broker}/settings", ROLE_VIEWER, .on_loop = setup_prepare_broker,
+     .on_worker = setup_broker},
+    {"GET", "/history", ROLE_VIEWER, .on_loop = series_from_memory, .on_worker = series_ask_prometheus,
+     .after = series_from_prometheus},
+    {"GET", "/search", ROLE_VIEWER, .on_loop = names_search},
+    {"GET", "/capabilities", ROLE_VIEWER, .on_loop = about_capabilities},
+    {"GET", "/support", ROLE_VIEWER, .on_loop = about_support},
 
     /* messages */
 

@@ -24,6 +24,20 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("requestTimeoutMs", request_timeout_ms, "15000", 100, 600000, "ms",
                  "for all questions to the cluster that one request makes"),
 
+    CONF_SIZE_ROW(
+        "mirrorMaxBytes", mirror_max_bytes, "64m", 65536, INT64_MAX,
+        "memory for topics, groups and offsets; what does not fit is left out, and that is a problem"),
+    CONF_SIZE_ROW("historyMaxBytes", history_max_bytes, "32m", 65536, INT64_MAX,
+                  "memory for curves, of 7 KiB each: brokers first, then groups with lag, then by activity"),
+    CONF_INT_ROW("historyStepMs", history_step_ms, "10000", 200, 600000, "ms",
+                 "between the points of a curve; 360 are kept, and 1440 means of six"),
+    CONF_STRING_ROW("prometheusUrl", prometheus_url, NULL,
+                    "http://host:port[/path] of a Prometheus that scrapes the brokers, for longer curves"),
+    CONF_INT_ROW("staleMs", stale_ms, "10000", 100, 600000, "ms",
+                 "the numbers of a broker group that does not answer are unknown after this"),
+    CONF_INT_ROW("brokerForgetMs", broker_forget_ms, "86400000", 100, 2592000000, "ms",
+                 "the address of a dead broker is asked for so long"),
+
     CONF_STRING_ROW("usersFile", users_file, NULL,
                     "lines of name:role:hash, read again when they change; unset: users in dataDir"),
     CONF_BOOL_ROW("readOnly", read_only, "false",
@@ -102,6 +116,9 @@ int settings_complete(struct settings *s, struct err *err)
 {
     if (addresses_parse(s->namesrv_addr ? s->namesrv_addr : "", &s->namesrv, err) != 0)
         return err_set(err, ERR_INVALID, "namesrvAddr: %s", err->text);
+    if (s->prometheus_url && !str_starts(str_of(s->prometheus_url), "http://"))
+        return err_set(err, ERR_INVALID, "prometheusUrl: \"%s\" does not begin with http://",
+                       s->prometheus_url);
     const char *home = getenv("HOME");
     if (!s->data_dir)
         s->data_dir = path_in(home ? home : ".", "mqconsole");

@@ -14,6 +14,10 @@ struct settings {
     char *web_dir, *other_consoles;
     int64_t conns_max, idle_ms, request_timeout_ms;
 
+    /* the mirror */
+    int64_t mirror_max_bytes, history_max_bytes, history_step_ms, stale_ms, broker_forget_ms;
+    char *prometheus_url;
+
     /* who may do what */
     char *users_file, *allowed_hosts, *trusted_proxies, *proxy_user_header;
     int64_t proxy_role; /* enum role */

@@ -20,19 +20,27 @@ static struct overview_row flow(uint64_t rate, uint64_t in_a_day)
     return (struct overview_row){.tps = (double)rate / 1000, .in_a_day = in_a_day};
 }
 
-int overview_add(struct overview *o, const struct change *c)
+static int add_topic(struct overview *o, const struct change *c)
 {
+    int rc = add_row(o, c->name, STR(""), flow(c->topic.rate, c->topic.in_a_day));
+    o->topic = rc == 0 ? o->rows[o->count - 1].topic : NULL;
+    return rc;
+}
+
+int overview_add(void *overview, const struct change *c)
+{
+    struct overview *o = overview;
     struct overview_row *last = o->count > 0 ? &o->rows[o->count - 1] : NULL;
     switch (c->kind) {
     case CHANGE_BEGIN:
         o->now_ms = c->begin.now_ms;
-        o->stuck_after_ms = c->begin.stuck_after_ms;
+        o->stuck_after_ms = c->begin.row_by_row ? UINT64_MAX : c->begin.stuck_after_ms;
         return 0;
     case CHANGE_TOPIC:
-        return add_row(o, c->name, STR(""), flow(c->topic.rate, c->topic.in_a_day));
+        return add_topic(o, c);
     case CHANGE_READER:
-        return last ? add_row(o, str_of(last->topic), c->name, flow(c->reader.rate, c->reader.in_a_day))
-                    : ERR_MALFORMED;
+        return o->topic ? add_row(o, str_of(o->topic), c->name, flow(c->reader.rate, c->reader.in_a_day))
+                        : ERR_MALFORMED;
     case CHANGE_PLACE:
         if (!last)
             return ERR_MALFORMED;
@@ -48,18 +56,6 @@ int overview_add(struct overview *o, const struct change *c)
     default:
         return 0;
     }
-}
-
-int overview_add_page(struct overview *o, struct str page, struct change *end)
-{
-    struct rd left = rd_of(page.p, page.len);
-    int rc;
-    do {
-        rc = change_read(&left, end);
-        if (rc == 0)
-            rc = overview_add(o, end);
-    } while (rc == 0 && end->kind != CHANGE_END);
-    return rc;
 }
 
 static int by_names(const void *a, const void *b)

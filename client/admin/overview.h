@@ -24,12 +24,11 @@ struct overview {
     struct overview_row *rows;
     uint32_t count, cap;
     uint64_t now_ms, stuck_after_ms; /* of the page that is being read */
+    const char *topic;               /* and its last topic */
 };
 
-/* ERR_MALFORMED: the record has none before it to which it belongs. ERR_TOO_LARGE: OVERVIEW_ROWS_MAX. */
-int overview_add(struct overview *o, const struct change *c) MUSTCHECK;
-/* All records of a page. *end: its last one, lent by the page. */
-int overview_add_page(struct overview *o, struct str page, struct change *end) MUSTCHECK;
+/* A change_sink. ERR_MALFORMED: the record belongs to none before it. ERR_TOO_LARGE: OVERVIEW_ROWS_MAX. */
+int overview_add(void *overview, const struct change *c) MUSTCHECK;
 
 /* After the last record, one of these. Rows of equal names become one, and are sorted by topic and group. */
 void overview_by_topic(struct overview *o);

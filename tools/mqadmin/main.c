@@ -25,6 +25,7 @@
     X(group_verbs) \
     X(connection_verbs) \
     X(progress_verbs) \
+    X(backlog_verbs) \
     X(running_verbs) \
     X(offset_verbs) \
     X(message_verbs) \

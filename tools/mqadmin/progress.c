@@ -105,11 +105,11 @@ static int show_group(struct admin *a, const char *group, bool by_lag, struct er
     struct lags l = {0};
     for (uint32_t i = 0; i < r->broker_count; i++) {
         struct err why;
-        int failed = survey_group(a, &r->brokers[i], group, admin_value(a, 't'), &l, &why);
+        int failed = consumers_lags(admin_site(a), &r->brokers[i], group, admin_value(a, 't'), &l, &why);
         if (failed)
             rc = err_set(err, failed, "the numbers lack broker %s: %s", r->brokers[i].name, why.text);
         else if (clients)
-            survey_owners(a, &r->brokers[i], group, &l);
+            consumers_owners(admin_site(a), &r->brokers[i], group, &l);
     }
     lags_sort(&l, by_lag);
     if (l.count > 0 && is_known(a, r, group, &l))

@@ -129,7 +129,7 @@ static int consume_directly(struct admin *a, const char *id, struct str topic, s
     if (a->dry_run) /* there is no answer to read */
         return admin_tell(a, b.replicas[0].address, &q, STR(""), err);
     struct json_doc *doc;
-    asker_wait_for(a->asker, SURVEY_CLIENT_MS);
+    asker_wait_for(a->asker, CONSUMER_ANSWER_MS);
     rc = admin_address_json(a, b.replicas[0].address, &q, &doc, err);
     if (rc == 0 && a->json)
         jw_node(&json->w, json_root(doc));

@@ -74,7 +74,7 @@ static int show_client(struct admin *a, const struct route_broker *b, struct str
     static const struct column columns[] = {
         {"#ClientId", "clientId", 0}, {NULL, "info", 0}, {"", "error", 0}, {0}};
     struct json_doc *doc;
-    int rc = survey_client(a, b, admin_value(a, 'g'), client, admin_has(a, 's'), &doc, err);
+    int rc = consumers_running(admin_site(a), b, admin_value(a, 'g'), client, admin_has(a, 's'), &doc, err);
     report_table(a, NULL, columns);
     report_str(a, client);
     report_node(a, doc ? json_root(doc) : NULL);
@@ -103,7 +103,7 @@ static int consumer_status(struct admin *a, struct err *err)
     struct json_doc *members = NULL;
     const struct route_broker *b = r->brokers;
     for (uint32_t i = 0; i < r->broker_count && !members; i++) {
-        rc = survey_members(a, &r->brokers[i], admin_value(a, 'g'), &members, err);
+        rc = consumers_members(admin_site(a), &r->brokers[i], admin_value(a, 'g'), &members, err);
         b = members ? &r->brokers[i] : b;
     }
     if (r->broker_count > 0 && admin_has(a, 'i')) {
@@ -167,7 +167,7 @@ static void report_stuck(struct admin *a, const struct route_broker *b, const ch
 static int show_stuck_group(struct admin *a, const struct route_broker *b, const char *group, struct err *err)
 {
     struct lags l = {0};
-    int rc = survey_group(a, b, group, NULL, &l, err);
+    int rc = consumers_lags(admin_site(a), b, group, NULL, &l, err);
     if (rc == 0 && l.count == 0 && admin_has(a, 'g'))
         return err_set(err, ERR_NOT_FOUND, "no broker has offsets or subscriptions of consumer group %s",
                        group);
@@ -176,7 +176,7 @@ static int show_stuck_group(struct admin *a, const struct route_broker *b, const
         if (l.rows[i].stuck_ms >= 0)
             l.rows[stuck++] = l.rows[i];
     l.count = stuck;
-    survey_owners(a, b, group, &l);
+    consumers_owners(admin_site(a), b, group, &l);
     struct json_doc *info = NULL;
     for (uint32_t i = 0; i < l.count; i++) {
         const struct lag_row *r = &l.rows[i];
@@ -184,7 +184,7 @@ static int show_stuck_group(struct admin *a, const struct route_broker *b, const
         if (i == 0 || strcmp(r->client, r[-1].client) != 0) {
             json_free(info);
             /* A client that does not answer has its row all the same, without a thread. */
-            (void)!survey_client(a, b, group, str_of(r->client), true, &info, &why);
+            (void)!consumers_running(admin_site(a), b, group, str_of(r->client), true, &info, &why);
         }
         report_stuck(a, b, group, r, info);
     }
@@ -199,7 +199,7 @@ static int show_stuck_groups(struct admin *a, const struct route_broker *b, void
     if (admin_has(a, 'g'))
         return show_stuck_group(a, b, admin_value(a, 'g'), err);
     struct overview o = {0};
-    int rc = survey_broker(a, b, &o, err);
+    int rc = survey_broker(a, b, overview_add, &o, err);
     overview_by_group(&o);
     for (uint32_t i = 0; i < o.count && rc == 0; i++)
         if (o.rows[i].stuck_queues > 0)

@@ -1,6 +1,7 @@
 /* verb.c - see verb.h: the command line, and the values of options. */
 #include "tools/mqadmin/verb.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <time.h>
@@ -10,7 +11,7 @@
 static const struct admin_option namesrv = {'n', "namesrvAddr", OPT_VALUE,
                                             "nameservers, host:port;host:port ($NAMESRV_ADDR)"};
 static const struct admin_option json = {0, "json", OPT_FLAG, "print one JSON value"};
-static const struct admin_option watch = {0, "watch", OPT_INTERVAL, "print again every so many seconds"};
+static const struct admin_option watch = {0, "watch", OPT_INTERVAL, "print again every so many seconds (2)"};
 static const struct admin_option dry_run = {0, "dry-run", OPT_FLAG,
                                             "say what would be done, and change nothing"};
 static const struct admin_option help = {'h', "help", OPT_FLAG, "list the options"};
@@ -89,7 +90,12 @@ int admin_read_options(struct admin *a, char **words, struct err *err)
             a->help = true;
             return 0;
         }
-        const char *value = o->kind == OPT_FLAG ? "" : word[len] ? word + len + 1 : *words++;
+        bool bare_watch =
+            o == &watch && (!*words || (**words == '-' && !isdigit((unsigned char)(*words)[1])));
+        const char *value = o->kind == OPT_FLAG ? ""
+                            : word[len]         ? word + len + 1
+                            : bare_watch        ? "2"
+                                                : *words++;
         /* `-v $EMPTY --dry-run` in a script must not become a real run with the value "--dry-run". */
         if (!value || strcmp(value, "--dry-run") == 0)
             return err_set(err, ERR_INVALID, "%s wants a value", word);

@@ -1,0 +1,59 @@
+/* known.h - what the steps that answer from the mirror have in common. On the loop, unless said otherwise. */
+#ifndef CONSOLE_API_KNOWN_H
+#define CONSOLE_API_KNOWN_H
+
+#include "client/admin/site.h"
+#include "client/admin/standing.h"
+#include "console/http/request.h"
+#include "console/mirror/mirror.h"
+#include "console/mirror/put.h"
+
+/* Tells it that somebody looks, so that it asks more often. */
+struct mirror *known_mirror(const struct api_request *rq);
+/* The same for one topic, or all of a group. */
+void known_want_topic(struct census_topic *t);
+void known_want_group(const struct census_group *g);
+
+/* What the first {name} of the path names. NULL: there is none, and that is replied. */
+struct census_topic *known_topic(struct api_request *rq);
+struct census_group *known_group(struct api_request *rq);
+const struct broker *known_broker(struct api_request *rq);
+
+/* The member "missing". */
+void known_put_missing(struct jw *w, const struct mirror *m);
+/* For the member "asOf": unknown while the numbers are fresh. */
+double known_as_of(const struct standing *s);
+
+/* The parameters `after` and `limit`. */
+struct window {
+    int64_t after, limit;
+};
+bool known_window(struct api_request *rq, struct window *out) MUSTCHECK;
+bool window_has(struct window window, int64_t row);
+/* Around the rows of a list. */
+void known_begin_rows(struct jw *w, struct window window, int64_t total);
+void known_end_rows(struct jw *w, const struct mirror *m);
+
+/* ---- for a worker: the leaders to ask. So it needs no nameserver, and does not wait for a broker that is known dead ---- */
+
+struct errand {
+    uint32_t count;
+    struct stop {
+        struct route_broker broker;
+        const char *why; /* it cannot be asked, or has failed */
+        struct json_doc *answer;
+    } stops[];
+};
+/* Those that have the topic; NULL: all. */
+struct errand *errand_new(const struct mirror *m, const struct census_topic *t);
+/* The rest: any thread. */
+void errand_free(void *errand);
+struct site errand_site(const struct api_request *rq);
+/* Fills `answer` or `why` of each stop; neither where the broker does not have the thing. */
+void errand_ask(struct errand *e, const struct api_request *rq, struct remoting_out *q);
+/* Ends the rows and the answer, with the member "missing". */
+void errand_end_rows(struct jw *w, const struct errand *e);
+/* id, address, language and version of a Connection or ProducerInfo. */
+void errand_put_client(struct jw *w, const struct json *client, struct str address);
+
+#endif

@@ -1,0 +1,136 @@
+/* readings.c - see readings.h. */
+#include "console/api/readings.h"
+
+#include "common/mem.h"
+#include "console/api/known.h"
+
+#define QUEUES_IN_ROW_MAX    1024u
+#define QUEUES_IN_ANSWER_MAX 10000u
+
+static void write_place(struct jw *w, const struct reading *r, const struct share *share, uint32_t id)
+{
+    bool told = !share_why(share), keeps_own = r->group->broadcasting;
+    struct bookmark bookmark =
+        told ? census_bookmark(share, keeps_own ? NULL : census_reader(r, share), id) : (struct bookmark){0};
+    const struct place *p = &bookmark.place;
+    enum lag_state state =
+        keeps_own ? LAG_FINE : place_verdict(p, share_now_ms(share), &share->source->patience).state;
+    jw_object(w);
+    put_text(w, "broker", share->source->name);
+    put_whole(w, "queueId", id);
+    put_text(w, "state", told ? lag_state_name(state) : "unknown");
+    put_text(w, "why", !told || p->known ? share_why(share) : keeps_own ? "broadcasting" : "neverCommitted");
+    put_text(w, "client", bookmark.client);
+    put_whole(w, "minOffset", figure_if(told, p->begin));
+    put_whole(w, "brokerOffset", figure_if(told, p->end));
+    put_whole(w, "consumerOffset", figure_if(p->known, p->offset));
+    put_whole(w, "diff", figure_if(p->known, place_lag(p)));
+    put_whole(w, "lastTimestamp", figure_time(p->consumed_ms));
+    put_whole(w, "ready", figure_if(p->known, place_lag(p) - p->in_flight));
+    put_whole(w, "inFlight", figure_if(p->known, p->in_flight));
+    put_whole(w, "lagMillis", p->known ? share_age_ms(share, p->oldest_ms) : UNKNOWN);
+    put_whole(w, "stillSince", figure_time(p->still_ms));
+    put_whole(w, "lastPullAt", figure_time(p->pulled_ms));
+    jw_end_object(w);
+}
+
+static void put_progress(struct jw *w, const struct standing *s)
+{
+    put_text(w, "topic", s->worst ? s->worst->topic->name : NULL);
+    put_text(w, "state", standing_state(s));
+    put_whole(w, "lag", s->lag);
+    put_fraction(w, "inRate", s->in_rate);
+    put_fraction(w, "outRate", s->out_rate);
+    put_whole(w, "doneInMillis", standing_done_in_ms(s));
+}
+
+void readings_put_diagnosis(struct jw *w, const struct reading *r)
+{
+    struct standing s = r ? standing_of_reading(r) : (struct standing){.known = true};
+    struct advice advice = standing_advice(&s);
+    uint32_t clients = r ? r->group->members : 0;
+    jw_key(w, "diagnosis");
+    jw_object(w);
+    put_progress(w, &s);
+    put_text(w, "cause", advice.cause);
+    put_array(w, "cures");
+    for (uint32_t i = 0; advice.cures[i]; i++)
+        jw_cstr(w, advice.cures[i]);
+    jw_end_array(w);
+    put_whole(w, "since", figure_time(s.verdict.since_ms));
+    put_whole(w, "queues", s.queues);
+    put_whole(w, "clients", clients);
+    put_whole(w, "idleClients", clients > s.queues && !r->group->broadcasting ? clients - s.queues : 0);
+    put_whole(w, "lostMessages", s.lost);
+    if (put_unless_null(w, "queue", r && s.worst_share))
+        write_place(w, r, s.worst_share, s.worst_queue);
+    jw_end_object(w);
+}
+
+/* Returns how many queues it has written. */
+static uint32_t write_reading(struct jw *w, const struct standing *s, uint32_t queues_max)
+{
+    const struct reading *r = s->worst;
+    jw_object(w);
+    jw_put_cstr(w, "group", r->group->name);
+    put_progress(w, s);
+    put_text(w, "why", s->why);
+    put_whole(w, "asOf", known_as_of(s));
+    put_whole(w, "lagMillis", s->lag_ms);
+    put_whole(w, "lastTimestamp", s->consumed_ms);
+    readings_put_diagnosis(w, r);
+    put_array(w, "queues");
+    uint32_t written = 0;
+    for (const struct share *share = r->topic->shares; share; share = share->next)
+        for (uint32_t id = 0; id < share->queue_count && written < queues_max; id++, written++)
+            write_place(w, r, share, id);
+    jw_end_array(w);
+    jw_end_object(w);
+    return written;
+}
+
+/* Not by lag: each reading is a large table on its page, and healthy ones would change places every second. */
+static int by_state_and_name(const void *a, const void *b)
+{
+    const struct standing *x = a, *y = b;
+    int order = (int)y->verdict.state - (int)x->verdict.state;
+    order = order != 0 ? order : strcmp(x->worst->group->name, y->worst->group->name);
+    return order != 0 ? order : strcmp(x->worst->topic->name, y->worst->topic->name);
+}
+
+static void reply_readings(struct api_request *rq, const struct reading *first, bool of_one_topic)
+{
+    struct window window;
+    if (!known_window(rq, &window))
+        return;
+    struct standing *rows = NULL;
+    uint32_t count = 0, cap = 0, room = QUEUES_IN_ANSWER_MAX;
+    for (const struct reading *r = first; r;
+         r = of_one_topic ? LIST_NEXT(r, of_topic) : LIST_NEXT(r, of_group)) {
+        rows = mem_grow(rows, count, &cap, sizeof *rows);
+        rows[count] = standing_of_reading(r);
+        count += of_one_topic || standing_is_shown(&rows[count]);
+    }
+    if (rows)
+        qsort(rows, count, sizeof *rows, by_state_and_name);
+    struct jw *w = reply_json(rq);
+    known_begin_rows(w, window, count);
+    for (int64_t i = window.after; i < count && window_has(window, i); i++)
+        room -= write_reading(w, &rows[i], room < QUEUES_IN_ROW_MAX ? room : QUEUES_IN_ROW_MAX);
+    known_end_rows(w, known_mirror(rq));
+    free(rows);
+}
+
+void readings_of_topic(struct api_request *rq)
+{
+    const struct census_topic *t = known_topic(rq);
+    if (t)
+        reply_readings(rq, LIST_FIRST(&t->readings), true);
+}
+
+void readings_of_group(struct api_request *rq)
+{
+    const struct census_group *g = known_group(rq);
+    if (g)
+        reply_readings(rq, LIST_FIRST(&g->readings), false);
+}

@@ -1,0 +1,153 @@
+/* setup.c - see setup.h. */
+#include "console/api/setup.h"
+
+#include "common/mem.h"
+#include "console/api/known.h"
+
+static void write_setting(struct jw *w, const char *broker, struct str name, struct str value,
+                          const char *def)
+{
+    jw_object(w);
+    jw_put_cstr(w, "broker", broker);
+    jw_put_str(w, "name", name);
+    jw_put_str(w, "value", value);
+    put_text(w, "default", def);
+    jw_end_object(w);
+}
+
+static struct jw *begin_rows(struct api_request *rq)
+{
+    struct jw *w = reply_json(rq);
+    jw_object(w);
+    put_array(w, "rows");
+    return w;
+}
+
+/* ---- a topic ---- */
+
+static void write_route_broker(struct jw *w, const struct route_broker *b)
+{
+    jw_object(w);
+    jw_put_cstr(w, "broker", b->name);
+    jw_put_i64(w, "readQueueNums", b->read_queues);
+    jw_put_i64(w, "writeQueueNums", b->write_queues);
+    jw_put_i64(w, "perm", b->perm);
+    put_array(w, "addresses");
+    for (uint32_t i = 0; i < b->replica_count; i++) {
+        jw_object(w);
+        jw_put_i64(w, "brokerId", b->replicas[i].id);
+        jw_put_cstr(w, "address", b->replicas[i].address);
+        jw_end_object(w);
+    }
+    jw_end_array(w);
+    jw_end_object(w);
+}
+
+void setup_route(struct api_request *rq)
+{
+    struct route *r;
+    struct err err;
+    if (ask_route(rq->asker, &rq->settings->namesrv, rq->part[0], &r, &err) != 0) {
+        reply_error(rq, &err);
+        return;
+    }
+    struct jw *w = begin_rows(rq);
+    for (uint32_t i = 0; i < r->broker_count; i++)
+        write_route_broker(w, &r->brokers[i]);
+    jw_end_array(w);
+    jw_end_object(w);
+    free(r);
+}
+
+void setup_prepare_topic(struct api_request *rq)
+{
+    const struct census_topic *t = known_topic(rq);
+    if (!t)
+        return;
+    rq->carried = errand_new(known_mirror(rq), t);
+    rq->release = errand_free;
+}
+
+static void write_topic_config(struct jw *w, const char *broker, const struct json_doc *config)
+{
+    /* What `mqadmin updateTopic` gives a new topic. */
+    static const char *const defaults[][2] = {
+        {"readQueueNums", "8"}, {"writeQueueNums", "8"},           {"perm", "6"},
+        {"order", "false"},     {"topicFilterType", "SINGLE_TAG"}, {"topicSysFlag", "0"}};
+    for (size_t i = 0; i < sizeof defaults / sizeof defaults[0]; i++) {
+        const struct json *v = json_get(json_root(config), defaults[i][0]);
+        if (v)
+            write_setting(w, broker, v->key,
+                          v->type == JSON_BOOL ? str_of(v->boolean ? "true" : "false") : json_str(v),
+                          defaults[i][1]);
+    }
+    for (const struct json *a = site_first(config, "attributes"); a; a = a->next)
+        write_setting(w, broker, a->key, json_str(a), NULL);
+}
+
+void setup_topic(struct api_request *rq)
+{
+    struct errand *e = rq->carried;
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_TOPIC_CONFIG, 0, false);
+    remoting_put_str(&q, "topic", str_of(rq->part[0]));
+    errand_ask(e, rq, &q);
+    struct jw *w = begin_rows(rq);
+    for (uint32_t i = 0; i < e->count; i++)
+        if (e->stops[i].answer)
+            write_topic_config(w, e->stops[i].broker.name, e->stops[i].answer);
+    errand_end_rows(w, e);
+}
+
+/* ---- a broker ---- */
+
+/* Only addresses of the group are asked: a user must not make the console connect to whatever he likes. */
+void setup_prepare_broker(struct api_request *rq)
+{
+    const struct broker *b = known_broker(rq);
+    if (!b)
+        return;
+    const char *address =
+        request_text(rq, "address", broker_leader(b) ? broker_leader(b)->poll.address : NULL);
+    for (uint32_t i = 0; i < ROUTE_REPLICAS_MAX && !rq->carried; i++) {
+        const struct node *n = b->nodes[i];
+        if (n && poll_is_up(&n->poll) && (!address || strcmp(n->poll.address, address) == 0))
+            rq->carried = mem_copy(n->poll.address, strlen(n->poll.address));
+    }
+    if (!rq->carried)
+        reply_problem(rq, 502, "brokerFailed", "no such replica of broker %s answers", b->name);
+}
+
+/* RocketMQ's configuration has some, and every viewer may see this page. */
+static bool is_secret(const char *name)
+{
+    static const char *const words[] = {"password",           "secret",         "credential", "token",
+                                        "AuthenticationUser", "ExporterHeader", "socksProxy"};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
+        if (strcasestr(name, words[i]))
+            return true;
+    return false;
+}
+
+void setup_broker(struct api_request *rq)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_BROKER_CONFIG, 0, false);
+    struct answer answer;
+    struct err err;
+    if (site_ask_address(errand_site(rq), rq->carried, &q, STR(""), &answer, &err) != 0) {
+        reply_broker_error(rq, &err, rq->part[0], 0);
+        return;
+    }
+    char *text = mem_copy(answer_body(&answer).p, answer_body(&answer).len);
+    answer_release(&answer);
+    struct jw *w = begin_rows(rq);
+    for (char *left = text, *value; (value = strsep(&left, "\n"));) {
+        const char *name = strsep(&value, "=");
+        if (value)
+            write_setting(w, rq->part[0], str_of(name), str_of(*value && is_secret(name) ? "***" : value),
+                          NULL);
+    }
+    errand_end_rows(w, &(struct errand){0});
+    free(text);
+}

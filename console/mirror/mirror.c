@@ -1,0 +1,50 @@
+/* mirror.c - see mirror.h. */
+#include "console/mirror/mirror.h"
+
+#include "common/clock.h"
+#include "common/mem.h"
+#include "console/mirror/curves.h"
+#include "console/mirror/rules.h"
+
+#define TICK_MS     100u
+#define ROWS_PER_MS 60u /* the rules look at all: at each tick in a small cluster, each second at 60,000 */
+
+static void on_tick(void *arg)
+{
+    struct mirror *m = arg;
+    fleet_tick(&m->fleet);
+    if (clock_mono_ms() - m->judged_ms >=
+        (HASH_COUNT(m->census.readings) + HASH_COUNT(m->census.groups)) / ROWS_PER_MS) {
+        m->judged_ms = clock_mono_ms();
+        rules_apply(&m->problems, &m->fleet, &m->census);
+    }
+    if (m->census.topics && history_begin_round(&m->history, clock_wall_ms())) {
+        curves_note(&m->history, &m->fleet, &m->census);
+        history_end_round(&m->history);
+    }
+    timer_start(&m->tick, TICK_MS);
+}
+
+struct mirror *mirror_new(struct loop *loop, const struct settings *settings)
+{
+    struct mirror *m = mem_new(1, sizeof *m);
+    m->census.max_bytes = (size_t)settings->mirror_max_bytes;
+    m->history.max_bytes = (uint64_t)settings->history_max_bytes;
+    m->history.step_ms = (uint64_t)settings->history_step_ms;
+    fleet_init(&m->fleet, loop, settings, &m->census);
+    timer_init(&m->tick, loop, on_tick, m);
+    timer_start(&m->tick, 0);
+    return m;
+}
+
+void mirror_free(struct mirror *m)
+{
+    if (!m)
+        return;
+    timer_release(&m->tick);
+    fleet_release(&m->fleet);
+    census_release(&m->census);
+    problems_release(&m->problems);
+    history_release(&m->history);
+    free(m);
+}

@@ -1,0 +1,163 @@
+/* rules.c - see rules.h. */
+#include "console/mirror/rules.h"
+
+#include "client/admin/standing.h"
+#include "common/clock.h"
+#include "common/codes.h"
+
+#define MINUTE_MS 60000u
+#define HOUR_MS   3600e3
+
+#define BACKLOG_LARGE         1e5
+#define BACKLOG_HUGE          1e6
+#define DISK_HIGH_PERCENT     75
+#define DISK_CRITICAL_PERCENT 85
+#define FULL_SOON_MS          (72 * HOUR_MS)
+#define SEND_SLOW_MS          500
+#define FSYNC_SLOW_MS         100
+#define FLAPS_MAX             3 /* elections in FLAPS_SPAN_MS */
+#define FLAPS_SPAN_MS         (15 * MINUTE_MS)
+
+enum severity { WARNING, CRITICAL };
+
+struct rule {
+    const char *kind; /* NULL ends a list */
+    bool holds;
+    double value;
+    enum severity severity;
+    uint32_t grace_ms;
+};
+
+static void apply(struct problems *all, struct finding where, const struct rule *rules)
+{
+    for (const struct rule *r = rules; r->kind; r++) {
+        where.kind = r->kind;
+        where.value = r->value;
+        where.critical = r->severity == CRITICAL;
+        where.grace_ms = r->grace_ms;
+        if (r->holds)
+            problems_report(all, &where);
+    }
+}
+
+/* ---- servers ---- */
+
+static void check_nameservers(struct problems *all, const struct fleet *f)
+{
+    uint32_t down = 0;
+    for (const struct nameserver *ns = f->nameservers; ns < f->nameservers + f->nameserver_count; ns++) {
+        const struct rule rules[] = {
+            {"nameserverDown", ns->poll.why && f->nameserver_count > 1, UNKNOWN, WARNING, 0},
+            {"incomplete", ns->left_out > 0, UNKNOWN, WARNING, 0},
+            {0},
+        };
+        apply(all, (struct finding){.replica = ns->poll.address}, rules);
+        down += ns->poll.why != NULL;
+    }
+    if (down == f->nameserver_count)
+        problems_report(all, &(struct finding){"noNameserver", .critical = true, .value = UNKNOWN});
+}
+
+static void check_replica(struct problems *all, const struct broker *b, const struct health *h,
+                          const struct replica *r)
+{
+    double disk_percent = 100 * r->says->disk_ratio, full_in_ms = node_full_in_ms(r->says);
+    double fsync_ms = latency_p99_ms(&r->says->fsyncs);
+    bool about_to_register = !r->poll && r->in_step;
+    const struct rule rules[] = {
+        {"replicaDown", r->why && h->asked && !about_to_register, UNKNOWN, h->spare > 0 ? WARNING : CRITICAL,
+         0},
+        {"replicaBehind", h->leader && !r->why && !r->in_step, r->behind, WARNING, MINUTE_MS / 6},
+        {"damaged", r->says->log.damaged[0], UNKNOWN, CRITICAL, 0},
+        {"diskHigh", disk_percent > DISK_HIGH_PERCENT, disk_percent,
+         disk_percent > DISK_CRITICAL_PERCENT ? CRITICAL : WARNING, 0},
+        {"diskFullSoon", full_in_ms < FULL_SOON_MS && r->says->growth_span_ms > HOUR_MS, full_in_ms, WARNING,
+         0},
+        {"diskSlow", fsync_ms > FSYNC_SLOW_MS, fsync_ms, WARNING, 5 * MINUTE_MS},
+        {0},
+    };
+    apply(all, (struct finding){.broker = b->name, .replica = r->id}, rules);
+}
+
+static void check_broker(struct problems *all, const struct broker *b)
+{
+    struct health h;
+    broker_health(b, &h);
+    uint32_t elections = 0;
+    for (uint32_t i = 1; i < b->terms.count; i++)
+        elections += b->terms.at[i].elected_ms + FLAPS_SPAN_MS > (double)clock_wall_ms();
+    bool no_statistics = h.leader && b->feed.source.why && b->feed.poll.why;
+    const struct rule rules[] = {
+        {"brokerDown", h.asked && h.state == HEALTH_DOWN, UNKNOWN, CRITICAL, 0},
+        {"noLeader", h.asked && h.state == HEALTH_NO_LEADER, UNKNOWN, CRITICAL, 0},
+        {"leaderFlaps", elections > FLAPS_MAX, elections, WARNING, 0},
+        {"sendsRefused", h.refused_lately > 0, h.refused_lately, CRITICAL, 0},
+        {"sendSlow", h.send_p99_ms > SEND_SLOW_MS, h.send_p99_ms, WARNING, 5 * MINUTE_MS},
+        {"incomplete", b->feed.source.incomplete || no_statistics, UNKNOWN, WARNING, 0},
+        {0},
+    };
+    apply(all, (struct finding){.broker = b->name}, rules);
+    for (uint32_t i = 0; i < h.count; i++) {
+        if (h.state != HEALTH_DOWN)
+            check_replica(all, b, &h, &h.replicas[i]);
+        else
+            problems_keep(all,
+                          &(struct finding){"replicaDown", .broker = b->name, .replica = h.replicas[i].id});
+    }
+}
+
+/* ---- consumers ---- */
+
+/* A backlog is not over because its broker has died. */
+static void keep_reading(struct problems *all, struct finding where)
+{
+    for (enum lag_state state = LAG_FINE; state < LAG_STATES; state++) {
+        where.kind = state == LAG_FINE ? "backlogLarge" : lag_state_name(state);
+        problems_keep(all, &where);
+    }
+}
+
+static void check_reading(struct problems *all, const struct reading *r)
+{
+    struct standing s = standing_of_reading(r);
+    enum lag_state state = s.verdict.state;
+    struct finding where = {.group = r->group->name, .topic = r->topic->name, .since_ms = s.verdict.since_ms};
+    if (state == LAG_FINE && (!s.known || str_is(str_of(s.why), "partial")))
+        keep_reading(all, where);
+    where.client = standing_bookmark(&s).client;
+    bool grave = (state >= LAG_LOST && !r->group->paused) || s.lag > BACKLOG_HUGE;
+    uint32_t grace_ms = state == LAG_NEVER_COMMITTED ? MINUTE_MS : 0; /* every new group begins so */
+    const struct rule rules[] = {
+        {lag_state_name(state), state != LAG_FINE, state == LAG_LOST ? s.lost : s.lag,
+         grave ? CRITICAL : WARNING, grace_ms},
+        {"backlogLarge", state == LAG_FINE && s.lag > BACKLOG_LARGE, s.lag, grave ? CRITICAL : WARNING,
+         MINUTE_MS},
+        {0},
+    };
+    apply(all, where, rules);
+}
+
+static void check_dead_letters(struct problems *all, const struct census *c, const struct census_group *g)
+{
+    const struct census_topic *t = census_topic_of(c, DLQ_PREFIX, g);
+    if (!t)
+        return;
+    struct standing s = standing_of_topic(t);
+    struct finding found = {"deadLetters", .group = g->name, .value = s.messages};
+    if (s.newest_ms + HOUR_MS > (double)clock_wall_ms())
+        problems_report(all, &found);
+    else if (!s.known)
+        problems_keep(all, &found);
+}
+
+void rules_apply(struct problems *all, const struct fleet *f, const struct census *c)
+{
+    check_nameservers(all, f);
+    for (uint32_t i = 0; i < f->broker_count; i++)
+        check_broker(all, f->brokers[i]);
+    for (const struct reading *r = c->readings; r; r = r->hh.next)
+        check_reading(all, r);
+    for (const struct census_group *g = c->groups; g; g = g->hh.next)
+        check_dead_letters(all, c, g);
+    problems_end_round(all);
+}

@@ -1,0 +1,11 @@
+/* rules.h - what counts as a problem. The limits are those of the alert rules in deploy/prometheus. */
+#ifndef CONSOLE_MIRROR_RULES_H
+#define CONSOLE_MIRROR_RULES_H
+
+#include "console/mirror/fleet.h"
+#include "console/mirror/problems.h"
+
+/* One round of `all`. */
+void rules_apply(struct problems *all, const struct fleet *f, const struct census *c);
+
+#endif

@@ -1,0 +1,140 @@
+/* backlog.c - which groups are behind, why, and what helps: the console's diagnosis (client/admin/standing.h). */
+#include "client/admin/standing.h"
+#include "common/mem.h"
+#include "tools/mqadmin/ask.h"
+#include "tools/mqadmin/report.h"
+#include "tools/mqadmin/survey.h"
+
+#define CENSUS_MAX_BYTES (1u << 30)
+
+static const struct column columns[] = {
+    {"#Group", "group", -24}, {"#Topic", "topic", -24},       {"#State", "state", -14},
+    {"#Lag", "lag", 10},      {"#LagTime", "lagMillis", 8},   {"#In/s", "inRate", 9},
+    {"#Out/s", "outRate", 9}, {"#DoneIn", "doneInMillis", 7}, {"#Clients", "clients", 8},
+    {"#Queues", "queues", 7}, {"#Cause", "cause", -19},       {NULL, "since", 0},
+    {NULL, "brokerName", 0},  {NULL, "queueId", 0},           {NULL, "consumerOffset", 0},
+    {NULL, "client", 0},      {"#Cures", "cures", 0},         {0}};
+
+static void report_figure(struct admin *a, double figure)
+{
+    if (is_known(figure))
+        report_i64(a, (int64_t)figure);
+    else if (a->json)
+        report_node(a, NULL);
+    else
+        report_text(a, "-");
+}
+
+static void report_span(struct admin *a, double ms)
+{
+    if (a->json || !is_known(ms))
+        report_figure(a, ms);
+    else if (ms < 120e3)
+        report_fmt(a, "%.0fs", ms / 1e3);
+    else if (ms < 7200e3)
+        report_fmt(a, "%.0fm", ms / 60e3);
+    else
+        report_fmt(a, "%.0fh", ms / 3600e3);
+}
+
+static void report_cures(struct admin *a, const struct advice *advice)
+{
+    char text[CURES_MAX * 32] = "";
+    for (size_t i = 0, len = 0; advice->cures[i]; i++)
+        len += (size_t)snprintf(text + len, sizeof text - len, "%s%s", i > 0 ? "," : "", advice->cures[i]);
+    report_text(a, text);
+}
+
+static void report_reading(struct admin *a, const struct standing *s)
+{
+    struct advice advice = standing_advice(s);
+    struct bookmark bookmark = standing_bookmark(s);
+    const char *broker = s->worst_share ? s->worst_share->source->name : "";
+    report_text(a, s->worst->group->name);
+    report_text(a, s->worst->topic->name);
+    report_text(a, standing_state(s));
+    report_figure(a, s->lag);
+    report_span(a, s->lag_ms);
+    report_double(a, figure_max(s->in_rate, 0));
+    report_double(a, figure_max(s->out_rate, 0));
+    report_span(a, standing_done_in_ms(s));
+    report_i64(a, s->worst->group->members);
+    report_i64(a, s->queues);
+    report_text(a, advice.cause);
+    report_figure(a, figure_time(s->verdict.since_ms));
+    report_text(a, broker);
+    report_figure(a, figure_if(s->worst_share != NULL, s->worst_queue));
+    report_figure(a, figure_if(bookmark.place.known, bookmark.place.offset));
+    report_str(a, str_of(bookmark.client));
+    report_cures(a, &advice);
+    if (a->json || s->verdict.state == LAG_FINE || !bookmark.place.known)
+        return;
+    char client[CHANGE_NAME_MAX +
+                1]; /* its id is the client's own choice: keep it from steering the terminal */
+    snprintf(client, sizeof client, "%s", bookmark.client ? bookmark.client : "nobody");
+    for (char *c = client; *c; c++)
+        *c = (unsigned char)*c < ' ' ? '?' : *c;
+    report_note(a, "    at offset %llu of queue %u on %s, last pulled by %s\n",
+                (unsigned long long)bookmark.place.offset, s->worst_queue, broker, client);
+}
+
+static int worst_first(const void *a, const void *b)
+{
+    const struct standing *x = a, *y = b;
+    if (standing_rank(x) != standing_rank(y))
+        return standing_rank(x) < standing_rank(y) ? 1 : -1;
+    int order = strcmp(x->worst->group->name, y->worst->group->name);
+    return order != 0 ? order : strcmp(x->worst->topic->name, y->worst->topic->name);
+}
+
+static void report_census(struct admin *a, const struct census *c)
+{
+    struct standing *rows = mem_new(HASH_COUNT(c->readings), sizeof *rows);
+    uint32_t count = 0;
+    for (const struct reading *r = c->readings; r; r = r->hh.next) {
+        rows[count] = standing_of_reading(r);
+        count += standing_is_shown(&rows[count]) && admin_allows(a, 'g', r->group->name) &&
+                 admin_allows(a, 't', r->topic->name);
+    }
+    qsort(rows, count, sizeof *rows, worst_first);
+    report_table(a, NULL, columns);
+    for (uint32_t i = 0; i < count; i++)
+        report_reading(a, &rows[i]);
+    free(rows);
+}
+
+static int backlog(struct admin *a, struct err *err)
+{
+    struct route *r;
+    int rc = admin_cluster_named(a, admin_value(a, 'c'), &r, err);
+    if (rc != 0)
+        return rc;
+    struct census census = {.max_bytes = CENSUS_MAX_BYTES};
+    struct source *sources = mem_new(r->broker_count, sizeof *sources);
+    for (uint32_t i = 0; i < r->broker_count; i++) {
+        sources[i].name = r->brokers[i].name;
+        struct census_page page = {.census = &census, .source = &sources[i]};
+        struct err why;
+        int failed = survey_broker(a, &r->brokers[i], census_add, &page, &why);
+        if (!failed && sources[i].incomplete)
+            failed = err_set(&why, ERR_TOO_LARGE, "too many topics and groups");
+        if (failed)
+            rc = err_set(err, failed, "the numbers lack broker %s: %s", r->brokers[i].name, why.text);
+    }
+    report_census(a, &census);
+    census_release(&census);
+    free(sources);
+    free(r);
+    return rc;
+}
+
+static const struct admin_verb backlog_verb = {
+    "backlog",
+    "Show which groups are behind, the worst first, with cause and cures",
+    backlog,
+    VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
+    {{'g', "groupName", OPT_VALUE, "this group only"},
+     {'t', "topic", OPT_VALUE, "this topic only"},
+     {'c', "cluster", OPT_VALUE, "brokers of this cluster only"}}};
+
+const struct admin_subject backlog_verbs = {"Diagnosis", {&backlog_verb}};
