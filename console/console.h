@@ -10,6 +10,7 @@ struct console {
     struct loop *loop;
     uint64_t started_wall_ms;
     struct mirror *mirror;
+    struct notify *notify;
     struct logins *logins;
     struct server *server;
 };

@@ -10,6 +10,7 @@
 #include "console/console.h"
 #include "console/http/server.h"
 #include "console/mirror/mirror.h"
+#include "console/notify.h"
 #include "console/routes.h"
 
 #define OWN_MAPPING_BYTES (256 * 1024)
@@ -56,6 +57,7 @@ static int make_first_user(const struct settings *s, struct err *err)
 static int open_parts(struct console *c, struct err *err)
 {
     c->mirror = mirror_new(c->loop, c->settings);
+    c->notify = notify_new(c->loop, c->settings, &c->mirror->problems);
     int rc = logins_open(c->loop, c->settings, &c->logins, err);
     if (rc != 0)
         return rc;
@@ -68,6 +70,7 @@ static void close_parts(struct console *c)
 {
     server_close(c->server);
     logins_close(c->logins);
+    notify_free(c->notify);
     mirror_free(c->mirror); /* last: the others may turn the loop */
 }
 

@@ -38,6 +38,17 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("brokerForgetMs", broker_forget_ms, "86400000", 100, 2592000000, "ms",
                  "the address of a dead broker is asked for so long"),
 
+    CONF_STRING_ROW("notifyCommand", notify_command, NULL,
+                    "shell command that is told of problems, as JSON on its standard input"),
+    CONF_STRING_ROW("notifyUrl", notify_url, "http://127.0.0.1:8082",
+                    "this console, for the links in what it is told"),
+    CONF_INT_ROW("notifyGatherMs", notify_gather_ms, "30000", 100, 3600000, "ms",
+                 "the news of so long make one run of it"),
+    CONF_INT_ROW("notifyRepeatMs", notify_repeat_ms, "14400000", 100, 2592000000, "ms",
+                 "a problem that lasts is told again after this"),
+    CONF_INT_ROW("notifyTimeoutMs", notify_timeout_ms, "30000", 100, 3600000, "ms",
+                 "a run that takes longer is killed"),
+
     CONF_STRING_ROW("usersFile", users_file, NULL,
                     "lines of name:role:hash, read again when they change; unset: users in dataDir"),
     CONF_BOOL_ROW("readOnly", read_only, "false",

@@ -18,6 +18,10 @@ struct settings {
     int64_t mirror_max_bytes, history_max_bytes, history_step_ms, stale_ms, broker_forget_ms;
     char *prometheus_url;
 
+    /* alarms */
+    char *notify_command, *notify_url;
+    int64_t notify_gather_ms, notify_repeat_ms, notify_timeout_ms;
+
     /* who may do what */
     char *users_file, *allowed_hosts, *trusted_proxies, *proxy_user_header;
     int64_t proxy_role; /* enum role */

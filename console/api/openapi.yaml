@@ -391,6 +391,7 @@ components:
         id: {type: string}
         # a State, or noNameserver, nameserverDown, brokerDown, noLeader, replicaDown, replicaBehind (entries), damaged,
         # leaderFlaps (elections), diskHigh (percent), diskFullSoon (ms), sendsRefused, sendSlow (ms), diskSlow (ms),
+        # notRegistered, intakeDropped (percent of yesterday), backlogOld (ms),
         # backlogLarge, deadLetters, incomplete. In brackets the unit of `value`, else messages
         kind: {type: string}
         severity: {enum: [critical, warning]}

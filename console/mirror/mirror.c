@@ -16,7 +16,7 @@ static void on_tick(void *arg)
     if (clock_mono_ms() - m->judged_ms >=
         (HASH_COUNT(m->census.readings) + HASH_COUNT(m->census.groups)) / ROWS_PER_MS) {
         m->judged_ms = clock_mono_ms();
-        rules_apply(&m->problems, &m->fleet, &m->census);
+        rules_apply(&m->problems, &m->fleet, &m->census, &m->history);
     }
     if (m->census.topics && history_begin_round(&m->history, clock_wall_ms())) {
         curves_note(&m->history, &m->fleet, &m->census);

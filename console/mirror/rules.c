@@ -10,6 +10,10 @@
 
 #define BACKLOG_LARGE         1e5
 #define BACKLOG_HUGE          1e6
+#define BACKLOG_OLD_MS        (5 * MINUTE_MS)
+#define INTAKE_LOW_PERCENT    10 /* of yesterday's, if that was above INTAKE_LEAST a second */
+#define INTAKE_LEAST          10
+#define INTAKE_POINTS         12u /* of its curve are averaged; a history has so many more than a day */
 #define DISK_HIGH_PERCENT     75
 #define DISK_CRITICAL_PERCENT 85
 #define FULL_SOON_MS          (72 * HOUR_MS)
@@ -42,7 +46,8 @@ static void apply(struct problems *all, struct finding where, const struct rule 
 
 /* ---- servers ---- */
 
-static void check_nameservers(struct problems *all, const struct fleet *f)
+/* False: none answers. */
+static bool check_nameservers(struct problems *all, const struct fleet *f)
 {
     uint32_t down = 0;
     for (const struct nameserver *ns = f->nameservers; ns < f->nameservers + f->nameserver_count; ns++) {
@@ -56,18 +61,21 @@ static void check_nameservers(struct problems *all, const struct fleet *f)
     }
     if (down == f->nameserver_count)
         problems_report(all, &(struct finding){"noNameserver", .critical = true, .value = UNKNOWN});
+    return down < f->nameserver_count;
 }
 
 static void check_replica(struct problems *all, const struct broker *b, const struct health *h,
-                          const struct replica *r)
+                          const struct replica *r, bool nameservers_answer)
 {
     double disk_percent = 100 * r->says->disk_ratio, full_in_ms = node_full_in_ms(r->says);
     double fsync_ms = latency_p99_ms(&r->says->fsyncs);
     bool about_to_register = !r->poll && r->in_step;
+    bool unlisted = about_to_register || (!r->why && clock_mono_ms() - r->says->listed_ms > UNLISTED_MS);
     const struct rule rules[] = {
         {"replicaDown", r->why && h->asked && !about_to_register, UNKNOWN, h->spare > 0 ? WARNING : CRITICAL,
          0},
         {"replicaBehind", h->leader && !r->why && !r->in_step, r->behind, WARNING, MINUTE_MS / 6},
+        {"notRegistered", unlisted && nameservers_answer, UNKNOWN, CRITICAL, MINUTE_MS},
         {"damaged", r->says->log.damaged[0], UNKNOWN, CRITICAL, 0},
         {"diskHigh", disk_percent > DISK_HIGH_PERCENT, disk_percent,
          disk_percent > DISK_CRITICAL_PERCENT ? CRITICAL : WARNING, 0},
@@ -79,7 +87,7 @@ static void check_replica(struct problems *all, const struct broker *b, const st
     apply(all, (struct finding){.broker = b->name, .replica = r->id}, rules);
 }
 
-static void check_broker(struct problems *all, const struct broker *b)
+static void check_broker(struct problems *all, const struct broker *b, bool nameservers_answer)
 {
     struct health h;
     broker_health(b, &h);
@@ -99,11 +107,23 @@ static void check_broker(struct problems *all, const struct broker *b)
     apply(all, (struct finding){.broker = b->name}, rules);
     for (uint32_t i = 0; i < h.count; i++) {
         if (h.state != HEALTH_DOWN)
-            check_replica(all, b, &h, &h.replicas[i]);
+            check_replica(all, b, &h, &h.replicas[i], nameservers_answer);
         else
             problems_keep(all,
                           &(struct finding){"replicaDown", .broker = b->name, .replica = h.replicas[i].id});
     }
+}
+
+static void check_intake(struct problems *all, const struct history *h)
+{
+    const struct series *in = history_find(h, STR("in"));
+    uint64_t first = h->point + 1 - INTAKE_POINTS, day = (uint64_t)(24 * HOUR_MS) / h->step_ms;
+    double yesterday = series_mean(in, first - day, INTAKE_POINTS);
+    double percent =
+        yesterday > INTAKE_LEAST ? 100 * series_mean(in, first, INTAKE_POINTS) / yesterday : UNKNOWN;
+    if (percent < INTAKE_LOW_PERCENT)
+        problems_report(all,
+                        &(struct finding){"intakeDropped", .value = percent, .grace_ms = 10 * MINUTE_MS});
 }
 
 /* ---- consumers ---- */
@@ -115,6 +135,8 @@ static void keep_reading(struct problems *all, struct finding where)
         where.kind = state == LAG_FINE ? "backlogLarge" : lag_state_name(state);
         problems_keep(all, &where);
     }
+    where.kind = "backlogOld";
+    problems_keep(all, &where);
 }
 
 static void check_reading(struct problems *all, const struct reading *r)
@@ -130,6 +152,7 @@ static void check_reading(struct problems *all, const struct reading *r)
     const struct rule rules[] = {
         {lag_state_name(state), state != LAG_FINE, state == LAG_LOST ? s.lost : s.lag,
          grave ? CRITICAL : WARNING, grace_ms},
+        {"backlogOld", state == LAG_FINE && s.lag_ms > BACKLOG_OLD_MS, s.lag_ms, WARNING, 10 * MINUTE_MS},
         {"backlogLarge", state == LAG_FINE && s.lag > BACKLOG_LARGE, s.lag, grave ? CRITICAL : WARNING,
          MINUTE_MS},
         {0},
@@ -150,11 +173,12 @@ static void check_dead_letters(struct problems *all, const struct census *c, con
         problems_keep(all, &found);
 }
 
-void rules_apply(struct problems *all, const struct fleet *f, const struct census *c)
+void rules_apply(struct problems *all, const struct fleet *f, const struct census *c, const struct history *h)
 {
-    check_nameservers(all, f);
+    bool nameservers_answer = check_nameservers(all, f);
     for (uint32_t i = 0; i < f->broker_count; i++)
-        check_broker(all, f->brokers[i]);
+        check_broker(all, f->brokers[i], nameservers_answer);
+    check_intake(all, h);
     for (const struct reading *r = c->readings; r; r = r->hh.next)
         check_reading(all, r);
     for (const struct census_group *g = c->groups; g; g = g->hh.next)

@@ -3,9 +3,11 @@
 #define CONSOLE_MIRROR_RULES_H
 
 #include "console/mirror/fleet.h"
+#include "console/mirror/history.h"
 #include "console/mirror/problems.h"
 
 /* One round of `all`. */
-void rules_apply(struct problems *all, const struct fleet *f, const struct census *c);
+void rules_apply(struct problems *all, const struct fleet *f, const struct census *c,
+                 const struct history *h);
 
 #endif

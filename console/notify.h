@@ -1,0 +1,19 @@
+/*
+ * notify.h - alarms without Prometheus: tells notifyCommand of problems that have begun, that last, and that are over
+ * (docs/monitoring.md has the JSON). Loop thread.
+ *
+ * The command runs at most once in notifyGatherMs, with all the news. They count as told when it ends with status 0;
+ * until then they are part of each further run. Memory only: a console that starts anew tells of all problems again.
+ */
+#ifndef CONSOLE_NOTIFY_H
+#define CONSOLE_NOTIFY_H
+
+#include "common/loop.h"
+#include "console/mirror/problems.h"
+#include "console/settings.h"
+
+/* Takes the hook of `problems`, before their first round. All three must outlive. NULL without notifyCommand. */
+struct notify *notify_new(struct loop *loop, const struct settings *settings, struct problems *problems);
+void notify_free(struct notify *n); /* NULL is allowed */
+
+#endif

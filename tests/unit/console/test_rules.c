@@ -1,0 +1,97 @@
+/* test_rules.c - problems that take minutes or a day to begin, on a mirror that is made up. */
+#include <check.h>
+
+#include "common/clock.h"
+#include "console/mirror/rules.h"
+
+static struct node node;
+static struct broker broker;
+static struct nameserver nameserver;
+static struct fleet fleet = {
+    .nameserver_count = 1, .nameservers = &nameserver, .broker_count = 1, .brokers = {&broker}};
+static struct census census = {.max_bytes = 1 << 20};
+static struct history history = {.step_ms = 10000, .max_bytes = 1 << 20};
+
+static void begin(void)
+{
+    node = *node_unknown();
+    node.poll = (struct poll){.answered_ms = 1};
+    broker = (struct broker){.name = "b", .nodes = {&node}};
+}
+
+/* It is reported, and would begin after its grace. */
+static bool is_found(const char *kind)
+{
+    struct problems all = {0};
+    bool found = false;
+    rules_apply(&all, &fleet, &census, &history);
+    for (const struct problem *p = all.table; p; p = p->hh.next)
+        found |= strcmp(p->is.kind, kind) == 0;
+    problems_release(&all);
+    return found;
+}
+
+START_TEST(a_replica_that_no_nameserver_names)
+{
+    node.listed_ms = clock_mono_ms();
+    ck_assert(!is_found("notRegistered"));
+    node.listed_ms -= UNLISTED_MS + 1;
+    ck_assert(is_found("notRegistered"));
+    nameserver.poll.why = "unreachable";
+    ck_assert(is_found("noNameserver") && !is_found("notRegistered"));
+}
+END_TEST
+
+START_TEST(less_comes_in_than_yesterday)
+{
+    static const struct {
+        double yesterday, today;
+        bool dropped;
+    } cases[] = {
+        {100, 9, true}, {100, 10, false}, {10, 0, false}, {UNKNOWN, 0, false}, {100, UNKNOWN, false}};
+    for (uint64_t point = 1; point <= 8640 + 60; point++) {
+        ck_assert(history_begin_round(&history, point * history.step_ms));
+        history_note(&history, "in", point <= 99 ? cases[_i].yesterday : cases[_i].today, 1);
+        history_end_round(&history);
+    }
+    ck_assert_int_eq(is_found("intakeDropped"), cases[_i].dropped);
+    history_release(&history);
+}
+END_TEST
+
+START_TEST(a_backlog_that_shrinks_but_is_old)
+{
+    const uint64_t now_ms = 1000000;
+    struct source source = {.name = "b"};
+    struct census_page page = {.census = &census, .source = &source};
+    const struct change records[] = {
+        {CHANGE_BEGIN, .begin = {now_ms, 60000, 1, 120000, 600000}},
+        {CHANGE_TOPIC, STR("T"), .topic.queues = 1},
+        {CHANGE_QUEUE, .queue.max = 9},
+        {CHANGE_READER, .name = STR("g")},
+        {CHANGE_PLACE,
+         .place = {.end = 9, .known = 1, .oldest_ms = now_ms - 300000 - (uint64_t)_i, .still_ms = now_ms}},
+        {.kind = CHANGE_END},
+    };
+    for (size_t i = 0; i < sizeof records / sizeof records[0]; i++)
+        ck_assert_int_eq(census_add(&page, &records[i]), 0);
+    ck_assert_int_eq(is_found("backlogOld"), _i);
+    census_release(&census);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("rules");
+    TCase *tc = tcase_create("rules");
+    tcase_add_checked_fixture(tc, begin, NULL);
+    tcase_add_test(tc, a_replica_that_no_nameserver_names);
+    tcase_add_loop_test(tc, less_comes_in_than_yesterday, 0, 5);
+    tcase_add_loop_test(tc, a_backlog_that_shrinks_but_is_old, 0, 2);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
