@@ -13,6 +13,7 @@ const TONES = {
     tooSlow: 'warn', uneven: 'warn', differing: 'warn', ahead: 'warn', lost: 'warn', nobody: 'bad', stuck: 'bad',
 };
 const TREND_POINTS = 6;     // the arrow compares with a minute ago
+export const SMALL_LAG = 20;    // healthy groups wobble by some messages: that fills no bar and turns no arrow
 
 export const toneOf = state => TONES[state];
 export const isTroubled = state => ['warn', 'bad'].includes(toneOf(state));
@@ -66,9 +67,10 @@ export const lagTimeColumn = more => numberColumn('lagMillis', duration, {hint: 
 
 function trend(row) {
     const recent = row.trend.filter(point => point !== null).slice(-TREND_POINTS);
-    const direction = {1: 'up', [-1]: 'down'}[Math.sign(recent.at(-1) - recent[0])];
+    const change = isTroubled(row.state) || row.lag > SMALL_LAG ? recent.at(-1) - recent[0] : 0;
+    const direction = {1: 'up', [-1]: 'down'}[Math.sign(change)];
     return h('.inline.trend', {title: direction && t(`trend.${direction}`)},
-        sparkline(row.trend, alarmTone(row)), direction && icon(direction));
+        sparkline(row.trend, alarmTone(row), SMALL_LAG), direction && icon(direction));
 }
 
 export const flowColumns = lagHint => [

@@ -19,11 +19,11 @@ export const headline = diagnosis => t(`cause.${diagnosis.cause}`, valuesOf(diag
 
 export function diagnosisCard({name: group, diagnosis}, clients) {
     const {state, cause, cures} = diagnosis;
-    return cause !== 'none' && h('section.diagnosis.card', {class: toneOf(state)},
+    return cause !== 'none' && state !== 'fine' && h('section.diagnosis.card', {class: toneOf(state)},
         h('.finding',
             h('h2', icon(toneOf(state)), headline(diagnosis)),
             h('p', t(`explain.${cause}`, valuesOf(diagnosis))),
-            state !== 'fine' && facts(state === 'differing' ? subscriptionsOf(clients) : evidence(diagnosis))),
+            facts(state === 'differing' ? subscriptionsOf(clients) : evidence(diagnosis))),
         cures.length > 0 && h('.cures',
             h('h3', t('diagnosis.cures')),
             cures.map(cure => cureRow(cure, cureAction(cure, group, diagnosis), diagnosis))));

@@ -68,7 +68,7 @@ const lastTime = ({lastTimestamp: at, why}) =>
     at ? h('time', {title: time(at)}, shortTime(at)) : unknown(why ?? 'never');
 
 function queueColumns(reading) {
-    const greatest = Math.max(...reading.queues.map(({diff}) => diff));
+    const greatest = Math.max(cells.SMALL_LAG, ...reading.queues.map(({diff}) => diff));
     const diff = queue => queue.diff === null ? null
         : h('.inline.measure', h('b', count(queue.diff)), bar(queue.diff / greatest, alarmTone(queue)));
     const client = queue => queue.client ? name(queue.client) : unknown(queue.why ?? 'noPull');

@@ -4,6 +4,7 @@
 // could abuse. So it gets numbers only, and the legend is ours.
 
 import {DAY, MINUTE, clock, compact, count, shortTime, time} from './format.js';
+import {name} from './kit.js';
 import {preferences} from './preferences.js';
 import {redraw, remember} from './screen.js';
 import {h, keep, svg} from './view.js';
@@ -12,6 +13,8 @@ import {t} from './words.js';
 const COLOURS = 6;      // --series-0 ... in style.css
 const SPARK = {width: 72, height: 20};
 const darkSystem = matchMedia('(prefers-color-scheme: dark)');
+
+Dygraph.PLUGINS = [Dygraph.Plugins.Axes, Dygraph.Plugins.Grid];
 
 /**
  * curve({id, title, times, series: [{title, values}], format, axis, marks: [{at, text}], range: [from, to], steps,
@@ -22,15 +25,15 @@ export function curve(options) {
     const {id, title, times, series, format = count, marks = [], height = 150} = options;
     const pointer = remember('pointer', () => ({at: null}));
     const hasPoints = series.some(({values}) => values.some(value => value !== null));
-    const shown = values => pointer.at ? values[times.indexOf(pointer.at)] : values.findLast(value => value !== null);
+    const shown = values => pointer.at && h('b', format(values[times.indexOf(pointer.at)]));
     const near = (times.at(-1) - times[0]) / 60;
     const mark = pointer.at && marks.find(({at}) => Math.abs(at - pointer.at) <= Math.max(near, times[1] - times[0]));
     return h('figure.curve', {key: id, 'data-curve': id},
         h('figcaption',
             title && h('h3', title),
-            series.map((line, index) => h('span.legend', h('i', {class: `series-${index % COLOURS}`}),
-                line.title && h('span.name', {title: line.title}, line.title), h('b', format(shown(line.values))))),
-            marks.length > 0 && h('span.legend', h('i.mark'), t('curve.failover'))),
+            series.map(({title: text, values}, index) => h('span.legend',
+                text && [h('i', {class: `series-${index % COLOURS}`}), name(text)], shown(values))),
+            marks.length > 0 && !pointer.at && h('span.legend', h('i.mark'), t('curve.failover'))),
         h('.plot', {style: {height: `${height}px`}},
             hasPoints ? canvas(options, pointer) : h('p.muted', t('curve.empty')),
             hasPoints && pointer.at && h('time', shortTime(pointer.at), mark && ` · ${mark.text}`)));
@@ -66,8 +69,8 @@ function paint(plot) {
 }
 
 // A canvas knows no CSS variables: let the element work out the colour.
-function colourOf(element, name) {
-    element.style.outlineColor = `var(--${name})`;
+function colourOf(element, variable) {
+    element.style.outlineColor = `var(--${variable})`;
     return getComputedStyle(element).outlineColor;
 }
 
@@ -76,17 +79,18 @@ function settingsOf({element, pointer, options: {series, axis = compact, marks =
         pointer.at = at;
         redraw();
     };
-    const highest = Math.max(...series.flatMap(({values}) => values));
+    const step = roundedUp(Math.max(2, ...series.flatMap(({values}) => values)) / 2);
+    const ticker = () => [0, step, 2 * step].map(v => ({v, label: axis(v)}));
     return {
         labels: ['time', ...series.map((_, index) => `s${index}`)],
         colors: series.map((_, index) => colourOf(element, `series-${index % COLOURS}`)),
         gridLineColor: colourOf(element, 'line'), gridLineWidth: 1, axisLineColor: 'transparent',
         strokeWidth: 1.6, fillGraph: true, fillAlpha: 0.06, stepPlot: Boolean(steps), highlightCircleSize: 3,
-        legend: 'never', showLabelsOnHighlight: false, labelsUTC: preferences.zone === 'utc', axisLabelFontSize: 11,
-        valueRange: [0, highest * 1.15 || 1], yRangePad: 2, ...(range && {dateWindow: range}),
+        labelsUTC: preferences.zone === 'utc', axisLabelFontSize: 11,
+        valueRange: [0, 2 * step], yRangePad: 8, ...(range && {dateWindow: range}),
         axes: {
-            x: {drawGrid: false, pixelsPerLabel: 70, axisLabelWidth: 70, axisLabelFormatter: timeLabel},
-            y: {pixelsPerLabel: 32, axisLabelWidth: 44, axisLabelFormatter: y => steps && y % 1 ? '' : axis(y)},
+            x: {drawGrid: false, pixelsPerLabel: 80, axisLabelWidth: 70, axisLabelFormatter: timeLabel},
+            y: {axisLabelWidth: 42, ticker},
         },
         underlayCallback: (pen, area, graph) => drawMarks(pen, area, marks.map(({at}) => graph.toDomXCoord(at)),
             colourOf(element, 'warn')),
@@ -94,6 +98,12 @@ function settingsOf({element, pointer, options: {series, axis = compact, marks =
         unhighlightCallback: () => point(null),
         zoomCallback: onzoom ?? null,
     };
+}
+
+// 230 -> 300
+function roundedUp(value) {
+    const unit = 10 ** Math.floor(Math.log10(value));
+    return Math.ceil(value / unit) * unit;
 }
 
 function timeLabel(date, granularity, option, graph) {
@@ -112,15 +122,15 @@ function drawMarks(pen, area, places, colour) {
     pen.restore();
 }
 
-/** The shape of some values, oldest first, from 0 to the highest. */
-export function sparkline(allValues, tone) {
+/** The shape of some values, oldest first, from 0 to the highest, or to `least` if that is more. */
+export function sparkline(allValues, tone, least = 1) {
     const values = (allValues ?? []).filter(value => value !== null);
     if (values.length < 2)
         return '';
     const {width, height} = SPARK;
     const highest = Math.max(...values);
     const points = values.map((value, index) => [index * width / (values.length - 1),
-        height - 1 - (height - 2) * value / (highest || 1)].map(place => place.toFixed(1))).join(' ');
+        height - 1 - (height - 2) * value / Math.max(highest, least)].map(place => place.toFixed(1))).join(' ');
     return svg('svg.sparkline', {class: highest ? tone : 'plain', width, height, 'aria-hidden': true},
         svg('polygon', {points: `0,${height} ${points} ${width},${height}`}), svg('polyline', {points}));
 }

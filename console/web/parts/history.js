@@ -33,7 +33,8 @@ function fromFirstPoint({times, series, marks}) {
     return {
         times: times.slice(first),
         values: new Map(series.map(({name, values}) => [name, values.slice(first)])),
-        marks: marks.map(term => ({at: term.electedAt, text: failoverText(term)})),
+        marks: marks.filter(term => term.electedAt >= times[first])
+            .map(term => ({at: term.electedAt, text: failoverText(term)})),
     };
 }
 

@@ -207,7 +207,6 @@ export default {
     'cause.paused': 'The group is paused',
     'cause.messageHangs': 'Client {client} hangs in one message',
     'cause.notPulled': 'Queue {queueId} is no longer pulled',
-    'explain.catchingUp': '{outRate} messages a second go out and {inRate} come in.',
     'explain.noOffset': 'Its lag is unknown: where it begins is up to its clients.',
     'explain.fewClients': '{inRate} messages a second come in and {outRate} go out. {clients} {clients|client '
         + 'reads|clients share} {queues} {queues|queue|queues}.',
@@ -229,7 +228,7 @@ export default {
         + 'finished it. The offset cannot move past it, and the queue’s lag has grown to {diff}.',
     'explain.notPulled': 'The group is online, but does not ask for the {diff} {diff|message|messages} in this queue.',
     'cure.showStack': 'See what the client’s threads are doing.',
-    'cure.skipMessage': 'Go on behind this message. It stays in the topic.',
+    'cure.skipMessage': 'Continue after this message. It stays in the topic.',
     'cure.restartClient': 'Restart the client: what it has not committed is delivered again.',
     'cure.addClients': 'Start more clients: up to {queues} get work.',
     'cure.relayTopic': 'Spread the backlog over a wider topic, with keys and order kept.',

@@ -205,7 +205,6 @@ export default {
     'cause.paused': '消费组已暂停',
     'cause.messageHangs': '终端 {client} 卡在一条消息上',
     'cause.notPulled': '队列 {queueId} 不再被拉取',
-    'explain.catchingUp': '每秒消费 {outRate} 条，生产 {inRate} 条。',
     'explain.noOffset': '堆积未知：从哪里开始消费由终端决定。',
     'explain.fewClients': '每秒生产 {inRate} 条，消费 {outRate} 条。{clients} 个终端消费 {queues} 个队列。',
     'explain.fewQueues': '每秒生产 {inRate} 条，消费 {outRate} 条。一个队列同时只属于一个终端。{queues} 个队列，{clients} 个终端：{idleClients} 个空闲。',
