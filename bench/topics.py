@@ -7,18 +7,15 @@ LOADS = (("closed loop", PRODUCERS, 1), ("pipelined", 8, 64))
 WARM_UP = 700000  # messages: then the tails of all queues are half full, as they are on average in the long run
 
 
-def rates(count):
+def topics():
+    report.section("sends to %d topics at random, against sends to one, in turns on one cluster" % TOPICS)
     c = wiped("topics")
     try:
-        produce(c, 8, 64, "--topics", str(count), "-m", str(WARM_UP), "-s", "64")
-        return [produce(c, connections, window, "--topics", str(count))["messagesPerSecond"] for _, connections, window in LOADS]
+        produce(c, 8, 64, "--topics", str(TOPICS), "-m", str(WARM_UP), "-s", "64")
+        for name, connections, window in LOADS:
+            pairs = [{count: produce(c, connections, window, "--topics", str(count))["messagesPerSecond"]
+                      for count in ((1, TOPICS) if i % 2 else (TOPICS, 1))} for i in range(RUNS)]
+            report.figure(name + ": one topic", [pair[1] for pair in pairs], "msg/s")
+            report.figure(name + ": ratio", [pair[TOPICS] / pair[1] for pair in pairs], "", least=LEAST)
     finally:
         c.script("wipe")
-
-
-def topics():
-    report.section("sends to %d topics at random, against sends to one" % TOPICS)
-    pairs = [{count: rates(count) for count in ((1, TOPICS) if i % 2 else (TOPICS, 1))} for i in range(RUNS)]
-    for load, (name, _, _) in enumerate(LOADS):
-        report.figure(name + ": one topic", [pair[1][load] for pair in pairs], "msg/s")
-        report.figure(name + ": ratio", [pair[TOPICS][load] / pair[1][load] for pair in pairs], "", least=LEAST)

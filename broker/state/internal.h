@@ -93,7 +93,13 @@ struct topic_rec {
     uint32_t traffic_at;     /* its row in state.traffic, counted from 1; 0: none */
     struct cursors *cursors; /* of all groups on this topic */
     struct lock *locks;      /* of its queues: a hash table */
-    UT_hash_handle by_name, by_uid;
+    UT_hash_handle by_uid;
+};
+
+/* See topics_find.c. Zeroed memory is empty; free(slots). */
+struct topic_index {
+    struct topic_slot *slots;
+    uint32_t count, cap;
 };
 
 struct notify {
@@ -146,7 +152,8 @@ struct state {
     struct worker *worker;             /* NULL after state_stop */
     const struct table *const *tables; /* tables_all */
 
-    struct topic_rec *topics_by_name, *topics_by_uid;
+    struct topic_index topics_by_name;
+    struct topic_rec *topics_by_uid;
     struct topic_rec *keys; /* its queues are the key index; in no table of topics. NULL below LEVEL_SEARCH */
     struct group_rec *groups;
     struct sorted topic_names, group_names;
@@ -298,6 +305,8 @@ void clock_advance(struct state *s, ProtobufCMessage *command);
 /* ---- topics_find.c ---- */
 struct topic_rec *topics_find(const struct state *s, struct str name);
 struct topic_rec *topics_find_uid(const struct state *s, uint32_t uid);
+void topic_index_add(struct topic_index *index, struct topic_rec *t);
+void topic_index_remove(struct topic_index *index, const struct topic_rec *t);
 /* The same for those who look after all queues: "" and uid 0, which no topic has, find the key index. */
 struct topic_rec *owner_find(const struct state *s, struct str name);
 struct topic_rec *owner_find_uid(const struct state *s, uint32_t uid);

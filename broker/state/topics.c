@@ -12,7 +12,7 @@
 
 static void topic_link(struct state *s, struct topic_rec *t)
 {
-    HASH_ADD_KEYPTR(by_name, s->topics_by_name, t->t.name, t->t.name_len, t);
+    topic_index_add(&s->topics_by_name, t);
     HASH_ADD(by_uid, s->topics_by_uid, t.uid, sizeof t->t.uid, t);
     sorted_add(&s->topic_names, t->t.name);
     s->topic_count++;
@@ -20,7 +20,7 @@ static void topic_link(struct state *s, struct topic_rec *t)
 
 static void topic_unlink(struct state *s, struct topic_rec *t)
 {
-    HASH_DELETE(by_name, s->topics_by_name, t);
+    topic_index_remove(&s->topics_by_name, t);
     HASH_DELETE(by_uid, s->topics_by_uid, t);
     s->topic_count--;
     s->queue_count -= t->t.queue_count;
@@ -254,7 +254,8 @@ static void release(struct state *s)
 {
     struct topic_rec *t, *next;
     uint32_t all = UINT32_MAX;
-    HASH_CLEAR(by_name, s->topics_by_name);
+    free(s->topics_by_name.slots);
+    s->topics_by_name = (struct topic_index){0};
     HASH_ITER(by_uid, s->topics_by_uid, t, next) {
         HASH_DELETE(by_uid, s->topics_by_uid, t);
         remains_free(t, &all);

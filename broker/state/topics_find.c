@@ -1,14 +1,86 @@
 /*
  * topics_find.c - a topic by its name, or by its uid. The table itself is in topics.c.
+ *
+ * Each message looks for its topic by name, on each replica. When many topics are written at once, none of them is in
+ * the processor's cache, and uthash would visit several on the way to the right one. So names have their own table,
+ * with linear probing and at most half full, which touches no topic but the one that is asked for.
  */
 #include "broker/state/internal.h"
 
+#define SLOTS_MIN 16u
+
+struct topic_slot {
+    uint64_t hash;
+    struct topic_rec *topic; /* NULL: free */
+};
+
+static uint64_t hash_of(const char *name, size_t len)
+{
+    return digest_u64(digest_bytes(DIGEST_SEED, name, len), 0);
+}
+
+static struct topic_slot *slot_at(const struct topic_index *index, uint64_t i)
+{
+    return &index->slots[i & (index->cap - 1)];
+}
+
+static void put(struct topic_index *index, struct topic_slot slot)
+{
+    uint64_t i = slot.hash;
+    while (slot_at(index, i)->topic)
+        i++;
+    *slot_at(index, i) = slot;
+}
+
+static void grow(struct topic_index *index)
+{
+    struct topic_index old = *index;
+    index->cap = old.cap ? 2 * old.cap : SLOTS_MIN;
+    index->slots = mem_new(index->cap, sizeof *index->slots);
+    for (uint32_t i = 0; i < old.cap; i++)
+        if (old.slots[i].topic)
+            put(index, old.slots[i]);
+    free(old.slots);
+}
+
+void topic_index_add(struct topic_index *index, struct topic_rec *t)
+{
+    if (2 * ++index->count > index->cap)
+        grow(index);
+    put(index, (struct topic_slot){hash_of(t->t.name, t->t.name_len), t});
+}
+
+void topic_index_remove(struct topic_index *index, const struct topic_rec *t)
+{
+    uint64_t i = hash_of(t->t.name, t->t.name_len);
+    while (slot_at(index, i)->topic != t)
+        i++;
+    slot_at(index, i)->topic = NULL;
+    index->count--;
+    /* A search ends at a free slot, so the topics behind this one take their places anew. */
+    while (slot_at(index, ++i)->topic) {
+        struct topic_slot moved = *slot_at(index, i);
+        slot_at(index, i)->topic = NULL;
+        put(index, moved);
+    }
+}
+
 struct topic_rec *topics_find(const struct state *s, struct str name)
 {
-    struct topic_rec *t = NULL;
-    if (name.len > 0)
-        HASH_FIND(by_name, s->topics_by_name, name.p, name.len, t);
-    return t;
+    const struct topic_index *index = &s->topics_by_name;
+    if (index->count == 0)
+        return NULL;
+    uint64_t hash = hash_of(name.p, name.len);
+    for (uint64_t i = hash; slot_at(index, i)->topic; i++) {
+        struct topic_rec *t = slot_at(index, i)->topic;
+        if (slot_at(index, i)->hash != hash)
+            continue;
+        __builtin_prefetch(t->t.name); /* three cache lines in the time of one */
+        __builtin_prefetch(&t->queues);
+        if (str_eq(name, (struct str){t->t.name, t->t.name_len}))
+            return t;
+    }
+    return NULL;
 }
 
 struct topic_rec *topics_find_uid(const struct state *s, uint32_t uid)

@@ -34,6 +34,26 @@ START_TEST(a_topic_is_created_changed_and_deleted)
 }
 END_TEST
 
+START_TEST(deleting_topics_hides_no_other)
+{
+    char name[16];
+    for (int i = 0; i < 500; i++) {
+        snprintf(name, sizeof name, "T%d", i);
+        ck_assert_int_eq(put_topic(name, 1, 1), 0);
+    }
+    for (int i = 0; i < 500; i += 3) {
+        snprintf(name, sizeof name, "T%d", i);
+        entry_topic_delete(&e, name);
+        ck_assert_int_eq(apply(), 0);
+    }
+    for (int i = 0; i < 500; i++) {
+        snprintf(name, sizeof name, "T%d", i);
+        const struct topic *t = state_topic(rig.state, str_of(name));
+        ck_assert_pstr_eq(t ? t->name : NULL, i % 3 ? name : NULL);
+    }
+}
+END_TEST
+
 static void check_fields(void)
 {
     const struct topic *t = state_topic(rig.state, STR("T"));
@@ -268,6 +288,7 @@ int main(void)
     TCase *tc = tcase_create("topics");
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, a_topic_is_created_changed_and_deleted);
+    tcase_add_test(tc, deleting_topics_hides_no_other);
     tcase_add_test(tc, a_topic_keeps_each_field);
     tcase_add_test(tc, impossible_topics_are_refused);
     tcase_add_test(tc, all_topics_together_have_a_limited_number_of_queues);
