@@ -64,8 +64,6 @@ void client_trouble(struct lmq_client *c, lmq_status status, const char *fmt, ..
 
 /* ---- messages (message.c, received.c, made.c) ---- */
 
-#define SHARDING_KEY "__SHARDINGKEY" /* the property */
-
 struct lmq_message {
     atomic_uint owners;
     bool received; /* never changes, so any number of threads may read it */

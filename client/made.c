@@ -205,7 +205,7 @@ lmq_status lmq_message_set_keys(lmq_message *m, const char *keys)
 
 lmq_status lmq_message_set_sharding_key(lmq_message *m, const char *key)
 {
-    return lmq_message_set_property(m, SHARDING_KEY, key);
+    return lmq_message_set_property(m, PROP_SHARDING_KEY, key);
 }
 
 lmq_status lmq_message_set_flag(lmq_message *m, int32_t flag)

@@ -163,7 +163,7 @@ const char *lmq_message_keys(const lmq_message *m)
 
 const char *lmq_message_sharding_key(const lmq_message *m)
 {
-    return lmq_message_property(m, SHARDING_KEY);
+    return lmq_message_property(m, PROP_SHARDING_KEY);
 }
 
 const char *lmq_message_id(const lmq_message *m)

@@ -112,6 +112,9 @@ enum request_code {
     ABSENT_BROKERS = 30016, /* to a nameserver, as the next */
     FORGET_BROKER = 30017,
     CONSUMERS_THERE = 30018, /* between replicas only: broker/front/hearsay.h */
+    DRAIN_CHANGE = 30020,
+    DRAIN_LIST = 30021,
+    RESIZE_PLAN = 30022,
     /* RocketMQ's POP codes do not fit 16 bits. */
     POP_MESSAGE = 200050,
 };
@@ -147,9 +150,10 @@ enum response_code {
 };
 
 /* Properties of messages (MessageConst.java). Those that only one file knows are named there. */
-#define PROP_UNIQ_KEY       "UNIQ_KEY"     /* the message id that its sender gave it */
-#define PROP_DELAY          "DELAY"        /* a delay level */
-#define PROP_TIMER_OUT      "TIMER_OUT_MS" /* of a timer: when it was due, in ms */
+#define PROP_UNIQ_KEY       "UNIQ_KEY"      /* the message id that its sender gave it */
+#define PROP_SHARDING_KEY   "__SHARDINGKEY" /* by which its sender chose the queue */
+#define PROP_DELAY          "DELAY"         /* a delay level */
+#define PROP_TIMER_OUT      "TIMER_OUT_MS"  /* of a timer: when it was due, in ms */
 #define PROP_RETRY_TOPIC    "RETRY_TOPIC" /* of a retry or dead letter: the topic to which it was sent first */
 #define PROP_HALF           "TRAN_MSG"    /* "true": of a transaction */
 #define PROP_PRODUCER_GROUP "PGROUP"      /* of a transaction: who is asked about it */

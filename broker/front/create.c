@@ -282,3 +282,32 @@ void front_want_group(const struct front *f, struct str group, bool retry_topic)
     snprintf(topic, sizeof topic, "%s%.*s", RETRY_PREFIX, (int)group.len, group.p);
     want_topic(f, topic, 1, PERM_RW);
 }
+
+/* ---- topics that an operator asks for ---- */
+
+static void on_told(void *request)
+{
+    struct pending *p = request;
+    reply_ok(&p->reply);
+    gate_end(p);
+}
+
+/* Programs that have made a topic look for its route at once, and RocketMQ's brokers register it before they answer. */
+void front_on_topic_put(void *request, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    struct pending *p = request;
+    const struct front *f = p->user;
+    (void)e;
+    bool overtaken = err == 0 && r->code == RC_SYSTEM_BUSY; /* by another change of its attributes */
+    if (err == ERR_NOT_LEADER || err == ERR_LOST || overtaken) {
+        gate_again(p);
+    } else if (err) {
+        gate_reply_failed(&p->reply, err);
+        gate_end(p);
+    } else if (r->code != 0) {
+        reply_code(&p->reply, r->code, "%s", r->remark);
+        gate_end(p);
+    } else {
+        f->when_registered(f->register_arg, on_told, p);
+    }
+}

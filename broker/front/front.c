@@ -8,6 +8,7 @@
 #include "broker/front/clients.h"
 #include "broker/front/deliver.h"
 #include "broker/front/disk_space.h"
+#include "broker/front/drainer.h"
 #include "broker/front/elsewhere.h"
 #include "broker/front/filters.h"
 #include "broker/front/flows.h"
@@ -25,6 +26,7 @@
 #include "broker/front/push.h"
 #include "broker/front/questions.h"
 #include "broker/front/recent.h"
+#include "broker/front/resizer.h"
 #include "broker/front/retention.h"
 #include "broker/front/stuck.h"
 #include "common/clock.h"
@@ -84,6 +86,7 @@ static void on_second(void *arg)
     if (f->rates.put.count > 1 && forming_is_stalled(f->node, why))
         LOG_WARN_EVERY(10000, "stalled", "self=n%u why=\"%s\"", f->self - 1, why);
     level_look(f);
+    resizer_look(f);
     elsewhere_tell(f->elsewhere);
     timer_start(&f->rates.second, 1000);
 }
@@ -129,6 +132,7 @@ void front_init(struct front *f)
     f->guard = guard_new(f);
     f->hold = hold_new(f->loop, f->pieces);
     f->deliver = deliver_new(f);
+    f->drainer = drainer_new(f);
     f->hasten = hasten_new(f);
     f->elsewhere = elsewhere_new(f, hasten_start);
     f->mover = mover_new(f);
@@ -170,6 +174,7 @@ void front_release(struct front *f)
     stuck_free(f->stuck);
     guard_free(f->guard);
     deliver_free(f->deliver);
+    drainer_free(f->drainer);
     hasten_free(f->hasten);
     elsewhere_free(f->elsewhere);
     mover_free(f->mover);
@@ -248,6 +253,7 @@ void front_on_changed(struct front *f, const struct dl_node_status *status)
         want_groups(f);
         level_look(f);
         deliver_look(f->deliver);
+        drainer_look(f->drainer);
         hasten_start(f->hasten);
     }
     if (is.leader != was.leader || is.serving != was.serving)
@@ -267,6 +273,7 @@ void front_on_applied(struct front *f)
         recent_on_commit(f->recent, state_applied(f->state), gate_role(f->gate)->term, clock_wall_ms());
     gate_on_applied(f->gate);
     hold_run(f->hold);
+    drainer_look(f->drainer);
     deliver_look(f->deliver);
 }
 

@@ -32,6 +32,7 @@ struct guard;            /* guard.h: consumers must not undo an operator's reset
 struct pushes;           /* push.h: requests we sent to clients */
 struct questions;        /* questions.h: to producers, without an answer yet */
 struct deliver;          /* deliver.h: parked messages whose time has come */
+struct drainer;          /* drainer.h: backlogs on their way into wider topics */
 struct retention;        /* retention.h: the log forgets its oldest part */
 struct hasten;           /* hasten.h: transactions whose producers are back */
 struct elsewhere;        /* elsewhere.h: producers that are connected to another replica */
@@ -108,6 +109,7 @@ struct front {
     struct pushes *pushes;
     struct questions *questions;
     struct deliver *deliver;
+    struct drainer *drainer;
     struct hasten *hasten;
     struct elsewhere *elsewhere;
     struct mover *mover;
@@ -160,6 +162,8 @@ const struct group *front_find_group(const struct front *f, struct request *req,
 /* Propose a consumer group and its retry topic when missing; nobody waits (heartbeats). Does nothing unless this
  * replica serves. */
 void front_want_group(const struct front *f, struct str group, bool retry_topic);
+/* A proposed_fn for a kept request that makes or changes a topic: answers it when the nameservers know. */
+void front_on_topic_put(void *request, int err, const struct dl_entry *e, const struct state_result *r);
 /* Start of office: propose the system topics that are missing. */
 void front_ensure_system_topics(const struct front *f);
 /* The topics after which a first send makes its own are there, as far as the settings want them. */

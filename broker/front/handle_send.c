@@ -19,6 +19,7 @@
 #include "broker/front/handlers.h"
 #include "broker/front/recall.h"
 #include "broker/front/transactions.h"
+#include "broker/state/resizes.h"
 #include "common/clock.h"
 #include "common/codes.h"
 
@@ -159,7 +160,7 @@ static int64_t choose_queue(struct request *req, const struct topic *t, int32_t 
     if (asked < 0 && t->write_queues > 0)
         return (int64_t)rng_below(f->rng, t->write_queues);
     if (asked >= 0 && (uint32_t)asked < queues)
-        return asked;
+        return resize_redirect(t, (uint32_t)asked);
     refuse(req, RC_INVALID_PARAMETER, "queue %d of topic %s does not exist (%u queues)", asked, t->name,
            queues);
     return -1;

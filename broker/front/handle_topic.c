@@ -6,6 +6,7 @@
 #include "broker/front/attributes.h"
 #include "broker/front/handlers.h"
 #include "broker/front/joint.h"
+#include "broker/state/resizes.h"
 #include "common/codes.h"
 #include "proto/command.pb-c.h"
 
@@ -56,31 +57,26 @@ static bool complete_wish(const struct request *req, struct topic_wish *t, struc
     return !fault;
 }
 
-static void on_told(void *request)
+/* With the field graceMs the queues change in phases (broker/state/resizes.h); without it at once, as in RocketMQ. */
+static void propose_put(const struct request *req, Ledgermq__Command__TopicPut *put)
 {
-    struct pending *p = request;
-    reply_ok(&p->reply);
-    gate_end(p);
-}
-
-/* Programs that have made a topic look for its route at once, and RocketMQ's brokers register it before they answer. */
-static void on_put(void *request, int err, const struct dl_entry *e, const struct state_result *r)
-{
-    struct pending *p = request;
-    const struct front *f = p->user;
-    (void)e;
-    bool overtaken = err == 0 && r->code == RC_SYSTEM_BUSY; /* by another change of its attributes */
-    if (err == ERR_NOT_LEADER || err == ERR_LOST || overtaken) {
-        gate_again(p);
-    } else if (err) {
-        gate_reply_failed(&p->reply, err);
-        gate_end(p);
-    } else if (r->code != 0) {
-        reply_code(&p->reply, r->code, "%s", r->remark);
-        gate_end(p);
-    } else {
-        f->when_registered(f->register_arg, on_told, p);
-    }
+    const struct front *f = req->user;
+    int64_t grace_ms = remoting_i64_or(req->cmd, "graceMs", -1);
+    Ledgermq__Command__TopicResize resize = LEDGERMQ__COMMAND__TOPIC_RESIZE__INIT;
+    resize.put = put;
+    resize.grace_ms = (uint32_t)grace_ms;
+    resize.keep_order = remoting_bool_or(req->cmd, "keepOrder", false);
+    struct resize_wish wish = {put->topic->read_queues, put->topic->write_queues, resize.keep_order};
+    struct resize_plan plan;
+    struct err err;
+    if (grace_ms > RESIZE_GRACE_MAX_MS)
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "graceMs must be 0..%u", RESIZE_GRACE_MAX_MS);
+    else if (grace_ms >= 0 && state_resize_plan(f->state, str_of(put->topic->name), wish, &plan, &err) != 0)
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "%s", err.text);
+    else if (grace_ms >= 0 && state_level(f->state) >= LEVEL_BACKLOG)
+        propose_command(f->proposals, CMD_TOPIC_RESIZE, &resize.base, front_on_topic_put, gate_keep(req));
+    else
+        propose_command(f->proposals, CMD_TOPIC_PUT, &put->base, front_on_topic_put, gate_keep(req));
 }
 
 /* One of several that `joint` answers for; NULL: the only one. */
@@ -103,7 +99,7 @@ static void propose_wish(const struct request *req, struct topic_wish *t, struct
     if (joint)
         propose_command(f->proposals, CMD_TOPIC_PUT, &put.base, joint_done, joint);
     else
-        propose_command(f->proposals, CMD_TOPIC_PUT, &put.base, on_put, gate_keep(req));
+        propose_put(req, &put);
 }
 
 void handle_topic_put(struct request *req)

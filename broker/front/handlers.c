@@ -91,6 +91,10 @@ const struct dispatch_row handler_rows[] = {
     ROW(MESSAGE_RECENT, handle_message_recent, ROW_LOCAL),
     ROW(TRANSACTION_LIST, handle_transaction_list, READ),
     ROW(TRANSACTION_STATUS, handle_transaction_status, READ),
+    /* cures for a backlog */
+    ROW(DRAIN_CHANGE, handle_drain_change, WRITE | ROW_ASKS),
+    ROW(DRAIN_LIST, handle_drain_list, READ),
+    ROW(RESIZE_PLAN, handle_resize_plan, READ),
     /* the log itself */
     ROW(RAFT_STATUS, handle_raft_status, ROW_LOCAL),
     ROW(RAFT_TRANSFER, handle_raft_transfer, READ),

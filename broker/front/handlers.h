@@ -107,6 +107,10 @@ void handle_raft_status(struct request *req);   /* RAFT_STATUS */
 void handle_raft_transfer(struct request *req); /* RAFT_TRANSFER */
 /* handle_members.c */
 void handle_raft_members(struct request *req); /* RAFT_MEMBERS */
+/* handle_backlog.c */
+void handle_drain_change(struct request *req);
+void handle_drain_list(struct request *req);
+void handle_resize_plan(struct request *req);
 /* handle_backup.c */
 void handle_backup(struct request *req); /* BACKUP */
 /* handle_life.c */

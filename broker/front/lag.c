@@ -4,6 +4,7 @@
 #include "broker/front/clients.h"
 #include "broker/front/gather.h"
 #include "broker/front/pulls.h"
+#include "broker/state/drains.h"
 #include "common/clock.h"
 
 static uint64_t later(uint64_t a, uint64_t b)
@@ -67,7 +68,8 @@ struct lag lag_of(const struct front *f, struct str group, const struct topic *t
     if ((!reset || begun_ms) && pull.offset > p->offset && pull.offset <= p->end)
         p->in_flight = pull.offset - p->offset;
     const struct subscription *s = at_work(f, group, topic);
-    if (s)
+    if (s &&
+        !state_drain_of(f->state, group, t->uid)) /* during a drain its offsets are meant to stand still */
         p->still_ms = later(later(first.store_ms, begun_ms), wall_ms(f, later(pull.moved_ms, s->since_ms)));
     return lag;
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/state/resizes.h"
 #include "common/codes.h"
 
 /* Java's clients look for it when they are asked what became of a transaction. */
@@ -112,6 +113,8 @@ int delay_read(const struct delay_levels *levels, int64_t timer_max_s, struct st
 
 void fit_queue(struct message *m, const struct topic *t)
 {
+    if (t)
+        m->queue_id = (int32_t)resize_redirect(t, (uint32_t)m->queue_id);
     if (t && t->read_queues > 0 && (uint32_t)m->queue_id >= t->read_queues)
         m->queue_id = (int32_t)((uint32_t)m->queue_id % t->read_queues);
 }

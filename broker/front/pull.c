@@ -4,6 +4,7 @@
 #include "broker/front/pull.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "broker/front/clients.h"
 #include "broker/front/flows.h"
@@ -11,13 +12,18 @@
 #include "broker/front/guard.h"
 #include "broker/front/harvest.h"
 #include "broker/front/hold.h"
+#include "broker/front/precedence.h"
 #include "broker/front/pulls.h"
 #include "broker/front/recent.h"
 #include "broker/front/suggest.h"
+#include "broker/state/drains.h"
 #include "common/clock.h"
 #include "common/codes.h"
 #include "common/log.h"
 #include "common/mem.h"
+
+#define PRECEDENCE_WAIT_MS \
+    200u /* no commit wakes a pull that waits for another queue: its client asks again */
 
 struct bounds {
     uint64_t min, max; /* offsets min..max-1 exist */
@@ -242,7 +248,7 @@ static void on_harvested(void *arg, const struct crop *crop)
         on_rows_loaded(p, ERR_BUSY);
 }
 
-static void look(struct pull *p, struct bounds b)
+static void harvest(struct pull *p, struct bounds b, uint64_t until)
 {
     p->bounds = b;
     struct harvest_order order = {.group = p->group,
@@ -251,13 +257,31 @@ static void look(struct pull *p, struct bounds b)
                                   .topic_uid = p->topic_uid,
                                   .queue_id = p->queue_id,
                                   .from = (uint64_t)p->offset,
-                                  .end = b.max,
+                                  .end = until,
                                   .count_max = p->count_max,
                                   .conn_id = p->held.conn_id,
                                   .pull_bytes = p->held.bytes,
                                   .done = on_harvested,
                                   .arg = p};
     harvest_start(p->f, &order);
+}
+
+static void look(struct pull *p, struct bounds b)
+{
+    struct offset_name q = name_of(p);
+    struct row_name row;
+    uint64_t until = b.max;
+    if (precedence_limit(p->f, &q, (uint64_t)p->offset, &until, &row) != 0) {
+        if (state_load_rows(p->f->state, p->topic, row.queue_id, row.offset, on_rows_loaded, p) != 0)
+            on_rows_loaded(p, ERR_BUSY);
+    } else if (until > (uint64_t)p->offset) {
+        harvest(p, b, until);
+    } else if (p->request->on_follower) {
+        give_back(p);
+    } else {
+        p->held.until_ms = MIN(p->held.until_ms, loop_now_ms(p->f->loop) + PRECEDENCE_WAIT_MS);
+        nothing(p, RC_PULL_NOT_FOUND, "OLDER_QUEUE_FIRST", b);
+    }
 }
 
 /* ---- the group's place ---- */
@@ -348,12 +372,17 @@ static void run(struct pull *p)
 {
     bool same = is_same_topic(p);
     struct bounds b;
-    if (p->request->on_follower && same && follower_has_messages(p, &b)) {
+    const struct drain *drain = state_drain_of(p->f->state, p->group, p->topic_uid);
+    if (p->request->on_follower && same && !drain && follower_has_messages(p, &b)) {
         look(p, b);
     } else if (p->request->on_follower || !gate_can_read(p->f->gate)) {
         give_back(p);
     } else if (state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) != 0) {
         reply_code(&p->request->reply, RC_TOPIC_NOT_EXIST, "topic %s has gone", p->topic.p);
+        end(p);
+    } else if (drain) {
+        reply_code(&p->request->reply, RC_NO_PERMISSION, "topic %s is relayed into %s for group %s",
+                   p->topic.p, drain->target, p->group.p);
         end(p);
     } else if (b.max == 0 && p->offset != 0) {
         answer(p, RC_PULL_OFFSET_MOVED, "NO_MESSAGE_IN_QUEUE", 0, b, NULL);

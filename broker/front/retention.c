@@ -12,8 +12,9 @@
 #include "common/mem.h"
 #include "proto/command.pb-c.h"
 
-#define LOOK_MS 1000u
-#define HOUR_MS 3600000u
+#define LOOK_MS      1000u
+#define HOUR_MS      3600000u
+#define NEAR_PERCENT 2u /* of the disk */
 
 struct retention {
     struct front *f;
@@ -157,6 +158,12 @@ static void on_time(void *arg)
 void retention_now(struct retention *r)
 {
     decide(r, UINT32_MAX);
+}
+
+bool retention_is_near_force(const struct retention *r)
+{
+    const struct settings *s = r->f->settings;
+    return s->clean_forcibly && used_percent(r->f) + NEAR_PERCENT >= (uint64_t)s->disk_force_percent;
 }
 
 /* ---- life ---- */

@@ -30,6 +30,8 @@ void retention_stop(struct retention *r);
 void retention_free(struct retention *r);
 /* An operator does not want to wait for the hours of deleteWhen. */
 void retention_now(struct retention *r);
+/* A little more on the disk, and messages are forgotten whatever their age. */
+bool retention_is_near_force(const struct retention *r);
 
 /* "04;16", hours of the day by local time: *hours gets bits 4 and 16. ERR_INVALID. */
 int retention_hours_read(struct str when, uint32_t *hours) MUSTCHECK;

@@ -40,6 +40,10 @@ enum cmd_kind {
     CMD_SETTINGS_PUT = 37,
     CMD_BAN_PUT = 38,
     CMD_OFFSETS_RESET = 39,
+    CMD_DRAIN_CHANGE = 40,
+    CMD_DRAIN_COPY = 41,
+    CMD_TOPIC_RESIZE = 42,
+    CMD_RESIZE_STEP = 43,
     CMD_UNKNOWN, /* the first number that is free */
     /* MESSAGES that a replica with ASYNC_FLUSH may acknowledge before it has synced them. From LEVEL_MEMBERS on. */
     CMD_MESSAGES_LAZY = 256 + CMD_MESSAGES,

@@ -157,7 +157,8 @@ struct state {
     struct topic_rec *keys; /* its queues are the key index; in no table of topics. NULL below LEVEL_SEARCH */
     struct group_rec *groups;
     struct sorted topic_names, group_names;
-    struct sorted overrides, bans; /* these own their items */
+    struct sorted overrides, bans, drains; /* these own their items */
+    struct sorted resizing;                /* topics whose resize is not done */
     struct cursors *cursors;
     struct group_cursors *group_cursors;
     uint32_t topic_count, group_count, queue_count, cursor_count, offset_count, lock_count;
@@ -301,6 +302,25 @@ void level_set(struct state *s, uint32_t level);
 void version_bump(struct state *s, struct data_version *v, const struct entry *e);
 /* Take over the time that a command carries (its field now_ms), when it is later than the state's. */
 void clock_advance(struct state *s, ProtobufCMessage *command);
+
+/* ---- topics.c ---- */
+/* Make or change a topic. NULL: refused. */
+struct topic_rec *topics_put(struct state *s, const struct entry *e, const Ledgermq__Command__TopicPut *put);
+/* After a change of its fields: for checkpoint and nameservers. */
+void topics_changed(struct state *s, const struct entry *e, const struct topic *t);
+
+/* ---- offsets.c ---- The queues exist. */
+/* So many more offsets of one group on one topic fit. False: refused. */
+bool offsets_have_room(struct state *s, uint32_t count);
+/* In memory and in the checkpoint. */
+void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
+                struct reset_mark mark);
+/* The group's offset, at most the queue's end. */
+uint64_t offset_or_zero(const struct state *s, const struct topic_rec *t, struct str group,
+                        uint32_t queue_id);
+/* The same, and at least the queue's beginning. Not for apply: that may differ between replicas. */
+uint64_t offset_in_queue(const struct state *s, const struct topic_rec *t, struct str group,
+                         uint32_t queue_id);
 
 /* ---- topics_find.c ---- */
 struct topic_rec *topics_find(const struct state *s, struct str name);

@@ -12,6 +12,7 @@
  * learn of new queues after their producers did, or days later when they were stopped meanwhile. If they began at
  * the end, the messages until then would be lost for the group.
  */
+#include <sys/param.h>
 #include <utlist.h>
 
 #include "broker/state/internal.h"
@@ -186,9 +187,8 @@ static void mark_set(struct cursors *c, uint32_t queue_id, struct reset_mark mar
         c->marks[cursor_place(c, queue_id)] = mark;
 }
 
-/* In memory and in the checkpoint. */
-static void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id,
-                       uint64_t offset, struct reset_mark mark)
+void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
+                struct reset_mark mark)
 {
     struct cursors *c = cursors_find(s, t, group);
     if (!c) /* a queue that is written but not readable yet is a later one for consumers */
@@ -281,6 +281,21 @@ static void apply_commit(struct state *s, const struct entry *e, const ProtobufC
 
 /* ---- resets ---- */
 
+/* False: refused. */
+static bool within_limits(struct state *s, uint32_t cursors, uint32_t offsets)
+{
+    if (cursors <= s->limits->cursors && offsets <= s->limits->offsets)
+        return true;
+    refuse(s, RC_SYSTEM_ERROR, "offset reset: no more than %u offsets of %u pairs of group and topic fit",
+           s->limits->offsets, s->limits->cursors);
+    return false;
+}
+
+bool offsets_have_room(struct state *s, uint32_t count)
+{
+    return within_limits(s, s->cursor_count + 1, s->offset_count + count);
+}
+
 /* False: it was refused. */
 static bool reset_check(struct state *s, const Ledgermq__Command__OffsetsReset *reset)
 {
@@ -301,11 +316,7 @@ static bool reset_check(struct state *s, const Ledgermq__Command__OffsetsReset *
         cursors += !c && (i == 0 || reset->queues[i - 1]->topic_uid != q->topic_uid);
         offsets += !cursor_find(c, q->queue_id);
     }
-    if (cursors <= s->limits->cursors && offsets <= s->limits->offsets)
-        return true;
-    refuse(s, RC_SYSTEM_ERROR, "offset reset: no more than %u offsets of %u pairs of group and topic fit",
-           s->limits->offsets, s->limits->cursors);
-    return false;
+    return within_limits(s, cursors, offsets);
 }
 
 static void apply_reset(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
@@ -412,6 +423,19 @@ const struct table offsets_table = {
 };
 
 /* ---- reading ---- */
+
+uint64_t offset_or_zero(const struct state *s, const struct topic_rec *t, struct str group, uint32_t queue_id)
+{
+    const struct progress_row *row = cursor_find(cursors_find(s, t, group), queue_id);
+    return row ? MIN(row->offset, t->queues[queue_id].max) : 0;
+}
+
+uint64_t offset_in_queue(const struct state *s, const struct topic_rec *t, struct str group,
+                         uint32_t queue_id)
+{
+    uint64_t offset = offset_or_zero(s, t, group, queue_id), min = queue_min(s, &t->queues[queue_id]);
+    return MAX(offset, min);
+}
 
 int state_offset(const struct state *s, struct str group, struct str topic, uint32_t queue_id,
                  uint64_t *offset)

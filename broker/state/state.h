@@ -54,6 +54,7 @@ struct topic {
     enum durability durability; /* attribute durability: of messages that name none */
     int32_t trace_percent;      /* attribute trace: of its messages clients trace; -1: as the broker says */
     uint32_t queue_count;       /* queues that exist: max ever of read and write */
+    struct resize *resize;      /* the last change of its queues (resizes.h), or NULL */
 };
 
 /* What a value of the attribute trace means: "true", "false", or "0%" to "100%". -1: anything else. */

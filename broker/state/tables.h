@@ -52,6 +52,8 @@ struct table {
     void (*release)(struct state *s);
     /* The topic is being deleted: forget what belongs to it. Its records in the checkpoint are not your business. */
     void (*drop_topic)(struct state *s, struct topic_rec *t);
+    /* TOPIC_PUT gives the topic other numbers of queues. */
+    void (*recount_topic)(struct state *s, struct topic_rec *t);
     /* The group is being deleted; `clean_offsets`: what it has consumed is to be forgotten as well. */
     void (*drop_group)(struct state *s, struct str group, bool clean_offsets);
 };
@@ -60,7 +62,7 @@ struct table {
 #define TABLES(row)                                                                                     \
     row(meta) row(remains) row(topics) row(groups) row(blocks) row(queues) row(journal) row(offsets)    \
         row(locks) row(agenda) row(recalls) row(halves) row(needed) row(outcomes) row(repeats) row(age) \
-            row(range) row(totals) row(overrides) row(bans)
+            row(range) row(totals) row(overrides) row(bans) row(drains) row(resizes)
 
 #define TABLE_DECLARE(name) extern const struct table name##_table;
 TABLES(TABLE_DECLARE)
@@ -80,6 +82,7 @@ void tables_key_text(struct str key, char *out, size_t out_size);
 
 /* ---- tables_drop.c ---- */
 void tables_drop_topic(struct state *s, struct topic_rec *t);
+void tables_recount_topic(struct state *s, struct topic_rec *t);
 void tables_drop_group(struct state *s, struct str group, bool clean_offsets);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * tables_drop.c - a topic or a group is deleted: each table forgets what belongs to it.
+ * tables_drop.c - a topic or a group is deleted, or a topic gets other queues: each table forgets what is void now.
  *
  * Called by the tables of topics and groups, so it must not name any table: else these files would know each other in
  * a circle. It finds them all in the state.
@@ -11,6 +11,13 @@ void tables_drop_topic(struct state *s, struct topic_rec *t)
     for (const struct table *const *table = s->tables; *table; table++)
         if ((*table)->drop_topic)
             (*table)->drop_topic(s, t);
+}
+
+void tables_recount_topic(struct state *s, struct topic_rec *t)
+{
+    for (const struct table *const *table = s->tables; *table; table++)
+        if ((*table)->recount_topic)
+            (*table)->recount_topic(s, t);
 }
 
 void tables_drop_group(struct state *s, struct str group, bool clean_offsets)

@@ -168,28 +168,34 @@ static bool room_for(struct state *s, const struct topic_rec *t, const char *nam
     return s->result.code == 0;
 }
 
-static void apply_put(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
+void topics_changed(struct state *s, const struct entry *e, const struct topic *t)
 {
-    const Ledgermq__Command__TopicPut *put = (const Ledgermq__Command__TopicPut *)msg;
+    topic_put(s, t);
+    version_bump(s, &s->topics_version, e);
+    s->changes.topics = true;
+}
+
+struct topic_rec *topics_put(struct state *s, const struct entry *e, const Ledgermq__Command__TopicPut *put)
+{
     const Ledgermq__Command__TopicConfig *c = put->topic;
     if (!c) {
         refuse(s, RC_INVALID_PARAMETER, "no topic in the command");
-        return;
+        return NULL;
     }
     if (!config_valid(s, c))
-        return;
+        return NULL;
     struct str name = str_of(c->name);
     struct topic_rec *rec = topics_find(s, name);
     if (rec && put->create_only)
-        return;
+        return rec;
     const char *attributes = rec && rec->t.attributes ? rec->t.attributes : "{}";
     if (*put->attributes_before && strcmp(put->attributes_before, attributes) != 0) {
         refuse(s, RC_SYSTEM_BUSY, "topic %s: its attributes have changed meanwhile", c->name);
-        return;
+        return NULL;
     }
     uint32_t queues = c->read_queues > c->write_queues ? c->read_queues : c->write_queues;
     if (!room_for(s, rec, c->name, queues))
-        return;
+        return NULL;
     if (!rec) {
         rec = mem_new(1, sizeof *rec);
         memcpy(rec->t.name, name.p, name.len);
@@ -198,6 +204,8 @@ static void apply_put(struct state *s, const struct entry *e, const ProtobufCMes
         topic_link(s, rec);
     }
     struct topic *t = &rec->t;
+    if (t->read_queues != c->read_queues || t->write_queues != c->write_queues)
+        tables_recount_topic(s, rec);
     t->read_queues = c->read_queues;
     t->write_queues = c->write_queues;
     t->perm = c->perm;
@@ -207,9 +215,13 @@ static void apply_put(struct state *s, const struct entry *e, const ProtobufCMes
              sizeof t->filter_type);
     attributes_set(t, str_of(c->attributes));
     topic_widen(s, rec, queues);
-    topic_put(s, t);
-    version_bump(s, &s->topics_version, e);
-    s->changes.topics = true;
+    topics_changed(s, e, t);
+    return rec;
+}
+
+static void apply_put(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
+{
+    topics_put(s, e, (const Ledgermq__Command__TopicPut *)msg);
 }
 
 static void apply_delete(struct state *s, const struct entry *e, const ProtobufCMessage *msg)

@@ -154,7 +154,7 @@ START_TEST(test_a_message_is_changed_by_its_own_texts)
     lmq_message *m = lmq_message_new("T", "x", 1);
     ck_assert_int_eq(lmq_message_set_keys(m, "k7"), LMQ_OK);
     ck_assert_int_eq(lmq_message_set_sharding_key(m, lmq_message_keys(m)), LMQ_OK);
-    ck_assert_str_eq(lmq_message_property(m, SHARDING_KEY), "k7");
+    ck_assert_str_eq(lmq_message_property(m, PROP_SHARDING_KEY), "k7");
     ck_assert_int_eq(lmq_message_set_keys(m, lmq_message_keys(m)), LMQ_OK);
     ck_assert_int_eq(lmq_message_set_property(m, lmq_message_keys(m), lmq_message_topic(m)), LMQ_OK);
     ck_assert_str_eq(lmq_message_property(m, "k7"), "T");
@@ -174,7 +174,7 @@ START_TEST(test_copies_know_nothing_of_the_way_here)
     ck_assert_str_eq(lmq_message_topic(copy), "Elsewhere");
     ck_assert_str_eq(lmq_message_tag(copy), "a");
     ck_assert_str_eq(lmq_message_property(copy, "mine"), "last");
-    ck_assert_str_eq(lmq_message_property(copy, SHARDING_KEY), "order-7");
+    ck_assert_str_eq(lmq_message_property(copy, PROP_SHARDING_KEY), "order-7");
     ck_assert_str_eq(lmq_message_id(copy), "");
     ck_assert_str_eq(lmq_message_property(copy, "RETRY_TOPIC"), "");
     ck_assert_int_eq(lmq_message_flag(copy), 9);
