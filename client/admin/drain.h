@@ -51,7 +51,7 @@ struct drain_view {
     struct drain_queue *queues; /* by queue id */
 };
 
-/* Zeroed memory is empty. To be released after an error as well: it has the broker groups that have answered. */
+/* Zeroed memory is empty. To be released after an error as well. */
 struct drain_views {
     struct drain_view *at;
     uint32_t count, cap;

@@ -27,7 +27,7 @@ struct resize_view {
 };
 
 /* What the change would do at one broker group. ERR_INVALID: it would hide messages or break their order, and the text
- * says what to do instead. RocketMQ and older versions cannot tell: 0 and an empty view. */
+ * says what to do instead. RocketMQ and older versions cannot tell: 0 and an empty view, unless keep_order. */
 int resize_check(struct asker *a, const struct route_broker *b, const struct resize_order *order,
                  struct resize_view *out, struct err *err) MUSTCHECK;
 void resize_put_fields(struct remoting_out *q, const struct resize_order *order);

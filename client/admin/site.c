@@ -11,6 +11,8 @@ static int check(const char *address, struct answer *r, struct err *err)
     int rc = r->code == RC_TOPIC_NOT_EXIST ? ERR_NO_ROUTE : absent ? ERR_NOT_FOUND : ERR_IO;
     if (r->code == RC_NOT_SUPPORTED)
         rc = ERR_UNSUPPORTED;
+    if (r->code == RC_INVALID_PARAMETER)
+        rc = ERR_INVALID;
     err_set(err, rc, "%s answered %d: %.*s", address, r->code, (int)r->remark.len, r->remark.p);
     answer_release(r);
     return rc;

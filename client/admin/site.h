@@ -2,8 +2,8 @@
  * site.h - questions to a broker group or to the nameservers, whichever of their addresses answers.
  *
  * Any response code but 0 is an error with the address and the server's words: ERR_NO_ROUTE for "no such topic",
- * ERR_NOT_FOUND for "no such group", "no such key" and "not online", ERR_UNSUPPORTED for an unknown request, else
- * ERR_IO. After an error there is no answer to release.
+ * ERR_NOT_FOUND for "no such group", "no such key" and "not online", ERR_UNSUPPORTED for an unknown request,
+ * ERR_INVALID for "invalid parameter", else ERR_IO. After an error there is no answer to release.
  */
 #ifndef CLIENT_ADMIN_SITE_H
 #define CLIENT_ADMIN_SITE_H

@@ -184,7 +184,7 @@ def test_dry_run_changes_nothing(root):
         routed(topic, 1)
     other = (leader.number + 1) % 3
     lines = f"""
-        updateTopic -c DefaultCluster -t T -r 1 -o true
+        updateTopic -c DefaultCluster -t T -r 1 -w 1 -o true
         updateTopicPerm -c DefaultCluster -t T -p 4
         deleteTopic -c DefaultCluster -t T
         updateSubGroup -c DefaultCluster -g G -s false

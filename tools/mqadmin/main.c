@@ -28,6 +28,7 @@
     X(backlog_verbs) \
     X(running_verbs) \
     X(offset_verbs) \
+    X(drain_verbs) \
     X(message_verbs) \
     X(print_verbs) \
     X(query_verbs) \

@@ -4,11 +4,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "client/admin/resize.h"
 #include "tools/mqadmin/each.h"
 #include "tools/mqadmin/files.h"
 #include "tools/mqadmin/namesrv.h"
 
 #define QUEUES_DEFAULT    8
+#define GRACE_MAX_S       3600
 #define PERM_INHERIT      1u
 #define PERM_ALL          (PERM_READ | PERM_WRITE | PERM_INHERIT)
 #define UNIT_SYS_FLAG     1
@@ -116,6 +118,59 @@ static void report_config(struct admin *a, const struct topic_config *t)
                 t->sys_flag, t->order ? "true" : "false", admin_has(a, 'a') ? admin_value(a, 'a') : "");
 }
 
+struct resizing {
+    struct resize_order order;
+    bool ordered, retires; /* at some broker */
+};
+
+static int check_broker(struct admin *a, const struct route_broker *b, void *arg, struct err *err)
+{
+    struct resizing *r = arg;
+    struct resize_view view;
+    struct err why;
+    int rc = resize_check(a->asker, b, &r->order, &view, &why);
+    r->ordered |= view.ordered;
+    r->retires |= view.retires;
+    if (rc == ERR_INVALID)
+        return err_set(err, rc, "%s; --force does it anyway", why.text);
+    /* A broker that is down does not keep a new topic from the others. It fails again when it is told. */
+    return rc != 0 && (r->order.broker_count > 0 || r->order.keep_order) ? err_set(err, rc, "%s", why.text)
+                                                                         : 0;
+}
+
+/* Before any broker is changed, all say whether the new numbers would do harm. */
+static int check_queues(struct admin *a, struct resizing *r, struct err *err)
+{
+    int64_t grace_s;
+    int rc = admin_number(a, 'G', RESIZE_GRACE_MS / 1000, 0, GRACE_MAX_S, &grace_s, err);
+    if (rc != 0)
+        return rc;
+    r->order.grace_ms = grace_s * 1000;
+    r->order.keep_order = admin_has(a, 'K');
+    struct route *route;
+    if (a->namesrv.count > 0 && ask_route(a->asker, &a->namesrv, r->order.topic, &route, err) == 0) {
+        r->order.broker_count = route->broker_count;
+        free(route);
+    }
+    rc = each_target(a, check_broker, r, err);
+    if (rc == 0 && r->ordered && r->order.broker_count == 0)
+        return err_set(err, ERR_INVALID,
+                       "keeping the order of keys wants -n, to see which brokers have the topic");
+    return rc;
+}
+
+static void report_resizing(struct admin *a, const struct resizing *r)
+{
+    if (r->ordered)
+        report_note(
+            a,
+            "Keys keep their order if producers choose hash %% queues and know the route within %" PRId64
+            " s; see resizeStatus.\n",
+            r->order.grace_ms / 1000);
+    if (r->retires)
+        report_note(a, "The other read queues go when all groups have consumed them; see resizeStatus.\n");
+}
+
 static int update_topic(struct admin *a, struct err *err)
 {
     struct topic_config t;
@@ -128,11 +183,22 @@ static int update_topic(struct admin *a, struct err *err)
     make_request(&q, admin_value(a, 't'), &t);
     if (admin_has(a, 'a'))
         remoting_put_str(&q, "attributes", str_of(admin_value(a, 'a')));
+    struct resizing r = {.order = {.topic = admin_value(a, 't'),
+                                   .read_queues = t.read_queues,
+                                   .write_queues = t.write_queues}};
+    if (!admin_has(a, 'F')) {
+        rc = check_queues(a, &r, err);
+        if (rc != 0)
+            return rc;
+        resize_put_fields(&q, &r.order);
+    }
     rc = each_target(a, each_tell, &(struct errand){&q, STR(""), "create topic to ", " success."}, err);
     if (rc == 0 && t.order)
         rc = put_order(a, t.write_queues, err);
-    if (rc == 0)
+    if (rc == 0) {
         report_config(a, &t);
+        report_resizing(a, &r);
+    }
     return rc;
 }
 
@@ -149,7 +215,50 @@ static const struct admin_verb update_topic_verb = {
      {'o', "order", OPT_VALUE, "true: an order topic (false)"},
      {'u', "unit", OPT_VALUE, "true: a unit topic (false)"},
      {'s', "hasUnitSub", OPT_VALUE, "true: has unit subscriptions (false)"},
-     {'a', "attributes", OPT_VALUE, "+key=value,-key"}}};
+     {'a', "attributes", OPT_VALUE, "+key=value,-key"},
+     {'K', "keepOrder", OPT_FLAG, "keep the order of keys, though no orderly consumer is there just now"},
+     {'G', "grace", OPT_VALUE, "seconds within which all producers learn a new route (45)"},
+     {'F', "force", OPT_FLAG, "set the numbers at once, even if that hides messages or mixes up keys"}}};
+
+/* ---- resizeStatus ---- */
+
+static int report_resize(struct admin *a, const struct route_broker *b, void *order, struct err *err)
+{
+    struct resize_view view;
+    int rc = resize_check(a->asker, b, order, &view, err);
+    if (rc != 0)
+        return rc;
+    report_text(a, b->name);
+    report_i64(a, view.read_queues > 0 ? view.read_queues : b->read_queues);
+    report_i64(a, view.write_queues > 0 ? view.write_queues : b->write_queues);
+    report_text(a, view.phase);
+    report_text(a, view.waits_for);
+    return 0;
+}
+
+static int resize_status(struct admin *a, struct err *err)
+{
+    static const struct column columns[] = {
+        {"#Broker Name", "brokerName", -16}, {"#Read", "readQueueNums", -6},
+        {"#Write", "writeQueueNums", -6},    {"#Phase", "phase", -10},
+        {"#Waits For", "waitsFor", 0},       {0}};
+    struct resize_order order = {.topic = admin_value(a, 't')};
+    struct route *route;
+    int rc = ask_route(a->asker, &a->namesrv, order.topic, &route, err);
+    if (rc != 0)
+        return rc;
+    report_table(a, NULL, columns);
+    rc = each_group(a, route, report_resize, &order, err);
+    free(route);
+    return rc;
+}
+
+static const struct admin_verb resize_status_verb = {
+    "resizeStatus",
+    "How far a topic is with changing its queues, and for which group it waits",
+    resize_status,
+    VERB_READS | VERB_NAMESRV,
+    {{'t', "topic", OPT_REQUIRED, "topic name"}}};
 
 /* ---- updateTopicList ---- */
 
@@ -251,6 +360,7 @@ static const struct admin_verb delete_topic_verb = {
     {{'t', "topic", OPT_REQUIRED, "topic name"},
      {'c', "clusterName", OPT_REQUIRED, "from all brokers of this cluster"}}};
 
-const struct admin_subject topic_change_verbs = {
-    "Changing topics",
-    {&update_topic_verb, &update_topic_list_verb, &update_topic_perm_verb, &delete_topic_verb}};
+const struct admin_subject topic_change_verbs = {"Changing topics",
+                                                 {&update_topic_verb, &resize_status_verb,
+                                                  &update_topic_list_verb, &update_topic_perm_verb,
+                                                  &delete_topic_verb}};

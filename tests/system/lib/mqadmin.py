@@ -40,13 +40,17 @@ def new_group(root, **settings):
     return brokers.Group(root, 3, port=PORT, peer_port=PEER_PORT, namesrvAddr=NAMESRV, **settings)
 
 
+def await_registered(replicas, leaders):
+    def registered():
+        done = subprocess.run([MQADMIN, "clusterList", "-n", NAMESRV, "--json"], capture_output=True, text=True, timeout=WAIT_S)
+        ids = [r["brokerId"] for r in json.loads(done.stdout)] if done.returncode == 0 else []
+        return len(ids) == replicas and ids.count(0) == leaders
+
+    brokers.until(registered, f"{replicas} replicas registered, {leaders} as leader")
+
+
 def start(root, **settings):
     group = new_group(root, **settings)
     group.start()
-
-    def registered():
-        done = subprocess.run([MQADMIN, "clusterList", "-n", NAMESRV, "--json"], capture_output=True, text=True, timeout=WAIT_S)
-        return done.returncode == 0 and len(json.loads(done.stdout)) == 3 and any(r["brokerId"] == 0 for r in json.loads(done.stdout))
-
-    brokers.until(registered, "three replicas registered, one as leader")
+    await_registered(3, leaders=1)
     return group
