@@ -11,6 +11,8 @@ struct console {
     uint64_t started_wall_ms;
     struct mirror *mirror;
     struct notify *notify;
+    struct audit *audit;
+    struct shelf *shelf;
     struct logins *logins;
     struct server *server;
 };

@@ -7,10 +7,13 @@
 #include "common/clock.h"
 #include "common/daemon.h"
 #include "common/log.h"
+#include "common/mem.h"
 #include "console/console.h"
 #include "console/http/server.h"
 #include "console/mirror/mirror.h"
 #include "console/notify.h"
+#include "console/plans/audit.h"
+#include "console/plans/shelf.h"
 #include "console/routes.h"
 
 #define OWN_MAPPING_BYTES (256 * 1024)
@@ -58,7 +61,9 @@ static int open_parts(struct console *c, struct err *err)
 {
     c->mirror = mirror_new(c->loop, c->settings);
     c->notify = notify_new(c->loop, c->settings, &c->mirror->problems);
-    int rc = logins_open(c->loop, c->settings, &c->logins, err);
+    c->shelf = mem_new(1, sizeof *c->shelf);
+    int rc = audit_open(c->settings->data_dir, (uint64_t)c->settings->audit_max_bytes, &c->audit, err);
+    rc = rc != 0 ? rc : logins_open(c->loop, c->settings, &c->logins, err);
     if (rc != 0)
         return rc;
     struct server_parts parts = {c->loop, c->settings, c->logins, routes_api, routes_probes, c};
@@ -71,6 +76,9 @@ static void close_parts(struct console *c)
     server_close(c->server);
     logins_close(c->logins);
     notify_free(c->notify);
+    audit_close(c->audit);
+    shelf_expire(c->shelf, UINT64_MAX);
+    free(c->shelf);
     mirror_free(c->mirror); /* last: the others may turn the loop */
 }
 

@@ -7,12 +7,14 @@
 #include "console/routes.h"
 
 #include "console/api/about.h"
+#include "console/api/changes.h"
 #include "console/api/cluster.h"
 #include "console/api/groups.h"
 #include "console/api/health.h"
 #include "console/api/members.h"
 #include "console/api/names.h"
 #include "console/api/overview.h"
+#include "console/api/plans.h"
 #include "console/api/readings.h"
 #include "console/api/sample.h"
 #include "console/api/series.h"
@@ -64,6 +66,17 @@ const struct endpoint routes_api[] = {
     /* messages */
 
     /* changes */
+    {"GET", "/actions", ROLE_VIEWER, .on_loop = plans_actions},
+    {"GET", "/plans", ROLE_OPERATOR, .on_loop = plans_list},
+    {"POST", "/plans", ROLE_OPERATOR, .on_loop = plans_read_wish, .on_worker = plans_preview,
+     .after = plans_shelve, .timeout_ms = PLANS_TIMEOUT_MS},
+    {"GET", "/plans/{id}", ROLE_OPERATOR, .on_loop = plans_get},
+    {"POST", "/plans/{id}/apply", ROLE_OPERATOR, .on_loop = plans_take, .on_worker = plans_apply,
+     .after = plans_shelve, .timeout_ms = PLANS_TIMEOUT_MS},
+    {"GET", "/changes", ROLE_VIEWER, .on_loop = changes_list},
+    {"GET", "/changes/{id}", ROLE_OPERATOR, .on_loop = changes_lend_log, .on_worker = changes_read},
+    {"GET", "/definitions", ROLE_VIEWER, .on_worker = changes_definitions},
+    {"GET", "/users", ROLE_ADMIN, .on_worker = changes_users},
 
     {0},
 };

@@ -49,6 +49,11 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("notifyTimeoutMs", notify_timeout_ms, "30000", 100, 3600000, "ms",
                  "a run that takes longer is killed"),
 
+    CONF_INT_ROW("planLifeMs", plan_life_ms, "300000", 1, 3600000, "ms",
+                 "a plan can be applied for so long after its preview"),
+    CONF_SIZE_ROW("auditMaxBytes", audit_max_bytes, "64m", 4096, INT64_MAX,
+                  "the two files of the audit log in dataDir; then the older half goes"),
+
     CONF_STRING_ROW("usersFile", users_file, NULL,
                     "lines of name:role:hash, read again when they change; unset: users in dataDir"),
     CONF_BOOL_ROW("readOnly", read_only, "false",

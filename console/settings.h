@@ -22,6 +22,9 @@ struct settings {
     char *notify_command, *notify_url;
     int64_t notify_gather_ms, notify_repeat_ms, notify_timeout_ms;
 
+    /* changes */
+    int64_t plan_life_ms, audit_max_bytes;
+
     /* who may do what */
     char *users_file, *allowed_hosts, *trusted_proxies, *proxy_user_header;
     int64_t proxy_role; /* enum role */

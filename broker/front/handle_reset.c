@@ -143,7 +143,7 @@ static bool may_reset(const struct request *req, struct str group)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "the name of a group is missing or not allowed");
     else if (topic.len > 0 && !state_topic(f->state, topic))
         reply_code(&req->reply, RC_TOPIC_NOT_EXIST, "topic %.*s does not exist", (int)topic.len, topic.p);
-    else if (!is_known_group(f, known))
+    else if (!is_known_group(f, known) && !remoting_bool_or(req->cmd, "mayBeNew", false))
         reply_code(&req->reply, RC_SUBSCRIPTION_GROUP_NOT_EXIST, "group %.*s does not exist", (int)known.len,
                    known.p);
     else

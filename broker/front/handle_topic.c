@@ -13,6 +13,10 @@
 #define LIST_NODES_MAX 400000u
 #define VERSION_4_9_4  401 /* from here on clients read route answers as standard JSON */
 
+/* Tools read a topic's settings, change one and send all back. Masked by brokerPermission, as in routes, the topic would
+ * stay read-only when the broker takes sends again. */
+#define OWN_PERMISSION 7u
+
 /* ---- create, change, delete ---- */
 
 /* What 17 and 18 say about a topic. */
@@ -195,7 +199,7 @@ static bool write_topic(struct answer *a)
 {
     const struct topic *t = next_topic(a);
     if (t)
-        front_topic_table_row(&a->w, t, (uint32_t)a->f->settings->broker_permission);
+        front_topic_table_row(&a->w, t, OWN_PERMISSION);
     else
         front_topic_table_end(&a->w);
     return t != NULL;
@@ -241,7 +245,7 @@ void handle_topic_get(struct request *req)
     }
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
-    front_topic_config_json(&w, t, (uint32_t)f->settings->broker_permission);
+    front_topic_config_json(&w, t, OWN_PERMISSION);
     reply_body(&req->reply, &body);
 }
 

@@ -290,6 +290,120 @@ paths:
   # ---- messages ----
 
   # ---- changes ----
+  /actions:
+    get:
+      summary: What plans can do, with the least risk of each
+      x-role: viewer
+      responses:
+        "200":
+          description: OK
+          content: { application/json: { schema: { $ref: "#/components/schemas/Actions" } } }
+        default: { $ref: "#/components/responses/Problem" }
+  /plans:
+    get:
+      summary: The user's plans that wait to be applied
+      x-role: operator
+      responses:
+        "200":
+          description: OK
+          content: { application/json: { schema: { $ref: "#/components/schemas/Changes" } } }
+        default: { $ref: "#/components/responses/Problem" }
+    post:
+      summary: Make a plan. Nothing changes
+      x-role: operator
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [action, args]
+              properties:
+                action: { type: string, example: skipBacklog }
+                args: { type: object, description: docs/changes.md names those of each action. }
+      responses:
+        "200":
+          description: OK
+          content: { application/json: { schema: { $ref: "#/components/schemas/Plan" } } }
+        default: { $ref: "#/components/responses/Problem" }
+  /plans/{id}:
+    get:
+      summary: A plan that waits
+      x-role: operator
+      parameters: [{ name: id, in: path, required: true, schema: { type: string } }]
+      responses:
+        "200":
+          description: OK
+          content: { application/json: { schema: { $ref: "#/components/schemas/Plan" } } }
+        default: { $ref: "#/components/responses/Problem" }
+  /plans/{id}/apply:
+    post:
+      summary: Apply one's own plan, once
+      x-role: operator
+      description: |
+        200 says that brokers were told, not that they obeyed: see `result`. After a problem this request has changed
+        nothing: 400 `notConfirmed`, 403 `notYourPlan` or `readOnly`, 404 `noSuchPlan`, 409 `alreadyApplied` or
+        `outdated`, 503 `notRecorded`. The user needs the plan's `role`.
+      parameters: [{ name: id, in: path, required: true, schema: { type: string } }]
+      requestBody:
+        required: true
+        content: { application/json: { schema: { type: object, properties: { confirm: { type: string } } } } }
+      responses:
+        "200":
+          description: OK
+          content: { application/json: { schema: { $ref: "#/components/schemas/Plan" } } }
+        "409":
+          description: With `outdated` comes a new plan.
+          content:
+            application/problem+json:
+              schema:
+                allOf:
+                  - $ref: "#/components/schemas/Error"
+                  - { type: object, properties: { plan: { $ref: "#/components/schemas/Plan" } } }
+        default: { $ref: "#/components/responses/Problem" }
+  /changes:
+    get:
+      summary: The newest 1,000 changes of the audit log, newest first
+      x-role: viewer
+      parameters:
+        - { name: after, in: query, schema: { type: integer } }
+        - { name: limit, in: query, schema: { type: integer } }
+      responses:
+        "200":
+          description: OK
+          content: { application/json: { schema: { $ref: "#/components/schemas/Changes" } } }
+        default: { $ref: "#/components/responses/Problem" }
+  /changes/{id}:
+    get:
+      summary: A change with its arguments and steps
+      x-role: operator
+      parameters: [{ name: id, in: path, required: true, schema: { type: string } }]
+      responses:
+        "200":
+          description: OK
+          content: { application/json: { schema: { $ref: "#/components/schemas/Plan" } } }
+        default: { $ref: "#/components/responses/Problem" }
+  /definitions:
+    get:
+      summary: Topics and groups, as the action importDefinitions takes them
+      x-role: viewer
+      parameters:
+        - { name: cluster, in: query, schema: { type: string } }
+        - { name: topic, in: query, schema: { type: string } }
+      responses:
+        "200":
+          description: OK
+          content: { application/json: { schema: { $ref: "#/components/schemas/Definitions" } } }
+        default: { $ref: "#/components/responses/Problem" }
+  /users:
+    get:
+      summary: The users file, without its hashes
+      x-role: admin
+      responses:
+        "200":
+          description: OK
+          content: { application/json: { schema: { $ref: "#/components/schemas/Users" } } }
+        default: { $ref: "#/components/responses/Problem" }
 
 components:
   securitySchemes:
@@ -878,3 +992,89 @@ components:
     # ---- messages ----
 
     # ---- changes ----
+    Risk: { type: string, enum: [low, medium, high] }
+    Actions:
+      type: object
+      required: [rows]
+      properties:
+        rows:
+          type: array
+          items:
+            type: object
+            required: [name, risk, role]
+            properties: { name: { type: string }, risk: { $ref: "#/components/schemas/Risk" }, role: { type: string } }
+    Changes:
+      type: object
+      required: [rows]
+      properties:
+        rows: { type: array, items: { $ref: "#/components/schemas/Change" } }
+        after: { type: integer }
+        total: { type: integer }
+    Change:
+      type: object
+      required: [id, time, user, action, object, objects, result, error, risk, role, confirm, skipped, repeated,
+                 messages, undoable, undoes, warnings]
+      properties:
+        id: { type: string }
+        time: { type: integer }
+        user: { type: string }
+        action: { type: string }
+        object: { type: string, description: "The first topic, group or broker that it is about." }
+        objects: { type: integer }
+        result: { type: string, enum: [planned, done, unchanged, partial, refused, unknown] }
+        error: { type: string, nullable: true, description: Why a step has failed. }
+        risk: { $ref: "#/components/schemas/Risk" }
+        role: { type: string, enum: [operator, admin] }
+        confirm: { type: string, nullable: true, description: What has to be sent to apply it. }
+        skipped: { type: integer }
+        repeated: { type: integer }
+        messages: { type: integer, description: "That are deleted, sent or copied." }
+        undoable: { type: boolean }
+        undoes: { type: string, nullable: true }
+        warnings: { type: array, items: { type: string, example: clientsOnline } }
+    Plan:
+      allOf:
+        - $ref: "#/components/schemas/Change"
+        - type: object
+          required: [args, steps]
+          properties:
+            args: { type: object }
+            steps: { type: array, items: { $ref: "#/components/schemas/Step" } }
+    Step:
+      type: object
+      required: [kind, broker, topic, group, queueId, before, after, skipped, repeated, messages, result]
+      properties:
+        kind: { type: string, example: offset }
+        broker: { type: string }
+        topic: { type: string }
+        group: { type: string }
+        queueId: { type: integer, nullable: true }
+        before: { description: "A number, a text or settings, by the kind; null: there is none." }
+        after: { description: Likewise. }
+        now: { description: "What was read back, if anything was." }
+        skipped: { type: integer, nullable: true }
+        repeated: { type: integer, nullable: true }
+        messages: { type: integer, nullable: true }
+        result: { type: string, enum: [planned, done, unchanged, refused, unknown, notTried] }
+    Definitions:
+      type: object
+      properties:
+        topics: { type: array, items: { $ref: "#/components/schemas/Definition" } }
+        groups: { type: array, items: { $ref: "#/components/schemas/Definition" } }
+    Definition:
+      type: object
+      required: [name]
+      properties:
+        name: { type: string }
+        settings: { type: object }
+        brokers: { type: array, items: { type: string }, description: "Left out: all." }
+    Users:
+      type: object
+      required: [rows]
+      properties:
+        rows:
+          type: array
+          items:
+            type: object
+            required: [name, role, hasPassword]
+            properties: { name: { type: string }, role: { type: string }, hasPassword: { type: boolean } }

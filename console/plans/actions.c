@@ -7,6 +7,7 @@
 #include "client/admin/plans/offsets.h"
 #include "client/admin/plans/topics.h"
 #include "client/admin/plans/undo.h"
+#include "common/json_put.h"
 
 const struct action actions[] = {
     {"createTopic", RISK_LOW, preview_create_topic},
@@ -38,4 +39,16 @@ const struct action *action_named(struct str name)
         if (str_is(name, a->name))
             return a;
     return NULL;
+}
+
+const char *risk_role(enum risk risk)
+{
+    return risk == RISK_HIGH ? "admin" : "operator";
+}
+
+void risk_put(struct jw *w, enum risk risk)
+{
+    static const char *const names[] = {"low", "medium", "high"};
+    jw_put_cstr(w, "risk", names[risk]);
+    jw_put_cstr(w, "role", risk_role(risk));
 }

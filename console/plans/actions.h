@@ -19,4 +19,7 @@ struct action {
 extern const struct action actions[];               /* ends with an empty row */
 const struct action *action_named(struct str name); /* NULL: there is none */
 
+const char *risk_role(enum risk risk);       /* the least that may apply such a plan */
+void risk_put(struct jw *w, enum risk risk); /* the members "risk" and "role" */
+
 #endif

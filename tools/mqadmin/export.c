@@ -1,4 +1,5 @@
 /* export.c - exportMetadata, exportMetrics: what users have made in a cluster and how much they use it, as files. */
+#include "client/admin/plans/definitions.h"
 #include "common/clock.h"
 #include "common/json_put.h"
 #include "common/mem.h"
@@ -22,22 +23,8 @@ struct metadata {
 
 static bool is_users_topic(const struct admin *a, struct str name, const struct json_doc *system)
 {
-    for (const struct json *t = admin_first(system, "topicList"); t; t = t->next)
-        if (str_eq(json_str(t), name))
-            return false;
-    if (str_starts(name, RETRY_PREFIX) || str_starts(name, DLQ_PREFIX))
-        return admin_has(a, 's');
-    return !str_starts(name, "rmq_sys_");
-}
-
-static bool is_users_group(struct str name)
-{
-    static const char *const builtin[] = {TOOLS_GROUP, "DEFAULT_CONSUMER", "FILTERSRV_CONSUMER",
-                                          "SELF_TEST_C_GROUP"};
-    for (size_t i = 0; i < sizeof builtin / sizeof builtin[0]; i++)
-        if (str_is(name, builtin[i]))
-            return false;
-    return !str_starts(name, "CID_RMQ_SYS_") && !str_starts(name, "CID_ONS");
+    bool is_special = str_starts(name, RETRY_PREFIX) || str_starts(name, DLQ_PREFIX);
+    return definitions_is_users_topic(name, system) && (!is_special || admin_has(a, 's'));
 }
 
 static void add_config(struct configs *c, const struct json *config)
@@ -72,7 +59,7 @@ static int add_metadata(struct admin *a, const struct route_broker *b, void *arg
         if (is_users_topic(a, t->key, system))
             add_config(&m->topics, t);
     for (const struct json *g = admin_first(groups, "subscriptionGroupTable"); g; g = g->next)
-        if (is_users_group(g->key))
+        if (definitions_is_users_group(g->key))
             add_config(&m->groups, g);
     m->topics.answers[m->topics.answer_count++] = topics;
     m->groups.answers[m->groups.answer_count++] = groups;

@@ -11,7 +11,7 @@
 
 #define LIST_MAX_BYTES (15u << 20) /* it is sent in one frame */
 
-static int parse_file(const char *path, struct json_doc **out, struct err *err)
+int files_parse(const char *path, struct json_doc **out, struct err *err)
 {
     FILE *f = fopen(path, "rb");
     if (!f)
@@ -30,7 +30,7 @@ static int parse_file(const char *path, struct json_doc **out, struct err *err)
 int files_read_list(const struct admin *a, const char *key, struct jw *to, struct err *err)
 {
     struct json_doc *doc = NULL;
-    int rc = parse_file(admin_value(a, 'f'), &doc, err);
+    int rc = files_parse(admin_value(a, 'f'), &doc, err);
     if (rc == 0 && json_root(doc)->type != JSON_ARRAY)
         rc = err_set(err, ERR_INVALID, "a JSON array is wanted");
     if (rc == 0) {

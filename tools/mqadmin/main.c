@@ -38,6 +38,7 @@
     X(dlq_verbs) \
     X(probe_verbs) \
     X(export_verbs) \
+    X(definitions_verbs) \
     X(raft_verbs) \
     X(ha_verbs) \
     X(members_verbs) \

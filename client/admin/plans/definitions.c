@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "client/admin/absent.h"
 #include "client/admin/plans/groups.h"
 #include "client/admin/plans/named.h"
 #include "client/admin/plans/topics.h"
@@ -94,6 +95,8 @@ static int need_brokers(const struct plan *p, struct err *err)
 
 static int gather(struct plan *p, struct err *err)
 {
+    if (json_get_str(p->args, "topic").len > 0)
+        return named_add_existing(p, &topic_kind, err);
     int rc = need_brokers(p, err);
     for (uint32_t i = 0; i < p->cluster->broker_count && rc == 0; i++) {
         const struct route_broker *b = &p->cluster->brokers[i];
@@ -133,12 +136,8 @@ static void write_entry(struct jw *w, const struct step *same, uint32_t count, b
     jw_end_object(w);
 }
 
-int definitions_export(const struct plan_means *means, struct str args, struct jw *w, struct err *err)
+static void write_sections(struct jw *w, struct plan *p)
 {
-    struct plan *p;
-    int rc = plan_make(means, gather, args, &p, err);
-    if (rc != 0)
-        return rc;
     if (p->count > 0)
         qsort(p->steps, p->count, sizeof *p->steps, compare_steps);
     uint32_t brokers = count_brokers(p);
@@ -155,8 +154,25 @@ int definitions_export(const struct plan_means *means, struct str args, struct j
         jw_end_array(w);
     }
     jw_end_object(w);
+}
+
+int definitions_export(const struct plan_means *means, const char *cluster, const char *topic, struct jw *w,
+                       struct err *err)
+{
+    struct bld text = bld_of(PLAN_TEXT_MAX_BYTES);
+    struct jw args = jw_of(&text);
+    jw_object(&args);
+    jw_put_cstr(&args, "cluster", cluster ? cluster : "");
+    jw_put_cstr(&args, "topic", topic ? topic : "");
+    jw_end_object(&args);
+    struct plan *p = NULL;
+    int rc = absent_check(means->site.asker, means->site.namesrv, cluster, topic, err);
+    rc = rc != 0 ? rc : plan_make(means, gather, value_text(&text), &p, err);
+    if (rc == 0)
+        write_sections(w, p);
     plan_free(p);
-    return 0;
+    bld_drop(&text);
+    return rc;
 }
 
 /* ---- import ---- */

@@ -10,8 +10,8 @@
 
 #include "client/admin/plans/plan.h"
 
-/* `args` is an object with [cluster] and [broker]. */
-int definitions_export(const struct plan_means *means, struct str args, struct jw *w,
+/* `cluster` and `topic` narrow it down, or are NULL. */
+int definitions_export(const struct plan_means *means, const char *cluster, const char *topic, struct jw *w,
                        struct err *err) MUSTCHECK;
 /* definitions [cluster] [broker]. It makes and changes; what the definitions do not name stays. */
 plan_preview preview_import_definitions;

@@ -79,6 +79,8 @@ static int read_offsets(struct plan *p, struct step *run, uint32_t count, struct
         take_row(&run[i], row, &run[i].now);
     json_free(doc);
     bld_drop(&body);
+    if (rc == ERR_NOT_FOUND)
+        plan_warn(p, "newGroup");
     if (rc != ERR_UNSUPPORTED)
         return rc == ERR_NOT_FOUND ? 0 : rc; /* a group that is not there has no offsets */
     rc = 0;
@@ -110,6 +112,7 @@ static int write_offsets(struct plan *p, struct step *run, uint32_t count, struc
 {
     struct remoting_out q;
     begin_request(&q, str_of(run->group), str_of(run->topic), false);
+    remoting_put_bool(&q, "mayBeNew", true); /* the preview has looked for mistyped names */
     struct bld body = bld_of(PLAN_TEXT_MAX_BYTES);
     struct answer answer;
     int rc = plan_tell(p, run->broker, &q, list_offsets(&body, run, count, true), &answer, err);
@@ -341,7 +344,10 @@ int preview_set_offsets(struct plan *p, struct err *err)
             rc = err_set(
                 err, ERR_INVALID,
                 "offsets: brokers of the topic are wanted, each once: broker-a:0=17,1=4;broker-b:0=9");
-    return rc != 0 ? rc : plan_read(p, 0, err);
+    rc = rc != 0 ? rc : plan_read(p, 0, err);
+    if (rc == 0 && plan_warns(p, "newGroup"))
+        rc = err_set(err, ERR_NOT_FOUND, "group %s does not exist", p->steps->group);
+    return rc;
 }
 
 int offsets_plan_removal(struct plan *p, struct str group, struct err *err)

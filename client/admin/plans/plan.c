@@ -80,6 +80,27 @@ static void weigh_all(struct plan *p)
             p->steps[i].kind->weigh(p, &p->steps[i]);
 }
 
+static void add_to(int64_t *sum, int64_t count)
+{
+    if (count > 0)
+        *sum = count > INT64_MAX - *sum ? INT64_MAX : *sum + count;
+}
+
+struct plan_sums plan_sums(const struct plan *p)
+{
+    struct plan_sums sums = {0};
+    for (uint32_t i = 0; i < p->count; i++) {
+        const struct step *s = &p->steps[i];
+        if (s->result == STEP_REFUSED || s->result == STEP_NOT_TRIED)
+            continue;
+        add_to(&sums.skipped, s->skipped);
+        add_to(&sums.repeated, s->repeated);
+        add_to(&sums.messages, s->messages);
+        sums.uncounted += s->skipped < 0;
+    }
+    return sums;
+}
+
 /* ---- runs ---- */
 
 static bool same_place(const struct step *a, const struct step *b)
@@ -153,6 +174,22 @@ void plan_free(struct plan *p)
     free(p->cluster);
     json_free(p->doc);
     free(p);
+}
+
+size_t plan_shrink(struct plan *p)
+{
+    free(p->cluster);
+    json_free(p->doc);
+    p->cluster = NULL;
+    p->doc = NULL;
+    p->args = NULL;
+    size_t bytes = p->cap * sizeof *p->steps;
+    for (uint32_t i = 0; i < p->count; i++) {
+        const struct step *s = &p->steps[i];
+        bytes += strlen(s->broker) + strlen(s->topic) + strlen(s->group) + str_of(s->before).len +
+                 str_of(s->after).len;
+    }
+    return bytes;
 }
 
 static bool step_holds(const struct step *shown, struct step *fresh)

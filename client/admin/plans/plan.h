@@ -85,6 +85,15 @@ void plan_free(struct plan *p); /* NULL is allowed */
 bool plan_holds(const struct plan *shown, struct plan *fresh);
 /* Write until a step fails, whose error is returned, and read back. Then every step has its result. */
 int plan_apply(struct plan *p, struct err *err) MUSTCHECK;
+/* Free all that plan_holds does not need of `shown`, and return about how many bytes are left. */
+size_t plan_shrink(struct plan *p);
+
+/* Of the steps that have, or may have, an effect. */
+struct plan_sums {
+    int64_t skipped, repeated, messages;
+    int64_t uncounted; /* steps whose numbers are unknown */
+};
+struct plan_sums plan_sums(const struct plan *p);
 bool plan_warns(const struct plan *p, const char *code);
 /* "planned", "done", "unchanged", "refused", "unknown", "notTried" */
 const char *step_result_name(enum step_result result);

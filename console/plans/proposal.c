@@ -1,0 +1,182 @@
+/* proposal.c - see proposal.h. */
+#include "console/plans/proposal.h"
+
+#include <stdio.h>
+
+#include "client/admin/absent.h"
+#include "client/admin/plans/undo.h"
+#include "common/clock.h"
+#include "common/json_put.h"
+#include "common/mem.h"
+#include "common/rng.h"
+
+static struct str text_of(const struct buf *b)
+{
+    return (struct str){(const char *)b->data, b->len};
+}
+
+/* ---- how dangerous ---- */
+
+/* A group's offsets and its retry topic count as the group. */
+static const char *object_of(const struct step *s)
+{
+    return s->group[0] ? s->group : s->topic[0] ? s->topic : s->broker;
+}
+
+static int compare_objects(const void *x, const void *y)
+{
+    const struct step *a = *(const struct step *const *)x, *b = *(const struct step *const *)y;
+    int order = strcmp(a->group, b->group);
+    return order != 0 ? order : strcmp(object_of(a), object_of(b));
+}
+
+static void count_objects(struct proposal *p)
+{
+    uint32_t count = p->plan->count;
+    const struct step **sorted = mem_new(count, sizeof sorted[0]);
+    for (uint32_t i = 0; i < count; i++)
+        sorted[i] = &p->plan->steps[i];
+    qsort(sorted, count, sizeof sorted[0], compare_objects);
+    for (uint32_t i = 0; i < count; i++)
+        p->objects += i == 0 || compare_objects(&sorted[i - 1], &sorted[i]) != 0;
+    snprintf(p->object, sizeof p->object, "%s", count > 0 ? object_of(sorted[0]) : "");
+    free(sorted);
+}
+
+static bool deletes(const struct plan *plan)
+{
+    for (uint32_t i = 0; i < plan->count; i++)
+        if (plan->steps[i].kind->is_object && !plan->steps[i].after)
+            return true;
+    return false;
+}
+
+/* By what the plan does, not by its name: an undo can delete a topic, and a reset can skip a million messages. */
+static void assess(struct proposal *p)
+{
+    count_objects(p);
+    bool is_grave = p->objects > 1 || deletes(p->plan) || plan_sums(p->plan).skipped > PROPOSAL_SKIPS_AT_EASE;
+    p->risk = is_grave ? RISK_HIGH : p->wish.action->risk;
+    if (p->objects > 1)
+        snprintf(p->confirm, sizeof p->confirm, "%u", p->objects);
+    else if (p->risk == RISK_HIGH)
+        memcpy(p->confirm, p->object, sizeof p->confirm);
+}
+
+/* ---- making ---- */
+
+/* A broker group that is wholly down is in no route, so the plan looks complete without it. */
+static void warn_of_absent(struct site site, struct plan *plan)
+{
+    char topic[PLAN_NAME_MAX + 1];
+    str_copy(json_get_str(plan->args, "topic"), topic, sizeof topic);
+    struct err which;
+    if (!json_get(plan->args, "broker") &&
+        absent_check(site.asker, site.namesrv, NULL, topic[0] ? topic : NULL, &which) != 0)
+        plan_warn(plan, "groupDown");
+}
+
+int proposal_make(struct site site, const struct wish *wish, struct proposal **out, struct err *err)
+{
+    struct plan *plan;
+    *out = NULL;
+    int rc = plan_make(&(struct plan_means){site, PROPOSAL_STEPS_MAX}, wish->action->preview,
+                       text_of(wish->input), &plan, err);
+    if (rc != 0)
+        return rc;
+    struct proposal *p = *out = mem_new(1, sizeof *p);
+    *p = (struct proposal){.wish = *wish, .plan = plan, .wall_ms = clock_wall_ms()};
+    buf_ref(wish->args);
+    buf_ref(wish->input);
+    snprintf(p->id, sizeof p->id, "%016llx", (unsigned long long)rng_entropy());
+    warn_of_absent(site, plan);
+    assess(p);
+    return 0;
+}
+
+void proposal_free(struct proposal *p)
+{
+    if (!p)
+        return;
+    buf_unref(p->wish.args);
+    buf_unref(p->wish.input);
+    plan_free(p->plan);
+    free(p);
+}
+
+size_t proposal_shrink(struct proposal *p)
+{
+    return sizeof *p + p->wish.args->cap + (p->wish.undoes[0] ? p->wish.input->cap : 0) +
+           plan_shrink(p->plan);
+}
+
+/* ---- writing ---- */
+
+static bool has_result(const struct plan *plan, enum step_result result)
+{
+    for (uint32_t i = 0; i < plan->count; i++)
+        if (plan->steps[i].result == result)
+            return true;
+    return false;
+}
+
+const char *proposal_result(const struct proposal *p)
+{
+    if (p->stage == PROPOSAL_SHOWN)
+        return "planned";
+    if (p->stage == PROPOSAL_BEGUN || has_result(p->plan, STEP_UNKNOWN))
+        return "unknown";
+    if (has_result(p->plan, STEP_REFUSED) || has_result(p->plan, STEP_NOT_TRIED))
+        return has_result(p->plan, STEP_DONE) ? "partial" : "refused";
+    return has_result(p->plan, STEP_DONE) ? "done" : "unchanged";
+}
+
+static void put_if_any(struct jw *w, const char *key, const char *text)
+{
+    if (text[0])
+        jw_put_cstr(w, key, text);
+    else
+        value_put(w, key, NULL);
+}
+
+static void put_summary(struct jw *w, const struct proposal *p)
+{
+    struct plan_sums sums = plan_sums(p->plan);
+    jw_put_cstr(w, "id", p->id);
+    jw_put_u64(w, "time", p->wall_ms);
+    jw_put_cstr(w, "user", p->wish.user);
+    jw_put_cstr(w, "action", p->wish.action->name);
+    jw_put_cstr(w, "object", p->object);
+    jw_put_i64(w, "objects", p->objects);
+    jw_put_cstr(w, "result", proposal_result(p));
+    put_if_any(w, "error", p->failure.code != 0 ? p->failure.text : "");
+    risk_put(w, p->risk);
+    put_if_any(w, "confirm", p->confirm);
+    jw_put_i64(w, "skipped", sums.skipped);
+    jw_put_i64(w, "repeated", sums.repeated);
+    jw_put_i64(w, "messages", sums.messages);
+    jw_put_bool(w, "undoable", undo_is_possible(p->plan));
+    put_if_any(w, "undoes", p->wish.undoes);
+    jw_key(w, "warnings");
+    jw_array(w);
+    for (uint32_t i = 0; i < p->plan->warning_count; i++)
+        jw_cstr(w, p->plan->warnings[i]);
+    jw_end_array(w);
+}
+
+void proposal_write_summary(struct jw *w, const struct proposal *p)
+{
+    jw_object(w);
+    put_summary(w, p);
+    jw_end_object(w);
+}
+
+void proposal_write(struct jw *w, const struct proposal *p)
+{
+    jw_object(w);
+    put_summary(w, p);
+    jw_key(w, "args");
+    jw_raw(w, text_of(p->wish.args));
+    undo_put_steps(w, p->plan);
+    jw_end_object(w);
+}
