@@ -7,8 +7,8 @@ import {h} from './view.js';
 import {hasWord, t} from './words.js';
 
 const TONES = {done: 'good', unchanged: 'plain', notTried: 'plain', refused: 'bad', unknown: 'warn', partial: 'warn'};
-const REMARKS = ['clientsOnline', 'differsNow', 'keepsOrder', 'retires', 'queueByQueue'];   // no danger in these
-const AFTERWARDS = ['differsNow', 'notReadBack', 'nameserverNotTold', 'keepsOrder', 'retires'];
+const REMARKS = ['newGroup', 'clientsOnline', 'differsNow', 'keepsOrder', 'retires', 'queueByQueue'];   // no danger in these
+const AFTERWARDS = ['groupDown', 'notRecorded', 'differsNow', 'notReadBack', 'nameserverNotTold', 'keepsOrder', 'retires'];
 const NAMES = ['topic', 'group', 'broker'];
 
 // A step is still "planned" in the log when the console has ended while applying it.

@@ -1,0 +1,180 @@
+// The broker groups: who leads, whether all follow, what a failure would cost; their members, settings and nameservers.
+
+import {raftDrawing, roleOf, toneOf} from '../cluster/raft.js';
+import {causeOf, gapOf, idOf, termsDrawing} from '../cluster/terms.js';
+import {go, path, query, setQuery, withQuery} from '../parts/address.js';
+import {bytes, count, duration, exactTime, rate} from '../parts/format.js';
+import {age, badge, button, card, empty, filter, heading, menu, moment, name, notice, ready, tabs, tag} from '../parts/kit.js';
+import {openPlan} from '../parts/plan.js';
+import {live, once} from '../parts/screen.js';
+import {needs} from '../parts/session.js';
+import {command} from '../parts/table-text.js';
+import {table} from '../parts/table.js';
+import {h} from '../parts/view.js';
+import {t} from '../parts/words.js';
+
+const TABS = {replication, failovers, members, nameservers, configuration};
+const TONES = {fine: 'good', degraded: 'warn', noSpare: 'warn', noLeader: 'bad', down: 'bad'};
+const DRAWN_MAX = 8;    // groups; a click in the table brings any other to the top
+
+const column = (field, more) => ({field, title: t(`cluster.${field}`), ...more});
+const named = field => column(field, {cell: row => row[field] && name(row[field])});
+const allReplicas = brokers => brokers.flatMap(group => group.replicas.map(replica => ({...replica, name: group.name})));
+const noBrokers = () => card({}, empty(t('cluster.none'), t('cluster.noneHint'), {icon: 'cluster'}));
+
+export default function clusterPage() {
+    const tab = ([id, draw]) => ({id, title: t(`tab.${id}`), draw: () => ready(live('/cluster'), draw)});
+    return [heading({title: t('nav.cluster')}), tabs(Object.entries(TABS).map(tab))];
+}
+
+// ---- replication ----
+
+function replication({brokers}) {
+    if (brokers.length === 0)
+        return noBrokers();
+    const terms = Map.groupBy(live('/cluster/failovers').data?.rows ?? [], term => term.broker);
+    const rank = group => group.name === query('broker') ? 0 : group.state === 'fine' ? 2 : 1;
+    const drawn = brokers.toSorted((a, b) => rank(a) - rank(b)).slice(0, DRAWN_MAX);
+    return [groupsTable(brokers), drawn.map(group => groupCard(group, terms.get(group.name)))];
+}
+
+const groupsTable = brokers => table({
+    id: 'brokers', title: t('cluster.groups'), rows: brokers, key: group => group.name, command: command`clusterList`,
+    open: group => setQuery({broker: group.name}),
+    columns: [
+        named('name'),
+        column('state', {cell: ({state}) => badge(TONES[state], t(`health.${state}`))}),
+        column('leader'),
+        column('term', {number: true}),
+        column('inStep', {number: true, cell: ({inStep, voters}) => `${inStep} / ${voters}`}),
+        column('entriesRate', {number: rate}),
+        column('fsyncP99Millis', {number: duration}),
+        column('diskFreeBytes', {number: bytes}),
+        column('fullInMillis', {number: duration, hint: t('cluster.fullInHint')}),
+        column('clients', {number: true}),
+    ],
+});
+
+function meaning({state, spare, voters, inStep, raft}) {
+    if (state === 'down' || state === 'noLeader')
+        return badge('bad', t(`cost.${state}`, {majority: Math.floor(voters / 2) + 1, voters}));
+    if (!raft)
+        return null;
+    return spare > 0 ? badge(inStep < voters ? 'warn' : 'good', t('cost.spare', {spare})) : badge('warn', t('cost.noSpare'));
+}
+
+const canLead = ({up, role, joined}) => up && role === 'follower' && joined !== false;
+
+function handOver(group, to) {
+    const possible = group.leader && (to ? canLead(to) : group.replicas.some(canLead));
+    return {
+        text: t(to ? 'cluster.makeLeader' : 'action.handOver'),
+        run: () => openPlan('handOver', {broker: group.name, to: to?.id}),
+        refused: !group.raft ? t('why.notSupported') : needs('operator') ?? (!possible && t('cluster.noSuccessor')),
+    };
+}
+
+function groupActions(group) {
+    const {text, run, refused} = handOver(group);
+    const writing = group.writable === false ? 'resumeWriting' : 'stopWriting';
+    return [
+        button(text, run, {refused}),
+        button(t(`action.${writing}`), () => openPlan(writing, {broker: group.name}), {refused: needs('operator')}),
+    ];
+}
+
+const replicaMenu = (group, replica) => menu(null, [handOver(group, replica), {
+    text: t('tab.configuration'),
+    run: () => go(withQuery('/cluster', {tab: 'configuration', replica: replica.address})),
+    refused: !replica.up && t('why.unreachable'),
+}], {kind: 'quiet small'});
+
+function groupCard(group, terms) {
+    const {term, leader, leadsSince, replicas} = group;
+    const beside = [
+        meaning(group),
+        group.writable === false && tag(t('cluster.notWritable')),
+        leader && leadsSince && h('span.muted', t('cluster.leads', {term, leader, time: duration(Date.now() - leadsSince)})),
+        age(Math.max(...replicas.map(replica => replica.answeredAt))),
+    ];
+    return card({key: `group ${group.name}`, title: group.name, beside, actions: groupActions(group), flush: true},
+        replicas.filter(replica => replica.damaged).map(({id, damaged}) => notice('bad', `${id}: ${damaged}`)),
+        group.raft ? raftDrawing(group, replica => replicaMenu(group, replica))
+            : notice('plain', t(group.state === 'down' ? 'why.unreachable' : 'cluster.noRaft')),
+        terms && termsDrawing(group, terms));
+}
+
+// ---- the other tabs ----
+
+function failovers() {
+    const ofTerm = (field, more) => ({field, title: t(`terms.${field}`), ...more});
+    return ready(live('/cluster/failovers'), ({rows}) => table({
+        id: 'failovers', title: t('terms.title'), rows: rows.filter(term => term.previous), key: idOf,
+        command: command`raftStatus -H`,
+        href: term => withQuery('/cluster', {broker: term.broker, term: idOf(term)}),
+        empty: empty(t('terms.none'), needs('viewer', 'failoverHistory'), {icon: 'cluster'}),
+        columns: [
+            ofTerm('electedAt', {cell: term => h('time', exactTime(term.electedAt)), text: term => exactTime(term.electedAt)}),
+            {field: 'broker', title: t('cluster.name'), cell: term => name(term.broker)},
+            ofTerm('term', {number: true}),
+            ofTerm('leader', {value: term => `${term.previous} → ${term.leader}`}),
+            ofTerm('cause', {value: causeOf}),
+            ofTerm('gapMillis', {number: true, cell: gapOf}),
+            ofTerm('parked', {number: true}),
+            ofTerm('refused', {number: true}),
+        ],
+    }));
+}
+
+function members({brokers}) {
+    const index = field => ({field, title: t(`raft.${field}`), number: count});
+    return table({
+        id: 'members', title: t('tab.members'), rows: allReplicas(brokers), key: row => `${row.name} ${row.id}`,
+        command: command`raftStatus -D`, footer: t('cluster.membersHint'),
+        columns: [
+            named('name'), column('id'),
+            column('role', {value: roleOf, cell: row => badge(toneOf(row), roleOf(row))}),
+            named('address'),
+            column('version', {minor: true}),
+            column('startedAt', {minor: true, cell: row => row.startedAt && moment(row.startedAt)}),
+            ...['ledgerBeginIndex', 'appliedIndex', 'committedIndex', 'ledgerEndIndex'].map(index),
+            column('logBytes', {number: bytes}),
+            column('diskFreeBytes', {number: bytes}),
+        ],
+    });
+}
+
+function nameservers(cluster) {
+    const state = ({up}) => t(up ? 'health.fine' : 'replica.down');
+    return table({
+        id: 'nameservers', title: t('tab.nameservers'), rows: cluster.nameservers, key: row => row.address,
+        columns: [
+            named('address'),
+            column('state', {value: state, cell: row => badge(row.up ? 'good' : 'bad', state(row))}),
+            column('answeredAt', {cell: row => moment(row.answeredAt)}),
+            {field: 'brokers', title: t('cluster.groups'), number: true},
+        ],
+    });
+}
+
+function configuration({brokers}) {
+    const replicas = allReplicas(brokers).filter(replica => replica.up);
+    const chosen = replicas.find(({address}) => address === query('replica')) ?? replicas[0];
+    if (!chosen)
+        return noBrokers();
+    const picker = h('select', {'aria-label': t('cluster.id'), onchange: event => setQuery({replica: event.target.value})},
+        replicas.map(replica => h('option', {key: replica.address, value: replica.address, selected: replica === chosen},
+            `${replica.name} · ${replica.id}`)));
+    const matches = row => `${row.name} ${row.value}`.toLowerCase().includes(query('q').toLowerCase());
+    return [
+        h('.row', picker, filter(t('keys.filter'))),
+        ready(once(path`/cluster/${chosen.name}/settings?address=${chosen.address}`), ({rows}) => table({
+            id: 'configuration', title: chosen.address, rows: rows.filter(matches), key: row => row.name, sort: 'name',
+            command: command`getBrokerConfig -b ${chosen.address}`,
+            columns: [
+                {field: 'name', title: t('column.setting'), grow: true},
+                {field: 'value', title: t('column.value'), cell: row => h('code', row.value)},
+            ],
+        })),
+    ];
+}
