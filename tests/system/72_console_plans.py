@@ -148,10 +148,10 @@ def check_definitions(api, root):
     exported = api.get("/definitions")
     assert exported["topics"][0]["settings"].items() >= strict.items() and "another" not in json.dumps(exported)
     assert plan(api, "importDefinitions", definitions=exported)["steps"] == []
-    shown = plan(api, "changeTopic", topic="A", settings={"attributes": {"owner": "me"}})
+    shown = plan(api, "changeTopic", topic="A", settings={"attributes": {"message.type": "NORMAL"}})
     closed = do(api, "changeTopic", topic="A", settings={"perm": 4})
     (now,), = steps(apply(api, apply(api, shown, 409)["plan"]), "now")
-    assert (now["perm"], now["attributes"]) == (4, {"owner": "me"})
+    assert (now["perm"], now["attributes"]) == (4, {"message.type": "NORMAL"})
     assert "changedSince" in undo(api, closed)["warnings"]
     undo(api, do(api, "deleteTopics", topics=["A", "B"]))
     assert api.get("/definitions") == exported
@@ -178,7 +178,7 @@ def check_groups(api, reader):
 def check_brokers(api, group, reader):
     done = do(api, "stopWriting", broker="broker-s")
     assert done["warnings"] == ["lastWritable"] and fails(reader.client.put, "T", b"x")
-    do(api, "changeTopic", topic="T", settings={"attributes": {"owner": "me"}})  # and T must stay writable
+    do(api, "changeTopic", topic="T", settings={"attributes": {"message.type": "NORMAL"}})  # and T must stay writable
     undo(api, done)
     reader.client.put("T", b"x")
     plan(api, "handOver", 400, broker="broker-s", to="n9")
