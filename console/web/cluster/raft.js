@@ -1,5 +1,5 @@
-// The log of a broker group, with a lane for each replica. The leader's last entry is at the right edge, and each line of
-// the grid is ten times further from it: 3 entries behind is as visible as 3,000,000.
+// The log of a broker group, with a lane for each replica. The leader's last entry is at the right edge, and each
+// line of the grid is ten times further from it: 3 entries behind is as visible as 3,000,000.
 
 import {ago, compact, count, duration, rate} from '../parts/format.js';
 import {icon} from '../parts/icons.js';
@@ -35,7 +35,7 @@ function scaleOf(group) {
     };
 }
 
-const upright = (kind, share, y1, y2) => svg(`line.${kind}`, {x1: percentOf(share), x2: percentOf(share), y1, y2});
+export const gridLine = (share, y1, y2) => svg('line.grid', {x1: percentOf(share), x2: percentOf(share), y1, y2});
 
 function log(replica, group, scale) {
     const last = lastEntryFor(replica, group);
@@ -48,11 +48,12 @@ function log(replica, group, scale) {
     const stages = (replica.up ? STAGES : ['persistedIndex']).filter(stage => replica[stage] !== null);
     const said = stage => `${t(`raft.${stage}`)}: ${count(replica[stage])}`;
     return svg('svg.lane-drawing', {height: LANE_PX, role: 'img', 'aria-label': stages.map(said).join(', ')},
-        scale.lines.map(distance => upright('grid', scale.place(distance), 0, LANE_PX)),
+        scale.lines.map(distance => gridLine(scale.place(distance), 0, LANE_PX)),
         bar('lacking', 1, t('raft.lacking')),
         stages.map(stage => bar(stage, place(replica[stage]), said(stage))),
         replica.up && replica.checkpointedIndex > 0
-            && svg('circle.checkpointedIndex', {cx: percentOf(place(replica.checkpointedIndex)), cy: top + BAR_PX + 6, r: 2.5},
+            && svg('circle.checkpointedIndex',
+                {cx: percentOf(place(replica.checkpointedIndex)), cy: top + BAR_PX + 6, r: 2.5},
                 svg('title', said('checkpointedIndex'))));
 }
 
@@ -62,7 +63,8 @@ function standing(replica, group) {
     if (!up)
         return [distance, answeredAt ? t('raft.lastSeen', {ago: ago(answeredAt)}) : t('raft.hearsay')];
     if (role === 'leader')
-        return [t('raft.rate', {rate: rate(group.entriesRate)}), t('raft.fsync', {time: duration(replica.fsyncP99Millis)})];
+        return [t('raft.rate', {rate: rate(group.entriesRate)}),
+            t('raft.fsync', {time: duration(replica.fsyncP99Millis)})];
     if (catchesUpInMillis && !inStep)
         return [distance, t('raft.catchesUp', {time: duration(catchesUpInMillis)})];
     if (joined === false)
@@ -70,13 +72,15 @@ function standing(replica, group) {
     return [distance, silentMillis !== null && t('raft.ack', {time: duration(Math.max(1, silentMillis))})];
 }
 
-export const toneOf = ({up, inStep, damaged, role}) => !up || damaged ? 'bad' : inStep || role === 'leader' ? 'good' : 'warn';
+export const toneOf = ({up, inStep, damaged, role}) =>
+    !up || damaged ? 'bad' : inStep || role === 'leader' ? 'good' : 'warn';
 export const roleOf = ({up, role}) => t(`replica.${up ? role : 'down'}`);
 
 function lane(replica, group, scale, actionsOf) {
     const tone = toneOf(replica);
     const [gist, detail] = standing(replica, group);
-    return h('.lane', {key: replica.id, class: tone, 'data-replica': replica.id, 'data-role': replica.up ? replica.role : 'down'},
+    return h('.lane',
+        {key: replica.id, class: tone, 'data-replica': replica.id, 'data-role': replica.up ? replica.role : 'down'},
         h('.lane-name', h('span.node', replica.id),
             h('div', h('strong.inline', roleOf(replica), tone !== 'good' && icon(tone)),
                 h('small.name', {title: replica.address}, replica.address))),
@@ -85,13 +89,15 @@ function lane(replica, group, scale, actionsOf) {
 }
 
 export const axis = (labels, caption) => h('.lane.axis', h('.lane-name'),
-    svg('svg.lane-drawing', {height: 22}, labels.map(([share, text]) => svg('text', {x: percentOf(share), y: 15}, text))),
+    svg('svg.lane-drawing', {height: 22},
+        labels.map(([share, text]) => svg('text', {x: percentOf(share), y: 15}, text))),
     h('small.lane-state', caption));
 
-const legend = () => h('.raft-legend', [...STAGES.toReversed(), 'lacking', 'checkpointedIndex'].map(kind => h('span.legend',
-    svg('svg', {width: 14, height: 10}, kind === 'checkpointedIndex' ? svg(`circle.${kind}`, {cx: 9, cy: 5, r: 2.5})
-        : svg(`rect.${kind}`, {x: .5, y: .5, width: 13, height: 9, rx: 2})),
-    t(`raft.${kind}`))));
+const sample = kind => svg('svg', {width: 14, height: 10}, kind === 'checkpointedIndex'
+    ? svg(`circle.${kind}`, {cx: 9, cy: 5, r: 2.5}) : svg(`rect.${kind}`, {x: .5, y: .5, width: 13, height: 9, rx: 2}));
+
+const legend = () => h('.raft-legend', [...STAGES.toReversed(), 'lacking', 'checkpointedIndex']
+    .map(kind => h('span.legend', sample(kind), t(`raft.${kind}`))));
 
 /** `actionsOf(replica)` stands at the end of its lane. */
 export function raftDrawing(group, actionsOf) {

@@ -6,7 +6,7 @@ import {DAY, HOUR, MINUTE, SECOND, clock, count, duration, exactTime, time} from
 import {choice} from '../parts/kit.js';
 import {h, svg} from '../parts/view.js';
 import {hasWord, t} from '../parts/words.js';
-import {axis, percentOf} from './raft.js';
+import {axis, gridLine, percentOf} from './raft.js';
 
 const SPANS = new Map([['10m', 10 * MINUTE], ['1h', HOUR], ['1d', DAY]]);
 const TICKS = [5 * SECOND, 15 * SECOND, MINUTE, 3 * MINUTE, 15 * MINUTE, HOUR, 6 * HOUR, DAY, 7 * DAY, 30 * DAY];
@@ -67,15 +67,16 @@ function details(term) {
         ['leader', term.previous ? `${term.previous} → ${term.leader}` : term.leader],
         ['electedAt', exactTime(term.electedAt)],
         ['cause', term.previous ? causeOf(term) : t('terms.first')],
-        ...term.previous ? [['gapMillis', gapOf(term)], ['parked', count(term.parked)], ['refused', count(term.refused)]] : [],
+        ...term.previous
+            ? [['gapMillis', gapOf(term)], ['parked', count(term.parked)], ['refused', count(term.refused)]] : [],
     ];
     return h('dl.term-facts', facts.map(([name, value]) => h('div', h('dt', t(`terms.${name}`)), h('dd', value))));
 }
 
 /** `terms` are those of this group, newest first. */
 export function termsDrawing(group, terms) {
-    const ids = [...new Set([...group.replicas.map(({id}) => id), ...terms.flatMap(term => [term.leader, term.previous])])]
-        .filter(Boolean);
+    const leaders = terms.flatMap(term => [term.leader, term.previous ?? term.leader]);
+    const ids = [...new Set([...group.replicas.map(({id}) => id), ...leaders])];
     const layout = {...scaleOf(terms), middleOf: id => TOP_PX + (ids.indexOf(id) + .5) * BAND_PX};
     const chosen = terms.find(term => idOf(term) === query('term')) ?? terms[0];
     const withLabel = labelled(terms, chosen, layout.place);
@@ -87,8 +88,9 @@ export function termsDrawing(group, terms) {
         h('.lane',
             h('.band-names', ids.map(id => h('span', id))),
             svg('svg.lane-drawing', {height},
-                layout.ticks.map(([share]) => svg('line.grid', {x1: percentOf(share), x2: percentOf(share), y1: TOP_PX, y2: height})),
-                ids.map(id => svg('rect.track', {width: '100%', y: layout.middleOf(id) - BAR_PX / 2, height: BAR_PX, rx: 3})),
+                layout.ticks.map(([share]) => gridLine(share, TOP_PX, height)),
+                ids.map(id => svg('rect.track',
+                    {width: '100%', y: layout.middleOf(id) - BAR_PX / 2, height: BAR_PX, rx: 3})),
                 terms.toReversed().map(term => office(term, layout, term === chosen, withLabel.includes(term)))),
             h('.band-notes', ids.map(id => h('small', t('terms.led', {n: led(id)}))))),
         axis(layout.ticks),

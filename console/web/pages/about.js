@@ -15,7 +15,8 @@ const TONES = {yes: 'good', partly: 'warn', no: 'plain', unknown: 'plain', low: 
 
 const column = (field, more) => ({field, title: t(`about.${field}`), ...more});
 const roleColumn = () => column('role', {value: row => t(`role.${row.role}`)});
-const download = (apiPath, file, text, title) => h('a.button', {href: href(apiPath), download: file, title}, icon('download'), text);
+const download = (apiPath, file, text, title) =>
+    h('a.button', {href: href(apiPath), download: file, title}, icon('download'), text);
 
 export default function aboutPage() {
     const actions = [
@@ -43,7 +44,8 @@ function capabilities(about) {
         columns: [
             column('capability', {value: row => t(`capability.${row.name}`)}),
             column('state', {cell: ({state}) => badge(TONES[state], t(`able.${state}`))}),
-            column('sinceLevel', {hint: t('about.levelHint'), cell: ({sinceLevel}) => sinceLevel ? t('about.level', {sinceLevel}) : ''}),
+            column('sinceLevel', {hint: t('about.levelHint'),
+                cell: ({sinceLevel}) => sinceLevel ? t('about.level', {sinceLevel}) : ''}),
             column('lacking', {value: row => row.lacking.join(', '), grow: true}),
         ],
     });
@@ -55,7 +57,8 @@ function users() {
     return ready(once('/users'), ({rows}) => table({
         id: 'users', title: t('about.users'), rows, key: user => user.name, sort: 'name', footer: t('about.usersHint'),
         columns: [
-            column('name', {cell: user => h('.inline', name(user.name), user.name === session.user && tag(t('about.you')))}),
+            column('name', {cell: user =>
+                h('.inline', name(user.name), user.name === session.user && tag(t('about.you')))}),
             roleColumn(),
             column('login', {value: user => t(user.hasPassword ? 'login.password' : 'about.proxy')}),
         ],

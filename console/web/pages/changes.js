@@ -41,7 +41,8 @@ function actionsOf(change) {
 
 function list({rows}) {
     const undone = new Set(rows.filter(change => change.result === 'done').map(change => change.undoes));
-    const result = change => h('.inline', resultBadge(change.result), undone.has(change.id) && tag(t('changes.undone')));
+    const result = change =>
+        h('.inline', resultBadge(change.result), undone.has(change.id) && tag(t('changes.undone')));
     return table({
         id: 'changes', rows: rows.filter(matches), key: change => change.id, beside: filter(t('changes.filter')),
         open: needs('operator') ? null : openChange,
@@ -59,5 +60,6 @@ function list({rows}) {
 }
 
 export default function changesPage() {
-    return [heading({title: t('nav.changes'), subtitle: t('changes.subtitle')}), ready(live('/changes?limit=1000'), list)];
+    return [heading({title: t('nav.changes'), subtitle: t('changes.subtitle')}),
+        ready(live('/changes?limit=1000'), list)];
 }

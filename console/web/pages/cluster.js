@@ -4,7 +4,8 @@ import {raftDrawing, roleOf, toneOf} from '../cluster/raft.js';
 import {causeOf, gapOf, idOf, termsDrawing} from '../cluster/terms.js';
 import {go, path, query, setQuery, withQuery} from '../parts/address.js';
 import {bytes, count, duration, exactTime, rate} from '../parts/format.js';
-import {age, badge, button, card, empty, filter, heading, menu, moment, name, notice, ready, tabs, tag} from '../parts/kit.js';
+import {age, badge, button, card, empty, filter, heading, menu, moment, name, notice, ready, tabs, tag}
+    from '../parts/kit.js';
 import {openPlan} from '../parts/plan.js';
 import {live, once} from '../parts/screen.js';
 import {needs} from '../parts/session.js';
@@ -19,7 +20,8 @@ const DRAWN_MAX = 8;    // groups; a click in the table brings any other to the 
 
 const column = (field, more) => ({field, title: t(`cluster.${field}`), ...more});
 const named = field => column(field, {cell: row => row[field] && name(row[field])});
-const allReplicas = brokers => brokers.flatMap(group => group.replicas.map(replica => ({...replica, name: group.name})));
+const allReplicas = brokers =>
+    brokers.flatMap(group => group.replicas.map(replica => ({...replica, name: group.name})));
 const noBrokers = () => card({}, empty(t('cluster.none'), t('cluster.noneHint'), {icon: 'cluster'}));
 
 export default function clusterPage() {
@@ -60,7 +62,8 @@ function meaning({state, spare, voters, inStep, raft}) {
         return badge('bad', t(`cost.${state}`, {majority: Math.floor(voters / 2) + 1, voters}));
     if (!raft)
         return null;
-    return spare > 0 ? badge(inStep < voters ? 'warn' : 'good', t('cost.spare', {spare})) : badge('warn', t('cost.noSpare'));
+    return spare > 0 ? badge(inStep < voters ? 'warn' : 'good', t('cost.spare', {spare}))
+        : badge('warn', t('cost.noSpare'));
 }
 
 const canLead = ({up, role, joined}) => up && role === 'follower' && joined !== false;
@@ -94,7 +97,8 @@ function groupCard(group, terms) {
     const beside = [
         meaning(group),
         group.writable === false && tag(t('cluster.notWritable')),
-        leader && leadsSince && h('span.muted', t('cluster.leads', {term, leader, time: duration(Date.now() - leadsSince)})),
+        leader && leadsSince
+            && h('span.muted', t('cluster.leads', {term, leader, time: duration(Date.now() - leadsSince)})),
         age(Math.max(...replicas.map(replica => replica.answeredAt))),
     ];
     return card({key: `group ${group.name}`, title: group.name, beside, actions: groupActions(group), flush: true},
@@ -114,7 +118,8 @@ function failovers() {
         href: term => withQuery('/cluster', {broker: term.broker, term: idOf(term)}),
         empty: empty(t('terms.none'), needs('viewer', 'failoverHistory'), {icon: 'cluster'}),
         columns: [
-            ofTerm('electedAt', {cell: term => h('time', exactTime(term.electedAt)), text: term => exactTime(term.electedAt)}),
+            ofTerm('electedAt',
+                {cell: term => h('time', exactTime(term.electedAt)), text: term => exactTime(term.electedAt)}),
             {field: 'broker', title: t('cluster.name'), cell: term => name(term.broker)},
             ofTerm('term', {number: true}),
             ofTerm('leader', {value: term => `${term.previous} → ${term.leader}`}),
@@ -162,8 +167,10 @@ function configuration({brokers}) {
     const chosen = replicas.find(({address}) => address === query('replica')) ?? replicas[0];
     if (!chosen)
         return noBrokers();
-    const picker = h('select', {'aria-label': t('cluster.id'), onchange: event => setQuery({replica: event.target.value})},
-        replicas.map(replica => h('option', {key: replica.address, value: replica.address, selected: replica === chosen},
+    const picker = h('select',
+        {'aria-label': t('cluster.id'), onchange: event => setQuery({replica: event.target.value})},
+        replicas.map(replica => h('option',
+            {key: replica.address, value: replica.address, selected: replica === chosen},
             `${replica.name} · ${replica.id}`)));
     const matches = row => `${row.name} ${row.value}`.toLowerCase().includes(query('q').toLowerCase());
     return [

@@ -54,7 +54,8 @@ function changedSettings(values) {
     return Object.fromEntries(Object.entries(settingsOf(values)).filter(differs));
 }
 
-const withSettings = (topic, draw) => ready(once(path`/definitions?topic=${topic}`), all => draw(all.topics[0].settings));
+const withSettings = (topic, draw) =>
+    ready(once(path`/definitions?topic=${topic}`), all => draw(all.topics[0].settings));
 
 export const FORMS = {
     createTopic: {

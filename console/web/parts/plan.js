@@ -9,7 +9,7 @@
 //     handOver {broker [to]}                       stopWriting, resumeWriting {broker}
 //     pauseRelay, foldRelay, cancelRelay {target}  undo {change}
 //
-// The words of an action are `action.NAME`, its title, and `explain.NAME`; `effect.NAME`, if there is one, is its button.
+// The words of an action are `action.NAME`, its title, and `explain.NAME`; its button may have `effect.NAME`.
 
 import {get, path, post} from './api.js';
 import {dialog, download, toast} from './dialog.js';
@@ -138,7 +138,8 @@ function trouble(error) {
 function previewStage(state, close) {
     const {plan, error, form} = state;
     const obstacle = obstacleTo(plan);
-    const refused = obstacle || whileBusy(state) || (plan.confirm && state.typed !== plan.confirm && t('plan.typeFirst'));
+    const refused = obstacle || whileBusy(state)
+        || (plan.confirm && state.typed !== plan.confirm && t('plan.typeFirst'));
     const back = () => attempt(state, () => null);
     const next = error?.type === 'noSuchPlan' ? button(t('plan.again'), () => preview(state), {kind: 'primary'})
         : button(effectOf(plan), () => apply(state), {kind: plan.risk === 'high' ? 'danger' : 'primary', refused});
@@ -147,7 +148,7 @@ function previewStage(state, close) {
             obstacle ? notice('plain', obstacle) : plan.confirm && confirmation(state)],
         actions: [
             h('small.plan-note', t(plan.undoable ? 'plan.undoable' : 'plan.final')),
-            h('.row.plan-apply', {key: plan.id}, form ? button(t('plan.back'), back) : button(t('plan.cancel'), close), next),
+            h('.row', {key: plan.id}, form ? button(t('plan.back'), back) : button(t('plan.cancel'), close), next),
         ],
         onsubmit: plan.confirm && !refused ? () => apply(state) : null,
     };

@@ -7,8 +7,10 @@ import {h} from './view.js';
 import {hasWord, t} from './words.js';
 
 const TONES = {done: 'good', unchanged: 'plain', notTried: 'plain', refused: 'bad', unknown: 'warn', partial: 'warn'};
-const REMARKS = ['newGroup', 'clientsOnline', 'differsNow', 'keepsOrder', 'retires', 'queueByQueue'];   // no danger in these
-const AFTERWARDS = ['groupDown', 'notRecorded', 'differsNow', 'notReadBack', 'nameserverNotTold', 'keepsOrder', 'retires'];
+// Warnings without a danger in them, and those that still matter next to a result.
+const REMARKS = ['newGroup', 'clientsOnline', 'differsNow', 'keepsOrder', 'retires', 'queueByQueue'];
+const AFTERWARDS = ['groupDown', 'notRecorded', 'differsNow', 'notReadBack',
+    'nameserverNotTold', 'keepsOrder', 'retires'];
 const NAMES = ['topic', 'group', 'broker'];
 
 // A step is still "planned" in the log when the console has ended while applying it.
@@ -47,7 +49,8 @@ function columnsOf({steps, result}, shared) {
     const number = steps.every(step => step.kind === 'offset');
     const value = (field, other) => ({
         field, title: t(`step.${field}`), number,
-        cell: step => field in step ? h('span.step-value', {class: step[field] === null && 'muted', title: plain(step[field] ?? '')},
+        cell: step => field in step ? h('span.step-value',
+            {class: step[field] === null && 'muted', title: plain(step[field] ?? '')},
             valueText(step, step[field], step[other])) : null,
     });
     return [
@@ -58,7 +61,8 @@ function columnsOf({steps, result}, shared) {
         steps.some(step => step.before !== null) && value('before', 'after'),
         value('after', 'before'),
         steps.some(step => 'now' in step) && value('now', 'before'),
-        ...['skipped', 'repeated', 'messages'].filter(any).map(field => ({field, title: t(`step.${field}`), number: true})),
+        ...['skipped', 'repeated', 'messages'].filter(any)
+            .map(field => ({field, title: t(`step.${field}`), number: true})),
         result !== 'planned' && {field: 'result', title: t('step.result'), cell: step => resultBadge(step.result)},
     ].filter(Boolean).map(column => ({...column, sortable: false}));
 }
@@ -70,7 +74,8 @@ function outcome({result, error}) {
 export function planBody(plan) {
     const {steps, result} = plan;
     const isApplied = result !== 'planned';
-    const shared = ['group', 'topic'].filter(field => steps[0]?.[field] && steps.every(step => step[field] === steps[0][field]));
+    const shared = ['group', 'topic']
+        .filter(field => steps[0]?.[field] && steps.every(step => step[field] === steps[0][field]));
     const sums = [
         ...shared.map(field => [t(`arg.${field}`), name(steps[0][field])]),
         ...['skipped', 'repeated', 'messages'].filter(field => plan[field] > 0)
@@ -81,5 +86,6 @@ export function planBody(plan) {
         sums.length > 0 && figures(sums),
         plan.warnings.filter(code => !isApplied || AFTERWARDS.includes(code))
             .map(code => notice(REMARKS.includes(code) ? 'info' : 'warn', t(`warning.${code}`))),
-        steps.length > 0 && h('.card', table({id: 'steps', bare: true, rows: steps, columns: columnsOf(plan, shared)})));
+        steps.length > 0 && h('.card',
+            table({id: 'steps', bare: true, rows: steps, columns: columnsOf(plan, shared)})));
 }
