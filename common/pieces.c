@@ -3,6 +3,66 @@
 #include <stddef.h>
 
 #include "common/clock.h"
+#include "common/mem.h"
+#include "common/table.h"
+
+/* The works of one client. */
+struct share {
+    uint64_t client;
+    const struct piecework *first; /* the one in the rotation; NULL while its piece is done */
+    TAILQ_HEAD(, piecework) behind;
+    UT_hash_handle hh;
+};
+
+static struct share *share_for(struct pieces *p, const struct piecework *w)
+{
+    struct share *s;
+    HASH_FIND(hh, p->shares, &w->client, sizeof w->client, s);
+    if (s)
+        return s;
+    s = mem_new(1, sizeof *s);
+    *s = (struct share){.client = w->client, .first = w};
+    TAILQ_INIT(&s->behind);
+    HASH_ADD(hh, p->shares, client, sizeof s->client, s);
+    return s;
+}
+
+static void line_up(struct pieces *p, struct piecework *w)
+{
+    w->share = w->client ? share_for(p, w) : NULL;
+    w->waits = true;
+    if (w->share && w->share->first != w)
+        TAILQ_INSERT_TAIL(&w->share->behind, w, link);
+    else
+        TAILQ_INSERT_TAIL(&p->waiting, w, link);
+}
+
+/* The client's first work has left the rotation: its next one goes to the end of it. */
+static void move_up(struct pieces *p, struct share *s)
+{
+    struct piecework *w = TAILQ_FIRST(&s->behind);
+    if (!w) {
+        HASH_DEL(p->shares, s);
+        free(s);
+        return;
+    }
+    TAILQ_REMOVE(&s->behind, w, link);
+    TAILQ_INSERT_TAIL(&p->waiting, w, link);
+    s->first = w;
+}
+
+static void run_piece(struct pieces *p, struct piecework *w)
+{
+    struct share *s = w->share;
+    TAILQ_REMOVE(&p->waiting, w, link);
+    w->waits = false;
+    if (s)
+        s->first = NULL;
+    if (w->next(w->arg))
+        line_up(p, w);
+    if (s)
+        move_up(p, s);
+}
 
 /* What this turn has left for pieces. */
 static uint64_t left_us(struct pieces *p)
@@ -21,12 +81,7 @@ static void run(struct pieces *p)
     struct piecework *w;
     p->running = true;
     while (now_us < until_us && (w = TAILQ_FIRST(&p->waiting))) {
-        TAILQ_REMOVE(&p->waiting, w, link);
-        w->waits = false;
-        if (w->next(w->arg)) {
-            TAILQ_INSERT_TAIL(&p->waiting, w, link);
-            w->waits = true;
-        }
+        run_piece(p, w);
         now_us = clock_mono_us();
     }
     p->running = false;
@@ -45,8 +100,7 @@ static void on_again(void *arg)
 void pieces_start(struct pieces *p, struct piecework *w)
 {
     ENSURE(!w->waits);
-    TAILQ_INSERT_TAIL(&p->waiting, w, link);
-    w->waits = true;
+    line_up(p, w);
     if (!p->running)
         run(p);
 }
@@ -55,8 +109,14 @@ void pieces_stop(struct pieces *p, struct piecework *w)
 {
     if (!w->waits)
         return;
-    TAILQ_REMOVE(&p->waiting, w, link);
     w->waits = false;
+    if (w->share && w->share->first != w) {
+        TAILQ_REMOVE(&w->share->behind, w, link);
+        return;
+    }
+    TAILQ_REMOVE(&p->waiting, w, link);
+    if (w->share)
+        move_up(p, w->share);
 }
 
 void pieces_init(struct pieces *p, struct loop *loop)

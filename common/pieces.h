@@ -3,7 +3,8 @@
  *
  * A loop must come back to its sockets within milliseconds. Example: a leader that writes one answer for 80 ms sends
  * no heartbeat in that time, and every other client waits. Such work is split into pieces of at most some tenths of
- * a millisecond each. All works together get PIECES_TURN_US of every turn, one piece each in rotation.
+ * a millisecond each. All works together get PIECES_TURN_US of every turn, one piece each in rotation. The works
+ * of one client have one place in that rotation between them, so its thousand slow ones delay others as one does.
  *
  * Tables may change between two pieces: walk.h goes through them all the same. Loop thread only.
  */
@@ -22,7 +23,9 @@ struct piecework {
     bool (*next)(void *arg);
     void (*drop)(void *arg); /* pieces_release finds it waiting: free it. NULL: its owner does */
     void *arg;
-    bool waits; /* private, as the link: it is in the list */
+    uint64_t client; /* any number for whom it is done; 0: it has a place of its own */
+    bool waits;      /* private, as the rest: it is in a list */
+    struct share *share;
     TAILQ_ENTRY(piecework) link;
 };
 
@@ -31,6 +34,7 @@ struct pieces {
     struct loop *loop;
     struct timer again;
     TAILQ_HEAD(, piecework) waiting;
+    struct share *shares;       /* by client */
     uint64_t turn_ms, spent_us; /* in the turn that began at turn_ms */
     bool running;
 };

@@ -58,7 +58,8 @@ void *answer_new(const struct request *req, size_t size, bool (*next)(struct ans
     a->body = bld_of(FRONT_BODY_MAX);
     a->w = jw_of(&a->body);
     a->request = gate_keep(req);
-    a->work = (struct piecework){.next = write_piece, .drop = drop, .arg = a};
+    a->work =
+        (struct piecework){.next = write_piece, .drop = drop, .arg = a, .client = pending_client(a->request)};
     return a;
 }
 

@@ -199,7 +199,7 @@ void handle_query_message(struct request *req)
     }
     f->counters->queries++;
     q->request = gate_keep(req);
-    q->work = (struct piecework){.next = step, .drop = drop, .arg = q};
+    q->work = (struct piecework){.next = step, .drop = drop, .arg = q, .client = pending_client(q->request)};
     state_key_begin(f->state, t, remoting_str(req->cmd, "key"), &q->search);
     go_on(q, 0);
 }

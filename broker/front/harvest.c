@@ -343,7 +343,7 @@ void harvest_start(const struct front *f, const struct harvest_order *order)
                           .order = *order,
                           .crop.next = order->from,
                           .machine = sql ? sql_machine_new(sql) : NULL,
-                          .work = {.next = judge_piece, .drop = drop, .arg = h}};
+                          .work = {.next = judge_piece, .drop = drop, .arg = h, .client = order->client}};
     h->order.end = MIN(order->end, order->from + HARVEST_ROWS_MAX);
     begin_round(h);
 }

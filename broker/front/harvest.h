@@ -37,6 +37,7 @@ struct harvest_order {
     uint64_t from, end; /* offsets from..end-1 exist */
     uint32_t count_max; /* 1 to HARVEST_ROWS_MAX */
     uint64_t conn_id;   /* the client's connection to this replica; 0: none */
+    uint64_t client;    /* pending_client */
     size_t pull_bytes;  /* memory that the pull takes, with its request and its filter */
     void (*done)(void *arg, const struct crop *crop);
     void *arg;

@@ -78,6 +78,11 @@ void pending_free(struct pending *p);
 void pending_keep_frame(struct pending *p, const struct request *req);
 /* The entry was not stored: have a frame again. */
 void pending_remake_frame(struct pending *p);
+/* A number for the client's connection, to whichever replica that goes: piecework.client. */
+static inline uint64_t pending_client(const struct pending *p)
+{
+    return (uint64_t)p->client.sin_addr.s_addr << 16 | p->client.sin_port;
+}
 /* Body of the kept frame. */
 static inline struct str pending_body(const struct pending *p)
 {

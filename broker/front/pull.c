@@ -260,6 +260,7 @@ static void harvest(struct pull *p, struct bounds b, uint64_t until)
                                   .end = until,
                                   .count_max = p->count_max,
                                   .conn_id = p->held.conn_id,
+                                  .client = pending_client(p->request),
                                   .pull_bytes = p->held.bytes,
                                   .done = on_harvested,
                                   .arg = p};

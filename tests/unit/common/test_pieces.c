@@ -107,6 +107,30 @@ START_TEST(long_works_take_turns)
 }
 END_TEST
 
+START_TEST(many_works_of_one_client_count_as_one)
+{
+    struct work many[20], other = work_of(5, PIECES_TURN_US);
+    for (int i = 0; i < 20; i++) {
+        many[i] = work_of(1000, PIECES_TURN_US);
+        many[i].w.client = 7;
+        start(&many[i]);
+    }
+    start(&other);
+    for (int i = 0; i < 20; i++)
+        many[i].done = 0;
+    while (other.left > 0)
+        loop_turn(loop, 0);
+    uint32_t done = 0;
+    for (int i = 0; i < 20; i++) {
+        ck_assert_uint_le(many[i].done, 1);
+        done += many[i].done;
+        pieces_stop(&pieces, &many[i].w);
+    }
+    ck_assert(done >= 4 && done <= 6);
+    ck_assert(!pieces.shares && TAILQ_EMPTY(&pieces.waiting));
+}
+END_TEST
+
 START_TEST(stopped_work_is_left_alone)
 {
     struct work a = work_of(100, 100), b = work_of(100, 100);
@@ -221,6 +245,7 @@ int main(void)
     tcase_add_test(t, short_work_is_done_at_once);
     tcase_add_test(t, work_may_begin_again);
     tcase_add_test(t, long_works_take_turns);
+    tcase_add_test(t, many_works_of_one_client_count_as_one);
     tcase_add_test(t, stopped_work_is_left_alone);
     tcase_add_test(t, a_walk_meets_everybody_once);
     tcase_add_loop_test(t, all_walks_are_told_who_leaves, 0, 4 * 4 * 4);
