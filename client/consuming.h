@@ -86,6 +86,7 @@ struct process_queue {
     bool paused;            /* by the program */
     bool full;              /* nothing is pulled until the program has consumed more */
     bool anew;              /* begin anew when no message is out any more */
+    bool sent_away;         /* the last pull was answered with a reset of the offset */
     uint32_t turns_back;    /* how often it has gone back: an offset lower than the broker's is right ... */
     uint32_t turns_sent;    /* ... with the commit under way, or the last one ... */
     uint32_t turns_stored;  /* ... and until the broker has confirmed one that says so */

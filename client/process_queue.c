@@ -129,6 +129,7 @@ static void on_pulled(struct call *call, int err, const struct remoting_cmd *ans
     bool moved = answer->code == RC_PULL_OFFSET_MOVED && next >= 0;
     /* An operator has reset the offset, and the broker's request 220 has not reached us. */
     if (moved && str_is(answer->remark, "OFFSET_RESET")) {
+        pq->sent_away = true;
         pq_seek(pq, next);
         return;
     }
@@ -157,6 +158,11 @@ static void pull(struct process_queue *pq)
     pq->full = is_full(pq, 1);
     if (pq->full || pq->paused)
         return;
+    if (pq->sent_away) { /* or a broker that always answers so would be asked without pause */
+        pq->sent_away = false;
+        pq_rest(pq, REST_EMPTY_MS);
+        return;
+    }
     /* Who is far behind need not wait for messages, and so notices soon when the follower is silent. */
     uint32_t wait_ms = pq->suggested > 0 ? 0 : o->suspend_ms;
     struct pull_fields f = {.group = pq->consumer->group,

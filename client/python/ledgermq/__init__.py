@@ -11,8 +11,9 @@ from .consumer import Consumer
 from .errors import Error, Status
 from .library import VERSION as __version__
 from .message import Message, Queue
+from .reader import Found
 from .request import Answer
 from .transactions import Decision
 
-__all__ = ["Answer", "Client", "Consumer", "Decision", "Error", "Message", "Queue", "SendResult", "Status"]
+__all__ = ["Answer", "Client", "Consumer", "Decision", "Error", "Found", "Message", "Queue", "SendResult", "Status"]
 __all__ += ["__version__", "log_level"]

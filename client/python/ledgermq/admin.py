@@ -10,7 +10,7 @@ from typing import Any
 from .errors import Error, Status
 from .handle import Handle
 from .message import Message, Queue, as_time
-from .reader import read, read_matching, search
+from .reader import Found, read, read_matching, search
 from .request import request
 
 # RequestCode.java; those from 30000 on are LedgerMQ's.
@@ -139,8 +139,9 @@ class Admin:
 
     def search(
         self, topic: str, key: str, begin: datetime | None = None, end: datetime | None = None, max: int = 64
-    ) -> list[Message]:
-        """The newest `max` messages that have this key or this Message.id, oldest first. Both times are included."""
+    ) -> Found:
+        """The newest `max` messages that have this key or this Message.id, oldest first. Both times are included.
+        The list's has_more says whether older ones may match."""
         return search(self._client, topic, key, begin, end, max)
 
     def find(self, offset_id: str) -> Message:

@@ -112,6 +112,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "lmq_puller_pull_sql": (c_int, c_void_p, QUEUE, c_char_p, c_int64, c_uint32, c_uint32, OUT, ERROR),
     "lmq_puller_search": (c_int, c_void_p, c_char_p, c_char_p, c_int64, c_int64, c_uint32, OUT, ERROR),
     "lmq_pulled_next_offset": (c_int64, c_void_p),
+    "lmq_pulled_has_more": (c_bool, c_void_p),
     "lmq_pulled_count": (c_size_t, c_void_p),
     "lmq_pulled_message": (c_void_p, c_void_p, c_size_t),
     "lmq_pulled_free": (None, c_void_p),

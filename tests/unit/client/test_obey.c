@@ -1,5 +1,6 @@
 /* test_obey.c - an operator resets the offset of a consumer that has message 0 in its hands; queues chosen by hand. */
 #include "client/consuming.h"
+#include "common/clock.h"
 #include "tests/unit/client/two_brokers.h"
 
 static lmq_token take(int offset)
@@ -76,6 +77,34 @@ START_TEST(test_a_reset_in_the_answer_to_a_pull_forgets_what_is_out)
 }
 END_TEST
 
+static atomic_int resets;
+
+static int32_t reset_always(struct mock *m, struct remoting_out *out, struct buf **body)
+{
+    if (m->cmd.code != PULL_MESSAGE)
+        return script(m, out, body);
+    atomic_fetch_add(&resets, 1);
+    out->remark = STR("OFFSET_RESET");
+    remoting_put_i64(out, "nextBeginOffset", 3);
+    return RC_PULL_OFFSET_MOVED;
+}
+
+static void use_endless_script(void)
+{
+    brokers[1].script = reset_always;
+}
+
+/* A slow machine only makes it take longer. */
+START_TEST(test_endless_resets_are_followed_with_pauses)
+{
+    at_mocks(use_endless_script);
+    uint64_t begun_ms = clock_mono_ms();
+    ck_assert_int_eq(lmq_consumer_start_polling(consumer, &error), LMQ_OK);
+    WAIT_UNTIL(atomic_load(&resets) >= 10);
+    ck_assert_uint_ge(clock_mono_ms() - begun_ms, 150);
+}
+END_TEST
+
 START_TEST(test_an_assigned_queue_is_ours_whoever_else_is_there)
 {
     atomic_store(&members, 2);
@@ -96,6 +125,7 @@ int main(void)
     tcase_add_checked_fixture(t, setup, teardown);
     tcase_add_loop_test(t, test_a_reset_counts_for_its_queue_only, 0, 6);
     tcase_add_test(t, test_a_reset_in_the_answer_to_a_pull_forgets_what_is_out);
+    tcase_add_test(t, test_endless_resets_are_followed_with_pauses);
     tcase_add_test(t, test_an_assigned_queue_is_ours_whoever_else_is_there);
     suite_add_tcase(s, t);
     SRunner *runner = srunner_create(s);
