@@ -96,6 +96,9 @@ enum request_code {
     GET_BROKER_MEMBER_GROUP = 901,
     BROKER_HEARTBEAT = 904,
     GET_BROKER_HA_STATUS = 907,
+    CONTROLLER_ELECT_MASTER = 1002,
+    CONTROLLER_GET_METADATA_INFO = 1005,
+    CONTROLLER_GET_SYNC_STATE_DATA = 1006,
     /* Ours, outside RocketMQ's ranges and below 32768 so that both header forms carry them. */
     RAFT_STATUS = 30001,
     RAFT_TRANSFER = 30002,
@@ -111,7 +114,7 @@ enum request_code {
     MOVE_OFFSETS = 30015,
     ABSENT_BROKERS = 30016, /* to a nameserver, as the next */
     FORGET_BROKER = 30017,
-    CONSUMERS_THERE = 30018, /* between replicas only: broker/front/hearsay.h */
+    CONSUMERS_THERE = 30018, /* between replicas only: broker/front/afar.h */
     DRAIN_CHANGE = 30020,
     DRAIN_LIST = 30021,
     RESIZE_PLAN = 30022,

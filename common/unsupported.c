@@ -18,7 +18,8 @@ static const struct {
     {902, 903, "there are no broker containers: a process is one replica, see mqadmin addReplica"},
     {908, 908, "there is no flush offset to reset: a replica that lacks committed entries is never elected"},
     {1001, 1013,
-     "there is no controller: each group elects its leader, see mqadmin raftStatus and transferLeader"},
+     "there is no controller but each group itself: see mqadmin raftStatus --history, transferLeader and "
+     "getBrokerConfig"},
     {2001, 2004, "cold reads have no settings: they have their own threads, see also slaveReadEnable"},
     {3001, 3010, NO_ACL},
     {5001, 5001, "there is one timer engine, in the replicated log"},

@@ -99,6 +99,9 @@ const struct dispatch_row handler_rows[] = {
     ROW(RAFT_STATUS, handle_raft_status, ROW_LOCAL),
     ROW(RAFT_TRANSFER, handle_raft_transfer, READ),
     ROW(RAFT_MEMBERS, handle_raft_members, READ),
+    ROW(CONTROLLER_GET_METADATA_INFO, handle_controller_metadata, READ),
+    ROW(CONTROLLER_GET_SYNC_STATE_DATA, handle_sync_state, READ),
+    ROW(CONTROLLER_ELECT_MASTER, handle_elect_master, WRITE | ROW_ASKS),
     ROW(BACKUP, handle_backup, ROW_LOCAL),
 };
 const uint32_t handler_row_count = sizeof handler_rows / sizeof handler_rows[0];

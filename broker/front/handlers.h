@@ -102,6 +102,11 @@ void handle_consume_stats(struct request *req);        /* 208 */
 void handle_broker_consume_stats(struct request *req); /* 317 */
 void handle_topic_groups(struct request *req);         /* 300 */
 void handle_topics_of_group(struct request *req);      /* 343 */
+/* handle_controller.c */
+void handle_controller_metadata(struct request *req); /* 1005 */
+void handle_sync_state(struct request *req);          /* 1006 */
+void handle_elect_master(struct request *req);        /* 1002 */
+
 /* handle_raft.c: our own verbs for mqadmin */
 void handle_raft_status(struct request *req);   /* RAFT_STATUS */
 void handle_raft_transfer(struct request *req); /* RAFT_TRANSFER */

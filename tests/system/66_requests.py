@@ -8,7 +8,8 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 from brokers import OFFSET_PUT, Group, Refused, messages, run, until  # noqa: E402
 
-UPDATE_CONFIG, GET_CONFIG, TIME_SPANS, QUEUE_ROWS, FORBIDDEN, HA_STATUS, CONTROLLER = 25, 26, 303, 321, 353, 907, 1005
+UPDATE_CONFIG, GET_CONFIG, TIME_SPANS, QUEUE_ROWS, FORBIDDEN, HA_STATUS, CONTROLLER = 25, 26, 303, 321, 353, 907, 1010
+ELECT, CONTROLLER_METADATA, SYNC_STATE = 1002, 1005, 1006
 
 
 def ask(replica, code, **fields):
@@ -67,6 +68,24 @@ def ha_status_shows_who_is_behind(root):
     assert "raftStatus" in refusal(ask, leader, CONTROLLER)
 
 
+def a_group_is_its_own_controller(root):
+    group = Group(root, 3)
+    leader = group.start()
+    heir, third = (r for r in group.replicas if r is not leader)
+    call = third.client().call
+    assert call(CONTROLLER_METADATA)[0]["controllerLeaderAddress"] == f"127.0.0.1:{leader.port}"
+
+    def in_sync():
+        return json.loads(call(SYNC_STATE, body=b'["broker-s"]')[1])["replicasInfoTable"]["broker-s"]["inSyncReplicas"]
+
+    assert "broker-s only" in refusal(call, SYNC_STATE, {}, b'["broker-s","other"]')
+    assert "no voter" in refusal(call, ELECT, {"brokerName": "broker-s", "brokerId": 9})
+    for asked, wanted in (leader, heir), (third, leader):
+        until(lambda: len(in_sync()) == 3, "all keep up")
+        done = asked.client().call(ELECT, {"brokerName": "broker-s", "brokerId": wanted.number + 1})[0]
+        assert done["masterAddress"] == f"127.0.0.1:{wanted.port}"
+
+
 def index_rows_come_from_the_disk(root):
     group = Group(root, 1, flushDiskType="ASYNC_FLUSH")
     broker = group.start()
@@ -86,5 +105,5 @@ def index_rows_come_from_the_disk(root):
 
 
 if __name__ == "__main__":
-    tests = changes_outlive_leader_and_restart, ha_status_shows_who_is_behind, index_rows_come_from_the_disk
+    tests = changes_outlive_leader_and_restart, ha_status_shows_who_is_behind, a_group_is_its_own_controller, index_rows_come_from_the_disk
     sys.exit(run([(f.__name__, f) for f in tests]))

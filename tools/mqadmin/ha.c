@@ -4,6 +4,7 @@
  */
 #include <stdlib.h>
 
+#include "common/mem.h"
 #include "tools/mqadmin/each.h"
 #include "tools/mqadmin/raft.h"
 #include "tools/mqadmin/report.h"
@@ -154,4 +155,41 @@ static const struct admin_verb get_sync_state_set_verb = {
      INTERVAL_OPTION,
      CONTROLLER_OPTION}};
 
-const struct admin_subject ha_verbs = {"Replication", {&ha_status_verb, &get_sync_state_set_verb}};
+/* ---- getControllerMetaData ---- */
+
+static int get_controller_metadata(struct admin *a, struct err *err)
+{
+    static const struct {
+        const char *label, *key;
+    } fields[] = {{"\n#ControllerGroup\t", "group"},
+                  {"#ControllerLeaderId\t", "controllerLeaderId"},
+                  {"#ControllerLeaderAddress\t", "controllerLeaderAddress"},
+                  {NULL, "peers"}};
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, CONTROLLER_GET_METADATA_INFO, 0, false);
+    struct answer r;
+    int rc = ask_ok(a->asker, admin_value(a, 'a'), &q, NULL, 0, &r, err);
+    if (rc != 0)
+        return rc;
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        report_field(a, fields[i].label, fields[i].key);
+        report_str(a, answer_str(&r, fields[i].key));
+    }
+    char *peers = mem_copy(answer_str(&r, "peers").p, answer_str(&r, "peers").len);
+    struct str peer;
+    for (const char *left = peers; admin_next_item(&left, ";", &peer);)
+        report_note(a, "#Peer:\t%.*s\n", (int)peer.len, peer.p);
+    free(peers);
+    answer_release(&r);
+    return 0;
+}
+
+static const struct admin_verb get_controller_metadata_verb = {
+    "getControllerMetaData",
+    "Show the leader and the members of a group, which is its own controller",
+    get_controller_metadata,
+    VERB_READS,
+    {{'a', "controllerAddress", OPT_REQUIRED, "address of any replica of the group"}}};
+
+const struct admin_subject ha_verbs = {
+    "Replication", {&ha_status_verb, &get_sync_state_set_verb, &get_controller_metadata_verb}};

@@ -13,7 +13,7 @@ static const struct {
      "getAcl, listAcl, copyAcl, updateAclConfig, deleteAclConfig, deleteAccessConfig, getAclConfig, "
      "getAccessConfigSubCommand, clusterAclConfigVersion, updateGlobalWhiteAddr",
      .why = "this version has no access control; a later one will"},
-    {"getControllerMetaData, getControllerConfig, updateControllerConfig, getBrokerEpoch", .code = 1005},
+    {"getControllerConfig, updateControllerConfig, getBrokerEpoch", .code = 1010},
     {"addBroker, removeBroker", .code = 902},
     {"resetMasterFlushOffset", .code = 908},
     {"updateStaticTopic, remappingStaticTopic", .code = 513},
