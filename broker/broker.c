@@ -19,6 +19,7 @@
 #include "broker/front/level.h"
 #include "broker/hooks.h"
 #include "broker/install.h"
+#include "broker/introducer.h"
 #include "broker/mirrors.h"
 #include "broker/replicas.h"
 #include "broker/rescue.h"
@@ -205,8 +206,10 @@ static int open_health(struct broker *b, struct err *err)
 static void register_now(void *arg)
 {
     struct broker *b = arg;
-    if (b->registrar && !b->stop.begun)
-        registrar_poke(b->registrar);
+    if (!b->registrar || b->stop.begun)
+        return;
+    registrar_poke(b->registrar);
+    introducer_poke(b->introducer);
 }
 
 static void when_registered(void *arg, void (*done)(void *ctx), void *ctx)
@@ -262,6 +265,8 @@ static int build(struct broker *b, uint64_t seed, struct err *err)
     repair_open(&b->repair,
                 &(struct repair_parts){&b->front, &b->checkpoint, b->copies.worker, hooks_restart, b});
     rc = registrar_new(&b->front, b->settings->namesrv_addr, &b->registrar, err);
+    if (rc == 0)
+        b->introducer = introducer_new(&b->front, b->registrar);
     rc = rc != 0 ? rc : listen_for_clients(b, err);
     return rc != 0 ? rc : open_health(b, err);
 }
@@ -331,6 +336,8 @@ void broker_free(struct broker *b)
         listener_pause(b->clients);
     if (b->vip)
         listener_pause(b->vip);
+    introducer_free(b->introducer);
+    b->introducer = NULL;
     if (b->registrar)
         registrar_free(b->registrar);
     b->registrar = NULL;

@@ -33,6 +33,7 @@ struct broker {
     struct front front;
     bool front_made;
     struct registrar *registrar;
+    struct introducer *introducer;
     struct health *health;
     struct listener *clients, *vip;
     struct timer wake, checkpoint_timer;

@@ -446,6 +446,14 @@ uint32_t registrar_registered(const struct registrar *r)
     return n;
 }
 
+const char *registrar_nameserver(const struct registrar *r)
+{
+    for (uint32_t i = 0; i < r->count; i++)
+        if (r->servers[i].registered)
+            return caller_address(r->servers[i].caller);
+    return NULL;
+}
+
 uint32_t registrar_count(const struct registrar *r)
 {
     return r->count;

@@ -45,6 +45,8 @@ void registrar_wait(struct registrar *r, void (*done)(void *ctx), void *ctx);
 void registrar_leave(struct registrar *r);
 uint32_t registrar_count(const struct registrar *r);      /* nameservers there are */
 uint32_t registrar_registered(const struct registrar *r); /* those that know this broker */
+/* The address of the first of those, lent; NULL: there is none. */
+const char *registrar_nameserver(const struct registrar *r);
 /* The nameservers that know us have a topic table of ours with the template topics in it (front_has_templates). */
 bool registrar_told_templates(const struct registrar *r);
 

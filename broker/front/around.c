@@ -7,7 +7,8 @@ struct round {
     const struct front *f;
     struct buf *frame;
     uint32_t timeout_ms;
-    uint32_t next; /* in the list of members */
+    dl_peer_t only; /* DL_NOBODY: all */
+    uint32_t next;  /* in the list of members */
     around_fn fn;
     void *ctx;
 };
@@ -40,7 +41,7 @@ static void ask_next(struct round *r)
         dl_peer_t id = f->members->id[r->next++];
         struct dl_relay relay = {.left_ms = r->timeout_ms,
                                  .frame = {(const char *)r->frame->data, r->frame->len}};
-        if (id != f->self &&
+        if (id != f->self && (r->only == DL_NOBODY || r->only == id) &&
             f->transport->relay(f->transport->impl, id, &relay, r->timeout_ms, on_answer, r) == 0)
             return;
     }
@@ -48,14 +49,20 @@ static void ask_next(struct round *r)
     round_free(r);
 }
 
-void around_ask(const struct front *f, const struct remoting_out *out, struct str body, uint32_t timeout_ms,
-                around_fn fn, void *ctx)
+void around_ask_one(const struct front *f, dl_peer_t replica, const struct remoting_out *out, struct str body,
+                    uint32_t timeout_ms, around_fn fn, void *ctx)
 {
     struct round *r = mem_new(1, sizeof *r);
-    *r = (struct round){.f = f, .timeout_ms = timeout_ms, .fn = fn, .ctx = ctx};
+    *r = (struct round){.f = f, .only = replica, .timeout_ms = timeout_ms, .fn = fn, .ctx = ctx};
     if (remoting_encode(out, body.p, body.len, &r->frame) != 0)
         r->frame = NULL;
     ask_next(r);
+}
+
+void around_ask(const struct front *f, const struct remoting_out *out, struct str body, uint32_t timeout_ms,
+                around_fn fn, void *ctx)
+{
+    around_ask_one(f, DL_NOBODY, out, body, timeout_ms, fn, ctx);
 }
 
 static void send_back(void *arg, uint64_t ticket, struct buf *head, struct buf *body)

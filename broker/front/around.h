@@ -14,6 +14,9 @@ typedef bool (*around_fn)(void *ctx, const struct remoting_cmd *answer);
 /* The request is copied. timeout_ms holds for each replica. `fn` may be called before this returns. */
 void around_ask(const struct front *f, const struct remoting_out *out, struct str body, uint32_t timeout_ms,
                 around_fn fn, void *ctx);
+/* The same with this replica only. */
+void around_ask_one(const struct front *f, dl_peer_t replica, const struct remoting_out *out, struct str body,
+                    uint32_t timeout_ms, around_fn fn, void *ctx);
 
 /* For the replica that is asked: how to answer the relay with this ticket, now or later. */
 struct reply_to around_reply_to(const struct front *f, uint64_t ticket);

@@ -1,6 +1,7 @@
 /* elsewhere.c - see elsewhere.h. */
 #include "broker/front/elsewhere.h"
 
+#include "broker/front/afar.h"
 #include "broker/front/around.h"
 #include "broker/front/clients.h"
 #include "broker/front/handlers.h"
@@ -155,9 +156,19 @@ static void pass_on(const struct front *f, const struct remoting_cmd *cmd, struc
 /* Who answers a question of around.h; NULL: it is none. */
 static request_fn handler_of(int32_t code)
 {
-    if (code == GET_CONSUMER_RUNNING_INFO || code == CONSUME_MESSAGE_DIRECTLY)
+    switch (code) {
+    case GET_CONSUMER_RUNNING_INFO:
+    case CONSUME_MESSAGE_DIRECTLY:
+    case RESET_CONSUMER_CLIENT_OFFSET:
+    case GET_CONSUMER_STATUS_FROM_CLIENT:
         return handle_ask_for_leader;
-    return code == PRODUCER_MEMBERS ? handle_producer_members : NULL;
+    case PRODUCER_MEMBERS:
+        return handle_producer_members;
+    case CONSUMERS_THERE:
+        return afar_answer;
+    default:
+        return NULL;
+    }
 }
 
 void elsewhere_on_relay(struct elsewhere *e, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)

@@ -28,6 +28,7 @@ struct flows;            /* flows.h: rates of topics and groups */
 struct stuck;            /* stuck.h: queues that do not move */
 struct filters;          /* filters.h: compiled SQL conditions */
 struct gather;           /* gather.h: consumer offsets on their way into the log */
+struct hearsay;          /* hearsay.h: subscriptions that only other replicas know */
 struct guard;            /* guard.h: consumers must not undo an operator's reset */
 struct pushes;           /* push.h: requests we sent to clients */
 struct questions;        /* questions.h: to producers, without an answer yet */
@@ -105,6 +106,7 @@ struct front {
     struct leaders leaders;
     struct filters *filters;
     struct gather *gather;
+    struct hearsay *hearsay;
     struct guard *guard;
     struct pushes *pushes;
     struct questions *questions;
@@ -144,6 +146,10 @@ void front_release(struct front *f);
 void front_on_changed(struct front *f, const struct dl_node_status *status); /* role, leader, serving */
 void front_on_applied(struct front *f); /* once per turn in which entries were applied */
 void front_on_conn_closed(struct front *f, uint64_t conn_id); /* a client's connection */
+
+/* A group without an offset reads a queue from its beginning while the first message is no older than this. Clients
+ * learn of new topics and queues every 30 s, and later when no nameserver answers. */
+#define YOUNG_MS 600000u
 
 #define DEFAULT_TRIES   16  /* of a message, when neither client nor group say how many */
 #define SENDS_TRIES_MAX 121 /* from this version on (3.4.9) clients say how many they want */

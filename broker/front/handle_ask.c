@@ -4,6 +4,8 @@
  *
  *   operator --> leader --> client
  *                   '--> the replica to which the client is connected (around.h) --> client
+ *
+ * The leader's own requests 220 and 221 take the lower way, too (afar.h).
  */
 #include "broker/front/around.h"
 #include "broker/front/clients.h"
@@ -111,6 +113,10 @@ static void ask(struct asking *a, struct str body)
         around_ask(a->f, &out, body, ASK_REPLICA_MS, on_replica_answer, a);
     } else if (!c) {
         say_offline(a, RC_CONSUMER_NOT_ONLINE);
+    } else if (!a->request && a->cmd.code == RESET_CONSUMER_CLIENT_OFFSET) {
+        push_oneway(a->f->pushes, c->conn_id, &out, body);
+        reply_ok(&a->reply);
+        end(a);
     } else if (c->version < OLDEST_ASKABLE_VERSION) {
         reply_code(&a->reply, RC_SYSTEM_ERROR, "client %s is too old to be asked (version %d)", c->id,
                    c->version);

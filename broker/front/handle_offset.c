@@ -13,10 +13,6 @@
 #include "common/clock.h"
 #include "common/codes.h"
 
-/* A message is young for so long, whatever was stored since. Clients learn of new topics and queues every 30 s,
- * and later when no nameserver answers. */
-#define YOUNG_MS 600000u
-
 /* RocketMQ calls a message young while it is "still in memory": within 40 % of RAM of the log's end. */
 static bool is_young(const struct front *f, const struct index_row *row)
 {
@@ -81,6 +77,8 @@ void handle_offset_query(struct request *req)
 
 /* ---- commit ---- */
 
+#define VERSION_5_0_0 413
+
 static void on_committed(void *arg, int err, const struct state_result *refused)
 {
     struct pending *p = arg;
@@ -117,8 +115,15 @@ static int64_t only_forward(const struct front *f, const struct queue_ref *q, st
     return rc == 0 && known > (uint64_t)offset ? (int64_t)known : offset;
 }
 
-/* The commit would undo a reset. RocketMQ's clients get no error, as at home: its mqadmin commits before it resets
- * one queue, and would give up. Ours, known by `onlyForward`, get one unless the offset is the group's anyway. */
+/* Java's mqadmin 5 commits before it resets one queue (222), and gives up on an error. That commit is the only one of
+ * Java 5 that does not name the broker. */
+static bool precedes_reset(const struct remoting_cmd *cmd)
+{
+    return cmd->language == LANG_JAVA && cmd->version >= VERSION_5_0_0 && !remoting_has(cmd, "bname") &&
+           !remoting_has(cmd, "onlyForward");
+}
+
+/* The commit would undo a reset. Whoever waits for an answer gets an error, unless the offset is the group's anyway. */
 static void reply_guarded(const struct request *req, const struct queue_ref *q, struct str group,
                           int64_t offset)
 {
@@ -128,9 +133,8 @@ static void reply_guarded(const struct request *req, const struct queue_ref *q, 
         stored == (uint64_t)offset)
         reply_ok(&req->reply);
     else
-        reply_code(&req->reply,
-                   remoting_str(req->cmd, "onlyForward").len > 0 ? RC_PULL_OFFSET_MOVED : RC_SUCCESS,
-                   "not stored: an operator has reset the offset");
+        reply_code(&req->reply, precedes_reset(req->cmd) ? RC_SUCCESS : RC_PULL_OFFSET_MOVED,
+                   "not stored: an operator has reset the offset; only reading or another reset moves it");
 }
 
 void handle_offset_update(struct request *req)

@@ -7,6 +7,7 @@
 #include "broker/front/gather.h"
 #include "broker/front/guard.h"
 #include "broker/front/handlers.h"
+#include "broker/front/hearsay.h"
 #include "broker/front/hold.h"
 #include "broker/front/pull.h"
 #include "common/codes.h"
@@ -19,6 +20,14 @@
 #define PULL_LITE          16 /* DefaultLitePullConsumer */
 
 #define PULL_BODY_MAX 4096u /* no client sends any; it is held with the pull */
+
+/* The members share the queues of a topic among them, and hand them over. Old pull consumers (DefaultMQPullConsumer) do
+ * not: they read what they like and keep their own account. */
+static bool shares_queues(const struct client_group *members, int32_t sys_flag)
+{
+    return members && !members->model.broadcasting &&
+           (sys_flag & PULL_LITE || strcmp(members->model.consume_type, "CONSUME_PASSIVELY") == 0);
+}
 
 /* ---- which messages ---- */
 
@@ -33,16 +42,33 @@ static bool find_filter(const struct request *req, struct str type, struct str e
     return code == 0;
 }
 
-/* No heartbeat has told this replica of the subscription yet: it has just started, or lost the connection, and
- * heartbeats are 30 s apart. With errors until then the consumer would stand still. So nothing is filtered, if the
- * client compares the tags again: Java clients do. Of the others Go's up to 2.1.1 do not, and all of them say TAG
- * also when they mean SQL92. It is also refused when the answer hangs on whether the group broadcasts, which is not
- * known either. No client judges an SQL condition again. */
-static bool unknown_subscription(const struct request *req, const struct group *group, int32_t sys_flag)
+/* Nothing need be filtered if the client compares the tags again: Java clients do. Of the others Go's up to 2.1.1 do
+ * not, and all of them say TAG also when they mean SQL92. No client judges an SQL condition again. */
+static bool filters_again(const struct remoting_cmd *cmd, int32_t sys_flag)
 {
-    if (!(sys_flag & PULL_CLASS_FILTER) && group->consume_broadcast_enable &&
-        req->cmd->language == LANG_JAVA && filters_is_by_tags(remoting_str(req->cmd, "expressionType")))
+    return !(sys_flag & PULL_CLASS_FILTER) && cmd->language == LANG_JAVA &&
+           filters_is_by_tags(remoting_str(cmd, "expressionType"));
+}
+
+/* No heartbeat has told this replica of the subscription yet: it has just started, or lost the connection, and
+ * heartbeats are 30 s apart. With errors until then the consumer would stand still, so the leader asks the others. */
+static bool unknown_subscription(const struct request *req, const struct group *group, int32_t sys_flag,
+                                 struct pull_order *o)
+{
+    if (group->consume_broadcast_enable && filters_again(req->cmd, sys_flag))
         return true;
+    const struct front *f = req->user;
+    const struct pending *p = req->kept;
+    const struct client_group *afar = NULL;
+    if (!p->on_follower && hearsay_find(f->hearsay, req, group, &afar) == ERR_AGAIN)
+        return false;
+    const struct subscription *s = afar ? clients_subscription(afar, o->topic) : NULL;
+    if (s && s->version >= remoting_i64_or(req->cmd, "subVersion", 0) &&
+        (group->consume_broadcast_enable || !afar->model.broadcasting)) {
+        o->edition = HEARSAY_EDITION;
+        o->shared = shares_queues(afar, sys_flag);
+        return find_filter(req, str_of(s->type), str_of(s->expression), o);
+    }
     reply_code(&req->reply, RC_SUBSCRIPTION_NOT_EXIST, "the subscription of group %s is not known here yet",
                group->name);
     return false;
@@ -54,7 +80,7 @@ static bool registered_subscription(const struct request *req, const struct grou
                                     struct pull_order *o)
 {
     if (!members || !clients_subscribes(members))
-        return unknown_subscription(req, group, sys_flag);
+        return unknown_subscription(req, group, sys_flag, o);
     const struct subscription *s = clients_subscription(members, o->topic);
     if (!s) {
         reply_code(&req->reply, RC_SUBSCRIPTION_NOT_EXIST, "group %s has no subscription to %.*s here",
@@ -67,7 +93,7 @@ static bool registered_subscription(const struct request *req, const struct grou
     }
     if (remoting_i64_or(req->cmd, "subVersion", 0) >
         s->version) /* of another member; this one's is on its way */
-        return unknown_subscription(req, group, sys_flag);
+        return unknown_subscription(req, group, sys_flag, o);
     o->edition = s->edition;
     return find_filter(req, str_of(s->type), str_of(s->expression), o);
 }
@@ -143,15 +169,7 @@ static uint32_t hold_ms(const struct front *f, const struct remoting_cmd *cmd, i
     return ms < HOLD_LONGEST_MS ? (uint32_t)ms : HOLD_LONGEST_MS;
 }
 
-/* The members share the queues of a topic among them, and hand them over. Old pull consumers (DefaultMQPullConsumer) do
- * not: they read what they like and keep their own account. */
-static bool shares_queues(const struct client_group *members, int32_t sys_flag)
-{
-    return members && !members->model.broadcasting &&
-           (sys_flag & PULL_LITE || strcmp(members->model.consume_type, "CONSUME_PASSIVELY") == 0);
-}
-
-/* Fill in `o`. False: the request was refused. */
+/* Fill in `o`. False: the request was refused, or starts over later. */
 static bool read_order(const struct request *req, const struct group *group, int32_t sys_flag,
                        struct pull_order *o)
 {

@@ -100,6 +100,7 @@ struct names_answer {
     bool only_ordered;
     double tps;
     uint64_t lag, in_flight; /* sums */
+    bool offsets_only;       /* of 300, a field of our own: a subscription alone does not count */
 };
 
 static void add_name(struct names_answer *n, const char *text)
@@ -182,6 +183,8 @@ static bool find_reader(struct answer *a)
         char group[GROUP_NAME_MAX + 1];
         ENSURE(str_copy(p->group, group, sizeof group));
         add_name(n, group);
+    } else if (n->offsets_only) {
+        a->next = n->write;
     } else {
         clients_walk_groups(a->f->clients, CLIENT_CONSUMER, answer_new_walk(a));
         a->next = find_subscriber;
@@ -194,6 +197,7 @@ void handle_topic_groups(struct request *req)
     const struct front *f = req->user;
     struct str topic = remoting_str(req->cmd, "topic");
     struct names_answer *n = names_answer_new(req, topic, find_reader, write_name);
+    n->offsets_only = remoting_bool_or(req->cmd, "offsetsOnly", false);
     state_walk_progress_on_topic(f->state, topic, &n->answer.walk);
     begin_names(n, "groupList");
 }

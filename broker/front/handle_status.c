@@ -2,6 +2,7 @@
  * handle_status.c - where the members of a consumer group are on a topic, in their own words (223). The leader asks all
  * of them at once (221). One that does not answer has an empty table: C++ clients never do.
  */
+#include "broker/front/afar.h"
 #include "broker/front/clients.h"
 #include "broker/front/handlers.h"
 #include "broker/front/push.h"
@@ -13,6 +14,9 @@
 #define NODES_MAX (RESET_QUEUES_MAX + 8)
 
 struct survey {
+    const struct front *f;
+    char group[GROUP_NAME_MAX + 1], topic[TOPIC_NAME_MAX + 1];
+    char only[CLIENT_ID_MAX + 1]; /* this member; "": all */
     struct pending *request;
     struct bld body;
     struct jw w;
@@ -65,47 +69,77 @@ static void on_answer(const struct front *f, void *ctx, int failed, const struct
     free(q);
 }
 
-static void ask(const struct request *req, struct survey *s, const struct client *c)
+static bool on_answer_from_afar(void *ctx, const struct remoting_cmd *answer)
 {
-    const struct front *f = req->user;
+    on_answer(NULL, ctx, answer ? 0 : ERR_TIMEOUT, answer);
+    return false;
+}
+
+static void ask(struct survey *s, const struct client *c, bool is_here)
+{
     struct question *q = mem_new(1, sizeof *q);
     q->survey = s;
     memcpy(q->client_id, c->id, sizeof c->id);
     s->open++;
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, GET_CONSUMER_STATUS_FROM_CLIENT, 0, false);
-    remoting_put_str(&out, "topic", remoting_str(req->cmd, "topic"));
-    remoting_put_str(&out, "group", remoting_str(req->cmd, "group"));
-    push_call(f->pushes, c->conn_id, &out, (struct str){NULL, 0}, ASK_MS, on_answer, q);
+    remoting_put_str(&out, "topic", str_of(s->topic));
+    remoting_put_str(&out, "group", str_of(s->group));
+    if (is_here)
+        push_call(s->f->pushes, c->conn_id, &out, STR(""), ASK_MS, on_answer, q);
+    else
+        afar_ask(s->f, str_of(s->group), c, &out, STR(""), ASK_MS, on_answer_from_afar, q);
 }
 
-void handle_consumer_status(struct request *req)
+/* Returns how many were asked. */
+static uint32_t ask_members(struct survey *s, struct clients *table)
 {
-    const struct front *f = req->user;
-    struct str group = remoting_str(req->cmd, "group");
-    struct str only = remoting_str(req->cmd, "clientAddr"); /* a client id */
-    const struct client_group *members = clients_group(f->clients, CLIENT_CONSUMER, group);
-    if (!topic_name_ok(remoting_str(req->cmd, "topic"))) {
-        reply_code(&req->reply, RC_INVALID_PARAMETER, "the name of the topic is missing or not allowed");
-        return;
+    const struct client_group *members = clients_group(table, CLIENT_CONSUMER, str_of(s->group));
+    if (!members)
+        return 0;
+    uint32_t count = 0;
+    struct walk walk;
+    clients_walk_members(table, members, &walk);
+    for (const struct client *c; (c = walk_next(&walk));) {
+        if (!s->only[0] || strcmp(s->only, c->id) == 0) {
+            ask(s, c, table == s->f->clients);
+            count++;
+        }
     }
-    if (!members || (only.len > 0 && !clients_member(members, only))) {
-        reply_code(&req->reply, RC_SYSTEM_ERROR, "no %sconsumer of group %.*s is online",
-                   members ? "such " : "", (int)group.len, group.p);
-        return;
-    }
-    struct survey *s = mem_new(1, sizeof *s);
-    *s = (struct survey){.request = gate_keep(req), .body = bld_of(FRONT_BODY_MAX), .open = 1};
+    walk_end(&walk);
+    return count;
+}
+
+static void on_members(void *ctx, struct clients *afar)
+{
+    struct survey *s = ctx;
     s->w = jw_of(&s->body);
     jw_object(&s->w);
     jw_key(&s->w, "consumerTable");
     jw_object(&s->w);
-    struct walk walk;
-    clients_walk_members(f->clients, members, &walk);
-    for (const struct client *c; (c = walk_next(&walk));) {
-        if (only.len == 0 || str_is(only, c->id))
-            ask(req, s, c);
+    uint32_t asked = ask_members(s, s->f->clients) + ask_members(s, afar);
+    clients_free(afar);
+    if (asked > 0) {
+        close_one(s);
+        return;
     }
-    walk_end(&walk);
-    close_one(s);
+    reply_code(&s->request->reply, RC_SYSTEM_ERROR, "no %sconsumer of group %s is online",
+               s->only[0] ? "such " : "", s->group);
+    gate_end(s->request);
+    bld_drop(&s->body);
+    free(s);
+}
+
+void handle_consumer_status(struct request *req)
+{
+    struct survey s = {.f = req->user, .body = bld_of(FRONT_BODY_MAX), .open = 1};
+    struct str topic = remoting_str(req->cmd, "topic");
+    if (!topic_name_ok(topic) || !str_copy(topic, s.topic, sizeof s.topic) ||
+        !str_copy(remoting_str(req->cmd, "group"), s.group, sizeof s.group) ||
+        !str_copy(remoting_str(req->cmd, "clientAddr"), s.only, sizeof s.only)) {
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "topic, group or clientAddr is missing or not allowed");
+        return;
+    }
+    s.request = gate_keep(req);
+    afar_find(s.f, str_of(s.group), on_members, mem_copy(&s, sizeof s));
 }

@@ -1,6 +1,7 @@
 /* reset.c - see reset.h. */
 #include "broker/front/reset.h"
 
+#include "broker/front/afar.h"
 #include "broker/front/clients.h"
 #include "broker/front/gather.h"
 #include "broker/front/guard.h"
@@ -23,6 +24,8 @@ void reset_free(struct reset *r)
 {
     if (r->request)
         gate_end(r->request);
+    if (r->afar)
+        clients_free(r->afar);
     free(r->queues);
     free(r);
 }
@@ -72,14 +75,16 @@ void reset_write_table(const struct reset *r, struct jw *w)
 }
 
 /* Request 220 about the queues from..to-1, which are of one topic, to the C++ members or to all others. */
-static void tell_members(const struct reset *r, const struct client_group *members, uint32_t from,
-                         uint32_t to, bool cpp)
+static void tell_members(const struct reset *r, struct clients *table, const struct client_group *members,
+                         uint32_t from, uint32_t to, bool cpp)
 {
+    const struct client_group *here = clients_group(r->f->clients, CLIENT_CONSUMER, str_of(r->group));
     struct buf *body = NULL;
     struct walk walk;
-    clients_walk_members(r->f->clients, members, &walk);
+    clients_walk_members(table, members, &walk);
     for (const struct client *c; (c = walk_next(&walk));) {
-        if ((c->language == LANG_CPP) != cpp)
+        bool came_meanwhile = table == r->afar && here && clients_member(here, str_of(c->id));
+        if ((c->language == LANG_CPP) != cpp || came_meanwhile)
             continue;
         if (!body) {
             struct bld text = bld_of(FRONT_BODY_MAX);
@@ -94,29 +99,32 @@ static void tell_members(const struct reset *r, const struct client_group *membe
         remoting_put_str(&out, "group", str_of(r->group));
         remoting_put_i64(&out, "timestamp", r->time_ms);
         remoting_put_bool(&out, "isForce", !r->only_back);
-        push_oneway(r->f->pushes, c->conn_id, &out, (struct str){(const char *)body->data, body->len});
+        struct str offsets = {(const char *)body->data, body->len};
+        if (table == r->afar)
+            afar_tell(r->f, str_of(r->group), c, &out, offsets);
+        else
+            push_oneway(r->f->pushes, c->conn_id, &out, offsets);
     }
     walk_end(&walk);
     buf_unref(body);
 }
 
-static void tell_consumers(const struct reset *r)
+static void tell_consumers(const struct reset *r, struct clients *table)
 {
     const struct front *f = r->f;
-    const struct client_group *members = clients_group(f->clients, CLIENT_CONSUMER, str_of(r->group));
+    const struct client_group *members = clients_group(table, CLIENT_CONSUMER, str_of(r->group));
     /* Only push consumers act on request 220. */
     bool obey = members && strcmp(members->model.consume_type, "CONSUME_PASSIVELY") == 0;
     for (uint32_t from = 0, i = 0; i < r->count; i++) {
         const struct reset_queue *q = &r->queues[i];
         bool tells = obey && clients_subscription(members, str_of(q->topic));
-        hold_on_arrival(f->hold, str_of(q->topic), q->queue_id);
         if (tells)
             guard_on_told(f->guard, &(struct offset_name){str_of(r->group), str_of(q->topic), q->queue_id});
         if (i + 1 < r->count && q[1].topic_uid == q->topic_uid)
             continue;
         if (tells) {
-            tell_members(r, members, from, i + 1, false);
-            tell_members(r, members, from, i + 1, true);
+            tell_members(r, table, members, from, i + 1, false);
+            tell_members(r, table, members, from, i + 1, true);
         }
         from = i + 1;
     }
@@ -159,7 +167,10 @@ static void on_decided(void *ctx, int err, const struct dl_entry *e, const struc
         return;
     }
     log_reset(r);
-    tell_consumers(r);
+    tell_consumers(r, r->f->clients);
+    tell_consumers(r, r->afar);
+    for (uint32_t i = 0; i < r->count; i++)
+        hold_on_arrival(r->f->hold, str_of(r->queues[i].topic), r->queues[i].queue_id);
     answer(r);
 }
 
@@ -247,9 +258,17 @@ static void drop(void *arg)
     reset_free(arg);
 }
 
+static void on_members(void *ctx, struct clients *afar)
+{
+    struct reset *r = ctx;
+    r->afar = afar;
+    pieces_start(r->f->pieces, &r->work);
+}
+
 void reset_start(struct reset *r, const struct request *req)
 {
     r->request = gate_keep(req);
     r->work = (struct piecework){.next = find_next, .drop = drop, .arg = r};
-    pieces_start(r->f->pieces, &r->work);
+    /* First, so that all are told in the turn in which the entry is applied, before any pull is sent away. */
+    afar_find(r->f, str_of(r->group), on_members, r);
 }

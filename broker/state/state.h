@@ -260,6 +260,9 @@ uint32_t state_level(const struct state *s);
 uint64_t state_clock_ms(const struct state *s);
 
 const struct topic *state_topic(const struct state *s, struct str name);
+/* Uids count from 1 to the last one, in the order in which topics were made. NULL: it was deleted. */
+const struct topic *state_topic_by_uid(const struct state *s, uint32_t uid);
+uint32_t state_last_topic_uid(const struct state *s);
 const struct group *state_group(const struct state *s, struct str name);
 uint32_t state_topic_count(const struct state *s);
 uint32_t state_group_count(const struct state *s);

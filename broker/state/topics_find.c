@@ -90,6 +90,17 @@ struct topic_rec *topics_find_uid(const struct state *s, uint32_t uid)
     return t;
 }
 
+const struct topic *state_topic_by_uid(const struct state *s, uint32_t uid)
+{
+    const struct topic_rec *t = topics_find_uid(s, uid);
+    return t ? &t->t : NULL;
+}
+
+uint32_t state_last_topic_uid(const struct state *s)
+{
+    return s->next_uid - 1;
+}
+
 struct topic_rec *owner_find(const struct state *s, struct str name)
 {
     return name.len == 0 ? s->keys : topics_find(s, name);

@@ -3,16 +3,17 @@
 
 import json
 import os
+import select
 import shlex
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 import mqadmin  # noqa: E402
-from brokers import HEARTBEAT, OFFSET_GET, OFFSET_PUT, PULL, TOP, Group, Refused, Replica, frame, pull_fields, run, until  # noqa: E402
+import python_client  # noqa: E402
+from brokers import HEARTBEAT, OFFSET_GET, OFFSET_PUT, PULL, Group, Refused, Replica, frame, messages, pull_fields, run, until  # noqa: E402
 from mqadmin import admin, value  # noqa: E402
 
-MOVED, TOLD, MOVE_OFFSETS, TOPIC_LIST = 21, 220, 30015, 18
-LIBRARY = os.path.join(os.path.dirname(os.environ["BIN"]), "lib", "libledgermq.so")
+MOVED, TOLD, ASKED, STATUS, MOVE_OFFSETS, TOPIC_LIST = 21, 220, 221, 223, 30015, 18
 G = ("-g", "g", "-t", "T")
 
 
@@ -25,6 +26,11 @@ def attempt(client, code, fields):
         return client.call(code, fields)
     except Refused:
         return None
+
+
+def expect_refused_commit(client, offset):
+    client.send(OFFSET_PUT, {"consumerGroup": "g", "topic": "T", "queueId": 0, "commitOffset": offset})
+    assert client.receive()[0]["code"] == MOVED
 
 
 def offsets(client, group="g"):
@@ -84,16 +90,46 @@ def check_members_are_told(leader):
     cpp.close()
 
 
+def check_members_of_followers(group):
+    """The leader has had no heartbeat, as after its start. The member is told once, though two replicas have it."""
+    client = group.leader().client()
+    lines = {c.sock: c for c in (join(r, "GO", "a = 1", "SQL92") for r in group.running() if r is not group.leader())}
+
+    def request():
+        while True:
+            line = lines[select.select(lines, [], [], mqadmin.WAIT_S)[0][0]]
+            header, body = line.receive()
+            if header["code"] in (TOLD, ASKED):
+                return line, header, body
+
+    for a in "01":
+        client.put("T", a.encode(), queue=1, properties=f"a\x01{a}\x02")
+    by_heartbeat = pull_fields("T", 1, 0, group="g") | {"sysFlag": 0, "expressionType": "SQL92", "subVersion": 1}
+    assert [m["body"] for m in messages(client.call(PULL, by_heartbeat)[1])] == [b"1"]
+    assert not attempt(client, PULL, by_heartbeat | {"subVersion": 2})
+
+    assert value("setOffsets", *G, "-o", "broker-s:0=2,1=-1")["online"]
+    table = request()[2]
+    assert table.endswith(b'"topic":"T"}:2}}'), table
+    client.send(STATUS, {"group": "g", "topic": "T"})
+    line, header, _ = request()
+    assert header["code"] == ASKED
+    line.sock.sendall(frame({"code": 0, "flag": 1, "opaque": header["opaque"]}, table.replace(b"offset", b"messageQueue")))
+    assert table[1:-1].replace(b"offsetTable", b"GO") in client.receive()[1]
+    for line in lines.values():
+        line.close()
+
+
 def check_failover(group):
     """A consumer at 8 has heard nothing, and goes through a follower."""
     dead = group.leader()
     dead.kill()
     leader = group.wait()
     client = next(r for r in group.running() if r is not leader).client()
-    commit(client, 8)
+    expect_refused_commit(client, 8)
     assert pull(client, 8) == (MOVED, 3)
     assert pull(client, 3) == (0, 5)
-    commit(client, 8)
+    expect_refused_commit(client, 8)
     assert offsets(client)[0] == 3
     commit(client, 5)
     assert offsets(client)[0] == 5
@@ -110,22 +146,18 @@ def check_two_groups(first, root):
     until(other.start().ready, "broker-t again")
     second = other.client()
     until(lambda: len(value("topicRoute", "-t", "T")["queueDatas"]) == 2, "both in the route")
-    assert "broker-t answered" in admin("resetOffsetByTime", *G, "-s", "1", want=1)  # it does not know the group
+    until(lambda: offsets(second) == [0, 0], "the group has come with its topic")
+    assert "broker-t answered" in admin("setOffsets", *G, "-o", "broker-s:0=1;broker-t:0=181", want=1)
     assert offsets(first) == [5, None]
     commit(second, 175)
     await_level(second)
     done = value("resetOffsetByTime", *G, "-s", "1")
     assert done["repeated"] == 180 and offsets(first) == offsets(second) == [0, 0], done
     admin("setOffsets", *G, "-o", done["undo"])
-    assert (offsets(first), offsets(second)) == ([5, None], [175, None])
+    assert (offsets(first), offsets(second)) == ([5, None], [175, 0])
 
 
-def check_library(client, root):
-    os.environ["LEDGERMQ_LIBRARY"] = LIBRARY
-    sys.dont_write_bytecode = True
-    sys.path.insert(0, os.path.join(TOP, "client", "python"))
-    import ledgermq
-
+def check_library(ledgermq, client, root):
     def read(count):
         got = [consumer.poll(1, wait=30)[0] for _ in range(count)]
         assert all(message.ack() for message in got)
@@ -135,6 +167,10 @@ def check_library(client, root):
         return [(row["queueId"], row["offset"]) for row in value("getConsumerStatus", "-g", group, "-t", "T")]
 
     with ledgermq.Client(mqadmin.NAMESRV, offsetStoreDir=root, consumeFromWhere="CONSUME_FROM_FIRST_OFFSET") as mq:
+        admin("updateTopic", "-c", "DefaultCluster", "-t", "Keyed")
+        for _ in range(2):
+            mq.send("Keyed", b"x", keys="K")
+        assert [mq.admin.search("Keyed", "K", max=n).has_more for n in (1, 3)] == [True, False]
         for group, broadcast in (("shared", False), ("each", True)):
             with mq.consumer("T", group=group, broadcast=broadcast, queues=[ledgermq.Queue("T", "broker-s", 0)]) as consumer:
                 for _ in range(2):
@@ -159,8 +195,10 @@ def offsets_are_moved(root):
     commit(client, 8)
     await_level(client)
     check_verbs(client)
-    if os.path.exists(LIBRARY):  # builds with a sanitizer have none for Python; unit/client/test_obey.c runs there
-        check_library(client, root)
+    if ledgermq := python_client.load("check_library"):
+        check_library(ledgermq, client, root)
+    check_members_of_followers(group)
+    admin("setOffsets", *G, "-o", "broker-s:0=8")
     check_members_are_told(group.leader())
     check_failover(group)
     check_two_groups(group.leader().client(), root)

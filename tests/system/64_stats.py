@@ -9,10 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "lib"))
 import brokers  # noqa: E402
+import python_client  # noqa: E402
 from brokers import HEARTBEAT, OFFSET_PUT, until  # noqa: E402
 from mqadmin import NAMESRV, admin, start, value  # noqa: E402
 
-LIBRARY = os.path.join(os.path.dirname(os.environ["BIN"]), "lib", "libledgermq.so")
 PRODUCERS_OF_GROUP, RUNNING_INFO, CONSUME_DIRECTLY, ALL_PRODUCERS = 204, 307, 309, 328
 
 
@@ -73,12 +73,7 @@ def clients_of_a_follower(leader, follower, pool):
     assert "not online" in admin("consumerStatus", "-g", "askers", "-i", "nobody", want=1)
 
 
-def a_stuck_consumer(leader, pool):
-    sys.path.insert(0, os.path.join(brokers.TOP, "client/python"))
-    os.environ["LEDGERMQ_LIBRARY"] = LIBRARY
-    sys.dont_write_bytecode = True
-    import ledgermq
-
+def a_stuck_consumer(ledgermq, leader, pool):
     raw = leader.client()
     raw.put("S", b"poison", properties="UNIQ_KEY\x01POISON\x02", queues=1)
     raw.call(OFFSET_PUT, {"consumerGroup": "slow", "topic": "S", "queueId": 0, "commitOffset": 0})
@@ -125,8 +120,8 @@ def stats(root):
     with ThreadPoolExecutor() as pool:
         tables(leader, follower)
         clients_of_a_follower(leader, follower, pool)
-        if os.path.exists(LIBRARY):  # a build with a sanitizer has none that Python could load
-            a_stuck_consumer(leader, pool)
+        if ledgermq := python_client.load("a_stuck_consumer"):
+            a_stuck_consumer(ledgermq, leader, pool)
     a_new_leader(group, leader)
 
 

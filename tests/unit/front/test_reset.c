@@ -101,6 +101,16 @@ START_TEST(all_queues_go_to_their_time_in_one_entry)
 }
 END_TEST
 
+START_TEST(a_commit_that_is_ignored_is_no_success)
+{
+    reset_to("10");
+    rig_ask(++last, UPDATE_CONSUMER_OFFSET, "consumerGroup", "g", "topic", "T", "queueId", "0",
+            "commitOffset", "50", "bname", "broker-a");
+    ends_with(RC_PULL_OFFSET_MOVED);
+    expect_at(10);
+}
+END_TEST
+
 START_TEST(what_is_refused_and_a_dry_run_change_nothing)
 {
     static const char *const bad[][2] = {{"0", "101"}, {"0", "-2"}, {"4", "0"}, {"4", "-1"},
@@ -301,6 +311,7 @@ int main(void)
     tcase_add_test(t, the_log_forgets_the_new_offset_before_a_consumer_comes);
     tcase_add_test(t, a_pull_that_waits_is_sent_back_at_once);
     tcase_add_loop_test(t, a_push_consumer_is_not_told_twice, 0, 2);
+    tcase_add_test(t, a_commit_that_is_ignored_is_no_success);
     tcase_add_test(t, a_follower_leaves_guarded_pulls_to_the_leader);
     tcase_add_loop_test(t, a_clone_tells_none_from_zero, 0, 2);
     suite_add_tcase(s, t);

@@ -1,0 +1,26 @@
+/*
+ * introducer.h - a topic that comes to this broker group brings its consumer groups along.
+ *
+ * Example: group g reads topic T at broker-a, and is stopped. T gets queues at broker-b, too. A day later g starts,
+ * has no offset there, and begins at the end: it has lost a day. So the leader looks at each topic that is new here:
+ *
+ *   nameserver: who else has it? (105) --> each of those: who has offsets on it? (300) --> commit offset 0 for them
+ *
+ * "New" means that no message is older than YOUNG_MS. Any group is told to begin at 0 then, so doing this twice, or for
+ * a group too many, changes nothing that a consumer gets. That is why nothing is recorded: each leader goes through all
+ * topics, one question at a time, and later again through those about which somebody did not answer. Loop thread.
+ */
+#ifndef BROKER_INTRODUCER_H
+#define BROKER_INTRODUCER_H
+
+#include "broker/register.h"
+
+struct introducer;
+
+struct introducer *introducer_new(const struct front *f, const struct registrar *registrar);
+/* Before the registrar goes. NULL is allowed. */
+void introducer_free(struct introducer *in);
+/* Role or topics have changed. */
+void introducer_poke(struct introducer *in);
+
+#endif
