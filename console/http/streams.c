@@ -12,7 +12,8 @@
 #define TICK_MS          100u
 #define FROM_MIRROR_MS   500u  /* between two runs of a path that the loop answers */
 #define FROM_BROKERS_MS  1500u /* and of one that needs a worker */
-#define REST_FACTOR      10u   /* a path that took the loop 100 ms is not run again for a second */
+#define REST_FACTOR      8u
+#define REST_MAX_MS      10000u
 #define ALIVE_MS         4000u
 
 /* One path of one stream. */
@@ -138,6 +139,14 @@ static void on_answer(struct api_request *rq, void *arg)
     keep(v, rq->status, answer);
 }
 
+/* A path that took the loop 100 ms is not run again for a second. With more streams it rests longer: a hundred tabs with the
+ * same long list must leave half of the loop's time to the mirror. */
+static uint64_t rest_ms(const struct streams *all, uint64_t took_ms)
+{
+    uint64_t ms = took_ms * (REST_FACTOR + 2 * all->count);
+    return ms < REST_MAX_MS ? ms : REST_MAX_MS;
+}
+
 static void run_view(struct view *v, const char user[USER_NAME_MAX], enum role role)
 {
     struct streams *all = v->stream->all;
@@ -147,7 +156,7 @@ static void run_view(struct view *v, const char user[USER_NAME_MAX], enum role r
     v->running = true;
     uint64_t begun_ms = clock_mono_ms();
     steps_run(all->steps, rq, on_answer, v);
-    uint64_t rested_ms = begun_ms + (clock_mono_ms() - begun_ms) * REST_FACTOR;
+    uint64_t rested_ms = begun_ms + rest_ms(all, clock_mono_ms() - begun_ms);
     if (v->due_ms < rested_ms)
         v->due_ms = rested_ms;
 }
