@@ -31,7 +31,7 @@ kill_leader
 load_pid=$!
 echo "the shop is open; its troubles take some 20 s to show"
 await shows order- dlqList -g mailer
-await shows invoicing stuckQueues
+for trouble in 'invoicing.* stuck' 'loyalty-points.* nobody' 'recommendations.* tooSlow'; do await shows "$trouble" backlog; done
 
 ending=wipe
 cat <<TXT

@@ -7,17 +7,18 @@
  * on a machine of its own. If you want to find out with the console what is wrong, do not read on.
  */
 #include <ledgermq.h>
+#include <pthread.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#define TICK_MS      100
-#define FIRST_ORDER  48200
-#define FATAL_ORDER  "order-48212" /* its currency does not exist */
-#define LEAVING_TICK 40
-#define COUNT(array) (sizeof array / sizeof array[0])
+#define BUY_EVERY_MS  200
+#define FIRST_ORDER   48200
+#define FATAL_ORDER   "order-48212" /* its currency does not exist */
+#define LEAVING_AFTER 20            /* orders */
+#define COUNT(array)  (sizeof array / sizeof array[0])
 
 static void must(lmq_status status, const lmq_error *error)
 {
@@ -73,7 +74,7 @@ static struct service {
     {"parcel-tracking", "tracking-1", "Shipments", "*", 8, .traced = false},
     {"search-index", "search-1", "StockChanges", "*", 3, .traced = false},
     {"analytics", "analytics-1", "PageViews", "*", 1, .traced = false},
-    {"recommendations", "recommender-1", "PageViews", "*", 200, .traced = false}, /* 20 a second; 40 come */
+    {"recommendations", "recommender-1", "PageViews", "*", 200, .traced = false}, /* 20 a second; 45 come */
 };
 
 static bool says(const lmq_message *message, const char *text)
@@ -168,6 +169,14 @@ static void browse(lmq_producer *storefront, unsigned number)
     lmq_message_free(message);
 }
 
+static void *keep_browsing(void *storefront)
+{
+    for (unsigned number = 0;; usleep(100000))
+        for (int views = 2 + rand() % 6; views > 0; views--)
+            browse(storefront, number++);
+    return NULL;
+}
+
 int main(int argc, char **argv)
 {
     if (argc != 2) {
@@ -181,13 +190,13 @@ int main(int argc, char **argv)
     must(lmq_producer_new(new_client(argv[1], "checkout-1", true), "checkout", &checkout, &error), &error);
     must(lmq_producer_new(new_client(argv[1], "storefront-1", false), "storefront", &storefront, &error),
          &error);
-    for (unsigned tick = 0, views = 0;; tick++) {
-        if (tick % 2 == 0)
-            buy(checkout, tick / 2);
-        for (int n = 2 + rand() % 6; n > 0; n--)
-            browse(storefront, views++);
-        if (tick == LEAVING_TICK)
+    pthread_t visitors;
+    if (pthread_create(&visitors, NULL, keep_browsing, storefront) != 0)
+        return 1;
+    for (unsigned number = 0;; number++) {
+        buy(checkout, number);
+        if (number == LEAVING_AFTER)
             dismiss_those_who_leave();
-        usleep(TICK_MS * 1000);
+        usleep(BUY_EVERY_MS * 1000);
     }
 }
