@@ -2,14 +2,32 @@
 #include "broker/hooks.h"
 
 #include "broker/front/elsewhere.h"
+#include "broker/state/prefetch.h"
 #include "common/clock.h"
 #include "common/log.h"
 
 /* ---- news from below ---- */
 
+/* For as many entries from `from` on as the log has in memory. */
+static void prefetch(struct broker *b, dl_index_t from)
+{
+    struct dl_entry e[PREFETCH_ENTRIES_MAX];
+    struct str bodies[PREFETCH_ENTRIES_MAX];
+    uint32_t n = 0;
+    for (; n < PREFETCH_ENTRIES_MAX && dl_store_entry(b->store, from + n, &e[n]) == 0; n++)
+        bodies[n] = (struct str){(const char *)dl_entry_body(&e[n]), dl_entry_body_len(&e[n])};
+    if (n > 0)
+        state_prefetch(b->state, bodies, n);
+    b->prefetched_end = from + n;
+    while (n > 0)
+        buf_unref(e[--n].buf);
+}
+
 static const void *on_apply(void *arg, const struct dl_entry *e)
 {
     struct broker *b = arg;
+    if (e->index >= b->prefetched_end && state_prefetch_pays(b->state))
+        prefetch(b, e->index);
     return state_apply(b->state, dl_entry_place(e), e->kind, dl_entry_body(e), dl_entry_body_len(e));
 }
 

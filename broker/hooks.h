@@ -27,6 +27,7 @@ struct broker {
     struct async_flush async_flush;
     struct checkpoint checkpoint;
     struct state *state;
+    dl_index_t prefetched_end; /* state_prefetch has seen the entries before this one */
     struct dl_peers *peers;
     struct dl_transport transport;
     struct dl_node *node;

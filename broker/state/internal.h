@@ -327,6 +327,9 @@ struct topic_rec *topics_find(const struct state *s, struct str name);
 struct topic_rec *topics_find_uid(const struct state *s, uint32_t uid);
 void topic_index_add(struct topic_index *index, struct topic_rec *t);
 void topic_index_remove(struct topic_index *index, const struct topic_rec *t);
+uint64_t topic_index_hash(struct str name);
+/* The first topic with that hash, or NULL; its name is not compared. */
+const struct topic_rec *topic_index_guess(const struct topic_index *index, uint64_t hash);
 /* The same for those who look after all queues: "" and uid 0, which no topic has, find the key index. */
 struct topic_rec *owner_find(const struct state *s, struct str name);
 struct topic_rec *owner_find_uid(const struct state *s, uint32_t uid);

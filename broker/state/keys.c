@@ -29,6 +29,8 @@ _Static_assert(KEY_BUCKETS <= UINT8_MAX + 1, "see struct new_keys");
 void keys_settle(struct state *s)
 {
     struct new_keys *n = &s->new_keys;
+    for (uint32_t i = 0; i < KEY_BUCKETS && n->count >= KEY_BUCKETS; i++)
+        __builtin_prefetch(tail_end(&s->keys->queues[i]), 1);
     for (uint32_t i = 0; i < n->count; i++)
         queue_append(s, s->keys, n->buckets[i], n->rows[i]);
     n->count = 0;

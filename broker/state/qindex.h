@@ -62,6 +62,12 @@ static inline uint32_t tail_rows(const struct queue *q)
     return (uint32_t)(q->max - block_first(q, directory_count(q->blocks)));
 }
 
+/* Where the next row will be, for a prefetch; NULL before the first. */
+static inline const struct index_row *tail_end(const struct queue *q)
+{
+    return q->tail ? q->tail + tail_rows(q) : NULL;
+}
+
 /* Row i of a block's bytes, which need not be aligned. */
 static inline struct index_row block_row(const uint8_t *rows, uint32_t i)
 {

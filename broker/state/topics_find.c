@@ -14,9 +14,14 @@ struct topic_slot {
     struct topic_rec *topic; /* NULL: free */
 };
 
-static uint64_t hash_of(const char *name, size_t len)
+uint64_t topic_index_hash(struct str name)
 {
-    return digest_u64(digest_bytes(DIGEST_SEED, name, len), 0);
+    return digest_u64(digest_bytes(DIGEST_SEED, name.p, name.len), 0);
+}
+
+static struct str name_of(const struct topic_rec *t)
+{
+    return (struct str){t->t.name, t->t.name_len};
 }
 
 static struct topic_slot *slot_at(const struct topic_index *index, uint64_t i)
@@ -47,12 +52,12 @@ void topic_index_add(struct topic_index *index, struct topic_rec *t)
 {
     if (2 * ++index->count > index->cap)
         grow(index);
-    put(index, (struct topic_slot){hash_of(t->t.name, t->t.name_len), t});
+    put(index, (struct topic_slot){topic_index_hash(name_of(t)), t});
 }
 
 void topic_index_remove(struct topic_index *index, const struct topic_rec *t)
 {
-    uint64_t i = hash_of(t->t.name, t->t.name_len);
+    uint64_t i = topic_index_hash(name_of(t));
     while (slot_at(index, i)->topic != t)
         i++;
     slot_at(index, i)->topic = NULL;
@@ -65,22 +70,35 @@ void topic_index_remove(struct topic_index *index, const struct topic_rec *t)
     }
 }
 
-struct topic_rec *topics_find(const struct state *s, struct str name)
+/* The next topic with this hash, from slot *i on. */
+static struct topic_rec *probe(const struct topic_index *index, uint64_t hash, uint64_t *i)
 {
-    const struct topic_index *index = &s->topics_by_name;
-    if (index->count == 0)
-        return NULL;
-    uint64_t hash = hash_of(name.p, name.len);
-    for (uint64_t i = hash; slot_at(index, i)->topic; i++) {
-        struct topic_rec *t = slot_at(index, i)->topic;
-        if (slot_at(index, i)->hash != hash)
+    while (index->count > 0 && slot_at(index, *i)->topic) {
+        const struct topic_slot *slot = slot_at(index, (*i)++);
+        if (slot->hash != hash)
             continue;
-        __builtin_prefetch(t->t.name); /* three cache lines in the time of one */
-        __builtin_prefetch(&t->queues);
-        if (str_eq(name, (struct str){t->t.name, t->t.name_len}))
-            return t;
+        __builtin_prefetch(slot->topic->t.name); /* three cache lines in the time of one */
+        __builtin_prefetch(&slot->topic->t.name_len);
+        __builtin_prefetch(&slot->topic->traffic_at);
+        return slot->topic;
     }
     return NULL;
+}
+
+const struct topic_rec *topic_index_guess(const struct topic_index *index, uint64_t hash)
+{
+    uint64_t i = hash;
+    return probe(index, hash, &i);
+}
+
+struct topic_rec *topics_find(const struct state *s, struct str name)
+{
+    uint64_t hash = topic_index_hash(name), i = hash;
+    struct topic_rec *t;
+    do
+        t = probe(&s->topics_by_name, hash, &i);
+    while (t && !str_eq(name, name_of(t)));
+    return t;
 }
 
 struct topic_rec *topics_find_uid(const struct state *s, uint32_t uid)
