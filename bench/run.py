@@ -23,6 +23,7 @@ import search
 import topics
 import traces
 import verbs
+import watching
 import years
 from measure import (FULL, LOG_GIB, MESSAGE_BYTES, NODES, OUT, PRODUCERS, READY_WITHIN_S, RUNS, end, mqperf, produce, rawdisk,
                      report, usage, wiped)
@@ -306,7 +307,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "outstanding": outstanding, "ready": ready, "delete": delete, "transactions": later.transactions, "halves": later.halves,
             "timers": later.timers, "topics": topics.topics, "join": years.join, "soak": years.soak,
             "search": search.search, "keyed": search.keyed, "scrapes": scrapes.scrapes,
-            "sql": filters.sql, "batching": filters.batching, "lists": lists.lists,
+            "sql": filters.sql, "batching": filters.batching, "lists": lists.lists, "console": watching.console,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before}
 
 

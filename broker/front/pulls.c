@@ -7,11 +7,13 @@
 #include "common/mem.h"
 #include "common/table.h"
 
-#define KEY_MAX (8u + GROUP_NAME_MAX)
+#define KEY_MAX       (8u + GROUP_NAME_MAX)
+#define NEWS_EVERY_MS 60000u /* else an idle client would seem not to have pulled for hours */
 
 struct row {
     char *client;
     uint64_t offset, pulled_ms, moved_ms;
+    uint64_t news_ms; /* when a pull last counted as news */
     struct lag_trend trend;
     uint32_t office; /* pulls.office at the last pull */
     TAILQ_ENTRY(row) by_use;
@@ -104,7 +106,10 @@ bool pulls_on_pull(struct pulls *p, struct group_queue q, const char *client, ui
     row->office = p->office;
     row->offset = offset;
     row->pulled_ms = now_ms;
-    return !same_client || !same_offset;
+    bool is_news = !same_client || !same_offset || now_ms - row->news_ms >= NEWS_EVERY_MS;
+    if (is_news)
+        row->news_ms = now_ms;
+    return is_news;
 }
 
 void pulls_on_answer(struct pulls *p, struct group_queue q, uint64_t next)

@@ -37,7 +37,7 @@ struct last_pull pulls_last(const struct pulls *p, struct group_queue q);
 
 /* This replica begins to lead. What it knows from an earlier term no longer counts. */
 void pulls_begin(struct pulls *p, uint64_t now_ms);
-/* A pull has come. True: the last one was of another client, or ended at another offset. */
+/* A pull has come. True: the last one was of another client, or ended at another offset; and once a minute. */
 bool pulls_on_pull(struct pulls *p, struct group_queue q, const char *client, uint64_t offset,
                    uint64_t now_ms);
 /* It is answered with the messages before `next`. */

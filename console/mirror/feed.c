@@ -10,6 +10,9 @@
 #define ALONE_EVERY_MS   1900u
 #define TIMEOUT_MS       5000u
 #define PAGE_BYTES       (256 * 1024) /* is taken in within one turn of the loop */
+#define RESTRAINT        50u
+#define CREDIT_MS        60000u
+#define REST_MAX_MS      8000u
 
 #define THREADS          8u
 #define ROUND_TOPICS_MAX 64u
@@ -146,6 +149,17 @@ static void stop_row_by_row(struct feed *f)
 
 static void ask_page(struct feed *f);
 
+/* Each new topic makes the leader tell all topics again. In a large cluster that may happen now and then at once, but when
+ * it goes on, such passes get only one part in RESTRAINT of the time. */
+static void rest_after_long_pass(struct feed *f)
+{
+    uint64_t now_ms = clock_mono_ms(), most_ms = CREDIT_MS + REST_MAX_MS;
+    uint64_t debt_ms = (f->paid_ms > now_ms ? f->paid_ms - now_ms : 0) + RESTRAINT * (now_ms - f->begun_ms);
+    debt_ms = debt_ms < most_ms ? debt_ms : most_ms;
+    f->paid_ms = now_ms + debt_ms;
+    f->rest_until_ms = debt_ms > CREDIT_MS ? f->paid_ms - CREDIT_MS : 0;
+}
+
 static const char *on_page(void *feed, const struct remoting_cmd *answer)
 {
     struct feed *f = feed;
@@ -155,9 +169,12 @@ static const char *on_page(void *feed, const struct remoting_cmd *answer)
     }
     if (answer->code != RC_SUCCESS)
         return answer->code == RC_SERVICE_NOT_AVAILABLE ? "noLeader" : "malformed";
+    bool is_long = f->cursor.pages > 0;
     const char *why = take_page(f, answer->body);
     if (!why && f->cursor.pages > 0)
         ask_page(f);
+    else if (is_long)
+        rest_after_long_pass(f);
     return why;
 }
 
@@ -180,7 +197,8 @@ static void ask_if_due(struct feed *f, const struct route_broker *leader)
     if (f->round) {
         if (now_ms - f->round->begun_ms >= every_ms + f->poll.took_ms)
             begin_round(f, leader);
-    } else if (poll_is_due(&f->poll, every_ms)) {
+    } else if (poll_is_due(&f->poll, every_ms) && (moved || now_ms >= f->rest_until_ms)) {
+        f->begun_ms = now_ms;
         if (moved || f->poll.why)
             f->cursor = (struct change_cursor){0};
         ask_page(f);

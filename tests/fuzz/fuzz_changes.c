@@ -19,7 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t len)
     struct rd page = rd_of(input, len);
     struct change c;
     while (change_read(&page, &c) == 0) {
-        if (c.kind <= CHANGE_END)
+        if (c.kind < CHANGE_KINDS)
             round_trip(&c);
     }
     return 0;

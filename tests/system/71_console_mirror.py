@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "lib"))
 import brokers  # noqa: E402
 import liar  # noqa: E402
 from brokers import HEARTBEAT, OFFSET_PUT, until  # noqa: E402
-from console import PORT, Console, quote  # noqa: E402
+from console import PORT, PROGRAM, Console, quote  # noqa: E402
 from mqadmin import admin, start, value  # noqa: E402
 
 LOCK, RUNNING_INFO = 41, 307
@@ -184,7 +184,8 @@ def lies(root):
         until(lambda: {"tooLarge", "malformed", "unreachable"} <= {m["why"] for m in api.get("/topics")["missing"]}, "all lies")
         about = api.get("/capabilities")
         assert about["mirrorBytes"] < 2.1 * 2**20 and about["historyBytes"] <= 2**20, about
-        assert about["residentBytes"] < 32 * 2**20 or "san/" in os.environ["BIN"], about  # sanitizers keep what is freed
+        with open(PROGRAM, "rb") as program:  # a sanitizer needs a multiple for itself
+            assert about["residentBytes"] < (512 if b"san_init" in program.read() else 32) * 2**20, about
         assert len(api.get("/support")["cluster"]["brokers"]) == 64
         until(lambda: "incomplete" in column(api, "/problems", "kind"), "the console says that it has left something out")
         api.get("/groups/g/queues")

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Our C client with a broker of RocketMQ 5, not with ours: the programs of its pages are compiled, run, and must print what
-# the pages say. Then compressed bodies go to Java's client and back.
+# the pages say. Then compressed bodies go to Java's client and back, and the console looks at the broker.
 #
 #   tests/system/with-rocketmq.sh [PAGE...]     client/README.md and all client/pages/*.md, or only those named
 #
-# `.ci/run` runs this, `make check` does not: it needs Java and Maven. `make` comes first. Ports: 19580, and 19588 to 19591.
+# `.ci/run` runs this, `make check` does not: it needs Java and Maven. `make` comes first. Ports: 19580, 19581, and 19588 to 19591.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 build=${B:-build/release}
@@ -44,6 +44,12 @@ for page in "$@"; do
 done
 if NAMESRV_ADDR=$NAMESRV_ADDR CLASSPATH="$servers/java5/lib/*" PYTHONPATH=client/python LEDGERMQ_LIBRARY=$build/lib/libledgermq.so \
     python3 -B tests/system/lib/bodies.py -XX:TieredStopAtLevel=1 "-Duser.home=$servers/run/home"; then
+    passed=$((passed + 1))
+else
+    failed=$((failed + 1))
+fi
+if NAMESRV_ADDR=$NAMESRV_ADDR BIN=$build/bin PYTHONPATH=client/python LEDGERMQ_LIBRARY=$build/lib/libledgermq.so \
+    python3 -B tests/system/lib/foreign_console.py; then
     passed=$((passed + 1))
 else
     failed=$((failed + 1))

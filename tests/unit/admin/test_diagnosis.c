@@ -1,0 +1,167 @@
+/* test_diagnosis.c - the rule for one queue, and what a census makes of the records of two broker groups. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "client/admin/standing.h"
+
+#define NOW 1000000u
+
+static const struct {
+    struct place place;
+    const char *state;
+} places[] = {
+    {{.end = 0}, "fine"},
+    {{.end = 1}, "neverCommitted"},
+    {{.known = 1, .end = 5, .offset = 5, .growing_ms = 1}, "fine"},
+    {{.known = 1, .end = 5, .offset = 6}, "ahead"},
+    {{.known = 1, .end = 5, .offset = 1, .begin = 2}, "lost"},
+    {{.known = 1, .end = 5, .offset = 2, .begin = 2}, "fine"},
+    {{.known = 1, .end = 5, .oldest_ms = 1, .still_ms = NOW - 59999}, "fine"},
+    {{.known = 1, .end = 5, .oldest_ms = 1, .still_ms = NOW - 60000}, "stuck"},
+    {{.known = 1, .end = 5, .oldest_ms = 1, .still_ms = NOW + 1}, "fine"},
+    {{.known = 1, .end = 5, .oldest_ms = 1, .pulled_ms = NOW - 119999}, "fine"},
+    {{.known = 1, .end = 5, .oldest_ms = 1, .pulled_ms = NOW - 120000}, "nobody"},
+    {{.known = 1, .end = 5, .oldest_ms = NOW, .pulled_ms = 1}, "fine"},
+    {{.known = 1, .end = 5, .growing_ms = NOW - 599999}, "fine"},
+    {{.known = 1, .end = 5, .growing_ms = NOW - 600000}, "tooSlow"},
+};
+
+START_TEST(each_state_begins_at_its_limit)
+{
+    ck_assert_str_eq(lag_state_name(place_verdict(&places[_i].place, NOW, &PATIENCE_DEFAULT).state),
+                     places[_i].state);
+}
+END_TEST
+
+static enum lag_state state_of_lags(uint64_t oldest_ms, uint32_t count, const uint64_t *lags)
+{
+    struct diagnosis d = {0};
+    for (uint32_t i = 0; i < count; i++)
+        diagnosis_add(&d,
+                      &(struct place){.known = 1, .end = lags[i], .oldest_ms = oldest_ms, .still_ms = NOW},
+                      NOW, &PATIENCE_DEFAULT);
+    return diagnosis_verdict(&d, false).state;
+}
+
+START_TEST(uneven_is_more_than_half_of_a_real_backlog)
+{
+    ck_assert_int_eq(state_of_lags(1, 3, (uint64_t[]){50, 101, 50}), LAG_UNEVEN);
+    ck_assert_int_eq(state_of_lags(1, 3, (uint64_t[]){50, 100, 50}), LAG_FINE);
+    ck_assert_int_eq(state_of_lags(1, 3, (uint64_t[]){0, 99, 0}), LAG_FINE);
+    ck_assert_int_eq(state_of_lags(1, 2, (uint64_t[]){50, 101}), LAG_FINE);
+    ck_assert_int_eq(state_of_lags(NOW, 3, (uint64_t[]){50, 101, 50}), LAG_FINE);
+}
+END_TEST
+
+/* After 20 minutes in which 100 messages came each second, with a commit every 5 s. */
+static struct lag_trend trend_of(uint64_t first_lag, uint64_t consumed_a_second)
+{
+    struct lag_trend t = {0};
+    for (uint64_t s = 0; s <= 1200; s += 5)
+        lag_trend_note(&t, consumed_a_second * s, first_lag + 100 * s, NOW + 1000 * s, 600000);
+    return t;
+}
+
+START_TEST(only_a_lag_that_never_falls_grows)
+{
+    ck_assert_uint_eq(trend_of(30, 100).growing_ms, 0); /* never 0, and yet healthy */
+    ck_assert_uint_eq(trend_of(1000000, 101).growing_ms, 0);
+    ck_assert_uint_eq(trend_of(1000000, 99).growing_ms, NOW);
+    ck_assert_uint_eq(trend_of(1000000, 99).pace, 99000);
+}
+END_TEST
+
+/* ---- the census ---- */
+
+static struct census census;
+static struct source a, b;
+
+static void set_up(void)
+{
+    census = (struct census){.max_bytes = 1 << 20};
+    a = (struct source){.name = "a"};
+    b = (struct source){.name = "b"};
+}
+
+static void tear_down(void)
+{
+    census_release(&census);
+    ck_assert_uint_eq(census.bytes, 0);
+}
+
+/* A pass with topic T, of whose last queue group g has consumed `offset` of 10. */
+static void tell(struct source *s, uint64_t now_ms, uint64_t queues, uint64_t offset)
+{
+    const struct change records[] = {
+        {CHANGE_BEGIN, .begin = {.now_ms = now_ms, .row_by_row = s == &b}},
+        {CHANGE_TOPIC, STR("T"), .topic = {.queues = queues}},
+        {CHANGE_QUEUE, .queue = {.id = queues - 1, .max = 10}},
+        {.kind = CHANGE_READER, .name = STR("g")},
+        {CHANGE_PLACE, STR("c"), .place = {queues - 1, 10, 1, offset, .oldest_ms = 1, .still_ms = 1}},
+        {.kind = CHANGE_END},
+    };
+    struct census_page page = {.census = &census, .source = s};
+    for (size_t i = 0; i < sizeof records / sizeof records[0]; i++)
+        census_add(&page, &records[i]);
+}
+
+START_TEST(broker_groups_add_up_and_a_silent_one_is_not_zero)
+{
+    tell(&a, NOW, 1, 1);
+    tell(&b, NOW, 1, 8);
+    tell(&a, NOW, 3, 5);
+    ck_assert(standing_of_group(census.groups).lag == 7 && standing_of_topic(census.topics).queues == 4);
+    a.why = "silent";
+    ck_assert(standing_of_group(census.groups).lag == 2);
+    ck_assert_str_eq(standing_of_group(census.groups).why, "partial");
+    census_forget(&census, &b);
+    ck_assert(!is_known(standing_of_group(census.groups).lag));
+    ck_assert_str_eq(standing_of_topic(census.topics).why, "silent");
+    census_forget(&census, &a);
+    ck_assert(!census.topics && !census.groups);
+}
+END_TEST
+
+START_TEST(row_by_row_a_queue_is_stuck_once_it_was_seen_standing)
+{
+    tell(&b, NOW, 1, 1);
+    tell(&b, NOW + 60000, 1, 2);
+    ck_assert_int_eq(standing_of_group(census.groups).verdict.state, LAG_FINE);
+    tell(&b, NOW + 120000, 1, 2);
+    ck_assert_int_eq(standing_of_group(census.groups).verdict.state, LAG_STUCK);
+}
+END_TEST
+
+START_TEST(memory_may_run_out_at_any_record)
+{
+    for (size_t bytes = 0; bytes < 2000; bytes += 8) {
+        set_up();
+        census.max_bytes = bytes;
+        tell(&b, NOW, 2, 1);
+        ck_assert(b.incomplete || standing_of_group(census.groups).lag == 9);
+        ck_assert_uint_le(census.bytes, bytes + 64);
+        tear_down();
+    }
+    ck_assert(!b.incomplete);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("admin/diagnosis");
+    TCase *t = tcase_create("all");
+    tcase_set_timeout(t, 120);
+    tcase_add_checked_fixture(t, set_up, tear_down);
+    tcase_add_loop_test(t, each_state_begins_at_its_limit, 0, sizeof places / sizeof places[0]);
+    tcase_add_test(t, uneven_is_more_than_half_of_a_real_backlog);
+    tcase_add_test(t, only_a_lag_that_never_falls_grows);
+    tcase_add_test(t, broker_groups_add_up_and_a_silent_one_is_not_zero);
+    tcase_add_test(t, row_by_row_a_queue_is_stuck_once_it_was_seen_standing);
+    tcase_add_test(t, memory_may_run_out_at_any_record);
+    suite_add_tcase(s, t);
+    SRunner *runner = srunner_create(s);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed != 0;
+}
