@@ -9,9 +9,11 @@
 #include "console/api/about.h"
 #include "console/api/changes.h"
 #include "console/api/cluster.h"
+#include "console/api/dead_letters.h"
 #include "console/api/groups.h"
 #include "console/api/health.h"
 #include "console/api/members.h"
+#include "console/api/messages.h"
 #include "console/api/names.h"
 #include "console/api/overview.h"
 #include "console/api/plans.h"
@@ -64,6 +66,14 @@ const struct endpoint routes_api[] = {
     {"GET", "/support", ROLE_VIEWER, .on_loop = about_support},
 
     /* messages */
+    {"GET", "/messages", ROLE_VIEWER, .on_worker = messages_search},
+    {"POST", "/messages", ROLE_OPERATOR, .on_loop = plans_wish_to_send, .on_worker = plans_apply_at_once},
+    {"GET", "/messages/{id}", ROLE_VIEWER, .on_worker = messages_get},
+    {"GET", "/messages/{id}/body", ROLE_VIEWER, .on_worker = messages_body},
+    {"GET", "/messages/{id}/life", ROLE_VIEWER, .on_worker = messages_life},
+    {"GET", "/dead-letters", ROLE_VIEWER, .on_loop = dead_letters_choose, .on_worker = dead_letters_list},
+    {"GET", "/dead-letters/{group}", ROLE_VIEWER, .on_worker = dead_letters_of_group},
+    {"GET", "/dead-letters/{group}/messages", ROLE_VIEWER, .on_worker = dead_letters_messages},
 
     /* changes */
     {"GET", "/actions", ROLE_VIEWER, .on_loop = plans_actions},

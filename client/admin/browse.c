@@ -27,7 +27,7 @@ static bool is_full(const struct browse *b)
 
 static bool has_budget(const struct browse *b, int64_t scanned)
 {
-    return scanned < b->budget && clock_mono_ms() < b->until_ms;
+    return scanned < b->budget && clock_mono_ms() - b->begun_ms < b->budget_ms;
 }
 
 /* Behind those of the same time. */
@@ -158,6 +158,7 @@ static void merge_queues(struct merge *merge)
     struct browse *b = merge->b;
     struct scan *s = &merge->scan;
     int64_t before = unread(s);
+    b->begun_ms = clock_mono_ms();
     for (struct scan_queue *q; (q = newest_queue(s)) && has_room_for(b, q->newest_ms);) {
         struct err why;
         if (scan_backward(s, q, merge_message, merge, &why) < 0)
@@ -229,6 +230,7 @@ static void ask_index(struct browse *b, const struct route_broker *group, struct
     struct err why;
     if (find_next_page(b->site, group, &s, &why) < 0) {
         missing_add(&b->missing, group->name, &why);
+        b->begun_ms = clock_mono_ms();
         at->before = 0;
     } else {
         b->capped |= s.count == ROCKETMQ_HITS_MAX && s.group.before == 0;
@@ -315,6 +317,7 @@ int browse_index(struct browse *b, struct err *err)
     int rc = b->filter.topic ? ask_route(b->site.asker, b->site.namesrv, b->filter.topic, &groups, err)
                              : site_brokers(b->site, &groups, err);
     rc = rc != 0 ? rc : list_topics(b, &topics, &count, err);
+    b->begun_ms = clock_mono_ms();
     if (rc == 0)
         search_topics(b, groups, topics, count, at);
     while (count > 0)

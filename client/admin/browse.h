@@ -30,7 +30,7 @@ struct browse {
     const char *since;  /* `head` of an earlier page: only what was stored after it. Or NULL */
     uint32_t limit;     /* rows: 1 to BROWSE_ROWS_MAX */
     int64_t budget;     /* no question is begun once so many messages are scanned, ... */
-    uint64_t until_ms;  /* ... or after this time of clock_mono_ms */
+    uint32_t budget_ms; /* ... or after so long; the wait for a missing broker group does not count */
     browse_describe *describe;
     void *arg;
 
@@ -42,7 +42,8 @@ struct browse {
         left; /* by this page, and for later ones: messages of a scan, topics of a search by key */
     struct buf *next, *head; /* cursors; next is NULL after the last page */
     struct missing missing;
-    bool capped; /* a RocketMQ broker has given as many as it ever does for one key */
+    bool capped;       /* a RocketMQ broker has given as many as it ever does for one key */
+    uint64_t begun_ms; /* private */
 };
 
 /* Read the queues of filter.topic. ERR_NO_ROUTE: no such topic; ERR_INVALID: a wrong cursor. */

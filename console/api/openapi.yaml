@@ -288,6 +288,110 @@ paths:
         default: {$ref: '#/components/responses/Problem'}
 
   # ---- messages ----
+  /messages:
+    get:
+      summary: One page of messages, newest first. Needs a topic or a key.
+      description: >
+        A key is looked up in the brokers' indexes; without one the topic is read. A page ends at its limit, its
+        budget, 2 MiB of rows, 64 MiB read, or a fifth of requestTimeoutMs.
+        Rows with `whole` are what `mqadmin importMessages` reads.
+      parameters:
+        - {name: topic, in: query, schema: {type: string}, description: 'without it, all'}
+        - {name: key, in: query, schema: {type: string}, description: 'a key, or an id of either kind'}
+        - {name: tag, in: query, schema: {type: string}, description: 'a || b'}
+        - {name: broker, in: query, schema: {type: string}, description: 'its name'}
+        - {name: queueId, in: query, schema: {type: integer}, description: 'at each broker'}
+        - {name: from, in: query, schema: {type: integer}, description: 'stored then or later'}
+        - {name: to, in: query, schema: {type: integer}, description: 'stored then or earlier'}
+        - {name: limit, in: query, schema: {type: integer}, description: 'rows, 1 to 500 (50)'}
+        - {name: budget, in: query, schema: {type: integer}, description: 'messages to scan, up to 1000000 (20000)'}
+        - {name: next, in: query, schema: {type: string}, description: 'of the page before'}
+        - {name: whole, in: query, schema: {type: boolean}, description: 'rows with properties and body'}
+        - {name: scan, in: query, schema: {type: boolean}, description: 'read the topic, even for a key'}
+        - {name: since, in: query, schema: {type: string}, description: 'the `head` of an earlier scan'}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Messages'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+    post:
+      summary: Send a message. It is the plan sendMessage, made and applied in one call. Needs the role operator.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              required: [topic, body]
+              properties:
+                topic: {type: string}
+                body: {type: string}
+                tag: {type: string}
+                keys: {type: string}
+                broker: {type: string}
+                queueId: {type: integer}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Plan'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /messages/{id}:
+    get:
+      summary: A message with its properties, and up to 64 KiB of its body.
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}, description: of either kind}
+        - {name: topic, in: query, schema: {type: string}, description: 'where to look for it (all)'}
+        - {name: partFrom, in: query, schema: {type: integer}, description: 'the first of these bytes (0)'}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Message'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /messages/{id}/body:
+    get:
+      summary: The whole body, inflated. Not for viewers, unless viewerSeesBodies.
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}, description: of either kind}
+        - {name: topic, in: query, schema: {type: string}, description: 'where to look for it (all)'}
+      responses:
+        '200': {description: OK, content: {application/octet-stream: {schema: {type: string, format: binary}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /messages/{id}/life:
+    get:
+      summary: What has happened to it, as `mqadmin messageLife --json` tells it (docs/trace.md).
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}, description: of either kind}
+        - {name: topic, in: query, schema: {type: string}, description: 'where to look for it (all)'}
+        - {name: traceTopic, in: query, schema: {type: string}, description: 'RMQ_SYS_TRACE_TOPIC'}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Life'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /dead-letters:
+    get:
+      summary: The 50 groups with the newest dead letters.
+      parameters: [{$ref: '#/components/parameters/q'}]
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/DeadLetterGroups'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /dead-letters/{group}:
+    get:
+      summary: How many a group has, and had at earlier times.
+      parameters:
+        - $ref: '#/components/parameters/group'
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/DeadLetters'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /dead-letters/{group}/messages:
+    get:
+      summary: As /messages, with `resent` and `lastError`.
+      parameters:
+        - $ref: '#/components/parameters/group'
+        - {name: key, in: query, schema: {type: string}, description: 'a key, or an id of either kind'}
+        - {name: tag, in: query, schema: {type: string}, description: 'a || b'}
+        - {name: broker, in: query, schema: {type: string}, description: 'its name'}
+        - {name: queueId, in: query, schema: {type: integer}, description: 'at each broker'}
+        - {name: from, in: query, schema: {type: integer}, description: 'stored then or later'}
+        - {name: to, in: query, schema: {type: integer}, description: 'stored then or earlier'}
+        - {name: limit, in: query, schema: {type: integer}, description: 'rows, 1 to 500 (50)'}
+        - {name: budget, in: query, schema: {type: integer}, description: 'messages to scan, up to 1000000 (20000)'}
+        - {name: next, in: query, schema: {type: string}, description: 'of the page before'}
+        - {name: whole, in: query, schema: {type: boolean}, description: 'rows with properties and body'}
+        - {name: traceTopic, in: query, schema: {type: string}, description: 'RMQ_SYS_TRACE_TOPIC'}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Messages'}}}}
+        default: {$ref: '#/components/responses/Problem'}
 
   # ---- changes ----
   /actions:
@@ -990,6 +1094,112 @@ components:
         groups: {$ref: '#/components/schemas/Groups'}
 
     # ---- messages ----
+    Lacking:
+      description: Broker groups whose part is not in the answer.
+      type: array
+      items: {required: [broker, detail], properties: {broker: {type: string}, detail: {type: string}}}
+    Messages:
+      type: object
+      required: [method, scanned, budget, covered, left, complete, next, head, missing, rows]
+      properties:
+        method: {enum: [scan, index, offsetId]}
+        scanned: {type: integer}
+        budget: {type: integer}
+        covered: {type: integer, description: 'by this page: messages of a scan, topics of the index'}
+        left: {type: integer, description: 'the same, for later pages'}
+        complete: {type: boolean, description: 'the last page, and no broker group is missing'}
+        why: {enum: [noSuchTopic, capped], description: 'capped: 64 hits, and RocketMQ never gives more'}
+        next: {type: string, nullable: true}
+        head: {type: string, nullable: true}
+        missing: {$ref: '#/components/schemas/Lacking'}
+        rows: {type: array, items: {$ref: '#/components/schemas/Message'}}
+    Message:
+      description: >
+        See docs/formats/message-lines.md. Bytes that are no text come as base64url. Who may not see bodies gets no
+        preview, part or body.
+      type: object
+      additionalProperties: false
+      required: [offsetMsgId, msgId, topic, storedIn, brokerName, queueId, queueOffset, storeTimestamp]
+      properties:
+        offsetMsgId: {type: string}
+        msgId: {type: string}
+        topic: {type: string}
+        storedIn: {type: string}
+        brokerName: {type: string}
+        bornHost: {type: string}
+        storeHost: {type: string}
+        tags: {type: string}
+        keys: {type: string}
+        queueId: {type: integer}
+        queueOffset: {type: integer}
+        reconsumeTimes: {type: integer}
+        bornTimestamp: {type: integer}
+        storeTimestamp: {type: integer}
+        flag: {type: integer}
+        sysFlag: {type: integer}
+        size: {type: integer}
+        storedSize: {type: integer}
+        partFrom: {type: integer}
+        compressed: {type: boolean}
+        flaw: {enum: [damaged, tooLarge, unknownCompression]}
+        properties: {type: object, additionalProperties: {type: string}}
+        propertiesBase64: {type: string}
+        preview: {type: string}
+        previewBase64: {type: string}
+        part: {type: string}
+        partBase64: {type: string}
+        body: {type: string}
+        bodyBase64: {type: string}
+        resent: {type: boolean, description: by a resend of all}
+        lastError:
+          type: object
+          nullable: true
+          description: From the consumer's trace records.
+          properties: {result: {type: string}, client: {type: string}, at: {type: integer}}
+    Life:
+      type: object
+      required: [msgId, topic, events, groups, unknown, unknownCodes]
+      properties:
+        msgId: {type: string}
+        topic: {type: string}
+        events:
+          type: array
+          items:
+            required: [time, event, group, who]
+            additionalProperties: true
+            properties: {time: {type: integer}, event: {type: string}, group: {type: string}, who: {type: string}}
+        groups:
+          type: array
+          items:
+            properties:
+              group: {type: string}
+              state: {enum: [waiting, delivered, finished, passed, filtered, retrying, dead, unknown]}
+              attempts: {type: integer}
+              ahead: {type: integer, description: messages before one that waits}
+              reason: {type: string, description: a code for `why`}
+              why: {type: string}
+        unknown: {type: array, items: {type: string}}
+        unknownCodes: {type: array, items: {enum: [events, groups, forgotten, replicas, copies, traces]}}
+    DeadLetterGroups:
+      type: object
+      required: [total, missing, rows]
+      properties:
+        total: {type: integer}
+        missing: {$ref: '#/components/schemas/Lacking'}
+        rows: {type: array, items: {$ref: '#/components/schemas/DeadLetters'}}
+    DeadLetters:
+      type: object
+      required: [group, count, unsent, firstAt, lastAt, why]
+      properties:
+        group: {type: string}
+        count: {type: integer, nullable: true}
+        firstAt: {type: integer, nullable: true}
+        lastAt: {type: integer, nullable: true}
+        unsent: {type: integer, nullable: true, description: since the last resend of all}
+        why: {type: string, nullable: true}
+        times: {type: array, items: {type: integer}}
+        counts: {type: array, items: {type: integer, nullable: true}}
+        missing: {$ref: '#/components/schemas/Lacking'}
 
     # ---- changes ----
     Risk: { type: string, enum: [low, medium, high] }

@@ -10,6 +10,7 @@
 
 #include <stdio.h>
 
+#include "client/admin/plans/messages.h"
 #include "client/admin/plans/undo.h"
 #include "common/clock.h"
 #include "common/log.h"
@@ -23,6 +24,7 @@ struct errand {
     struct audit *audit;
     struct wish wish;    /* of POST /plans */
     struct shelved held; /* goes onto the shelf at the end */
+    bool resends;        /* it has set the shelf's `resending` */
 };
 
 static void release_errand(void *carried)
@@ -60,6 +62,8 @@ static struct shelf *shelf_of(struct api_request *rq)
 void plans_shelve(struct api_request *rq)
 {
     struct errand *e = rq->carried;
+    if (e->resends)
+        rq->console->shelf->resending = false;
     if (e->held.proposal)
         shelf_put(shelf_of(rq), e->held.proposal, e->held.end_ms);
     e->held.proposal = NULL;
@@ -176,6 +180,21 @@ void plans_preview(struct api_request *rq)
 
 /* ---- applying ---- */
 
+/* Other plans set values, and do no harm twice. Two resends side by side would both find the dead letters unsent. */
+static void take(struct api_request *rq, struct shelved *found)
+{
+    struct shelf *shelf = rq->console->shelf;
+    bool resends = found->proposal->wish.action->preview == preview_resend_dead_letters;
+    if (resends && shelf->resending) {
+        reply_problem(rq, 503, "busy", "other dead letters are being resent just now; nothing was done");
+        return;
+    }
+    struct errand *e = begin_errand(rq);
+    e->held = shelf_take(shelf, found);
+    e->resends = resends;
+    shelf->resending |= resends;
+}
+
 void plans_take(struct api_request *rq)
 {
     struct shelved *found = find_own(rq);
@@ -187,7 +206,7 @@ void plans_take(struct api_request *rq)
     else if (confirm[0] && !str_is(json_get_str(rq->body, "confirm"), confirm))
         reply_problem(rq, 400, "notConfirmed", "confirm: \"%s\" is wanted", confirm);
     else
-        begin_errand(rq)->held = shelf_take(rq->console->shelf, found);
+        take(rq, found);
 }
 
 static void offer_new_plan(struct api_request *rq, const struct proposal *shown)
@@ -209,13 +228,9 @@ static void offer_new_plan(struct api_request *rq, const struct proposal *shown)
     jw_end_object(w);
 }
 
-/* `p` holds what `shown` has promised, and is recorded under its id. */
-static void carry_out(struct api_request *rq, const struct proposal *shown, struct proposal *p)
+static void record_and_apply(struct api_request *rq, struct proposal *p)
 {
     struct errand *e = rq->carried;
-    memcpy(p->id, shown->id, sizeof p->id);
-    memcpy(p->confirm, shown->confirm, sizeof p->confirm);
-    p->risk = shown->risk;
     p->stage = PROPOSAL_BEGUN;
     struct err err;
     if (audit_append(e->audit, p, &err) != 0) {
@@ -234,6 +249,15 @@ static void carry_out(struct api_request *rq, const struct proposal *shown, stru
     proposal_write(reply_json(rq), p);
 }
 
+/* `p` holds what `shown` has promised, and is recorded under its id. */
+static void carry_out(struct api_request *rq, const struct proposal *shown, struct proposal *p)
+{
+    memcpy(p->id, shown->id, sizeof p->id);
+    memcpy(p->confirm, shown->confirm, sizeof p->confirm);
+    p->risk = shown->risk;
+    record_and_apply(rq, p);
+}
+
 void plans_apply(struct api_request *rq)
 {
     const struct errand *e = rq->carried;
@@ -244,4 +268,27 @@ void plans_apply(struct api_request *rq)
     else if (fresh)
         offer_new_plan(rq, shown);
     proposal_free(fresh);
+}
+
+/* ---- both in one call, for a test message ---- */
+
+void plans_wish_to_send(struct api_request *rq)
+{
+    struct wish *wish = &begin_errand(rq)->wish;
+    wish->action = action_named(STR("sendMessage"));
+    snprintf(wish->user, sizeof wish->user, "%s", rq->user);
+    if (rq->settings->read_only)
+        reply_problem(rq, 403, "readOnly", "this console is readOnly: it sends no messages");
+}
+
+void plans_apply_at_once(struct api_request *rq)
+{
+    struct errand *e = rq->carried;
+    struct proposal *p = NULL;
+    struct err err;
+    if (complete_wish(e, rq->body, &err) != 0)
+        reply_error(rq, &err);
+    else if ((p = propose(rq, &e->wish)))
+        record_and_apply(rq, p);
+    proposal_free(p);
 }

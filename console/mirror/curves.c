@@ -106,7 +106,7 @@ void curves_note(struct history *h, const struct fleet *f, const struct census *
     struct totals all = curves_totals(f, c);
     double dead_letters = figure_if(is_known(all.lag), 0);
     for (const struct census_group *g = c->groups; g; g = g->hh.next)
-        dead_letters = figure_sum(dead_letters, curves_dead_letters(c, g));
+        dead_letters += curves_dead_letters(c, g); /* unknown if one is: a gap, not a fall to 0 */
     history_note(h, "in", all.in_rate, WEIGHT_BROKER);
     history_note(h, "out", all.out_rate, WEIGHT_BROKER);
     history_note(h, "lag", all.lag, WEIGHT_BROKER);

@@ -4,6 +4,7 @@
 #include "client/admin/plans/brokers.h"
 #include "client/admin/plans/definitions.h"
 #include "client/admin/plans/groups.h"
+#include "client/admin/plans/messages.h"
 #include "client/admin/plans/offsets.h"
 #include "client/admin/plans/topics.h"
 #include "client/admin/plans/undo.h"
@@ -28,6 +29,11 @@ const struct action actions[] = {
     {"handOver", RISK_LOW, preview_hand_over},
     {"stopWriting", RISK_MEDIUM, preview_stop_writing},
     {"resumeWriting", RISK_MEDIUM, preview_resume_writing},
+
+    {"sendMessage", RISK_LOW, preview_send_message},
+    {"sendAgain", RISK_MEDIUM, preview_send_again},
+    {"deliverMessage", RISK_MEDIUM, preview_deliver_message},
+    {"resendDeadLetters", RISK_MEDIUM, preview_resend_dead_letters},
 
     {"undo", RISK_MEDIUM, preview_undo},
     {0},

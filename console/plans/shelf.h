@@ -23,6 +23,7 @@ struct shelf {
     struct shelved at[SHELF_PLANS_MAX]; /* oldest first */
     uint32_t count;
     size_t bytes;
+    bool resending; /* for its user: a plan that resends dead letters is being applied */
 };
 
 /* Takes the plan over. The oldest ones make room. */

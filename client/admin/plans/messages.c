@@ -362,7 +362,6 @@ int preview_resend_dead_letters(struct plan *p, struct err *err)
         rc = letters_skip_resent(&r.letters, &scan->queues[i], err);
         rc = rc != 0 ? rc : add_letters(&r, &scan->queues[i], err);
     }
-    missing_add_absent(&scan->missing, p->means.site, r.letters.topic);
     if (scan->missing.count > 0)
         plan_warn(p, "lettersMissing");
     if (!r.all)

@@ -3,6 +3,7 @@
 import {actionButton, keysAction, topicActions, topicSettings} from '../backlog/actions.js';
 import * as cells from '../backlog/cells.js';
 import {liveReadings, readingCards} from '../backlog/readings.js';
+import {topicMessages} from '../messages/results.js';
 import {path} from '../parts/address.js';
 import {bar} from '../parts/curve.js';
 import {count, rate} from '../parts/format.js';
@@ -15,7 +16,7 @@ import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
 
 const {column, missingBrokers, momentColumn, nameColumn, numberColumn} = cells;
-const TABS = {consumers, queues, clients, route, settings};
+const TABS = {consumers, queues, messages: topicMessages, clients, route, settings};
 const PERM_READ_WRITE = 6;
 
 export default function topicPage({name: topic}) {

@@ -78,6 +78,17 @@ export const FORMS = {
         fields: () => labelled('file', h('input', {type: 'file', name: 'file', accept: '.json', required: true})),
         read: async ({file}) => ({definitions: JSON.parse(await file.text())}),
     },
+    sendMessage: {          // topic
+        fields: args => [
+            labelled('body', h('textarea.mono', {name: 'body', rows: 8, required: true, value: args.body})),
+            pair(input('tag', args.tag, optional), input('keys', args.keys, optional)),
+            pair(input('broker', args.broker, optional), number('queueId', args.queueId ?? 0)),
+        ],
+    },
+    deliverMessage: {       // id group
+        fields: args => ready(once(path`/groups/${args.group}/clients`), ({rows}) => rows.length > 0
+            ? select('client', args.client, rows.map(({id}) => [id, id])) : h('p', t('message.noClients'))),
+    },
     resetOffset: {          // group [topic]
         fields: args => [
             input('time', time(args.time ?? args.openedAt - HOUR), {type: 'datetime-local', step: 1}),

@@ -9,8 +9,12 @@ import {hasWord, t} from './words.js';
 const TONES = {done: 'good', unchanged: 'plain', notTried: 'plain', refused: 'bad', unknown: 'warn', partial: 'warn'};
 // Warnings without a danger in them, and those that still matter next to a result.
 const REMARKS = ['newGroup', 'clientsOnline', 'differsNow', 'keepsOrder', 'retires', 'queueByQueue'];
-const AFTERWARDS = ['groupDown', 'notRecorded', 'differsNow', 'notReadBack',
+const AFTERWARDS = ['notConsumed', 'moreLetters', 'groupDown', 'notRecorded', 'differsNow', 'notReadBack',
     'nameserverNotTold', 'keepsOrder', 'retires'];
+const OWN_TITLES = {
+    letters: {before: 'dead.fromOffset', after: 'dead.toOffset'},
+    message: {after: 'message.offsetId'},
+};
 const NAMES = ['topic', 'group', 'broker'];
 
 // A step is still "planned" in the log when the console has ended while applying it.
@@ -46,9 +50,10 @@ function valueText(step, value, other) {
 
 function columnsOf({steps, result}, shared) {
     const any = field => steps.some(step => step[field] !== 0);
-    const number = steps.every(step => step.kind === 'offset');
+    const number = steps.every(step => step.kind === 'offset' || step.kind === 'letters');
+    const titles = OWN_TITLES[steps[0].kind];
     const value = (field, other) => ({
-        field, title: t(`step.${field}`), number,
+        field, title: t(titles?.[field] ?? `step.${field}`), number,
         cell: step => field in step ? h('span.step-value',
             {class: step[field] === null && 'muted', title: plain(step[field] ?? '')},
             valueText(step, step[field], step[other])) : null,
@@ -59,7 +64,7 @@ function columnsOf({steps, result}, shared) {
         steps.some(step => step.queueId !== null)
             && {field: 'queueId', title: t('arg.queueId'), number: true, cell: step => step.queueId ?? ''},
         steps.some(step => step.before !== null) && value('before', 'after'),
-        value('after', 'before'),
+        steps.some(step => (step.before ?? step.after) !== null) && value('after', 'before'),
         steps.some(step => 'now' in step) && value('now', 'before'),
         ...['skipped', 'repeated', 'messages'].filter(any)
             .map(field => ({field, title: t(`step.${field}`), number: true})),

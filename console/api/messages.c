@@ -1,0 +1,300 @@
+/* messages.c - see messages.h. */
+#include "console/api/messages.h"
+
+#include "client/admin/inquiry.h"
+#include "client/admin/jsonl.h"
+
+#define ROWS_DEFAULT   50
+#define BUDGET_DEFAULT 20000
+#define BUDGET_MAX     1000000
+#define TIME_SHARES    5u /* of requestTimeoutMs: one for searching, one for each replica that is silent */
+#define PREVIEW_BYTES  120u
+#define LABEL_BYTES    256u        /* of tags and keys in a list */
+#define PART_BYTES     (64u << 10) /* of a body, in one answer */
+
+struct page {
+    struct api_request *rq;
+    struct browse browse;
+    const char *method; /* "scan", "index" or "offsetId" */
+    messages_extra *extra;
+    void *extra_arg;
+    int64_t body_from;
+};
+
+struct site messages_site(const struct api_request *rq)
+{
+    asker_wait_for(rq->asker, (uint32_t)rq->settings->request_timeout_ms / TIME_SHARES);
+    return (struct site){rq->asker, &rq->settings->namesrv};
+}
+
+static bool needs_bodies(struct api_request *rq)
+{
+    if (!request_sees_bodies(rq))
+        reply_problem(rq, 403, "forbidden", "viewers see no message bodies (setting viewerSeesBodies)");
+    return request_sees_bodies(rq);
+}
+
+/* ---- a message as a row ---- */
+
+/* At most so many bytes, and no half of a UTF-8 character. */
+static struct str beginning(struct str text, size_t most)
+{
+    size_t len = text.len < most ? text.len : most;
+    while (len < text.len && len + 3 > most && (text.p[len] & 0xC0) == 0x80)
+        len--;
+    return (struct str){len > 0 ? text.p : "", len};
+}
+
+static void put_summary(struct jw *w, const char *broker, const struct stored *m,
+                        const struct plain_body *body)
+{
+    jsonl_put_head(w, broker, m);
+    jw_put_str(w, "tags", beginning(props_get(m->properties, "TAGS"), LABEL_BYTES));
+    jw_put_str(w, "keys", beginning(props_get(m->properties, "KEYS"), LABEL_BYTES));
+    jw_put_u64(w, "size", body->bytes.len);
+    jw_put_u64(w, "storedSize", m->body.len);
+    jw_put_bool(w, "compressed", m->sys_flag & SYS_COMPRESSED);
+    if (body->flaw)
+        jw_put_cstr(w, "flaw", body->flaw);
+}
+
+static void describe_briefly(void *arg, struct jw *w, const char *broker, const struct stored *m)
+{
+    const struct page *page = arg;
+    struct plain_body body = stored_body(m);
+    jw_object(w);
+    put_summary(w, broker, m, &body);
+    if (request_sees_bodies(page->rq))
+        jsonl_put_bytes(w, "preview", beginning(body.bytes, PREVIEW_BYTES));
+    if (page->extra)
+        page->extra(page->extra_arg, w, broker, m);
+    jw_end_object(w);
+    buf_unref(body.owned);
+}
+
+static void describe_in_detail(void *arg, struct jw *w, const char *broker, const struct stored *m)
+{
+    const struct page *page = arg;
+    struct plain_body body = stored_body(m);
+    size_t from = (size_t)page->body_from < body.bytes.len ? (size_t)page->body_from : body.bytes.len;
+    jw_object(w);
+    put_summary(w, broker, m, &body);
+    jsonl_put_properties(w, m);
+    if (request_sees_bodies(page->rq)) {
+        jw_put_u64(w, "partFrom", from);
+        jsonl_put_bytes(w, "part",
+                        beginning((struct str){body.bytes.p + from, body.bytes.len - from}, PART_BYTES));
+    }
+    jw_end_object(w);
+    buf_unref(body.owned);
+}
+
+static void describe_wholly(void *arg, struct jw *w, const char *broker, const struct stored *m)
+{
+    (void)arg;
+    jsonl_write(w, broker, m);
+}
+
+/* This row is no JSON. */
+static void describe_by_body(void *arg, struct jw *w, const char *broker, const struct stored *m)
+{
+    (void)arg;
+    (void)broker;
+    struct plain_body body = stored_body(m);
+    bld_str(w->out, body.bytes);
+    buf_unref(body.owned);
+}
+
+/* ---- searching ---- */
+
+static void begin_page(struct page *page, const char *topic, browse_describe *describe)
+{
+    page->browse =
+        (struct browse){.site = messages_site(page->rq),
+                        .filter = scan_everything(topic),
+                        .limit = 1,
+                        .budget = BUDGET_MAX,
+                        .budget_ms = (uint32_t)page->rq->settings->request_timeout_ms / TIME_SHARES,
+                        .describe = describe,
+                        .arg = page};
+}
+
+/* False: 400 is replied. */
+static bool read_query(struct api_request *rq, struct browse *b)
+{
+    struct scan_filter *f = &b->filter;
+    f->key = request_text(rq, "key", NULL);
+    f->tags = request_text(rq, "tag", NULL);
+    f->broker = request_text(rq, "broker", NULL);
+    b->cursor = request_text(rq, "next", NULL);
+    b->since = request_text(rq, "since", NULL);
+    b->budget = BUDGET_DEFAULT;
+    int64_t limit = ROWS_DEFAULT;
+    if (!request_number(rq, "queueId", 0, INT32_MAX, &f->queue_id) ||
+        !request_number(rq, "from", 0, INT64_MAX, &f->begin_ms) ||
+        !request_number(rq, "to", f->begin_ms, INT64_MAX, &f->end_ms) ||
+        !request_number(rq, "budget", 1, BUDGET_MAX, &b->budget) ||
+        !request_number(rq, "limit", 1, BROWSE_ROWS_MAX, &limit))
+        return false;
+    b->limit = (uint32_t)limit;
+    return true;
+}
+
+static bool is_offset_id(const char *text)
+{
+    char address[HOST_TEXT_MAX];
+    uint64_t position;
+    return offset_id_parse(str_of(text), address, sizeof address, &position) == 0;
+}
+
+/* Both kinds of id look alike: what leads nowhere as a broker's is looked up as a sender's, or a key. */
+static int search_by_key(struct page *page, struct err *err)
+{
+    struct browse *b = &page->browse;
+    page->method = "offsetId";
+    int rc = !b->cursor && is_offset_id(b->filter.key) ? browse_offset_id(b, b->filter.key, err) : 0;
+    if (rc != 0 || b->count > 0)
+        return rc;
+    page->method = "index";
+    return browse_index(b, err);
+}
+
+static int search(struct page *page, bool scans, struct err *err)
+{
+    struct browse *b = &page->browse;
+    page->method = "scan";
+    if (scans && !b->filter.topic)
+        return err_set(err, ERR_INVALID, "a topic is wanted, or a key");
+    int rc = scans ? browse_queues(b, err) : search_by_key(page, err);
+    if (strcmp(page->method, "offsetId") != 0)
+        missing_add_absent(&b->missing, b->site, b->filter.topic);
+    return rc;
+}
+
+static struct str bytes_of(const struct buf *b)
+{
+    return (struct str){(const char *)b->data, b->len};
+}
+
+static void put_cursor(struct jw *w, const char *key, const struct buf *cursor)
+{
+    jw_key(w, key);
+    if (cursor)
+        jw_str(w, bytes_of(cursor));
+    else
+        jw_raw(w, STR("null"));
+}
+
+void messages_put_missing(struct jw *w, const struct missing *missing)
+{
+    jw_key(w, "missing");
+    jw_array(w);
+    for (uint32_t i = 0; i < missing->count; i++) {
+        jw_object(w);
+        jw_put_cstr(w, "broker", missing->at[i].broker);
+        jw_put_cstr(w, "detail", missing->at[i].why.text);
+        jw_end_object(w);
+    }
+    jw_end_array(w);
+}
+
+static void write_page(const struct page *page, bool topic_exists, struct jw *w)
+{
+    const struct browse *b = &page->browse;
+    jw_object(w);
+    jw_put_cstr(w, "method", page->method);
+    jw_put_i64(w, "scanned", b->scanned);
+    jw_put_i64(w, "budget", b->budget);
+    jw_put_i64(w, "covered", b->covered);
+    jw_put_i64(w, "left", b->left);
+    jw_put_bool(w, "complete", !b->next && !b->capped && b->missing.count == 0);
+    if (b->capped || !topic_exists)
+        jw_put_cstr(w, "why", b->capped ? "capped" : "noSuchTopic");
+    put_cursor(w, "next", b->next);
+    put_cursor(w, "head", b->head);
+    messages_put_missing(w, &b->missing);
+    jw_key(w, "rows");
+    jw_array(w);
+    for (uint32_t i = 0; i < b->count; i++)
+        jw_raw(w, bytes_of(b->rows[i].json));
+    jw_end_array(w);
+    jw_end_object(w);
+}
+
+static bool is_set(const struct api_request *rq, const char *name)
+{
+    return strcmp(request_text(rq, name, ""), "true") == 0;
+}
+
+void messages_reply_page(struct api_request *rq, const char *topic, messages_extra *extra, void *arg)
+{
+    struct page page = {.rq = rq, .extra = extra, .extra_arg = arg};
+    bool whole = is_set(rq, "whole");
+    begin_page(&page, topic, whole ? describe_wholly : describe_briefly);
+    if ((whole && !needs_bodies(rq)) || !read_query(rq, &page.browse))
+        return;
+    struct err err;
+    int rc = search(&page, !page.browse.filter.key || is_set(rq, "scan"), &err);
+    if (rc == 0 || rc == ERR_NO_ROUTE)
+        write_page(&page, rc == 0 || page.browse.missing.count > 0, reply_json(rq));
+    else
+        reply_error(rq, &err);
+    browse_release(&page.browse);
+}
+
+void messages_search(struct api_request *rq)
+{
+    messages_reply_page(rq, request_text(rq, "topic", NULL), NULL, NULL);
+}
+
+/* ---- one message ---- */
+
+/* False: a problem is replied. "Not found" is said only if everybody was asked. */
+static bool find_one(struct page *page, browse_describe *describe)
+{
+    struct browse *b = &page->browse;
+    begin_page(page, request_text(page->rq, "topic", NULL), describe);
+    b->filter.key = page->rq->part[0];
+    struct err err;
+    int rc = search(page, false, &err);
+    if (b->count > 0)
+        return true;
+    if (missing_error(&b->missing, &err) == 0 && rc == 0)
+        err_set(&err, b->next ? ERR_INVALID : ERR_NOT_FOUND, "no message %.64s: %s", b->filter.key,
+                b->next ? "there are too many topics to search, name its topic"
+                        : "it was never stored, or has expired");
+    reply_error(page->rq, &err);
+    return false;
+}
+
+void messages_get(struct api_request *rq)
+{
+    struct page page = {.rq = rq};
+    if (request_number(rq, "partFrom", 0, INT32_MAX, &page.body_from) && find_one(&page, describe_in_detail))
+        jw_raw(reply_json(rq), bytes_of(page.browse.rows[0].json));
+    browse_release(&page.browse);
+}
+
+void messages_body(struct api_request *rq)
+{
+    struct page page = {.rq = rq};
+    if (needs_bodies(rq) && find_one(&page, describe_by_body))
+        bld_str(reply_bytes(rq, "application/octet-stream", "body.bin"), bytes_of(page.browse.rows[0].json));
+    browse_release(&page.browse);
+}
+
+void messages_life(struct api_request *rq)
+{
+    struct life life = {0};
+    struct err err;
+    struct missing gone = {0};
+    missing_add_absent(&gone, messages_site(rq), NULL);
+    for (uint32_t i = 0; i < gone.count; i++)
+        life_add_gap(&life, "copies", "copies at %s: %s", gone.at[i].broker, gone.at[i].why.text);
+    if (inquire_life(messages_site(rq), rq->part[0], request_text(rq, "topic", NULL),
+                     request_text(rq, "traceTopic", TOPIC_TRACE), &life, &err) == 0)
+        life_write_json(&life, reply_json(rq));
+    else
+        reply_error(rq, &err);
+    life_release(&life);
+}

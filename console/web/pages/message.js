@@ -1,0 +1,117 @@
+// One message: what has happened to it, what each group has made of it, and what is in it.
+
+import {bodyCard} from '../messages/body.js';
+import {eventName, fateBadge, fateReason, lasting, lifeDrawing, resultName, worstFirst} from '../messages/life.js';
+import {resendButton, stamp} from '../messages/results.js';
+import {path, query, withQuery} from '../parts/address.js';
+import {exactTime} from '../parts/format.js';
+import {button, card, facts, heading, link, name, notice, ready, tabs} from '../parts/kit.js';
+import {openPlan} from '../parts/plan.js';
+import {live, once, remember, steady} from '../parts/screen.js';
+import {needs} from '../parts/session.js';
+import {command} from '../parts/table-text.js';
+import {table} from '../parts/table.js';
+import {h} from '../parts/view.js';
+import {t} from '../parts/words.js';
+
+export default function messagePage({id}) {
+    // Retries share the sender's id. The topic says which copy is meant, and a tab's link would drop it.
+    const topic = remember(`topic of ${id}`, () => query('topic'));
+    const answer = steady('message', once(withQuery(path`/messages/${id}`, {topic, partFrom: query('at')})));
+    const message = answer.data;
+    return [
+        heading({
+            title: message?.msgId ?? id, parent: ['/messages', t('nav.messages')],
+            subtitle: message && [message.storedIn, message.tags, message.keys].filter(Boolean).join(' · '),
+            actions: message && resendButton([message]),
+        }),
+        ready(answer, details),
+        answer.error && h('p', link(withQuery('/messages', {q: id}), t('palette.findMessage', {q: id}))),
+    ];
+}
+
+function details(message) {
+    const life = live(withQuery(path`/messages/${message.offsetMsgId}/life`, {traceTopic: query('traceTopic')}));
+    const verb = command`messageLife -i ${message.offsetMsgId}`;
+    const tab = (id, title, draw) => ({id, title, draw});
+    return [
+        card({title: t('life.title'), flush: true}, ready(life, told => [lifeDrawing(told), remarks(told)])),
+        tabs([
+            tab('content', t('message.content'), () => h('.message-parts', bodyCard(message), aboutCards(message))),
+            tab('groups', t('nav.groups'), () => ready(life, told => groupTable(told, message, verb))),
+            tab('events', t('life.events'), () => ready(life, told => eventTable(told, verb))),
+        ]),
+    ];
+}
+
+function remarks({events, groups, unknown, unknownCodes}) {
+    const isTraced = events.some(({event}) => event === 'sent' || event === 'handled');
+    const notes = [groups.length === 0 && t('life.noGroups'), !isTraced && t('life.noTraces')].filter(Boolean);
+    return [
+        unknown.length > 0 && notice('warn',
+            [...new Set(unknownCodes)].map(code => h('p', {title: unknown.join('\n')}, t(`gap.${code}`)))),
+        notes.length > 0 && h('footer', notes.join(' ')),
+    ];
+}
+
+function aboutCards(message) {
+    const topicLink = topic => link(path`/topics/${topic}?tab=messages`, topic);
+    const properties = Object.entries(message.properties).sort();
+    return h('.stack',
+        card({title: t('message.about')}, facts([
+            [t('column.topic'), topicLink(message.storedIn)],
+            message.topic && message.topic !== message.storedIn && [t('message.firstTopic'), topicLink(message.topic)],
+            [t('message.place'), t('message.placeValue', message)],
+            [t('message.offsetId'), h('code', message.offsetMsgId)],
+            [t('message.born'), `${exactTime(message.bornTimestamp)} · ${message.bornHost}`],
+            [t('message.stored'), `${exactTime(message.storeTimestamp)} · ${message.storeHost}`],
+            message.reconsumeTimes > 0 && [t('dead.tries'), message.reconsumeTimes],
+        ])),
+        card({title: t('message.properties')},
+            message.propertiesBase64 && notice('plain', t('message.notUtf8')),
+            facts(properties.map(([key, value]) => [h('code', key), h('code', value)]))));
+}
+
+// A client is given the original if that is still there: a dead letter is of a topic that it does not know.
+function groupTable({events, groups}, message, verb) {
+    const id = (events.find(({event, group}) => event === 'stored' && !group) ?? message).offsetMsgId;
+    const deliver = ({group}) => button(t('action.deliverMessage'),
+        () => openPlan('deliverMessage', {id, group}), {kind: 'small', refused: needs('operator')});
+    return table({
+        id: 'fates', title: t('life.perGroup'), rows: worstFirst(groups), key: row => row.group, command: verb,
+        columns: [
+            {field: 'group', title: t('column.group'), cell: row => name(row.group, path`/groups/${row.group}`)},
+            {field: 'state', title: t('column.state'), cell: fateBadge},
+            {field: 'attempts', title: t('dead.tries'), hint: t('life.atLeast'), number: true},
+            {field: 'reason', title: t('life.how'), value: fateReason, grow: true},
+            {cell: row => h('.actions', deliver(row))},
+        ],
+    });
+}
+
+function particulars(event) {
+    const took = event.costMs ?? event.commitDelayMs, result = event.result ?? event.outcome;
+    return [
+        event.topic && `${event.topic} · ${t('message.placeValue', {...event, brokerName: event.broker})}`,
+        event.index >= 0 && t('life.entry', event),
+        event.attempt > 0 && t('life.attemptNumber', event),
+        event.dueTime > 0 && t('life.due', {time: stamp(event.dueTime)}),
+        result && resultName(result),
+        took >= 0 && lasting(took),
+    ].filter(Boolean).join(' · ');
+}
+
+function eventTable({events}, verb) {
+    return table({
+        id: 'events', title: t('life.events'), rows: events, command: verb,
+        columns: [
+            {field: 'time', title: t('arg.time'), cell: row => h('time', stamp(row.time)),
+                text: row => exactTime(row.time)},
+            {field: 'event', title: t('column.what'), value: eventName},
+            {field: 'group', title: t('column.group'), cell: row => name(row.group)},
+            {field: 'who', title: t('life.who'), cell: row => name(row.who)},
+            {field: 'particulars', title: t('life.particulars'), value: particulars, grow: true,
+                cell: row => name(particulars(row), row.offsetMsgId && path`/messages/${row.offsetMsgId}`)},
+        ],
+    });
+}

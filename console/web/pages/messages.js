@@ -1,0 +1,27 @@
+// Where is my message? One field takes any id, a key, or a topic with filters.
+
+import {hitsCard, messageTable, searchField, searching} from '../messages/results.js';
+import {query} from '../parts/address.js';
+import {card, facts, heading} from '../parts/kit.js';
+import {h} from '../parts/view.js';
+import {t} from '../parts/words.js';
+
+const EXAMPLES = {
+    id: '7F00000100002A9F00000000000A41C2',
+    key: 'order-20417',
+    topic: 'topic:Orders',
+    tag: 'topic:Orders tag:paid after:10m',
+    range: 'topic:Orders after:14:30 before:14:35',
+    queue: 'topic:Orders broker:broker-a queue:3',
+};
+
+const examples = () => card({title: t('find.examples')},
+    h('.examples', facts(Object.entries(EXAMPLES).map(([code, text]) => [h('code', text), t(`example.${code}`)]))));
+
+export default function messagesPage() {
+    return [
+        heading({title: t('nav.messages')}),
+        searchField(t('find.hint')),
+        query('q') ? searching({}, search => [hitsCard(search), messageTable(search)]) : examples(),
+    ];
+}

@@ -1,0 +1,231 @@
+#!/usr/bin/python3
+"""The pages of messages and dead letters in a real browser. With PICTURES=DIR it leaves pictures of them there."""
+
+import json
+import os
+import pathlib
+import random
+import sys
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
+from browser import WEB, Browser  # noqa: E402
+
+import console  # noqa: E402
+import post  # noqa: E402
+from brokers import run, until  # noqa: E402
+from post import HOSTILE, SCRIPT, Post, now, routed  # noqa: E402
+
+PICTURES = os.environ.get("PICTURES")
+LOOKS = {"": {}, "-zh-dark": {"language": "zh", "theme": "dark"}, "-narrow": {"width": 420}}
+ORDER = b'{"order":9007199254740993%03d,"amount":10.50,"currency":"CNY","items":[{"sku":"tea-oolong","count":2}],"gift":false}'
+ORDERS, HERO = 70, 12
+FIELD = ".message-search input"
+
+
+def name_of(number):
+    return f"0A0001175C2A18B4AAC27D3F{number * 7919:08X}"
+
+
+def picture(page, name):
+    for suffix, look in LOOKS.items() if PICTURES else ():
+        page.look(**look)
+        page.picture(f"{PICTURES}/{name}{suffix}.png")
+    if PICTURES:
+        page.look()
+
+
+def work(seconds):
+    """Only so that a picture has something to show."""
+    time.sleep(seconds if PICTURES else 0)
+
+
+def live_a_life(shop, port):
+    """One order that five groups treat in five ways. Billing and shipping write trace records."""
+    groups = {group: Post(port) for group in ("billing", "shipping", "points", "refunds")}
+    for number, (group, client) in enumerate(groups.items()):
+        client.greet(f"10.0.2.{11 + number}@{group}", group, "Orders")
+    name, began = name_of(HERO), now()
+    offset_id = shop.mail("Orders", ORDER % HERO, TAGS="paid", KEYS=f"order-{HERO}", UNIQ_KEY=name)
+    shop.trace(name, ("Pub", began, "r", "checkout", "Orders", name, "paid", "k", "h", 1, now() - began, 0, offset_id, "true"))
+    groups["points"].take("points", "Orders", HERO)
+    groups["refunds"].pull("Orders", 0, HERO - 2, group="refunds", tags="refunded")
+    for group, offset in ("points", HERO + 1), ("refunds", HERO + 1), ("reports", 0):
+        shop.commit(group, "Orders", offset)
+    for group, retry, code, level in ("billing", 0, 2, 1), ("shipping", 0, 1, 1), ("billing", 1, 2, 1), ("shipping", 1, 0, 0), ("billing", 2, 2, -1):
+        topic, offset = (f"%RETRY%{group}", retry - 1) if retry else ("Orders", HERO)
+        position, began = groups[group].take(group, topic, offset), now()
+        work(0.04 * (code + 1))
+        shop.trace_attempt(name, group, began, retry, code)
+        if level:
+            shop.call(post.SEND_BACK, {"group": group, "offset": position, "delayLevel": level})
+        shop.commit(group, topic, offset + 1)
+
+
+def prepare(root):
+    first, second = post.start(root, messageDelayLevel="1s", serverChannelMaxIdleTimeSeconds=3600)
+    shop = Post(first.port)
+    for topic in "Orders", "Odd":
+        shop.make(topic)
+    Post(second.port).make("Orders")
+    for number in range(ORDERS):
+        if number == HERO:
+            live_a_life(shop, first.port)
+        else:
+            shop.mail("Orders", ORDER % number, TAGS="paid" if number % 10 else "refunded", KEYS=f"order-{number}", UNIQ_KEY=name_of(number))
+        if number in (20, 35, 61):
+            shop.fail("billing", "Orders", number)
+        work(random.expovariate(12))
+    routed("Orders", 2)
+    routed("%DLQ%billing")
+    return shop, second
+
+
+def search(page, words):
+    page.type(FIELD, words + "\n")
+
+
+def shows(page, count):
+    page.until(lambda: len(page.rows("messages")) == count, f"{count} messages")
+
+
+def exported(page, root, button):
+    file = pathlib.Path(root, "messages.jsonl")
+    page.driver.execute_cdp_cmd("Page.setDownloadBehavior", {"behavior": "allow", "downloadPath": root})
+    page.click(button)
+    lines = until(lambda: file.exists() and file.read_text().splitlines(), "the file")
+    file.unlink()
+    return [json.loads(line) for line in lines]
+
+
+def confirm(page, effect):
+    page.click(effect)
+    page.find(".plan[data-result=done]")
+    page.click("Close")
+
+
+def check_search(page, root):
+    page.go("/messages")
+    picture(page, "messages-start")
+    search(page, "topic:Orders after:10m")
+    page.sees(f"newest 50 of {ORDERS}")
+    assert [m["msgId"] for m in exported(page, root, "Export all")] == [name_of(n) for n in range(ORDERS)]
+    page.click("Go on")
+    shows(page, ORDERS)
+    search(page, "topic:Orders tag:refunded after:10m")
+    shows(page, 7)
+    picture(page, "messages")
+    bar = page.find(".hits button:enabled")
+    hits = int(bar.get_attribute("title").split()[0])
+    bar.click()
+    shows(page, hits)
+    search(page, "after:soon")
+    page.sees("“after:soon” cannot be read")
+    search(page, "order-999 after:1h")
+    page.sees("order-999", ".nothing")
+    picture(page, "messages-empty")
+
+
+def check_message(page, shop):
+    page.go(f"/messages/{name_of(HERO)}?topic=Orders")
+    for lane, text in {"producer": "Success", "broker": "On a majority", "billing": "Dead letter", "shipping": "Consumed",
+                       "points": "Consumed", "refunds": "Filtered", "reports": f"{HERO} before it"}.items():
+        page.sees(text, f"[data-lane={lane}]")
+    assert [page.count(f"[data-lane={lane}] .bad[data-shape=bar]") for lane in ("billing", "shipping", "points")] == [3, 1, 0]
+    page.sees('"order": 9007199254740993012,\n  "amount": 10.50', ".body")
+    picture(page, "message")
+    page.click("Hex")
+    page.sees("000000  7b 22 6f", ".body")
+    shop.commit("reports", "Orders", 5)
+    page.sees(f"{HERO - 5} before it")
+    page.click("Events")
+    picture(page, "message-events")
+    page.click("Groups", ".tabs")
+    picture(page, "message-groups")
+    till = Post(shop.sock.getpeername()[1])
+    till.greet("a-till", "billing", "Orders")
+    page.click("Deliver to a client")
+    page.find("dialog option[value=a-till]").click()
+    page.click("Preview")
+    page.click("Deliver 1 message")
+    assert ORDER % HERO in till.consume_directly("CR_SUCCESS")
+    page.find(".plan[data-result=done]")
+    page.click("Close")
+
+
+def check_dead_letters(page, shop, root):
+    page.go("/dead-letters")
+    page.until(lambda: [row["count"] for row in page.rows("dead")] == ["4"], "four dead letters")
+    picture(page, "dead-letter-groups")
+    page.click("billing")
+    shows(page, 4)
+    assert {"reconsumeTimes": "3", "lastError": "Exception"}.items() <= page.rows("messages")[-1].items()
+    page.find("td.tick input").click()
+    picture(page, "dead-letters")
+    assert [m["msgId"] for m in exported(page, root, "Export selected")] == [name_of(61)]
+    page.click("Resend")
+    confirm(page, "Resend 1 dead letter")
+    search(page, "tag:paid")
+    page.click("Resend matching")
+    picture(page, "dead-letters-plan")
+    confirm(page, "Resend 3 dead letters")
+    page.click("Resend all")
+    confirm(page, "Resend 4 dead letters")
+    page.sees("resent", "[data-table=messages]")
+    assert len(shop.read_all("%RETRY%billing")) == 2 + 1 + 3 + 4
+
+
+def check_tail_and_odd_bytes(page, shop):
+    page.go("/topics/Odd?tab=messages")
+    page.click("Live tail")
+    page.sees("Waiting for messages")
+    odd = shop.mail("Odd", HOSTILE, TAGS=HOSTILE, KEYS=HOSTILE * 9, UNIQ_KEY=SCRIPT, **{SCRIPT.decode(): HOSTILE})
+    large = shop.mail("Odd", random.randbytes(4 << 20))
+    shop.fail("long-" * 20, "Odd", 0)
+    page.click("Send a message")
+    page.type("[name=body]", SCRIPT.decode())
+    page.click("Preview")
+    confirm(page, "Send 1 message")
+    shows(page, 3)
+    picture(page, "topic-messages")
+    routed("%DLQ%" + "long-" * 20)
+    for address in "/messages?q=topic:Odd", "/dead-letters?group=" + "long-" * 20, f"/messages/{odd}?tab=events", f"/messages/{odd}?as=text":
+        page.go(address)
+        page.sees(SCRIPT.decode() + "\ufffd")
+        assert page.count("main :is(img, script)") == 0 and not page.run("return window.hacked")
+    picture(page, "message-odd")
+    page.click("Send again")
+    confirm(page, "Send 1 copy")
+    assert shop.read_all("Odd")[-1] == HOSTILE
+    page.go(f"/messages/{large}")
+    page.click("Next")
+    page.sees("of 4,194,304")
+    page.until(lambda: page.text(".body").startswith(("010000", "00fff")), "the second part")
+
+
+def check_viewer_with_dead_broker(page, replica):
+    replica.kill()
+    page.driver.delete_all_cookies()
+    page.open("/")
+    page.login("viewer", console.PASSWORD)
+    page.find(".frame")
+    page.look(language="zh")
+    for address, text in {"/messages?q=topic:Orders": "缺少 broker-b", f"/messages/{name_of(HERO)}": "不能查看消息体",
+                          "/dead-letters": "缺少 broker-b", "/dead-letters?group=billing": "order-12"}.items():
+        page.go(address)
+        page.sees(text)
+        assert "amount" not in page.driver.page_source
+
+
+def pages_of_messages(root):
+    shop, second = prepare(root)
+    with Browser(console.Console(root, webDir=WEB, requestTimeoutMs=post.PATIENT_MS).start()) as page:
+        check_search(page, root)
+        check_message(page, shop)
+        check_dead_letters(page, shop, root)
+        check_tail_and_odd_bytes(page, shop)
+        check_viewer_with_dead_broker(page, second)
+
+
+if __name__ == "__main__":
+    sys.exit(run([("pages_of_messages", pages_of_messages)]))
