@@ -1,7 +1,7 @@
 /*
  * inventory.c - see inventory.h. Each function below does a piece and says which one comes next:
  *
- *   catch_up -> next_topic -> next_progress -> next_consumers -> next_producers -> (printing)
+ *   catch_up -> next_topics -> next_progress -> next_consumers -> next_producers -> (printing)
  *                  ^ v            ^ v               ^ v
  *               sum_topic     sum_reader <-> next_subscription
  */
@@ -11,8 +11,11 @@
 #include "broker/front/lag.h"
 #include "broker/group_metrics.h"
 #include "common/clock.h"
+#include "common/codes.h"
 #include "common/mem.h"
 #include "common/release.h"
+
+#define TOPICS_AT_ONCE 16u
 
 struct inventory {
     struct sheet sheet;
@@ -29,7 +32,7 @@ struct inventory {
     struct client_sums producers;
 };
 
-static void next_topic(struct inventory *v);
+static void next_topics(struct inventory *v);
 static void next_progress(struct inventory *v);
 static void next_consumers(struct inventory *v);
 static void next_subscription(struct inventory *v);
@@ -55,7 +58,7 @@ static struct walk *ended(struct walk *w)
 static void catch_up(struct inventory *v)
 {
     if (!flows_catch_up(v->f->flows))
-        v->next = next_topic;
+        v->next = next_topics;
 }
 
 /* ---- topics ---- */
@@ -66,7 +69,8 @@ static void add_queue(struct inventory *v, const struct topic *t, uint32_t queue
     struct str name = {t->name, t->name_len};
     uint64_t min = 0, max = 0;
     (void)!state_queue_bounds(v->f->state, name, queue_id, &min, &max);
-    uint64_t newest_ms = max > min ? state_store_time(v->f->state, name, queue_id, max - 1) : 0;
+    bool has_dead = max > min && str_starts(name, DLQ_PREFIX);
+    uint64_t newest_ms = has_dead ? state_store_time(v->f->state, name, queue_id, max - 1) : 0;
     sums->end += max;
     sums->kept += max - min;
     if (newest_ms > sums->newest_ms)
@@ -79,26 +83,29 @@ static void sum_topic(struct inventory *v)
     const struct topic *t = state_topic(v->f->state, str_of(v->topic));
     for (uint32_t i = 0; t && i < LAG_QUEUES_AT_ONCE && v->queue_id < t->queue_count; i++)
         add_queue(v, t, v->queue_id++);
-    if (t && v->queue_id < t->queue_count)
-        return;
-    if (t)
+    v->next = t && v->queue_id < t->queue_count ? sum_topic : next_topics;
+    if (t && v->next == next_topics)
         inventory_rows_of_topic(&v->sheet, t, &v->topic_sums);
-    v->next = next_topic;
 }
 
-static void next_topic(struct inventory *v)
+static void next_topics(struct inventory *v)
 {
-    const struct topic *t = state_topic_after(v->f->state, str_of(v->topic));
-    if (!t) {
-        state_walk_progress(v->f->state, &v->outer);
-        v->next = next_progress;
-        return;
-    }
-    memcpy(v->topic, t->name, sizeof v->topic);
-    if (is_wanted(v->only_topic, str_of(t->name))) {
+    const struct topic *topics[TOPICS_AT_ONCE];
+    uint32_t count = state_topics_after(v->f->state, str_of(v->topic), topics, TOPICS_AT_ONCE);
+    for (uint32_t i = 0; i < count && v->next == next_topics; i++) {
+        memcpy(v->topic, topics[i]->name, topics[i]->name_len + 1);
+        if (!is_wanted(v->only_topic, str_of(v->topic)))
+            continue;
         v->queue_id = 0;
         v->topic_sums = (struct topic_sums){0};
-        v->next = sum_topic;
+        if (inventory_needs_sums(&v->sheet, topics[i]))
+            sum_topic(v);
+        else
+            inventory_rows_of_topic(&v->sheet, topics[i], &v->topic_sums);
+    }
+    if (count == 0) {
+        state_walk_progress(v->f->state, &v->outer);
+        v->next = next_progress;
     }
 }
 
@@ -113,9 +120,9 @@ static void add_place(struct inventory *v, const struct topic *t, uint32_t queue
     if (!p.known)
         return;
     sums->offset += p.offset;
-    uint64_t given = p.offset + p.in_flight;
-    uint64_t ready_ms =
-        state_store_time(v->f->state, str_of(t->name), queue_id, given > p.begin ? given : p.begin);
+    uint64_t given = p.offset + p.in_flight, ready_ms = p.oldest_ms;
+    if (p.in_flight > 0 && given > p.begin)
+        ready_ms = state_store_time(v->f->state, str_of(t->name), queue_id, given);
     if (ready_ms > 0 && (sums->ready_ms == 0 || ready_ms < sums->ready_ms))
         sums->ready_ms = ready_ms;
     inventory_row_of_place(&v->sheet, t, v->group, &p);

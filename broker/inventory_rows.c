@@ -111,6 +111,11 @@ static void offer_dead_letters(const struct sheet *s, const char *group, const s
         series_offer(s->series, age, rank, (uint64_t[]){ms / 1000}, "consumer_group=\"%s\"", group);
 }
 
+bool inventory_needs_sums(const struct sheet *s, const struct topic *t)
+{
+    return s->page != INVENTORY_MAIN || str_starts(str_of(t->name), DLQ_PREFIX);
+}
+
 void inventory_rows_of_topic(const struct sheet *s, const struct topic *t, const struct topic_sums *sums)
 {
     /* Delayed and half messages wait in such topics. They count once, when they reach their own. */

@@ -28,7 +28,8 @@ struct sheet {
 
 /* Sums over the queues of a topic. */
 struct topic_sums {
-    uint64_t end, kept, newest_ms;
+    uint64_t end, kept;
+    uint64_t newest_ms; /* of dead letters only */
 };
 
 struct reader_sums {
@@ -45,6 +46,9 @@ struct client_sums {
     } kinds[CLIENT_KINDS_MAX];
     uint32_t count;
 };
+
+/* False: this page says nothing that needs the topic's queues, and its sums may stay 0. */
+bool inventory_needs_sums(const struct sheet *s, const struct topic *t);
 
 void inventory_rows_of_topic(const struct sheet *s, const struct topic *t, const struct topic_sums *sums);
 void inventory_rows_of_reader(const struct sheet *s, const struct topic *t, const char *group,

@@ -23,8 +23,8 @@ struct child {
     void *arg;
 };
 
-void child_init(struct child *c, struct loop *loop, child_done *done,
-                void *arg); /* *c must stay where it is */
+/* *c must stay where it is. */
+void child_init(struct child *c, struct loop *loop, child_done *done, void *arg);
 /* None may be running. `done` is called once; inside this call if the command cannot be started. */
 void child_run(struct child *c, const char *command, struct str input, uint64_t timeout_ms);
 void child_release(struct child *c); /* kills what runs, without `done` */

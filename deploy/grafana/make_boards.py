@@ -113,7 +113,7 @@ def topic():
 
     yield [number("写入 Messages in/s", "short", rate("rocketmq_messages_in_total", "topic", TOPIC)),
            number("保留的消息 Messages kept", "short", f"sum({of('ledgermq_topic_messages', TOPIC)})"),
-           number("平均大小 Mean size", "bytes", " / ".join(rate(f"rocketmq_message_size_{x}", "topic", TOPIC) for x in ("sum", "count"))),
+           number("平均大小 Mean size", "bytes", " / ".join(rate(f"rocketmq_{x}_in_total", "topic", TOPIC) for x in ("throughput", "messages"))),
            number("最长堆积时间 Longest lag time", "ms", f"max({LAG_TIME})", red_from=300_000)]
     yield [curves("消息 Messages/s", "short", in_and_out("rocketmq_messages")), curves("流量 Bytes/s", "binBps", in_and_out("rocketmq_throughput"))]
     yield [curves("堆积 Lag", "short", per_group("rocketmq_consumer_lag_messages")),

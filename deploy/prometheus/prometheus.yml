@@ -16,6 +16,7 @@ scrape_configs:
 
   - job_name: ledgermq-topics
     metrics_path: /metrics/topics
+    scrape_interval: 1m
     static_configs: *replicas
 
   - job_name: ledgermq-namesrv

@@ -50,6 +50,7 @@ class Prometheus:
         config = yaml.safe_load(Path(TOP, "deploy/prometheus/prometheus.yml").read_text())
         config["global"] |= {"scrape_interval": "1s", "evaluation_interval": "500ms", "external_labels": {"console": "http://console"}}
         for job in config["scrape_configs"]:
+            job.pop("scrape_interval", None)
             ports = [NAMESRV_HTTP] if job["job_name"].endswith("namesrv") else [r.http for r in replicas]
             job["static_configs"] = [{"targets": [f"127.0.0.1:{port}" for port in ports]}]
         alerts = [a if a.wait == "0s" else dataclasses.replace(a, wait="1s") for a in make_rules.alerts(SHORT)]

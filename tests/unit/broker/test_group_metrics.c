@@ -188,10 +188,10 @@ START_TEST(tables_change_during_an_inventory)
         send_from("p", "");
         commit("other", "0");
         rig_consumer("CLUSTERING", "CONSUME_PASSIVELY", "*", 1);
-        pieces = count_page(INVENTORY_MAIN, everything_goes, after);
+        pieces = count_page((enum inventory_page)_i, everything_goes, after);
         expect("ledgermq_metrics_left_out" ROCKETMQ "} 0\n");
     }
-    ck_assert_uint_eq(rows_of("ledgermq_group_state{"), 2);
+    ck_assert_uint_eq(rows_of("ledgermq_group_state{"), _i == INVENTORY_MAIN ? 2 : 0);
 }
 END_TEST
 
@@ -233,7 +233,7 @@ int main(void)
     tcase_add_test(tc, many_producer_groups);
     tcase_add_test(tc, many_groups_with_dead_letters);
     tcase_add_test(tc, the_highest_ranks_stay);
-    tcase_add_test(tc, tables_change_during_an_inventory);
+    tcase_add_loop_test(tc, tables_change_during_an_inventory, INVENTORY_MAIN, INVENTORY_QUEUES + 1);
     tcase_add_test(tc, a_wide_topic_takes_many_pieces);
     tcase_add_test(tc, gaps_between_leaders_add_up);
     suite_add_tcase(suite, tc);
