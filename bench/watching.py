@@ -1,4 +1,6 @@
 """Section "console" of bench/run.py: memory and speed of mqconsole, and what being watched costs the brokers."""
+import contextlib
+import http.client
 import os
 import signal
 import statistics
@@ -39,17 +41,19 @@ def visible_ms(api, leader, topic):
     return worst
 
 
-def cpu_percent(pid, leader):
-    """Of one core, by the loop's thread, while a topic changes all the time."""
-    def cpu_ns():
-        with open(f"/proc/{pid}/schedstat") as f:
-            return int(f.read().split()[0])
+def cpu_ms(pid):
+    """Of the loop's thread; finer than measure.usage."""
+    with open(f"/proc/{pid}/schedstat") as f:
+        return int(f.read().split()[0]) / 1e6
 
-    before, begin = cpu_ns(), time.monotonic()
+
+def cpu_percent(pid, leader):
+    """Of one core, while a topic changes all the time."""
+    before, begin = cpu_ms(pid), time.monotonic()
     for _ in range(2 * QUIET_S):
         leader.put("topic-1", b"x")
         time.sleep(0.5)
-    return (cpu_ns() - before) / 1e7 / (time.monotonic() - begin)
+    return (cpu_ms(pid) - before) / 10 / (time.monotonic() - begin)
 
 
 def with_and_without(console, measure):
@@ -60,12 +64,18 @@ def with_and_without(console, measure):
     return watched, alone
 
 
+def keep_reading(stream):
+    with contextlib.suppress(OSError, http.client.HTTPException):
+        while stream.next():
+            pass
+
+
 def cost(c, console, api, leader, pid):
     def rate():
         return mqperf(c, "produce", "-t", "topic-2", "-d", str(LOAD_S), "-c", str(PRODUCERS), "-w", "1")[0]["messagesPerSecond"]
 
     stream = api.live("/topics/topic-2/groups")
-    threading.Thread(target=stream.answer.fp.read, daemon=True).start()
+    threading.Thread(target=keep_reading, args=(stream,), daemon=True).start()
     before_s = usage(console.process.pid)[1]
     watched, alone = with_and_without(console, lambda: cpu_percent(pid, leader))
     report.figure("the leader's time for the console", watched - alone, "%", most=2, watched=watched, alone=alone)
@@ -100,7 +110,9 @@ def console():
         until(lambda: api.get(f"/topics/topic-{TOPICS - 1}", want=None).get("lag"), "the last offset")
         assert api.get("/overview")["lag"] == TOPICS and not api.get("/overview")["missing"]
         for path in PATHS:
-            report.figure(path[:44], [took_ms(lambda: api.get(path)) for _ in range(RUNS)], "ms", most=300)
+            before = cpu_ms(daemon.process.pid)
+            runs = [took_ms(lambda: api.get(path)) for _ in range(RUNS)]
+            report.figure(path[:44], runs, "ms", most=300, cpu_ms=(cpu_ms(daemon.process.pid) - before) / RUNS)
         cost(c, daemon, api, leader, c.pid("g0-" + replica["id"]))
         report.figure("large: a change is visible, worst of 5", visible_ms(api, leader, "first"), "ms", most=2000)
         about = api.get("/capabilities")

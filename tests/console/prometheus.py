@@ -26,6 +26,7 @@ import yaml
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "system", "lib"))
 from brokers import HEARTBEAT, OFFSET_PUT, PROCESSES, PROGRAM, RAFT_TRANSFER, TOP  # noqa: E402
 from brokers import Group, Refused, end_processes, messages, run, until  # noqa: E402
+from console import Console  # noqa: E402
 from disks import Disk, may_mount  # noqa: E402
 from mqadmin import MQNAMESRV  # noqa: E402
 
@@ -203,6 +204,20 @@ def board_queries():
             yield string.Template(query).substitute(known)
 
 
+def console_has_curves(prom, stage, meanwhile):
+    """This console has no nameserver, so all that it shows comes from Prometheus."""
+    api = Console(stage.root, prometheusUrl=f"http://{ADDRESS}", historyStepMs=200).start().login()
+    curves = {"": "in out lag sendP99 deadLetters", "broker:shop:": "in out sendP99 fsyncP99", "topic:Orders:": "in out lag",
+              "group:slow:": "in lag clients deadLetters", "group:fine:": "out", "reading:Orders@slow:": "lag"}
+
+    def has_points(name):
+        return any(api.get("/history", series=name, **{"from": -3600001})["series"][0]["values"])
+
+    left = {of + name for of, names in curves.items() for name in names.split()}
+    prom.wait(left, lambda: set(filter(has_points, left)), meanwhile, "no curve")
+    assert not has_points("group:slow',topic='Orders:lag")
+
+
 def consumers_fail(prom, stage):
     alerts = {"stuck": "ConsumerStuck BacklogLarge BacklogHuge", "gone": "ConsumerGone", "slow": "BacklogGrows DeadLetters", "late": "BacklogOld"}
     shop = Shop(stage.wait().client())
@@ -211,6 +226,7 @@ def consumers_fail(prom, stage):
         prom.fire(names, shop.ail, consumer_group=group)
     prom.quiet(" ".join(alerts.values()), shop.ail, consumer_group="fine")
     prom.has_data([*board_queries(), *make_rules.exporter_names()], shop.ail)
+    console_has_curves(prom, stage, shop.ail)
     prom.quiet(" ".join(alerts.values()), shop.recover)
 
 
