@@ -113,8 +113,8 @@ def console():
             before = cpu_ms(daemon.process.pid)
             runs = [took_ms(lambda: api.get(path)) for _ in range(RUNS)]
             report.figure(path[:44], runs, "ms", most=300, cpu_ms=(cpu_ms(daemon.process.pid) - before) / RUNS)
-        cost(c, daemon, api, leader, c.pid("g0-" + replica["id"]))
         report.figure("large: a change is visible, worst of 5", visible_ms(api, leader, "first"), "ms", most=2000)
+        cost(c, daemon, api, leader, c.pid("g0-" + replica["id"]))  # last: the fill has been checkpointed and told by now
         about = api.get("/capabilities")
         with open(f"/proc/{daemon.process.pid}/status") as f:
             peak = next(int(line.split()[1]) / 1024 for line in f if line.startswith("VmHWM"))

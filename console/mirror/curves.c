@@ -1,8 +1,6 @@
 /* curves.c - see curves.h. */
 #include "console/mirror/curves.h"
 
-#include <stdio.h>
-
 #include "client/admin/standing.h"
 #include "common/codes.h"
 
@@ -41,12 +39,22 @@ double curves_dead_letters(const struct census *c, const struct census_group *g)
     return t ? standing_of_topic(t).messages : 0;
 }
 
+/* Not snprintf: a round makes a name for every topic and every reading. */
+static char *put_part(char *at, const char *part, char separator)
+{
+    _Static_assert(2 * CHANGE_NAME_MAX + 64 < SERIES_NAME_MAX, "the longest name fits");
+    at = stpcpy(at, part);
+    *at = separator;
+    return at + 1;
+}
+
 static void note(struct history *h, const char *kind, const char *of, double weight,
                  const struct curve *curves)
 {
     char name[SERIES_NAME_MAX];
+    char *last = put_part(put_part(name, kind, ':'), of, ':');
     for (bool kept = true; kept && curves->name; curves++) {
-        snprintf(name, sizeof name, "%s:%s:%s", kind, of, curves->name);
+        strcpy(last, curves->name);
         kept = history_note(h, name, curves->value, weight);
     }
 }
@@ -89,7 +97,7 @@ static void note_reading(struct history *h, const struct reading *r)
 {
     struct standing s = standing_of_reading(r);
     char of[2 * CHANGE_NAME_MAX + 2];
-    snprintf(of, sizeof of, "%s@%s", r->topic->name, r->group->name);
+    strcpy(put_part(of, r->topic->name, '@'), r->group->name);
     note(h, "reading", of, standing_is_shown(&s) ? weight_of(&s, r->group) : 0,
          (struct curve[]){{"lag", s.lag}, {0}});
 }
