@@ -68,7 +68,10 @@ int search_take(struct search *s, struct buf *body, int64_t before, struct err *
             return rc;
         if (!matches(s, &hit.m))
             continue;
-        hit.bytes = buf_ref(body);
+        if (s->places_only)
+            hit.m = (struct stored){.store_ms = hit.m.store_ms, .physical_offset = hit.m.physical_offset};
+        else
+            hit.bytes = buf_ref(body);
         (void)str_copy(str_of(g->name), hit.broker, sizeof hit.broker);
         s->hits = mem_grow(s->hits, s->count, &s->cap, sizeof *s->hits);
         s->hits[s->count++] = hit;

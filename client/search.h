@@ -28,6 +28,7 @@ struct search {
     bool unique;              /* the key is the id that the sender made, and KEYS do not count */
     int64_t begin_ms, end_ms; /* store times, both included */
     uint32_t max;             /* so many of the newest: 1 to SEARCH_HITS_MAX */
+    bool places_only;         /* a hit keeps no bytes, only store_ms and physical_offset */
 
     struct search_hit *hits;
     uint32_t count, cap;

@@ -112,6 +112,7 @@ static void search_topic(struct inquiry *q, const char *topic, const char *id, i
         struct search s = {.topic = topic,
                            .key = id,
                            .unique = true,
+                           .places_only = true,
                            .begin_ms = begin_ms,
                            .end_ms = INT64_MAX,
                            .max = COPIES_MAX};

@@ -54,5 +54,10 @@ if NAMESRV_ADDR=$NAMESRV_ADDR BIN=$build/bin PYTHONPATH=client/python LEDGERMQ_L
 else
     failed=$((failed + 1))
 fi
+if NAMESRV_ADDR=$NAMESRV_ADDR BIN=$build/bin BROKER_PORT=19590 python3 -B tests/system/lib/foreign_messages.py; then
+    passed=$((passed + 1))
+else
+    failed=$((failed + 1))
+fi
 echo "$passed passed, $failed failed"
 [ $failed = 0 ]

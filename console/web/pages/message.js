@@ -14,6 +14,8 @@ import {table} from '../parts/table.js';
 import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
 
+const LIVE_MAX_BYTES = 65536;   // each look at a life has the brokers read all copies of the message
+
 export default function messagePage({id}) {
     // Retries share the sender's id. The topic says which copy is meant, and a tab's link would drop it.
     const topic = remember(`topic of ${id}`, () => query('topic'));
@@ -31,7 +33,8 @@ export default function messagePage({id}) {
 }
 
 function details(message) {
-    const life = live(withQuery(path`/messages/${message.offsetMsgId}/life`, {traceTopic: query('traceTopic')}));
+    const ask = message.storedSize > LIVE_MAX_BYTES ? once : live;
+    const life = ask(withQuery(path`/messages/${message.offsetMsgId}/life`, {traceTopic: query('traceTopic')}));
     const verb = command`messageLife -i ${message.offsetMsgId}`;
     const tab = (id, title, draw) => ({id, title, draw});
     return [

@@ -64,7 +64,8 @@ class Post(brokers.Client):
 
     def fail(self, group, topic, offset, level=-1):
         """Get a message and give it back; level -1: for good."""
-        self.call(SEND_BACK, {"group": group, "offset": self.take(group, topic, offset), "delayLevel": level, "maxReconsumeTimes": 16})
+        self.call(SEND_BACK, {"group": group, "offset": self.take(group, topic, offset), "delayLevel": level,
+                              "originTopic": topic, "maxReconsumeTimes": 16})
         self.commit(group, topic, offset + 1)
 
     def greet(self, client, group, topic):
