@@ -219,6 +219,21 @@ static void take_hits(struct browse *b, struct search *s, struct place *at)
     at->before = s->group.before;
 }
 
+/* Only a broker that ignores `before` finds something before the beginning of its log. */
+static bool knows_no_pages(const struct browse *b, const struct route_broker *group,
+                           const struct search *done)
+{
+    struct search s = {.topic = done->topic,
+                       .key = done->key,
+                       .end_ms = INT64_MAX,
+                       .max = 1,
+                       .group = {.name = group->name, .before = 1}};
+    struct err why;
+    bool ignores = find_next_page(b->site, group, &s, &why) < 0 || s.group.bytes > 0;
+    search_release(&s);
+    return ignores;
+}
+
 static void ask_index(struct browse *b, const struct route_broker *group, struct place *at)
 {
     struct search s = {.topic = at->topic,
@@ -233,7 +248,7 @@ static void ask_index(struct browse *b, const struct route_broker *group, struct
         b->begun_ms = clock_mono_ms();
         at->before = 0;
     } else {
-        b->capped |= s.count == ROCKETMQ_HITS_MAX && s.group.before == 0;
+        b->capped |= s.count == ROCKETMQ_HITS_MAX && knows_no_pages(b, group, &s);
         take_hits(b, &s, at);
     }
     search_release(&s);

@@ -26,7 +26,7 @@ TOPICS = {"Orders": 3, "Odd": 1, "Large": 1, "Copy": 1, "Pay": 1, "Sent": 1}
 def pages(api, **query):
     found = [api.get("/messages", **query)]
     while found[-1]["next"]:
-        assert not found[-1]["complete"] and len(found) < 500
+        assert not found[-1]["complete"] and "why" not in found[-1] and len(found) < 500
         found.append(api.get("/messages", **query, next=found[-1]["next"]))
     assert found[-1]["complete"], found[-1]["missing"]
     return found
@@ -74,6 +74,8 @@ def check_paging(api, a, b):
     head = slow[0]["head"]
     assert api.get("/messages", topic="Orders", since=head)["scanned"] == 0
     assert [b.mail("Orders", b"new")] == ids(rows(api, topic="Orders", since=head))
+    as_many_as_rocketmq_gives = [a.mail("Orders", b"x", KEYS="all 64") for _ in range(64)]
+    assert ids(rows(api, key="64", limit=64)) == as_many_as_rocketmq_gives
 
 
 def check_wrong_questions(api):

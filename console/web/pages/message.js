@@ -24,7 +24,7 @@ export default function messagePage({id}) {
     return [
         heading({
             title: message?.msgId ?? id, parent: ['/messages', t('nav.messages')],
-            subtitle: message && [message.storedIn, message.tags, message.keys].filter(Boolean).join(' · '),
+            subtitle: message && name([message.storedIn, message.tags, message.keys].filter(Boolean).join(' · ')),
             actions: message && resendButton([message]),
         }),
         ready(answer, details),
