@@ -461,7 +461,7 @@ python: $(CLIENT_SHARED) ## a wheel with the client library in it, see client/py
 uninstall: ## remove what install and install-system put there, but for settings
 	rm -f $(addprefix $(DESTDIR)$(bindir)/,$(notdir $(PROGRAMS)) mqshutdown) $(DESTDIR)$(includedir)/ledgermq.h \
 	  $(DESTDIR)$(libdir)/libledgermq.* $(DESTDIR)$(libdir)/pkgconfig/ledgermq.pc
-	rm -rf $(addprefix $(DESTDIR)$(datadir)/ledgermq/,prometheus grafana notify)
+	rm -rf $(DESTDIR)$(datadir)/ledgermq
 	rm -f $(addprefix $(DESTDIR),$(mandir)/man1/mqadmin.1 $(bashdir)/mqadmin $(zshdir)/_mqadmin)
 	rm -rf $(SYSTEM_DIR)/systemd/system/ledgermq-* $(SYSTEM_DIR)/sysusers.d/ledgermq.conf $(SYSTEM_DIR)/sysctl.d/60-ledgermq.conf \
 	  $(DESTDIR)$(prefix)/share/doc/ledgermq
