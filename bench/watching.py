@@ -109,6 +109,7 @@ def console():
         fill(leader)
         until(lambda: api.get(f"/topics/topic-{TOPICS - 1}", want=None).get("lag"), "the last offset")
         assert api.get("/overview")["lag"] == TOPICS and not api.get("/overview")["missing"]
+        report.figure("visible just after all topics have changed", visible_ms(api, leader, "first"), "ms")  # see feed.c
         for path in PATHS:
             before = cpu_ms(daemon.process.pid)
             runs = [took_ms(lambda: api.get(path)) for _ in range(RUNS)]

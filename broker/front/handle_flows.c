@@ -295,8 +295,10 @@ static bool begin_page(struct answer *a)
     if (flows_catch_up(a->f->flows))
         return true;
     struct patience patience = lag_patience(a->f);
-    struct change c = {
-        CHANGE_BEGIN, .begin = {clock_wall_ms(), patience.stuck_ms, 0, patience.nobody_ms, patience.slow_ms}};
+    struct change c = {CHANGE_BEGIN, .begin = {.now_ms = clock_wall_ms(),
+                                               .stuck_after_ms = patience.stuck_ms,
+                                               .nobody_after_ms = patience.nobody_ms,
+                                               .slow_after_ms = patience.slow_ms}};
     if (!a->last[0]) { /* a new pass */
         p->since = p->epoch == epoch_of(a->f) ? p->next_since : 0;
         p->epoch = epoch_of(a->f);

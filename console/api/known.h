@@ -34,7 +34,7 @@ bool window_has(struct window window, int64_t row);
 void known_begin_rows(struct jw *w, struct window window, int64_t total);
 void known_end_rows(struct jw *w, const struct mirror *m);
 
-/* ---- for a worker: the leaders to ask. So it needs no nameserver, and does not wait for a broker that is known dead ---- */
+/* ---- for a worker: the leaders to ask. So it needs no nameserver, and never waits for a dead broker ---- */
 
 struct errand {
     uint32_t count;

@@ -1,5 +1,5 @@
 /*
- * listing.h - a long list that is filtered, sorted and cut to a window by the parameters of a request. Topics and groups
+ * listing.h - a long list that is filtered, sorted and cut to a window as a request says. Topics and groups
  * each describe theirs by a table of columns. Only the rows of the window are written. On the loop.
  */
 #ifndef CONSOLE_API_LISTING_H

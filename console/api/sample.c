@@ -83,8 +83,8 @@ void sample_prepare_senders(struct api_request *rq)
         return;
     struct sample *s = carry(rq, t);
     for (const struct share *share = t->shares; share; share = share->next) {
-        uint32_t until =
-            s->spot_count + 1 + (QUEUES_MAX - 1) / s->errand->count; /* each broker gets its part */
+        /* Each broker gets its part. */
+        uint32_t until = s->spot_count + 1 + (QUEUES_MAX - 1) / s->errand->count;
         for (uint32_t id = 0; share->queues && id < share->queue_count && s->spot_count < until; id++)
             if (share->queues[id].max > share->queues[id].min)
                 add_spot(s, share, id, -1);

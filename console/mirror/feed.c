@@ -149,8 +149,8 @@ static void stop_row_by_row(struct feed *f)
 
 static void ask_page(struct feed *f);
 
-/* Each new topic makes the leader tell all topics again. In a large cluster that may happen now and then at once, but when
- * it goes on, such passes get only one part in RESTRAINT of the time. */
+/* Each new topic makes the leader tell all topics again. A few such long passes are made at once, but when
+ * it goes on, they get only one part in RESTRAINT of the time. */
 static void rest_after_long_pass(struct feed *f)
 {
     uint64_t now_ms = clock_mono_ms(), most_ms = CREDIT_MS + REST_MAX_MS;

@@ -107,8 +107,8 @@ bool history_note(struct history *h, const char *name, double value, double weig
 void history_end_round(struct history *h)
 {
     bool full = h->bytes + sizeof(struct series) + SERIES_NAME_MAX > h->max_bytes;
-    h->least_weight =
-        full ? h->refused_weight / 2 : 0; /* so that the room goes to those for which it is made */
+    /* So that the room goes to those for which it is made. */
+    h->least_weight = full ? h->refused_weight / 2 : 0;
     uint32_t dropped = 0;
     for (struct series *s = h->table, *next; s; s = next) {
         next = s->hh.next;

@@ -1,5 +1,5 @@
 /*
- * node.h - one process of a broker group, by its address: what it says of itself each second (RAFT_STATUS, then 28), and
+ * node.h - one process of a broker group, by its address: what it says each second (RAFT_STATUS, then 28), and
  * the rates and percentiles that follow from asking again. RocketMQ's brokers answer only the second. Loop thread.
  */
 #ifndef CONSOLE_MIRROR_NODE_H

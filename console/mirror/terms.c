@@ -26,7 +26,7 @@ static const char *cause_named(struct str why)
     return str_is(why, "unreachable") ? "unreachable" : str_is(why, "silent") ? "silent" : "replaced";
 }
 
-/* The new leader is the best witness of a failover: a replica that was cut off or frozen sees it too long or too late. */
+/* The new leader is the best witness: a replica that was cut off or frozen sees it too long or too late. */
 static void hear_failover(struct terms *all, struct term *t, const struct json *before,
                           const struct json *office, bool leads)
 {
