@@ -18,6 +18,7 @@
 #include "console/api/overview.h"
 #include "console/api/plans.h"
 #include "console/api/readings.h"
+#include "console/api/relays.h"
 #include "console/api/sample.h"
 #include "console/api/series.h"
 #include "console/api/session.h"
@@ -85,6 +86,7 @@ const struct endpoint routes_api[] = {
      .after = plans_shelve, .timeout_ms = PLANS_TIMEOUT_MS},
     {"GET", "/changes", ROLE_VIEWER, .on_loop = changes_list},
     {"GET", "/changes/{id}", ROLE_OPERATOR, .on_loop = changes_lend_log, .on_worker = changes_read},
+    {"GET", "/topics/{topic}/relays", ROLE_VIEWER, .on_worker = relays_get},
     {"GET", "/definitions", ROLE_VIEWER, .on_worker = changes_definitions},
     {"GET", "/users", ROLE_ADMIN, .on_worker = changes_users},
 

@@ -100,7 +100,7 @@ int drain_list(struct asker *a, const struct route *brokers, const char *topic, 
     return list(a, brokers, (struct choice){topic, topic}, out, err);
 }
 
-static void make_request(struct remoting_out *q, const struct drain_order *o, bool dry_run)
+void drain_request(struct remoting_out *q, const struct drain_order *o, bool dry_run)
 {
     const char *const texts[][2] = {{"action", o->action}, {"target", o->target},   {"source", o->source},
                                     {"group", o->group},   {"readers", o->readers}, {"key", o->key}};
@@ -120,7 +120,7 @@ static int preview(struct asker *a, const struct route *brokers, const struct dr
                    struct drain_views *out, struct err *err)
 {
     struct remoting_out q;
-    make_request(&q, order, true);
+    drain_request(&q, order, true);
     for (uint32_t i = 0; i < brokers->broker_count; i++) {
         int rc = ask_views(a, &brokers->brokers[i], &q, (struct choice){0}, out, err);
         if (rc != 0 && rc != ERR_NOT_FOUND)
@@ -134,7 +134,7 @@ static int tell(struct asker *a, const struct route_broker *b, const struct drai
 {
     struct remoting_out q;
     struct answer answer;
-    make_request(&q, order, false);
+    drain_request(&q, order, false);
     int rc = site_ask_group((struct site){.asker = a}, b, &q, STR(""), &answer, err);
     if (rc == 0)
         answer_release(&answer);

@@ -62,6 +62,8 @@ void drain_views_release(struct drain_views *views);
  * (ERR_INVALID; ERR_UNSUPPORTED from RocketMQ and older versions) changes nothing anywhere. */
 int drain_change(struct asker *a, const struct route *brokers, const struct drain_order *order,
                  struct drain_views *out, struct err *err) MUSTCHECK;
+/* The request that drain_change sends to each broker group. */
+void drain_request(struct remoting_out *q, const struct drain_order *order, bool dry_run);
 /* The drains of these broker groups from or into `topic`; NULL: all. */
 int drain_list(struct asker *a, const struct route *brokers, const char *topic, struct drain_views *out,
                struct err *err) MUSTCHECK;

@@ -487,6 +487,16 @@ paths:
           description: OK
           content: { application/json: { schema: { $ref: "#/components/schemas/Plan" } } }
         default: { $ref: "#/components/responses/Problem" }
+  /topics/{topic}/relays:
+    get:
+      summary: The relays from and into a topic, and changes of its queues that are under way, for each broker group
+      x-role: viewer
+      parameters: [{ $ref: "#/components/parameters/topic" }]
+      responses:
+        "200":
+          description: OK
+          content: { application/json: { schema: { $ref: "#/components/schemas/Relays" } } }
+        default: { $ref: "#/components/responses/Problem" }
   /definitions:
     get:
       summary: Topics and groups, as the action importDefinitions takes them
@@ -1266,6 +1276,41 @@ components:
         repeated: { type: integer, nullable: true }
         messages: { type: integer, nullable: true }
         result: { type: string, enum: [planned, done, unchanged, refused, unknown, notTried] }
+    Relays:
+      type: object
+      description: client/admin/drain.h and resize.h explain the members.
+      required: [relays, resizes, complete]
+      properties:
+        complete: { type: boolean, description: All broker groups have answered. }
+        relays:
+          type: array
+          items:
+            type: object
+            properties:
+              broker: { type: string }
+              source: { type: string }
+              target: { type: string }
+              group: { type: string }
+              readers: { type: string }
+              phase: { type: string }
+              trouble: { type: string }
+              rate: { type: integer }
+              startedAt: { type: integer }
+              copied: { type: integer }
+              left: { type: integer }
+              keyless: { type: integer }
+              expired: { type: integer }
+              unread: { type: integer }
+        resizes:
+          type: array
+          items:
+            type: object
+            properties:
+              broker: { type: string }
+              phase: { type: string }
+              waitsFor: { type: string }
+              readQueueNums: { type: integer }
+              writeQueueNums: { type: integer }
     Definitions:
       type: object
       properties:

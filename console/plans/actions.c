@@ -6,6 +6,7 @@
 #include "client/admin/plans/groups.h"
 #include "client/admin/plans/messages.h"
 #include "client/admin/plans/offsets.h"
+#include "client/admin/plans/relays.h"
 #include "client/admin/plans/topics.h"
 #include "client/admin/plans/undo.h"
 #include "common/json_put.h"
@@ -13,6 +14,7 @@
 const struct action actions[] = {
     {"createTopic", RISK_LOW, preview_create_topic},
     {"changeTopic", RISK_MEDIUM, preview_change_topic},
+    {"resizeTopic", RISK_MEDIUM, preview_resize_topic},
     {"deleteTopics", RISK_HIGH, preview_delete_topics},
     {"importDefinitions", RISK_MEDIUM, preview_import_definitions},
 
@@ -21,6 +23,12 @@ const struct action actions[] = {
     {"resetOffset", RISK_MEDIUM, preview_reset_offset},
     {"setOffset", RISK_MEDIUM, preview_set_offset},
     {"copyOffsets", RISK_MEDIUM, preview_copy_offsets},
+
+    {"relayTopic", RISK_MEDIUM, preview_relay_topic},
+    {"pauseRelay", RISK_MEDIUM, preview_pause_relay},
+    {"resumeRelay", RISK_MEDIUM, preview_resume_relay},
+    {"foldRelay", RISK_MEDIUM, preview_fold_relay},
+    {"cancelRelay", RISK_MEDIUM, preview_cancel_relay},
 
     {"pauseGroup", RISK_MEDIUM, preview_pause_group},
     {"resumeGroup", RISK_MEDIUM, preview_resume_group},

@@ -176,6 +176,21 @@ def check_groups(api, reader):
     assert reader.offsets() == [7, 0] and value("getConsumerConfig", "-g", "g")[0]["config"]["retryMaxTimes"] == 3
 
 
+def check_relays(api, reader):
+    def relays():
+        return [(row["phase"], row["copied"]) for row in api.get("/topics/T/relays")["relays"]]
+
+    assert do(api, "relayTopic", **G, target="wide", queues=4)["messages"] == 5
+    until(lambda: relays() == [("running", 5)] and "id" in plan(api, "pauseRelay", None, target="wide"), "all is copied")
+    for action, phase in ("pause", "paused"), ("resume", "running"), ("fold", "folding"), ("cancel", None):
+        assert steps(do(api, f"{action}Relay", target="wide"), "after", "now") == [(phase, phase)]
+    assert "keepsOrder" in do(api, "resizeTopic", topic="A", queues=6, keepOrder=True)["warnings"]
+    reader.client.put("B", b"x", queue=7)
+    assert "retires" in do(api, "resizeTopic", topic="B", queues=2)["warnings"]
+    do(api, "changeTopic", topic="B", settings={"perm": 4})
+    assert [(row["readQueueNums"], row["writeQueueNums"]) for row in api.get("/topics/B/relays")["resizes"]] == [(8, 2)]
+
+
 def check_brokers(api, group, reader):
     done = do(api, "stopWriting", broker="broker-s")
     assert done["warnings"] == ["lastWritable"] and fails(reader.client.put, "T", b"x")
@@ -299,7 +314,7 @@ def changes_are_plans(root):
     group = mqadmin.start(root)
     server = console.Console(root).start()
     api, reader = server.login(), Reader(group.wait())
-    until(lambda: group.wait().status()["level"] >= 5, "the newest level")
+    until(lambda: group.wait().status()["level"] >= 6, "the newest level")
     do(api, "createTopic", topic="T", settings={"readQueueNums": 2, "writeQueueNums": 2})
     for i in range(10):
         reader.client.put("T", b"%d" % i)
@@ -311,6 +326,7 @@ def changes_are_plans(root):
     check_bad_arguments(api)
     check_definitions(api, root)
     check_groups(api, reader)
+    check_relays(api, reader)
     check_brokers(api, group, reader)
     middleman = Middleman(group.wait())
     misled = console.Console(root, console.PORT + 1, namesrvAddr=middleman.address).start()

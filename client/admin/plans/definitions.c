@@ -232,5 +232,5 @@ int preview_import_definitions(struct plan *p, struct err *err)
             plan_keep(p, differs);
         }
     }
-    return rc;
+    return rc != 0 ? rc : topics_examine(p, err);
 }

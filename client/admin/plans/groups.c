@@ -112,5 +112,5 @@ int preview_delete_groups(struct plan *p, struct err *err)
     plan_keep(p, step_has_before);
     if (rc == 0 && p->count == 0)
         return err_set(err, ERR_NOT_FOUND, "no broker has such a group");
-    return rc != 0 ? rc : topics_count_losses(p, err);
+    return rc != 0 ? rc : topics_examine(p, err);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/admin/plans/named.h"
+#include "client/admin/resize.h"
 #include "common/json_put.h"
 
 #define TOPIC_NAME_BYTES 127u
@@ -144,12 +145,57 @@ static int count_messages(struct plan *p, struct step *s, struct err *err)
     return rc;
 }
 
-int topics_count_losses(struct plan *p, struct err *err)
+static struct resize_order queues_in(const struct plan *p, const struct step *s, const char *value)
+{
+    struct json_doc *doc = value_parse(value);
+    struct resize_order order = {.topic = s->topic,
+                                 .read_queues = json_get_i64(json_root(doc), "readQueueNums", 0),
+                                 .write_queues = json_get_i64(json_root(doc), "writeQueueNums", 0),
+                                 .grace_ms = RESIZE_GRACE_MS,
+                                 .keep_order = json_get_bool(p->args, "keepOrder", false)};
+    json_free(doc);
+    return order;
+}
+
+static int ask_resize(struct plan *p, const struct step *s, struct resize_order order,
+                      struct resize_view *out, struct err *err)
+{
+    struct site site = p->means.site;
+    struct route *route;
+    int rc = ask_route(site.asker, site.namesrv, s->topic, &route, err);
+    if (rc != 0)
+        return rc;
+    order.broker_count = route->broker_count;
+    free(route);
+    return resize_check(site.asker, route_find(p->cluster, s->broker), &order, out, err);
+}
+
+static int examine_queues(struct plan *p, const struct step *s, struct err *err)
+{
+    struct resize_order before = queues_in(p, s, s->before), after = queues_in(p, s, s->after);
+    if (before.read_queues == after.read_queues && before.write_queues == after.write_queues)
+        return 0;
+    struct resize_view view = {0};
+    int rc = s->before ? ask_resize(p, s, after, &view, err) : 0;
+    if (after.read_queues < after.write_queues)
+        plan_warn(p, "queuesUnread");
+    bool is_harmless =
+        view.read_queues > 0 && !view.retires; /* the broker has looked at the queues that go */
+    if (after.read_queues < before.read_queues && !is_harmless)
+        plan_warn(p, view.retires ? "retires" : "queuesUnread");
+    if (s->before && after.write_queues != before.write_queues)
+        plan_warn(p, view.ordered ? "keepsOrder" : "keysMove");
+    return rc;
+}
+
+int topics_examine(struct plan *p, struct err *err)
 {
     int rc = 0;
-    for (uint32_t i = 0; i < p->count && rc == 0; i++)
-        if (p->steps[i].kind == &topic_kind && p->steps[i].before && !p->steps[i].after)
-            rc = count_messages(p, &p->steps[i], err);
+    for (uint32_t i = 0; i < p->count && rc == 0; i++) {
+        struct step *s = &p->steps[i];
+        if (s->kind == &topic_kind && (s->before || s->after))
+            rc = s->after ? examine_queues(p, s, err) : count_messages(p, s, err);
+    }
     return rc;
 }
 
@@ -184,6 +230,9 @@ static int put_topic(struct plan *p, const struct step *s, struct err *err)
     remoting_put_bool(&q, "order", json_get_bool(json_root(after), "order", false));
     for (const struct number *n = numbers; n->key; n++)
         remoting_put_i64(&q, n->key, json_get_i64(json_root(after), n->key, n->def));
+    struct resize_order queues = queues_in(p, s, s->after);
+    if (s->before)
+        resize_put_fields(&q, &queues);
     struct bld changes = bld_of(PLAN_TEXT_MAX_BYTES);
     list_attribute_changes(&changes, json_root(before), json_root(after));
     if (changes.b)
@@ -273,37 +322,21 @@ static int write_topics(struct plan *p, struct step *run, uint32_t count, struct
     return run->after ? put_topic(p, run, err) : delete_topic(p, run, err);
 }
 
-static void weigh_topic(struct plan *p, struct step *s)
-{
-    plan_spare_equal(p, s);
-    if (!s->after || s->result == STEP_UNCHANGED)
-        return;
-    struct json_doc *before = value_parse(s->before), *after = value_parse(s->after);
-    int64_t reads = json_get_i64(json_root(after), "readQueueNums", 0),
-            writes = json_get_i64(json_root(after), "writeQueueNums", 0);
-    if (reads < writes || reads < json_get_i64(json_root(before), "readQueueNums", 0))
-        plan_warn(p, "queuesUnread");
-    if (writes != json_get_i64(json_root(before), "writeQueueNums", writes))
-        plan_warn(p, "keysMove");
-    json_free(before);
-    json_free(after);
-}
-
 const struct step_kind topic_kind = {.name = "topic",
                                      .run_max = TOPICS_AT_ONCE,
                                      .is_object = true,
                                      .read = read_topics,
                                      .write = write_topics,
-                                     .weigh = weigh_topic};
+                                     .weigh = plan_spare_equal};
 
 /* ---- previews ---- */
 
-static int change_all(struct plan *p, struct err *err)
+static int change_all(struct plan *p, const struct json *settings, struct err *err)
 {
     int rc = 0;
     for (uint32_t i = 0; i < p->count && rc == 0; i++)
-        rc = topics_change(&p->steps[i], json_get(p->args, "settings"), err);
-    return rc;
+        rc = topics_change(&p->steps[i], settings, err);
+    return rc != 0 ? rc : topics_examine(p, err);
 }
 
 int preview_create_topic(struct plan *p, struct err *err)
@@ -313,17 +346,27 @@ int preview_create_topic(struct plan *p, struct err *err)
         if (p->steps[i].before)
             rc = err_set(err, ERR_EXISTS, "%s has the topic %s already", p->steps[i].broker,
                          p->steps[i].topic);
-    return rc != 0 ? rc : change_all(p, err);
+    return rc != 0 ? rc : change_all(p, json_get(p->args, "settings"), err);
 }
 
 int preview_change_topic(struct plan *p, struct err *err)
 {
     int rc = named_add_existing(p, &topic_kind, err);
-    return rc != 0 ? rc : change_all(p, err);
+    return rc != 0 ? rc : change_all(p, json_get(p->args, "settings"), err);
+}
+
+int preview_resize_topic(struct plan *p, struct err *err)
+{
+    struct json writes = {
+        .type = JSON_STRING, .key = STR("writeQueueNums"), .text = json_get_str(p->args, "queues")};
+    struct json reads = {
+        .type = JSON_STRING, .key = STR("readQueueNums"), .text = writes.text, .next = &writes};
+    int rc = named_add_existing(p, &topic_kind, err);
+    return rc != 0 ? rc : change_all(p, &(struct json){.type = JSON_OBJECT, .first = &reads}, err);
 }
 
 int preview_delete_topics(struct plan *p, struct err *err)
 {
     int rc = named_add_existing(p, &topic_kind, err);
-    return rc != 0 ? rc : topics_count_losses(p, err);
+    return rc != 0 ? rc : topics_examine(p, err);
 }

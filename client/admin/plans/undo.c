@@ -104,5 +104,5 @@ int preview_undo(struct plan *p, struct err *err)
     for (const struct json *old = first; old && rc == 0; old = old->next)
         if (kind_of(old))
             warn_of_difference(p, s++, old);
-    return rc != 0 ? rc : topics_count_losses(p, err);
+    return rc != 0 ? rc : topics_examine(p, err);
 }

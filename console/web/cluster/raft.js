@@ -28,7 +28,7 @@ function scaleOf(group) {
     const longest = Math.max(...group.replicas.map(({ledgerBeginIndex, ledgerEndIndex, behind}) =>
         ledgerEndIndex - ledgerBeginIndex + behind), 1);
     const decades = Math.max(DECADES_MIN, Math.floor(Math.log10(longest)));
-    const span = Math.log1p(Math.max(longest, 2 * 10 ** decades));
+    const span = Math.log1p(Math.max(longest, 10 ** decades));
     return {
         lines: [0, ...Array.from({length: decades + 1}, (_, power) => 10 ** power)],
         place: distance => Math.max(0, 1 - Math.log1p(Math.max(0, distance)) / span),

@@ -9,8 +9,9 @@ import {hasWord, t} from '../parts/words.js';
 import {axis, gridLine, percentOf} from './raft.js';
 
 const SPANS = new Map([['10m', 10 * MINUTE], ['1h', HOUR], ['1d', DAY]]);
-const TICKS = [5 * SECOND, 15 * SECOND, MINUTE, 3 * MINUTE, 15 * MINUTE, HOUR, 6 * HOUR, DAY, 7 * DAY, 30 * DAY];
-const TICKS_MAX = 4;
+const TICKS = [[SECOND, 5, 10, 30], [MINUTE, 1, 2, 5, 15, 30], [HOUR, 1, 3, 6, 12], [DAY, 1, 2, 7, 30]]
+    .flatMap(([unit, ...counts]) => counts.map(n => n * unit));
+const TICKS_MAX = 5;
 const TOP_PX = 26, BAND_PX = 26, BAR_PX = 12;   // as in cluster.css
 const LABEL_PX = 110;                           // of the window's width: two labels that are closer would touch
 
@@ -92,7 +93,7 @@ export function termsDrawing(group, terms) {
                 ids.map(id => svg('rect.track',
                     {width: '100%', y: layout.middleOf(id) - BAR_PX / 2, height: BAR_PX, rx: 3})),
                 terms.toReversed().map(term => office(term, layout, term === chosen, withLabel.includes(term)))),
-            h('.band-notes', ids.map(id => h('small', t('terms.led', {n: led(id)}))))),
+            h('.band-notes', ids.map(id => h('small', led(id) > 0 && t('terms.led', {n: led(id)}))))),
         axis(layout.ticks),
         details(chosen));
 }

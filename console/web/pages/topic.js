@@ -4,6 +4,7 @@ import {actionButton, keysAction, topicActions, topicSettings} from '../backlog/
 import * as cells from '../backlog/cells.js';
 import {liveReadings, readingCards} from '../backlog/readings.js';
 import {topicMessages} from '../messages/results.js';
+import {relayProgress} from '../backlog/relays.js';
 import {path} from '../parts/address.js';
 import {bar} from '../parts/curve.js';
 import {count, rate} from '../parts/format.js';
@@ -21,6 +22,7 @@ const PERM_READ_WRITE = 6;
 
 export default function topicPage({name: topic}) {
     const answer = live(path`/topics/${topic}`);
+    const relays = relayProgress(topic);
     const content = tabs(Object.keys(TABS).map(id => ({id, title: t(`tab.${id}`), draw: () => TABS[id](topic)})));
     return [
         heading({title: topic, parent: ['/topics', t('nav.topics')], ...(answer.data && headingOf(answer.data))}),
@@ -30,6 +32,7 @@ export default function topicPage({name: topic}) {
                 [t('column.messages'), cells.shown(row, 'messages')],
                 [t('column.queues'), count(row.queues)],
             ]),
+            relays,
             content,
         ]),
     ];

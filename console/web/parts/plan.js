@@ -147,7 +147,8 @@ function previewStage(state, close) {
         body: [error ? trouble(error) : explanation(state), planBody(plan),
             obstacle ? notice('plain', obstacle) : plan.confirm && confirmation(state)],
         actions: [
-            h('small.plan-note', t(plan.undoable ? 'plan.undoable' : 'plan.final')),
+            !plan.warnings.includes('messagesLost')
+                && h('small.plan-note', t(plan.undoable ? 'plan.undoable' : 'plan.final')),
             h('.row', {key: plan.id}, form ? button(t('plan.back'), back) : button(t('plan.cancel'), close), next),
         ],
         onsubmit: plan.confirm && !refused ? () => apply(state) : null,

@@ -10,7 +10,7 @@ const TONES = {done: 'good', unchanged: 'plain', notTried: 'plain', refused: 'ba
 // Warnings without a danger in them, and those that still matter next to a result.
 const REMARKS = ['newGroup', 'clientsOnline', 'differsNow', 'keepsOrder', 'retires', 'queueByQueue'];
 const AFTERWARDS = ['notConsumed', 'moreLetters', 'groupDown', 'notRecorded', 'differsNow', 'notReadBack',
-    'nameserverNotTold', 'keepsOrder', 'retires'];
+    'nameserverNotTold', 'keepsOrder', 'retires', 'readTarget'];
 const OWN_TITLES = {
     letters: {before: 'dead.fromOffset', after: 'dead.toOffset'},
     message: {after: 'message.offsetId'},
