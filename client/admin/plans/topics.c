@@ -157,6 +157,11 @@ static struct resize_order queues_in(const struct plan *p, const struct step *s,
     return order;
 }
 
+static bool same_queues(struct resize_order a, struct resize_order b)
+{
+    return a.read_queues == b.read_queues && a.write_queues == b.write_queues;
+}
+
 static int ask_resize(struct plan *p, const struct step *s, struct resize_order order,
                       struct resize_view *out, struct err *err)
 {
@@ -173,7 +178,7 @@ static int ask_resize(struct plan *p, const struct step *s, struct resize_order 
 static int examine_queues(struct plan *p, const struct step *s, struct err *err)
 {
     struct resize_order before = queues_in(p, s, s->before), after = queues_in(p, s, s->after);
-    if (before.read_queues == after.read_queues && before.write_queues == after.write_queues)
+    if (same_queues(before, after))
         return 0;
     struct resize_view view = {0};
     int rc = s->before ? ask_resize(p, s, after, &view, err) : 0;
@@ -231,7 +236,8 @@ static int put_topic(struct plan *p, const struct step *s, struct err *err)
     for (const struct number *n = numbers; n->key; n++)
         remoting_put_i64(&q, n->key, json_get_i64(json_root(after), n->key, n->def));
     struct resize_order queues = queues_in(p, s, s->after);
-    if (s->before)
+    /* The present numbers, ordered anew, would end a change of the queues that is under way. */
+    if (s->before && !same_queues(queues_in(p, s, s->before), queues))
         resize_put_fields(&q, &queues);
     struct bld changes = bld_of(PLAN_TEXT_MAX_BYTES);
     list_attribute_changes(&changes, json_root(before), json_root(after));

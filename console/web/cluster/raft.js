@@ -37,8 +37,9 @@ function scaleOf(group) {
 
 export const gridLine = (share, y1, y2) => svg('line.grid', {x1: percentOf(share), x2: percentOf(share), y1, y2});
 
-function log(replica, group, scale) {
-    const last = lastEntryFor(replica, group);
+function log(known, group, scale) {
+    const last = lastEntryFor(known, group);
+    const replica = known.behind === null || known.up ? known : {...known, persistedIndex: last - known.behind};
     const place = index => scale.place(last - index);
     const begin = place(Math.min(replica.ledgerBeginIndex - 1, replica.persistedIndex));
     const top = (LANE_PX - BAR_PX) / 2;
