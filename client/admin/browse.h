@@ -38,8 +38,8 @@ struct browse {
     uint32_t count;
     size_t bytes;
     int64_t scanned;
-    int64_t covered,
-        left; /* by this page, and for later ones: messages of a scan, topics of a search by key */
+    /* By this page, and for later ones: messages of a scan, topics of a search by key. */
+    int64_t covered, left;
     struct buf *next, *head; /* cursors; next is NULL after the last page */
     struct missing missing;
     bool capped;       /* a RocketMQ broker has given as many as it ever does for one key */

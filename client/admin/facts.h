@@ -4,7 +4,7 @@
 
 #include "client/admin/site.h"
 
-/* The message at this position and the offsets of its groups; nothing of Raft, nor of subscriptions. json_free(*out). */
+/* The message at this position and the offsets of its groups; nothing of Raft or subscriptions. json_free(*out). */
 int facts_gather(struct site site, const struct route_broker *b, int64_t position, struct json_doc **out,
                  struct err *err) MUSTCHECK;
 

@@ -1,4 +1,4 @@
-/* library.h - libledgermq for verbs. Its calls that change something are made here only, so that dry_run.h sees them. */
+/* library.h - libledgermq for verbs. Its calls that change something are made here only, for dry_run.h to see. */
 #ifndef TOOLS_MQADMIN_LIBRARY_H
 #define TOOLS_MQADMIN_LIBRARY_H
 

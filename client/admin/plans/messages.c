@@ -292,7 +292,7 @@ static int write_letters(struct plan *p, struct step *s, uint32_t count, struct 
     return rc;
 }
 
-/* Those that have died since the preview are not sent. A bookmark that has moved means that somebody else was faster. */
+/* Those that have died since the preview are not sent. If the bookmark has moved, somebody else was faster. */
 static bool letters_hold(const struct step *shown, struct step *fresh)
 {
     value_set(&fresh->after, shown->after);
