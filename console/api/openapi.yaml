@@ -313,7 +313,8 @@ paths:
         '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Messages'}}}}
         default: {$ref: '#/components/responses/Problem'}
     post:
-      summary: Send a message. It is the plan sendMessage, made and applied in one call. Needs the role operator.
+      summary: Send a message. It is the plan sendMessage, made and applied in one call.
+      x-role: operator
       requestBody:
         content:
           application/json:
