@@ -10,7 +10,7 @@
 #define ALONE_EVERY_MS   1900u
 #define TIMEOUT_MS       5000u
 #define PAGE_BYTES       (256 * 1024) /* is taken in within one turn of the loop */
-#define RESTRAINT        50u
+#define RESTRAINT        20u
 #define CREDIT_MS        60000u
 #define REST_MAX_MS      8000u
 
@@ -175,6 +175,8 @@ static const char *on_page(void *feed, const struct remoting_cmd *answer)
         ask_page(f);
     else if (is_long)
         rest_after_long_pass(f);
+    else if (f->rest_until_ms > 0) /* little has happened during a whole rest: the rush is over */
+        f->paid_ms = f->rest_until_ms = 0;
     return why;
 }
 
