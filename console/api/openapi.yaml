@@ -92,7 +92,8 @@ paths:
         default: {$ref: '#/components/responses/Problem'}
   /silences:
     post:
-      summary: Silence a problem for up to 30 days; 0 ends the silence. Needs the role operator.
+      summary: Silence a problem for up to 30 days; 0 ends the silence.
+      x-role: operator
       requestBody:
         content:
           application/json:
