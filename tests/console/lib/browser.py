@@ -42,7 +42,8 @@ ROWS = """
 
 
 def program(name):
-    path = shutil.which(name)
+    # In /usr/bin Debian has a script that starts the browser. The driver would end that, and leave the browser running.
+    path = shutil.which(name, path="/usr/lib/chromium") or shutil.which(name)
     assert path, f"{name} is missing: deploy/install-deps.sh console"
     return path
 
