@@ -184,6 +184,7 @@ def check_relays(api, reader):
     until(lambda: relays() == [("running", 5)] and "id" in plan(api, "pauseRelay", None, target="wide"), "all is copied")
     for action, phase in ("pause", "paused"), ("resume", "running"), ("fold", "folding"), ("cancel", None):
         assert steps(do(api, f"{action}Relay", target="wide"), "after", "now") == [(phase, phase)]
+    until(lambda: "id" in plan(api, "resizeTopic", None, topic="B", queues=2), "the routes of imported topics")
     assert "keepsOrder" in do(api, "resizeTopic", topic="A", queues=6, keepOrder=True)["warnings"]
     reader.client.put("B", b"x", queue=7)
     assert "retires" in do(api, "resizeTopic", topic="B", queues=2)["warnings"]
@@ -266,6 +267,17 @@ def check_lost_answers(server, middleman, reader):
     assert reader.offsets() == [2, 0] and api.get(f"/changes/{done['id']}") == done and api.get("/changes")["total"] == 4
 
 
+def check_large_skips(api, middleman):
+    def meddle(_, pass_on):
+        header, body = pass_on()
+        return header, body.replace(b'"after":12,', b'"after":%d,' % (2 + skipped))
+
+    middleman.meddle = meddle
+    for skipped, role, confirm in (100000, "operator", None), (100001, "admin", "g"):
+        shown = plan(api, "skipBacklog", **Q0)
+        assert (shown["skipped"], shown["role"], shown["confirm"]) == (skipped, role, confirm)
+
+
 def check_rocketmq_4(api, middleman, reader):
     def meddle(header, pass_on):
         lacks = header["code"] > OUR_CODES or header["code"] in (TOPIC_LIST, TOPIC_CONFIG)
@@ -331,6 +343,7 @@ def changes_are_plans(root):
     middleman = Middleman(group.wait())
     misled = console.Console(root, console.PORT + 1, namesrvAddr=middleman.address).start()
     check_lost_answers(misled, middleman, reader)
+    check_large_skips(misled.login(), middleman)
     check_rocketmq_4(misled.login(), middleman, reader)
     misled.stop()
     check_limits(server, reader)
