@@ -1,4 +1,4 @@
-/* planning.h - for verbs that are plans (client/admin/plans): they do what the console does, and --dry-run is the preview. */
+/* planning.h - for verbs that run the console's plans (client/admin/plans); --dry-run is the preview. */
 #ifndef TOOLS_MQADMIN_PLANNING_H
 #define TOOLS_MQADMIN_PLANNING_H
 

@@ -1,4 +1,4 @@
-/* groups.h - plans for consumer groups, whose value is RocketMQ's SubscriptionGroupConfig. Each takes group or groups. */
+/* groups.h - plans for consumer groups, whose value is RocketMQ's SubscriptionGroupConfig. Argument: group(s). */
 #ifndef CLIENT_ADMIN_PLANS_GROUPS_H
 #define CLIENT_ADMIN_PLANS_GROUPS_H
 

@@ -184,8 +184,8 @@ static int examine_queues(struct plan *p, const struct step *s, struct err *err)
     int rc = s->before ? ask_resize(p, s, after, &view, err) : 0;
     if (after.read_queues < after.write_queues)
         plan_warn(p, "queuesUnread");
-    bool is_harmless =
-        view.read_queues > 0 && !view.retires; /* the broker has looked at the queues that go */
+    /* The broker has looked, and the queues that go are empty. */
+    bool is_harmless = view.read_queues > 0 && !view.retires;
     if (after.read_queues < before.read_queues && !is_harmless)
         plan_warn(p, view.retires ? "retires" : "queuesUnread");
     if (s->before && after.write_queues != before.write_queues)
