@@ -83,8 +83,8 @@ bool assets_reply(struct http_exchange *x, const char *web_dir, struct str path)
     struct buf *body = from_folder(web_dir, path);
     if (!body && !(body = from_program(x, path)))
         return false;
-    http_add_header(x, "Cache-Control",
-                    "no-cache"); /* keep it, but ask each time: there may be a new version */
+    /* The browser may keep it, but asks each time: there may be a new version. */
+    http_add_header(x, "Cache-Control", "no-cache");
     assets_reply_tagged(x, type_of(path), body);
     return true;
 }

@@ -211,7 +211,7 @@ mqadmin clusterList -n 127.0.0.1:9876
 mqadmin sendMessage -n 127.0.0.1:9876 -t Hello -p 'hello, ledger'
 until busybox wget -q -O - http://127.0.0.1:8082/readyz && journalctl -u ledgermq-console | grep -c password; do sleep 0.1; done
 sees_cluster "$(journalctl -u ledgermq-console)"
-test "$(systemd-run -qP -p User=ledgermq ls "/proc/$(pidof mqconsole)/root/var/lib/ledgermq")" = console
+test "$(systemd-run -qP -p User=ledgermq ls "/proc/$(pidof mqconsole)/cwd/var/lib/ledgermq")" = console
 echo 'a long password' | mqconsole user ann viewer -c /etc/ledgermq/console.conf
 test "$(stat -c %U /var/lib/ledgermq/console/users)" = ledgermq
 MACHINE
