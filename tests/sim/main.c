@@ -35,6 +35,7 @@
 #include "tests/sim/operator.h"
 #include "tests/sim/readers.h"
 #include "tests/sim/replica.h"
+#include "tests/sim/resets.h"
 #include "tests/sim/roster.h"
 #include "tests/sim/rot.h"
 
@@ -218,6 +219,7 @@ static bool run_seed(const struct options *o, uint64_t seed, struct totals *tota
     later_leader_start(later_leader);
     forgetting_start(w.forgetting);
     operator_start(&w);
+    resets_start(&w);
     faults_start(&w);
     if (o->hours > 0)
         run_long(o, &w);
