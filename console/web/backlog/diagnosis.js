@@ -42,7 +42,7 @@ function evidence({state, topic, queue, since}) {
     const isAbout = (...states) => queue && states.includes(state);
     const client = queue?.client ? h('strong', queue.client) : unknown('noPull');
     return [
-        isAbout('stuck', 'uneven') && [t('column.client'), client],
+        isAbout('stuck', 'uneven', 'tooSlow') && [t('column.client'), client],
         isAbout('nobody') && [t('diagnosis.lastClient'), client],
         isAbout('nobody') && [t('column.lastPullAt'), moment(queue.lastPullAt)],
         topic && [t('column.topic'), name(topic, topicHref(topic))],

@@ -51,7 +51,8 @@ export function showStack(group, client, topic, queue) {
 function report({threads, stack, properties}) {
     return [
         threads && [h('h3', t('evidence.threads')), h('pre', threads)],
-        stack ? [h('h3', t('evidence.allThreads')), h('pre', stack)] : notice('plain', t('evidence.noStack')),
+        stack ? [h('h3', t('evidence.allThreads')), h('pre', stack.trim().replace(/ {3,}/g, '  '))]
+            : notice('plain', t('evidence.noStack')),
         h('details', h('summary', t('evidence.properties')), h('.mono', facts(Object.entries(properties)))),
     ].filter(Boolean);
 }

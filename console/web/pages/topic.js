@@ -9,7 +9,7 @@ import {path} from '../parts/address.js';
 import {bar} from '../parts/curve.js';
 import {count, rate} from '../parts/format.js';
 import {historyCard} from '../parts/history.js';
-import {card, empty, figures, heading, menu, name, ready, tabs, tag} from '../parts/kit.js';
+import {card, empty, figures, heading, menu, name, ready, tabs, tag, unknown} from '../parts/kit.js';
 import {live} from '../parts/screen.js';
 import {command} from '../parts/table-text.js';
 import {table} from '../parts/table.js';
@@ -60,6 +60,7 @@ function consumers(topic) {
 
 function queues(topic) {
     const locks = queue => queue.locks.map(({group, client}) => `${group}: ${client}`).join(', ');
+    const holder = queue => queue.locks.length ? name(locks(queue)) : unknown(queue.why ?? 'noLock');
     const share = (queue, all) => bar(queue.messages / Math.max(...all.map(({messages}) => messages)));
     const rates = ['in', 'out'].map(series => [`topic:${topic}:${series}`, t(`backlog.${series}`)]);
     return [
@@ -79,7 +80,7 @@ function queues(topic) {
                 {cell: share, grow: true},
                 numberColumn('inRate', rate),
                 momentColumn('lastMessageAt'),
-                column('locks', {hint: t('hint.locks'), text: locks, cell: queue => name(locks(queue))}),
+                column('locks', {hint: t('hint.locks'), text: locks, cell: holder}),
                 {cell: queue => h('.actions', actionButton(keysAction(topic, queue), {kind: 'quiet small'}))},
             ].map(each => ({...each, sortable: false})),
         }),

@@ -99,6 +99,7 @@ export default {
     'why.broadcasting': 'Broadcasting clients keep their offsets themselves',
     'why.notFalling': 'The lag is not falling',
     'why.noPull': 'No client has pulled this queue from the present leader',
+    'why.noLock': 'No client is known to hold a lock',
     'error.0': 'The console does not answer',
     'error.400': 'That cannot be done as asked',
     'error.403': 'Not allowed',

@@ -98,6 +98,7 @@ export default {
     'why.broadcasting': '广播模式的位点由终端自行保存',
     'why.notFalling': '堆积没有在减少',
     'why.noPull': '没有终端从当前主节点拉取过该队列',
+    'why.noLock': '没有已知的锁持有者',
     'error.0': '控制台无响应',
     'error.400': '请求有误',
     'error.403': '没有权限',

@@ -25,6 +25,7 @@ from selenium.common import exceptions
 from selenium.webdriver.chrome.service import Service
 
 WIDTH, HEIGHT = 1440, 900
+FLAGS = "no-sandbox disable-gpu disable-dev-shm-usage no-proxy-server hide-scrollbars font-render-hinting=none"
 WEB = os.path.join(brokers.TOP, "console/web")  # as webDir, the pages are served without a build
 MOVED_AWAY = (exceptions.StaleElementReferenceException, exceptions.ElementClickInterceptedException)
 
@@ -54,7 +55,7 @@ class Browser:
         self.url, self.user, self.password = server.url, user, password
         options = webdriver.ChromeOptions()
         options.binary_location = program("chromium-headless-shell")
-        for flag in "no-sandbox disable-gpu disable-dev-shm-usage no-proxy-server font-render-hinting=none".split():
+        for flag in FLAGS.split():
             options.add_argument("--" + flag)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         options.ignore_local_proxy_environment_variables()
