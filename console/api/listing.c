@@ -92,13 +92,19 @@ static bool read_order(struct api_request *rq, const struct listing *l, struct o
     return false;
 }
 
+#define WOBBLE_MESSAGES 1000
+
 static double key_of(const struct list_row *row, const struct order *o)
 {
     if (o->by == BY_COLUMN)
         return figure_of(row, o->column);
     if (o->by == BY_TYPE && row->type)
         return row->type[0] << 8 | row->type[1]; /* two letters tell the types apart */
-    return o->by == BY_STATE ? standing_rank(&row->is) : 0;
+    /* The lags of healthy rows wobble: ranked by them, rows would swap places under the user's pointer. */
+    struct standing is = row->is;
+    if (strcmp(standing_state(&is), "fine") == 0 && is.lag < WOBBLE_MESSAGES)
+        is.lag = 0;
+    return o->by == BY_STATE ? standing_rank(&is) : 0;
 }
 
 static int by_rank(const void *a, const void *b)

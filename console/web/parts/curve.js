@@ -3,7 +3,7 @@
 // dygraphs writes its legend as markup with inline styles, which the Content-Security-Policy forbids and a group's name
 // could abuse. So it gets numbers only, and the legend is ours.
 
-import {DAY, MINUTE, clock, compact, count, shortTime, time} from './format.js';
+import {DAY, clock, compact, count, shortTime, time} from './format.js';
 import {name} from './kit.js';
 import {preferences} from './preferences.js';
 import {redraw, remember} from './screen.js';
@@ -108,7 +108,9 @@ function roundedUp(value) {
 
 function timeLabel(date, granularity, option, graph) {
     const [from, to] = graph.xAxisRange();
-    return to - from > 2 * DAY ? time(+date).slice(5, 16) : clock(+date).slice(0, +date % MINUTE ? 8 : 5);
+    if (to - from > 2 * DAY)
+        return time(+date).slice(5, 16);
+    return granularity < Dygraph.Granularity.MINUTELY ? clock(+date) : clock(+date).slice(0, 5);
 }
 
 function drawMarks(pen, area, places, colour) {
