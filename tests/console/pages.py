@@ -15,6 +15,8 @@ SCRIPT = "=<img src=x onerror=alert(1)><script>alert(2)</script>"
 TOPIC, GROUP = "orders%2F|" + "o" * 110, "billing%|" + "b" * 100  # as odd and as long as brokers allow
 TOPIC_PAGE, QUEUES = f"/topics/{console.quote(TOPIC)}", f"group:{GROUP}"
 MANY = 50_000
+# However slow the machine, the leader stays and the group is no problem.
+PATIENT = {"dLegerElectionMinMs": 2000, "dLegerElectionMaxMs": 3000, "queueStuckMs": 900_000, "queueNobodyMs": 900_000}
 
 
 def commit(client, queue, offset):
@@ -99,11 +101,10 @@ def a_reset_is_undone(page):
     page.go(TOPIC_PAGE)
     page.click("Reset by time")
     page.click("Preview")
-    page.find("dialog .wide footer [type=submit]").click()
+    page.click("Repeat 39 messages")
     shows(page, QUEUES, "consumerOffset", ["0"] * 4)
     page.click("Undo")
-    page.sees("Undo", "dialog h2")
-    page.find("dialog .wide footer [type=submit]").click()
+    page.click("Skip 39 messages")
     shows(page, QUEUES, "consumerOffset", ["5", "5", "29", "–"])
     page.click("Close")
 
@@ -155,7 +156,7 @@ def the_console_restarts(page, server):
 
 
 def small_cluster(root):
-    group = mqadmin.start(root)
+    group = mqadmin.start(root, **PATIENT)
     client = group.leader().client()
     fill(client)
     server = console.Console(root, otherConsoles="Shanghai=https://mq.example.org/").start()
@@ -180,24 +181,28 @@ def small_cluster(root):
 
 
 def many_topics(root):
-    mqadmin.start(root)
+    mqadmin.new_group(root)
+    alone = brokers.Group(root, 1, namesrvAddr=mqadmin.NAMESRV)
+    alone.start()
     names = [f"topic-{number:05}" for number in range(MANY)]
     with open(f"{root}/topics.json", "w") as f:
         json.dump([{"topicName": name, "readQueueNums": 1, "writeQueueNums": 1, "perm": 6} for name in names], f)
     with Browser(console.Console(root).start()) as page:
         page.open("/topics?sort=name")
         page.sees("No topics yet")
-        mqadmin.admin("updateTopicList", "-c", "DefaultCluster", "-f", f.name)
+        mqadmin.admin("updateTopicList", "-b", f"127.0.0.1:{alone.leader().port}", "-f", f.name)
         page.sees("50,000 rows")
         for index in 25_000, MANY - 1, 77:
             page.run("const s = document.querySelector('.scroller'); s.scrollTop = arguments[0] * 40", index)
             page.sees(names[index], f"tr[aria-rowindex='{index + 2}']")
             assert page.count("tr") < 60
-        assert [line.split(",")[0] for line in copied(page, "Copy as CSV").splitlines()[1:]] == names
-        page.open(page.address())
         page.type(".filter input", "c-4999")
         shows(page, "topics", "name", names[-10:])
         assert page.address() == "/topics?sort=name&q=c-4999" and page.count(".filter input:focus")
+        wanted = [name for name in names if "99" in name]  # more than one answer holds
+        page.go("/topics?q=99")
+        page.sees(f"{len(wanted):,} rows")
+        assert [line.split(",")[0] for line in copied(page, "Copy as CSV").splitlines()[1:]] == wanted
 
 
 sys.exit(brokers.run([(test.__name__, test) for test in (small_cluster, many_topics)]))

@@ -12,13 +12,15 @@ def every_page_looks_right(page, api):
     pages = demo.pages(api)
     assert set(page.run("return [...document.querySelectorAll('.side nav a')].map(a => a.pathname)")) <= {
         address.split("?")[0] for address in pages.values()}
+    flaws = []
     for language, theme, width in ("zh", "dark", 400), ("en", "light", 1440):
         page.look(language, theme, width)
         for address in pages.values():
             page.go(address)
             assert page.text("h1") and not page.count(".failure"), address
             assert bool(re.search("[\u4e00-\u9fff]", page.text("main"))) == (language == "zh"), address
-            assert not page.flaws(), (address, page.flaws())
+            flaws += [(address, theme, flaw) for flaw in page.flaws()]
+    assert not flaws, flaws
 
 
 def two_clicks_tell_who_hangs_and_why(page):

@@ -40,10 +40,10 @@ def running(root):
 
 
 def pages(api, topic="Payments", group="invoicing"):
-    """{name: address} of every page and tab. The message is the one at which the group stands."""
+    """{name: address} of every page, and of most tabs. The message is the one at which the group stands."""
     queue = api.get(f"/groups/{console.quote(group)}")["diagnosis"]["queue"]
     topic, group = f"/topics/{console.quote(topic)}", f"/groups/{console.quote(group)}"
-    sample = api.get(f"{topic}/sample", broker=queue["broker"], queueId=queue["queueId"], offset=queue["consumerOffset"])
+    sample = api.get(f"{topic}/sample", broker=queue["broker"], queueId=queue["queueId"], offset=queue["consumerOffset"] or 0)
     return {
         "overview": "/",
         "topics": "/topics",
@@ -54,4 +54,6 @@ def pages(api, topic="Payments", group="invoicing"):
         "messages": f"/messages?q=topic:{topic.removeprefix('/topics/')}",
         "message": f"/messages/{sample['first']['offsetId']}",
         **{name: f"/{name}" for name in ("dead-letters", "cluster", "changes", "about")},
+        **{f"cluster-{tab}": f"/cluster?tab={tab}" for tab in ("failovers", "members", "nameservers", "configuration")},
+        **{f"about-{tab}": f"/about?tab={tab}" for tab in ("access", "polls")},
     }
