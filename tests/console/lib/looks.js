@@ -13,7 +13,8 @@ function luminance(colours) {
     return 0.2126 * red + 0.7152 * green + 0.0722 * blue;
 }
 
-const grounds = element => element ? [...grounds(element.parentElement), getComputedStyle(element).backgroundColor] : [];
+const grounds = element =>
+    element ? [...grounds(element.parentElement), getComputedStyle(element).backgroundColor] : [];
 
 function contrast(element) {
     const style = getComputedStyle(element);
@@ -25,9 +26,14 @@ function contrast(element) {
 const all = selector => [...document.querySelectorAll(selector)].filter(element => element.checkVisibility());
 const hasText = element => [...element.childNodes].some(node => node instanceof Text && node.data.trim());
 
+// One of each kind: the cells of a column all have the same colours.
+const kindOf = element => element ? `${kindOf(element.parentElement)} ${element.tagName}.${element.classList}` : '';
+const texts = new Map(all('body *').filter(hasText).map(each => [kindOf(each) + getComputedStyle(each).color, each]));
+
 return [
     document.documentElement.scrollWidth > innerWidth && 'wider than the window',
     document.body.innerText.match(/.*(\bundefined\b|\bNaN\b|\bInfinity\b|\[object |\{\w+\}).*/)?.[0],
-    ...all('body *').filter(hasText).filter(element => contrast(element) < 4.5).map(pale => `pale: ${pale.textContent}`),
-    ...all('button').filter(button => !button.textContent && !button.title && !button.ariaLabel).map(() => 'nameless button'),
+    ...[...texts.values()].filter(element => contrast(element) < 4.5).map(pale => `pale: ${pale.textContent}`),
+    ...all('button').filter(button => !button.textContent && !button.title && !button.ariaLabel)
+        .map(() => 'nameless button'),
 ].filter(Boolean);
