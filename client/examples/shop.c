@@ -28,7 +28,7 @@ static void must(lmq_status status, const lmq_error *error)
     }
 }
 
-static lmq_client *new_client(const char *namesrv, const char *machine, bool traced)
+static lmq_client *new_client(const char *namesrv, const char *machine, bool traced, bool gives_up)
 {
     const char *settings[][2] = {
         {"namesrvAddr", namesrv},
@@ -36,7 +36,7 @@ static lmq_client *new_client(const char *namesrv, const char *machine, bool tra
         {"enableMsgTrace", traced ? "true" : "false"},
         {"consumeFromWhere", "CONSUME_FROM_FIRST_OFFSET"},
         {"consumeThreads", "4"},
-        {"maxReconsumeTimes", "2"},
+        {"maxReconsumeTimes", gives_up ? "2" : "-1"},
         /* The demo judges in seconds what otherwise takes minutes, so the clients are heard of more often. */
         {"persistConsumerOffsetInterval", "500"},
         {"brokerSuspendMaxTimeMillis", "2000"},
@@ -91,8 +91,11 @@ static lmq_consume work(void *arg, const lmq_message *message)
 {
     const struct service *service = arg;
     usleep(service->work_ms * 1000);
-    if (service->trouble == HANGS && says(message, FATAL_ORDER))
-        pause(); /* it waits for an exchange rate, without a timeout */
+    if (service->trouble == HANGS && says(message, FATAL_ORDER)) {
+        sleep(5); /* it waits in vain for an exchange rate, and tries again without end */
+        lmq_consumer_retry(service->consumer, lmq_message_token(message), 10, NULL);
+        return LMQ_RETRY_LATER;
+    }
     if (service->trouble == FAILS && says(message, "@invalid")) {
         lmq_consumer_retry(service->consumer, lmq_message_token(message), 1000, NULL);
         return LMQ_RETRY_LATER;
@@ -103,7 +106,7 @@ static lmq_consume work(void *arg, const lmq_message *message)
 static void start(struct service *service, const char *namesrv)
 {
     lmq_error error;
-    service->client = new_client(namesrv, service->machine, service->traced);
+    service->client = new_client(namesrv, service->machine, service->traced, service->trouble == FAILS);
     must(lmq_consumer_new(service->client, service->group, LMQ_CLUSTERING, &service->consumer, &error),
          &error);
     must(lmq_consumer_subscribe(service->consumer, service->topic, service->tags, &error), &error);
@@ -187,8 +190,10 @@ int main(int argc, char **argv)
         start(&services[i], argv[1]);
     lmq_error error;
     lmq_producer *checkout, *storefront;
-    must(lmq_producer_new(new_client(argv[1], "checkout-1", true), "checkout", &checkout, &error), &error);
-    must(lmq_producer_new(new_client(argv[1], "storefront-1", false), "storefront", &storefront, &error),
+    must(lmq_producer_new(new_client(argv[1], "checkout-1", true, false), "checkout", &checkout, &error),
+         &error);
+    must(lmq_producer_new(new_client(argv[1], "storefront-1", false, false), "storefront", &storefront,
+                          &error),
          &error);
     pthread_t visitors;
     if (pthread_create(&visitors, NULL, keep_browsing, storefront) != 0)

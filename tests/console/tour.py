@@ -32,7 +32,8 @@ def two_clicks_tell_who_hangs_and_why(page):
     page.sees(f"Client {client} hangs in one message", ".diagnosis")
     page.sees("order-48212", ".diagnosis")
     page.click("Show threads", ".diagnosis")
-    page.sees("Busy with a message", "dialog")
+    page.settle()
+    page.until(lambda: "Busy with a message" in page.text("dialog") or page.click("Ask again"), "a thread has it")
     page.click("Close")
 
 
@@ -51,7 +52,7 @@ def skipping_the_message_ends_the_problem(page):
     page.go("/groups/invoicing")
     page.click("Skip one message")
     page.click("Skip 1 message")
-    page.until(lambda: "Stuck" not in page.text(".heading"), "the group goes on")
+    page.until(lambda: "Fine" in page.text(".heading"), "the group goes on")
 
 
 def tour(root):

@@ -229,7 +229,7 @@ export default {
         + 'finished it. The offset cannot move past it, and the queue’s lag has grown to {diff}.',
     'explain.notPulled': 'The group is online, but does not ask for the {diff} {diff|message|messages} in this queue.',
     'cure.showStack': 'See what the client’s threads are doing.',
-    'cure.skipMessage': 'Continue after this message. It stays in the topic.',
+    'cure.skipMessage': 'Continue after this message. If its listener never returns, restart the client afterwards.',
     'cure.restartClient': 'Restart the client: what it has not committed is delivered again.',
     'cure.addClients': 'Start more clients: up to {queues} get work.',
     'cure.relayTopic': 'Spread the backlog over a wider topic, with keys and order kept.',

@@ -219,7 +219,7 @@ export default {
     'explain.messageHangs': '它已收到队列 {queueId} 位点 {consumerOffset} 的消息，但一直没有处理完。消费位点无法前进，该队列已堆积 {diff} 条。',
     'explain.notPulled': '消费组在线，但没有拉取该队列中的 {diff} 条消息。',
     'cure.showStack': '查看终端的线程在做什么。',
-    'cure.skipMessage': '从下一条继续，该消息仍保留在主题中。',
+    'cure.skipMessage': '从下一条继续。如果监听器一直不返回，之后还需重启终端。',
     'cure.restartClient': '重启该终端：未提交的消息会重新投递。',
     'cure.addClients': '增加终端：最多 {queues} 个可以分到队列。',
     'cure.relayTopic': '把堆积转发到队列更多的主题，保留 Key 和顺序。',
