@@ -138,6 +138,8 @@ def all_brokers_die(page, group, pages):
     page.sees("No fresh numbers from broker-s")
     assert "0" not in [row["diff"] for row in page.rows(QUEUES)]
     visit(page, pages, errors=True)
+    page.go("/topics")
+    page.sees("as of", ".age")
     page.quiet(but="status of (404|50[234])")  # the browser itself notes each refused request
 
 

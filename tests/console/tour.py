@@ -6,6 +6,7 @@ import sys
 
 from lib import demo
 from lib.browser import Browser, brokers
+from selenium.webdriver import ActionChains
 
 
 def every_page_looks_right(page, api):
@@ -37,6 +38,13 @@ def two_clicks_tell_who_hangs_and_why(page):
     page.click("Close")
 
 
+def dragging_across_a_curve_zooms(page):
+    page.go("/")
+    drag = ActionChains(page.driver, duration=0).move_to_element(page.find("[data-curve=lag] canvas"))
+    drag.click_and_hold().move_by_offset(60, 0).move_by_offset(60, 0).release().perform()
+    page.until(lambda: "from=" in page.address(), "the range is in the address")
+
+
 def every_cure_opens(page):
     for _, group in sorted(demo.TROUBLES):
         page.go(f"/groups/{group}")
@@ -59,6 +67,7 @@ def tour(root):
     with demo.running(root) as shop, Browser(shop) as page:
         two_clicks_tell_who_hangs_and_why(page)
         every_page_looks_right(page, shop.api)
+        dragging_across_a_curve_zooms(page)
         every_cure_opens(page)
         skipping_the_message_ends_the_problem(page)
 
