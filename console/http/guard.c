@@ -83,5 +83,8 @@ union addr guard_client(const struct settings *settings, const struct http_excha
 {
     union addr client;
     struct str last = str_trim(behind_last(http_header(x, "X-Forwarded-For"), ','));
-    return guard_is_from_proxy(settings, x) && settings_address(last, &client) ? client : x->peer;
+    if (!guard_is_from_proxy(settings, x) || !settings_address(last, &client))
+        return x->peer;
+    addr_unmap(&client); /* else all of ::ffff:a.b.c.d would be one network, and be locked out together */
+    return client;
 }

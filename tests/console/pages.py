@@ -3,6 +3,7 @@
 
 import csv
 import json
+import subprocess
 import sys
 
 from lib import demo
@@ -97,6 +98,14 @@ def times_follow_the_zone(page):
         assert page.run(script) == [text, 1000]
 
 
+def copies_are_harmless(page):
+    key = "a'$(id)\x03reboot\n\x1b[201~\x9b"
+    script = "return import('/parts/table-text.js').then(t => [t.command`${arguments[0]}`, t.csv([arguments[1]])])"
+    command, line = page.run(script, key, ["=1", "a;=1", "a\t@1", "a-1", -1])
+    assert command.isprintable() and line == "'=1,a;'=1,a\t'@1,a-1,-1\n", (command, line)
+    assert subprocess.check_output(["bash", "-c", command.replace("mqadmin", "printf %s")]) == key.encode()
+
+
 def a_reset_is_undone(page):
     page.go(TOPIC_PAGE)
     page.click("Reset by time")
@@ -169,6 +178,7 @@ def small_cluster(root):
         cells_change_in_place(page, client)
         keys_lead_everywhere(page)
         times_follow_the_zone(page)
+        copies_are_harmless(page)
         a_reset_is_undone(page)
         for address in f"/topics/{console.quote(SCRIPT)}", f"/groups/{console.quote(SCRIPT)}":
             page.go(address)

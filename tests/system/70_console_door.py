@@ -151,6 +151,7 @@ def proxy(root):
     # The client's own claims come first: in the proxy's line, or in a line before it.
     told = [guess(Api(c, {"x-forwarded-for": f"10.2.0.{i}", "X-Forwarded-For": f"10.1.0.{i}, 10.0.0.1"}, "127.0.0.2")) for i in range(6)]
     assert told[4:] == ["wrongPassword", "lockedOut"], told
+    assert guess(Api(c, {"X-Forwarded-For": "::ffff:10.0.0.1"}, "127.0.0.2")) == "lockedOut"
     assert guess(Api(c, {"X-Forwarded-For": "10.0.0.2"}, "127.0.0.2"), console.PASSWORD) == "in"
     c.stop()
 

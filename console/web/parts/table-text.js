@@ -10,8 +10,13 @@ export const valueOf = (column, row) => (column.value ? column.value(row) : row[
 
 /** command`topicStatus -t ${name}` quotes the values for a shell: | is legal in a name. */
 export function command(texts, ...values) {
-    const quoted = values.map(value => /^[\w%.:@-]+$/.test(value) ? value : `'${value.replaceAll("'", "'\\''")}'`);
-    return `mqadmin ${String.raw(texts, ...quoted)}`;
+    return `mqadmin ${String.raw(texts, ...values.map(shellWord))}`;
+}
+
+// A terminal acts on a pasted Ctrl-C before the shell sees any quote, and what follows would be a new command.
+function shellWord(value) {
+    const spelled = control => `'$'${encodeURIComponent(control).replaceAll('%', '\\x')}''`;
+    return /^[\w%.:@-]+$/.test(value) ? value : `'${value.replaceAll("'", "'\\''").replace(/\p{Cc}/gu, spelled)}'`;
 }
 
 export function copyItems(view, list) {
@@ -50,9 +55,10 @@ function aligned(lines) {
     return lines.map(line => `${line.map(cell => cell === '' ? '-' : cell).map(pad).join('  ').trimEnd()}\n`).join('');
 }
 
-// A spreadsheet would run a client id that begins with = as a formula.
-function csv(lines) {
-    const harmless = cell => typeof cell === 'string' ? cell.replace(/^[=+@\t\r-]/, "'$&") : String(cell);
+// A spreadsheet would run a client id that begins with = as a formula. Some also begin a cell after ; or a tab.
+export function csv(lines) {
+    const formula = /(?<=^|[;\t\r\n])[ "]*[=+@\t\r-]/g;
+    const harmless = cell => typeof cell === 'string' ? cell.replace(formula, "'$&") : String(cell);
     const quoted = text => /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
     return lines.map(line => `${line.map(harmless).map(quoted).join(',')}\n`).join('');
 }
