@@ -178,9 +178,11 @@ struct standing standing_of_group(const struct census_group *g)
 
 /* ---- what it means ---- */
 
+/* A group that hangs at one broker group does not become fine when that one dies. */
 const char *standing_state(const struct standing *s)
 {
-    return s->known ? lag_state_name(s->verdict.state) : "unknown";
+    bool only_seems_fine = s->verdict.state == LAG_FINE && str_is(str_of(s->why), "partial");
+    return s->known && !only_seems_fine ? lag_state_name(s->verdict.state) : "unknown";
 }
 
 bool standing_is_shown(const struct standing *s)

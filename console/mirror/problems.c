@@ -83,7 +83,7 @@ void problems_keep(struct problems *all, const struct finding *f)
 {
     char text[PROBLEM_ID_MAX];
     struct problem *p = find(all, id_of(f, text));
-    if (p)
+    if (p && p->begun)
         p->reported = true;
 }
 

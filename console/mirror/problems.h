@@ -48,7 +48,7 @@ struct problems {
 };
 
 void problems_report(struct problems *all, const struct finding *f);
-/* Nobody can tell just now: if there is such a problem, it goes on. */
+/* Nobody can tell just now: if such a problem has begun, it goes on. */
 void problems_keep(struct problems *all, const struct finding *f);
 void problems_end_round(struct problems *all);
 void problems_release(struct problems *all);

@@ -44,6 +44,15 @@ static void apply(struct problems *all, struct finding where, const struct rule 
     }
 }
 
+/* A disk is not mended because its broker has died: who does not answer keeps the problems that he had. */
+static void keep(struct problems *all, struct finding where, const struct rule *rules)
+{
+    for (const struct rule *r = rules; r->kind; r++) {
+        where.kind = r->kind;
+        problems_keep(all, &where);
+    }
+}
+
 /* ---- servers ---- */
 
 /* False: none answers. */
@@ -53,6 +62,7 @@ static bool check_nameservers(struct problems *all, const struct fleet *f)
     for (const struct nameserver *ns = f->nameservers; ns < f->nameservers + f->nameserver_count; ns++) {
         const struct rule rules[] = {
             {"nameserverDown", ns->poll.why && f->nameserver_count > 1, UNKNOWN, WARNING, 0},
+            {"noBrokers", poll_is_up(&ns->poll) && f->broker_count == 0, UNKNOWN, CRITICAL, 0},
             {"incomplete", ns->left_out > 0, UNKNOWN, WARNING, 0},
             {0},
         };
@@ -69,11 +79,11 @@ static void check_replica(struct problems *all, const struct broker *b, const st
 {
     double disk_percent = 100 * r->says->disk_ratio, full_in_ms = node_full_in_ms(r->says);
     double fsync_ms = latency_p99_ms(&r->says->fsyncs);
-    bool about_to_register = !r->poll && r->in_step;
+    bool about_to_register = !r->poll && r->in_step, is_down = r->why && !about_to_register;
     bool unlisted = about_to_register || (!r->why && clock_mono_ms() - r->says->listed_ms > UNLISTED_MS);
     const struct rule rules[] = {
-        {"replicaDown", r->why && h->asked && !about_to_register, UNKNOWN, h->spare > 0 ? WARNING : CRITICAL,
-         0},
+        {"replicaDown", is_down && h->asked && h->state != HEALTH_DOWN, UNKNOWN,
+         h->spare > 0 ? WARNING : CRITICAL, 0},
         {"replicaBehind", h->leader && !r->why && !r->in_step, r->behind, WARNING, MINUTE_MS / 6},
         {"notRegistered", unlisted && nameservers_answer, UNKNOWN, CRITICAL, MINUTE_MS},
         {"damaged", r->says->log.damaged[0], UNKNOWN, CRITICAL, 0},
@@ -84,7 +94,10 @@ static void check_replica(struct problems *all, const struct broker *b, const st
         {"diskSlow", fsync_ms > FSYNC_SLOW_MS, fsync_ms, WARNING, 5 * MINUTE_MS},
         {0},
     };
-    apply(all, (struct finding){.broker = b->name, .replica = r->id}, rules);
+    struct finding where = {.broker = b->name, .replica = r->id};
+    apply(all, where, rules);
+    if (is_down)
+        keep(all, where, rules);
 }
 
 static void check_broker(struct problems *all, const struct broker *b, bool nameservers_answer)
@@ -105,13 +118,10 @@ static void check_broker(struct problems *all, const struct broker *b, bool name
         {0},
     };
     apply(all, (struct finding){.broker = b->name}, rules);
-    for (uint32_t i = 0; i < h.count; i++) {
-        if (h.state != HEALTH_DOWN)
-            check_replica(all, b, &h, &h.replicas[i], nameservers_answer);
-        else
-            problems_keep(all,
-                          &(struct finding){"replicaDown", .broker = b->name, .replica = h.replicas[i].id});
-    }
+    if (h.state == HEALTH_DOWN)
+        keep(all, (struct finding){.broker = b->name}, rules);
+    for (uint32_t i = 0; i < h.count; i++)
+        check_replica(all, b, &h, &h.replicas[i], nameservers_answer);
 }
 
 static void check_intake(struct problems *all, const struct history *h)

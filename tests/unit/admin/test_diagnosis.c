@@ -114,6 +114,9 @@ START_TEST(broker_groups_add_up_and_a_silent_one_is_not_zero)
     a.why = "silent";
     ck_assert(standing_of_group(census.groups).lag == 2);
     ck_assert_str_eq(standing_of_group(census.groups).why, "partial");
+    tell(&b, NOW, 1, 10);
+    struct standing half_seen = standing_of_group(census.groups);
+    ck_assert_str_eq(standing_state(&half_seen), "unknown");
     census_forget(&census, &b);
     ck_assert(!is_known(standing_of_group(census.groups).lag));
     ck_assert_str_eq(standing_of_topic(census.topics).why, "silent");

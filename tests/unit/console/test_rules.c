@@ -19,14 +19,20 @@ static void begin(void)
     broker = (struct broker){.name = "b", .nodes = {&node}};
 }
 
+static bool has(const struct problems *all, const char *kind)
+{
+    for (const struct problem *p = all->table; p; p = p->hh.next)
+        if (strcmp(p->is.kind, kind) == 0)
+            return true;
+    return false;
+}
+
 /* It is reported, and would begin after its grace. */
 static bool is_found(const char *kind)
 {
     struct problems all = {0};
-    bool found = false;
     rules_apply(&all, &fleet, &census, &history);
-    for (const struct problem *p = all.table; p; p = p->hh.next)
-        found |= strcmp(p->is.kind, kind) == 0;
+    bool found = has(&all, kind);
     problems_release(&all);
     return found;
 }
@@ -39,6 +45,33 @@ START_TEST(a_replica_that_no_nameserver_names)
     ck_assert(is_found("notRegistered"));
     nameserver.poll.why = "unreachable";
     ck_assert(is_found("noNameserver") && !is_found("notRegistered"));
+}
+END_TEST
+
+START_TEST(a_cluster_without_brokers_is_not_fine)
+{
+    nameserver.poll = (struct poll){.answered_ms = 1};
+    fleet.broker_count = 0;
+    ck_assert(is_found("noBrokers"));
+    fleet.broker_count = 1;
+    ck_assert(!is_found("noBrokers"));
+}
+END_TEST
+
+START_TEST(a_full_disk_is_not_over_when_its_broker_dies)
+{
+    struct problems all = {0};
+    node.disk_ratio = 0.99;
+    rules_apply(&all, &fleet, &census, &history);
+    node.poll.why = "unreachable";
+    rules_apply(&all, &fleet, &census, &history);
+    ck_assert(has(&all, "diskHigh") && has(&all, "brokerDown"));
+    ck_assert(!has(&all, "notRegistered")); /* it was in its grace, and nobody has seen it last */
+    node.poll.why = NULL;
+    node.disk_ratio = 0.5;
+    rules_apply(&all, &fleet, &census, &history);
+    ck_assert(!has(&all, "diskHigh") && !has(&all, "brokerDown"));
+    problems_release(&all);
 }
 END_TEST
 
@@ -86,6 +119,8 @@ int main(void)
     TCase *tc = tcase_create("rules");
     tcase_add_checked_fixture(tc, begin, NULL);
     tcase_add_test(tc, a_replica_that_no_nameserver_names);
+    tcase_add_test(tc, a_cluster_without_brokers_is_not_fine);
+    tcase_add_test(tc, a_full_disk_is_not_over_when_its_broker_dies);
     tcase_add_loop_test(tc, less_comes_in_than_yesterday, 0, 5);
     tcase_add_loop_test(tc, a_backlog_that_shrinks_but_is_old, 0, 2);
     suite_add_tcase(suite, tc);
