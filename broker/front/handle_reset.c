@@ -59,11 +59,11 @@ static int add_by_fields(struct reset *r, const struct topic *t, const struct re
     return rc;
 }
 
-/* [{"queueId":0,"offset":17}, ...] */
+/* [{"queueId":0,"offset":17,"onlyForward":true}, ...] */
 static int add_listed(struct reset *r, const struct topic *t, struct str body, struct err *err)
 {
     struct json_doc *doc;
-    int rc = json_parse(body, 3 * RESET_QUEUES_MAX + 1, &doc, err);
+    int rc = json_parse(body, 4 * RESET_QUEUES_MAX + 1, &doc, err);
     if (rc)
         return rc;
     int64_t last = -1;
@@ -73,6 +73,8 @@ static int add_listed(struct reset *r, const struct topic *t, struct str body, s
             rc = err_set(err, ERR_INVALID, "each queue needs queueId and offset, and the ids must ascend");
         else
             rc = add_offset(r, t, queue_id, offset, true, err);
+        if (rc == 0)
+            r->queues[r->count - 1].only_forward = json_get_bool(q, "onlyForward", false);
         last = queue_id;
     }
     json_free(doc);

@@ -19,6 +19,7 @@ struct reset_queue {
     uint32_t topic_uid, queue_id;
     int64_t before, after; /* or OFFSET_* */
     uint64_t min, max;     /* of the queue */
+    bool only_forward;     /* an offset that is higher already stays */
 };
 
 struct reset {

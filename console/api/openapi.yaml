@@ -449,7 +449,7 @@ paths:
       description: |
         200 says that brokers were told, not that they obeyed: see `result`. After a problem this request has changed
         nothing: 400 `notConfirmed`, 403 `notYourPlan` or `readOnly`, 404 `noSuchPlan`, 409 `alreadyApplied` or
-        `outdated`, 503 `notRecorded`. The user needs the plan's `role`.
+        `outdated`, 503 `busy` or `notRecorded`. The user needs the plan's `role`.
       parameters: [{ name: id, in: path, required: true, schema: { type: string } }]
       requestBody:
         required: true
@@ -619,7 +619,8 @@ components:
       minProperties: 13
       properties:
         id: {type: string}
-        # a State, or noNameserver, nameserverDown, brokerDown, noLeader, replicaDown, replicaBehind (entries), damaged,
+        # a State, or noNameserver, nameserverDown, noBrokers,
+        # brokerDown, noLeader, replicaDown, replicaBehind (entries), damaged,
         # leaderFlaps (elections), diskHigh (percent), diskFullSoon (ms), sendsRefused, sendSlow (ms), diskSlow (ms),
         # notRegistered, intakeDropped (percent of yesterday), backlogOld (ms),
         # backlogLarge, deadLetters, incomplete. In brackets the unit of `value`, else messages
@@ -1260,7 +1261,7 @@ components:
         - type: object
           required: [args, steps]
           properties:
-            args: { type: object }
+            args: { type: object, description: Empty if they had more than 16 KiB. }
             steps: { type: array, items: { $ref: "#/components/schemas/Step" } }
     Step:
       type: object

@@ -24,7 +24,7 @@ struct errand {
     struct audit *audit;
     struct wish wish;    /* of POST /plans */
     struct shelved held; /* goes onto the shelf at the end */
-    bool resends;        /* it has set the shelf's `resending` */
+    struct claim claim;
 };
 
 static void release_errand(void *carried)
@@ -62,8 +62,7 @@ static struct shelf *shelf_of(struct api_request *rq)
 void plans_shelve(struct api_request *rq)
 {
     struct errand *e = rq->carried;
-    if (e->resends)
-        rq->console->shelf->resending = false;
+    shelf_end_claim(rq->console->shelf, &e->claim);
     if (e->held.proposal)
         shelf_put(shelf_of(rq), e->held.proposal, e->held.end_ms);
     e->held.proposal = NULL;
@@ -110,10 +109,10 @@ static struct shelved *find_own(struct api_request *rq)
         return found;
     if (found)
         reply_problem(rq, 403, "notYourPlan", "plan %s was made by another user", id);
-    else if (audit_has(rq->console->audit, id))
-        reply_problem(rq, 409, "alreadyApplied", "plan %s was applied: see /changes/%s", id, id);
+    else if (shelf_has_claim(rq->console->shelf, id) || audit_has(rq->console->audit, id))
+        reply_problem(rq, 409, "alreadyApplied", "plan %s was or is being applied: see /changes/%s", id, id);
     else
-        reply_problem(rq, 404, "noSuchPlan", "plan %s has expired, is being applied, or was never made", id);
+        reply_problem(rq, 404, "noSuchPlan", "plan %s has expired, or was never made", id);
     return NULL;
 }
 
@@ -180,19 +179,13 @@ void plans_preview(struct api_request *rq)
 
 /* ---- applying ---- */
 
-/* Other plans set values, and do no harm twice. Two resends side by side would both find the dead letters unsent. */
 static void take(struct api_request *rq, struct shelved *found)
 {
-    struct shelf *shelf = rq->console->shelf;
-    bool resends = found->proposal->wish.action->preview == preview_resend_dead_letters;
-    if (resends && shelf->resending) {
-        reply_problem(rq, 503, "busy", "other dead letters are being resent just now; nothing was done");
-        return;
-    }
     struct errand *e = begin_errand(rq);
-    e->held = shelf_take(shelf, found);
-    e->resends = resends;
-    shelf->resending |= resends;
+    if (shelf_claim(rq->console->shelf, found->proposal, &e->claim))
+        e->held = shelf_take(rq->console->shelf, found);
+    else
+        reply_problem(rq, 503, "busy", "another plan is being applied just now; nothing was done, try again");
 }
 
 void plans_take(struct api_request *rq)

@@ -71,7 +71,7 @@ static void warn_of_absent(struct site site, struct plan *plan)
     char topic[PLAN_NAME_MAX + 1];
     str_copy(json_get_str(plan->args, "topic"), topic, sizeof topic);
     struct err which;
-    if (!json_get(plan->args, "broker") &&
+    if (json_get_str(plan->args, "broker").len == 0 &&
         absent_check(site.asker, site.namesrv, NULL, topic[0] ? topic : NULL, &which) != 0)
         plan_warn(plan, "groupDown");
 }
@@ -176,7 +176,7 @@ void proposal_write(struct jw *w, const struct proposal *p)
     jw_object(w);
     put_summary(w, p);
     jw_key(w, "args");
-    jw_raw(w, text_of(p->wish.args));
+    jw_raw(w, p->wish.args->len <= PROPOSAL_ARGS_KEPT_BYTES ? text_of(p->wish.args) : STR("{}"));
     undo_put_steps(w, p->plan);
     jw_end_object(w);
 }

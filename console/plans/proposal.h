@@ -10,6 +10,8 @@
 #define PROPOSAL_STEPS_MAX     10000u
 #define PROPOSAL_ID_SIZE       17u
 #define PROPOSAL_SKIPS_AT_EASE 100000 /* a plan that skips more messages is of high risk */
+/* Longer arguments are written as {}: a dozen large test messages would push all other changes out of the audit log. */
+#define PROPOSAL_ARGS_KEPT_BYTES 16384u
 
 /* What a user has asked for. */
 struct wish {

@@ -33,3 +33,32 @@ struct shelved *shelf_find(struct shelf *s, const char *id)
             return &s->at[i];
     return NULL;
 }
+
+bool shelf_claim(struct shelf *s, const struct proposal *p, struct claim *c)
+{
+    *c = (struct claim){.has_several = p->objects > 1, .next = s->claims};
+    memcpy(c->id, p->id, sizeof c->id);
+    memcpy(c->object, p->object, sizeof c->object);
+    for (const struct claim *other = s->claims; other; other = other->next)
+        if (c->has_several || other->has_several || strcmp(c->object, other->object) == 0)
+            return false;
+    s->claims = c;
+    return true;
+}
+
+void shelf_end_claim(struct shelf *s, const struct claim *c)
+{
+    struct claim **link = &s->claims;
+    while (*link && *link != c)
+        link = &(*link)->next;
+    if (*link)
+        *link = c->next;
+}
+
+bool shelf_has_claim(const struct shelf *s, const char *id)
+{
+    for (const struct claim *c = s->claims; c; c = c->next)
+        if (strcmp(c->id, id) == 0)
+            return true;
+    return false;
+}

@@ -18,12 +18,21 @@ struct shelved {
     size_t bytes;
 };
 
+/* Stands in for a plan while a worker applies it. Two plans for one object must not run side by side: both would find
+ * the dead letters unsent, or each would write a topic's settings without the other's change. */
+struct claim {
+    char id[PROPOSAL_ID_SIZE];
+    char object[PLAN_NAME_MAX + 1];
+    bool has_several; /* objects: it counts as having all */
+    struct claim *next;
+};
+
 /* Zeroed memory is empty. */
 struct shelf {
     struct shelved at[SHELF_PLANS_MAX]; /* oldest first */
     uint32_t count;
     size_t bytes;
-    bool resending; /* for its user: a plan that resends dead letters is being applied */
+    struct claim *claims;
 };
 
 /* Takes the plan over. The oldest ones make room. */
@@ -32,5 +41,10 @@ void shelf_put(struct shelf *s, struct proposal *p, uint64_t end_ms);
 void shelf_expire(struct shelf *s, uint64_t now_ms);
 struct shelved *shelf_find(struct shelf *s, const char *id); /* NULL: not there */
 struct shelved shelf_take(struct shelf *s, struct shelved *found);
+
+/* False: another plan has claimed the object. Else `c` is lent until shelf_end_claim, which ignores any other. */
+bool shelf_claim(struct shelf *s, const struct proposal *p, struct claim *c) MUSTCHECK;
+void shelf_end_claim(struct shelf *s, const struct claim *c);
+bool shelf_has_claim(const struct shelf *s, const char *id);
 
 #endif

@@ -105,6 +105,15 @@ def check_a_world_that_moves(api, reader):
     assert apply(api, shown, 409)["plan"]["repeated"] == 1
 
 
+def check_a_new_danger(api, reader):
+    do(api, "createTopic", topic="unused")
+    shown = plan(api, "deleteTopics", topics=["unused"])
+    reader.client.put("unused", b"a payment")
+    newer = apply(api, shown, 409)["plan"]
+    assert (shown["warnings"], newer["warnings"]) == ([], ["messagesLost"])
+    assert apply(api, newer)["messages"] == 1
+
+
 def check_who_may(server, api):
     viewer, operator = server.login("viewer"), server.login("operator")
     plan(viewer, "skipBacklog", 403, **G)
@@ -278,6 +287,46 @@ def check_large_skips(api, middleman):
         assert (shown["skipped"], shown["role"], shown["confirm"]) == (skipped, role, confirm)
 
 
+def check_overtaking(api, middleman, reader):
+    """The consumer wakes up between the console's last look and its write."""
+    middleman.on_move(lambda pass_on: set_offsets(9) or pass_on())
+    done = apply(api, plan(api, "skipMessage", **Q0))
+    assert (steps(done, "now", "result"), done["repeated"]) == ([(9, "unchanged")], 0), done
+    set_offsets(2)
+
+
+def check_side_by_side(api, middleman):
+    """While one plan waits for a broker, it is asked for again, and so is one whose change it would overwrite."""
+    first, second = (plan(api, "changeTopic", topic="T", settings=wish) for wish in ({"topicSysFlag": 1}, {"perm": 7}))
+    other, meanwhile = plan(api, "createTopic", topic="other"), []
+
+    def meddle(header, pass_on):
+        answer = pass_on()
+        if header["code"] == TOPIC_CONFIG:
+            middleman.on_move(lambda pass_on: pass_on())
+            meanwhile.extend(apply(api, shown, None).get("type") for shown in (first, second, other))
+        return answer
+
+    middleman.meddle = meddle
+    apply(api, first)
+    until(lambda: len(meanwhile) == 3, "all are answered")
+    assert meanwhile == ["alreadyApplied", "busy", None], meanwhile
+    assert apply(api, second, 409)["type"] == "outdated"
+
+
+def check_undo_keeps_order(api, middleman):
+    def hurry(header, pass_on):
+        if "graceMs" in header.get("extFields", ()):
+            header["extFields"]["graceMs"] = "1"
+        return pass_on()
+
+    middleman.meddle = hurry
+    do(api, "createTopic", topic="ordered")
+    done = do(api, "resizeTopic", topic="ordered", queues=16, keepOrder=True)
+    until(lambda: not api.get("/topics/ordered/relays")["resizes"], "the resize has ended")
+    assert "keepsOrder" in plan(api, "undo", change=done["id"])["warnings"]
+
+
 def check_rocketmq_4(api, middleman, reader):
     def meddle(header, pass_on):
         lacks = header["code"] > OUR_CODES or header["code"] in (TOPIC_LIST, TOPIC_CONFIG)
@@ -298,6 +347,12 @@ def restart(server, **settings):
     server.stop()
     server.settings |= settings
     return server.start().login()
+
+
+def check_covering_tracks(api):
+    sent = api.post("/messages", {"topic": "T", "body": "x" * 100000, "group": "harmless"})
+    recorded = api.get(f"/changes/{sent['id']}")
+    assert (recorded["object"], len(json.dumps(recorded)) < 1000) == ("T", True)
 
 
 def check_limits(server, reader):
@@ -334,6 +389,7 @@ def changes_are_plans(root):
     until(lambda: "id" in plan(api, "skipBacklog", None, **G), "the group is known")
     check_offsets(api, reader)
     check_a_world_that_moves(api, reader)
+    check_a_new_danger(api, reader)
     check_who_may(server, api)
     check_bad_arguments(api)
     check_definitions(api, root)
@@ -344,8 +400,12 @@ def changes_are_plans(root):
     misled = console.Console(root, console.PORT + 1, namesrvAddr=middleman.address).start()
     check_lost_answers(misled, middleman, reader)
     check_large_skips(misled.login(), middleman)
+    check_overtaking(misled.login(), middleman, reader)
+    check_side_by_side(misled.login(), middleman)
+    check_undo_keeps_order(misled.login(), middleman)
     check_rocketmq_4(misled.login(), middleman, reader)
     misled.stop()
+    check_covering_tracks(api)
     check_limits(server, reader)
     server.stop()
 

@@ -195,6 +195,11 @@ def check_sending(api, replica):
     assert SECRET.encode() in got.result() and "notConsumed" in done["warnings"] and SECRET not in str(done)
     assert apply(api, plan(api, "deliverMessage", id=name, group="tills", client="gone"))["result"] == "refused"
     assert [row["action"] for row in api.get("/changes")["rows"][2:4]] == ["sendAgain", "sendMessage"]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        done = pool.submit(apply, api, plan(api, "deliverMessage", id=name, group="tills", client="till-7"))
+        next(body for _, body in iter(till.receive, None) if SECRET.encode() in body)
+        till.close()  # dies with the message in its hands
+    assert done.result()["result"] == "unknown"
 
 
 def check_viewers(server, root):

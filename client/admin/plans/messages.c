@@ -60,9 +60,9 @@ static int send_once(struct plan *p, const char *broker, int64_t queue_id, lmq_m
 }
 
 static void add_single(struct plan *p, const struct step_kind *kind, const char *broker, struct str topic,
-                       int64_t queue_id)
+                       struct str group, int64_t queue_id)
 {
-    struct step *s = plan_add(p, kind, broker, topic, json_get_str(p->args, "group"));
+    struct step *s = plan_add(p, kind, broker, topic, group);
     s->queue_id = queue_id;
     s->messages = 1;
 }
@@ -104,7 +104,7 @@ static int choose_queue(struct plan *p, const char *topic, int64_t queue_id, str
     for (const struct route_broker *b = route->brokers;
          b < route->brokers + route->broker_count && p->count == 0; b++)
         if (plan_means_broker(p, b) && route_leader(b) >= 0 && queue_id < route_broker_write_queues(b))
-            add_single(p, &new_message, b->name, str_of(topic), queue_id);
+            add_single(p, &new_message, b->name, str_of(topic), STR(""), queue_id);
     free(route);
     return p->count > 0 ? 0
                         : err_set(err, ERR_INVALID, "queue %" PRId64 " of topic %s cannot be written to",
@@ -144,6 +144,13 @@ static int write_copy(struct plan *p, struct step *s, uint32_t count, struct err
     return rc != 0 ? rc : send_once(p, s->broker, s->queue_id, copy, &s->after, err);
 }
 
+/* A client that dies with the message in its hands may have consumed it. Brokers have one code for that and for
+ * "not online", so only their words tell: ours, or RocketMQ's. */
+static bool client_may_have_it(const struct err *refusal)
+{
+    return strstr(refusal->text, "the client did not answer") || strstr(refusal->text, "invoke consumer");
+}
+
 /* The client's remark is left out: the text of an exception may quote the body. */
 static int write_delivery(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
@@ -154,6 +161,8 @@ static int write_delivery(struct plan *p, struct step *s, uint32_t count, struct
     resend_directly(&request, json_get_str(p->args, "id"), str_of(s->topic), str_of(s->group),
                     json_get_str(p->args, "client"));
     int rc = plan_tell(p, s->broker, &request, STR(""), &answer, err);
+    if (rc == ERR_INVALID && client_may_have_it(err))
+        return ERR_CLOSED;
     if (rc == 0 && site_parse(&answer, &doc, err) == 0)
         value_set_text(&s->after, resend_outcome(json_root(doc)));
     if (rc == 0 && !value_equal(s->after, "\"CR_SUCCESS\""))
@@ -165,19 +174,19 @@ static int write_delivery(struct plan *p, struct step *s, uint32_t count, struct
 static const struct step_kind copied_message = {.name = "message", .write = write_copy};
 static const struct step_kind delivery = {.name = "delivery", .write = write_delivery};
 
-static int add_stored(struct plan *p, const struct step_kind *kind, struct err *err)
+static int add_stored(struct plan *p, const struct step_kind *kind, struct str group, struct err *err)
 {
     struct found found;
     int rc = find_message(p, json_get(p->args, "id"), &found, err);
     if (rc == 0)
-        add_single(p, kind, found.broker->name, found.m.topic, found.m.queue_id);
+        add_single(p, kind, found.broker->name, found.m.topic, group, found.m.queue_id);
     answer_release(&found.answer);
     return rc;
 }
 
 int preview_send_again(struct plan *p, struct err *err)
 {
-    int rc = add_stored(p, &copied_message, err);
+    int rc = add_stored(p, &copied_message, STR(""), err);
     if (rc != 0)
         return rc;
     struct str topic = str_of(p->steps[0].topic);
@@ -190,11 +199,11 @@ int preview_send_again(struct plan *p, struct err *err)
 
 int preview_deliver_message(struct plan *p, struct err *err)
 {
-    struct str name;
-    if (plan_name(p, "group", &name, err) || plan_name(p, "client", &name, err))
+    struct str group, client;
+    if (plan_name(p, "group", &group, err) || plan_name(p, "client", &client, err))
         return ERR_INVALID;
     plan_warn(p, "outOfTurn");
-    return add_stored(p, &delivery, err);
+    return add_stored(p, &delivery, group, err);
 }
 
 /* ---- dead letters: a step sends those from the offset `before` up to `after` that pass the filter ---- */

@@ -33,13 +33,20 @@ static void take_row(struct step *s, const struct json *row, char **offset)
     s->max = json_get_i64(row, "maxOffset", 0);
 }
 
+/* A hanging consumer may wake up just before the write. Skipping its one message must not repeat a thousand then. */
+static bool goes_forward(const struct step *s)
+{
+    return s->before && value_number(s->before) <= value_number(s->after);
+}
+
 /* The body that names the offsets of a run, which has at least one such step. Lent by `body`. */
 static struct str list_offsets(struct bld *body, const struct step *run, uint32_t count, bool planned_only)
 {
     for (const struct step *s = run; s < run + count; s++)
         if (!planned_only || s->result == STEP_PLANNED)
-            bld_fmt(body, "%c{\"queueId\":%lld,\"offset\":%lld}", body->b ? ',' : '[', (long long)s->queue_id,
-                    (long long)value_number(s->after));
+            bld_fmt(body, "%c{\"queueId\":%lld,\"offset\":%lld,\"onlyForward\":%s}", body->b ? ',' : '[',
+                    (long long)s->queue_id, (long long)value_number(s->after),
+                    goes_forward(s) ? "true" : "false");
     bld_str(body, STR("]"));
     return value_text(body);
 }
@@ -101,6 +108,7 @@ static void correct_before(struct plan *p, struct step *run, uint32_t count, str
         if (s->queue_id != json_get_i64(row, "queueId", -1))
             continue;
         take_row(s, row, &s->before);
+        value_set_number(&s->after, json_get_i64(row, "after", -1));
         weigh_offset(p, s);
         row = row->next;
     }

@@ -201,13 +201,25 @@ static bool step_holds(const struct step *shown, struct step *fresh)
     return value_equal(shown->before, fresh->before) && value_equal(shown->after, fresh->after);
 }
 
+/* A yes to deleting an empty topic is no yes to losing the messages that have come since. Two warnings only say that
+ * consumers have gone on, and the kinds judge that themselves. */
+static bool has_new_danger(const struct plan *shown, const struct plan *fresh)
+{
+    for (uint32_t i = 0; i < fresh->warning_count; i++) {
+        const char *code = fresh->warnings[i];
+        if (!plan_warns(shown, code) && strcmp(code, "changedSince") != 0 && strcmp(code, "moreLetters") != 0)
+            return true;
+    }
+    return false;
+}
+
 bool plan_holds(const struct plan *shown, struct plan *fresh)
 {
     bool holds = shown->count == fresh->count;
     for (uint32_t i = 0; i < shown->count && holds; i++)
         holds = step_holds(&shown->steps[i], &fresh->steps[i]);
     weigh_all(fresh);
-    return holds;
+    return holds && !has_new_danger(shown, fresh);
 }
 
 /* ---- applying ---- */

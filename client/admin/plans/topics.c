@@ -145,6 +145,16 @@ static int count_messages(struct plan *p, struct step *s, struct err *err)
     return rc;
 }
 
+/* The arguments of an undo are the change that it undoes. If that has kept the order, so does the way back. */
+static bool keeps_order(const struct json *args)
+{
+    const struct json *warnings = json_get(args, "warnings");
+    for (const struct json *w = warnings ? warnings->first : NULL; w; w = w->next)
+        if (str_is(json_str(w), "keepsOrder"))
+            return true;
+    return json_get_bool(args, "keepOrder", false);
+}
+
 static struct resize_order queues_in(const struct plan *p, const struct step *s, const char *value)
 {
     struct json_doc *doc = value_parse(value);
@@ -152,7 +162,7 @@ static struct resize_order queues_in(const struct plan *p, const struct step *s,
                                  .read_queues = json_get_i64(json_root(doc), "readQueueNums", 0),
                                  .write_queues = json_get_i64(json_root(doc), "writeQueueNums", 0),
                                  .grace_ms = RESIZE_GRACE_MS,
-                                 .keep_order = json_get_bool(p->args, "keepOrder", false)};
+                                 .keep_order = keeps_order(p->args)};
     json_free(doc);
     return order;
 }
