@@ -13,6 +13,7 @@ import sys
 import time
 
 import before
+import cures
 import filters
 import kills
 import later
@@ -308,6 +309,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "timers": later.timers, "topics": topics.topics, "join": years.join, "soak": years.soak,
             "search": search.search, "keyed": search.keyed, "scrapes": scrapes.scrapes,
             "sql": filters.sql, "batching": filters.batching, "lists": lists.lists, "console": watching.console,
+            "relay": cures.relay, "waiting": cures.waiting, "scaling": cures.scaling,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before}
 
 

@@ -1,0 +1,129 @@
+"""Sections "relay", "waiting" and "scaling" of bench/run.py: what a backlog costs, and how fast its cures work."""
+import json
+import os
+import signal
+import subprocess
+import threading
+import time
+
+from measure import FULL, NODES, PRODUCERS, RUNS, end, mqperf, produce, rawdisk, report, wiped
+from offsets import package
+
+RELAYED = int(os.environ.get("RELAYED", "10000000" if FULL else "2000000"))
+RELAYED_KIB = int(os.environ.get("RELAYED_KIB", RELAYED // 5))
+WAITING = int(os.environ.get("WAITING", "100000000" if FULL else "10000000"))
+BESIDE = "-t", "bench", "-c", "16", "-r", "2000"
+LIMITED_RATE = 20000
+RELAY_WITHIN_S = 600
+QUEUES, HANDLER_S, SCALING_S = 8, 0.005, 3
+
+
+def admin(c, *words):
+    return json.loads(subprocess.check_output([os.path.join(c.bin, "mqadmin"), *words, "-n", c.namesrv, "--json"]))
+
+
+def fill(c, count, size, *options):
+    return mqperf(c, "produce", "-t", "narrow", "-q", str(QUEUES), "-s", str(size), "-c", "4", "-w", "4", "--batch", "200",
+                  "-m", str(count), "--timeout", "60000", *options)[0]["messages"]
+
+
+def highest(c, metric):
+    return max(c.metrics(n, 10)[metric] for n in range(NODES))
+
+
+def relay_beside_sends(c):
+    """(seconds, row of the senders)"""
+    load = subprocess.Popen([os.path.join(c.bin, "mqperf"), "produce", "-n", c.namesrv, "--json", "--quiet", "-d", "3600", *BESIDE],
+                            stdout=subprocess.PIPE)
+    try:
+        begin = time.monotonic()
+        admin(c, "relayTopic", "-s", "narrow", "-t", "wide", "-q", "64")
+        while admin(c, "relayStatus")["relays"][0]["left"] > 0:
+            assert time.monotonic() < begin + RELAY_WITHIN_S, admin(c, "relayStatus")
+            time.sleep(0.1)
+        seconds = time.monotonic() - begin
+    finally:
+        end([load], signal.SIGINT)
+    return seconds, json.loads(load.stdout.read())
+
+
+def relay_of(count, size, disk_mb):
+    c = wiped("relay")
+    try:
+        alone = mqperf(c, "produce", "-d", "3", *BESIDE)[0]
+        count = fill(c, count, size, "--keys")
+        log_bytes = highest(c, "ledgermq_log_bytes")
+        seconds, beside = relay_beside_sends(c)
+        written_mb = (highest(c, "ledgermq_log_bytes") - log_bytes) * NODES / 1e6
+        copies = sum(q["maxOffset"] for q in admin(c, "topicStatus", "-t", "wide")["queues"])
+        admin(c, "relayTopic", "-s", "narrow", "-t", "slowly", "-r", str(LIMITED_RATE))
+        limited = mqperf(c, "produce", "-d", "3", *BESIDE)[0]
+    finally:
+        c.script("wipe")
+    report.figure("%d of %d bytes" % (count, size), count / seconds, "msg/s", least=100000, mbPerSecond=written_mb / seconds,
+                  rawDiskMbPerSecond=disk_mb)
+    report.figure("%d bytes: copies missing or too many" % size, abs(copies - count), "", most=0)
+    for name, row in ("alone", alone), ("beside %d/s" % LIMITED_RATE, limited), ("beside full speed", beside):
+        report.figure("%d bytes: sends %s: p99" % (size, name), row["latencyMs"]["p99"], "ms", p50_ms=row["latencyMs"]["p50"])
+
+
+def relay():
+    report.section("a backlog is relayed from %d queues into 64, beside 2,000 sends a second" % QUEUES)
+    disk_mb = rawdisk(quiet=True)[NODES, 256 << 10]["mbPerSecond"]
+    relay_of(RELAYED, 128, disk_mb)
+    relay_of(RELAYED_KIB, 1024, disk_mb)
+
+
+def waiting():
+    report.section("sends to a topic in which %d messages wait, against the same before" % WAITING)
+    c = wiped("waiting")
+    try:
+        def sends():
+            return [produce(c, PRODUCERS, 1, "-t", "narrow") for _ in range(RUNS)]
+
+        empty, term = sends(), highest(c, "ledgermq_term")
+        fill(c, WAITING, 40)
+        pairs = list(zip(empty, sends()))
+        report.figure("rate", [b["messagesPerSecond"] / a["messagesPerSecond"] for a, b in pairs], "times", least=0.9)
+        report.figure("p99", [b["latencyMs"]["p99"] / a["latencyMs"]["p99"] for a, b in pairs], "times", most=2)
+        report.figure("elections", highest(c, "ledgermq_term") - term, "", most=0)
+    finally:
+        c.script("wipe")
+
+
+def consume_with(c, members):
+    """Different messages a second that a group handles, once its members have shared out the queues."""
+    ledgermq = package()
+    handled, done = set(), threading.Event()
+
+    def member():
+        with ledgermq.Client(c.namesrv, consumeFromWhere="CONSUME_FROM_FIRST_OFFSET") as client:
+            for message in client.consume("narrow", group="of-%d" % members):
+                time.sleep(HANDLER_S)
+                handled.add(message.offset_id)
+                if done.is_set():
+                    break
+
+    threads = [threading.Thread(target=member, daemon=True) for _ in range(members)]
+    for thread in threads:
+        thread.start()
+    time.sleep(SCALING_S)
+    before = len(handled)
+    time.sleep(SCALING_S)
+    rate = (len(handled) - before) / SCALING_S
+    done.set()
+    for thread in threads:
+        thread.join(30)
+    return rate
+
+
+def scaling():
+    report.section("more consumers on %d queues, each of which takes %g ms for a message" % (QUEUES, HANDLER_S * 1e3))
+    c = wiped("scaling")
+    try:
+        fill(c, 100000, 128)
+        one = consume_with(c, 1)
+        for members in 2, 4, QUEUES:
+            report.figure("%d consumers against one" % members, consume_with(c, members) / one, "times", least=0.9 * members)
+    finally:
+        c.script("wipe")
