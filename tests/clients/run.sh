@@ -10,8 +10,8 @@
 #   DELAY_LEVELS     the cluster's messageDelayLevel, in seconds: "1s 1s 2s". When not set the Delays jobs are left out and
 #                    said so. The first five should be short, or DeadLetter takes long
 #   FAR_BEHIND_BYTES from when on the cluster sends a consumer to a follower. When not set FollowerReads is left out and said so
-#   LEDGERMQ_BIN     where our programs mqadmin and traced are. When not set Trace, Frozen and AllVerbs are left out and said so.
-#                    Frozen needs a cluster with a short queueStuckMs
+#   LEDGERMQ_BIN     where our programs mqadmin and traced are. When not set Trace, Frozen, Widening and AllVerbs are left out and said so.
+#                    Frozen needs a cluster with a short queueStuckMs, Widening one with a single broker group
 #   EXPECT_BROKERS   how many rows mqadmin clusterList must show          (not checked)
 #   JAVA_PORT        first of 24 free ports for the Java servers of the interop suite. The cluster's brokers must register
 #                    at 127.0.0.1:JAVA_PORT and JAVA_PORT + 1, too; nothing need listen there before. When not set the
@@ -32,7 +32,7 @@ source "$here/servers/servers.sh"
 
 readonly suite_limit_s=600
 readonly all_suites=(java49 java5 go node mqadmin interop)
-readonly java_jobs=(ResetOffsets Frozen OrderlyPush ConcurrentPushClustering NewGroup SyncAsyncOnewaySend AutoCreateTopic Broadcasting Trace
+readonly java_jobs=(ResetOffsets Frozen Widening OrderlyPush ConcurrentPushClustering NewGroup SyncAsyncOnewaySend AutoCreateTopic Broadcasting Trace
     LitePull SqlFilter TagFilter Offsets ViewMessageById QueryMessage Delays DeadLetter OrderlySuspend FollowerReads Transactions LeaderKill)
 readonly java5_jobs=(Timers DashboardCalls SqlReference "${java_jobs[@]}")
 readonly go_jobs=(ResetOffsets Frozen OrderlyPush ConcurrentPushClustering SyncAsyncOnewaySend Broadcasting PullConsumer SqlFilter TagFilter
@@ -44,7 +44,7 @@ readonly java_namesrv_jobs=(SyncAsyncOnewaySend clusterList topicRoute LeaderKil
 readonly java_broker_jobs=(SyncAsyncOnewaySend ConcurrentPushClustering clusterList updateTopic topicRoute)
 # What a job cannot do without.
 readonly -A setting_of=([LeaderKill]=KILL_LEADER_CMD [Transactions]=KILL_LEADER_CMD [Delays]=DELAY_LEVELS
-    [FollowerReads]=FAR_BEHIND_BYTES [Trace]=LEDGERMQ_BIN [Frozen]=LEDGERMQ_BIN [AllVerbs]=LEDGERMQ_BIN)
+    [FollowerReads]=FAR_BEHIND_BYTES [Trace]=LEDGERMQ_BIN [Frozen]=LEDGERMQ_BIN [Widening]=LEDGERMQ_BIN [AllVerbs]=LEDGERMQ_BIN)
 
 passed=0
 failed=0

@@ -44,6 +44,7 @@ public final class Main {
         JOBS.put("Trace", new Trace());
         JOBS.put("DeadLetter", new DeadLetter());
         JOBS.put("OrderlySuspend", new OrderlySuspend());
+        JOBS.put("Widening", new Widening());
         since5("Timers");
         JOBS.put("FollowerReads", new FollowerReads());
         JOBS.put("Transactions", new Transactions());
