@@ -11,6 +11,7 @@
 #include "common/crc.h"
 #include "tests/sim/checks_private.h"
 #include "tests/sim/clients.h"
+#include "tests/sim/draining.h"
 #include "tests/sim/history.h"
 #include "tests/sim/later_history.h"
 #include "tests/sim/replica.h"
@@ -355,7 +356,10 @@ static void add_canonical(struct checks *c, struct replica *r, const struct dl_e
     c->applied = ring_add(&c->entries, &row, sizeof row) + 1;
     roster_on_apply(c->w->roster, e);
     later_on_apply(c->w->later, r, e);
-    if (!command_is_messages(e->kind) || !result || result->code != 0 || result->repeated)
+    if (!result || result->code != 0 || result->repeated)
+        return;
+    draining_on_apply(c->w->draining, r, e);
+    if (!command_is_messages(e->kind))
         return;
     if (message_decode(dl_entry_body(e), dl_entry_body_len(e), true, &m) != 0 ||
         m.queue_id >= (int32_t)SIM_QUEUES_MAX)

@@ -24,6 +24,7 @@
 #include "common/log.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/clients.h"
+#include "tests/sim/draining.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/forgetting.h"
 #include "tests/sim/growth.h"
@@ -207,6 +208,7 @@ static bool run_seed(const struct options *o, uint64_t seed, struct totals *tota
     w.later = later_history_new(&w);
     w.later_clients = later_clients_new(&w);
     w.forgetting = forgetting_new(&w);
+    w.draining = draining_start(&w, o->hours == 0 && seed % 4 == 3);
     struct readers *readers = readers_new(&w);
     struct later_leader *later_leader = later_leader_new(&w);
     for (uint32_t i = 0; i < w.tune.replicas; i++)
@@ -238,6 +240,7 @@ static bool run_seed(const struct options *o, uint64_t seed, struct totals *tota
     later_leader_free(later_leader);
     later_clients_free(w.later_clients);
     forgetting_free(w.forgetting);
+    draining_free(w.draining);
     later_history_free(w.later);
     free(w.rot);
     roster_free(w.roster);

@@ -68,7 +68,7 @@ struct tunables {
     X(partitions) X(one_way_cuts) X(pauses) X(transfers) X(hang_ups) \
     X(disk_slow) X(disk_hangs) X(disks_full) X(disks_lost) \
     X(sends) X(acks) X(refused) X(replaced) X(undecided) X(repeats) X(offset_commits) X(applied) X(reads) \
-    X(timers) X(recalled) X(transactions) X(decisions) X(asked) X(hastened) X(moved) X(offset_resets) \
+    X(timers) X(recalled) X(transactions) X(decisions) X(asked) X(hastened) X(moved) X(offset_resets) X(drained) \
     X(forgotten) X(forgotten_past_absent) X(forgotten_past_blank) X(trimmed) \
     X(snapshots_offered) X(snapshots_installed) X(snapshots_cut) X(fetches_cut) X(installs_cut) \
     X(learners_added) X(learners_promoted) X(voters_removed) X(changes_refused) X(lists_cut) \
@@ -108,6 +108,7 @@ struct world {
     struct later_history *later;
     struct later_clients *later_clients;
     struct forgetting *forgetting;
+    struct draining *draining;
 };
 
 /* What a clock shows that is right. */
