@@ -415,6 +415,12 @@ const struct client_group *clients_group(const struct clients *c, enum client_ki
     return g ? &g->g : NULL;
 }
 
+bool clients_broadcast(const struct clients *c, struct str group)
+{
+    const struct client_group *g = clients_group(c, CLIENT_CONSUMER, group);
+    return g && g->model.broadcasting;
+}
+
 const struct client *clients_member(const struct client_group *g, struct str client_id)
 {
     const struct member *m = member_find(group_of(g), client_id);

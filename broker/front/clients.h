@@ -74,6 +74,8 @@ void clients_on_topic(struct clients *c, void (*fn)(void *arg, struct str topic)
 
 /* NULL: nobody of this group is connected. */
 const struct client_group *clients_group(const struct clients *c, enum client_kind kind, struct str name);
+/* Its consumers are online and broadcast: each has offsets of its own, and none commits any here. */
+bool clients_broadcast(const struct clients *c, struct str group);
 /* NULL: no member has this id. */
 const struct client *clients_member(const struct client_group *g, struct str client_id);
 /* One of its members, another one each time. */

@@ -79,17 +79,10 @@ static bool find(struct guard *g, const struct offset_name *q, struct guarded *o
     return true;
 }
 
-/* Each member has offsets of its own then: the group's say nothing about where it should be. */
-static bool broadcasts(const struct guard *g, const struct offset_name *q)
-{
-    const struct client_group *members = clients_group(g->f->clients, CLIENT_CONSUMER, q->group);
-    return members && members->model.broadcasting;
-}
-
 bool guard_is_on(struct guard *g, const struct offset_name *q)
 {
     struct guarded at;
-    return find(g, q, &at) && !broadcasts(g, q);
+    return find(g, q, &at) && !clients_broadcast(g->f->clients, q->group);
 }
 
 /* When the log has forgotten the group's offset, a consumer is sent to the queue's first message. Java's commits that
@@ -118,7 +111,7 @@ enum guard_verdict guard_pull(struct guard *g, const struct offset_name *q, uint
     struct range *r = at.range;
     extend(r, min); /* the log may have forgotten the new offset by now */
     bool is_astray = r->begun ? *offset > r->to : *offset != r->to;
-    if (is_astray && !at.time_is_up && !broadcasts(g, q)) {
+    if (is_astray && !at.time_is_up && !clients_broadcast(g->f->clients, q->group)) {
         *offset = at.committed > min ? at.committed : min;
         return loop_now_ms(g->f->loop) < r->obeying_ms ? GUARD_WAIT : GUARD_MOVE;
     }

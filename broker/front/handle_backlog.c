@@ -134,6 +134,7 @@ static bool is_ordinary(const struct front *f, const char *topic)
 
 static int read_change(const struct request *req, struct change *c, struct err *err)
 {
+    const struct front *f = req->user;
     const struct remoting_cmd *q = req->cmd;
     Ledgermq__Command__DrainChange *cmd = &c->cmd;
     ledgermq__command__drain_change__init(cmd);
@@ -151,8 +152,10 @@ static int read_change(const struct request *req, struct change *c, struct err *
         return err_set(err, ERR_INVALID, "action must be start, pause, resume, fold or cancel");
     if (!cmd->source || !cmd->target || !cmd->group || !cmd->readers || !cmd->key)
         return err_set(err, ERR_INVALID, "source, target, group, readers or key is too long");
-    if (!is_ordinary(req->user, c->source) || !is_ordinary(req->user, c->target))
+    if (!is_ordinary(f, c->source) || !is_ordinary(f, c->target))
         return err_set(err, ERR_INVALID, "system, retry and dead-letter topics cannot be part of a relay");
+    if (clients_broadcast(f->clients, str_of(c->group)) || clients_broadcast(f->clients, str_of(c->readers)))
+        return err_set(err, ERR_INVALID, "a broadcasting group has no offsets to switch at or to fold back");
     return 0;
 }
 

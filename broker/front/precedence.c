@@ -3,11 +3,21 @@
 
 #include <sys/param.h>
 
+#include "broker/front/clients.h"
 #include "broker/front/gather.h"
 #include "broker/state/resizes.h"
 
 #define ROWS_AT_ONCE 128u /* and so at most in one answer, while a queue waits for another */
 #define NO_LIMIT     UINT64_MAX
+
+/* After a minute without a leader all locks have expired. Consumers pull before they have renewed them, and work on
+ * what they got afterwards: so an expired lock counts. */
+static bool consumes_in_order(const struct front *f, const struct offset_name *q)
+{
+    return !clients_broadcast(f->clients, q->group) &&
+           (state_was_locked(f->state, q->topic, q->queue_id, q->group) ||
+            state_locked(f->state, q->topic, q->group));
+}
 
 /* Lower *before to the position of the group's first unfinished message in an old queue, if that matters. */
 static int mind_queue(const struct front *f, const struct offset_name *q, uint32_t old, uint64_t fence,
@@ -17,7 +27,7 @@ static int mind_queue(const struct front *f, const struct offset_name *q, uint32
     ENSURE(state_queue_bounds(f->state, q->topic, old, &min, &max) == 0);
     if (gather_offset(f->gather, q->group, q->topic, old, &offset) != 0 || offset < min)
         offset = min;
-    if (offset >= MIN(max, fence) || !state_locked(f->state, q->topic, q->group))
+    if (offset >= MIN(max, fence) || !consumes_in_order(f, q))
         return 0;
     struct index_row row;
     uint32_t n;

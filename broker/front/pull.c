@@ -66,6 +66,17 @@ static void note_pull(const struct pull *p)
         flows_touch(p->f->flows, p->topic_uid);
 }
 
+/* A consumer that has finished all that it may have is not stuck: an operator would be advised to skip its message. */
+static void note_held_back(const struct pull *p)
+{
+    uint64_t committed;
+    if (gather_offset(p->f->gather, p->group, p->topic, p->queue_id, &committed) != 0 ||
+        committed != (uint64_t)p->offset)
+        return;
+    pulls_on_move(p->f->pulls, queue_of(p), loop_now_ms(p->f->loop));
+    flows_touch(p->f->flows, p->topic_uid);
+}
+
 /* Before p->offset moves on. */
 static void note_crop(const struct pull *p, const struct crop *crop)
 {
@@ -280,6 +291,7 @@ static void look(struct pull *p, struct bounds b)
     } else if (p->request->on_follower) {
         give_back(p);
     } else {
+        note_held_back(p);
         p->held.until_ms = MIN(p->held.until_ms, loop_now_ms(p->f->loop) + PRECEDENCE_WAIT_MS);
         nothing(p, RC_PULL_NOT_FOUND, "OLDER_QUEUE_FIRST", b);
     }

@@ -42,7 +42,7 @@ bool pulls_on_pull(struct pulls *p, struct group_queue q, const char *client, ui
                    uint64_t now_ms);
 /* It is answered with the messages before `next`. */
 void pulls_on_answer(struct pulls *p, struct group_queue q, uint64_t next);
-/* The group commits another offset than before. The result is lent for lag_trend_note. */
+/* The group commits another offset than before, or is held back. The result is lent for lag_trend_note. */
 struct lag_trend *pulls_on_move(struct pulls *p, struct group_queue q, uint64_t now_ms);
 
 #endif

@@ -7,6 +7,7 @@
 #include "broker/front/guard.h"
 #include "broker/front/hold.h"
 #include "broker/front/push.h"
+#include "broker/state/drains.h"
 #include "common/codes.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -32,6 +33,11 @@ void reset_free(struct reset *r)
 
 int reset_add(struct reset *r, const struct topic *t, uint32_t queue_id, int64_t after, struct err *err)
 {
+    const struct drain *d = state_drain_of(r->f->state, str_of(r->group), t->uid);
+    if (d && drain_has_begun(d)) /* it would copy what is to be skipped, and folding would undo a rewind */
+        return err_set(err, ERR_INVALID,
+                       "topic %s is relayed into %s for group %s: reset there, or end the relay", t->name,
+                       d->target, r->group);
     if (r->count == RESET_QUEUES_MAX)
         return err_set(err, ERR_INVALID, "at most %u queues are reset at once: name a topic, or queues",
                        RESET_QUEUES_MAX);

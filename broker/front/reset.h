@@ -41,7 +41,7 @@ struct reset {
 /* Ends with reset_start or reset_free. */
 struct reset *reset_new(const struct front *f);
 void reset_free(struct reset *r);
-/* One more queue, which exists. ERR_INVALID: there are RESET_QUEUES_MAX. */
+/* One more queue, which exists. ERR_INVALID: there are RESET_QUEUES_MAX, or a drain reads it for the group. */
 int reset_add(struct reset *r, const struct topic *t, uint32_t queue_id, int64_t after,
               struct err *err) MUSTCHECK;
 /* Do it and answer the request, now or later. */

@@ -1,6 +1,8 @@
 /* resizer.c - see resizer.h. */
 #include "broker/front/resizer.h"
 
+#include <sys/param.h>
+
 #include "broker/front/front.h"
 #include "broker/state/resizes.h"
 #include "common/clock.h"
@@ -12,8 +14,9 @@ static bool phase_is_over(const struct front *f, const struct topic *t)
     struct str group;
     if (r->phase == RESIZE_FENCED)
         return !state_resize_waits(f->state, t, &group);
+    /* Each leader grants the whole grace: while there was none, producers could not learn the route. */
+    uint64_t until_ms = MAX(r->since_ms, f->leaders.offices[f->leaders.count - 1].serving_ms) + r->grace_ms;
     /* The state's clock is ahead of ours if that of an earlier leader was. */
-    uint64_t until_ms = r->since_ms + r->grace_ms;
     return clock_wall_ms() >= until_ms || state_clock_ms(f->state) >= until_ms;
 }
 

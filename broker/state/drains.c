@@ -157,7 +157,7 @@ static int plan_change(const struct state *s, const DrainChange *c, struct drain
         d->phase = DRAIN_FOLDED;
     else
         return err_set(err, ERR_INVALID, "topic %s is not ready for action %u", d->target, c->action);
-    if (old->phase == DRAIN_PAUSED && d->copied == 0) /* the group may have finished what it was holding */
+    if (!drain_has_begun(old)) /* the group may have finished what it was holding */
         take_switch(s, d);
     return 0;
 }

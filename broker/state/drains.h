@@ -48,6 +48,12 @@ static inline uint32_t drain_queues(const struct drain *d)
     return d->source->queue_count < DRAIN_QUEUES_MAX ? d->source->queue_count : DRAIN_QUEUES_MAX;
 }
 
+/* Until then the point of switch follows the group's offsets. */
+static inline bool drain_has_begun(const struct drain *d)
+{
+    return d->phase != DRAIN_PAUSED || d->copied > 0;
+}
+
 /* NULL: there is none. */
 const struct drain *state_drain(const struct state *s, struct str target);
 const struct drain *state_drain_at(const struct state *s, uint32_t place);

@@ -231,6 +231,15 @@ const char *state_lock_holder(const struct state *s, struct str topic, uint32_t 
     return t && t->locks ? holder(s, t, queue_id, group) : NULL;
 }
 
+bool state_was_locked(const struct state *s, struct str topic, uint32_t queue_id, struct str group)
+{
+    const struct topic_rec *t = topics_find(s, topic);
+    if (!t)
+        return false;
+    struct key key = key_of_group(locks_table.letter, t->t.uid, queue_id, group);
+    return locks_find(t, &key) != NULL;
+}
+
 bool state_locked(const struct state *s, struct str topic, struct str group)
 {
     const struct topic_rec *t = topics_find(s, topic);

@@ -187,12 +187,9 @@ static void mark_set(struct cursors *c, uint32_t queue_id, struct reset_mark mar
         c->marks[cursor_place(c, queue_id)] = mark;
 }
 
-void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
-                struct reset_mark mark)
+static void cursor_put(struct state *s, struct cursors *c, uint32_t queue_id, uint64_t offset,
+                       struct reset_mark mark)
 {
-    struct cursors *c = cursors_find(s, t, group);
-    if (!c) /* a queue that is written but not readable yet is a later one for consumers */
-        c = cursors_add(s, t, group, s->level >= LEVEL_SEARCH ? t->t.read_queues : t->t.queue_count);
     cursor_set(s, c, queue_id, offset);
     mark_set(c, queue_id, mark);
     uint8_t fields[36];
@@ -201,8 +198,29 @@ void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t
     put_le64(fields + 12, mark.entry);
     put_le64(fields + 20, mark.offset);
     put_le64(fields + 28, mark.until_ms);
-    struct key key = key_of_group(offsets_table.letter, t->t.uid, queue_id, group);
+    struct key key = key_of_group(offsets_table.letter, c->topic->t.uid, queue_id, c->p.group);
     delta_put(&s->delta, &key, fields, mark.entry ? sizeof fields : 12);
+}
+
+/* A new group on a topic that was shrunk (resizes.h) stands at the end of the queues that have gone. Else it would get
+ * their old messages, behind newer ones of the same keys, when the topic is widened again or drained. */
+static void pass_retired_queues(struct state *s, struct cursors *c)
+{
+    const struct topic_rec *t = c->topic;
+    for (uint32_t i = topic_queues(&t->t); t->t.resize && i < t->t.queue_count; i++)
+        if (t->queues[i].max > 0 && s->offset_count + 1 < s->limits->offsets)
+            cursor_put(s, c, i, t->queues[i].max, (struct reset_mark){0});
+}
+
+void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
+                struct reset_mark mark)
+{
+    struct cursors *c = cursors_find(s, t, group);
+    if (!c) { /* a queue that is written but not readable yet is a later one for consumers */
+        c = cursors_add(s, t, group, s->level >= LEVEL_SEARCH ? t->t.read_queues : t->t.queue_count);
+        pass_retired_queues(s, c);
+    }
+    cursor_put(s, c, queue_id, offset, mark);
 }
 
 static void offset_delete(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id)

@@ -331,6 +331,8 @@ int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_i
 
 /* A client of the group has the lock on a queue of the topic: the group consumes it in order. */
 bool state_locked(const struct state *s, struct str topic, struct str group);
+/* A client of the group has locked this queue and not unlocked it. The lock may have expired. */
+bool state_was_locked(const struct state *s, struct str topic, uint32_t queue_id, struct str group);
 /* The client of the group that has the lock on this queue; NULL: none. */
 const char *state_lock_holder(const struct state *s, struct str topic, uint32_t queue_id, struct str group);
 

@@ -9,7 +9,8 @@
 
 #define start(...) \
     call(DRAIN_CHANGE, "action", "start", "source", "T", "target", "W", "queues", "8", __VA_ARGS__)
-#define change(action) call(DRAIN_CHANGE, "action", action, "target", "W")
+#define rewind_on(topic) call(INVOKE_BROKER_TO_RESET_OFFSET, "group", "g", "topic", topic, "timestamp", "0")
+#define change(action)   call(DRAIN_CHANGE, "action", action, "target", "W")
 
 static uint32_t sent;
 
@@ -233,6 +234,27 @@ START_TEST(the_source_is_widened_meanwhile)
 }
 END_TEST
 
+START_TEST(a_reset_takes_effect_or_is_refused)
+{
+    succeeds(start("group", "g", "paused", "true"));
+    succeeds(rewind_on("T"));
+    succeeds(change("resume"));
+    expect_copies(0, KEYS);
+    refused(rewind_on("T"), "relayed into W");
+    succeeds(change("pause"));
+    refused(rewind_on("T"), "relayed into W");
+    succeeds(rewind_on("W"));
+}
+END_TEST
+
+START_TEST(a_broadcasting_group_is_refused)
+{
+    rig_consumer("BROADCASTING", "CONSUME_PASSIVELY", "*", 1);
+    refused(start("group", "g", "readers", "r"), "broadcasting");
+    refused(start("readers", "g"), "broadcasting");
+}
+END_TEST
+
 START_TEST(what_is_refused)
 {
     static const char *const bad[][5] = {
@@ -277,6 +299,8 @@ int main(void)
     tcase_add_test(t, what_has_expired_is_counted);
     tcase_add_test(t, the_rate_is_not_exceeded);
     tcase_add_test(t, the_source_is_widened_meanwhile);
+    tcase_add_test(t, a_reset_takes_effect_or_is_refused);
+    tcase_add_test(t, a_broadcasting_group_is_refused);
     tcase_add_test(t, what_is_refused);
     suite_add_tcase(s, t);
     return rig_main(s);

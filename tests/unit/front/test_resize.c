@@ -1,5 +1,7 @@
 /* Topic T gets more or fewer queues while group g consumes it in order. */
+#include "broker/front/pulls.h"
 #include "broker/front/resizer.h"
+#include "broker/state/drains.h"
 #include "broker/state/resizes.h"
 #include "proto/command.pb-c.h"
 #include "tests/unit/front/backlog_rig.h"
@@ -163,6 +165,73 @@ START_TEST(read_queues_go_when_all_groups_are_through)
 }
 END_TEST
 
+/* From 2 queues to 1, with message 0 in queue 1 and then message 1 in queue 0. */
+static void shrink_in_order(void)
+{
+    begin_at(LEVEL_NEWEST, 2);
+    send_number(1, 0, "");
+    lock();
+    succeeds(resize(1, 1));
+    send_number(1, 1, "");
+}
+
+START_TEST(order_outlasts_an_expired_lock)
+{
+    shrink_in_order();
+    let_grace_pass();
+    ck_assert(!state_locked(rig.f.state, STR("T"), STR("g")));
+    ck_assert_int_eq(pull("g", "T", 0, 0), RC_PULL_NOT_FOUND);
+    rig_consumer("BROADCASTING", "CONSUME_PASSIVELY", "*", 1);
+    succeeds(pull("g", "T", 0, 0));
+}
+END_TEST
+
+START_TEST(a_queue_that_waits_is_not_stuck)
+{
+    shrink_in_order();
+    rig_consumer("CLUSTERING", "CONSUME_PASSIVELY", "*", 1);
+    commit("g", "T", 0, 0);
+    struct group_queue q = {STR("g"), topic()->uid, 0};
+    uint64_t moved_ms = pulls_last(rig.f.pulls, q).moved_ms;
+    rig_until(loop_now_ms(rig.f.loop) > moved_ms);
+    ck_assert_int_eq(pull("g", "T", 0, 0), RC_PULL_NOT_FOUND);
+    ck_assert_uint_gt(pulls_last(rig.f.pulls, q).moved_ms, moved_ms);
+}
+END_TEST
+
+START_TEST(a_new_leader_grants_the_whole_grace)
+{
+    begin_at(LEVEL_NEWEST, 1);
+    send_number(0, 0, "");
+    lock();
+    succeeds(resize(2, 2));
+    rig.f.leaders.offices[rig.f.leaders.count - 1].serving_ms += GRACE_MS;
+    let_grace_pass();
+    ck_assert_uint_eq(send_number(1, 1, ""), 0);
+    let_grace_pass();
+    ck_assert_uint_eq(send_number(1, 2, ""), 1);
+}
+END_TEST
+
+/* Neither by a relay, nor when the topic is widened again. */
+START_TEST(a_later_group_gets_nothing_of_queues_that_have_gone)
+{
+    shrink_in_order();
+    commit("g", "T", 0, 1);
+    commit("g", "T", 1, 1);
+    let_grace_pass();
+    look();
+    commit("later", "T", 0, 1);
+    succeeds(call(DRAIN_CHANGE, "action", "start", "source", "T", "target", "W", "queues", "8", "group",
+                  "later", "paused", "true"));
+    ck_assert_uint_eq(state_drain(rig.f.state, STR("W"))->next[1], 1);
+    succeeds(resize(2, 2));
+    succeeds(call(QUERY_CONSUMER_OFFSET, "consumerGroup", "later", "topic", "T", "queueId", "1"));
+    ck_assert_int_eq(rig_number(ASKED, "offset"), 1);
+    expect_durable();
+}
+END_TEST
+
 START_TEST(what_is_refused_forced_or_done_at_once)
 {
     begin_at(LEVEL_NEWEST, 8);
@@ -208,6 +277,10 @@ int main(void)
     tcase_add_loop_test(t, no_key_overtakes_itself, 0, 4);
     tcase_add_test(t, who_waits_and_how_long);
     tcase_add_test(t, read_queues_go_when_all_groups_are_through);
+    tcase_add_test(t, order_outlasts_an_expired_lock);
+    tcase_add_test(t, a_queue_that_waits_is_not_stuck);
+    tcase_add_test(t, a_new_leader_grants_the_whole_grace);
+    tcase_add_test(t, a_later_group_gets_nothing_of_queues_that_have_gone);
     tcase_add_test(t, what_is_refused_forced_or_done_at_once);
     tcase_add_test(t, an_older_program_is_among_the_replicas);
     suite_add_tcase(s, t);
