@@ -109,8 +109,8 @@ static struct str key_of(const struct drain *d, const struct message *m)
  * would fill only some of its queues. It must never change, or a leader with another version would move the keys. */
 static uint32_t queue_of_key(struct str key, uint32_t width)
 {
-    uint32_t hash =
-        crc32c(0, key.p, key.len) * 0x9E3779B1u; /* 2^32 / golden ratio: mixes into the high bits */
+    /* 2^32 / golden ratio: mixes into the high bits */
+    uint32_t hash = crc32c(0, key.p, key.len) * 0x9E3779B1u;
     return (uint32_t)((uint64_t)hash * width >> 32);
 }
 

@@ -15,7 +15,7 @@
 #define BROKER_FRONT_DRAIN_BATCH_H
 
 #include "broker/state/drains.h"
-#include "dledger/store/store.h"
+#include "dledger/node.h"
 
 /* A send that comes behind a batch waits for it, in the loop and at the disk. */
 #define DRAIN_BATCH_ROWS  1024u

@@ -5,7 +5,7 @@
  *   phase       4 -> 16 queues, in order                     16 -> 4 queues                       ends
  *   announced   routes say 16; a send to q goes to q % 4     -                                    after the grace
  *   switched    sends go where they ask                      routes say 4; a send goes to q % 4   after the grace
- *   fenced      -                                            queues 4..15 are still read          when they are consumed
+ *   fenced      -                                            queues 4..15 are still read          when consumed
  *   done
  *
  * As (hash % 16) % 4 is hash % 4, all producers switch at the same moment, whichever route they have. What remains is

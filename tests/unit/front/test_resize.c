@@ -115,8 +115,8 @@ START_TEST(who_waits_and_how_long)
     succeeds(resize(8, 8));
     let_grace_pass();
     lock();
-    const uint32_t queues[] = {5, 6, 1,
-                               5}; /* the third one is from a producer that is later than it should be */
+    /* the third one is from a producer that is later than it should be */
+    const uint32_t queues[] = {5, 6, 1, 5};
     for (uint32_t i = 0; i < 4; i++)
         ck_assert_uint_eq(send_number(queues[i], i, ""), queues[i]);
     make_index_cold();
