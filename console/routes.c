@@ -36,7 +36,7 @@ const struct endpoint routes_api[] = {
     /* what the mirror knows */
     {"GET", "/overview", ROLE_VIEWER, .on_loop = overview_get},
     {"GET", "/problems", ROLE_VIEWER, .on_loop = overview_problems},
-    {"POST", "/silences", ROLE_OPERATOR, .on_loop = overview_silence},
+    {"POST", "/silences", ROLE_OPERATOR, .on_loop = overview_silence, .on_worker = overview_keep_silences},
     {"GET", "/topics", ROLE_VIEWER, .on_loop = topics_list},
     {"GET", "/topics/{topic}", ROLE_VIEWER, .on_loop = topics_one},
     {"GET", "/topics/{topic}/groups", ROLE_VIEWER, .on_loop = readings_of_topic},

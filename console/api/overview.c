@@ -3,6 +3,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/mem.h"
 #include "console/api/cluster.h"
 #include "console/api/known.h"
 #include "console/mirror/curves.h"
@@ -77,6 +78,18 @@ void overview_problems(struct api_request *rq)
     jw_end_object(w);
 }
 
+struct silencing {
+    uint64_t until_ms;
+    struct silence_draft *draft;
+};
+
+static void free_silencing(void *carried)
+{
+    struct silencing *s = carried;
+    free(s->draft);
+    free(s);
+}
+
 void overview_silence(struct api_request *rq)
 {
     struct str id = json_get_str(rq->body, "id");
@@ -88,14 +101,27 @@ void overview_silence(struct api_request *rq)
     }
     uint64_t until_ms = ms > 0 ? clock_wall_ms() + (uint64_t)ms : 0;
     struct err err;
-    if (problems_silence(&known_mirror(rq)->problems, id, until_ms, rq->user, &err) != 0) {
+    struct mirror *m = known_mirror(rq);
+    if (problems_silence(&m->problems, id, until_ms, rq->user, &err) != 0) {
         reply_error(rq, &err);
         return;
     }
     LOG_INFO("problem silenced", "id=%.*s user=%s ms=%lld", (int)id.len, id.p, rq->user, (long long)ms);
+    struct silencing s = {until_ms, silence_file_draft(m->silence_file, &m->problems)};
+    rq->carried = mem_copy(&s, sizeof s);
+    rq->release = free_silencing;
+}
+
+/* The silence holds even if this fails: a full disk is just when somebody needs one. */
+void overview_keep_silences(struct api_request *rq)
+{
+    const struct silencing *s = rq->carried;
+    struct err err;
+    if (silence_file_write(s->draft, &err) != 0)
+        LOG_WARN("silences will not outlast a restart", "why=\"%s\"", err.text);
     struct jw *w = reply_json(rq);
     jw_object(w);
-    jw_put_str(w, "id", id);
-    put_whole(w, "until", figure_time(until_ms));
+    jw_put_str(w, "id", json_get_str(rq->body, "id"));
+    put_whole(w, "until", figure_time(s->until_ms));
     jw_end_object(w);
 }

@@ -4,7 +4,7 @@
 
 #include "console/http/request.h"
 
-request_step overview_get, overview_problems, overview_silence;
+request_step overview_get, overview_problems, overview_silence, overview_keep_silences;
 
 void overview_write(struct api_request *rq, struct jw *w);
 

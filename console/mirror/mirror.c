@@ -31,6 +31,7 @@ struct mirror *mirror_new(struct loop *loop, const struct settings *settings)
     m->census.max_bytes = (size_t)settings->mirror_max_bytes;
     m->history.max_bytes = (uint64_t)settings->history_max_bytes;
     m->history.step_ms = (uint64_t)settings->history_step_ms;
+    m->silence_file = silence_file_open(settings->data_dir, &m->problems);
     fleet_init(&m->fleet, loop, settings, &m->census);
     timer_init(&m->tick, loop, on_tick, m);
     timer_start(&m->tick, 0);
@@ -44,6 +45,7 @@ void mirror_free(struct mirror *m)
     timer_release(&m->tick);
     fleet_release(&m->fleet);
     census_release(&m->census);
+    silence_file_close(m->silence_file);
     problems_release(&m->problems);
     history_release(&m->history);
     free(m);

@@ -14,11 +14,13 @@
 #include "console/mirror/fleet.h"
 #include "console/mirror/history.h"
 #include "console/mirror/problems.h"
+#include "console/mirror/silence_file.h"
 
 struct mirror {
     struct fleet fleet;
     struct census census;
     struct problems problems;
+    struct silence_file *silence_file;
     struct history history;
     /* private */
     struct timer tick;

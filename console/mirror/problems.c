@@ -7,13 +7,6 @@
 #include "common/mem.h"
 #include "console/mirror/put.h"
 
-struct silence {
-    uint64_t until_ms;
-    char user[64];
-    UT_hash_handle hh;
-    char id[];
-};
-
 /* ---- rounds ---- */
 
 static struct problem *find(const struct problems *all, struct str id)
@@ -144,13 +137,11 @@ bool problems_is_silenced(const struct problems *all, const struct problem *p)
     return silence_of(all, str_of(p->id)) != NULL;
 }
 
-int problems_silence(struct problems *all, struct str id, uint64_t until_ms, const char *user,
-                     struct err *err)
+int problems_put_silence(struct problems *all, struct str id, uint64_t until_ms, const char *user,
+                         struct err *err)
 {
     struct silence *s = silence_of(all, id);
     if (!s) {
-        if (!find(all, id))
-            return err_set(err, ERR_NOT_FOUND, "there is no problem %.*s", (int)id.len, id.p);
         if (HASH_COUNT(all->silences) >= SILENCES_MAX)
             return err_set(err, ERR_BUSY, "%u problems are silenced already", SILENCES_MAX);
         s = mem_new(1, sizeof *s + id.len + 1);
@@ -161,6 +152,14 @@ int problems_silence(struct problems *all, struct str id, uint64_t until_ms, con
     snprintf(s->user, sizeof s->user, "%s", user);
     end_silences(all, clock_wall_ms());
     return 0;
+}
+
+int problems_silence(struct problems *all, struct str id, uint64_t until_ms, const char *user,
+                     struct err *err)
+{
+    if (!find(all, id) && !silence_of(all, id))
+        return err_set(err, ERR_NOT_FOUND, "there is no problem %.*s", (int)id.len, id.p);
+    return problems_put_silence(all, id, until_ms, user, err);
 }
 
 /* ---- showing ---- */

@@ -1,6 +1,6 @@
 /*
  * problems.h - what is wrong now, and since when. rules.c reports all that it finds, round after round; a problem
- * ends when it is no longer reported. Silences live here, too. Memory only; loop thread.
+ * ends when it is no longer reported. Silences live here, too (and in silence_file.h). No I/O; loop thread.
  */
 #ifndef CONSOLE_MIRROR_PROBLEMS_H
 #define CONSOLE_MIRROR_PROBLEMS_H
@@ -28,6 +28,13 @@ struct problem {
     struct finding is; /* with copies of the texts */
     bool begun, reported;
     uint64_t first_ms;
+    UT_hash_handle hh;
+    char id[];
+};
+
+struct silence {
+    uint64_t until_ms;
+    char user[64];
     UT_hash_handle hh;
     char id[];
 };
@@ -62,6 +69,9 @@ void problems_write(const struct problems *all, const struct problem *p, struct 
  * such a problem nor such a silence. ERR_BUSY: SILENCES_MAX. */
 int problems_silence(struct problems *all, struct str id, uint64_t until_ms, const char *user,
                      struct err *err) MUSTCHECK;
+/* The same for a problem that need not be known yet. */
+int problems_put_silence(struct problems *all, struct str id, uint64_t until_ms, const char *user,
+                         struct err *err) MUSTCHECK;
 bool problems_is_silenced(const struct problems *all, const struct problem *p);
 
 #endif
