@@ -27,7 +27,7 @@ const struct conf_row settings_rows[] = {
     CONF_SIZE_ROW(
         "mirrorMaxBytes", mirror_max_bytes, "64m", 65536, INT64_MAX,
         "memory for topics, groups and offsets; what does not fit is left out, and that is a problem"),
-    CONF_SIZE_ROW("historyMaxBytes", history_max_bytes, "32m", 65536, INT64_MAX,
+    CONF_SIZE_ROW("historyMaxBytes", history_max_bytes, "16m", 65536, INT64_MAX,
                   "memory for curves, of 7 KiB each: brokers first, then groups with lag, then by activity"),
     CONF_INT_ROW("historyStepMs", history_step_ms, "10000", 200, 600000, "ms",
                  "between the points of a curve; 360 are kept, and 1440 means of six"),
