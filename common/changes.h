@@ -1,7 +1,8 @@
 /*
  * changes.h - the records of an answer to STATS_CHANGES <-> bytes (docs/formats/stats.md). No I/O; any thread.
  *
- *     BEGIN  { TOPIC  QUEUE...  { READER  { PLACE [LOCK] }... }... }...  SETUP...  { GROUP  WISH... }...  END
+ *     BEGIN  { GONE | SETUP }...  { TOPIC  QUEUE...  { READER  { PLACE [LOCK] }... }... }...
+ *            SETUP...  { GROUP  WISH... }...  END
  *
  *     struct rd page = rd_of(body.p, body.len);
  *     struct change c;
@@ -30,7 +31,8 @@ enum change_kind {
     CHANGE_END,    /* the cursor for the next request */
     CHANGE_LOCK,   /* the client that holds the lock on the queue of the PLACE before */
     CHANGE_WISH,   /* a topic to which the GROUP before subscribes, and on which it may have no offsets */
-    CHANGE_SETUP,  /* a consumer group that exists, online or not; in a pass that begins anew */
+    CHANGE_SETUP,  /* a consumer group that was made, changed or deleted; all, in a pass that begins anew */
+    CHANGE_GONE,   /* a topic that was deleted. A new one of this name may follow */
     CHANGE_KINDS
 };
 
@@ -99,7 +101,7 @@ struct change {
             uint64_t differing; /* 1: its members subscribe differently */
         } group;
         struct {
-            uint64_t paused;
+            uint64_t paused, deleted;
         } setup;
         struct {
             uint64_t more; /* 1: ask again at once */

@@ -37,7 +37,7 @@ struct flow_total {
 /* NULL where nothing has flowed. Lent until the next news. */
 const struct flow_total *flows_total(const struct flows *w, uint32_t topic_uid, struct str group);
 
-/* Changes are numbered from 1 on. Messages in and out and committed offsets are changes; flows_touch adds one. */
+/* Changes are numbered from 1 on. Messages out and all traffic (state.h) are changes; flows_touch adds one. */
 void flows_touch(struct flows *w, uint32_t topic_uid);
 uint64_t flows_next_change(const struct flows *w);
 /* False: the topic has had no change of this number or a later one. True: it has, most likely. */

@@ -104,7 +104,8 @@ void handle_stats_data(struct request *req)
 
 struct page {
     struct answer answer; /* first; `last` is the topic */
-    uint64_t epoch;       /* when the pass began */
+    uint64_t term;        /* when the pass began: each leader numbers changes and notices in its own way */
+    uint64_t notices;     /* so many have been told (state.h) */
     uint64_t since;       /* it has the topics with this change (flows.h) or a later one; 0: all */
     uint64_t next_since;  /* the same for the next pass */
     int64_t bytes_max;
@@ -115,28 +116,21 @@ struct page {
 static bool next_topic(struct answer *a);
 static bool next_reader(struct answer *a);
 
-/* Grows with all that changes topics without a mark in flows.h, or removes them. The next pass then has them all. */
-static uint64_t epoch_of(const struct front *f)
-{
-    return gate_role(f->gate)->term + state_topics_version(f->state).counter +
-           state_groups_version(f->state).counter + state_log_begin(f->state);
-}
-
 static bool read_cursor(struct str cursor, struct page *p)
 {
     char text[CHANGE_NAME_MAX + 1];
     int topic_at = 0;
     return str_copy(cursor, text, sizeof text) &&
-           sscanf(text, "%16" SCNx64 ".%16" SCNx64 ".%16" SCNx64 ".%n", &p->epoch, &p->since, &p->next_since,
-                  &topic_at) == 3 &&
+           sscanf(text, "%16" SCNx64 ".%16" SCNx64 ".%16" SCNx64 ".%16" SCNx64 ".%n", &p->term, &p->notices,
+                  &p->since, &p->next_since, &topic_at) == 4 &&
            topic_at > 0 && str_copy(str_of(text + topic_at), p->answer.last, sizeof p->answer.last);
 }
 
 static bool end_page(struct page *p, bool more)
 {
     char cursor[CHANGE_NAME_MAX + 1];
-    snprintf(cursor, sizeof cursor, "%" PRIx64 ".%" PRIx64 ".%" PRIx64 ".%s", p->epoch, p->since,
-             p->next_since, more ? p->answer.last : "");
+    snprintf(cursor, sizeof cursor, "%" PRIx64 ".%" PRIx64 ".%" PRIx64 ".%" PRIx64 ".%s", p->term, p->notices,
+             p->since, p->next_since, more ? p->answer.last : "");
     change_write(p->answer.w.out, &(struct change){CHANGE_END, str_of(cursor), .end = {more}});
     return false;
 }
@@ -289,6 +283,32 @@ static bool next_topic(struct answer *a)
     return true;
 }
 
+static void write_notice(struct answer *a, const struct notice *n)
+{
+    struct change c = {.kind = n->kind == NOTICE_GROUP ? CHANGE_SETUP : CHANGE_GONE, .name = str_of(n->name)};
+    if (n->kind == NOTICE_GROUP) {
+        const struct group *g = state_group(a->f->state, c.name);
+        c.setup.paused = g && !g->consume_enable;
+        c.setup.deleted = !g;
+    }
+    change_write(a->w.out, &c);
+}
+
+static void begin_pass(struct page *p, struct change *begin)
+{
+    const struct front *f = p->answer.f;
+    uint64_t term = gate_role(f->gate)->term, notices = state_notice_count(f->state);
+    bool goes_on = p->term == term && notices - p->notices <= NOTICES_KEPT;
+    p->since = goes_on ? p->next_since : 0;
+    begin->begin.anew = p->since == 0;
+    change_write(p->answer.w.out, begin);
+    for (uint64_t i = p->notices; goes_on && i < notices; i++)
+        write_notice(&p->answer, state_notice(f->state, i));
+    p->term = term;
+    p->notices = notices;
+    p->next_since = flows_next_change(f->flows);
+}
+
 static bool begin_page(struct answer *a)
 {
     struct page *p = (struct page *)a;
@@ -299,13 +319,10 @@ static bool begin_page(struct answer *a)
                                                .stuck_after_ms = patience.stuck_ms,
                                                .nobody_after_ms = patience.nobody_ms,
                                                .slow_after_ms = patience.slow_ms}};
-    if (!a->last[0]) { /* a new pass */
-        p->since = p->epoch == epoch_of(a->f) ? p->next_since : 0;
-        p->epoch = epoch_of(a->f);
-        p->next_since = flows_next_change(a->f->flows);
-        c.begin.anew = p->since == 0;
-    }
-    change_write(a->w.out, &c);
+    if (a->last[0])
+        change_write(a->w.out, &c);
+    else
+        begin_pass(p, &c);
     a->next = next_topic;
     return true;
 }

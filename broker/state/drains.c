@@ -55,6 +55,7 @@ static void save(struct state *s, const struct drain *d)
     uint8_t fields[RECORD_MAX];
     struct key key = key_named(drains_table.letter, str_of(d->target));
     delta_put(&s->delta, &key, fields, encode(d, fields));
+    traffic_note(s, topics_find_uid(s, d->source->uid), NULL); /* its phase decides who counts as stuck */
 }
 
 static struct drain *add(struct state *s, const struct drain *from)
@@ -68,6 +69,7 @@ static void drop(struct state *s, struct drain *d)
 {
     struct key key = key_named(drains_table.letter, str_of(d->target));
     delta_delete(&s->delta, &key);
+    traffic_note(s, topics_find_uid(s, d->source->uid), NULL);
     sorted_remove(&s->drains, d->target);
     free(d);
 }

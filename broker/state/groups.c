@@ -59,6 +59,13 @@ static void group_free(struct state *s, struct group_rec *g)
     free(g);
 }
 
+static void group_changed(struct state *s, const struct entry *e, struct str name)
+{
+    traffic_note_group(s, name);
+    version_bump(s, &s->groups_version, e);
+    s->changes.groups = true;
+}
+
 static void apply_put(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
 {
     const Ledgermq__Command__GroupPut *put = (const Ledgermq__Command__GroupPut *)msg;
@@ -82,8 +89,7 @@ static void apply_put(struct state *s, const struct entry *e, const ProtobufCMes
         config_set(&g->g, text);
         struct key key = key_named(groups_table.letter, name);
         delta_put(&s->delta, &key, text.p, text.len);
-        version_bump(s, &s->groups_version, e);
-        s->changes.groups = true;
+        group_changed(s, e, name);
     }
 }
 
@@ -100,8 +106,7 @@ static void apply_delete(struct state *s, const struct entry *e, const ProtobufC
     sorted_remove(&s->group_names, g->g.name);
     s->group_count--;
     group_free(s, g);
-    version_bump(s, &s->groups_version, e);
-    s->changes.groups = true;
+    group_changed(s, e, name);
 }
 
 static int load(struct state *s, struct rd *key, struct rd *value)

@@ -85,6 +85,8 @@ struct traffic_list {
     uint64_t from_ms;
     struct traffic *rows; /* at most one for each topic */
     uint32_t count, cap;
+    struct notice *notices; /* a ring of NOTICES_KEPT; NULL before the first */
+    uint64_t notice_count;
 };
 
 struct topic_rec {
@@ -293,8 +295,10 @@ bool repeat_is_possible(const struct state *s, const struct entry *e, const stru
 void total_add(struct state *s, enum state_total what);
 
 /* ---- traffic.c ---- */
-/* The topic has got this message; or (NULL) a group's offsets on it have changed. */
+/* The topic has got this message; or (NULL) something else about it has changed. */
 void traffic_note(struct state *s, struct topic_rec *t, const struct message *m);
+void traffic_note_deleted(struct state *s, struct str topic);
+void traffic_note_group(struct state *s, struct str group);
 
 /* ---- meta.c ---- */
 void level_set(struct state *s, uint32_t level);
@@ -307,7 +311,7 @@ void clock_advance(struct state *s, ProtobufCMessage *command);
 /* Make or change a topic. NULL: refused. */
 struct topic_rec *topics_put(struct state *s, const struct entry *e, const Ledgermq__Command__TopicPut *put);
 /* After a change of its fields: for checkpoint and nameservers. */
-void topics_changed(struct state *s, const struct entry *e, const struct topic *t);
+void topics_changed(struct state *s, const struct entry *e, struct topic_rec *t);
 
 /* ---- offsets.c ---- The queues exist. */
 /* So many more offsets of one group on one topic fit. False: refused. */

@@ -101,7 +101,7 @@ int state_load_rows(struct state *s, struct str topic, uint32_t queue_id, uint64
 {
     struct topic_rec *t;
     const struct queue *q = queue_find(s, topic, queue_id, &t);
-    if (!q || offset >= q->max || offset < queue_min(s, q))
+    if (!q || offset >= q->max || offset < queue_min(q, s->log_begin))
         return ERR_NOT_FOUND;
     uint32_t block = (uint32_t)((offset - q->first) / ROWS_PER_BLOCK), count;
     const uint8_t *rows;

@@ -451,7 +451,8 @@ uint64_t offset_or_zero(const struct state *s, const struct topic_rec *t, struct
 uint64_t offset_in_queue(const struct state *s, const struct topic_rec *t, struct str group,
                          uint32_t queue_id)
 {
-    uint64_t offset = offset_or_zero(s, t, group, queue_id), min = queue_min(s, &t->queues[queue_id]);
+    uint64_t offset = offset_or_zero(s, t, group, queue_id),
+             min = queue_min(&t->queues[queue_id], s->log_begin);
     return MAX(offset, min);
 }
 

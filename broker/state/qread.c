@@ -25,12 +25,12 @@ static uint32_t row_at_position(const uint8_t *rows, uint32_t count, uint64_t po
     return low;
 }
 
-uint64_t queue_min(const struct state *s, const struct queue *q)
+uint64_t queue_min(const struct queue *q, dl_pos_t log_begin)
 {
-    uint32_t block = directory_find_position(q->blocks, s->log_begin);
+    uint32_t block = directory_find_position(q->blocks, log_begin);
     if (block < directory_count(q->blocks))
         return block_first(q, block);
-    return block_first(q, block) + row_at_position((const uint8_t *)q->tail, tail_rows(q), s->log_begin);
+    return block_first(q, block) + row_at_position((const uint8_t *)q->tail, tail_rows(q), log_begin);
 }
 
 int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_id, uint64_t *min,
@@ -40,7 +40,7 @@ int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_i
     const struct queue *q = queue_find(s, topic, queue_id, &t);
     if (!q)
         return ERR_NOT_FOUND;
-    *min = queue_min(s, q);
+    *min = queue_min(q, s->log_begin);
     *max = q->max;
     return 0;
 }
@@ -63,7 +63,7 @@ int state_rows(struct state *s, struct str topic, uint32_t queue_id, uint64_t fr
     *n = 0;
     struct topic_rec *t;
     const struct queue *q = queue_find(s, topic, queue_id, &t);
-    if (!q || from >= q->max || from < queue_min(s, q) || max == 0)
+    if (!q || from >= q->max || from < queue_min(q, s->log_begin) || max == 0)
         return ERR_NOT_FOUND;
     const uint8_t *bytes;
     uint32_t count;

@@ -193,7 +193,7 @@ static void apply_step(struct state *s, const struct entry *e, const ProtobufCMe
     if (r->phase == RESIZE_DONE) {
         sorted_remove(&s->resizing, t->t.name);
         t->t.read_queues = r->read_queues;
-        topics_changed(s, e, &t->t);
+        topics_changed(s, e, t);
     }
     save(s, &t->t);
 }

@@ -31,7 +31,7 @@ int state_next_block(const struct state *s, struct block_walk *walk, struct bloc
             walk->queue_id = walk->number = 0;
             continue;
         }
-        uint32_t first = block_number(queue_min(s, &t->queues[walk->queue_id]));
+        uint32_t first = block_number(queue_min(&t->queues[walk->queue_id], s->log_begin));
         *name = (struct block_name){t->t.uid, walk->queue_id, walk->number > first ? walk->number : first};
         walk->number = name->number + 1;
         if (find(s, *name))

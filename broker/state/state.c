@@ -69,6 +69,7 @@ void state_close(struct state *s)
     delta_release(&s->delta);
     free(s->dirty_queues);
     free(s->traffic.rows);
+    free(s->traffic.notices);
     block_cache_free(s->cache);
     free(s);
 }

@@ -166,7 +166,7 @@ void state_on_arrival(struct state *s,
 extern const uint32_t
     traffic_sizes[TRAFFIC_SIZES]; /* bytes, ascending: the bounds of rocketmq_message_size */
 
-/* A topic that has got messages, or on which offsets have changed, since it was last taken (traffic.c). */
+/* A topic whose messages, offsets or settings have changed since it was last taken (traffic.c). */
 struct traffic {
     uint32_t topic_uid;
     uint64_t messages, bytes;
@@ -176,6 +176,16 @@ struct traffic {
 void state_watch_traffic(struct state *s, uint64_t from_ms);
 /* False: none is left. */
 bool state_take_traffic(struct state *s, struct traffic *out);
+
+/* A change that no topic can stand for. They are numbered from 0 on, by each replica for itself. */
+#define NOTICES_KEPT 4096u
+struct notice {
+    enum notice_kind { NOTICE_TOPIC_DELETED, NOTICE_GROUP /* made, changed or deleted */ } kind;
+    char name[TOPIC_NAME_MAX + 1];
+};
+uint64_t state_notice_count(const struct state *s);
+/* One of the last NOTICES_KEPT. */
+const struct notice *state_notice(const struct state *s, uint64_t number);
 
 /* ---- reading ---- */
 

@@ -56,6 +56,8 @@ bool state_tidy(struct state *s)
             return false;
         }
         struct queue *q = &t->queues[queue_id];
+        if (t != s->keys && queue_min(q, s->tidy.done) != queue_min(q, s->log_begin))
+            traffic_note(s, t, NULL);
         queue_forget(s, t, queue_id, q, &blocks);
         if (blocks == 0)
             return true; /* there may be more in this queue */

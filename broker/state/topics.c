@@ -168,9 +168,10 @@ static bool room_for(struct state *s, const struct topic_rec *t, const char *nam
     return s->result.code == 0;
 }
 
-void topics_changed(struct state *s, const struct entry *e, const struct topic *t)
+void topics_changed(struct state *s, const struct entry *e, struct topic_rec *t)
 {
-    topic_put(s, t);
+    topic_put(s, &t->t);
+    traffic_note(s, t, NULL);
     version_bump(s, &s->topics_version, e);
     s->changes.topics = true;
 }
@@ -215,7 +216,7 @@ struct topic_rec *topics_put(struct state *s, const struct entry *e, const Ledge
              sizeof t->filter_type);
     attributes_set(t, str_of(c->attributes));
     topic_widen(s, rec, queues);
-    topics_changed(s, e, t);
+    topics_changed(s, e, rec);
     return rec;
 }
 
@@ -235,6 +236,7 @@ static void apply_delete(struct state *s, const struct entry *e, const ProtobufC
     delta_delete(&s->delta, &key);
     topic_unlink(s, t);
     remains_add(s, t);
+    traffic_note_deleted(s, str_of(del->name));
     version_bump(s, &s->topics_version, e);
     s->changes.topics = true;
 }

@@ -1,5 +1,5 @@
 /*
- * traffic.c - on which topics something has happened since the front last looked, for its statistics.
+ * traffic.c - to which topics and groups something has happened since the front last looked, for its statistics.
  *
  * A message costs a few additions here and no search, since apply has its topic at hand; a quiet topic costs nothing.
  * This is no table: it is in no checkpoint and no digest.
@@ -42,4 +42,44 @@ bool state_take_traffic(struct state *s, struct traffic *out)
     if (t)
         t->traffic_at = 0;
     return true;
+}
+
+/* ---- notices ---- */
+
+static void add_notice(struct traffic_list *list, enum notice_kind kind, struct str name)
+{
+    if (!list->watched)
+        return;
+    if (!list->notices)
+        list->notices = mem_new(NOTICES_KEPT, sizeof *list->notices);
+    struct notice *n = &list->notices[list->notice_count++ % NOTICES_KEPT];
+    n->kind = kind;
+    ENSURE(str_copy(name, n->name, sizeof n->name));
+}
+
+void traffic_note_deleted(struct state *s, struct str topic)
+{
+    add_notice(&s->traffic, NOTICE_TOPIC_DELETED, topic);
+}
+
+/* Its topics change with it: the queues of a paused group do not count as stuck. */
+void traffic_note_group(struct state *s, struct str group)
+{
+    add_notice(&s->traffic, NOTICE_GROUP, group);
+    struct walk walk;
+    state_walk_progress_of_group(s, group, &walk);
+    for (const struct progress *p; (p = walk_next(&walk));)
+        traffic_note(s, topics_find_uid(s, p->topic->uid), NULL);
+    walk_end(&walk);
+}
+
+uint64_t state_notice_count(const struct state *s)
+{
+    return s->traffic.notice_count;
+}
+
+const struct notice *state_notice(const struct state *s, uint64_t number)
+{
+    ENSURE(number < s->traffic.notice_count && s->traffic.notice_count - number <= NOTICES_KEPT);
+    return &s->traffic.notices[number % NOTICES_KEPT];
 }

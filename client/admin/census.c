@@ -417,8 +417,17 @@ static void add_setup(struct census_page *p, const struct change *c)
     struct census_group *g = want_group(p, c->name);
     if (!g || !(has_the_word(&g->set_up, p->source) || c->setup.paused))
         return;
-    g->set_up = (struct mention){p->source, p->source->edition};
+    g->set_up = (struct mention){c->setup.deleted ? NULL : p->source, p->source->edition};
     g->paused = c->setup.paused;
+}
+
+static void add_gone(struct census_page *p, const struct change *c)
+{
+    *p = (struct census_page){.census = p->census, .source = p->source};
+    struct census_topic *t = census_topic(p->census, c->name);
+    struct share *share = t ? census_share(t, p->source) : NULL;
+    if (share)
+        drop_share(p->census, t, share);
 }
 
 static void add_end(struct census_page *p, const struct change *c)
@@ -434,7 +443,7 @@ int census_add(void *page, const struct change *c)
         [CHANGE_BEGIN] = add_begin,   [CHANGE_TOPIC] = add_topic, [CHANGE_QUEUE] = add_queue,
         [CHANGE_READER] = add_reader, [CHANGE_PLACE] = add_place, [CHANGE_LOCK] = add_lock,
         [CHANGE_GROUP] = add_group,   [CHANGE_WISH] = add_wish,   [CHANGE_SETUP] = add_setup,
-        [CHANGE_END] = add_end};
+        [CHANGE_GONE] = add_gone,     [CHANGE_END] = add_end};
     if (c->kind < CHANGE_KINDS && adders[c->kind])
         adders[c->kind](page, c);
     return 0;

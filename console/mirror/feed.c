@@ -1,6 +1,8 @@
 /* feed.c - see feed.h. */
 #include "console/mirror/feed.h"
 
+#include <sys/param.h>
+
 #include "client/admin/row_by_row.h"
 #include "common/clock.h"
 #include "common/mem.h"
@@ -10,9 +12,9 @@
 #define ALONE_EVERY_MS   1900u
 #define TIMEOUT_MS       5000u
 #define PAGE_BYTES       (256 * 1024) /* is taken in within one turn of the loop */
-#define RESTRAINT        20u
-#define CREDIT_MS        60000u
-#define REST_MAX_MS      8000u
+#define MS_PER_PAGE      250u         /* see pause_ms */
+#define PAUSE_MAX_MS     8000u
+#define REFILL_EVERY_MS  60000u /* what did not fit into the census may fit by then */
 
 #define THREADS          8u
 #define ROUND_TOPICS_MAX 64u
@@ -149,15 +151,12 @@ static void stop_row_by_row(struct feed *f)
 
 static void ask_page(struct feed *f);
 
-/* Each new topic makes the leader tell all topics again. A few such long passes are made at once, but when
- * it goes on, they get only one part in RESTRAINT of the time. */
-static void rest_after_long_pass(struct feed *f)
+/* Between two passes. It grows only while many thousand topics change all the time: telling them each second would
+ * slow down the leader. One long pass, such as the first with a new leader, does not count. */
+static uint32_t pause_ms(const struct feed *f, uint32_t least_ms)
 {
-    uint64_t now_ms = clock_mono_ms(), most_ms = CREDIT_MS + REST_MAX_MS;
-    uint64_t debt_ms = (f->paid_ms > now_ms ? f->paid_ms - now_ms : 0) + RESTRAINT * (now_ms - f->begun_ms);
-    debt_ms = debt_ms < most_ms ? debt_ms : most_ms;
-    f->paid_ms = now_ms + debt_ms;
-    f->rest_until_ms = debt_ms > CREDIT_MS ? f->paid_ms - CREDIT_MS : 0;
+    uint32_t pages = MIN(f->pages[0], f->pages[1]);
+    return MAX(least_ms, MIN(pages * MS_PER_PAGE, PAUSE_MAX_MS));
 }
 
 static const char *on_page(void *feed, const struct remoting_cmd *answer)
@@ -169,14 +168,10 @@ static const char *on_page(void *feed, const struct remoting_cmd *answer)
     }
     if (answer->code != RC_SUCCESS)
         return answer->code == RC_SERVICE_NOT_AVAILABLE ? "noLeader" : "malformed";
-    bool is_long = f->cursor.pages > 0;
+    f->pages[0]++;
     const char *why = take_page(f, answer->body);
     if (!why && f->cursor.pages > 0)
         ask_page(f);
-    else if (is_long)
-        rest_after_long_pass(f);
-    else if (f->rest_until_ms > 0) /* little has happened during a whole rest: the rush is over */
-        f->paid_ms = f->rest_until_ms = 0;
     return why;
 }
 
@@ -189,6 +184,17 @@ static void ask_page(struct feed *f)
     poll_ask(&f->poll, &q, TIMEOUT_MS, on_page, f);
 }
 
+static void begin_pass(struct feed *f, bool anew)
+{
+    if (anew) {
+        f->cursor = (struct change_cursor){0};
+        f->anew_ms = clock_mono_ms();
+    }
+    f->pages[1] = f->pages[0];
+    f->pages[0] = 0;
+    ask_page(f);
+}
+
 static void ask_if_due(struct feed *f, const struct route_broker *leader)
 {
     uint64_t now_ms = clock_mono_ms();
@@ -199,11 +205,9 @@ static void ask_if_due(struct feed *f, const struct route_broker *leader)
     if (f->round) {
         if (now_ms - f->round->begun_ms >= every_ms + f->poll.took_ms)
             begin_round(f, leader);
-    } else if (poll_is_due(&f->poll, every_ms) && (moved || now_ms >= f->rest_until_ms)) {
-        f->begun_ms = now_ms;
-        if (moved || f->poll.why)
-            f->cursor = (struct change_cursor){0};
-        ask_page(f);
+    } else if (poll_is_due(&f->poll, pause_ms(f, every_ms))) {
+        begin_pass(f,
+                   moved || f->poll.why || (f->source.incomplete && now_ms - f->anew_ms >= REFILL_EVERY_MS));
     }
 }
 

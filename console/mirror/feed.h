@@ -29,9 +29,10 @@ struct feed {
     /* private */
     struct feeds *all;
     struct change_cursor cursor;
-    uint64_t complete_ms;                      /* when a pass last ended, by clock_mono_ms */
-    uint64_t begun_ms, paid_ms, rest_until_ms; /* see rest_after_long_pass */
-    struct round *round;                       /* NULL: the leader is not known to lack STATS_CHANGES */
+    uint64_t complete_ms; /* when a pass last ended, by clock_mono_ms */
+    uint64_t anew_ms;     /* when all topics were last asked for */
+    uint32_t pages[2];    /* of the last two passes */
+    struct round *round;  /* NULL: the leader is not known to lack STATS_CHANGES */
 };
 
 void feed_init(struct feed *f, struct feeds *all, const char *name);

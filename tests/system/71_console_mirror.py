@@ -117,6 +117,9 @@ def silences(console, api):
     for ms, wanted in ((600000, [("nobody", None), ("stuck", "admin")]), (0, [("stuck", None), ("nobody", None)])):
         api.post("/silences", {"id": "stuck:hangs:T", "millis": ms})
         assert of_groups() == wanted
+        console.stop()
+        api.headers = console.start().login().headers
+        until(lambda: of_groups() == wanted, "the same after a restart")
 
 
 def changes(api, leader, hanging):
@@ -134,6 +137,9 @@ def changes(api, leader, hanging):
 
     until(falls_behind, "half the speed is too slow")
     assert diagnoses(api)["left"] == ("nobody", "paused") and "Other" not in column(api, "/topics", "name")
+    for verb, listed in (("updateSubGroup", True), ("deleteSubGroup", False)):
+        admin(verb, *there, "-g", "brief")
+        until(lambda: (api.fetch("GET", "/api/v1/groups/brief")[0] == 200) == listed, verb)
 
 
 def failures(root, api, group):

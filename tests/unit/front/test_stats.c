@@ -235,7 +235,8 @@ END_TEST
 
 /* ---- changes ---- */
 
-/* The next page in short: "!" for anew, topics of one letter, "@offset" for a place, "+" for more. */
+/* The next page in short: "!" for anew, topics of one letter, "@offset" for a place, "+" for more;
+ * "-T" for a deleted topic; "=g", "|g" and "-g" for a group that is set up, paused and deleted. */
 static const char *page(const char *bytes_max)
 {
     static char text[256];
@@ -250,6 +251,10 @@ static const char *page(const char *bytes_max)
             *at++ = '!';
         if (c.kind == CHANGE_TOPIC && c.name.len == 1)
             *at++ = c.name.p[0];
+        if (c.kind == CHANGE_GONE)
+            at += sprintf(at, "-%c", c.name.p[0]);
+        if (c.kind == CHANGE_SETUP && c.name.len == 1)
+            at += sprintf(at, "%c%c", c.setup.deleted ? '-' : c.setup.paused ? '|' : '=', c.name.p[0]);
         if (c.kind == CHANGE_PLACE)
             at += sprintf(at, "@%d", (int)c.place.offset);
     } while (c.kind != CHANGE_END);
@@ -272,7 +277,7 @@ START_TEST(a_pass_has_what_has_changed_since_the_last)
     ask(DELETE_SUBSCRIPTIONGROUP, "groupName", "g", "cleanOffset", "true");
     ck_assert_str_eq(page(""), "T");
     ask(DELETE_TOPIC_IN_BROKER, "topic", "T");
-    ck_assert_str_eq(page(""), "!U");
+    ck_assert_str_eq(page(""), "-T");
     rig_role(true, SELF); /* in another term */
     ck_assert_str_eq(page(""), "!U");
     ck_assert_int_eq(ask(STATS_CHANGES, "cursor", "1.2.3"), RC_INVALID_PARAMETER);
@@ -285,13 +290,50 @@ START_TEST(retention_changes_quiet_topics_too)
     rig_store_body("T", 1, 2000, (struct str){filler, sizeof filler});
     rig.members_level = LEVEL_NEWEST;
     level_look(&rig.f);
-    rig_settle();
-    ck_assert_str_eq(page(""), "!TU");
+    ask(UPDATE_AND_CREATE_TOPIC, "topic", "V", "readQueueNums", "1", "writeQueueNums", "1", "perm", "6");
+    ck_assert_str_eq(page(""), "!TUV");
     Ledgermq__Command__LogForget forget = LEDGERMQ__COMMAND__LOG_FORGET__INIT;
     forget.before = state_needed_from(rig.f.state);
     propose_command(rig.f.proposals, CMD_LOG_FORGET, &forget.base, rig_stored, NULL);
     rig_settle();
+    while (state_tidy(rig.f.state))
+        ;
+    ck_assert_str_eq(page(""), "TU");
+}
+END_TEST
+
+static void put_group(char *name, char *config, uint32_t times)
+{
+    Ledgermq__Command__GroupPut put = LEDGERMQ__COMMAND__GROUP_PUT__INIT;
+    put.name = name;
+    put.config_json = config;
+    for (uint32_t i = 0; i < times; i++) {
+        propose_command(rig.f.proposals, CMD_GROUP_PUT, &put.base, rig_stored, NULL);
+        rig_settle();
+    }
+}
+
+START_TEST(topics_and_groups_come_and_go_without_a_full_pass)
+{
+    commit("1");
+    ck_assert_str_eq(page(""), "!T@1U");
+    ask(DELETE_TOPIC_IN_BROKER, "topic", "U");
+    ask(UPDATE_AND_CREATE_TOPIC, "topic", "U", "readQueueNums", "1", "writeQueueNums", "1", "perm", "6");
+    ck_assert_str_eq(page(""), "-UU");
+    put_group((char[]){"g"}, (char[]){"{\"consumeEnable\":false}"}, 1);
+    ck_assert_str_eq(page(""), "|gT@1");
+    ask(DELETE_SUBSCRIPTIONGROUP, "groupName", "g");
+    ck_assert_str_eq(page(""), "-gT@1");
+    ck_assert_str_eq(page(""), "");
+}
+END_TEST
+
+START_TEST(who_has_missed_a_notice_begins_anew)
+{
     ck_assert_str_eq(page(""), "!TU");
+    ask(DELETE_TOPIC_IN_BROKER, "topic", "U");
+    put_group((char[]){"other"}, (char[]){"{}"}, NOTICES_KEPT - 1 + (uint32_t)_i);
+    ck_assert_str_eq(page(""), _i ? "!T" : "-U");
 }
 END_TEST
 
@@ -340,6 +382,8 @@ int main(void)
     tcase_add_test(t, a_steady_flow_reads_right_and_fades);
     tcase_add_test(t, totals_of_days_and_the_earliest_message);
     tcase_add_test(t, a_pass_has_what_has_changed_since_the_last);
+    tcase_add_test(t, topics_and_groups_come_and_go_without_a_full_pass);
+    tcase_add_loop_test(t, who_has_missed_a_notice_begins_anew, 0, 2);
     tcase_add_test(t, retention_changes_quiet_topics_too);
     tcase_add_test(t, a_change_behind_the_cursor_is_in_the_next_pass);
     tcase_add_test(t, the_newest_leaders_are_known_with_their_ends);
