@@ -114,7 +114,7 @@ enum request_code {
     MOVE_OFFSETS = 30015,
     ABSENT_BROKERS = 30016, /* to a nameserver, as the next */
     FORGET_BROKER = 30017,
-    CONSUMERS_THERE = 30018, /* between replicas only: broker/front/afar.h */
+    CONSUMERS_THERE = 30018, /* between replicas only: broker/front/remote_members.h */
     DRAIN_CHANGE = 30020,
     DRAIN_LIST = 30021,
     RESIZE_PLAN = 30022,

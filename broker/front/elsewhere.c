@@ -1,10 +1,10 @@
 /* elsewhere.c - see elsewhere.h. */
 #include "broker/front/elsewhere.h"
 
-#include "broker/front/afar.h"
 #include "broker/front/around.h"
 #include "broker/front/clients.h"
 #include "broker/front/handlers.h"
+#include "broker/front/remote_members.h"
 #include "broker/state/names.h"
 #include "common/codes.h"
 #include "common/mem.h"
@@ -165,7 +165,7 @@ static request_fn handler_of(int32_t code)
     case PRODUCER_MEMBERS:
         return handle_producer_members;
     case CONSUMERS_THERE:
-        return afar_answer;
+        return remote_members_answer;
     default:
         return NULL;
     }

@@ -17,7 +17,6 @@
 #include "broker/front/guard.h"
 #include "broker/front/handlers.h"
 #include "broker/front/hasten.h"
-#include "broker/front/hearsay.h"
 #include "broker/front/hold.h"
 #include "broker/front/level.h"
 #include "broker/front/live_settings.h"
@@ -27,6 +26,7 @@
 #include "broker/front/push.h"
 #include "broker/front/questions.h"
 #include "broker/front/recent.h"
+#include "broker/front/remote_subscriptions.h"
 #include "broker/front/resizer.h"
 #include "broker/front/retention.h"
 #include "broker/front/stuck.h"
@@ -130,7 +130,7 @@ void front_init(struct front *f)
     f->stuck = stuck_new(f);
     f->filters = filters_new(f->settings);
     f->gather = gather_new(f);
-    f->hearsay = hearsay_new(f);
+    f->remote_subscriptions = remote_subscriptions_new(f);
     f->guard = guard_new(f);
     f->hold = hold_new(f->loop, f->pieces);
     f->deliver = deliver_new(f);
@@ -174,7 +174,7 @@ void front_release(struct front *f)
     pulls_free(f->pulls);
     flows_free(f->flows);
     stuck_free(f->stuck);
-    hearsay_free(f->hearsay);
+    remote_subscriptions_free(f->remote_subscriptions);
     guard_free(f->guard);
     deliver_free(f->deliver);
     drainer_free(f->drainer);

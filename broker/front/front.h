@@ -21,27 +21,27 @@
 #include "common/pieces.h"
 #include "common/rng.h"
 
-struct clients;          /* clients.h: who is connected, groups, subscriptions */
-struct hold;             /* hold.h: pulls waiting for messages */
-struct pulls;            /* pulls.h: who reads which queue */
-struct flows;            /* flows.h: rates of topics and groups */
-struct stuck;            /* stuck.h: queues that do not move */
-struct filters;          /* filters.h: compiled SQL conditions */
-struct gather;           /* gather.h: consumer offsets on their way into the log */
-struct hearsay;          /* hearsay.h: subscriptions that only other replicas know */
-struct guard;            /* guard.h: consumers must not undo an operator's reset */
-struct pushes;           /* push.h: requests we sent to clients */
-struct questions;        /* questions.h: to producers, without an answer yet */
-struct deliver;          /* deliver.h: parked messages whose time has come */
-struct drainer;          /* drainer.h: backlogs on their way into wider topics */
-struct retention;        /* retention.h: the log forgets its oldest part */
-struct hasten;           /* hasten.h: transactions whose producers are back */
-struct elsewhere;        /* elsewhere.h: producers that are connected to another replica */
-struct recent;           /* recent.h: deliveries and commits, for the life of a message */
-struct mover;            /* move.h: messages that the log must not forget */
-struct live_settings;    /* live_settings.h: what operators have changed */
-struct delay_levels;     /* parking.h */
-struct disk_space_watch; /* disk_space.h: may we take more messages? */
+struct clients;              /* clients.h: who is connected, groups, subscriptions */
+struct hold;                 /* hold.h: pulls waiting for messages */
+struct pulls;                /* pulls.h: who reads which queue */
+struct flows;                /* flows.h: rates of topics and groups */
+struct stuck;                /* stuck.h: queues that do not move */
+struct filters;              /* filters.h: compiled SQL conditions */
+struct gather;               /* gather.h: consumer offsets on their way into the log */
+struct remote_subscriptions; /* remote_subscriptions.h: subscriptions that only other replicas know */
+struct guard;                /* guard.h: consumers must not undo an operator's reset */
+struct pushes;               /* push.h: requests we sent to clients */
+struct questions;            /* questions.h: to producers, without an answer yet */
+struct deliver;              /* deliver.h: parked messages whose time has come */
+struct drainer;              /* drainer.h: backlogs on their way into wider topics */
+struct retention;            /* retention.h: the log forgets its oldest part */
+struct hasten;               /* hasten.h: transactions whose producers are back */
+struct elsewhere;            /* elsewhere.h: producers that are connected to another replica */
+struct recent;               /* recent.h: deliveries and commits, for the life of a message */
+struct mover;                /* move.h: messages that the log must not forget */
+struct live_settings;        /* live_settings.h: what operators have changed */
+struct delay_levels;         /* parking.h */
+struct disk_space_watch;     /* disk_space.h: may we take more messages? */
 
 struct front_counters {
     metric_t sends, send_bytes, send_refused, pulls, pull_messages, pull_bytes, offsets_committed;
@@ -106,7 +106,7 @@ struct front {
     struct leaders leaders;
     struct filters *filters;
     struct gather *gather;
-    struct hearsay *hearsay;
+    struct remote_subscriptions *remote_subscriptions;
     struct guard *guard;
     struct pushes *pushes;
     struct questions *questions;

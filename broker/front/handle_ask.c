@@ -5,7 +5,7 @@
  *   operator --> leader --> client
  *                   '--> the replica to which the client is connected (around.h) --> client
  *
- * The leader's own requests 220 and 221 take the lower way, too (afar.h).
+ * The leader's own requests 220 and 221 take the lower way, too (remote_members.h).
  */
 #include "broker/front/around.h"
 #include "broker/front/clients.h"

@@ -7,9 +7,9 @@
 #include "broker/front/gather.h"
 #include "broker/front/guard.h"
 #include "broker/front/handlers.h"
-#include "broker/front/hearsay.h"
 #include "broker/front/hold.h"
 #include "broker/front/pull.h"
+#include "broker/front/remote_subscriptions.h"
 #include "common/codes.h"
 
 /* Bits of sysFlag. */
@@ -59,14 +59,15 @@ static bool unknown_subscription(const struct request *req, const struct group *
         return true;
     const struct front *f = req->user;
     const struct pending *p = req->kept;
-    const struct client_group *afar = NULL;
-    if (!p->on_follower && hearsay_find(f->hearsay, req, group, &afar) == ERR_AGAIN)
+    const struct client_group *remote = NULL;
+    if (!p->on_follower &&
+        remote_subscriptions_find(f->remote_subscriptions, req, group, &remote) == ERR_AGAIN)
         return false;
-    const struct subscription *s = afar ? clients_subscription(afar, o->topic) : NULL;
+    const struct subscription *s = remote ? clients_subscription(remote, o->topic) : NULL;
     if (s && s->version >= remoting_i64_or(req->cmd, "subVersion", 0) &&
-        (group->consume_broadcast_enable || !afar->model.broadcasting)) {
-        o->edition = HEARSAY_EDITION;
-        o->shared = shares_queues(afar, sys_flag);
+        (group->consume_broadcast_enable || !remote->model.broadcasting)) {
+        o->edition = REMOTE_EDITION;
+        o->shared = shares_queues(remote, sys_flag);
         return find_filter(req, str_of(s->type), str_of(s->expression), o);
     }
     reply_code(&req->reply, RC_SUBSCRIPTION_NOT_EXIST, "the subscription of group %s is not known here yet",

@@ -189,7 +189,8 @@ static void write_plan(const struct reset *r, struct jw *w)
 {
     jw_object(w);
     jw_key(w, "online");
-    jw_bool(w, clients_group(r->f->clients, CLIENT_CONSUMER, str_of(r->group)) || clients_count(r->afar) > 0);
+    jw_bool(w,
+            clients_group(r->f->clients, CLIENT_CONSUMER, str_of(r->group)) || clients_count(r->remote) > 0);
     jw_key(w, "queues");
     jw_array(w);
     for (uint32_t i = 0; i < r->count; i++) {

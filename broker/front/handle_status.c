@@ -2,10 +2,10 @@
  * handle_status.c - where the members of a consumer group are on a topic, in their own words (223). The leader asks all
  * of them at once (221). One that does not answer has an empty table: C++ clients never do.
  */
-#include "broker/front/afar.h"
 #include "broker/front/clients.h"
 #include "broker/front/handlers.h"
 #include "broker/front/push.h"
+#include "broker/front/remote_members.h"
 #include "common/codes.h"
 #include "common/mem.h"
 #include "common/queue_key.h"
@@ -69,7 +69,7 @@ static void on_answer(const struct front *f, void *ctx, int failed, const struct
     free(q);
 }
 
-static bool on_answer_from_afar(void *ctx, const struct remoting_cmd *answer)
+static bool on_remote_answer(void *ctx, const struct remoting_cmd *answer)
 {
     on_answer(NULL, ctx, answer ? 0 : ERR_TIMEOUT, answer);
     return false;
@@ -88,7 +88,7 @@ static void ask(struct survey *s, const struct client *c, bool is_here)
     if (is_here)
         push_call(s->f->pushes, c->conn_id, &out, STR(""), ASK_MS, on_answer, q);
     else
-        afar_ask(s->f, str_of(s->group), c, &out, STR(""), ASK_MS, on_answer_from_afar, q);
+        remote_members_ask(s->f, str_of(s->group), c, &out, STR(""), ASK_MS, on_remote_answer, q);
 }
 
 /* Returns how many were asked. */
@@ -110,15 +110,15 @@ static uint32_t ask_members(struct survey *s, struct clients *table)
     return count;
 }
 
-static void on_members(void *ctx, struct clients *afar)
+static void on_members(void *ctx, struct clients *remote)
 {
     struct survey *s = ctx;
     s->w = jw_of(&s->body);
     jw_object(&s->w);
     jw_key(&s->w, "consumerTable");
     jw_object(&s->w);
-    uint32_t asked = ask_members(s, s->f->clients) + ask_members(s, afar);
-    clients_free(afar);
+    uint32_t asked = ask_members(s, s->f->clients) + ask_members(s, remote);
+    clients_free(remote);
     if (asked > 0) {
         close_one(s);
         return;
@@ -141,5 +141,5 @@ void handle_consumer_status(struct request *req)
         return;
     }
     s.request = gate_keep(req);
-    afar_find(s.f, str_of(s.group), on_members, mem_copy(&s, sizeof s));
+    remote_members_find(s.f, str_of(s.group), on_members, mem_copy(&s, sizeof s));
 }

@@ -1,12 +1,12 @@
 /* reset.c - see reset.h. */
 #include "broker/front/reset.h"
 
-#include "broker/front/afar.h"
 #include "broker/front/clients.h"
 #include "broker/front/gather.h"
 #include "broker/front/guard.h"
 #include "broker/front/hold.h"
 #include "broker/front/push.h"
+#include "broker/front/remote_members.h"
 #include "broker/state/drains.h"
 #include "common/codes.h"
 #include "common/log.h"
@@ -25,8 +25,8 @@ void reset_free(struct reset *r)
 {
     if (r->request)
         gate_end(r->request);
-    if (r->afar)
-        clients_free(r->afar);
+    if (r->remote)
+        clients_free(r->remote);
     free(r->queues);
     free(r);
 }
@@ -89,7 +89,7 @@ static void tell_members(const struct reset *r, struct clients *table, const str
     struct walk walk;
     clients_walk_members(table, members, &walk);
     for (const struct client *c; (c = walk_next(&walk));) {
-        bool came_meanwhile = table == r->afar && here && clients_member(here, str_of(c->id));
+        bool came_meanwhile = table == r->remote && here && clients_member(here, str_of(c->id));
         if ((c->language == LANG_CPP) != cpp || came_meanwhile)
             continue;
         if (!body) {
@@ -106,8 +106,8 @@ static void tell_members(const struct reset *r, struct clients *table, const str
         remoting_put_i64(&out, "timestamp", r->time_ms);
         remoting_put_bool(&out, "isForce", !r->only_back);
         struct str offsets = {(const char *)body->data, body->len};
-        if (table == r->afar)
-            afar_tell(r->f, str_of(r->group), c, &out, offsets);
+        if (table == r->remote)
+            remote_members_tell(r->f, str_of(r->group), c, &out, offsets);
         else
             push_oneway(r->f->pushes, c->conn_id, &out, offsets);
     }
@@ -174,7 +174,7 @@ static void on_decided(void *ctx, int err, const struct dl_entry *e, const struc
     }
     log_reset(r);
     tell_consumers(r, r->f->clients);
-    tell_consumers(r, r->afar);
+    tell_consumers(r, r->remote);
     for (uint32_t i = 0; i < r->count; i++)
         hold_on_arrival(r->f->hold, str_of(r->queues[i].topic), r->queues[i].queue_id);
     answer(r);
@@ -264,10 +264,10 @@ static void drop(void *arg)
     reset_free(arg);
 }
 
-static void on_members(void *ctx, struct clients *afar)
+static void on_members(void *ctx, struct clients *remote)
 {
     struct reset *r = ctx;
-    r->afar = afar;
+    r->remote = remote;
     pieces_start(r->f->pieces, &r->work);
 }
 
@@ -276,5 +276,5 @@ void reset_start(struct reset *r, const struct request *req)
     r->request = gate_keep(req);
     r->work = (struct piecework){.next = find_next, .drop = drop, .arg = r};
     /* First, so that all are told in the turn in which the entry is applied, before any pull is sent away. */
-    afar_find(r->f, str_of(r->group), on_members, r);
+    remote_members_find(r->f, str_of(r->group), on_members, r);
 }

@@ -31,7 +31,8 @@ struct reset {
     void (*write_answer)(const struct reset *r, struct jw *w); /* NULL: it has no body */
     struct reset_queue *queues;                                /* those of one topic together */
     uint32_t count;
-    struct clients *afar; /* members that only other replicas have (afar.h); from reset_start on */
+    struct clients
+        *remote; /* members that only other replicas have (remote_members.h); from reset_start on */
     /* private */
     uint32_t cap, found;
     struct pending *request;

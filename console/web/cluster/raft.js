@@ -62,7 +62,7 @@ function standing(replica, group) {
     const {up, role, behind, inStep, joined, catchesUpInMillis, silentMillis, answeredAt} = replica;
     const distance = behind === null ? t('raft.unknown') : behind > 0 ? t('raft.behind', {behind}) : t('raft.level');
     if (!up)
-        return [distance, answeredAt ? t('raft.lastSeen', {ago: ago(answeredAt)}) : t('raft.hearsay')];
+        return [distance, answeredAt ? t('raft.lastSeen', {ago: ago(answeredAt)}) : t('raft.perLeader')];
     if (role === 'leader')
         return [t('raft.rate', {rate: rate(group.entriesRate)}),
             t('raft.fsync', {time: duration(replica.fsyncP99Millis)})];

@@ -589,7 +589,7 @@ export default {
     'raft.level': 'Has every entry',
     'raft.unknown': 'Not known',
     'raft.lastSeen': 'last answer {ago}',
-    'raft.hearsay': 'as its leader says',
+    'raft.perLeader': 'as its leader says',
     'raft.rate': '{rate} entries/s',
     'raft.fsync': 'fsync p99 {time}',
     'raft.catchesUp': 'catches up in {time}',

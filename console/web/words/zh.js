@@ -571,7 +571,7 @@ export default {
     'raft.level': '已追平',
     'raft.unknown': '未知',
     'raft.lastSeen': '最近响应：{ago}',
-    'raft.hearsay': '据主节点所知',
+    'raft.perLeader': '据主节点所知',
     'raft.rate': '{rate} 条/秒',
     'raft.fsync': '刷盘 p99 {time}',
     'raft.catchesUp': '预计 {time}后追平',

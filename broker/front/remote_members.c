@@ -1,5 +1,5 @@
-/* afar.c - see afar.h. */
-#include "broker/front/afar.h"
+/* remote_members.c - see remote_members.h. */
+#include "broker/front/remote_members.h"
 
 #include "common/codes.h"
 #include "common/json_put.h"
@@ -34,7 +34,7 @@ static void write_group(const struct front *f, const struct client_group *g, str
     jw_end_array(w);
 }
 
-void afar_answer(struct request *req)
+void remote_members_answer(struct request *req)
 {
     const struct front *f = req->user;
     const struct client_group *g =
@@ -53,8 +53,8 @@ void afar_answer(struct request *req)
 struct finding {
     const struct front *f;
     char group[GROUP_NAME_MAX + 1];
-    struct clients *afar;
-    afar_fn fn;
+    struct clients *remote;
+    remote_members_fn fn;
     void *ctx;
 };
 
@@ -68,7 +68,7 @@ static struct client_group *take_members(struct finding *n, const struct json *t
         struct client c = {.conn_id = NO_CONNECTION + (dl_peer_t)json_get_i64(told, "replica", 0),
                            .language = (int32_t)json_i64(m, 0)};
         if (str_copy(m->key, c.id, sizeof c.id) && c.id[0] && !(here && clients_member(here, m->key)))
-            g = clients_join(n->afar, CLIENT_CONSUMER, str_of(n->group), &c);
+            g = clients_join(n->remote, CLIENT_CONSUMER, str_of(n->group), &c);
     }
     return g;
 }
@@ -83,7 +83,7 @@ static void take_group(struct finding *n, const struct json *told)
     clients_set_model(g, &model);
     const struct json *list = json_get(told, "subscriptions");
     for (const struct json *s = list ? list->first : NULL; s; s = s->next)
-        clients_subscribe(n->afar, g, json_get_str(s, "topic"), json_get_str(s, "expressionType"),
+        clients_subscribe(n->remote, g, json_get_str(s, "topic"), json_get_str(s, "expressionType"),
                           json_get_str(s, "subString"), json_get_i64(s, "subVersion", 0));
 }
 
@@ -91,8 +91,8 @@ static bool on_answer(void *ctx, const struct remoting_cmd *answer)
 {
     struct finding *n = ctx;
     if (!answer) {
-        clients_settle(n->afar);
-        n->fn(n->ctx, n->afar);
+        clients_settle(n->remote);
+        n->fn(n->ctx, n->remote);
         free(n);
         return false;
     }
@@ -104,11 +104,11 @@ static bool on_answer(void *ctx, const struct remoting_cmd *answer)
     return true;
 }
 
-void afar_find(const struct front *f, struct str group, afar_fn fn, void *ctx)
+void remote_members_find(const struct front *f, struct str group, remote_members_fn fn, void *ctx)
 {
     struct finding *n = mem_new(1, sizeof *n);
     *n = (struct finding){
-        .f = f, .afar = clients_new(f->loop, f->settings, f->state, f->pushes), .fn = fn, .ctx = ctx};
+        .f = f, .remote = clients_new(f->loop, f->settings, f->state, f->pushes), .fn = fn, .ctx = ctx};
     (void)str_copy(group, n->group, sizeof n->group); /* too long: nobody has this name */
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, CONSUMERS_THERE, 0, false);
@@ -116,8 +116,9 @@ void afar_find(const struct front *f, struct str group, afar_fn fn, void *ctx)
     around_ask(f, &out, STR(""), ASK_REPLICA_MS, on_answer, n);
 }
 
-void afar_ask(const struct front *f, struct str group, const struct client *member, struct remoting_out *out,
-              struct str body, uint32_t timeout_ms, around_fn fn, void *ctx)
+void remote_members_ask(const struct front *f, struct str group, const struct client *member,
+                        struct remoting_out *out, struct str body, uint32_t timeout_ms, around_fn fn,
+                        void *ctx)
 {
     remoting_put_str(out, "consumerGroup", group);
     remoting_put_str(out, "clientId", str_of(member->id));
@@ -130,8 +131,8 @@ static bool on_told(void *ctx, const struct remoting_cmd *answer)
     return false;
 }
 
-void afar_tell(const struct front *f, struct str group, const struct client *member, struct remoting_out *out,
-               struct str body)
+void remote_members_tell(const struct front *f, struct str group, const struct client *member,
+                         struct remoting_out *out, struct str body)
 {
-    afar_ask(f, group, member, out, body, ASK_REPLICA_MS, on_told, NULL);
+    remote_members_ask(f, group, member, out, body, ASK_REPLICA_MS, on_told, NULL);
 }
