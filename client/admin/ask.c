@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/admin/seats.h"
+#include "client/admin/bulkhead.h"
 #include "common/clock.h"
 #include "common/codes.h"
 #include "common/mem.h"
@@ -16,8 +16,8 @@ struct asker {
     struct loop *loop;
     uint32_t timeout_ms;
     uint64_t end_ms;
-    struct seats *seats; /* NULL: none is needed */
-    ask_filter *passes;  /* NULL: all do */
+    struct bulkhead *bulkhead; /* NULL: none is needed */
+    ask_filter *passes;        /* NULL: all do */
     void *passes_arg;
     uint32_t count;
     struct caller *callers[ASK_ADDRESSES_MAX];
@@ -52,10 +52,10 @@ void asker_wait_for(struct asker *a, uint32_t timeout_ms)
     a->timeout_ms = timeout_ms;
 }
 
-void asker_limit(struct asker *a, uint64_t end_ms, struct seats *seats)
+void asker_limit(struct asker *a, uint64_t end_ms, struct bulkhead *bulkhead)
 {
     a->end_ms = end_ms;
-    a->seats = seats;
+    a->bulkhead = bulkhead;
 }
 
 struct loop *asker_loop(struct asker *a)
@@ -167,15 +167,15 @@ int ask(struct asker *a, const char *address, struct remoting_out *out, const vo
     if (now_ms >= a->end_ms)
         return err_set(err, ERR_TIMEOUT, "no time was left to ask %s", address);
     uint32_t timeout_ms = a->end_ms - now_ms < a->timeout_ms ? (uint32_t)(a->end_ms - now_ms) : a->timeout_ms;
-    struct seat seat;
-    if (a->seats && !seats_take(a->seats, &seat, address))
+    struct permit permit;
+    if (a->bulkhead && !bulkhead_enter(a->bulkhead, &permit, address))
         return err_set(err, ERR_TIMEOUT, "%s has not answered earlier questions yet", address);
     caller_send(c, out, body, body_len, timeout_ms, on_answer, &q);
     /* Connections write at the end of a turn: the first one must not wait for anything. */
     for (uint32_t wait_ms = 0; !q.done; wait_ms = ASK_TURN_MS)
         loop_turn(a->loop, wait_ms);
-    if (a->seats)
-        seats_leave(a->seats, &seat);
+    if (a->bulkhead)
+        bulkhead_leave(a->bulkhead, &permit);
     if (q.err == ERR_TIMEOUT)
         return err_set(err, q.err, "no answer from %s within %u ms", address, timeout_ms);
     if (q.err != 0)

@@ -15,10 +15,10 @@ struct asker; /* the connections of a tool, by address */
 struct asker *asker_new(struct loop *loop);
 void asker_free(struct asker *a);
 void asker_wait_for(struct asker *a, uint32_t timeout_ms); /* from now on, instead of ASK_TIMEOUT_MS */
-/* For an asker of a pool. No question is waited for beyond end_ms (clock_mono_ms), and each needs one of `seats`
- * (seats.h). A question that is too late or gets no seat is not sent, and fails with ERR_TIMEOUT. */
-struct seats;
-void asker_limit(struct asker *a, uint64_t end_ms, struct seats *seats);
+/* For an asker of a pool. No question is waited for beyond end_ms (clock_mono_ms), and each needs a permit
+ * (bulkhead.h). A question that is too late or gets no permit is not sent, and fails with ERR_TIMEOUT. */
+struct bulkhead;
+void asker_limit(struct asker *a, uint64_t end_ms, struct bulkhead *bulkhead);
 struct loop *asker_loop(struct asker *a);
 /* From now on a request is sent only if `passes` says so. The others seem to be answered with 0 and the body "{}". */
 typedef bool ask_filter(void *arg, const char *address, const struct remoting_out *out, struct str body);

@@ -1,7 +1,7 @@
 /* steps.c - see steps.h. */
 #include "console/http/steps.h"
 
-#include "client/admin/seats.h"
+#include "client/admin/bulkhead.h"
 #include "common/clock.h"
 #include "common/mem.h"
 #include "common/worker.h"
@@ -21,7 +21,7 @@ static const struct {
 
 struct pool {
     struct worker *worker;
-    struct seats *seats;
+    struct bulkhead *bulkhead;
     uint32_t requests, requests_max;
 };
 
@@ -58,7 +58,7 @@ static void run_on_worker(struct job *job)
     }
     struct loop *loop = loop_new();
     rq->asker = asker_new(loop);
-    asker_limit(rq->asker, rq->deadline_ms, t->pool->seats);
+    asker_limit(rq->asker, rq->deadline_ms, t->pool->bulkhead);
     rq->endpoint->on_worker(rq);
     asker_free(rq->asker);
     rq->asker = NULL;
@@ -131,7 +131,7 @@ struct steps *steps_new(struct loop *loop, const struct settings *settings, stru
     for (int i = 0; i < POOL_COUNT; i++)
         steps->pools[i] = (struct pool){
             .worker = worker_new(loop, pool_kinds[i].name, pool_kinds[i].threads),
-            .seats = seats_new(),
+            .bulkhead = bulkhead_new(),
             .requests_max = pool_kinds[i].threads * REQUESTS_PER_THREAD,
         };
     return steps;
@@ -145,7 +145,7 @@ void steps_free(struct steps *steps)
     loop_turn(steps->loop, 0); /* writes the last replies */
     for (int i = 0; i < POOL_COUNT; i++) {
         worker_free(steps->pools[i].worker);
-        seats_free(steps->pools[i].seats);
+        bulkhead_free(steps->pools[i].bulkhead);
     }
     free(steps);
 }

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "client/admin/seats.h"
+#include "client/admin/bulkhead.h"
 #include "common/listen.h"
 #include "console/http/difference.h"
 #include "console/http/steps.h"
@@ -133,8 +133,8 @@ START_TEST(test_a_frozen_broker_leaves_workers_for_others)
 
     run(steps, "/frozen", 20);
     run(steps, "/healthy", 100);
-    turn_until_left(loop, steps, SEATS_PER_ADDRESS);
-    ck_assert_int_eq(ended[504], 20 - SEATS_PER_ADDRESS);
+    turn_until_left(loop, steps, PERMITS_PER_ADDRESS);
+    ck_assert_int_eq(ended[504], 20 - PERMITS_PER_ADDRESS);
     ck_assert(ended[200] > 0 && ended[503] > 0 && ended[200] + ended[503] == 100 && afters == 100);
     close(fd);
     steps_free(steps);
