@@ -1,6 +1,6 @@
 /*
  * census.h - all topics, queues, consumer groups and offsets of a cluster, kept up to date by the records of
- * STATS_CHANGES (common/changes.h). standing.h says what the numbers mean. No I/O; one thread.
+ * STATS_CHANGES (common/changes.h). summary.h says what the numbers mean. No I/O; one thread.
  *
  *     topic --- share     what one broker group (a source) has of it: its queues
  *       |

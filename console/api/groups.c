@@ -29,20 +29,20 @@ static double retries_of(const struct census_group *g)
 {
     for (const struct reading *r = LIST_FIRST(&g->readings); r; r = LIST_NEXT(r, of_group))
         if (r->topic->type == TYPE_RETRY)
-            return standing_of_reading(r).lag;
+            return summary_of_reading(r).lag;
     return 0;
 }
 
 static struct list_row row_of(const struct mirror *m, void *item)
 {
     const struct census_group *g = item;
-    struct standing s = standing_of_group(g);
+    struct summary s = summary_of_group(g);
     return (struct list_row){item,
                              g->name,
                              .is = s,
                              .readings = s.readings,
                              .clients = figure_if(s.known, g->members),
-                             .done_in_ms = standing_done_in_ms(&s),
+                             .done_in_ms = summary_done_in_ms(&s),
                              .retries = s.known ? retries_of(g) : UNKNOWN,
                              .dead_letters = s.known ? curves_dead_letters(&m->census, g) : UNKNOWN,
                              .paused = g->paused,

@@ -85,7 +85,7 @@ void known_put_missing(struct jw *w, const struct mirror *m)
     jw_end_array(w);
 }
 
-double known_as_of(const struct standing *s)
+double known_as_of(const struct summary *s)
 {
     return s->as_of_ms + FRESH_MS < (double)clock_wall_ms() ? s->as_of_ms : UNKNOWN;
 }

@@ -3,7 +3,7 @@
 #define CONSOLE_API_KNOWN_H
 
 #include "client/admin/site.h"
-#include "client/admin/standing.h"
+#include "client/admin/summary.h"
 #include "console/http/request.h"
 #include "console/mirror/mirror.h"
 #include "console/mirror/put.h"
@@ -22,7 +22,7 @@ const struct broker *known_broker(struct api_request *rq);
 /* The member "missing". */
 void known_put_missing(struct jw *w, const struct mirror *m);
 /* For the member "asOf": unknown while the numbers are fresh. */
-double known_as_of(const struct standing *s);
+double known_as_of(const struct summary *s);
 
 /* The parameters `after` and `limit`. */
 struct window {

@@ -54,7 +54,7 @@ void listing_put_row(const struct api_request *rq, struct jw *w, const struct li
     struct list_row row = l->row_of(m, item);
     jw_put_cstr(w, "name", row.name);
     if (listing_shows(rq, "state"))
-        put_text(w, "state", standing_state(&row.is));
+        put_text(w, "state", summary_state(&row.is));
     if (listing_shows(rq, "why"))
         put_text(w, "why", row.is.why);
     if (listing_shows(rq, "asOf"))
@@ -101,10 +101,10 @@ static double key_of(const struct list_row *row, const struct order *o)
     if (o->by == BY_TYPE && row->type)
         return row->type[0] << 8 | row->type[1]; /* two letters tell the types apart */
     /* The lags of healthy rows wobble: ranked by them, rows would swap places under the user's pointer. */
-    struct standing is = row->is;
-    if (strcmp(standing_state(&is), "fine") == 0 && is.lag < WOBBLE_MESSAGES)
+    struct summary is = row->is;
+    if (strcmp(summary_state(&is), "fine") == 0 && is.lag < WOBBLE_MESSAGES)
         is.lag = 0;
-    return o->by == BY_STATE ? standing_rank(&is) : 0;
+    return o->by == BY_STATE ? summary_rank(&is) : 0;
 }
 
 static int by_rank(const void *a, const void *b)
@@ -123,7 +123,7 @@ static struct ranked *rank(const struct api_request *rq, const struct listing *l
     uint32_t cap = *count = 0;
     for (void *item = NULL; (item = l->next(m, item));) {
         struct list_row row = l->row_of(m, item);
-        if (!strcasestr(row.name, part) || !is_among(standing_state(&row.is), states) ||
+        if (!strcasestr(row.name, part) || !is_among(summary_state(&row.is), states) ||
             (row.type && !is_among(row.type, types)))
             continue;
         double key = o->descending ? -key_of(&row, o) : key_of(&row, o);

@@ -11,7 +11,7 @@
 struct list_row {
     void *item;
     const char *name, *type;
-    struct standing is;
+    struct summary is;
     double queues, readings, clients, done_in_ms, disk_share, retries, dead_letters, paused, broadcasting;
 };
 

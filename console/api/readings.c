@@ -34,20 +34,20 @@ static void write_place(struct jw *w, const struct reading *r, const struct shar
     jw_end_object(w);
 }
 
-static void put_progress(struct jw *w, const struct standing *s)
+static void put_progress(struct jw *w, const struct summary *s)
 {
     put_text(w, "topic", s->worst ? s->worst->topic->name : NULL);
-    put_text(w, "state", standing_state(s));
+    put_text(w, "state", summary_state(s));
     put_whole(w, "lag", s->lag);
     put_fraction(w, "inRate", s->in_rate);
     put_fraction(w, "outRate", s->out_rate);
-    put_whole(w, "doneInMillis", standing_done_in_ms(s));
+    put_whole(w, "doneInMillis", summary_done_in_ms(s));
 }
 
 void readings_put_diagnosis(struct jw *w, const struct reading *r)
 {
-    struct standing s = r ? standing_of_reading(r) : (struct standing){.known = true};
-    struct advice advice = standing_advice(&s);
+    struct summary s = r ? summary_of_reading(r) : (struct summary){.known = true};
+    struct advice advice = summary_advice(&s);
     uint32_t clients = r ? r->group->members : 0;
     jw_key(w, "diagnosis");
     jw_object(w);
@@ -68,7 +68,7 @@ void readings_put_diagnosis(struct jw *w, const struct reading *r)
 }
 
 /* Returns how many queues it has written. */
-static uint32_t write_reading(struct jw *w, const struct standing *s, uint32_t queues_max)
+static uint32_t write_reading(struct jw *w, const struct summary *s, uint32_t queues_max)
 {
     const struct reading *r = s->worst;
     jw_object(w);
@@ -92,7 +92,7 @@ static uint32_t write_reading(struct jw *w, const struct standing *s, uint32_t q
 /* Not by lag: each reading is a large table on its page, and healthy ones would change places every second. */
 static int by_state_and_name(const void *a, const void *b)
 {
-    const struct standing *x = a, *y = b;
+    const struct summary *x = a, *y = b;
     int order = (int)y->verdict.state - (int)x->verdict.state;
     order = order != 0 ? order : strcmp(x->worst->group->name, y->worst->group->name);
     return order != 0 ? order : strcmp(x->worst->topic->name, y->worst->topic->name);
@@ -103,13 +103,13 @@ static void reply_readings(struct api_request *rq, const struct reading *first, 
     struct window window;
     if (!known_window(rq, &window))
         return;
-    struct standing *rows = NULL;
+    struct summary *rows = NULL;
     uint32_t count = 0, cap = 0, room = QUEUES_IN_ANSWER_MAX;
     for (const struct reading *r = first; r;
          r = of_one_topic ? LIST_NEXT(r, of_topic) : LIST_NEXT(r, of_group)) {
         rows = mem_grow(rows, count, &cap, sizeof *rows);
-        rows[count] = standing_of_reading(r);
-        count += of_one_topic || standing_is_shown(&rows[count]);
+        rows[count] = summary_of_reading(r);
+        count += of_one_topic || summary_is_shown(&rows[count]);
     }
     if (rows)
         qsort(rows, count, sizeof *rows, by_state_and_name);

@@ -27,7 +27,7 @@ static struct list_row row_of(const struct mirror *m, void *item)
     static const char *const types[TOPIC_TYPES] = {"normal", "fifo", "delay", "transaction",
                                                    "retry",  "dlq",  "system"};
     const struct census_topic *t = item;
-    struct standing s = standing_of_topic(t);
+    struct summary s = summary_of_topic(t);
     return (struct list_row){
         item,
         t->name,
@@ -122,7 +122,7 @@ void topics_queues(struct api_request *rq)
     if (!t || !known_window(rq, &window))
         return;
     struct jw *w = reply_json(rq);
-    known_begin_rows(w, window, standing_of_topic(t).queues);
+    known_begin_rows(w, window, summary_of_topic(t).queues);
     int64_t row = 0;
     for (const struct share *share = t->shares; share; share = share->next) {
         double rate = rate_per_message(share);

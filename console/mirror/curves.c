@@ -1,7 +1,7 @@
 /* curves.c - see curves.h. */
 #include "console/mirror/curves.h"
 
-#include "client/admin/standing.h"
+#include "client/admin/summary.h"
 #include "common/codes.h"
 
 /* Who gets room first. Below these, the weight is the rate of messages. */
@@ -29,14 +29,14 @@ struct totals curves_totals(const struct fleet *f, const struct census *c)
             t.lag = 0;
     }
     for (const struct reading *r = c->readings; r; r = r->hh.next)
-        t.lag = figure_sum(t.lag, standing_of_reading(r).lag);
+        t.lag = figure_sum(t.lag, summary_of_reading(r).lag);
     return t;
 }
 
 double curves_dead_letters(const struct census *c, const struct census_group *g)
 {
     const struct census_topic *t = census_topic_of(c, DLQ_PREFIX, g);
-    return t ? standing_of_topic(t).messages : 0;
+    return t ? summary_of_topic(t).messages : 0;
 }
 
 /* Not snprintf: a round makes a name for every topic and every reading. */
@@ -59,12 +59,12 @@ static void note(struct history *h, const char *kind, const char *of, double wei
     }
 }
 
-static double activity_of(const struct standing *s)
+static double activity_of(const struct summary *s)
 {
     return figure_sum(figure_sum(s->in_rate, s->out_rate), s->lag > 0);
 }
 
-static double weight_of(const struct standing *s, const struct census_group *g)
+static double weight_of(const struct summary *s, const struct census_group *g)
 {
     return s->lag > 0 ? WEIGHT_LAG + s->lag : activity_of(s) + (g->members > 0 ? WEIGHT_ONLINE : 0);
 }
@@ -83,7 +83,7 @@ static void note_broker(struct history *h, const struct broker *b)
 
 static void note_group(struct history *h, const struct census_group *g, double dead_letters)
 {
-    struct standing s = standing_of_group(g);
+    struct summary s = summary_of_group(g);
     const struct curve curves[] = {{"lag", s.lag},
                                    {"in", s.in_rate},
                                    {"out", s.out_rate},
@@ -95,16 +95,16 @@ static void note_group(struct history *h, const struct census_group *g, double d
 
 static void note_reading(struct history *h, const struct reading *r)
 {
-    struct standing s = standing_of_reading(r);
+    struct summary s = summary_of_reading(r);
     char of[2 * CHANGE_NAME_MAX + 2];
     strcpy(put_part(of, r->topic->name, '@'), r->group->name);
-    note(h, "reading", of, standing_is_shown(&s) ? weight_of(&s, r->group) : 0,
+    note(h, "reading", of, summary_is_shown(&s) ? weight_of(&s, r->group) : 0,
          (struct curve[]){{"lag", s.lag}, {0}});
 }
 
 static void note_topic(struct history *h, const struct census_topic *t)
 {
-    struct standing s = standing_of_topic(t);
+    struct summary s = summary_of_topic(t);
     const struct curve curves[] = {{"lag", s.lag}, {"in", s.in_rate}, {"out", s.out_rate}, {0}};
     note(h, "topic", t->name, activity_of(&s), curves);
 }

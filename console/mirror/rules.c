@@ -1,7 +1,7 @@
 /* rules.c - see rules.h. */
 #include "console/mirror/rules.h"
 
-#include "client/admin/standing.h"
+#include "client/admin/summary.h"
 #include "common/clock.h"
 #include "common/codes.h"
 
@@ -151,12 +151,12 @@ static void keep_reading(struct problems *all, struct finding where)
 
 static void check_reading(struct problems *all, const struct reading *r)
 {
-    struct standing s = standing_of_reading(r);
+    struct summary s = summary_of_reading(r);
     enum lag_state state = s.verdict.state;
     struct finding where = {.group = r->group->name, .topic = r->topic->name, .since_ms = s.verdict.since_ms};
     if (state == LAG_FINE && (!s.known || str_is(str_of(s.why), "partial")))
         keep_reading(all, where);
-    where.client = standing_bookmark(&s).client;
+    where.client = summary_bookmark(&s).client;
     bool grave = (state >= LAG_LOST && !r->group->paused) || s.lag > BACKLOG_HUGE;
     uint32_t grace_ms = state == LAG_NEVER_COMMITTED ? MINUTE_MS : 0; /* every new group begins so */
     const struct rule rules[] = {
@@ -175,7 +175,7 @@ static void check_dead_letters(struct problems *all, const struct census *c, con
     const struct census_topic *t = census_topic_of(c, DLQ_PREFIX, g);
     if (!t)
         return;
-    struct standing s = standing_of_topic(t);
+    struct summary s = summary_of_topic(t);
     struct finding found = {"deadLetters", .group = g->name, .value = s.messages};
     if (s.newest_ms + HOUR_MS > (double)clock_wall_ms())
         problems_report(all, &found);

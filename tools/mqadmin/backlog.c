@@ -1,5 +1,5 @@
-/* backlog.c - which groups are behind, why, and what helps: the console's diagnosis (client/admin/standing.h). */
-#include "client/admin/standing.h"
+/* backlog.c - which groups are behind, why, and what helps: the console's diagnosis (client/admin/summary.h). */
+#include "client/admin/summary.h"
 #include "common/mem.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/report.h"
@@ -45,19 +45,19 @@ static void report_cures(struct admin *a, const struct advice *advice)
     report_text(a, text);
 }
 
-static void report_reading(struct admin *a, const struct standing *s)
+static void report_reading(struct admin *a, const struct summary *s)
 {
-    struct advice advice = standing_advice(s);
-    struct bookmark bookmark = standing_bookmark(s);
+    struct advice advice = summary_advice(s);
+    struct bookmark bookmark = summary_bookmark(s);
     const char *broker = s->worst_share ? s->worst_share->source->name : "";
     report_text(a, s->worst->group->name);
     report_text(a, s->worst->topic->name);
-    report_text(a, standing_state(s));
+    report_text(a, summary_state(s));
     report_figure(a, s->lag);
     report_span(a, s->lag_ms);
     report_double(a, figure_max(s->in_rate, 0));
     report_double(a, figure_max(s->out_rate, 0));
-    report_span(a, standing_done_in_ms(s));
+    report_span(a, summary_done_in_ms(s));
     report_i64(a, s->worst->group->members);
     report_i64(a, s->queues);
     report_text(a, advice.cause);
@@ -80,20 +80,20 @@ static void report_reading(struct admin *a, const struct standing *s)
 
 static int worst_first(const void *a, const void *b)
 {
-    const struct standing *x = a, *y = b;
-    if (standing_rank(x) != standing_rank(y))
-        return standing_rank(x) < standing_rank(y) ? 1 : -1;
+    const struct summary *x = a, *y = b;
+    if (summary_rank(x) != summary_rank(y))
+        return summary_rank(x) < summary_rank(y) ? 1 : -1;
     int order = strcmp(x->worst->group->name, y->worst->group->name);
     return order != 0 ? order : strcmp(x->worst->topic->name, y->worst->topic->name);
 }
 
 static void report_census(struct admin *a, const struct census *c)
 {
-    struct standing *rows = mem_new(HASH_COUNT(c->readings), sizeof *rows);
+    struct summary *rows = mem_new(HASH_COUNT(c->readings), sizeof *rows);
     uint32_t count = 0;
     for (const struct reading *r = c->readings; r; r = r->hh.next) {
-        rows[count] = standing_of_reading(r);
-        count += standing_is_shown(&rows[count]) && admin_allows(a, 'g', r->group->name) &&
+        rows[count] = summary_of_reading(r);
+        count += summary_is_shown(&rows[count]) && admin_allows(a, 'g', r->group->name) &&
                  admin_allows(a, 't', r->topic->name);
     }
     qsort(rows, count, sizeof *rows, worst_first);

@@ -2,7 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "client/admin/standing.h"
+#include "client/admin/summary.h"
 
 #define NOW 1000000u
 
@@ -110,16 +110,16 @@ START_TEST(broker_groups_add_up_and_a_silent_one_is_not_zero)
     tell(&a, NOW, 1, 1);
     tell(&b, NOW, 1, 8);
     tell(&a, NOW, 3, 5);
-    ck_assert(standing_of_group(census.groups).lag == 7 && standing_of_topic(census.topics).queues == 4);
+    ck_assert(summary_of_group(census.groups).lag == 7 && summary_of_topic(census.topics).queues == 4);
     a.why = "silent";
-    ck_assert(standing_of_group(census.groups).lag == 2);
-    ck_assert_str_eq(standing_of_group(census.groups).why, "partial");
+    ck_assert(summary_of_group(census.groups).lag == 2);
+    ck_assert_str_eq(summary_of_group(census.groups).why, "partial");
     tell(&b, NOW, 1, 10);
-    struct standing half_seen = standing_of_group(census.groups);
-    ck_assert_str_eq(standing_state(&half_seen), "unknown");
+    struct summary half_seen = summary_of_group(census.groups);
+    ck_assert_str_eq(summary_state(&half_seen), "unknown");
     census_forget(&census, &b);
-    ck_assert(!is_known(standing_of_group(census.groups).lag));
-    ck_assert_str_eq(standing_of_topic(census.topics).why, "silent");
+    ck_assert(!is_known(summary_of_group(census.groups).lag));
+    ck_assert_str_eq(summary_of_topic(census.topics).why, "silent");
     census_forget(&census, &a);
     ck_assert(!census.topics && !census.groups);
 }
@@ -129,9 +129,9 @@ START_TEST(row_by_row_a_queue_is_stuck_once_it_was_seen_standing)
 {
     tell(&b, NOW, 1, 1);
     tell(&b, NOW + 60000, 1, 2);
-    ck_assert_int_eq(standing_of_group(census.groups).verdict.state, LAG_FINE);
+    ck_assert_int_eq(summary_of_group(census.groups).verdict.state, LAG_FINE);
     tell(&b, NOW + 120000, 1, 2);
-    ck_assert_int_eq(standing_of_group(census.groups).verdict.state, LAG_STUCK);
+    ck_assert_int_eq(summary_of_group(census.groups).verdict.state, LAG_STUCK);
 }
 END_TEST
 
@@ -141,7 +141,7 @@ START_TEST(memory_may_run_out_at_any_record)
         set_up();
         census.max_bytes = bytes;
         tell(&b, NOW, 2, 1);
-        ck_assert(b.incomplete || standing_of_group(census.groups).lag == 9);
+        ck_assert(b.incomplete || summary_of_group(census.groups).lag == 9);
         ck_assert_uint_le(census.bytes, bytes + 64);
         tear_down();
     }

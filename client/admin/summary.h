@@ -1,9 +1,9 @@
 /*
- * standing.h - how a topic, a group, or one group on one topic is doing: the sums of a census, the diagnosis of
+ * summary.h - how a topic, a group, or one group on one topic is doing: the sums of a census, the diagnosis of
  * common/diagnosis.h, its cause and its cures (docs/lag.md). Worked out at each call; pure.
  */
-#ifndef CLIENT_ADMIN_STANDING_H
-#define CLIENT_ADMIN_STANDING_H
+#ifndef CLIENT_ADMIN_SUMMARY_H
+#define CLIENT_ADMIN_SUMMARY_H
 
 #include "client/admin/census.h"
 #include "client/admin/figure.h"
@@ -11,7 +11,7 @@
 #define CURES_MAX 4u
 
 /* Doubles are figures (figure.h); rates are per second. */
-struct standing {
+struct summary {
     bool known;      /* false: no broker group has told anything that counts, and `verdict` means nothing */
     const char *why; /* figures are unknown, or "partial"; NULL: all is there */
     struct verdict verdict;
@@ -26,25 +26,25 @@ struct standing {
     uint32_t worst_queue;
 };
 
-struct standing standing_of_reading(const struct reading *r);
-struct standing standing_of_topic(const struct census_topic *t); /* with the greatest lag of its groups */
-struct standing standing_of_group(const struct census_group *g); /* with the sum of its lags */
+struct summary summary_of_reading(const struct reading *r);
+struct summary summary_of_topic(const struct census_topic *t); /* with the greatest lag of its groups */
+struct summary summary_of_group(const struct census_group *g); /* with the sum of its lags */
 
-const char *standing_state(const struct standing *s); /* lag_state_name, or "unknown" */
+const char *summary_state(const struct summary *s); /* lag_state_name, or "unknown" */
 /* Every group reads its retry topic. That is worth a row only while something waits there. */
-bool standing_is_shown(const struct standing *of_reading);
+bool summary_is_shown(const struct summary *of_reading);
 /* Greater is worse: by state, then by lag. */
-double standing_rank(const struct standing *s);
+double summary_rank(const struct summary *s);
 /* Unknown while the lag does not fall. */
-double standing_done_in_ms(const struct standing *s);
+double summary_done_in_ms(const struct summary *s);
 /* Of the worst queue; zeroed when there is none. */
-struct bookmark standing_bookmark(const struct standing *s);
+struct bookmark summary_bookmark(const struct summary *s);
 
 /* Codes, as console/api/openapi.yaml lists them. The mildest cure comes first; NULL ends them. */
 struct advice {
     const char *cause, *cures[CURES_MAX + 1];
 };
-struct advice standing_advice(const struct standing *of_reading);
+struct advice summary_advice(const struct summary *of_reading);
 
 /* Why the numbers of a share do not count; NULL: they do. */
 const char *share_why(const struct share *share);

@@ -1,18 +1,18 @@
-/* standing.c - see standing.h. */
-#include "client/admin/standing.h"
+/* summary.c - see summary.h. */
+#include "client/admin/summary.h"
 
 #define RATE_SPAN_MS 60000.0 /* brokers tell the mean of so long */
 #define RANK_STEP    1e14    /* more than any lag */
 
-static const struct standing nothing = {.as_of_ms = UNKNOWN,
-                                        .lag = UNKNOWN,
-                                        .lag_ms = UNKNOWN,
-                                        .in_rate = UNKNOWN,
-                                        .out_rate = UNKNOWN,
-                                        .consumed_ms = UNKNOWN,
-                                        .messages = UNKNOWN,
-                                        .bytes = UNKNOWN,
-                                        .newest_ms = UNKNOWN};
+static const struct summary nothing = {.as_of_ms = UNKNOWN,
+                                       .lag = UNKNOWN,
+                                       .lag_ms = UNKNOWN,
+                                       .in_rate = UNKNOWN,
+                                       .out_rate = UNKNOWN,
+                                       .consumed_ms = UNKNOWN,
+                                       .messages = UNKNOWN,
+                                       .bytes = UNKNOWN,
+                                       .newest_ms = UNKNOWN};
 
 /* ---- shares ---- */
 
@@ -38,7 +38,7 @@ double share_rate(const struct share *share, float rate)
 }
 
 /* False: its numbers do not count. */
-static bool add_share(struct standing *s, const struct share *share)
+static bool add_share(struct summary *s, const struct share *share)
 {
     s->queues += share->queue_count;
     s->as_of_ms = figure_min(s->as_of_ms, figure_time(share_now_ms(share)));
@@ -54,7 +54,7 @@ static bool add_share(struct standing *s, const struct share *share)
 
 /* ---- one group on one topic ---- */
 
-static void add_bookmarks(struct standing *s, struct diagnosis *d, const struct share *share,
+static void add_bookmarks(struct summary *s, struct diagnosis *d, const struct share *share,
                           const struct reader *reader)
 {
     double pace = 0;
@@ -79,9 +79,9 @@ static void add_bookmarks(struct standing *s, struct diagnosis *d, const struct 
     s->out_rate = figure_sum(s->out_rate, falls_behind ? pace : reader ? share_rate(share, reader->rate) : 0);
 }
 
-struct standing standing_of_reading(const struct reading *r)
+struct summary summary_of_reading(const struct reading *r)
 {
-    struct standing s = nothing;
+    struct summary s = nothing;
     struct diagnosis d = {0};
     s.worst = r;
     for (const struct share *share = r->topic->shares; share; share = share->next)
@@ -102,20 +102,20 @@ struct standing standing_of_reading(const struct reading *r)
 /* ---- topics and groups ---- */
 
 /* *worst_rank begins unknown. */
-static void add_reading(struct standing *s, const struct standing *part, double *worst_rank)
+static void add_reading(struct summary *s, const struct summary *part, double *worst_rank)
 {
     s->lag_ms = figure_max(s->lag_ms, part->lag_ms);
     s->out_rate = figure_sum(s->out_rate, part->out_rate);
-    if (standing_rank(part) <= *worst_rank)
+    if (summary_rank(part) <= *worst_rank)
         return;
-    *worst_rank = standing_rank(part);
+    *worst_rank = summary_rank(part);
     s->verdict = part->verdict;
     s->worst = part->worst;
     s->worst_share = part->worst_share;
     s->worst_queue = part->worst_queue;
 }
 
-static void add_queues(struct standing *s, const struct share *share)
+static void add_queues(struct summary *s, const struct share *share)
 {
     double messages = 0;
     for (uint32_t i = 0; share->queues && i < share->queue_count; i++) {
@@ -127,16 +127,16 @@ static void add_queues(struct standing *s, const struct share *share)
         s->bytes = figure_sum(s->bytes, messages * (double)share->mean_bytes);
 }
 
-struct standing standing_of_topic(const struct census_topic *t)
+struct summary summary_of_topic(const struct census_topic *t)
 {
-    struct standing s = nothing;
+    struct summary s = nothing;
     for (const struct share *share = t->shares; share; share = share->next)
         if (add_share(&s, share))
             add_queues(&s, share);
     double worst_rank = UNKNOWN;
     const char *why = NULL;
     for (const struct reading *r = LIST_FIRST(&t->readings); r; r = LIST_NEXT(r, of_topic), s.readings++) {
-        struct standing part = standing_of_reading(r);
+        struct summary part = summary_of_reading(r);
         add_reading(&s, &part, &worst_rank);
         s.lag = figure_max(s.lag, part.lag);
         why = part.why;
@@ -148,14 +148,14 @@ struct standing standing_of_topic(const struct census_topic *t)
     return s;
 }
 
-struct standing standing_of_group(const struct census_group *g)
+struct summary summary_of_group(const struct census_group *g)
 {
-    struct standing s = nothing;
+    struct summary s = nothing;
     double worst_rank = UNKNOWN;
     bool lacks_broker = false;
     for (const struct reading *r = LIST_FIRST(&g->readings); r; r = LIST_NEXT(r, of_group)) {
-        struct standing part = standing_of_reading(r);
-        if (!standing_is_shown(&part))
+        struct summary part = summary_of_reading(r);
+        if (!summary_is_shown(&part))
             continue; /* its 0 would hide that the lag on the real topics is unknown */
         add_reading(&s, &part, &worst_rank);
         s.readings += r->topic->type != TYPE_RETRY;
@@ -179,23 +179,23 @@ struct standing standing_of_group(const struct census_group *g)
 /* ---- what it means ---- */
 
 /* A group that hangs at one broker group does not become fine when that one dies. */
-const char *standing_state(const struct standing *s)
+const char *summary_state(const struct summary *s)
 {
     bool only_seems_fine = s->verdict.state == LAG_FINE && str_is(str_of(s->why), "partial");
     return s->known && !only_seems_fine ? lag_state_name(s->verdict.state) : "unknown";
 }
 
-bool standing_is_shown(const struct standing *s)
+bool summary_is_shown(const struct summary *s)
 {
     return s->worst->topic->type != TYPE_RETRY || s->lag > 0;
 }
 
-double standing_rank(const struct standing *s)
+double summary_rank(const struct summary *s)
 {
     return s->known ? s->verdict.state * RANK_STEP + figure_max(s->lag, 0) : -1;
 }
 
-double standing_done_in_ms(const struct standing *s)
+double summary_done_in_ms(const struct summary *s)
 {
     if (s->lag == 0)
         return 0;
@@ -204,7 +204,7 @@ double standing_done_in_ms(const struct standing *s)
     return falls ? 1000 * s->lag / (s->out_rate - s->in_rate) : UNKNOWN;
 }
 
-struct bookmark standing_bookmark(const struct standing *s)
+struct bookmark summary_bookmark(const struct summary *s)
 {
     if (!s->worst_share)
         return (struct bookmark){0};
@@ -220,11 +220,11 @@ static struct advice advice_for_nobody(const struct census_group *g)
     return (struct advice){"clientsLeft", {"startClient", "skipBacklog", "deleteGroup"}};
 }
 
-struct advice standing_advice(const struct standing *s)
+struct advice summary_advice(const struct summary *s)
 {
     switch (s->verdict.state) {
     case LAG_STUCK:
-        if (standing_bookmark(s).place.in_flight > 0)
+        if (summary_bookmark(s).place.in_flight > 0)
             return (struct advice){"messageHangs", {"showStack", "restartClient", "skipMessage"}};
         return (struct advice){"notPulled", {"showStack", "restartClient"}};
     case LAG_NOBODY:
@@ -244,6 +244,6 @@ struct advice standing_advice(const struct standing *s)
     case LAG_NEVER_COMMITTED:
         return (struct advice){"noOffset", {"resetOffset"}};
     default:
-        return (struct advice){.cause = standing_done_in_ms(s) > 0 ? "catchingUp" : "none"};
+        return (struct advice){.cause = summary_done_in_ms(s) > 0 ? "catchingUp" : "none"};
     }
 }
