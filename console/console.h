@@ -12,7 +12,7 @@ struct console {
     struct mirror *mirror;
     struct notify *notify;
     struct audit *audit;
-    struct shelf *shelf;
+    struct plan_store *plans;
     struct logins *logins;
     struct server *server;
 };

@@ -13,7 +13,7 @@
 #include "console/mirror/mirror.h"
 #include "console/notify.h"
 #include "console/plans/audit.h"
-#include "console/plans/shelf.h"
+#include "console/plans/plan_store.h"
 #include "console/routes.h"
 
 #define OWN_MAPPING_BYTES (256 * 1024)
@@ -61,7 +61,7 @@ static int open_parts(struct console *c, struct err *err)
 {
     c->mirror = mirror_new(c->loop, c->settings);
     c->notify = notify_new(c->loop, c->settings, &c->mirror->problems);
-    c->shelf = mem_new(1, sizeof *c->shelf);
+    c->plans = mem_new(1, sizeof *c->plans);
     int rc = audit_open(c->settings->data_dir, (uint64_t)c->settings->audit_max_bytes, &c->audit, err);
     rc = rc != 0 ? rc : logins_open(c->loop, c->settings, &c->logins, err);
     if (rc != 0)
@@ -77,8 +77,8 @@ static void close_parts(struct console *c)
     logins_close(c->logins);
     notify_free(c->notify);
     audit_close(c->audit);
-    shelf_expire(c->shelf, UINT64_MAX);
-    free(c->shelf);
+    plan_store_expire(c->plans, UINT64_MAX);
+    free(c->plans);
     mirror_free(c->mirror); /* last: the others may turn the loop */
 }
 

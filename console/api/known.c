@@ -10,7 +10,7 @@
 #define ROWS_DEFAULT 200
 #define ROWS_MAX     1000
 
-#define ERRAND_MAX_BYTES (2u << 20) /* of all its answers: some 15,000 clients */
+#define FANOUT_MAX_BYTES (2u << 20) /* of all its answers: some 15,000 clients */
 #define NODE_MIN_BYTES   5u         /* on average, in an honest answer */
 
 struct mirror *known_mirror(const struct api_request *rq)
@@ -119,43 +119,43 @@ void known_end_rows(struct jw *w, const struct mirror *m)
     jw_end_object(w);
 }
 
-/* ---- errands ---- */
+/* ---- fan-outs ---- */
 
-struct errand *errand_new(const struct mirror *m, const struct census_topic *t)
+struct fanout *fanout_new(const struct mirror *m, const struct census_topic *t)
 {
-    struct errand *e = mem_new(1, sizeof *e + m->fleet.broker_count * sizeof e->stops[0]);
+    struct fanout *e = mem_new(1, sizeof *e + m->fleet.broker_count * sizeof e->targets[0]);
     for (uint32_t i = 0; i < m->fleet.broker_count; i++) {
         const struct broker *b = m->fleet.brokers[i];
         if (t && !census_share(t, &b->feed.source))
             continue;
-        broker_route(b, &e->stops[e->count].broker);
-        e->stops[e->count++].why = broker_why(b);
+        broker_route(b, &e->targets[e->count].broker);
+        e->targets[e->count++].why = broker_why(b);
     }
     return e;
 }
 
-void errand_free(void *errand)
+void fanout_free(void *fanout)
 {
-    struct errand *e = errand;
+    struct fanout *e = fanout;
     for (uint32_t i = 0; i < e->count; i++)
-        json_free(e->stops[i].answer);
+        json_free(e->targets[i].answer);
     free(e);
 }
 
-struct site errand_site(const struct api_request *rq)
+struct site fanout_site(const struct api_request *rq)
 {
     return (struct site){rq->asker, &rq->settings->namesrv};
 }
 
-void errand_ask(struct errand *e, const struct api_request *rq, struct remoting_out *q)
+void fanout_ask(struct fanout *e, const struct api_request *rq, struct remoting_out *q)
 {
-    size_t bytes_left = ERRAND_MAX_BYTES;
-    for (struct stop *s = e->stops; s < e->stops + e->count; s++) {
+    size_t bytes_left = FANOUT_MAX_BYTES;
+    for (struct target *s = e->targets; s < e->targets + e->count; s++) {
         if (s->why)
             continue;
         struct answer answer = {0};
         struct err err;
-        int rc = site_ask_group(errand_site(rq), &s->broker, q, STR(""), &answer, &err);
+        int rc = site_ask_group(fanout_site(rq), &s->broker, q, STR(""), &answer, &err);
         struct str body = answer_body(&answer);
         if (rc == 0 && body.len > bytes_left)
             s->why = "tooLarge";
@@ -167,17 +167,17 @@ void errand_ask(struct errand *e, const struct api_request *rq, struct remoting_
     }
 }
 
-void errand_end_rows(struct jw *w, const struct errand *e)
+void fanout_end_rows(struct jw *w, const struct fanout *e)
 {
     jw_end_array(w);
     put_array(w, "missing");
     for (uint32_t i = 0; i < e->count; i++)
-        write_missing(w, e->stops[i].broker.name, e->stops[i].why, 0);
+        write_missing(w, e->targets[i].broker.name, e->targets[i].why, 0);
     jw_end_array(w);
     jw_end_object(w);
 }
 
-void errand_put_client(struct jw *w, const struct json *client, struct str address)
+void fanout_put_client(struct jw *w, const struct json *client, struct str address)
 {
     char version[RELEASE_NAME_SIZE];
     jw_put_str(w, "id", json_get_str(client, "clientId"));

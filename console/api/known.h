@@ -36,24 +36,24 @@ void known_end_rows(struct jw *w, const struct mirror *m);
 
 /* ---- for a worker: the leaders to ask. So it needs no nameserver, and never waits for a dead broker ---- */
 
-struct errand {
+struct fanout {
     uint32_t count;
-    struct stop {
+    struct target {
         struct route_broker broker;
         const char *why; /* it cannot be asked, or has failed */
         struct json_doc *answer;
-    } stops[];
+    } targets[];
 };
 /* Those that have the topic; NULL: all. */
-struct errand *errand_new(const struct mirror *m, const struct census_topic *t);
+struct fanout *fanout_new(const struct mirror *m, const struct census_topic *t);
 /* The rest: any thread. */
-void errand_free(void *errand);
-struct site errand_site(const struct api_request *rq);
-/* Fills `answer` or `why` of each stop; neither where the broker does not have the thing. */
-void errand_ask(struct errand *e, const struct api_request *rq, struct remoting_out *q);
+void fanout_free(void *fanout);
+struct site fanout_site(const struct api_request *rq);
+/* Fills `answer` or `why` of each target; neither where the broker does not have the thing. */
+void fanout_ask(struct fanout *e, const struct api_request *rq, struct remoting_out *q);
 /* Ends the rows and the answer, with the member "missing". */
-void errand_end_rows(struct jw *w, const struct errand *e);
+void fanout_end_rows(struct jw *w, const struct fanout *e);
 /* id, address, language and version of a Connection or ProducerInfo. */
-void errand_put_client(struct jw *w, const struct json *client, struct str address);
+void fanout_put_client(struct jw *w, const struct json *client, struct str address);
 
 #endif

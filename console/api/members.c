@@ -18,8 +18,8 @@ void members_prepare(struct api_request *rq)
 {
     if (!known_group(rq))
         return;
-    rq->carried = errand_new(known_mirror(rq), NULL);
-    rq->release = errand_free;
+    rq->carried = fanout_new(known_mirror(rq), NULL);
+    rq->release = fanout_free;
 }
 
 void members_ask(struct api_request *rq)
@@ -27,7 +27,7 @@ void members_ask(struct api_request *rq)
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, GET_CONSUMER_CONNECTION_LIST, 0, false);
     remoting_put_str(&q, "consumerGroup", str_of(rq->part[0]));
-    errand_ask(rq->carried, rq, &q);
+    fanout_ask(rq->carried, rq, &q);
 }
 
 /* ---- the list ---- */
@@ -40,12 +40,12 @@ static int by_id(const void *a, const void *b)
 }
 
 /* Sorted, and each once, though it is connected to every broker group. */
-static struct member *gather(const struct errand *e, uint32_t *count)
+static struct member *gather(const struct fanout *e, uint32_t *count)
 {
     struct member *all = NULL;
     uint32_t found = 0, cap = 0;
     for (uint32_t i = 0; i < e->count; i++) {
-        for (const struct json *c = site_first(e->stops[i].answer, "connectionSet"); c; c = c->next) {
+        for (const struct json *c = site_first(e->targets[i].answer, "connectionSet"); c; c = c->next) {
             all = mem_grow(all, found, &cap, sizeof *all);
             all[found] = (struct member){json_get_str(c, "clientId"), c, 0, UNKNOWN};
             found += all[found].id.len > 0;
@@ -106,24 +106,24 @@ void members_list(struct api_request *rq)
     put_array(w, "rows");
     for (uint32_t i = 0; i < count; i++) {
         jw_object(w);
-        errand_put_client(w, all[i].connection, json_get_str(all[i].connection, "clientAddr"));
+        fanout_put_client(w, all[i].connection, json_get_str(all[i].connection, "clientAddr"));
         put_subscriptions(w, all[i].connection);
         put_whole(w, "queues", figure_if(!g->broadcasting, all[i].queues));
         put_whole(w, "lastPullAt", all[i].pulled_ms);
         jw_end_object(w);
     }
-    errand_end_rows(w, rq->carried);
+    fanout_end_rows(w, rq->carried);
     free(all);
 }
 
 /* ---- one client ---- */
 
-static const struct route_broker *broker_with(const struct errand *e, const char *client)
+static const struct route_broker *broker_with(const struct fanout *e, const char *client)
 {
     for (uint32_t i = 0; i < e->count; i++)
-        for (const struct json *c = site_first(e->stops[i].answer, "connectionSet"); c; c = c->next)
+        for (const struct json *c = site_first(e->targets[i].answer, "connectionSet"); c; c = c->next)
             if (str_is(json_get_str(c, "clientId"), client))
-                return &e->stops[i].broker;
+                return &e->targets[i].broker;
     return NULL;
 }
 
@@ -156,7 +156,7 @@ void members_stack(struct api_request *rq)
     if (!b)
         reply_problem(rq, 404, "notFound", "client %s of group %s is not connected", rq->part[1],
                       rq->part[0]);
-    else if (consumers_running(errand_site(rq), b, rq->part[0], str_of(rq->part[1]), true, &info, &err) != 0)
+    else if (consumers_running(fanout_site(rq), b, rq->part[0], str_of(rq->part[1]), true, &info, &err) != 0)
         reply_broker_error(rq, &err, b->name, 0);
     else
         reply_stack(rq, info);

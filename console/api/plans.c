@@ -1,7 +1,7 @@
 /*
  * plans.c - see plans.h. Applying goes:
  *
- *   loop     right user, role and confirmation? --> take the plan off the shelf
+ *   loop     right user, role and confirmation? --> take the plan out of the store
  *   worker   preview again --> does the plan hold? --> audit log --> write, read back --> audit log
  *                                  '-- no: 409 with a new plan
  *   loop     shelve the new plan; or the old one again, if no broker was told anything
@@ -17,55 +17,55 @@
 #include "common/mem.h"
 #include "console/console.h"
 #include "console/plans/audit.h"
-#include "console/plans/shelf.h"
+#include "console/plans/plan_store.h"
 
 /* What a request carries from step to step. */
-struct errand {
+struct plan_call {
     struct audit *audit;
-    struct wish wish;    /* of POST /plans */
-    struct shelved held; /* goes onto the shelf at the end */
+    struct wish wish;        /* of POST /plans */
+    struct stored_plan held; /* goes into the store at the end */
     struct claim claim;
 };
 
-static void release_errand(void *carried)
+static void release_call(void *carried)
 {
-    struct errand *e = carried;
-    buf_unref(e->wish.args);
-    buf_unref(e->wish.input);
-    proposal_free(e->held.proposal);
-    free(e);
+    struct plan_call *c = carried;
+    buf_unref(c->wish.args);
+    buf_unref(c->wish.input);
+    proposal_free(c->held.proposal);
+    free(c);
 }
 
-static struct errand *begin_errand(struct api_request *rq)
+static struct plan_call *begin_call(struct api_request *rq)
 {
-    struct errand *e = rq->carried = mem_new(1, sizeof *e);
-    rq->release = release_errand;
-    e->audit = rq->console->audit;
-    return e;
+    struct plan_call *c = rq->carried = mem_new(1, sizeof *c);
+    rq->release = release_call;
+    c->audit = rq->console->audit;
+    return c;
 }
 
 /* In the place of the one before. `p` may be NULL. */
 static void hold(struct api_request *rq, struct proposal *p)
 {
-    struct errand *e = rq->carried;
-    proposal_free(e->held.proposal);
-    e->held =
-        (struct shelved){.proposal = p, .end_ms = clock_mono_ms() + (uint64_t)rq->settings->plan_life_ms};
+    struct plan_call *c = rq->carried;
+    proposal_free(c->held.proposal);
+    c->held =
+        (struct stored_plan){.proposal = p, .end_ms = clock_mono_ms() + (uint64_t)rq->settings->plan_life_ms};
 }
 
-static struct shelf *shelf_of(struct api_request *rq)
+static struct plan_store *store_of(struct api_request *rq)
 {
-    shelf_expire(rq->console->shelf, clock_mono_ms());
-    return rq->console->shelf;
+    plan_store_expire(rq->console->plans, clock_mono_ms());
+    return rq->console->plans;
 }
 
 void plans_shelve(struct api_request *rq)
 {
-    struct errand *e = rq->carried;
-    shelf_end_claim(rq->console->shelf, &e->claim);
-    if (e->held.proposal)
-        shelf_put(shelf_of(rq), e->held.proposal, e->held.end_ms);
-    e->held.proposal = NULL;
+    struct plan_call *c = rq->carried;
+    plan_store_end_claim(rq->console->plans, &c->claim);
+    if (c->held.proposal)
+        plan_store_put(store_of(rq), c->held.proposal, c->held.end_ms);
+    c->held.proposal = NULL;
 }
 
 /* ---- looking ---- */
@@ -88,28 +88,28 @@ void plans_actions(struct api_request *rq)
 
 void plans_list(struct api_request *rq)
 {
-    const struct shelf *shelf = shelf_of(rq);
+    const struct plan_store *plans = store_of(rq);
     struct jw *w = reply_json(rq);
     jw_object(w);
     jw_key(w, "rows");
     jw_array(w);
-    for (uint32_t i = shelf->count; i-- > 0;)
-        if (strcmp(shelf->at[i].proposal->wish.user, rq->user) == 0)
-            proposal_write_summary(w, shelf->at[i].proposal);
+    for (uint32_t i = plans->count; i-- > 0;)
+        if (strcmp(plans->at[i].proposal->wish.user, rq->user) == 0)
+            proposal_write_summary(w, plans->at[i].proposal);
     jw_end_array(w);
     jw_end_object(w);
 }
 
 /* NULL: the request has its reply. */
-static struct shelved *find_own(struct api_request *rq)
+static struct stored_plan *find_own(struct api_request *rq)
 {
     const char *id = rq->part[0];
-    struct shelved *found = shelf_find(shelf_of(rq), id);
+    struct stored_plan *found = plan_store_find(store_of(rq), id);
     if (found && strcmp(found->proposal->wish.user, rq->user) == 0)
         return found;
     if (found)
         reply_problem(rq, 403, "notYourPlan", "plan %s was made by another user", id);
-    else if (shelf_has_claim(rq->console->shelf, id) || audit_has(rq->console->audit, id))
+    else if (plan_store_has_claim(rq->console->plans, id) || audit_has(rq->console->audit, id))
         reply_problem(rq, 409, "alreadyApplied", "plan %s was or is being applied: see /changes/%s", id, id);
     else
         reply_problem(rq, 404, "noSuchPlan", "plan %s has expired, or was never made", id);
@@ -118,7 +118,7 @@ static struct shelved *find_own(struct api_request *rq)
 
 void plans_get(struct api_request *rq)
 {
-    const struct shelved *found = find_own(rq);
+    const struct stored_plan *found = find_own(rq);
     if (found)
         proposal_write(reply_json(rq), found->proposal);
 }
@@ -137,7 +137,7 @@ static struct proposal *propose(struct api_request *rq, const struct wish *wish)
 
 void plans_read_wish(struct api_request *rq)
 {
-    struct wish *wish = &begin_errand(rq)->wish;
+    struct wish *wish = &begin_call(rq)->wish;
     const struct json *args = json_get(rq->body, "args");
     wish->action = action_named(json_get_str(rq->body, "action"));
     snprintf(wish->user, sizeof wish->user, "%s", rq->user);
@@ -148,49 +148,49 @@ void plans_read_wish(struct api_request *rq)
 }
 
 /* An undo is made of what the audit log says, never of steps that a client sends. */
-static int complete_wish(struct errand *e, const struct json *args, struct err *err)
+static int complete_wish(struct plan_call *c, const struct json *args, struct err *err)
 {
     struct bld text = bld_of(PLAN_TEXT_MAX_BYTES / 4);
     struct jw w = jw_of(&text);
     jw_node(&w, args);
-    if (!(e->wish.args = bld_take(&text)))
+    if (!(c->wish.args = bld_take(&text)))
         return err_set(err, ERR_TOO_LARGE, "args: at most %u bytes; mqadmin takes more",
                        PLAN_TEXT_MAX_BYTES / 4);
-    if (e->wish.action->preview != preview_undo) {
-        e->wish.input = buf_ref(e->wish.args);
+    if (c->wish.action->preview != preview_undo) {
+        c->wish.input = buf_ref(c->wish.args);
         return 0;
     }
-    if (!str_copy(json_get_str(args, "change"), e->wish.undoes, sizeof e->wish.undoes) || !e->wish.undoes[0])
+    if (!str_copy(json_get_str(args, "change"), c->wish.undoes, sizeof c->wish.undoes) || !c->wish.undoes[0])
         return err_set(err, ERR_INVALID, "change: the id of a change is wanted");
-    return audit_read(e->audit, e->wish.undoes, &e->wish.input, err);
+    return audit_read(c->audit, c->wish.undoes, &c->wish.input, err);
 }
 
 void plans_preview(struct api_request *rq)
 {
-    struct errand *e = rq->carried;
+    struct plan_call *c = rq->carried;
     struct err err;
-    if (complete_wish(e, json_get(rq->body, "args"), &err) != 0)
+    if (complete_wish(c, json_get(rq->body, "args"), &err) != 0)
         reply_error(rq, &err);
     else
-        hold(rq, propose(rq, &e->wish));
-    if (e->held.proposal)
-        proposal_write(reply_json(rq), e->held.proposal);
+        hold(rq, propose(rq, &c->wish));
+    if (c->held.proposal)
+        proposal_write(reply_json(rq), c->held.proposal);
 }
 
 /* ---- applying ---- */
 
-static void take(struct api_request *rq, struct shelved *found)
+static void take(struct api_request *rq, struct stored_plan *found)
 {
-    struct errand *e = begin_errand(rq);
-    if (shelf_claim(rq->console->shelf, found->proposal, &e->claim))
-        e->held = shelf_take(rq->console->shelf, found);
+    struct plan_call *c = begin_call(rq);
+    if (plan_store_claim(rq->console->plans, found->proposal, &c->claim))
+        c->held = plan_store_take(rq->console->plans, found);
     else
         reply_problem(rq, 503, "busy", "another plan is being applied just now; nothing was done, try again");
 }
 
 void plans_take(struct api_request *rq)
 {
-    struct shelved *found = find_own(rq);
+    struct stored_plan *found = find_own(rq);
     if (!found || !request_needs(rq, role_named(str_of(risk_role(found->proposal->risk)))))
         return;
     const char *confirm = found->proposal->confirm;
@@ -223,10 +223,10 @@ static void offer_new_plan(struct api_request *rq, const struct proposal *shown)
 
 static void record_and_apply(struct api_request *rq, struct proposal *p)
 {
-    struct errand *e = rq->carried;
+    struct plan_call *c = rq->carried;
     p->stage = PROPOSAL_BEGUN;
     struct err err;
-    if (audit_append(e->audit, p, &err) != 0) {
+    if (audit_append(c->audit, p, &err) != 0) {
         reply_problem(rq, 503, "notRecorded", "nothing was done: %s", err.text);
         return;
     }
@@ -235,7 +235,7 @@ static void record_and_apply(struct api_request *rq, struct proposal *p)
     p->stage = PROPOSAL_ENDED;
     LOG_INFO("plan applied", "id=%s user=%s action=%s result=%s", p->id, rq->user, p->wish.action->name,
              proposal_result(p));
-    if (audit_append(e->audit, p, &err) != 0) {
+    if (audit_append(c->audit, p, &err) != 0) {
         LOG_ERROR("the result of a plan is not recorded", "id=%s error=\"%s\"", p->id, err.text);
         plan_warn(p->plan, "notRecorded");
     }
@@ -253,8 +253,8 @@ static void carry_out(struct api_request *rq, const struct proposal *shown, stru
 
 void plans_apply(struct api_request *rq)
 {
-    const struct errand *e = rq->carried;
-    const struct proposal *shown = e->held.proposal;
+    const struct plan_call *c = rq->carried;
+    const struct proposal *shown = c->held.proposal;
     struct proposal *fresh = propose(rq, &shown->wish);
     if (fresh && plan_holds(shown->plan, fresh->plan))
         carry_out(rq, shown, fresh);
@@ -267,7 +267,7 @@ void plans_apply(struct api_request *rq)
 
 void plans_wish_to_send(struct api_request *rq)
 {
-    struct wish *wish = &begin_errand(rq)->wish;
+    struct wish *wish = &begin_call(rq)->wish;
     wish->action = action_named(STR("sendMessage"));
     snprintf(wish->user, sizeof wish->user, "%s", rq->user);
     if (rq->settings->read_only)
@@ -276,12 +276,12 @@ void plans_wish_to_send(struct api_request *rq)
 
 void plans_apply_at_once(struct api_request *rq)
 {
-    struct errand *e = rq->carried;
+    struct plan_call *c = rq->carried;
     struct proposal *p = NULL;
     struct err err;
-    if (complete_wish(e, rq->body, &err) != 0)
+    if (complete_wish(c, rq->body, &err) != 0)
         reply_error(rq, &err);
-    else if ((p = propose(rq, &e->wish)))
+    else if ((p = propose(rq, &c->wish)))
         record_and_apply(rq, p);
     proposal_free(p);
 }

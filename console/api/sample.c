@@ -17,7 +17,7 @@
 #define PRODUCERS_MAX 1000u
 
 struct sample {
-    struct errand *errand;
+    struct fanout *fanout;
     uint32_t spot_count, tally_count;
     struct spot {
         const struct route_broker *broker;
@@ -34,7 +34,7 @@ struct sample {
 
 static void release(void *sample)
 {
-    errand_free(((struct sample *)sample)->errand);
+    fanout_free(((struct sample *)sample)->fanout);
     free(sample);
 }
 
@@ -42,7 +42,7 @@ static struct sample *carry(struct api_request *rq, const struct census_topic *t
 {
     struct sample *s = rq->carried = mem_new(1, sizeof *s);
     rq->release = release;
-    s->errand = errand_new(known_mirror(rq), t);
+    s->fanout = fanout_new(known_mirror(rq), t);
     return s;
 }
 
@@ -51,10 +51,12 @@ static void add_spot(struct sample *s, const struct share *share, uint32_t queue
 {
     struct place p = census_bookmark(share, NULL, queue_id).place;
     uint64_t from = offset >= 0 ? (uint64_t)offset : p.end > MESSAGES_MAX ? p.end - MESSAGES_MAX : 0;
-    for (const struct stop *stop = s->errand->stops; stop < s->errand->stops + s->errand->count; stop++)
-        if (!stop->why && strcmp(stop->broker.name, share->source->name) == 0 && s->spot_count < QUEUES_MAX)
+    for (const struct target *target = s->fanout->targets; target < s->fanout->targets + s->fanout->count;
+         target++)
+        if (!target->why && strcmp(target->broker.name, share->source->name) == 0 &&
+            s->spot_count < QUEUES_MAX)
             s->spots[s->spot_count++] =
-                (struct spot){&stop->broker, queue_id, (int64_t)(from > p.begin ? from : p.begin)};
+                (struct spot){&target->broker, queue_id, (int64_t)(from > p.begin ? from : p.begin)};
 }
 
 void sample_prepare_queue(struct api_request *rq)
@@ -84,7 +86,7 @@ void sample_prepare_senders(struct api_request *rq)
     struct sample *s = carry(rq, t);
     for (const struct share *share = t->shares; share; share = share->next) {
         /* Each broker gets its part. */
-        uint32_t until = s->spot_count + 1 + (QUEUES_MAX - 1) / s->errand->count;
+        uint32_t until = s->spot_count + 1 + (QUEUES_MAX - 1) / s->fanout->count;
         for (uint32_t id = 0; share->queues && id < share->queue_count && s->spot_count < until; id++)
             if (share->queues[id].max > share->queues[id].min)
                 add_spot(s, share, id, -1);
@@ -226,7 +228,7 @@ static void write_producers(struct jw *w, struct sample *s, const struct json_do
                 continue;
             jw_object(w);
             jw_put_str(w, "group", group->key);
-            errand_put_client(w, p, address);
+            fanout_put_client(w, p, address);
             jw_put_bool(w, "sends", sending);
             jw_end_object(w);
             --*room;
@@ -239,7 +241,7 @@ void sample_senders(struct api_request *rq)
     struct sample *s = rq->carried;
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, GET_ALL_PRODUCER_INFO, 0, false);
-    errand_ask(s->errand, rq, &q);
+    fanout_ask(s->fanout, rq, &q);
     for (uint32_t i = 0; i < s->spot_count; i++)
         count_senders(rq, s, &s->spots[i]);
     struct jw *w = reply_json(rq);
@@ -249,7 +251,7 @@ void sample_senders(struct api_request *rq)
     put_array(w, "rows");
     uint32_t room = PRODUCERS_MAX;
     for (int sending = 1; sending >= 0; sending--)
-        for (uint32_t i = 0; i < s->errand->count; i++)
-            write_producers(w, s, s->errand->stops[i].answer, sending, &room);
-    errand_end_rows(w, s->errand);
+        for (uint32_t i = 0; i < s->fanout->count; i++)
+            write_producers(w, s, s->fanout->targets[i].answer, sending, &room);
+    fanout_end_rows(w, s->fanout);
 }

@@ -6,7 +6,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "console/console.h"
-#include "console/http/guard.h"
+#include "console/http/origin.h"
 #include "console/http/server.h"
 
 static void write_other_consoles(struct jw *w, const struct settings *s)
@@ -69,7 +69,7 @@ void session_check_password(struct api_request *rq)
 void session_begin(struct api_request *rq)
 {
     const struct user *user = rq->carried;
-    union addr client = guard_client(rq->settings, rq->exchange);
+    union addr client = origin_client(rq->settings, rq->exchange);
     char from[ADDR_TEXT_MAX];
     addr_text(&client, from);
     *strrchr(from, ':') = '\0'; /* the port */

@@ -64,8 +64,8 @@ void setup_prepare_topic(struct api_request *rq)
     const struct census_topic *t = known_topic(rq);
     if (!t)
         return;
-    rq->carried = errand_new(known_mirror(rq), t);
-    rq->release = errand_free;
+    rq->carried = fanout_new(known_mirror(rq), t);
+    rq->release = fanout_free;
 }
 
 static void write_topic_config(struct jw *w, const char *broker, const struct json_doc *config)
@@ -87,16 +87,16 @@ static void write_topic_config(struct jw *w, const char *broker, const struct js
 
 void setup_topic(struct api_request *rq)
 {
-    struct errand *e = rq->carried;
+    struct fanout *e = rq->carried;
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, GET_TOPIC_CONFIG, 0, false);
     remoting_put_str(&q, "topic", str_of(rq->part[0]));
-    errand_ask(e, rq, &q);
+    fanout_ask(e, rq, &q);
     struct jw *w = begin_rows(rq);
     for (uint32_t i = 0; i < e->count; i++)
-        if (e->stops[i].answer)
-            write_topic_config(w, e->stops[i].broker.name, e->stops[i].answer);
-    errand_end_rows(w, e);
+        if (e->targets[i].answer)
+            write_topic_config(w, e->targets[i].broker.name, e->targets[i].answer);
+    fanout_end_rows(w, e);
 }
 
 /* ---- a broker ---- */
@@ -135,7 +135,7 @@ void setup_broker(struct api_request *rq)
     remoting_request(&q, REMOTING_JSON, GET_BROKER_CONFIG, 0, false);
     struct answer answer;
     struct err err;
-    if (site_ask_address(errand_site(rq), rq->carried, &q, STR(""), &answer, &err) != 0) {
+    if (site_ask_address(fanout_site(rq), rq->carried, &q, STR(""), &answer, &err) != 0) {
         reply_broker_error(rq, &err, rq->part[0], 0);
         return;
     }
@@ -148,6 +148,6 @@ void setup_broker(struct api_request *rq)
             write_setting(w, rq->part[0], str_of(name), str_of(*value && is_secret(name) ? "***" : value),
                           NULL);
     }
-    errand_end_rows(w, &(struct errand){0});
+    fanout_end_rows(w, &(struct fanout){0});
     free(text);
 }

@@ -6,7 +6,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/worker.h"
-#include "console/http/guard.h"
+#include "console/http/origin.h"
 
 #define SESSIONS_MAX      1024u
 #define SESSIONS_PER_USER 64u /* a script that logs in for every call must not log the others out */
@@ -134,7 +134,7 @@ static struct user by_cookie(struct logins *l, const struct http_exchange *x)
 static struct user by_proxy(const struct logins *l, const struct http_exchange *x)
 {
     const struct settings *s = l->settings;
-    if (!s->proxy_user_header || !guard_is_from_proxy(s, x))
+    if (!s->proxy_user_header || !origin_is_proxy(s, x))
         return (struct user){0};
     struct str name = http_header(x, s->proxy_user_header);
     struct user user = logins_user(l, name);
@@ -157,7 +157,7 @@ enum role logins_identify(struct logins *l, const struct http_exchange *x, char 
 
 static struct guesser *guesser_of(struct logins *l, const struct http_exchange *x)
 {
-    union addr address = guard_client(l->settings, x);
+    union addr address = origin_client(l->settings, x);
     if (address.any.sa_family == AF_INET6) /* one machine may have a whole /64 to choose from */
         memset(address.v6.sin6_addr.s6_addr + 8, 0, 8);
     struct guesser *oldest = l->guessers;

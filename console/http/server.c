@@ -3,7 +3,7 @@
 
 #include "common/mem.h"
 #include "console/http/assets.h"
-#include "console/http/guard.h"
+#include "console/http/origin.h"
 #include "console/http/streams.h"
 
 #define HEADER_MAX_BYTES     (32u * 1024)        /* single sign-on makes long cookies */
@@ -63,7 +63,7 @@ static void on_request(void *arg, struct http_exchange *x)
 {
     struct server *server = arg;
     server->figures.requests++;
-    guard_add_headers(x);
+    origin_add_headers(x);
     const char *method = x->is_post ? "POST" : "GET";
     bool is_call = str_starts(x->path, API_ROOT "/");
     struct api_request *rq = is_call
@@ -71,7 +71,7 @@ static void on_request(void *arg, struct http_exchange *x)
                                  : request_new(server->parts.probes, method, x->target);
     rq->exchange = x;
     bool is_probe = !is_call && rq->endpoint;
-    if (!is_probe && guard_admits(server->parts.settings, rq)) {
+    if (!is_probe && origin_is_allowed(server->parts.settings, rq)) {
         if (!rq->endpoint && reply_with_file(server, x)) {
             request_free(rq);
             return;

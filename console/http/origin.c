@@ -1,5 +1,5 @@
-/* guard.c - see guard.h. */
-#include "console/http/guard.h"
+/* origin.c - see origin.h. */
+#include "console/http/origin.h"
 
 #include <strings.h>
 
@@ -39,7 +39,7 @@ static bool is_our_origin(struct str origin, struct str host)
     return (str_is(scheme, "http://") || str_is(scheme, "https://")) && same_letters(rest, host);
 }
 
-bool guard_admits(const struct settings *settings, struct api_request *rq)
+bool origin_is_allowed(const struct settings *settings, struct api_request *rq)
 {
     const struct http_exchange *x = rq->exchange;
     struct str host = http_header(x, "Host"), origin = http_header(x, "Origin");
@@ -57,7 +57,7 @@ bool guard_admits(const struct settings *settings, struct api_request *rq)
     return false;
 }
 
-void guard_add_headers(struct http_exchange *x)
+void origin_add_headers(struct http_exchange *x)
 {
     http_add_header(
         x, "Content-Security-Policy",
@@ -68,7 +68,7 @@ void guard_add_headers(struct http_exchange *x)
     http_add_header(x, "Referrer-Policy", "same-origin");
 }
 
-bool guard_is_from_proxy(const struct settings *settings, const struct http_exchange *x)
+bool origin_is_proxy(const struct settings *settings, const struct http_exchange *x)
 {
     struct str item;
     union addr proxy;
@@ -79,11 +79,11 @@ bool guard_is_from_proxy(const struct settings *settings, const struct http_exch
 }
 
 /* The proxy appends the address that it sees. Those before it are the client's own claims. */
-union addr guard_client(const struct settings *settings, const struct http_exchange *x)
+union addr origin_client(const struct settings *settings, const struct http_exchange *x)
 {
     union addr client;
     struct str last = str_trim(behind_last(http_header(x, "X-Forwarded-For"), ','));
-    if (!guard_is_from_proxy(settings, x) || !settings_address(last, &client))
+    if (!origin_is_proxy(settings, x) || !settings_address(last, &client))
         return x->peer;
     addr_unmap(&client); /* else all of ::ffff:a.b.c.d would be one network, and be locked out together */
     return client;

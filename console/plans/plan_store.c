@@ -1,32 +1,32 @@
-/* shelf.c - see shelf.h. */
-#include "console/plans/shelf.h"
+/* plan_store.c - see plan_store.h. */
+#include "console/plans/plan_store.h"
 
-struct shelved shelf_take(struct shelf *s, struct shelved *found)
+struct stored_plan plan_store_take(struct plan_store *s, struct stored_plan *found)
 {
-    struct shelved taken = *found;
+    struct stored_plan taken = *found;
     s->count--;
     s->bytes -= taken.bytes;
     memmove(found, found + 1, (size_t)(s->at + s->count - found) * sizeof *found);
     return taken;
 }
 
-void shelf_put(struct shelf *s, struct proposal *p, uint64_t end_ms)
+void plan_store_put(struct plan_store *s, struct proposal *p, uint64_t end_ms)
 {
     size_t bytes = proposal_shrink(p);
-    while (s->count == SHELF_PLANS_MAX || (s->count > 0 && s->bytes + bytes > SHELF_MAX_BYTES))
-        proposal_free(shelf_take(s, s->at).proposal);
-    s->at[s->count++] = (struct shelved){p, end_ms, bytes};
+    while (s->count == PLAN_STORE_MAX || (s->count > 0 && s->bytes + bytes > PLAN_STORE_MAX_BYTES))
+        proposal_free(plan_store_take(s, s->at).proposal);
+    s->at[s->count++] = (struct stored_plan){p, end_ms, bytes};
     s->bytes += bytes;
 }
 
-void shelf_expire(struct shelf *s, uint64_t now_ms)
+void plan_store_expire(struct plan_store *s, uint64_t now_ms)
 {
     for (uint32_t i = s->count; i-- > 0;)
         if (s->at[i].end_ms <= now_ms)
-            proposal_free(shelf_take(s, &s->at[i]).proposal);
+            proposal_free(plan_store_take(s, &s->at[i]).proposal);
 }
 
-struct shelved *shelf_find(struct shelf *s, const char *id)
+struct stored_plan *plan_store_find(struct plan_store *s, const char *id)
 {
     for (uint32_t i = 0; i < s->count; i++)
         if (strcmp(s->at[i].proposal->id, id) == 0)
@@ -34,7 +34,7 @@ struct shelved *shelf_find(struct shelf *s, const char *id)
     return NULL;
 }
 
-bool shelf_claim(struct shelf *s, const struct proposal *p, struct claim *c)
+bool plan_store_claim(struct plan_store *s, const struct proposal *p, struct claim *c)
 {
     *c = (struct claim){.has_several = p->objects > 1, .next = s->claims};
     memcpy(c->id, p->id, sizeof c->id);
@@ -46,7 +46,7 @@ bool shelf_claim(struct shelf *s, const struct proposal *p, struct claim *c)
     return true;
 }
 
-void shelf_end_claim(struct shelf *s, const struct claim *c)
+void plan_store_end_claim(struct plan_store *s, const struct claim *c)
 {
     struct claim **link = &s->claims;
     while (*link && *link != c)
@@ -55,7 +55,7 @@ void shelf_end_claim(struct shelf *s, const struct claim *c)
         *link = c->next;
 }
 
-bool shelf_has_claim(const struct shelf *s, const char *id)
+bool plan_store_has_claim(const struct plan_store *s, const char *id)
 {
     for (const struct claim *c = s->claims; c; c = c->next)
         if (strcmp(c->id, id) == 0)
