@@ -42,8 +42,8 @@ struct endpoint {
 };
 
 struct api_request {
-    const char *part
-        [REQUEST_PARTS_MAX]; /* what stood for the {names} of the path, decoded: 1 to 1024 bytes, no NUL */
+    /* what stood for the {names} of the path, decoded: 1 to 1024 bytes, no NUL */
+    const char *part[REQUEST_PARTS_MAX];
     const struct json *body; /* of a POST: always an object. NULL for a GET */
     char user[USER_NAME_MAX];
     enum role role;

@@ -10,8 +10,8 @@ struct entry_row {
     dl_term_t term;
     dl_pos_t pos;
     uint32_t kind, len, crc;
-    dl_term_t
-        commit_term; /* of the replica that applied it first; later than `term` when a leader inherited it */
+    /* of the replica that applied it first; later than `term` when a leader inherited it */
+    dl_term_t commit_term;
 };
 
 struct replica_row {
