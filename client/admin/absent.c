@@ -19,18 +19,18 @@ static int name_groups(const struct json *list, struct err *err)
     return len == 0 ? 0 : err_set(err, ERR_IO, "a whole broker group is down: %s", names);
 }
 
-int absent_list(struct asker *a, const struct addresses *namesrv, const char *cluster, const char *topic,
-                struct json_doc **out, struct err *err)
+int absent_list(struct site site, const char *cluster, const char *topic, struct json_doc **out,
+                struct err *err)
 {
     *out = NULL;
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, ABSENT_BROKERS, 0, false);
     remoting_put_str(&q, "cluster", str_of(cluster ? cluster : ""));
     remoting_put_str(&q, "topic", str_of(topic ? topic : ""));
-    for (uint32_t i = 0; i < namesrv->count; i++) {
+    for (uint32_t i = 0; i < site.namesrv->count; i++) {
         struct answer r;
         struct err why;
-        if (ask(a, namesrv->at[i], &q, NULL, 0, &r, &why) != 0)
+        if (ask(site.asker, site.namesrv->at[i], &q, NULL, 0, &r, &why) != 0)
             continue;
         int rc = r.code == RC_SUCCESS ? json_parse(answer_body(&r), NODES_MAX, out, err) : 0;
         answer_release(&r);
@@ -39,11 +39,10 @@ int absent_list(struct asker *a, const struct addresses *namesrv, const char *cl
     return 0;
 }
 
-int absent_check(struct asker *a, const struct addresses *namesrv, const char *cluster, const char *topic,
-                 struct err *err)
+int absent_check(struct site site, const char *cluster, const char *topic, struct err *err)
 {
     struct json_doc *doc;
-    int rc = absent_list(a, namesrv, cluster, topic, &doc, err);
+    int rc = absent_list(site, cluster, topic, &doc, err);
     if (doc)
         rc = name_groups(json_root(doc), err);
     json_free(doc);

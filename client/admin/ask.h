@@ -1,6 +1,6 @@
 /*
- * ask.h - what command-line tools do over and over: ask one address one thing and wait for the answer; find
- * nameservers; ask for routes. There is one thread, and the loop turns inside these calls.
+ * ask.h - blocking requests to one address; site.h builds on them. An asker belongs to one thread, whose loop turns
+ * inside these calls.
  */
 #ifndef CLIENT_ADMIN_ASK_H
 #define CLIENT_ADMIN_ASK_H

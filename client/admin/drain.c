@@ -1,7 +1,6 @@
 /* drain.c - see drain.h. Requests and answers: docs/formats/backlog.md. */
 #include "client/admin/drain.h"
 
-#include "client/admin/site.h"
 #include "common/mem.h"
 
 #define VIEWS_MAX 16384u /* further ones are left out */
@@ -66,11 +65,11 @@ static bool is_chosen(const struct json *node, struct choice c)
            (c.target && str_is(json_get_str(node, "target"), c.target));
 }
 
-static int ask_views(struct asker *a, const struct route_broker *b, struct remoting_out *q, struct choice c,
+static int ask_views(struct site site, const struct route_broker *b, struct remoting_out *q, struct choice c,
                      struct drain_views *out, struct err *err)
 {
     struct json_doc *doc;
-    int rc = site_group_json((struct site){.asker = a}, b, q, &doc, err);
+    int rc = site_group_json(site, b, q, &doc, err);
     for (const struct json *n = doc ? json_root(doc)->first : NULL; n && out->count < VIEWS_MAX; n = n->next)
         if (is_chosen(n, c))
             add_view(out, b, n);
@@ -79,7 +78,7 @@ static int ask_views(struct asker *a, const struct route_broker *b, struct remot
 }
 
 /* A broker group that fails does not hide the drains of the others. One that knows no drains has none. */
-static int list(struct asker *a, const struct route *brokers, struct choice c, struct drain_views *out,
+static int list(struct site site, const struct route *brokers, struct choice c, struct drain_views *out,
                 struct err *err)
 {
     int failed = 0;
@@ -87,17 +86,17 @@ static int list(struct asker *a, const struct route *brokers, struct choice c, s
         struct remoting_out q;
         struct err why;
         remoting_request(&q, REMOTING_JSON, DRAIN_LIST, 0, false);
-        int rc = ask_views(a, &brokers->brokers[i], &q, c, out, &why);
+        int rc = ask_views(site, &brokers->brokers[i], &q, c, out, &why);
         if (rc != 0 && rc != ERR_UNSUPPORTED)
             failed = err_set(err, rc, "%s", why.text);
     }
     return failed;
 }
 
-int drain_list(struct asker *a, const struct route *brokers, const char *topic, struct drain_views *out,
+int drain_list(struct site site, const struct route *brokers, const char *topic, struct drain_views *out,
                struct err *err)
 {
-    return list(a, brokers, (struct choice){topic, topic}, out, err);
+    return list(site, brokers, (struct choice){topic, topic}, out, err);
 }
 
 void drain_request(struct remoting_out *q, const struct drain_order *o, bool dry_run)
@@ -116,41 +115,41 @@ void drain_request(struct remoting_out *q, const struct drain_order *o, bool dry
 }
 
 /* A broker group without the drain is left out: an earlier "cancel" may have reached only that one. */
-static int preview(struct asker *a, const struct route *brokers, const struct drain_order *order,
+static int preview(struct site site, const struct route *brokers, const struct drain_order *order,
                    struct drain_views *out, struct err *err)
 {
     struct remoting_out q;
     drain_request(&q, order, true);
     for (uint32_t i = 0; i < brokers->broker_count; i++) {
-        int rc = ask_views(a, &brokers->brokers[i], &q, (struct choice){0}, out, err);
+        int rc = ask_views(site, &brokers->brokers[i], &q, (struct choice){0}, out, err);
         if (rc != 0 && rc != ERR_NOT_FOUND)
             return rc;
     }
     return out->count > 0 ? 0 : err_set(err, ERR_INVALID, "nothing is relayed into topic %s", order->target);
 }
 
-static int tell(struct asker *a, const struct route_broker *b, const struct drain_order *order,
+static int tell(struct site site, const struct route_broker *b, const struct drain_order *order,
                 struct err *err)
 {
     struct remoting_out q;
     struct answer answer;
     drain_request(&q, order, false);
-    int rc = site_ask_group((struct site){.asker = a}, b, &q, STR(""), &answer, err);
+    int rc = site_ask_group(site, b, &q, STR(""), &answer, err);
     if (rc == 0)
         answer_release(&answer);
     return rc;
 }
 
-int drain_change(struct asker *a, const struct route *brokers, const struct drain_order *order,
+int drain_change(struct site site, const struct route *brokers, const struct drain_order *order,
                  struct drain_views *out, struct err *err)
 {
-    int rc = preview(a, brokers, order, out, err);
+    int rc = preview(site, brokers, order, out, err);
     if (order->dry_run)
         return rc;
     for (uint32_t i = 0; i < out->count && rc == 0; i++)
-        rc = tell(a, route_find(brokers, out->at[i].broker), order, err);
+        rc = tell(site, route_find(brokers, out->at[i].broker), order, err);
     if (rc == 0 && strcmp(order->action, "cancel") == 0)
         return 0; /* nothing is left to read back */
     drain_views_release(out);
-    return rc != 0 ? rc : list(a, brokers, (struct choice){.target = order->target}, out, err);
+    return rc != 0 ? rc : list(site, brokers, (struct choice){.target = order->target}, out, err);
 }

@@ -9,7 +9,7 @@
 #ifndef CLIENT_ADMIN_DRAIN_H
 #define CLIENT_ADMIN_DRAIN_H
 
-#include "client/admin/ask.h"
+#include "client/admin/site.h"
 
 #define DRAIN_NAME_SIZE 256u
 
@@ -60,12 +60,12 @@ void drain_views_release(struct drain_views *views);
 
 /* `brokers`: the route of the source for "start", else of the target. All are asked for a dry run first, so a refusal
  * (ERR_INVALID; ERR_UNSUPPORTED from RocketMQ and older versions) changes nothing anywhere. */
-int drain_change(struct asker *a, const struct route *brokers, const struct drain_order *order,
+int drain_change(struct site site, const struct route *brokers, const struct drain_order *order,
                  struct drain_views *out, struct err *err) MUSTCHECK;
 /* The request that drain_change sends to each broker group. */
 void drain_request(struct remoting_out *q, const struct drain_order *order, bool dry_run);
 /* The drains of these broker groups from or into `topic`; NULL: all. */
-int drain_list(struct asker *a, const struct route *brokers, const char *topic, struct drain_views *out,
+int drain_list(struct site site, const struct route *brokers, const char *topic, struct drain_views *out,
                struct err *err) MUSTCHECK;
 
 #endif

@@ -31,7 +31,8 @@ struct plain_body stored_body(const struct stored *m)
     return body;
 }
 
-bool body_is_text(struct str bytes)
+/* UTF-8 without control characters, but for tabs and line ends. */
+static bool body_is_text(struct str bytes)
 {
     for (size_t i = 0; i < bytes.len; i++)
         if ((uint8_t)bytes.p[i] < ' ' && bytes.p[i] != '\t' && bytes.p[i] != '\n' && bytes.p[i] != '\r')

@@ -17,8 +17,6 @@ struct plain_body {
     struct buf *owned; /* for buf_unref */
 };
 struct plain_body stored_body(const struct stored *m);
-/* UTF-8 without control characters, but for tabs and line ends. */
-bool body_is_text(struct str bytes);
 
 void stored_offset_id(const struct stored *m, char id[OFFSET_ID_MAX + 1]);
 void stored_host(const uint8_t *ip, uint32_t ip_len, uint32_t port, char text[HOST_TEXT_MAX]);

@@ -30,7 +30,7 @@ void missing_add_absent(struct missing *m, struct site site, const char *topic)
 {
     struct json_doc *doc;
     struct err err;
-    if (absent_list(site.asker, site.namesrv, NULL, topic, &doc, &err) != 0 || !doc)
+    if (absent_list(site, NULL, topic, &doc, &err) != 0 || !doc)
         return;
     for (const struct json *group = json_root(doc)->first; group; group = group->next) {
         char name[ROUTE_NAME_MAX];

@@ -1,8 +1,6 @@
 /* resize.c - see resize.h. */
 #include "client/admin/resize.h"
 
-#include "client/admin/site.h"
-
 void resize_put_fields(struct remoting_out *q, const struct resize_order *order)
 {
     remoting_put_i64(q, "graceMs", order->grace_ms);
@@ -19,7 +17,7 @@ static void read_view(const struct answer *answer, struct resize_view *v)
     str_copy(answer_str(answer, "waitsFor"), v->waits_for, sizeof v->waits_for);
 }
 
-int resize_check(struct asker *a, const struct route_broker *b, const struct resize_order *order,
+int resize_check(struct site site, const struct route_broker *b, const struct resize_order *order,
                  struct resize_view *out, struct err *err)
 {
     struct remoting_out q;
@@ -30,7 +28,7 @@ int resize_check(struct asker *a, const struct route_broker *b, const struct res
     resize_put_fields(&q, order);
     struct answer answer;
     *out = (struct resize_view){0};
-    int rc = site_ask_group((struct site){.asker = a}, b, &q, STR(""), &answer, err);
+    int rc = site_ask_group(site, b, &q, STR(""), &answer, err);
     if (rc != 0)
         return rc == ERR_UNSUPPORTED && !order->keep_order ? 0 : rc;
     read_view(&answer, out);

@@ -6,7 +6,7 @@
 #ifndef CLIENT_ADMIN_RESIZE_H
 #define CLIENT_ADMIN_RESIZE_H
 
-#include "client/admin/ask.h"
+#include "client/admin/site.h"
 
 #define RESIZE_GRACE_MS 45000 /* clients ask for routes every 30 s */
 
@@ -28,7 +28,7 @@ struct resize_view {
 
 /* What the change would do at one broker group. ERR_INVALID: it would hide messages or break their order, and the text
  * says what to do instead. RocketMQ and older versions cannot tell: 0 and an empty view, unless keep_order. */
-int resize_check(struct asker *a, const struct route_broker *b, const struct resize_order *order,
+int resize_check(struct site site, const struct route_broker *b, const struct resize_order *order,
                  struct resize_view *out, struct err *err) MUSTCHECK;
 void resize_put_fields(struct remoting_out *q, const struct resize_order *order);
 

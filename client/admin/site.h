@@ -16,7 +16,8 @@
 #define SITE_TOPIC_MAX 300u             /* bytes with the NUL: %RETRY% and the longest name of a group fit */
 #define NO_NAMESRV     "no nameserver: give -n host:port or set NAMESRV_ADDR"
 
-/* All that one set of nameservers knows, and the connections to it. Both are lent. */
+/* The handle of an installation: its nameservers, and our connections. Both are lent. It is not called "cluster",
+ * because one set of nameservers can serve several of what RocketMQ calls so. */
 struct site {
     struct asker *asker;
     const struct addresses *namesrv;

@@ -142,11 +142,6 @@ void fanout_free(void *fanout)
     free(e);
 }
 
-struct site fanout_site(const struct api_request *rq)
-{
-    return (struct site){rq->asker, &rq->settings->namesrv};
-}
-
 void fanout_ask(struct fanout *e, const struct api_request *rq, struct remoting_out *q)
 {
     size_t bytes_left = FANOUT_MAX_BYTES;
@@ -155,7 +150,7 @@ void fanout_ask(struct fanout *e, const struct api_request *rq, struct remoting_
             continue;
         struct answer answer = {0};
         struct err err;
-        int rc = site_ask_group(fanout_site(rq), &s->broker, q, STR(""), &answer, &err);
+        int rc = site_ask_group(request_site(rq), &s->broker, q, STR(""), &answer, &err);
         struct str body = answer_body(&answer);
         if (rc == 0 && body.len > bytes_left)
             s->why = "tooLarge";

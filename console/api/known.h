@@ -48,7 +48,6 @@ struct fanout {
 struct fanout *fanout_new(const struct mirror *m, const struct census_topic *t);
 /* The rest: any thread. */
 void fanout_free(void *fanout);
-struct site fanout_site(const struct api_request *rq);
 /* Fills `answer` or `why` of each target; neither where the broker does not have the thing. */
 void fanout_ask(struct fanout *e, const struct api_request *rq, struct remoting_out *q);
 /* Ends the rows and the answer, with the member "missing". */

@@ -156,7 +156,7 @@ void members_stack(struct api_request *rq)
     if (!b)
         reply_problem(rq, 404, "notFound", "client %s of group %s is not connected", rq->part[1],
                       rq->part[0]);
-    else if (consumers_running(fanout_site(rq), b, rq->part[0], str_of(rq->part[1]), true, &info, &err) != 0)
+    else if (consumers_running(request_site(rq), b, rq->part[0], str_of(rq->part[1]), true, &info, &err) != 0)
         reply_broker_error(rq, &err, b->name, 0);
     else
         reply_stack(rq, info);

@@ -24,7 +24,7 @@ struct page {
 struct site messages_site(const struct api_request *rq)
 {
     asker_wait_for(rq->asker, (uint32_t)rq->settings->request_timeout_ms / TIME_SHARES);
-    return (struct site){rq->asker, &rq->settings->namesrv};
+    return request_site(rq);
 }
 
 static bool needs_bodies(struct api_request *rq)

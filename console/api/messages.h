@@ -14,6 +14,7 @@ request_step messages_search, messages_get, messages_body, messages_life;
 
 /* ---- for dead_letters.c ---- */
 
+/* request_site with a shorter timeout for each question, so that a frozen replica leaves time to ask the next. */
 struct site messages_site(const struct api_request *rq);
 /* Adds members of its own to a row. */
 typedef void messages_extra(void *arg, struct jw *w, const char *broker, const struct stored *m);

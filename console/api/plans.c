@@ -130,7 +130,7 @@ static struct proposal *propose(struct api_request *rq, const struct wish *wish)
 {
     struct proposal *p;
     struct err err;
-    if (proposal_make((struct site){rq->asker, &rq->settings->namesrv}, wish, &p, &err) != 0)
+    if (proposal_make(request_site(rq), wish, &p, &err) != 0)
         reply_error(rq, &err);
     return p;
 }

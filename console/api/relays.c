@@ -31,7 +31,7 @@ static bool put_relays(struct api_request *rq, const struct route *route, struct
 {
     struct drain_views views = {0};
     struct err err;
-    bool complete = drain_list(rq->asker, route, rq->part[0], &views, &err) == 0;
+    bool complete = drain_list(request_site(rq), route, rq->part[0], &views, &err) == 0;
     jw_key(w, "relays");
     jw_array(w);
     for (uint32_t i = 0; i < views.count; i++)
@@ -49,7 +49,8 @@ static bool put_resizes(struct api_request *rq, const struct route *route, struc
     for (const struct route_broker *b = route->brokers; b < route->brokers + route->broker_count; b++) {
         struct resize_view v;
         struct err err;
-        complete &= resize_check(rq->asker, b, &(struct resize_order){.topic = rq->part[0]}, &v, &err) == 0;
+        complete &=
+            resize_check(request_site(rq), b, &(struct resize_order){.topic = rq->part[0]}, &v, &err) == 0;
         if (!v.phase[0] || strcmp(v.phase, "done") == 0)
             continue;
         jw_object(w);

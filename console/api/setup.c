@@ -135,7 +135,7 @@ void setup_broker(struct api_request *rq)
     remoting_request(&q, REMOTING_JSON, GET_BROKER_CONFIG, 0, false);
     struct answer answer;
     struct err err;
-    if (site_ask_address(fanout_site(rq), rq->carried, &q, STR(""), &answer, &err) != 0) {
+    if (site_ask_address(request_site(rq), rq->carried, &q, STR(""), &answer, &err) != 0) {
         reply_broker_error(rq, &err, rq->part[0], 0);
         return;
     }

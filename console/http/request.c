@@ -86,7 +86,7 @@ struct jw *reply_json(struct api_request *rq)
     return &rq->writer;
 }
 
-struct jw *reply_problem_begin(struct api_request *rq, int status, const char *type, const char *detail)
+static struct jw *begin_problem(struct api_request *rq, int status, const char *type, const char *detail)
 {
     struct jw *w = reply_json(rq);
     rq->status = status;
@@ -106,13 +106,13 @@ void reply_problem(struct api_request *rq, int status, const char *type, const c
     va_start(args, fmt);
     vsnprintf(detail, sizeof detail, fmt, args);
     va_end(args);
-    jw_end_object(reply_problem_begin(rq, status, type, detail));
+    jw_end_object(begin_problem(rq, status, type, detail));
 }
 
 void reply_broker_error(struct api_request *rq, const struct err *err, const char *broker, int code)
 {
     const struct failure *f = failure_of(err->code);
-    struct jw *w = reply_problem_begin(rq, f->status, f->type, err->text);
+    struct jw *w = begin_problem(rq, f->status, f->type, err->text);
     if (broker)
         jw_put_cstr(w, "broker", broker);
     if (code != 0)
@@ -164,6 +164,11 @@ bool request_needs(struct api_request *rq, enum role role)
         reply_problem(rq, 403, "forbidden", "this needs the role %s, and %s is %s", role_name(role), rq->user,
                       role_name(rq->role));
     return false;
+}
+
+struct site request_site(const struct api_request *rq)
+{
+    return (struct site){rq->asker, &rq->settings->namesrv};
 }
 
 bool request_sees_bodies(const struct api_request *rq)

@@ -14,6 +14,7 @@
 #ifndef CONSOLE_HTTP_REQUEST_H
 #define CONSOLE_HTTP_REQUEST_H
 
+#include "client/admin/site.h"
 #include "common/json_put.h"
 #include "console/settings.h"
 
@@ -83,6 +84,8 @@ bool request_number(struct api_request *rq, const char *name, int64_t min, int64
 /* False: the user's role is a lower one, and 403 is replied. */
 bool request_needs(struct api_request *rq, enum role role) MUSTCHECK;
 bool request_sees_bodies(const struct api_request *rq);
+/* For the calls of client/admin; in on_worker only. */
+struct site request_site(const struct api_request *rq);
 
 /* ---- the reply. Each of these discards what was replied before, so a step may fail half-way through its JSON ---- */
 
@@ -94,8 +97,6 @@ struct bld *reply_bytes(struct api_request *rq, const char *type, const char *fi
  * `detail`, in English. */
 void reply_problem(struct api_request *rq, int status, const char *type, const char *fmt, ...)
     PRINTF_LIKE(4, 5);
-/* The same with members of the caller's own: add them, then end the object. */
-struct jw *reply_problem_begin(struct api_request *rq, int status, const char *type, const char *detail);
 /* The problem that fits err->code: 400 invalid, 403 forbidden, 404 notFound (ERR_NO_ROUTE too), 409 exists, 413 tooLarge,
  * 501 unsupported, 503 busy, 504 timeout, else 502 brokerFailed. */
 void reply_error(struct api_request *rq, const struct err *err);

@@ -72,7 +72,7 @@ static void warn_of_absent(struct site site, struct plan *plan)
     str_copy(json_get_str(plan->args, "topic"), topic, sizeof topic);
     struct err which;
     if (json_get_str(plan->args, "broker").len == 0 &&
-        absent_check(site.asker, site.namesrv, NULL, topic[0] ? topic : NULL, &which) != 0)
+        absent_check(site, NULL, topic[0] ? topic : NULL, &which) != 0)
         plan_warn(plan, "groupDown");
 }
 

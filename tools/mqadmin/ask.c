@@ -21,31 +21,16 @@ int admin_ask_namesrv(struct admin *a, struct remoting_out *q, struct answer *an
 
 /* ---- answers that are JSON ---- */
 
-int admin_json(struct answer *answer, struct json_doc **out, struct err *err)
-{
-    return site_parse(answer, out, err);
-}
-
 int admin_group_json(struct admin *a, const struct route_broker *b, struct remoting_out *q,
                      struct json_doc **out, struct err *err)
 {
     return site_group_json(admin_site(a), b, q, out, err);
 }
 
-int admin_namesrv_json(struct admin *a, struct remoting_out *q, struct json_doc **out, struct err *err)
-{
-    return site_namesrv_json(admin_site(a), q, out, err);
-}
-
 int admin_address_json(struct admin *a, const char *address, struct remoting_out *q, struct json_doc **out,
                        struct err *err)
 {
     return site_address_json(admin_site(a), address, q, out, err);
-}
-
-const struct json *admin_first(const struct json_doc *doc, const char *key)
-{
-    return site_first(doc, key);
 }
 
 double admin_double(const struct json *object, const char *key)

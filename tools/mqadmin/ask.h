@@ -5,8 +5,6 @@
 #include "common/codes.h"
 #include "tools/mqadmin/verb.h"
 
-#define ADMIN_NODES_MAX SITE_NODES_MAX
-
 /* The options for admin_targets. */
 #define TARGET_OPTIONS                                \
     {'b', "brokerAddr", OPT_VALUE, "at this broker"}, \
@@ -27,14 +25,10 @@ int admin_ask_group(struct admin *a, const struct route_broker *b, struct remoti
 /* The first nameserver that has an answer. */
 int admin_ask_namesrv(struct admin *a, struct remoting_out *q, struct answer *answer,
                       struct err *err) MUSTCHECK;
-/* Body of an answer as JSON; the answer is released. */
-int admin_json(struct answer *answer, struct json_doc **out, struct err *err) MUSTCHECK;
 
-/* Ask a group, a nameserver or one address, and parse the body. json_free(*out); it is NULL after an error. */
+/* Ask a group or one address, and parse the body. json_free(*out); it is NULL after an error. */
 int admin_group_json(struct admin *a, const struct route_broker *b, struct remoting_out *q,
                      struct json_doc **out, struct err *err) MUSTCHECK;
-int admin_namesrv_json(struct admin *a, struct remoting_out *q, struct json_doc **out,
-                       struct err *err) MUSTCHECK;
 int admin_address_json(struct admin *a, const char *address, struct remoting_out *q, struct json_doc **out,
                        struct err *err) MUSTCHECK;
 
@@ -46,8 +40,6 @@ int admin_tell_group(struct admin *a, const struct route_broker *b, struct remot
 /* Nameservers know nothing of each other: all are told, also after one has failed. */
 int admin_tell_namesrvs(struct admin *a, struct remoting_out *q, struct str body, struct err *err) MUSTCHECK;
 
-/* The first element of the array or object `key` of an answer; NULL if there is none, or no answer. */
-const struct json *admin_first(const struct json_doc *doc, const char *key);
 /* The number with which a member begins: 1.5 for 1.5 and for "1.5 0.3 0.1". Else 0. */
 double admin_double(const struct json *object, const char *key);
 

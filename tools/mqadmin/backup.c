@@ -13,7 +13,7 @@ static int ask_backup(struct admin *a, bool begin, struct json_doc **out, struct
     remoting_put_str(&q, "name", str_of(admin_value(a, 'd')));
     remoting_put_str(&q, "begin", str_of(begin ? "true" : "false"));
     int rc = ask_ok(a->asker, admin_value(a, 'b'), &q, NULL, 0, &r, err);
-    return rc == 0 ? admin_json(&r, out, err) : rc;
+    return rc == 0 ? site_parse(&r, out, err) : rc;
 }
 
 static void print_backup(const struct admin *a, const struct json *made)

@@ -113,7 +113,7 @@ static int cluster_list(struct admin *a, struct err *err)
             list_replica(a, b, &b->replicas[i]);
     free(c);
     struct err which;
-    if (absent_check(a->asker, &a->namesrv, admin_value(a, 'c'), NULL, &which) != 0)
+    if (absent_check(admin_site(a), admin_value(a, 'c'), NULL, &which) != 0)
         report_note(a, "\n%s\n", which.text);
     return 0;
 }

@@ -40,11 +40,11 @@ static void report_consumers(struct admin *a, const struct json_doc *doc)
                                           {"ConsumeFromWhere: ", "consumeFromWhere", 0},
                                           {0}};
     report_table(a, "connections", clients);
-    for (const struct json *c = admin_first(doc, "connectionSet"); c; c = c->next)
+    for (const struct json *c = site_first(doc, "connectionSet"); c; c = c->next)
         report_client(a, c);
     report_note(a, "\nBelow is subscription:\n");
     report_table(a, "subscriptions", topics);
-    for (const struct json *s = admin_first(doc, "subscriptionTable"); s; s = s->next)
+    for (const struct json *s = site_first(doc, "subscriptionTable"); s; s = s->next)
         report_row(a, s);
     for (const struct column *f = facts; f->key; f++) {
         report_field(a, f->title, f->key);
@@ -91,7 +91,7 @@ static int producer_connection(struct admin *a, struct err *err)
     rc = rc != 0 ? rc : ask_any(a, groups, &q, &doc, err);
     report_table(a, NULL, columns);
     unsigned number = 0;
-    for (const struct json *c = admin_first(doc, "connectionSet"); c; c = c->next) {
+    for (const struct json *c = site_first(doc, "connectionSet"); c; c = c->next) {
         report_fmt(a, "%04u", ++number);
         report_client(a, c);
     }
@@ -133,7 +133,7 @@ static int producer(struct admin *a, struct err *err)
     struct json_doc *doc;
     int rc = admin_address_json(a, admin_value(a, 'b'), &q, &doc, err);
     report_table(a, NULL, columns);
-    for (const struct json *group = admin_first(doc, "data"); group; group = group->next)
+    for (const struct json *group = site_first(doc, "data"); group; group = group->next)
         for (const struct json *p = group->first; p; p = p->next)
             report_producer(a, group->key, p);
     json_free(doc);

@@ -131,7 +131,7 @@ static int relay_topic(struct admin *a, struct err *err)
     struct drain_views views = {0};
     int rc = read_order(a, &o, err);
     rc = rc != 0 ? rc : ask_route(a->asker, &a->namesrv, o.source ? o.source : o.target, &brokers, err);
-    rc = rc != 0 ? rc : drain_change(a->asker, brokers, &o, &views, err);
+    rc = rc != 0 ? rc : drain_change(admin_site(a), brokers, &o, &views, err);
     if (rc == 0)
         report_change(a, &o, &views);
     drain_views_release(&views);
@@ -176,7 +176,7 @@ static int relay_status(struct admin *a, struct err *err)
     if (rc != 0)
         return rc;
     struct drain_views views = {0};
-    rc = drain_list(a->asker, brokers, admin_value(a, 't'), &views, err);
+    rc = drain_list(admin_site(a), brokers, admin_value(a, 't'), &views, err);
     if (rc == 0 || views.count > 0)
         report_views(a, &views, admin_has(a, 't'));
     drain_views_release(&views);

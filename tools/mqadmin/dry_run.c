@@ -181,7 +181,7 @@ static int report_held(struct admin *a, struct err *err)
     jw_end_array(&a->held->w);
     struct answer held = {.body = bld_take(&a->held->text)};
     struct json_doc *doc;
-    if (admin_json(&held, &doc, err) != 0)
+    if (site_parse(&held, &doc, err) != 0)
         return err_set(err, ERR_TOO_LARGE, "too many requests to list them; nothing was changed");
     report_table(a, "wouldSend", columns);
     for (const struct json *request = json_root(doc)->first; request; request = request->next)

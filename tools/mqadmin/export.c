@@ -55,10 +55,10 @@ static int add_metadata(struct admin *a, const struct route_broker *b, void *arg
     int rc = load(a, b, GET_SYSTEM_TOPIC_LIST_FROM_BROKER, &system, err);
     rc = rc != 0 ? rc : load(a, b, GET_ALL_TOPIC_CONFIG, &topics, err);
     rc = rc != 0 ? rc : load(a, b, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &groups, err);
-    for (const struct json *t = admin_first(topics, "topicConfigTable"); t; t = t->next)
+    for (const struct json *t = site_first(topics, "topicConfigTable"); t; t = t->next)
         if (is_users_topic(a, t->key, system))
             add_config(&m->topics, t);
-    for (const struct json *g = admin_first(groups, "subscriptionGroupTable"); g; g = g->next)
+    for (const struct json *g = site_first(groups, "subscriptionGroupTable"); g; g = g->next)
         if (definitions_is_users_group(g->key))
             add_config(&m->groups, g);
     m->topics.answers[m->topics.answer_count++] = topics;
@@ -216,7 +216,7 @@ static void put_client_kinds(struct admin *a, const struct route_broker *b, cons
         struct err err;
         if (admin_group_json(a, b, &q, &doc, &err) == ERR_TIMEOUT)
             return;
-        for (const struct json *c = admin_first(doc, "connectionSet"); c && count < CLIENT_KINDS_MAX;
+        for (const struct json *c = site_first(doc, "connectionSet"); c && count < CLIENT_KINDS_MAX;
              c = c->next) {
             struct str language = json_get_str(c, "language");
             snprintf(kinds[count], sizeof kinds[0], "%.*s%%%s", (int)language.len, language.p,

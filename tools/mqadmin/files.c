@@ -21,7 +21,7 @@ int files_parse(const char *path, struct json_doc **out, struct err *err)
     int rc = ferror(f) ? err_set(err, ERR_IO, "%s", strerror(errno)) : 0;
     if (len > LIST_MAX_BYTES)
         rc = err_set(err, ERR_TOO_LARGE, "more than %u MiB", LIST_MAX_BYTES >> 20);
-    rc = rc != 0 ? rc : json_parse((struct str){text, len}, ADMIN_NODES_MAX, out, err);
+    rc = rc != 0 ? rc : json_parse((struct str){text, len}, SITE_NODES_MAX, out, err);
     free(text);
     fclose(f);
     return rc;

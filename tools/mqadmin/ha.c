@@ -40,7 +40,7 @@ static void print_leader(struct admin *a, const char *address, const struct json
     report_note(a, "#SlaveNum\t%u\n", json_count(json_get(json_root(doc), "haConnectionInfo")));
     print_member(a, "#InSyncSlaveNum\t", json_root(doc), "inSyncSlaveNums");
     report_table(a, NULL, columns);
-    for (const struct json *f = admin_first(doc, "haConnectionInfo"); f; f = f->next) {
+    for (const struct json *f = site_first(doc, "haConnectionInfo"); f; f = f->next) {
         report_node(a, json_get(f, "addr"));
         report_node(a, json_get(f, "slaveAckOffset"));
         report_node(a, json_get(f, "diff"));
@@ -114,7 +114,7 @@ static void report_set(struct admin *a, const struct route_broker *b, int64_t te
                 (long long)term);
     report_note(a, "#SyncStateSetNums\t%.0f\n\nInSyncReplica:\t%s\n",
                 1 + admin_double(json_root(ha), "inSyncSlaveNums"), leader);
-    for (const struct json *f = admin_first(ha, "haConnectionInfo"); f && !a->json; f = f->next)
+    for (const struct json *f = site_first(ha, "haConnectionInfo"); f && !a->json; f = f->next)
         print_member(a, json_get_bool(f, "inSync", false) ? "InSyncReplica:\t" : "NotInSyncReplica:\t", f,
                      "addr");
 }

@@ -24,7 +24,7 @@ struct progress {
 static int read_progress(struct answer *r, struct progress *out, struct err *err)
 {
     struct json_doc *doc;
-    int rc = admin_json(r, &doc, err);
+    int rc = site_parse(r, &doc, err);
     if (rc != 0)
         return rc;
     out->done = json_get_bool(json_root(doc), "done", false);

@@ -226,7 +226,7 @@ static int consumer_status(struct admin *a, struct err *err)
         rc = admin_group_json(a, &r->brokers[i], &q, &doc, err);
     if (rc == 0)
         report_table(a, NULL, columns);
-    for (const struct json *client = admin_first(doc, "consumerTable"); client; client = client->next)
+    for (const struct json *client = site_first(doc, "consumerTable"); client; client = client->next)
         report_client(a, client);
     json_free(doc);
     free(r);

@@ -299,7 +299,7 @@ static int broker_consume_stats(struct admin *a, struct err *err)
     if (rc != 0)
         return rc;
     report_table(a, "queues", columns);
-    for (const struct json *map = admin_first(doc, "consumeStatsList"); map; map = map->next)
+    for (const struct json *map = site_first(doc, "consumeStatsList"); map; map = map->next)
         for (const struct json *group = map->first; group; group = group->next)
             report_queues_of(a, group, lag_min);
     report_field(a, "\nDiff Total: ", "diffTotal");

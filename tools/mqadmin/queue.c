@@ -81,7 +81,7 @@ static void report_index(struct admin *a, const struct json_doc *doc, int64_t of
     report_field(a, NULL, "maxQueueIndex");
     report_i64(a, max);
     report_table(a, "queueData", columns);
-    for (const struct json *row = admin_first(doc, "queueData"); row; row = row->next) {
+    for (const struct json *row = site_first(doc, "queueData"); row; row = row->next) {
         report_row(a, row);
         report_note(a, "idx: %" PRId64 "\n", offset++);
         report_note(a,

@@ -80,11 +80,11 @@ static int show_client(struct admin *a, const struct route_broker *b, struct str
     report_node(a, doc ? json_root(doc) : NULL);
     report_text(a, doc ? "" : err->text);
     if (doc && !a->json) {
-        print_pairs(a, "Properties", admin_first(doc, "properties"));
-        print_pairs(a, "Subscription", admin_first(doc, "subscriptionSet"));
-        print_queues(a, admin_first(doc, "mqTable"), false);
-        print_queues(a, admin_first(doc, "mqTable"), true);
-        print_rates(a, admin_first(doc, "statusTable"));
+        print_pairs(a, "Properties", site_first(doc, "properties"));
+        print_pairs(a, "Subscription", site_first(doc, "subscriptionSet"));
+        print_queues(a, site_first(doc, "mqTable"), false);
+        print_queues(a, site_first(doc, "mqTable"), true);
+        print_rates(a, site_first(doc, "statusTable"));
         if (admin_has(a, 's'))
             print_stacks(a, json_get_str(json_root(doc), "jstack"));
     }
@@ -109,7 +109,7 @@ static int consumer_status(struct admin *a, struct err *err)
     if (r->broker_count > 0 && admin_has(a, 'i')) {
         rc = show_client(a, b, str_of(admin_value(a, 'i')), err);
     } else {
-        for (const struct json *m = admin_first(members, "connectionSet"); m; m = m->next)
+        for (const struct json *m = site_first(members, "connectionSet"); m; m = m->next)
             (void)show_client(a, b, json_get_str(m, "clientId"), err); /* its row says what went wrong */
     }
     json_free(members);

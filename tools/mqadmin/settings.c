@@ -35,7 +35,7 @@ static int load_settings(struct admin *a, const char *address, int32_t code, str
     jw_object(&o.w);
     conf_each_property(answer_body(&r), put_setting, &o.w);
     jw_end_object(&o.w);
-    rc = json_parse(admin_out_text(&o), ADMIN_NODES_MAX, out, err);
+    rc = json_parse(admin_out_text(&o), SITE_NODES_MAX, out, err);
     bld_drop(&o.text);
     answer_release(&r);
     return rc;

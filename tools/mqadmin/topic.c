@@ -26,7 +26,7 @@ static int load_topics(struct admin *a, struct json_doc **doc, struct err *err)
     remoting_request(&q, REMOTING_JSON, GET_ALL_TOPIC_LIST_FROM_NAMESERVER, 0, false);
     struct answer r;
     int rc = admin_ask_namesrv(a, &q, &r, err);
-    return rc == 0 ? admin_json(&r, doc, err) : rc;
+    return rc == 0 ? site_parse(&r, doc, err) : rc;
 }
 
 /* Groups that consume the topic (300); NULL when nobody answers. */
@@ -39,7 +39,7 @@ static struct json_doc *groups_of(struct admin *a, const char *topic, const stru
     struct json_doc *doc;
     struct err err;
     if (r->broker_count == 0 || admin_ask_group(a, &r->brokers[0], &q, &answer, &err) != 0 ||
-        admin_json(&answer, &doc, &err) != 0)
+        site_parse(&answer, &doc, &err) != 0)
         return NULL;
     return doc;
 }
@@ -235,7 +235,7 @@ static int load_rows(struct admin *a, const struct route_broker *b, const char *
     int rc = admin_ask_group(a, b, &q, &r, err);
     struct json_doc *doc;
     if (rc == 0)
-        rc = admin_json(&r, &doc, err);
+        rc = site_parse(&r, &doc, err);
     if (rc != 0)
         return rc;
     const struct json *table = json_get(json_root(doc), "offsetTable");

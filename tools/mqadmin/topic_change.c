@@ -128,7 +128,7 @@ static int check_broker(struct admin *a, const struct route_broker *b, void *arg
     struct resizing *r = arg;
     struct resize_view view;
     struct err why;
-    int rc = resize_check(a->asker, b, &r->order, &view, &why);
+    int rc = resize_check(admin_site(a), b, &r->order, &view, &why);
     r->ordered |= view.ordered;
     r->retires |= view.retires;
     if (rc == ERR_INVALID)
@@ -225,7 +225,7 @@ static const struct admin_verb update_topic_verb = {
 static int report_resize(struct admin *a, const struct route_broker *b, void *order, struct err *err)
 {
     struct resize_view view;
-    int rc = resize_check(a->asker, b, order, &view, err);
+    int rc = resize_check(admin_site(a), b, order, &view, err);
     if (rc != 0)
         return rc;
     report_text(a, b->name);

@@ -166,7 +166,7 @@ static int list_broker(struct listing *l, const struct route_broker *b, struct e
         struct answer r;
         struct json_doc *doc;
         int rc = admin_ask_group(l->a, b, &q, &r, err);
-        rc = rc != 0 ? rc : admin_json(&r, &doc, err);
+        rc = rc != 0 ? rc : site_parse(&r, &doc, err);
         if (rc != 0)
             return rc;
         const struct json *rows = json_get(json_root(doc), "transactions");
@@ -275,7 +275,7 @@ static int show_groups(struct admin *a, const struct route_broker *b, const stru
     remoting_request(&q, REMOTING_JSON, QUERY_TOPIC_CONSUME_BY_WHO, 0, false);
     remoting_put_str(&q, "topic", str_of(h->topic));
     int rc = admin_ask_group(a, b, &q, &r, err);
-    rc = rc != 0 ? rc : admin_json(&r, &doc, err);
+    rc = rc != 0 ? rc : site_parse(&r, &doc, err);
     if (rc != 0)
         return rc;
     const struct json *names = json_get(json_root(doc), "groupList");
@@ -382,7 +382,7 @@ static int tx_status(struct admin *a, struct err *err)
     remoting_put_i64(&q, "commitLogOffset", (int64_t)h.position);
     remoting_put_i64(&q, "tranStateTableOffset", (int64_t)h.queue_offset);
     rc = admin_ask_group(a, &b, &q, &r, err);
-    rc = rc != 0 ? rc : admin_json(&r, &doc, err);
+    rc = rc != 0 ? rc : site_parse(&r, &doc, err);
     if (rc != 0)
         return rc;
     struct admin_out json;

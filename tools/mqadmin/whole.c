@@ -2,6 +2,7 @@
 #include "tools/mqadmin/whole.h"
 
 #include "client/admin/absent.h"
+#include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/dry_run.h"
 
 #define CURE "if it is gone for good, see cleanBrokerMetadata"
@@ -20,7 +21,7 @@ static bool lacks_group(struct admin *a, struct err *which)
     if (!(a->verb->flags & (VERB_OF_CLUSTER | VERB_OF_TOPIC)) || value_if(a, 'b', "broker"))
         return false;
     const char *topic = a->verb->flags & VERB_OF_TOPIC ? admin_value(a, 't') : NULL;
-    return absent_check(a->asker, &a->namesrv, value_if(a, 'c', "cluster"), topic, which) != 0;
+    return absent_check(admin_site(a), value_if(a, 'c', "cluster"), topic, which) != 0;
 }
 
 int whole_run(struct admin *a, struct err *err)

@@ -166,7 +166,7 @@ int definitions_export(const struct plan_means *means, const char *cluster, cons
     jw_put_cstr(&args, "topic", topic ? topic : "");
     jw_end_object(&args);
     struct plan *p = NULL;
-    int rc = absent_check(means->site.asker, means->site.namesrv, cluster, topic, err);
+    int rc = absent_check(means->site, cluster, topic, err);
     rc = rc != 0 ? rc : plan_make(means, gather, value_text(&text), &p, err);
     if (rc == 0)
         write_sections(w, p);

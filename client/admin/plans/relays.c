@@ -95,7 +95,7 @@ static int preview(struct plan *p, const struct relay_kind *k, struct err *err)
     rc = rc != 0 ? rc
                  : ask_route(site.asker, site.namesrv, k == &starting ? order.o.source : order.o.target,
                              &route, err);
-    rc = rc != 0 ? rc : drain_change(site.asker, route, &order.o, &views, err);
+    rc = rc != 0 ? rc : drain_change(site, route, &order.o, &views, err);
     for (uint32_t i = 0; i < views.count; i++)
         add_step(p, k, &views.at[i]);
     drain_views_release(&views);

@@ -182,7 +182,7 @@ static int ask_resize(struct plan *p, const struct step *s, struct resize_order 
         return rc;
     order.broker_count = route->broker_count;
     free(route);
-    return resize_check(site.asker, route_find(p->cluster, s->broker), &order, out, err);
+    return resize_check(site, route_find(p->cluster, s->broker), &order, out, err);
 }
 
 static int examine_queues(struct plan *p, const struct step *s, struct err *err)
