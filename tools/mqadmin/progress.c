@@ -126,11 +126,11 @@ static int show_group(struct admin *a, const char *group, bool by_lag, struct er
 
 static int by_falling_lag(const void *a, const void *b)
 {
-    const struct overview_row *x = a, *y = b;
+    const struct totals_row *x = a, *y = b;
     return x->lag == y->lag ? strcmp(x->group, y->group) : x->lag < y->lag ? 1 : -1;
 }
 
-static void report_summary(struct admin *a, const struct overview_row *g)
+static void report_summary(struct admin *a, const struct totals_row *g)
 {
     report_text(a, g->group);
     report_i64(a, (int64_t)g->members);
@@ -156,15 +156,15 @@ static int show_groups(struct admin *a, bool by_lag, struct err *err)
                                             {"#Diff Total", "diffTotal", 0},
                                             {NULL, "stuckQueues", 0},
                                             {0}};
-    struct overview o = {0};
+    struct totals o = {0};
     int rc = survey_cluster(a, admin_value(a, 'c'), &o, err);
-    overview_by_group(&o);
+    totals_by_group(&o);
     if (by_lag && o.count > 0)
         qsort(o.rows, o.count, sizeof *o.rows, by_falling_lag);
     report_table(a, NULL, columns);
     for (uint32_t i = 0; i < o.count; i++)
         report_summary(a, &o.rows[i]);
-    overview_release(&o);
+    totals_release(&o);
     return rc;
 }
 
@@ -192,7 +192,7 @@ static const struct admin_verb consumer_progress_verb = {
 /* ---- statsAll ---- */
 
 /* `reader` is the topic's own row when it has none. */
-static void report_flow(struct admin *a, const struct overview_row *topic, const struct overview_row *reader)
+static void report_flow(struct admin *a, const struct totals_row *topic, const struct totals_row *reader)
 {
     struct str name = str_of(topic->topic);
     if (str_starts(name, RETRY_PREFIX) || str_starts(name, DLQ_PREFIX) ||
@@ -224,22 +224,22 @@ static int stats_all(struct admin *a, struct err *err)
     free(known);
     if (rc != 0)
         return rc;
-    struct overview o = {0};
+    struct totals o = {0};
     rc = survey_cluster(a, NULL, &o, err);
-    overview_by_topic(&o);
+    totals_by_topic(&o);
     report_note(a, "%-66s%-65s%s%12s%12s%15s%15s\n", "#Topic", "#Consumer Group", "#Accumulation", "#InTPS",
                 "#OutTPS", "#InMsg24Hour", "#OutMsg24Hour");
     report_table(a, NULL, columns);
-    const struct overview_row *topic = NULL; /* its readers follow it */
+    const struct totals_row *topic = NULL; /* its readers follow it */
     for (uint32_t i = 0; i < o.count; i++) {
-        const struct overview_row *row = &o.rows[i];
+        const struct totals_row *row = &o.rows[i];
         bool reader_follows = i + 1 < o.count && row[1].group[0];
         if (!row->group[0])
             topic = row;
         if (topic && (row != topic || !reader_follows))
             report_flow(a, topic, row);
     }
-    overview_release(&o);
+    totals_release(&o);
     return rc;
 }
 

@@ -198,13 +198,13 @@ static int show_stuck_groups(struct admin *a, const struct route_broker *b, void
     (void)arg;
     if (admin_has(a, 'g'))
         return show_stuck_group(a, b, admin_value(a, 'g'), err);
-    struct overview o = {0};
-    int rc = survey_broker(a, b, overview_add, &o, err);
-    overview_by_group(&o);
+    struct totals o = {0};
+    int rc = survey_broker(a, b, totals_add, &o, err);
+    totals_by_group(&o);
     for (uint32_t i = 0; i < o.count && rc == 0; i++)
         if (o.rows[i].stuck_queues > 0)
             rc = show_stuck_group(a, b, o.rows[i].group, err);
-    overview_release(&o);
+    totals_release(&o);
     return rc;
 }
 

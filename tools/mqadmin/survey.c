@@ -33,7 +33,7 @@ int survey_broker(struct admin *a, const struct route_broker *b, change_sink *ad
     return 0;
 }
 
-int survey_cluster(struct admin *a, const char *cluster, struct overview *o, struct err *err)
+int survey_cluster(struct admin *a, const char *cluster, struct totals *o, struct err *err)
 {
     struct route *r;
     int rc = admin_cluster_named(a, cluster, &r, err);
@@ -41,7 +41,7 @@ int survey_cluster(struct admin *a, const char *cluster, struct overview *o, str
         return rc;
     for (uint32_t i = 0; i < r->broker_count; i++) {
         struct err why;
-        int failed = survey_broker(a, &r->brokers[i], overview_add, o, &why);
+        int failed = survey_broker(a, &r->brokers[i], totals_add, o, &why);
         if (failed)
             rc = err_set(err, failed, "the numbers lack broker %s: %s", r->brokers[i].name, why.text);
     }

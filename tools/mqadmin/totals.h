@@ -1,16 +1,19 @@
 /*
- * overview.h - all topics and consumer groups of a cluster in one list: the records of a full pass of
+ * totals.h - all topics and consumer groups of a cluster in one list: the records of a full pass of
  * STATS_CHANGES (common/changes.h) from each broker group, summed up. No I/O.
+ *
+ * It has the columns of RocketMQ's statsAll and consumerProgress, such as messages in a day and client versions, and
+ * keeps nothing for each queue. A diagnosis needs the queues: that is client/admin/census.h.
  */
-#ifndef CLIENT_ADMIN_OVERVIEW_H
-#define CLIENT_ADMIN_OVERVIEW_H
+#ifndef TOOLS_MQADMIN_TOTALS_H
+#define TOOLS_MQADMIN_TOTALS_H
 
 #include "common/changes.h"
 
-#define OVERVIEW_ROWS_MAX 4000000u
+#define TOTALS_ROWS_MAX 4000000u
 
 /* Of a topic (group ""), of a group on a topic, or of a group (topic ""). */
-struct overview_row {
+struct totals_row {
     char *topic, *group;
     double tps; /* into the topic; or out to the group */
     uint64_t in_a_day, lag, stuck_queues;
@@ -20,20 +23,20 @@ struct overview_row {
 };
 
 /* Zeroed memory is empty. */
-struct overview {
-    struct overview_row *rows;
+struct totals {
+    struct totals_row *rows;
     uint32_t count, cap;
     uint64_t now_ms, stuck_after_ms; /* of the page that is being read */
     const char *topic;               /* and its last topic */
 };
 
-/* A change_sink. ERR_MALFORMED: the record belongs to none before it. ERR_TOO_LARGE: OVERVIEW_ROWS_MAX. */
-int overview_add(void *overview, const struct change *c) MUSTCHECK;
+/* A change_sink. ERR_MALFORMED: the record belongs to none before it. ERR_TOO_LARGE: TOTALS_ROWS_MAX. */
+int totals_add(void *totals, const struct change *c) MUSTCHECK;
 
 /* After the last record, one of these. Rows of equal names become one, and are sorted by topic and group. */
-void overview_by_topic(struct overview *o);
+void totals_by_topic(struct totals *o);
 /* Only rows of groups stay, with the sums of all their topics. A retry topic shows that its group exists. */
-void overview_by_group(struct overview *o);
-void overview_release(struct overview *o);
+void totals_by_group(struct totals *o);
+void totals_release(struct totals *o);
 
 #endif

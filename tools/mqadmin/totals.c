@@ -1,12 +1,12 @@
-/* overview.c - see client/admin/overview.h. */
-#include "client/admin/overview.h"
+/* totals.c - see totals.h. */
+#include "tools/mqadmin/totals.h"
 
 #include "common/codes.h"
 #include "common/mem.h"
 
-static int add_row(struct overview *o, struct str topic, struct str group, struct overview_row row)
+static int add_row(struct totals *o, struct str topic, struct str group, struct totals_row row)
 {
-    if (o->count == OVERVIEW_ROWS_MAX)
+    if (o->count == TOTALS_ROWS_MAX)
         return ERR_TOO_LARGE;
     row.topic = mem_copy(topic.p, topic.len);
     row.group = mem_copy(group.p, group.len);
@@ -15,22 +15,22 @@ static int add_row(struct overview *o, struct str topic, struct str group, struc
     return 0;
 }
 
-static struct overview_row flow(uint64_t rate, uint64_t in_a_day)
+static struct totals_row flow(uint64_t rate, uint64_t in_a_day)
 {
-    return (struct overview_row){.tps = (double)rate / 1000, .in_a_day = in_a_day};
+    return (struct totals_row){.tps = (double)rate / 1000, .in_a_day = in_a_day};
 }
 
-static int add_topic(struct overview *o, const struct change *c)
+static int add_topic(struct totals *o, const struct change *c)
 {
     int rc = add_row(o, c->name, STR(""), flow(c->topic.rate, c->topic.in_a_day));
     o->topic = rc == 0 ? o->rows[o->count - 1].topic : NULL;
     return rc;
 }
 
-int overview_add(void *overview, const struct change *c)
+int totals_add(void *totals, const struct change *c)
 {
-    struct overview *o = overview;
-    struct overview_row *last = o->count > 0 ? &o->rows[o->count - 1] : NULL;
+    struct totals *o = totals;
+    struct totals_row *last = o->count > 0 ? &o->rows[o->count - 1] : NULL;
     switch (c->kind) {
     case CHANGE_BEGIN:
         o->now_ms = c->begin.now_ms;
@@ -49,10 +49,10 @@ int overview_add(void *overview, const struct change *c)
         return 0;
     case CHANGE_GROUP:
         return add_row(o, STR(""), c->name,
-                       (struct overview_row){.members = c->group.members,
-                                             .oldest_version = c->group.oldest_version,
-                                             .pushed = c->group.pushed,
-                                             .broadcasting = c->group.broadcasting});
+                       (struct totals_row){.members = c->group.members,
+                                           .oldest_version = c->group.oldest_version,
+                                           .pushed = c->group.pushed,
+                                           .broadcasting = c->group.broadcasting});
     default:
         return 0;
     }
@@ -60,18 +60,18 @@ int overview_add(void *overview, const struct change *c)
 
 static int by_names(const void *a, const void *b)
 {
-    const struct overview_row *x = a, *y = b;
+    const struct totals_row *x = a, *y = b;
     int order = strcmp(x->topic, y->topic);
     return order != 0 ? order : strcmp(x->group, y->group);
 }
 
-static void release_row(struct overview_row *row)
+static void release_row(struct totals_row *row)
 {
     free(row->topic);
     free(row->group);
 }
 
-static void merge(struct overview_row *to, struct overview_row *row)
+static void merge(struct totals_row *to, struct totals_row *row)
 {
     to->tps += row->tps;
     to->in_a_day += row->in_a_day;
@@ -86,7 +86,7 @@ static void merge(struct overview_row *to, struct overview_row *row)
     release_row(row);
 }
 
-void overview_by_topic(struct overview *o)
+void totals_by_topic(struct totals *o)
 {
     if (o->count == 0)
         return;
@@ -101,25 +101,25 @@ void overview_by_topic(struct overview *o)
     o->count = kept;
 }
 
-void overview_by_group(struct overview *o)
+void totals_by_group(struct totals *o)
 {
-    struct overview groups = {0};
+    struct totals groups = {0};
     for (uint32_t i = 0; i < o->count; i++) { /* no more rows than before, so all fit */
-        const struct overview_row *row = &o->rows[i];
+        const struct totals_row *row = &o->rows[i];
         if (row->group[0])
             (void)add_row(&groups, STR(""), str_of(row->group), *row);
         else if (str_starts(str_of(row->topic), RETRY_PREFIX))
             (void)add_row(&groups, STR(""), str_of(row->topic + strlen(RETRY_PREFIX)), flow(0, 0));
     }
-    overview_release(o);
+    totals_release(o);
     *o = groups;
-    overview_by_topic(o);
+    totals_by_topic(o);
 }
 
-void overview_release(struct overview *o)
+void totals_release(struct totals *o)
 {
     for (uint32_t i = 0; i < o->count; i++)
         release_row(&o->rows[i]);
     free(o->rows);
-    *o = (struct overview){0};
+    *o = (struct totals){0};
 }
