@@ -2,16 +2,11 @@
 #include "console/api/known.h"
 
 #include "common/clock.h"
-#include "common/mem.h"
-#include "common/release.h"
 #include "console/console.h"
 
 #define FRESH_MS     10000
 #define ROWS_DEFAULT 200
 #define ROWS_MAX     1000
-
-#define FANOUT_MAX_BYTES (2u << 20) /* of all its answers: some 15,000 clients */
-#define NODE_MIN_BYTES   5u         /* on average, in an honest answer */
 
 struct mirror *known_mirror(const struct api_request *rq)
 {
@@ -63,7 +58,7 @@ const struct broker *known_broker(struct api_request *rq)
     return b;
 }
 
-static void write_missing(struct jw *w, const char *broker, const char *why, uint64_t since_ms)
+void known_write_missing(struct jw *w, const char *broker, const char *why, uint64_t since_ms)
 {
     if (!why)
         return;
@@ -79,8 +74,9 @@ void known_put_missing(struct jw *w, const struct mirror *m)
     put_array(w, "missing");
     for (uint32_t i = 0; i < m->fleet.broker_count; i++) {
         const struct feed *f = &m->fleet.brokers[i]->feed;
-        write_missing(w, f->source.name, !f->source.why && f->source.incomplete ? "tooLarge" : f->source.why,
-                      f->poll.answered_ms);
+        known_write_missing(w, f->source.name,
+                            !f->source.why && f->source.incomplete ? "tooLarge" : f->source.why,
+                            f->poll.answered_ms);
     }
     jw_end_array(w);
 }
@@ -117,66 +113,4 @@ void known_end_rows(struct jw *w, const struct mirror *m)
     jw_end_array(w);
     known_put_missing(w, m);
     jw_end_object(w);
-}
-
-/* ---- fan-outs ---- */
-
-struct fanout *fanout_new(const struct mirror *m, const struct census_topic *t)
-{
-    struct fanout *e = mem_new(1, sizeof *e + m->fleet.broker_count * sizeof e->targets[0]);
-    for (uint32_t i = 0; i < m->fleet.broker_count; i++) {
-        const struct broker *b = m->fleet.brokers[i];
-        if (t && !census_share(t, &b->feed.source))
-            continue;
-        broker_route(b, &e->targets[e->count].broker);
-        e->targets[e->count++].why = broker_why(b);
-    }
-    return e;
-}
-
-void fanout_free(void *fanout)
-{
-    struct fanout *e = fanout;
-    for (uint32_t i = 0; i < e->count; i++)
-        json_free(e->targets[i].answer);
-    free(e);
-}
-
-void fanout_ask(struct fanout *e, const struct api_request *rq, struct remoting_out *q)
-{
-    size_t bytes_left = FANOUT_MAX_BYTES;
-    for (struct target *s = e->targets; s < e->targets + e->count; s++) {
-        if (s->why)
-            continue;
-        struct answer answer = {0};
-        struct err err;
-        int rc = site_ask_group(request_site(rq), &s->broker, q, STR(""), &answer, &err);
-        struct str body = answer_body(&answer);
-        if (rc == 0 && body.len > bytes_left)
-            s->why = "tooLarge";
-        else if (rc == 0 && json_parse(body, (uint32_t)body.len / NODE_MIN_BYTES + 16, &s->answer, &err) == 0)
-            bytes_left -= body.len;
-        else if (rc != ERR_NOT_FOUND && rc != ERR_NO_ROUTE)
-            s->why = rc == ERR_TIMEOUT ? "silent" : rc == ERR_CLOSED ? "unreachable" : "malformed";
-        answer_release(&answer);
-    }
-}
-
-void fanout_end_rows(struct jw *w, const struct fanout *e)
-{
-    jw_end_array(w);
-    put_array(w, "missing");
-    for (uint32_t i = 0; i < e->count; i++)
-        write_missing(w, e->targets[i].broker.name, e->targets[i].why, 0);
-    jw_end_array(w);
-    jw_end_object(w);
-}
-
-void fanout_put_client(struct jw *w, const struct json *client, struct str address)
-{
-    char version[RELEASE_NAME_SIZE];
-    jw_put_str(w, "id", json_get_str(client, "clientId"));
-    jw_put_str(w, "address", address);
-    jw_put_str(w, "language", json_get_str(client, "language"));
-    jw_put_cstr(w, "version", release_name(json_get_i64(client, "version", 0), version));
 }

@@ -2,7 +2,6 @@
 #ifndef CONSOLE_API_KNOWN_H
 #define CONSOLE_API_KNOWN_H
 
-#include "client/admin/site.h"
 #include "client/admin/summary.h"
 #include "console/http/request.h"
 #include "console/mirror/mirror.h"
@@ -21,6 +20,8 @@ const struct broker *known_broker(struct api_request *rq);
 
 /* The member "missing". */
 void known_put_missing(struct jw *w, const struct mirror *m);
+/* One element of it; nothing if `why` is NULL. Any thread. */
+void known_write_missing(struct jw *w, const char *broker, const char *why, uint64_t since_ms);
 /* For the member "asOf": unknown while the numbers are fresh. */
 double known_as_of(const struct summary *s);
 
@@ -33,26 +34,5 @@ bool window_has(struct window window, int64_t row);
 /* Around the rows of a list. */
 void known_begin_rows(struct jw *w, struct window window, int64_t total);
 void known_end_rows(struct jw *w, const struct mirror *m);
-
-/* ---- for a worker: the leaders to ask. So it needs no nameserver, and never waits for a dead broker ---- */
-
-struct fanout {
-    uint32_t count;
-    struct target {
-        struct route_broker broker;
-        const char *why; /* it cannot be asked, or has failed */
-        struct json_doc *answer;
-    } targets[];
-};
-/* Those that have the topic; NULL: all. */
-struct fanout *fanout_new(const struct mirror *m, const struct census_topic *t);
-/* The rest: any thread. */
-void fanout_free(void *fanout);
-/* Fills `answer` or `why` of each target; neither where the broker does not have the thing. */
-void fanout_ask(struct fanout *e, const struct api_request *rq, struct remoting_out *q);
-/* Ends the rows and the answer, with the member "missing". */
-void fanout_end_rows(struct jw *w, const struct fanout *e);
-/* id, address, language and version of a Connection or ProducerInfo. */
-void fanout_put_client(struct jw *w, const struct json *client, struct str address);
 
 #endif

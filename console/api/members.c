@@ -3,7 +3,7 @@
 
 #include "client/admin/consumers.h"
 #include "common/mem.h"
-#include "console/api/known.h"
+#include "console/api/fanout.h"
 
 #define THREADS_TEXT_MAX 2048u
 

@@ -9,7 +9,7 @@
 
 #include "client/wire.h"
 #include "common/mem.h"
-#include "console/api/known.h"
+#include "console/api/fanout.h"
 
 #define MESSAGES_MAX  32u /* from one queue */
 #define QUEUES_MAX    16u

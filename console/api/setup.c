@@ -2,7 +2,7 @@
 #include "console/api/setup.h"
 
 #include "common/mem.h"
-#include "console/api/known.h"
+#include "console/api/fanout.h"
 
 static void write_setting(struct jw *w, const char *broker, struct str name, struct str value,
                           const char *def)
