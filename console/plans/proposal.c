@@ -80,7 +80,7 @@ int proposal_make(struct site site, const struct wish *wish, struct proposal **o
 {
     struct plan *plan;
     *out = NULL;
-    int rc = plan_make(&(struct plan_means){site, PROPOSAL_STEPS_MAX}, wish->action->preview,
+    int rc = plan_make(&(struct plan_context){site, PROPOSAL_STEPS_MAX}, wish->action->preview,
                        text_of(wish->input), &plan, err);
     if (rc != 0)
         return rc;

@@ -12,8 +12,8 @@ static int export_definitions(struct admin *a, struct err *err)
 {
     struct admin_out file;
     admin_out_begin(&file);
-    struct plan_means means = {admin_site(a), PLANNING_STEPS_MAX};
-    int rc = definitions_export(&means, admin_value(a, 'c'), admin_value(a, 't'), &file.w, err);
+    struct plan_context context = {admin_site(a), PLANNING_STEPS_MAX};
+    int rc = definitions_export(&context, admin_value(a, 'c'), admin_value(a, 't'), &file.w, err);
     rc = rc != 0 ? rc : files_export(a, "definitions.json", &file, err);
     bld_drop(&file.text);
     return rc;

@@ -43,8 +43,8 @@ int planning_run(struct admin *a, plan_preview *preview, struct admin_out *args,
 {
     jw_end_object(&args->w);
     struct plan *p;
-    int rc = plan_make(&(struct plan_means){admin_site(a), PLANNING_STEPS_MAX}, preview, admin_out_text(args),
-                       &p, err);
+    int rc = plan_make(&(struct plan_context){admin_site(a), PLANNING_STEPS_MAX}, preview,
+                       admin_out_text(args), &p, err);
     bld_drop(&args->text);
     if (rc != 0)
         return rc;

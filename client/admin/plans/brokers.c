@@ -54,7 +54,7 @@ static int write_leader(struct plan *p, struct step *s, uint32_t count, struct e
     for (uint64_t end_ms = clock_mono_ms() + HAND_OVER_WAIT_MS; rc == 0 && !value_equal(s->now, s->after);) {
         if (clock_mono_ms() >= end_ms)
             return err_set(err, ERR_TIMEOUT, "n%u does not lead after %u ms", number, HAND_OVER_WAIT_MS);
-        loop_turn(asker_loop(p->means.site.asker), HAND_OVER_POLL_MS);
+        loop_turn(asker_loop(p->context.site.asker), HAND_OVER_POLL_MS);
         rc = read_leader(p, s, count, err);
     }
     return rc;

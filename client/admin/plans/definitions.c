@@ -84,7 +84,7 @@ static uint32_t count_brokers(const struct plan *p)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < p->cluster->broker_count; i++)
-        count += plan_means_broker(p, &p->cluster->brokers[i]);
+        count += plan_selects_broker(p, &p->cluster->brokers[i]);
     return count;
 }
 
@@ -100,7 +100,7 @@ static int gather(struct plan *p, struct err *err)
     int rc = need_brokers(p, err);
     for (uint32_t i = 0; i < p->cluster->broker_count && rc == 0; i++) {
         const struct route_broker *b = &p->cluster->brokers[i];
-        if (plan_means_broker(p, b) && (rc = gather_topics(p, b->name, err)) == 0)
+        if (plan_selects_broker(p, b) && (rc = gather_topics(p, b->name, err)) == 0)
             rc = gather_groups(p, b->name, err);
     }
     return rc;
@@ -156,8 +156,8 @@ static void write_sections(struct jw *w, struct plan *p)
     jw_end_object(w);
 }
 
-int definitions_export(const struct plan_means *means, const char *cluster, const char *topic, struct jw *w,
-                       struct err *err)
+int definitions_export(const struct plan_context *context, const char *cluster, const char *topic,
+                       struct jw *w, struct err *err)
 {
     struct bld text = bld_of(PLAN_TEXT_MAX_BYTES);
     struct jw args = jw_of(&text);
@@ -166,8 +166,8 @@ int definitions_export(const struct plan_means *means, const char *cluster, cons
     jw_put_cstr(&args, "topic", topic ? topic : "");
     jw_end_object(&args);
     struct plan *p = NULL;
-    int rc = absent_check(means->site, cluster, topic, err);
-    rc = rc != 0 ? rc : plan_make(means, gather, value_text(&text), &p, err);
+    int rc = absent_check(context->site, cluster, topic, err);
+    rc = rc != 0 ? rc : plan_make(context, gather, value_text(&text), &p, err);
     if (rc == 0)
         write_sections(w, p);
     plan_free(p);
@@ -227,7 +227,7 @@ int preview_import_definitions(struct plan *p, struct err *err)
         for (const struct json *e = entries; e && rc == 0; e = e->next)
             rc = check_entry(p, e, err);
         for (uint32_t i = 0; i < p->cluster->broker_count && rc == 0; i++) {
-            if (plan_means_broker(p, &p->cluster->brokers[i]))
+            if (plan_selects_broker(p, &p->cluster->brokers[i]))
                 rc = import_at(p, section, entries, p->cluster->brokers[i].name, err);
             plan_keep(p, differs);
         }

@@ -11,8 +11,8 @@
 #include "client/admin/plans/plan.h"
 
 /* `cluster` and `topic` narrow it down, or are NULL. */
-int definitions_export(const struct plan_means *means, const char *cluster, const char *topic, struct jw *w,
-                       struct err *err) MUSTCHECK;
+int definitions_export(const struct plan_context *context, const char *cluster, const char *topic,
+                       struct jw *w, struct err *err) MUSTCHECK;
 /* definitions [cluster] [broker]. It makes and changes; what the definitions do not name stays. */
 plan_preview preview_import_definitions;
 

@@ -98,12 +98,12 @@ static const struct step_kind new_message = {.name = "message", .write = write_n
 static int choose_queue(struct plan *p, const char *topic, int64_t queue_id, struct err *err)
 {
     struct route *route;
-    int rc = ask_route(p->means.site.asker, p->means.site.namesrv, topic, &route, err);
+    int rc = ask_route(p->context.site.asker, p->context.site.namesrv, topic, &route, err);
     if (rc != 0)
         return rc;
     for (const struct route_broker *b = route->brokers;
          b < route->brokers + route->broker_count && p->count == 0; b++)
-        if (plan_means_broker(p, b) && route_leader(b) >= 0 && queue_id < route_broker_write_queues(b))
+        if (plan_selects_broker(p, b) && route_leader(b) >= 0 && queue_id < route_broker_write_queues(b))
             add_single(p, &new_message, b->name, str_of(topic), STR(""), queue_id);
     free(route);
     return p->count > 0 ? 0
@@ -130,7 +130,7 @@ static int find_message(struct plan *p, const struct json *id, struct found *out
     *out = (struct found){0};
     if (json_str(id).len == 0 || !str_copy(json_str(id), text, sizeof text))
         return err_set(err, ERR_INVALID, "id: an offset message id is wanted");
-    return find_in_cluster(p->means.site, p->cluster, text, out, err);
+    return find_in_cluster(p->context.site, p->cluster, text, out, err);
 }
 
 static int write_copy(struct plan *p, struct step *s, uint32_t count, struct err *err)
@@ -232,7 +232,7 @@ static int open_letters(struct resending *r, struct err *err)
     if (filters && json_get(p->args, "ids"))
         return err_set(err, ERR_INVALID, "either ids or a filter, not both");
     r->all = !filters && !json_get(p->args, "ids");
-    return letters_open(&r->letters, p->means.site, r->group, f, err);
+    return letters_open(&r->letters, p->context.site, r->group, f, err);
 }
 
 /* NULL, with the reason in err: its broker group has not answered. */

@@ -40,7 +40,7 @@ int named_add(struct plan *p, const struct step_kind *kind, struct err *err)
                            PLAN_NAME_MAX);
     } while ((name = next_name(name)));
     for (uint32_t i = 0; i < p->cluster->broker_count; i++)
-        if (plan_means_broker(p, &p->cluster->brokers[i]))
+        if (plan_selects_broker(p, &p->cluster->brokers[i]))
             for (name = first_name(p, kind); name; name = next_name(name))
                 named_add_one(p, kind, p->cluster->brokers[i].name, name->text);
     return p->count > 0 ? plan_read(p, 0, err)

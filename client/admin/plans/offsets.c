@@ -204,11 +204,11 @@ static int add_topic(struct plan *p, const struct move *m, struct err *err)
     char topic[PLAN_NAME_MAX + 1];
     str_copy(m->topic, topic, sizeof topic);
     struct route *r = NULL;
-    int rc = ask_route(p->means.site.asker, p->means.site.namesrv, topic, &r, err);
+    int rc = ask_route(p->context.site.asker, p->context.site.namesrv, topic, &r, err);
     bool found = false;
     for (uint32_t i = 0; rc == 0 && i < r->broker_count; i++) {
         const struct route_broker *b = &r->brokers[i];
-        if (b->read_queues == 0 || !plan_means_broker(p, b))
+        if (b->read_queues == 0 || !plan_selects_broker(p, b))
             continue;
         found = true;
         rc = add_queues(p, m, b->name, err);
@@ -225,7 +225,7 @@ static int load_queues(struct plan *p, struct str group, struct lags *out, struc
 {
     int rc = 0;
     for (uint32_t i = 0; i < p->cluster->broker_count && rc == 0; i++) {
-        if (!plan_means_broker(p, &p->cluster->brokers[i]))
+        if (!plan_selects_broker(p, &p->cluster->brokers[i]))
             continue;
         struct remoting_out q;
         remoting_request(&q, REMOTING_JSON, GET_CONSUME_STATS, 0, false);

@@ -31,7 +31,7 @@ struct step *plan_add(struct plan *p, const struct step_kind *kind, const char *
                      .topic = mem_copy(topic.p, topic.len),
                      .group = mem_copy(group.p, group.len),
                      .queue_id = -1};
-    if (p->count == p->means.steps_max) {
+    if (p->count == p->context.steps_max) {
         p->overflowed = true;
         release_step(&p->steps[--p->count]);
     }
@@ -125,7 +125,7 @@ static uint32_t run_length(const struct plan *p, uint32_t first)
 
 static int too_many_steps(const struct plan *p, struct err *err)
 {
-    return err_set(err, ERR_TOO_LARGE, "a plan has at most %u steps: do it in parts", p->means.steps_max);
+    return err_set(err, ERR_TOO_LARGE, "a plan has at most %u steps: do it in parts", p->context.steps_max);
 }
 
 int plan_read(struct plan *p, uint32_t first, struct err *err)
@@ -144,14 +144,14 @@ int plan_read(struct plan *p, uint32_t first, struct err *err)
 
 /* ---- making ---- */
 
-int plan_make(const struct plan_means *means, plan_preview *preview, struct str args, struct plan **out,
+int plan_make(const struct plan_context *context, plan_preview *preview, struct str args, struct plan **out,
               struct err *err)
 {
     struct plan *p = *out = mem_new(1, sizeof *p);
-    p->means = *means;
+    p->context = *context;
     int rc = json_parse(args, SITE_NODES_MAX, &p->doc, err);
     p->args = rc == 0 ? json_root(p->doc) : NULL;
-    rc = rc != 0 ? rc : site_brokers(means->site, &p->cluster, err);
+    rc = rc != 0 ? rc : site_brokers(context->site, &p->cluster, err);
     rc = rc != 0 ? rc : preview(p, err);
     if (rc == 0 && p->overflowed)
         rc = too_many_steps(p, err);
@@ -307,7 +307,7 @@ int plan_number(const struct plan *p, const char *key, int64_t min, int64_t max,
     return 0;
 }
 
-bool plan_means_broker(const struct plan *p, const struct route_broker *b)
+bool plan_selects_broker(const struct plan *p, const struct route_broker *b)
 {
     struct str broker = json_get_str(p->args, "broker"), cluster = json_get_str(p->args, "cluster");
     bool named = broker.len == 0 || str_is(broker, b->name);
@@ -346,7 +346,7 @@ int plan_tell(struct plan *p, const char *broker, struct remoting_out *q, struct
 {
     const struct route_broker *b = route_find(p->cluster, broker);
     struct answer r = {0};
-    int rc = b ? ask(p->means.site.asker, b->replicas[0].address, q, body.p, body.len, &r, err)
+    int rc = b ? ask(p->context.site.asker, b->replicas[0].address, q, body.p, body.len, &r, err)
                : err_set(err, ERR_INVALID, "no nameserver knows a broker named %s", broker);
     if (b && rc != 0)
         rc = err_set(err, rc == ERR_TIMEOUT ? rc : ERR_CLOSED, "%s: %s", broker, err->text);

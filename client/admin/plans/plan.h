@@ -35,13 +35,13 @@ struct step {
 };
 
 /* Lent to a plan for as long as it asks anybody. */
-struct plan_means {
+struct plan_context {
     struct site site;
     uint32_t steps_max;
 };
 
 struct plan {
-    struct plan_means means;
+    struct plan_context context;
     struct json_doc *doc;
     const struct json *args; /* in `doc` */
     struct route *cluster;   /* all broker groups */
@@ -78,7 +78,7 @@ typedef int plan_preview(struct plan *p, struct err *err);
 /* ---- for those who run plans ---- */
 
 /* `args` is a JSON object. *out is NULL after an error. */
-int plan_make(const struct plan_means *means, plan_preview *preview, struct str args, struct plan **out,
+int plan_make(const struct plan_context *context, plan_preview *preview, struct str args, struct plan **out,
               struct err *err) MUSTCHECK;
 void plan_free(struct plan *p); /* NULL is allowed */
 /* Both come from the same arguments. True: `fresh` now does what `shown` has promised. False: it is of no more use. */
@@ -117,7 +117,7 @@ int plan_name(const struct plan *p, const char *key, struct str *out, struct err
 int plan_number(const struct plan *p, const char *key, int64_t min, int64_t max, int64_t *out,
                 struct err *err) MUSTCHECK;
 /* The arguments "cluster" and "broker" (a name or an address) are absent, or mean this group. */
-bool plan_means_broker(const struct plan *p, const struct route_broker *b);
+bool plan_selects_broker(const struct plan *p, const struct route_broker *b);
 
 /* Ask the replicas of a group in turn until one answers. A refusal is ERR_NO_ROUTE (no such topic), ERR_NOT_FOUND (no
  * such group or offset), ERR_UNSUPPORTED or ERR_INVALID. `answer` is zeroed after an error. */

@@ -87,7 +87,7 @@ static void add_step(struct plan *p, const struct relay_kind *k, const struct dr
 
 static int preview(struct plan *p, const struct relay_kind *k, struct err *err)
 {
-    struct site site = p->means.site;
+    struct site site = p->context.site;
     struct order order;
     struct route *route = NULL;
     struct drain_views views = {0};

@@ -175,7 +175,7 @@ static bool same_queues(struct resize_order a, struct resize_order b)
 static int ask_resize(struct plan *p, const struct step *s, struct resize_order order,
                       struct resize_view *out, struct err *err)
 {
-    struct site site = p->means.site;
+    struct site site = p->context.site;
     struct route *route;
     int rc = ask_route(site.asker, site.namesrv, s->topic, &route, err);
     if (rc != 0)
@@ -322,9 +322,9 @@ static int delete_topic(struct plan *p, const struct step *s, struct err *err)
     if (rc != 0 || may_be_elsewhere(p, s))
         return rc;
     about_topic(&q, DELETE_TOPIC_IN_NAMESRV, s);
-    for (uint32_t i = 0; i < p->means.site.namesrv->count; i++) {
+    for (uint32_t i = 0; i < p->context.site.namesrv->count; i++) {
         struct answer answer;
-        if (ask_ok(p->means.site.asker, p->means.site.namesrv->at[i], &q, NULL, 0, &answer, err) != 0)
+        if (ask_ok(p->context.site.asker, p->context.site.namesrv->at[i], &q, NULL, 0, &answer, err) != 0)
             plan_warn(p, "nameserverNotTold");
         answer_release(&answer);
     }
