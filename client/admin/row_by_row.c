@@ -215,10 +215,10 @@ static int list_groups(const struct row_by_row *r, struct err *err)
     int rc = ask_about(r, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, NULL, NULL, &doc, err);
     for (const struct json *g = site_first(doc, "subscriptionGroupTable"); g && rc == 0; g = g->next)
         if (g->key.len < NAME_SIZE)
-            rc = add(
-                r,
-                &(struct change){CHANGE_SETUP, g->key, .setup = {!json_get_bool(g, "consumeEnable", true)}},
-                err);
+            rc = add(r,
+                     &(struct change){CHANGE_SETUP, g->key,
+                                      .setup = {.paused = !json_get_bool(g, "consumeEnable", true)}},
+                     err);
     json_free(doc);
     return rc;
 }

@@ -98,7 +98,7 @@ START_TEST(a_backlog_that_shrinks_but_is_old)
     struct source source = {.name = "b"};
     struct census_page page = {.census = &census, .source = &source};
     const struct change records[] = {
-        {CHANGE_BEGIN, .begin = {now_ms, 60000, 1, 120000, 600000}},
+        {CHANGE_BEGIN, .begin = {now_ms, 60000, 1, 120000, 600000, false}},
         {CHANGE_TOPIC, STR("T"), .topic.queues = 1},
         {CHANGE_QUEUE, .queue.max = 9},
         {CHANGE_READER, .name = STR("g")},
