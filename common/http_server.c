@@ -108,6 +108,8 @@ static void hold(struct http *http, struct client *c, size_t bytes)
         return;
     LOG_WARN_EVERY(HTTP_LOG_EVERY_MS, "HTTP client cut off", "port=%u held_max_bytes=%u", http->port,
                    HTTP_HELD_MAX_BYTES);
+    /* Close with a reset: a sender who waits for room in our window would not notice a polite end for a minute. */
+    (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
     (void)shutdown(fd, SHUT_RDWR);
 }
 
