@@ -3,6 +3,7 @@
 
 #include "client/admin/inquiry.h"
 #include "client/admin/jsonl.h"
+#include "common/jsonstr.h"
 
 #define ROWS_DEFAULT   50
 #define BUDGET_DEFAULT 20000
@@ -36,12 +37,14 @@ static bool needs_bodies(struct api_request *rq)
 
 /* ---- a message as a row ---- */
 
-/* At most so many bytes, and no half of a UTF-8 character. */
+/* At most so many bytes, and of a text no half of a UTF-8 character. */
 static struct str beginning(struct str text, size_t most)
 {
     size_t len = text.len < most ? text.len : most;
     while (len < text.len && len + 3 > most && (text.p[len] & 0xC0) == 0x80)
         len--;
+    if (len < text.len && !jsonstr_is_utf8((struct str){text.p, len}))
+        len = most;
     return (struct str){len > 0 ? text.p : "", len};
 }
 
