@@ -84,7 +84,7 @@ static void on_problem(void *arg, const struct problem *p, bool began)
 {
     struct notify *n = arg;
     struct notice *notice = notice_of(n, p->id);
-    if (began) { /* if its last end is untold, it has simply lasted */
+    if (began) { /* an end that was not yet reported is dropped: the problem goes on */
         drop_end(n, notice);
         notice->problem = p;
     } else if (notice->was_news && n->untold_ends < UNTOLD_ENDS_MAX) {

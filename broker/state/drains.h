@@ -6,8 +6,8 @@
  * One entry, DRAIN_COPY, stores copies and moves the drain's offsets, and only if these are where its proposer saw
  * them. So each message is copied once, whoever leads (broker/front/drainer.h).
  *
- * START makes the target, and makes it read-only. So drains cannot form a cycle, and who has consumed the target has
- * consumed exactly the source from `switched` to `next`. The group's offsets on the source move there at FINISH and no
+ * START makes the target, and makes it read-only. So drains cannot form a cycle, and to consume the target is to
+ * consume exactly the source from `switched` to `next`. The group's offsets on the source move there at FINISH and no
  * sooner: if the drain is cancelled or its target deleted, the group misses nothing.
  *
  * Loop thread. Pointers are lent until the next state_apply.

@@ -104,7 +104,7 @@ static void clear_bookmarks(struct census *c, struct reader *reader)
     }
 }
 
-/* Those that were not mentioned when their share last came. */
+/* Drops the readers that the broker did not list when it last reported their share. */
 static void drop_old_readers(struct census *c, struct reading *r)
 {
     for (struct reader **at = &r->readers, *reader; (reader = *at);) {
@@ -181,7 +181,7 @@ static void end_pass(struct census *c, struct source *s)
     for (struct reading *r = c->readings, *next; r; r = next) {
         next = r->hh.next;
         drop_old_readers(c, r);
-        if (!still_holds(&r->wished, s, s->pass) && !r->readers)
+        if (!still_holds(&r->subscribed, s, s->pass) && !r->readers)
             drop_reading(c, r);
     }
     for (struct census_group *g = c->groups, *next; g; g = next) {
@@ -196,7 +196,8 @@ static void end_pass(struct census *c, struct source *s)
             drop_group(c, g);
     }
     s->anew = false;
-    s->pass += !s->row_by_row; /* there a pass has only some groups, and says so when one is offline */
+    /* Row by row, a pass has only some groups. The others must not expire; one that goes offline is reported. */
+    s->pass += !s->row_by_row;
 }
 
 void census_forget(struct census *c, struct source *s)
@@ -388,8 +389,9 @@ static void add_lock(struct census_page *p, const struct change *c)
         set_text(p, &p->bookmark->lock_holder, c->name);
 }
 
-/* All broker groups speak of the same groups. Keeping to one of them keeps the numbers from flickering. */
-static bool has_the_word(const struct mention *m, const struct source *s)
+/* Every broker group reports the same consumer groups, at different moments. We believe one of them for as long as it
+ * answers, or the number of members would flicker. */
+static bool is_believed(const struct mention *m, const struct source *s)
 {
     return !m->source || m->source == s || m->source->why;
 }
@@ -397,7 +399,7 @@ static bool has_the_word(const struct mention *m, const struct source *s)
 static void add_group(struct census_page *p, const struct change *c)
 {
     struct census_group *g = p->group = want_group(p, c->name);
-    if (!g || !(has_the_word(&g->online, p->source) || c->group.members > g->members))
+    if (!g || !(is_believed(&g->online, p->source) || c->group.members > g->members))
         return;
     g->online = (struct mention){p->source, p->source->pass};
     g->members = (uint32_t)c->group.members;
@@ -409,13 +411,13 @@ static void add_wish(struct census_page *p, const struct change *c)
 {
     struct reading *r = want_reading(p, census_topic(p->census, c->name), p->group);
     if (r)
-        r->wished = (struct mention){p->source, p->source->pass};
+        r->subscribed = (struct mention){p->source, p->source->pass};
 }
 
 static void add_setup(struct census_page *p, const struct change *c)
 {
     struct census_group *g = want_group(p, c->name);
-    if (!g || !(has_the_word(&g->set_up, p->source) || c->setup.paused))
+    if (!g || !(is_believed(&g->set_up, p->source) || c->setup.paused))
         return;
     g->set_up = (struct mention){c->setup.deleted ? NULL : p->source, p->source->edition};
     g->paused = c->setup.paused;

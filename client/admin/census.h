@@ -2,11 +2,14 @@
  * census.h - all topics, queues, consumer groups and offsets of a cluster, kept up to date by the records of
  * STATS_CHANGES (common/changes.h). summary.h says what the numbers mean. No I/O; one thread.
  *
- *     topic --- share     what one broker group (a source) has of it: its queues
+ *     topic --- share     the topic's queues at one broker group (a source)
  *       |
  *     reading --- reader  how far the group is on one share: a bookmark for each queue
  *       |
  *     group
+ *
+ * A *reading* is one consumer group on one topic. If group G reads topic T, which has 4 queues at each of 2 broker
+ * groups, there are 2 sources, 2 shares, 1 reading, 2 readers and 8 bookmarks.
  *
  * Records overwrite what is there, and what a source no longer mentions goes at the end of its pass. So lists are never
  * half empty while a pass begins anew. What does not fit into max_bytes is left out, and the source is `incomplete`.
@@ -31,13 +34,13 @@ struct source {
     struct patience patience;
     bool row_by_row; /* see CHANGE_BEGIN */
     bool incomplete;
-    bool anew;              /* so began the pass under way */
+    bool anew;              /* the pass under way reports all, not only changes */
     uint32_t pass, edition; /* count the passes, and those that began anew */
 };
 
 struct queue_facts {
     uint64_t min, max, newest_ms;
-    float lately; /* messages that came, the older the less: its part of the topic's rate */
+    float lately; /* a decaying count of new messages, by which the topic's rate is shared out */
 };
 
 struct share {
@@ -73,7 +76,7 @@ struct reading {
     struct census_topic *topic; /* these two are the key */
     struct census_group *group;
     struct reader *readers;
-    struct mention wished;
+    struct mention subscribed;
     LIST_ENTRY(reading) of_topic, of_group;
     UT_hash_handle hh;
 };

@@ -194,7 +194,7 @@ static void decide(struct life *l, struct life_group *g, const struct copy *c, e
 {
     if (!g)
         return;
-    /* The clocks of two leaders may differ, but their log is one. */
+    /* Within a broker group positions decide which is newer: the clocks of two leaders may differ. */
     struct str broker = json_get_str(c->facts, "broker");
     if (str_is(broker, g->broker) ? c->position < g->position : c->store_ms < g->store_ms)
         return;
@@ -289,7 +289,7 @@ static void add_pulls(struct life *l, const struct copy *c, const struct json *r
     }
 }
 
-/* Of the verdicts from one copy the last counts, so they go from the least knowledge to the most. */
+/* A later verdict about a copy replaces an earlier one, so the best evidence is looked at last. */
 void life_add_copy(struct life *l, const struct json *facts, const struct json *const *recent, uint32_t count)
 {
     struct copy c = {.facts = facts,

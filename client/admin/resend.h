@@ -5,7 +5,7 @@
  * %RETRY%group, so to that group alone, and under their old ids: other groups have handled them, and this one may have
  * done half of the work. A payment must not be made twice by an operator who wants it to be made at last.
  *
- * Who resends *all* leaves a *bookmark*, the offset of TOOLS_GROUP in that topic; the next "all" goes on from there.
+ * Resending *all* leaves a *bookmark*, the offset of TOOLS_GROUP in that topic; the next "all" goes on from there.
  * With a filter it begins there, too, but leaves the bookmark alone: that would pass over those that were left out.
  */
 #ifndef CLIENT_ADMIN_RESEND_H

@@ -142,7 +142,7 @@ void dead_letters_list(struct api_request *rq)
 
 /* ---- one group ---- */
 
-/* False: a problem is replied. A group that never had any is none. Call scan_close in any case. */
+/* False: a problem is replied. A group without dead letters is no error. Call scan_close in any case. */
 static bool open_group(struct api_request *rq, struct letters *l, struct tally *t)
 {
     struct err err;

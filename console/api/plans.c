@@ -4,7 +4,7 @@
  *   loop     right user, role and confirmation? --> take the plan out of the store
  *   worker   preview again --> does the plan hold? --> audit log --> write, read back --> audit log
  *                                  '-- no: 409 with a new plan
- *   loop     shelve the new plan; or the old one again, if no broker was told anything
+ *   loop     store the new plan; or the old one again, if no broker was told anything
  */
 #include "console/api/plans.h"
 
@@ -44,7 +44,7 @@ static struct plan_call *begin_call(struct api_request *rq)
     return c;
 }
 
-/* In the place of the one before. `p` may be NULL. */
+/* `p` replaces the plan that goes into the store when this request ends. NULL: none does. */
 static void hold(struct api_request *rq, struct proposal *p)
 {
     struct plan_call *c = rq->carried;

@@ -4,7 +4,7 @@
 #include "client/admin/summary.h"
 #include "common/codes.h"
 
-/* Who gets room first. Below these, the weight is the rate of messages. */
+/* Heavier curves get room in the history first. All others weigh their messages a second. */
 #define WEIGHT_BROKER 1e15
 #define WEIGHT_LAG    1e7 /* and the lag */
 #define WEIGHT_ONLINE 1.0

@@ -107,7 +107,7 @@ bool history_note(struct history *h, const char *name, double value, double weig
 void history_end_round(struct history *h)
 {
     bool full = h->bytes + sizeof(struct series) + SERIES_NAME_MAX > h->max_bytes;
-    /* So that the room goes to those for which it is made. */
+    /* While room is short, curves of less than half the weight of a refused one go, and may not come back. */
     h->least_weight = full ? h->refused_weight / 2 : 0;
     uint32_t dropped = 0;
     for (struct series *s = h->table, *next; s; s = next) {

@@ -6,8 +6,9 @@
 #include "console/mirror/curves.h"
 #include "console/mirror/rules.h"
 
-#define TICK_MS     100u
-#define ROWS_PER_MS 60u /* the rules look at all: at each tick in a small cluster, each second at 60,000 */
+#define TICK_MS 100u
+/* The rules go through all rows, so they run less often in a large cluster: once a second with 60,000. */
+#define ROWS_PER_MS 60u
 
 static void on_tick(void *arg)
 {

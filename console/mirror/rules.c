@@ -44,7 +44,7 @@ static void apply(struct problems *all, struct finding where, const struct rule 
     }
 }
 
-/* A disk is not mended because its broker has died: who does not answer keeps the problems that he had. */
+/* A disk is not mended because its broker has died: a silent replica keeps the problems that it had. */
 static void keep(struct problems *all, struct finding where, const struct rule *rules)
 {
     for (const struct rule *r = rules; r->kind; r++) {

@@ -1,5 +1,5 @@
 /*
- * plan_store.h - the plans that wait for their users' yes. On the loop's thread.
+ * plan_store.h - the plans that wait to be confirmed. On the loop's thread.
  *
  * Whoever applies a plan takes it out of the store first, so it is applied once, however many requests ask for that.
  * A restart empties the store.

@@ -1,6 +1,6 @@
 /*
- * whole.h - a verb that is about many broker groups must not succeed while one of them is wholly down, though it sees
- * nothing of that: the group is in no route.
+ * whole.h - a verb that is about many broker groups must not succeed while one of them is wholly down. The verb
+ * cannot notice that by itself, because such a group is in no route (client/admin/absent.h).
  */
 #ifndef TOOLS_MQADMIN_WHOLE_H
 #define TOOLS_MQADMIN_WHOLE_H

@@ -33,7 +33,8 @@ static void take_row(struct step *s, const struct json *row, char **offset)
     s->max = json_get_i64(row, "maxOffset", 0);
 }
 
-/* A hanging consumer may wake up just before the write. Skipping its one message must not repeat a thousand then. */
+/* Such a step is sent with onlyForward. A hanging consumer may wake up just before the write and get a thousand
+ * messages further; "skip one" must not then move it back. */
 static bool goes_forward(const struct step *s)
 {
     return s->before && value_number(s->before) <= value_number(s->after);

@@ -246,7 +246,7 @@ static int put_topic(struct plan *p, const struct step *s, struct err *err)
     for (const struct number *n = numbers; n->key; n++)
         remoting_put_i64(&q, n->key, json_get_i64(json_root(after), n->key, n->def));
     struct resize_order queues = queues_in(p, s, s->after);
-    /* The present numbers, ordered anew, would end a change of the queues that is under way. */
+    /* Only if the numbers change: asking for the present ones would end a resize that is under way. */
     if (s->before && !same_queues(queues_in(p, s, s->before), queues))
         resize_put_fields(&q, &queues);
     struct bld changes = bld_of(PLAN_TEXT_MAX_BYTES);
