@@ -15,13 +15,13 @@ const TONES = {yes: 'good', partly: 'warn', no: 'plain', unknown: 'plain', low: 
 
 const column = (field, more) => ({field, title: t(`about.${field}`), ...more});
 const roleColumn = () => column('role', {value: row => t(`role.${row.role}`)});
-const download = (apiPath, file, text, title) =>
+const downloadLink = (apiPath, file, text, title) =>
     h('a.button', {href: href(apiPath), download: file, title}, icon('download'), text);
 
 export default function aboutPage() {
     const actions = [
-        download('/openapi.yaml', 'openapi.yaml', t('about.api')),
-        download('/support', 'ledgermq-support.json', t('about.support'), t('about.supportHint')),
+        downloadLink('/openapi.yaml', 'openapi.yaml', t('about.api')),
+        downloadLink('/support', 'ledgermq-support.json', t('about.support'), t('about.supportHint')),
     ];
     return [
         heading({title: t('nav.about'), actions}),

@@ -14,7 +14,7 @@ const RANGES = new Map([['10m', 10 * MINUTE], ['1h', HOUR], ['6h', 6 * HOUR], ['
 
 const chosenRange = () => RANGES.has(query('range')) ? query('range') : '1h';
 
-export const failoverText = ({broker, previous, leader, gapMillis}) =>
+const failoverText = ({broker, previous, leader, gapMillis}) =>
     t('curve.failoverOf', {broker, previous, leader, gap: duration(gapMillis)});
 
 function rangeChoice() {

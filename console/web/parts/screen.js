@@ -68,7 +68,7 @@ function settle(answer) {
 export function live(path) {
     return remember(`live ${path}`, () => {
         const answer = {};
-        answer.stop = api.live(path, ...settle(answer));
+        answer.stop = api.subscribe(path, ...settle(answer));
         return answer;
     }, answer => answer.stop());
 }
