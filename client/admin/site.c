@@ -1,19 +1,31 @@
 /* site.c - see site.h. */
 #include "client/admin/site.h"
 
+int site_error_of(int32_t response_code, int otherwise)
+{
+    switch (response_code) {
+    case RC_TOPIC_NOT_EXIST:
+        return ERR_NO_ROUTE;
+    case RC_QUERY_NOT_FOUND:
+    case RC_SUBSCRIPTION_GROUP_NOT_EXIST:
+    case RC_CONSUMER_NOT_ONLINE:
+        return ERR_NOT_FOUND;
+    case RC_NOT_SUPPORTED:
+        return ERR_UNSUPPORTED;
+    case RC_INVALID_PARAMETER:
+        return ERR_INVALID;
+    default:
+        return otherwise;
+    }
+}
+
 /* A refusal is released and becomes an error. */
 static int check(const char *address, struct answer *r, struct err *err)
 {
     if (r->code == RC_SUCCESS || answer_i64(r, FIELD_BEFORE, 0) > 0) /* a page of a search may be empty */
         return 0;
-    bool absent = r->code == RC_QUERY_NOT_FOUND || r->code == RC_SUBSCRIPTION_GROUP_NOT_EXIST ||
-                  r->code == RC_CONSUMER_NOT_ONLINE;
-    int rc = r->code == RC_TOPIC_NOT_EXIST ? ERR_NO_ROUTE : absent ? ERR_NOT_FOUND : ERR_IO;
-    if (r->code == RC_NOT_SUPPORTED)
-        rc = ERR_UNSUPPORTED;
-    if (r->code == RC_INVALID_PARAMETER)
-        rc = ERR_INVALID;
-    err_set(err, rc, "%s answered %d: %.*s", address, r->code, (int)r->remark.len, r->remark.p);
+    int rc = err_set(err, site_error_of(r->code, ERR_IO), "%s answered %d: %.*s", address, r->code,
+                     (int)r->remark.len, r->remark.p);
     answer_release(r);
     return rc;
 }

@@ -23,6 +23,9 @@ struct site {
     const struct addresses *namesrv;
 };
 
+/* The ERR_* that the head of this file names for a refusal; `otherwise` takes the place of ERR_IO. */
+int site_error_of(int32_t response_code, int otherwise);
+
 int site_ask_address(struct site site, const char *address, struct remoting_out *q, struct str body,
                      struct answer *answer, struct err *err) MUSTCHECK;
 /* Any replica of a group answers for its leader: the leader is asked, and the others when it cannot be reached. */

@@ -328,16 +328,8 @@ static int error_of(int32_t response_code)
     case RC_FLUSH_SLAVE_TIMEOUT:
     case RC_CONSUME_MSG_TIMEOUT:
         return ERR_TIMEOUT;
-    case RC_TOPIC_NOT_EXIST:
-        return ERR_NO_ROUTE;
-    case RC_QUERY_NOT_FOUND:
-    case RC_SUBSCRIPTION_GROUP_NOT_EXIST:
-    case RC_CONSUMER_NOT_ONLINE:
-        return ERR_NOT_FOUND;
-    case RC_NOT_SUPPORTED:
-        return ERR_UNSUPPORTED;
     default:
-        return ERR_INVALID;
+        return site_error_of(response_code, ERR_INVALID);
     }
 }
 
