@@ -1,7 +1,7 @@
 /*
- * inventory.h - the metrics that have a row for each topic, consumer group or queue. The leader goes through all of them
- * when it is asked, a small piece at a time, and keeps no more than metricsSeriesMax series. What the rows say is in
- * inventory_rows.c. Used by health.c; loop thread.
+ * inventory.h - the metrics that have a row for each topic, consumer group or queue. The leader goes through all of
+ * them when it is asked, a small piece at a time, and keeps no more than metricsSeriesMax series. What the rows say is
+ * in inventory_rows.c. Used by health.c; loop thread.
  */
 #ifndef BROKER_INVENTORY_H
 #define BROKER_INVENTORY_H

@@ -1,6 +1,6 @@
 /*
- * inventory_rows.h - turns what inventory.c has added up into series: their names and labels, the page that they are on, and
- * which of them are left out first. Each function offers only what belongs on the sheet's page.
+ * inventory_rows.h - turns what inventory.c has added up into series: their names and labels, the page that they are
+ * on, and which of them are left out first. Each function offers only what belongs on the sheet's page.
  */
 #ifndef BROKER_INVENTORY_ROWS_H
 #define BROKER_INVENTORY_ROWS_H

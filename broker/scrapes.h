@@ -1,6 +1,6 @@
 /*
- * scrapes.h - requests for metrics that wait for their inventory (inventory.h), while the loop goes on with its other work.
- * Used by health.c; loop thread.
+ * scrapes.h - requests for metrics that wait for their inventory (inventory.h), while the loop goes on with its other
+ * work. Used by health.c; loop thread.
  */
 #ifndef BROKER_SCRAPES_H
 #define BROKER_SCRAPES_H

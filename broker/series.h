@@ -25,7 +25,7 @@ struct series;
 struct series *series_new(uint32_t series_max, const char *labels);
 void series_free(struct series *s);
 
-/* A row. `families` is static and ends with one without a name; `values` follow its order. Then the row's own labels. */
+/* A row. `families` is static and ends with a nameless one; `values` follow its order. Then the row's own labels. */
 void series_offer(struct series *s, const struct family *families, uint64_t rank, const uint64_t *values,
                   const char *labels_fmt, ...) PRINTF_LIKE(5, 6);
 uint64_t series_left_out(const struct series *s);

@@ -24,7 +24,7 @@ struct http_answer {
 };
 /* Instead of all that was written so far. */
 void http_refuse(struct http_answer *answer, int status, const char *why);
-/* An answer is sent when its handler returns, unless that takes it away, writes on, and finishes it before http_close. */
+/* An answer is sent when its handler returns, unless it is postponed. Then finish it before http_close. */
 struct http_answer http_postpone(struct http_answer *answer);
 void http_finish(struct http_answer *answer);
 

@@ -9,7 +9,8 @@
 #include "common/buf.h"
 #include "common/loop.h"
 
-/* Unfinished requests and unread replies of all connections. Beyond it, one that wants more than its share is cut off. */
+/* Unfinished requests and unread replies of all connections. Beyond it, one that wants more than
+ * its share is cut off. */
 #define HTTP_HELD_MAX_BYTES (48u * 1024 * 1024)
 
 struct http_limits {
@@ -19,8 +20,8 @@ struct http_limits {
     uint32_t timeout_ms;       /* a connection without progress is closed; at least 1000 */
 };
 
-/* A request that awaits its reply. It and its texts stay until http_reply or the end of its stream, also when the client
- * leaves before. */
+/* A request that awaits its reply. It and its texts stay until http_reply or the end of its stream, also when the
+ * client leaves before. */
 struct http_exchange {
     bool is_post;       /* else GET or HEAD */
     const char *target; /* path and query, not decoded */
@@ -46,7 +47,8 @@ void http_own_user(struct http *http);
 /* Connections are dropped. NULL is allowed. Before loop_free, and after every exchange has ended. */
 void http_close(struct http *http);
 
-/* A header of the request, with a NUL behind it; {NULL, 0} when absent. Of several the last: a proxy adds its own there. */
+/* A header of the request, with a NUL behind it; {NULL, 0} when absent. Of several the last: a
+ * proxy adds its own there. */
 struct str http_header(const struct http_exchange *x, const char *name);
 /* A header for the reply; the texts are copied. */
 void http_add_header(struct http_exchange *x, const char *name, const char *value);

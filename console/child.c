@@ -11,7 +11,7 @@
 
 #define LOOK_MS 50u
 
-/* 0 or an errno. The command gets a process group of its own, none of our sockets, and signals as if freshly started. */
+/* 0 or an errno. The command gets a process group of its own, none of our sockets, and default signal handling. */
 static int spawn(const char *command, int input_fd, pid_t *pid)
 {
     posix_spawn_file_actions_t files;

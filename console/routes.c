@@ -1,8 +1,8 @@
 /*
  * routes.c - THE table of the API: method, path, least role, and the steps that answer (http/request.h).
  *
- * The first row that fits counts, so a fixed path stands before a pattern that would take it. api/openapi.yaml describes
- * each row; tests/console/openapi.py compares the two.
+ * The first row that fits counts, so a fixed path stands before a pattern that would take it. api/openapi.yaml
+ * describes each row; tests/console/openapi.py compares the two.
  */
 #include "console/routes.h"
 

@@ -13,8 +13,8 @@
 #define LIST_NODES_MAX 400000u
 #define VERSION_4_9_4  401 /* from here on clients read route answers as standard JSON */
 
-/* Tools read a topic's settings, change one and send all back. Masked by brokerPermission, as in routes, the topic would
- * stay read-only when the broker takes sends again. */
+/* Tools read a topic's settings, change one and send all back. Masked by brokerPermission, as in routes, the topic
+ * would stay read-only when the broker takes sends again. */
 #define OWN_PERMISSION 7u
 
 /* ---- create, change, delete ---- */

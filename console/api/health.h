@@ -1,4 +1,4 @@
-/* health.h - how the console itself is doing, for Prometheus and for whoever starts it. Nothing of the cluster is told. */
+/* health.h - how the console itself is doing, for Prometheus and for whoever starts it. Not the cluster. */
 #ifndef CONSOLE_API_HEALTH_H
 #define CONSOLE_API_HEALTH_H
 

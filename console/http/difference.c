@@ -1,4 +1,4 @@
-/* difference.c - see difference.h. Both texts are walked side by side; no tree is built, and equal parts cost a memcmp. */
+/* difference.c - see difference.h. Both texts are walked side by side, without a tree; equal parts cost a memcmp. */
 #include "console/http/difference.h"
 
 #include "common/jsonstr.h"

@@ -4,8 +4,9 @@
 
 #include "common/json.h"
 
-/* Writes an array of changes, each the way to a value and the new value: [[["rows",3,"lag"],1204]]. An array whose length
- * differs, or an object whose keys do, is one changed value. False, and nothing written, when that is so at the top. */
+/* Writes an array of changes, each the way to a value and the new value: [[["rows",3,"lag"],1204]]. An
+ * array whose length differs, or an object whose keys do, is one changed value. False, and nothing written,
+ * when that is so at the top. */
 bool difference_write(struct jw *w, struct str was, struct str is);
 
 #endif

@@ -41,7 +41,7 @@ struct logins {
 
 /* ---- the users file ---- */
 
-/* Only lines that can be read count. Keeping the old list would keep a dismissed user in, for a typo in another line. */
+/* Bad lines are skipped. If we kept the old list instead, a typo in any line would keep a dismissed user in. */
 static void read_users(struct job *job)
 {
     struct logins *l = (struct logins *)job;

@@ -22,8 +22,8 @@ enum role logins_identify(struct logins *logins, const struct http_exchange *x, 
 /* A copy of the user's line; zeroed when there is none. */
 struct user logins_user(const struct logins *logins, struct str name);
 
-/* Counts an attempt as failed until logins_begin says otherwise, so that guessing in parallel gains nothing. Returns 0, or
- * for how many ms the client is still locked out. */
+/* Counts an attempt as failed until logins_begin says otherwise, so that guessing in parallel gains nothing. Returns 0,
+ * or for how many ms the client is still locked out. */
 uint64_t logins_attempt(struct logins *logins, const struct http_exchange *x);
 /* The password was right. This and logins_end put the cookie into the reply. */
 void logins_begin(struct logins *logins, struct http_exchange *x, const struct user *user);

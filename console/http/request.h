@@ -97,8 +97,8 @@ struct bld *reply_bytes(struct api_request *rq, const char *type, const char *fi
  * `detail`, in English. */
 void reply_problem(struct api_request *rq, int status, const char *type, const char *fmt, ...)
     PRINTF_LIKE(4, 5);
-/* The problem that fits err->code: 400 invalid, 403 forbidden, 404 notFound (ERR_NO_ROUTE too), 409 exists, 413 tooLarge,
- * 501 unsupported, 503 busy, 504 timeout, else 502 brokerFailed. */
+/* The problem that fits err->code: 400 invalid, 403 forbidden, 404 notFound (ERR_NO_ROUTE too), 409 exists, 413
+ * tooLarge, 501 unsupported, 503 busy, 504 timeout, else 502 brokerFailed. */
 void reply_error(struct api_request *rq, const struct err *err);
 /* The same, with the broker's name and its response code (0: it gave none). */
 void reply_broker_error(struct api_request *rq, const struct err *err, const char *broker, int code);

@@ -1,8 +1,8 @@
 /*
  * steps.h - takes a request through the steps of its endpoint (request.h), and owns the threads for on_worker.
  *
- * There are three pools, so that no kind of work can keep another waiting: what users ask for, what event streams repeat,
- * and what can be asked without a login. Called on the loop's thread.
+ * There are three pools, so that no kind of work can keep another waiting: what users ask for, what event streams
+ * repeat, and what can be asked without a login. Called on the loop's thread.
  */
 #ifndef CONSOLE_HTTP_STEPS_H
 #define CONSOLE_HTTP_STEPS_H

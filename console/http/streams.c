@@ -139,8 +139,8 @@ static void on_answer(struct api_request *rq, void *arg)
     keep(v, rq->status, answer);
 }
 
-/* A path that took the loop 100 ms is not run again for a second. With more streams it rests longer: a hundred tabs with the
- * same long list must leave half of the loop's time to the mirror. */
+/* A path that took the loop 100 ms is not run again for a second. With more streams it rests longer: a hundred tabs
+ * with the same long list must leave half of the loop's time to the mirror. */
 static uint64_t rest_ms(const struct streams *all, uint64_t took_ms)
 {
     uint64_t ms = took_ms * (REST_FACTOR + 2 * all->count);

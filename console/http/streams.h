@@ -5,8 +5,8 @@
  *   event: rows    {"see":0,"changes":[...]}              against the answer before, see difference.h
  *   event: alive   {}                                     when there was nothing to say for a while
  *
- * Nothing is queued for a slow reader: while it has not taken what was written, its paths are not run. So it misses states
- * but never a change, and a new stream needs nothing of an old one. On the loop's thread.
+ * Nothing is queued for a slow reader: while it has not taken what was written, its paths are not run. So it misses
+ * states but never a change, and a new stream needs nothing of an old one. On the loop's thread.
  */
 #ifndef CONSOLE_HTTP_STREAMS_H
 #define CONSOLE_HTTP_STREAMS_H

@@ -1,6 +1,6 @@
 /*
- * silence_file.h - keeps the silences of problems.h over a restart: the file `silences` in the console's directory, with
- * lines of "until_ms user id". The loop makes a draft of the whole file, and a worker puts it in place.
+ * silence_file.h - keeps the silences of problems.h over a restart: the file `silences` in the console's directory,
+ * with lines of "until_ms user id". The loop makes a draft of the whole file, and a worker puts it in place.
  */
 #ifndef CONSOLE_MIRROR_SILENCE_FILE_H
 #define CONSOLE_MIRROR_SILENCE_FILE_H

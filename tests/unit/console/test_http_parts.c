@@ -1,4 +1,4 @@
-/* test_http_parts.c - paths and queries, differences between answers, and the steps of a request while a broker is frozen. */
+/* test_http_parts.c - paths and queries, differences between answers, and requests while a broker is frozen. */
 #include <check.h>
 #include <stdlib.h>
 #include <unistd.h>
