@@ -59,9 +59,20 @@ static void group_free(struct state *s, struct group_rec *g)
     free(g);
 }
 
+/* For the statistics its topics change with it: the queues of a paused group do not count as stuck. */
+static void note_in_traffic(struct state *s, struct str group)
+{
+    traffic_note_group(s, group);
+    struct walk walk;
+    state_walk_progress_of_group(s, group, &walk);
+    for (const struct progress *p; (p = walk_next(&walk));)
+        traffic_note(s, topics_find_uid(s, p->topic->uid), NULL);
+    walk_end(&walk);
+}
+
 static void group_changed(struct state *s, const struct entry *e, struct str name)
 {
-    traffic_note_group(s, name);
+    note_in_traffic(s, name);
     version_bump(s, &s->groups_version, e);
     s->changes.groups = true;
 }

@@ -62,15 +62,9 @@ void traffic_note_deleted(struct state *s, struct str topic)
     add_notice(&s->traffic, NOTICE_TOPIC_DELETED, topic);
 }
 
-/* Its topics change with it: the queues of a paused group do not count as stuck. */
 void traffic_note_group(struct state *s, struct str group)
 {
     add_notice(&s->traffic, NOTICE_GROUP, group);
-    struct walk walk;
-    state_walk_progress_of_group(s, group, &walk);
-    for (const struct progress *p; (p = walk_next(&walk));)
-        traffic_note(s, topics_find_uid(s, p->topic->uid), NULL);
-    walk_end(&walk);
 }
 
 uint64_t state_notice_count(const struct state *s)
