@@ -111,10 +111,21 @@ static void next_topics(struct inventory *v)
 
 /* ---- readers: one consumer group on one topic ---- */
 
-static void add_place(struct inventory *v, const struct topic *t, uint32_t queue_id)
+/* Most queues have no lag, and then no metric needs what lag_of looks up in five tables. */
+static struct place place_of(const struct inventory *v, const struct topic *t, const struct progress *at_hand,
+                             uint32_t queue_id)
+{
+    uint64_t end;
+    if (at_hand && state_progress_at_end(at_hand, queue_id, &end))
+        return (struct place){.queue_id = queue_id, .known = true, .offset = end, .end = end};
+    return lag_of(v->f, str_of(v->group), t, queue_id).place;
+}
+
+static void add_place(struct inventory *v, const struct topic *t, const struct progress *at_hand,
+                      uint32_t queue_id)
 {
     struct reader_sums *sums = &v->reader_sums;
-    struct place p = lag_of(v->f, str_of(v->group), t, queue_id).place;
+    struct place p = place_of(v, t, at_hand, queue_id);
     struct patience patience = lag_patience(v->f);
     (void)diagnosis_add(&sums->diagnosis, &p, v->sheet.now_ms, &patience);
     if (!p.known)
@@ -129,11 +140,11 @@ static void add_place(struct inventory *v, const struct topic *t, uint32_t queue
 }
 
 /* A reader with offsets is counted by next_progress; one without, such as a broadcasting one, by next_subscription. */
-static void sum_reader(struct inventory *v)
+static void sum_places(struct inventory *v, const struct progress *at_hand)
 {
-    const struct topic *t = state_topic(v->f->state, str_of(v->topic));
+    const struct topic *t = at_hand ? at_hand->topic : state_topic(v->f->state, str_of(v->topic));
     for (uint32_t i = 0; t && i < LAG_QUEUES_AT_ONCE && v->queue_id < t->read_queues; i++)
-        add_place(v, t, v->queue_id++);
+        add_place(v, t, at_hand, v->queue_id++);
     if (t && v->queue_id < t->read_queues)
         return;
     bool by_subscription = is_under_way(&v->subscriptions);
@@ -142,14 +153,21 @@ static void sum_reader(struct inventory *v)
     v->next = by_subscription ? next_subscription : next_progress;
 }
 
-static void begin_reader(struct inventory *v, const char topic[TOPIC_NAME_MAX + 1])
+static void sum_reader(struct inventory *v)
+{
+    sum_places(v, NULL);
+}
+
+/* `at_hand`: the reader's progress, or NULL. It holds for this piece only. */
+static void begin_reader(struct inventory *v, const char *topic, const struct progress *at_hand)
 {
     if (!is_wanted(v->only_topic, str_of(topic)))
         return;
-    memcpy(v->topic, topic, sizeof v->topic);
+    ENSURE(str_copy(str_of(topic), v->topic, sizeof v->topic));
     v->queue_id = 0;
     v->reader_sums = (struct reader_sums){0};
     v->next = sum_reader;
+    sum_places(v, at_hand);
 }
 
 static void next_progress(struct inventory *v)
@@ -160,7 +178,7 @@ static void next_progress(struct inventory *v)
         v->next = v->sheet.page == INVENTORY_MAIN ? next_consumers : NULL;
     } else if (is_wanted(v->only_group, p->group)) {
         ENSURE(str_copy(p->group, v->group, sizeof v->group));
-        begin_reader(v, p->topic->name);
+        begin_reader(v, p->topic->name, p);
     }
 }
 
@@ -171,7 +189,7 @@ static void next_subscription(struct inventory *v)
     if (!s)
         v->next = next_consumers;
     else if (state_offset(v->f->state, str_of(v->group), str_of(s->topic), 0, &offset) != 0)
-        begin_reader(v, s->topic);
+        begin_reader(v, s->topic, NULL);
 }
 
 /* ---- clients ---- */

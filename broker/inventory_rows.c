@@ -56,6 +56,8 @@ static const char *message_type(const struct topic *t)
 static void offer_topic(const struct sheet *s, const struct family *families, const struct topic *t,
                         uint64_t rank, const uint64_t *values)
 {
+    if (series_turns_down(s->series, families, rank))
+        return;
     series_offer(s->series, families, rank, values, TOPIC_LABELS, t->name, message_type(t),
                  word(front_is_system_topic(s->f, str_of(t->name))));
 }
@@ -146,6 +148,8 @@ struct reader {
 
 static void offer_reader(const struct reader *r, const struct family *families, const uint64_t *values)
 {
+    if (series_turns_down(r->sheet->series, families, r->rank))
+        return;
     bool is_system = front_is_system_topic(r->sheet->f, str_of(r->topic->name)) || is_system_group(r->group);
     series_offer(r->sheet->series, families, r->rank, values,
                  READER_LABELS ",is_retry=\"%s\",is_system=\"%s\"", r->topic->name, r->group,

@@ -81,17 +81,26 @@ static void note_kind(struct series *s, const struct family *families)
     s->kinds[i] = families;
 }
 
+bool series_turns_down(struct series *s, const struct family *families, uint64_t rank)
+{
+    uint32_t series = 0;
+    for (const struct family *family = families; family->name; family++)
+        series += series_in(family);
+    bool too_low = s->kept + series > s->max && (s->row_count == 0 || rank <= s->rows[0]->rank);
+    if (too_low)
+        s->left_out += series;
+    return too_low;
+}
+
 void series_offer(struct series *s, const struct family *families, uint64_t rank, const uint64_t *values,
                   const char *labels_fmt, ...)
 {
+    if (series_turns_down(s, families, rank))
+        return;
     uint32_t series = 0, value_count = 0;
     for (const struct family *family = families; family->name; family++) {
         series += series_in(family);
         value_count += values_in(family);
-    }
-    if (s->kept + series > s->max && (s->row_count == 0 || rank <= s->rows[0]->rank)) {
-        s->left_out += series;
-        return;
     }
     char labels[OWN_LABELS_MAX];
     va_list args;

@@ -28,6 +28,8 @@ void series_free(struct series *s);
 /* A row. `families` is static and ends with a nameless one; `values` follow its order. Then the row's own labels. */
 void series_offer(struct series *s, const struct family *families, uint64_t rank, const uint64_t *values,
                   const char *labels_fmt, ...) PRINTF_LIKE(5, 6);
+/* Ask first if the labels take work. True: the row counts as left out, and must not be offered. */
+bool series_turns_down(struct series *s, const struct family *families, uint64_t rank);
 uint64_t series_left_out(const struct series *s);
 
 /* Append the next piece of the text. True: there is more. Nothing may be offered after the first piece. */

@@ -2,7 +2,7 @@
 #include "broker/front/flows.h"
 
 #include "common/mem.h"
-#include "common/table.h"
+#include "common/table_sparse.h"
 
 #define KEY_MAX (4u + GROUP_NAME_MAX)
 #define MARKS   65536u /* topics whose uids differ by so many share one */

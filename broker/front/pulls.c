@@ -5,7 +5,7 @@
 
 #include "broker/state/names.h"
 #include "common/mem.h"
-#include "common/table.h"
+#include "common/table_sparse.h"
 
 #define KEY_MAX       (8u + GROUP_NAME_MAX)
 #define NEWS_EVERY_MS 60000u /* else an idle client would seem not to have pulled for hours */

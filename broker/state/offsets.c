@@ -56,8 +56,10 @@ static struct cursors *cursors_find(const struct state *s, const struct topic_re
     if (group.len == 0 || group.len > GROUP_NAME_MAX)
         return NULL;
     uint32_t len = cursors_key(t->t.uid, group, key);
-    struct cursors *c;
-    HASH_FIND(hh, s->cursors, key, len, c);
+    struct cursors *c =
+        t->cursors; /* many topics have one group only: that saves a search in a large table */
+    if (c && (c->key_len != len || memcmp(c->key, key, len) != 0))
+        HASH_FIND(hh, s->cursors, key, len, c);
     return c;
 }
 
@@ -479,6 +481,14 @@ const struct reset_mark *state_reset_mark(const struct state *s, struct str grou
 {
     const struct topic_rec *t = topics_find(s, topic);
     return t ? mark_find(cursors_find(s, t, group), queue_id) : NULL;
+}
+
+bool state_progress_at_end(const struct progress *p, uint32_t queue_id, uint64_t *end)
+{
+    const struct cursors *c = (const struct cursors *)p;
+    const struct progress_row *row = cursor_find(c, queue_id);
+    *end = c->topic->queues[queue_id].max;
+    return row && row->offset == *end;
 }
 
 void state_walk_progress(struct state *s, struct walk *w)

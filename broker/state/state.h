@@ -328,6 +328,8 @@ struct progress {
     } *rows; /* of the queues that have an offset, ascending; at least one */
     uint32_t count;
 };
+/* The group has consumed all of this queue, which the topic must have. Searches no table. */
+bool state_progress_at_end(const struct progress *p, uint32_t queue_id, uint64_t *end);
 /* Go through the progress of all groups on all topics, or of one group on all topics, or of all groups on one topic:
  * walk_next gives a const struct progress *. */
 void state_walk_progress(struct state *s, struct walk *w);
