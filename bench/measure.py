@@ -138,6 +138,12 @@ def usage(pid):
     return resident, (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
+def cpu_ms(pid):
+    """Of the loop's thread; finer than usage."""
+    with open(f"/proc/{pid}/schedstat") as f:
+        return int(f.read().split()[0]) / 1e6
+
+
 def end(processes, number):
     for p in processes:
         p.send_signal(number)

@@ -3,9 +3,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from lists import GROUPS, MAX_OFFSET, TOPICS, TURN_LIMIT_MS, fill, leader_of
-from measure import RUNS, report, usage, wiped
+from measure import RUNS, cpu_ms, report, wiped
 
 LIMIT_MS = 2000
+EVERY_MS = 15000  # Prometheus asks
 
 
 def scrapes():
@@ -25,14 +26,21 @@ def scrapes():
         assert "ledgermq_metrics_left_out" in page.result()
         return (time.monotonic() - begin) * 1e3, slowest * 1e3
 
+    def cost_ms(path):
+        """Without the small requests of times_ms, which cost time, too."""
+        before = cpu_ms(pid)
+        assert c.http(int(name[1:]), path, 60)
+        return cpu_ms(pid) - before
+
     try:
         name, leader = leader_of(c)
+        pid = c.pid("g0-" + name)
         fill(leader)
         for path in ("/metrics", "/metrics/topics", "/metrics/queues"):
-            before_s = usage(c.pid("g0-" + name))[1]
+            costs = [100 * cost_ms(path) / EVERY_MS for _ in range(RUNS)]
+            report.figure(path + " each 15 s: the leader's time", costs, "%", most=2)
             runs = [times_ms(path) for _ in range(RUNS)]
-            cpu_ms = (usage(c.pid("g0-" + name))[1] - before_s) * 1e3 / RUNS
-            report.figure(path, [whole for whole, _ in runs], "ms", most=LIMIT_MS, cpu_ms=cpu_ms)
+            report.figure(path, [whole for whole, _ in runs], "ms", most=LIMIT_MS)
             report.figure(path + ": slowest request", [slowest for _, slowest in runs], "ms", most=TURN_LIMIT_MS)
     finally:
         c.script("wipe")

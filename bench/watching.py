@@ -1,20 +1,24 @@
 """Section "console" of bench/run.py: memory and speed of mqconsole, and what being watched costs the brokers."""
 import contextlib
 import http.client
+import itertools
+import json
 import os
 import signal
 import statistics
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
-from lists import GROUPS, TOPICS, fill
-from measure import NODES, OUT, PRODUCERS, RUNS, mqperf, report, usage, wiped
+from lists import GROUP_LIST, GROUPS, TOPICS, chunks, fill
+from measure import NODES, OUT, PRODUCERS, RUNS, cpu_ms, mqperf, report, usage, wiped
 from replicas import programs
 
-from brokers import Client, end_processes, until  # isort: skip; lists.py has said where it is
+from brokers import HEARTBEAT, Client, end_processes, until  # isort: skip; lists.py has said where it is
 import console as harness
 
-LOAD_S, QUIET_S = 4, 10
+LOAD_S, QUIET_S = 3, 10
+TOPIC_DELETE = 215
 PATHS = ("/overview", "/problems", "/topics", f"/topics?sort=-lag&after={TOPICS - 200}", "/topics?q=99&type=all",
          "/topics/topic-7/groups", "/topics/topic-7/queues", "/topics/topic-7/clients", "/groups", "/groups/group-7",
          "/groups/group-7/clients", "/cluster", "/search?q=7", "/history?series=in,out,lag,sendP99&from=-86400000", "/support")
@@ -41,10 +45,47 @@ def visible_ms(api, leader, topic):
     return worst
 
 
-def cpu_ms(pid):
-    """Of the loop's thread; finer than measure.usage."""
-    with open(f"/proc/{pid}/schedstat") as f:
-        return int(f.read().split()[0]) / 1e6
+@contextlib.contextmanager
+def churn(client):
+    """Meanwhile, twice a second, a topic and a group are made and a topic is deleted."""
+    def work():
+        for n in itertools.count():
+            client.put(f"brief-{n}", b"x")
+            client.call(GROUP_LIST, body=json.dumps({"groupConfigList": [{"groupName": f"brief-{n}"}]}).encode())
+            client.call(TOPIC_DELETE, {"topic": f"brief-{n - 1}"})
+            if over.wait(0.5):
+                return
+
+    over = threading.Event()
+    with ThreadPoolExecutor() as pool:
+        working = pool.submit(work)
+        try:
+            yield
+        finally:
+            over.set()
+        working.result()
+
+
+def listed_ms(api, leader):
+    """As visible_ms, of a new topic in the list of topics."""
+    stream = api.live("/topics?q=fresh")
+    stream.until(bool, "the first event")
+
+    def change(n):
+        leader.put(f"fresh-{n}", b"x")
+        stream.until(lambda topics: topics["total"] > n, "the new topic")
+
+    worst = max(took_ms(lambda: change(n)) for n in range(3))
+    stream.close()
+    return worst
+
+
+def bring_online(client):
+    """Each group gets a member that subscribes to its topics."""
+    groups = [{"groupName": f"group-{g}", "subscriptionDataSet": [{"topic": f"topic-{t}", "subString": "*"} for t in range(g, TOPICS, GROUPS)]}
+              for g in range(GROUPS)]
+    for some in chunks(groups):
+        client.call(HEARTBEAT, body=json.dumps({"clientID": "member", "consumerDataSet": some}).encode())
 
 
 def cpu_percent(pid, leader):
@@ -93,7 +134,7 @@ def leader_of(api):
 
 def console():
     report.section("mqconsole; then with %d topics and %d groups" % (TOPICS, GROUPS))
-    c = wiped("console", extra="queueNobodyMs=1000")  # so that every group is a problem
+    c = wiped("console", extra="queueNobodyMs=1000")  # so that problems pile up during the fill
     harness.PROGRAM = os.path.join(programs(), "mqconsole")
     try:
         daemon = harness.Console(OUT, namesrvAddr=c.namesrv).start()
@@ -107,15 +148,21 @@ def console():
         report.figure("resident, idle", usage(daemon.process.pid)[0], "MiB", most=16)
 
         fill(leader)
-        until(lambda: api.get(f"/topics/topic-{TOPICS - 1}", want=None).get("lag"), "the last offset")
+        bring_online(leader)
+        late_ms = took_ms(lambda: until(lambda: api.get(f"/groups/group-{GROUPS - 1}", want=None).get("clients"), "the last member"))
+        report.figure("visible while all topics change", late_ms, "ms")  # no limit: see pause_ms in feed.c
+        sent = leader.put("first", b"x") + 1
+        until(lambda: api.get("/topics/first")["messages"] == sent, "the pass behind the rush")
         assert api.get("/overview")["lag"] == TOPICS and not api.get("/overview")["missing"]
-        report.figure("visible just after all topics have changed", visible_ms(api, leader, "first"), "ms")  # see feed.c
         for path in PATHS:
             before = cpu_ms(daemon.process.pid)
             runs = [took_ms(lambda: api.get(path)) for _ in range(RUNS)]
             report.figure(path[:44], runs, "ms", most=300, cpu_ms=(cpu_ms(daemon.process.pid) - before) / RUNS)
         report.figure("large: a change is visible, worst of 5", visible_ms(api, leader, "first"), "ms", most=2000)
-        cost(c, daemon, api, leader, c.pid("g0-" + replica["id"]))  # last: the fill has been checkpointed and told by now
+        cost(c, daemon, api, leader, c.pid("g0-" + replica["id"]))  # late: the fill has been checkpointed and told by now
+        with churn(Client(int(port), host=host)):
+            report.figure("visible while topics are made, worst of 5", visible_ms(api, leader, "first"), "ms", most=2000)
+            report.figure("a new topic is in the list, worst of 3", listed_ms(api, leader), "ms", most=2000)
         about = api.get("/capabilities")
         with open(f"/proc/{daemon.process.pid}/status") as f:
             peak = next(int(line.split()[1]) / 1024 for line in f if line.startswith("VmHWM"))
