@@ -232,6 +232,8 @@ static void next_consumers(struct inventory *v)
         struct client_sums sums = {0};
         add_members(v, g, &sums);
         inventory_rows_of_consumers(&v->sheet, g, &sums);
+        if (clients_has_offsets(v->f->clients, g))
+            return;
         memcpy(v->group, g->name, sizeof v->group);
         clients_walk_subscriptions(v->f->clients, g, ended(&v->subscriptions));
         v->next = next_subscription;

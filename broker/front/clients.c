@@ -55,6 +55,8 @@ struct online_group {
     struct member *members;
     struct member *turn; /* whom clients_next_member gives next; NULL: the first */
     struct wish *wishes;
+    uint64_t offset_removals; /* of the state, when has_offsets was noted */
+    bool has_offsets;
     bool changed; /* its members are told by clients_settle */
     struct online_group *next_changed;
     UT_hash_handle hh;
@@ -313,7 +315,10 @@ void clients_subscribe(struct clients *c, struct client_group *group, struct str
     bool fits = expression_fits(c, expression);
     if (!w && (!fits || !topic_name_ok(topic) || c->subscription_count >= SUBSCRIPTIONS_MAX))
         return;
-    w = w ? w : wish_new(c, g, topic);
+    if (!w) {
+        w = wish_new(c, g, topic);
+        g->has_offsets = false;
+    }
     w->named = true;
     if (version < w->s.version || !fits)
         return;
@@ -449,6 +454,17 @@ bool clients_differ(const struct client_group *g)
             return true;
     }
     return false;
+}
+
+void clients_note_has_offsets(struct clients *c, const struct client_group *g)
+{
+    group_of(g)->has_offsets = true;
+    group_of(g)->offset_removals = state_offset_removals(c->state);
+}
+
+bool clients_has_offsets(const struct clients *c, const struct client_group *g)
+{
+    return group_of(g)->has_offsets && group_of(g)->offset_removals == state_offset_removals(c->state);
 }
 
 const struct subscription *clients_subscription(const struct client_group *g, struct str topic)

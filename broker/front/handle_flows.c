@@ -147,14 +147,21 @@ static uint64_t in_a_day(const struct front *f, const struct topic *t, struct st
 
 static void write_wishes(struct answer *a, const struct client_group *g)
 {
+    if (clients_has_offsets(a->f->clients, g))
+        return;
+    bool has_offsets = true;
     struct walk walk;
     clients_walk_subscriptions(a->f->clients, g, &walk);
     for (uint32_t i = 0; i < WISHES_MAX && walk_peek(&walk); i++) {
         const struct subscription *s = walk_next(&walk);
         uint64_t offset;
-        if (state_offset(a->f->state, str_of(g->name), str_of(s->topic), 0, &offset) != 0)
-            change_write(a->w.out, &(struct change){.kind = CHANGE_WISH, .name = str_of(s->topic)});
+        if (state_offset(a->f->state, str_of(g->name), str_of(s->topic), 0, &offset) == 0)
+            continue;
+        has_offsets = false;
+        change_write(a->w.out, &(struct change){.kind = CHANGE_WISH, .name = str_of(s->topic)});
     }
+    if (has_offsets && !walk_peek(&walk))
+        clients_note_has_offsets(a->f->clients, g);
     walk_end(&walk);
 }
 

@@ -173,6 +173,7 @@ struct state {
     struct data_version topics_version, groups_version;
     struct state_changes changes;
     uint64_t offsets_edition; /* see state_offsets_edition */
+    uint64_t offset_removals;
 
     struct block_cache *cache;
     uint32_t next_slot; /* local to this replica: not part of the digest */

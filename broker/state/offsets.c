@@ -106,6 +106,7 @@ static void cursors_remove(struct state *s, struct cursors *c)
     }
     s->cursor_count--;
     s->offset_count -= c->p.count;
+    s->offset_removals++;
     s->offsets_edition++;
     free(c->marks);
     free(c->rows);
@@ -237,6 +238,7 @@ static void offset_delete(struct state *s, struct topic_rec *t, struct str group
     if (c->marks)
         memmove(c->marks + place, c->marks + place + 1, behind * sizeof *c->marks);
     s->offset_count--;
+    s->offset_removals++;
     traffic_note(s, t, NULL);
     s->offsets_edition++;
     if (c->p.count == 0)
@@ -469,6 +471,11 @@ int state_offset(const struct state *s, struct str group, struct str topic, uint
         return ERR_NOT_FOUND;
     *offset = row ? row->offset : 0;
     return 0;
+}
+
+uint64_t state_offset_removals(const struct state *s)
+{
+    return s->offset_removals;
 }
 
 uint64_t state_offsets_edition(const struct state *s)

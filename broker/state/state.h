@@ -303,6 +303,8 @@ int state_offset(const struct state *s, struct str group, struct str topic, uint
                  uint64_t *offset) MUSTCHECK;
 /* Another number after each change of any offset. Replicas do not have the same. */
 uint64_t state_offsets_edition(const struct state *s);
+/* The same, but only when offsets have been removed. */
+uint64_t state_offset_removals(const struct state *s);
 
 /* What an operator's reset leaves at an offset, so that consumers who have not noticed it cannot undo it
  * (broker/front/guard.h). */

@@ -236,7 +236,7 @@ END_TEST
 /* ---- changes ---- */
 
 /* The next page in short: "!" for anew, topics of one letter, "@offset" for a place, "+" for more;
- * "-T" for a deleted topic; "=g", "|g" and "-g" for a group that is set up, paused and deleted. */
+ * "-T" for a deleted topic, "?T" for a wish; "=g", "|g" and "-g" for a group that is set up, paused and deleted. */
 static const char *page(const char *bytes_max)
 {
     static char text[256];
@@ -251,6 +251,8 @@ static const char *page(const char *bytes_max)
             *at++ = '!';
         if (c.kind == CHANGE_TOPIC && c.name.len == 1)
             *at++ = c.name.p[0];
+        if (c.kind == CHANGE_WISH)
+            at += sprintf(at, "?%c", c.name.p[0]);
         if (c.kind == CHANGE_GONE)
             at += sprintf(at, "-%c", c.name.p[0]);
         if (c.kind == CHANGE_SETUP && c.name.len == 1)
@@ -328,6 +330,31 @@ START_TEST(topics_and_groups_come_and_go_without_a_full_pass)
 }
 END_TEST
 
+/* Group g subscribes to this topic only; the page behind the one that tells of it. */
+static const char *page_with_subscriber(const char *topic)
+{
+    char heartbeat[256];
+    snprintf(heartbeat, sizeof heartbeat,
+             "{clientID:\"c\",consumerDataSet:[{groupName:\"g\",subscriptionDataSet:[{topic:\"%s\"}]}]}",
+             topic);
+    rig_again(1);
+    rig_ask_body(1, HEART_BEAT, str_of(heartbeat), NULL);
+    ck_assert_int_eq(wait_for_answer(), RC_SUCCESS);
+    (void)page("");
+    return page("");
+}
+
+START_TEST(a_subscription_without_offsets_is_in_each_pass)
+{
+    commit("1");
+    ck_assert_str_eq(page_with_subscriber("T"), "");
+    ck_assert_str_eq(page_with_subscriber("U"), "?U");
+    ck_assert_str_eq(page_with_subscriber("T"), "");
+    ask(DELETE_TOPIC_IN_BROKER, "topic", "T");
+    ck_assert_str_eq(page(""), "-T?T");
+}
+END_TEST
+
 START_TEST(who_has_missed_a_notice_begins_anew)
 {
     ck_assert_str_eq(page(""), "!TU");
@@ -384,6 +411,7 @@ int main(void)
     tcase_add_test(t, a_pass_has_what_has_changed_since_the_last);
     tcase_add_test(t, topics_and_groups_come_and_go_without_a_full_pass);
     tcase_add_loop_test(t, who_has_missed_a_notice_begins_anew, 0, 2);
+    tcase_add_test(t, a_subscription_without_offsets_is_in_each_pass);
     tcase_add_test(t, retention_changes_quiet_topics_too);
     tcase_add_test(t, a_change_behind_the_cursor_is_in_the_next_pass);
     tcase_add_test(t, the_newest_leaders_are_known_with_their_ends);
