@@ -255,6 +255,7 @@ def check_lost_answers(server, middleman, reader):
     middleman.on_move(lost.append)
     shown = plan(api, "setOffset", **Q0, offset=1)
     assert steps(apply(api, shown), "now", "result") == [(7, "unknown")]
+    assert steps(plan(api, "undo", change=shown["id"]), "after") == [(7,)]  # the request may yet arrive
     apply(api, shown, 409)
     assert len(lost) == 1
     middleman.on_move(lambda pass_on: pass_on() and None)

@@ -46,6 +46,13 @@ static bool disk(void)
 #define work_until(cond)    rig_settle_until(disk() && (cond))
 #define await_trouble(word) work_until(strcmp(drainer_trouble(rig.f.drainer, drain()), word) == 0)
 
+/* Before a check that it has done nothing, which a slow machine cannot make fail. */
+static void let_drainer_look(void)
+{
+    uint64_t looked_ms = clock_mono_ms() + 100;
+    work_until(clock_mono_ms() > looked_ms);
+}
+
 /* W has each message from `first` on once and in order, and those that are equal modulo `keys` in one queue. Returns
  * how many queues are used. */
 static uint32_t expect_copies(uint32_t first, uint32_t keys)
@@ -132,8 +139,7 @@ START_TEST(folding_waits_for_the_readers_and_moves_the_group)
     rig_until(rig.read_done); /* this batch comes too late */
     succeeds(change("fold"));
     commit_all("r", "W", WIDTH - 1);
-    uint64_t looked_ms = clock_mono_ms() + 100;
-    work_until(clock_mono_ms() > looked_ms);
+    let_drainer_look();
     refused(pull("g", "T", 0, 2), "relayed into W");
     commit_all("r", "W", WIDTH);
     work_until(drain()->phase == DRAIN_FOLDED);
@@ -144,6 +150,33 @@ START_TEST(folding_waits_for_the_readers_and_moves_the_group)
     succeeds(change("fold"));
     refused(change("resume"), "folded back");
     expect_durable();
+}
+END_TEST
+
+START_TEST(one_unread_message_keeps_it_from_folding)
+{
+    uint32_t last = _i == 0 ? 0 : WIDTH - 1;
+    succeeds(start("readers", "r", "key", "none"));
+    expect_copies(0, SENT_MAX);
+    for (uint32_t i = 0; i < WIDTH; i++)
+        commit("r", "W", i, i != last);
+    succeeds(change("fold"));
+    let_drainer_look();
+    ck_assert_int_eq(drain()->phase, DRAIN_FOLDING);
+}
+END_TEST
+
+START_TEST(copies_wake_the_pulls_that_wait)
+{
+    succeeds(start("key", "none", "paused", "true"));
+    for (int32_t i = 0; i < (int32_t)WIDTH; i++)
+        rig_ask(ASKED + 1 + i, PULL_MESSAGE, PULL_FIELDS("W", text(i), "0", "6", "*"));
+    rig_settle();
+    succeeds(change("resume"));
+    work_until(drain()->copied == WIDTH);
+    rig_settle();
+    for (int32_t i = 0; i < (int32_t)WIDTH; i++)
+        rig_expect(ASKED + 1 + i, RC_SUCCESS);
 }
 END_TEST
 
@@ -293,6 +326,8 @@ int main(void)
     tcase_add_loop_test(t, keys_stay_together_and_in_order, 0, 5);
     tcase_add_test(t, a_batch_is_lost_or_comes_twice);
     tcase_add_test(t, folding_waits_for_the_readers_and_moves_the_group);
+    tcase_add_loop_test(t, one_unread_message_keeps_it_from_folding, 0, 2);
+    tcase_add_test(t, copies_wake_the_pulls_that_wait);
     tcase_add_test(t, a_paused_start_switches_when_it_resumes);
     tcase_add_loop_test(t, it_ends_while_a_batch_is_read, 0, 3);
     tcase_add_test(t, it_waits_for_room_and_for_repair);

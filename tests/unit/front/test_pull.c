@@ -532,6 +532,22 @@ START_TEST(damage_is_not_delivered)
 }
 END_TEST
 
+/* In the middle of an answer or at its end, from the disk or from the kernel's memory. */
+START_TEST(an_answer_ends_before_a_damaged_body)
+{
+    uint32_t damaged = 1 + (uint32_t)_i / 2;
+    rig.log[position_of(damaged) + MESSAGE_FIXED_BYTES - 3] ^= 1;
+    rig.cold = _i % 2;
+    rig.page_cache = !rig.cold;
+    pull(1, "0", "0", AT_ONCE, "*");
+    if (rig.cold)
+        rig_read_done(0);
+    rig_expect(1, RC_SUCCESS);
+    ck_assert_uint_eq(messages_in(rig_answer(1)->body), damaged);
+    ck_assert_int_eq(rig_number(1, "nextBeginOffset"), damaged);
+}
+END_TEST
+
 /* Damage in a tag must not look like a message that the consumer does not want: it would be passed over. Messages
  * before the damaged one are delivered. */
 START_TEST(damage_does_not_hide_messages)
@@ -654,6 +670,7 @@ int main(void)
     tcase_add_loop_test(t, too_many_want_the_disk, 0, 4);
     tcase_add_test(t, an_old_message_is_found_by_its_id);
     tcase_add_test(t, damage_is_not_delivered);
+    tcase_add_loop_test(t, an_answer_ends_before_a_damaged_body, 0, 4);
     tcase_add_test(t, damage_does_not_hide_messages);
     tcase_add_test(t, messages_that_the_log_has_forgotten);
     tcase_add_test(t, offset_rides_on_a_pull);

@@ -165,6 +165,55 @@ START_TEST(read_queues_go_when_all_groups_are_through)
 }
 END_TEST
 
+START_TEST(one_message_in_any_queue_that_goes_keeps_them_all)
+{
+    begin_at(LEVEL_NEWEST, 5);
+    send_number(1, 0, ""); /* this queue stays, and need not be consumed */
+    send_number((uint32_t)_i, 1, "");
+    commit("g", "T", 1, 0);
+    succeeds(resize(2, 2));
+    let_grace_pass();
+    look();
+    ck_assert_uint_eq(topic()->read_queues, 5);
+    commit("g", "T", (uint32_t)_i, 1);
+    look();
+    ck_assert_uint_eq(topic()->read_queues, 2);
+}
+END_TEST
+
+START_TEST(nobody_waits_for_what_has_expired)
+{
+    begin_at(LEVEL_NEWEST, 2);
+    for (uint32_t i = 0; i < 200; i++)
+        send_number(1, i, "");
+    commit("g", "T", 1, 1);
+    dl_pos_t kept = rig.log_len;
+    lock();
+    succeeds(resize(1, 1));
+    send_number(1, 200, "");
+    ck_assert_int_eq(pull("g", "T", 0, 0), RC_PULL_NOT_FOUND);
+    state_trim(rig.f.state, kept);
+    succeeds(pull("g", "T", 0, 0));
+    let_grace_pass();
+    look();
+    ck_assert_uint_eq(topic()->read_queues, 1);
+}
+END_TEST
+
+START_TEST(the_oldest_of_several_old_queues_counts)
+{
+    uint32_t numbers[32];
+    begin_at(LEVEL_NEWEST, 4);
+    for (uint32_t i = 0; i < 3; i++) {
+        send_number(0, i, "");
+        send_number(1 + (i + (uint32_t)_i) % 3, i, "");
+    }
+    lock();
+    succeeds(resize(1, 1));
+    ck_assert(pull("g", "T", 0, 0) == RC_SUCCESS && pulled(numbers) == 1);
+}
+END_TEST
+
 /* From 2 queues to 1, with message 0 in queue 1 and then message 1 in queue 0. */
 static void shrink_in_order(void)
 {
@@ -277,6 +326,9 @@ int main(void)
     tcase_add_loop_test(t, no_key_overtakes_itself, 0, 4);
     tcase_add_test(t, who_waits_and_how_long);
     tcase_add_test(t, read_queues_go_when_all_groups_are_through);
+    tcase_add_loop_test(t, one_message_in_any_queue_that_goes_keeps_them_all, 2, 5);
+    tcase_add_test(t, nobody_waits_for_what_has_expired);
+    tcase_add_loop_test(t, the_oldest_of_several_old_queues_counts, 0, 3);
     tcase_add_test(t, order_outlasts_an_expired_lock);
     tcase_add_test(t, a_queue_that_waits_is_not_stuck);
     tcase_add_test(t, a_new_leader_grants_the_whole_grace);

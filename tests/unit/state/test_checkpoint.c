@@ -146,6 +146,27 @@ START_TEST(blocks_are_kept_and_slots_are_never_used_again)
 }
 END_TEST
 
+/* Neighbours are written together. Here are single blocks, short runs and long ones, one across the end of a file. */
+START_TEST(each_block_lands_in_its_slot)
+{
+    enum { COUNT = 80 };
+    static const uint32_t gap_before[COUNT] = {[1] = 1, [2] = 2, [5] = 1, [9] = 17, [70] = 1, [79] = 3};
+    static uint8_t blocks[COUNT][CHECKPOINT_BLOCK_BYTES], back[CHECKPOINT_BLOCK_BYTES];
+    struct checkpoint_block list[COUNT];
+    for (uint32_t i = 0, slot = 65536 - 63; i < COUNT; i++, slot++) {
+        slot += gap_before[i];
+        list[i] = (struct checkpoint_block){slot, memset(blocks[i], 1 + (int)i, sizeof blocks[i])};
+    }
+    struct checkpoint_batch batch = {.blocks = list, .block_count = COUNT, .place = {.index = 1}};
+    ck_assert_int_eq(door.write(door.impl, &batch), 0);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        ck_assert_int_eq(door.read_block(door.impl, list[i].slot, back), 0);
+        ck_assert_mem_eq(back, blocks[i], sizeof back);
+    }
+    close_door();
+}
+END_TEST
+
 static bool has_file(uint32_t number)
 {
     char path[128];
@@ -525,6 +546,7 @@ int main(void)
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, pairs_and_their_place_in_the_log_are_kept);
     tcase_add_test(tc, blocks_are_kept_and_slots_are_never_used_again);
+    tcase_add_test(tc, each_block_lands_in_its_slot);
     tcase_add_test(tc, files_of_forgotten_blocks_go);
     tcase_add_test(tc, without_its_blocks_a_write_changes_nothing);
     tcase_add_test(tc, each_of_many_large_pairs_is_there);
