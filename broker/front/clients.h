@@ -84,8 +84,8 @@ const struct client *clients_next_member(const struct client_group *g);
 bool clients_subscribes(const struct client_group *g);
 /* Its members subscribe to different topics, or with different expressions. */
 bool clients_differ(const struct client_group *g);
-/* A note that the group has offsets on all topics to which it subscribes, so that nobody has to look again. It lapses with
- * the group's next new topic, and when any offset is removed. */
+/* A note that the group has offsets on all topics to which it subscribes, so that nobody has to look again. It lapses
+ * with the group's next new topic, and when any offset is removed. */
 void clients_note_has_offsets(struct clients *c, const struct client_group *g);
 bool clients_has_offsets(const struct clients *c, const struct client_group *g);
 /* NULL: the group does not subscribe to this topic. */

@@ -193,8 +193,8 @@ static bool write_setup(struct answer *a)
     const struct group *g = p->since == 0 ? state_group_after(a->f->state, str_of(p->group)) : NULL;
     if (g) {
         strcpy(p->group, g->name);
-        change_write(a->w.out,
-                     &(struct change){CHANGE_SETUP, str_of(g->name), .setup = {!g->consume_enable}});
+        change_write(a->w.out, &(struct change){CHANGE_SETUP, str_of(g->name),
+                                                .setup = {.paused = !g->consume_enable}});
     } else {
         clients_walk_groups(a->f->clients, CLIENT_CONSUMER, answer_new_walk(a));
         a->next = write_group;
