@@ -56,8 +56,8 @@ static struct cursors *cursors_find(const struct state *s, const struct topic_re
     if (group.len == 0 || group.len > GROUP_NAME_MAX)
         return NULL;
     uint32_t len = cursors_key(t->t.uid, group, key);
-    struct cursors *c =
-        t->cursors; /* many topics have one group only: that saves a search in a large table */
+    /* Many topics have one group only: that saves a search in a large table. */
+    struct cursors *c = t->cursors;
     if (c && (c->key_len != len || memcmp(c->key, key, len) != 0))
         HASH_FIND(hh, s->cursors, key, len, c);
     return c;
