@@ -19,8 +19,7 @@ ON = ("enableMsgTrace", "true")
 
 
 def start(root, **settings):
-    # No election because the machine is busy: the tests name the leader and read its counters.
-    group = mqadmin.start(root, dLegerElectionMinMs=2000, dLegerElectionMaxMs=2400, transactionTimeOut=600000, **settings)
+    group = mqadmin.start(root, transactionTimeOut=600000, **mqadmin.STEADY, **settings)
     until(lambda: group.wait().status()["level"] >= 5, "keys are indexed")
     return group, group.wait().client()
 

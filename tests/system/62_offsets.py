@@ -187,7 +187,7 @@ def check_library(ledgermq, client, root):
 
 
 def offsets_are_moved(root):
-    group = mqadmin.start(root)
+    group = mqadmin.start(root, **mqadmin.STEADY)
     admin("updateTopic", "-c", "DefaultCluster", "-t", "T", "-r", "2", "-w", "2")
     client = group.leader().client()
     for i in range(10):

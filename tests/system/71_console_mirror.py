@@ -12,7 +12,7 @@ import brokers  # noqa: E402
 import liar  # noqa: E402
 from brokers import HEARTBEAT, OFFSET_PUT, until  # noqa: E402
 from console import PORT, PROGRAM, Console, quote  # noqa: E402
-from mqadmin import admin, start, value  # noqa: E402
+from mqadmin import STEADY, admin, start, value  # noqa: E402
 
 LOCK, RUNNING_INFO = 41, 307
 HANGING = "10.0.0.1@<b>/1"
@@ -170,7 +170,7 @@ def failures(root, api, group):
 
 
 def mirror(root):
-    group = start(root, queueStuckMs=200, queueNobodyMs=200, queueSlowMs=200)
+    group = start(root, queueStuckMs=200, queueNobodyMs=200, queueSlowMs=200, **STEADY)
     clients = prepare(group.wait())
     console = Console(root, historyStepMs=200, staleMs=100).start()
     api = console.login()

@@ -11,6 +11,8 @@ MQNAMESRV = os.path.join(os.environ["BIN"], "mqnamesrv")
 NAMESRV_PORT, PORT, PEER_PORT = 19460, 19405, 32460
 NAMESRV = f"127.0.0.1:{NAMESRV_PORT}"
 WAIT_S = 60
+# No election because the machine is busy: for tests that name the leader, or ask for what only it remembers.
+STEADY = {"dLegerElectionMinMs": 2000, "dLegerElectionMaxMs": 2400}
 
 
 def admin(*args, want=0, namesrv=True):
