@@ -2,6 +2,7 @@
 #include "common/diagnosis.h"
 
 #define LOOKS             10u  /* at the lag, in slow_ms */
+#define FALLS             3u   /* so many looks in a row at a falling lag end its growth */
 #define UNEVEN_QUEUES_MIN 3u   /* of two queues one nearly always has more than half */
 #define UNEVEN_LAG_MIN    100u /* a handful of messages is never spread evenly */
 
@@ -71,6 +72,17 @@ struct verdict diagnosis_verdict(const struct diagnosis *d, bool members_differ)
     return d->worst;
 }
 
+/* Producers send in bursts. If each lull ended the growth, a group that falls further behind for hours would be called
+ * fine for slow_ms after each, or for ever. */
+static void follow_growth(const struct lag_trend *last, struct lag_trend *next)
+{
+    uint64_t lag = next->end - next->offset, last_lag = last->end - last->offset;
+    next->first_lag = last->growing_ms ? last->first_lag : last_lag;
+    next->falls = lag < last_lag ? last->falls + 1 : 0;
+    if (lag >= next->first_lag && next->falls < FALLS)
+        next->growing_ms = last->growing_ms ? last->growing_ms : last->looked_ms;
+}
+
 void lag_trend_note(struct lag_trend *t, uint64_t offset, uint64_t end, uint64_t now_ms, uint64_t slow_ms)
 {
     struct lag_trend next = {.looked_ms = now_ms, .offset = offset, .end = end};
@@ -82,8 +94,8 @@ void lag_trend_note(struct lag_trend *t, uint64_t offset, uint64_t end, uint64_t
         }
         next.pace = (offset - t->offset) * 1000000 / span_ms;
         bool keeps_up = offset >= t->end; /* all that waited at the last look is consumed */
-        if (!keeps_up && end - offset >= t->end - t->offset)
-            next.growing_ms = t->growing_ms ? t->growing_ms : t->looked_ms;
+        if (!keeps_up)
+            follow_growth(t, &next);
     }
     *t = next;
 }

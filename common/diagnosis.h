@@ -60,6 +60,8 @@ struct verdict diagnosis_verdict(const struct diagnosis *d, bool members_differ)
 struct lag_trend {
     uint64_t looked_ms, offset, end;
     uint64_t growing_ms, pace;
+    uint64_t first_lag; /* at growing_ms */
+    uint32_t falls;     /* looks in a row at which the lag had fallen */
 };
 /* The group has just committed `offset`. now_ms is above 0. */
 void lag_trend_note(struct lag_trend *t, uint64_t offset, uint64_t end, uint64_t now_ms, uint64_t slow_ms);

@@ -71,6 +71,21 @@ START_TEST(only_a_lag_that_never_falls_grows)
 }
 END_TEST
 
+START_TEST(a_lull_does_not_end_the_growth)
+{
+    static const struct {
+        uint64_t lag;
+        bool grows;
+    } looks[] = {{500, false}, {900, true}, {890, true},  {880, true}, {990, true},
+                 {980, true},  {970, true}, {960, false}, {970, true}, {950, false}};
+    struct lag_trend t = {0};
+    for (uint64_t i = 0; i < sizeof looks / sizeof looks[0]; i++) {
+        lag_trend_note(&t, 100 * i, 100 * i + looks[i].lag, NOW + 61000 * i, 600000);
+        ck_assert_int_eq(t.growing_ms > 0, looks[i].grows);
+    }
+}
+END_TEST
+
 /* ---- the census ---- */
 
 static struct census census;
@@ -158,6 +173,7 @@ int main(void)
     tcase_add_loop_test(t, each_state_begins_at_its_limit, 0, sizeof places / sizeof places[0]);
     tcase_add_test(t, uneven_is_more_than_half_of_a_real_backlog);
     tcase_add_test(t, only_a_lag_that_never_falls_grows);
+    tcase_add_test(t, a_lull_does_not_end_the_growth);
     tcase_add_test(t, broker_groups_add_up_and_a_silent_one_is_not_zero);
     tcase_add_test(t, row_by_row_a_queue_is_stuck_once_it_was_seen_standing);
     tcase_add_test(t, memory_may_run_out_at_any_record);
