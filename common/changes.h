@@ -17,7 +17,7 @@
 #include "common/buf.h"
 #include "common/err.h"
 
-#define CHANGE_NUMBERS  12u
+#define CHANGE_NUMBERS  13u
 #define CHANGE_NAME_MAX 400u
 
 /* With what the record's name is. Readers pass over kinds that they do not know. */
@@ -63,6 +63,7 @@ struct place {
     uint64_t consumed_ms; /* when the last consumed message was stored */
     uint64_t growing_ms;  /* since then the offset moves, and the lag has not fallen */
     uint64_t pace;        /* the rate at which the offset moved when it last did */
+    uint64_t relayed;     /* 1: a relay reads for the group, and `offset` is how far that has copied */
 };
 
 /* For how long a queue may stand still, be without a client, or fall behind, before that is said (diagnosis.h). */

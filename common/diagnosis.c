@@ -8,8 +8,9 @@
 
 const char *lag_state_name(enum lag_state state)
 {
-    static const char *const names[LAG_STATES] = {"fine",  "neverCommitted", "tooSlow", "uneven", "differing",
-                                                  "ahead", "lost",           "nobody",  "stuck"};
+    static const char *const names[LAG_STATES] = {"fine",   "relayed",   "neverCommitted", "tooSlow",
+                                                  "uneven", "differing", "ahead",          "lost",
+                                                  "nobody", "stuck"};
     return names[state];
 }
 
@@ -20,6 +21,8 @@ static bool has_lasted(uint64_t since_ms, uint64_t now_ms, uint64_t span_ms)
 
 struct verdict place_verdict(const struct place *p, uint64_t now_ms, const struct patience *patience)
 {
+    if (p->relayed)
+        return (struct verdict){p->offset < p->begin ? LAG_LOST : LAG_RELAYED, 0};
     if (!p->known)
         return (struct verdict){p->end > p->begin ? LAG_NEVER_COMMITTED : LAG_FINE, 0};
     if (p->offset >= p->end)
@@ -67,7 +70,7 @@ struct verdict diagnosis_verdict(const struct diagnosis *d, bool members_differ)
     /* Members that subscribe differently leave queues unread: that is the cause, whatever those queues look like. */
     if (members_differ)
         return (struct verdict){LAG_DIFFERING, 0};
-    if (d->worst.state < LAG_UNEVEN && is_uneven(d))
+    if (d->worst.state < LAG_UNEVEN && d->worst.state != LAG_RELAYED && is_uneven(d))
         return (struct verdict){LAG_UNEVEN, d->worst.since_ms};
     return d->worst;
 }

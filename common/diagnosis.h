@@ -17,6 +17,7 @@
 /* Each is worse than those before it. */
 enum lag_state {
     LAG_FINE,
+    LAG_RELAYED,         /* no fault: what the group would read is copied into a wider topic */
     LAG_NEVER_COMMITTED, /* there are messages and no offset: the lag is unknown */
     LAG_TOO_SLOW,        /* the offset moves, and the lag does not fall */
     LAG_UNEVEN,          /* one queue holds more than half of the lag */
@@ -28,6 +29,11 @@ enum lag_state {
     LAG_STATES
 };
 const char *lag_state_name(enum lag_state state); /* "fine", "tooSlow", ... */
+
+static inline bool lag_is_fault(enum lag_state state)
+{
+    return state > LAG_RELAYED;
+}
 
 /* The defaults of queueStuckMs, queueNobodyMs and queueSlowMs, for brokers that have no such settings. */
 #define PATIENCE_DEFAULT ((struct patience){.stuck_ms = 60000, .nobody_ms = 120000, .slow_ms = 600000})

@@ -284,7 +284,7 @@ static bool write_queues_of(struct names_answer *n, const struct topic *t)
 {
     struct answer *a = &n->answer;
     for (uint32_t i = 0; i < LAG_QUEUES_AT_ONCE && n->queue < t->read_queues; i++, n->queue++) {
-        struct lag lag = lag_of(a->f, str_of(n->about), t, n->queue);
+        struct lag lag = lag_as_committed(a->f, str_of(n->about), t, n->queue);
         if (lag.cold && n->loads++ < LOADS_MAX) {
             answer_load_row(a, str_of(t->name), n->queue, lag.cold_offset);
             return true;

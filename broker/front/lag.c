@@ -41,7 +41,8 @@ static const struct subscription *at_work(const struct front *f, struct str grou
     return !config || config->consume_enable ? clients_subscription(g, topic) : NULL;
 }
 
-struct lag lag_of(const struct front *f, struct str group, const struct topic *t, uint32_t queue_id)
+static struct lag measure(const struct front *f, struct str group, const struct topic *t, uint32_t queue_id,
+                          bool follow_drain)
 {
     struct str topic = {t->name, t->name_len};
     struct last_pull pull = pulls_last(f->pulls, (struct group_queue){group, t->uid, queue_id});
@@ -50,6 +51,11 @@ struct lag lag_of(const struct front *f, struct str group, const struct topic *t
     (void)!state_queue_bounds(f->state, topic, queue_id, &p->begin, &p->end);
     p->pulled_ms = pull.client ? wall_ms(f, pull.pulled_ms) : 0;
     p->known = gather_offset(f->gather, group, topic, queue_id, &p->offset) == 0;
+    const struct drain *drain = state_drain_of(f->state, group, t->uid);
+    if (drain && follow_drain && queue_id < drain_queues(drain)) {
+        p->offset = drain_has_begun(drain) || !p->known ? drain->next[queue_id] : p->offset;
+        p->known = p->relayed = true;
+    }
     if (!p->known)
         return lag;
     if (p->offset > p->begin)
@@ -68,10 +74,19 @@ struct lag lag_of(const struct front *f, struct str group, const struct topic *t
     if ((!reset || begun_ms) && pull.offset > p->offset && pull.offset <= p->end)
         p->in_flight = pull.offset - p->offset;
     const struct subscription *s = at_work(f, group, topic);
-    if (s &&
-        !state_drain_of(f->state, group, t->uid)) /* during a drain its offsets are meant to stand still */
+    if (s && !drain) /* during a drain its offsets are meant to stand still */
         p->still_ms = later(later(first.store_ms, begun_ms), wall_ms(f, later(pull.moved_ms, s->since_ms)));
     return lag;
+}
+
+struct lag lag_of(const struct front *f, struct str group, const struct topic *t, uint32_t queue_id)
+{
+    return measure(f, group, t, queue_id, true);
+}
+
+struct lag lag_as_committed(const struct front *f, struct str group, const struct topic *t, uint32_t queue_id)
+{
+    return measure(f, group, t, queue_id, false);
 }
 
 bool lag_is_stuck(const struct front *f, const struct lag *lag)

@@ -181,7 +181,7 @@ struct summary summary_of_group(const struct census_group *g)
 /* A group that hangs at one broker group does not become fine when that one dies. */
 const char *summary_state(const struct summary *s)
 {
-    bool only_seems_fine = s->verdict.state == LAG_FINE && str_is(str_of(s->why), "partial");
+    bool only_seems_fine = !lag_is_fault(s->verdict.state) && str_is(str_of(s->why), "partial");
     return s->known && !only_seems_fine ? lag_state_name(s->verdict.state) : "unknown";
 }
 
@@ -243,6 +243,8 @@ struct advice summary_advice(const struct summary *s)
         return (struct advice){"fewQueues", {"relayTopic", "widenTopic", "skipBacklog"}};
     case LAG_NEVER_COMMITTED:
         return (struct advice){"noOffset", {"resetOffset"}};
+    case LAG_RELAYED:
+        return (struct advice){.cause = "relayed"};
     default:
         return (struct advice){.cause = summary_done_in_ms(s) > 0 ? "catchingUp" : "none"};
     }

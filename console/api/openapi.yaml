@@ -571,7 +571,7 @@ components:
 
     # ---- what the mirror knows ----
     # Every property is always there, unless `fields` leaves it out.
-    State: {type: string, enum: [unknown, fine, neverCommitted, tooSlow, uneven, differing, ahead, lost, nobody, stuck]}
+    State: {type: string, enum: [unknown, fine, relayed, neverCommitted, tooSlow, uneven, differing, ahead, lost, nobody, stuck]}
     Why:
       description: >
         Why numbers are null. partial: they are not, but lack a broker group. notAsked: RocketMQ's brokers are asked row
@@ -708,7 +708,7 @@ components:
       minProperties: 14
       properties:
         state: {$ref: '#/components/schemas/State'}
-        cause: {enum: [none, catchingUp, noOffset, fewClients, fewQueues, hotQueue, subscriptionsDiffer,
+        cause: {enum: [none, catchingUp, relayed, noOffset, fewClients, fewQueues, hotQueue, subscriptionsDiffer,
           offsetBeyondEnd, expired, clientsLeft, notSubscribed, paused, messageHangs, notPulled]}
         # the mildest first
         cures: {type: array, items: {enum: [showStack, skipMessage, restartClient, addClients, relayTopic, widenTopic,

@@ -154,17 +154,17 @@ static void check_reading(struct problems *all, const struct reading *r)
     struct summary s = summary_of_reading(r);
     enum lag_state state = s.verdict.state;
     struct finding where = {.group = r->group->name, .topic = r->topic->name, .since_ms = s.verdict.since_ms};
-    if (state == LAG_FINE && (!s.known || str_is(str_of(s.why), "partial")))
+    bool at_fault = lag_is_fault(state);
+    if (!at_fault && (!s.known || str_is(str_of(s.why), "partial")))
         keep_reading(all, where);
     where.client = summary_bookmark(&s).client;
     bool grave = (state >= LAG_LOST && !r->group->paused) || s.lag > BACKLOG_HUGE;
     uint32_t grace_ms = state == LAG_NEVER_COMMITTED ? MINUTE_MS : 0; /* every new group begins so */
     const struct rule rules[] = {
-        {lag_state_name(state), state != LAG_FINE, state == LAG_LOST ? s.lost : s.lag,
-         grave ? CRITICAL : WARNING, grace_ms},
-        {"backlogOld", state == LAG_FINE && s.lag_ms > BACKLOG_OLD_MS, s.lag_ms, WARNING, 10 * MINUTE_MS},
-        {"backlogLarge", state == LAG_FINE && s.lag > BACKLOG_LARGE, s.lag, grave ? CRITICAL : WARNING,
-         MINUTE_MS},
+        {lag_state_name(state), at_fault, state == LAG_LOST ? s.lost : s.lag, grave ? CRITICAL : WARNING,
+         grace_ms},
+        {"backlogOld", !at_fault && s.lag_ms > BACKLOG_OLD_MS, s.lag_ms, WARNING, 10 * MINUTE_MS},
+        {"backlogLarge", !at_fault && s.lag > BACKLOG_LARGE, s.lag, grave ? CRITICAL : WARNING, MINUTE_MS},
         {0},
     };
     apply(all, where, rules);

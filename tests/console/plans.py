@@ -98,6 +98,8 @@ def a_relay_shows_its_progress(page):
     page.type("[name=relayed]", "billing\n")
     apply(page, "Relay 30 messages")
     page.until(lambda: [row["copied"] for row in page.rows("relay orders-wide")] == ["30"], "all is copied")
+    page.go("/groups/billing")
+    page.sees("Relayed")
     page.click("Fold back")
     apply(page, "Fold back")
     page.sees("Folding back")

@@ -191,6 +191,9 @@ def check_relays(api, reader):
 
     assert do(api, "relayTopic", **G, target="wide", queues=4)["messages"] == 5
     until(lambda: relays() == [("running", 5)] and "id" in plan(api, "pauseRelay", None, target="wide"), "all is copied")
+    backlog = {row["topic"]: (row["state"], row["lag"]) for row in mqadmin.value("backlog", "-g", G["group"])}
+    assert (backlog["T"], backlog["wide"][1]) == (("relayed", 0), 5), backlog
+    assert sum(q["diff"] or 0 for q in mqadmin.value("consumerProgress", "-g", G["group"], "-t", "T")["queues"]) == 5
     for action, phase in ("pause", "paused"), ("resume", "running"), ("fold", "folding"), ("cancel", None):
         assert steps(do(api, f"{action}Relay", target="wide"), "after", "now") == [(phase, phase)]
     until(lambda: "id" in plan(api, "resizeTopic", None, topic="B", queues=2), "the routes of imported topics")

@@ -67,7 +67,7 @@ static void report_reading(struct admin *a, const struct summary *s)
     report_figure(a, figure_if(bookmark.place.known, bookmark.place.offset));
     report_str(a, str_of(bookmark.client));
     report_cures(a, &advice);
-    if (a->json || s->verdict.state == LAG_FINE || !bookmark.place.known)
+    if (a->json || !lag_is_fault(s->verdict.state) || !bookmark.place.known)
         return;
     char client[CHANGE_NAME_MAX +
                 1]; /* its id is the client's own choice: keep it from steering the terminal */

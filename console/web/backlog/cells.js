@@ -9,7 +9,7 @@ import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
 
 const TONES = {
-    unknown: 'plain', fine: 'good', neverCommitted: 'plain',
+    unknown: 'plain', fine: 'good', relayed: 'info', neverCommitted: 'plain',
     tooSlow: 'warn', uneven: 'warn', differing: 'warn', ahead: 'warn', lost: 'warn', nobody: 'bad', stuck: 'bad',
 };
 const TREND_POINTS = 6;     // the arrow compares with a minute ago

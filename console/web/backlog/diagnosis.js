@@ -19,7 +19,7 @@ export const headline = diagnosis => t(`cause.${diagnosis.cause}`, valuesOf(diag
 
 export function diagnosisCard({name: group, diagnosis}, clients) {
     const {state, cause, cures} = diagnosis;
-    return cause !== 'none' && state !== 'fine' && h('section.diagnosis.card', {class: toneOf(state)},
+    return cause !== 'none' && !['fine', 'relayed'].includes(state) && h('section.diagnosis.card', {class: toneOf(state)},
         h('.finding',
             h('h2', icon(toneOf(state)), headline(diagnosis)),
             h('p', t(`explain.${cause}`, valuesOf(diagnosis))),

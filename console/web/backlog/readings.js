@@ -41,7 +41,7 @@ function readingCard(reading, by) {
         title: [h('span.kind', t(`column.${by}`)),
             link(by === 'group' ? cells.groupHref(group) : cells.topicHref(topic), reading[by])],
         beside: [cells.stateBadge(state), cells.doubts(reading)],
-        actions: [actionButton(reset), actionButton(skip), menu(null, others)],
+        actions: state !== 'relayed' && [actionButton(reset), actionButton(skip), menu(null, others)],
         above: () => h('.totals', totals(reading), by === 'group' && cells.isTroubled(state)
             && h('p', headline(diagnosis), ' · ', link(cells.groupHref(group), t('diagnosis.open')))),
         footer: queues.length < diagnosis.queues
@@ -93,7 +93,7 @@ function movement(queue) {
     const still = queue.stillSince ? Date.now() - queue.stillSince : 0;
     if (queue.diff === null)
         return unknown(queue.why);
-    if (['ahead', 'lost'].includes(queue.state))
+    if (['ahead', 'lost', 'relayed'].includes(queue.state))
         return cells.stateBadge(queue.state);
     if (still > STILL_MS || cells.toneOf(queue.state) === 'bad')
         return h('time.toned', {class: alarmTone(queue)}, t('backlog.still', {span: duration(still || null)}));

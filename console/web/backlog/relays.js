@@ -1,4 +1,4 @@
-// On a topic's page: how far its relays are, and a change of its queues. Nothing while there is neither.
+// How far the relays of a topic or a group are, and a change of a topic's queues. Nothing while there is neither.
 
 import {path} from '../parts/address.js';
 import {bar} from '../parts/curve.js';
@@ -54,8 +54,9 @@ const resizeNotice = resize => notice('info', t('relay.resizing', resize), ' ',
     resize.waitsFor ? [t('relay.waitsFor'), ' ', link(path`/groups/${resize.waitsFor}`, resize.waitsFor)]
         : t('relay.waitsForRoutes'));
 
-export function relayProgress(topic) {
+/** With a group, only the relay of its backlog. */
+export function relayProgress(topic, group) {
     const {relays = [], resizes = [], complete} = live(path`/topics/${topic}/relays`).data ?? {};
-    const byTarget = Map.groupBy(relays, relay => relay.target);
+    const byTarget = Map.groupBy(relays.filter(relay => !group || relay.group === group), relay => relay.target);
     return [resizes.map(resizeNotice), [...byTarget.values()].map(rows => relayTable(rows, complete))];
 }

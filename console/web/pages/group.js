@@ -4,6 +4,7 @@ import {actionButton, groupActions, stackAction} from '../backlog/actions.js';
 import * as cells from '../backlog/cells.js';
 import {diagnosisCard, subscriptionText} from '../backlog/diagnosis.js';
 import {liveReadings, readingCards} from '../backlog/readings.js';
+import {relayProgress} from '../backlog/relays.js';
 import {path} from '../parts/address.js';
 import {count, rate} from '../parts/format.js';
 import {historyCard} from '../parts/history.js';
@@ -25,6 +26,7 @@ export default function groupPage({name: group}) {
         ready(answer, row => [
             cells.missingBrokers(readings.data?.missing),
             diagnosisCard(row, clients.data?.rows ?? []),
+            readings.data?.rows.filter(({state}) => state === 'relayed').map(({topic}) => relayProgress(topic, group)),
             figures([
                 ...cells.flowFigures(row),
                 [t('column.doneIn'), cells.doneIn(row)],

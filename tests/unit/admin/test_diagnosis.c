@@ -24,6 +24,8 @@ static const struct {
     {{.known = 1, .end = 5, .oldest_ms = NOW, .pulled_ms = 1}, "fine"},
     {{.known = 1, .end = 5, .growing_ms = NOW - 599999}, "fine"},
     {{.known = 1, .end = 5, .growing_ms = NOW - 600000}, "tooSlow"},
+    {{.known = 1, .end = 5, .oldest_ms = 1, .growing_ms = 1, .relayed = 1}, "relayed"},
+    {{.known = 1, .end = 5, .begin = 1, .relayed = 1}, "lost"},
 };
 
 START_TEST(each_state_begins_at_its_limit)
