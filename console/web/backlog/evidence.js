@@ -48,11 +48,28 @@ export function showStack(group, client, topic, queue) {
     });
 }
 
-function report({threads, stack, properties}) {
+// A client begins each line with the name of its thread, and leaves an empty line between threads.
+function threadsIn(stack) {
+    return stack.trim().split(/\r?\n\r?\n/).map(block => {
+        const [head, ...frames] = block.split('\n');
+        const name = head.split('TID: ')[0].trim();
+        const indented = frames.map(frame => `    ${frame.replace(name, '').trim()}`);
+        return {name, text: [head.replace(/ *TID: /, '  TID: '), ...indented].join('\n')};
+    });
+}
+
+const stacks = threads => h('pre', threads.map(({text}) => text).join('\n\n'));
+
+// A Java client has a hundred threads: those that are busy with a message come first.
+export function report({threads, stack, properties}) {
+    const all = stack ? threadsIn(stack) : [];
+    const busy = all.filter(({name}) => threads?.split(',').includes(name));
     return [
-        threads && [h('h3', t('evidence.threads')), h('pre', threads)],
-        stack ? [h('h3', t('evidence.allThreads')), h('pre', stack.trim().replace(/ {3,}/g, '  '))]
-            : notice('plain', t('evidence.noStack')),
+        !stack && notice('plain', t('evidence.noStack')),
+        busy.length > 0 && [h('h3', t('evidence.threads')), stacks(busy)],
+        all.length > busy.length && (busy.length > 0
+            ? h('details', h('summary', t('evidence.allThreads')), stacks(all))
+            : [h('h3', t('evidence.allThreads')), stacks(all)]),
         h('details', h('summary', t('evidence.properties')), h('.mono', facts(Object.entries(properties)))),
     ].filter(Boolean);
 }

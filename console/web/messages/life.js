@@ -25,7 +25,8 @@ const UNDER_WAY = ['retrying', 'waiting', 'delivered'];
 // ---- words ----
 
 const CODES = new Map([['on a majority', 'onAMajority'], ['given back', 'givenBack'], ['given up', 'givenUp'],
-    ['returned null', 'returnedNull'], ['rolled back', 'rolledBack']]);
+    ['returned null', 'returnedNull'], ['rolled back', 'rolledBack'],
+    ['COMMIT_MESSAGE', 'committed'], ['ROLLBACK_MESSAGE', 'rolledBack'], ['UNKNOW', 'undecided']]);
 const codeOf = words => CODES.get(words) ?? words;
 export const eventName = ({event}) => t(`event.${codeOf(event)}`);
 export const resultName = result => hasWord(`handled.${codeOf(result)}`) ? t(`handled.${codeOf(result)}`) : result;
@@ -62,9 +63,11 @@ function withWaits(marks, since, isOpen) {
 }
 
 function producerLane(events) {
+    const labelOf = event => event.event === 'decided' ? resultName(event.result) : eventName(event);
     const [sent] = only(events, 'sent'), [first] = only(events, 'stored', 'parked');
     const marks = only(events, 'sent', 'decided', 'recalled').map(event => event.event === 'sent'
-        ? markOf(event, 'bar', toneOf(event.result)) : markOf(event, 'dot', 'info', {label: eventName(event)}));
+        ? markOf(event, 'bar', toneOf(event.result))
+        : markOf(event, 'dot', 'plain', {label: labelOf(event)}));
     return {
         key: ' producer', title: t('life.producer'), who: sent?.group || first?.bornHost,
         marks: sent || !first ? marks : [markOf(first, 'ring', 'plain'), ...marks],
@@ -147,7 +150,7 @@ function ticksOf(scale) {
     for (const [at, x] of scale)
         if (at === first || (x - ticks.at(-1).x >= TICK_ROOM && x < RIGHT - 1))
             ticks.push({x, text: at === first ? '0' : `+${duration(at - first)}`});
-    return [...ticks, {x: NOW, text: t('life.now')}];
+    return [...ticks.filter(({text}, index) => text !== ticks[index - 1]?.text), {x: NOW, text: t('life.now')}];
 }
 
 const line = (kind, x1, x2) => svg('line', {class: kind, x1: `${x1}%`, x2: `${x2}%`, y1: MIDDLE, y2: MIDDLE});

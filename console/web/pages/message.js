@@ -110,8 +110,8 @@ function eventTable({events}, verb) {
         columns: [
             {field: 'time', title: t('arg.time'), cell: row => h('time', stamp(row.time)),
                 text: row => exactTime(row.time)},
-            {field: 'event', title: t('column.what'), value: eventName},
-            {field: 'group', title: t('column.group'), cell: row => name(row.group)},
+            {field: 'event', title: t('life.event'), value: eventName},
+            {field: 'group', title: t('life.group'), cell: row => name(row.group)},
             {field: 'who', title: t('life.who'), cell: row => name(row.who)},
             {field: 'particulars', title: t('life.particulars'), value: particulars, grow: true,
                 cell: row => name(particulars(row), row.offsetMsgId && path`/messages/${row.offsetMsgId}`)},
