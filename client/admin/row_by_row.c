@@ -76,6 +76,16 @@ static int ask_online(const struct row_by_row *r, const char *group, const char 
     return 0;
 }
 
+/* Where a group has no offset, or one that has expired, RocketMQ counts from 1970. -1: not known. */
+static int64_t lag_time_of(const struct json *span)
+{
+    uint64_t now_ms = clock_wall_ms(), lag_ms = number_in(span, "delayTime"),
+             first_ms = number_in(span, "minTimeStamp");
+    if (lag_ms < now_ms / 2)
+        return (int64_t)lag_ms;
+    return first_ms > 0 && first_ms <= now_ms ? (int64_t)(now_ms - first_ms) : -1;
+}
+
 /* Fills in lag_ms. The rows are sorted, and RocketMQ has one for each queue. */
 static void ask_lag_times(const struct row_by_row *r, const char *topic, const char *group, struct lags *l)
 {
@@ -86,7 +96,7 @@ static void ask_lag_times(const struct row_by_row *r, const char *topic, const c
     for (const struct json *span = site_first(doc, "consumeTimeSpanSet"); span; span = span->next) {
         uint64_t id = number_in(json_get(span, "messageQueue"), "queueId");
         if (id < l->count)
-            l->rows[id].lag_ms = (int64_t)number_in(span, "delayTime");
+            l->rows[id].lag_ms = lag_time_of(span);
     }
     json_free(doc);
 }

@@ -24,7 +24,8 @@ static int read_groups(struct plan *p, struct step *run, uint32_t count, struct 
     return rc;
 }
 
-/* Offsets stay, unless the plan has steps of their own for them: those can be undone. */
+/* Where they can, offsets go by steps of their own: those can be undone. But without cleanOffset, RocketMQ 5.5 makes the
+ * group again while it deletes it, with the default settings. */
 static int write_group(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     if (count > 1)
@@ -33,6 +34,8 @@ static int write_group(struct plan *p, struct step *s, uint32_t count, struct er
     remoting_request(&q, REMOTING_JSON,
                      s->after ? UPDATE_AND_CREATE_SUBSCRIPTIONGROUP : DELETE_SUBSCRIPTIONGROUP, 0, false);
     remoting_put_str(&q, "groupName", str_of(s->group));
+    remoting_put_bool(&q, "cleanOffset", p->drops_offsets);
+    remoting_put_bool(&q, "removeOffset", p->drops_offsets); /* its name in 4.9 */
     return plan_tell(p, s->broker, &q, str_of(s->after), NULL, err);
 }
 
@@ -107,9 +110,10 @@ int preview_delete_groups(struct plan *p, struct err *err)
         rc = offsets_plan_removal(p, str_of(p->steps[i].group), err);
     if (plan_warns(p, "queueByQueue")) { /* RocketMQ's brokers cannot forget single offsets */
         plan_keep(p, is_no_offset);
-        plan_warn(p, "offsetsStay");
+        plan_warn(p, "offsetsLost");
     }
     plan_keep(p, step_has_before);
+    p->drops_offsets = p->count > 0 && is_no_offset(&p->steps[p->count - 1]); /* they would come last */
     if (rc == 0 && p->count == 0)
         return err_set(err, ERR_NOT_FOUND, "no broker has such a group");
     return rc != 0 ? rc : topics_examine(p, err);

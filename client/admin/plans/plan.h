@@ -48,6 +48,7 @@ struct plan {
     struct step *steps;
     uint32_t count, cap;
     bool overflowed;
+    bool drops_offsets;                      /* a group that is deleted takes its offsets along */
     const char *warnings[PLAN_WARNINGS_MAX]; /* static codes, such as "clientsOnline" */
     uint32_t warning_count;
 };

@@ -10,6 +10,7 @@ import {count, rate} from '../parts/format.js';
 import {historyCard} from '../parts/history.js';
 import {empty, figures, heading, menu, name, ready} from '../parts/kit.js';
 import {live} from '../parts/screen.js';
+import {session} from '../parts/session.js';
 import {command} from '../parts/table-text.js';
 import {table} from '../parts/table.js';
 import {t} from '../parts/words.js';
@@ -56,6 +57,7 @@ function clientTable(group, {rows, missing}) {
         sort: 'id',
         key: client => client.id,
         empty: empty(t(missing.length ? 'why.partial' : 'groups.noClients'), null, {icon: 'client'}),
+        footer: rows.length > 0 && session.lacking.includes('bulkStatistics') && t('groups.oneSubscription'),
         command: command`consumerConnection -g ${group}`,
         columns: [
             nameColumn('id', {grow: true}),

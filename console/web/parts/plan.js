@@ -147,7 +147,7 @@ function previewStage(state, close) {
         body: [error ? trouble(error) : explanation(state), planBody(plan),
             obstacle ? notice('plain', obstacle) : plan.confirm && confirmation(state)],
         actions: [
-            !plan.warnings.includes('messagesLost')
+            !plan.warnings.some(code => ['messagesLost', 'offsetsLost'].includes(code))
                 && h('small.plan-note', t(plan.undoable ? 'plan.undoable' : 'plan.final')),
             h('.row', {key: plan.id}, form ? button(t('plan.back'), back) : button(t('plan.cancel'), close), next),
         ],

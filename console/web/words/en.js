@@ -328,6 +328,8 @@ export default {
     'groups.noMatch': 'No group matches',
     'groups.none': 'No consumer groups yet',
     'groups.noneHint': 'A group appears here when its first client connects.',
+    'groups.oneSubscription':
+        'RocketMQ’s brokers keep one subscription for the whole group. That of a client may differ.',
     'groups.noClients': 'No client is connected',
     'groups.paused': 'Paused',
     'groups.broadcasting': 'Broadcast',
@@ -515,7 +517,7 @@ export default {
     'warning.unknownLag': 'On some queues the group has never committed an offset. Their messages are not counted.',
     'warning.outsideKept': 'An offset lies before the oldest message that is kept. Expired messages do not come again.',
     'warning.queueByQueue': 'These brokers move offsets queue by queue, not all at once.',
-    'warning.offsetsStay': 'These brokers keep the offsets of the deleted group.',
+    'warning.offsetsLost': 'On these brokers the offsets are lost for good. An undo brings back the settings only.',
     'warning.messagesLost': 'The messages are lost for good. An undo brings a topic back empty.',
     'warning.comesBackEmpty': 'A deleted topic comes back without its messages and offsets.',
     'warning.changedSince': 'Values have moved since that change. The undo replaces the newer ones too.',

@@ -40,6 +40,19 @@ def check_pages(api, broker, client):
     assert {c["state"] for c in api.get("/support")["capabilities"]["capabilities"]} == {"no"}
 
 
+def check_half_begun_group(api, address, raw):
+    """It has an offset on one queue, and a message waits in the other. Then it is deleted."""
+    mqadmin.admin("updateTopic", "-b", address, "-t", "Begun", "-r", "2", "-w", "2")
+    mqadmin.admin("updateSubGroup", "-b", address, "-g", "begun")
+    raw.put("Begun", b"x", queue=1)
+    raw.call(OFFSET_PUT, {"consumerGroup": "begun", "topic": "Begun", "queueId": 0, "commitOffset": 0})
+    (row,) = until(lambda: [r for r in mqadmin.value("backlog", "-g", "begun") if r["lag"]], "the message waits")
+    assert row["lagMillis"] < 86_400_000, row
+    plan = api.post("/plans", {"action": "deleteGroups", "args": {"group": "begun"}}, want=None)
+    done = api.post(f"/plans/{plan['id']}/apply", {"confirm": "begun"})
+    assert "offsetsLost" in plan["warnings"] and [step["now"] for step in done["steps"]] == [None], done
+
+
 def row_by_row(root):
     console = Console(root, port=19581).start()
     api = console.login()
@@ -58,6 +71,7 @@ def row_by_row(root):
         assert held
         check_pages(api, group["name"], check_queues(api))
     until(lambda: api.get("/groups/watched")["clients"] == 0, "the client has left")
+    check_half_begun_group(api, address, raw)
     console.stop()
 
 
