@@ -188,6 +188,7 @@ def check_sending(api, replica):
     copy, original = rows(api, topic="Sent")
     assert (copy["preview"], copy["tags"], copy["keys"]) == (SECRET, "t", "k") and copy["msgId"] != original["msgId"]
     till = Post(replica.port)
+    assert "held back" in plan(api, "sendAgain", 400, id=till.mail("Sent", b"later", DELAY=18))["detail"]
     till.greet("till-7", "tills", "Sent")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         got = pool.submit(till.consume_directly, "CR_THROW_EXCEPTION", SECRET)

@@ -193,6 +193,10 @@ int preview_send_again(struct plan *p, struct err *err)
     if (str_starts(topic, RETRY_PREFIX) || str_starts(topic, DLQ_PREFIX))
         return err_set(err, ERR_INVALID,
                        "it is one group's retry or dead letter: deliver it, or resend it to that group");
+    if (str_is(topic, TOPIC_HALVES) || str_is(topic, TOPIC_DELAYED) || str_is(topic, TOPIC_TIMERS))
+        return err_set(
+            err, ERR_INVALID,
+            "it is held back for a transaction or a delay: only what has reached its topic is sent again");
     plan_warn(p, "allGroupsGetIt");
     return 0;
 }
