@@ -224,7 +224,8 @@ static void write_producers(struct jw *w, struct sample *s, const struct json_do
             struct str address = json_get_str(p, "remoteIP");
             if (str_starts(address, "/")) /* as Java prints it */
                 address = (struct str){address.p + 1, address.len - 1};
-            if ((tally_of(s, address) != NULL) != sending || str_is(group->key, "CLIENT_INNER_PRODUCER"))
+            if ((tally_of(s, address) != NULL) != sending || str_is(group->key, "CLIENT_INNER_PRODUCER") ||
+                (!sending && str_starts(group->key, "_INNER_TRACE_PRODUCER")))
                 continue;
             jw_object(w);
             jw_put_str(w, "group", group->key);

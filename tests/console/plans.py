@@ -105,6 +105,17 @@ def a_relay_shows_its_progress(page):
     page.sees("Folding back")
 
 
+def widening_proposes_twice_the_queues(page):
+    mqadmin.admin("updateTopic", "-c", "DefaultCluster", "-t", "narrow", "-r", "2", "-w", "2")
+    page.go("/topics")
+    page.click("narrow")
+    choose(page, "Widen or shrink")
+    page.find("[name=queues]")
+    page.click("Preview")
+    page.sees("2 queues", ".plan")
+    apply(page, "Change to 4 queues")
+
+
 def leaders_change_in_the_drawing(page, group):
     def drawn_as_leader():
         leader = group.wait()
@@ -147,6 +158,7 @@ def changes_in_a_browser(root):
         a_topic_comes_and_goes(page, client)
         definitions_are_imported(page, root)
         a_relay_shows_its_progress(page)
+        widening_proposes_twice_the_queues(page)
         leaders_change_in_the_drawing(page, group)
         every_tab_has_rows(page)
 

@@ -35,6 +35,7 @@ def two_clicks_tell_who_hangs_and_why(page):
     page.click("Show threads", ".diagnosis")
     page.settle()
     page.until(lambda: "Busy with a message" in page.text("dialog") or page.click("Ask again"), "a thread has it")
+    assert "of topic Payments" in page.find("dialog pre").text
     page.click("Close")
 
 

@@ -61,7 +61,7 @@ function threadsIn(stack) {
 const stacks = threads => h('pre', threads.map(({text}) => text).join('\n\n'));
 
 // A Java client has a hundred threads: those that are busy with a message come first.
-export function report({threads, stack, properties}) {
+function report({threads, stack, properties}) {
     const all = stack ? threadsIn(stack) : [];
     const busy = all.filter(({name}) => threads?.split(',').includes(name));
     return [

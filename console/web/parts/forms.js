@@ -71,7 +71,7 @@ export const FORMS = {
     },
     resizeTopic: {          // topic
         fields: args => withSettings(args.topic, shown =>
-            [queues('queues', args.queues ?? shown.writeQueueNums), check('keepOrder', args.keepOrder)]),
+            [queues('queues', args.queues ?? 2 * shown.writeQueueNums), check('keepOrder', args.keepOrder)]),
         read: values => ({queues: Number(values.queues), keepOrder: Boolean(values.keepOrder)}),
     },
     importDefinitions: {

@@ -104,7 +104,7 @@ function formStage(state, close) {
 function effectOf(plan) {
     const {action, skipped, repeated} = plan;
     if (hasWord(`effect.${action}`))
-        return t(`effect.${action}`, plan);
+        return t(`effect.${action}`, {...plan.args, ...plan});
     if (skipped > 0)
         return t(repeated > 0 ? 'plan.skipAndRepeat' : 'plan.skip', plan);
     return repeated > 0 ? t('plan.repeat', plan) : t(`action.${action}`);

@@ -27,9 +27,15 @@ const isObject = value => value?.constructor === Object;
 const flat = ({attributes, ...settings}) => ({...settings, ...attributes});
 const plain = value => isObject(value) ? JSON.stringify(value) : String(value);
 
+function differInWidthOnly(value, other) {
+    const width = value.writeQueueNums;
+    const resized = {...other, readQueueNums: width, writeQueueNums: width};
+    return width !== other.writeQueueNums && Object.keys(value).every(key => plain(value[key]) === plain(resized[key]));
+}
+
 // Of settings, those that differ from the other side; of something that is made or deleted, the gist.
 function settingsText(step, value, other) {
-    if (!other && step.kind === 'topic')
+    if (step.kind === 'topic' && (!other || differInWidthOnly(value, other)))
         return t('step.queues', {n: value.writeQueueNums});
     if (!other && step.kind === 'group')
         return t('step.exists');

@@ -444,6 +444,7 @@ export default {
     'effect.pauseGroup': 'Pause {objects} {objects|group|groups}',
     'effect.resumeGroup': 'Resume {objects} {objects|group|groups}',
     'effect.importDefinitions': 'Import {objects} {objects|definition|definitions}',
+    'effect.resizeTopic': 'Change to {queues} {queues|queue|queues}',
     'effect.relayTopic': 'Relay {messages} {messages|message|messages}',
     'arg.topic': 'Topic',
     'arg.group': 'Group',

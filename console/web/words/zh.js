@@ -428,6 +428,7 @@ export default {
     'effect.pauseGroup': '暂停 {objects} 个消费组',
     'effect.resumeGroup': '恢复 {objects} 个消费组',
     'effect.importDefinitions': '导入 {objects} 项定义',
+    'effect.resizeTopic': '调整为 {queues} 个队列',
     'effect.relayTopic': '转发 {messages} 条消息',
     'arg.topic': '主题',
     'arg.group': '消费组',
