@@ -128,7 +128,7 @@ static int ask_reader(const struct row_by_row *r, const char *topic, const char 
     if (rc != 0 || (rc = consumers_lags(r->site, r->broker, group, topic, &l, err)) != 0)
         return rc;
     lags_sort(&l, false);
-    if (l.lag > 0)
+    if (l.lag != 0) /* one offset beyond its end can make the sum negative */
         ask_lag_times(r, topic, group, &l);
     if (subscribes && r->with_clients)
         consumers_owners(r->site, r->broker, group, &l);

@@ -160,7 +160,8 @@ struct summary summary_of_group(const struct census_group *g)
         add_reading(&s, &part, &worst_rank);
         s.readings += r->topic->type != TYPE_RETRY;
         s.lag = figure_sum(s.lag, part.lag);
-        s.in_rate = figure_sum(s.in_rate, part.in_rate);
+        if (part.verdict.state != LAG_RELAYED) /* the same messages come in at the target */
+            s.in_rate = figure_sum(s.in_rate, part.in_rate);
         s.as_of_ms = figure_min(s.as_of_ms, part.as_of_ms);
         s.known |= part.known;
         s.why = part.why ? part.why : s.why;

@@ -39,6 +39,11 @@ def two_clicks_tell_who_hangs_and_why(page):
     page.click("Close")
 
 
+def abandoned_queues_say_so(page):
+    page.go("/groups/loyalty-points")
+    page.sees("Not pulled")
+
+
 def dragging_across_a_curve_zooms(page):
     page.go("/")
     drag = ActionChains(page.driver, duration=0).move_to_element(page.find("[data-curve=lag] canvas"))
@@ -68,6 +73,7 @@ def tour(root):
     with demo.running(root) as shop, Browser(shop) as page:
         two_clicks_tell_who_hangs_and_why(page)
         every_page_looks_right(page, shop.api)
+        abandoned_queues_say_so(page)
         dragging_across_a_curve_zooms(page)
         every_cure_opens(page)
         skipping_the_message_ends_the_problem(page)

@@ -95,7 +95,10 @@ function movement(queue) {
         return unknown(queue.why);
     if (['ahead', 'lost', 'relayed'].includes(queue.state))
         return cells.stateBadge(queue.state);
-    if (still > STILL_MS || cells.toneOf(queue.state) === 'bad')
+    const isUnread = queue.diff > 0 && !queue.stillSince && Date.now() - queue.lastPullAt > STILL_MS;
+    if (isUnread || queue.state === 'nobody')
+        return h('span.toned', {class: alarmTone(queue) ?? 'plain'}, t('backlog.unread'));
+    if (still > STILL_MS || queue.state === 'stuck')
         return h('time.toned', {class: alarmTone(queue)}, t('backlog.still', {span: duration(still || null)}));
     return h('span.muted', t(queue.diff ? 'backlog.moving' : 'backlog.atEnd'));
 }
