@@ -68,8 +68,9 @@ def a_topic_comes_and_goes(page, client):
     apply(page, "Change settings")
     client.put("refunds", b"x", queue=7)
     choose(page, "Widen or shrink")
+    assert page.find("[name=queues]").get_property("value") == "16"
     page.type("[name=queues]", "2\n")
-    apply(page, "Widen or shrink")
+    apply(page, "Change to 2 queues")
     page.sees("2 are written to, 8 are read")
     choose(page, "Delete")
     page.type("[name=confirm]", "refund\n")
@@ -103,17 +104,6 @@ def a_relay_shows_its_progress(page):
     page.click("Fold back")
     apply(page, "Fold back")
     page.sees("Folding back")
-
-
-def widening_proposes_twice_the_queues(page):
-    mqadmin.admin("updateTopic", "-c", "DefaultCluster", "-t", "narrow", "-r", "2", "-w", "2")
-    page.go("/topics")
-    page.click("narrow")
-    choose(page, "Widen or shrink")
-    page.find("[name=queues]")
-    page.click("Preview")
-    page.sees("2 queues", ".plan")
-    apply(page, "Change to 4 queues")
 
 
 def leaders_change_in_the_drawing(page, group):
@@ -158,7 +148,6 @@ def changes_in_a_browser(root):
         a_topic_comes_and_goes(page, client)
         definitions_are_imported(page, root)
         a_relay_shows_its_progress(page)
-        widening_proposes_twice_the_queues(page)
         leaders_change_in_the_drawing(page, group)
         every_tab_has_rows(page)
 
