@@ -24,8 +24,8 @@ static int read_groups(struct plan *p, struct step *run, uint32_t count, struct 
     return rc;
 }
 
-/* Where they can, offsets go by steps of their own: those can be undone. But without cleanOffset, RocketMQ 5.5 makes the
- * group again while it deletes it, with the default settings. */
+/* Where they can, offsets go by steps of their own: those can be undone. But without cleanOffset, RocketMQ 5.5
+ * makes the group again while it deletes it, with the default settings. */
 static int write_group(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     if (count > 1)
