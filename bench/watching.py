@@ -6,13 +6,14 @@ import json
 import os
 import signal
 import statistics
+import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from lists import GROUP_LIST, GROUPS, TOPICS, chunks, fill
 from measure import NODES, OUT, PRODUCERS, RUNS, cpu_ms, mqperf, report, usage, wiped
-from replicas import programs
+from replicas import TOP, programs
 
 from brokers import HEARTBEAT, Client, end_processes, until  # isort: skip; lists.py has said where it is
 import console as harness
@@ -22,6 +23,13 @@ TOPIC_DELETE = 215
 PATHS = ("/overview", "/problems", "/topics", f"/topics?sort=-lag&after={TOPICS - 200}", "/topics?q=99&type=all",
          "/topics/topic-7/groups", "/topics/topic-7/queues", "/topics/topic-7/clients", "/groups", "/groups/group-7",
          "/groups/group-7/clients", "/cluster", "/search?q=7", "/history?series=in,out,lag,sendP99&from=-86400000", "/support")
+PAGES = "/", "/topics", "/topics/topic-7", "/groups", "/groups/group-7", "/messages", "/dead-letters", "/cluster", "/changes", "/about"
+
+
+def pages_ms(url):
+    subprocess.check_call([os.path.join(TOP, "deploy", "install-deps.sh"), "console"])
+    timing = os.path.join(TOP, "tests", "console", "timing.py")
+    return json.loads(subprocess.check_output(["/usr/bin/python3", "-B", timing, url, str(RUNS), *PAGES]))
 
 
 def took_ms(action):
@@ -163,6 +171,8 @@ def console():
         with churn(Client(int(port), host=host)):
             report.figure("visible while topics are made, worst of 5", visible_ms(api, leader, "first"), "ms", most=2000)
             report.figure("a new topic is in the list, worst of 3", listed_ms(api, leader), "ms", most=2000)
+        for page, runs in pages_ms(daemon.url).items():
+            report.figure("in a browser: " + page, runs, "ms", most=300)
         about = api.get("/capabilities")
         with open(f"/proc/{daemon.process.pid}/status") as f:
             peak = next(int(line.split()[1]) / 1024 for line in f if line.startswith("VmHWM"))

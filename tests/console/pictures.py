@@ -31,6 +31,8 @@ def take_all(page, api, folder):
             page.go(address)
             page.picture(f"{folder}/{name}{suffix}.png")
     page.look()
+    page.go("/groups/invoicing")
+    page.picture(f"{folder}/readme.png", height=778)
     for name, button in DIALOGS.items():
         page.open("/groups/invoicing")
         page.click(button)
