@@ -78,7 +78,7 @@ def overview():
 
 def backlog():
     by = "by (consumer_group, topic)"
-    ailing = "max by (consumer_group, topic, state) (" + of("ledgermq_group_state", READER + ',state!="fine"') + ")"
+    ailing = "max by (consumer_group, topic, state) (" + of("ledgermq_group_state", READER + ',state!~"fine|relayed"') + ")"
     yield [lag_table("堆积最多 Largest 20", f"topk(20, sum {by} ({LAG}))"),
            lag_table("卡住、无人消费、跟不上 Stuck, nobody, too slow", f"{ailing} * on (consumer_group, topic) group_left () sum {by} ({LAG})")]
     yield [curves("堆积 Lag", "short", {PER_READER: f"topk(20, sum {by} ({LAG}))"}),
