@@ -196,6 +196,8 @@ static const struct admin_verb add_write_perm_verb = {
 /* A nameserver that has started since the group went down has nothing to forget. */
 static int clean_broker_metadata(struct admin *a, struct err *err)
 {
+    if (admin_has(a, 'b') || admin_has(a, 'l'))
+        return err_set(err, ERR_INVALID, "-b, -l: a single or living replica is taken out by removeReplica");
     const char *broker = admin_value(a, 'g');
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, FORGET_BROKER, 0, false);
@@ -222,6 +224,8 @@ static const struct admin_verb clean_broker_metadata_verb = {
     VERB_CHANGES | VERB_NAMESRV,
     {{'g', "brokerName", OPT_REQUIRED, "name of the group; also -bn"},
      {'c', "clusterName", OPT_VALUE, "changes nothing: no two groups have one name"},
+     {'b', "brokerControllerIdsToClean", OPT_VALUE, "refused: see removeReplica"},
+     {'l', "cleanLivingBroker", OPT_FLAG, "refused: see removeReplica"},
      CONTROLLER_OPTION}};
 
 const struct admin_subject namesrv_verbs = {"Nameservers",
