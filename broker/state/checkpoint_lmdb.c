@@ -24,6 +24,7 @@
 
 #include "broker/state/block_file.h"
 #include "broker/state/checkpoint.h"
+#include "broker/state/file_map.h"
 #include "broker/state/levels.h"
 #include "broker/state/lmdb_check.h"
 #include "broker/state/lmdb_crash.h"
@@ -45,6 +46,7 @@ struct lmdb {
     int lock_fd;
     MDB_env *env;
     MDB_dbi dbi;
+    struct file_map map;
     struct block_files blocks;
     atomic_bool damaged; /* a write might crash liblmdb, or spread the damage */
 };
@@ -148,6 +150,7 @@ static int lmdb_write(void *impl, const struct checkpoint_batch *batch)
     lmdb_crash_watch(l->dir);
     int mdb_rc = commit(l, batch);
     lmdb_crash_unwatch();
+    file_map_release_pages(l->map);
     if (mdb_rc == 0)
         block_files_forget(&l->blocks, batch->first_slot);
     return mdb_rc ? failed(l, "commit", mdb_rc) : 0;
@@ -523,6 +526,17 @@ static int lmdb_copy(void *impl, const char *dir, struct dl_place *place, struct
     return rc;
 }
 
+static void find_map(struct lmdb *l)
+{
+    MDB_txn *txn;
+    MDB_val k = val_of(OWN_KEY(key_identity)), v;
+    if (read_begin(l, &txn) != 0)
+        return;
+    if (mdb_get(txn, l->dbi, &k, &v) == 0)
+        l->map = file_map_around(v.mv_data);
+    mdb_txn_abort(txn);
+}
+
 static int open_all(struct lmdb *l, struct str group, dl_peer_t self, struct err *err)
 {
     char index_dir[4096];
@@ -535,6 +549,7 @@ static int open_all(struct lmdb *l, struct str group, dl_peer_t self, struct err
         rc = identity_check(l, group, self, err);
     if (rc)
         return rc;
+    find_map(l);
     snprintf(index_dir, sizeof index_dir, "%s/index", l->dir);
     rc = block_files_open(&l->blocks, index_dir, err);
     if (rc)

@@ -86,6 +86,29 @@ static int stop_at_once(void *arg, struct str key, struct str value)
     return ERR_DAMAGED;
 }
 
+static unsigned resident_kib_of_table(void)
+{
+    char line[512];
+    unsigned kib = 0;
+    FILE *maps = fopen("/proc/self/smaps", "r");
+    ck_assert_ptr_nonnull(maps);
+    while (fgets(line, sizeof line, maps) && !(strstr(line, strrchr(dir, '/')) && strstr(line, "data.mdb")))
+        continue;
+    while (fgets(line, sizeof line, maps) && sscanf(line, "Rss: %u", &kib) != 1)
+        continue;
+    fclose(maps);
+    return kib;
+}
+
+START_TEST(a_write_leaves_no_page_resident)
+{
+    ck_assert_uint_gt(resident_kib_of_table(), 0);
+    ck_assert_int_eq(write_pairs(NULL, 0, 1), 0);
+    ck_assert_uint_eq(resident_kib_of_table(), 0);
+    close_door();
+}
+END_TEST
+
 START_TEST(pairs_and_their_place_in_the_log_are_kept)
 {
     struct dl_place place = {.index = 7, .crc = 7};
@@ -546,6 +569,7 @@ int main(void)
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, pairs_and_their_place_in_the_log_are_kept);
     tcase_add_test(tc, blocks_are_kept_and_slots_are_never_used_again);
+    tcase_add_test(tc, a_write_leaves_no_page_resident);
     tcase_add_test(tc, each_block_lands_in_its_slot);
     tcase_add_test(tc, files_of_forgotten_blocks_go);
     tcase_add_test(tc, without_its_blocks_a_write_changes_nothing);
