@@ -17,6 +17,7 @@ const MARKS_MAX = 100;                          // of one lane
 const LEFT = 4, RIGHT = 90, NOW = 97;           // percent of the width
 const TICK_ROOM = 10, LABEL_ROOM = 7;           // the same: the least that a text needs
 const BAR_LABEL_ROOM = 2;
+const BARS_WITH_TEXT_MAX = 20;                  // of one lane
 const MIDDLE = 30;                              // pixels from the top of a lane
 const TONES = {finished: 'good', passed: 'good', delivered: 'info', waiting: 'warn', retrying: 'warn', dead: 'bad'};
 const WORST_FIRST = ['dead', 'retrying', 'waiting', 'delivered', 'finished', 'passed', 'filtered', 'unknown'];
@@ -165,15 +166,22 @@ const SHAPES = {
     cross: x => svg('svg', {x: `${x}%`, y: MIDDLE}, svg('path.cross', {d: 'M15 -4l8 8m0 -8l-8 8'})),
 };
 
-function drawMark({shape, tone = 'plain', from, to, took, text, label, title}, scale) {
+function drawMark({shape, tone = 'plain', from, to, took, text, label, title}, scale, hasRoom) {
     const x1 = scale.get(from), x2 = scale.get(to) ?? NOW, middle = (x1 + x2) / 2;
     const length = took !== null && lasting(took);
     const [room, y] = shape === 'wait' ? [LABEL_ROOM, MIDDLE + 15] : [BAR_LABEL_ROOM, MIDDLE - 14];
     return svg('g', {class: tone, 'data-shape': shape}, svg('title', [title, length].filter(Boolean).join(' · ')),
         SHAPES[shape](x1, x2),
-        text && words('count', middle, MIDDLE + 3.5, text),
-        length && x2 - x1 >= room && words('took', middle, y, length),
+        hasRoom && text && words('count', middle, MIDDLE + 3.5, text),
+        hasRoom && length && x2 - x1 >= room && words('took', middle, y, length),
         label && words('label', x1, MIDDLE + 22, label));
+}
+
+// The texts of many attempts would run into each other. Only the last one keeps its own; the others have tooltips.
+function drawMarks(marks, scale) {
+    const bars = marks.filter(({shape}) => shape === 'bar');
+    const bare = new Set(bars.length > BARS_WITH_TEXT_MAX ? bars.slice(0, -1) : []);
+    return marks.map(mark => drawMark(mark, scale, !bare.has(mark)));
 }
 
 function legend() {
@@ -195,7 +203,7 @@ export function lifeDrawing({events, groups}) {
                 svg('svg', ticks.map(({x, text}) => words('', x, 20, text)))),
             lanes.map(({key, title, who, marks, end}) => h('.life-lane', {key, 'data-lane': key.trim()},
                 h('.life-who', h('strong', title), who && h('small', name(who))),
-                svg('svg', grid(), marks.map(mark => drawMark(mark, scale))),
+                svg('svg', grid(), drawMarks(marks, scale)),
                 h('.life-end', end)))),
         legend());
 }
