@@ -120,6 +120,10 @@ static void run_queue_call(void *arg)
         else
             pause_queue(pq, q->wish == QUEUE_PAUSE);
     }
+    /* A queue can go while the program's callback, told that it is ours, still looks up where to begin. Its seek is no
+     * mistake, and has no effect: nothing of that queue is read any more. */
+    TAILQ_FOREACH(pq, &q->consumer->leaving, link)
+        q->found += pq->telling && pq->told && is_meant(q, pq);
 }
 
 static lmq_status call_queue(lmq_consumer *c, const lmq_queue *queue, enum queue_wish wish, int64_t offset,

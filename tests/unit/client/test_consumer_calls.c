@@ -462,6 +462,34 @@ START_TEST(test_the_program_hears_of_its_queues)
 }
 END_TEST
 
+/* As slow as a database: the queue has gone again before the program knows where to begin. */
+static void seek_too_late(void *arg, const lmq_queue *q, bool is_ours)
+{
+    (void)arg;
+    if (is_ours) {
+        atomic_store(&members, 2);
+        WAIT_UNTIL(queue_count() == 0);
+    }
+    lmq_status wanted = is_ours ? LMQ_OK : LMQ_NOT_FOUND;
+    ck_assert_int_eq(lmq_consumer_seek(consumer, q, 2, NULL), wanted);
+    ck_assert_int_eq(lmq_consumer_pause(consumer, q, NULL), wanted);
+    atomic_fetch_add(is_ours ? &came : &went, 1);
+}
+
+START_TEST(test_a_queue_is_ours_while_the_program_is_told_so)
+{
+    atomic_store(&stored, 4);
+    ck_assert_int_eq(lmq_consumer_on_queue(consumer, seek_too_late, NULL), LMQ_OK);
+    start_polling();
+    WAIT_UNTIL(atomic_load(&went) == 1);
+    lmq_consumer_free(consumer);
+    consumer = NULL;
+    ck_assert_int_eq(atomic_load(&came), 1);
+    ck_assert_int_eq(atomic_load(&pulls), 0);
+    ck_assert_int_ne(atomic_load(&committed), 2); /* the next owner would pass over two messages */
+}
+END_TEST
+
 static void count_queue(void *arg, const lmq_queue *q, bool is_ours)
 {
     (void)arg;
@@ -804,6 +832,7 @@ int main(void)
     tcase_add_loop_test(tc, test_commit_waits_for_the_newest_offset, 0, 2);
     tcase_add_test(tc, test_queues_that_come_later_are_paused_and_resumed_as_well);
     tcase_add_test(tc, test_the_program_hears_of_its_queues);
+    tcase_add_test(tc, test_a_queue_is_ours_while_the_program_is_told_so);
     tcase_add_test(tc, test_the_program_sees_no_queue_for_retries);
     tcase_add_test(tc, test_the_descriptor_tells_of_messages);
     tcase_add_test(tc, test_a_lost_connection_lowers_no_offset);
