@@ -309,8 +309,10 @@ static void chain(struct parser *p, void (*rule)(struct parser *), const char *w
     const char *at = here(p);
     rule(p);
     while (take_if(p, word)) {
+        uint32_t left = p->sql->step_count - 1;
         want_truth(p, at);
         operand(p, rule, want_truth);
+        p->sql->steps[left].left_of = p->sql->step_count;
         emit_op(p, op);
     }
 }

@@ -33,11 +33,14 @@ static struct sql_value opposite(struct sql_value v)
 
 /* OR, in which one true side decides, or AND, in which a false one does. When the left side decides, an error on the
  * right does not count: `kind = 'order' AND amount > 5` is simply false for other kinds. */
+static bool decides(bool deciding, struct sql_value left)
+{
+    return is(left, deciding) || left.type == SQL_ERROR;
+}
+
 static struct sql_value connect_by(bool deciding, struct sql_value a, struct sql_value b)
 {
-    if (is(a, deciding) || a.type == SQL_ERROR)
-        return a;
-    return is(b, !deciding) ? a : b;
+    return decides(deciding, a) || is(b, !deciding) ? a : b;
 }
 
 /* ---- the other operators ---- */
@@ -139,6 +142,12 @@ enum sql_verdict sql_judge(struct sql_machine *m, struct str properties, int64_t
         /* Who puts a text on the stack pays for the step that will read it. */
         size_t bytes = s->op == OP_PROPERTY ? properties.len : top->len;
         *budget -= STEP_COST + (int64_t)bytes;
+        while (s->left_of > 0 && decides(m->sql->steps[s->left_of].op == OP_OR, truth(*top))) {
+            *top = truth(*top);
+            m->next = s->left_of;
+            s = &m->sql->steps[m->next];
+            *budget -= STEP_COST;
+        }
     }
     m->next = m->height = 0;
     return is(m->stack[0], true) ? SQL_PASSES : m->stack[0].type == SQL_ERROR ? SQL_MISMATCH : SQL_FAILS;

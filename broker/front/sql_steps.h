@@ -1,9 +1,11 @@
 /*
  * sql_steps.h - a compiled condition: what sql_compile.c writes and sql_run.c reads.
  *
- * The steps are in postfix order, without jumps. Each takes its operands from the stack and leaves one value there:
+ * The steps are in postfix order. Each takes its operands from the stack and leaves one value there:
  *
  *     a > 5 OR b IS NULL        PROPERTY a, CONSTANT 5, COMPARE above, PROPERTY b, CONSTANT null, EQUAL, OR
+ *
+ * The only jumps go forward: when a is above 5, the machine goes on behind the OR.
  */
 #ifndef BROKER_FRONT_SQL_STEPS_H
 #define BROKER_FRONT_SQL_STEPS_H
@@ -40,6 +42,7 @@ struct sql_step {
     enum sql_op op;
     /* NOT CONTAINS and its siblings. OP_NOT would not do: with and without NOT they are false for NULL. */
     bool negated;
+    uint32_t left_of; /* the AND or OR whose left side ends with this step, by its number; 0: none */
     union {
         struct sql_value constant;
         struct str text; /* the property's name; what CONTAINS and its siblings look for */

@@ -117,15 +117,48 @@ START_TEST(operators_and_conversions)
 }
 END_TEST
 
+/* The property s is a text, and so false by itself. */
+static const char *const sides[] = {"TRUE", "FALSE", "NULL", "s > 1", "s"}, *const words[] = {"AND", "OR"};
+static const char side_values[] = "TFUEF";
+
+static char connected(char left, int word, char right)
+{
+    const char *table = word ? "TTTT TFUE TUUE EEEE" : "TFUE FFFF UFUE EEEE";
+    return table[5 * (strchr(side_values, left) - side_values) + (strchr(side_values, right) - side_values)];
+}
+
+/* With three sides the machine jumps over one, over both, or to the middle. */
 START_TEST(truth_tables)
 {
-    static const char *const sides[] = {"TRUE", "FALSE", "NULL", "s > 1"};
-    const char *want = _i ? "TTTT TFUE TUUE EEEE" : "TFUE FFFF UFUE EEEE";
-    for (int i = 0; i < 16; i++) {
-        char condition[32];
-        snprintf(condition, sizeof condition, "%s %s %s", sides[i / 4], _i ? "OR" : "AND", sides[i % 4]);
-        ck_assert_msg(value_of(condition) == want[i + i / 4], "%s", condition);
+    int first = _i / 2, second = _i % 2;
+    for (int i = 0; i < 125; i++) {
+        int a = i / 25, b = i / 5 % 5, c = i % 5;
+        char x = side_values[a], y = side_values[b], z = side_values[c], condition[64];
+        snprintf(condition, sizeof condition, "%s %s %s", sides[a], words[first], sides[b]);
+        ck_assert_msg(value_of(condition) == connected(x, first, y), "%s", condition);
+        snprintf(condition, sizeof condition, "(%s %s %s) %s %s", sides[a], words[first], sides[b],
+                 words[second], sides[c]);
+        ck_assert_msg(value_of(condition) == connected(connected(x, first, y), second, z), "%s", condition);
+        snprintf(condition, sizeof condition, "%s %s (%s %s %s)", sides[a], words[first], sides[b],
+                 words[second], sides[c]);
+        ck_assert_msg(value_of(condition) == connected(x, first, connected(y, second, z)), "%s", condition);
     }
+    ck_assert_int_eq(value_of("(s AND x) IS NULL"), 'F');
+    ck_assert_int_eq(value_of("FALSE = (yes AND x)"), 'T');
+}
+END_TEST
+
+START_TEST(a_side_that_cannot_matter_costs_nothing)
+{
+    struct sql *sql;
+    struct err err;
+    ck_assert_int_eq(sql_compile(STR("n = 5 OR a = 1 AND b = 1 OR c = 1"), &sql, &err), 0);
+    struct sql_machine *m = sql_machine_new(sql);
+    int64_t two_lookups = 2 * sizeof properties, budget = two_lookups;
+    ck_assert_int_eq(sql_judge(m, STR(properties), &budget), SQL_PASSES);
+    ck_assert_int_gt(budget, 0);
+    free(m);
+    sql_free(sql);
 }
 END_TEST
 
@@ -214,7 +247,8 @@ int main(void)
     TCase *t = tcase_create("sql");
     tcase_set_timeout(t, 60);
     tcase_add_test(t, operators_and_conversions);
-    tcase_add_loop_test(t, truth_tables, 0, 2);
+    tcase_add_loop_test(t, truth_tables, 0, 4);
+    tcase_add_test(t, a_side_that_cannot_matter_costs_nothing);
     tcase_add_test(t, errors_name_the_place);
     tcase_add_test(t, depth_and_length_are_bounded);
     tcase_add_test(t, what_is_in_use_is_compiled_once);
