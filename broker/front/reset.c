@@ -227,7 +227,9 @@ static int find_offsets(const struct reset *r, struct reset_queue *q, uint64_t *
     uint64_t before;
     bool has_one = gather_offset(r->f->gather, str_of(r->group), topic, q->queue_id, &before) == 0;
     q->before = has_one ? (int64_t)before : OFFSET_NONE;
-    if (has_one && (q->before < q->after ? r->only_back : q->only_forward))
+    /* A group that has never committed here has the whole queue before it. */
+    int64_t stands_at = has_one ? q->before : (int64_t)q->min;
+    if (stands_at < q->after ? r->only_back : has_one && q->only_forward)
         q->after = q->before;
     return 0;
 }

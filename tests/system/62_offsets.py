@@ -79,6 +79,10 @@ def check_verbs(client):
     assert "0 to 10" in admin("resetOffsetByTime", *G, "-b", "broker-s", "-q", "0", "-o", "11", want=1)
     assert "does not exist" in admin("resetOffsetByTime", "-g", "typo", "-t", "T", "-s", "0", want=1)
     assert offsets(client) == [8, None]
+    admin("updateSubGroup", "-c", "DefaultCluster", "-g", "new")
+    for time, wanted in (("now", [None, 0]), ("0", [0, 0])):  # only queue 0 has messages that could be skipped
+        admin("resetOffsetByTime", "-g", "new", "-t", "T", "-s", time, "-f", "false")
+        assert offsets(client, "new") == wanted, offsets(client, "new")
 
 
 def check_members_are_told(leader):

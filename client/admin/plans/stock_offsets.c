@@ -66,7 +66,7 @@ int stock_offsets_plan(struct plan *p, const struct move *m, struct step *s, str
     int rc = stock_offsets_read(p, s, err);
     rc = rc != 0 ? rc : find_target(p, m, s, &after, err);
     int64_t before = value_number(s->now);
-    bool stays = after < 0 || (m->only_back && before >= 0 && before < after);
+    bool stays = after < 0 || (m->only_back && (before >= 0 ? before : s->min) < after);
     value_set_number(&s->before, before);
     value_set_number(&s->after, stays ? before : after);
     return rc;
