@@ -153,6 +153,26 @@ static void on_route(void *arg, int err, const struct remoting_cmd *answer)
     in->other = take_answer(in, err, answer, "brokerDatas", &in->route);
 }
 
+/* Only a list with a name counts. RocketMQ's nameserver refuses the question, or leaves it unanswered. */
+static void on_absent(void *arg, int failed, const struct remoting_cmd *answer)
+{
+    struct json_doc *doc;
+    struct err err;
+    if (failed || answer->code != RC_SUCCESS || json_parse(answer->body, NODES_MAX, &doc, &err) != 0)
+        return;
+    if (json_root(doc)->first)
+        try_later(arg);
+    json_free(doc);
+}
+
+/* A broker group that is down is not in the route, but in the nameserver's list of absent ones. Both questions leave
+ * together: with a pause between them, a group that goes or returns just then could be in neither answer. */
+static void ask_nameserver(struct introducer *in, struct str address, const struct topic *t)
+{
+    ask(in, address, ABSENT_BROKERS, t, on_absent);
+    ask(in, address, GET_ROUTEINFO_BY_TOPIC, t, on_route);
+}
+
 /* False: nobody is left. */
 static bool ask_other(struct introducer *in)
 {
@@ -196,7 +216,7 @@ static void ask_about_next(struct introducer *in, const char *nameserver)
         in->uid++;
         const struct topic *t = new_topic(in);
         if (t) {
-            ask(in, str_of(nameserver), GET_ROUTEINFO_BY_TOPIC, t, on_route);
+            ask_nameserver(in, str_of(nameserver), t);
             return;
         }
     }

@@ -10,10 +10,10 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 import mqadmin  # noqa: E402
 import python_client  # noqa: E402
-from brokers import HEARTBEAT, OFFSET_GET, OFFSET_PUT, PULL, Group, Refused, Replica, frame, messages, pull_fields, run, until  # noqa: E402
+from brokers import HEARTBEAT, OFFSET_GET, OFFSET_PUT, PULL, Client, Group, Refused, Replica, frame, messages, pull_fields, run, until  # noqa: E402
 from mqadmin import admin, value  # noqa: E402
 
-MOVED, TOLD, ASKED, STATUS, MOVE_OFFSETS, TOPIC_LIST = 21, 220, 221, 223, 30015, 18
+MOVED, TOLD, ASKED, STATUS, MOVE_OFFSETS, TOPIC_LIST, ROUTE = 21, 220, 221, 223, 30015, 18, 105
 G = ("-g", "g", "-t", "T")
 
 
@@ -208,6 +208,31 @@ def offsets_are_moved(root):
     check_two_groups(group.leader().client(), root)
 
 
+def old_group_is_away(root):
+    """The topic comes to broker-t while broker-s, which has the group's offsets, is not in the route."""
+
+    def route():
+        answer = attempt(nameserver, ROUTE, {"topic": "T"})
+        return [name for name in ("broker-s", "broker-t") if answer and name.encode() in answer[1]]
+
+    old = mqadmin.start(root, **mqadmin.STEADY)
+    admin("updateTopic", "-c", "DefaultCluster", "-t", "T", "-r", "2", "-w", "2")
+    commit(old.leader().client(), 0)
+    new = Replica(root, 3, port=mqadmin.PORT, namesrvAddr=mqadmin.NAMESRV, brokerName="broker-t", dLegerSelfId="n0").start()
+    mqadmin.await_registered(4, leaders=2)
+    nameserver = Client(mqadmin.NAMESRV_PORT)
+    until(lambda: route() == ["broker-s"], "broker-s in the route")
+    for replica in old.running():
+        replica.stop()
+    until(lambda: not route(), "broker-s has left the route")
+    client = new.client()
+    client.put("T", b"x", queues=2)
+    until(lambda: route() == ["broker-t"], "only broker-t in the route")
+    assert offsets(client) == [None, None]
+    old.start()
+    until(lambda: offsets(client) == [0, 0], "the group has come with its topic")
+
+
 def mirrors_follow(root):
     replica = Group(root, 1, flushConsumerOffsetInterval=10, messageDelayLevel="1s", enablePropertyFilter="true").start()
     client = replica.client()
@@ -252,4 +277,4 @@ def mirrors_follow(root):
 
 
 if __name__ == "__main__":
-    sys.exit(run([(f.__name__, f) for f in (offsets_are_moved, mirrors_follow)]))
+    sys.exit(run([(f.__name__, f) for f in (offsets_are_moved, old_group_is_away, mirrors_follow)]))
