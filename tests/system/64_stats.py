@@ -53,6 +53,36 @@ def tables(leader, follower):
     assert [(r["group"], r["queueId"]) for r in behind] == [("readers", 1)], behind
 
 
+def never_committed(leader):
+    """Queues 0 and 1 of N have a message, the others none. The groups are online, and none has a known lag."""
+    client = leader.client()
+    for queue in (0, 1):
+        client.put("N", b"x", queue)
+    wishes = [{"topic": topic, "subString": "*"} for topic in ("N", "NoSuchTopic")]
+    models = {"done": "CLUSTERING", "half": "CLUSTERING", "never": "CLUSTERING", "each": "BROADCASTING"}
+    groups = [{"groupName": g, "messageModel": model, "subscriptionDataSet": wishes} for g, model in models.items()]
+    client.call(HEARTBEAT, body=json.dumps({"clientID": "n", "consumerDataSet": groups}).encode())
+    for group, queue in (("done", 0), ("done", 1), ("half", 1)):
+        client.call(OFFSET_PUT, {"consumerGroup": group, "topic": "N", "queueId": queue, "commitOffset": 1})
+    until(lambda: "N" in value("topicList"), "the route")
+
+    def words(*args):
+        return [line.split() for line in admin(*args).splitlines() if line]
+
+    counts = {"done": 0, "half": 1, "never": 2}
+    cells = {"done": "0", "half": "N/A", "never": "N/A"}
+    assert {r["group"]: r["neverCommittedQueues"] for r in value("consumerProgress") if r["group"] in models} == counts | {"each": 0}
+    assert {w[0]: w[-1] for w in words("consumerProgress") if w[0] in models} == cells | {"each": "0"}
+    flows = [(r["topic"], r["group"], r["neverCommittedQueues"]) for r in value("statsAll") if r["group"] in models]
+    assert flows == [("N", group, count) for group, count in counts.items()], flows
+    assert {w[1]: w[2] for w in words("statsAll", "-t", "N")[1:]} == cells
+    stats = ("brokerConsumeStats", "-b", f"127.0.0.1:{leader.port}")
+    queues = [(r["group"], r["queueId"], r["diff"]) for r in value(*stats)["queues"] if r["group"] in counts]
+    assert queues == [("done", 0, 0), ("done", 1, 0), ("half", 0, None), ("half", 1, 0), ("never", 0, None), ("never", 1, None)], queues
+    assert ["N", "never", "broker-s", "0", "1", "N/A", "N/A", "N/A"] in words(*stats)
+    client.close()
+
+
 def clients_of_a_follower(leader, follower, pool):
     far = join(follower, "far", ["both", "there"], ["askers"])
     twice = [join(replica, "twice", ["both"]) for replica in (leader, follower)]
@@ -119,6 +149,7 @@ def stats(root):
     follower = [r for r in group.replicas if r is not leader][-1]
     with ThreadPoolExecutor() as pool:
         tables(leader, follower)
+        never_committed(leader)
         clients_of_a_follower(leader, follower, pool)
         if ledgermq := python_client.load("a_stuck_consumer"):
             a_stuck_consumer(ledgermq, leader, pool)

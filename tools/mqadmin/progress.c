@@ -38,6 +38,13 @@ static void report_offsets(struct admin *a, const struct lag_row *r)
     report_if(a, r->offset >= 0, r->offset);
 }
 
+/* A sum leaves out the queues on which the group has never committed. A 0 would tell people that it has caught up. */
+static void report_lag_sum(struct admin *a, const struct totals_row *row)
+{
+    report_if(a, a->json || row->lag > 0 || row->never_committed == 0, (int64_t)row->lag);
+    report_i64(a, (int64_t)row->never_committed);
+}
+
 /* ---- consumerProgress -g ---- */
 
 static void report_queue(struct admin *a, const struct lag_row *r)
@@ -140,7 +147,7 @@ static void report_summary(struct admin *a, const struct totals_row *g)
     report_text(a, !g->pushed ? "" : g->broadcasting ? "BROADCASTING" : "CLUSTERING");
     report_i64(a, (int64_t)g->tps);
     report_double(a, g->tps);
-    report_i64(a, (int64_t)g->lag);
+    report_lag_sum(a, g);
     report_i64(a, (int64_t)g->stuck_queues);
 }
 
@@ -154,6 +161,7 @@ static int show_groups(struct admin *a, bool by_lag, struct err *err)
                                             {"#TPS", NULL, -7},
                                             {NULL, "tps", 0},
                                             {"#Diff Total", "diffTotal", 0},
+                                            {NULL, "neverCommittedQueues", 0},
                                             {NULL, "stuckQueues", 0},
                                             {0}};
     struct totals o = {0};
@@ -201,7 +209,7 @@ static void report_flow(struct admin *a, const struct totals_row *topic, const s
         return;
     report_str(a, name);
     report_text(a, reader->group);
-    report_i64(a, (int64_t)reader->lag);
+    report_lag_sum(a, reader);
     report_double(a, topic->tps);
     if (reader != topic)
         report_double(a, reader->tps);
@@ -216,9 +224,15 @@ static void report_flow(struct admin *a, const struct totals_row *topic, const s
 
 static int stats_all(struct admin *a, struct err *err)
 {
-    static const struct column columns[] = {
-        {"", "topic", -64}, {"", "group", -64},      {"", "accumulation", 11}, {"", "inTps", 10},
-        {"", "outTps", 10}, {"", "inMsg24Hour", 13}, {"", "outMsg24Hour", 13}, {0}};
+    static const struct column columns[] = {{"", "topic", -64},
+                                            {"", "group", -64},
+                                            {"", "accumulation", 11},
+                                            {NULL, "neverCommittedQueues", 0},
+                                            {"", "inTps", 10},
+                                            {"", "outTps", 10},
+                                            {"", "inMsg24Hour", 13},
+                                            {"", "outMsg24Hour", 13},
+                                            {0}};
     struct route *known = NULL;
     int rc = admin_has(a, 't') ? ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &known, err) : 0;
     free(known);
@@ -233,10 +247,10 @@ static int stats_all(struct admin *a, struct err *err)
     const struct totals_row *topic = NULL; /* its readers follow it */
     for (uint32_t i = 0; i < o.count; i++) {
         const struct totals_row *row = &o.rows[i];
-        bool reader_follows = i + 1 < o.count && row[1].group[0];
+        bool reader_follows = i + 1 < o.count && totals_is_reader(row + 1, row);
         if (!row->group[0])
             topic = row;
-        if (topic && (row != topic || !reader_follows))
+        if (topic && (row == topic ? !reader_follows : totals_is_reader(row, topic)))
             report_flow(a, topic, row);
     }
     totals_release(&o);
@@ -262,12 +276,13 @@ static void report_queues_of(struct admin *a, const struct json *group, int64_t 
     lags_sort(&l, false);
     for (uint32_t i = 0; i < l.count; i++) {
         const struct lag_row *r = &l.rows[i];
-        if (r->lag < lag_min || (r->lag == 0 && r->consumed_ms == 0))
+        bool unused = r->offset >= 0 ? r->lag == 0 && r->consumed_ms == 0 : r->end == 0;
+        if (r->lag < lag_min || unused)
             continue;
         report_text(a, r->queue.topic);
         report_str(a, group->key);
         report_offsets(a, r);
-        report_i64(a, r->lag);
+        report_if(a, r->offset >= 0, r->lag);
         report_seconds(a, r->consumed_ms);
     }
     free(l.rows);

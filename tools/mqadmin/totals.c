@@ -24,6 +24,18 @@ static int add_topic(struct totals *o, const struct change *c)
 {
     int rc = add_row(o, c->name, STR(""), flow(c->topic.rate, c->topic.in_a_day));
     o->topic = rc == 0 ? o->rows[o->count - 1].topic : NULL;
+    o->read_queues = c->topic.queues;
+    return rc;
+}
+
+static int add_group(struct totals *o, const struct change *c)
+{
+    int rc = add_row(o, STR(""), c->name,
+                     (struct totals_row){.members = c->group.members,
+                                         .oldest_version = c->group.oldest_version,
+                                         .pushed = c->group.pushed,
+                                         .broadcasting = c->group.broadcasting});
+    o->group = rc == 0 && !c->group.broadcasting ? o->rows[o->count - 1].group : NULL;
     return rc;
 }
 
@@ -38,6 +50,11 @@ int totals_add(void *totals, const struct change *c)
         return 0;
     case CHANGE_TOPIC:
         return add_topic(o, c);
+    case CHANGE_QUEUE:
+        if (!last)
+            return ERR_MALFORMED;
+        last->filled_queues += c->queue.id < o->read_queues && c->queue.max > c->queue.min;
+        return 0;
     case CHANGE_READER:
         return o->topic ? add_row(o, str_of(o->topic), c->name, flow(c->reader.rate, c->reader.in_a_day))
                         : ERR_MALFORMED;
@@ -45,14 +62,13 @@ int totals_add(void *totals, const struct change *c)
         if (!last)
             return ERR_MALFORMED;
         last->lag += place_lag(&c->place);
+        last->filled_queues += c->place.known && c->place.end > c->place.begin;
         last->stuck_queues += place_is_stuck(&c->place, o->now_ms, o->stuck_after_ms);
         return 0;
     case CHANGE_GROUP:
-        return add_row(o, STR(""), c->name,
-                       (struct totals_row){.members = c->group.members,
-                                           .oldest_version = c->group.oldest_version,
-                                           .pushed = c->group.pushed,
-                                           .broadcasting = c->group.broadcasting});
+        return add_group(o, c);
+    case CHANGE_WISH:
+        return o->group ? add_row(o, c->name, str_of(o->group), flow(0, 0)) : 0;
     default:
         return 0;
     }
@@ -77,6 +93,8 @@ static void merge(struct totals_row *to, struct totals_row *row)
     to->in_a_day += row->in_a_day;
     to->lag += row->lag;
     to->stuck_queues += row->stuck_queues;
+    to->filled_queues += row->filled_queues;
+    to->never_committed += row->never_committed;
     if (row->members > to->members) { /* the same clients are connected to each broker group */
         to->members = row->members;
         to->oldest_version = row->oldest_version;
@@ -86,7 +104,7 @@ static void merge(struct totals_row *to, struct totals_row *row)
     release_row(row);
 }
 
-void totals_by_topic(struct totals *o)
+static void merge_equal(struct totals *o)
 {
     if (o->count == 0)
         return;
@@ -101,8 +119,27 @@ void totals_by_topic(struct totals *o)
     o->count = kept;
 }
 
+void totals_by_topic(struct totals *o)
+{
+    merge_equal(o);
+    const struct totals_row *topic = NULL; /* its readers follow it */
+    for (uint32_t i = 0; i < o->count; i++) {
+        struct totals_row *row = &o->rows[i];
+        if (!row->group[0])
+            topic = row;
+        else if (topic && totals_is_reader(row, topic) && topic->filled_queues > row->filled_queues)
+            row->never_committed = topic->filled_queues - row->filled_queues;
+    }
+}
+
+bool totals_is_reader(const struct totals_row *row, const struct totals_row *topic)
+{
+    return row->group[0] && strcmp(row->topic, topic->topic) == 0;
+}
+
 void totals_by_group(struct totals *o)
 {
+    totals_by_topic(o);
     struct totals groups = {0};
     for (uint32_t i = 0; i < o->count; i++) { /* no more rows than before, so all fit */
         const struct totals_row *row = &o->rows[i];
@@ -113,7 +150,7 @@ void totals_by_group(struct totals *o)
     }
     totals_release(o);
     *o = groups;
-    totals_by_topic(o);
+    merge_equal(o);
 }
 
 void totals_release(struct totals *o)
