@@ -90,7 +90,9 @@ def test_messages(root):
     read = value("consumeMessage", "-t", "T", "-b", "broker-s", "-i", "1")
     assert read[0]["msgId"] == sent["msgId"] and read[0]["body"] == "hello", read
     assert len(value("consumeMessage", "-t", "T", "-c", "1")) == 1
-    assert value("consumeMessage", "-t", "T", "-b", "broker-s", "-i", "1", "-o", "5000") == []
+    from_offset = ("consumeMessage", "-t", "T", "-b", "broker-s", "-i", "1", "-o")
+    assert value(*from_offset, str(len(read) - 1)) == read[-1:] and value(*from_offset, str(len(read))) == []
+    assert f"0 to {len(read)}" in admin(*from_offset, str(len(read) + 1), want=1)
     assert "hello" in admin("consumeMessage", "-t", "T")
     status = value("topicStatus", "-t", "T")
     assert status["queues"][1]["maxOffset"] >= 1, status

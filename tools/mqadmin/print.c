@@ -162,26 +162,40 @@ static lmq_status read_queue(struct reading *r, const lmq_queue *q, lmq_error *e
     return s;
 }
 
+/* The end itself is allowed: a reader who has seen everything stands there. */
+static int check_offset(const struct reading *r, const lmq_queue *q, struct err *err)
+{
+    int64_t min, max;
+    lmq_error e;
+    if (lmq_puller_offset(r->puller, q, LMQ_OFFSET_MIN, &min, &e) != LMQ_OK ||
+        lmq_puller_offset(r->puller, q, LMQ_OFFSET_MAX, &max, &e) != LMQ_OK)
+        return admin_failed(&e, err);
+    if (r->offset <= max)
+        return 0;
+    return err_set(err, ERR_INVALID, "offset %lld is outside queue %d of topic %s, %lld to %lld",
+                   (long long)r->offset, q->id, q->topic, (long long)min, (long long)max);
+}
+
 static int read_topic(struct reading *r, struct err *err)
 {
     lmq_queue *queues;
     size_t count;
     lmq_error e;
-    lmq_status s = lmq_puller_queues(r->puller, admin_value(r->a, 't'), &queues, &count, &e);
-    bool any = false;
-    if (s != LMQ_OK)
+    if (lmq_puller_queues(r->puller, admin_value(r->a, 't'), &queues, &count, &e) != LMQ_OK)
         return admin_failed(&e, err);
-    for (size_t i = 0; s == LMQ_OK && i < count; i++) {
+    bool any = false;
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < count; i++) {
         if ((r->broker && strcmp(r->broker, queues[i].broker) != 0) ||
             (r->queue >= 0 && r->queue != queues[i].id))
             continue;
         any = true;
-        s = read_queue(r, &queues[i], &e);
+        rc = r->offset > 0 ? check_offset(r, &queues[i], err) : 0;
+        if (rc == 0 && read_queue(r, &queues[i], &e) != LMQ_OK)
+            rc = admin_failed(&e, err);
     }
     free(queues);
-    if (s != LMQ_OK)
-        return admin_failed(&e, err);
-    return any ? 0 : err_set(err, ERR_NOT_FOUND, "topic %s has no such queue", admin_value(r->a, 't'));
+    return any ? rc : err_set(err, ERR_NOT_FOUND, "topic %s has no such queue", admin_value(r->a, 't'));
 }
 
 static int run(struct reading *r, struct err *err)
