@@ -2,6 +2,8 @@
  * test_retention.c - how much of the log the leader wants to forget, and what every replica does about it. In the rig
  * each entry is a segment.
  */
+#include <time.h>
+
 #include "broker/front/level.h"
 #include "broker/front/retention.h"
 #include "proto/command.pb-c.h"
@@ -23,8 +25,20 @@ static void store(uint64_t age_hours)
     rig_store_body("T", 0, now_ms - age_hours * HOUR_MS, (struct str){body, sizeof body});
 }
 
+/* Chooses the time zone in which it is 12:30 now. So no test meets the turn of an hour, or the default deleteWhen. */
+static void make_it_half_past_noon(void)
+{
+    const uint32_t day_s = 24 * 3600, wanted_s = 12 * 3600 + 1800;
+    uint32_t east_s = (day_s + wanted_s - (uint32_t)(clock_wall_ms() / 1000 % day_s)) % day_s;
+    char zone[32];
+    snprintf(zone, sizeof zone, "RIG-%u:%02u:%02u", east_s / 3600, east_s / 60 % 60, east_s % 60);
+    ck_assert_int_eq(setenv("TZ", zone, 1), 0);
+    tzset();
+}
+
 static void begin(void)
 {
+    make_it_half_past_noon();
     rig_begin();
     rig.members_level = LEVEL_NEWEST;
     level_look(&rig.f);
@@ -55,10 +69,14 @@ static dl_pos_t look(void)
     return state_log_begin(rig.f.state);
 }
 
+static bool is_at(dl_pos_t at, int message)
+{
+    return message < 0 ? at == 0 : at >= places[message] && at < places[message] + DL_RECORD_HEAD + 1;
+}
+
 static bool begins_at(int message)
 {
-    dl_pos_t at = look();
-    return message < 0 ? at == 0 : at >= places[message] && at < places[message] + DL_RECORD_HEAD + 1;
+    return is_at(look(), message);
 }
 
 START_TEST(by_age)
@@ -71,6 +89,34 @@ START_TEST(by_age)
     ck_assert(begins_at(2));
     rig.settings.reserved_hours = 300; /* what is gone does not come back */
     ck_assert(begins_at(2));
+}
+END_TEST
+
+static const struct {
+    const char *delete_when;
+    uint64_t used_percent;
+    bool forgets;
+} occasions[] = {
+    {"11;13", 70, false}, {"04;12", 70, true}, {"11;13", 74, false}, {"11;13", 75, true}, {"11;13", 78, true},
+};
+
+/* Nobody calls retention_now(): old messages go in the hours of deleteWhen, or when the disk is 75 % full. */
+START_TEST(by_the_timer)
+{
+    struct err err;
+    uint64_t used = occasions[_i].used_percent;
+    ck_assert_int_eq(conf_set(&rig.conf, "test", STR("deleteWhen"), str_of(occasions[_i].delete_when), &err),
+                     0);
+    rig.settings.disk_clean_percent = 75;
+    rig.settings.clean_interval_ms = 100;
+    rig.space = (struct dl_space){.used = used, .available = 100 - used, .room = true};
+    /* The log is one byte too long. That byte goes at any hour, and shows that the leader has decided. */
+    rig.settings.log_max_bytes = (int64_t)rig.log_len - 1;
+    rig_settle_until(state_log_begin(rig.f.state) > 0);
+    if (occasions[_i].forgets)
+        ck_assert(is_at(state_log_begin(rig.f.state), 1));
+    else
+        ck_assert_uint_lt(state_log_begin(rig.f.state), places[0]);
 }
 END_TEST
 
@@ -226,6 +272,7 @@ int main(void)
     tcase_add_checked_fixture(t, begin, rig_end);
     tcase_set_timeout(t, 60);
     tcase_add_test(t, by_age);
+    tcase_add_loop_test(t, by_the_timer, 0, sizeof occasions / sizeof occasions[0]);
     tcase_add_test(t, by_size);
     tcase_add_test(t, by_force);
     tcase_add_test(t, force_stops_at_the_newest_segment);
