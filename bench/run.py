@@ -307,7 +307,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "consumers": kills.consumers, "order": kills.order, "busy": busy, "idle": idle,
             "outstanding": outstanding, "ready": ready, "delete": delete, "transactions": later.transactions, "halves": later.halves,
             "timers": later.timers, "topics": topics.topics, "join": years.join, "soak": years.soak,
-            "search": search.search, "keyed": search.keyed, "scrapes": scrapes.scrapes,
+            "replace": years.replace, "search": search.search, "keyed": search.keyed, "scrapes": scrapes.scrapes,
             "sql": filters.sql, "batching": filters.batching, "lists": lists.lists, "console": watching.console,
             "relay": cures.relay, "waiting": cures.waiting, "scaling": cures.scaling,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before}

@@ -1,4 +1,5 @@
-"""Sections of bench/run.py about a group that lives long: a blank replica joins it, and nothing grows while its log forgets."""
+"""Sections of bench/run.py about a group that lives long: a blank replica joins it, all its replicas are replaced, and nothing
+grows while its log forgets."""
 import json
 import os
 import pathlib
@@ -8,12 +9,15 @@ import statistics
 import subprocess
 import time
 
+from kills import say_kept
 from measure import (FULL, LOG_GIB, MESSAGE_BYTES, NODES, READY_WITHIN_S, RUN_SECONDS, end, mqperf, rawdisk, report, usage,
                      wait_ready, wiped)
 
 JOIN_RATE = int(os.environ.get("JOIN_RATE", "20000"))
 EXTRA = os.environ.get("EXTRA", "")
 JOIN_WITHIN_S = 60 + 20 * LOG_GIB  # the load fills the disk meanwhile
+ELECTION_MS = 600  # the longest election timeout
+REPLACE_WITHIN_S = 120
 SOAK_MINUTES = float(os.environ.get("SOAK_MINUTES", "30" if FULL else "5"))
 SOAK_LOG = os.environ.get("SOAK_LOG", "2g")
 SOAK_ROUNDS = 12
@@ -38,18 +42,18 @@ def term(c):
     return max(c.metrics(n).get("ledgermq_term", 0) for n in range(NODES))
 
 
-# ---- join ----------------------------------------------------------------------------------------------------
-
-def under_load(c, work):
-    """What producers at JOIN_RATE saw while work() ran."""
-    load = subprocess.Popen([os.path.join(c.bin, "mqperf"), "produce", "-n", c.namesrv, *LOAD, "-r", str(JOIN_RATE), "-d", "1000000",
-                             "--json", "--quiet"], stdout=subprocess.PIPE)
+def under_load(c, work, *options, rate=JOIN_RATE):
+    """What producers saw while work() ran. rate 0: as many messages as can be."""
+    load = subprocess.Popen([os.path.join(c.bin, "mqperf"), "produce", "-n", c.namesrv, *LOAD, "-r", str(rate), "-d", "1000000",
+                             "--json", "--quiet", *options], stdout=subprocess.PIPE)
     try:
         work()
     finally:
         end([load], signal.SIGTERM)
     return json.load(load.stdout)
 
+
+# ---- join ----------------------------------------------------------------------------------------------------
 
 def has_caught_up(c, n):
     """It counts in majorities, and has applied what was committed a moment ago."""
@@ -97,6 +101,49 @@ def join():
         join_once(c, "by a snapshot", disk_mb_per_s)
     finally:
         c.script("wipe")
+
+
+# ---- replace -------------------------------------------------------------------------------------------------
+
+def load_goes_on(c):
+    """Returns when the leader has stored some thousand more messages."""
+    leader = c.wait_leader(READY_WITHIN_S)
+    wanted = c.metrics(leader)["ledgermq_log_bytes"] + 16 * MIB
+    wait_for(lambda: c.metrics(leader).get("ledgermq_log_bytes", 0) >= wanted, "messages are stored", READY_WITHIN_S)
+
+
+def replace_one(c, old):
+    """Returns how many seconds it took. The old store stays: to delete it would hold up the disk that all share here."""
+    begin = time.monotonic()
+    c.members.remove(old)
+    peer = c.add_node()
+    c.script("restart-dead")
+    subprocess.run([os.path.join(c.bin, "mqadmin"), "replaceReplica", "-n", c.namesrv, "-g", "RaftNode00", "-a", peer,
+                    "-r", "n%d" % old, "-w", str(REPLACE_WITHIN_S)], check=True, stdout=subprocess.DEVNULL)
+    wait_for(lambda: c.pid("g0-n%d" % old) is None, "n%d ends" % old, READY_WITHIN_S)
+    return time.monotonic() - begin
+
+
+def replace():
+    report.section("all three replicas are replaced, one after another, under full load")
+    c = wiped("replace", extra=EXTRA)
+    acks = os.path.join(c.run_dir, "acks")
+    seconds = []
+
+    def replace_all():
+        for old in range(NODES):
+            load_goes_on(c)
+            seconds.append(replace_one(c, old))
+        load_goes_on(c)
+
+    try:
+        sent = under_load(c, replace_all, "--acks", acks, rate=0)
+        stored = mqperf(c, "verify", "-t", "years", "--acks", acks, check=False)[-1]
+    finally:
+        c.script("wipe")
+    report.figure("one replacement", seconds, "s")
+    report.figure("longest gap between acks", sent["longestGapMs"], "ms", most=ELECTION_MS)
+    say_kept({"produce": sent, "verify": stored})
 
 
 # ---- soak ----------------------------------------------------------------------------------------------------
