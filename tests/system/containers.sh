@@ -91,7 +91,9 @@ until docker version >/dev/null 2>&1; do
     if [ $SECONDS -ge $engine_s ] || ! kill -0 $! 2>/dev/null; then
         # Not every kernel, and not every container in which this may run itself, lets an engine start.
         tail -n 20 "$work/engine.log"
-        echo "containers.sh: Docker's engine does not start on this machine, see above: nothing was tested"
+        why="dockerd has ended"
+        ! kill -0 $! 2>/dev/null || why="dockerd does not answer within $engine_s s"
+        echo "SKIP containers: nothing was tested, Docker's engine does not start on this machine ($why; its log is above)"
         echo "0 passed, 0 failed"
         exit 0
     fi
