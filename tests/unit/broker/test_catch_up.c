@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "broker/catch_up.h"
@@ -28,6 +29,7 @@ static struct sender *sender;
 static struct catch_up *receiver;
 static struct dl_transport transport;
 static bool ready;
+static dl_index_t forgotten; /* 0: the leader can send all that is missing */
 static struct err err;
 
 /* catch_up.c asks the node for nothing else. */
@@ -36,7 +38,7 @@ static const struct dl_members members = {.count = 2, .id = {1, SOURCE}, .voter 
 void dl_node_status(const struct dl_node *n, struct dl_node_status *status)
 {
     (void)n;
-    *status = (struct dl_node_status){.core = {.forgotten = FORGOTTEN, .leader = SOURCE}};
+    *status = (struct dl_node_status){.core = {.forgotten = forgotten, .leader = SOURCE}};
 }
 
 /* ---- the network ---- */
@@ -224,6 +226,7 @@ static void quiet(void *arg, enum log_level level, const char *line)
 static void setup(void)
 {
     log_set_sink(quiet, NULL);
+    forgotten = FORGOTTEN;
     scratch_dir(root, sizeof root);
     snprintf(incoming, sizeof incoming, "%s/incoming", root);
     snprintf(fetched, sizeof fetched, "%s/manifest.fetched", incoming);
@@ -305,6 +308,41 @@ START_TEST(a_power_cut_has_taken_a_directory)
 }
 END_TEST
 
+/* The store's directory was synced after `incoming` was removed: no power cut brings the old files back. */
+static bool removal_is_synced;
+
+/* Stands in for the C library's. */
+int fsync(int fd)
+{
+    struct stat st, store;
+    bool removed = !file_exists(incoming) && !file_exists(install); /* not just renamed, as a whole one is */
+    if (removed && fstat(fd, &st) == 0 && stat(root, &store) == 0 && st.st_ino == store.st_ino)
+        removal_is_synced = true;
+    return (int)syscall(SYS_fsync, fd);
+}
+
+START_TEST(a_fetch_that_gives_way_to_another_is_removed_for_good)
+{
+    run(JOBS_FIRST);
+    removal_is_synced = false;
+    start_source('b');
+    run(UINT32_MAX);
+    ck_assert(removal_is_synced);
+}
+END_TEST
+
+/* Another leader has kept more of the log. */
+START_TEST(a_fetch_that_is_not_needed_is_removed_for_good)
+{
+    forgotten = 0;
+    removal_is_synced = false;
+    while (file_exists(incoming))
+        if (!worker_run_one(worker))
+            loop_turn(loop, 10);
+    ck_assert(removal_is_synced);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("catch_up");
@@ -315,6 +353,8 @@ int main(void)
     tcase_add_loop_test(t, another_snapshot_meanwhile, 1, JOBS_FIRST + 1);
     tcase_add_test(t, half_a_snapshot_is_given_up);
     tcase_add_test(t, a_power_cut_has_taken_a_directory);
+    tcase_add_test(t, a_fetch_that_gives_way_to_another_is_removed_for_good);
+    tcase_add_test(t, a_fetch_that_is_not_needed_is_removed_for_good);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_ENV);
