@@ -46,6 +46,8 @@ echo "a shop takes $orders orders, which are to be paid within $pay_s s"
 
 await happened ordered $((orders / 10))
 mv "$database" "$database.away"
+# This order and all later ones get their rows when the database is back. The one before may have got its row just now.
+first_held=$(($(events ordered | tail -n 1) + 2))
 back_at=$((SECONDS + away_s))
 echo "the database is away for $away_s s"
 await happened "waits for the database" 1
@@ -59,9 +61,8 @@ end_load || wrong "the shop has ended with status $?: $(tail -n 1 "$RUN_DIR/shop
 written=$(events 'is ')
 paid=$(events 'is paid')
 unpaid=$(events 'is unpaid')
-# Older orders than the first one that had to wait may have become due while the database was away.
-late_s=$(awk '$2 == "waits" && !first { first = $1 } $2 == "closed" && first && $1 >= first && $3 > max { max = $3 }
-    END { print max + 0 }' "$RUN_DIR/shop.log")
+# Older orders may have become due while the database was away, and nobody could close them.
+late_s=$(awk -v first=$first_held '$2 == "closed" && $1 >= first && $3 > max { max = $3 } END { print max + 0 }' "$RUN_DIR/shop.log")
 echo ""
 printf '%-58s %6d\n' "orders" "$(events ordered | wc -l)" "found the database away" "$(events 'waits' | sort -u | wc -l)" \
     "asked for its payment every so many ms" $ask_ms "closed so many s after its time, at most" "$late_s"
