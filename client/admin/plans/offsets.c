@@ -74,6 +74,19 @@ static void weigh_offset(struct plan *p, struct step *s)
     s->repeated = greater(-forward, 0);
 }
 
+/* If offsets are still to be written, as in the preview of an undo, the group's consumers may stand in the way. */
+static int read_stock_offsets(struct plan *p, struct step *run, uint32_t count, struct err *err)
+{
+    int rc = 0;
+    bool will_write = false;
+    for (uint32_t i = 0; i < count && rc == 0; i++) {
+        will_write |= run[i].after && run[i].result == STEP_PLANNED;
+        rc = stock_offsets_read(p, &run[i], err);
+    }
+    bool online;
+    return rc == 0 && will_write ? stock_offsets_check(p, run, &online, err) : rc;
+}
+
 /* The dry run also refuses an `after` that is beyond the end of its queue. */
 static int read_offsets(struct plan *p, struct step *run, uint32_t count, struct err *err)
 {
@@ -89,12 +102,9 @@ static int read_offsets(struct plan *p, struct step *run, uint32_t count, struct
     bld_drop(&body);
     if (rc == ERR_NOT_FOUND)
         plan_warn(p, "newGroup");
-    if (rc != ERR_UNSUPPORTED)
-        return rc == ERR_NOT_FOUND ? 0 : rc; /* a group that is not there has no offsets */
-    rc = 0;
-    for (uint32_t i = 0; i < count && rc == 0; i++)
-        rc = stock_offsets_read(p, &run[i], err);
-    return rc;
+    if (rc == ERR_UNSUPPORTED)
+        return read_stock_offsets(p, run, count, err);
+    return rc == ERR_NOT_FOUND ? 0 : rc; /* a group that is not there has no offsets */
 }
 
 /* Consumers go on committing, so only the answer to the write knows exactly where they stood. */
