@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Our C client with a broker of RocketMQ 5, not with ours: the programs of its pages are compiled, run, and must print what
-# the pages say. Then compressed bodies go to Java's client and back, and the console looks at the broker.
+# the pages say. Then compressed bodies go to Java's client and back, and the console looks at the broker and moves offsets.
 #
 #   tests/system/with-rocketmq.sh [PAGE...]     client/README.md and all client/pages/*.md, or only those named
 #

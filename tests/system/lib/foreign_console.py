@@ -1,15 +1,17 @@
 """For with-rocketmq.sh: the console and `mqadmin backlog` against a broker without bulk statistics and without Raft."""
 
+import json
 import os
 import sys
 
 import brokers
 import ledgermq
 import mqadmin
-from brokers import OFFSET_PUT, until
+from brokers import HEARTBEAT, OFFSET_PUT, PULL, until
 from console import Console, quote
 
 mqadmin.NAMESRV = os.environ["NAMESRV_ADDR"]
+OFFSET_MOVED = 21
 
 
 def check_queues(api):
@@ -53,6 +55,69 @@ def check_half_begun_group(api, address, raw):
     assert "offsetsLost" in plan["warnings"] and [step["now"] for step in done["steps"]] == [None], done
 
 
+def progress(group):
+    """[(committed offset, end)] of the queues of Skipped."""
+    queues = mqadmin.value("consumerProgress", "-g", group, "-t", "Skipped")["queues"]
+    return [(q["consumerOffset"], q["brokerOffset"]) for q in queues]
+
+
+def fill_skipped(address, raw):
+    """Five messages in each of two queues. The broker indexes them, and tells the nameserver, after it has answered."""
+    mqadmin.admin("updateTopic", "-b", address, "-t", "Skipped", "-r", "2", "-w", "2")
+    for n in range(10):
+        raw.put("Skipped", b"x", queue=n % 2)
+    for group in "offline", "online":
+        mqadmin.admin("updateSubGroup", "-b", address, "-g", group)
+        for queue, offset in enumerate((2, 3)):
+            raw.call(OFFSET_PUT, {"consumerGroup": group, "topic": "Skipped", "queueId": queue, "commitOffset": offset})
+    until(lambda: "Skipped" in mqadmin.admin("topicList").split(), "the route")
+    until(lambda: progress("online") == [(2, 5), (3, 5)], "the messages are in their queues")
+
+
+def join(raw, group):
+    """A member that commits nothing by itself. A real one might write its old offset back before its next pull."""
+    consumer = {"groupName": group, "consumeType": "CONSUME_PASSIVELY", "messageModel": "CLUSTERING",
+                "consumeFromWhere": "CONSUME_FROM_FIRST_OFFSET", "subscriptionDataSet": [{"topic": "Skipped", "subString": "*"}]}
+    raw.call(HEARTBEAT, body=json.dumps({"clientID": "member", "consumerDataSet": [consumer]}).encode())
+
+
+def sent_to(raw, group, queue, offset):
+    """The offset to which the broker sends a member that pulls at this one; None if it lets it pull."""
+    raw.send(PULL, brokers.pull_fields("Skipped", queue, offset, group=group))
+    header = until(lambda: (h := raw.receive()[0])["flag"] & 1 and h, "the answer to a pull")
+    return int(header["extFields"]["nextBeginOffset"]) if header["code"] == OFFSET_MOVED else None
+
+
+def check_skip_and_undo(api, raw, group, online):
+    def move(action, args, before, after):
+        plan = api.post("/plans", {"action": action, "args": args}, want=None)
+        assert [(s["before"], s["after"]) for s in plan.get("steps", ())] == list(zip(before, after)), plan
+        assert ("clientsOnline" in plan["warnings"]) == online and "queueByQueue" in plan["warnings"], plan
+        assert [offset for offset, _ in progress(group)] == before, "a preview changes nothing"
+        done = api.post(f"/plans/{plan['id']}/apply")
+        assert [(s["now"], s["result"]) for s in done["steps"]] == [(offset, "done") for offset in after], done
+        assert [offset for offset, _ in progress(group)] == after
+        # Only request 222 makes the broker overrule a member that goes on where it was.
+        assert [sent_to(raw, group, *place) for place in enumerate(before)] == (after if online else [None, None])
+        return done
+
+    if online:
+        join(raw, group)
+    skip = move("skipBacklog", {"group": group}, [2, 3], [5, 5])
+    undo = move("undo", {"change": skip["id"]}, [5, 5], [2, 3])
+    assert (skip["skipped"], undo["repeated"]) == (5, 5), (skip, undo)
+    return undo
+
+
+def check_broker_that_cannot_overrule(api, address, change):
+    setting = "updateBrokerConfig", "-b", address, "-k", "useServerSideResetOffset", "-v"
+    mqadmin.admin(*setting, "false")
+    for action, args in ("skipBacklog", {"group": "online"}), ("undo", {"change": change["id"]}):
+        refusal = api.post("/plans", {"action": action, "args": args}, want=None)
+        assert "stop the consumers of online" in refusal.get("detail", ""), refusal
+    mqadmin.admin(*setting, "true")
+
+
 def row_by_row(root):
     console = Console(root, port=19581).start()
     api = console.login()
@@ -72,6 +137,10 @@ def row_by_row(root):
         check_pages(api, group["name"], check_queues(api))
     until(lambda: api.get("/groups/watched")["clients"] == 0, "the client has left")
     check_half_begun_group(api, address, raw)
+    fill_skipped(address, raw)
+    check_skip_and_undo(api, raw, "offline", online=False)
+    change = check_skip_and_undo(api, raw, "online", online=True)
+    check_broker_that_cannot_overrule(api, address, change)
     console.stop()
 
 
