@@ -17,6 +17,7 @@ from mqadmin import admin, value  # noqa: E402
 SEND_BATCH, LOCK, NO_PERMISSION, DRAIN_LIST = 320, 41, 16, 30021
 MESSAGES = int(os.environ.get("RELAYED", "12000"))
 KEYS, BATCH = 199, 100
+CRAWL = 10  # messages a second: half of MESSAGES then takes far longer than all waits of the test together
 CLUSTER = "-c", "DefaultCluster"
 SETTINGS = {"cleanFileForciblyEnable": "false"}  # or a relay would stand still where this machine's disk is rather full
 
@@ -73,11 +74,19 @@ def leader_is_killed_half_way(root):
     admin("updateTopic", *CLUSTER, "-t", "T", "-r", "4", "-w", "4")
     fill(leader.client(), "T", range(1000))
     consume(leader.client(), "g", "T", 4)
-    fill(leader.client(), "T", range(1000, MESSAGES))
+    half = MESSAGES // 2 // BATCH * BATCH
+    fill(leader.client(), "T", range(1000, half))
     admin("relayTopic", "-s", "T", "-t", "W", "-q", "16", "-g", "g", "-r", str(MESSAGES))
-    until(lambda: relay_at(leader)["copied"] > MESSAGES // 3, "a third")
+    until(lambda: relay_at(leader)["left"] == 0, "the first half")
+    admin("relayTopic", "-t", "W", "--resume", "--rate", str(CRAWL))
+    fill(leader.client(), "T", range(half, MESSAGES))
+    until(lambda: relay_at(leader)["copied"] > half - 1000, "the second half is being copied")
     leader.kill()
-    group.wait()
+    leader = group.wait()
+    inherited = relay_at(leader)
+    assert inherited["copied"] > half - 1000 and inherited["left"] > 0, inherited
+    until(lambda: relay_at(leader)["copied"] > inherited["copied"], "the new leader goes on by itself")
+    admin("relayTopic", "-t", "W", "--resume", "--rate", str(MESSAGES))
     leader = group.start()
     fill(leader.client(), "T", range(MESSAGES, MESSAGES + 500))
     until(lambda: relay_at(leader)["left"] == 0, "all is copied")
