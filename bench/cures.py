@@ -6,7 +6,7 @@ import subprocess
 import threading
 import time
 
-from measure import FULL, NODES, PRODUCERS, RUNS, end, mqperf, produce, rawdisk, report, wiped
+from measure import FULL, NODES, PRODUCERS, READY_WITHIN_S, RUNS, end, mqperf, produce, rawdisk, report, wiped
 from offsets import package
 
 RELAYED = int(os.environ.get("RELAYED", "10000000" if FULL else "2000000"))
@@ -15,6 +15,7 @@ WAITING = int(os.environ.get("WAITING", "100000000" if FULL else "10000000"))
 BESIDE = "-t", "bench", "-c", "16", "-r", "2000"
 LIMITED_RATE = 20000
 RELAY_WITHIN_S = 600
+KEYS = 128  # of the relay whose leader is killed; each has a producer
 QUEUES, HANDLER_S, SCALING_S = 8, 0.005, 3
 
 
@@ -31,6 +32,14 @@ def highest(c, metric):
     return max(c.metrics(n, 10)[metric] for n in range(NODES))
 
 
+def await_left(c, most):
+    """Returns when the relay has at most so many messages still to copy."""
+    give_up = time.monotonic() + RELAY_WITHIN_S
+    while (status := admin(c, "relayStatus")["relays"][0])["left"] > most:
+        assert time.monotonic() < give_up, status
+        time.sleep(0.1)
+
+
 def relay_beside_sends(c):
     """(seconds, row of the senders)"""
     load = subprocess.Popen([os.path.join(c.bin, "mqperf"), "produce", "-n", c.namesrv, "--json", "--quiet", "-d", "3600", *BESIDE],
@@ -38,9 +47,7 @@ def relay_beside_sends(c):
     try:
         begin = time.monotonic()
         admin(c, "relayTopic", "-s", "narrow", "-t", "wide", "-q", "64")
-        while admin(c, "relayStatus")["relays"][0]["left"] > 0:
-            assert time.monotonic() < begin + RELAY_WITHIN_S, admin(c, "relayStatus")
-            time.sleep(0.1)
+        await_left(c, 0)
         seconds = time.monotonic() - begin
     finally:
         end([load], signal.SIGINT)
@@ -67,11 +74,44 @@ def relay_of(count, size, disk_mb):
         report.figure("%d bytes: sends %s: p99" % (size, name), row["latencyMs"]["p99"], "ms", p50_ms=row["latencyMs"]["p50"])
 
 
+def forget_places(acks):
+    """Copies have other queues and offsets than were acknowledged. The first two lines stay: what each producer has sent."""
+    with open(acks, "rb+") as f:
+        f.truncate(len(f.readline() + f.readline()))
+
+
+def relay_with_kill(count, size):
+    """Each producer has one key. So a key is in order if its producer's copies are in one queue, and in order there."""
+    c = wiped("relay")
+    acks = os.path.join(c.run_dir, "acks")
+    try:
+        count = int(fill(c, count, size, "--keys", "--by-key", "-c", str(KEYS), "-w", "1", "--acks", acks))
+        forget_places(acks)
+        admin(c, "relayTopic", "-s", "narrow", "-t", "wide", "-q", "64")
+        await_left(c, count // 2)
+        c.kill("g0-n%d" % c.wait_leader(READY_WITHIN_S))
+        assert c.wait_leader(READY_WITHIN_S) is not None, "no new leader"
+        left = admin(c, "relayStatus")["relays"][0]["left"]
+        await_left(c, 0)
+        read = mqperf(c, "verify", "-t", "wide", "--acks", acks, check=False)
+        assert read, "the copies could not be read"
+    finally:
+        c.script("wipe")
+    v, name = read[-1], "%d bytes, leader killed: " % size
+    report.figure(name + "left to the next", left, "messages", least=1, of=count)
+    report.figure(name + "missing", count - (v["delivered"] - v["duplicates"] - v["phantom"]) + v["offsetGaps"], "messages", most=0)
+    report.figure(name + "extra or damaged", v["duplicates"] + v["phantom"] + v["foreign"] + v["damaged"], "messages", most=0)
+    report.figure(name + "out of order", v["orderProducer"], "messages", most=0)
+    report.figure(name + "in several queues", v["scattered"], "keys", most=0, of=KEYS)
+
+
 def relay():
     report.section("a backlog is relayed from %d queues into 64, beside 2,000 sends a second" % QUEUES)
     disk_mb = rawdisk(quiet=True)[NODES, 256 << 10]["mbPerSecond"]
     relay_of(RELAYED, 128, disk_mb)
     relay_of(RELAYED_KIB, 1024, disk_mb)
+    relay_with_kill(RELAYED, 128)
+    relay_with_kill(RELAYED_KIB, 1024)
 
 
 def waiting():

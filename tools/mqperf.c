@@ -48,7 +48,7 @@ static const char usage_text[] =
     "      --to-end              subscribe: then read on to the end of the topic, and count what never "
     "came\n"
     "      --keys                each message has a key of its own: key-0, key-1, ...\n"
-    "      --by-key              each producer keeps to one queue\n"
+    "      --by-key              each producer keeps to one queue, and with --keys to one key\n"
     "      --transactions        each message is a transaction: sent, then committed\n"
     "      --durability CLASS    what sends wait for: strict, majority or async (as topic or broker say)\n"
     "      --timeout MS          of one send, with all its attempts (10000)\n"

@@ -204,7 +204,7 @@ void consumer_release(struct consumer *c);
 struct verdict {
     uint64_t acked, delivered, lost, duplicates, phantom, damaged, gaps, two_acks, order_real_time,
         order_producer, foreign;
-    uint64_t unknown;
+    uint64_t unknown, scattered;
     char first[320]; /* the first wrong thing, in words */
 };
 /* Sorts both. from: first offset read of each queue. True when nothing is wrong. */

@@ -73,7 +73,7 @@ struct run {
 static void on_done(struct call *call, int err, const struct remoting_cmd *answer);
 static void on_half(struct call *call, int err, const struct remoting_cmd *answer);
 
-static void put_unique(struct run *r, uint64_t wall_ms, char *properties, struct str *out)
+static void put_unique(struct run *r, uint32_t producer, uint64_t wall_ms, char *properties, struct str *out)
 {
     memcpy(properties, "UNIQ_KEY\1", 9);
     uniq_make(&r->uniq, wall_ms, properties + 9);
@@ -81,7 +81,7 @@ static void put_unique(struct run *r, uint64_t wall_ms, char *properties, struct
     *out = (struct str){properties, 9 + UNIQ_CHARS + 1};
     if (r->o->keys)
         out->len += (size_t)snprintf(properties + out->len, PROPERTY_MAX - out->len, "KEYS\1key-%llu\2",
-                                     (unsigned long long)r->keys++);
+                                     (unsigned long long)(r->o->by_key ? producer : r->keys++));
     if (r->o->durability)
         out->len += (size_t)snprintf(properties + out->len, PROPERTY_MAX - out->len, PROP_DURABILITY "\1%s\2",
                                      r->o->durability);
@@ -101,7 +101,7 @@ static struct str make_body(struct run *r, const struct slot *s, uint64_t wall_m
     struct str unique;
     for (uint32_t i = 0; i < r->o->batch; i++, p.seq++) {
         payload_write(&r->payload, &p, r->body, r->o->size_bytes);
-        put_unique(r, wall_ms, properties, &unique);
+        put_unique(r, p.producer, wall_ms, properties, &unique);
         batch_put(&r->batch, 0, unique, (struct str){(const char *)r->body, r->o->size_bytes});
     }
     return (struct str){(const char *)r->batch.b->data, r->batch.b->len};
@@ -145,7 +145,7 @@ static void send_next(struct slot *s)
     fields.batch = r->o->batch > 1;
     char properties[PROPERTY_MAX];
     if (!fields.batch)
-        put_unique(r, wall_ms, properties, &fields.properties);
+        put_unique(r, lane->producer, wall_ms, properties, &fields.properties);
     if (r->o->transactions) {
         memcpy(properties + fields.properties.len, HALF, sizeof HALF - 1);
         fields.properties.len += sizeof HALF - 1;

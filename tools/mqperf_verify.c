@@ -9,6 +9,7 @@
  *   duplicate   a message delivered more than once: allowed when its sender had to ask again, counted
  *   real time   A was acknowledged before B was sent, yet B lies before A in the same queue
  *   producer    messages of a producer lie in a queue in another order than they were sent
+ *   scattered   a producer whose messages lie in several queues: usual without --by-key, counted
  */
 #include <inttypes.h>
 #include <stdarg.h>
@@ -171,6 +172,22 @@ static void check_producers(const struct acks *acks, const struct seen *seen, st
     free(highest);
 }
 
+static void count_scattered(const struct acks *acks, const struct seen *seen, struct verdict *v)
+{
+    struct {
+        uint32_t queues, last;
+    } *of = mem_new(PERF_LANES_MAX, sizeof *of);
+    for (uint64_t i = 0; i < seen->count; i++) {
+        const struct seen_message *m = &seen->at[i];
+        if (m->kind != SEEN_OURS || !was_sent(acks, m))
+            continue;
+        if (of[m->producer].queues == 0 || of[m->producer].last != m->queue)
+            v->scattered += ++of[m->producer].queues == 2;
+        of[m->producer].last = m->queue;
+    }
+    free(of);
+}
+
 bool verify(struct acks *acks, struct seen *seen, const struct place *p, const uint64_t *from,
             struct verdict *v)
 {
@@ -189,6 +206,7 @@ bool verify(struct acks *acks, struct seen *seen, const struct place *p, const u
     check_content(acks, seen, d, v);
     check_real_time(acks, v);
     check_producers(acks, seen, v);
+    count_scattered(acks, seen, v);
     for (uint32_t i = 0; i < acks->producers; i++)
         free(d->bits[i]);
     free(d);
@@ -213,6 +231,7 @@ static void print_json(const struct verdict *v, FILE *to)
         {"twoAcks", v->two_acks},
         {"orderRealTime", v->order_real_time},
         {"orderProducer", v->order_producer},
+        {"scattered", v->scattered},
         {"unknown", v->unknown},
         {"foreign", v->foreign},
     };
