@@ -18,7 +18,8 @@ from replicas import TOP, programs
 from brokers import HEARTBEAT, Client, end_processes, until  # isort: skip; lists.py has said where it is
 import console as harness
 
-LOAD_S, QUIET_S = 3, 10
+LOAD_S, QUIET_S = 5, 10
+LOAD_RATE = 2000  # sends a second: well below what the brokers can, so that both turns do the same work
 TOPIC_DELETE = 215
 PATHS = ("/overview", "/problems", "/topics", f"/topics?sort=-lag&after={TOPICS - 200}", "/topics?q=99&type=all",
          "/topics/topic-7/groups", "/topics/topic-7/queues", "/topics/topic-7/clients", "/groups", "/groups/group-7",
@@ -120,8 +121,10 @@ def keep_reading(stream):
 
 
 def cost(c, console, api, leader, pid):
-    def rate():
-        return mqperf(c, "produce", "-t", "topic-2", "-d", str(LOAD_S), "-c", str(PRODUCERS), "-w", "1")[0]["messagesPerSecond"]
+    def us_per_send():
+        before = cpu_ms(pid)
+        sent = mqperf(c, "produce", "-t", "topic-2", "-d", str(LOAD_S), "-c", str(PRODUCERS), "-r", str(LOAD_RATE))[0]["messages"]
+        return (cpu_ms(pid) - before) * 1e3 / sent
 
     stream = api.live("/topics/topic-2/groups")
     threading.Thread(target=keep_reading, args=(stream,), daemon=True).start()
@@ -129,10 +132,10 @@ def cost(c, console, api, leader, pid):
     watched, alone = with_and_without(console, lambda: cpu_percent(pid, leader))
     report.figure("the leader's time for the console", watched - alone, "%", most=2, watched=watched, alone=alone)
     report.figure("the console's own time", 100 * (usage(console.process.pid)[1] - before_s) / QUIET_S, "%")
-    rates = [with_and_without(console, rate) for _ in range(RUNS)]
-    # No limit: runs differ by more than 2 %, and here the console takes its own time from the brokers' cores.
-    report.figure("sends with console, of those without", [100 * a / b for a, b in rates], "%",
-                  alone=round(statistics.median(b for _, b in rates)))
+    turns = [with_and_without(console, us_per_send) for _ in range(RUNS)]
+    # As a share of the loop's thread, which is what a leader at full speed would have less for its sends.
+    report.figure("the leader's time for it, %d sends/s" % LOAD_RATE, [100 * (a - b) * LOAD_RATE / 1e6 for a, b in turns], "%", most=2,
+                  aloneUsPerSend=statistics.median(b for _, b in turns))
 
 
 def leader_of(api):
