@@ -84,7 +84,7 @@ def live(client):
         client.put("T", b"later", properties=f"DELAY\x01{level}\x02")
     client.put("T", b"later", properties="TIMER_DELAY_SEC\x013600\x02")
     client.put("T", b"poison", queue=1)
-    _, data = client.pull("T", 1, 0)
+    _, data = client.pull("T", 1, 0, group="g")
     dead = {"offset": int.from_bytes(data[28:36], "big"), "group": "g", "delayLevel": -1, "originTopic": "T"}
     client.call(BACK, dead)
     client.call(OFFSET_PUT, {"consumerGroup": "g", "topic": "T", "queueId": 1, "commitOffset": 0})

@@ -55,7 +55,7 @@ def values(root):
     client.put("Later", b"x", properties="DELAY\x0118\x02")
     commit(client, "busy", 0)
     commit(client, "idle", 5)
-    client.pull("T", 0, 0, count=2, group="busy")
+    _, given = client.pull("T", 0, 0, count=2, group="busy")
 
     main, rest = Page(leader), Page(leader, "/metrics/topics")
     assert [name for name, _ in main.series & rest.series] == ["ledgermq_metrics_left_out"]
@@ -63,6 +63,7 @@ def values(root):
     assert main.by("message_type", "rocketmq_throughput_in_total") == {"fifo": smallest + sum(sizes)}
     assert list(rest.by("le", "rocketmq_message_size_bucket").values()) == [2, 4, 5, 5, 5, 5, 5]
     assert main.by("consumer_group", "rocketmq_messages_out_total") == {"busy": 2, "radio": 1}
+    assert main.by("consumer_group", "rocketmq_throughput_out_total") == {"busy": len(given), "radio": smallest}
     assert main.by("consumer_group", LAG) == {"busy": 5, "gone": 5} and rest.by("consumer_group", LAG) == {"idle": 0}
     assert main.states() == {"busy": "fine", "gone": "nobody", "new": "neverCommitted"} and rest.states() == {"idle": "fine"}
     busy = {name.removeprefix("rocketmq_consumer_"): value for name, labels, value in main.rows if labels.get("consumer_group") == "busy"}
