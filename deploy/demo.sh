@@ -30,6 +30,13 @@ longest_gap() {
         END { if (max > 0) printf "%.0f ms", max; else print "under 5 ms" }'
 }
 
+# Another program may have the console's port: the demo works without. Any other failure of the console is one of the demo.
+show_console() {
+    local said
+    said=$(cluster console 2>&1) || grep -q 'no console: .*port [0-9]* is in use' <<<"$said" || wrong "$said"
+    say "$said"
+}
+
 wait_followers() {
     local until=$((SECONDS + settle_s))
     while [ "$(cluster status | grep -cE ' (leader|follower) ')" -lt 3 ]; do
@@ -43,7 +50,7 @@ begin=$(now_ms)
 cluster start
 say "three replicas started and elected a leader in $(($(now_ms) - begin)) ms; every message is on the disks of two before it is acknowledged"
 cluster status
-cluster console || true # it has said why; the demo works without
+show_console
 say ""
 
 # On a busy machine the kills take longer than planned. The load goes on until they are done.
@@ -114,7 +121,7 @@ fi
 say "demo: all held: the leader was killed $kills times, and every acknowledged message is there, once"
 if [ "${KEEP:-0}" = 1 ]; then
     ending=wipe
-    cluster console || true
+    show_console
     say "the cluster stays up; Ctrl-C ends it and removes its data"
     while :; do sleep 1; done
 fi

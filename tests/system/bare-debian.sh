@@ -142,6 +142,7 @@ root13() {
     environment="GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=url.file:///srv/ledgermq.insteadOf GIT_CONFIG_VALUE_0=https://example.org/ledgermq.git"
     committed README.md | blocks sh 1 99 | as root | tee "$work/shown"
     must "demo: all held" "$work/shown"
+    must "console: http://127.0.0.1:8082" <(sed '/demo: all held/q' "$work/shown") # not that of fast-try.sh, which follows
     must "BODY: hello, ledger" "$work/shown"
     must "cluster fast-try has stopped" "$work/shown"
     # Its text names two more demos. Here they are shorter.
@@ -178,6 +179,7 @@ user12() {
     echo 'apt-get install -y --no-install-recommends sudo && echo "newcomer ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/newcomer' | as root
     committed README.md | blocks sh 2 99 | as newcomer | tee "$work/shown"
     must "demo: all held" "$work/shown"
+    must "console: http://127.0.0.1:8082" <(sed '/demo: all held/q' "$work/shown") # not that of fast-try.sh, which follows
     must "BODY: hello, ledger" "$work/shown"
     stage 12
     echo "cd ledgermq && make check SIM_CHECK_COUNT=$seeds" | as newcomer
