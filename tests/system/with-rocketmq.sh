@@ -29,8 +29,9 @@ trap 'server_stop "${!server_pid[@]}"' EXIT
 java_nameserver namesrv java5 19580
 booted namesrv
 # Timers are off in servers.sh, recalls and SQL in RocketMQ. It looks for undecided transactions each second, not each 30 s.
+# By default it refuses a send that has waited for 200 ms, as the thousand of send.md do on a busy machine.
 java_broker rocketmq java5 19590 RocketMQ timerWheelEnable=true recallMessageEnable=true transactionCheckInterval=1000 \
-    enablePropertyFilter=true
+    enablePropertyFilter=true brokerFastFailureEnable=false
 booted rocketmq
 
 [ $# -gt 0 ] || set -- client/README.md client/pages/*.md
