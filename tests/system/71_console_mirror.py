@@ -4,6 +4,7 @@
 import json
 import os
 import signal
+import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -12,7 +13,7 @@ import brokers  # noqa: E402
 import liar  # noqa: E402
 from brokers import HEARTBEAT, OFFSET_PUT, until  # noqa: E402
 from console import PORT, PROGRAM, Console, quote  # noqa: E402
-from mqadmin import STEADY, admin, start, value  # noqa: E402
+from mqadmin import MQADMIN, STEADY, WAIT_S, admin, start, value  # noqa: E402
 
 LOCK, RUNNING_INFO = 41, 307
 HANGING = "10.0.0.1@<b>/1"
@@ -54,6 +55,22 @@ def prepare(leader):
     for group, offsets in (("hangs", (1, 1)), ("left", (0, 0)), ("done", (1, 5))):
         commit(hanging, group, *offsets)
     return [hanging, join(leader, "c", "new"), join(leader, "a", "split", tags="A"), join(leader, "b", "split", tags="B")]
+
+
+def commands(group):
+    return {cure["cure"]: cure["command"] for row in value("backlog", "-g", group) for cure in row["help"]}
+
+
+def paste(command):
+    """What a shell prints for it."""
+    env = {"PATH": os.path.dirname(MQADMIN)}
+    return subprocess.check_output(["/bin/sh", "-c", command], env=env, text=True, timeout=WAIT_S)
+
+
+def answer_with_stack(client, stack):
+    asked = next(header for header, _ in iter(client.receive, None) if header["code"] == RUNNING_INFO)
+    info = json.dumps({"jstack": stack}).encode()
+    client.sock.sendall(brokers.frame({"code": 0, "flag": 1, "opaque": asked["opaque"]}, info))
 
 
 def numbers_are_mqadmins(api):
@@ -101,9 +118,7 @@ def evidence(api, hanging):
     assert [name for name, sends in column(api, "/topics/T/clients", "id", "sends") if sends] == [HANGING]
     with ThreadPoolExecutor() as pool:
         stack = pool.submit(api.get, f"/groups/hangs/clients/{quote(HANGING)}/stack", messageId="M2")
-        asked = next(header for header, _ in iter(hanging.receive, None) if header["code"] == RUNNING_INFO)
-        info = json.dumps({"jstack": "idle TID: 1\nbusy TID: 2\nmessage M2\n"}).encode()
-        hanging.sock.sendall(brokers.frame({"code": 0, "flag": 1, "opaque": asked["opaque"]}, info))
+        answer_with_stack(hanging, "idle TID: 1\nbusy TID: 2\nmessage M2\n")
         assert stack.result()["threads"] == "busy"
 
 
@@ -136,6 +151,9 @@ def changes(api, leader, hanging):
         return api.get("/groups/slow", want=None).get("diagnosis", {}).get("cause") == "fewQueues"
 
     until(falls_behind, "half the speed is too slow")
+    relay = until(lambda: falls_behind() and commands("slow").get("relayTopic"), "mqadmin offers a relay")
+    assert "SWide" in paste(relay)
+    assert "consumeEnable" in paste(commands("left")["resumeGroup"])
     assert diagnoses(api)["left"] == ("nobody", "paused") and "Other" not in column(api, "/topics", "name")
     for verb, listed in (("updateSubGroup", True), ("deleteSubGroup", False)):
         admin(verb, *there, "-g", "brief")
@@ -183,6 +201,55 @@ def mirror(root):
     console.stop()
 
 
+def cures(root):
+    """`mqadmin backlog` names the oldest message, and its commands can be pasted."""
+    leader = start(root, queueStuckMs=200, queueNobodyMs=900000, **STEADY).wait()
+    clients = prepare(leader)
+    sender = leader.client()
+    for name, group in ("it's $(exit 1); \"odd\"", "a|b"), ("\x03\x1b[2J", "steers"):
+        clients.append(join(leader, name, group, "U"))
+        sender.put("U", b"x", 0, "KEYS\x01\x1b[2J\x02")
+        clients[-1].pull("U", 0, 0, group=group)
+        commit(sender, group, 0, topic="U")
+    for n in range(100):
+        sender.put("Hot", b"x", 0, f"KEYS\x01key-{n}\x02")
+    commit(sender, "hot", 0, 0, 0, 0, topic="Hot")
+
+    def rows(*args):
+        return {row["group"]: row for row in value("backlog", *args)}
+
+    wanted = {"hangs": "stuck", "a|b": "stuck", "steers": "stuck", "hot": "uneven"}
+    until(lambda: wanted.items() <= {(group, row["state"]) for group, row in rows().items()}, "all faults")
+    printed = admin("backlog")
+    assert "oldest message M2, keys hot\n" in printed and "- Restart the client" in printed, printed
+    assert printed.replace("\n", "").isprintable() and "showStack" not in printed, printed
+    assert (rows()["hangs"]["msgId"], rows()["hangs"]["keys"], rows()["done"]["help"]) == ("M2", "hot", [])
+    admin("queryMsgById", "-t", "U", "-i", rows()["a|b"]["msgId"])
+    assert all(f"  {command}\n" in printed for command in commands("hangs").values() if command), printed
+    for group, client in ("a|b", clients[-2]), ("steers", clients[-1]):
+        with ThreadPoolExecutor() as pool:
+            stack = pool.submit(paste, commands(group)["showStack"])
+            answer_with_stack(client, "in the listener")
+            assert "in the listener" in stack.result()
+    keys = paste(commands("hot")["showKeys"])
+    assert "key-99" in keys and "key-68" in keys and "key-67" not in keys, keys
+    paste(commands("new")["resetOffset"])
+    skip = commands("hangs")["skipMessage"]
+    for command, offset in (skip, 1), (skip.removesuffix(" --dry-run"), 2):
+        paste(command)
+        assert value("consumerProgress", "-g", "hangs", "-t", "T")["queues"][1]["consumerOffset"] == offset, command
+
+    admin("updateBrokerConfig", "-b", f"127.0.0.1:{leader.port}", "-k", "queueNobodyMs", "-v", "200")
+    for n in range(20):
+        commit(sender, f"gone-{n}", 0, topic="Hot")
+    until(lambda: [row["state"] for row in rows("-t", "Hot").values()] == ["nobody"] * 21, "21 rows with a fault")
+    assert [bool(row["msgId"]) for row in rows("-t", "Hot").values()] == [True] * 20 + [False]
+    assert admin("backlog", "-t", "Hot").count("oldest message not read") == 1
+    paste(commands("gone-0")["skipBacklog"].removesuffix(" --dry-run"))
+    paste(commands("gone-1")["deleteGroup"].removesuffix(" --dry-run"))
+    assert rows()["gone-0"]["lag"] == 0 and "gone-1" not in rows()
+
+
 def lies(root):
     with liar.Liar() as server:
         console = Console(root, namesrvAddr=server.address, mirrorMaxBytes="2m", historyMaxBytes="1m", historyStepMs=200).start()
@@ -199,4 +266,4 @@ def lies(root):
 
 
 if __name__ == "__main__":
-    sys.exit(brokers.run([("mirror", mirror), ("lies", lies)]))
+    sys.exit(brokers.run([("mirror", mirror), ("cures", cures), ("lies", lies)]))

@@ -1,19 +1,78 @@
 /* backlog.c - which groups are behind, why, and what helps: the console's diagnosis (client/admin/summary.h). */
+#include <ctype.h>
+
+#include "client/admin/jsonl.h"
 #include "client/admin/summary.h"
+#include "client/wire.h"
 #include "common/mem.h"
 #include "tools/mqadmin/ask.h"
+#include "tools/mqadmin/cures.h"
 #include "tools/mqadmin/report.h"
 #include "tools/mqadmin/survey.h"
 
 #define CENSUS_MAX_BYTES (1u << 30)
+#define LOOKUPS_MAX      20u /* rows whose oldest message is fetched, one request each */
 
-static const struct column columns[] = {
-    {"#Group", "group", -24}, {"#Topic", "topic", -24},       {"#State", "state", -14},
-    {"#Lag", "lag", 10},      {"#LagTime", "lagMillis", 8},   {"#In/s", "inRate", 9},
-    {"#Out/s", "outRate", 9}, {"#DoneIn", "doneInMillis", 7}, {"#Clients", "clients", 8},
-    {"#Queues", "queues", 7}, {"#Cause", "cause", -19},       {NULL, "since", 0},
-    {NULL, "brokerName", 0},  {NULL, "queueId", 0},           {NULL, "consumerOffset", 0},
-    {NULL, "client", 0},      {"#Cures", "cures", 0},         {0}};
+static const struct column columns[] = {{"#Group", "group", -24},
+                                        {"#Topic", "topic", -24},
+                                        {"#State", "state", -14},
+                                        {"#Lag", "lag", 10},
+                                        {"#LagTime", "lagMillis", 8},
+                                        {"#In/s", "inRate", 9},
+                                        {"#Out/s", "outRate", 9},
+                                        {"#DoneIn", "doneInMillis", 7},
+                                        {"#Clients", "clients", 8},
+                                        {"#Queues", "queues", 7},
+                                        {"#Cause", "cause", 0},
+                                        {NULL, "since", 0},
+                                        {NULL, "brokerName", 0},
+                                        {NULL, "queueId", 0},
+                                        {NULL, "consumerOffset", 0},
+                                        {NULL, "client", 0},
+                                        {NULL, "msgId", 0},
+                                        {NULL, "keys", 0},
+                                        {NULL, "cures", 0},
+                                        {NULL, "help", 0},
+                                        {0}};
+
+/* ---- the oldest message that waits ---- */
+
+struct oldest {
+    struct answer answer; /* holds the bytes of id and keys */
+    struct str id, keys;  /* empty: not known */
+    char offset_id[OFFSET_ID_MAX + 1];
+};
+
+static bool has_oldest(const struct summary *s)
+{
+    struct place p = summary_bookmark(s).place;
+    return lag_is_fault(s->verdict.state) && s->verdict.state != LAG_LOST && place_lag(&p) > 0;
+}
+
+/* False: the broker group does not answer. A message that has gone meanwhile is only not known. */
+static bool find_oldest(struct admin *a, const struct summary *s, const struct route_broker *b,
+                        struct oldest *out)
+{
+    struct place p = summary_bookmark(s).place;
+    struct remoting_out q;
+    wire_pull(&q,
+              &(struct pull_fields){TOOLS_GROUP, s->worst->topic->name, "*", .queue_id = s->worst_queue,
+                                    .offset = (int64_t)(p.offset > p.begin ? p.offset : p.begin), .max = 1});
+    struct err err;
+    if (site_reach_group(admin_site(a), b, &q, STR(""), &out->answer, NULL, &err) != 0)
+        return false;
+    struct rd left = rd_of(answer_body(&out->answer).p, answer_body(&out->answer).len);
+    struct stored m;
+    if (stored_next(&left, &m, &err) != 0)
+        return true;
+    stored_offset_id(&m, out->offset_id);
+    struct str id = props_get(m.properties, PROP_UNIQ_KEY);
+    out->id = id.len > 0 ? id : str_of(out->offset_id);
+    out->keys = props_get(m.properties, "KEYS");
+    return true;
+}
+
+/* ---- rows ---- */
 
 static void report_figure(struct admin *a, double figure)
 {
@@ -45,7 +104,8 @@ static void report_cures(struct admin *a, const struct advice *advice)
     report_text(a, text);
 }
 
-static void report_reading(struct admin *a, const struct summary *s)
+static void report_reading(struct admin *a, const struct summary *s, const struct route_broker *b,
+                           const struct oldest *oldest)
 {
     struct advice advice = summary_advice(s);
     struct bookmark bookmark = summary_bookmark(s);
@@ -66,16 +126,57 @@ static void report_reading(struct admin *a, const struct summary *s)
     report_figure(a, figure_if(s->worst_share != NULL, s->worst_queue));
     report_figure(a, figure_if(bookmark.place.known, bookmark.place.offset));
     report_str(a, str_of(bookmark.client));
+    report_str(a, oldest->id);
+    report_str(a, oldest->keys);
     report_cures(a, &advice);
-    if (a->json || !lag_is_fault(s->verdict.state) || !bookmark.place.known)
+    cures_report(a, s, b);
+}
+
+/* Ids and keys are a client's own choice: keep them from steering the terminal. */
+static void note_text(struct admin *a, const char *label, struct str text)
+{
+    report_note(a, "%s", label);
+    for (size_t i = 0; i < text.len; i++)
+        report_note(a, "%c", iscntrl((unsigned char)text.p[i]) ? '?' : text.p[i]);
+}
+
+static void note_evidence(struct admin *a, const struct summary *s, const struct oldest *oldest)
+{
+    struct bookmark bookmark = summary_bookmark(s);
+    if (!bookmark.place.known)
         return;
-    char client[CHANGE_NAME_MAX +
-                1]; /* its id is the client's own choice: keep it from steering the terminal */
-    snprintf(client, sizeof client, "%s", bookmark.client ? bookmark.client : "nobody");
-    for (char *c = client; *c; c++)
-        *c = (unsigned char)*c < ' ' ? '?' : *c;
-    report_note(a, "    at offset %llu of queue %u on %s, last pulled by %s\n",
-                (unsigned long long)bookmark.place.offset, s->worst_queue, broker, client);
+    report_note(a, "    at offset %llu of queue %u", (unsigned long long)bookmark.place.offset,
+                s->worst_queue);
+    note_text(a, " on ", str_of(s->worst_share->source->name));
+    note_text(a, ", last pulled by ", str_of(bookmark.client ? bookmark.client : "nobody"));
+    if (oldest->id.len > 0)
+        note_text(a, "\n    oldest message ", oldest->id);
+    else if (has_oldest(s))
+        report_note(a, "\n    oldest message not read; ask for this row alone with -g and -t");
+    if (oldest->keys.len > 0)
+        note_text(a, ", keys ", oldest->keys);
+    report_note(a, "\n");
+}
+
+static void report_rows(struct admin *a, const struct route *cluster, const struct summary *rows,
+                        uint32_t count)
+{
+    report_table(a, NULL, columns);
+    uint32_t lookups_left = LOOKUPS_MAX;
+    for (const struct summary *s = rows; s < rows + count; s++) {
+        const struct route_broker *b =
+            s->worst_share ? route_find(cluster, s->worst_share->source->name) : NULL;
+        struct oldest oldest = {0};
+        /* After one failure no more are made: each might take a whole timeout. */
+        if (lookups_left > 0 && has_oldest(s))
+            lookups_left = find_oldest(a, s, b, &oldest) ? lookups_left - 1 : 0;
+        report_reading(a, s, b, &oldest);
+        if (lag_is_fault(s->verdict.state)) {
+            note_evidence(a, s, &oldest);
+            cures_note(a, s, b);
+        }
+        answer_release(&oldest.answer);
+    }
 }
 
 static int worst_first(const void *a, const void *b)
@@ -87,7 +188,7 @@ static int worst_first(const void *a, const void *b)
     return order != 0 ? order : strcmp(x->worst->topic->name, y->worst->topic->name);
 }
 
-static void report_census(struct admin *a, const struct census *c)
+static void report_census(struct admin *a, const struct route *cluster, const struct census *c)
 {
     struct summary *rows = mem_new(HASH_COUNT(c->readings), sizeof *rows);
     uint32_t count = 0;
@@ -97,9 +198,7 @@ static void report_census(struct admin *a, const struct census *c)
                  admin_allows(a, 't', r->topic->name);
     }
     qsort(rows, count, sizeof *rows, worst_first);
-    report_table(a, NULL, columns);
-    for (uint32_t i = 0; i < count; i++)
-        report_reading(a, &rows[i]);
+    report_rows(a, cluster, rows, count);
     free(rows);
 }
 
@@ -121,7 +220,7 @@ static int backlog(struct admin *a, struct err *err)
         if (failed)
             rc = err_set(err, failed, "the numbers lack broker %s: %s", r->brokers[i].name, why.text);
     }
-    report_census(a, &census);
+    report_census(a, r, &census);
     census_release(&census);
     free(sources);
     free(r);

@@ -175,6 +175,11 @@ void report_node(struct admin *a, const struct json *node)
     bld_drop(&o.text);
 }
 
+void report_json(struct admin *a, struct str json)
+{
+    put(a, json, jw_raw, json);
+}
+
 void report_row(struct admin *a, const struct json *object)
 {
     for (const struct column *c = a->report->columns; c->key; c++)
