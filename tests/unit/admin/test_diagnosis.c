@@ -1,5 +1,6 @@
 /* test_diagnosis.c - the rule for one queue, and what a census makes of the records of two broker groups. */
 #include <check.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/admin/summary.h"
@@ -166,6 +167,104 @@ START_TEST(memory_may_run_out_at_any_record)
 }
 END_TEST
 
+/* ---- cause and cures ---- */
+
+#define LONG_AGO (NOW - 700000u)
+#define WAITING  .known = 1, .end = 1000, .offset = 100, .oldest_ms = LONG_AGO
+#define MOVING   WAITING, .still_ms = NOW
+
+/* What is seen of a group on four queues, and what it must be told. `place` is the first queue, or each of them. */
+static const struct {
+    struct place place;
+    bool all_alike, paused, differing;
+    uint64_t members, in_rate, out_rate;
+    const char *state, *cause, *cures;
+} cases[] = {
+    /* Fine: no lag, or one that falls. Nothing is offered. */
+    {{.known = 1, .end = 5, .offset = 5}, .members = 1, .state = "fine", "none", ""},
+    {{MOVING}, true, .members = 1, .in_rate = 1000, .out_rate = 2000, "fine", "catchingUp", ""},
+    {{MOVING}, true, .members = 1, .in_rate = 1000, .out_rate = 1000, "fine", "none", ""},
+    /* Too slow: more clients help only up to the number of queues. */
+    {{MOVING, .growing_ms = LONG_AGO},
+     true,
+     .members = 3,
+     .state = "tooSlow",
+     "fewClients",
+     "addClients relayTopic skipBacklog"},
+    {{MOVING, .growing_ms = LONG_AGO},
+     true,
+     .members = 4,
+     .state = "tooSlow",
+     "fewQueues",
+     "relayTopic widenTopic skipBacklog"},
+    {{MOVING, .growing_ms = LONG_AGO},
+     true,
+     .members = 5,
+     .state = "tooSlow",
+     "fewQueues",
+     "relayTopic widenTopic skipBacklog"},
+    /* Stuck: the client's stack, and skipping one message, but only one that a client has been given. */
+    {{WAITING, .still_ms = LONG_AGO, .in_flight = 1},
+     .members = 1,
+     .state = "stuck",
+     "messageHangs",
+     "showStack restartClient skipMessage"},
+    {{WAITING, .still_ms = LONG_AGO}, .members = 1, .state = "stuck", "notPulled", "showStack restartClient"},
+    /* Nobody: deleting is offered only for a group that has no client and was not paused on purpose. */
+    {{WAITING}, .state = "nobody", "clientsLeft", "startClient skipBacklog deleteGroup"},
+    {{WAITING}, .members = 1, .state = "nobody", "notSubscribed", "startClient skipBacklog"},
+    {{WAITING}, .paused = true, .state = "nobody", "paused", "resumeGroup skipBacklog"},
+    {{WAITING}, .paused = true, .members = 1, .state = "nobody", "paused", "resumeGroup skipBacklog"},
+    /* Uneven: first the keys of the newest messages. */
+    {{MOVING}, .members = 4, .state = "uneven", "hotQueue", "showKeys showStack relayTopic"},
+    {{.end = 5}, .members = 1, .state = "neverCommitted", "noOffset", "resetOffset"},
+    /* Lost continues at min; ahead is set to max. */
+    {{MOVING, .begin = 101}, .members = 1, .state = "lost", "expired", "setToMin"},
+    {{.known = 1, .end = 5, .offset = 6}, .members = 1, .state = "ahead", "offsetBeyondEnd", "setToMax"},
+    {{MOVING},
+     .differing = true,
+     .members = 2,
+     .state = "differing",
+     "subscriptionsDiffer",
+     "alignSubscriptions"},
+    {{WAITING, .relayed = 1}, .state = "relayed", "relayed", ""},
+};
+
+static void tell_case(int i)
+{
+    struct census_page page = {.census = &census, .source = &a};
+    census_add(&page, &(struct change){CHANGE_BEGIN, .begin = {.now_ms = NOW}});
+    census_add(&page,
+               &(struct change){CHANGE_TOPIC, STR("T"), .topic = {.queues = 4, .rate = cases[i].in_rate}});
+    uint64_t queues = cases[i].all_alike ? 4 : 1;
+    struct place p = cases[i].place;
+    for (uint64_t id = 0; id < queues; id++)
+        census_add(&page, &(struct change){CHANGE_QUEUE, .queue = {.id = id, .min = p.begin, .max = p.end}});
+    census_add(&page, &(struct change){CHANGE_READER, STR("g"), .reader = {.rate = cases[i].out_rate}});
+    for (p.queue_id = 0; p.queue_id < queues; p.queue_id++)
+        census_add(&page, &(struct change){CHANGE_PLACE, STR("c"), .place = p});
+    if (cases[i].members > 0)
+        census_add(&page,
+                   &(struct change){CHANGE_GROUP, STR("g"),
+                                    .group = {.members = cases[i].members, .differing = cases[i].differing}});
+    census_add(&page, &(struct change){CHANGE_SETUP, STR("g"), .setup = {.paused = cases[i].paused}});
+    census_add(&page, &(struct change){.kind = CHANGE_END});
+}
+
+START_TEST(each_state_has_its_cause_and_cures)
+{
+    tell_case(_i);
+    struct summary s = summary_of_reading(census.readings);
+    struct advice advice = summary_advice(&s);
+    char cures[200] = "";
+    for (size_t i = 0, len = 0; advice.cures[i]; i++)
+        len += (size_t)snprintf(cures + len, sizeof cures - len, "%s%s", i > 0 ? " " : "", advice.cures[i]);
+    ck_assert_str_eq(summary_state(&s), cases[_i].state);
+    ck_assert_str_eq(advice.cause, cases[_i].cause);
+    ck_assert_str_eq(cures, cases[_i].cures);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("admin/diagnosis");
@@ -179,6 +278,7 @@ int main(void)
     tcase_add_test(t, broker_groups_add_up_and_a_silent_one_is_not_zero);
     tcase_add_test(t, row_by_row_a_queue_is_stuck_once_it_was_seen_standing);
     tcase_add_test(t, memory_may_run_out_at_any_record);
+    tcase_add_loop_test(t, each_state_has_its_cause_and_cures, 0, sizeof cases / sizeof cases[0]);
     suite_add_tcase(s, t);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);
