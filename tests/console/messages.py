@@ -132,6 +132,10 @@ def check_message(page, shop):
                        "points": "Consumed", "refunds": "Filtered", "reports": f"{HERO} before it"}.items():
         page.sees(text, f"[data-lane={lane}]")
     assert [page.count(f"[data-lane={lane}] .bad[data-shape=bar]") for lane in ("billing", "shipping", "points")] == [3, 1, 0]
+    line, sample = page.find("[data-lane=reports] line.open"), page.find(".life figcaption .sample.open")
+    assert sample.value_of_css_property("border-top-style") == "dotted"
+    assert page.run("return getComputedStyle(arguments[0]).stroke === getComputedStyle(arguments[1]).borderTopColor", line, sample)
+    assert page.text(".life .legend:has(.open)") == "Not finished yet"
     page.sees('"order": 9007199254740993012,\n  "amount": 10.50', ".body")
     picture(page, "message")
     page.click("Hex")

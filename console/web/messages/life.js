@@ -188,7 +188,8 @@ function legend() {
     const item = (shape, tone, text) => h('span.legend', h('span.sample', {class: `${shape} ${tone}`}), text);
     return h('figcaption', item('ring', 'info', t('life.received')), item('dot', 'info', t('life.safe')),
         item('span', 'good', t('life.attempt')), item('span', 'bad', t('life.failedAttempt')),
-        item('wait', 'plain', t('life.wait')), h('small', t('life.scale')));
+        item('wait', 'plain', t('life.wait')), item('wait open', 'warn', t('life.open')),
+        h('small', t('life.scale')));
 }
 
 export function lifeDrawing({events, groups}) {

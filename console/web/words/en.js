@@ -818,6 +818,7 @@ export default {
     'life.attempt': 'Attempt',
     'life.failedAttempt': 'Failed attempt',
     'life.wait': 'Waiting',
+    'life.open': 'Not finished yet',
     'life.scale': 'Long times are drawn shortened',
     'life.noGroups': 'No consumer group is known for it.',
     'life.noTraces': 'Told by the brokers alone. Clients with enableMsgTrace add how long they took, and how it ended.',

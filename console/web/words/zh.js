@@ -796,6 +796,7 @@ export default {
     'life.attempt': '消费尝试',
     'life.failedAttempt': '失败的尝试',
     'life.wait': '等待',
+    'life.open': '尚未结束',
     'life.scale': '较长的时间已压缩显示',
     'life.noGroups': '没有已知的消费组。',
     'life.noTraces': '以上仅来自 Broker。客户端开启 enableMsgTrace 后还会显示耗时和结果。',
