@@ -130,6 +130,7 @@ paths:
         - $ref: '#/components/parameters/topic'
         - $ref: '#/components/parameters/limit'
         - $ref: '#/components/parameters/after'
+        - $ref: '#/components/parameters/queueAt'
       responses:
         '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Readings'}}}}
         default: {$ref: '#/components/responses/Problem'}
@@ -202,6 +203,7 @@ paths:
         - $ref: '#/components/parameters/group'
         - $ref: '#/components/parameters/limit'
         - $ref: '#/components/parameters/after'
+        - $ref: '#/components/parameters/queueAt'
       responses:
         '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Readings'}}}}
         default: {$ref: '#/components/responses/Problem'}
@@ -533,6 +535,8 @@ components:
     sort: {name: sort, in: query, schema: {type: string}, description: 'a column, `-lag` descending; default -state'}
     limit: {name: limit, in: query, schema: {type: integer, default: 200, maximum: 1000}}
     after: {name: after, in: query, schema: {type: integer, default: 0}, description: so many rows are passed over}
+    queueAt: {name: queueAt, in: query, schema: {type: integer, default: 0},
+      description: 'each row has the page of queues with this position, counted from 0 through all brokers; or its last'}
     fields: {name: fields, in: query, schema: {type: string}, description: 'columns with commas; default: all'}
   responses:
     Problem:
@@ -738,7 +742,7 @@ components:
     Reading:
       type: object
       additionalProperties: false
-      minProperties: 13
+      minProperties: 15
       properties:
         topic: {type: string}
         group: {type: string}
@@ -752,7 +756,11 @@ components:
         doneInMillis: {type: integer, nullable: true}
         lastTimestamp: {type: integer, nullable: true}
         diagnosis: {$ref: '#/components/schemas/Diagnosis'}
-        queues: {type: array, items: {$ref: '#/components/schemas/Place'}}  # up to 1,024, and 10,000 in an answer
+        queuesAfter: {type: integer}  # so many are passed over; diagnosis.queues counts all
+        worstQueueAt: {type: integer, nullable: true}  # the position of diagnosis.queue, for queueAt
+        # One page: the rows share 96 queues, but each gets 16. An answer has at most 512; later rows get fewer or none,
+        # so ask for those with `after`.
+        queues: {type: array, items: {$ref: '#/components/schemas/Place'}}
     Place:
       type: object
       additionalProperties: false

@@ -4,8 +4,19 @@
 #include "common/mem.h"
 #include "console/api/known.h"
 
-#define QUEUES_IN_ROW_MAX    1024u
-#define QUEUES_IN_ANSWER_MAX 10000u
+/* An answer that is live has at most 2 MiB (http/streams.c). A queue takes up to 3,700 bytes, if the names of its
+ * client and broker are the longest, and JSON spells each of their bytes with six. */
+#define QUEUES_IN_ANSWER_MAX 512u
+/* A browser draws every queue anew each second. So the readings of an answer share these, but each gets a minimum. */
+#define QUEUES_SHARED      96u
+#define QUEUES_IN_PAGE_MIN 16u
+
+/* Which queues of its readings an answer has. A queue's position counts through all brokers of its topic, from 0. */
+struct paging {
+    int64_t position; /* the page with this queue, or else the last one */
+    int64_t size;
+    uint32_t room; /* what is left of QUEUES_IN_ANSWER_MAX */
+};
 
 static void write_place(struct jw *w, const struct reading *r, const struct share *share, uint32_t id)
 {
@@ -67,8 +78,34 @@ void readings_put_diagnosis(struct jw *w, const struct reading *r)
     jw_end_object(w);
 }
 
-/* Returns how many queues it has written. */
-static uint32_t write_reading(struct jw *w, const struct summary *s, uint32_t queues_max)
+static double worst_position(const struct summary *s)
+{
+    if (!s->worst_share)
+        return UNKNOWN;
+    uint32_t position = s->worst_queue;
+    for (const struct share *share = s->worst->topic->shares; share != s->worst_share; share = share->next)
+        position += share->queue_count;
+    return position;
+}
+
+static void put_queues(struct jw *w, const struct summary *s, struct paging *paging)
+{
+    int64_t last = s->queues > 0 ? s->queues - 1 : 0, row = 0;
+    int64_t position = paging->position < last ? paging->position : last;
+    struct window page = {position - position % paging->size, paging->size};
+    jw_put_i64(w, "queuesAfter", page.after);
+    put_whole(w, "worstQueueAt", worst_position(s));
+    put_array(w, "queues");
+    for (const struct share *share = s->worst->topic->shares; share; share = share->next)
+        for (uint32_t id = 0; id < share->queue_count && paging->room > 0; id++)
+            if (window_has(page, row++)) {
+                write_place(w, s->worst, share, id);
+                paging->room--;
+            }
+    jw_end_array(w);
+}
+
+static void write_reading(struct jw *w, const struct summary *s, struct paging *paging)
 {
     const struct reading *r = s->worst;
     jw_object(w);
@@ -79,14 +116,8 @@ static uint32_t write_reading(struct jw *w, const struct summary *s, uint32_t qu
     put_whole(w, "lagMillis", s->lag_ms);
     put_whole(w, "lastTimestamp", s->consumed_ms);
     readings_put_diagnosis(w, r);
-    put_array(w, "queues");
-    uint32_t written = 0;
-    for (const struct share *share = r->topic->shares; share; share = share->next)
-        for (uint32_t id = 0; id < share->queue_count && written < queues_max; id++, written++)
-            write_place(w, r, share, id);
-    jw_end_array(w);
+    put_queues(w, s, paging);
     jw_end_object(w);
-    return written;
 }
 
 /* Not by lag: each reading is a large table on its page, and healthy ones would change places every second. */
@@ -98,13 +129,21 @@ static int by_state_and_name(const void *a, const void *b)
     return order != 0 ? order : strcmp(x->worst->topic->name, y->worst->topic->name);
 }
 
+static int64_t page_size(struct window window, int64_t readings)
+{
+    int64_t shown = readings - window.after < window.limit ? readings - window.after : window.limit;
+    int64_t size = shown > 0 ? QUEUES_SHARED / shown : 0;
+    return size > QUEUES_IN_PAGE_MIN ? size : QUEUES_IN_PAGE_MIN;
+}
+
 static void reply_readings(struct api_request *rq, const struct reading *first, bool of_one_topic)
 {
     struct window window;
-    if (!known_window(rq, &window))
+    struct paging paging = {.room = QUEUES_IN_ANSWER_MAX};
+    if (!known_window(rq, &window) || !request_number(rq, "queueAt", 0, INT32_MAX, &paging.position))
         return;
     struct summary *rows = NULL;
-    uint32_t count = 0, cap = 0, room = QUEUES_IN_ANSWER_MAX;
+    uint32_t count = 0, cap = 0;
     for (const struct reading *r = first; r;
          r = of_one_topic ? LIST_NEXT(r, of_topic) : LIST_NEXT(r, of_group)) {
         rows = mem_grow(rows, count, &cap, sizeof *rows);
@@ -113,10 +152,11 @@ static void reply_readings(struct api_request *rq, const struct reading *first, 
     }
     if (rows)
         qsort(rows, count, sizeof *rows, by_state_and_name);
+    paging.size = page_size(window, count);
     struct jw *w = reply_json(rq);
     known_begin_rows(w, window, count);
     for (int64_t i = window.after; i < count && window_has(window, i); i++)
-        room -= write_reading(w, &rows[i], room < QUEUES_IN_ROW_MAX ? room : QUEUES_IN_ROW_MAX);
+        write_reading(w, &rows[i], &paging);
     known_end_rows(w, known_mirror(rq));
     free(rows);
 }

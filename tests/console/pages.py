@@ -16,6 +16,7 @@ SCRIPT = "=<img src=x onerror=alert(1)><script>alert(2)</script>"
 TOPIC, GROUP = "orders%2F|" + "o" * 110, "billing%|" + "b" * 100  # as odd and as long as brokers allow
 TOPIC_PAGE, QUEUES = f"/topics/{console.quote(TOPIC)}", f"group:{GROUP}"
 MANY = 50_000
+WIDEST = 65_536  # queues of a topic at one broker
 # However slow the machine, the leader stays and the group is no problem.
 PATIENT = {"dLegerElectionMinMs": 2000, "dLegerElectionMaxMs": 3000, "queueStuckMs": 900_000, "queueNobodyMs": 900_000}
 
@@ -217,4 +218,41 @@ def many_topics(root):
         assert [line.split(",")[0] for line in copied(page, "Copy as CSV").splitlines()[1:]] == wanted
 
 
-sys.exit(brokers.run([(test.__name__, test) for test in (small_cluster, many_topics)]))
+def wide_topic(root):
+    """As many groups as a page shows, on the widest topic. JSON spells each byte of their clients' ids with six."""
+    client = mqadmin.start(root, **PATIENT).leader().client()
+    mqadmin.admin("updateTopic", "-c", "DefaultCluster", "-t", TOPIC, "-r", str(WIDEST), "-w", str(WIDEST))
+    groups = [f"{number}{GROUP}" for number in range(6)]
+    consumers = [{"groupName": group, "subscriptionDataSet": [{"topic": TOPIC, "subString": "*"}]} for group in groups]
+    client.call(brokers.HEARTBEAT, body=json.dumps({"clientID": "\x01" * 255, "consumerDataSet": consumers}).encode())
+    for queue in *range(16), 40_000, 40_000:
+        client.put(TOPIC, b"x", queue)
+        for group in groups:
+            client.pull(TOPIC, queue, 0, group=group)
+            client.call(brokers.OFFSET_PUT, {"consumerGroup": group, "topic": TOPIC, "queueId": queue, "commitOffset": 0})
+    server = console.Console(root).start()
+    api = server.login()
+    brokers.until(lambda: [r["lag"] for r in api.get(f"{TOPIC_PAGE}/groups", None).get("rows", ())] == [18] * 6, "all lags")
+    size = len(api.fetch("GET", f"/api/v1{TOPIC_PAGE}/groups?limit=6")[2])
+    assert size < 2**18, size
+    for position, first, end in (95, 0, 96), (96, 96, 192), (2**31 - 1, 65_472, WIDEST):  # a reading alone has longer pages
+        (row,) = api.get(f"/groups/{console.quote(groups[0])}/queues", queueAt=position)["rows"]
+        assert [queue["queueId"] for queue in row["queues"]] == list(range(first, end)), position
+    with Browser(server) as page:
+        def shows_from(first):
+            shows(page, f"group:{groups[-1]}", "queueId", [str(first + n) for n in range(16)])
+            page.sees(f"Rows {first + 1:,}–{first + 16:,} of 65,536 queues", "footer")
+
+        page.open(TOPIC_PAGE)
+        shows_from(0)
+        for button, first in ("Next", 16), ("To the worst queue", 40_000), ("Previous", 39_984):
+            page.click(button, "footer")
+            shows_from(first)
+        page.type("footer input", "70000\n")
+        shows_from(WIDEST - 16)
+        assert "Next" not in page.text("footer")
+        page.look(language="zh", width=400)
+        assert not page.flaws(), page.flaws()
+
+
+sys.exit(brokers.run([(test.__name__, test) for test in (small_cluster, many_topics, wide_topic)]))

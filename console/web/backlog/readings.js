@@ -18,8 +18,8 @@ const {alarmTone, column, numberColumn, shown} = cells;
 const PAGE_READINGS = 6;    // as many as a curve has colours
 const STILL_MS = 10 * SECOND;   // clients commit every 5 s: a shorter rest means nothing
 
-export const liveReadings = path =>
-    steady('readings', live(withQuery(path, {after: query('after'), limit: PAGE_READINGS})));
+export const liveReadings = path => steady('readings',
+    live(withQuery(path, {after: query('after'), queueAt: query('queueAt'), limit: PAGE_READINGS})));
 
 /** `by` is what tells the cards apart: 'group' or 'topic'. */
 export const readingCards = (readings, by) => [readings.rows.map(reading => readingCard(reading, by)), pager(readings)];
@@ -30,6 +30,23 @@ function pager({after, total, rows}) {
         h('span.muted', t('backlog.page', {from: after + 1, to: after + rows.length, total})),
         after > 0 && turn(t('backlog.previous'), after - PAGE_READINGS),
         after + rows.length < total && turn(t('backlog.next'), after + PAGE_READINGS));
+}
+
+// The server gives the page of queues that has the position `queueAt`. All cards turn together.
+function queuePager({queues, queuesAfter: after, worstQueueAt: worst, diagnosis: {queues: total}}) {
+    const end = after + queues.length;
+    const show = position => setQuery({queueAt: position > 0 ? position : null});
+    const turn = (key, position) => button(t(key), () => show(position), {kind: 'small'});
+    const onchange = ({currentTarget: input}) => {
+        show(Math.min(total, Math.floor(input.value)) - 1);
+        input.value = '';
+    };
+    return h('.row', t('backlog.queuePage', {from: after + 1, to: end, total}), h('.actions',
+        worst !== null && (worst < after || worst >= end) && turn('backlog.worstQueue', worst),
+        after > 0 && turn('backlog.previous', after - 1),
+        end < total && turn('backlog.next', end),
+        h('input.jump', {type: 'number', min: 1, max: total, onchange,
+            placeholder: t('backlog.toRow'), 'aria-label': t('backlog.toRow')})));
 }
 
 function readingCard(reading, by) {
@@ -44,8 +61,7 @@ function readingCard(reading, by) {
         actions: state !== 'relayed' && [actionButton(reset), actionButton(skip), menu(null, others)],
         above: () => h('.totals', totals(reading), by === 'group' && cells.isTroubled(state)
             && h('p', headline(diagnosis), ' · ', link(cells.groupHref(group), t('diagnosis.open')))),
-        footer: queues.length < diagnosis.queues
-            && t('backlog.page', {from: 1, to: queues.length, total: diagnosis.queues}),
+        footer: queues.length < diagnosis.queues && queuePager(reading),
         rows: queues,
         key: queue => `${queue.broker} ${queue.queueId}`,
         tone: queue => !allAlike && alarmTone(queue),
