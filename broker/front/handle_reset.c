@@ -44,13 +44,15 @@ static int add_by_fields(struct reset *r, const struct topic *t, const struct re
     if ((has_field(cmd, "queueId") && remoting_i64(cmd, "queueId", &queue_id) != 0) ||
         (has_field(cmd, "offset") && remoting_i64(cmd, "offset", &offset) != 0))
         return err_set(err, ERR_INVALID, "queueId or offset is no number");
+    /* With an offset RocketMQ's brokers do not look at isForce, so a 222 may have any value there. */
+    if (offset == -1 || cmd->code == MOVE_OFFSETS)
+        r->only_back = !remoting_bool_or(cmd, "isForce", true);
     if (offset != -1)
         return add_offset(r, t, queue_id, offset, false, err);
     if (remoting_i64(cmd, "timestamp", &r->time_ms) != 0)
         return err_set(err, ERR_INVALID, "timestamp is missing or no number");
     if (queue_id < -1 || queue_id >= t->queue_count)
         return err_set(err, ERR_INVALID, "topic %s has no queue %lld", t->name, (long long)queue_id);
-    r->only_back = !remoting_bool_or(cmd, "isForce", true);
     if (queue_id >= 0)
         return reset_add(r, t, (uint32_t)queue_id, OFFSET_BY_TIME, err);
     int rc = t->read_queues > 0 ? 0 : err_set(err, ERR_INVALID, "topic %s has no readable queue", t->name);

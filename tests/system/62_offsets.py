@@ -83,6 +83,9 @@ def check_verbs(client):
     for time, wanted in (("now", [None, 0]), ("0", [0, 0])):  # only queue 0 has messages that could be skipped
         admin("resetOffsetByTime", "-g", "new", "-t", "T", "-s", time, "-f", "false")
         assert offsets(client, "new") == wanted, offsets(client, "new")
+    for offset, force, wanted in (("5", "false", 0), ("5", "true", 5), ("6", "false", 5), ("4", "false", 4)):
+        admin("resetOffsetByTime", "-g", "new", "-t", "T", "-b", "broker-s", "-q", "0", "-o", offset, "-f", force)
+        assert offsets(client, "new") == [wanted, 0], (offset, force, offsets(client, "new"))
 
 
 def check_members_are_told(leader):
