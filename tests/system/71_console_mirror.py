@@ -234,6 +234,9 @@ def cures(root):
     keys = paste(commands("hot")["showKeys"])
     assert "key-99" in keys and "key-68" in keys and "key-67" not in keys, keys
     paste(commands("new")["resetOffset"])
+    commit(sender, "partly", 0)
+    paste(commands("partly")["resetOffset"].removesuffix(" --dry-run"))
+    assert rows("-g", "partly")["partly"]["lag"] == 6, "the cure has skipped messages"
     skip = commands("hangs")["skipMessage"]
     for command, offset in (skip, 1), (skip.removesuffix(" --dry-run"), 2):
         paste(command)

@@ -42,8 +42,9 @@ static const struct cure {
      "getConsumerConfig -g {group}", false},
     {"deleteGroup", "Remove the group, if it is gone for good",
      "deleteSubGroup -c {cluster} -g {group} -r true", true},
-    {"resetOffset", "Choose where the group goes on; -s also takes a time",
-     "resetOffset -g {group} -t {topic} -s now", true},
+    {"resetOffset", "Pass over all that waits, or give -s the time at which the group is to begin",
+     "resetOffset -g {group} -t {topic} -s {now}", true},
+    {"resetOffset", "Read a queue that has no offset from its oldest message", AT_QUEUE "-o {min}", true},
     {"setToMin", "Go on at the oldest message that is kept", AT_QUEUE "-o {min}", true},
     {"setToMax", "Go on at the end of the queue", AT_QUEUE "-o {max}", true},
     {"alignSubscriptions", "Give all clients the same subscription, or each kind a group of its own",
@@ -100,6 +101,9 @@ static bool put_value(struct bld *out, struct str name, const struct summary *s,
         return put_word(out, s->worst->group->name);
     if (str_is(name, "topic"))
         return put_word(out, s->worst->topic->name);
+    /* Not for a group that has offsets on other queues: it would lose its backlog there. */
+    if (str_is(name, "now"))
+        return !is_known(s->lag) && put_word(out, "now");
     if (!b) /* the others are about the worst queue */
         return false;
     if (str_is(name, "client")) /* one that holds no message may have left long ago */
