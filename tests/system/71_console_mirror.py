@@ -251,6 +251,8 @@ def cures(root):
     paste(commands("gone-0")["skipBacklog"].removesuffix(" --dry-run"))
     paste(commands("gone-1")["deleteGroup"].removesuffix(" --dry-run"))
     assert rows()["gone-0"]["lag"] == 0 and "gone-1" not in rows()
+    admin("updateTopicPerm", "-c", "DefaultCluster", "-t", "Hot", "-p", "2")
+    assert "did not give the oldest message" in admin("backlog", "-g", "gone-2", "-t", "Hot")
 
 
 def lies(root):

@@ -41,6 +41,7 @@ struct oldest {
     struct answer answer; /* holds the bytes of id and keys */
     struct str id, keys;  /* empty: not known */
     char offset_id[OFFSET_ID_MAX + 1];
+    bool asked;
 };
 
 static bool has_oldest(const struct summary *s)
@@ -59,6 +60,7 @@ static bool find_oldest(struct admin *a, const struct summary *s, const struct r
               &(struct pull_fields){TOOLS_GROUP, s->worst->topic->name, "*", .queue_id = s->worst_queue,
                                     .offset = (int64_t)(p.offset > p.begin ? p.offset : p.begin), .max = 1});
     struct err err;
+    out->asked = true;
     if (site_reach_group(admin_site(a), b, &q, STR(""), &out->answer, NULL, &err) != 0)
         return false;
     struct rd left = rd_of(answer_body(&out->answer).p, answer_body(&out->answer).len);
@@ -151,6 +153,8 @@ static void note_evidence(struct admin *a, const struct summary *s, const struct
     note_text(a, ", last pulled by ", str_of(bookmark.client ? bookmark.client : "nobody"));
     if (oldest->id.len > 0)
         note_text(a, "\n    oldest message ", oldest->id);
+    else if (oldest->asked)
+        report_note(a, "\n    the broker did not give the oldest message");
     else if (has_oldest(s))
         report_note(a, "\n    oldest message not read; ask for this row alone with -g and -t");
     if (oldest->keys.len > 0)
