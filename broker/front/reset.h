@@ -26,7 +26,7 @@ struct reset {
     const struct front *f;
     char group[GROUP_NAME_MAX + 1];
     int64_t time_ms; /* go on with the first message stored then or later; negative: at the end */
-    bool only_back;  /* no message is skipped: a lower offset stays, and so does a missing one */
+    bool only_back;  /* no message is skipped: a lower offset stays; none: the queue's beginning */
     bool dry_run;
     void (*write_answer)(const struct reset *r, struct jw *w); /* NULL: it has no body */
     struct reset_queue *queues;                                /* those of one topic together */

@@ -80,9 +80,8 @@ def check_verbs(client):
     assert "does not exist" in admin("resetOffsetByTime", "-g", "typo", "-t", "T", "-s", "0", want=1)
     assert offsets(client) == [8, None]
     admin("updateSubGroup", "-c", "DefaultCluster", "-g", "new")
-    for time, wanted in (("now", [None, 0]), ("0", [0, 0])):  # only queue 0 has messages that could be skipped
-        admin("resetOffsetByTime", "-g", "new", "-t", "T", "-s", time, "-f", "false")
-        assert offsets(client, "new") == wanted, offsets(client, "new")
+    admin("resetOffsetByTime", "-g", "new", "-t", "T", "-s", "now", "-f", "false")
+    assert offsets(client, "new") == [0, 0], offsets(client, "new")  # queue 0 has messages that could be skipped
     for offset, force, wanted in (("5", "false", 0), ("5", "true", 5), ("6", "false", 5), ("4", "false", 4)):
         admin("resetOffsetByTime", "-g", "new", "-t", "T", "-b", "broker-s", "-q", "0", "-o", offset, "-f", force)
         assert offsets(client, "new") == [wanted, 0], (offset, force, offsets(client, "new"))

@@ -339,7 +339,7 @@ def check_rocketmq_4(api, middleman, reader):
     middleman.meddle = meddle
     copied = do(api, "copyOffsets", topic="T", group="stock", **{"from": "g"})
     assert "queueByQueue" in copied["warnings"] and reader.offsets("stock") == [2, 0]
-    assert steps(plan(api, "resetOffset", topic="T", group="unread", time=1 << 42, onlyBack=True), "after") == [(None,), (None,)]
+    assert steps(plan(api, "resetOffset", topic="T", group="unread", time=1 << 42, onlyBack=True), "after") == [(0,), (0,)]
     done = do(api, "skipBacklog", topic="T", group="stock")
     assert reader.offsets("stock") == [12, 1]
     undo(api, done)

@@ -66,9 +66,11 @@ int stock_offsets_plan(struct plan *p, const struct move *m, struct step *s, str
     int rc = stock_offsets_read(p, s, err);
     rc = rc != 0 ? rc : find_target(p, m, s, &after, err);
     int64_t before = value_number(s->now);
-    bool stays = after < 0 || (m->only_back && (before >= 0 ? before : s->min) < after);
+    int64_t stands_at = before >= 0 ? before : s->min;
+    if (m->only_back && stands_at < after)
+        after = stands_at;
     value_set_number(&s->before, before);
-    value_set_number(&s->after, stays ? before : after);
+    value_set_number(&s->after, after < 0 ? before : after);
     return rc;
 }
 
