@@ -1,6 +1,4 @@
 /* backlog.c - which groups are behind, why, and what helps: the console's diagnosis (client/admin/summary.h). */
-#include <ctype.h>
-
 #include "client/admin/jsonl.h"
 #include "client/admin/summary.h"
 #include "client/wire.h"
@@ -50,7 +48,7 @@ static bool has_oldest(const struct summary *s)
     return lag_is_fault(s->verdict.state) && s->verdict.state != LAG_LOST && place_lag(&p) > 0;
 }
 
-/* False: the broker group does not answer. A message that has gone meanwhile is only not known. */
+/* False: the broker group does not answer. If the message was deleted meanwhile: true, and id and keys stay empty. */
 static bool find_oldest(struct admin *a, const struct summary *s, const struct route_broker *b,
                         struct oldest *out)
 {
@@ -134,14 +132,6 @@ static void report_reading(struct admin *a, const struct summary *s, const struc
     cures_report(a, s, b);
 }
 
-/* Ids and keys are a client's own choice: keep them from steering the terminal. */
-static void note_text(struct admin *a, const char *label, struct str text)
-{
-    report_note(a, "%s", label);
-    for (size_t i = 0; i < text.len; i++)
-        report_note(a, "%c", iscntrl((unsigned char)text.p[i]) ? '?' : text.p[i]);
-}
-
 static void note_evidence(struct admin *a, const struct summary *s, const struct oldest *oldest)
 {
     struct bookmark bookmark = summary_bookmark(s);
@@ -149,16 +139,16 @@ static void note_evidence(struct admin *a, const struct summary *s, const struct
         return;
     report_note(a, "    at offset %llu of queue %u", (unsigned long long)bookmark.place.offset,
                 s->worst_queue);
-    note_text(a, " on ", str_of(s->worst_share->source->name));
-    note_text(a, ", last pulled by ", str_of(bookmark.client ? bookmark.client : "nobody"));
+    report_note_str(a, " on ", str_of(s->worst_share->source->name));
+    report_note_str(a, ", last pulled by ", str_of(bookmark.client ? bookmark.client : "nobody"));
     if (oldest->id.len > 0)
-        note_text(a, "\n    oldest message ", oldest->id);
+        report_note_str(a, "\n    oldest message ", oldest->id);
     else if (oldest->asked)
         report_note(a, "\n    the broker did not give the oldest message");
     else if (has_oldest(s))
         report_note(a, "\n    oldest message not read; ask for this row alone with -g and -t");
     if (oldest->keys.len > 0)
-        note_text(a, ", keys ", oldest->keys);
+        report_note_str(a, ", keys ", oldest->keys);
     report_note(a, "\n");
 }
 
@@ -171,7 +161,7 @@ static void report_rows(struct admin *a, const struct route *cluster, const stru
         const struct route_broker *b =
             s->worst_share ? route_find(cluster, s->worst_share->source->name) : NULL;
         struct oldest oldest = {0};
-        /* After one failure no more are made: each might take a whole timeout. */
+        /* After one lookup has failed we try no other: each might take a whole timeout. */
         if (lookups_left > 0 && has_oldest(s))
             lookups_left = find_oldest(a, s, b, &oldest) ? lookups_left - 1 : 0;
         report_reading(a, s, b, &oldest);

@@ -27,14 +27,19 @@ static bool is_end(const struct column *c)
 }
 
 /* Names come from clients, and must not be able to steer the operator's terminal. */
+static void print_harmless(struct str text)
+{
+    for (size_t i = 0; i < text.len; i++)
+        putchar(iscntrl((unsigned char)text.p[i]) ? '?' : text.p[i]);
+}
+
 static void print_cell(struct report *r, int width, struct str text)
 {
     int missing = abs(width) > (int)text.len ? abs(width) - (int)text.len : 0;
     r->blanks += width > 0 ? missing : 0;
     for (; text.len > 0 && r->blanks > 0; r->blanks--)
         putchar(' ');
-    for (size_t i = 0; i < text.len; i++)
-        putchar(iscntrl((unsigned char)text.p[i]) ? '?' : text.p[i]);
+    print_harmless(text);
     r->blanks += GAP + (width < 0 ? missing : 0);
 }
 
@@ -216,6 +221,14 @@ void report_note(struct admin *a, const char *fmt, ...)
     if (!a->json)
         vprintf(fmt, args);
     va_end(args);
+}
+
+void report_note_str(struct admin *a, const char *label, struct str value)
+{
+    if (a->json)
+        return;
+    fputs(label, stdout);
+    print_harmless(value);
 }
 
 void report_done(struct admin *a, const char *where, const char *fmt, ...)

@@ -40,6 +40,8 @@ void report_row(struct admin *a, const struct json *object);
 
 /* For people only, between rows; no newline is added. */
 void report_note(struct admin *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* The same for a value that a client has chosen: control characters are shown as '?'. */
+void report_note_str(struct admin *a, const char *label, struct str value);
 /* For people only: a line for each member, sorted; `sign` precedes the value. Ends a table. */
 void report_members(struct admin *a, const char *prefix, int name_width, const char *sign,
                     const struct json *object);
