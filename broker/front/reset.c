@@ -227,10 +227,11 @@ static int find_offsets(const struct reset *r, struct reset_queue *q, uint64_t *
     uint64_t before;
     bool has_one = gather_offset(r->f->gather, str_of(r->group), topic, q->queue_id, &before) == 0;
     q->before = has_one ? (int64_t)before : OFFSET_NONE;
-    /* A group that has never committed here has the whole queue before it. Left without an offset, a consumer with
-     * CONSUME_FROM_LAST_OFFSET would begin at the end. */
+    /* For a group that has never committed here, all messages of the queue are still to come. Left without an offset,
+     * a consumer with CONSUME_FROM_LAST_OFFSET would begin at the end. */
     int64_t stands_at = has_one ? q->before : (int64_t)q->min;
-    if (stands_at < q->after ? r->only_back : has_one && q->only_forward)
+    bool skips = q->after > stands_at, repeats = has_one && q->after < stands_at;
+    if ((skips && r->only_back) || (repeats && q->only_forward))
         q->after = stands_at;
     return 0;
 }
