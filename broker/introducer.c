@@ -153,7 +153,8 @@ static void on_route(void *arg, int err, const struct remoting_cmd *answer)
     in->other = take_answer(in, err, answer, "brokerDatas", &in->route);
 }
 
-/* Only a list with a name counts. RocketMQ's nameserver refuses the question, or leaves it unanswered. */
+/* We try again only if the answer names a broker group. A failure is no reason to: RocketMQ's nameserver always refuses
+ * this question, or leaves it unanswered. */
 static void on_absent(void *arg, int failed, const struct remoting_cmd *answer)
 {
     struct json_doc *doc;

@@ -8,8 +8,8 @@
  *
  * "New" means that no message is older than YOUNG_MS. Any group is told to begin at 0 then, so doing this twice, or for
  * a group too many, changes nothing that a consumer gets. That is why nothing is recorded: each leader goes through all
- * topics, one at a time, and later again through those about which somebody did not answer, or which the nameserver
- * knows of a broker group that is down (ABSENT_BROKERS). Loop thread.
+ * topics, one at a time, and later again through those about which somebody did not answer. A broker group that has
+ * the topic but is down, as the nameserver says (ABSENT_BROKERS), counts as one that did not answer. Loop thread.
  */
 #ifndef BROKER_INTRODUCER_H
 #define BROKER_INTRODUCER_H

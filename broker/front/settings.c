@@ -102,8 +102,8 @@ const struct conf_row settings_rows[] = {
         "with so much free messages are taken whatever diskSpaceWarningLevelRatio says; there must always "
         "be room for two log segments"),
     CONF_INT_ROW("fileReservedTime", reserved_hours, "72", 1, 1000000, "hours",
-                 "older messages are forgotten, a segment at a time; but a group that has gone quiet keeps "
-                 "its last ones"),
+                 "older messages are forgotten, a segment at a time; but a broker group that has gone quiet "
+                 "keeps its last ones"),
     CONF_STRING_ROW("deleteWhen", delete_when, "04", "in these hours of the day, by local time: 04;16"),
     CONF_INT_ROW("diskMaxUsedSpaceRatio", disk_clean_percent, "75", 10, 100, "percent",
                  "a leader whose disk is used further does so at any hour"),

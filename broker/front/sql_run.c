@@ -142,6 +142,7 @@ enum sql_verdict sql_judge(struct sql_machine *m, struct str properties, int64_t
         /* Who puts a text on the stack pays for the step that will read it. */
         size_t bytes = s->op == OP_PROPERTY ? properties.len : top->len;
         *budget -= STEP_COST + (int64_t)bytes;
+        /* Pass over the right side of an AND or OR that is decided. Its result may in turn decide another. */
         while (s->left_of > 0 && decides(m->sql->steps[s->left_of].op == OP_OR, truth(*top))) {
             *top = truth(*top);
             m->next = s->left_of;

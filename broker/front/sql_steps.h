@@ -42,7 +42,8 @@ struct sql_step {
     enum sql_op op;
     /* NOT CONTAINS and its siblings. OP_NOT would not do: with and without NOT they are false for NULL. */
     bool negated;
-    uint32_t left_of; /* the AND or OR whose left side ends with this step, by its number; 0: none */
+    /* If this step ends the left side of an AND or OR: the index of that operator's step. Else 0. */
+    uint32_t left_of;
     union {
         struct sql_value constant;
         struct str text; /* the property's name; what CONTAINS and its siblings look for */

@@ -536,7 +536,7 @@ components:
     limit: {name: limit, in: query, schema: {type: integer, default: 200, maximum: 1000}}
     after: {name: after, in: query, schema: {type: integer, default: 0}, description: so many rows are passed over}
     queueAt: {name: queueAt, in: query, schema: {type: integer, default: 0},
-      description: 'each row has the page of queues with this position, counted from 0 through all brokers; or its last'}
+      description: 'position of a queue, from 0 through all brokers; each row gives the page with it, or else its last'}
     fields: {name: fields, in: query, schema: {type: string}, description: 'columns with commas; default: all'}
   responses:
     Problem:

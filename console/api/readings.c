@@ -7,7 +7,8 @@
 /* An answer that is live has at most 2 MiB (http/streams.c). A queue takes up to 3,700 bytes, if the names of its
  * client and broker are the longest, and JSON spells each of their bytes with six. */
 #define QUEUES_IN_ANSWER_MAX 512u
-/* A browser draws every queue anew each second. So the readings of an answer share these, but each gets a minimum. */
+/* A browser draws every queue anew each second, so pages are short: one reading gets 96 queues, two get 48 each, six
+ * or more get 16 each. */
 #define QUEUES_SHARED      96u
 #define QUEUES_IN_PAGE_MIN 16u
 

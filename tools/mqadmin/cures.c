@@ -15,8 +15,8 @@
 
 #define AT_QUEUE "resetOffset -g {group} -t {topic} -b {broker} -q {queue} "
 
-/* A {name} in a command stands for a value of put_value. Of the rows with one code the first counts whose values are
- * all known. updateTopic and updateSubGroup are only named: they give their default to whatever is left out. */
+/* put_value fills in each {name} of a command. Where a code has several rows, we take the first that can be filled in.
+ * No command runs updateTopic or updateSubGroup: they would reset each setting that it leaves out to the default. */
 static const struct cure {
     const char *code, *text, *command;
     bool changes;
@@ -106,7 +106,7 @@ static bool put_value(struct bld *out, struct str name, const struct summary *s,
         return !is_known(s->lag) && put_word(out, "now");
     if (!b) /* the others are about the worst queue */
         return false;
-    if (str_is(name, "client")) /* one that holds no message may have left long ago */
+    if (str_is(name, "client")) /* the last to pull; unless it holds a message, it may have left long ago */
         return summary_bookmark(s).place.in_flight > 0 && put_word(out, summary_bookmark(s).client);
     if (str_is(name, "broker"))
         return put_word(out, b->name);

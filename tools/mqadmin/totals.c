@@ -67,7 +67,7 @@ int totals_add(void *totals, const struct change *c)
         return 0;
     case CHANGE_GROUP:
         return add_group(o, c);
-    case CHANGE_WISH:
+    case CHANGE_WISH: /* a subscription: the group gets a row on the topic even if it has no offset there */
         return o->group ? add_row(o, c->name, str_of(o->group), flow(0, 0)) : 0;
     default:
         return 0;
