@@ -80,6 +80,8 @@ def never_committed(leader):
     queues = [(r["group"], r["queueId"], r["diff"]) for r in value(*stats)["queues"] if r["group"] in counts]
     assert queues == [("done", 0, 0), ("done", 1, 0), ("half", 0, None), ("half", 1, 0), ("never", 0, None), ("never", 1, None)], queues
     assert ["N", "never", "broker-s", "0", "1", "N/A", "N/A", "N/A"] in words(*stats)
+    for group, cell in cells.items():
+        assert ["Consume", "Diff", "Total:", cell] in words("consumerProgress", "-g", group, "-t", "N"), group
     client.close()
 
 

@@ -77,12 +77,15 @@ static void report_group(struct admin *a, const struct lags *l, bool clients)
                 "#Broker Offset", "#Consumer Offset", clients ? 21 : 0, clients ? "#Client IP" : "", "#Diff",
                 "#Inflight", "#LastTime");
     report_table(a, "queues", columns);
-    for (uint32_t i = 0; i < l->count; i++)
+    bool never_committed = false;
+    for (uint32_t i = 0; i < l->count; i++) {
         report_queue(a, &l->rows[i]);
+        never_committed |= l->rows[i].offset < 0 && l->rows[i].end > 0;
+    }
     report_field(a, "\nConsume TPS: ", "consumeTps");
     report_double(a, l->tps);
     report_field(a, "Consume Diff Total: ", "diffTotal");
-    report_i64(a, l->lag);
+    report_if(a, a->json || l->lag > 0 || !never_committed, l->lag); /* see report_lag_sum */
     report_field(a, "Consume Inflight Total: ", "inflightTotal");
     report_i64(a, l->in_flight);
 }
