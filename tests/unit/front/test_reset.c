@@ -220,6 +220,34 @@ START_TEST(the_log_forgets_the_new_offset)
 }
 END_TEST
 
+/* Queue 2 is empty, and the group has no offset there that could be further. */
+START_TEST(only_forward_keeps_a_higher_offset_but_not_a_missing_one)
+{
+    move("[{queueId:0,offset:79,onlyForward:true},{queueId:2,offset:0,onlyForward:true}]", "dryRun", "false");
+    ends_with(RC_SUCCESS);
+    expect_at(80);
+    ck_assert_int_eq(stored("g", 2), 0);
+}
+END_TEST
+
+/* Group h has never committed, and the queue begins at 50, which was stored at 1050. */
+START_TEST(an_unforced_reset_of_a_new_group_skips_nothing_that_is_kept)
+{
+    static const char *const times[] = {"1049", "1050", "1051"};
+    rig_ask(++last, UPDATE_CONSUMER_OFFSET, "consumerGroup", "h", "topic", "T", "queueId", "1",
+            "commitOffset", "0");
+    ends_with(RC_SUCCESS);
+    struct index_row row;
+    uint32_t n;
+    ck_assert_int_eq(state_rows(rig.f.state, STR("T"), 0, 50, 1, &row, &n), 0);
+    state_trim(rig.f.state, row.position);
+    rig_ask(++last, INVOKE_BROKER_TO_RESET_OFFSET, "group", "h", "topic", "T", "timestamp", times[_i],
+            "isForce", "false");
+    ends_with(RC_SUCCESS);
+    ck_assert_int_eq(stored("h", 0), 50);
+}
+END_TEST
+
 START_TEST(a_reset_that_apply_refuses_is_not_called_done)
 {
     reset("timestamp", "1030");
@@ -307,6 +335,8 @@ int main(void)
     tcase_add_test(t, a_consumer_that_was_not_told_is_sent_back);
     tcase_add_test(t, a_skip_holds_on_a_quiet_queue_until_the_consumer_seeks);
     tcase_add_loop_test(t, the_log_forgets_the_new_offset, 0, 2);
+    tcase_add_loop_test(t, an_unforced_reset_of_a_new_group_skips_nothing_that_is_kept, 0, 3);
+    tcase_add_test(t, only_forward_keeps_a_higher_offset_but_not_a_missing_one);
     tcase_add_test(t, a_reset_that_apply_refuses_is_not_called_done);
     tcase_add_test(t, the_log_forgets_the_new_offset_before_a_consumer_comes);
     tcase_add_test(t, a_pull_that_waits_is_sent_back_at_once);
