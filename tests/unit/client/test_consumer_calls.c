@@ -473,6 +473,12 @@ static void seek_too_late(void *arg, const lmq_queue *q, bool is_ours)
     lmq_status wanted = is_ours ? LMQ_OK : LMQ_NOT_FOUND;
     ck_assert_int_eq(lmq_consumer_seek(consumer, q, 2, NULL), wanted);
     ck_assert_int_eq(lmq_consumer_pause(consumer, q, NULL), wanted);
+    lmq_queue others[] = {*q, *q, *q};
+    others[0].id++;
+    strcpy(others[1].broker, "other");
+    strcpy(others[2].topic, "other");
+    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
+        ck_assert_int_eq(lmq_consumer_seek(consumer, &others[i], 2, NULL), LMQ_NOT_FOUND);
     atomic_fetch_add(is_ours ? &came : &went, 1);
 }
 
