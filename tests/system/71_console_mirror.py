@@ -11,11 +11,12 @@ from concurrent.futures import ThreadPoolExecutor
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "lib"))
 import brokers  # noqa: E402
 import liar  # noqa: E402
+import mqadmin  # noqa: E402
 from brokers import HEARTBEAT, OFFSET_PUT, until  # noqa: E402
 from console import PORT, PROGRAM, Console, quote  # noqa: E402
 from mqadmin import MQADMIN, STEADY, WAIT_S, admin, start, value  # noqa: E402
 
-LOCK, RUNNING_INFO = 41, 307
+MIN_OFFSET, LOCK, RUNNING_INFO = 31, 41, 307
 HANGING = "10.0.0.1@<b>/1"
 DIAGNOSES = {"hangs": ("stuck", "messageHangs"), "left": ("nobody", "clientsLeft"), "done": ("fine", "none"),
              "new": ("neverCommitted", "noOffset"), "split": ("differing", "subscriptionsDiffer")}
@@ -255,6 +256,67 @@ def cures(root):
     assert "did not give the oldest message" in admin("backlog", "-g", "gone-2", "-t", "Hot")
 
 
+def start_alone(root, names, **settings):
+    """Broker groups of one replica each. Returns a client of each."""
+    mqadmin.new_group(root)
+    replicas = [brokers.Replica(root, i, port=mqadmin.PORT, namesrvAddr=mqadmin.NAMESRV, brokerName=name, dLegerSelfId="n0",
+                                **settings).start() for i, name in enumerate(names)]
+    mqadmin.await_registered(len(names), leaders=len(names))
+    return [replica.client() for replica in replicas]
+
+
+def never_committed(group):
+    return next(row["neverCommittedQueues"] for row in value("consumerProgress") if row["group"] == group)
+
+
+def two_groups(root):
+    """Pages and sums go through both broker groups. The 96 queues fill their last page exactly."""
+    first, second = start_alone(root, ["broker-s", "broker-t"])
+    admin("updateTopic", "-c", "DefaultCluster", "-t", "T", "-r", "48", "-w", "48")
+    for client, queues in (first, (0, 1)), (second, (0, 2, 2, 3, 4)):
+        for queue in queues:
+            client.put("T", b"x", queue)
+    for group in "abc":
+        commit(first, group, 1, 1)
+        commit(second, group, 1, 0, 0, 1, 1)
+    commit(first, "d", 1)
+    commit(second, "d", 1)
+    until(lambda: (never_committed("a"), never_committed("d")) == (0, 4), "the queues without an offset")
+
+    api = Console(root).start().login()
+    until(lambda: [r["lag"] for r in api.get("/groups/a/queues", want=None).get("rows", ())] == [2], "the lag")
+    places = until(lambda: len(p := [(q["broker"], q["queueId"]) for q in column(api, "/groups/a/queues", "queues")[0]]) == 96 and p,
+                   "both broker groups")
+    assert sorted(places) == [(broker, queue) for broker in ("broker-s", "broker-t") for queue in range(48)]
+    commit(first, "b", 0)
+    commit(second, "b", 1, 0, 2)
+    for group, worst in ("a", ("broker-t", 2)), ("b", ("broker-s", 0)):  # one of them is behind the other's queues
+        until(lambda: column(api, f"/groups/{group}/queues", "worstQueueAt") == [places.index(worst)], "the worst queue")
+    for after, limit, at, start, size in ((0, 4, 0, 0, 24), (0, 3, 31, 0, 32), (0, 3, 32, 32, 32), (0, 3, 95, 64, 32),
+                                          (0, 3, 96, 64, 32), (2, 4, 48, 48, 48), (3, 4, 96, 0, 96)):
+        pages = column(api, "/topics/T/groups", "queuesAfter", "queues", after=after, limit=limit, queueAt=at)
+        got = [(begins, [(q["broker"], q["queueId"]) for q in queues]) for begins, queues in pages]
+        assert got == [(start, places[start:start + size])] * min(limit, 4 - after), (after, limit, at, got)
+
+
+def expired(root):
+    """The log has forgotten the first three messages of two queues. The group's only offset points at one of them."""
+    client, = start_alone(root, ["broker-s"], logMaxBytes="2m", cleanResourceInterval=100, checkpointMs=50, queueStuckMs=200)
+    for queue in (0, 1) * 3:
+        client.put("T", b"x", queue)
+    commit(client, "late", 1)
+    for _ in range(50):
+        client.put("Filler", bytes(100000))
+    until(lambda: all(client.call(MIN_OFFSET, {"topic": "T", "queueId": q})[0]["offset"] == "3" for q in (0, 1)), "they are gone")
+    for n in (3, 4):
+        client.put("T", b"x", 0, f"UNIQ_KEY\x01M{n}\x02")
+    assert never_committed("late") == 0, "queue 1 has nothing left to read"
+    member = join(brokers.Replica(root, port=mqadmin.PORT), "m", "late")
+    member.pull("T", 0, 3, group="late")
+    skip = until(lambda: commands("late").get("skipMessage"), "the group is stuck")
+    assert [row["msgId"] for row in value("backlog", "-g", "late")] == ["M3"] and " -o 4 " in skip, skip
+
+
 def lies(root):
     with liar.Liar() as server:
         console = Console(root, namesrvAddr=server.address, mirrorMaxBytes="2m", historyMaxBytes="1m", historyStepMs=200).start()
@@ -271,4 +333,4 @@ def lies(root):
 
 
 if __name__ == "__main__":
-    sys.exit(brokers.run([("mirror", mirror), ("cures", cures), ("lies", lies)]))
+    sys.exit(brokers.run([(test.__name__, test) for test in (mirror, cures, two_groups, expired, lies)]))
