@@ -16,6 +16,7 @@ from brokers import OFFSET_GET, OFFSET_PUT, Client, Refused, frame, run, until  
 from mqadmin import admin, value  # noqa: E402
 
 NOT_SUPPORTED, TOPIC_LIST, TOPIC_CONFIG, OUR_CODES, MOVE_OFFSETS = 3, 18, 351, 30000, 30015
+BROKER_CONFIG, CONSUMERS = 26, 203
 OF_NAMESERVERS = (105, 106, 216)
 G = {"group": "g", "topic": "T"}
 Q0 = G | {"broker": "broker-s", "queueId": 0}
@@ -348,6 +349,23 @@ def check_rocketmq_4(api, middleman, reader):
     assert "RocketMQ" in plan(api, "handOver", 501, broker="broker-s")["detail"]
 
 
+def check_consumers_come_to_rocketmq_4(api, middleman):
+    """They start just after the write. That is no obstacle to reading it back, but one to its undo."""
+    as_rocketmq_4, written = middleman.meddle, []
+
+    def meddle(header, pass_on):
+        if header["code"] == OFFSET_PUT:
+            written.append(header)
+        if written and header["code"] in (CONSUMERS, BROKER_CONFIG):
+            return header | {"code": 0, "flag": 1}, b"{}" if header["code"] == CONSUMERS else b"brokerName=broker-s\n"
+        return as_rocketmq_4(header, pass_on)
+
+    middleman.meddle = meddle
+    done = do(api, "setOffset", **Q0 | {"group": "stock"}, offset=5)
+    assert steps(done, "now") == [(5,)] and not {"notReadBack", "clientsOnline"} & set(done["warnings"]), done
+    assert "stop the consumers of stock" in plan(api, "undo", 501, change=done["id"])["detail"]
+
+
 def restart(server, **settings):
     server.stop()
     server.settings |= settings
@@ -409,6 +427,7 @@ def changes_are_plans(root):
     check_side_by_side(misled.login(), middleman)
     check_undo_keeps_order(misled.login(), middleman)
     check_rocketmq_4(misled.login(), middleman, reader)
+    check_consumers_come_to_rocketmq_4(misled.login(), middleman)
     misled.stop()
     check_covering_tracks(api)
     check_limits(server, reader)
