@@ -17,8 +17,8 @@ TOPIC, GROUP = "orders%2F|" + "o" * 110, "billing%|" + "b" * 100  # as odd and a
 TOPIC_PAGE, QUEUES = f"/topics/{console.quote(TOPIC)}", f"group:{GROUP}"
 MANY = 50_000
 WIDEST = 65_536  # queues of a topic at one broker
-# However slow the machine, the leader stays and the group is no problem.
-PATIENT = {"dLegerElectionMinMs": 2000, "dLegerElectionMaxMs": 3000, "queueStuckMs": 900_000, "queueNobodyMs": 900_000}
+# However slow the machine, the group is no problem.
+PATIENT = {"queueStuckMs": 900_000, "queueNobodyMs": 900_000}
 
 
 def commit(client, queue, offset):

@@ -7,7 +7,7 @@ import re
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
-from brokers import HEARTBEAT, OFFSET_PUT, SEND, Group, run, until  # noqa: E402
+from brokers import HEARTBEAT, OFFSET_PUT, SEND, STEADY, Group, run, until  # noqa: E402
 
 PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs", "metrics.md")
 HEAD = """# Metrics
@@ -103,7 +103,7 @@ def expect(rows):
 
 
 def metrics(root):
-    group = Group(root, 3, transactionTimeOut=60000, checkpointMs=10, queueNobodyMs=3600000)
+    group = Group(root, 3, transactionTimeOut=60000, checkpointMs=10, queueNobodyMs=3600000, **STEADY)
     leader = group.start()
     client = leader.client()
     heartbeat = {"clientID": "c", "producerDataSet": [{"groupName": "p"}], "consumerDataSet": [{"groupName": "g"}]}

@@ -193,7 +193,7 @@ def check_library(ledgermq, client, root):
 
 
 def offsets_are_moved(root):
-    group = mqadmin.start(root, **mqadmin.STEADY)
+    group = mqadmin.start(root)
     admin("updateTopic", "-c", "DefaultCluster", "-t", "T", "-r", "2", "-w", "2")
     client = group.leader().client()
     for i in range(10):
@@ -217,7 +217,7 @@ def old_group_is_away(root):
         answer = attempt(nameserver, ROUTE, {"topic": "T"})
         return [name for name in ("broker-s", "broker-t") if answer and name.encode() in answer[1]]
 
-    old = mqadmin.start(root, **mqadmin.STEADY)
+    old = mqadmin.start(root)
     admin("updateTopic", "-c", "DefaultCluster", "-t", "T", "-r", "2", "-w", "2")
     commit(old.leader().client(), 0)
     new = Replica(root, 3, port=mqadmin.PORT, namesrvAddr=mqadmin.NAMESRV, brokerName="broker-t", dLegerSelfId="n0").start()

@@ -6,7 +6,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
-from brokers import HEARTBEAT, PULL, SUSPEND, Group, Refused, messages, pull_fields, run, until  # noqa: E402
+from brokers import HEARTBEAT, PULL, STEADY, SUSPEND, Group, Refused, messages, pull_fields, run, until  # noqa: E402
 
 CHECK_CLIENT_CONFIG = 46
 RETRY = "%RETRY%readers"
@@ -39,7 +39,7 @@ def refusal(client, *request):
 
 
 def a_registered_condition(root):
-    group = Group(root, 3, slaveReadEnable="true")
+    group = Group(root, 3, slaveReadEnable="true", **STEADY)
     leader = group.start()
     follower = next(r for r in group.replicas if r is not leader)
     clients = {r: r.client() for r in group.replicas}

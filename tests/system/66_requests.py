@@ -6,7 +6,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
-from brokers import OFFSET_PUT, Group, Refused, messages, run, until  # noqa: E402
+from brokers import OFFSET_PUT, STEADY, Group, Refused, messages, run, until  # noqa: E402
 
 UPDATE_CONFIG, GET_CONFIG, TIME_SPANS, QUEUE_ROWS, FORBIDDEN, HA_STATUS, CONTROLLER = 25, 26, 303, 321, 353, 907, 1010
 ELECT, CONTROLLER_METADATA, SYNC_STATE = 1002, 1005, 1006
@@ -31,7 +31,7 @@ def all_keep_hours(group, hours):
 
 
 def changes_outlive_leader_and_restart(root):
-    group = Group(root, 3, fileReservedTime=5)
+    group = Group(root, 3, fileReservedTime=5, **STEADY)
     leader = group.start()
     until(lambda: leader.status()["level"] >= 5, "the level")
     client = leader.client()
@@ -51,7 +51,7 @@ def changes_outlive_leader_and_restart(root):
 
 
 def ha_status_shows_who_is_behind(root):
-    group = Group(root, 3)
+    group = Group(root, 3, **STEADY)
     group.start()
 
     def behind():
@@ -69,7 +69,7 @@ def ha_status_shows_who_is_behind(root):
 
 
 def a_group_is_its_own_controller(root):
-    group = Group(root, 3)
+    group = Group(root, 3, **STEADY)
     leader = group.start()
     heir, third = (r for r in group.replicas if r is not leader)
     call = third.client().call

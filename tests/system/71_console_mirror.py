@@ -14,7 +14,7 @@ import liar  # noqa: E402
 import mqadmin  # noqa: E402
 from brokers import HEARTBEAT, OFFSET_PUT, until  # noqa: E402
 from console import PORT, PROGRAM, Console, quote  # noqa: E402
-from mqadmin import MQADMIN, STEADY, WAIT_S, admin, start, value  # noqa: E402
+from mqadmin import MQADMIN, WAIT_S, admin, start, value  # noqa: E402
 
 MIN_OFFSET, LOCK, RUNNING_INFO = 31, 41, 307
 HANGING = "10.0.0.1@<b>/1"
@@ -189,7 +189,7 @@ def failures(root, api, group):
 
 
 def mirror(root):
-    group = start(root, queueStuckMs=200, queueNobodyMs=200, queueSlowMs=200, **STEADY)
+    group = start(root, queueStuckMs=200, queueNobodyMs=200, queueSlowMs=200)
     clients = prepare(group.wait())
     console = Console(root, historyStepMs=200, staleMs=100).start()
     api = console.login()
@@ -204,7 +204,7 @@ def mirror(root):
 
 def cures(root):
     """`mqadmin backlog` names the oldest message, and its commands can be pasted."""
-    leader = start(root, queueStuckMs=200, queueNobodyMs=900000, **STEADY).wait()
+    leader = start(root, queueStuckMs=200, queueNobodyMs=900000).wait()
     clients = prepare(leader)
     sender = leader.client()
     for name, group in ("it's $(exit 1); \"odd\"", "a|b"), ("\x03\x1b[2J", "steers"):

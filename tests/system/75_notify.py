@@ -100,7 +100,7 @@ def news(root):
     def commit(group, offset):
         client.call(OFFSET_PUT, {"consumerGroup": group, "topic": "T", "queueId": 0, "commitOffset": offset})
 
-    client = mqadmin.start(root, queueNobodyMs=100, **mqadmin.STEADY).wait().client()
+    client = mqadmin.start(root, queueNobodyMs=100).wait().client()
     client.put("T", b"x")
     commit("a", 0)
     commit("b", 0)

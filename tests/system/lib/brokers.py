@@ -22,6 +22,9 @@ ONEWAY = 2
 SEND, PULL, OFFSET_GET, OFFSET_PUT, MAX_OFFSET, HEARTBEAT = 310, 11, 14, 15, 30, 34
 RUNTIME_INFO, RAFT_STATUS, RAFT_TRANSFER = 28, 30001, 30002
 SUSPEND, SUBSCRIPTION = 2, 4
+# No election because the machine is busy: for tests that name the leader, or ask for what only it remembers. A killed
+# leader is replaced as fast as ever.
+STEADY = {"dLegerElectionMinMs": 2000, "dLegerElectionMaxMs": 2400}
 PROCESSES = []  # all that were started, so that a failed test leaves none behind
 
 

@@ -11,8 +11,6 @@ MQNAMESRV = os.path.join(os.environ["BIN"], "mqnamesrv")
 NAMESRV_PORT, PORT, PEER_PORT = 19460, 19405, 32460
 NAMESRV = f"127.0.0.1:{NAMESRV_PORT}"
 WAIT_S = 60
-# No election because the machine is busy: for tests that name the leader, or ask for what only it remembers.
-STEADY = {"dLegerElectionMinMs": 2000, "dLegerElectionMaxMs": 2400}
 
 
 def admin(*args, want=0, namesrv=True):
@@ -39,7 +37,7 @@ def new_group(root, **settings):
     with open(os.path.join(root, "namesrv.log"), "ab") as log:
         args = [MQNAMESRV, "-D", f"listenPort={NAMESRV_PORT}", "-D", "listenHost=127.0.0.1", "-D", f"kvConfigPath={root}/kv.json"]
         brokers.PROCESSES.append(subprocess.Popen(args, stderr=log, stdout=log))
-    return brokers.Group(root, 3, port=PORT, peer_port=PEER_PORT, namesrvAddr=NAMESRV, **settings)
+    return brokers.Group(root, 3, port=PORT, peer_port=PEER_PORT, namesrvAddr=NAMESRV, **brokers.STEADY | settings)
 
 
 def await_registered(replicas, leaders):
