@@ -1,4 +1,6 @@
-"""For with-rocketmq.sh: the console and `mqadmin backlog` against a broker without bulk statistics and without Raft."""
+"""For with-rocketmq.sh: the console and `mqadmin backlog` against a broker without bulk statistics and without Raft.
+
+The programs of client/pages have used that broker before: the topics and groups here must have other names than theirs."""
 
 import json
 import os
@@ -16,28 +18,28 @@ OFFSET_MOVED = 21
 
 def check_queues(api):
     def queues():
-        rows = api.get("/topics/Watched/groups", want=None).get("rows")
+        rows = api.get("/topics/Observed/groups", want=None).get("rows")
         return rows and rows[0]["queues"][0]["client"] and rows[0]["queues"]
 
     (ours,) = until(queues, "the queue with its client", wait_s=60)
-    (theirs,) = mqadmin.value("consumerProgress", "-g", "watched", "-t", "Watched", "-s", "true")["queues"]
+    (theirs,) = mqadmin.value("consumerProgress", "-g", "observed", "-t", "Observed", "-s", "true")["queues"]
     for name in ("brokerOffset", "consumerOffset", "diff", "lastTimestamp"):
         assert ours[name] == theirs[name], (ours, theirs)
     assert (ours["diff"], ours["client"]) == (3, theirs["clientId"]) and ours["lagMillis"] > 0 and ours["stillSince"], ours
-    assert [(r["lag"], r["clients"]) for r in mqadmin.value("backlog", "-g", "watched")] == [(3, 1)]
-    assert [(r["count"], r["diffTotal"]) for r in mqadmin.value("consumerProgress") if r["group"] == "watched"] == [(1, 3)]
+    assert [(r["lag"], r["clients"]) for r in mqadmin.value("backlog", "-g", "observed")] == [(3, 1)]
+    assert [(r["count"], r["diffTotal"]) for r in mqadmin.value("consumerProgress") if r["group"] == "observed"] == [(1, 3)]
     return ours["client"]
 
 
 def check_pages(api, broker, client):
     overview = api.get("/overview")
     assert overview["rowByRow"] and not overview["missing"], overview
-    assert api.get("/topics/Watched")["messages"] == 5 and api.get("/topics/TBW102")["type"] == "system"
-    assert [c["id"] for c in api.get("/groups/watched/clients")["rows"]] == [client]
-    assert api.get(f"/groups/watched/clients/{quote(client)}/stack")["properties"]
-    assert api.get("/topics/Watched/sample", broker=broker, queueId=0, offset=2)["count"] == 3
-    assert api.get("/topics/Watched/clients")["senders"][0]["messages"] == 5
-    for path in ("/topics/Watched/settings", "/topics/Watched/route", f"/cluster/{broker}/settings"):
+    assert api.get("/topics/Observed")["messages"] == 5 and api.get("/topics/TBW102")["type"] == "system"
+    assert [c["id"] for c in api.get("/groups/observed/clients")["rows"]] == [client]
+    assert api.get(f"/groups/observed/clients/{quote(client)}/stack")["properties"]
+    assert api.get("/topics/Observed/sample", broker=broker, queueId=0, offset=2)["count"] == 3
+    assert api.get("/topics/Observed/clients")["senders"][0]["messages"] == 5
+    for path in ("/topics/Observed/settings", "/topics/Observed/route", f"/cluster/{broker}/settings"):
         assert api.get(path)["rows"], path
     assert {c["state"] for c in api.get("/support")["capabilities"]["capabilities"]} == {"no"}
 
@@ -124,18 +126,18 @@ def row_by_row(root):
     (group,) = until(lambda: [g for g in api.get("/cluster")["brokers"] if g["inRate"] is not None], "the broker")
     assert (group["state"], group["raft"], group["term"]) == ("fine", False, None), group
     address = group["replicas"][0]["address"]
-    mqadmin.admin("updateTopic", "-b", address, "-t", "Watched", "-r", "1", "-w", "1")
-    mqadmin.admin("updateSubGroup", "-b", address, "-g", "watched")
+    mqadmin.admin("updateTopic", "-b", address, "-t", "Observed", "-r", "1", "-w", "1")
+    mqadmin.admin("updateSubGroup", "-b", address, "-g", "observed")
     raw = brokers.Client(int(address.split(":")[1]))
     for _ in range(5):
-        raw.put("Watched", b"x")
-    raw.call(OFFSET_PUT, {"consumerGroup": "watched", "topic": "Watched", "queueId": 0, "commitOffset": 2})
+        raw.put("Observed", b"x")
+    raw.call(OFFSET_PUT, {"consumerGroup": "observed", "topic": "Observed", "queueId": 0, "commitOffset": 2})
     with ledgermq.Client(mqadmin.NAMESRV) as client:
-        consumer = client.consumer("Watched", group="watched")
+        consumer = client.consumer("Observed", group="observed")
         held = consumer.poll(wait=brokers.WAIT_S)
         assert held
         check_pages(api, group["name"], check_queues(api))
-    until(lambda: api.get("/groups/watched")["clients"] == 0, "the client has left")
+    until(lambda: api.get("/groups/observed")["clients"] == 0, "the client has left")
     check_half_begun_group(api, address, raw)
     fill_skipped(address, raw)
     check_skip_and_undo(api, raw, "offline", online=False)
