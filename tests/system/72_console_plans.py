@@ -401,7 +401,7 @@ def check_limits(server, reader):
 
 
 def changes_are_plans(root):
-    group = mqadmin.start(root)
+    group = mqadmin.start(root, cleanFileForciblyEnable="false")  # or the relay would stand still where the disk is rather full
     server = console.Console(root).start()
     api, reader = server.login(), Reader(group.wait())
     until(lambda: group.wait().status()["level"] >= 6, "the newest level")
