@@ -153,10 +153,12 @@ def check_two_groups(first, root):
     second = other.client()
     until(lambda: len(value("topicRoute", "-t", "T")["queueDatas"]) == 2, "both in the route")
     until(lambda: offsets(second) == [0, 0], "the group has come with its topic")
-    assert "broker-t answered" in admin("setOffsets", *G, "-o", "broker-s:0=1;broker-t:0=181", want=1)
-    assert offsets(first) == [5, None]
+    # The leader tells those offsets while they are still on their way into the log. The group exists when a commit is answered.
     commit(second, 175)
     await_level(second)
+    refusal = admin("setOffsets", *G, "-o", "broker-s:0=1;broker-t:0=181", want=1)
+    assert "broker-t answered" in refusal, refusal
+    assert (offsets(first), offsets(second)) == ([5, None], [175, 0])
     done = value("resetOffsetByTime", *G, "-s", "1")
     assert done["repeated"] == 180 and offsets(first) == offsets(second) == [0, 0], done
     admin("setOffsets", *G, "-o", done["undo"])
