@@ -283,12 +283,12 @@ def run(tests):
             shutil.rmtree(root)
         except Exception:
             failed = 1
-            print(f"FAIL {name}, files in {root}", flush=True)
-            traceback.print_exc(file=sys.stdout)
             for log in sorted(x for x in os.listdir(root) if x.endswith(".log")):
                 print(f"-- {log}")
                 with open(os.path.join(root, log), errors="replace") as f:
                     print("".join(f.readlines()[-15:]), flush=True)
+            # Last, since tests/run.sh shows only the end.
+            print(f"FAIL {name}, files in {root}\n{traceback.format_exc()}", end="", flush=True)
         finally:
             end_processes()
     return failed
