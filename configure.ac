@@ -46,6 +46,8 @@ NEED_PKG([ZLIB], [zlib])
 NEED_PKG([LZ4], [liblz4 >= 1.9])
 NEED_PKG([ZSTD], [libzstd >= 1.4])
 NEED_PKG([CRYPT], [libxcrypt >= 4.1])
+NEED_PKG([OPENSSL], [openssl >= 3.0])
+NEED_PKG([YAML], [yaml-0.1 >= 0.2])
 NEED_PKG([CHECK], [check >= 0.12])
 
 dnl Older libdeflate packages carry no .pc file, and uthash is a header only: both are asked by compiling.

@@ -30,6 +30,9 @@ build    libzstd-dev            pc  libzstd
 build    libdeflate-dev         hdr libdeflate.h
 build    uthash-dev             hdr uthash.h
 build    libcrypt-dev           pc  libxcrypt
+build    libssl-dev             pc  openssl
+build    libyaml-dev            pc  yaml-0.1
+build    openssl                cmd openssl
 build    libjs-dygraphs         file /usr/share/javascript/dygraphs/dygraph.min.js
 check    clang                  cmd clang
 check    libclang-rt-dev        has libfuzzer
