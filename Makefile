@@ -424,6 +424,7 @@ MONITORING := $(wildcard $(addprefix deploy/,prometheus/*.* grafana/*.* grafana/
 install: all $(if $(CLIENT_HEADER),$(B)/lib/ledgermq.pc) ## DESTDIR= and prefix= as usual
 	install -d $(DESTDIR)$(bindir) $(DESTDIR)$(libdir)/pkgconfig $(DESTDIR)$(includedir)
 	$(if $(PROGRAMS),install -m 755 $(PROGRAMS) deploy/mqshutdown $(DESTDIR)$(bindir))
+	install -m 755 deploy/tls.sh $(DESTDIR)$(bindir)/mqtls
 	$(call install_help,man,$(mandir)/man1/mqadmin.1)
 	$(call install_help,bash,$(bashdir)/mqadmin)
 	$(call install_help,zsh,$(zshdir)/_mqadmin)
@@ -479,7 +480,7 @@ python: $(CLIENT_SHARED) ## a wheel with the client library in it, see client/py
 	@LEDGERMQ_LIBRARY=$< python3 client/python/build_wheel.py $(B)/python
 
 uninstall: ## remove what install and install-system put there, but for settings
-	rm -f $(addprefix $(DESTDIR)$(bindir)/,$(notdir $(PROGRAMS)) mqshutdown) $(DESTDIR)$(includedir)/ledgermq.h \
+	rm -f $(addprefix $(DESTDIR)$(bindir)/,$(notdir $(PROGRAMS)) mqshutdown mqtls) $(DESTDIR)$(includedir)/ledgermq.h \
 	  $(DESTDIR)$(libdir)/libledgermq.* $(DESTDIR)$(libdir)/pkgconfig/ledgermq.pc
 	rm -rf $(DESTDIR)$(datadir)/ledgermq
 	rm -f $(addprefix $(DESTDIR),$(mandir)/man1/mqadmin.1 $(bashdir)/mqadmin $(zshdir)/_mqadmin)

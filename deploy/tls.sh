@@ -1,0 +1,264 @@
+#!/bin/bash
+# Makes a private certificate authority and the certificates of a cluster. It is installed as mqtls.
+#
+#   mqtls DIR [--at DIR] [--until DATE] WHAT...
+#
+#   --group GROUP PEERS   a folder GROUP-n0, GROUP-n1 ... for each replica. GROUP is dLegerGroup; PEERS is written as
+#                         dLegerPeers, whole or in part: 'n0-192.0.2.10:40911;n1-mq-1.example.com:40911'
+#   --namesrv ADDRESSES   a folder namesrv-HOST for each nameserver, written as namesrvAddr: '192.0.2.10:9876;192.0.2.11'
+#   --console HOST        the folder console
+#   --client NAME         a folder client-NAME, for an application or an operator. It is no good for a server
+#   --renew               a new certificate for each folder that is there
+#   --at DIR              where the folders will lie on their machines, for the paths in tls.properties. Default: where they are
+#   --until DATE          when the new certificates end, as `date -d` reads it. Default: '2 years'
+#
+# Ports may be left out. A machine that is reached under several names lists them all, with commas:
+# 'n0-192.0.2.10,mq-0.example.com,[2001:db8::10]'. A replica needs its host of dLegerPeers, and brokerIP1.
+#
+# Each folder has cert.pem, key.pem (PKCS#8, which Java reads too), ca.pem and tls.properties; those of replicas and
+# nameservers have cluster-key.json as well. Copy each to its machine. DIR/ca.key stays here: who has it can be anybody.
+#
+# Run it again to add a member or to renew. The authority and all keys stay as they are, so only cert.pem changes, and the
+# programs read it without a restart. For a new key, remove the folder first.
+set -euo pipefail
+export LC_ALL=C
+umask 077
+
+usage()
+{
+    sed -n '2,/^set /s/^# \{0,1\}//p' "$0"
+}
+
+refuse()
+{
+    echo "${0##*/}: $*" >&2
+    exit 2
+}
+
+# ---- What is wanted. All of it is checked before anything is written. ---------------------------------------------
+declare -A names_of # folder -> its subjectAltName
+
+check_name() # what, name
+{
+    [[ $2 =~ ^[A-Za-z0-9_][A-Za-z0-9_-]{0,126}$ ]] || refuse "$1 \"$2\": 1 to 127 letters, digits, _ and - are allowed"
+}
+
+is_ipv4()
+{
+    local part='(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])'
+    [[ $1 =~ ^($part\.){3}$part$ ]]
+}
+
+is_ipv6()
+{
+    local some='([0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4})*)?' colons=${1//[^:]/}
+    [[ $1 =~ ^[0-9A-Fa-f]{1,4}(:[0-9A-Fa-f]{1,4}){7}$ ]] || [[ $1 =~ ^$some::$some$ && ${#colons} -le 7 ]]
+}
+
+# No wildcards: one stolen key would then stand for many machines.
+is_host_name()
+{
+    local label='[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?'
+    [[ $1 =~ ^($label\.)*$label$ && ! $1 =~ (^|\.)[0-9]+$ && ${#1} -le 253 ]]
+}
+
+# 'host,[v6]:port' -> 'DNS:host,IP:v6', in $hosts.
+read_hosts()
+{
+    local host list
+    [[ $1 =~ ^[][A-Za-z0-9.:,-]+$ ]] || refuse "\"$1\" is no list of host names and addresses"
+    IFS=, read -ra list <<<"$1"
+    hosts=
+    for host in "${list[@]}"; do
+        [[ $host =~ ^(.*):[0-9]{1,5}$ ]] && host=${BASH_REMATCH[1]}
+        if is_ipv4 "$host"; then
+            hosts+=,IP:$host
+        elif [[ $host == \[*\] ]] && is_ipv6 "${host:1:-1}"; then
+            hosts+=,IP:${host:1:-1}
+        elif is_host_name "$host"; then
+            hosts+=,DNS:$host
+        else
+            refuse "\"$host\" is no host name, no IPv4 address and no IPv6 address in brackets"
+        fi
+    done
+    hosts=${hosts#,}
+}
+
+want() # folder, subjectAltName
+{
+    [ -z "${names_of[$1]:-}" ] || refuse "$1 is asked for twice"
+    names_of[$1]=$2
+}
+
+split() # 'a;b' -> $items
+{
+    [[ $1 =~ ^[^[:space:]\;][^[:space:]]*$ ]] || refuse "\"$1\" is no list with ; between its parts"
+    IFS=';' read -ra items <<<"$1"
+}
+
+want_group()
+{
+    local peer member
+    check_name group "$1"
+    split "$2"
+    for peer in "${items[@]}"; do
+        member=${peer%%-*}
+        [[ $peer == *-* && $member =~ ^n(0|[1-9][0-9]{0,5})$ ]] || refuse "\"$peer\" is not of the form n0-host"
+        read_hosts "${peer#*-}"
+        want "$1-$member" "URI:ledgermq://replica/$1/$member,$hosts"
+    done
+}
+
+want_nameservers()
+{
+    local address first
+    split "$1"
+    for address in "${items[@]}"; do
+        read_hosts "$address"
+        first=${hosts%%,*}
+        first=${first#*:}
+        want "namesrv-${first//:/_}" "URI:ledgermq://namesrv,$hosts"
+    done
+}
+
+case ${1:-} in
+-h | --help) usage && exit ;;
+'' | -*) usage >&2 && exit 2 ;;
+esac
+dir=$(realpath -m -- "$1")
+shift
+at=$dir until='2 years' renew=
+while [ $# -gt 0 ]; do
+    case $1 in
+    --renew) words=1 ;;
+    --group) words=3 ;;
+    --namesrv | --console | --client | --at | --until) words=2 ;;
+    *) refuse "\"$1\" is not known; see --help" ;;
+    esac
+    [ $# -ge $words ] || refuse "$1 lacks a value; see --help"
+    case $1 in
+    --renew) renew=yes ;;
+    --group) want_group "$2" "$3" ;;
+    --namesrv) want_nameservers "$2" ;;
+    --console) read_hosts "$2" && want console "URI:ledgermq://console,$hosts" ;;
+    --client) check_name client "$2" && want "client-$2" "URI:ledgermq://client/$2" ;;
+    --at) at=${2%/} ;;
+    --until) until=$2 ;;
+    esac
+    shift $words
+done
+[[ $at =~ ^/[[:print:]]*$ && $at != *\\* ]] || refuse "\"$at\" cannot stand in tls.properties: give --at an absolute path in ASCII"
+end_s=$(date -d "$until" +%s 2>/dev/null) || refuse "--until \"$until\" is no date"
+for file in "$dir"/*/names; do
+    [ -e "$file" ] || continue
+    folder=$(basename "${file%/names}")
+    old=$(<"$file")
+    if [ -n "$renew" ]; then
+        : "${names_of[$folder]:=$old}"
+    fi
+    new=${names_of[$folder]:-$old}
+    [ "${new%%,*}" = "${old%%,*}" ] || refuse "the folder $folder belongs to ${old%%,*} already"
+done
+[ ${#names_of[@]} -gt 0 ] || refuse "nothing to do; see --help"
+command -v openssl >/dev/null || refuse "the program openssl is not installed"
+[ -e "$dir/ca.key" ] || [ ! -e "$dir/ca.pem" ] || refuse "$dir has ca.pem but no ca.key, so nothing can be signed here"
+
+# ---- Making it. Each file is written under another name and renamed, since running programs read them. ------------
+mkdir -p "$dir"
+cd "$dir"
+work=$(mktemp -d .work.XXXXXX)
+trap 'rm -rf "$work"' EXIT
+
+quietly()
+{
+    "$@" 2>"$work/said" || { cat "$work/said" >&2 && exit 1; }
+}
+
+put() # mode, file; the content is on stdin
+{
+    cat >"$work/new"
+    chmod "$1" "$work/new"
+    mv "$work/new" "$2"
+}
+
+make_key()
+{
+    [ ! -e "$1" ] || return 0
+    quietly openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$work/key"
+    mv "$work/key" "$1"
+}
+
+# sign KEY SUBJECT END_S CERTIFICATE ARGUMENT...; the extensions are on stdin. The certificate begins a day ago, so that a
+# machine whose clock is behind takes it. Of OpenSSL 3.0's commands only `ca` can do that.
+sign()
+{
+    local begin_s=$(($3 < EPOCHSECONDS ? $3 - 86400 : EPOCHSECONDS - 86400))
+    : >"$work/index"
+    cat - >"$work/conf" <(printf '%s\n' '[ca]' default_ca=ours '[ours]' "database=$work/index" "new_certs_dir=$work" \
+        rand_serial=yes default_md=sha256 policy=policy '[policy]' commonName=supplied '[req]' distinguished_name=policy)
+    quietly openssl req -config "$work/conf" -new -key "$1" -subj "/CN=${2:0:64}" -out "$work/request"
+    quietly openssl ca -config "$work/conf" -extensions wanted -batch -notext -keyfile ca.key -in "$work/request" \
+        -startdate "$(date -ud "@$begin_s" +%Y%m%d%H%M%SZ)" -enddate "$(date -ud "@$3" +%Y%m%d%H%M%SZ)" \
+        -out "$work/certificate" "${@:5}"
+    put 644 "$4" <"$work/certificate"
+}
+
+make_authority()
+{
+    make_key ca.key
+    sign ca.key "LedgerMQ authority $(openssl rand -hex 4)" "$(date -d '20 years' +%s)" ca.pem -selfsign <<END
+[wanted]
+basicConstraints=critical,CA:true,pathlen:0
+keyUsage=critical,keyCertSign,cRLSign
+subjectKeyIdentifier=hash
+END
+    echo "$dir/ca.pem: a new authority. Keep ca.key secret, and away from the cluster's machines"
+}
+
+# The first line and the two about authClient and authServer are for Java, which checks no certificate without them.
+properties() # folder, kind
+{
+    printf '%s\n' tls.test.mode.enable=false tls.client.authServer=true "tls.client.trustCertPath=$at/$1/ca.pem" \
+        "tls.client.certPath=$at/$1/cert.pem" "tls.client.keyPath=$at/$1/key.pem"
+    if [ "$2" = client ]; then
+        echo tls.enable=true
+    else
+        printf '%s\n' tls.server.authClient=true "tls.server.trustCertPath=$at/$1/ca.pem" \
+            "tls.server.certPath=$at/$1/cert.pem" "tls.server.keyPath=$at/$1/key.pem"
+    fi
+}
+
+make_folder() # folder, subjectAltName
+{
+    local kind=${2#URI:ledgermq://} usage=serverAuth,clientAuth
+    kind=${kind%%[/,]*}
+    [ "$kind" != client ] || usage=clientAuth
+    mkdir -p "$1"
+    make_key "$1/key.pem"
+    # The blank in the subject keeps old programs from taking it for a host name.
+    sign "$1/key.pem" "LedgerMQ $1" "$end_s" "$1/cert.pem" -cert ca.pem <<END
+[wanted]
+basicConstraints=critical,CA:false
+keyUsage=critical,digitalSignature
+extendedKeyUsage=$usage
+subjectKeyIdentifier=hash
+authorityKeyIdentifier=keyid
+subjectAltName=$2
+END
+    put 644 "$1/ca.pem" <ca.pem
+    put 644 "$1/names" <<<"$2"
+    if [ ! -e "$1/tls.properties" ] || [ "$at" != "$dir" ]; then
+        properties "$1" "$kind" | put 644 "$1/tls.properties"
+    fi
+    case $kind in replica | namesrv) put 600 "$1/cluster-key.json" <cluster-key.json ;; esac
+    echo "$dir/$1: until $(date -d "@$end_s" +%F) for $2"
+}
+
+[ -e ca.pem ] || make_authority
+if [ ! -e cluster-key.json ]; then
+    secret=$(openssl rand -hex 32)
+    printf '{"accessKey":"ledgermq-cluster","secretKey":"%s"}\n' "$secret" | put 600 cluster-key.json
+fi
+for folder in $(printf '%s\n' "${!names_of[@]}" | sort); do
+    make_folder "$folder" "${names_of[$folder]}"
+done
