@@ -2,5 +2,5 @@
 ROOMS         += front
 front_SRCS    := $(wildcard broker/front/*.c)
 front_ARCHIVE := libmqfront.a
-front_NEEDS   := state dledger dlnet dlstore dlcore proto common
+front_NEEDS   := access state dledger dlnet dlstore dlcore proto common
 front_LIBS    :=

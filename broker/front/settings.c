@@ -133,6 +133,22 @@ const struct conf_row settings_rows[] = {
     CONF_SIZE_ROW("proposalsMaxBytes", waiting_max_bytes, "64m", 1 * MIB, 4096 * MIB,
                   "messages taken and not yet committed; beyond it sends wait (parkSendMs)"),
 
+    CONF_BOOL_ROW("authenticationEnabled", authentication, "false",
+                  "every request must be signed by a known user; see docs/access.md"),
+    CONF_BOOL_ROW("authorizationEnabled", authorization, "false",
+                  "and that user's rules must allow it; includes authenticationEnabled"),
+    CONF_BOOL_ROW("aclEnable", acl_enable, "false", "ACL 1.0's switch: includes authorizationEnabled"),
+    CONF_BOOL_ROW("aclPermissive", acl_permissive, "false",
+                  "requests are judged, counted and audited, but none is refused; for the way from an open "
+                  "cluster to a closed one"),
+    CONF_STRING_ROW("authenticationWhitelist", authentication_whitelist, NULL,
+                    "request codes, separated by commas, that anybody may send without a signature"),
+    CONF_STRING_ROW("authorizationWhitelist", authorization_whitelist, NULL,
+                    "request codes, separated by commas, that every user may send whatever the rules say"),
+    CONF_INT_ROW("aclStaleMs", acl_stale_ms, "5000", 100, 3600000, "ms",
+                 "a replica allows nothing when it has not been up to date with a leader for so long: a user "
+                 "may have lost a right meanwhile"),
+
     CONF_BOOL_ROW("autoCreateTopicEnable", auto_create_topic, "true",
                   "first send creates a topic from TBW102"),
     CONF_BOOL_ROW("autoCreateSubscriptionGroup", auto_create_group, "true",
@@ -259,7 +275,8 @@ const struct conf_row settings_rows[] = {
     CONF_IGNORED_ROW("forceRegister", "registrations are always sent"),
     CONF_IGNORED_ROW("registerBrokerTimeoutMills", "no effect"),
     CONF_IGNORED_ROW("accessMessageInMemoryMaxRatio", "see slaveReadBehindBytes"),
-    CONF_IGNORED_ROW("aclEnable", "access control is not built yet"),
+    CONF_IGNORED_ROW("authenticationMetadataProvider", "users are kept in the replicated log"),
+    CONF_IGNORED_ROW("authorizationMetadataProvider", "rules are kept in the replicated log"),
 };
 const uint32_t settings_row_count = sizeof settings_rows / sizeof settings_rows[0];
 

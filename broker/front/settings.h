@@ -33,6 +33,10 @@ struct settings {
     bool clean_forcibly;
     int64_t flush_disk_type; /* enum flush_disk_type */
     int64_t flush_interval_ms;
+    /* access control */
+    bool authentication, authorization, acl_enable, acl_permissive;
+    char *authentication_whitelist, *authorization_whitelist;
+    int64_t acl_stale_ms;
     /* topics and groups */
     bool auto_create_topic, auto_create_group, cluster_topic, broker_topic, trace_topic;
     char *trace_topic_name;
@@ -65,6 +69,16 @@ struct settings {
 
 extern const struct conf_row settings_rows[];
 extern const uint32_t settings_row_count;
+
+/* What the switches of access control come to. Rules are about users, so authorization includes authentication. */
+static inline bool settings_authorizes(const struct settings *s)
+{
+    return s->authorization || s->acl_enable;
+}
+static inline bool settings_authenticates(const struct settings *s)
+{
+    return s->authentication || settings_authorizes(s);
+}
 
 #define SETTINGS_DIR_MAX 500u /* bytes of storePathRootDir */
 

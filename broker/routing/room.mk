@@ -2,5 +2,5 @@
 ROOMS           += routing
 routing_SRCS    := $(wildcard broker/routing/*.c)
 routing_ARCHIVE := libmqrouting.a
-routing_NEEDS   := routes front state dledger dlnet dlstore dlcore proto common
+routing_NEEDS   := routes front access state dledger dlnet dlstore dlcore proto common
 routing_LIBS    :=
