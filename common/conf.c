@@ -12,6 +12,7 @@
 #include "common/buf.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/secret.h"
 
 #define CONF_TEXT_MAX_BYTES (1024u * 1024)
 #define CONF_STRING_MAX     4096u /* bytes of one text value */
@@ -72,10 +73,17 @@ static bool parse_choice(struct str s, const char *choices, int64_t *out)
     return false;
 }
 
-static void store_string(char **field, struct str s)
+static bool is_text(const struct conf_row *row)
 {
-    char *copy = mem_copy(s.p, s.len);
-    free(*field);
+    return row->kind == CONF_STRING || row->kind == CONF_SECRET;
+}
+
+static void store_text(const struct conf_row *row, char **field, struct str s)
+{
+    char *copy = row->kind == CONF_SECRET && s.len == 0 ? NULL : mem_copy(s.p, s.len);
+    if (row->kind == CONF_SECRET && copy)
+        secret_held();
+    secret_free(*field);
     *field = copy;
 }
 
@@ -87,9 +95,10 @@ static bool store(const struct conf *c, const struct conf_row *row, struct str s
     bool flag;
     switch (row->kind) {
     case CONF_STRING:
+    case CONF_SECRET:
         if (s.len > CONF_STRING_MAX || (s.len > 0 && memchr(s.p, 0, s.len)))
             return false;
-        store_string(field, s);
+        store_text(row, field, s);
         return true;
     case CONF_INT:
     case CONF_SIZE:
@@ -133,6 +142,9 @@ static void describe_range(const struct conf_row *row, char *dst, size_t size)
     case CONF_STRING:
         snprintf(dst, size, "text up to %u bytes%s%s", CONF_STRING_MAX, *unit != 0 ? ": " : "", unit);
         break;
+    case CONF_SECRET:
+        snprintf(dst, size, "secret text up to %u bytes", CONF_STRING_MAX);
+        break;
     case CONF_IGNORED:
         snprintf(dst, size, "anything");
         break;
@@ -145,9 +157,9 @@ void conf_init(struct conf *c, const struct conf_row *rows, uint32_t count, void
 {
     *c = (struct conf){rows, count, settings, mem_new(count, 1)};
     for (uint32_t i = 0; i < count; i++) {
-        if (rows[i].kind == CONF_STRING)
+        if (is_text(&rows[i]))
             *(char **)field_of(c, &rows[i]) = NULL;
-        if (rows[i].kind == CONF_IGNORED || (rows[i].kind == CONF_STRING && !rows[i].def))
+        if (rows[i].kind == CONF_IGNORED || (is_text(&rows[i]) && !rows[i].def))
             continue;
         bool default_is_valid = rows[i].def && store(c, &rows[i], str_of(rows[i].def));
         ENSURE(default_is_valid);
@@ -157,10 +169,10 @@ void conf_init(struct conf *c, const struct conf_row *rows, uint32_t count, void
 void conf_release(struct conf *c)
 {
     for (uint32_t i = 0; i < c->count; i++) {
-        if (c->rows[i].kind != CONF_STRING)
+        if (!is_text(&c->rows[i]))
             continue;
         char **field = field_of(c, &c->rows[i]);
-        free(*field);
+        secret_free(*field);
         *field = NULL;
     }
     free(c->was_set);
@@ -229,7 +241,16 @@ int conf_check_key(const struct conf *c, struct str key, struct err *err)
     }
     if (c->rows[i].kind == CONF_IGNORED)
         return err_set(err, ERR_INVALID, "%s has no effect here: %s", c->rows[i].key, c->rows[i].meaning);
+    if (c->rows[i].kind == CONF_SECRET)
+        return err_set(err, ERR_NO_PERMISSION, "%s is a secret: only a file of settings can set it",
+                       c->rows[i].key);
     return 0;
+}
+
+bool conf_is_secret(const struct conf *c, struct str key)
+{
+    uint32_t i = row_number(c, key);
+    return i < c->count && c->rows[i].kind == CONF_SECRET;
 }
 
 int conf_set(struct conf *c, const char *where, struct str key, struct str value, struct err *err)
@@ -238,8 +259,11 @@ int conf_set(struct conf *c, const char *where, struct str key, struct str value
     int key_len = key.len < CONF_KEY_MAX ? (int)key.len : (int)CONF_KEY_MAX;
     if (i == c->count) {
         const char *nearest = nearest_key(c, key);
-        LOG_WARN("unknown setting", "at=%s key=%.*s%s%s", where, key_len, key.p, nearest ? " nearest=" : "",
-                 nearest ? nearest : "");
+        if (!nearest && value.len == 0) /* perhaps a password that has slipped onto a line of its own */
+            LOG_WARN("unknown setting without a value", "at=%s", where);
+        else
+            LOG_WARN("unknown setting", "at=%s key=%.*s%s%s", where, key_len, key.p,
+                     nearest ? " nearest=" : "", nearest ? nearest : "");
         return ERR_OK;
     }
     const struct conf_row *row = &c->rows[i];
@@ -248,6 +272,8 @@ int conf_set(struct conf *c, const char *where, struct str key, struct str value
     if (!store(c, row, value)) {
         char range[128];
         describe_range(row, range, sizeof range);
+        if (row->kind == CONF_SECRET)
+            value = STR("...");
         int value_len = value.len < 80 ? (int)value.len : 80;
         return err_set(err, ERR_INVALID, "%s: %s=%.*s is not allowed; allowed: %s", where, row->key,
                        value_len, value.p, range);
@@ -285,6 +311,7 @@ int conf_read_file(struct conf *c, const char *path, struct err *err)
     FILE *f = fopen(path, "rbe");
     if (!f)
         return err_set(err, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", path, strerror(errno));
+    setbuf(f, NULL); /* stdio would leave a copy of the secrets in freed memory */
     char *text = mem_resize(NULL, CONF_TEXT_MAX_BYTES + 1, 1);
     errno = 0;
     size_t len = fread(text, 1, CONF_TEXT_MAX_BYTES + 1, f);
@@ -292,13 +319,14 @@ int conf_read_file(struct conf *c, const char *path, struct err *err)
     fclose(f);
     if (rc == 0)
         rc = conf_read_text(c, path, (struct str){text, len}, err);
+    explicit_bzero(text, len);
     free(text);
     return rc;
 }
 
 /* ---- Printing ----------------------------------------------------------------------------------------- */
 
-/* The value as it would be written in a file. */
+/* The value as it would be written in a file; nothing for a secret. */
 static void append_value(const struct conf *c, const struct conf_row *row, struct bld *out)
 {
     const void *field = field_of(c, row);
@@ -324,6 +352,7 @@ static void append_value(const struct conf *c, const struct conf_row *row, struc
         if (choice_at(row->choices, *(const int64_t *)field, &choice))
             bld_str(out, choice);
         break;
+    case CONF_SECRET:
     case CONF_IGNORED:
         break;
     }
@@ -332,7 +361,7 @@ static void append_value(const struct conf *c, const struct conf_row *row, struc
 struct buf *conf_value(const struct conf *c, struct str key)
 {
     uint32_t i = row_number(c, key);
-    ENSURE(i < c->count);
+    ENSURE(i < c->count && c->rows[i].kind != CONF_SECRET);
     struct bld w = bld_of(CONF_TEXT_MAX_BYTES);
     if (c->rows[i].kind == CONF_STRING) /* without a file's escapes */
         bld_str(&w, str_of(*(char **)field_of(c, &c->rows[i])));
@@ -341,9 +370,11 @@ struct buf *conf_value(const struct conf *c, struct str key)
     return bld_take(&w);
 }
 
-static bool is_unset(const struct conf *c, const struct conf_row *row)
+static bool has_value_to_show(const struct conf *c, const struct conf_row *row)
 {
-    return row->kind == CONF_IGNORED || (row->kind == CONF_STRING && !*(char **)field_of(c, row));
+    if (row->kind == CONF_STRING)
+        return *(char **)field_of(c, row);
+    return row->kind != CONF_IGNORED && row->kind != CONF_SECRET;
 }
 
 void conf_print(const struct conf *c, FILE *out)
@@ -358,7 +389,9 @@ void conf_print(const struct conf *c, FILE *out)
         bld_fmt(&w, "%s=", row->key);
         append_value(c, row, &w);
         bld_fmt(&w, "  # default %s, %s, %s%s\n", row->def ? row->def : "unset", range, row->meaning,
-                c->was_set[i] ? " (set)" : "");
+                !c->was_set[i]             ? ""
+                : row->kind == CONF_SECRET ? " (set, not shown)"
+                                           : " (set)");
     }
     for (uint32_t i = 0; i < c->count; i++) {
         if (c->rows[i].kind == CONF_IGNORED)
@@ -374,7 +407,7 @@ struct buf *conf_properties(const struct conf *c)
 {
     struct bld w = bld_of(4 * CONF_TEXT_MAX_BYTES);
     for (uint32_t i = 0; i < c->count; i++) {
-        if (is_unset(c, &c->rows[i]))
+        if (!has_value_to_show(c, &c->rows[i]))
             continue;
         bld_fmt(&w, "%s=", c->rows[i].key);
         append_value(c, &c->rows[i], &w);

@@ -7,6 +7,9 @@
  * Unknown keys are a warning that names the nearest known key; keys that exist in RocketMQ but have no effect
  * here are rows of kind CONF_IGNORED and are said so; a bad value is an error that names file, line, key,
  * value and the allowed range.
+ *
+ * A password or key is a row of kind CONF_SECRET. No function here gives its value out or quotes it in a message, no
+ * request can change it, and daemon.h refuses it on the command line. The program reads it from its field.
  */
 #ifndef COMMON_CONF_H
 #define COMMON_CONF_H
@@ -20,6 +23,7 @@
 
 enum conf_kind {
     CONF_STRING, /* char *, owned by conf */
+    CONF_SECRET, /* char *, owned and wiped by conf; NULL when unset or empty */
     CONF_INT,    /* int64_t */
     CONF_BOOL,   /* bool */
     CONF_SIZE,   /* int64_t: bytes; 4k, 4m and 4g are understood */
@@ -42,6 +46,8 @@ struct conf_row {
 #define CONF_AT(field) offsetof(struct settings, field)
 #define CONF_STRING_ROW(key, field, def, meaning) \
     {key, CONF_STRING, CONF_AT(field), def, 0, 0, NULL, NULL, meaning}
+#define CONF_SECRET_ROW(key, field, meaning) \
+    {key, CONF_SECRET, CONF_AT(field), NULL, 0, 0, NULL, NULL, meaning}
 #define CONF_INT_ROW(key, field, def, min, max, unit, meaning) \
     {key, CONF_INT, CONF_AT(field), def, min, max, NULL, unit, meaning}
 #define CONF_SIZE_ROW(key, field, def, min, max, meaning) \
@@ -65,13 +71,15 @@ void conf_release(struct conf *c); /* frees the strings it stored */
 int conf_read_file(struct conf *c, const char *path, struct err *err) MUSTCHECK;
 int conf_read_text(struct conf *c, const char *name, struct str text, struct err *err) MUSTCHECK;
 int conf_set(struct conf *c, const char *where, struct str key, struct str value, struct err *err) MUSTCHECK;
-/* For changes by request, where a warning would not be seen. ERR_INVALID: the key is unknown, or has no effect. */
+/* For changes by request, where a warning would not be seen. ERR_INVALID: the key is unknown, or has no effect.
+ * ERR_NO_PERMISSION: it is a secret. */
 int conf_check_key(const struct conf *c, struct str key, struct err *err) MUSTCHECK;
-/* The value of a key of the table, as conf_set takes it; one reference for the caller. */
+bool conf_is_secret(const struct conf *c, struct str key);
+/* The value of a key of the table that is no secret, as conf_set takes it; one reference for the caller. */
 struct buf *conf_value(const struct conf *c, struct str key);
 /* `-p`: every setting as `key=value` with default, unit, range and meaning as comments. */
 void conf_print(const struct conf *c, FILE *out);
-/* One properties text of all settings `key=value\n` (GET_BROKER_CONFIG, GET_NAMESRV_CONFIG). */
+/* One properties text of all settings but the secrets, `key=value\n` (GET_BROKER_CONFIG, GET_NAMESRV_CONFIG). */
 struct buf *conf_properties(const struct conf *c);
 /* Split properties text: calls fn per pair in order; stops at nonzero and returns it. Used for
  * UPDATE_*_CONFIG too. */

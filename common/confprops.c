@@ -120,6 +120,7 @@ int conf_each_property(struct str text, int (*fn)(void *arg, uint32_t line, stru
         if (len > 0)
             rc = each_line(line, len, first, fn, arg);
     }
+    explicit_bzero(line, text.len); /* a value may be a secret */
     free(line);
     return rc;
 }

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "common/secret.h"
+
 struct command_line {
     int argc;
     char **argv;
@@ -14,12 +16,19 @@ struct command_line {
     bool print, help, version;
     bool misused; /* the usage is shown with the error */
 };
+
 static int set_pair(struct conf *conf, const char *text, struct err *err)
 {
     const char *eq = strchr(text, '=');
     if (!eq)
         return err_set(err, ERR_INVALID, "-D: \"%s\" is not key=value", text);
-    return conf_set(conf, "-D", (struct str){text, (size_t)(eq - text)}, str_of(eq + 1), err);
+    struct str key = {text, (size_t)(eq - text)};
+    if (conf_is_secret(conf, key))
+        return err_set(err, ERR_INVALID,
+                       "-D: %.*s is a secret, and every user of this machine can read a command line. "
+                       "Put it into a file and name that with -c, which may be given several times",
+                       (int)key.len, key.p);
+    return conf_set(conf, "-D", key, str_of(eq + 1), err);
 }
 
 static int take_option(struct command_line *c, int option, struct err *err)
@@ -95,6 +104,7 @@ int daemon_start(const char *name, const char *usage, int argc, char **argv, str
     struct command_line c = {
         .argc = argc, .argv = argv, .usage = usage, .namesrv_key = namesrv_key, .conf = conf};
     struct err err;
+    secret_guard_process();
     if (read_all(&c, &err) != 0) {
         fprintf(stderr, "%s: %s\n%s", name, err.text, c.misused ? usage : "");
         return 2;

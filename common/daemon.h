@@ -13,7 +13,8 @@
  * wherever they stand; the environment's NAMESRV_ADDR when none of them names nameservers. -p prints all settings,
  * -h the usage, -v the version. Returns DAEMON_GO_ON, or the status to exit with; what is wrong has been printed,
  * with the usage after a bad option. Raises the limit of open files, of which each
- * connection needs one, and ignores SIGPIPE. */
+ * connection needs one, and ignores SIGPIPE. A secret is refused behind -D, and once the process holds one it leaves
+ * no core dump (secret.h). */
 int daemon_start(const char *name, const char *usage, int argc, char **argv, struct conf *conf,
                  const char *namesrv_key) MUSTCHECK;
 

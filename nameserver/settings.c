@@ -81,13 +81,15 @@ static bool is_listed(const char *list, struct str key)
 
 int settings_may_change(const struct settings *s, struct str key, struct err *err)
 {
-    static const char at_start_only[] =
-        "listenPort;listenHost;listeners;httpPort;httpHost;connectionsMax;connectionsMaxBytes;"
-        "connectionOutMaxBytes;serverChannelMaxIdleTimeSeconds";
+    /* A list of what is allowed, so that a new setting for a path, a port or security is safe without a thought. */
+    static const char changeable[] =
+        "orderMessageEnable;returnOrderTopicConfigToBroker;enableAllTopicList;"
+        "enableTopicList;deleteTopicWithBrokerRegistration;scanNotActiveBrokerInterval";
     int key_len = key.len < 80 ? (int)key.len : 80;
     if (s->blacklist && is_listed(s->blacklist, key))
         return err_set(err, ERR_NO_PERMISSION, "%.*s is in configBlackList", key_len, key.p);
-    if (is_listed(at_start_only, key))
+    int rc = conf_check_key(&(struct conf){.rows = settings_rows, .count = settings_row_count}, key, err);
+    if (rc == 0 && !is_listed(changeable, key))
         return err_set(err, ERR_NO_PERMISSION, "%.*s can be set at the start only", key_len, key.p);
-    return conf_check_key(&(struct conf){.rows = settings_rows, .count = settings_row_count}, key, err);
+    return rc;
 }
