@@ -1,10 +1,13 @@
 """What the system tests of mqbroker share: a client that speaks remoting, and replicas as processes."""
 
+import base64
+import hmac
 import json
 import os
 import shutil
 import signal
 import socket
+import ssl
 import struct
 import subprocess
 import sys
@@ -44,6 +47,21 @@ def frame(header, body=b""):
     return struct.pack(">II", 4 + len(head) + len(body), len(head)) + head + body
 
 
+def signed(ext, body, key):
+    """These fields with AccessKey and Signature, as RocketMQ's clients add them. `key` is (access key, secret)."""
+    ext = {k: str(v) for k, v in ext.items()} | {"AccessKey": key[0]}
+    text = "".join(ext[k] for k in sorted(ext)).encode() + body
+    return ext | {"Signature": base64.b64encode(hmac.digest(key[1].encode(), text, "sha1")).decode()}
+
+
+def trusting(ca_file, cert_file=None, key_file=None):
+    """For Client's `tls`: verify the server with this authority, and show this certificate if one is given."""
+    context = ssl.create_default_context(cafile=ca_file)
+    if cert_file:
+        context.load_cert_chain(cert_file, key_file)
+    return context
+
+
 def pull_fields(topic, queue, offset, count=32, suspend_ms=0, group="readers", tags="*"):
     flags = SUBSCRIPTION | (SUSPEND if suspend_ms else 0)
     ext = {"consumerGroup": group, "topic": topic, "queueId": queue, "queueOffset": offset}
@@ -60,14 +78,23 @@ class Refused(Exception):
 
 
 class Client:
-    def __init__(self, port, wait_s=WAIT_S, host="127.0.0.1"):
+    """With `key`, (access key, secret), it signs each request; with `tls`, see trusting(), it speaks TLS."""
+
+    key = None
+
+    def __init__(self, port, wait_s=WAIT_S, host="127.0.0.1", key=None, tls=None):
         self.sock = socket.create_connection((host, port), timeout=wait_s)
+        if tls:
+            self.sock = tls.wrap_socket(self.sock, server_hostname=host)
+        self.key = key
         self.opaque = 0
 
     def send(self, code, ext=None, body=b"", flag=0):
         self.opaque += 1
         header = {"code": code, "language": "JAVA", "version": 399, "opaque": self.opaque, "flag": flag}
         header["extFields"] = {k: str(v) for k, v in (ext or {}).items()}
+        if self.key:
+            header["extFields"] = signed(header["extFields"], body, self.key)
         self.sock.sendall(frame(header, body))
 
     def read(self, size):
@@ -140,6 +167,7 @@ class Replica:
     """One mqbroker process; restarts keep its directory."""
 
     program = PROGRAM  # of the next start: another one may be set
+    key = tls = None  # of client() and status(), see Client
 
     def __init__(self, root, number=0, count=1, port=19300, peer_port=32300, **settings):
         self.number, self.port, self.http = number, port + 10 * number, port + 50 + number
@@ -194,8 +222,8 @@ class Replica:
         self.process = None
         assert status == 0, f"n{self.number} ended with {status}, see {self.log}"
 
-    def client(self):
-        return Client(self.port)
+    def client(self, **options):
+        return Client(self.port, **({"key": self.key, "tls": self.tls} | options))
 
     def get(self, path):
         """(status, text) of the HTTP port; (0, cause) when it cannot be reached."""
