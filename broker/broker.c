@@ -284,6 +284,7 @@ static void make_front(struct broker *b, uint64_t seed)
 static int build(struct broker *b, uint64_t seed, struct err *err)
 {
     int rc = identity_read(&b->front, &b->id, err);
+    rc = rc != 0 ? rc : cluster_key_new(&b->settings->cluster_key, &b->front.cluster_key, err);
     if (rc != 0)
         return rc;
     rc = open_store(b, err);
@@ -418,6 +419,7 @@ void broker_free(struct broker *b)
         state_close(b->state);
         b->checkpoint.close(b->checkpoint.impl);
     }
+    cluster_key_free(b->front.cluster_key);
     loop_free(b->loop);
     free(b);
 }

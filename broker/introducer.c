@@ -87,6 +87,7 @@ static void ask(struct introducer *in, struct str address, int32_t code, const s
     remoting_request(&out, REMOTING_JSON, code, 0, false);
     remoting_put_str(&out, "topic", str_of(t->name));
     remoting_put_bool(&out, "offsetsOnly", true); /* for 300: broadcasting groups must not get any */
+    cluster_key_seal(in->f->cluster_key, &out, STR(""));
     struct caller *c = caller_for(in, address);
     in->asking = true;
     if (c)

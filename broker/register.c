@@ -178,6 +178,15 @@ uint32_t register_first_mark(const struct front *f, uint32_t replicas)
     return mark;
 }
 
+/* body and fn may be NULL. */
+static void call(struct nameserver *ns, struct remoting_out *out, const struct buf *body, uint32_t timeout_ms,
+                 caller_fn fn)
+{
+    struct str bytes = body ? (struct str){(const char *)body->data, body->len} : STR("");
+    cluster_key_seal(ns->r->f->cluster_key, out, bytes);
+    caller_send(ns->caller, out, bytes.p, bytes.len, timeout_ms, fn, ns);
+}
+
 static void tell(struct nameserver *ns)
 {
     const struct registrar *r = ns->r;
@@ -197,7 +206,7 @@ static void tell(struct nameserver *ns)
     ns->asking = true;
     ns->asking_for = r->edition;
     await(ns);
-    caller_send(ns->caller, &out, r->body.buf->data, r->body.buf->len, REGISTER_TIMEOUT_MS, on_answer, ns);
+    call(ns, &out, r->body.buf, REGISTER_TIMEOUT_MS, on_answer);
 }
 
 static void tell_due(struct registrar *r)
@@ -310,7 +319,7 @@ static void check(struct nameserver *ns)
     remoting_request(&out, REMOTING_JSON, QUERY_DATA_VERSION, 0, false);
     put_identity(ns->r, ns->told.serving, &out);
     await(ns);
-    caller_send(ns->caller, &out, version->data, version->len, CHECK_TIMEOUT_MS, on_checked, ns);
+    call(ns, &out, version, CHECK_TIMEOUT_MS, on_checked);
     buf_unref(version);
 }
 
@@ -384,7 +393,7 @@ static void unregister(struct nameserver *ns, caller_fn fn)
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, UNREGISTER_BROKER, 0, !fn);
     put_identity(ns->r, is_serving(ns->r), &out);
-    caller_send(ns->caller, &out, NULL, 0, PART_TIMEOUT_MS, fn, ns);
+    call(ns, &out, NULL, PART_TIMEOUT_MS, fn);
 }
 
 static void on_parted(void *arg, int err, const struct remoting_cmd *cmd)

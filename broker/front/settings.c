@@ -141,6 +141,7 @@ const struct conf_row settings_rows[] = {
     CONF_BOOL_ROW("aclPermissive", acl_permissive, "false",
                   "requests are judged, counted and audited, but none is refused; for the way from an open "
                   "cluster to a closed one"),
+    CLUSTER_KEY_ROWS(cluster_key),
     CONF_STRING_ROW("authenticationWhitelist", authentication_whitelist, NULL,
                     "request codes, separated by commas, that anybody may send without a signature"),
     CONF_STRING_ROW("authorizationWhitelist", authorization_whitelist, NULL,

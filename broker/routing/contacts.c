@@ -230,7 +230,7 @@ void contacts_answer(struct contacts *c, const struct reply_to *to, struct str b
 void contacts_init(struct contacts *c, const struct front *f)
 {
     const struct settings *s = f->settings;
-    *c = (struct contacts){.f = f, .lines.loop = f->loop};
+    *c = (struct contacts){.f = f, .lines = {.loop = f->loop, .key = f->cluster_key}};
     c->roster.awaits_list = str_of(s->namesrv_addr).len > 0 || s->namesrv_by_server;
     c->roster.self = (struct card){.cluster = str_of(s->cluster_name),
                                    .broker = str_of(s->broker_name),

@@ -122,7 +122,7 @@ static void on_tick(void *arg)
 void greeter_start(struct greeter *g)
 {
     g->list_gap_ms = TICK_MS;
-    g->lines.loop = g->contacts->f->loop;
+    g->lines = (struct lines){.loop = g->contacts->f->loop, .key = g->contacts->f->cluster_key};
     timer_init(&g->tick, g->contacts->f->loop, on_tick, g);
     timer_start(&g->tick, 0);
 }

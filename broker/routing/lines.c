@@ -49,6 +49,7 @@ void lines_send(struct lines *l, struct str address, struct remoting_out *out, s
         return;
     }
     line->used_ms = loop_now_ms(l->loop);
+    cluster_key_seal(l->key, out, body);
     caller_send(line->caller, out, body.p, body.len, timeout_ms, fn, arg);
 }
 

@@ -3,12 +3,14 @@
 #define BROKER_ROUTING_LINES_H
 
 #include "common/caller.h"
+#include "common/cluster_key.h"
 
 #define LINES_MAX 1024u
 
 /* Zeroed memory with a loop is an empty set. */
 struct lines {
     struct loop *loop;
+    const struct cluster_key *key; /* seals every request; may be NULL */
     struct line *by_address;
 };
 
