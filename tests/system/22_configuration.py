@@ -12,7 +12,7 @@ BIN = os.environ.get("BIN", os.path.join(ROOT, "build", "release", "bin"))
 PROGRAMS = ("mqbroker", "mqnamesrv", "mqconsole", "mqspool")
 SETTING = re.compile(
     r"^(?P<key>\w+)=.*?  # default (?P<default>[^,]*), "
-    r"(?P<allowed>text up to \d+ bytes(?:: \w+)?|-?\d+\.\.-?\d+(?: bytes, k m g allowed| \w+)?|[\w|]+), (?P<meaning>.*)$"
+    r"(?P<allowed>(?:secret )?text up to \d+ bytes(?:: \w+)?|-?\d+\.\.-?\d+(?: bytes, k m g allowed| \w+)?|[\w|]+), (?P<meaning>.*)$"
 )
 IGNORED = re.compile(r"^# (?P<key>\w+) is accepted without effect: (?P<meaning>.*)$")
 HEAD = """# Configuration
@@ -62,7 +62,7 @@ def describe(program):
         setting, without = SETTING.match(line), IGNORED.match(line)
         assert setting or without, f"{program} -p: {line}"
         if setting:
-            allowed = "text" if setting["allowed"].startswith("text") else setting["allowed"]
+            allowed = setting["allowed"].partition(" up to ")[0]
             row = f"`{setting['key']}`", setting["default"], allowed, setting["meaning"]
             settings.append("| " + " | ".join(cell(x) for x in row) + " |")
         else:
