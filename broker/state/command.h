@@ -44,6 +44,10 @@ enum cmd_kind {
     CMD_DRAIN_COPY = 41,
     CMD_TOPIC_RESIZE = 42,
     CMD_RESIZE_STEP = 43,
+    CMD_USER_PUT = 44,
+    CMD_USER_DELETE = 45,
+    CMD_RULES_PUT = 46,
+    CMD_RULES_DELETE = 47,
     CMD_UNKNOWN, /* the first number that is free */
     /* MESSAGES that a replica with ASYNC_FLUSH may acknowledge before it has synced them. From LEVEL_MEMBERS on. */
     CMD_MESSAGES_LAZY = 256 + CMD_MESSAGES,

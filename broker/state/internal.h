@@ -79,6 +79,13 @@ struct totals {
     uint64_t now[TOTALS], written[TOTALS]; /* written: to the checkpoint */
 };
 
+/* See accounts.c. */
+struct accounts {
+    struct sorted subjects; /* owns its items */
+    uint32_t rule_count, super_count;
+    uint64_t edition;
+};
+
 /* See traffic.c. */
 struct traffic_list {
     bool watched;
@@ -212,6 +219,7 @@ struct state {
     struct repeats repeats;
     struct new_keys new_keys;
     struct totals totals;
+    struct accounts accounts;
     struct traffic_list traffic;
     struct piece *clearing; /* what is being removed of them; NULL = nothing */
     struct load *loads;

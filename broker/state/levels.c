@@ -11,8 +11,8 @@
 
 #define LIMITS_2 LIMITS_1, .agenda = 10000000, .halves_of_group = 1000000
 
-static const struct limits limits[] = {[1] = {LIMITS_1}, [2] = {LIMITS_2}, [3] = {LIMITS_2},
-                                       [4] = {LIMITS_2}, [5] = {LIMITS_2}, [6] = {LIMITS_2}};
+static const struct limits limits[] = {[1] = {LIMITS_1}, [2] = {LIMITS_2}, [3] = {LIMITS_2}, [4] = {LIMITS_2},
+                                       [5] = {LIMITS_2}, [6] = {LIMITS_2}, [7] = {LIMITS_2}};
 _Static_assert(sizeof limits / sizeof limits[0] == LEVEL_NEWEST + 1, "the newest level needs a row");
 
 const struct limits *level_limits(uint32_t level)

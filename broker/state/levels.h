@@ -25,7 +25,8 @@
 #define LEVEL_MEMBERS 4u /* changes of members, MESSAGES_LAZY, sealed messages, OUTCOMES_KEPT */
 #define LEVEL_SEARCH  5u /* messages are found by key; offsets are reset */
 #define LEVEL_BACKLOG 6u /* drains; topics change their queues in phases */
-#define LEVEL_NEWEST  6u /* that this program knows */
+#define LEVEL_ACCESS  7u /* users, roles and their rules */
+#define LEVEL_NEWEST  7u /* that this program knows */
 
 /* What apply refuses to go beyond, so that no client can fill the memory of all replicas. */
 struct limits {

@@ -62,7 +62,7 @@ struct table {
 #define TABLES(row)                                                                                     \
     row(meta) row(remains) row(topics) row(groups) row(blocks) row(queues) row(journal) row(offsets)    \
         row(locks) row(agenda) row(recalls) row(halves) row(needed) row(outcomes) row(repeats) row(age) \
-            row(range) row(totals) row(overrides) row(bans) row(drains) row(resizes)
+            row(range) row(totals) row(overrides) row(bans) row(drains) row(resizes) row(accounts)
 
 #define TABLE_DECLARE(name) extern const struct table name##_table;
 TABLES(TABLE_DECLARE)
