@@ -5,7 +5,7 @@
  * are reached; framer.c cuts the frames. Out: conn_write* gathers in outq.c and marks the connection dirty;
  * at the end of the turn each dirty connection is written with as few sendmsg calls as its socket allows, and
  * what is left waits for the socket to become writable. Ends are reported from one place (report_closed),
- * never from inside a call of the user.
+ * never from inside a call of the user. With TLS, conn_tls.c stands between the socket and both directions.
  */
 #include "common/conn.h"
 
@@ -18,15 +18,18 @@
 #include <unistd.h>
 
 #include "common/conn_internal.h"
+#include "common/conn_tls.h"
 #include "common/log.h"
 #include "common/loop_internal.h"
 #include "common/mem.h"
+#include "common/tls.h"
 
 #define CONN_SLOT_BITS          20u
 #define CONN_SLOTS_MAX          (1u << CONN_SLOT_BITS)
 #define CONN_SLOTS_FIRST        64u
 #define CONN_READ_TURN_BYTES    (128u * 1024)
 #define CONN_WRITE_TURN_BYTES   (8u * 1024 * 1024)
+#define CONN_SEAL_TURN_BYTES    (1024u * 1024) /* less with TLS: each byte must be encrypted */
 #define CONN_WRITE_VECTORS      256
 #define CONN_DRAIN_MS           5000u /* conn_close_after_write gives the peer so long to take the rest */
 #define CONN_CONNECT_MS_DEFAULT 3000u
@@ -36,6 +39,8 @@ static void on_resolved(void *arg, uint64_t id, int rc, const union addr *addr);
 static void on_readable(evutil_socket_t fd, short what, void *arg);
 static void on_writable(evutil_socket_t fd, short what, void *arg);
 static void on_deadline(evutil_socket_t fd, short what, void *arg);
+static void queued(struct conn *conn);
+static void shake(struct conn *conn);
 
 /* ---- slots and life ---- */
 
@@ -70,6 +75,7 @@ static struct conn *conn_new(struct net *net, const struct conn_ops *ops, const 
     conn->ops = ops;
     conn->user = user;
     conn->limits = *limits;
+    tls_ref(limits->tls);
     conn->fd = -1;
     conn->born_ms = conn->last_read_ms = conn->last_write_ms = loop_now_ms(net->loop);
     framer_init(&conn->in, limits->frame_min_bytes, limits->frame_max_bytes);
@@ -85,6 +91,8 @@ static bool weigh(struct conn *conn)
     size_t holds = conn->in.cap + conn->out.bytes;
     if (!l)
         return true;
+    if (conn->stream)
+        holds += conn->sealed.bytes + conn_tls_held_bytes(conn);
     l->held_bytes = l->held_bytes - conn->weighed + holds;
     conn->weighed = holds;
     uint64_t max = l->limits.all_max_bytes;
@@ -102,8 +110,10 @@ static void holds_too_much(struct conn *conn)
 
 void listener_free_when_done(struct listener *l)
 {
-    if (l->fd < 0 && l->conns == 0)
-        free(l);
+    if (l->fd >= 0 || l->conns > 0)
+        return;
+    tls_unref(l->limits.tls);
+    free(l);
 }
 
 static void conn_free(struct conn *conn)
@@ -118,6 +128,8 @@ static void conn_free(struct conn *conn)
         conn->listener->conns--;
         listener_free_when_done(conn->listener);
     }
+    tls_unref(conn->limits.tls);
+    free(conn->peer_names);
     free(conn);
 }
 
@@ -149,6 +161,7 @@ void conn_end(struct conn *conn, int why)
     struct net *net = conn->net;
     if (conn->state == CONN_CLOSED)
         return;
+    conn_tls_end(conn, why);
     conn->state = CONN_CLOSED;
     conn->why = why;
     event_del(&conn->ev_timer);
@@ -169,7 +182,7 @@ void conn_end(struct conn *conn, int why)
 /* Programs are told ERR_IO, people the words of the system. */
 static void conn_fail(struct conn *conn, int error)
 {
-    if (conn->state != CONN_CLOSED)
+    if (conn->state != CONN_CLOSED && !conn->cause)
         conn->cause = strerrordesc_np(error);
     conn_end(conn, ERR_IO);
 }
@@ -183,7 +196,8 @@ static void report_closed(void *state)
     while (!TAILQ_EMPTY(&now)) {
         struct conn *conn = TAILQ_FIRST(&now);
         TAILQ_REMOVE(&now, conn, closed_link);
-        conn->ops->on_close(conn, conn->why);
+        if (!conn->unreported)
+            conn->ops->on_close(conn, conn->why);
         conn_free(conn);
     }
 }
@@ -195,6 +209,8 @@ static uint64_t deadline_of(const struct conn *conn)
 {
     if (conn->state == CONN_RESOLVING && conn->limits.look_up_ms > 0)
         return conn->born_ms + conn->limits.look_up_ms;
+    if (conn->state == CONN_HANDSHAKING)
+        return conn_tls_deadline_ms(conn);
     if (conn->state != CONN_OPEN)
         return conn->born_ms + conn->limits.connect_ms;
     if (conn->draining)
@@ -226,7 +242,9 @@ static void on_deadline(evutil_socket_t fd, short what, void *arg)
         arm_deadline(conn);
         return;
     }
-    if (conn->state != CONN_OPEN)
+    if (conn->state == CONN_HANDSHAKING)
+        conn->cause = "the TLS handshake took too long";
+    else if (conn->state != CONN_OPEN)
         conn->cause = strerrordesc_np(ETIMEDOUT);
     conn_end(conn, conn->draining ? 0 : ERR_TIMEOUT);
 }
@@ -242,8 +260,11 @@ static bool take_frame(void *arg, const uint8_t *frame, size_t len)
 
 static void refuse_frame(struct conn *conn, int rc)
 {
+    if (!conn->is_tls && conn->in.len > 0 && conn->in.held[0] == TLS_FIRST_BYTE)
+        conn->cause = "the peer speaks TLS, which is disabled here";
     LOG_WARN_EVERY(CONN_LOG_EVERY_MS, "frame refused", "peer=%s cause=\"%s\" min=%u max=%u", conn->peer_text,
-                   err_text(rc), conn->limits.frame_min_bytes, conn->limits.frame_max_bytes);
+                   conn->cause ? conn->cause : err_text(rc), conn->limits.frame_min_bytes,
+                   conn->limits.frame_max_bytes);
     conn_end(conn, rc);
 }
 
@@ -262,7 +283,7 @@ static size_t read_some(struct conn *conn)
 {
     size_t room;
     uint8_t *p = framer_room(&conn->in, conn->net->scratch, &room);
-    ssize_t n = read(conn->fd, p, room);
+    ssize_t n = conn->stream ? conn_tls_read(conn, p, room) : read(conn->fd, p, room);
     if (n == 0) {
         conn_end(conn, ERR_CLOSED);
         return 0;
@@ -270,6 +291,8 @@ static size_t read_some(struct conn *conn)
     if (n < 0) {
         if (errno != EAGAIN && errno != EINTR)
             conn_fail(conn, errno);
+        else if (conn->stream && !weigh(conn)) /* a part of a record */
+            holds_too_much(conn);
         return 0;
     }
     conn->last_read_ms = loop_now_ms(conn->net->loop);
@@ -286,6 +309,11 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
     (void)fd, (void)what;
     struct conn *conn = arg;
     loop_woke(conn->net->loop);
+    if (conn->state == CONN_HANDSHAKING) {
+        shake(conn);
+        if (conn->state != CONN_OPEN || conn->draining || !conn_tls_has_input(conn))
+            return;
+    }
     if (conn->draining) {
         discard_some(conn);
         return;
@@ -295,10 +323,13 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
         if (rc != 0 && conn->state == CONN_OPEN)
             refuse_frame(conn, rc);
     }
-    for (size_t sum = 0, n = 1; n > 0 && sum < CONN_READ_TURN_BYTES; sum += n) {
+    /* What TLS has read from the socket already is finished in any case: no event would remind us of it. */
+    for (size_t sum = 0, n = 1; (n > 0 && sum < CONN_READ_TURN_BYTES) || conn_tls_has_input(conn); sum += n) {
         if (conn->state != CONN_OPEN || conn->in.stopped || conn->paused || conn->draining)
             return;
         n = read_some(conn);
+        if (conn->sealed.bytes > 0) /* TLS may have answered by itself */
+            queued(conn);
     }
 }
 
@@ -320,7 +351,8 @@ void conn_pause(struct conn *conn, bool paused)
         return;
     }
     ENSURE(event_add(&conn->ev_read, NULL) == 0);
-    if (conn->in.stopped) /* whole frames may be held already: do not wait for more bytes */
+    if (conn->in.stopped ||
+        conn_tls_has_input(conn)) /* whole frames may be held already: do not wait for more bytes */
         event_active(&conn->ev_read, EV_READ, 0);
 }
 
@@ -356,10 +388,18 @@ static ssize_t send_some(int fd, struct iovec *iov, size_t count)
 static void write_out(struct conn *conn)
 {
     struct iovec iov[CONN_WRITE_VECTORS];
-    for (size_t sum = 0; conn->out.bytes > 0;) {
+    struct outq *wire = conn->stream ? &conn->sealed : &conn->out;
+    size_t turn_bytes = conn->stream ? CONN_SEAL_TURN_BYTES : CONN_WRITE_TURN_BYTES;
+    for (size_t sum = 0;;) {
+        if (conn->stream && conn_tls_seal(conn) != 0) {
+            conn_end(conn, ERR_IO);
+            return;
+        }
+        if (wire->bytes == 0)
+            break;
         size_t want;
-        int count = outq_vectors(&conn->out, iov, CONN_WRITE_VECTORS, &want);
-        ssize_t n = sum < CONN_WRITE_TURN_BYTES ? send_some(conn->fd, iov, (size_t)count) : 0;
+        int count = outq_vectors(wire, iov, CONN_WRITE_VECTORS, &want);
+        ssize_t n = sum < turn_bytes ? send_some(conn->fd, iov, (size_t)count) : 0;
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0 && errno != EAGAIN) {
@@ -368,7 +408,7 @@ static void write_out(struct conn *conn)
         }
         if (n > 0) {
             conn->last_write_ms = loop_now_ms(conn->net->loop);
-            outq_written(&conn->out, (size_t)n);
+            outq_written(wire, (size_t)n);
             (void)weigh(conn);
             sum += (size_t)n;
         }
@@ -378,7 +418,7 @@ static void write_out(struct conn *conn)
         }
     }
     await_writable(conn, false);
-    if (conn->draining)
+    if (conn->draining && conn->state == CONN_OPEN)
         drained(conn);
 }
 
@@ -402,9 +442,9 @@ static bool takes_output(const struct conn *conn)
 
 static void queued(struct conn *conn)
 {
-    if (conn->out.bytes > conn->limits.out_max_bytes) {
+    if (conn_waiting_bytes(conn) > conn->limits.out_max_bytes) {
         LOG_WARN_EVERY(CONN_LOG_EVERY_MS, "peer does not read", "peer=%s waiting_bytes=%zu max=%u",
-                       conn->peer_text, conn->out.bytes, conn->limits.out_max_bytes);
+                       conn->peer_text, conn_waiting_bytes(conn), conn->limits.out_max_bytes);
         conn_end(conn, ERR_BUSY);
         return;
     }
@@ -446,7 +486,7 @@ void conn_write_slice(struct conn *conn, struct buf *b, size_t offset, size_t le
 
 size_t conn_waiting_bytes(const struct conn *conn)
 {
-    return conn->out.bytes;
+    return conn->out.bytes + conn->sealed.bytes;
 }
 
 void conn_close(struct conn *conn)
@@ -464,13 +504,13 @@ void conn_close_after_write(struct conn *conn)
         return;
     event_del(&conn->ev_read);
     arm_deadline(conn);
-    if (conn->out.bytes == 0)
-        drained(conn);
+    if (conn_waiting_bytes(conn) == 0)
+        write_out(conn);
 }
 
 /* ---- opening ---- */
 
-/* The socket is connected. */
+/* Frames may flow. */
 static void open_now(struct conn *conn)
 {
     union addr local;
@@ -485,16 +525,51 @@ static void open_now(struct conn *conn)
     conn->last_read_ms = conn->last_write_ms = loop_now_ms(conn->net->loop);
     if (!conn->paused && !conn->draining)
         ENSURE(event_add(&conn->ev_read, NULL) == 0);
+    else
+        event_del(&conn->ev_read);
     if (conn->draining || conn->limits.idle_ms > 0 || event_pending(&conn->ev_timer, EV_TIMEOUT, NULL))
         arm_deadline(conn);
+    if (!conn->draining)
+        conn->unreported = false;
     if (conn->ops->on_open && !conn->draining)
         conn->ops->on_open(conn);
     if (conn->state != CONN_OPEN)
         return;
-    if (conn->out.bytes > 0)
+    if (conn_waiting_bytes(conn) > 0)
         queued(conn);
     else if (conn->draining)
-        drained(conn);
+        write_out(conn);
+}
+
+static void shake(struct conn *conn)
+{
+    int rc = conn_tls_shake(conn);
+    if (rc == ERR_NO_PERMISSION) /* it opens only to be told so */
+        conn_close_after_write(conn);
+    if (rc == 0 || rc == ERR_NO_PERMISSION) {
+        open_now(conn);
+    } else if (rc != ERR_AGAIN) {
+        conn_end(conn, rc);
+    } else if (conn->stream) {
+        arm_deadline(conn);
+        write_out(conn);
+    }
+}
+
+/* The socket is connected. */
+static void connected(struct conn *conn)
+{
+    if (!conn->limits.tls) {
+        open_now(conn);
+        return;
+    }
+    conn->state = CONN_HANDSHAKING;
+    conn->unreported = !conn->stream;
+    conn->born_ms = loop_now_ms(conn->net->loop);
+    arm_deadline(conn);
+    ENSURE(event_add(&conn->ev_read, NULL) == 0);
+    if (conn->stream) /* the client speaks first */
+        shake(conn);
 }
 
 bool conn_accepted(struct listener *l, int fd, const union addr *peer)
@@ -508,7 +583,7 @@ bool conn_accepted(struct listener *l, int fd, const union addr *peer)
     l->conns++;
     bind_socket(conn, fd);
     set_peer(conn, peer);
-    open_now(conn);
+    connected(conn);
     return true;
 }
 
@@ -534,7 +609,7 @@ static void finish_connect(struct conn *conn)
         return;
     }
     await_writable(conn, false);
-    open_now(conn);
+    connected(conn);
 }
 
 static void on_writable(evutil_socket_t fd, short what, void *arg)
@@ -544,7 +619,7 @@ static void on_writable(evutil_socket_t fd, short what, void *arg)
     loop_woke(conn->net->loop);
     if (conn->state == CONN_CONNECTING)
         finish_connect(conn);
-    else if (conn->state == CONN_OPEN)
+    else if (conn->state != CONN_CLOSED)
         write_out(conn);
 }
 
@@ -600,6 +675,8 @@ struct conn *conn_connect(struct loop *loop, const char *host, uint16_t port, co
     ENSURE(conn); /* a process has fewer descriptors than CONN_SLOTS_MAX */
     if (conn->limits.connect_ms == 0)
         conn->limits.connect_ms = CONN_CONNECT_MS_DEFAULT;
+    if (limits->tls)
+        conn_tls_call(conn, host);
     addr_join(host, port, conn->peer_text, sizeof conn->peer_text);
     arm_deadline(conn);
 
@@ -703,6 +780,16 @@ const struct sockaddr_in *conn_local_addr(const struct conn *conn)
 uint64_t conn_last_read_ms(const struct conn *conn)
 {
     return conn->last_read_ms;
+}
+
+bool conn_is_tls(const struct conn *conn)
+{
+    return conn->is_tls;
+}
+
+const char *conn_peer_names(const struct conn *conn)
+{
+    return conn->peer_names ? conn->peer_names : "";
 }
 
 bool conn_is_open(const struct conn *conn)

@@ -9,6 +9,9 @@
  * does a peer that does not read what we send while more and more of it is waiting. Both leave a line in
  * the log with the peer's address.
  *
+ * With conn_limits.tls the frames travel in TLS, and nothing else changes for the caller: on_open comes when the
+ * handshake is done, and a connection that a listener accepted but that never got so far is not reported at all.
+ *
  * All functions on the loop's thread. A connection is freed after its on_close has returned; keep its conn_id, not
  * the pointer, when you need it again later.
  */
@@ -22,6 +25,7 @@
 
 struct conn;
 struct listener;
+struct tls;
 
 struct conn_ops {
     /* One whole frame with its four length bytes, lent for the call. The callee may write to `conn` and close it. */
@@ -31,8 +35,8 @@ struct conn_ops {
     /* The connection has ended; called exactly once, as the last call for it, also after conn_close. `why`:
      *   0               we closed it
      *   ERR_CLOSED      the peer closed it in good order
-     *   ERR_IO          it was refused, reset or broken; conn_why_text has the system's words
-     *   ERR_TIMEOUT     connect_ms or idle_ms passed
+     *   ERR_IO          it was refused, reset or broken, or TLS failed; conn_why_text has the words
+     *   ERR_TIMEOUT     connect_ms, handshake_ms or idle_ms passed
      *   ERR_MALFORMED   a frame was shorter than frame_min_bytes
      *   ERR_TOO_LARGE   a frame was longer than frame_max_bytes
      *   ERR_BUSY        out_max_bytes or its share of all_max_bytes was used up */
@@ -52,6 +56,15 @@ struct conn_limits {
      * is this number divided by the number of connections. So twice as much is never held, and a client that sends
      * small requests does not notice the others. */
     uint64_t all_max_bytes;
+
+    /* NULL: plain. A server's side for a listener, a client's for conn_connect; each takes its own reference. A
+     * permissive listener tells TLS from plain by the first byte, so its on_open waits for that byte. conn_connect
+     * demands that the server's certificate names `host`. */
+    struct tls *tls;
+    uint32_t handshake_ms; /* 0: 10 s for a listener, else connect_ms once more */
+    /* Listeners that enforce TLS; may be NULL. Given the first bytes of a plain client, which need not be a whole
+     * frame, it returns the answer that tells him why he is sent away, or NULL. Any thread may call it. */
+    struct buf *(*answer_plain)(const uint8_t *bytes, size_t len);
 };
 
 /* Listen on host:port. host: a numeric address, a name, or NULL for all addresses, of IPv4 and IPv6; port 0: any
@@ -98,8 +111,8 @@ uint64_t conn_id(const struct conn *conn);
 struct conn *conn_by_id(struct loop *loop, uint64_t id);
 
 const char *conn_peer(const struct conn *conn); /* "ip:port", "[ip]:port" */
-/* In on_close, for people: the system's own words where there are some ("Connection refused"),
- * or err_text(why). A static text. */
+/* In on_close, for people: the system's own words where there are some ("Connection refused"), those of TLS
+ * ("certificate has expired"), or err_text(why). A static text. */
 const char *conn_why_text(const struct conn *conn);
 /* An IPv6 address is told as 0.0.0.0, with its port. */
 const struct sockaddr_in *conn_peer_addr(const struct conn *conn);
@@ -107,6 +120,12 @@ const struct sockaddr_in *conn_local_addr(const struct conn *conn);
 uint64_t conn_last_read_ms(const struct conn *conn); /* as loop_now_ms */
 bool conn_is_open(const struct conn *conn);          /* it stands and nobody has begun to close it */
 struct loop *conn_loop(const struct conn *conn);
+/* From on_open on, also in on_close. */
+bool conn_is_tls(const struct conn *conn);
+/* The names in the peer's certificate, if it showed one and we verified it, with blanks between them:
+ * "DNS:a.example IP:10.0.0.1 URI:ledgermq://group/n0"; else "". See tls_names_have. From on_open on, as long as
+ * `conn` lives. */
+const char *conn_peer_names(const struct conn *conn);
 
 /* Take longer frames from the next one on. Example: a stranger may send little until it has said
  * who it is. Not less than before. */

@@ -1,10 +1,11 @@
 /*
- * conn_internal.h - shared by conn.c (connections) and listener.c (accepting them); nobody else includes it.
+ * conn_internal.h - shared by conn.c (connections), conn_tls.c (their TLS) and listener.c (accepting them); nobody else includes it.
  *
  * States of a connection; it only moves down:
  *
- *     RESOLVING -> CONNECTING -> OPEN -> CLOSED -> on_close, freed
+ *     RESOLVING -> CONNECTING -> HANDSHAKING -> OPEN -> CLOSED -> on_close, freed
  *
+ * HANDSHAKING: only with limits.tls; an accepted connection waits here for its first byte as well.
  * CLOSED: the socket is gone, on_close is still to be called, before the end-of-turn hooks of this turn or
  * the next one.
  */
@@ -22,7 +23,7 @@
 
 #define CONN_PEER_TEXT_MAX ADDR_TEXT_MAX /* names are cut while they are not resolved */
 
-enum conn_state { CONN_RESOLVING, CONN_CONNECTING, CONN_OPEN, CONN_CLOSED };
+enum conn_state { CONN_RESOLVING, CONN_CONNECTING, CONN_HANDSHAKING, CONN_OPEN, CONN_CLOSED };
 
 struct conn {
     struct net *net;
@@ -38,10 +39,15 @@ struct conn {
     bool draining;        /* close when everything is written */
     bool dirty;           /* on net->dirty */
     bool awaits_writable; /* ev_write is added */
+    bool unreported;      /* accepted, and its user has not heard of it: no on_close either */
+    bool is_tls;
     struct conn_limits limits;
     uint64_t born_ms, last_read_ms, last_write_ms, drain_ms;
     struct framer in;
     struct outq out;
+    struct tls_stream *stream; /* NULL: plain, or ended */
+    struct outq sealed;        /* with a stream: what goes to the socket, encrypted from `out` */
+    char *peer_names;
     size_t weighed; /* of what it holds, in its listener's sum */
     struct event ev_read, ev_write, ev_timer;
     TAILQ_ENTRY(conn) dirty_link, closed_link;

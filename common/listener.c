@@ -10,6 +10,7 @@
 #include "common/log.h"
 #include "common/loop_internal.h"
 #include "common/mem.h"
+#include "common/tls.h"
 
 #define LISTENER_ACCEPT_PER_TURN 64u
 #define LISTENER_PAUSE_MS        100u
@@ -81,6 +82,7 @@ int listener_open(struct loop *loop, const char *host, uint16_t port, const stru
     l->ops = ops;
     l->user = user;
     l->limits = *limits;
+    tls_ref(limits->tls);
     l->fd = fd;
     l->port = bound_port;
     timer_init(&l->pause, loop, on_rested, l);
