@@ -7,7 +7,6 @@
  */
 #include <inttypes.h>
 #include <sys/param.h>
-#include <unistd.h>
 
 #include "client/spooling.h"
 #include "common/clock.h"
@@ -16,8 +15,7 @@
 
 #define TICK_MS        25u   /* while there are lanes */
 #define LOOK_MS        5000u /* for slots without an owner, and at the age */
-#define FLUSH_POLL_US  5000u
-#define WORKER_THREADS 2u /* reading an adopted slot through does not hold up the own one */
+#define WORKER_THREADS 2u    /* reading an adopted slot through does not hold up the own one */
 
 /* ---- slots without an owner; these wait for the disk ---- */
 
@@ -115,6 +113,40 @@ static void tick_soon(struct spooler *sp)
     }
 }
 
+/* A thread of the program in lmq_client_drain_spool; on its stack. */
+struct drain_wait {
+    struct spooler *spooler;
+    uint32_t timeout_ms;
+    struct timer timeout;
+    struct waiter waiter;
+    lmq_status status;
+    LIST_ENTRY(drain_wait) link;
+};
+
+static bool is_drained(const struct spooler *sp)
+{
+    const struct slot *slot;
+    TAILQ_FOREACH(slot, &sp->slots, link)
+        if (slot->lane_count > 0)
+            return false;
+    return true;
+}
+
+static void end_drain_wait(void *arg)
+{
+    struct drain_wait *w = arg;
+    w->status = is_drained(w->spooler) ? LMQ_OK : LMQ_TIMEOUT;
+    LIST_REMOVE(w, link);
+    timer_release(&w->timeout);
+    waiter_done(&w->waiter);
+}
+
+static void end_drain_waits(struct spooler *sp)
+{
+    while (!LIST_EMPTY(&sp->drain_waits))
+        end_drain_wait(LIST_FIRST(&sp->drain_waits));
+}
+
 /* An adopted slot is gone afterwards when it has drained. */
 static void advance(struct slot *slot)
 {
@@ -130,6 +162,8 @@ static void advance(struct slot *slot)
         layouts_free(slot);
         slot_free(slot);
     }
+    if (is_drained(sp))
+        end_drain_waits(sp);
 }
 
 static void on_tick(void *arg)
@@ -234,6 +268,7 @@ void spooler_stop(struct lmq_client *c)
     if (!sp)
         return;
     sp->stopped = true;
+    end_drain_waits(sp);
     timer_release(&sp->tick);
     timer_release(&sp->look);
     struct slot *slot;
@@ -270,7 +305,6 @@ void spooler_free(struct lmq_client *c)
 struct census {
     const struct spooler *spooler;
     lmq_spool_counters counters;
-    uint32_t lanes;
 };
 
 static void take_census(void *arg)
@@ -281,7 +315,6 @@ static void take_census(void *arg)
     *n = k->spooler->counters;
     const struct slot *slot;
     TAILQ_FOREACH(slot, &k->spooler->slots, link) {
-        k->lanes += slot->lane_count;
         n->kept_bytes += slot->kept_bytes;
         n->broken |= slot->broken.code != 0;
         const struct lane *l;
@@ -294,28 +327,35 @@ static void take_census(void *arg)
     }
 }
 
-static struct census census_of(const lmq_client *client)
+void lmq_client_count_spool(const lmq_client *client, lmq_spool_counters *out)
 {
     struct census k = {.spooler = client->spooler};
     if (k.spooler)
         client_run(k.spooler->client, take_census, &k);
-    return k;
+    *out = k.counters;
 }
 
-void lmq_client_count_spool(const lmq_client *client, lmq_spool_counters *out)
+static void begin_drain_wait(void *arg)
 {
-    *out = census_of(client).counters;
+    struct drain_wait *w = arg;
+    struct spooler *sp = w->spooler;
+    LIST_INSERT_HEAD(&sp->drain_waits, w, link);
+    timer_init(&w->timeout, sp->client->loop, end_drain_wait, w);
+    if (sp->stopped || is_drained(sp))
+        end_drain_wait(w);
+    else
+        timer_start(&w->timeout, w->timeout_ms);
 }
 
 lmq_status lmq_client_drain_spool(lmq_client *client, uint32_t timeout_ms)
 {
     if (client_on_loop(client))
         return LMQ_INVALID;
-    uint64_t end_ms = clock_mono_ms() + timeout_ms;
-    while (census_of(client).lanes > 0) {
-        if (clock_mono_ms() >= end_ms)
-            return LMQ_TIMEOUT;
-        usleep(FLUSH_POLL_US);
-    }
-    return LMQ_OK;
+    if (!client->spooler)
+        return LMQ_OK;
+    struct drain_wait w = {.spooler = client->spooler, .timeout_ms = timeout_ms};
+    waiter_init(&w.waiter);
+    client_post(client, begin_drain_wait, &w);
+    waiter_wait(&w.waiter);
+    return w.status;
 }

@@ -137,6 +137,7 @@ struct spooler {
     int64_t allowance; /* thousandths of messages that may be replayed */
     uint64_t allowance_ms;
     struct timer tick, look;
+    LIST_HEAD(, drain_wait) drain_waits;
     struct adoption *adoption; /* under way, or NULL */
     bool ticking, stopped;
 };
