@@ -22,6 +22,7 @@
  * call anew and are heard within 1 s when it is back. The look-up of a name may take longer. */
 #define CONNECT_TIMEOUT_MS 700u
 #define LOOK_UP_TIMEOUT_MS 3000u
+#define SPARE_CONNECT_MS   (REGISTER_CHECK_MS - 100u) /* so that each check calls anew */
 /* A lost connection is noticed and replaced before the nameserver takes us for dead. */
 _Static_assert(REGISTER_CHECK_MS + REGISTER_TIMEOUT_MS + REGISTER_RETRY_MS < REGISTER_LIFE_MS, "in time");
 _Static_assert(CONNECT_TIMEOUT_MS + REGISTER_RETRY_MS < 1000,
@@ -102,6 +103,24 @@ void registrar_wait(struct registrar *r, void (*done)(void *ctx), void *ctx)
 /* ---- telling ---- */
 
 static void ask(struct nameserver *ns);
+static void on_state(void *user, struct caller *caller, bool up, int why);
+
+static struct caller *new_caller(struct nameserver *ns, uint32_t connect_ms)
+{
+    static const struct caller_ops ops = {.on_state = on_state};
+    char host[ADDR_HOST_MAX];
+    uint16_t port;
+    ENSURE(addr_split(str_of(ns->address), host, sizeof host, &port) == 0);
+    struct caller *caller = caller_new(ns->r->f->loop, host, port, connect_ms, &ops, ns);
+    caller_allow_look_up(caller, LOOK_UP_TIMEOUT_MS);
+    return caller;
+}
+
+static void drop_spare(struct nameserver *ns)
+{
+    caller_free(ns->spare);
+    ns->spare = NULL;
+}
 
 static void await(struct nameserver *ns)
 {
@@ -113,6 +132,7 @@ static void hear(struct nameserver *ns)
 {
     ns->heard = true;
     ns->awaited_ms = 0;
+    drop_spare(ns);
 }
 
 /* Refused: the whole table is sent each time, so a large one is sent less often. */
@@ -179,12 +199,12 @@ uint32_t register_first_mark(const struct front *f, uint32_t replicas)
 }
 
 /* body and fn may be NULL. */
-static void call(struct nameserver *ns, struct remoting_out *out, const struct buf *body, uint32_t timeout_ms,
-                 caller_fn fn)
+static void call(struct nameserver *ns, struct caller *caller, struct remoting_out *out,
+                 const struct buf *body, uint32_t timeout_ms, caller_fn fn)
 {
     struct str bytes = body ? (struct str){(const char *)body->data, body->len} : STR("");
     cluster_key_seal(ns->r->f->cluster_key, out, bytes);
-    caller_send(ns->caller, out, bytes.p, bytes.len, timeout_ms, fn, ns);
+    caller_send(caller, out, bytes.p, bytes.len, timeout_ms, fn, ns);
 }
 
 static void tell(struct nameserver *ns)
@@ -206,7 +226,7 @@ static void tell(struct nameserver *ns)
     ns->asking = true;
     ns->asking_for = r->edition;
     await(ns);
-    call(ns, &out, r->body.buf, REGISTER_TIMEOUT_MS, on_answer);
+    call(ns, ns->caller, &out, r->body.buf, REGISTER_TIMEOUT_MS, on_answer);
 }
 
 static void tell_due(struct registrar *r)
@@ -308,8 +328,22 @@ static void on_checked(void *arg, int err, const struct remoting_cmd *cmd)
     ask(ns);
 }
 
+/* Whoever has the address now does not know us, so nothing is lost with the old connection. */
+static void on_spare_checked(void *arg, int err, const struct remoting_cmd *cmd)
+{
+    struct nameserver *ns = arg;
+    if (err || ns->parting || !ns->registered || !remoting_bool_or(cmd, "changed", false))
+        return;
+    LOG_INFO("a nameserver was replaced, registers again", "nameserver=%s", ns->address);
+    struct caller *old = ns->caller;
+    ns->caller = new_caller(ns, CONNECT_TIMEOUT_MS);
+    ns->registered = false;
+    caller_free(old);
+    ask(ns);
+}
+
 /* Does it know us as we were when it accepted us? */
-static void check(struct nameserver *ns)
+static void check(struct nameserver *ns, struct caller *caller, caller_fn fn)
 {
     struct bld body = bld_of(CHECK_BODY_MAX);
     struct jw w = jw_of(&body);
@@ -319,20 +353,28 @@ static void check(struct nameserver *ns)
     remoting_request(&out, REMOTING_JSON, QUERY_DATA_VERSION, 0, false);
     put_identity(ns->r, ns->told.serving, &out);
     await(ns);
-    call(ns, &out, version, CHECK_TIMEOUT_MS, on_checked);
+    call(ns, caller, &out, version, CHECK_TIMEOUT_MS, fn);
     buf_unref(version);
 }
 
 static void on_next(void *arg)
 {
     struct nameserver *ns = arg;
-    if (ns->r->leaving || ns->asking)
-        return; /* the answer to the registration sets the timer again */
+    if (ns->r->leaving)
+        return;
     if (!ns->registered) {
-        ask(ns);
+        if (!ns->asking) /* else its answer sets the timer again */
+            ask(ns);
         return;
     }
-    check(ns);
+    /* Half of the period, because the timer and the loop's clock need not agree to the millisecond. */
+    if (ns->awaited_ms != 0 && loop_now_ms(ns->r->f->loop) - ns->awaited_ms >= REGISTER_CHECK_MS / 2) {
+        if (!ns->spare)
+            ns->spare = new_caller(ns, SPARE_CONNECT_MS);
+        check(ns, ns->spare, on_spare_checked);
+    }
+    if (!ns->asking)
+        check(ns, ns->caller, on_checked);
     timer_start(&ns->next, REGISTER_CHECK_MS);
 }
 
@@ -340,10 +382,10 @@ static void on_next(void *arg)
 static void on_state(void *user, struct caller *caller, bool up, int why)
 {
     struct nameserver *ns = user;
-    (void)caller;
     (void)why;
-    if (up || ns->parting)
+    if (up || ns->parting || caller != ns->caller)
         return;
+    drop_spare(ns);
     ns->registered = false;
     await(ns);
     if (!ns->r->leaving)
@@ -364,18 +406,12 @@ void registrar_poke(struct registrar *r)
 
 /* ---- life ---- */
 
-static const struct caller_ops caller_ops = {.on_state = on_state};
-
 struct nameserver *nameserver_new(struct registrar *r, const char *address)
 {
     struct nameserver *ns = mem_new(1, sizeof *ns);
-    char host[ADDR_HOST_MAX];
-    uint16_t port;
-    ENSURE(addr_split(str_of(address), host, sizeof host, &port) == 0);
     snprintf(ns->address, sizeof ns->address, "%s", address);
     ns->r = r;
-    ns->caller = caller_new(r->f->loop, host, port, CONNECT_TIMEOUT_MS, &caller_ops, ns);
-    caller_allow_look_up(ns->caller, LOOK_UP_TIMEOUT_MS);
+    ns->caller = new_caller(ns, CONNECT_TIMEOUT_MS);
     timer_init(&ns->next, r->f->loop, on_next, ns);
     timer_start(&r->period, 0);
     return ns;
@@ -383,6 +419,7 @@ struct nameserver *nameserver_new(struct registrar *r, const char *address)
 
 static void nameserver_free(struct nameserver *ns)
 {
+    drop_spare(ns);
     caller_free(ns->caller);
     timer_release(&ns->next);
     free(ns);
@@ -393,7 +430,7 @@ static void unregister(struct nameserver *ns, caller_fn fn)
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, UNREGISTER_BROKER, 0, !fn);
     put_identity(ns->r, is_serving(ns->r), &out);
-    call(ns, &out, NULL, PART_TIMEOUT_MS, fn);
+    call(ns, ns->caller, &out, NULL, PART_TIMEOUT_MS, fn);
 }
 
 static void on_parted(void *arg, int err, const struct remoting_cmd *cmd)

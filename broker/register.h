@@ -8,6 +8,9 @@
  * In between each nameserver is asked every REGISTER_CHECK_MS whether it still knows this broker as it was told
  * (322, QUERY_DATA_VERSION). That is the heartbeat: who is silent for REGISTER_LIFE_MS is forgotten. It also finds out
  * when the nameserver has forgotten us, or a firewall the connection: then we register again at once, over a new one.
+ * While an answer is overdue, the question also goes over a spare connection: the machine may have vanished without a
+ * word, and another nameserver may have its address. The first connection is kept until that is known, because a
+ * nameserver that is only slow would forget us with it.
  * A nameserver that cannot be reached is tried again every REGISTER_RETRY_MS, for ever: it may be back.
  *
  * The list may change (common/namesrv_list.h). The broker takes itself off a nameserver that has left the list, and
@@ -23,7 +26,7 @@
 #include "broker/front/front.h"
 
 #define REGISTER_RETRY_MS      250u
-#define REGISTER_CHECK_MS      1000u
+#define REGISTER_CHECK_MS      400u
 #define REGISTER_SILENT_MS     2000u
 #define REGISTER_LIFE_MS       9000u
 #define REGISTER_TOPICS_PER_MS 25u /* told at most, when topics change: 4 MB/s or so */

@@ -21,6 +21,7 @@ struct nameserver {
     struct registrar *r;
     char address[ADDRESSES_TEXT_MAX];
     struct caller *caller;
+    struct caller *spare;            /* NULL unless an answer is overdue, see register.h */
     struct timer next;               /* registered: the next check; else the next try */
     bool due;                        /* is to be told as soon as the body is there */
     bool asking;                     /* a registration is on its way */

@@ -195,6 +195,35 @@ def a_silent_machine_returns(root):
     until(lambda: broker.get("/readyz") == (200, "ok\n"), "the alarm is over")
 
 
+def a_vanished_machine_is_replaced(root):
+    """The old connection stays open and mute for ever, as when its machine has vanished. A relay in front of the nameserver plays that."""
+    first, second = Nameserver(root, 1).start(), Nameserver(root, 2).start()
+    serving = first
+
+    def pump(source, sink, ns):
+        with suppress(OSError):
+            while data := source.recv(65536):
+                if ns is serving:
+                    sink.sendall(data)
+
+    def relay(server):
+        with suppress(OSError):
+            while near := server.accept()[0]:
+                ns = serving
+                far = socket.create_connection(("127.0.0.1", ns.port))
+                for ends in (near, far), (far, near):
+                    threading.Thread(target=pump, args=(*ends, ns), daemon=True).start()
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        threading.Thread(target=relay, args=(server,), daemon=True).start()
+        broker = ready_broker(root, namesrvAddr=f"127.0.0.1:{server.getsockname()[1]}")
+        until(first.brokers, "the broker is known")
+        serving, since = second, time.monotonic()
+        until(second.brokers, "the new nameserver knows the broker")
+        print(f"  registered again after {time.monotonic() - since:.2f} s")
+        assert "a nameserver was replaced" in Path(broker.log).read_text(), "it waited until the old connection timed out"
+
+
 if __name__ == "__main__":
-    tests = a_file_changes, the_setting_changes, all_hang, a_broker_stands_in_the_list, a_silent_machine_returns
+    tests = a_file_changes, the_setting_changes, all_hang, a_broker_stands_in_the_list, a_silent_machine_returns, a_vanished_machine_is_replaced
     sys.exit(run([(test.__name__, test) for test in tests]))
