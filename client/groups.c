@@ -17,6 +17,8 @@
 
 #define HEARTBEAT_MAX_BYTES (1u << 20)
 #define GROUP_REST_MS       10000u
+#define ABSENCE_MS \
+    10000u /* a replica stays on the line for at least so long after routes have ceased to name it */
 
 static void on_trouble(void *user)
 {
@@ -126,17 +128,37 @@ static uint32_t add_address(const char **addresses, uint32_t count, const char *
     return count;
 }
 
+/* A replica that restarts is missing from routes for a moment, and may be elected as soon as it is back. If the line
+ * forgot it at once, nobody might be left to tell an idle client. A route with none of the known addresses is that of
+ * a group that has moved. */
+static bool awaits_absent_replicas(struct group *g, const struct route_broker *b)
+{
+    uint32_t known = line_replica_count(g->line), named = 0;
+    for (uint32_t i = 0; i < known; i++)
+        for (uint32_t j = 0; j < b->replica_count; j++)
+            named += strcmp(line_replica(g->line, i), b->replicas[j].address) == 0;
+    uint64_t now_ms = loop_now_ms(g->client->loop);
+    if (g->absent_until_ms == 0)
+        g->absent_until_ms = now_ms + ABSENCE_MS;
+    if (named == 0 || named >= known || now_ms >= g->absent_until_ms)
+        g->absent_until_ms = 0;
+    return g->absent_until_ms != 0;
+}
+
 static void take_broker(struct group *g, const struct route_broker *b, bool whole)
 {
-    uint32_t count = 0, known = whole ? 0 : line_replica_count(g->line);
+    uint32_t count = 0, known = line_replica_count(g->line);
     int leader = whole ? route_leader(b) : -1;
     const char *addresses[LINE_REPLICAS_MAX];
     char kept[LINE_REPLICAS_MAX][ADDRESS_MAX];
-    for (uint32_t i = 0; i < known; i++) {
+    bool keeps = !whole || awaits_absent_replicas(g, b);
+    for (uint32_t i = 0; whole && i < b->replica_count; i++) /* first, because `leader` counts among these */
+        count = add_address(addresses, count, b->replicas[i].address);
+    for (uint32_t i = 0; keeps && i < known; i++) {
         snprintf(kept[i], sizeof kept[i], "%s", line_replica(g->line, i));
         count = add_address(addresses, count, kept[i]);
     }
-    for (uint32_t i = 0; i < b->replica_count; i++)
+    for (uint32_t i = 0; !whole && i < b->replica_count; i++)
         count = add_address(addresses, count, b->replicas[i].address);
     if (leader >= 0) {
         bool news = strcmp(g->told_leader, b->replicas[leader].address) != 0;

@@ -130,6 +130,7 @@ struct group {
     char told_leader[ADDRESS_MAX]; /* by a nameserver, last */
     uint32_t questions_left;       /* to ask a nameserver about it, because it has failed */
     uint64_t changed_ms;           /* when a connection to one of its replicas was last made or lost */
+    uint64_t absent_until_ms;      /* so long replicas are kept that routes do not name; 0: there are none */
     uint64_t stored_ms;            /* when it last stored a message of ours */
     uint32_t ordered_sends;        /* with the local spool: sends in its line that none may overtake */
     uint64_t rests_until_ms;       /* or longer, see group_tried; 0: it is well */

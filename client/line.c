@@ -33,8 +33,12 @@ static void on_open(struct conn *conn)
 static void on_close(struct conn *conn, int why)
 {
     struct link *k = conn_data(conn);
-    if (k) /* else we have cut it; when we have closed it, then for a malformed frame */
-        line_lost_link(k, why == 0 ? "malformed answer" : conn_why_text(conn));
+    if (!k) /* we have cut it */
+        return;
+    if (k->term > 0) /* it has told us who leads; now another one must, also if the line is idle */
+        line_connect_to_others(k);
+    /* When we have closed it, then for a malformed frame. */
+    line_lost_link(k, why == 0 ? "malformed answer" : conn_why_text(conn));
 }
 
 static bool is_temporary(const struct call *c, int32_t code)

@@ -16,8 +16,9 @@
 #include "common/codes.h"
 #include "common/log.h"
 
-#define LOOK_FIRST_MS 100u /* a replica that is well has heard of a new leader by then */
-#define LOOKS_MAX     8u /* for a leader that is out of our reach; after these 25 s each heartbeat tries it */
+#define LAGGARD_MS    100u /* a replica that is well has heard of a new leader by then */
+#define SEEK_FIRST_MS 15u  /* from a follower's news until the leader is looked for */
+#define LOOKS_MAX     10u /* for a leader that is out of our reach; after these 30 s each heartbeat tries it */
 
 static uint64_t term_at(const struct link *k)
 {
@@ -74,11 +75,12 @@ static void look_in(struct line *l, uint32_t ms)
     timer_start(&l->leader_look, ms);
 }
 
-/* A replica that has restarted since our last heartbeat may be the new leader. */
-static void connect_to_all(struct line *l)
+void line_connect_to_others(const struct link *k)
 {
+    struct line *l = k->line;
     for (uint32_t i = 0; i < l->link_count; i++)
-        line_connect(l->links[i]);
+        if (l->links[i] != k)
+            line_connect(l->links[i]);
 }
 
 void line_take_news(struct link *k, const struct remoting_cmd *cmd)
@@ -94,16 +96,16 @@ void line_take_news(struct link *k, const struct remoting_cmd *cmd)
     k->term = term > 0 ? (uint64_t)term : 0;
     k->leads = remoting_bool_or(cmd, FIELD_LEADS, false);
     bool is_new_leader = !was_leader && leading_link(l) == k;
+    if (is_new_term)
+        line_connect_to_others(k);
     if (is_new_term || is_new_leader) {
         l->leader_looks = 0;
         l->leader_is_new = true;
-        look_in(l, LOOK_FIRST_MS);
+        look_in(l, is_new_leader ? LAGGARD_MS : SEEK_FIRST_MS);
     }
     if (is_new_leader) {
         LOG_DEBUG("leader known", "address=%s term=%lld", k->address, (long long)term);
         l->ops->on_leader(l->user, k->address);
-    } else if (is_new_term && !k->leads) {
-        connect_to_all(l);
     }
 }
 
@@ -125,7 +127,7 @@ static void seek_leader(struct line *l, uint64_t term)
     for (uint32_t i = 0; i < l->link_count; i++)
         if (term_at(l->links[i]) != term && !l->links[i]->mute)
             line_ask_replica(l->links[i]);
-    look_in(l, LOOK_FIRST_MS << ++l->leader_looks);
+    look_in(l, SEEK_FIRST_MS << ++l->leader_looks);
     line_tell_trouble(l);
 }
 

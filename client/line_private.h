@@ -99,6 +99,8 @@ void line_cut_link(struct link *k);
 
 /* Ask who leads. Any broker answers this at once, if only with "not supported", so it also shows who is alive. */
 void line_ask_replica(struct link *k);
+/* When the leader changes: a replica that has restarted since our last heartbeat may be the new one. */
+void line_connect_to_others(const struct link *k);
 /* The answer to that, or a LEADER_CHANGED. */
 void line_take_news(struct link *k, const struct remoting_cmd *cmd);
 void line_on_leader_look(void *line); /* of the timer leader_look */

@@ -44,6 +44,9 @@ def an_idle_client_follows_the_leader(root):
     client = idle_client.IdleClient(root, group)
     for depose in idle_client.WAYS.values():
         client.lag_ms(depose)
+    # Routes lack the replica that restarts. A client that forgot each such one would be left with the leader that is stopped.
+    for depose in 2 * [idle_client.killed, idle_client.killed, idle_client.killed, idle_client.stopped]:
+        client.lag_ms(depose)
 
 
 def new_client(root):

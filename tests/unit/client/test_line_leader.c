@@ -152,6 +152,15 @@ START_TEST(test_an_idle_line_finds_a_leader_to_which_it_was_not_connected)
 }
 END_TEST
 
+/* After a rolling restart, the leader may be the only replica whose connection still stands. */
+START_TEST(test_an_idle_line_finds_the_next_leader_when_its_only_connection_ends)
+{
+    learn(2, 6, true);
+    conn_close(replicas[0].watcher);
+    TURN_UNTIL(is_at(2) && line_knows_leader(line));
+}
+END_TEST
+
 START_TEST(test_the_highest_term_wins)
 {
     connect_to_all();
@@ -244,6 +253,7 @@ int main(void)
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_set_timeout(tc, 120);
     tcase_add_test(tc, test_an_idle_line_finds_a_leader_to_which_it_was_not_connected);
+    tcase_add_test(tc, test_an_idle_line_finds_the_next_leader_when_its_only_connection_ends);
     tcase_add_test(tc, test_the_highest_term_wins);
     tcase_add_test(tc, test_a_group_that_is_set_up_anew_begins_with_term_1);
     tcase_add_test(tc, test_a_message_leaves_a_stopped_leader_when_another_is_elected);
