@@ -260,6 +260,14 @@ static void open_routing(struct broker *b)
     b->introducer = introducer_new(&b->front, b->registrar, b->routing);
 }
 
+static struct audit *open_audit(const struct broker *b)
+{
+    char dir[SETTINGS_DIR_MAX + sizeof "/audit"], server[256];
+    snprintf(dir, sizeof dir, "%s/audit", b->settings->store_dir);
+    snprintf(server, sizeof server, "%s/n%u", b->settings->broker_name, b->id.self - 1);
+    return audit_new(b->loop, &b->settings->audit, dir, server);
+}
+
 static void make_front(struct broker *b, uint64_t seed)
 {
     struct front *f = &b->front;
@@ -277,6 +285,7 @@ static void make_front(struct broker *b, uint64_t seed)
     f->backup = backup_ask;
     f->backup_arg = &b->copies.backup;
     f->seed = seed;
+    f->audit = open_audit(b);
     front_init(f);
     b->front_made = true;
 }
@@ -420,6 +429,7 @@ void broker_free(struct broker *b)
         b->checkpoint.close(b->checkpoint.impl);
     }
     cluster_key_free(b->front.cluster_key);
+    audit_free(b->front.audit);
     loop_free(b->loop);
     free(b);
 }

@@ -213,6 +213,7 @@ static void on_metrics(void *user, const struct http_query *query, struct http_a
 
     print_gauges(h, &answer->body);
     print_vacancy(h, &answer->body);
+    audit_print_metrics(h->parts.front->audit, &answer->body, "ledgermq", h->labels);
     metrics_print(&answer->body, rows, sizeof rows / sizeof rows[0], h->labels);
     damage_print_metrics(h->parts.front->damage, h->labels, &answer->body);
     group_metrics_print(h->parts.front, h->labels, &answer->body);

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "client/consuming.h"
-#include "client/folders.h"
+#include "common/folders.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/whole_file.h"

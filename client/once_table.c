@@ -21,8 +21,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "client/folders.h"
 #include "common/crc.h"
+#include "common/folders.h"
 #include "common/lmdb_pages.h"
 #include "common/mem.h"
 

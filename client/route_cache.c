@@ -13,9 +13,9 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "client/folders.h"
 #include "common/crc.h"
 #include "common/cut.h"
+#include "common/folders.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/table.h"

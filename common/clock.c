@@ -3,6 +3,7 @@
  */
 #include "common/clock.h"
 
+#include <stdio.h>
 #include <time.h>
 
 #include "common/ensure.h"
@@ -35,6 +36,14 @@ uint32_t clock_hour(void)
     struct tm local;
     time_t now = (time_t)(clock_wall_ms() / 1000);
     return localtime_r(&now, &local) ? (uint32_t)local.tm_hour : 0;
+}
+
+void clock_text(uint64_t wall_ms, char text[CLOCK_TEXT_SIZE])
+{
+    time_t seconds = (time_t)(wall_ms / 1000);
+    struct tm tm;
+    size_t len = strftime(text, CLOCK_TEXT_SIZE, "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &tm));
+    snprintf(text + len, CLOCK_TEXT_SIZE - len, ".%03uZ", (unsigned)(wall_ms % 1000));
 }
 
 uint64_t clock_month_start_ms(uint64_t wall_ms, int months_later, bool utc)

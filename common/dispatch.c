@@ -45,10 +45,9 @@ static const struct dispatch_row *row_of(const struct dispatch *d, int32_t code)
     return d->otherwise;
 }
 
-/* Answers go to the connection the request came from, if it is still there. arg is the loop. */
-static void send_to_conn(void *arg, uint64_t id, struct buf *head, struct buf *body)
+void reply_send_to_conn(void *loop, uint64_t id, struct buf *head, struct buf *body)
 {
-    struct conn *conn = conn_by_id(arg, id);
+    struct conn *conn = conn_by_id(loop, id);
     if (!conn) {
         buf_unref(head);
         buf_unref(body);
@@ -61,7 +60,7 @@ static void send_to_conn(void *arg, uint64_t id, struct buf *head, struct buf *b
 
 struct reply_to reply_to_conn(struct conn *conn, const struct remoting_cmd *cmd)
 {
-    return (struct reply_to){.send = send_to_conn,
+    return (struct reply_to){.send = reply_send_to_conn,
                              .arg = conn_loop(conn),
                              .conn_id = conn_id(conn),
                              .opaque = cmd->opaque,
@@ -128,7 +127,8 @@ int dispatch_frame(struct dispatch *d, struct conn *conn, const struct reply_to 
     if (via)
         req.reply = *via;
     else
-        req.reply = (struct reply_to){.send = send_to_conn, .arg = conn_loop(conn), .conn_id = conn_id(conn)};
+        req.reply =
+            (struct reply_to){.send = reply_send_to_conn, .arg = conn_loop(conn), .conn_id = conn_id(conn)};
     handle(d, &req);
     return 0;
 }

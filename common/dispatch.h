@@ -78,6 +78,8 @@ int dispatch_frame(struct dispatch *d, struct conn *conn, const struct reply_to 
  * the frame. Returns 0, or ERR_MALFORMED when nothing was called. Not from inside a handler. */
 int dispatch_request(struct dispatch *d, struct request *req) MUSTCHECK;
 
+/* The usual reply_to.send: to the connection the request came from, if it is still there. */
+void reply_send_to_conn(void *loop, uint64_t conn_id, struct buf *frame_head, struct buf *body);
 /* How to answer a request that has come over `conn`, for a program without a table. */
 struct reply_to reply_to_conn(struct conn *conn, const struct remoting_cmd *cmd);
 

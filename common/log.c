@@ -16,7 +16,6 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/clock.h"
@@ -76,13 +75,9 @@ static void mask_control(char *text)
 
 static void format_prefix(char *dst, size_t size, enum log_level level)
 {
-    uint64_t now_ms = clock_wall_ms();
-    time_t seconds = (time_t)(now_ms / 1000);
-    struct tm tm;
-    gmtime_r(&seconds, &tm);
-    char date[32];
-    strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", &tm);
-    snprintf(dst, size, "%s.%03uZ %s ", date, (unsigned)(now_ms % 1000), level_names[level]);
+    char time[CLOCK_TEXT_SIZE];
+    clock_text(clock_wall_ms(), time);
+    snprintf(dst, size, "%s %s ", time, level_names[level]);
 }
 
 void log_write(enum log_level level, const char *event, const char *fmt, ...)

@@ -25,6 +25,13 @@ static void on_gone(void *arg, const char *broker, int64_t id, const char *addr)
              (const char *)arg);
 }
 
+static void run(struct request *req, const struct dispatch_row *row)
+{
+    const struct nameserver *ns = req->user;
+    audit_request(ns->audit, req, &(struct audit_judgement){.request = row->name});
+    row->fn(req);
+}
+
 static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
     struct nameserver *ns = ((const struct door *)conn_user(conn))->ns;
@@ -110,14 +117,23 @@ static void on_stop_signal(void *arg)
 
 /* ---- life ---- */
 
-static int open_kv(struct nameserver *ns, struct err *err)
+static void open_audit(struct nameserver *ns, const char *kv_path)
+{
+    const char *slash = strrchr(kv_path, '/');
+    char dir[PATH_MAX_BYTES], server[32];
+    snprintf(dir, sizeof dir, "%.*saudit", slash ? (int)(slash - kv_path) + 1 : 0, kv_path);
+    snprintf(server, sizeof server, "nameserver:%u", (unsigned)ns->settings->listen_port);
+    ns->audit = audit_new(ns->loop, &ns->settings->audit, dir, server);
+}
+
+static int open_files(struct nameserver *ns, struct err *err)
 {
     const char *home = getenv("HOME");
-    if (ns->settings->kv_path)
-        return kv_store_open(ns->settings->kv_path, ns->worker, &ns->kv, err);
-    char path[PATH_MAX_BYTES];
-    snprintf(path, sizeof path, "%s/namesrv/kvConfig.json", home ? home : "");
-    return kv_store_open(path, ns->worker, &ns->kv, err);
+    char at_home[PATH_MAX_BYTES];
+    snprintf(at_home, sizeof at_home, "%s/namesrv/kvConfig.json", home ? home : "");
+    const char *kv_path = ns->settings->kv_path ? ns->settings->kv_path : at_home;
+    open_audit(ns, kv_path);
+    return kv_store_open(kv_path, ns->worker, &ns->kv, err);
 }
 
 int nameserver_new(struct conf *conf, struct nameserver **out, struct err *err)
@@ -132,9 +148,10 @@ int nameserver_new(struct conf *conf, struct nameserver **out, struct err *err)
     ns->worker = worker_new(ns->loop, "kv", 1);
     ns->routes = routes_new();
     dispatch_init(&ns->dispatch, handler_rows, handler_row_count, ns);
+    ns->dispatch.run = run;
     ns->dispatch.why_not = unsupported_reason;
     timer_init(&ns->scan, ns->loop, on_scan, ns);
-    int rc = open_kv(ns, err);
+    int rc = open_files(ns, err);
     rc = rc != 0 ? rc : health_open(ns, err);
     rc = rc != 0 ? rc : listen_for_all(ns, err);
     if (rc != 0) {
@@ -173,6 +190,7 @@ void nameserver_free(struct nameserver *ns)
         listener_close(ns->doors[i].listener);
     timer_release(&ns->scan);
     loop_turn(ns->loop, 0); /* connections that were closed are freed */
+    audit_free(ns->audit);
     loop_free(ns->loop);
     dispatch_release(&ns->dispatch);
     if (ns->kv)

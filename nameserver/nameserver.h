@@ -30,6 +30,7 @@ struct nameserver {
     struct routes *routes;
     struct kv_store *kv;
     struct dispatch dispatch;
+    struct audit *audit; /* NULL: switched off */
     struct door doors[1 + ADDR_LIST_MAX];
     uint32_t door_count;
     struct http *http; /* NULL without httpPort */

@@ -18,6 +18,7 @@ const struct conf_row settings_rows[] = {
                     "file of the key-value table; unset: namesrv/kvConfig.json in the home directory"),
     CONF_STRING_ROW("configBlackList", blacklist, "configBlackList;configStorePath;kvConfigPath;rocketmqHome",
                     "settings that cannot be changed by request, key;key"),
+    AUDIT_CONF_ROWS("audit beside the file of kvConfigPath"),
     CONF_BOOL_ROW("orderMessageEnable", order_message, "false",
                   "routes carry the topic's value of the key-value namespace ORDER_TOPIC_CONFIG"),
     CONF_BOOL_ROW("returnOrderTopicConfigToBroker", return_order_config, "true",

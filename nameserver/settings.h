@@ -5,6 +5,7 @@
 #ifndef NAMESERVER_SETTINGS_H
 #define NAMESERVER_SETTINGS_H
 
+#include "common/audit.h"
 #include "common/conf.h"
 
 struct settings {
@@ -17,6 +18,7 @@ struct settings {
     bool all_topic_list, topic_list;
     bool delete_missing_topics;
     int64_t scan_ms;
+    struct audit_settings audit;
     int64_t conns_max, conns_max_bytes, conn_out_max_bytes, conn_idle_s;
 };
 

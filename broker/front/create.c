@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/front/audit_events.h"
 #include "broker/front/front.h"
 #include "broker/front/parking.h"
 #include "common/codes.h"
@@ -63,37 +64,77 @@ bool front_is_system_topic(const struct front *f, struct str name)
            str_starts(name, "rmq_sys_");
 }
 
-/* What became of a topic or group that no request waits for. */
-static void on_wished(void *name, int err, const struct dl_entry *e, const struct state_result *r)
+/* ---- proposing ---- */
+
+/* A topic or group on its way into the log. */
+struct wish {
+    const struct front *f;
+    struct pending *request; /* that needs it, and is kept meanwhile; NULL: nobody waits */
+    struct creation what;
+};
+
+/* The topic or group that a kept request needs has been made, or not. */
+static void go_on(struct pending *p, int err, const struct state_result *r)
 {
+    if (err == ERR_TIMEOUT || err == ERR_BUSY || err == ERR_TOO_LARGE) {
+        gate_reply_failed(&p->reply, err);
+        gate_refused(p);
+        gate_end(p);
+    } else if (err == 0 && r->code != 0) {
+        reply_code(&p->reply, r->code, "%s", r->remark);
+        gate_end(p);
+    } else {
+        gate_again(p); /* made; or another replica leads now, and will make it */
+    }
+}
+
+static void on_wish_done(void *wish, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    struct wish *w = wish;
     (void)e;
-    if (err == 0 && r->code != 0)
-        LOG_WARN_EVERY(1000, "creation refused", "name=%s code=%d remark=\"%s\"", (char *)name, r->code,
+    if (err == 0 && r->code == 0 && !r->repeated)
+        audit_created(w->f, &w->what, w->request);
+    if (w->request)
+        go_on(w->request, err, r);
+    else if (err == 0 && r->code != 0)
+        LOG_WARN_EVERY(1000, "creation refused", "name=%s code=%d remark=\"%s\"", w->what.name, r->code,
                        r->remark);
-    free(name);
+    free(w);
+}
+
+static struct wish *wish_new(const struct front *f, struct str name, struct pending *request)
+{
+    struct wish *w = mem_new(1, sizeof *w);
+    w->f = f;
+    w->request = request;
+    ENSURE(str_copy(name, w->what.name, sizeof w->what.name));
+    return w;
 }
 
 static void propose_topic(const struct front *f, struct str name, uint32_t queues, uint32_t perm,
-                          proposed_fn done, void *ctx)
+                          struct pending *request)
 {
-    char text[TOPIC_NAME_MAX + 1];
-    ENSURE(str_copy(name, text, sizeof text));
+    struct wish *w = wish_new(f, name, request);
+    w->what.queues = queues;
+    w->what.perm = perm;
     Ledgermq__Command__TopicConfig topic = LEDGERMQ__COMMAND__TOPIC_CONFIG__INIT;
-    topic.name = text;
+    topic.name = w->what.name;
     topic.read_queues = topic.write_queues = queues;
     topic.perm = perm;
     topic.filter_type = "SINGLE_TAG";
     Ledgermq__Command__TopicPut put = LEDGERMQ__COMMAND__TOPIC_PUT__INIT;
     put.topic = &topic;
     put.create_only = true;
-    propose_command(f->proposals, CMD_TOPIC_PUT, &put.base, done, ctx);
+    propose_command(f->proposals, CMD_TOPIC_PUT, &put.base, on_wish_done, w);
 }
 
 static void want_topic(const struct front *f, const char *name, uint32_t queues, uint32_t perm)
 {
     if (!state_topic(f->state, str_of(name)))
-        propose_topic(f, str_of(name), queues, perm, on_wished, mem_copy(name, strlen(name)));
+        propose_topic(f, str_of(name), queues, perm, NULL);
 }
+
+/* ---- templates ---- */
 
 /* Queues and permission of a template this broker makes for itself; false when `name` is none. */
 static bool own_template(const struct front *f, struct str name, uint32_t *queues, uint32_t *perm)
@@ -147,23 +188,6 @@ bool front_has_templates(const struct front *f)
 
 /* ---- topics made by a first use ---- */
 
-/* The topic or group that a kept request needs has been made, or not. */
-static void on_made(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
-{
-    struct pending *p = ctx;
-    (void)e;
-    if (err == ERR_TIMEOUT || err == ERR_BUSY || err == ERR_TOO_LARGE) {
-        gate_reply_failed(&p->reply, err);
-        gate_refused(p);
-        gate_end(p);
-    } else if (err == 0 && r->code != 0) {
-        reply_code(&p->reply, r->code, "%s", r->remark);
-        gate_end(p);
-    } else {
-        gate_again(p); /* made; or another replica leads now, and will make it */
-    }
-}
-
 /* Make the topic that this request needs. The request starts over when it is there. */
 static void make_topic(struct request *req, struct str name, uint32_t queues, uint32_t perm)
 {
@@ -171,14 +195,14 @@ static void make_topic(struct request *req, struct str name, uint32_t queues, ui
     if (gate_is_full(f->gate, req->frame.len))
         gate_refuse_full(req->kept);
     else
-        propose_topic(f, name, queues, perm, on_made, gate_keep(req));
+        propose_topic(f, name, queues, perm, gate_keep(req));
 }
 
 bool front_has_topic(const struct front *f, struct pending *p, const char *name)
 {
     if (state_topic(f->state, str_of(name)))
         return true;
-    propose_topic(f, str_of(name), 1, PERM_RW, on_made, p);
+    propose_topic(f, str_of(name), 1, PERM_RW, p);
     return false;
 }
 
@@ -229,24 +253,24 @@ const struct topic *front_find_topic(const struct front *f, struct request *req,
 
 /* ---- groups ---- */
 
-static void propose_group(const struct front *f, struct str name, proposed_fn done, void *ctx)
+static void propose_group(const struct front *f, struct str name, struct pending *request)
 {
-    char text[GROUP_NAME_MAX + 1];
-    ENSURE(str_copy(name, text, sizeof text));
+    struct wish *w = wish_new(f, name, request);
+    w->what.is_group = true;
     struct bld json = bld_of(GROUP_JSON_MAX);
     bld_fmt(&json,
             "{\"groupName\":\"%s\",\"consumeEnable\":true,\"consumeFromMinEnable\":true,"
             "\"consumeBroadcastEnable\":true,"
             "\"retryQueueNums\":1,\"retryMaxTimes\":16,\"brokerId\":0,\"whichBrokerWhenConsumeSlowly\":1,"
             "\"notifyConsumerIdsChangedEnable\":true,\"groupSysFlag\":0,\"consumeTimeoutMinute\":15}",
-            text);
+            w->what.name);
     bld_bytes(&json, "", 1);
     struct buf *body = bld_take(&json);
     Ledgermq__Command__GroupPut put = LEDGERMQ__COMMAND__GROUP_PUT__INIT;
-    put.name = text;
+    put.name = w->what.name;
     put.config_json = (char *)body->data;
     put.create_only = true;
-    propose_command(f->proposals, CMD_GROUP_PUT, &put.base, done, ctx);
+    propose_command(f->proposals, CMD_GROUP_PUT, &put.base, on_wish_done, w);
     buf_unref(body);
 }
 
@@ -266,7 +290,7 @@ const struct group *front_find_group(const struct front *f, struct request *req,
                    name.p);
         return NULL;
     }
-    propose_group(f, name, on_made, gate_keep(req));
+    propose_group(f, name, gate_keep(req));
     return NULL;
 }
 
@@ -275,7 +299,7 @@ void front_want_group(const struct front *f, struct str group, bool retry_topic)
     if (!gate_role(f->gate)->serving || !f->settings->auto_create_group || !group_name_ok(group))
         return;
     if (!state_group(f->state, group))
-        propose_group(f, group, on_wished, mem_copy(group.p, group.len));
+        propose_group(f, group, NULL);
     if (!retry_topic)
         return;
     char topic[TOPIC_NAME_MAX + 1];

@@ -5,6 +5,7 @@
 
 #include <arpa/inet.h>
 
+#include "broker/front/audit_events.h"
 #include "broker/front/clients.h"
 #include "broker/front/deliver.h"
 #include "broker/front/disk_space.h"
@@ -40,6 +41,8 @@
 static void run(struct request *req, const struct dispatch_row *row)
 {
     struct front *f = req->user;
+    if (req->conn)
+        audit_request(f->audit, req, &(struct audit_judgement){.request = row->name});
     gate_run(f->gate, req, row);
 }
 
@@ -96,6 +99,7 @@ static void on_second(void *arg)
 
 void front_init(struct front *f)
 {
+    audit_started(f);
     dispatch_init(&f->dispatch, handler_rows, handler_row_count, f);
     f->dispatch.run = run;
     f->dispatch.why_not = unsupported_reason;
@@ -258,6 +262,7 @@ void front_on_changed(struct front *f, const struct dl_node_status *status)
     if (is.serving && !was.serving) {
         LOG_INFO("serving", "group=%s term=%llu self=n%u", f->settings->broker_name,
                  (unsigned long long)is.term, f->self - 1);
+        audit_leading(f, is.term);
         pulls_begin(f->pulls, loop_now_ms(f->loop));
         front_ensure_system_topics(f);
         want_groups(f);

@@ -80,6 +80,7 @@ struct front {
     struct state *state;
     struct damage *damage;
     struct cluster_key *cluster_key; /* NULL: none is set */
+    struct audit *audit;             /* may be NULL */
     dl_peer_t self;
     const struct dl_members *members; /* the list in force: dl_node_members */
     struct sockaddr_in store_host;    /* brokerIP1:listenPort: goes into every message and message id */

@@ -149,6 +149,11 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("aclStaleMs", acl_stale_ms, "5000", 100, 3600000, "ms",
                  "a replica allows nothing when it has not been up to date with a leader for so long: a user "
                  "may have lost a right meanwhile"),
+    AUDIT_CONF_ROWS("audit in storePathRootDir"),
+    CONF_BOOL_ROW("auditSends", audit.sends, "false",
+                  "also record each send, end of a transaction and recall"),
+    CONF_BOOL_ROW("auditPulls", audit.pulls, "false",
+                  "also record each request that reads messages, commits an offset or locks queues"),
 
     CONF_BOOL_ROW("autoCreateTopicEnable", auto_create_topic, "true",
                   "first send creates a topic from TBW102"),

@@ -5,6 +5,7 @@
 #ifndef BROKER_FRONT_SETTINGS_H
 #define BROKER_FRONT_SETTINGS_H
 
+#include "common/audit.h"
 #include "common/cluster_key.h"
 #include "common/conf.h"
 #include "dledger/core/types.h"
@@ -39,6 +40,7 @@ struct settings {
     char *authentication_whitelist, *authorization_whitelist;
     int64_t acl_stale_ms;
     struct cluster_key_settings cluster_key;
+    struct audit_settings audit;
     /* topics and groups */
     bool auto_create_topic, auto_create_group, cluster_topic, broker_topic, trace_topic;
     char *trace_topic_name;

@@ -86,7 +86,8 @@ static void apply_put(struct state *s, const struct entry *e, const ProtobufCMes
         return;
     }
     struct group_rec *g = groups_find(s, name);
-    if (g && put->create_only)
+    s->result.repeated = g && put->create_only;
+    if (s->result.repeated)
         return;
     if (text.len > s->limits->group_config_bytes) {
         refuse(s, RC_INVALID_PARAMETER, "group %s: more than %u bytes of configuration", put->name,

@@ -113,7 +113,9 @@ struct state_result {
     uint64_t queue_offset; /* of the first */
     uint64_t position;     /* of the first in the log */
     uint32_t message_count;
-    bool repeated; /* they were stored before, and are not again: this is where they lie */
+    /* They were stored before, and are not again: this is where they lie.
+     * CMD_TOPIC_PUT and CMD_GROUP_PUT with create_only: it was there already. */
+    bool repeated;
     /* CMD_QUEUES_LOCK: bit i is set when the client now holds the lock of queues[i].
      * CMD_OFFSETS_COMMIT: bit i is set when commits[i] was refused. */
     uint64_t mask[16];

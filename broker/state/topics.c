@@ -187,7 +187,8 @@ struct topic_rec *topics_put(struct state *s, const struct entry *e, const Ledge
         return NULL;
     struct str name = str_of(c->name);
     struct topic_rec *rec = topics_find(s, name);
-    if (rec && put->create_only)
+    s->result.repeated = rec && put->create_only;
+    if (s->result.repeated)
         return rec;
     const char *attributes = rec && rec->t.attributes ? rec->t.attributes : "{}";
     if (*put->attributes_before && strcmp(put->attributes_before, attributes) != 0) {

@@ -8,6 +8,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "common/line_file.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -170,25 +171,6 @@ void audit_close(struct audit *a)
 
 /* ---- writing ---- */
 
-static bool write_all(int fd, struct str bytes)
-{
-    for (size_t done = 0; done < bytes.len;) {
-        ssize_t len = write(fd, bytes.p + done, bytes.len - done);
-        if (len < 0)
-            return false;
-        done += (size_t)len;
-    }
-    return true;
-}
-
-/* A crash or a full disk may have left half a line. The mark keeps it from ever looking whole. */
-static bool end_torn_line(int fd)
-{
-    off_t size = lseek(fd, 0, SEEK_END);
-    char last;
-    return size == 0 || (pread(fd, &last, 1, size - 1) == 1 && (last == '\n' || write_all(fd, STR("...\n"))));
-}
-
 static void rotate(struct audit *a)
 {
     if (renameat(a->dir, CURRENT_FILE, a->dir, OLDER_FILE) != 0) {
@@ -205,18 +187,14 @@ static void rotate(struct audit *a)
 
 static int append_line(struct audit *a, struct str line, struct err *err)
 {
-    int fd = openat(a->dir, CURRENT_FILE, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return failed("open " CURRENT_FILE, err);
-    bool stored = end_torn_line(fd) && write_all(fd, line) && fdatasync(fd) == 0 && fsync(a->dir) == 0;
-    int rc = stored ? 0 : failed("write " CURRENT_FILE, err);
-    off_t size = lseek(fd, 0, SEEK_END);
-    close(fd);
-    if (stored)
-        note_line(a, line, false, size - (off_t)line.len);
-    if (stored && (uint64_t)size >= a->max_bytes / 2)
+    off_t size;
+    int rc = line_file_append(a->dir, CURRENT_FILE, line, true, &size, err);
+    if (rc != 0)
+        return err_set(err, rc, "audit log: %s", err->text);
+    note_line(a, line, false, size - (off_t)line.len);
+    if ((uint64_t)size >= a->max_bytes / 2)
         rotate(a);
-    return rc;
+    return 0;
 }
 
 int audit_append(struct audit *a, const struct proposal *p, struct err *err)

@@ -219,7 +219,7 @@ def check_equal(group, late, acked):
     lead(group, late)
     assert read_from_begin(late.client(), "Load") == stored[1]
     # The mirrors in config/ appear some seconds after a start.
-    assert sorted(set(os.listdir(late.dir)) - {"config"}) == ["hard", "lock", "log", "state"], os.listdir(late.dir)
+    assert sorted(set(os.listdir(late.dir)) - {"audit", "config"}) == ["hard", "lock", "log", "state"], os.listdir(late.dir)
     group.end()
 
 

@@ -1,6 +1,6 @@
 /* folders.h - see folders.c. */
-#ifndef CLIENT_FOLDERS_H
-#define CLIENT_FOLDERS_H
+#ifndef COMMON_FOLDERS_H
+#define COMMON_FOLDERS_H
 
 #include "common/err.h"
 

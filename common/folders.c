@@ -1,5 +1,5 @@
-/* folders.c - folders for the files that the library keeps; only their owner may enter them. Waits for the disk. */
-#include "client/folders.h"
+/* folders.c - makes folders that only their owner may enter. Waits for the disk. */
+#include "common/folders.h"
 
 #include <errno.h>
 #include <fcntl.h>
