@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include "broker/broker.h"
+#include "broker/privacy.h"
 #include "common/daemon.h"
 #include "common/log.h"
 #include "common/loop.h"
@@ -38,6 +39,7 @@ static int run(struct conf *conf)
     struct damage damage = {0};
     struct broker *broker;
     struct err err = {0};
+    privacy_begin(conf->settings);
     while (broker_new(conf, &damage, rng_entropy(), &broker, &err) == 0) {
         int rc = broker_run(broker, &err);
         enum broker_next next = broker_next(broker);

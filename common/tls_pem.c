@@ -6,6 +6,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/secret.h"
+
 #define TLS_SECURITY_LEVEL  2           /* OpenSSL's: no RSA below 2048 bits, no signatures with SHA-1 */
 #define TLS_CHAIN_MAX_BYTES (32 * 1024) /* of the certificates that a peer shows */
 #define TLS_CHAIN_DEPTH_MAX 6           /* intermediate certificates */
@@ -190,6 +192,7 @@ static int use_chain(SSL_CTX *ctx, const char *path, const struct buf *text, str
 
 static int use_key(SSL_CTX *ctx, const struct tls_options *o, const struct buf *text, struct err *err)
 {
+    secret_held();
     BIO *in = reader_of(text);
     EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, give_password, (void *)o->key_password);
     BIO_free(in);

@@ -21,6 +21,7 @@
 
 #include "common/bytes.h"
 #include "common/mem.h"
+#include "common/secret.h"
 #include "dledger/store/meta.h"
 #include "dledger/store/segment.h"
 #include "dledger/store/store.h"
@@ -303,6 +304,8 @@ int main(int argc, char **argv)
     struct dump d = {.to = UINT64_MAX};
     struct stat st;
     int c;
+    secret_guard_process();
+    secret_held(); /* the log has users' secrets in it; no record's content is ever printed */
     while ((c = getopt_long(argc, argv, "jrf:t:h", options, NULL)) != -1) {
         if (c == 'j')
             d.json = true;
