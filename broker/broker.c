@@ -188,6 +188,8 @@ static int listen_for_clients(struct broker *b, struct err *err)
         .idle_ms = (uint32_t)s->conn_idle_s * 1000,
         .conns_max = (uint32_t)s->conns_max,
         .all_max_bytes = (uint64_t)s->conns_max_bytes,
+        .tls = b->tls,
+        .answer_plain = dispatch_answer_plain,
     };
     int rc = listener_open(b->loop, s->listen_host, (uint16_t)s->listen_port, &hooks_for_clients, &limits,
                            &b->front, &b->clients, err);
@@ -293,6 +295,7 @@ static void make_front(struct broker *b, uint64_t seed)
 static int build(struct broker *b, uint64_t seed, struct err *err)
 {
     int rc = identity_read(&b->front, &b->id, err);
+    rc = rc != 0 ? rc : tls_server_new(&b->settings->tls, &b->tls, err);
     rc = rc != 0 ? rc : cluster_key_new(&b->settings->cluster_key, &b->front.cluster_key, err);
     if (rc != 0)
         return rc;
@@ -431,5 +434,6 @@ void broker_free(struct broker *b)
     cluster_key_free(b->front.cluster_key);
     audit_free(b->front.audit);
     loop_free(b->loop);
+    tls_unref(b->tls);
     free(b);
 }

@@ -216,6 +216,7 @@ static void on_metrics(void *user, const struct http_query *query, struct http_a
     audit_print_metrics(h->parts.front->audit, &answer->body, "ledgermq", h->labels);
     metrics_print(&answer->body, rows, sizeof rows / sizeof rows[0], h->labels);
     damage_print_metrics(h->parts.front->damage, h->labels, &answer->body);
+    tls_metrics(&answer->body, h->labels);
     group_metrics_print(h->parts.front, h->labels, &answer->body);
     scrapes_begin(&h->scrapes, h->parts.front, INVENTORY_MAIN, query, answer);
 }

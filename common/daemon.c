@@ -6,12 +6,17 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "common/mem.h"
 #include "common/secret.h"
+#include "common/tls_settings.h"
+
+#define TLS_FILE_OPTION TLS_CONFIG_FILE_KEY "="
 
 struct command_line {
     int argc;
     char **argv;
     const char *usage, *namesrv_key;
+    const char *tls_file; /* from -D */
     struct conf *conf;
     bool print, help, version;
     bool misused; /* the usage is shown with the error */
@@ -70,6 +75,8 @@ static int read_pass(struct command_line *c, char pass, struct err *err)
         c->version |= option == 'v';
         if (option == ':' || option == '?')
             return bad_option(c, option == ':', err);
+        if (option == 'D' && strncmp(optarg, TLS_FILE_OPTION, strlen(TLS_FILE_OPTION)) == 0)
+            c->tls_file = optarg + strlen(TLS_FILE_OPTION);
         if (option == pass)
             rc = take_option(c, option, err);
     }
@@ -78,15 +85,29 @@ static int read_pass(struct command_line *c, char pass, struct err *err)
     return rc;
 }
 
+static int read_tls_file(struct command_line *c, struct err *err)
+{
+    if (conf_check_key(c->conf, STR(TLS_CONFIG_FILE_KEY), NULL) != 0)
+        return 0;
+    struct buf *set = conf_value(c->conf, STR(TLS_CONFIG_FILE_KEY));
+    char *from_file = mem_copy(set->data, set->len);
+    const char *path = c->tls_file ? c->tls_file : from_file;
+    int rc = *path != '\0' ? conf_read_file(c->conf, path, err) : 0;
+    free(from_file);
+    buf_unref(set);
+    return rc == 0 ? 0 : err_set(err, rc, TLS_CONFIG_FILE_KEY ": %s", err->text);
+}
+
 static int read_all(struct command_line *c, struct err *err)
 {
     const char *env = getenv("NAMESRV_ADDR");
     int rc = 0;
     if (c->namesrv_key && env)
         rc = conf_set(c->conf, "NAMESRV_ADDR", str_of(c->namesrv_key), str_of(env), err);
-    for (const char *pass = "cnD"; rc == 0 && *pass != '\0'; pass++)
-        rc = read_pass(c, *pass, err);
-    return rc;
+    rc = rc != 0 ? rc : read_pass(c, 'c', err);
+    rc = rc != 0 ? rc : read_tls_file(c, err);
+    rc = rc != 0 ? rc : read_pass(c, 'n', err);
+    return rc != 0 ? rc : read_pass(c, 'D', err);
 }
 
 static void raise_file_limit(void)

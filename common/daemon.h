@@ -9,12 +9,12 @@
 
 #define DAEMON_GO_ON (-1)
 
-/* Read `-c FILE`, then `-n LIST` (into setting `namesrv_key`; NULL: accepted and ignored), then `-D key=value`,
- * wherever they stand; the environment's NAMESRV_ADDR when none of them names nameservers. -p prints all settings,
- * -h the usage, -v the version. Returns DAEMON_GO_ON, or the status to exit with; what is wrong has been printed,
- * with the usage after a bad option. Raises the limit of open files, of which each
- * connection needs one, and ignores SIGPIPE. A secret is refused behind -D, and once the process holds one it leaves
- * no core dump (secret.h). */
+/* Read `-c FILE`, then the file of tls.config.file, then `-n LIST` (into setting `namesrv_key`; NULL: accepted and
+ * ignored), then `-D key=value`, wherever they stand; the environment's NAMESRV_ADDR when none of them names
+ * nameservers. -p prints all settings, -h the usage, -v the version. Returns DAEMON_GO_ON, or the status to exit with;
+ * what is wrong has been printed, with the usage after a bad option. Raises the limit of open files, of which each
+ * connection needs one, and ignores SIGPIPE. A secret is refused behind -D, and once the process holds one it leaves no
+ * core dump (secret.h). */
 int daemon_start(const char *name, const char *usage, int argc, char **argv, struct conf *conf,
                  const char *namesrv_key) MUSTCHECK;
 

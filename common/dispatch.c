@@ -15,6 +15,9 @@
 #define DISPATCH_INDEX        ((int32_t)(sizeof(((struct dispatch *)0)->index) / sizeof(int16_t)))
 #define DISPATCH_NO_ROW       (-1)
 #define DISPATCH_LOG_EVERY_MS 1000u
+/* A frame begins with its length, and then the form and length of its header. */
+#define DISPATCH_PREFIX_BYTES       8u
+#define DISPATCH_HEADER_LENGTH_MASK 0xFFFFFFu
 
 void dispatch_init(struct dispatch *d, const struct dispatch_row *rows, uint32_t count, void *user)
 {
@@ -143,6 +146,40 @@ int dispatch_request(struct dispatch *d, struct request *req)
 }
 
 /* ---- answers ---- */
+
+/* The frame that `bytes` begin with, as if it had no body: that may be long, and still on its way. */
+static struct buf *without_body(const uint8_t *bytes, size_t len)
+{
+    if (len < DISPATCH_PREFIX_BYTES)
+        return NULL;
+    size_t head_len =
+        DISPATCH_PREFIX_BYTES + (get_be32(bytes + sizeof(uint32_t)) & DISPATCH_HEADER_LENGTH_MASK);
+    if (len < head_len)
+        return NULL;
+    struct buf *head = buf_copy(bytes, head_len);
+    put_be32(head->data, (uint32_t)(head_len - sizeof(uint32_t)));
+    return head;
+}
+
+struct buf *dispatch_answer_plain(const uint8_t *bytes, size_t len)
+{
+    struct buf *head = without_body(bytes, len), *answer = NULL;
+    struct remoting_cmd cmd = {0};
+    struct err err;
+    if (head && remoting_decode(head->data, head->len, &cmd, &err) == 0 &&
+        !(cmd.flag & (REMOTING_FLAG_RESPONSE | REMOTING_FLAG_ONEWAY))) {
+        struct remoting_out out;
+        remoting_response(
+            &out, &cmd, RC_NO_PERMISSION,
+            STR("this port takes TLS only (tls.server.mode=enforcing): switch TLS on in the client, "
+                "in Java with useTLS or -Dtls.enable=true"));
+        if (remoting_encode(&out, NULL, 0, &answer) != 0)
+            answer = NULL;
+    }
+    remoting_release(&cmd);
+    buf_unref(head);
+    return answer;
+}
 
 void reply_begin(const struct reply_to *to, struct remoting_out *out, int32_t code, struct str remark)
 {

@@ -83,6 +83,10 @@ void reply_send_to_conn(void *loop, uint64_t conn_id, struct buf *frame_head, st
 /* How to answer a request that has come over `conn`, for a program without a table. */
 struct reply_to reply_to_conn(struct conn *conn, const struct remoting_cmd *cmd);
 
+/* For conn_limits.answer_plain: NO_PERMISSION, with words that say how to switch TLS on. NULL unless the bytes begin
+ * with the whole header of a request that wants an answer. Any thread. */
+struct buf *dispatch_answer_plain(const uint8_t *bytes, size_t len);
+
 /* Answers. None of them sends anything for a oneway request. */
 void reply_ok(const struct reply_to *to); /* code 0 and nothing else */
 /* Any code, with a text for people (RocketMQ's `remark`). */

@@ -98,6 +98,7 @@ static void answer_metrics(void *user, const struct http_query *query, struct ht
     answer->type = "text/plain; version=0.0.4; charset=utf-8";
     metrics_print(&answer->body, rows, sizeof rows / sizeof rows[0], "");
     audit_print_metrics(((struct nameserver *)user)->audit, &answer->body, "ledgermq_nameserver", "");
+    tls_metrics(&answer->body, "");
 }
 
 static const struct http_route http_routes[] = {

@@ -60,6 +60,8 @@ static int open_door(struct nameserver *ns, struct str name, const char *host, u
         .idle_ms = (uint32_t)s->conn_idle_s * 1000,
         .conns_max = (uint32_t)s->conns_max,
         .all_max_bytes = (uint64_t)s->conns_max_bytes,
+        .tls = ns->tls,
+        .answer_plain = dispatch_answer_plain,
     };
 
     struct door *door = &ns->doors[ns->door_count];
@@ -152,6 +154,7 @@ int nameserver_new(struct conf *conf, struct nameserver **out, struct err *err)
     ns->dispatch.why_not = unsupported_reason;
     timer_init(&ns->scan, ns->loop, on_scan, ns);
     int rc = open_files(ns, err);
+    rc = rc != 0 ? rc : tls_server_new(&ns->settings->tls, &ns->tls, err);
     rc = rc != 0 ? rc : health_open(ns, err);
     rc = rc != 0 ? rc : listen_for_all(ns, err);
     if (rc != 0) {
@@ -192,6 +195,7 @@ void nameserver_free(struct nameserver *ns)
     loop_turn(ns->loop, 0); /* connections that were closed are freed */
     audit_free(ns->audit);
     loop_free(ns->loop);
+    tls_unref(ns->tls);
     dispatch_release(&ns->dispatch);
     if (ns->kv)
         kv_store_close(ns->kv);

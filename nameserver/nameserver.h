@@ -33,6 +33,7 @@ struct nameserver {
     struct audit *audit; /* NULL: switched off */
     struct door doors[1 + ADDR_LIST_MAX];
     uint32_t door_count;
+    struct tls *tls;   /* of all doors; NULL: disabled */
     struct http *http; /* NULL without httpPort */
     struct timer scan;
     uint64_t scan_due_ms, slept_ms; /* see nameserver_now_ms */

@@ -39,6 +39,7 @@ const struct conf_row settings_rows[] = {
         "than their share"),
     CONF_INT_ROW("serverChannelMaxIdleTimeSeconds", conn_idle_s, "120", 10, 86400, "s",
                  "silent connections are closed"),
+    TLS_SETTINGS_ROWS(tls),
 
     CONF_IGNORED_ROW("rocketmqHome", "nothing is read from there"),
     CONF_IGNORED_ROW("configStorePath", "settings changed by request hold until the end of the process"),

@@ -7,6 +7,7 @@
 
 #include "common/audit.h"
 #include "common/conf.h"
+#include "common/tls_settings.h"
 
 struct settings {
     char *listen_host, *http_host;
@@ -20,6 +21,7 @@ struct settings {
     int64_t scan_ms;
     struct audit_settings audit;
     int64_t conns_max, conns_max_bytes, conn_out_max_bytes, conn_idle_s;
+    struct tls_settings tls;
 };
 
 extern const struct conf_row settings_rows[];

@@ -247,6 +247,7 @@ const struct conf_row settings_rows[] = {
                   "more than their share"),
     CONF_INT_ROW("serverChannelMaxIdleTimeSeconds", conn_idle_s, "120", 10, 86400, "s",
                  "silent connections are closed"),
+    TLS_SETTINGS_ROWS(tls),
     CONF_INT_ROW("shutdownHandoverMs", shutdown_handover_ms, "2000", 0, 60000, "ms",
                  "on SIGTERM: wait for a new leader"),
     CONF_BOOL_ROW("exitWhenRemoved", exit_when_removed, "true",

@@ -8,6 +8,7 @@
 #include "common/audit.h"
 #include "common/cluster_key.h"
 #include "common/conf.h"
+#include "common/tls_settings.h"
 #include "dledger/core/types.h"
 
 enum flush_disk_type { SYNC_FLUSH, ASYNC_FLUSH };
@@ -68,6 +69,7 @@ struct settings {
     int64_t register_period_ms, channel_expired_ms, lock_expire_ms;
     int64_t stuck_after_ms, nobody_after_ms, slow_after_ms;
     int64_t conns_max, conns_max_bytes, conn_out_max_bytes, conn_idle_s;
+    struct tls_settings tls;
     int64_t shutdown_handover_ms, linger_ms;
 };
 
