@@ -32,7 +32,7 @@ struct tls_settings {
 /* clang-format off */
 #define TLS_SETTINGS_ROWS(at) \
     CONF_STRING_ROW(TLS_CONFIG_FILE_KEY, at.config_file, NULL, \
-                    "a file with more tls.* settings, RocketMQ's tls.properties; only -D wins over it"), \
+                    "a file with more of these settings, RocketMQ's tls.properties; only -D wins over it"), \
     {"tls.server.mode", CONF_ENUM, CONF_AT(at.mode), "permissive", 0, 0, "disabled|permissive|enforcing", NULL, \
      "permissive serves TLS and plain connections on one port; without a certificate it means disabled"}, \
     CONF_STRING_ROW("tls.server.certPath", at.server.cert_path, NULL, \

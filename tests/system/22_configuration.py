@@ -11,10 +11,10 @@ PAGE = os.path.join(ROOT, "docs", "configuration.md")
 BIN = os.environ.get("BIN", os.path.join(ROOT, "build", "release", "bin"))
 PROGRAMS = ("mqbroker", "mqnamesrv", "mqconsole", "mqspool")
 SETTING = re.compile(
-    r"^(?P<key>\w+)=.*?  # default (?P<default>[^,]*), "
+    r"^(?P<key>[\w.]+)=.*?  # default (?P<default>[^,]*), "
     r"(?P<allowed>(?:secret )?text up to \d+ bytes(?:: \w+)?|-?\d+\.\.-?\d+(?: bytes, k m g allowed| \w+)?|[\w|]+), (?P<meaning>.*)$"
 )
-IGNORED = re.compile(r"^# (?P<key>\w+) is accepted without effect: (?P<meaning>.*)$")
+IGNORED = re.compile(r"^# (?P<key>[\w.]+) is accepted without effect: (?P<meaning>.*)$")
 HEAD = """# Configuration
 
 The names are those of RocketMQ's `broker.conf` and `namesrv.conf`, and such files are accepted as they are:
@@ -22,7 +22,7 @@ The names are those of RocketMQ's `broker.conf` and `namesrv.conf`, and such fil
 
 1. `-D key=value`
 2. `-n host:port;host:port`, for `namesrvAddr` only
-3. the file given with `-c`
+3. the file of [`tls.config.file`](tls.md), then the file given with `-c`
 4. the environment variable `NAMESRV_ADDR`, for `namesrvAddr` only
 
 [`mqadmin updateBrokerConfig`](decisions/live-settings.md) changes some settings for a whole running group, and counts before all of these.
