@@ -315,22 +315,21 @@ enum { GAUGE_STALE = TLS_EVENTS, GAUGE_EXPIRY, GAUGE_TRUST_EXPIRY, FAMILIES };
 static const struct {
     const char *name, *help;
 } families[FAMILIES] = {
-    [TLS_HANDSHAKE_DONE] = {"ledgermq_tls_handshakes_total", "TLS handshakes that succeeded."},
-    [TLS_HANDSHAKE_FAILED] = {"ledgermq_tls_handshakes_failed_total",
-                              "TLS handshakes that began and failed."},
+    [TLS_HANDSHAKE_DONE] = {"ledgermq_tls_handshakes_total", "TLS handshakes that succeeded"},
+    [TLS_HANDSHAKE_FAILED] = {"ledgermq_tls_handshakes_failed_total", "TLS handshakes that began and failed"},
     [TLS_PLAIN_SERVED] = {"ledgermq_tls_plain_served_total",
-                          "Plain connections that a permissive port took; enforcing would refuse them."},
+                          "plain connections that a permissive port took; enforcing would refuse them"},
     [TLS_PLAIN_REFUSED] = {"ledgermq_tls_plain_refused_total",
-                           "Plain connections that an enforcing port refused."},
-    [TLS_RELOADED] = {"ledgermq_tls_reloads_total", "Times that changed files of TLS were put to use."},
+                           "plain connections that an enforcing port refused"},
+    [TLS_RELOADED] = {"ledgermq_tls_reloads_total", "times that changed files of TLS were put to use"},
     [TLS_RELOAD_FAILED] = {"ledgermq_tls_reloads_failed_total",
-                           "Times that changed files of TLS were refused."},
+                           "times that changed files of TLS were refused"},
     [GAUGE_STALE] = {"ledgermq_tls_files_refused",
-                     "1 while the files of TLS are bad and older ones are in use."},
+                     "1 while the files of TLS are bad and older ones are in use"},
     [GAUGE_EXPIRY] = {"ledgermq_tls_certificate_expiry_timestamp_seconds",
-                      "When the first certificate of our own chain expires."},
+                      "when the first certificate of our own chain expires"},
     [GAUGE_TRUST_EXPIRY] = {"ledgermq_tls_authority_expiry_timestamp_seconds",
-                            "When the last authority in trustCertPath expires."},
+                            "when the last authority in trustCertPath expires"},
 };
 
 /* False: this side has no such value. */

@@ -243,3 +243,25 @@ groups:
           summary_zh: '{{ $labels.broker }} 的写入量远低于昨天同一时间'
           description_zh: '查看哪些主题没有了流量，以及它们的生产者是否在运行。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/topics'
+
+      - alert: CertificateExpires
+        expr: 'min by (cluster, broker, instance) (ledgermq_tls_certificate_expiry_timestamp_seconds < ledgermq_tls_authority_expiry_timestamp_seconds or ledgermq_tls_authority_expiry_timestamp_seconds or ledgermq_tls_certificate_expiry_timestamp_seconds) - time() < 1814400'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A certificate of {{ $labels.instance }}, or its authority, has {{ $value | humanizeDuration }} left'
+          description: 'Renew it (mqtls DIR --renew) and copy it over the old file. No restart is needed. After its end no new connection succeeds.'
+          summary_zh: '{{ $labels.instance }} 的证书或其 CA 证书还剩 {{ $value | humanizeDuration }}'
+          description_zh: '续签证书（mqtls DIR --renew）并覆盖旧文件，无需重启。过期后新连接都会失败。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: CertificateNotReloaded
+        expr: 'max by (cluster, broker, instance) (ledgermq_tls_files_refused) == 1'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} refuses its new TLS files and keeps the old ones'
+          description: 'Its log names the file and the cause. Mend that before the next restart.'
+          summary_zh: '{{ $labels.instance }} 拒绝加载新的 TLS 文件，沿用旧文件'
+          description_zh: '其日志会给出文件和原因。请在下次重启前修复。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'

@@ -28,6 +28,7 @@ class Limits:
     fsync_s: float = 0.1
     intake_share: float = 0.1
     intake_least: int = 10  # messages a second
+    certificate_s: int = 21 * 86400  # that are left
     dead_letter_s: int = 600  # for so long one is new
     # How far the rules look back.
     moment: str = "1m"
@@ -172,8 +173,21 @@ def producer_alerts(at):
         (f"{BROKER} 的写入量远低于昨天同一时间", "查看哪些主题没有了流量，以及它们的生产者是否在运行。"))
 
 
+def certificate_alerts(at):
+    own, trusted = "ledgermq_tls_certificate_expiry_timestamp_seconds", "ledgermq_tls_authority_expiry_timestamp_seconds"
+    yield Alert(
+        "CertificateExpires", "warning", "5m", "/cluster", f"min by (cluster, broker, instance) ({own} < {trusted} or {trusted} or {own}) - time() < {at.certificate_s}",
+        ("A certificate of {{ $labels.instance }}, or its authority, has {{ $value | humanizeDuration }} left",
+         "Renew it (mqtls DIR --renew) and copy it over the old file. No restart is needed. After its end no new connection succeeds."),
+        ("{{ $labels.instance }} 的证书或其 CA 证书还剩 {{ $value | humanizeDuration }}", "续签证书（mqtls DIR --renew）并覆盖旧文件，无需重启。过期后新连接都会失败。"))
+    yield Alert(
+        "CertificateNotReloaded", "warning", "5m", "/cluster", "max by (cluster, broker, instance) (ledgermq_tls_files_refused) == 1",
+        ("{{ $labels.instance }} refuses its new TLS files and keeps the old ones", "Its log names the file and the cause. Mend that before the next restart."),
+        ("{{ $labels.instance }} 拒绝加载新的 TLS 文件，沿用旧文件", "其日志会给出文件和原因。请在下次重启前修复。"))
+
+
 def alerts(at=Limits()):
-    return [*replica_alerts(at), *consumer_alerts(at), *disk_alerts(at), *producer_alerts(at)]
+    return [*replica_alerts(at), *consumer_alerts(at), *disk_alerts(at), *producer_alerts(at), *certificate_alerts(at)]
 
 
 def exporter_names(at=Limits()):

@@ -28,6 +28,7 @@ import yaml
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "system", "lib"))
 from brokers import HEARTBEAT, OFFSET_PUT, PROCESSES, PROGRAM, RAFT_TRANSFER, TOP  # noqa: E402
 from brokers import Client, Group, Refused, end_processes, frame, messages, run, until  # noqa: E402
+from certificates import Authority  # noqa: E402
 from console import Console  # noqa: E402
 from disks import Disk, may_mount  # noqa: E402
 from mqadmin import MQNAMESRV  # noqa: E402
@@ -301,14 +302,28 @@ def others_leave(prom, stage):
         prom.quiet("NotRegistered NameserverListStale", broker=stage.name)
 
 
+def certificate_ages(prom, stage):
+    prom.quiet("CertificateExpires CertificateNotReloaded", broker=stage.name)
+    files = stage.authority.replica(stage.name, 0, until="20 days")
+    prom.fire("CertificateExpires", broker=stage.name)
+    Path(files.cert).write_text("")
+    prom.fire("CertificateNotReloaded", broker=stage.name)
+    stage.authority.replica(stage.name, 0)
+    prom.quiet("CertificateExpires CertificateNotReloaded", broker=stage.name)
+
+
 def alerts_and_boards(root):
     os.environ["FRAGILE"] = os.path.join(root, "stalls")
+    authority = Authority(root)
+    files = authority.replica("certified", 0)
     stages = {replicas_die: Stage(root, 0, "three", count=3),
               consumers_fail: Stage(root, 1, "shop", queueStuckMs=3000, queueNobodyMs=2000, queueSlowMs=2000),
               disk_fills: Stage(root, 2, "full"),
               disk_stalls: Stage(root, 3, "stalling"),
+              certificate_ages: Stage(root, 5, "certified", **{"tls.server.certPath": files.cert, "tls.server.keyPath": files.key}),
               others_leave: Stage(root, 4, "lonely", namesrvAddr=list_nameserver(root, NAMESRV_PORT), registerNameServerPeriod=1000)}
     stages[disk_stalls].replicas[0].program = PROGRAM + "_fragile"
+    stages[certificate_ages].authority = authority
     stages[others_leave].nameserver = nameserver(root)
     for stage in stages.values():
         stage.start()

@@ -8,6 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 from brokers import HEARTBEAT, OFFSET_PUT, SEND, STEADY, Group, run, until  # noqa: E402
+from certificates import Authority  # noqa: E402
 
 PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs", "metrics.md")
 HEAD = """# Metrics
@@ -21,7 +22,7 @@ This page is made from the programs' own words, by `tests/system/29_metrics.py -
 EACH = """
 ## `/metrics` of each replica
 
-Counters and histograms begin with the process.
+Counters and histograms begin with the process. `ledgermq_tls_*` are there only with [TLS](tls.md), and then at nameservers too.
 """
 LEADER = """
 ## `/metrics` of the leader
@@ -103,7 +104,9 @@ def expect(rows):
 
 
 def metrics(root):
-    group = Group(root, 3, transactionTimeOut=60000, checkpointMs=10, queueNobodyMs=3600000, **STEADY)
+    files = Authority(root).namesrv()
+    tls = {"tls.server.certPath": files.cert, "tls.server.keyPath": files.key, "tls.server.trustCertPath": files.ca}
+    group = Group(root, 3, transactionTimeOut=60000, checkpointMs=10, queueNobodyMs=3600000, **STEADY, **tls)
     leader = group.start()
     client = leader.client()
     heartbeat = {"clientID": "c", "producerDataSet": [{"groupName": "p"}], "consumerDataSet": [{"groupName": "g"}]}

@@ -63,6 +63,10 @@ CASES = {
     "DiskSlow": (slow("ledgermq_fsync_seconds", 0.1), 25, 46),
     "SendsRefused": ({"ledgermq_sends_refused_total": "0+0x9 1+0x9 2+1x19 21+0x9"}, 22, 42),
     "SendSlow": (slow("ledgermq_send_seconds", 0.5), 25, 46),
+    # The clock of the test begins at 0: from minute 20 on less than 21 days are left, and in minute 40 it is renewed.
+    "CertificateExpires": ({"ledgermq_tls_certificate_expiry_timestamp_seconds": "1815570+0x39 9999999+0x9",
+                            "ledgermq_tls_authority_expiry_timestamp_seconds": "8888888+0x50"}, 25, 40),
+    "CertificateNotReloaded": ({"ledgermq_tls_files_refused": fault(0, 1)}, 25, 40),
     # 11 a second; a day later a tenth of that and a little more, then nothing.
     "IntakeDropped": ({"ledgermq_messages_in_total": "0+660x60 _x1379 50000+67x19 51273+0x19 52000+660x9"}, 1470, 1482),
 }
