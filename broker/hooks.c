@@ -1,6 +1,7 @@
 /* hooks.c - see hooks.h. */
 #include "broker/hooks.h"
 
+#include "broker/front/admission.h"
 #include "broker/front/elsewhere.h"
 #include "broker/state/prefetch.h"
 #include "common/clock.h"
@@ -169,6 +170,12 @@ static void on_checkpoint_time(void *arg)
 
 /* ---- client connections ---- */
 
+static void on_client_open(struct conn *conn)
+{
+    struct front *f = conn_user(conn);
+    admission_on_open(f->admission, conn);
+}
+
 static void on_client_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
     struct front *f = conn_user(conn);
@@ -182,7 +189,8 @@ static void on_client_close(struct conn *conn, int why)
     front_on_conn_closed(f, conn_id(conn));
 }
 
-const struct conn_ops hooks_for_clients = {.on_frame = on_client_frame, .on_close = on_client_close};
+const struct conn_ops hooks_for_clients = {
+    .on_open = on_client_open, .on_frame = on_client_frame, .on_close = on_client_close};
 
 /* ---- the end ---- */
 

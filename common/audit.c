@@ -173,6 +173,15 @@ static void report_dropped(struct audit *a, enum audit_file file)
     forget(&n);
 }
 
+/* "ip:port" of the client, also of one that is connected to another replica. */
+static const char *peer_of(const struct request *req, char room[ADDR_TEXT_MAX])
+{
+    if (req->conn)
+        return conn_peer(req->conn);
+    addr_text(&(union addr){.v4 = req->client}, room);
+    return room;
+}
+
 static struct note note_request(struct audit *a, const struct request *req, const struct audit_judgement *j,
                                 bool is_change)
 {
@@ -186,9 +195,11 @@ static struct note note_request(struct audit *a, const struct request *req, cons
         audit_put_text(w, "user", str_of(j->user));
     else if (claimed.len > 0)
         audit_put_text(w, "claimedUser", claimed);
-    jw_put_cstr(w, "from", conn_peer(req->conn));
-    jw_put_bool(w, "tls", conn_is_tls(req->conn));
-    if (*conn_peer_names(req->conn))
+    char room[ADDR_TEXT_MAX];
+    jw_put_cstr(w, "from", peer_of(req, room));
+    if (req->conn)
+        jw_put_bool(w, "tls", conn_is_tls(req->conn));
+    if (req->conn && *conn_peer_names(req->conn))
         audit_put_text(w, "certified", str_of(conn_peer_names(req->conn)));
     jw_put_cstr(w, "verdict", verdicts[j->verdict]);
     if (j->why)
@@ -276,9 +287,10 @@ static void record_change(struct audit *a, struct request *req, const struct aud
 
 /* ---- refusals ---- */
 
-static void address_of(const struct conn *conn, char address[ADDR_TEXT_MAX])
+static void address_of(const struct request *req, char address[ADDR_TEXT_MAX])
 {
-    const char *peer = conn_peer(conn), *port = strrchr(peer, ':');
+    char room[ADDR_TEXT_MAX];
+    const char *peer = peer_of(req, room), *port = strrchr(peer, ':');
     snprintf(address, ADDR_TEXT_MAX, "%.*s", port ? (int)(port - peer) : 0, peer);
 }
 
@@ -293,7 +305,7 @@ static uint32_t hash_refusal(const struct remoting_cmd *cmd, const struct audit_
 static void record_refusal(struct audit *a, const struct request *req, const struct audit_judgement *j)
 {
     struct kind fresh = {.hash = hash_refusal(req->cmd, j)};
-    address_of(req->conn, fresh.address);
+    address_of(req, fresh.address);
     keep_ticking(a);
     uint32_t of_address = 0;
     for (struct kind *k = a->kinds; k < a->kinds + a->kind_count; k++) {

@@ -62,7 +62,7 @@ struct audit *audit_new(struct loop *loop, const struct audit_settings *s, const
 void audit_free(struct audit *a);
 
 /* For a request that has just come over req->conn, before its handler runs. If it asks for a change, req->reply is
- * redirected so that the line can tell the answer. */
+ * redirected so that the line can tell the answer. A refusal may also come later, and then req->conn may be NULL. */
 void audit_request(struct audit *a, struct request *req, const struct audit_judgement *j);
 
 /* A change that no request names, such as an election: begin its line, add members, and end it. The writer is lent

@@ -120,7 +120,8 @@ enum request_code {
     RESIZE_PLAN = 30022,
     REPLICA_REPORT = 30023, /* between brokers only: broker/routing/report.h */
     WATCH_LEADER = 30026,
-    LEADER_CHANGED = 30027, /* from a broker to its clients: broker/front/watchers.h */
+    LEADER_CHANGED = 30027,      /* from a broker to its clients: broker/front/watchers.h */
+    ACCOUNTS_CHANGED_AT = 30036, /* between replicas only: broker/front/freshness.h */
     /* RocketMQ's POP codes do not fit 16 bits. */
     POP_MESSAGE = 200050,
 };

@@ -767,6 +767,11 @@ const char *conn_why_text(const struct conn *conn)
     return conn->cause ? conn->cause : err_text(conn->why);
 }
 
+const union addr *conn_peer_address(const struct conn *conn)
+{
+    return &conn->peer;
+}
+
 const struct sockaddr_in *conn_peer_addr(const struct conn *conn)
 {
     return &conn->peer_v4;

@@ -114,6 +114,7 @@ const char *conn_peer(const struct conn *conn); /* "ip:port", "[ip]:port" */
 /* In on_close, for people: the system's own words where there are some ("Connection refused"), those of TLS
  * ("certificate has expired"), or err_text(why). A static text. */
 const char *conn_why_text(const struct conn *conn);
+const union addr *conn_peer_address(const struct conn *conn);
 /* An IPv6 address is told as 0.0.0.0, with its port. */
 const struct sockaddr_in *conn_peer_addr(const struct conn *conn);
 const struct sockaddr_in *conn_local_addr(const struct conn *conn);

@@ -85,11 +85,7 @@ static void handle(struct dispatch *d, struct request *req)
     d->requests++;
 
     const struct dispatch_row *row = row_of(d, cmd->code);
-    if (!row && d->next && (row = row_of(d->next, cmd->code))) {
-        req->user = d->next->user;
-        row->fn(req);
-        return;
-    }
+    bool is_next = !row && d->next && (row = row_of(d->next, cmd->code));
     if (!row) {
         d->unknown++;
         const char *reason = d->why_not ? d->why_not(cmd->code) : NULL;
@@ -97,7 +93,11 @@ static void handle(struct dispatch *d, struct request *req)
                    reason ? ": " : "", reason ? reason : "");
         return;
     }
-    if (d->run)
+    if (is_next)
+        req->user = d->next->user;
+    if (d->admit && req->conn && !d->admit(d->admit_arg, d, req, row))
+        return;
+    if (d->run && !is_next)
         d->run(req, row);
     else
         row->fn(req);

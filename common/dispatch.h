@@ -53,6 +53,10 @@ struct dispatch {
     const struct dispatch_row *rows; /* in any order */
     uint32_t count;
     void *user;
+    /* Asked first, for each request that has a row and has come over a connection. False: the hook has answered it, or
+     * will hand it in again. NULL: all are admitted. */
+    bool (*admit)(void *arg, struct dispatch *d, struct request *req, const struct dispatch_row *row);
+    void *admit_arg;
     /* Calls row->fn(req), now or later, or sends the request elsewhere. NULL: row->fn is called at once. */
     void (*run)(struct request *req, const struct dispatch_row *row);
     /* Answers of clients to requests that we sent them, for example for their running state. NULL: dropped. */

@@ -1,8 +1,10 @@
 /* elsewhere.c - see elsewhere.h. */
 #include "broker/front/elsewhere.h"
 
+#include "broker/front/admission.h"
 #include "broker/front/around.h"
 #include "broker/front/clients.h"
+#include "broker/front/freshness.h"
 #include "broker/front/handlers.h"
 #include "broker/front/remote_members.h"
 #include "broker/state/names.h"
@@ -147,13 +149,13 @@ static void note_all(struct elsewhere *e, dl_peer_t replica, struct str names)
 static void pass_on(const struct front *f, const struct remoting_cmd *cmd, struct str frame)
 {
     const struct client_group *g = clients_group(f->clients, CLIENT_PRODUCER, remoting_str(cmd, PRODUCER));
-    struct conn *conn = g ? conn_by_id(f->loop, clients_next_member(g)->conn_id) : NULL;
+    struct conn *conn = g ? admission_next_producer(f, g, remoting_str(cmd, "topic")) : NULL;
     /* Who does not read must not be cut off for questions. */
     if (conn && conn_waiting_bytes(conn) <= (uint64_t)f->settings->conn_out_max_bytes / 2)
         conn_write_buf(conn, buf_copy(frame.p, frame.len));
 }
 
-/* Who answers a question of around.h; NULL: it is none. */
+/* Who answers a question of around.h or freshness.h; NULL: it is none. */
 static request_fn handler_of(int32_t code)
 {
     switch (code) {
@@ -166,6 +168,8 @@ static request_fn handler_of(int32_t code)
         return handle_producer_members;
     case CONSUMERS_THERE:
         return remote_members_answer;
+    case ACCOUNTS_CHANGED_AT:
+        return freshness_answer;
     default:
         return NULL;
     }

@@ -20,19 +20,13 @@ struct fetch {
     void *arg;
 };
 
-static void begin(struct fetch *f);
-
-/* Where the message lies now. */
-static dl_pos_t find(const struct fetch *f)
-{
-    return state_half(f->state, f->position) ? state_lies_at(f->state, f->position) : f->position;
-}
+static void begin(struct fetch *f, dl_pos_t lies_at);
 
 static void finish(struct fetch *f, int err, const struct message *m)
 {
-    /* It was moved meanwhile, and the log has forgotten the old place. */
-    if (err == ERR_NOT_FOUND && find(f) > f->lies_at) {
-        begin(f);
+    /* It was moved, and the log has forgotten the old place. */
+    if (err == ERR_NOT_FOUND && state_lies_at(f->state, f->position) > f->lies_at) {
+        begin(f, state_lies_at(f->state, f->position));
         return;
     }
     f->done(f->arg, err, err ? NULL : f->bytes, err ? NULL : m);
@@ -93,7 +87,8 @@ static int find_offset(const struct fetch *f, const struct message *m, uint64_t 
         return state_find_position(f->state, m->topic, (uint32_t)m->queue_id, f->position, offset);
     const struct half *h = state_half(f->state, f->position);
     *offset = h ? h->queue_offset : 0;
-    return h ? 0 : ERR_NOT_FOUND; /* decided just now */
+    bool waits = state_lies_at(f->state, f->position) != f->position;
+    return waits ? 0 : ERR_NOT_FOUND; /* decided or delivered just now */
 }
 
 static void prove(struct fetch *f)
@@ -127,9 +122,9 @@ static void read_whole(struct fetch *f)
         read_bytes(f, size, prove);
 }
 
-static void begin(struct fetch *f)
+static void begin(struct fetch *f, dl_pos_t lies_at)
 {
-    f->lies_at = find(f);
+    f->lies_at = lies_at;
     if (f->size > 0 && f->lies_at == f->position)
         read_bytes(f, f->size, prove);
     else
@@ -146,7 +141,7 @@ void fetch_row(struct state *state, struct dl_store *store, const struct index_r
                         .size = row->size,
                         .done = done,
                         .arg = arg};
-    begin(f);
+    begin(f, state_half(state, f->position) ? state_lies_at(state, f->position) : f->position);
 }
 
 void fetch_message(struct state *state, struct dl_store *store, dl_pos_t position, fetch_fn done, void *arg)

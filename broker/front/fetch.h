@@ -3,8 +3,8 @@
  *
  * The position may come from outside and point anywhere into the log, into another message's body for example. A
  * message is given out only if the index of its queue has a row that begins exactly there: that proves that a
- * committed message does. An undecided transaction is found under its first position, wherever it lies by now
- * (broker/state/needed.c). Loop thread.
+ * committed message does. An undecided transaction or a delayed message is found under its first position, wherever
+ * it lies by now (broker/state/needed.c). Loop thread.
  */
 #ifndef BROKER_FRONT_FETCH_H
 #define BROKER_FRONT_FETCH_H

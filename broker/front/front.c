@@ -5,6 +5,7 @@
 
 #include <arpa/inet.h>
 
+#include "broker/front/admission.h"
 #include "broker/front/audit_events.h"
 #include "broker/front/clients.h"
 #include "broker/front/deliver.h"
@@ -15,6 +16,7 @@
 #include "broker/front/finished.h"
 #include "broker/front/flows.h"
 #include "broker/front/forming.h"
+#include "broker/front/freshness.h"
 #include "broker/front/gather.h"
 #include "broker/front/guard.h"
 #include "broker/front/handlers.h"
@@ -41,9 +43,15 @@
 static void run(struct request *req, const struct dispatch_row *row)
 {
     struct front *f = req->user;
-    if (req->conn)
+    if (req->conn && !f->admission) /* which tells the audit trail itself */
         audit_request(f->audit, req, &(struct audit_judgement){.request = row->name});
     gate_run(f->gate, req, row);
+}
+
+static bool may_pass_on(struct pending *p)
+{
+    const struct front *f = p->user;
+    return admission_allows_still(f->admission, p);
 }
 
 static void on_arrival(void *arg, const struct topic *t, uint32_t queue_id, uint64_t max_offset)
@@ -124,8 +132,12 @@ void front_init(struct front *f)
                              .proposals = f->proposals,
                              .clients = f->clients,
                              .client_id = clients_id_of,
+                             .may_pass_on = may_pass_on,
                              .self = f->self};
     f->gate = gate_new(&gate);
+    f->freshness = freshness_new(f);
+    f->admission = admission_new(f);
+    admission_guard(f->admission, &f->dispatch);
     f->unique = mem_new(1, sizeof *f->unique);
     *f->unique = (struct unique){ntohl(f->store_host.sin_addr.s_addr), f->started_ms, 0};
     f->recent = recent_new(f->started_ms);
@@ -162,6 +174,7 @@ void front_init(struct front *f)
 void front_stop(struct front *f)
 {
     f->stopped = true;
+    admission_stop(f->admission);
     gate_stop(f->gate);
     timer_stop(&f->rates.second);
     disk_space_stop(f->disk_space);
@@ -195,6 +208,8 @@ void front_release(struct front *f)
     pushes_free(f->pushes);
     watchers_free(f->watchers);
     questions_free(f->questions);
+    admission_free(f->admission);
+    freshness_free(f->freshness);
     gate_free(f->gate);
     live_settings_free(f->live_settings);
     dispatch_release(&f->dispatch);
@@ -286,6 +301,7 @@ void front_on_applied(struct front *f)
         f->register_now(f->register_arg);
     if (gate_role(f->gate)->serving)
         recent_on_commit(f->recent, state_applied(f->state), gate_role(f->gate)->term, clock_wall_ms());
+    freshness_on_applied(f->freshness);
     gate_on_applied(f->gate);
     hold_run(f->hold);
     drainer_look(f->drainer);
@@ -294,6 +310,7 @@ void front_on_applied(struct front *f)
 
 void front_on_conn_closed(struct front *f, uint64_t conn_id)
 {
+    admission_on_close(f->admission, conn_id);
     pushes_on_close(f->pushes, conn_id);
     watchers_on_close(f->watchers, conn_id);
     questions_on_close(f->questions, conn_id);

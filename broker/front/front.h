@@ -5,8 +5,8 @@
  * answered when that was applied. It reads state through broker/state/state.h. Everything here is on the loop
  * thread and answers from memory; what needs the disk goes through the asynchronous reads of store and state.
  *
- * Path of a request: handlers.c names the handler and its flags -> gate.c decides where and when it is handled
- * -> handle_*.c -> propose.c waits for the commit -> answer.
+ * Path of a request: handlers.c names the handler and its flags -> admission.c lets it in -> gate.c decides where and
+ * when it is handled -> handle_*.c -> propose.c waits for the commit -> answer.
  */
 #ifndef BROKER_FRONT_FRONT_H
 #define BROKER_FRONT_FRONT_H
@@ -21,6 +21,8 @@
 #include "common/pieces.h"
 #include "common/rng.h"
 
+struct admission;            /* admission.h: who may do what */
+struct freshness;            /* freshness.h: how recent the accounts are here */
 struct clients;              /* clients.h: who is connected, groups, subscriptions */
 struct hold;                 /* hold.h: pulls waiting for messages */
 struct pulls;                /* pulls.h: who reads which queue */
@@ -52,6 +54,7 @@ struct front_counters {
     uint64_t sql_waiting_bytes;          /* see HARVEST_SQL_BYTES_MAX */
     metric_t acknowledged[DURABILITIES]; /* messages, by the class that they reached */
     metric_t traces_dropped;             /* trace messages beyond their share */
+    metric_t unauthenticated, forbidden, unjudged, strangers_closed; /* by admission.c */
     struct metric_hist send_latency, fsync_latency;
     struct metric_hist lateness; /* of messages that had to wait for their time */
     uint32_t queries;            /* searches by key that are under way */
@@ -101,6 +104,8 @@ struct front {
     struct dispatch dispatch;
     struct pieces *pieces;
     struct proposals *proposals;
+    struct admission *admission; /* NULL: the broker is open */
+    struct freshness *freshness;
     struct gate *gate;
     struct clients *clients;
     struct hold *hold;

@@ -72,6 +72,8 @@ struct pending *gate_keep(const struct request *req)
     struct pending *p = req->kept;
     ENSURE(p && p->state == PENDING_HANDLED);
     gate_set_state(p, PENDING_KEPT);
+    if (!(p->flags & ROW_LONG)) /* most pulls end before their handler returns, and need no copy */
+        pending_keep_frame(p, req);
     return p;
 }
 
@@ -214,6 +216,13 @@ void gate_run(struct gate *g, struct request *req, const struct dispatch_row *ro
     pending_keep_frame(p, req);
     if (!its_turn || !gate_relayed(p))
         begin_to_wait(p);
+}
+
+void gate_refused_before(struct gate *g, const struct request *req, const struct dispatch_row *row)
+{
+    struct pending *p = arrive(g, req, row->flags);
+    gate_refused(p);
+    gate_end(p);
 }
 
 static void send_by_relay(void *arg, uint64_t ticket, struct buf *head, struct buf *body)

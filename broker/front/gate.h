@@ -52,6 +52,8 @@ struct gate_opts {
     struct proposals *proposals;
     const struct clients *clients;
     const char *(*client_id)(const struct clients *c, uint64_t conn_id); /* clients_id_of */
+    /* The leader has answered a pull that we relayed. False: the client was answered otherwise. */
+    bool (*may_pass_on)(struct pending *p);
     dl_peer_t self;
 };
 
@@ -81,6 +83,8 @@ void gate_refuse_full(struct pending *p);
 /* A request was answered with "busy" (2) or "not available" (14), and its client may ask again. If it is a send that
  * belongs to a chain, all that follow in this chain are refused as well. */
 void gate_refused(struct pending *p);
+/* The same for a request that was answered before it came to gate_run. */
+void gate_refused_before(struct gate *g, const struct request *req, const struct dispatch_row *row);
 /* Propose the entry a request asks for; `buf` as in propose.h. While the log has no room the request waits, and what is
  * surely not stored because the leader has changed starts over, as long as the client waits; everything else comes to
  * `done`, which answers. */

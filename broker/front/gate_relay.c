@@ -34,7 +34,7 @@ static void on_relay_answer(void *arg, int err, const uint8_t *frame, uint32_t l
         TAILQ_REMOVE(&g->pulls, p, link);
     }
     if (err == 0) {
-        if (len > 0 && !p->reply.oneway)
+        if (len > 0 && !p->reply.oneway && (!(p->flags & ROW_LONG) || g->opts.may_pass_on(p)))
             p->reply.send(p->reply.arg, p->reply.conn_id, buf_copy(frame, len), NULL);
         if (is_refusal(frame, len))
             gate_refused(p);

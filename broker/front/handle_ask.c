@@ -7,6 +7,7 @@
  *
  * The leader's own requests 220 and 221 take the lower way, too (remote_members.h).
  */
+#include "broker/front/admission.h"
 #include "broker/front/around.h"
 #include "broker/front/clients.h"
 #include "broker/front/fetch.h"
@@ -91,13 +92,16 @@ static bool on_replica_answer(void *ctx, const struct remoting_cmd *answer)
     return false;
 }
 
-/* As it came, with our name: the client tells its listener from which broker the message is. */
+/* As it came, with our name: the client tells its listener from which broker the message is. And without the operator's
+ * signature, with which the client could send the same values as a request of its own choice. */
 static void make_request(const struct asking *a, struct remoting_out *out)
 {
     remoting_request(out, REMOTING_JSON, a->cmd.code, 0, false);
     remoting_put_str(out, "brokerName", str_of(a->f->settings->broker_name));
     for (uint32_t i = 0; i < a->cmd.field_count && out->field_count < REMOTING_FIELDS_MAX; i++) {
-        if (!str_is(a->cmd.fields[i].key, "brokerName"))
+        struct str key = a->cmd.fields[i].key;
+        if (!str_is(key, "brokerName") && !str_is(key, "AccessKey") && !str_is(key, "Signature") &&
+            !str_is(key, "SecurityToken"))
             out->fields[out->field_count++] = a->cmd.fields[i];
     }
 }
@@ -154,6 +158,8 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
     if (err) {
         reply_code(&a->reply, err == ERR_BUSY ? RC_SYSTEM_BUSY : RC_SYSTEM_ERROR,
                    "no message with that id: %s", err_text(err));
+        end(a);
+    } else if (!admission_allows_message(a->f->admission, a->request, m)) {
         end(a);
     } else if (str_is(m->topic, TOPIC_HALVES) || str_is(m->topic, TOPIC_GIVEN_UP)) {
         reply_code(&a->reply, RC_NO_PERMISSION,

@@ -9,6 +9,7 @@
  */
 #include <stdio.h>
 
+#include "broker/front/admission.h"
 #include "broker/front/entry.h"
 #include "broker/front/fetch.h"
 #include "broker/front/front.h"
@@ -95,6 +96,8 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
     } else if (err || !g) {
         reply_code(&p->reply, err == ERR_BUSY ? RC_SYSTEM_BUSY : RC_SYSTEM_ERROR,
                    "look message by offset failed: %s", err ? err_text(err) : "the group has been deleted");
+        gate_end(p);
+    } else if (!admission_allows_message(f->admission, p, m)) {
         gate_end(p);
     } else {
         find_way(f, g, m, b);

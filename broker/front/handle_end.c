@@ -8,6 +8,7 @@
  * RocketMQ's clients do not wait for an answer. Ours do: "ok" means that the decision is on the disks of a majority.
  * The first decision counts; one that repeats it is answered like it, a contrary one is refused.
  */
+#include "broker/front/admission.h"
 #include "broker/front/fetch.h"
 #include "broker/front/front.h"
 #include "broker/front/handlers.h"
@@ -55,12 +56,13 @@ static void answer_decided(struct pending *p, uint64_t queue_offset, enum half_o
     gate_end(p);
 }
 
-/* ---- commit ---- */
+/* ---- decisions that need the half message ---- */
 
 /* A half message on its way out of the log. */
-struct commit {
+struct decision {
     struct pending *request;
     uint64_t position, queue_offset;
+    enum half_outcome outcome;
 };
 
 static void deliver(struct pending *p, const struct half *h, const struct message *half)
@@ -97,30 +99,34 @@ static void deliver(struct pending *p, const struct half *h, const struct messag
 
 static void on_fetched(void *arg, int err, struct buf *bytes, const struct message *m)
 {
-    const struct commit *c = arg;
-    struct pending *p = c->request;
+    const struct decision *d = arg;
+    struct pending *p = d->request;
     const struct front *f = p->user;
-    const struct half *h = state_half(f->state, c->position);
+    const struct half *h = state_half(f->state, d->position);
     (void)bytes;
     if (!gate_can_read(f->gate) || !gate_can_write(f->gate)) { /* not any more: the next leader does it */
         gate_again(p);
     } else if (!h) {
-        answer_decided(p, c->queue_offset, HALF_COMMITTED);
+        answer_decided(p, d->queue_offset, d->outcome);
     } else if (err) {
         reply_code(&p->reply, RC_SYSTEM_BUSY, "the half message cannot be read now: %s", err_text(err));
         gate_end(p);
-    } else {
+    } else if (!admission_allows_message(f->admission, p, m)) {
+        gate_end(p);
+    } else if (d->outcome == HALF_COMMITTED) {
         deliver(p, h, m);
+    } else {
+        end(p, h, d->outcome, NULL, 0);
     }
     free(arg);
 }
 
-static void commit(struct pending *p, const struct half *h)
+static void fetch_half(struct pending *p, const struct half *h, enum half_outcome outcome)
 {
     const struct front *f = p->user;
-    struct commit *c = mem_new(1, sizeof *c);
-    *c = (struct commit){p, h->position, h->queue_offset};
-    fetch_message(f->state, f->store, h->position, on_fetched, c);
+    struct decision *d = mem_new(1, sizeof *d);
+    *d = (struct decision){p, h->position, h->queue_offset, outcome};
+    fetch_message(f->state, f->store, h->position, on_fetched, d);
 }
 
 /* ---- the request ---- */
@@ -143,6 +149,7 @@ void handle_end_transaction(struct request *req)
     const struct half *h = state_half(f->state, (uint64_t)position);
     struct str group = remoting_str(req->cmd, "producerGroup");
     bool is_foreign = h && !str_is(group, h->group);
+    enum half_outcome outcome = decision == SYS_COMMIT ? HALF_COMMITTED : HALF_ROLLED_BACK;
     if (decision == SYS_UNKNOWN) {
         if (h && !is_foreign)
             questions_note(f->questions, h->position, ANSWER_UNKNOWN);
@@ -150,10 +157,9 @@ void handle_end_transaction(struct request *req)
     } else if (is_foreign) {
         refuse(&req->reply, RC_SYSTEM_ERROR, "the transaction is one of another producer group");
     } else if (!h || h->queue_offset != (uint64_t)queue_offset) {
-        answer_decided(gate_keep(req), (uint64_t)queue_offset,
-                       decision == SYS_COMMIT ? HALF_COMMITTED : HALF_ROLLED_BACK);
-    } else if (decision == SYS_COMMIT) {
-        commit(gate_keep(req), h);
+        answer_decided(gate_keep(req), (uint64_t)queue_offset, outcome);
+    } else if (decision == SYS_COMMIT || f->admission) { /* only the message says whose it is */
+        fetch_half(gate_keep(req), h, outcome);
     } else {
         end(gate_keep(req), h, HALF_ROLLED_BACK, NULL, 0);
     }

@@ -8,6 +8,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
+#include "broker/front/admission.h"
 #include "broker/front/clients.h"
 #include "broker/front/fetch.h"
 #include "broker/front/filters.h"
@@ -190,6 +191,8 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
     } else if (err) {
         reply_code(&q->request->reply, err == ERR_NOT_FOUND ? RC_QUERY_NOT_FOUND : err_rmq_code(err),
                    "no message at that position: %s", err_text(err));
+        finish(q, gate_end);
+    } else if (!admission_allows_message(f->admission, q->request, m)) {
         finish(q, gate_end);
     } else {
         q->bytes = buf_ref(bytes);

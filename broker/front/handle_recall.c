@@ -2,10 +2,13 @@
  * handle_recall.c - take back a message that is not delivered yet (370). Follows RocketMQ's RecallMessageProcessor, but
  * until the message is really delivered, and a request that is repeated is answered like the first.
  */
+#include "broker/front/admission.h"
+#include "broker/front/fetch.h"
 #include "broker/front/front.h"
 #include "broker/front/handlers.h"
 #include "broker/front/recall.h"
 #include "common/codes.h"
+#include "common/mem.h"
 #include "proto/command.pb-c.h"
 
 static void on_recalled(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r)
@@ -26,6 +29,35 @@ static void on_recalled(struct pending *p, int err, const struct dl_entry *e, co
     }
 }
 
+/* A recall on its way into the log. */
+struct recalling {
+    struct pending *request;
+    struct buf *entry;
+};
+
+/* Anybody can write a handle with his own topic and the position of another's message. Only the message says whose it
+ * is. */
+static void on_fetched(void *arg, int err, struct buf *bytes, const struct message *m)
+{
+    struct recalling *r = arg;
+    struct pending *p = r->request;
+    const struct front *f = p->user;
+    (void)bytes;
+    if (!gate_can_read(f->gate) || !gate_can_write(f->gate)) { /* not any more: the next leader does it */
+        gate_again(p);
+    } else if (err) {
+        reply_code(&p->reply, err == ERR_NOT_FOUND ? RC_ILLEGAL_OPERATION : RC_SYSTEM_BUSY,
+                   "the message of this recallHandle cannot be read: %s", err_text(err));
+        gate_end(p);
+    } else if (!admission_allows_message(f->admission, p, m)) {
+        gate_end(p);
+    } else {
+        gate_propose_kept(p, CMD_MESSAGE_RECALL, buf_ref(r->entry), on_recalled);
+    }
+    buf_unref(r->entry);
+    free(r);
+}
+
 static void propose_recall(struct request *req, const struct recall_handle *h)
 {
     const struct front *f = req->user;
@@ -37,7 +69,14 @@ static void propose_recall(struct request *req, const struct recall_handle *h)
     recall.row = &row;
     if (str_copy(h->id, id, sizeof id))
         recall.message_id = id;
-    gate_propose(req, CMD_MESSAGE_RECALL, propose_pack(f->proposals, &recall.base), on_recalled);
+    struct buf *entry = propose_pack(f->proposals, &recall.base);
+    if (!f->admission) {
+        gate_propose(req, CMD_MESSAGE_RECALL, entry, on_recalled);
+        return;
+    }
+    struct recalling *r = mem_new(1, sizeof *r);
+    *r = (struct recalling){gate_keep(req), entry};
+    fetch_message(f->state, f->store, h->row.position, on_fetched, r);
 }
 
 void handle_recall(struct request *req)

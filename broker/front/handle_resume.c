@@ -5,6 +5,7 @@
  * a transaction can be committed twice. Here the old half message becomes undecided again, under its old id. Its
  * producers are asked at once, and a second request is refused.
  */
+#include "broker/front/admission.h"
 #include "broker/front/fetch.h"
 #include "broker/front/front.h"
 #include "broker/front/handlers.h"
@@ -84,6 +85,8 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
     } else if (err) {
         reply_code(&p->reply, err == ERR_BUSY ? RC_SYSTEM_BUSY : RC_SYSTEM_ERROR,
                    "the half message cannot be read: %s", err_text(err));
+        gate_end(p);
+    } else if (!admission_allows_message(f->admission, p, m)) {
         gate_end(p);
     } else if (str_is(m->topic, TOPIC_HALVES)) {
         resume(p, m);

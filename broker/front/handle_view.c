@@ -1,6 +1,7 @@
 /*
  * handle_view.c - one message by its position (33). Follows RocketMQ's QueryMessageProcessor.viewMessageById.
  */
+#include "broker/front/admission.h"
 #include "broker/front/fetch.h"
 #include "broker/front/front.h"
 #include "broker/front/handlers.h"
@@ -10,7 +11,6 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
 {
     struct pending *p = arg;
     const struct front *f = p->user;
-    (void)m;
     if (!gate_can_read(f->gate)) { /* not any more: the next leader knows */
         gate_again(p);
         return;
@@ -18,7 +18,7 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
     if (err) {
         reply_code(&p->reply, err == ERR_BUSY ? RC_SYSTEM_BUSY : RC_SYSTEM_ERROR,
                    "no message at that position: %s", err_text(err));
-    } else {
+    } else if (admission_allows_message(f->admission, p, m)) {
         struct remoting_out out;
         reply_begin(&p->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
         reply_out(&p->reply, &out, buf_ref(bytes));

@@ -66,7 +66,7 @@ struct pending {
     bool traced;                   /* of a send: its TRACE_ON */
 
     uint32_t frame_len, body_len; /* the body is at the frame's end */
-    struct buf *frame;            /* the client's; NULL in HANDLED, and while there is `entry` */
+    struct buf *frame;            /* the client's; may be NULL in HANDLED, and while there is `entry` */
     struct buf *entry;            /* PROPOSED: the log entry ... */
     uint32_t entry_kind;          /* ... its kind ... */
     pending_remake_fn remake;     /* ... and who makes a frame of it */

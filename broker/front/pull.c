@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "broker/front/admission.h"
 #include "broker/front/clients.h"
 #include "broker/front/flows.h"
 #include "broker/front/gather.h"
@@ -231,6 +232,10 @@ static void on_rows_loaded(void *arg, int err)
 
 static void give(struct pull *p, const struct crop *crop)
 {
+    if (!admission_allows_still(p->f->admission, p->request)) {
+        end(p);
+        return;
+    }
     metric_add(&p->f->counters->pull_messages, crop->count);
     metric_add(&p->f->counters->pull_bytes, crop->body->len);
     flows_on_get(p->f->flows, p->topic_uid, p->group, (struct amount){crop->count, crop->body->len, 1});

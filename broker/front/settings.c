@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "broker/access/judge.h"
 #include "broker/front/front.h"
 #include "broker/front/parking.h"
 #include "broker/front/retention.h"
@@ -391,6 +392,17 @@ static int check_times(const struct settings *s, struct err *err)
     return 0;
 }
 
+static int check_whitelists(const struct settings *s, struct err *err)
+{
+    struct code_list list;
+    struct err why;
+    if (code_list_read(s->authentication_whitelist, &list, &why) != 0)
+        return err_set(err, ERR_INVALID, "authenticationWhitelist: %s", why.text);
+    if (code_list_read(s->authorization_whitelist, &list, &why) != 0)
+        return err_set(err, ERR_INVALID, "authorizationWhitelist: %s", why.text);
+    return 0;
+}
+
 /* Who the replicas are, and that `self` is one of them. Without dLegerPeers it is the only one. */
 static int find_peers(const struct settings *s, dl_peer_t self, struct settings_peer *peers, uint32_t *count,
                       struct err *err)
@@ -430,6 +442,7 @@ int settings_group(const struct settings *s, struct settings_peer *peers, uint32
     if (addr_list_check(str_of(s->route_listeners), &why) != 0)
         return err_set(err, ERR_INVALID, "routeListeners: %s", why.text);
     rc = check_times(s, err);
+    rc = rc != 0 ? rc : check_whitelists(s, err);
     if (rc)
         return rc;
     struct delay_levels levels;

@@ -1,6 +1,7 @@
 /* transactions.c - see transactions.h. */
 #include "broker/front/transactions.h"
 
+#include "broker/front/admission.h"
 #include "broker/front/clients.h"
 #include "broker/front/elsewhere.h"
 #include "broker/front/front.h"
@@ -94,17 +95,21 @@ static bool is_busy(const struct front *f, uint64_t whom, const struct half *h)
 }
 
 /* The connection of a member, or else the replica to which one is connected; 0: nobody is there. */
-static uint64_t whom_to_ask(const struct front *f, struct str group)
+static uint64_t whom_to_ask(const struct front *f, const struct half *h, const uint8_t *bytes)
 {
+    struct str group = str_of(h->group);
+    struct message m = {0};
+    if (f->admission && message_decode(bytes, h->size, false, &m) == 0)
+        (void)unpark_message(&m);
     const struct client_group *g = clients_group(f->clients, CLIENT_PRODUCER, group);
-    const struct conn *conn = g ? conn_by_id(f->loop, clients_next_member(g)->conn_id) : NULL;
+    const struct conn *conn = g ? admission_next_producer(f, g, m.topic) : NULL;
     return conn ? conn_id(conn) : elsewhere_find(f->elsewhere, group);
 }
 
 void checks_add(struct checks *c, const struct half *h, const uint8_t *bytes, uint64_t now_ms)
 {
     const struct front *f = c->f;
-    uint64_t whom = bytes ? whom_to_ask(f, str_of(h->group)) : 0;
+    uint64_t whom = bytes ? whom_to_ask(f, h, bytes) : 0;
     bool busy = whom && is_busy(f, whom, h);
     uint64_t wait_ms = busy   ? questions_put_off(f->questions, whom, loop_now_ms(f->loop))
                        : whom ? pause_ms(f, h->checks)

@@ -11,6 +11,7 @@
 /* A port of routeListeners. It is the user of its connections. */
 struct door {
     struct dispatch *dispatch;
+    struct admission *admission;
     struct str name;
     struct listener *listener;
 };

@@ -1,6 +1,7 @@
 /* routing.c - the table of the requests that this room answers, and its wiring. See routing.h. */
 #include "broker/routing/routing.h"
 
+#include "broker/front/admission.h"
 #include "broker/routing/greeter.h"
 #include "broker/routing/handlers.h"
 #include "common/codes.h"
@@ -42,6 +43,12 @@ struct routing {
 
 /* ---- routeListeners ---- */
 
+static void on_door_open(struct conn *conn)
+{
+    const struct door *door = conn_user(conn);
+    admission_on_open(door->admission, conn);
+}
+
 static void on_door_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
     const struct door *door = conn_user(conn);
@@ -50,12 +57,15 @@ static void on_door_frame(struct conn *conn, const uint8_t *frame, size_t len)
 
 static void on_door_close(struct conn *conn, int why)
 {
-    (void)conn, (void)why;
+    const struct door *door = conn_user(conn);
+    (void)why;
+    admission_on_close(door->admission, conn_id(conn));
 }
 
 int routing_listen(struct routing *r, const struct conn_limits *limits, struct err *err)
 {
-    static const struct conn_ops ops = {.on_frame = on_door_frame, .on_close = on_door_close};
+    static const struct conn_ops ops = {
+        .on_open = on_door_open, .on_frame = on_door_frame, .on_close = on_door_close};
     struct str list = str_of(r->f->settings->route_listeners), name, address;
     int rc = 0;
     while (rc == 0 && addr_list_next(&list, &name, &address)) {
@@ -63,7 +73,7 @@ int routing_listen(struct routing *r, const struct conn_limits *limits, struct e
         uint16_t port;
         ENSURE(addr_split(address, host, sizeof host, &port) == 0); /* settings_group has looked */
         struct door *door = &r->desk.doors[r->desk.door_count];
-        *door = (struct door){.dispatch = &r->dispatch, .name = name};
+        *door = (struct door){.dispatch = &r->dispatch, .admission = r->f->admission, .name = name};
         rc = listener_open(r->f->loop, host, port, &ops, limits, door, &door->listener, err);
         r->desk.door_count += rc == 0;
     }
@@ -113,6 +123,7 @@ struct routing *routing_new(const struct routing_opts *opts)
                          .arg = opts->arg};
     greeter_start(&r->greeter);
     dispatch_init(&r->dispatch, rows, sizeof rows / sizeof rows[0], &r->desk);
+    admission_guard(r->f->admission, &r->dispatch);
     r->f->dispatch.next = &r->dispatch;
     return r;
 }

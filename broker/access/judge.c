@@ -1,0 +1,256 @@
+/* judge.c - see judge.h. */
+#include "broker/access/judge.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "broker/access/decision.h"
+#include "common/mem.h"
+#include "common/signature.h"
+#include "common/table.h"
+
+struct prepared_key {
+    const struct account *user;
+    struct signature_key key;
+    UT_hash_handle hh;
+};
+
+struct judge {
+    struct judge_opts opts;
+    struct prepared_key *keys;              /* at most one for each account */
+    struct signature_key nobodys_key;       /* see authenticate */
+    uint64_t table_edition, second_edition; /* of the accounts that `keys` points to */
+    uint64_t edition;
+};
+
+/* ---- lists of codes ---- */
+
+int code_list_read(const char *text, struct code_list *out, struct err *err)
+{
+    out->count = 0;
+    for (struct str word; addresses_next_word(&text, &word);) {
+        int64_t code;
+        if (!str_to_i64(word, &code) || code < 0 || code > INT32_MAX)
+            return err_set(err, ERR_INVALID, "\"%.*s\" is not the number of a request code", (int)word.len,
+                           word.p);
+        if (out->count == CODE_LIST_MAX)
+            return err_set(err, ERR_INVALID, "more than %u request codes", CODE_LIST_MAX);
+        out->codes[out->count++] = (int32_t)code;
+    }
+    return 0;
+}
+
+static bool is_listed(const struct code_list *list, int32_t code)
+{
+    for (uint32_t i = 0; i < list->count; i++)
+        if (list->codes[i] == code)
+            return true;
+    return false;
+}
+
+/* ---- accounts and their keys ---- */
+
+static void forget_keys(struct judge *j)
+{
+    struct prepared_key *k, *next;
+    HASH_ITER(hh, j->keys, k, next) {
+        HASH_DEL(j->keys, k);
+        signature_key_wipe(&k->key);
+        free(k);
+    }
+}
+
+uint64_t judge_edition(struct judge *j)
+{
+    const struct account_source *second = &j->opts.second;
+    uint64_t table_edition = state_accounts_edition(j->opts.state);
+    uint64_t second_edition = second->edition ? second->edition(second->arg) : 0;
+    if (table_edition != j->table_edition || second_edition != j->second_edition) {
+        forget_keys(j);
+        j->table_edition = table_edition;
+        j->second_edition = second_edition;
+        j->edition++;
+    }
+    return j->edition;
+}
+
+static const struct signature_key *key_of(struct judge *j, const struct account *user)
+{
+    struct prepared_key *k;
+    (void)judge_edition(j); /* drops keys of secrets that may have changed */
+    HASH_FIND_PTR(j->keys, &user, k);
+    if (!k) {
+        k = mem_new(1, sizeof *k);
+        k->user = user;
+        signature_key_init(&k->key, str_of(user->secret));
+        HASH_ADD_PTR(j->keys, user, k);
+    }
+    return &k->key;
+}
+
+static const struct account *vouched_for(const struct judge *j, struct str name, const union addr *peer)
+{
+    const struct account_source *second = &j->opts.second;
+    return second->vouch && peer ? second->vouch(second->arg, name, peer) : NULL;
+}
+
+static const struct account *find_user(const struct judge *j, struct str name, bool *in_table)
+{
+    const struct account_source *second = &j->opts.second;
+    const struct account *user = state_user(j->opts.state, name);
+    *in_table = user != NULL;
+    return user || !second->find ? user : second->find(second->arg, name);
+}
+
+/* ---- verdicts ---- */
+
+static void refuse(struct access_verdict *v, enum finding finding, const char *fmt, ...) PRINTF_LIKE(3, 4);
+static void refuse(struct access_verdict *v, enum finding finding, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    vsnprintf(v->why, sizeof v->why, fmt, args);
+    va_end(args);
+    v->finding = finding;
+    v->by_table = finding != FOUND_UNSIGNED;
+}
+
+/* Neither the text nor the time of the answer tells whether a user exists: the signature of an unknown one is checked
+ * too, against a key whose verdict does not count. */
+static void authenticate(struct judge *j, const struct remoting_cmd *cmd, struct str name,
+                         struct access_verdict *v)
+{
+    if (name.len == 0) {
+        refuse(v, FOUND_UNSIGNED,
+               "the request is not signed: this broker wants an AccessKey and a Signature");
+        return;
+    }
+    const struct account *user = find_user(j, name, &v->by_table);
+    bool fits = signature_verify(user ? key_of(j, user) : &j->nobodys_key, cmd, NULL) == 0;
+    if (!account_name_ok(name)) /* not to be repeated in answers and log lines */
+        name = STR("?");
+    if (!user || !fits)
+        refuse(v, FOUND_STRANGER, SUBJECT_USER "%.*s is unknown, or the signature does not fit its secret",
+               (int)name.len, name.p);
+    else if (!user->enabled)
+        refuse(v, FOUND_STRANGER, "%s is disabled", user->subject);
+    else
+        v->user = user;
+}
+
+static void judge_broker(const struct judge *j, const struct remoting_cmd *cmd, struct access_verdict *v)
+{
+    struct err err;
+    v->from_broker = cluster_key_check(j->opts.cluster_key, cmd, &err) == 0;
+    if (!v->from_broker)
+        refuse(v, FOUND_STRANGER, "%s", err.text);
+    else if (!needs_cluster_key_suffices(cmd->code))
+        refuse(v, FOUND_FORBIDDEN, "the cluster's key is not good for request code %d", cmd->code);
+    v->by_table = false;
+}
+
+/* True: the sender is a user whose rules decide. False: the verdict is complete. */
+static bool is_for_rules(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
+                         struct access_verdict *v)
+{
+    v->finding = FOUND_ALLOWED;
+    v->user = NULL;
+    v->from_broker = v->by_table = false;
+    v->why[0] = '\0';
+    if (is_listed(&j->opts.for_anybody, cmd->code))
+        return false;
+    if (cluster_key_is_claimed(j->opts.cluster_key, cmd)) {
+        judge_broker(j, cmd, v);
+        return false;
+    }
+    struct str name = signature_access_key(cmd);
+    v->user = vouched_for(j, name, peer);
+    if (!v->user)
+        authenticate(j, cmd, name, v);
+    return v->user && !v->user->super && j->opts.authorizes && !is_listed(&j->opts.for_every_user, cmd->code);
+}
+
+/* One request before the rules of one user. */
+struct hearing {
+    struct applicant who;
+    struct access_verdict *verdict;
+};
+
+static struct applicant applicant_of(const struct judge *j, const struct account *user,
+                                     const union addr *peer)
+{
+    return (struct applicant){user, peer, j->opts.cluster, j->opts.trace_topic};
+}
+
+/* "User:alice has no permission to Sub or Get Topic:orders" */
+static void refuse_need(const struct hearing *h, const struct need *need)
+{
+    char actions[sizeof "Create or " * 8] = "";
+    size_t len = 0;
+    uint32_t left = need->actions;
+    for (const char *word; (word = actions_next(&left));)
+        len += (size_t)snprintf(actions + len, sizeof actions - len, "%s%s", len > 0 ? " or " : "", word);
+    struct str name = need->name.len > 0 ? need->name : STR("*");
+    refuse(h->verdict, FOUND_FORBIDDEN, "%s has no permission to %s %s:%.*s", h->who.user->subject, actions,
+           resource_type_name(need->type), (int)name.len, name.p);
+}
+
+static bool is_met(void *hearing, const struct need *need)
+{
+    const struct hearing *h = hearing;
+    struct need judged;
+    if (decision_allows(&h->who, need, &judged))
+        return true;
+    refuse_need(h, &judged);
+    return false;
+}
+
+void judge_request(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
+                   struct access_verdict *v)
+{
+    if (!is_for_rules(j, cmd, peer, v))
+        return;
+    struct hearing h = {applicant_of(j, v->user, peer), v};
+    struct err err;
+    int rc = needs_each(cmd, is_met, &h, &err);
+    if (rc != 0 && v->finding == FOUND_ALLOWED)
+        refuse(v, FOUND_FORBIDDEN, "%s has no permission for request code %d: %s", v->user->subject,
+               cmd->code, err.text);
+}
+
+void judge_message(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
+                   const struct message *m, struct access_verdict *v)
+{
+    if (!is_for_rules(j, cmd, peer, v))
+        return;
+    struct need need = needs_of_message(cmd->code, m);
+    (void)is_met(&(struct hearing){applicant_of(j, v->user, peer), v}, &need);
+}
+
+bool judge_allows_user(struct judge *j, struct str name, const union addr *peer, const struct need *need)
+{
+    bool in_table;
+    const struct account *user = vouched_for(j, name, peer);
+    user = user ? user : find_user(j, name, &in_table);
+    if (!user || !user->enabled)
+        return false;
+    struct applicant who = applicant_of(j, user, peer);
+    struct need judged;
+    return user->super || !j->opts.authorizes || decision_allows(&who, need, &judged);
+}
+
+/* ---- life ---- */
+
+struct judge *judge_new(const struct judge_opts *opts)
+{
+    struct judge *j = mem_new(1, sizeof *j);
+    j->opts = *opts;
+    signature_key_init(&j->nobodys_key, STR(""));
+    return j;
+}
+
+void judge_free(struct judge *j)
+{
+    forget_keys(j);
+    free(j);
+}

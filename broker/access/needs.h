@@ -1,0 +1,41 @@
+/*
+ * needs.h - what a request asks to do, in the terms of rules: "Sub on Topic:orders, and Sub on Group:billing".
+ *
+ * needs.c has THE table, a row for each request code. A code without a row is for Super users only. Pure functions;
+ * any thread.
+ */
+#ifndef BROKER_ACCESS_NEEDS_H
+#define BROKER_ACCESS_NEEDS_H
+
+#include "broker/state/message.h"
+#include "broker/state/rules.h"
+#include "common/remoting.h"
+
+struct need {
+    enum resource_type type;
+    struct str name;  /* valid for its type. Empty: all topics, all groups, or this cluster */
+    uint32_t actions; /* one of them is enough */
+    bool reads;       /* the answer has messages of the topic, not only figures */
+};
+
+/* False ends the walk. The need is lent. */
+typedef bool (*need_fn)(void *arg, const struct need *need);
+
+/* Call `fn` with each need of the request; there may be none. 0: `fn` took them all. ERR_NO_PERMISSION: it ended the
+ * walk. Else it cannot be said what the request needs, and `err` says why: the code has no row, the body is malformed,
+ * a name is missing or invalid. Allocates only for a request with names in its body. */
+int needs_each(const struct remoting_cmd *cmd, need_fn fn, void *arg, struct err *err) MUSTCHECK;
+
+/* Some requests name a message by its position in the log, so its topic is known only when the message has been read.
+ * This is what such a request needs in addition; the name lies in `m`. */
+struct need needs_of_message(int32_t code, const struct message *m);
+
+/* The topic is one of the broker's own, in which messages of other topics wait for their time or for a decision. */
+bool needs_is_waiting_topic(struct str topic);
+/* The code asks for routes or for the state of a replica, which clients and operators need most when the group has no
+ * leader. An outdated table of accounts may allow it. */
+bool needs_no_leader(int32_t code);
+/* Brokers send this code to each other and to nameservers, so the cluster's own key is good for it. */
+bool needs_cluster_key_suffices(int32_t code);
+
+#endif

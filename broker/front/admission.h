@@ -1,0 +1,49 @@
+/*
+ * admission.h - access control at work: each request from a client's connection is judged here, before the gate and at
+ * the replica to which the client is connected. docs/access.md has the rules, broker/access/judge.h the verdicts.
+ *
+ *   allowed, by a table that was up to date within aclStaleMs ........ it goes on
+ *   refused, by a table that was up to date after it came ............ code 16, which clients take as final
+ *   the table may be older than that (freshness.h) ................... it waits; at last code 14, and clients try again
+ *
+ * While a request waits its connection is not read. So requests keep their order, and a connection has one waiting.
+ * A connection on which no user has shown itself is closed after STRANGER_MS, or when it was refused too much.
+ *
+ * An open broker has no admission: f->admission is NULL, and all functions here take that and allow. Loop thread.
+ */
+#ifndef BROKER_FRONT_ADMISSION_H
+#define BROKER_FRONT_ADMISSION_H
+
+#include "broker/access/judge.h"
+#include "broker/front/front.h"
+
+#define STRANGER_MS 10000u
+
+struct client_group; /* clients.h */
+
+/* NULL when the settings leave the broker open. */
+struct admission *admission_new(const struct front *f);
+/* Those who wait are told that this broker ends. */
+void admission_stop(struct admission *a);
+void admission_free(struct admission *a);
+
+/* Judge all requests that come to this table over connections, whose opening and closing must be told, too. */
+void admission_guard(struct admission *a, struct dispatch *d);
+void admission_on_open(struct admission *a, const struct conn *conn);
+void admission_on_close(struct admission *a, uint64_t conn_id);
+
+/* ---- what cannot be judged when the request comes ---- */
+
+/* The kept request names a message by position, and `m` is that message. Ask before anything is done with it, or told
+ * of it. False: the request was answered, and is to be ended. */
+bool admission_allows_message(struct admission *a, struct pending *p, const struct message *m);
+/* The pull is about to be given messages, and its user may have lost the right while it was held. False as above. */
+bool admission_allows_still(struct admission *a, struct pending *p);
+/* The connection of the producer to be asked next about a transaction of `topic`, or NULL. The question holds the
+ * message, and any user can join any producer group, so only members are chosen that may send to the topic. */
+struct conn *admission_next_producer(const struct front *f, const struct client_group *g, struct str topic);
+
+/* For requests that came another way, such as through a nameserver. Not NULL for a closed broker. */
+struct judge *admission_judge(const struct admission *a);
+
+#endif
