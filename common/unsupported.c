@@ -3,14 +3,14 @@
 
 #include <stddef.h>
 
-#define NO_ACL "this version has no access control"
 #define NO_POP "this version has no POP consumption: consumers pull"
 
 static const struct {
     int32_t first, last;
     const char *reason;
 } reasons[] = {
-    {50, 54, NO_ACL},
+    {50, 54,
+     "brokers do not change plain_acl.yml: edit it, or use mqadmin createUser, createAcl and listAcl"},
     {324, 325, "this version has no request-reply messages"},
     {354, 355, "there is no RocksDB: see mqadmin exportMetadata"},
     {400, 402, NO_POP},
@@ -21,7 +21,6 @@ static const struct {
      "there is no controller but each group itself: see mqadmin raftStatus --history, transferLeader and "
      "getBrokerConfig"},
     {2001, 2004, "cold reads have no settings: they have their own threads, see also slaveReadEnable"},
-    {3001, 3010, NO_ACL},
     {5001, 5001, "there is one timer engine, in the replicated log"},
     {200050, 200056, NO_POP},
     {200070, 200079, "this version has no lite topics"},

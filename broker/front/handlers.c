@@ -96,6 +96,17 @@ const struct dispatch_row handler_rows[] = {
     ROW(DRAIN_CHANGE, handle_drain_change, WRITE | ROW_ASKS),
     ROW(DRAIN_LIST, handle_drain_list, READ),
     ROW(RESIZE_PLAN, handle_resize_plan, READ),
+    /* users, roles and their rules */
+    ROW(AUTH_CREATE_USER, handle_user_put, WRITE),
+    ROW(AUTH_UPDATE_USER, handle_user_put, WRITE),
+    ROW(AUTH_DELETE_USER, handle_user_delete, WRITE),
+    ROW(AUTH_GET_USER, handle_user_get, READ),
+    ROW(AUTH_LIST_USER, handle_user_list, READ),
+    ROW(AUTH_CREATE_ACL, handle_rules_put, WRITE),
+    ROW(AUTH_UPDATE_ACL, handle_rules_put, WRITE),
+    ROW(AUTH_DELETE_ACL, handle_rules_delete, WRITE),
+    ROW(AUTH_GET_ACL, handle_rules_get, READ),
+    ROW(AUTH_LIST_ACL, handle_rules_list, READ),
     /* the log itself */
     ROW(RAFT_STATUS, handle_raft_status, ROW_LOCAL),
     ROW(RAFT_TRANSFER, handle_raft_transfer, READ),

@@ -102,6 +102,15 @@ void handle_consume_stats(struct request *req);        /* 208 */
 void handle_broker_consume_stats(struct request *req); /* 317 */
 void handle_topic_groups(struct request *req);         /* 300 */
 void handle_topics_of_group(struct request *req);      /* 343 */
+/* handle_accounts.c */
+void handle_user_put(struct request *req);     /* 3001, 3002 */
+void handle_user_delete(struct request *req);  /* 3003 */
+void handle_user_get(struct request *req);     /* 3004 */
+void handle_user_list(struct request *req);    /* 3005 */
+void handle_rules_put(struct request *req);    /* 3006, 3007 */
+void handle_rules_delete(struct request *req); /* 3008 */
+void handle_rules_get(struct request *req);    /* 3009 */
+void handle_rules_list(struct request *req);   /* 3010 */
 /* handle_controller.c */
 void handle_controller_metadata(struct request *req); /* 1005 */
 void handle_sync_state(struct request *req);          /* 1006 */

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "broker/state/internal.h"
+#include "common/secret.h"
 
 #define RECORD_BYTES_MAX (4096u + ACCOUNT_RULES_MAX * RULE_BYTES_MAX)
 #define NAME_RULE        "1 to 128 ASCII characters, without blanks and commas"
@@ -105,6 +106,7 @@ static void remember(struct state *s, const struct account *a, struct str fields
 {
     struct account_rec *rec = find(s, str_of(a->subject));
     if (!rec) {
+        secret_held();
         rec = mem_new(1, sizeof *rec);
         memcpy(rec->a.subject, a->subject, sizeof a->subject);
         sorted_add(&s->accounts.subjects, rec->a.subject);
@@ -264,7 +266,9 @@ static void apply_user_delete(struct state *s, const struct entry *e, const Prot
     (void)e;
     const Ledgermq__Command__UserDelete *cmd = (const Ledgermq__Command__UserDelete *)msg;
     struct account_rec *rec = find_named(s, SUBJECT_USER, str_of(cmd->name));
-    if (rec && is_dispensable(s, &rec->a))
+    if (!rec)
+        s->result.remark = "there was no such user";
+    else if (is_dispensable(s, &rec->a))
         drop(s, rec);
 }
 
@@ -378,6 +382,8 @@ static void apply_rules_delete(struct state *s, const struct entry *e, const Pro
     }
     if (has_it)
         drop_role(s, find(s, str_of(a.subject)));
+    else
+        s->result.remark = "there was no such rule";
     free(a.rules);
 }
 

@@ -48,7 +48,7 @@ static bool cut_at(struct str *text, char mark, struct str *behind)
 static bool resource_name_ok(struct str name)
 {
     for (size_t i = 0; i < name.len; i++)
-        if ((uint8_t)name.p[i] <= ' ' || (uint8_t)name.p[i] > '~' || name.p[i] == '*')
+        if ((uint8_t)name.p[i] <= ' ' || (uint8_t)name.p[i] > '~' || name.p[i] == '*' || name.p[i] == ',')
             return false;
     return name.len <= RESOURCE_NAME_MAX;
 }
@@ -70,7 +70,7 @@ int resource_parse(struct str text, struct resource *out, struct err *err)
     if (!resource_name_ok(name))
         return err_set(
             err, ERR_INVALID,
-            "resource \"%.*s\": a name has up to %u ASCII characters, no blank, and * only at its end",
+            "resource \"%.*s\": a name has up to %u ASCII characters, no blank or comma, * only at its end",
             SHOWN(text), RESOURCE_NAME_MAX);
     out->type = (enum resource_type)type;
     out->pattern = !starred ? PATTERN_LITERAL : name.len > 0 ? PATTERN_PREFIX : PATTERN_ANY;

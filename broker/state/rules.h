@@ -59,7 +59,7 @@ struct rule {
     struct source sources[RULE_SOURCES_MAX];
 };
 
-/* A star may stand at the end only. A name is printable ASCII without blanks. */
+/* A star may stand at the end only. A name is printable ASCII without blanks and commas. */
 int resource_parse(struct str text, struct resource *out, struct err *err) MUSTCHECK;
 void resource_text(const struct resource *r, char text[RESOURCE_TEXT_SIZE]);
 bool resource_same(const struct resource *a, const struct resource *b);

@@ -28,6 +28,8 @@ struct code_row {
     "{\"consumerGroup\":\"g\",\"clientId\":\"c\",\"mqSet\":[{\"topic\":\"T\",\"brokerName\":\"broker-a\"," \
     "\"queueId\":0}]}"
 #define A_GROUP "{\"groupName\":\"h\",\"consumeEnable\":true}"
+#define AN_ACL \
+    "{\"policies\":[{\"entries\":[{\"resource\":\"*\",\"actions\":[\"Pub\"],\"decision\":\"Deny\"}]}]}"
 #define A_BATCH "\0\0\0\x18\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x02hi\0\0"
 
 static char position[32]; /* of the message on queue 0 of T */
@@ -153,6 +155,16 @@ static const struct code_row code_rows[] = {
     {CONTROLLER_GET_METADATA_INFO, RC_SUCCESS, LEADER, NULL, {NULL}},
     {CONTROLLER_GET_SYNC_STATE_DATA, RC_SUCCESS, LEADER, "[\"broker-a\"]", {NULL}},
     {CONTROLLER_ELECT_MASTER, RC_SUCCESS, LEADER, NULL, {"brokerName", "broker-a", "brokerId", "1"}},
+    {AUTH_CREATE_USER, RC_SUCCESS, LEADER, "{\"password\":\"p\"}", {"username", "u"}},
+    {AUTH_UPDATE_USER, RC_NO_PERMISSION, LEADER, "{}", {"username", "nobody"}},
+    {AUTH_DELETE_USER, RC_SUCCESS, LEADER, NULL, {"username", "u"}},
+    {AUTH_GET_USER, RC_SUCCESS, LEADER, NULL, {"username", "u"}},
+    {AUTH_LIST_USER, RC_SUCCESS, LEADER, NULL, {NULL}},
+    {AUTH_CREATE_ACL, RC_SUCCESS, LEADER, AN_ACL, {"subject", "Role:r"}},
+    {AUTH_UPDATE_ACL, RC_SUCCESS, LEADER, AN_ACL, {"subject", "Role:r"}},
+    {AUTH_DELETE_ACL, RC_SUCCESS, LEADER, NULL, {"subject", "Role:r"}},
+    {AUTH_GET_ACL, RC_SUCCESS, LEADER, NULL, {"subject", "Role:r"}},
+    {AUTH_LIST_ACL, RC_SUCCESS, LEADER, NULL, {NULL}},
     {RAFT_STATUS, RC_SUCCESS, ANYBODY, NULL, {NULL}},
     {RAFT_TRANSFER, RC_SUCCESS, LEADER, NULL, {"to", "1"}},
     {RAFT_MEMBERS,

@@ -104,7 +104,7 @@ START_TEST(resources_are_read_and_written_as_in_rocketmq)
                 {"Topic:a:b*", "Topic:a:b*", PATTERN_PREFIX},
                 {"GROUP:%RETRY%g", "Group:%RETRY%g", PATTERN_LITERAL}};
     static const char *const bad[] = {"",          "Topic",    "Topic:",    "Queue:a", "Any:a",
-                                      "Topic:a*b", "Topic:**", "Topic:a b", ":a"};
+                                      "Topic:a*b", "Topic:**", "Topic:a b", ":a",      "Topic:a,Topic:b"};
     struct resource r;
     char text[RESOURCE_TEXT_SIZE + 2];
     for (size_t i = 0; i < sizeof good / sizeof good[0]; i++) {
