@@ -132,6 +132,8 @@ enum request_code {
     WATCH_LEADER = 30026,
     LEADER_CHANGED = 30027,      /* from a broker to its clients: broker/front/watchers.h */
     ACCOUNTS_CHANGED_AT = 30036, /* between replicas only: broker/front/freshness.h */
+    LEADER_CHANGED = 30027, /* from a broker to its clients: broker/front/watchers.h */
+    JUDGE_REQUEST = 30031,  /* from a nameserver to a broker: nameserver/guard.h */
     /* RocketMQ's POP codes do not fit 16 bits. */
     POP_MESSAGE = 200050,
 };
@@ -214,6 +216,11 @@ const char *response_code_name(int code);
 /* Fields of LEADER_CHANGED, and of the answer to WATCH_LEADER. */
 #define FIELD_TERM  "term"
 #define FIELD_LEADS "leads"
+
+/* The field of JUDGE_REQUEST, and those of its answer. */
+#define FIELD_CLIENT_ADDRESS "clientAddress"
+#define FIELD_ALLOWED        "allowed"
+#define FIELD_USER           "user"
 
 /* Extension fields of ours on ordinary requests and answers; foreign clients ignore them. */
 #define FIELD_DURABILITY "lmqDurability"  /* send answers: the class that was reached (durability.h) */

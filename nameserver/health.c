@@ -65,6 +65,12 @@ static uint64_t malformed(void *arg)
     return ns->dispatch.malformed;
 }
 
+static uint64_t refused(void *arg)
+{
+    const struct nameserver *ns = arg;
+    return ns->guard.refused;
+}
+
 static uint64_t resident_bytes(void *arg)
 {
     FILE *f = fopen("/proc/self/statm", "re");
@@ -91,6 +97,9 @@ static void answer_metrics(void *user, const struct http_query *query, struct ht
         {"ledgermq_nameserver_unknown_total", "Requests with an unknown code", METRIC_COUNTER, NULL, unknown,
          user},
         {"ledgermq_nameserver_malformed_total", "Frames refused", METRIC_COUNTER, NULL, malformed, user},
+        {"ledgermq_nameserver_denied_total",
+         "Requests that access control refused, or would but for aclPermissive", METRIC_COUNTER, NULL,
+         refused, user},
         {"process_resident_memory_bytes", "Resident memory", METRIC_GAUGE, NULL, resident_bytes, user},
     };
 

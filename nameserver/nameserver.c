@@ -27,9 +27,8 @@ static void on_gone(void *arg, const char *broker, int64_t id, const char *addr)
 
 static void run(struct request *req, const struct dispatch_row *row)
 {
-    const struct nameserver *ns = req->user;
-    audit_request(ns->audit, req, &(struct audit_judgement){.request = row->name});
-    row->fn(req);
+    struct nameserver *ns = req->user;
+    guard_run(&ns->guard, req, row);
 }
 
 static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
@@ -105,6 +104,7 @@ static void on_scan(void *arg)
     if (now_ms > ns->scan_due_ms)
         ns->slept_ms += now_ms - ns->scan_due_ms; /* the timer is late by what we slept */
     routes_expire(ns->routes, nameserver_now_ms(ns), on_gone, (void *)(uintptr_t)"silent");
+    guard_hang_up(&ns->guard);
     scan_later(ns);
 }
 
@@ -155,6 +155,8 @@ int nameserver_new(struct conf *conf, struct nameserver **out, struct err *err)
     timer_init(&ns->scan, ns->loop, on_scan, ns);
     int rc = open_files(ns, err);
     rc = rc != 0 ? rc : tls_server_new(&ns->settings->tls, &ns->tls, err);
+    ns->guard = (struct guard){.settings = ns->settings, .routes = ns->routes, .audit = ns->audit};
+    rc = rc != 0 ? rc : guard_open(&ns->guard, ns->loop, err);
     rc = rc != 0 ? rc : health_open(ns, err);
     rc = rc != 0 ? rc : listen_for_all(ns, err);
     if (rc != 0) {
@@ -185,6 +187,7 @@ uint16_t nameserver_port(const struct nameserver *ns)
 void nameserver_free(struct nameserver *ns)
 {
     http_close(ns->http);
+    guard_close(&ns->guard);
     if (ns->kv)
         kv_store_stop(ns->kv);
     worker_free(ns->worker);

@@ -8,6 +8,7 @@
 #include "common/addr.h"
 #include "common/dispatch.h"
 #include "common/http.h"
+#include "nameserver/guard.h"
 #include "nameserver/kv_store.h"
 #include "nameserver/settings.h"
 #include "routes/routes.h"
@@ -31,6 +32,7 @@ struct nameserver {
     struct kv_store *kv;
     struct dispatch dispatch;
     struct audit *audit; /* NULL: switched off */
+    struct guard guard;
     struct door doors[1 + ADDR_LIST_MAX];
     uint32_t door_count;
     struct tls *tls;   /* of all doors; NULL: disabled */

@@ -6,6 +6,7 @@
 #define NAMESERVER_SETTINGS_H
 
 #include "common/audit.h"
+#include "common/cluster_key.h"
 #include "common/conf.h"
 #include "common/tls_settings.h"
 
@@ -18,6 +19,8 @@ struct settings {
     bool order_message, return_order_config;
     bool all_topic_list, topic_list;
     bool delete_missing_topics;
+    bool authentication, acl_permissive;
+    struct cluster_key_settings cluster_key;
     int64_t scan_ms;
     struct audit_settings audit;
     int64_t conns_max, conns_max_bytes, conn_out_max_bytes, conn_idle_s;

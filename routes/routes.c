@@ -421,6 +421,21 @@ int routes_put_queues(struct routes *r, struct str broker, const struct routes_t
 
 /* ---- numbers ---- */
 
+uint32_t routes_some_addresses(const struct routes *r, const char **addresses, uint32_t max)
+{
+    uint32_t count = 0;
+    for (const struct broker *b = r->brokers; b && count < max; b = b->hh.next) {
+        if (routes_leader(b))
+            addresses[count++] = routes_leader(b)->addr;
+    }
+    for (const struct broker *b = r->brokers; b && count < max; b = b->hh.next) {
+        for (uint32_t i = 0; i < b->count && count < max; i++)
+            if (b->members[i].id != ROUTES_LEADER)
+                addresses[count++] = b->members[i].addr;
+    }
+    return count;
+}
+
 uint32_t routes_topic_count(const struct routes *r)
 {
     return HASH_COUNT(r->topics);

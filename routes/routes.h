@@ -110,6 +110,9 @@ bool routes_delete_topic(struct routes *r, struct str topic, struct str cluster)
 int routes_put_queues(struct routes *r, struct str broker, const struct routes_topic *topic,
                       struct err *err) MUSTCHECK;
 
+/* The addresses of up to `max` replicas, leaders first; lent until the next change. Returns how many there are. */
+uint32_t routes_some_addresses(const struct routes *r, const char **addresses, uint32_t max);
+
 uint32_t routes_topic_count(const struct routes *r);
 uint32_t routes_broker_count(const struct routes *r);
 uint32_t routes_member_count(const struct routes *r);

@@ -1,5 +1,5 @@
 /* lines.c - see lines.h. */
-#include "broker/routing/lines.h"
+#include "common/lines.h"
 
 #include "common/addr.h"
 #include "common/mem.h"

@@ -1,6 +1,6 @@
-/* lines.h - connections to other groups' brokers and to nameservers, one for each address. Loop thread. */
-#ifndef BROKER_ROUTING_LINES_H
-#define BROKER_ROUTING_LINES_H
+/* lines.h - the connections of a broker or nameserver to others of its cluster, one for each address. Loop thread. */
+#ifndef COMMON_LINES_H
+#define COMMON_LINES_H
 
 #include "common/caller.h"
 #include "common/cluster_key.h"
