@@ -2,6 +2,31 @@
 #include "broker/replicas.h"
 
 #include "broker/front/level.h"
+#include "common/log.h"
+
+/* A replica has one certificate for both directions, and trusts one authority in both. Names of hosts are not checked:
+ * peers.c asks for more, the name of the very replica, and that stays true when the replica moves. */
+static int open_tls(const struct settings *settings, struct dl_peers_opts *opts, struct err *err)
+{
+    enum replica_tls mode = settings_replica_tls(settings);
+    if (mode == REPLICA_TLS_DISABLED)
+        return 0;
+    struct tls_options server = tls_server_options(&settings->tls);
+    if (str_of(server.cert_path).len == 0 || str_of(server.trust_path).len == 0)
+        return err_set(
+            err, ERR_INVALID,
+            "dLegerTls: replicas need tls.server.certPath, tls.server.keyPath and tls.server.trustCertPath "
+            "to know each other; mqtls makes them. With dLegerTls=disabled only clients get TLS");
+    struct tls_options client = server;
+    server.use = "replicas";
+    server.permissive = mode != REPLICA_TLS_ENFORCING;
+    server.client_auth = TLS_CLIENT_AUTH_REQUIRE;
+    client.use = "to-replicas";
+    client.server = client.permissive = false;
+    client.any_name = true;
+    int rc = tls_new(&server, &opts->server_tls, err);
+    return rc != 0 || mode == REPLICA_TLS_PERMISSIVE ? rc : tls_new(&client, &opts->client_tls, err);
+}
 
 int replicas_connect(struct loop *loop, const struct settings *settings, const struct dl_store_opts *store,
                      const struct dl_transport_hooks *hooks, struct dl_peers **out,
@@ -21,5 +46,12 @@ int replicas_connect(struct loop *loop, const struct settings *settings, const s
         .count = first->count,
         .hooks = *hooks,
     };
-    return dl_peers_open(&opts, out, transport, err);
+    if (settings_authenticates(settings) && settings_replica_tls(settings) != REPLICA_TLS_ENFORCING)
+        LOG_WARN("access control can be bypassed: whoever reaches the port for replicas can pose as one",
+                 "cure=%s see=docs/tls.md", "dLegerTls=enforcing");
+    int rc = open_tls(settings, &opts, err);
+    rc = rc != 0 ? rc : dl_peers_open(&opts, out, transport, err);
+    tls_unref(opts.server_tls);
+    tls_unref(opts.client_tls);
+    return rc;
 }

@@ -9,7 +9,8 @@
 #include "dledger/net/peers.h"
 #include "dledger/store/store.h"
 
-/* dl_peers_open, with the group, the id and the first list of `store`. Replicas that were added since then call us. */
+/* dl_peers_open, with the group, the id and the first list of `store`. Replicas that were added since then call us.
+ * TLS is as dLegerTls says; its files are read inside this call, and the errors of tls_new are passed on. */
 int replicas_connect(struct loop *loop, const struct settings *settings, const struct dl_store_opts *store,
                      const struct dl_transport_hooks *hooks, struct dl_peers **out,
                      struct dl_transport *transport, struct err *err) MUSTCHECK;

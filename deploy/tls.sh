@@ -13,13 +13,13 @@
 #   --until DATE          when the new certificates end, as `date -d` reads it. Default: '2 years'
 #
 # Ports may be left out. A machine that is reached under several names lists them all, with commas:
-# 'n0-192.0.2.10,mq-0.example.com,[2001:db8::10]'. A replica needs its host of dLegerPeers, and brokerIP1.
+# 'n0-192.0.2.10,mq-0.example.com,[2001:db8::10]'. A replica needs brokerIP1 and the hosts of its advertisedListeners.
 #
 # Each folder has cert.pem, key.pem (PKCS#8, which Java reads too), ca.pem and tls.properties; those of replicas and
 # nameservers have cluster-key.json as well. Copy each to its machine. DIR/ca.key stays here: who has it can be anybody.
 #
 # Run it again to add a member or to renew. The authority and all keys stay as they are, so only cert.pem changes, and the
-# programs read it without a restart. For a new key, remove the folder first.
+# programs read it without a restart. For a new key, remove the folder first. More: docs/tls.md.
 set -euo pipefail
 export LC_ALL=C
 umask 077

@@ -77,6 +77,9 @@ const struct conf_row settings_rows[] = {
                   "true: dLegerPeers must be set (the log is always replicated, without dLegerPeers by a "
                   "group of one)"),
     CONF_STRING_ROW("dLegerSelfId", self_id, "n0", "which of dLegerPeers this is"),
+    {"dLegerTls", CONF_ENUM, CONF_AT(replica_tls), "auto", 0, 0, "auto|disabled|permissive|calling|enforcing",
+     NULL,
+     "mutual TLS between replicas, changed one step at a time; auto follows tls.server.mode and tls.enable"},
     CONF_BOOL_ROW("dLegerJoin", join, "false",
                   "the group exists: with an empty store this replica waits for its leader (mqadmin "
                   "addReplica) and never begins a group"),
@@ -287,6 +290,19 @@ const struct conf_row settings_rows[] = {
     CONF_IGNORED_ROW("authorizationMetadataProvider", "rules are kept in the replicated log"),
 };
 const uint32_t settings_row_count = sizeof settings_rows / sizeof settings_rows[0];
+
+enum replica_tls settings_replica_tls(const struct settings *s)
+{
+    if (s->replica_tls != REPLICA_TLS_AUTO)
+        return (enum replica_tls)s->replica_tls;
+    enum tls_mode mode = tls_server_mode(&s->tls);
+    if (mode != TLS_PERMISSIVE)
+        return mode == TLS_ENFORCING ? REPLICA_TLS_ENFORCING : REPLICA_TLS_DISABLED;
+    if (s->tls.enable)
+        return REPLICA_TLS_CALLING;
+    /* A certificate without an authority is meant for clients only. */
+    return str_of(s->tls.server.trust_path).len > 0 ? REPLICA_TLS_PERMISSIVE : REPLICA_TLS_DISABLED;
+}
 
 int settings_parse_id(struct str text, dl_peer_t *id)
 {

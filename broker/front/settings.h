@@ -13,6 +13,15 @@
 
 enum flush_disk_type { SYNC_FLUSH, ASYNC_FLUSH };
 
+/* dLegerTls. Replicas whose modes are neighbours in this list can talk to each other. */
+enum replica_tls {
+    REPLICA_TLS_AUTO,
+    REPLICA_TLS_DISABLED,
+    REPLICA_TLS_PERMISSIVE, /* accepts both, calls in plain */
+    REPLICA_TLS_CALLING,    /* accepts both, calls with TLS */
+    REPLICA_TLS_ENFORCING,
+};
+
 struct settings {
     /* identity and addresses */
     char *cluster_name, *broker_name, *broker_ip1, *advertised, *route_listeners, *listen_host, *namesrv_addr;
@@ -42,6 +51,7 @@ struct settings {
     int64_t acl_stale_ms;
     struct cluster_key_settings cluster_key;
     struct audit_settings audit;
+    int64_t replica_tls; /* enum replica_tls, as it was set: see settings_replica_tls */
     /* topics and groups */
     bool auto_create_topic, auto_create_group, cluster_topic, broker_topic, trace_topic;
     char *trace_topic_name;
@@ -85,6 +95,9 @@ static inline bool settings_authenticates(const struct settings *s)
 {
     return s->authentication || settings_authorizes(s);
 }
+
+/* The mode that is in force; never REPLICA_TLS_AUTO. */
+enum replica_tls settings_replica_tls(const struct settings *s);
 
 #define SETTINGS_DIR_MAX 500u /* bytes of storePathRootDir */
 

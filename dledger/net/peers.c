@@ -9,9 +9,12 @@
  */
 #include "dledger/net/peers.h"
 
+#include <stdio.h>
+
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/resolve.h"
+#include "common/tls.h"
 #include "dledger/net/peers_private.h"
 
 static const struct conn_ops link_ops;
@@ -41,6 +44,13 @@ void link_write(struct link *link, enum wire_kind kind, uint32_t method, uint32_
     metric_add(&link->owner->counters.frames_out, 1);
     metric_add(&link->owner->counters.bytes_out, len + attached_len);
     conn_write(link->conn, head, len);
+}
+
+bool link_may_be(const struct link *link, dl_peer_t id)
+{
+    char name[WIRE_GROUP_MAX + 64];
+    snprintf(name, sizeof name, "URI:ledgermq://replica/%s/n%u", link->owner->group, id - 1);
+    return !conn_is_tls(link->conn) || tls_names_have(conn_peer_names(link->conn), name);
 }
 
 struct peer *peers_find(struct dl_peers *p, dl_peer_t id)
@@ -117,11 +127,13 @@ static void forget(struct peer *peer, const char *why)
 static void on_retry(void *arg)
 {
     struct peer *peer = arg;
-    static const struct conn_limits limits = {.frame_max_bytes = WIRE_FRAME_MAX,
-                                              .frame_min_bytes = WIRE_HEAD,
-                                              .out_max_bytes = DL_PEERS_OUT_MAX,
-                                              .look_up_ms = RESOLVE_SLOW_MS,
-                                              .connect_ms = DL_PEERS_CONNECT_MS};
+    const struct conn_limits limits = {.frame_max_bytes = WIRE_FRAME_MAX,
+                                       .frame_min_bytes = WIRE_HEAD,
+                                       .out_max_bytes = DL_PEERS_OUT_MAX,
+                                       .look_up_ms = RESOLVE_SLOW_MS,
+                                       .connect_ms = DL_PEERS_CONNECT_MS,
+                                       .tls = peer->owner->client_tls,
+                                       .handshake_ms = DL_PEERS_HANDSHAKE_MS};
     if (members_slot(&peer->owner->members, peer->id) == MEMBERS_NO_SLOT && !peer->in[CONTROL] &&
         !peer->in[DATA]) {
         forget(peer, "a guest has left");
@@ -277,13 +289,27 @@ static void on_ping(void *arg)
     }
 }
 
+/* It gets no Hello. Whoever may answer one can acknowledge entries, and tell us that we were removed from the group. */
+static void refuse_impostor(struct link *link)
+{
+    struct dl_peers *p = link->owner;
+    struct peer *peer = link->peer;
+    metric_add(&p->counters.refused, 1);
+    LOG_WARN_EVERY(5000, "replica has another one's certificate",
+                   "group=%s self=n%u peer=n%u address=%s:%u certified=\"%.200s\"", p->group, p->self - 1,
+                   peer->id - 1, peer->address.host, peer->address.port, conn_peer_names(link->conn));
+    connect_failed(peer, "its certificate is not that of this replica");
+}
+
 static void link_on_open(struct conn *conn)
 {
     struct link *link = conn_data(conn);
     if (!link)
         link_new(conn_user(conn), conn, false);
-    else if (link->peer)
+    else if (link->peer && link_may_be(link, link->peer->id))
         asking_hello(link);
+    else if (link->peer)
+        refuse_impostor(link);
 }
 
 static void link_on_frame(struct conn *conn, const uint8_t *frame, size_t len)
@@ -366,11 +392,13 @@ static void fill_members(struct dl_peers *p, const struct dl_peers_opts *opts)
 int dl_peers_open(const struct dl_peers_opts *opts, struct dl_peers **out, struct dl_transport *transport,
                   struct err *err)
 {
-    static const struct conn_limits limits = {.frame_max_bytes = WIRE_STRANGER_MAX,
-                                              .frame_min_bytes = WIRE_HEAD,
-                                              .out_max_bytes = DL_PEERS_OUT_MAX,
-                                              .idle_ms = DL_PEERS_IDLE_MS,
-                                              .conns_max = 16 * DL_PEERS_MAX};
+    const struct conn_limits limits = {.frame_max_bytes = WIRE_STRANGER_MAX,
+                                       .frame_min_bytes = WIRE_HEAD,
+                                       .out_max_bytes = DL_PEERS_OUT_MAX,
+                                       .idle_ms = DL_PEERS_IDLE_MS,
+                                       .conns_max = 16 * DL_PEERS_MAX,
+                                       .tls = opts->server_tls,
+                                       .handshake_ms = DL_PEERS_HANDSHAKE_MS};
     wire_check_methods();
     uint16_t port = 0;
     int rc = check_opts(opts, &port, err);
@@ -389,6 +417,7 @@ int dl_peers_open(const struct dl_peers_opts *opts, struct dl_peers **out, struc
         free(p);
         return rc;
     }
+    p->client_tls = tls_ref(opts->client_tls);
     timer_init(&p->ping, p->loop, on_ping, p);
     timer_start(&p->ping, DL_PEERS_PING_MS);
     fill_members(p, opts);
@@ -408,6 +437,7 @@ void dl_peers_close(struct dl_peers *p)
         conn_close(link->conn);
     }
     listener_close(p->listener);
+    tls_unref(p->client_tls);
     timer_release(&p->ping);
     for (uint32_t i = 0; i < p->count; i++) {
         timer_release(&p->peers[i].retry);

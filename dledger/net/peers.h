@@ -10,6 +10,10 @@
  *
  * We call the replicas of our list of members. One that calls us and is not in it may have been added while we were
  * away: it is a guest, and called back for as long as it stays. Format and rules: docs/formats/replica-rpc.md.
+ *
+ * On a TLS connection, the certificate of the other side must have the name URI:ledgermq://replica/GROUP/ID of the
+ * replica that we have called, or that its Hello claims to be. That the authority has signed it is not enough: it signs
+ * for clients and for other groups, too.
  */
 #ifndef DLEDGER_NET_PEERS_H
 #define DLEDGER_NET_PEERS_H
@@ -22,6 +26,7 @@
 #define DL_PEERS_RETRY_MIN_MS 10u   /* before the first try to connect again; twice as long each time ... */
 #define DL_PEERS_RETRY_MAX_MS 500u  /* ... up to this */
 #define DL_PEERS_CONNECT_MS   1000u /* a connect that takes longer is given up */
+#define DL_PEERS_HANDSHAKE_MS 3000u /* and so is a TLS handshake, on either side */
 #define DL_PEERS_PING_MS      1000u /* each outgoing connection asks for a sign of life so often ... */
 /* ... and is given up after so many without anything read; an incoming one after so many without Hello */
 #define DL_PEERS_PINGS_MISSED 3u
@@ -33,6 +38,7 @@
 #define DL_PEERS_RELAYS_MAX     8192u /* relayed frames without an answer, per peer; beyond: ERR_BUSY */
 
 struct dl_peers;
+struct tls;
 
 struct dl_peer_addr {
     dl_peer_t id;
@@ -50,6 +56,8 @@ struct dl_peers_opts {
     const struct dl_peer_addr *peers;
     uint32_t count; /* 1..DL_PEERS_MAX */
     struct dl_transport_hooks hooks;
+    /* For the connections that we accept, and for those that we make; NULL: plain. Each gets a reference of ours. */
+    struct tls *server_tls, *client_tls;
 };
 
 /* Listen, start connecting and fill `transport` (its functions are valid until dl_peers_close). Options are

@@ -69,6 +69,7 @@ struct dl_peers {
     struct asking asking;
     struct loop *loop;
     struct listener *listener;
+    struct tls *client_tls; /* NULL: we call in plain */
     char group[WIRE_GROUP_MAX + 1];
     dl_peer_t self;
     uint32_t level;
@@ -105,6 +106,9 @@ static inline bool peers_is_foreign(const struct dl_peers *p, uint32_t origin)
 {
     return origin != 0 && p->origin != 0 && origin != p->origin;
 }
+/* False: the link is TLS, and the certificate at its other end is not that of this replica. A plain link has no
+ * certificate; whether we have plain links is up to server_tls and client_tls. */
+bool link_may_be(const struct link *link, dl_peer_t id);
 /* An outgoing link was welcomed. */
 void peers_welcomed(struct link *link);
 /* An incoming link said a good Hello for this peer and channel. */

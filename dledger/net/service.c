@@ -36,6 +36,8 @@ static bool same_members(const struct dl_peers *p, const wire_hello_req *in)
 /* Why this replica must not talk to us, or NULL. */
 static const char *hello_fault(const struct dl_peers *p, const wire_hello_req *in)
 {
+    if (!link_may_be(p->at, in->from))
+        return "the caller's certificate is not that of this replica of this group";
     if (wire_agree(in->oldest_format, in->format) == 0)
         return "the versions of the two programs are too far apart";
     if (strcmp(in->group, p->group) != 0)
@@ -112,9 +114,9 @@ static void serve_hello(service_t *s, const wire_hello_req *in,
         metric_add(&p->counters.refused, 1);
         LOG_WARN_EVERY(5000, "replica refused",
                        "why=\"%s\" we: group=%s self=n%u format=%u they: address=%s group=%.64s self=n%d "
-                       "to=n%d format=%u",
+                       "to=n%d format=%u certified=\"%.200s\"",
                        fault, p->group, p->self - 1, WIRE_FORMAT, conn_peer(link->conn), in->group,
-                       (int)(in->from - 1), (int)(in->to - 1), in->format);
+                       (int)(in->from - 1), (int)(in->to - 1), in->format, conn_peer_names(link->conn));
         closure(&rsp, closure_data);
         conn_close_after_write(link->conn);
         return;
