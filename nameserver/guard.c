@@ -52,8 +52,8 @@ static void end_waiting(struct waiting *w, const char *user, const struct err *f
     struct request *req = &w->req;
     struct remoting_cmd cmd = {0};
     struct err err;
-    ENSURE(remoting_decode((const uint8_t *)req->frame.p, req->frame.len, &cmd, &err) ==
-           0); /* it was read before */
+    /* It has been read once before. */
+    ENSURE(remoting_decode((const uint8_t *)req->frame.p, req->frame.len, &cmd, &err) == 0);
     req->cmd = &cmd;
     req->conn = conn_by_id(w->g->lines.loop, req->reply.conn_id);
     if (req->conn)

@@ -272,10 +272,11 @@ static uint32_t flood(uint64_t from, uint32_t count, struct conn *conn)
 {
     const struct dispatch_row row = {GET_NAMESRV_CONFIG, "flood", NULL, BY_OPERATORS};
     struct remoting_cmd cmd = {.field_count = 1, .fields = {{STR("AccessKey"), STR("olga")}}};
+    struct str frame = STR("\0\0\0\x0e\0\0\0\x0a{\"code\":1}");
     uint64_t before = ns->guard.refused;
     while (count-- > 0) {
         struct request req = {
-            .cmd = &cmd, .frame = STR("x"), .conn = conn, .reply = {.conn_id = from, .oneway = true}};
+            .cmd = &cmd, .frame = frame, .conn = conn, .reply = {.conn_id = from, .oneway = true}};
         guard_run(&ns->guard, &req, &row);
     }
     return (uint32_t)(ns->guard.refused - before);
