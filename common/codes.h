@@ -132,8 +132,7 @@ enum request_code {
     WATCH_LEADER = 30026,
     LEADER_CHANGED = 30027,      /* from a broker to its clients: broker/front/watchers.h */
     ACCOUNTS_CHANGED_AT = 30036, /* between replicas only: broker/front/freshness.h */
-    LEADER_CHANGED = 30027, /* from a broker to its clients: broker/front/watchers.h */
-    JUDGE_REQUEST = 30031,  /* from a nameserver to a broker: nameserver/guard.h */
+    JUDGE_REQUEST = 30031,       /* from a nameserver to a broker: nameserver/guard.h */
     /* RocketMQ's POP codes do not fit 16 bits. */
     POP_MESSAGE = 200050,
 };
