@@ -243,7 +243,7 @@ int tls_new(const struct tls_options *options, struct tls **out, struct err *err
     int rc = check_options(&tls->options, err);
     if (rc == 0)
         rc = load(tls, err);
-    if (rc == 0 && options->reload_ms > 0)
+    if (rc == 0 && options->reload_ms > 0 && (tls->options.cert_path || tls->options.trust_path))
         rc = start_thread(tls, err);
     if (rc != 0) {
         destroy(tls);

@@ -58,8 +58,14 @@ int tls_server_new(const struct tls_settings *s, struct tls **out, struct err *e
     *out = NULL;
     if (s->test_mode)
         return refuse_test_mode(err);
-    if (tls_server_mode(s) == TLS_DISABLED)
+    if (s->mode == TLS_DISABLED)
         return 0;
+    /* Who asks for client certificates and forgets his own must not get an open port; tls_new says what is missing. */
+    if (tls_server_mode(s) == TLS_DISABLED && s->client_auth == TLS_CLIENT_AUTH_NONE)
+        return 0;
+    if (s->mode == TLS_PERMISSIVE && s->client_auth == TLS_CLIENT_AUTH_REQUIRE)
+        LOG_WARN("clients without a certificate can still come without TLS", "%s=permissive",
+                 "tls.server.mode");
     if (s->client_auth != TLS_CLIENT_AUTH_NONE && !s->auth_client)
         return err_set(err, ERR_INVALID,
                        "tls.server.authClient=false is not allowed when tls.server.need.client.auth asks for "

@@ -22,7 +22,8 @@ struct tls_stream {
     uint8_t *in; /* from the wire, not yet taken by OpenSSL; NULL: nothing */
     uint32_t in_at, in_len;
     uint32_t late_messages;
-    int end; /* 0, ERR_CLOSED or ERR_IO */
+    uint64_t key_bytes; /* sent with the present key */
+    int end;            /* 0, ERR_CLOSED or ERR_IO */
     const char *cause;
 };
 
@@ -305,12 +306,21 @@ static struct iovec next_record(const struct outq *plain, uint8_t spare[TLS_RECO
     return (struct iovec){spare, len};
 }
 
+static void count_for_key(struct tls_stream *s, size_t len)
+{
+    s->key_bytes += len;
+    if (s->key_bytes >= TLS_STREAM_KEY_BYTES && SSL_version(s->ssl) == TLS1_3_VERSION &&
+        SSL_key_update(s->ssl, SSL_KEY_UPDATE_NOT_REQUESTED))
+        s->key_bytes = 0;
+}
+
 int tls_stream_write(struct tls_stream *s, struct outq *plain, size_t max_bytes)
 {
     uint8_t spare[TLS_RECORD_BYTES];
     ERR_clear_error();
     while (s->end != ERR_IO && plain->bytes > 0 && s->wire->bytes < max_bytes) {
         struct iovec record = next_record(plain, spare);
+        count_for_key(s, record.iov_len);
         size_t n;
         if (SSL_write_ex(s->ssl, record.iov_base, record.iov_len, &n))
             outq_written(plain, n);

@@ -111,6 +111,9 @@ START_TEST(test_off_without_a_certificate)
     ck_assert_int_eq(tls_client_new(&settings.tls, &tls, &err), 0);
     ck_assert_ptr_null(tls);
     ck_assert(!metrics_have("tls"));
+    set("tls.server.need.client.auth", "require");
+    refused("certPath is not set");
+    set("tls.server.need.client.auth", "none");
     set("tls.server.mode", "enforcing");
     refused("certPath is not set");
 }

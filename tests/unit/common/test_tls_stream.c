@@ -162,6 +162,32 @@ START_TEST(test_flood_of_key_updates)
 }
 END_TEST
 
+static void count_key_update(int sent, int version, int type, const void *data, size_t len, SSL *ssl,
+                             void *count)
+{
+    (void)version, (void)len, (void)ssl;
+    *(int *)count += !sent && type == SSL3_RT_HANDSHAKE && *(const uint8_t *)data == SSL3_MT_KEY_UPDATE;
+}
+
+START_TEST(test_a_key_is_not_used_for_ever)
+{
+    int updates = 0;
+    SSL_set_msg_callback(client, count_key_update);
+    SSL_set_msg_callback_arg(client, &updates);
+    struct buf *record = buf_copy(plain, RECORD_BYTES);
+    struct outq out = {0};
+    for (uint64_t sent = 0; sent < TLS_STREAM_KEY_BYTES + 3 * RECORD_BYTES; sent += RECORD_BYTES) {
+        outq_ref(&out, buf_ref(record), 0, RECORD_BYTES);
+        ENSURE(tls_stream_write(server, &out, SIZE_MAX) == 0);
+        server_answers();
+        ENSURE(SSL_read(client, plain, sizeof plain) == RECORD_BYTES);
+    }
+    ck_assert_int_eq(updates, 1);
+    outq_release(&out);
+    buf_unref(record);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("tls_stream");
@@ -173,6 +199,7 @@ int main(void)
     tcase_add_test(tc, test_what_came_before_the_goodbye_is_read_first);
     tcase_add_test(tc, test_tampered_record_in_every_byte);
     tcase_add_test(tc, test_flood_of_key_updates);
+    tcase_add_test(tc, test_a_key_is_not_used_for_ever);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);
