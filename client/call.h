@@ -23,7 +23,7 @@ enum call_flags {
 struct link;
 struct call;
 /* Exactly once per call. err 0: `answer` (any code) is lent, NULL for a CALL_ONEWAY; else ERR_TIMEOUT,
- * ERR_CLOSED (line freed), ERR_BUSY (too many calls), with `answer` NULL; ERR_IO for a CALL_ONCE whose
+ * ERR_CLOSED (line freed), ERR_BUSY (too many calls), ERR_TLS, with `answer` NULL; ERR_IO for a CALL_ONCE whose
  * connection was lost. May send again, also the same call.
  */
 typedef void (*call_fn)(struct call *call, int err, const struct remoting_cmd *answer);

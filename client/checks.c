@@ -74,8 +74,7 @@ static void on_told(struct call *call, int err, const struct remoting_cmd *answe
     char why[LMQ_ERROR_TEXT_MAX - 160];
     if (err != ERR_CLOSED && (err != 0 || answer->code != RC_SUCCESS)) {
         call_explain(call, err, answer, why, sizeof why);
-        client_trouble(t->client, err != 0 ? LMQ_IO : LMQ_REFUSED, "decision about message %s: %s", t->id,
-                       why);
+        client_trouble(t->client, client_status_of(err, answer), "decision about message %s: %s", t->id, why);
     }
     free(t);
 }

@@ -67,13 +67,16 @@ static struct route_cache *open_route_cache(const struct lmq_client *c)
     return route_cache_open(c->loop, dir, o->namesrv[0] != '\0' ? o->namesrv : o->brokers);
 }
 
-static lmq_status start(const lmq_options *options, lmq_client **out, lmq_error *error)
+static lmq_status start(const lmq_options *options, struct credentials *credentials, lmq_client **out,
+                        lmq_error *error)
 {
     lmq_client *c = calloc(1, sizeof *c);
     ENSURE(c);
     *out = NULL;
     c->options = *options;
+    explicit_bzero(&c->options.login, sizeof c->options.login);
     c->loop = loop_new();
+    credentials_attach(credentials, c->loop);
     lmq_status s = sources_new(c, error);
     if (s != LMQ_OK) {
         loop_free(c->loop);
@@ -106,12 +109,27 @@ static lmq_status start_carrier(struct lmq_client *c, lmq_error *error)
     o.max_message_bytes = BODY_MAX;
     o.batch_delay_ms = 0;
     strcpy(o.compress_type, "ZLIB"); /* which every reader knows */
-    return start(&o, &c->carrier, error);
+    return start(&o, c->credentials, &c->carrier, error);
+}
+
+static lmq_status start_with_credentials(const lmq_options *options, lmq_client **out, lmq_error *error)
+{
+    struct credentials *credentials;
+    struct err err;
+    *out = NULL;
+    if (login_open(&options->login, &credentials, &err) != 0)
+        return client_fail(error, LMQ_INVALID, "%s", err.text);
+    lmq_status s = start(options, credentials, out, error);
+    if (s == LMQ_OK)
+        (*out)->credentials = credentials;
+    else
+        credentials_free(credentials);
+    return s;
 }
 
 lmq_status lmq_client_new(const lmq_options *options, lmq_client **out, lmq_error *error)
 {
-    lmq_status s = start(options, out, error);
+    lmq_status s = start_with_credentials(options, out, error);
     bool traces = strcmp(options->trace, "true") == 0, counts = strcmp(options->reconciliation, "true") == 0;
     if (s == LMQ_OK && (traces || counts))
         s = start_carrier(*out, error);
@@ -145,6 +163,7 @@ void lmq_client_free(lmq_client *c)
     lmq_client_free(c->carrier);
     route_cache_close(c->route_cache);
     loop_free(c->loop);
+    credentials_free(c->credentials);
     free(c);
 }
 

@@ -185,6 +185,8 @@ static void on_findings(void *arg, const struct findings *found)
         tell(t, is_anybody, t->route ? 0 : found->err, t->why);
     } else if (fall_back(t)) {
         tell(t, is_anybody, 0, "");
+    } else if (found->err == ERR_TLS || found->err == ERR_NO_PERMISSION) {
+        tell(t, is_anybody, found->err, t->why);
     } else {
         tell(t, asks_again_itself, found->err, t->why);
         if (!TAILQ_EMPTY(&t->waits))

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "client/denial.h"
 #include "client/roll_call.h"
 #include "common/codes.h"
 #include "common/mem.h"
@@ -25,6 +26,8 @@ struct inquiry {
     struct source_round round;
     struct findings found;
     uint32_t open, awaited;        /* questions without an answer; those of them that are awaited */
+    uint32_t undenied;             /* questions that have not ended in a denial or a failure of TLS */
+    int denial;                    /* the last of those that have */
     const struct question *latest; /* that has its head start now, or NULL */
     uint32_t head_start_ms;
     uint64_t asked_ms;           /* the last source */
@@ -52,6 +55,8 @@ static void end(struct inquiry *q)
     inquiry_fn fn = q->fn;
     void *arg = q->arg;
     q->found.route = NULL;
+    if (q->undenied == 0 && q->denial != 0)
+        found.err = q->denial;
     inquiry_cancel(q);
     found.absent = found.absent && !found.route;
     if (found.absent)
@@ -157,6 +162,11 @@ static void on_answer(void *arg, int err, const struct remoting_cmd *answer)
     }
     if (q->roll_call)
         return;
+    int denial = err == ERR_CLOSED && caller_tls_failed(s->caller) ? ERR_TLS : denial_of(answer);
+    if (denial != 0) {
+        q->denial = denial;
+        q->undenied--;
+    }
     q->found.err = ERR_IO;
     if (err != 0 && !q->found.absent)
         note_silence(q, s);
@@ -173,6 +183,7 @@ static void ask(struct inquiry *q, struct source *s)
     struct question *question = mem_new(1, sizeof *question);
     *question = (struct question){q, s, .awaited = s->failures == 0};
     q->open++;
+    q->undenied++;
     q->awaited += question->awaited;
     q->latest = question->awaited ? question : NULL;
     q->asked_ms = loop_now_ms(q->client->loop);

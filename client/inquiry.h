@@ -21,7 +21,9 @@ struct findings {
     struct route *route; /* or NULL; belongs to whoever is told */
     bool absent;         /* somebody knows no such topic, and nobody has given a route */
     bool whole;          /* `route` or `absent` is true of the whole cluster */
-    int err;             /* without a route: ERR_NO_ROUTE, or ERR_IO when sources have failed */
+    /* Without a route: ERR_NO_ROUTE, or ERR_IO when sources have failed. ERR_TLS or ERR_NO_PERMISSION when that was why
+     * at each of them. */
+    int err;
     char why[LMQ_ERROR_TEXT_MAX];
 };
 /* Called once, and never inside inquiry_start. The inquiry is gone afterwards. */

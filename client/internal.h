@@ -14,6 +14,7 @@
 #include "client/compress.h"
 #include "client/ledgermq.h"
 #include "client/line.h"
+#include "client/login.h"
 #include "client/route.h"
 #include "client/scout.h"
 #include "client/sources.h"
@@ -48,6 +49,7 @@ struct lmq_options {
     uint32_t send_retries, async_retries;
     char reconciliation[8];
     uint32_t report_ms;
+    struct login login; /* wiped in a client's copy */
 };
 
 /* ---- errors and troubles (report.c) ---- */
@@ -55,7 +57,10 @@ struct lmq_options {
 lmq_status client_fail(lmq_error *error, lmq_status status, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /* From an ERR_* code: the public codes have the same numbers. */
 lmq_status client_fail_err(lmq_error *error, int err, const char *text);
+/* `text` has the answer's remark in it. LMQ_REFUSED, or for a denial (denial.h) LMQ_DENIED or LMQ_TLS. */
 lmq_status client_fail_answer(lmq_error *error, int32_t code, const char *text);
+/* The status of a trouble with a call that has ended so: those three, or LMQ_IO. */
+lmq_status client_status_of(int err, const struct remoting_cmd *answer);
 /* For functions that wait, when a callback calls them on the client's thread: LMQ_INVALID. */
 lmq_status client_fail_on_loop(lmq_error *error);
 
@@ -147,6 +152,7 @@ struct contact {
 struct lmq_client {
     struct lmq_options options;
     char id[128];
+    struct credentials *credentials; /* or NULL; a carrier has none of its own */
     struct loop *loop;
     pthread_t thread;
     /* NULL without enableMsgTrace; see trace.h */

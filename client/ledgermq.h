@@ -50,7 +50,9 @@ typedef enum lmq_status {
     LMQ_TIMEOUT = -8,   /* not done within its time; it may still happen */
     LMQ_CLOSED = -9,    /* the client is being closed */
     LMQ_IO = -10,       /* connection or file error */
+    LMQ_DENIED = -17,   /* the key is missing or wrong, or its user may not do this */
     LMQ_NO_ROUTE = -20, /* nobody knows the topic, or no nameserver answers */
+    LMQ_TLS = -21,      /* a certificate was not accepted, or the server wants TLS */
     LMQ_REFUSED = -100, /* the broker said no; lmq_error.answer says which code */
     /* With enableLocalSpool: the message could not be sent, and ... */
     LMQ_SPOOL_FULL = -101,     /* the spool is at its limit of size or age */
@@ -62,7 +64,7 @@ const char *lmq_status_text(lmq_status status); /* static; "timeout" */
 #define LMQ_ERROR_TEXT_MAX 320
 typedef struct lmq_error {
     lmq_status status;
-    int answer; /* response code of the broker when status is LMQ_REFUSED, else 0 */
+    int answer; /* response code of the broker if it has answered with a refusal, else 0 */
     char text[LMQ_ERROR_TEXT_MAX];
 } lmq_error;
 
@@ -103,7 +105,8 @@ void lmq_options_on_error(lmq_options *options, lmq_error_callback callback, voi
 typedef struct lmq_client lmq_client;
 /* Starts the client's thread; connects when there is something to do. Wants namesrvAddr or brokerAddr, else
  * NAMESRV_ADDR in the environment. When that names a file, DNS or HTTP, waits up to 2 s for the first list; a source
- * that fails is no error here, and is read again and again. */
+ * that fails is no error here, and is read again and again. Keys and TLS come from the options or the environment
+ * (client/pages/secure.md); LMQ_INVALID names a file of theirs that cannot be used. */
 lmq_status lmq_client_new(const lmq_options *options, lmq_client **out, lmq_error *error);
 /* Producers, pullers and consumers must have been freed. In a callback it does nothing but write a line to the log.
  * NULL is allowed. */

@@ -16,6 +16,7 @@
 #define LINE_FRAME_MIN_BYTES 8u
 #define LINE_LOOK_MS         2u     /* between looks at one-way calls that could not be written at once */
 #define LINE_SHUN_MS         10000u /* line_send_to does not go to a replica for so long after it has failed */
+#define LINE_TLS_PAUSE_MS    1000u  /* between handshakes with a replica at which they fail */
 #define LINE_LOG_EVERY_MS    1000u
 
 /* ---- the connection ---- */
@@ -35,6 +36,8 @@ static void on_close(struct conn *conn, int why)
     struct link *k = conn_data(conn);
     if (!k) /* we have cut it */
         return;
+    if (conn_tls_failed(conn))
+        k->shunned_until_ms = loop_now_ms(k->line->loop) + LINE_TLS_PAUSE_MS;
     if (k->term > 0) /* it has told us who leads; now another one must, also if the line is idle */
         line_connect_to_others(k);
     /* When we have closed it, then for a malformed frame. */
@@ -118,10 +121,23 @@ static const struct conn_ops conn_ops = {on_frame, on_open, on_close};
 
 /* ---- time ---- */
 
+/* What their `done` sends again waits for the next retry. */
+static void fail_untrusted(struct line *l)
+{
+    struct call *c;
+    for (uint32_t n = l->calls.count; n > 0 && line_trusts_nobody(l); n--) {
+        if (!(c = TAILQ_FIRST(&l->waiting)) && !(c = TAILQ_FIRST(&l->queued)))
+            return;
+        c->last = l->last;
+        line_finish(l, c, ERR_TLS, NULL);
+    }
+}
+
 static void on_retry(void *arg)
 {
     struct line *l = arg;
     l->retry_set = false;
+    fail_untrusted(l);
     line_send_waiting(l);
 }
 
@@ -222,7 +238,8 @@ static void on_sweep(void *arg)
 static void look_at_link(struct link *k, uint64_t now_ms)
 {
     bool open = k->conn && conn_is_open(k->conn);
-    uint64_t written = open ? k->queued_bytes - conn_waiting_bytes(k->conn) : 0;
+    /* With TLS more bytes may wait than we have handed over. */
+    uint64_t written = open ? k->queued_bytes - MIN(conn_waiting_bytes(k->conn), k->queued_bytes) : 0;
     struct call *c;
     while ((c = TAILQ_FIRST(&k->writing)) && (c->written_at <= written || c->deadline_ms <= now_ms))
         line_finish(k->line, c, c->written_at <= written ? 0 : ERR_TIMEOUT, NULL);

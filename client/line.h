@@ -21,6 +21,9 @@
  * Messages keep their order (CALL_IN_ORDER) whatever replicas do: after a refusal or a change of replica none leaves
  * before all that are in flight have come back (common/turns.h, docs/decisions/order.md).
  *
+ * TLS and signatures are those of the loop's credentials (common/credentials.h); each attempt is signed anew. A replica
+ * at which TLS fails is left alone for a second. When it has failed at all of them, calls end with ERR_TLS.
+ *
  * Invariant: a call is in exactly one list, a link's `in_flight` or `writing` (one-way) or the line's
  * `waiting` or `queued`, from line_send to its `done`. Frames are encoded once, in the binary form, whose opaque has a
  * fixed place. Loop thread only. Used by the rest of client/ and, as the cheap way in, by tools/mqperf.

@@ -14,6 +14,7 @@
 #include <sys/param.h>
 
 #include "client/line_private.h"
+#include "common/credentials.h"
 
 #define LINE_REST_MAX_MS  640u
 #define LINE_PROBE_MIN_MS 25u /* else the last moments of a send would go from replica to replica */
@@ -97,6 +98,7 @@ void line_connect(struct link *k)
 {
     if (k->conn)
         return;
+    k->line->limits.tls = credentials_tls(credentials_of(k->line->loop));
     k->conn = conn_connect(k->line->loop, k->host, k->port, k->line->conn_ops, &k->line->limits, NULL);
     conn_set_data(k->conn, k);
     k->queued_bytes = 0;
@@ -107,6 +109,7 @@ void line_connect(struct link *k)
 void line_write(struct link *k, struct buf *frame)
 {
     line_connect(k);
+    frame = credentials_sign(credentials_of(k->line->loop), frame);
     k->queued_bytes += frame->len;
     conn_write_buf(k->conn, frame);
 }
@@ -177,12 +180,25 @@ static void retry_later(struct line *l)
     timer_start(&l->retry, LINE_PAUSE_MS);
 }
 
-/* The replica whose last failure is longest ago; NULL when all failed within LINE_PAUSE_MS. */
+static bool is_shunned(const struct link *k)
+{
+    return k->shunned_until_ms != 0 && loop_now_ms(k->line->loop) < k->shunned_until_ms;
+}
+
+bool line_trusts_nobody(const struct line *l)
+{
+    for (uint32_t i = 0; i < l->link_count; i++)
+        if (!is_shunned(l->links[i]))
+            return false;
+    return l->link_count > 0;
+}
+
+/* The replica whose last failure is longest ago; NULL when all are shunned, or failed within LINE_PAUSE_MS. */
 static struct link *best_link(struct line *l)
 {
     struct link *best = NULL;
     for (uint32_t i = 0; i < l->link_count; i++)
-        if (!best || l->links[i]->failed_ms < best->failed_ms)
+        if (!is_shunned(l->links[i]) && (!best || l->links[i]->failed_ms < best->failed_ms))
             best = l->links[i];
     if (!best || (best->failed_ms != 0 && loop_now_ms(l->loop) - best->failed_ms < LINE_PAUSE_MS))
         return NULL;
@@ -203,7 +219,7 @@ void line_mark_failed(struct line *l, struct link *k)
 struct link *line_choose_link(struct line *l)
 {
     struct link *k = l->current;
-    if (k && k->failed_ms != 0 && loop_now_ms(l->loop) - k->failed_ms < LINE_PAUSE_MS)
+    if (k && (is_shunned(k) || (k->failed_ms != 0 && loop_now_ms(l->loop) - k->failed_ms < LINE_PAUSE_MS)))
         k = best_link(l);
     if (k)
         l->current = k;

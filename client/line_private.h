@@ -16,8 +16,9 @@ struct link {
     uint16_t port;
     uint64_t way; /* see turns.h */
     struct conn *conn;
-    uint64_t failed_ms;    /* last failure; 0: none since the last answer */
-    uint64_t queued_bytes; /* handed to `conn` since it was made */
+    uint64_t failed_ms;        /* last failure; 0: none since the last answer */
+    uint64_t shunned_until_ms; /* TLS has failed: no call tries it before */
+    uint64_t queued_bytes;     /* handed to `conn` since it was made */
     struct call_list in_flight, writing;
     uint64_t news_ms;     /* when the last word about leaders came */
     uint64_t answered_ms; /* and the last answer to anything else */
@@ -81,7 +82,7 @@ void line_send_waiting(struct line *l);
 void line_move_calls(struct line *l, struct link *from);
 /* Nothing when it is connected or connecting. */
 void line_connect(struct link *k);
-/* Connects first when need be. */
+/* Connects first when need be, and signs. */
 void line_write(struct link *k, struct buf *frame);
 
 /* ---- failures ---- */
@@ -91,6 +92,8 @@ void line_mark_failed(struct line *l, struct link *k);
 void line_tell_trouble(struct line *l);
 /* A replica is too busy: none is asked for a while. */
 void line_rest(struct line *l, const struct link *busy);
+/* TLS has failed at every replica just now. */
+bool line_trusts_nobody(const struct line *l);
 void line_lost_link(struct link *k, const char *why);
 /* Drop the connection ourselves. */
 void line_cut_link(struct link *k);

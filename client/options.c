@@ -36,6 +36,22 @@ static const struct setting settings[] = {
          "brokers to ask for routes when no nameserver answers, host:port;host:port"),
     TEXT("routeCacheDir", route_cache_dir, "",
          "where routes are kept for a start without nameservers; empty: with the spool, if any"),
+    TEXT("accessKey", login.key.name, "", "the user who signs all requests"),
+    TEXT("secretKey", login.key.secret, "", "his secret"),
+    TEXT("securityToken", login.key.token, "", "sent with them, for servers that want one"),
+    TEXT("accessKeyFile", login.key_file, "",
+         "a file with those three instead; a change is in force within a second"),
+    WORD("useTLS", login.use_tls, "", "false true", "empty: true if one of the following is set"),
+    TEXT("tlsConfigFile", login.tls_file, "", "a tls.properties; the following win over it"),
+    TEXT("tlsTrustCertPath", login.trust_path, "",
+         "the authorities of the servers; empty: those of the system"),
+    TEXT("tlsCertPath", login.cert_path, "", "this client's certificate, for servers that ask for one"),
+    TEXT("tlsKeyPath", login.key_path, "", "its private key"),
+    TEXT("tlsKeyPassword", login.key_password, "", "of that key, if it is encrypted"),
+    TEXT("tlsServerName", login.server_name, "",
+         "the name that every server must have; empty: the host that is called"),
+    WORD("tlsAuthServer", login.auth_server, "", "false true",
+         "empty: true; with false anybody can pose as a server"),
     TEXT("instanceName", instance, "", "part of the client id; empty: process and start"),
     TEXT("offsetStoreDir", offset_dir, "",
          "offsets of broadcasting consumers; empty: $HOME/.ledgermq_offsets"),
@@ -149,16 +165,19 @@ lmq_options *lmq_options_new(void)
     lmq_options *o = calloc(1, sizeof *o);
     ENSURE(o);
     for (size_t i = 0; i < SETTINGS; i++)
-        if (set(o, &settings[i], settings[i].initial) != 0)
+        if (settings[i].initial[0] != '\0' && set(o, &settings[i], settings[i].initial) != 0)
             ENSURE(!"a setting's initial value is good");
     return o;
 }
 
 void lmq_options_free(lmq_options *o)
 {
+    if (o)
+        explicit_bzero(&o->login, sizeof o->login);
     free(o);
 }
 
+/* Texts are not quoted in errors, and neither is the value of a misspelt name: it may be a secret. */
 lmq_status lmq_options_set(lmq_options *o, const char *name, const char *value, lmq_error *error)
 {
     for (size_t i = 0; i < SETTINGS; i++) {
@@ -168,15 +187,14 @@ lmq_status lmq_options_set(lmq_options *o, const char *name, const char *value, 
         if (set(o, s, value) == 0)
             return LMQ_OK;
         if (s->kind == SETTING_TEXT)
-            return client_fail(error, LMQ_INVALID, "%s = %.40s...: more than %zu bytes", name, value,
-                               s->size - 1);
+            return client_fail(error, LMQ_INVALID, "%s: more than %zu bytes", name, s->size - 1);
         if (s->kind == SETTING_WORD)
             return client_fail(error, LMQ_INVALID, "%s = %s: one of these is wanted: %s", name, value,
                                s->words);
         return client_fail(error, LMQ_INVALID, "%s = %s: a number from %lld to %lld is wanted", name, value,
                            (long long)s->min, (long long)s->max);
     }
-    return client_fail(error, LMQ_INVALID, "%s = %s: no setting has this name", name, value);
+    return client_fail(error, LMQ_INVALID, "%s: no setting has this name", name);
 }
 
 void lmq_options_on_error(lmq_options *o, lmq_error_callback callback, void *arg)

@@ -26,7 +26,7 @@ void pq_complain(struct process_queue *pq, const struct call *call, const char *
 {
     char why[LMQ_ERROR_TEXT_MAX - 160];
     call_explain(call, err, answer, why, sizeof why);
-    client_trouble(pq->consumer->client, err != 0 ? LMQ_IO : LMQ_REFUSED,
+    client_trouble(pq->consumer->client, client_status_of(err, answer),
                    "%s of queue %u of %.60s at %.60s: %s", what, pq->id, pq->subscription->topic,
                    pq->group->name, why);
     pq_rest(pq, REST_FAILED_MS);

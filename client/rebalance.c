@@ -20,6 +20,7 @@
 #include <stdlib.h>
 
 #include "client/consuming.h"
+#include "client/denial.h"
 #include "common/codes.h"
 #include "common/json.h"
 
@@ -111,6 +112,15 @@ static void take_answer(struct subscription *s, const struct route *r, const str
         begin_round(s);
 }
 
+/* Other failures pass by themselves. */
+static void complain(struct subscription *s, int err, const struct remoting_cmd *answer)
+{
+    char why[LMQ_ERROR_TEXT_MAX];
+    call_explain(&s->asked, err, answer, why, sizeof why);
+    client_trouble(s->consumer->client, client_status_of(err, answer), "cannot join group %.100s: %s",
+                   s->consumer->group, why);
+}
+
 static void on_members(struct call *call, int err, const struct remoting_cmd *answer)
 {
     struct subscription *s = (struct subscription *)call;
@@ -119,6 +129,8 @@ static void on_members(struct call *call, int err, const struct remoting_cmd *an
     s->asking = false;
     struct json_doc *doc;
     struct err parse_err;
+    if (err == ERR_TLS || denial_of(answer) != 0)
+        complain(s, err, answer);
     if (err != 0 || answer->code != RC_SUCCESS || !r ||
         json_parse(answer->body, ANSWER_NODES_MAX, &doc, &parse_err) != 0) {
         ask_elsewhere(s);
@@ -193,8 +205,9 @@ static void on_route(void *arg, int err, const struct route *r, const char *why)
         again(s);
     }
     if (err != 0) {
+        lmq_status status = err == ERR_TLS ? LMQ_TLS : err == ERR_NO_PERMISSION ? LMQ_DENIED : LMQ_NO_ROUTE;
         if (!retries)
-            client_trouble(s->consumer->client, LMQ_NO_ROUTE, "no route to topic %.100s: %s", s->topic, why);
+            client_trouble(s->consumer->client, status, "no route to topic %.100s: %s", s->topic, why);
         if (!retries)
             again(s);
         return;

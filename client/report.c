@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "client/denial.h"
 #include "client/internal.h"
 #include "common/codes.h"
 #include "common/log.h"
@@ -28,7 +29,9 @@ static const char *status_name(lmq_status status)
         NAMED(LMQ_TIMEOUT);
         NAMED(LMQ_CLOSED);
         NAMED(LMQ_IO);
+        NAMED(LMQ_DENIED);
         NAMED(LMQ_NO_ROUTE);
+        NAMED(LMQ_TLS);
         NAMED(LMQ_REFUSED);
         NAMED(LMQ_SPOOL_FULL);
         NAMED(LMQ_SPOOL_BROKEN);
@@ -41,7 +44,7 @@ static const char *status_name(lmq_status status)
  * that is too long for that loses its last words. One that ends with another error's name loses that name. */
 static void name_page(lmq_error *e)
 {
-    const char *answer = e->answer != 0 ? response_code_name(e->answer) : NULL;
+    const char *answer = e->status == LMQ_REFUSED && e->answer != 0 ? response_code_name(e->answer) : NULL;
     char name[80];
     size_t name_len = (size_t)snprintf(name, sizeof name, " [%s%s%s]", status_name(e->status),
                                        answer ? " " : "", answer ? answer : "");
@@ -67,8 +70,8 @@ lmq_status client_fail(lmq_error *error, lmq_status status, const char *fmt, ...
 
 lmq_status client_fail_err(lmq_error *error, int err, const char *text)
 {
-    static const lmq_status named[] = {LMQ_INVALID, LMQ_TOO_LARGE, LMQ_NOT_FOUND, LMQ_BUSY,
-                                       LMQ_TIMEOUT, LMQ_CLOSED,    LMQ_IO,        LMQ_NO_ROUTE};
+    static const lmq_status named[] = {LMQ_INVALID, LMQ_TOO_LARGE, LMQ_NOT_FOUND, LMQ_BUSY,     LMQ_TIMEOUT,
+                                       LMQ_CLOSED,  LMQ_IO,        LMQ_DENIED,    LMQ_NO_ROUTE, LMQ_TLS};
     for (size_t i = 0; i < sizeof named / sizeof named[0]; i++)
         if ((int)named[i] == err)
             return client_fail(error, named[i], "%s", text);
@@ -77,12 +80,21 @@ lmq_status client_fail_err(lmq_error *error, int err, const char *text)
 
 lmq_status client_fail_answer(lmq_error *error, int32_t code, const char *text)
 {
-    client_fail(error, LMQ_REFUSED, "%s", text);
+    int denial = denial_in(code, str_of(text));
+    lmq_status status = denial != 0 ? (lmq_status)denial : LMQ_REFUSED;
+    client_fail(error, status, "%s", text);
     if (error) {
         error->answer = code;
         name_page(error);
     }
-    return LMQ_REFUSED;
+    return status;
+}
+
+lmq_status client_status_of(int err, const struct remoting_cmd *answer)
+{
+    if (!answer)
+        return err == ERR_TLS ? LMQ_TLS : LMQ_IO;
+    return denial_of(answer) != 0 ? (lmq_status)denial_of(answer) : LMQ_REFUSED;
 }
 
 lmq_status client_fail_on_loop(lmq_error *error)
@@ -110,8 +122,12 @@ const char *lmq_status_text(lmq_status status)
         return "closed";
     case LMQ_IO:
         return "connection or file error";
+    case LMQ_DENIED:
+        return "access denied";
     case LMQ_NO_ROUTE:
         return "no route to the topic";
+    case LMQ_TLS:
+        return "no trusted TLS connection";
     case LMQ_REFUSED:
         return "refused by the broker";
     case LMQ_SPOOL_FULL:

@@ -186,7 +186,8 @@ static void on_contact(void *arg, int err, const struct remoting_cmd *answer)
                                              : "it was taken off the list of nameservers";
     snprintf(q->why, sizeof q->why, "no answer from %.200s after %u attempt%s: %s", q->contact->address,
              q->tried, q->tried == 1 ? "" : "s", cause);
-    q->err = err == ERR_CLOSED ? ERR_IO : err;
+    bool tls_failed = q->contact->caller && caller_tls_failed(q->contact->caller);
+    q->err = err != ERR_CLOSED ? err : tls_failed ? ERR_TLS : ERR_IO;
     ask_next(q);
 }
 

@@ -19,6 +19,7 @@
 #include <sys/param.h>
 
 #include "client/batching.h"
+#include "client/denial.h"
 #include "client/tally.h"
 #include "client/trace.h"
 #include "common/codes.h"
@@ -344,12 +345,11 @@ static void on_done(struct call *call, int err, const struct remoting_cmd *answe
     }
     if (err != 0 && err != ERR_CLOSED)
         group_failed(s->group, s->begun_ms);
-    if (try_again(s, err, answer ? answer->code : 0))
+    if (denial_of(answer) == 0 && try_again(s, err, answer ? answer->code : 0))
         return;
-    char words[LMQ_ERROR_TEXT_MAX - 160];
-    call_explain(call, err, answer, words, sizeof words);
     char why[LMQ_ERROR_TEXT_MAX];
-    snprintf(why, sizeof why, "send to broker %.100s: %s", s->broker, words);
+    size_t len = (size_t)snprintf(why, sizeof why, "send to broker %.100s: ", s->broker);
+    call_explain(call, err, answer, why + len, sizeof why - len);
     fail_send(s, err, answer ? answer->code : 0, why);
 }
 

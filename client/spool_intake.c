@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "client/denial.h"
 #include "client/spooling.h"
 #include "common/clock.h"
 #include "common/codes.h"
@@ -274,7 +275,8 @@ static void take_back_all(struct spooler *sp, struct sending *failed, const char
 bool spooler_takes_failed(struct sending *s, int err, const struct remoting_cmd *answer)
 {
     struct spooler *sp = s->producer->client->spooler;
-    if (err != 0 ? err == ERR_CLOSED : !answer || !spool_answer_passes(answer->code)) {
+    if (err != 0 ? err == ERR_CLOSED
+                 : !answer || !spool_answer_passes(answer->code) || denial_of(answer) != 0) {
         note_back(sp, s);
         if (answer && answer->code == RC_TOPIC_NOT_EXIST)
             layout_drop(sp->own, s->fields.topic.p, s->broker);
@@ -283,7 +285,8 @@ bool spooler_takes_failed(struct sending *s, int err, const struct remoting_cmd 
     char words[LMQ_ERROR_TEXT_MAX - 160], why[LMQ_ERROR_TEXT_MAX];
     call_explain(&s->call, err, answer, words, sizeof words);
     snprintf(why, sizeof why, "broker %.60s may have stored it or not: %s", s->broker, words);
-    client_trouble(sp->client, LMQ_IO, "messages for broker %s are spooled: %s", s->broker, words);
+    client_trouble(sp->client, err == ERR_TLS ? LMQ_TLS : LMQ_IO, "messages for broker %s are spooled: %s",
+                   s->broker, words);
     take_back_all(sp, s, why);
     return true;
 }

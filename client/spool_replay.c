@@ -6,6 +6,7 @@
  * When one of them fails, all are taken back, and it begins again with the oldest. Every request says that it may be a
  * repetition: an earlier attempt, or an earlier owner of the spool, may have got through. A group that is read-only as
  * a whole counts as away. A single topic that is read-only would hold up the others, so its records are set aside.
+ * A denial (denial.h) counts as away, since keys and rules get put right, until localSpoolGiveUp names the topic.
  *
  * The lane of a topic waits for the topic's route, chooses each record's queue, and hands it on to the lane of that
  * queue's group. The choice depends on record and layout alone, so it is the same after a crash.
@@ -14,6 +15,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "client/denial.h"
 #include "client/spooling.h"
 #include "client/tally.h"
 #include "common/clock.h"
@@ -202,21 +204,30 @@ static bool says_read_only(const struct remoting_cmd *answer)
             str_starts(text, "the broker["));
 }
 
+/* The record is not at fault, however often this answer comes. */
+static bool is_worth_waiting(const struct replayed *p, const struct remoting_cmd *answer)
+{
+    return says_read_only(answer) ||
+           (denial_of(answer) != 0 && !spooler_has_given_up(p->lane->slot->spooler, p->record.topic));
+}
+
 static void take_refusal(struct replayed *p, int err, const struct remoting_cmd *answer)
 {
     struct lane *l = p->lane;
     struct spooler *sp = l->slot->spooler;
     char why[LMQ_ERROR_TEXT_MAX - 120];
     call_explain(&p->call, err, answer, why, sizeof why);
-    if (answer && !says_read_only(answer) &&
+    if (answer && !is_worth_waiting(p, answer) &&
         (!spool_answer_passes(answer->code) || ++l->errors > ERRORS_MAX)) {
         l->errors = 0;
         l->proven = !spool_answer_passes(answer->code); /* the group is up: do not go on one by one */
         set_aside(p, why);
         return;
     }
-    client_trouble(sp->client, LMQ_IO, "the spool waits for broker %s: %" PRIu64 " messages; %s",
-                   l->files->name, l->messages, why);
+    lmq_status status = client_status_of(err, answer);
+    client_trouble(sp->client, status == LMQ_REFUSED ? LMQ_IO : status,
+                   "the spool waits for broker %s: %" PRIu64 " messages; %s", l->files->name, l->messages,
+                   why);
     take_back(l);
     l->proven = false;
     l->paused_until_ms = spooler_now_ms(sp) + (err == ERR_TIMEOUT ? 0 : PAUSE_MS);

@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/credentials.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/resolve.h"
@@ -49,6 +50,7 @@ struct caller {
     struct conn_limits limits;
     struct conn *conn; /* NULL: the next request connects */
     const char *why;   /* the last one ended, in words */
+    bool tls_failed;   /* and whether TLS was the reason */
     uint64_t heard;    /* frames read, ever */
     bool up, freed;
     uint32_t busy;
@@ -261,6 +263,7 @@ static void on_close(struct conn *conn, int why)
     if (!c)
         return;
     c->why = conn_why_text(conn);
+    c->tls_failed = conn_tls_failed(conn);
     enter(c);
     lost(c, why, 0);
     leave(c);
@@ -315,6 +318,7 @@ static void on_timer(void *arg)
         struct pending *p = place_of(c, c->heap[0]);
         if (is_silent(c, p)) {
             c->why = "silent";
+            c->tls_failed = false;
             cut(c);
             lost(c, ERR_TIMEOUT, now_ms);
         } else {
@@ -328,6 +332,7 @@ static void on_timer(void *arg)
 
 static void connect_now(struct caller *c)
 {
+    c->limits.tls = credentials_tls(credentials_of(c->loop));
     c->conn = conn_connect(c->loop, c->host, c->port, &caller_conn_ops, &c->limits, NULL);
     conn_set_data(c->conn, c);
 }
@@ -407,7 +412,7 @@ void caller_send(struct caller *c, struct remoting_out *out, const void *body, s
     out->opaque = (int32_t)opaque;
     if (!fn)
         out->flag |= REMOTING_FLAG_ONEWAY;
-    int rc = remoting_encode(out, body, body_len, &frame);
+    int rc = credentials_encode(credentials_of(c->loop), out, (struct str){body, body_len}, &frame);
     if (rc != 0) {
         LOG_WARN_EVERY(CALLER_LOG_EVERY_MS, "request not encoded", "peer=%s code=%d cause=\"%s\"", c->address,
                        out->code, err_text(rc));
@@ -453,6 +458,11 @@ const char *caller_address(const struct caller *c)
 const char *caller_why(const struct caller *c)
 {
     return c->why;
+}
+
+bool caller_tls_failed(const struct caller *c)
+{
+    return c->tls_failed;
 }
 
 uint32_t caller_pending(const struct caller *c)

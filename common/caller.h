@@ -7,6 +7,8 @@
  * taken for lost: what else waits there ends as well. Requests that come from the other side, as a broker
  * sends them to clients, go to on_request.
  *
+ * TLS and signatures come from the credentials that are attached to the loop (credentials.h).
+ *
  * Loop thread only. Used by broker/register.c and the tools.
  */
 #ifndef COMMON_CALLER_H
@@ -48,6 +50,7 @@ bool caller_is_up(const struct caller *c);
 const char *caller_address(const struct caller *c); /* "host:port" */
 /* Why the last connection ended, for people ("Connection refused"). A static text. */
 const char *caller_why(const struct caller *c);
+bool caller_tls_failed(const struct caller *c); /* of the same connection, see conn_tls_failed */
 uint32_t caller_pending(const struct caller *c);
 
 #endif

@@ -772,6 +772,11 @@ const union addr *conn_peer_address(const struct conn *conn)
     return &conn->peer;
 }
 
+bool conn_tls_failed(const struct conn *conn)
+{
+    return conn->tls_failed;
+}
+
 const struct sockaddr_in *conn_peer_addr(const struct conn *conn)
 {
     return &conn->peer_v4;

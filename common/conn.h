@@ -115,6 +115,8 @@ const char *conn_peer(const struct conn *conn); /* "ip:port", "[ip]:port" */
  * ("certificate has expired"), or err_text(why). A static text. */
 const char *conn_why_text(const struct conn *conn);
 const union addr *conn_peer_address(const struct conn *conn);
+/* In on_close: one side has refused the other's certificate or protocol, and would again. Not: it was only cut. */
+bool conn_tls_failed(const struct conn *conn);
 /* An IPv6 address is told as 0.0.0.0, with its port. */
 const struct sockaddr_in *conn_peer_addr(const struct conn *conn);
 const struct sockaddr_in *conn_local_addr(const struct conn *conn);

@@ -40,7 +40,7 @@ struct conn {
     bool dirty;           /* on net->dirty */
     bool awaits_writable; /* ev_write is added */
     bool unreported;      /* accepted, and its user has not heard of it: no on_close either */
-    bool is_tls;
+    bool is_tls, tls_failed;
     struct conn_limits limits;
     uint64_t born_ms, last_read_ms, last_write_ms, drain_ms;
     struct framer in;

@@ -181,6 +181,7 @@ void conn_tls_end(struct conn *conn, int why)
     else if (conn->listener && tls_stream_cause(conn->stream))
         LOG_WARN_EVERY(CONN_TLS_LOG_EVERY_MS, "TLS record refused", "peer=%s use=%s cause=\"%s\"",
                        conn->peer_text, use, cause);
+    conn->tls_failed = tls_stream_cause(conn->stream);
     tls_stream_goodbye(conn->stream);
     send_last_words(conn);
     tls_stream_free(conn->stream);

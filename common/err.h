@@ -35,7 +35,8 @@ enum err_advice { ERR_ADVICE_NONE, ERR_ADVICE_RETRY_HERE, ERR_ADVICE_RETRY_ELSEW
     X(ERR_AGAIN, -18, RC_SYSTEM_ERROR, ERR_ADVICE_RETRY_HERE, "not now, call again")                     \
     X(ERR_LOST, -19, RC_SERVICE_NOT_AVAILABLE, ERR_ADVICE_RETRY_ELSEWHERE,                               \
       "replaced by another leader's entry")                                                              \
-    X(ERR_NO_ROUTE, -20, RC_TOPIC_NOT_EXIST, ERR_ADVICE_RETRY_HERE, "no route to the topic")
+    X(ERR_NO_ROUTE, -20, RC_TOPIC_NOT_EXIST, ERR_ADVICE_RETRY_HERE, "no route to the topic")             \
+    X(ERR_TLS, -21, RC_NO_PERMISSION, ERR_ADVICE_GIVE_UP, "no trusted TLS connection")
 
 #define ERR_ENUM(name, value, rmq, advice, text) name = value,
 enum { ERR_OK = 0, ERR_TABLE(ERR_ENUM) };

@@ -67,6 +67,7 @@ struct loop {
     struct call hooks[LOOP_HOOKS_MAX];
     struct loop_signal signals[LOOP_SIGNALS_MAX];
     struct loop_part net;
+    struct credentials *credentials; /* lent, or NULL */
 };
 
 /* What struct timer's `ev` points to. */
@@ -125,6 +126,11 @@ void loop_free(struct loop *loop)
     pthread_mutex_destroy(&loop->mutex);
     free(loop->posted);
     free(loop);
+}
+
+struct credentials **loop_credentials(struct loop *loop)
+{
+    return &loop->credentials;
 }
 
 void loop_woke(struct loop *loop)

@@ -19,6 +19,8 @@ struct loop_part {
 
 /* The part of this loop; filled in by its only user, conn.c. */
 struct loop_part *loop_net_part(struct loop *loop);
+/* Where this loop keeps them; for credentials.c. */
+struct credentials **loop_credentials(struct loop *loop);
 /* To be called first in every libevent callback: reads the clock once per turn. */
 void loop_woke(struct loop *loop);
 

@@ -20,7 +20,7 @@
 #include "common/whole_file.h"
 
 #define TLS_FILE_MAX_BYTES (1024u * 1024) /* Debian's file of all public authorities has 220 KiB */
-#define TLS_TEXTS          7
+#define TLS_TEXTS          8
 
 struct tls {
     atomic_uint refs;
@@ -180,7 +180,7 @@ static void copy_options(struct tls *tls, const struct tls_options *from)
     if (!o->use)
         o->use = o->server ? "server" : "client";
     const char **texts[TLS_TEXTS] = {&o->use,        &o->cert_path, &o->key_path, &o->key_password,
-                                     &o->trust_path, &o->protocols, &o->ciphers};
+                                     &o->trust_path, &o->protocols, &o->ciphers,  &o->server_name};
     for (size_t i = 0; i < TLS_TEXTS; i++) {
         const char *text = *texts[i];
         *texts[i] = tls->texts[i] = text && *text ? mem_copy(text, strlen(text)) : NULL;

@@ -44,6 +44,7 @@ struct tls_options {
 
     bool permissive;                  /* server: it serves plain connections as well */
     enum tls_client_auth client_auth; /* server */
+    const char *server_name;          /* client: every server must have this name, whatever host was called */
     /* Client: the server's certificate need not name the host that we called. For callers that check
      * conn_peer_names themselves. */
     bool any_name;

@@ -41,6 +41,7 @@ struct tls_options tls_server_options(const struct tls_settings *s)
 struct tls_options tls_client_options(const struct tls_settings *s)
 {
     struct tls_options o = options_of(s, "client", &s->client);
+    o.server_name = s->server_name;
     o.any_name = !s->verify_hostname;
     o.any_certificate = !s->auth_server;
     return o;

@@ -23,7 +23,7 @@ struct tls_settings {
     struct tls_files server, client;
     bool enable; /* this process calls others with TLS */
     bool auth_client, auth_server, verify_hostname, test_mode;
-    char *protocols, *ciphers;
+    char *server_name, *protocols, *ciphers;
     int64_t reload_ms;
 };
 
@@ -56,6 +56,8 @@ struct tls_settings {
                   "verify the certificates of servers; with false, anybody on the way can pose as one"), \
     CONF_BOOL_ROW("tls.client.verifyHostname", at.verify_hostname, "true", \
                   "a server's certificate must name the host or address that was called"), \
+    CONF_STRING_ROW("tls.client.serverName", at.server_name, NULL, \
+                    "the name that it must have instead, for servers behind a tunnel or a load balancer"), \
     CONF_STRING_ROW("tls.protocols", at.protocols, NULL, "TLSv1.2 or TLSv1.3; unset: both"), \
     CONF_STRING_ROW("tls.ciphers", at.ciphers, NULL, \
                     "some of the cipher suites in docs/tls.md, with commas between them; unset: all"), \

@@ -200,7 +200,7 @@ struct tls_stream *tls_stream_new(struct tls *tls, const char *host, struct outq
         return s;
     }
     SSL_set_connect_state(s->ssl);
-    if (!expect_host(s->ssl, host, !options->any_name))
+    if (!expect_host(s->ssl, options->server_name ? options->server_name : host, !options->any_name))
         (void)fail(s, "no certificate can have this host name");
     return s;
 }

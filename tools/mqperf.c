@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/login.h"
 #include "client/wire.h"
 #include "common/clock.h"
 #include "common/log.h"
@@ -29,6 +30,8 @@ static const char usage_text[] =
     "options\n"
     "  -n, --namesrv ADDR;ADDR   nameservers (else $NAMESRV_ADDR)\n"
     "      --brokers ADDR,ADDR   ask these brokers instead: replicas of one or more groups\n"
+    "      --accessKeyFile FILE  sign with this key (else $LEDGERMQ_ACCESS_KEY_FILE)\n"
+    "      --tlsConfigFile FILE  speak TLS as this tls.properties says (else $LEDGERMQ_TLS_CONFIG_FILE)\n"
     "  -t, --topic NAME          topic, made with -q queues when it does not exist (mqperf)\n"
     "      --topics N            produce: to so many topics at random: NAME, NAME-1, NAME-2, ... (1)\n"
     "  -q, --queues N            queues per broker of a new topic (8)\n"
@@ -68,6 +71,8 @@ struct option_row {
 static const struct option_row option_rows[] = {
     {"-n", "--namesrv", OPTION_TEXT, AT(namesrv), 0, 0},
     {NULL, "--brokers", OPTION_TEXT, AT(brokers), 0, 0},
+    {NULL, "--accessKeyFile", OPTION_TEXT, AT(key_file), 0, 0},
+    {NULL, "--tlsConfigFile", OPTION_TEXT, AT(tls_file), 0, 0},
     {"-t", "--topic", OPTION_TEXT, AT(topic), 0, 0},
     {NULL, "--topics", OPTION_NUMBER, AT(topics), 1, 100000},
     {"-q", "--queues", OPTION_NUMBER, AT(queues), 1, 65536},
@@ -336,7 +341,9 @@ int main(int argc, char **argv)
         return EXIT_USAGE;
     }
     struct err err;
-    if (read_options(argc, argv, &o, &err) != 0) {
+    struct credentials *credentials;
+    if (read_options(argc, argv, &o, &err) != 0 ||
+        login_open_for_tool("mqperf", o.key_file, o.tls_file, &credentials, &err) != 0) {
         fprintf(stderr, "mqperf: %s\n", err.text);
         return EXIT_USAGE;
     }
@@ -344,8 +351,10 @@ int main(int argc, char **argv)
     signal(SIGPIPE, SIG_IGN); /* `| head` is no failure */
     time_ends_on_signals();
     struct loop *loop = loop_new();
+    credentials_attach(credentials, loop);
     int rc = mode->run(loop, &o, &err);
     loop_free(loop);
+    credentials_free(credentials);
     if (rc != 0)
         fprintf(stderr, "mqperf: %s\n", err.text);
     return rc == 0 ? 0 : EXIT_WRONG;

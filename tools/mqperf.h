@@ -29,9 +29,10 @@ struct perf_options {
     const char *namesrv; /* or NULL */
     const char *brokers; /* or NULL */
     const char *topic;
-    const char *acks_file; /* or NULL */
-    const char *group;     /* subscribe */
-    const char *how;       /* subscribe: mqperf_ways.c */
+    const char *key_file, *tls_file; /* or NULL */
+    const char *acks_file;           /* or NULL */
+    const char *group;               /* subscribe */
+    const char *how;                 /* subscribe: mqperf_ways.c */
     uint32_t size_bytes, connections, window, duration_s, topics, queues, timeout_ms, gap_ms;
     uint64_t messages;      /* 0: until duration_s has passed */
     uint32_t batch;         /* messages per request */

@@ -49,13 +49,16 @@ static int start(struct member *m, struct err *err)
 {
     const struct perf_options *o = m->subscriber->o;
     lmq_options *options = lmq_options_new();
-    const char *names[] = {o->namesrv ? "namesrvAddr" : "brokerAddr", "consumeFromWhere"};
+    const char *names[] = {o->namesrv ? "namesrvAddr" : "brokerAddr", "consumeFromWhere", "accessKeyFile",
+                           "tlsConfigFile"};
     const char *values[] = {o->namesrv ? o->namesrv : o->brokers,
-                            o->from_end ? "CONSUME_FROM_LAST_OFFSET" : "CONSUME_FROM_FIRST_OFFSET"};
+                            o->from_end ? "CONSUME_FROM_LAST_OFFSET" : "CONSUME_FROM_FIRST_OFFSET",
+                            o->key_file, o->tls_file};
     lmq_status st = LMQ_OK;
     lmq_error e;
     for (size_t i = 0; st == LMQ_OK && i < sizeof names / sizeof names[0]; i++)
-        st = lmq_options_set(options, names[i], values[i], &e);
+        if (values[i])
+            st = lmq_options_set(options, names[i], values[i], &e);
     if (st == LMQ_OK)
         st = lmq_client_new(options, &m->client, &e);
     if (st == LMQ_OK)

@@ -189,6 +189,8 @@ int ask(struct asker *a, const char *address, struct remoting_out *out, const vo
         bulkhead_leave(a->bulkhead, &permit);
     if (q.err == ERR_TIMEOUT)
         return err_set(err, q.err, "no answer from %s within %u ms", address, timeout_ms);
+    if (q.err == ERR_CLOSED && caller_tls_failed(c))
+        return err_set(err, q.err, "no trusted TLS connection to %s: %s", address, caller_why(c));
     if (q.err != 0)
         return err_set(err, q.err, "cannot reach %s: %s", address,
                        q.err == ERR_CLOSED ? caller_why(c) : err_text(q.err));

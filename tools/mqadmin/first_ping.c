@@ -31,7 +31,9 @@ static void note_failure(const struct ping *p, int err)
         err_set(&roll->why, err, "no answer from %s within %u ms", caller_address(p->caller),
                 PING_TIMEOUT_MS);
     else
-        err_set(&roll->why, err, "cannot reach %s: %s", caller_address(p->caller), caller_why(p->caller));
+        err_set(&roll->why, err, "%s %s: %s",
+                caller_tls_failed(p->caller) ? "no trusted TLS connection to" : "cannot reach",
+                caller_address(p->caller), caller_why(p->caller));
 }
 
 static void on_pong(void *arg, int err, const struct remoting_cmd *answer)

@@ -9,6 +9,12 @@ static const char *const description[] = {
     "Verbs, options and columns are those of RocketMQ's mqadmin where it has the verb. Defaults stand in "
     "parentheses. Every verb takes `-h`, `--json`, and the nameservers as `-n host:port;host:port` or from "
     "`NAMESRV_ADDR`; `file:/path`, `dns:name:port` and `http://host/path` may stand for addresses.",
+    "For a closed cluster every verb takes `--accessKeyFile FILE`, with the lines `accessKey=` and "
+    "`secretKey=` or "
+    "as RocketMQ's tools.yml, and `--tlsConfigFile FILE`, a tls.properties. Without them it reads the "
+    "variables of "
+    "libledgermq: `LEDGERMQ_ACCESS_KEY_FILE`, `LEDGERMQ_TLS_CONFIG_FILE`, `LEDGERMQ_TLS_TRUST_CERT_PATH` and "
+    "others.",
     "A verb that only reads takes `--watch SECONDS`. It prints again and again, also while the cluster does "
     "not answer; with `--json` one value a line.",
     "A verb that changes something takes `--dry-run`. It reads what it needs, and prints its plan or the "

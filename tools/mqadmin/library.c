@@ -11,6 +11,15 @@ int admin_failed(const lmq_error *e, struct err *err)
     return err_set(err, ERR_IO, "%s", e->text);
 }
 
+lmq_options *admin_options(const struct admin *a)
+{
+    lmq_options *o = lmq_options_new();
+    /* main.c has read these files, so their names are not too long. */
+    ENSURE(!a->key_file || lmq_options_set(o, "accessKeyFile", a->key_file, NULL) == LMQ_OK);
+    ENSURE(!a->tls_file || lmq_options_set(o, "tlsConfigFile", a->tls_file, NULL) == LMQ_OK);
+    return o;
+}
+
 int admin_start_client(struct admin *a, lmq_client **out, struct err *err)
 {
     return admin_start_traced_client(a, false, out, err);
@@ -18,7 +27,7 @@ int admin_start_client(struct admin *a, lmq_client **out, struct err *err)
 
 int admin_start_traced_client(struct admin *a, bool traced, lmq_client **out, struct err *err)
 {
-    lmq_options *o = lmq_options_new();
+    lmq_options *o = admin_options(a);
     int rc = 0;
     lmq_error e;
     if (lmq_options_set(o, "namesrvAddr", a->namesrv_text, &e) != LMQ_OK ||

@@ -5,6 +5,8 @@
 #include "client/ledgermq.h"
 #include "tools/mqadmin/verb.h"
 
+/* New options, with the key and the TLS that the verb was given. */
+lmq_options *admin_options(const struct admin *a);
 /* With the nameservers that the verb was given. lmq_client_free(*out). */
 int admin_start_client(struct admin *a, lmq_client **out, struct err *err) MUSTCHECK;
 /* The same, with enableMsgTrace as given. */

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include "client/login.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "tools/mqadmin/first_ping.h"
@@ -90,7 +91,14 @@ static int run_once(struct admin *a)
 /* --watch goes on after an error, for it is the failing cluster that people watch; it ends when nobody reads. */
 static int run(struct admin *a)
 {
+    struct credentials *credentials;
+    struct err err;
+    if (login_open_for_tool("mqadmin", a->key_file, a->tls_file, &credentials, &err) != 0) {
+        fprintf(stderr, "mqadmin: %s\n", err.text);
+        return err.code;
+    }
     struct loop *loop = loop_new();
+    credentials_attach(credentials, loop);
     a->asker = asker_new(loop);
     int rc = run_once(a);
     while (a->watch_s > 0 && rc != ERR_INVALID && !a->dry_run && !ferror(stdout)) {
@@ -104,6 +112,7 @@ static int run(struct admin *a)
     namesrv_list_close(a->namesrv_list);
     asker_free(a->asker);
     loop_free(loop);
+    credentials_free(credentials);
     return rc;
 }
 

@@ -160,7 +160,7 @@ static int start_client(struct admin *a, bool reconciled, lmq_client **out, stru
                                        {"localSpoolGiveUp", admin_value(a, 'g')},
                                        {"localSpoolReplayRate", admin_value(a, 'r')},
                                        {"enableReconciliation", reconciled ? "true" : NULL}};
-    lmq_options *o = lmq_options_new();
+    lmq_options *o = admin_options(a);
     lmq_options_on_error(o, on_trouble, NULL);
     lmq_error e;
     lmq_status status = LMQ_OK;

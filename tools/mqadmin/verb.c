@@ -10,6 +10,10 @@
 
 static const struct admin_option namesrv = {'n', "namesrvAddr", OPT_VALUE,
                                             "nameservers, host:port;host:port ($NAMESRV_ADDR)"};
+static const struct admin_option key_file = {0, "accessKeyFile", OPT_VALUE,
+                                             "sign with the key in this file ($LEDGERMQ_ACCESS_KEY_FILE)"};
+static const struct admin_option tls_file = {
+    0, "tlsConfigFile", OPT_VALUE, "speak TLS as this tls.properties says ($LEDGERMQ_TLS_CONFIG_FILE)"};
 static const struct admin_option json = {0, "json", OPT_FLAG, "print one JSON value"};
 static const struct admin_option watch = {0, "watch", OPT_INTERVAL, "print again every so many seconds (2)"};
 static const struct admin_option dry_run = {0, "dry-run", OPT_FLAG,
@@ -18,8 +22,8 @@ static const struct admin_option help = {'h', "help", OPT_FLAG, "list the option
 
 const struct admin_option *admin_option_at(const struct admin_verb *v, uint32_t at)
 {
-    const struct admin_option *shared[] = {&namesrv, &json, v->flags & VERB_CHANGES ? &dry_run : &watch,
-                                           &help};
+    const struct admin_option *shared[] = {
+        &namesrv, &key_file, &tls_file, &json, v->flags & VERB_CHANGES ? &dry_run : &watch, &help};
     uint32_t own = 0;
     while (v->options[own].name)
         own++;
@@ -52,6 +56,10 @@ static int take_option(struct admin *a, const struct admin_option *o, const char
 {
     if (o == &namesrv)
         a->namesrv_text = value;
+    else if (o == &key_file)
+        a->key_file = value;
+    else if (o == &tls_file)
+        a->tls_file = value;
     else if (o == &json)
         a->json = true;
     else if (o == &dry_run)

@@ -45,6 +45,7 @@ struct admin {
     const char *namesrv_text;
     struct namesrv_list *namesrv_list; /* or NULL; first_ping.h takes `namesrv` from it */
     uint32_t namesrv_edition;
+    const char *key_file, *tls_file; /* or NULL */
     bool json, dry_run, help;
     int64_t watch_s; /* 0: once */
     int exit_status; /* set by a verb that succeeds and has bad news; 1 and 2 are for errors */

@@ -16,7 +16,9 @@ class Status(enum.IntEnum):
     TIMEOUT = -8
     CLOSED = -9
     IO = -10
+    DENIED = -17
     NO_ROUTE = -20
+    TLS = -21
     REFUSED = -100
     SPOOL_FULL = -101
     SPOOL_BROKEN = -102

@@ -7,7 +7,7 @@
 
 START_TEST(test_every_code_has_facts)
 {
-    for (int code = ERR_NO_ROUTE; code < 0; code++) {
+    for (int code = ERR_TLS; code < 0; code++) {
         ck_assert_msg(strncmp(err_name(code), "ERR_", 4) == 0 && strcmp(err_name(code), "ERR_UNKNOWN") != 0,
                       "%d", code);
         ck_assert_msg(err_text(code)[0] != 0, "%d", code);
@@ -23,7 +23,7 @@ END_TEST
 
 START_TEST(test_unknown_codes_are_answered)
 {
-    const int codes[] = {1, -21, -1000, INT32_MAX, INT32_MIN};
+    const int codes[] = {1, ERR_TLS - 1, -1000, INT32_MAX, INT32_MIN};
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
         ck_assert_str_eq(err_text(codes[i]), "unknown error");
         ck_assert_int_eq(err_rmq_code(codes[i]), 1);
