@@ -144,7 +144,7 @@ static void judge_broker(const struct judge *j, const struct remoting_cmd *cmd, 
     v->from_broker = cluster_key_check(j->opts.cluster_key, cmd, &err) == 0;
     if (!v->from_broker)
         refuse(v, FOUND_STRANGER, "%s", err.text);
-    else if (!needs_cluster_key_suffices(cmd->code))
+    else if (needs_cluster_key(cmd->code) == CLUSTER_KEY_USELESS)
         refuse(v, FOUND_FORBIDDEN, "the cluster's key is not good for request code %d", cmd->code);
     v->by_table = false;
 }
@@ -159,7 +159,8 @@ static bool is_for_rules(struct judge *j, const struct remoting_cmd *cmd, const 
     v->why[0] = '\0';
     if (is_listed(&j->opts.for_anybody, cmd->code))
         return false;
-    if (cluster_key_is_claimed(j->opts.cluster_key, cmd)) {
+    if (cluster_key_is_claimed(j->opts.cluster_key, cmd) ||
+        needs_cluster_key(cmd->code) == CLUSTER_KEY_NEEDED) {
         judge_broker(j, cmd, v);
         return false;
     }

@@ -187,20 +187,21 @@ bool needs_no_leader(int32_t code)
     return row && row->no_leader;
 }
 
-bool needs_cluster_key_suffices(int32_t code)
+enum cluster_key_use needs_cluster_key(int32_t code)
 {
     switch (code) {
     case REGISTER_BROKER:
     case UNREGISTER_BROKER:
     case QUERY_DATA_VERSION:
     case REPLICA_REPORT:
+        return CLUSTER_KEY_NEEDED;
     case GET_BROKER_CLUSTER_INFO:
     case GET_ROUTEINFO_BY_TOPIC:
     case ABSENT_BROKERS:
     case QUERY_TOPIC_CONSUME_BY_WHO:
-        return true;
+        return CLUSTER_KEY_SUFFICES;
     default:
-        return false;
+        return CLUSTER_KEY_USELESS;
     }
 }
 

@@ -35,7 +35,13 @@ bool needs_is_waiting_topic(struct str topic);
 /* The code asks for routes or for the state of a replica, which clients and operators need most when the group has no
  * leader. An outdated table of accounts may allow it. */
 bool needs_no_leader(int32_t code);
-/* Brokers send this code to each other and to nameservers, so the cluster's own key is good for it. */
-bool needs_cluster_key_suffices(int32_t code);
+
+/* What the cluster's own key (common/cluster_key.h) has to do with a request code. */
+enum cluster_key_use {
+    CLUSTER_KEY_USELESS,
+    CLUSTER_KEY_SUFFICES, /* brokers ask this, and users do, too */
+    CLUSTER_KEY_NEEDED,   /* no user may send it, not even a Super user: it makes a broker call an address */
+};
+enum cluster_key_use needs_cluster_key(int32_t code);
 
 #endif

@@ -19,7 +19,8 @@
 /* A client's connection. */
 struct guest {
     uint64_t conn_id;
-    char user[ACCOUNT_NAME_MAX + 1]; /* who has signed its last heartbeat */
+    char user[ACCOUNT_NAME_MAX + 1]; /* who has signed the last heartbeat that passed ... */
+    uint64_t edition;                /* ... and the edition of the accounts then */
     struct {
         bool is;
         uint64_t until_ms, refused_bytes;
@@ -258,12 +259,16 @@ static void turn_away(struct admission *a, const struct request *req, const stru
     gate_refused_before(a->f->gate, req, row);
 }
 
-/* A member that has lost its rights must not keep its queues from the others until it is taken for dead. */
+/* A member that has lost its rights must not keep its queues from the others until it is taken for dead. If no account
+ * has changed, the client has only asked for something new, and stays what it was. */
 static void note_heartbeat(struct admission *a, struct guest *g, const struct access_verdict *v, bool passes)
 {
-    (void)str_copy(str_of(v->user ? account_name(v->user) : ""), g->user, sizeof g->user);
-    if (!passes)
+    if (passes) {
+        ENSURE(str_copy(str_of(v->user ? account_name(v->user) : ""), g->user, sizeof g->user));
+        g->edition = a->edition;
+    } else if (g->edition != a->edition) {
         clients_on_close(a->f->clients, g->conn_id);
+    }
 }
 
 static bool admit(void *arg, struct dispatch *d, struct request *req, const struct dispatch_row *row)

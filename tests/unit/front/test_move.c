@@ -88,6 +88,11 @@ START_TEST(everybody_finds_his_message)
         message_decode((const uint8_t *)rig_answer(5)->body.p, rig_answer(5)->body.len, true, &m), 0);
     ck_assert_uint_eq(m.position, half);
     ck_assert(str_is(m.body, "body"));
+    char timer_position[24]; /* a closed broker reads it before a recall */
+    snprintf(timer_position, sizeof timer_position, "%llu", (unsigned long long)timer);
+    rig_ask(8, VIEW_MESSAGE_BY_ID, "offset", timer_position);
+    rig_settle();
+    rig_expect(8, RC_SUCCESS);
 
     rig_ask(6, END_TRANSACTION, "producerGroup", "p", "commitLogOffset", position, "tranStateTableOffset",
             queue_offset, "commitOrRollback", "8");
