@@ -126,8 +126,8 @@ struct loop *conn_loop(const struct conn *conn);
 /* From on_open on, also in on_close. */
 bool conn_is_tls(const struct conn *conn);
 /* The names in the peer's certificate, if it showed one and we verified it, with blanks between them:
- * "DNS:a.example IP:10.0.0.1 URI:ledgermq://group/n0"; else "". See tls_names_have. From on_open on, as long as
- * `conn` lives. */
+ * "DNS:a.example IP:10.0.0.1 URI:ledgermq://group/n0"; else "", also beyond 8 KiB.
+ * See tls_names_have. From on_open on, as long as `conn` lives. */
 const char *conn_peer_names(const struct conn *conn);
 
 /* Take longer frames from the next one on. Example: a stranger may send little until it has said

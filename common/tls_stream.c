@@ -25,6 +25,7 @@ struct tls_stream {
     uint64_t key_bytes; /* sent with the present key */
     int end;            /* 0, ERR_CLOSED or ERR_IO */
     const char *cause;
+    bool established; /* the handshake has succeeded */
 };
 
 /* ---- the wire, as OpenSSL sees it ---- */
@@ -112,13 +113,13 @@ static int fail(struct tls_stream *s, const char *cause)
 }
 
 /* OpenSSL's words, but for those that an operator could not act on. */
-static const char *words_for(const SSL *ssl, unsigned long error)
+static const char *words_for(const struct tls_stream *s, unsigned long error)
 {
     switch (ERR_GET_LIB(error) == ERR_LIB_SSL ? ERR_GET_REASON(error) : 0) {
     case SSL_R_CERTIFICATE_VERIFY_FAILED:
-        return X509_verify_cert_error_string(SSL_get_verify_result(ssl));
+        return X509_verify_cert_error_string(SSL_get_verify_result(s->ssl));
     case SSL_R_WRONG_VERSION_NUMBER:
-        return SSL_is_init_finished(ssl) ? "bytes that are no TLS record" : "the peer does not speak TLS";
+        return s->established ? "bytes that are no TLS record" : "the peer does not speak TLS";
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_VERSION_TOO_LOW:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
@@ -149,7 +150,7 @@ static int outcome(struct tls_stream *s, int result)
         return ERR_AGAIN;
     if (kind == SSL_ERROR_ZERO_RETURN)
         return s->end = ERR_CLOSED;
-    const char *cause = words_for(s->ssl, ERR_peek_last_error());
+    const char *cause = words_for(s, ERR_peek_last_error());
     ERR_clear_error();
     return fail(s, cause);
 }
@@ -224,6 +225,7 @@ int tls_stream_shake(struct tls_stream *s)
         int rc = outcome(s, result);
         return rc == ERR_CLOSED ? fail(s, "the peer gave up in the TLS handshake") : rc;
     }
+    s->established = true;
     SSL_set_msg_callback(s->ssl, on_late_message);
     SSL_set_msg_callback_arg(s->ssl, s);
     return 0;

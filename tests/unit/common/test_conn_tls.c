@@ -236,6 +236,22 @@ START_TEST(test_pause_after_each_frame_loses_none)
 }
 END_TEST
 
+/* Both come with one read, and nothing comes after them that would wake the server again. */
+START_TEST(test_injected_bytes_behind_a_good_frame)
+{
+    call_and_echo("127.0.0.1");
+    server.echoes = false;
+    conn_pause(server.conn, true);
+    send_frame(&client, 100);
+    TURN_UNTIL(conn_waiting_bytes(client.conn) == 0);
+    ck_assert_int_eq(write(client.conn->fd, "plain", 5), 5);
+    conn_pause(server.conn, false);
+    TURN_UNTIL(server.closes == 1);
+    ck_assert_uint_eq(server.frames, 2);
+    ck_assert_str_eq(server.why_text, "bytes that are no TLS record");
+}
+END_TEST
+
 START_TEST(test_close_after_write_delivers_first)
 {
     server.echoes = false;
@@ -446,6 +462,7 @@ int main(void)
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, test_frames_of_every_size_come_back, 0, 2);
     tcase_add_loop_test(tc, test_pause_after_each_frame_loses_none, 0, 2);
+    tcase_add_test(tc, test_injected_bytes_behind_a_good_frame);
     tcase_add_loop_test(tc, test_close_after_write_delivers_first, 0, 3);
     tcase_add_loop_test(tc, test_a_peer_that_does_not_read_is_closed, 0, 2);
     tcase_add_test(tc, test_an_idle_connection_is_closed);
