@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "common/conn_tls.h"
 #include "common/log.h"
+#include "common/tls_stream.h"
 #include "tests/lib/certs.h"
 #include "tests/lib/descriptors.h"
 #include "tests/lib/scratch.h"
@@ -32,7 +33,7 @@ static struct end {
     int opens, closes, why;
     const char *why_text;
     uint32_t frames, sent;
-    bool echoes, pauses;
+    bool echoes, pauses, begins_paused;
 } server, client;
 
 static struct loop *loop;
@@ -68,6 +69,7 @@ static void on_open(struct conn *conn)
     struct end *e = conn_user(conn);
     e->conn = conn;
     e->opens++;
+    conn_pause(conn, e->begins_paused);
 }
 
 static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
@@ -236,19 +238,38 @@ START_TEST(test_pause_after_each_frame_loses_none)
 }
 END_TEST
 
+/* The frame comes with the last bytes of the handshake. */
+START_TEST(test_pause_in_on_open_loses_none)
+{
+    server.begins_paused = true;
+    call("127.0.0.1");
+    send_frame(&client, 100);
+    TURN_UNTIL(server.opens == 1);
+    ck_assert_uint_eq(server.frames, 0);
+    conn_pause(server.conn, false);
+    TURN_UNTIL(client.frames == 1);
+}
+END_TEST
+
 /* Both come with one read, and nothing comes after them that would wake the server again. */
-START_TEST(test_injected_bytes_behind_a_good_frame)
+START_TEST(test_injected_bytes_or_a_goodbye_behind_a_good_frame)
 {
     call_and_echo("127.0.0.1");
     server.echoes = false;
     conn_pause(server.conn, true);
     send_frame(&client, 100);
     TURN_UNTIL(conn_waiting_bytes(client.conn) == 0);
-    ck_assert_int_eq(write(client.conn->fd, "plain", 5), 5);
+    if (_i == 0) {
+        ck_assert_int_eq(write(client.conn->fd, "plain", 5), 5);
+    } else {
+        tls_stream_goodbye(client.conn->stream);
+        conn_write(client.conn, "", 0);
+        TURN_UNTIL(conn_waiting_bytes(client.conn) == 0);
+    }
     conn_pause(server.conn, false);
     TURN_UNTIL(server.closes == 1);
     ck_assert_uint_eq(server.frames, 2);
-    ck_assert_str_eq(server.why_text, "bytes that are no TLS record");
+    ck_assert_str_eq(server.why_text, _i == 0 ? "bytes that are no TLS record" : err_text(ERR_CLOSED));
 }
 END_TEST
 
@@ -462,7 +483,8 @@ int main(void)
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, test_frames_of_every_size_come_back, 0, 2);
     tcase_add_loop_test(tc, test_pause_after_each_frame_loses_none, 0, 2);
-    tcase_add_test(tc, test_injected_bytes_behind_a_good_frame);
+    tcase_add_test(tc, test_pause_in_on_open_loses_none);
+    tcase_add_loop_test(tc, test_injected_bytes_or_a_goodbye_behind_a_good_frame, 0, 2);
     tcase_add_loop_test(tc, test_close_after_write_delivers_first, 0, 3);
     tcase_add_loop_test(tc, test_a_peer_that_does_not_read_is_closed, 0, 2);
     tcase_add_test(tc, test_an_idle_connection_is_closed);
