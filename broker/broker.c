@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/acl_files.h"
 #include "broker/alone.h"
 #include "broker/front/level.h"
 #include "broker/hooks.h"
@@ -287,7 +288,7 @@ static void make_front(struct broker *b, uint64_t seed)
     f->backup = backup_ask;
     f->backup_arg = &b->copies.backup;
     f->seed = seed;
-    f->audit = open_audit(b);
+    f->more_accounts = acl_files_source(b->acl_files);
     front_init(f);
     b->front_made = true;
 }
@@ -306,7 +307,9 @@ static int build(struct broker *b, uint64_t seed, struct err *err)
         b->rescuing = rescue_can_help(&b->store_opts, b->settings->join, &b->store, b->front.damage, rc, err);
         return b->rescuing ? 0 : rc;
     }
+    b->front.audit = open_audit(b);
     rc = refuse_unmeant_group(b, err);
+    rc = rc != 0 ? rc : acl_files_open(b->loop, b->settings, b->front.audit, &b->acl_files, err);
     rc = rc != 0 ? rc : open_peers(b, err);
     rc = rc != 0 ? rc : make_node(b, seed, err);
     if (rc != 0)
@@ -379,6 +382,7 @@ enum broker_next broker_next(const struct broker *b)
 void broker_free(struct broker *b)
 {
     repair_stop(&b->repair);
+    acl_files_stop(b->acl_files);
     mirrors_stop(b->mirrors);
     routing_stop(b->routing);
     copies_stop(&b->copies);
@@ -432,6 +436,7 @@ void broker_free(struct broker *b)
         b->checkpoint.close(b->checkpoint.impl);
     }
     cluster_key_free(b->front.cluster_key);
+    acl_files_free(b->acl_files);
     audit_free(b->front.audit);
     loop_free(b->loop);
     tls_unref(b->tls);

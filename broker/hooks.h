@@ -46,7 +46,8 @@ struct broker {
     struct stop stop;
     struct copies copies;
     struct mirrors *mirrors;
-    bool restarts, idles; /* when the loop has stopped; neither: the process ends */
+    struct acl_files *acl_files; /* NULL: none are read */
+    bool restarts, idles;        /* when the loop has stopped; neither: the process ends */
     struct identity id;
     char state_dir[SETTINGS_DIR_MAX + 8];
 };

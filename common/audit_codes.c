@@ -38,6 +38,13 @@ enum audit_kind audit_kind_of(const struct remoting_cmd *cmd)
     case RESUME_CHECK_HALF_MESSAGE:
     case CONSUME_MESSAGE_DIRECTLY:
     case DELETE_EXPIRED_COMMITLOG:
+    /* users, roles and rules */
+    case AUTH_CREATE_USER:
+    case AUTH_UPDATE_USER:
+    case AUTH_DELETE_USER:
+    case AUTH_CREATE_ACL:
+    case AUTH_UPDATE_ACL:
+    case AUTH_DELETE_ACL:
     /* the group of replicas */
     case UPDATE_BROKER_CONFIG:
     case RAFT_MEMBERS:

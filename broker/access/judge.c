@@ -91,7 +91,9 @@ static const struct signature_key *key_of(struct judge *j, const struct account 
 static const struct account *vouched_for(const struct judge *j, struct str name, const union addr *peer)
 {
     const struct account_source *second = &j->opts.second;
-    return second->vouch && peer ? second->vouch(second->arg, name, peer) : NULL;
+    if (!second->vouch || !peer)
+        return NULL;
+    return second->vouch(second->arg, state_user(j->opts.state, name) ? STR("") : name, peer);
 }
 
 static const struct account *find_user(const struct judge *j, struct str name, bool *in_table)
@@ -166,7 +168,9 @@ static bool is_for_rules(struct judge *j, const struct remoting_cmd *cmd, const 
     }
     struct str name = signature_access_key(cmd);
     v->user = vouched_for(j, name, peer);
-    if (!v->user)
+    if (v->user)
+        strcpy(v->why, "the address is on a white list");
+    else
         authenticate(j, cmd, name, v);
     return v->user && !v->user->super && j->opts.authorizes && !is_listed(&j->opts.for_every_user, cmd->code);
 }

@@ -25,7 +25,8 @@ int code_list_read(const char *text, struct code_list *out, struct err *err) MUS
 struct account_source {
     /* Asked for names that the table does not have. NULL: there is none. */
     const struct account *(*find)(void *arg, struct str name);
-    /* Asked first: as which account this address may act without a signature, or NULL. `name` may be empty. */
+    /* Asked first: as which account this address may act without a signature, or NULL. `name` may be empty,
+     * and is so when the table has a user of that name. */
     const struct account *(*vouch)(void *arg, struct str name, const union addr *peer);
     uint64_t (*edition)(void *arg);
     void *arg;
@@ -54,7 +55,7 @@ struct access_verdict {
     const struct account *user; /* who has proved to be the sender, or NULL; lent as accounts are */
     bool from_broker;           /* it was sent with the cluster's key, which is no user's */
     bool by_table;              /* a newer replicated table might find otherwise */
-    char why[ERR_TEXT_MAX];     /* for the sender; "" when it is allowed */
+    char why[ERR_TEXT_MAX];     /* for the sender; "" when it is allowed, unless by a white list */
 };
 
 struct judge *judge_new(const struct judge_opts *opts);

@@ -230,7 +230,7 @@ static void tell_audit(const struct admission *a, struct request *req, const cha
                                             .user = v->user          ? account_name(v->user)
                                                     : v->from_broker ? "the cluster"
                                                                      : NULL,
-                                            .why = allowed ? NULL : v->why});
+                                            .why = *v->why ? v->why : NULL});
 }
 
 /* Every final verdict comes through here. False: the request was refused. */
@@ -298,10 +298,17 @@ static bool admit(void *arg, struct dispatch *d, struct request *req, const stru
     return passes;
 }
 
-void admission_guard(struct admission *a, struct dispatch *d)
+static bool admit_all(void *audit, struct dispatch *d, struct request *req, const struct dispatch_row *row)
 {
-    d->admit = a ? admit : NULL;
-    d->admit_arg = a;
+    (void)d;
+    audit_request(audit, req, &(struct audit_judgement){.verdict = AUDIT_UNCHECKED, .request = row->name});
+    return true;
+}
+
+void admission_guard(const struct front *f, struct dispatch *d)
+{
+    d->admit = f->admission ? admit : admit_all;
+    d->admit_arg = f->admission ? (void *)f->admission : f->audit;
 }
 
 /* ---- later verdicts ---- */
@@ -388,6 +395,8 @@ static struct judge *judge_of(const struct front *f)
                               .authorizes = settings_authorizes(s),
                               .cluster = str_of(s->cluster_name),
                               .trace_topic = str_of(s->trace_topic_name)};
+    if (f->more_accounts)
+        opts.second = *f->more_accounts;
     /* settings_group has looked. */
     ENSURE(code_list_read(s->authentication_whitelist, &opts.for_anybody, NULL) == 0);
     ENSURE(code_list_read(s->authorization_whitelist, &opts.for_every_user, NULL) == 0);

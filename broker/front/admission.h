@@ -27,8 +27,9 @@ struct admission *admission_new(const struct front *f);
 void admission_stop(struct admission *a);
 void admission_free(struct admission *a);
 
-/* Judge all requests that come to this table over connections, whose opening and closing must be told, too. */
-void admission_guard(struct admission *a, struct dispatch *d);
+/* Judge all requests that come to this table over connections, whose opening and closing must be told, too.
+ * An open broker only tells the audit trail of them. */
+void admission_guard(const struct front *f, struct dispatch *d);
 void admission_on_open(struct admission *a, const struct conn *conn);
 void admission_on_close(struct admission *a, uint64_t conn_id);
 

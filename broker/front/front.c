@@ -43,8 +43,6 @@
 static void run(struct request *req, const struct dispatch_row *row)
 {
     struct front *f = req->user;
-    if (req->conn && !f->admission) /* which tells the audit trail itself */
-        audit_request(f->audit, req, &(struct audit_judgement){.request = row->name});
     gate_run(f->gate, req, row);
 }
 
@@ -137,7 +135,7 @@ void front_init(struct front *f)
     f->gate = gate_new(&gate);
     f->freshness = freshness_new(f);
     f->admission = admission_new(f);
-    admission_guard(f->admission, &f->dispatch);
+    admission_guard(f, &f->dispatch);
     f->unique = mem_new(1, sizeof *f->unique);
     *f->unique = (struct unique){ntohl(f->store_host.sin_addr.s_addr), f->started_ms, 0};
     f->recent = recent_new(f->started_ms);

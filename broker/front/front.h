@@ -21,6 +21,7 @@
 #include "common/pieces.h"
 #include "common/rng.h"
 
+struct account_source;       /* broker/access/judge.h */
 struct admission;            /* admission.h: who may do what */
 struct freshness;            /* freshness.h: how recent the accounts are here */
 struct clients;              /* clients.h: who is connected, groups, subscriptions */
@@ -82,8 +83,9 @@ struct front {
     struct dl_store *store;
     struct state *state;
     struct damage *damage;
-    struct cluster_key *cluster_key; /* NULL: none is set */
-    struct audit *audit;             /* may be NULL */
+    struct cluster_key *cluster_key;            /* NULL: none is set */
+    struct audit *audit;                        /* may be NULL */
+    const struct account_source *more_accounts; /* the files of ACL 1.0; may be NULL */
     dl_peer_t self;
     const struct dl_members *members; /* the list in force: dl_node_members */
     struct sockaddr_in store_host;    /* brokerIP1:listenPort: goes into every message and message id */

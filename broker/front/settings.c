@@ -141,7 +141,13 @@ const struct conf_row settings_rows[] = {
                   "every request must be signed by a known user; see docs/access.md"),
     CONF_BOOL_ROW("authorizationEnabled", authorization, "false",
                   "and that user's rules must allow it; includes authenticationEnabled"),
-    CONF_BOOL_ROW("aclEnable", acl_enable, "false", "ACL 1.0's switch: includes authorizationEnabled"),
+    CONF_BOOL_ROW("aclEnable", acl_enable, "false",
+                  "ACL 1.0's switch: includes authorizationEnabled, and reads plain_acl.yml"),
+    CONF_STRING_ROW(
+        "rocketmqHome", home, NULL,
+        "with aclEnable, accounts are read from its conf/acl too; unset: ROCKETMQ_HOME in the environment"),
+    CONF_STRING_ROW("rocketmq.acl.plain.file", acl_file, "conf/plain_acl.yml",
+                    "the main file of ACL 1.0, absolute or in rocketmqHome"),
     CONF_BOOL_ROW("aclPermissive", acl_permissive, "false",
                   "requests are judged, counted and audited, but none is refused; for the way from an open "
                   "cluster to a closed one"),

@@ -49,6 +49,7 @@ struct settings {
     bool authentication, authorization, acl_enable, acl_permissive;
     char *authentication_whitelist, *authorization_whitelist;
     int64_t acl_stale_ms;
+    char *home, *acl_file;
     struct cluster_key_settings cluster_key;
     struct audit_settings audit;
     int64_t replica_tls; /* enum replica_tls, as it was set: see settings_replica_tls */

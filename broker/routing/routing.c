@@ -123,7 +123,7 @@ struct routing *routing_new(const struct routing_opts *opts)
                          .arg = opts->arg};
     greeter_start(&r->greeter);
     dispatch_init(&r->dispatch, rows, sizeof rows / sizeof rows[0], &r->desk);
-    admission_guard(r->f->admission, &r->dispatch);
+    admission_guard(r->f, &r->dispatch);
     r->f->dispatch.next = &r->dispatch;
     return r;
 }

@@ -3,6 +3,7 @@
  * becomes of it while there is no leader. A new row in broker/front/handlers.c needs one here.
  */
 #include "broker/front/level.h"
+#include "common/audit_codes.h"
 #include "common/json.h"
 #include "tests/unit/front/rig.h"
 
@@ -366,12 +367,22 @@ START_TEST(nonsense_is_answered)
 }
 END_TEST
 
+START_TEST(the_audit_trail_knows_every_write)
+{
+    for (const struct dispatch_row *row = handler_rows; row < handler_rows + handler_row_count; row++)
+        ck_assert_msg(!(row->flags & ROW_WRITE) ||
+                          audit_kind_of(&(struct remoting_cmd){.code = row->code}) != AUDIT_NOTHING,
+                      "%s needs a line in common/audit_codes.c", row->name);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("table");
     TCase *t = tcase_create("table");
     tcase_add_checked_fixture(t, begin, rig_end);
     tcase_add_test(t, every_row_is_here);
+    tcase_add_test(t, the_audit_trail_knows_every_write);
     tcase_add_loop_test(t, at_the_leader, 0, CODE_ROWS);
     tcase_add_loop_test(t, refused_by_apply, 0, CODE_ROWS);
     tcase_add_loop_test(t, never_decided, 0, CODE_ROWS);
