@@ -26,6 +26,7 @@
 #include "broker/rescue.h"
 #include "broker/start_state.h"
 #include "common/clock.h"
+#include "common/credentials.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -297,6 +298,7 @@ static int build(struct broker *b, uint64_t seed, struct err *err)
 {
     int rc = identity_read(&b->front, &b->id, err);
     rc = rc != 0 ? rc : tls_server_new(&b->settings->tls, &b->tls, err);
+    rc = rc != 0 ? rc : credentials_for_daemon(&b->settings->tls, b->loop, &b->credentials, err);
     rc = rc != 0 ? rc : cluster_key_new(&b->settings->cluster_key, &b->front.cluster_key, err);
     if (rc != 0)
         return rc;
@@ -439,6 +441,7 @@ void broker_free(struct broker *b)
     acl_files_free(b->acl_files);
     audit_free(b->front.audit);
     loop_free(b->loop);
+    credentials_free(b->credentials);
     tls_unref(b->tls);
     free(b);
 }

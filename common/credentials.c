@@ -8,7 +8,7 @@
 #include "common/secret.h"
 #include "common/signature.h"
 #include "common/thread.h"
-#include "common/tls.h"
+#include "common/tls_settings.h"
 
 struct credentials {
     struct tls *tls;
@@ -149,6 +149,18 @@ void credentials_attach(struct credentials *c, struct loop *loop)
 struct credentials *credentials_of(struct loop *loop)
 {
     return *loop_credentials(loop);
+}
+
+int credentials_for_daemon(const struct tls_settings *settings, struct loop *loop, struct credentials **out,
+                           struct err *err)
+{
+    struct credentials_options options = {0};
+    int rc = tls_client_new(settings, &options.tls, err);
+    rc = rc != 0 ? rc : credentials_new(&options, out, err);
+    tls_unref(options.tls);
+    if (rc == 0)
+        credentials_attach(*out, loop);
+    return rc;
 }
 
 struct tls *credentials_tls(const struct credentials *c)

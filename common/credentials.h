@@ -15,6 +15,7 @@
 
 struct credentials;
 struct tls;
+struct tls_settings;
 
 /* Everything may be left out. Texts and key are copied. */
 struct credentials_options {
@@ -37,6 +38,10 @@ bool credentials_reload(struct credentials *c);
 /* Before the loop's first call. `c` is lent. */
 void credentials_attach(struct credentials *c, struct loop *loop);
 struct credentials *credentials_of(struct loop *loop);
+/* Make and attach those of a broker or nameserver: TLS as tls.enable and tls.client.* say, and no key, since they seal
+ * their requests (cluster_key.h). The errors of tls_client_new. */
+int credentials_for_daemon(const struct tls_settings *settings, struct loop *loop, struct credentials **out,
+                           struct err *err) MUSTCHECK;
 
 struct tls *credentials_tls(const struct credentials *c); /* lent; NULL: plain */
 bool credentials_have_key(const struct credentials *c);

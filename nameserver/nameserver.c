@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/credentials.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/unsupported.h"
@@ -155,6 +156,7 @@ int nameserver_new(struct conf *conf, struct nameserver **out, struct err *err)
     timer_init(&ns->scan, ns->loop, on_scan, ns);
     int rc = open_files(ns, err);
     rc = rc != 0 ? rc : tls_server_new(&ns->settings->tls, &ns->tls, err);
+    rc = rc != 0 ? rc : credentials_for_daemon(&ns->settings->tls, ns->loop, &ns->credentials, err);
     ns->guard = (struct guard){.settings = ns->settings, .routes = ns->routes, .audit = ns->audit};
     rc = rc != 0 ? rc : guard_open(&ns->guard, ns->loop, err);
     rc = rc != 0 ? rc : health_open(ns, err);
@@ -198,6 +200,7 @@ void nameserver_free(struct nameserver *ns)
     loop_turn(ns->loop, 0); /* connections that were closed are freed */
     audit_free(ns->audit);
     loop_free(ns->loop);
+    credentials_free(ns->credentials);
     tls_unref(ns->tls);
     dispatch_release(&ns->dispatch);
     if (ns->kv)

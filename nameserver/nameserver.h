@@ -33,6 +33,7 @@ struct nameserver {
     struct dispatch dispatch;
     struct audit *audit; /* NULL: switched off */
     struct guard guard;
+    struct credentials *credentials; /* of the guard's calls to brokers; NULL: plain */
     struct door doors[1 + ADDR_LIST_MAX];
     uint32_t door_count;
     struct tls *tls;   /* of all doors; NULL: disabled */

@@ -194,6 +194,7 @@ enum cluster_key_use needs_cluster_key(int32_t code)
     case UNREGISTER_BROKER:
     case QUERY_DATA_VERSION:
     case REPLICA_REPORT:
+    case JUDGE_REQUEST:
         return CLUSTER_KEY_NEEDED;
     case GET_BROKER_CLUSTER_INFO:
     case GET_ROUTEINFO_BY_TOPIC:

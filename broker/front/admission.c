@@ -369,9 +369,11 @@ struct conn *admission_next_producer(const struct front *f, const struct client_
     return NULL;
 }
 
-struct judge *admission_judge(const struct admission *a)
+bool admission_verdict(struct admission *a, const struct remoting_cmd *cmd, const union addr *peer,
+                       struct access_verdict *v)
 {
-    return a ? a->judge : NULL;
+    judge_request(a->judge, cmd, peer, v);
+    return is_final(a, cmd, v);
 }
 
 /* ---- life ---- */

@@ -44,7 +44,9 @@ bool admission_allows_still(struct admission *a, struct pending *p);
  * message, and any user can join any producer group, so only members are chosen that may send to the topic. */
 struct conn *admission_next_producer(const struct front *f, const struct client_group *g, struct str topic);
 
-/* For requests that came another way, such as through a nameserver. Not NULL for a closed broker. */
-struct judge *admission_judge(const struct admission *a);
+/* The verdict on a request that has come to a nameserver, which enforces and records it. `a` is not NULL. False: the
+ * table may be too old for this verdict. */
+bool admission_verdict(struct admission *a, const struct remoting_cmd *cmd, const union addr *peer,
+                       struct access_verdict *v);
 
 #endif

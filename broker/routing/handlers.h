@@ -35,6 +35,8 @@ void routing_handle_absent(struct request *req);        /* ABSENT_BROKERS */
 /* handle_lists.c */
 void routing_handle_topic_list(struct request *req); /* 206, 224 */
 void routing_release_lists(struct desk *desk);       /* as batches_release */
+/* handle_verdict.c */
+void routing_handle_verdict(struct request *req); /* JUDGE_REQUEST */
 /* handle_brokers.c */
 void routing_handle_report(struct request *req);   /* REPLICA_REPORT */
 void routing_handle_register(struct request *req); /* 103, 322 */

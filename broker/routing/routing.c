@@ -22,6 +22,8 @@ static const struct dispatch_row rows[] = {
     ROW(REGISTER_BROKER, routing_handle_register, 0),
     ROW(QUERY_DATA_VERSION, routing_handle_register, 0),
     ROW(UNREGISTER_BROKER, routing_handle_nothing, 0),
+    /* nameservers */
+    ROW(JUDGE_REQUEST, routing_handle_verdict, 0),
     /* what only a nameserver has */
     ROW(PUT_KV_CONFIG, routing_handle_refused, 0),
     ROW(GET_KV_CONFIG, routing_handle_refused, 0),
