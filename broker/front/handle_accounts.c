@@ -19,9 +19,22 @@
 
 #define BODY_BYTES_MAX (2u << 20)
 #define BODY_NODES_MAX (ACCOUNT_RULES_MAX * (RULE_SOURCES_MAX + 16))
-#define FEATURE        "keeping users and rules"
 
 /* ---- what requests have in common ---- */
+
+/* False: refused. The judge has checked the signature. But with authenticationEnabled alone it lets every user pass,
+ * and a Normal one could then make itself Super. */
+static bool is_served(const struct request *req)
+{
+    const struct front *f = req->user;
+    const struct account *user = state_user(f->state, signature_access_key(req->cmd));
+    if (user && !user->super && settings_authenticates(f->settings) && !f->settings->acl_permissive) {
+        reply_code(&req->reply, RC_NO_PERMISSION, "%s has no permission: users and rules are for Super users",
+                   user->subject);
+        return false;
+    }
+    return level_require(req, LEVEL_ACCESS, "keeping users and rules");
+}
 
 static void reply_wrong(const struct request *req, const struct err *err)
 {
@@ -135,7 +148,7 @@ static int read_user(const struct json *user, struct user_change *c, struct err 
 void handle_user_put(struct request *req)
 {
     struct user_change c = {.put = LEDGERMQ__COMMAND__USER_PUT__INIT};
-    if (!level_require(req, LEVEL_ACCESS, FEATURE) || !read_username(req, c.name))
+    if (!is_served(req) || !read_username(req, c.name))
         return;
     c.put.mode = req->cmd->code == AUTH_CREATE_USER ? USER_CREATE : USER_UPDATE;
     c.put.name = c.name;
@@ -154,7 +167,7 @@ void handle_user_delete(struct request *req)
     char name[ACCOUNT_NAME_MAX + 1];
     Ledgermq__Command__UserDelete del = LEDGERMQ__COMMAND__USER_DELETE__INIT;
     del.name = name;
-    if (level_require(req, LEVEL_ACCESS, FEATURE) && read_username(req, name))
+    if (is_served(req) && read_username(req, name))
         gate_propose(req, CMD_USER_DELETE, propose_pack(f->proposals, &del.base), on_deleted);
 }
 
@@ -207,7 +220,7 @@ static int read_acl(const struct request *req, const struct json *acl, char subj
 
 void handle_rules_put(struct request *req)
 {
-    if (!level_require(req, LEVEL_ACCESS, FEATURE))
+    if (!is_served(req))
         return;
     char subject[SUBJECT_SIZE];
     struct bld rules = bld_of(ACCOUNT_RULES_MAX * RULE_BYTES_MAX);
@@ -228,7 +241,7 @@ void handle_rules_put(struct request *req)
 void handle_rules_delete(struct request *req)
 {
     const struct front *f = req->user;
-    if (!level_require(req, LEVEL_ACCESS, FEATURE))
+    if (!is_served(req))
         return;
     char subject[SUBJECT_SIZE], text[RESOURCE_TEXT_SIZE] = "";
     struct str named = remoting_str(req->cmd, "resource");
@@ -352,7 +365,7 @@ void handle_user_get(struct request *req)
 {
     const struct front *f = req->user;
     char name[ACCOUNT_NAME_MAX + 1];
-    if (!read_username(req, name))
+    if (!is_served(req) || !read_username(req, name))
         return;
     const struct account *user = state_user(f->state, str_of(name));
     struct bld body = bld_of(FRONT_BODY_MAX);
@@ -365,6 +378,8 @@ void handle_user_get(struct request *req)
 void handle_rules_get(struct request *req)
 {
     const struct front *f = req->user;
+    if (!is_served(req))
+        return;
     char subject[SUBJECT_SIZE];
     struct err err;
     if (read_subject(remoting_str(req->cmd, "subject"), subject, &err) != 0) {
@@ -410,6 +425,8 @@ static bool write_next(struct answer *answer)
 static void list(const struct request *req, bool of_rules, struct str subject_filter,
                  struct str resource_filter)
 {
+    if (!is_served(req))
+        return;
     struct listing *l = answer_new(req, sizeof *l, write_next);
     l->of_rules = of_rules;
     if (!str_copy(subject_filter, l->subject_filter, sizeof l->subject_filter) ||
