@@ -17,6 +17,7 @@
 
 #include "broker/acl_files.h"
 #include "broker/alone.h"
+#include "broker/first_admin.h"
 #include "broker/front/level.h"
 #include "broker/hooks.h"
 #include "broker/install.h"
@@ -321,7 +322,8 @@ static int build(struct broker *b, uint64_t seed, struct err *err)
     b->mirrors = mirrors_new(&b->front, b->copies.worker);
     repair_open(&b->repair,
                 &(struct repair_parts){&b->front, &b->checkpoint, b->copies.worker, hooks_restart, b});
-    rc = follow_nameservers(b, err);
+    rc = first_admin_new(&b->front, b->copies.worker, &b->first_admin, err);
+    rc = rc != 0 ? rc : follow_nameservers(b, err);
     if (rc == 0)
         open_routing(b);
     rc = rc != 0 ? rc : listen_for_clients(b, err);
@@ -386,6 +388,7 @@ void broker_free(struct broker *b)
     repair_stop(&b->repair);
     acl_files_stop(b->acl_files);
     mirrors_stop(b->mirrors);
+    first_admin_stop(b->first_admin);
     routing_stop(b->routing);
     copies_stop(&b->copies);
     if (b->health)
@@ -431,6 +434,7 @@ void broker_free(struct broker *b)
     routing_free(b->routing);
     if (b->front_made)
         front_release(&b->front);
+    first_admin_free(b->first_admin);
     repair_release(&b->repair);
     copies_release(&b->copies);
     if (b->state) {

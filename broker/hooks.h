@@ -47,6 +47,7 @@ struct broker {
     struct stop stop;
     struct copies copies;
     struct mirrors *mirrors;
+    struct first_admin *first_admin;
     struct acl_files *acl_files; /* NULL: none are read */
     bool restarts, idles;        /* when the loop has stopped; neither: the process ends */
     struct identity id;

@@ -77,7 +77,11 @@ int whole_file_replace(const char *path, const struct buf *bytes, mode_t mode, s
     char beside[PATH_MAX];
     if (snprintf(beside, sizeof beside, "%s.new", path) >= (int)sizeof beside)
         return err_set(err, ERR_IO, "%s", strerror(ENAMETOOLONG));
-    int fd = open(beside, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, mode);
+    /* A file that is there already would keep its owner and mode, and a secret might be written into it. */
+    bool private = (mode & (S_IRWXG | S_IRWXO)) == 0;
+    if (private)
+        (void)unlink(beside);
+    int fd = open(beside, O_WRONLY | O_CREAT | (private ? O_EXCL : O_TRUNC) | O_CLOEXEC | O_NOFOLLOW, mode);
     if (fd < 0)
         return failed(err);
     int rc = write_and_sync(fd, bytes, err);

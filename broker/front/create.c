@@ -15,6 +15,7 @@
 #include "broker/front/audit_events.h"
 #include "broker/front/front.h"
 #include "broker/front/parking.h"
+#include "broker/state/accounts.h"
 #include "common/codes.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -334,4 +335,16 @@ void front_on_topic_put(void *request, int err, const struct dl_entry *e, const 
     } else {
         f->when_registered(f->register_arg, on_told, p);
     }
+}
+
+void front_propose_first_admin(const struct front *f, char *name, char *secret, bool generated,
+                               proposed_fn done, void *ctx)
+{
+    Ledgermq__Command__UserPut put = LEDGERMQ__COMMAND__USER_PUT__INIT;
+    put.mode = USER_FIRST;
+    put.name = name;
+    put.secret = (ProtobufCBinaryData){strlen(secret), (uint8_t *)secret};
+    put.super = put.enabled = SWITCH_ON;
+    put.generated = generated;
+    propose_command(f->proposals, CMD_USER_PUT, &put.base, done, ctx);
 }

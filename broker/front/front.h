@@ -167,7 +167,7 @@ void front_on_conn_closed(struct front *f, uint64_t conn_id); /* a client's conn
 #define DEFAULT_TRIES   16  /* of a message, when neither client nor group say how many */
 #define SENDS_TRIES_MAX 121 /* from this version on (3.4.9) clients say how many they want */
 
-/* ---- create.c: topics and groups that come into being by being used ---- */
+/* ---- create.c: topics and groups that come into being by being used, and the first user ---- */
 
 /* The topic, or NULL when the request was taken over: it starts over when the topic has been made (from
  * `template_topic`; %RETRY% topics need none), or has been answered (17 with a remark). `queues`: how many its client
@@ -185,6 +185,9 @@ void front_want_group(const struct front *f, struct str group, bool retry_topic)
 void front_on_topic_put(void *request, int err, const struct dl_entry *e, const struct state_result *r);
 /* Start of office: propose the system topics that are missing. */
 void front_ensure_system_topics(const struct front *f);
+/* Propose a Super user. Apply passes it over when there is one by then. `generated`: see struct account. */
+void front_propose_first_admin(const struct front *f, char *name, char *secret, bool generated,
+                               proposed_fn done, void *ctx);
 /* The topics after which a first send makes its own are there, as far as the settings want them. */
 bool front_has_templates(const struct front *f);
 /* Topics this broker makes for itself (305; not sendable ones are refused with 16). */

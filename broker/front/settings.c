@@ -151,6 +151,12 @@ const struct conf_row settings_rows[] = {
     CONF_BOOL_ROW("aclPermissive", acl_permissive, "false",
                   "requests are judged, counted and audited, but none is refused; for the way from an open "
                   "cluster to a closed one"),
+    CONF_SECRET_ROW(
+        "initAuthenticationUser", first_admin,
+        "{\"username\":\"..\",\"password\":\"..\"}: the Super user to make while there is none; unset: "
+        "admin with a random secret, see admin.key in the store"),
+    CONF_STRING_ROW("initAuthenticationUserFile", first_admin_path, NULL,
+                    "a file with that text, or with the lines accessKey=.. and secretKey=.."),
     CLUSTER_KEY_ROWS(cluster_key),
     CONF_STRING_ROW("authenticationWhitelist", authentication_whitelist, NULL,
                     "request codes, separated by commas, that anybody may send without a signature"),
