@@ -242,7 +242,7 @@ def test_manual_and_completion(root):
 
     assert complete("") == ["help", *verbs] and complete("topicR") == ["topicRoute"]
     assert complete("deleteTopic", "-t", "T", "--d") == ["--dry-run"] and complete("deleteTopic", "-t", "") == []
-    assert "access control" in admin("createUser", "-u", "x", want=1) and "transferLeader" in admin("getControllerConfig", want=1)
+    assert "createUser" in admin("updateAclConfig", want=1) and "transferLeader" in admin("getControllerConfig", want=1)
     assert page["markdown"] == pathlib.Path(brokers.TOP, "docs/mqadmin.md").read_text(), "run: mqadmin help markdown >docs/mqadmin.md"
 
 

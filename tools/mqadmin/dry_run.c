@@ -19,6 +19,10 @@ static const struct request {
     bool reads;
 } requests[] = {
     READS(ABSENT_BROKERS),
+    READS(AUTH_GET_ACL),
+    READS(AUTH_GET_USER),
+    READS(AUTH_LIST_ACL),
+    READS(AUTH_LIST_USER),
     READS(DRAIN_LIST),
     READS(CONTROLLER_GET_METADATA_INFO),
     READS(GET_ALL_CONSUMER_OFFSET),
@@ -68,6 +72,12 @@ static const struct request {
     READS(VIEW_BROKER_STATS_DATA),
     READS(VIEW_MESSAGE_BY_ID),
     CHANGES(ADD_WRITE_PERM_OF_BROKER),
+    CHANGES(AUTH_CREATE_ACL),
+    CHANGES(AUTH_CREATE_USER),
+    CHANGES(AUTH_DELETE_ACL),
+    CHANGES(AUTH_DELETE_USER),
+    CHANGES(AUTH_UPDATE_ACL),
+    CHANGES(AUTH_UPDATE_USER),
     CHANGES(BACKUP),
     CHANGES(CLEAN_EXPIRED_CONSUMEQUEUE),
     CHANGES(CLEAN_UNUSED_TOPIC),
@@ -127,7 +137,8 @@ static void hold(struct jw *w, const char *address, const struct remoting_out *q
     }
     jw_end_object(w);
     jw_key(w, "body");
-    jw_str(w, body);
+    bool has_password = q->code == AUTH_CREATE_USER || q->code == AUTH_UPDATE_USER;
+    jw_str(w, has_password ? STR("(not shown: it may have a password)") : body);
     jw_end_object(w);
 }
 

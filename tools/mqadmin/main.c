@@ -44,6 +44,9 @@
     X(probe_verbs) \
     X(export_verbs) \
     X(definitions_verbs) \
+    X(users_verbs) \
+    X(acl_verbs) \
+    X(accounts_copy_verbs) \
     X(raft_verbs) \
     X(ha_verbs) \
     X(members_verbs) \

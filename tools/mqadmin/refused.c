@@ -9,10 +9,9 @@ static const struct {
     int32_t code;    /* of a request of theirs: we say what a broker says to Java's mqadmin */
     const char *why; /* or else */
 } rows[] = {
-    {"createUser, updateUser, deleteUser, getUser, listUser, copyUser, createAcl, updateAcl, deleteAcl, "
-     "getAcl, listAcl, copyAcl, updateAclConfig, deleteAclConfig, deleteAccessConfig, getAclConfig, "
-     "getAccessConfigSubCommand, clusterAclConfigVersion, updateGlobalWhiteAddr",
-     .why = "this version has no access control; a later one will"},
+    {"updateAclConfig, deleteAclConfig, deleteAccessConfig, getAclConfig, getAccessConfigSubCommand, "
+     "clusterAclConfigVersion, updateGlobalWhiteAddr",
+     .code = 50},
     {"getControllerConfig, updateControllerConfig, getBrokerEpoch", .code = 1010},
     {"addBroker, removeBroker", .code = 902},
     {"resetMasterFlushOffset", .code = 908},

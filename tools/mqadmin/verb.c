@@ -6,7 +6,10 @@
 #include <strings.h>
 #include <time.h>
 
+#include "common/secret.h"
+
 #define WATCH_MAX_S 86400
+#define SECRET_SIZE 1024u
 
 static const struct admin_option namesrv = {'n', "namesrvAddr", OPT_VALUE,
                                             "nameservers, host:port;host:port ($NAMESRV_ADDR)"};
@@ -52,6 +55,16 @@ static const struct admin_option *find_option(const struct admin_verb *v, struct
     return o;
 }
 
+/* Overwrites the word of the command line, which every user of the machine can read, and returns a copy. */
+static const char *hide(const char *word)
+{
+    static char copy[SECRET_SIZE]; /* a verb has one such option */
+    secret_held();
+    str_copy(str_of(word), copy, sizeof copy); /* too long: empty, which verbs refuse */
+    memset((char *)(uintptr_t)word, '*', strlen(word));
+    return copy;
+}
+
 static int take_option(struct admin *a, const struct admin_option *o, const char *value, struct err *err)
 {
     if (o == &namesrv)
@@ -65,7 +78,7 @@ static int take_option(struct admin *a, const struct admin_option *o, const char
     else if (o == &dry_run)
         a->dry_run = true;
     else if (o->kind != OPT_INTERVAL)
-        a->values[o - a->verb->options] = value;
+        a->values[o - a->verb->options] = o->kind == OPT_SECRET ? hide(value) : value;
     else if (!str_to_i64(str_of(value), &a->watch_s) || a->watch_s < 1 || a->watch_s > WATCH_MAX_S)
         return err_set(err, ERR_INVALID, "--%s %s: seconds from 1 to %d are wanted", o->name, value,
                        WATCH_MAX_S);
