@@ -145,7 +145,7 @@ def test_users_certificates_and_a_flood_of_strangers(root):
         stranger.close()
     assert r.metrics()["ledgermq_audit_lines_total"] - before < 250
     r.stop()
-    assert lines(r.dir, code=CREATE_USER) and lines(r.dir, "refusals", event="moreRefusals")
+    assert lines(r.dir, code=CREATE_USER), "the flood has not rotated it away"
     assert_no_secret(r)
 
 

@@ -62,10 +62,12 @@ START_TEST(a_file_that_may_still_be_written_is_not_taken)
     ck_assert_int_eq(open_files(home), 0);
     usleep(ACL_LOOK_MS * 1000);
     write_account("conf/plain_acl.yml", "the-new");
-    uint64_t written_ms = clock_mono_ms();
+    const struct account_source *source = acl_files_source(files);
+    uint64_t written_ms = clock_mono_ms(), edition = source->edition(source->arg);
     while (!secret_is("the-new"))
         loop_turn(loop, 10);
     ck_assert_uint_ge(clock_mono_ms() - written_ms, ACL_LOOK_MS / 2);
+    ck_assert_uint_ne(source->edition(source->arg), edition); /* or the judge would keep the old secret */
 }
 END_TEST
 
