@@ -351,8 +351,8 @@ void conn_pause(struct conn *conn, bool paused)
         return;
     }
     ENSURE(event_add(&conn->ev_read, NULL) == 0);
-    if (conn->in.stopped ||
-        conn_tls_has_input(conn)) /* whole frames may be held already: do not wait for more bytes */
+    /* Whole frames may be held already: do not wait for more bytes. */
+    if (conn->in.stopped || conn_tls_has_input(conn))
         event_active(&conn->ev_read, EV_READ, 0);
 }
 

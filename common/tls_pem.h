@@ -7,7 +7,9 @@
 
 #include <openssl/ssl.h>
 
-#include "common/tls.h"
+#include "common/buf.h"
+#include "common/err.h"
+#include "common/tls_options.h"
 
 /* What the files of tls_options hold; NULL where it names none. */
 struct tls_pem {

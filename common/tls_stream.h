@@ -12,8 +12,8 @@
 #include "common/tls.h"
 
 #define TLS_STREAM_IN_BYTES (64u * 1024)
-/* With TLS 1.3 we take a new key when we have sent so much. AES-GCM is good for some 400 GB with one key (RFC 8446, 5.5),
- * which replicas exchange within hours, and OpenSSL does not count. */
+/* With TLS 1.3 we take a new key when we have sent so much. AES-GCM is good for some 400 GB with one key
+ * (RFC 8446, 5.5), which replicas exchange within hours, and OpenSSL does not count. */
 #define TLS_STREAM_KEY_BYTES (1ull << 30)
 
 struct tls_stream;
