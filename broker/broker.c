@@ -18,6 +18,7 @@
 #include "broker/acl_files.h"
 #include "broker/alone.h"
 #include "broker/first_admin.h"
+#include "broker/front/exposed.h"
 #include "broker/front/level.h"
 #include "broker/hooks.h"
 #include "broker/install.h"
@@ -373,6 +374,7 @@ int broker_run(struct broker *b, struct err *err)
     LOG_INFO("broker started", "name=%s self=n%u address=%s store=%s applied=%llu", b->settings->broker_name,
              b->id.self - 1, b->front.address, b->settings->store_dir,
              (unsigned long long)state_applied(b->state));
+    exposed_warn(b->settings);
     loop_run(b->loop);
     LOG_INFO("broker stopped", "name=%s self=n%u", b->settings->broker_name, b->id.self - 1);
     return 0;

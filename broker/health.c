@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "broker/front/clients.h"
+#include "broker/front/exposed.h"
 #include "broker/front/hold.h"
 #include "broker/group_metrics.h"
 #include "broker/ready.h"
@@ -16,7 +17,7 @@
 #include "common/mem.h"
 #include "common/namesrv_alarm.h"
 
-#define GAUGES_MAX 40
+#define GAUGES_MAX 56
 
 struct health {
     struct health_parts parts;
@@ -48,6 +49,11 @@ static void on_readyz(void *user, const struct http_query *query, struct http_an
         bld_fmt(&answer->body, "damaged: %s\n", damaged);
     if (registrar_has_alarm(h->parts.registrar))
         bld_str(&answer->body, STR("alarm: " NAMESRV_ALARM "\n"));
+    for (enum exposure how = 0; how < EXPOSURES; how++) {
+        const struct exposure_words *words = &exposure_words[how];
+        if (is_exposed(h->parts.front->settings, how))
+            bld_fmt(&answer->body, "%s: %s: %s\n", words->weight, words->name, words->meaning);
+    }
 }
 
 /* ---- /metrics ---- */
@@ -138,6 +144,12 @@ static void print_gauges(struct health *h, struct bld *out)
          METRIC_GAUGE, registrar_has_alarm(h->parts.registrar)},
         {"ledgermq_nameservers_list_stale", "1 when a file, name or URL in namesrvAddr cannot be read",
          METRIC_GAUGE, registrar_list_trouble(h->parts.registrar, NULL) != 0},
+        {"ledgermq_open_access", "1 when strangers on the network are served: the alarm OpenAccess",
+         METRIC_GAUGE, is_exposed(f->settings, EXPOSURE_ACCESS)},
+        {"ledgermq_open_replica_port", "1 when they can pose as a replica: the alarm OpenReplicaPort",
+         METRIC_GAUGE, is_exposed(f->settings, EXPOSURE_REPLICA_PORT)},
+        {"ledgermq_clear_text", "1 when clients on the network may connect without TLS", METRIC_GAUGE,
+         is_exposed(f->settings, EXPOSURE_CLEAR_TEXT)},
         {"process_resident_memory_bytes", "resident memory", METRIC_GAUGE, resident_bytes()},
         {"process_start_time_seconds", "start, seconds since 1970", METRIC_GAUGE, f->started_ms / 1000},
     };

@@ -47,6 +47,16 @@ void addr_unmap(union addr *a)
     a->v4 = v4;
 }
 
+bool addr_is_loopback(const char *host)
+{
+    union addr a;
+    if (!addr_numeric(host, 0, &a))
+        return strcmp(host, "localhost") == 0;
+    addr_unmap(&a);
+    return a.any.sa_family == AF_INET ? ntohl(a.v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET
+                                      : IN6_IS_ADDR_LOOPBACK(&a.v6.sin6_addr);
+}
+
 struct sockaddr_in addr_v4(const union addr *a)
 {
     return is_v6(a) ? (struct sockaddr_in){.sin_family = AF_INET, .sin_port = a->v6.sin6_port} : a->v4;

@@ -26,6 +26,8 @@ bool addr_numeric(const char *host, uint16_t port, union addr *out);
 socklen_t addr_len(const union addr *a);
 uint16_t addr_port(const union addr *a);
 bool addr_same(const union addr *a, const union addr *b);
+/* Whether only this machine can reach a listener on `host`. Not so for NULL, nor for any name but "localhost". */
+bool addr_is_loopback(const char *host);
 /* A listener for both kinds sees IPv4 peers as ::ffff:10.0.0.1: make them IPv4 again. */
 void addr_unmap(union addr *a);
 /* For whoever knows IPv4 only: an IPv6 address becomes 0.0.0.0, with its port. */

@@ -251,7 +251,7 @@ wait_ready() {
         for ((g = 0; g < groups; g++)); do
             leader_of $g >/dev/null || waiting="$(group_name $g) has no leader"
             for n in $members; do
-                [ "$(fetch $g $n /readyz)" = ok ] || waiting="$(group_name $g) n$n: $(fetch $g $n /readyz)"
+                [ "$(fetch $g $n /readyz | grep -Ev '^(alarm: Open|note: )')" = ok ] || waiting="$(group_name $g) n$n: $(fetch $g $n /readyz)"
                 [ -d "/proc/$(cat "$RUN_DIR/g$g-n$n.pid")" ] || fail "$(group_name $g) n$n has ended: $(tail -n 2 "$RUN_DIR/g$g-n$n.log")"
             done
         done

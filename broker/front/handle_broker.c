@@ -2,6 +2,7 @@
  * handle_broker.c - figures (28) and settings (26) of this broker, and an operator's wish to forget old messages now
  * (306, 316, 329). Follows RocketMQ's AdminBrokerProcessor.
  */
+#include "broker/front/exposed.h"
 #include "broker/front/front.h"
 #include "broker/front/handlers.h"
 #include "broker/front/retention.h"
@@ -96,6 +97,8 @@ void handle_runtime_info(struct request *req)
     jw_put_cstr(&w, "ledgermqVersion", LEDGERMQ_VERSION);
     kv_u64(&w, "brokerVersion", REMOTING_VERSION);
     jw_put_cstr(&w, "brokerActive", gate_role(f->gate)->serving ? "true" : "false");
+    for (enum exposure how = 0; how < EXPOSURES; how++)
+        jw_put_cstr(&w, exposure_words[how].figure, is_exposed(f->settings, how) ? "true" : "false");
     write_rates(f, &w);
     kv_disk(f, &w);
     uint64_t earliest_ms = state_earliest_ms(f->state);

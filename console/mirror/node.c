@@ -174,6 +174,8 @@ static void hear_runtime(struct node *n, const struct json *answer)
         figure_max(first_number(table, "getTransferredTps"), first_number(table, "getTransferedTps"));
     n->disk_ratio = first_number(table, "commitLogDiskRatio");
     n->started_ms = figure_in(table, "bootTimestamp");
+    for (enum exposure how = 0; how < EXPOSURES; how++)
+        n->is_exposed[how] = json_get_bool(table, exposure_words[how].figure, false);
     struct str version = json_get_str(table, "ledgermqVersion");
     (void)str_copy(version.len > 0 ? version : json_get_str(table, "brokerVersionDesc"), n->version,
                    sizeof n->version);

@@ -5,6 +5,7 @@
 #ifndef CONSOLE_MIRROR_NODE_H
 #define CONSOLE_MIRROR_NODE_H
 
+#include "common/exposure.h"
 #include "common/metrics.h"
 #include "console/mirror/poll.h"
 #include "console/mirror/terms.h"
@@ -44,6 +45,7 @@ struct node {
     char id[REPLICA_ID_MAX]; /* "n0"; "": not known, or it has no Raft log */
     struct node_log log;
     char version[32];
+    bool is_exposed[EXPOSURES];
     double started_ms, in_rate, out_rate, disk_ratio;
     double entries_rate;           /* onto its disk, a second */
     double refused_lately;         /* sends, in a run without a pause of a minute */

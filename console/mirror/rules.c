@@ -103,6 +103,15 @@ static void check_replica(struct problems *all, const struct broker *b, const st
         keep(all, where, rules);
 }
 
+/* One open replica opens its group. A replica that is silent counts with what it said last. */
+static bool is_exposed(const struct broker *b, enum exposure how)
+{
+    for (uint32_t i = 0; i < ROUTE_REPLICAS_MAX; i++)
+        if (b->nodes[i] && b->nodes[i]->is_exposed[how])
+            return true;
+    return false;
+}
+
 static void check_broker(struct problems *all, const struct broker *b, bool nameservers_answer)
 {
     struct health h;
@@ -117,6 +126,9 @@ static void check_broker(struct problems *all, const struct broker *b, bool name
         {"leaderFlaps", elections > FLAPS_MAX, elections, WARNING, 0},
         {"sendsRefused", h.refused_lately > 0, h.refused_lately, CRITICAL, 0},
         {"sendSlow", h.send_p99_ms > SEND_SLOW_MS, h.send_p99_ms, WARNING, 5 * MINUTE_MS},
+        {"openAccess", is_exposed(b, EXPOSURE_ACCESS), UNKNOWN, CRITICAL, 0},
+        {"openReplicaPort", is_exposed(b, EXPOSURE_REPLICA_PORT), UNKNOWN, CRITICAL, 0},
+        {"clearText", is_exposed(b, EXPOSURE_CLEAR_TEXT), UNKNOWN, WARNING, 0},
         {"incomplete", b->feed.source.incomplete || no_statistics, UNKNOWN, WARNING, 0},
         {0},
     };

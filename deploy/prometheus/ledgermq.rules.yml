@@ -79,6 +79,39 @@ groups:
           description_zh: '启动 NameServer，并检查 namesrvAddr 和网络。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
 
+      - alert: OpenAccess
+        expr: 'max by (cluster, broker) (ledgermq_open_access) == 1'
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.broker }} has no access control: anybody who reaches it can read and delete everything'
+          description: 'Give the applications keys, then set authorizationEnabled=true without aclPermissive on each replica.'
+          summary_zh: '{{ $labels.broker }} 未启用访问控制，任何能连上它的人都可以读取和删除全部数据'
+          description_zh: '先为应用分配密钥，再在每个副本上设置 authorizationEnabled=true 并去掉 aclPermissive。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: OpenReplicaPort
+        expr: 'max by (cluster, broker) (ledgermq_open_replica_port) == 1'
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.broker }} takes anybody for a replica'
+          description: 'Make certificates with mqtls, then set dLegerTls=enforcing on each replica.'
+          summary_zh: '{{ $labels.broker }} 的副本端口未设防，任何人都可以冒充副本'
+          description_zh: '用 mqtls 生成证书，再在每个副本上设置 dLegerTls=enforcing。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: ClearText
+        expr: 'max by (cluster, broker) (ledgermq_clear_text) == 1'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.broker }} serves clients without TLS'
+          description: 'Switch the clients to TLS, then set tls.server.mode=enforcing on each replica.'
+          summary_zh: '{{ $labels.broker }} 允许客户端不使用 TLS 连接'
+          description_zh: '先让客户端改用 TLS，再在每个副本上设置 tls.server.mode=enforcing。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
       - alert: ReplicaDown
         expr: 'up{job="ledgermq"} == 0'
         for: 1m

@@ -89,6 +89,19 @@ def replica_alerts(at):
         (f"{REPLICA} reaches no nameserver: clients that know only nameservers cannot start", "Start the nameservers; check namesrvAddr and the network."),
         (f"{REPLICA} 连不上任何 NameServer，只配置了 NameServer 的客户端无法启动", "启动 NameServer，并检查 namesrvAddr 和网络。"))
     yield Alert(
+        "OpenAccess", "critical", "5m", "/cluster", "max by (cluster, broker) (ledgermq_open_access) == 1",
+        (f"{BROKER} has no access control: anybody who reaches it can read and delete everything",
+         "Give the applications keys, then set authorizationEnabled=true without aclPermissive on each replica."),
+        (f"{BROKER} 未启用访问控制，任何能连上它的人都可以读取和删除全部数据", "先为应用分配密钥，再在每个副本上设置 authorizationEnabled=true 并去掉 aclPermissive。"))
+    yield Alert(
+        "OpenReplicaPort", "critical", "5m", "/cluster", "max by (cluster, broker) (ledgermq_open_replica_port) == 1",
+        (f"{BROKER} takes anybody for a replica", "Make certificates with mqtls, then set dLegerTls=enforcing on each replica."),
+        (f"{BROKER} 的副本端口未设防，任何人都可以冒充副本", "用 mqtls 生成证书，再在每个副本上设置 dLegerTls=enforcing。"))
+    yield Alert(
+        "ClearText", "warning", "5m", "/cluster", "max by (cluster, broker) (ledgermq_clear_text) == 1",
+        (f"{BROKER} serves clients without TLS", "Switch the clients to TLS, then set tls.server.mode=enforcing on each replica."),
+        (f"{BROKER} 允许客户端不使用 TLS 连接", "先让客户端改用 TLS，再在每个副本上设置 tls.server.mode=enforcing。"))
+    yield Alert(
         "ReplicaDown", "critical", "1m", "/cluster", 'up{job="ledgermq"} == 0',
         ("{{ $labels.instance }} does not answer", "Read the end of its log and start it again. It catches up by itself."),
         ("{{ $labels.instance }} 无响应", "查看日志末尾并重新启动，它会自动追平数据。"))

@@ -312,6 +312,14 @@ def certificate_ages(prom, stage):
     prom.quiet("CertificateExpires CertificateNotReloaded", broker=stage.name)
 
 
+def doors_stand_open(prom, stage):
+    prom.fire("OpenAccess OpenReplicaPort ClearText", broker=stage.name)
+    stage.replicas[0].stop()
+    stage.replicas[0].settings["listenHost"] = "127.0.0.1"
+    stage.start()
+    prom.quiet("OpenAccess OpenReplicaPort ClearText", broker=stage.name)
+
+
 def alerts_and_boards(root):
     os.environ["FRAGILE"] = os.path.join(root, "stalls")
     authority = Authority(root)
@@ -321,6 +329,7 @@ def alerts_and_boards(root):
               disk_fills: Stage(root, 2, "full"),
               disk_stalls: Stage(root, 3, "stalling"),
               certificate_ages: Stage(root, 5, "certified", **{"tls.server.certPath": files.cert, "tls.server.keyPath": files.key}),
+              doors_stand_open: Stage(root, 6, "open", listenHost="0.0.0.0", dLegerPeers="n0-127.0.0.1:32390"),
               others_leave: Stage(root, 4, "lonely", namesrvAddr=list_nameserver(root, NAMESRV_PORT), registerNameServerPeriod=1000)}
     stages[disk_stalls].replicas[0].program = PROGRAM + "_fragile"
     stages[certificate_ages].authority = authority

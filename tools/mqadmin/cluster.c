@@ -3,6 +3,7 @@
 
 #include "client/admin/absent.h"
 #include "common/clock.h"
+#include "common/exposure.h"
 #include "tools/mqadmin/each.h"
 #include "tools/mqadmin/report.h"
 
@@ -74,7 +75,27 @@ static void report_totals(struct admin *a, const struct json *t)
     report_fmt(a, "%.0f", admin_double(t, "msgGetTotalTodayNow") - out);
 }
 
-static void list_replica(struct admin *a, const struct route_broker *b, const struct route_replica *r)
+/* The replicas that are exposed in one way. */
+struct exposed {
+    uint32_t count;
+    const char *first; /* its address */
+};
+
+static void report_exposed(struct admin *a, const struct exposed exposed[EXPOSURES])
+{
+    for (enum exposure how = 0; how < EXPOSURES; how++) {
+        const struct exposure_words *words = &exposure_words[how];
+        if (exposed[how].count == 0)
+            continue;
+        report_note(a, "\n%s: %s at %s", words->weight, words->name, exposed[how].first);
+        if (exposed[how].count > 1)
+            report_note(a, " and %u more", exposed[how].count - 1);
+        report_note(a, ": %s;\n  %s\n", words->meaning, words->remedy);
+    }
+}
+
+static void list_replica(struct admin *a, const struct route_broker *b, const struct route_replica *r,
+                         struct exposed exposed[EXPOSURES])
 {
     struct json_doc *doc;
     struct err err;
@@ -90,6 +111,9 @@ static void list_replica(struct admin *a, const struct route_broker *b, const st
         report_totals(a, t);
     else
         report_rates(a, t);
+    for (enum exposure how = 0; how < EXPOSURES; how++)
+        if (json_get_bool(t, exposure_words[how].figure, false) && exposed[how].count++ == 0)
+            exposed[how].first = r->address;
     json_free(doc);
 }
 
@@ -108,9 +132,11 @@ static int cluster_list(struct admin *a, struct err *err)
         return rc;
     qsort(c->brokers, c->broker_count, sizeof c->brokers[0], by_cluster);
     report_table(a, NULL, admin_has(a, 'm') ? total_columns : rate_columns);
+    struct exposed exposed[EXPOSURES] = {0};
     for (const struct route_broker *b = c->brokers; b < c->brokers + c->broker_count; b++)
         for (uint32_t i = 0; i < b->replica_count; i++)
-            list_replica(a, b, &b->replicas[i]);
+            list_replica(a, b, &b->replicas[i], exposed);
+    report_exposed(a, exposed);
     free(c);
     struct err which;
     if (absent_check(admin_site(a), admin_value(a, 'c'), NULL, &which) != 0)

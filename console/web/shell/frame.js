@@ -39,8 +39,14 @@ export function frame(places, page, content) {
         h('main.stack',
             offlineSince && notice('warn', t('shell.offlineSince', {ago: ago(offlineSince)})),
             overview?.noNameserver && notice('bad', t('shell.noNameserver')),
+            overview?.problems.some(isOpenDoor) && notice('bad', t('shell.open')),
             content,
             overview?.rowByRow && h('footer', h('small', t('shell.rowByRow')))));
+}
+
+// An operator who trusts the network silences the problem, and with it this notice.
+function isOpenDoor({kind, silencedUntil}) {
+    return ['openAccess', 'openReplicaPort'].includes(kind) && !silencedUntil;
 }
 
 function placeLink(place, page, overview) {

@@ -58,6 +58,16 @@ START_TEST(a_cluster_without_brokers_is_not_fine)
 }
 END_TEST
 
+START_TEST(an_open_replica_opens_its_group_also_while_it_is_silent)
+{
+    ck_assert(!is_found("openAccess"));
+    node.is_exposed[EXPOSURE_ACCESS] = true;
+    ck_assert(is_found("openAccess") && !is_found("openReplicaPort") && !is_found("clearText"));
+    node.poll.why = "unreachable";
+    ck_assert(is_found("openAccess"));
+}
+END_TEST
+
 START_TEST(a_full_disk_is_not_over_when_its_broker_dies)
 {
     struct problems all = {0};
@@ -120,6 +130,7 @@ int main(void)
     tcase_add_checked_fixture(tc, begin, NULL);
     tcase_add_test(tc, a_replica_that_no_nameserver_names);
     tcase_add_test(tc, a_cluster_without_brokers_is_not_fine);
+    tcase_add_test(tc, an_open_replica_opens_its_group_also_while_it_is_silent);
     tcase_add_test(tc, a_full_disk_is_not_over_when_its_broker_dies);
     tcase_add_loop_test(tc, less_comes_in_than_yesterday, 0, 5);
     tcase_add_loop_test(tc, a_backlog_that_shrinks_but_is_old, 0, 2);
