@@ -268,7 +268,7 @@ void health_labels(const struct settings *s, dl_peer_t self, char labels[HEALTH_
 int health_open(const struct health_parts *parts, struct health **out, struct err *err)
 {
     const struct front *f = parts->front;
-    struct http_limits limits = HTTP_LIMITS_DEFAULT;
+    struct http_limits limits = HTTP_LIMITS_DEFAULT(&f->settings->tls);
     *out = NULL;
     if (f->settings->http_port == 0)
         return 0;

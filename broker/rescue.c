@@ -174,7 +174,7 @@ static int open_http(struct rescue *r, struct http **http)
     if (s->http_port == 0)
         return 0;
     return http_open(r->opts->loop, s->http_host, (uint16_t)s->http_port, routes,
-                     sizeof routes / sizeof routes[0], r, &HTTP_LIMITS_DEFAULT, http, r->err);
+                     sizeof routes / sizeof routes[0], r, &HTTP_LIMITS_DEFAULT(&s->tls), http, r->err);
 }
 
 int rescue_run(const struct rescue_opts *opts, struct err *err)

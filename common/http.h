@@ -2,7 +2,7 @@
  * http.h - a table of pages on http_server.h: health, metrics, status for the console. GET and HEAD only.
  *
  * Answers are made on the loop from what is in memory, so handlers must be quick. Header and body sizes,
- * connections and waiting are limited; when the connections are used up, accepting rests until one ends.
+ * connections and waiting are limited.
  */
 #ifndef COMMON_HTTP_H
 #define COMMON_HTTP_H
@@ -33,7 +33,7 @@ struct http_route {
     void (*fn)(void *user, const struct http_query *query, struct http_answer *answer);
 };
 
-#define HTTP_LIMITS_DEFAULT ((struct http_limits){8192, 0, 64, 10000})
+#define HTTP_LIMITS_DEFAULT(tls_settings) ((struct http_limits){8192, 0, 64, 10000, tls_settings})
 
 /* Serve `routes` on host:port (host NULL = all addresses, port 0 = any). routes and user must outlive. */
 int http_open(struct loop *loop, const char *host, uint16_t port, const struct http_route *routes,

@@ -1,11 +1,9 @@
 /*
  * http_server.c - see http_server.h.
  *
- * evhttp 2.1 neither limits its connections nor tells when one goes. So this file makes their bufferevents
- * and remembers their addresses: one that evhttp has freed no longer has an event in the loop and leaves the
- * list at the next sweep. (A reference to it would keep its events beyond the close of the socket, and libevent
- * would then not watch the next connection that gets the same descriptor.) When the list is full it is swept;
- * when it stays full the listening socket is disabled and a timer sweeps until there is room.
+ * evhttp 2.1 neither limits its connections nor tells of a new one before its first request is complete. But it asks us
+ * for each one's bufferevent, and makes the connection the argument of that one's callbacks. So on_accepted notes the
+ * bufferevent, and adopt, which runs before anything is read, finds the connection there.
  *
  * A connection whose request awaits its reply is neither read nor written, so evhttp cannot find a reason to free it.
  */
@@ -18,8 +16,11 @@
 #include <event2/keyvalq_struct.h>
 #include <event2/listener.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 
+#include "common/http_doubt.h"
+#include "common/http_tls.h"
 #include "common/listen.h"
 #include "common/log.h"
 #include "common/loop_internal.h"
@@ -27,13 +28,18 @@
 
 #define HTTP_PAUSE_MS       100u
 #define HTTP_LOG_EVERY_MS   1000u
+#define REFUSAL_MAX_BYTES   256u
 #define STREAM_SOCKET_BYTES 32768 /* left alone, the kernel keeps megabytes of old news for a slow reader */
 
 struct client {
-    struct bufferevent *bev; /* perhaps gone already: followed only while libevent calls about it */
-    const struct evbuffer *input;
+    struct http *http; /* NULL: this place is free */
+    struct bufferevent *bev;
+    struct evhttp_connection *conn; /* NULL until it is adopted */
+    struct event *first_byte;       /* on a port with TLS */
+    struct http_exchange *stream;
+    uint64_t accepted_ms;
     size_t held_bytes; /* of its present request and reply */
-    bool awaits_reply, alive;
+    bool is_tls, awaits_reply;
 };
 
 struct http {
@@ -44,9 +50,14 @@ struct http {
     void *user;
     bool owns_user;
     struct http_limits limits;
-    struct client *clients;
+    enum http_tls_mode mode;
+    struct tls *tls; /* lent by tls_thread; both are NULL on a port without TLS */
+    struct http_tls *tls_thread;
+    struct client *clients; /* conns_max places */
     uint32_t conns;
+    size_t held_bytes; /* of them all */
     uint16_t port;
+    struct event *adoption;
     struct timer pause; /* no room or no descriptors left: accepting rests */
     struct http *next;  /* in `servers` */
 };
@@ -56,83 +67,114 @@ static _Thread_local struct http *servers;
 
 /* ---- connections ---- */
 
-static struct client *client_of(struct http *http, const void *bev)
+static struct client *client_of(struct http *http, const struct bufferevent *bev)
 {
-    for (uint32_t i = 0; i < http->conns; i++)
-        if (http->clients[i].bev == bev)
-            return &http->clients[i];
-    return NULL;
+    struct client *c = http->clients;
+    while (c->bev != bev)
+        ENSURE(++c < http->clients + http->limits.conns_max);
+    return c;
 }
 
-/* A bufferevent is the argument of its events. */
-static int note_alive(const struct event_base *base, const struct event *ev, void *arg)
+static void set_held(struct client *c, size_t bytes)
 {
-    (void)base;
-    struct client *c = client_of(arg, event_get_callback_arg(ev));
-    if (c)
-        c->alive = true;
-    return 0;
+    c->http->held_bytes += bytes - c->held_bytes;
+    c->held_bytes = bytes;
 }
 
-static void sweep(struct http *http)
+/* evhttp is in the middle of its work, so the socket is only shut: evhttp meets its end and cleans up. */
+static void hold(struct client *c, size_t bytes)
 {
-    if (http->conns == 0)
-        return;
-    for (uint32_t i = 0; i < http->conns; i++)
-        http->clients[i].alive = http->clients[i].awaits_reply;
-    (void)event_base_foreach_event(loop_base(http->loop), note_alive, http);
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < http->conns; i++)
-        if (http->clients[i].alive)
-            http->clients[kept++] = http->clients[i];
-    http->conns = kept;
-}
-
-static bool holds_too_much(const struct http *http)
-{
-    size_t bytes = 0;
-    for (uint32_t i = 0; i < http->conns; i++)
-        bytes += http->clients[i].held_bytes;
-    return bytes > HTTP_HELD_MAX_BYTES;
-}
-
-/* evhttp is in the middle of its work, so the socket is only shut: evhttp meets its end and cleans up. `c` may move. */
-static void hold(struct http *http, struct client *c, size_t bytes)
-{
-    c->held_bytes += bytes;
-    if (c->held_bytes <= HTTP_HELD_MAX_BYTES / http->limits.conns_max || !holds_too_much(http))
-        return;
-    int fd = bufferevent_getfd(c->bev);
-    sweep(http);
-    if (!holds_too_much(http))
+    const struct http *http = c->http;
+    set_held(c, c->held_bytes + bytes);
+    if (c->held_bytes <= HTTP_HELD_MAX_BYTES / http->limits.conns_max ||
+        http->held_bytes <= HTTP_HELD_MAX_BYTES)
         return;
     LOG_WARN_EVERY(HTTP_LOG_EVERY_MS, "HTTP client cut off", "port=%u held_max_bytes=%u", http->port,
                    HTTP_HELD_MAX_BYTES);
     /* Close with a reset: a sender who waits for room in our window would not notice a polite end for a minute. */
+    int fd = bufferevent_getfd(c->bev);
     (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
     (void)shutdown(fd, SHUT_RDWR);
 }
 
-static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *arg)
+static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *client)
 {
-    struct http *http = arg;
-    for (uint32_t i = 0; info->n_added > 0 && i < http->conns; i++)
-        if (http->clients[i].input == input) {
-            hold(http, &http->clients[i], info->n_added);
-            return;
-        }
+    (void)input;
+    if (info->n_added > 0)
+        hold(client, info->n_added);
 }
 
-/* A new connection may have an address of one that has gone. */
-static void remember(struct http *http, struct bufferevent *bev)
+static void forget(struct client *c)
 {
-    struct evbuffer *input = bufferevent_get_input(bev);
-    for (uint32_t i = http->conns; i-- > 0;)
-        if (http->clients[i].bev == bev || http->clients[i].input == input)
-            http->clients[i] = http->clients[--http->conns];
-    ENSURE(http->conns < http->limits.conns_max);
-    http->clients[http->conns++] = (struct client){.bev = bev, .input = input};
-    ENSURE(evbuffer_add_cb(input, on_input, http));
+    if (c->first_byte)
+        event_free(c->first_byte);
+    set_held(c, 0);
+    c->http->conns--;
+    *c = (struct client){0};
+}
+
+static void on_closed(struct evhttp_connection *conn, void *client)
+{
+    (void)conn;
+    struct client *c = client;
+    struct http_exchange *stream = c->stream;
+    loop_woke(c->http->loop);
+    evbuffer_remove_cb(bufferevent_get_input(c->bev), on_input, c);
+    forget(c);
+    if (!stream)
+        return;
+    stream->on_gone(stream->arg);
+    /* When a connection fails, evhttp takes an unfinished request off it and leaves that to us. */
+    if (!evhttp_request_get_connection(stream->req))
+        evhttp_request_free(stream->req);
+    free(stream);
+}
+
+static void on_first_byte(evutil_socket_t fd, short what, void *client)
+{
+    struct client *c = client;
+    loop_woke(c->http->loop);
+    uint8_t byte;
+    c->is_tls = recv(fd, &byte, 1, MSG_PEEK) == 1 && byte == TLS_FIRST_BYTE;
+    if ((what & EV_TIMEOUT) || (c->is_tls && !http_tls_take(c->http->tls_thread, fd)))
+        evhttp_connection_free(c->conn);
+    else
+        bufferevent_enable(c->bev, EV_READ);
+}
+
+static void await_first_byte(struct client *c)
+{
+    const struct http *http = c->http;
+    bufferevent_disable(c->bev, EV_READ | EV_WRITE);
+    c->first_byte = event_new(loop_base(http->loop), bufferevent_getfd(c->bev), EV_READ, on_first_byte, c);
+    ENSURE(c->first_byte &&
+           event_add(c->first_byte, &(struct timeval){.tv_sec = http->limits.timeout_ms / 1000}) == 0);
+}
+
+static void adopt(struct client *c)
+{
+    struct bufferevent *bev = c->bev;
+    void *conn;
+    bufferevent_getcb(bev, NULL, NULL, NULL, &conn);
+    if (conn) {
+        c->conn = conn;
+        evhttp_connection_set_closecb(conn, on_closed, c);
+        ENSURE(evbuffer_add_cb(bufferevent_get_input(bev), on_input, c));
+        if (c->http->tls)
+            await_first_byte(c);
+    } else { /* evhttp has failed to set it up */
+        forget(c);
+    }
+    bufferevent_decref(bev);
+}
+
+static void adopt_all(evutil_socket_t fd, short what, void *arg)
+{
+    (void)fd, (void)what;
+    const struct http *http = arg;
+    for (struct client *c = http->clients; c < http->clients + http->limits.conns_max; c++)
+        if (c->bev && !c->conn)
+            adopt(c);
 }
 
 static void rest(struct http *http, uint32_t ms)
@@ -141,10 +183,25 @@ static void rest(struct http *http, uint32_t ms)
     timer_start(&http->pause, ms);
 }
 
+/* Else a few dozen clients that send a byte now and then would keep /livez from being answered, and whoever watches
+ * it would kill the process. */
+static void displace_oldest(struct http *http)
+{
+    struct client *oldest = NULL;
+    for (struct client *c = http->clients; c < http->clients + http->limits.conns_max; c++)
+        if (c->conn && !c->awaits_reply && !c->stream && (!oldest || c->accepted_ms < oldest->accepted_ms))
+            oldest = c;
+    struct pollfd newcomer = {.fd = evconnlistener_get_fd(http->listener), .events = POLLIN};
+    if (oldest && loop_now_ms(http->loop) >= oldest->accepted_ms + HTTP_SAFE_MS && poll(&newcomer, 1, 0) == 1)
+        evhttp_connection_free(oldest->conn);
+}
+
 static void accept_if_room(void *arg)
 {
     struct http *http = arg;
-    if (http_conns(http) < http->limits.conns_max)
+    if (http->conns == http->limits.conns_max)
+        displace_oldest(http);
+    if (http->conns < http->limits.conns_max)
         evconnlistener_enable(http->listener);
     else
         rest(http, HTTP_PAUSE_MS);
@@ -159,9 +216,11 @@ static struct bufferevent *on_accepted(struct event_base *base, void *arg)
     loop_woke(http->loop);
     struct bufferevent *bev = bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
     ENSURE(bev);
-    remember(http, bev);
-    /* No sweep here: evhttp has not yet given this connection its events, so it would look as if it had gone. */
-    if (http->conns == http->limits.conns_max)
+    bufferevent_incref(bev); /* until adopt */
+    *client_of(http, NULL) =
+        (struct client){.http = http, .bev = bev, .accepted_ms = loop_now_ms(http->loop)};
+    event_active(http->adoption, 0, 0);
+    if (++http->conns == http->limits.conns_max)
         rest(http, 0);
     return bev;
 }
@@ -185,11 +244,9 @@ static struct bufferevent *bev_of(struct evhttp_request *req)
     return evhttp_connection_get_bufferevent(evhttp_request_get_connection(req));
 }
 
-static void set_awaits_reply(struct http_exchange *x, bool awaits)
+static struct client *client_in(const struct http_exchange *x)
 {
-    struct client *c = client_of(x->http, bev_of(x->req));
-    if (c)
-        c->awaits_reply = awaits;
+    return client_of(x->http, bev_of(x->req));
 }
 
 static union addr peer_of(struct evhttp_request *req)
@@ -204,9 +261,31 @@ static union addr peer_of(struct evhttp_request *req)
     return peer;
 }
 
+/* The connection ends too: what follows in it may be the hidden half of this request. */
+static void refuse(struct http_exchange *x, int status, const char *why)
+{
+    struct bld text = bld_of(REFUSAL_MAX_BYTES);
+    bld_fmt(&text, "%s\n", why);
+    http_add_header(x, "Connection", "close");
+    http_reply(x, status, "text/plain; charset=utf-8", bld_take(&text));
+}
+
+static bool may_be_plain(const struct http_exchange *x)
+{
+    const struct http *http = x->http;
+    if (!http->tls)
+        return true;
+    if (http->mode != HTTP_TLS_ENFORCING && (str_is(x->path, "/livez") || str_is(x->path, "/readyz")))
+        return true;
+    bool is_served = !http_demands_tls(http);
+    tls_count(http->tls, is_served ? TLS_PLAIN_SERVED : TLS_PLAIN_REFUSED);
+    return is_served;
+}
+
 static void on_request(struct evhttp_request *req, void *arg)
 {
     struct http *http = arg;
+    struct client *c = client_of(http, bev_of(req));
     loop_woke(http->loop);
     struct evbuffer *body = evhttp_request_get_input_buffer(req);
     const char *target = evhttp_request_get_uri(req);
@@ -217,12 +296,19 @@ static void on_request(struct evhttp_request *req, void *arg)
         .path = {target, strcspn(target, "?")},
         .body = {(const char *)evbuffer_pullup(body, -1), evbuffer_get_length(body)},
         .peer = peer_of(req),
+        .is_tls = c->is_tls,
         .http = http,
         .req = req,
     };
     bufferevent_disable(bev_of(req), EV_READ | EV_WRITE);
-    set_awaits_reply(x, true);
-    http->handle(http->user, x);
+    c->awaits_reply = true;
+    const char *doubt = http_doubt(req);
+    if (doubt)
+        refuse(x, HTTP_BADREQUEST, doubt);
+    else if (!x->is_tls && !may_be_plain(x))
+        refuse(x, 403, "this port demands TLS: use https:// (see the setting tls.http.mode)");
+    else
+        http->handle(http->user, x);
 }
 
 struct str http_header(const struct http_exchange *x, const char *name)
@@ -236,7 +322,8 @@ struct str http_header(const struct http_exchange *x, const char *name)
 
 void http_add_header(struct http_exchange *x, const char *name, const char *value)
 {
-    evhttp_add_header(evhttp_request_get_output_headers(x->req), name, value);
+    if (!strpbrk(value, "\r\n"))
+        evhttp_add_header(evhttp_request_get_output_headers(x->req), name, value);
 }
 
 static void body_written(const void *data, size_t len, void *arg)
@@ -245,11 +332,9 @@ static void body_written(const void *data, size_t len, void *arg)
     buf_unref(arg);
 }
 
-static void on_replied(struct evhttp_request *req, void *arg)
+static void on_replied(struct evhttp_request *req, void *client)
 {
-    struct client *c = client_of(arg, bev_of(req));
-    if (c)
-        c->held_bytes = evbuffer_get_length(c->input);
+    set_held(client, evbuffer_get_length(bufferevent_get_input(bev_of(req))));
 }
 
 void http_reply(struct http_exchange *x, int status, const char *type, struct buf *body)
@@ -265,28 +350,15 @@ void http_reply(struct http_exchange *x, int status, const char *type, struct bu
     else if (evbuffer_add_reference(evhttp_request_get_output_buffer(x->req), body->data, len, body_written,
                                     body) != 0)
         fatal("out of memory for an HTTP answer");
-    struct client *c = client_of(x->http, bev_of(x->req));
-    if (c)
-        hold(x->http, c, len);
-    set_awaits_reply(x, false);
-    evhttp_request_set_on_complete_cb(x->req, on_replied, x->http);
+    struct client *c = client_in(x);
+    hold(c, len);
+    c->awaits_reply = false;
+    evhttp_request_set_on_complete_cb(x->req, on_replied, c);
     evhttp_send_reply(x->req, status, NULL, NULL);
     free(x);
 }
 
 /* ---- streams ---- */
-
-/* When a connection fails, evhttp takes an unfinished request off it and leaves that to us. */
-static void on_stream_closed(struct evhttp_connection *conn, void *arg)
-{
-    (void)conn;
-    struct http_exchange *x = arg;
-    loop_woke(x->http->loop);
-    x->on_gone(x->arg);
-    if (!evhttp_request_get_connection(x->req))
-        evhttp_request_free(x->req);
-    free(x);
-}
 
 void http_stream_begin(struct http_exchange *x, const char *type, void (*on_gone)(void *arg), void *arg)
 {
@@ -294,12 +366,13 @@ void http_stream_begin(struct http_exchange *x, const char *type, void (*on_gone
     x->arg = arg;
     http_add_header(x, "Content-Type", type);
     evhttp_send_reply_start(x->req, HTTP_OK, NULL);
-    evhttp_connection_set_closecb(evhttp_request_get_connection(x->req), on_stream_closed, x);
+    struct client *c = client_in(x);
+    c->stream = x;
+    c->awaits_reply = false;
     /* The client has nothing more to say, for as long as it likes. We read only to see it leave. */
     struct bufferevent *bev = bev_of(x->req);
     bufferevent_set_timeouts(bev, NULL, &(struct timeval){.tv_sec = x->http->limits.timeout_ms / 1000});
     bufferevent_enable(bev, EV_READ);
-    set_awaits_reply(x, false);
     (void)setsockopt(bufferevent_getfd(bev), SOL_SOCKET, SO_SNDBUF, &(int){STREAM_SOCKET_BYTES}, sizeof(int));
 }
 
@@ -319,7 +392,7 @@ bool http_stream_is_behind(const struct http_exchange *x)
 
 void http_stream_end(struct http_exchange *x)
 {
-    evhttp_connection_set_closecb(evhttp_request_get_connection(x->req), NULL, NULL);
+    client_in(x)->stream = NULL;
     evhttp_add_header(evhttp_request_get_output_headers(x->req), "Connection", "close");
     evhttp_send_reply_end(x->req);
     free(x);
@@ -336,7 +409,8 @@ static void start_evhttp(struct http *http, int fd)
     http->evhttp = evhttp_new(base);
     http->listener =
         evconnlistener_new(base, NULL, NULL, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, 0, fd);
-    ENSURE(http->evhttp && http->listener);
+    http->adoption = event_new(base, -1, 0, adopt_all, http);
+    ENSURE(http->evhttp && http->listener && http->adoption);
     ENSURE(evhttp_bind_listener(http->evhttp, http->listener));
     evconnlistener_set_error_cb(http->listener, on_accept_error);
     evhttp_set_allowed_methods(http->evhttp, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD |
@@ -348,18 +422,46 @@ static void start_evhttp(struct http *http, int fd)
     evhttp_set_gencb(http->evhttp, on_request, http);
 }
 
+/* HTTP_TLS_AUTO remains only where the server enforces TLS. Permissive without a certificate is disabled. */
+static enum http_tls_mode mode_of(const struct tls_settings *s)
+{
+    if (!s || (s->http_mode == HTTP_TLS_PERMISSIVE && str_of(s->server.cert_path).len == 0))
+        return HTTP_TLS_DISABLED;
+    if (s->http_mode == HTTP_TLS_AUTO && tls_server_mode(s) != TLS_ENFORCING)
+        return tls_server_mode(s) == TLS_PERMISSIVE ? HTTP_TLS_PERMISSIVE : HTTP_TLS_DISABLED;
+    return (enum http_tls_mode)s->http_mode;
+}
+
+static int open_tls(const struct tls_settings *s, struct tls **out, struct err *err)
+{
+    if (mode_of(s) == HTTP_TLS_DISABLED)
+        return 0;
+    struct tls_options options = tls_server_options(s);
+    options.use = "http";
+    return tls_new(&options, out, err);
+}
+
 int http_serve(struct loop *loop, const char *host, uint16_t port, http_handler *handle, void *user,
                const struct http_limits *limits, struct http **out, struct err *err)
 {
     *out = NULL;
+    struct tls *tls = NULL;
     int fd;
-    int rc = listen_socket(host, port, &fd, &port, err);
-    if (rc != 0)
+    int rc = open_tls(limits->tls, &tls, err);
+    rc = rc != 0 ? rc : listen_socket(host, port, &fd, &port, err);
+    if (rc != 0) {
+        tls_unref(tls);
         return rc;
+    }
     struct http *http = mem_new(1, sizeof *http);
     *http = (struct http){
         .loop = loop, .handle = handle, .user = user, .limits = *limits, .port = port, .next = servers};
     http->clients = mem_new(limits->conns_max, sizeof *http->clients);
+    if (tls) {
+        http->mode = mode_of(limits->tls);
+        http->tls = tls;
+        http->tls_thread = http_tls_new(tls, limits->conns_max, limits->timeout_ms);
+    }
     timer_init(&http->pause, loop, accept_if_room, http);
     start_evhttp(http, fd);
     *out = servers = http;
@@ -371,10 +473,14 @@ uint16_t http_port(const struct http *http)
     return http->port;
 }
 
-uint32_t http_conns(struct http *http)
+uint32_t http_conns(const struct http *http)
 {
-    sweep(http);
     return http->conns;
+}
+
+bool http_demands_tls(const struct http *http)
+{
+    return http->tls && http->mode != HTTP_TLS_PERMISSIVE;
 }
 
 void http_own_user(struct http *http)
@@ -391,7 +497,10 @@ void http_close(struct http *http)
         link = &(*link)->next;
     *link = http->next;
     timer_release(&http->pause);
+    adopt_all(-1, 0, http);
+    event_free(http->adoption);
     evhttp_free(http->evhttp);
+    http_tls_free(http->tls_thread);
     if (http->owns_user)
         free(http->user);
     free(http->clients);

@@ -11,6 +11,7 @@
 #include "common/tls.h"
 
 enum tls_mode { TLS_DISABLED, TLS_PERMISSIVE, TLS_ENFORCING };
+enum http_tls_mode { HTTP_TLS_AUTO, HTTP_TLS_DISABLED, HTTP_TLS_PERMISSIVE, HTTP_TLS_ENFORCING };
 
 struct tls_files {
     char *cert_path, *key_path, *key_password, *trust_path;
@@ -19,6 +20,7 @@ struct tls_files {
 struct tls_settings {
     char *config_file;
     int64_t mode;        /* enum tls_mode, as it was set: see tls_server_mode */
+    int64_t http_mode;   /* enum http_tls_mode */
     int64_t client_auth; /* enum tls_client_auth */
     struct tls_files server, client;
     bool enable; /* this process calls others with TLS */
@@ -35,6 +37,8 @@ struct tls_settings {
                     "a file with more of these settings, RocketMQ's tls.properties; only -D wins over it"), \
     {"tls.server.mode", CONF_ENUM, CONF_AT(at.mode), "permissive", 0, 0, "disabled|permissive|enforcing", NULL, \
      "permissive serves TLS and plain connections on one port; without a certificate it means disabled"}, \
+    {"tls.http.mode", CONF_ENUM, CONF_AT(at.http_mode), "auto", 0, 0, "auto|disabled|permissive|enforcing", NULL, \
+     "the same for the HTTP port; auto follows tls.server.mode, but answers /livez and /readyz without TLS too"}, \
     CONF_STRING_ROW("tls.server.certPath", at.server.cert_path, NULL, \
                     "this server's certificate, then the intermediate ones (PEM)"), \
     CONF_STRING_ROW("tls.server.keyPath", at.server.key_path, NULL, "its private key (PEM)"), \

@@ -5,9 +5,11 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/credentials.h"
 #include "common/daemon.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/secret.h"
 #include "console/console.h"
 #include "console/http/server.h"
 #include "console/mirror/mirror.h"
@@ -17,6 +19,7 @@
 #include "console/routes.h"
 
 #define OWN_MAPPING_BYTES (256 * 1024)
+#define KEY_RELOAD_MS     1000u
 
 static const char usage[] =
     "usage: mqconsole [-c console.conf] [-n host:port;...] [-D key=value]... [-p] [-h] [-v]\n"
@@ -57,6 +60,15 @@ static int make_first_user(const struct settings *s, struct err *err)
 
 /* ---- the daemon ---- */
 
+static int open_credentials(const struct settings *s, struct credentials **out, struct err *err)
+{
+    struct credentials_options options = {.key_file = s->key_file, .reload_ms = KEY_RELOAD_MS};
+    int rc = tls_client_new(&s->tls, &options.tls, err);
+    rc = rc != 0 ? rc : credentials_new(&options, out, err);
+    tls_unref(options.tls);
+    return rc;
+}
+
 static int open_parts(struct console *c, struct err *err)
 {
     c->mirror = mirror_new(c->loop, c->settings, c->namesrv);
@@ -95,7 +107,10 @@ static int serve(const struct settings *s, struct err *err)
     struct console c = {.settings = s, .loop = loop_new(), .started_wall_ms = clock_wall_ms()};
     loop_on_signal(c.loop, SIGTERM, on_signal, c.loop);
     loop_on_signal(c.loop, SIGINT, on_signal, c.loop);
-    int rc = make_first_user(s, err);
+    struct credentials *credentials = NULL;
+    int rc = open_credentials(s, &credentials, err);
+    credentials_attach(credentials, c.loop);
+    rc = rc != 0 ? rc : make_first_user(s, err);
     rc = rc != 0 ? rc : namesrv_list_open(s->namesrv_addr, &c.namesrv, err);
     if (rc == 0) {
         namesrv_list_await(c.namesrv);
@@ -109,6 +124,7 @@ static int serve(const struct settings *s, struct err *err)
     close_parts(&c);
     namesrv_list_close(c.namesrv);
     loop_free(c.loop);
+    credentials_free(credentials);
     return rc;
 }
 
@@ -120,6 +136,7 @@ int main(int argc, char **argv)
     conf_init(&conf, settings_rows, settings_row_count, &settings);
     int status = daemon_start("mqconsole", usage, argc - verb_words, argv + verb_words, &conf, "namesrvAddr");
     if (status == DAEMON_GO_ON) {
+        secret_held(); /* passwords and sessions */
         struct err err;
         int rc = settings_complete(&settings, &err);
         if (rc == 0)

@@ -77,6 +77,11 @@ const struct conf_row settings_rows[] = {
         "header in which a trusted proxy names the user whom it has logged in, such as X-Forwarded-User"),
     {"proxyRole", CONF_ENUM, CONF_AT(proxy_role), "viewer", 0, 0, "none|viewer|operator|admin", NULL,
      "role of a proxy's user who has no line in usersFile"},
+
+    CONF_STRING_ROW("accessKeyFile", key_file, NULL,
+                    "file with the accessKey and secretKey that the console shows to a closed cluster; read "
+                    "again when it changes"),
+    TLS_SETTINGS_ROWS(tls),
 };
 const uint32_t settings_row_count = sizeof settings_rows / sizeof settings_rows[0];
 

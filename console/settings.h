@@ -4,6 +4,7 @@
 
 #include "client/admin/ask.h"
 #include "common/conf.h"
+#include "common/tls_settings.h"
 
 struct settings {
     char *namesrv_addr;
@@ -29,6 +30,10 @@ struct settings {
     int64_t proxy_role; /* enum role */
     int64_t session_ms, lockout_ms;
     bool read_only, viewer_sees_bodies;
+
+    /* towards browsers, and towards a closed cluster */
+    struct tls_settings tls;
+    char *key_file;
 };
 
 extern const struct conf_row settings_rows[];

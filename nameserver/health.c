@@ -115,7 +115,7 @@ static const struct http_route http_routes[] = {
 
 int health_open(struct nameserver *ns, struct err *err)
 {
-    const struct http_limits limits = HTTP_LIMITS_DEFAULT;
+    const struct http_limits limits = HTTP_LIMITS_DEFAULT(&ns->settings->tls);
     if (ns->settings->http_port == 0)
         return 0;
     return http_open(ns->loop, ns->settings->http_host, (uint16_t)ns->settings->http_port, http_routes,

@@ -49,4 +49,5 @@ void health_metrics(struct api_request *rq)
         metrics_family(out, rows[i].name, rows[i].help, rows[i].kind);
         metrics_value(out, rows[i].name, "", "", rows[i].value);
     }
+    tls_metrics(out, "");
 }

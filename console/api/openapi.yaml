@@ -582,7 +582,7 @@ components:
         by row, and this one's turn has not come.
       type: string
       nullable: true
-      enum: [null, unreachable, silent, noLeader, malformed, tooLarge, notAsked, partial, neverCommitted, broadcasting]
+      enum: [null, unreachable, silent, refused, noLeader, malformed, tooLarge, notAsked, partial, neverCommitted, broadcasting]
     Missing:
       description: Broker groups of which the answer has nothing, or not all. `since` is their last good answer.
       type: array
@@ -625,7 +625,7 @@ components:
       properties:
         id: {type: string}
         # a State, or noNameserver, nameserverDown, nameserverListStale, noBrokers,
-        # brokerDown, noLeader, replicaDown, replicaBehind (entries), damaged,
+        # refused, brokerDown, noLeader, replicaDown, replicaBehind (entries), damaged,
         # leaderFlaps (elections), diskHigh (percent), diskFullSoon (ms), sendsRefused, sendSlow (ms), diskSlow (ms),
         # notRegistered, intakeDropped (percent of yesterday), backlogOld (ms),
         # openAccess, openReplicaPort, clearText,

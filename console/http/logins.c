@@ -201,7 +201,7 @@ static void set_cookie(const struct logins *l, struct http_exchange *x, const ch
     char text[160];
     snprintf(text, sizeof text, "%s%s; Path=/; Max-Age=%" PRId64 "; HttpOnly; SameSite=Strict%s", l->cookie,
              secret, (life_ms + 999) / 1000,
-             str_starts(http_header(x, "Origin"), "https:") ? "; Secure" : "");
+             x->is_tls || str_starts(http_header(x, "Origin"), "https:") ? "; Secure" : "");
     http_add_header(x, "Set-Cookie", text);
 }
 

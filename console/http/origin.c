@@ -32,11 +32,12 @@ static bool is_our_host(const struct settings *settings, struct str host)
     return same_letters(name, STR("localhost")) || settings_address(name, &address);
 }
 
-/* Either scheme: a proxy may have taken TLS off. */
-static bool is_our_origin(struct str origin, struct str host)
+/* In clear text either scheme will do: a proxy may have taken TLS off. With TLS only https, since anybody on the way can
+ * have forged a page that came by http. */
+static bool is_our_origin(struct str origin, struct str host, bool is_tls)
 {
     struct str rest = behind_last(origin, '/'), scheme = {origin.p, origin.len - rest.len};
-    return (str_is(scheme, "http://") || str_is(scheme, "https://")) && same_letters(rest, host);
+    return ((!is_tls && str_is(scheme, "http://")) || str_is(scheme, "https://")) && same_letters(rest, host);
 }
 
 bool origin_is_allowed(const struct settings *settings, struct api_request *rq)
@@ -47,9 +48,9 @@ bool origin_is_allowed(const struct settings *settings, struct api_request *rq)
     if (!is_our_host(settings, host))
         reply_problem(rq, 403, "foreignHost", "the host \"%.100s\" is not in the setting allowedHosts",
                       host.p ? host.p : "");
-    else if ((origin.p || x->is_post) && !is_our_origin(origin, host))
-        reply_problem(rq, 403, "foreignOrigin", "the header Origin must be http:// or https://%.100s",
-                      host.p ? host.p : "");
+    else if ((origin.p || x->is_post) && !is_our_origin(origin, host, x->is_tls))
+        reply_problem(rq, 403, "foreignOrigin", "the header Origin must be %shttps://%.100s",
+                      x->is_tls ? "" : "http:// or ", host.p ? host.p : "");
     else if (x->is_post && !same_letters(type, STR(JSON_TYPE)))
         reply_problem(rq, 415, "notJson", "the header Content-Type must be " JSON_TYPE);
     else

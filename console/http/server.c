@@ -1,6 +1,7 @@
 /* server.c - see server.h. */
 #include "console/http/server.h"
 
+#include "common/log.h"
 #include "common/mem.h"
 #include "console/http/assets.h"
 #include "console/http/origin.h"
@@ -87,13 +88,18 @@ int server_open(const struct server_parts *parts, struct server **out, struct er
     const struct settings *s = parts->settings;
     struct server *server = mem_new(1, sizeof *server);
     struct http_limits limits = {HEADER_MAX_BYTES, BODY_MAX_BYTES, (uint32_t)s->conns_max,
-                                 (uint32_t)s->idle_ms};
+                                 (uint32_t)s->idle_ms, &s->tls};
     int rc = http_serve(parts->loop, s->listen_host, (uint16_t)s->listen_port, on_request, server, &limits,
                         &server->http, err);
     if (rc != 0) {
         free(server);
         return rc;
     }
+    if (!http_demands_tls(server->http) && !addr_is_loopback(s->listen_host) && !s->trusted_proxies)
+        LOG_WARN("passwords and messages may cross the network in clear text",
+                 "listenHost=%s remedy=\"set tls.server.mode=enforcing, or trustedProxies behind a proxy "
+                 "with TLS\"",
+                 s->listen_host);
     server->parts = *parts;
     server->steps = steps_new(parts->loop, s, parts->console, parts->namesrv);
     server->streams = streams_new(parts->loop, parts->endpoints, server->steps, parts->logins);

@@ -3,6 +3,7 @@
 
 #include "client/admin/bulkhead.h"
 #include "common/clock.h"
+#include "common/credentials.h"
 #include "common/mem.h"
 #include "common/worker.h"
 
@@ -30,6 +31,7 @@ struct steps {
     const struct settings *settings;
     struct console *console;
     struct namesrv_list *namesrv;
+    struct credentials *credentials; /* those of `loop`, for the workers' loops */
     struct pool pools[POOL_COUNT];
     atomic_bool stopping;
 };
@@ -58,6 +60,7 @@ static void run_on_worker(struct job *job)
         return;
     }
     struct loop *loop = loop_new();
+    credentials_attach(t->steps->credentials, loop);
     struct addresses namesrv = {0};
     namesrv_list_news(t->steps->namesrv, &(uint32_t){0}, &namesrv);
     rq->namesrv = &namesrv;
@@ -135,6 +138,7 @@ struct steps *steps_new(struct loop *loop, const struct settings *settings, stru
     steps->settings = settings;
     steps->console = console;
     steps->namesrv = namesrv;
+    steps->credentials = credentials_of(loop);
     for (int i = 0; i < POOL_COUNT; i++)
         steps->pools[i] = (struct pool){
             .worker = worker_new(loop, pool_kinds[i].name, pool_kinds[i].threads),

@@ -5,6 +5,7 @@
 
 #include "client/admin/row_by_row.h"
 #include "common/clock.h"
+#include "common/credentials.h"
 #include "common/mem.h"
 #include "common/worker.h"
 
@@ -132,7 +133,9 @@ static void go_row_by_row(struct feed *f)
     f->round = mem_new(1, sizeof *f->round);
     f->round->job = (struct job){.run = run_round, .done = end_round};
     f->round->feed = f;
-    f->round->asker = asker_new(loop_new());
+    struct loop *loop = loop_new();
+    credentials_attach(credentials_of(f->all->loop), loop);
+    f->round->asker = asker_new(loop);
 }
 
 static void stop_row_by_row(struct feed *f)

@@ -5,9 +5,12 @@
 
 #include "common/addr.h"
 #include "common/clock.h"
+#include "common/codes.h"
+#include "common/log.h"
 
-#define CONNECT_MS 2000u
-#define RESTRAINT  3u /* a server spends at most one part in so many of its time on our question */
+#define CONNECT_MS  2000u
+#define COMPLAIN_MS 60000u
+#define RESTRAINT   3u /* a server spends at most one part in so many of its time on our question */
 
 bool poll_aim(struct poll *p, struct loop *loop, const char *address, uint64_t answer_max_bytes)
 {
@@ -43,12 +46,29 @@ void poll_count(struct poll *p, uint64_t took_ms, const char *why)
         p->answered_ms = clock_wall_ms();
 }
 
+static const char *refused(const struct poll *p, struct str cause)
+{
+    LOG_WARN_EVERY(COMPLAIN_MS, "the cluster refuses the console",
+                   "address=%s cause=\"%.*s\" see=accessKeyFile,tls.enable", p->address, (int)cause.len,
+                   cause.p);
+    return POLL_REFUSED;
+}
+
+static const char *hear(struct poll *p, int err, const struct remoting_cmd *answer)
+{
+    if (err == ERR_TIMEOUT)
+        return "silent";
+    if (err)
+        return caller_tls_failed(p->caller) ? refused(p, str_of(caller_why(p->caller))) : "unreachable";
+    return answer->code == RC_NO_PERMISSION ? refused(p, answer->remark) : p->fn(p->arg, answer);
+}
+
 static void on_answer(void *arg, int err, const struct remoting_cmd *answer)
 {
     struct poll *p = arg;
     uint64_t took_ms = clock_mono_ms() - p->asked_ms;
     p->busy = false;
-    poll_count(p, took_ms, err == ERR_TIMEOUT ? "silent" : err ? "unreachable" : p->fn(p->arg, answer));
+    poll_count(p, took_ms, hear(p, err, answer));
 }
 
 void poll_ask(struct poll *p, struct remoting_out *q, uint32_t timeout_ms, poll_fn *fn, void *arg)

@@ -8,8 +8,9 @@
 #include "common/caller.h"
 
 #define POLL_ADDRESS_MAX 280u
+#define POLL_REFUSED     "refused" /* as `why`: TLS is missing or has failed, or the key does not do */
 
-/* Gets an answer with any code, lent. Returns NULL if it is of use, else why not. It may ask again. */
+/* Gets an answer with any code but RC_NO_PERMISSION, lent. Returns NULL if it is of use, else why not. It may ask again. */
 typedef const char *poll_fn(void *arg, const struct remoting_cmd *answer);
 
 /* Begins zeroed, and stays where it is until poll_release. */
@@ -34,6 +35,11 @@ void poll_ask(struct poll *p, struct remoting_out *q, uint32_t timeout_ms, poll_
 /* Count a question that was asked in another way. */
 void poll_count(struct poll *p, uint64_t took_ms, const char *why);
 void poll_release(struct poll *p);
+
+static inline bool poll_is_refused(const struct poll *p)
+{
+    return str_is(str_of(p->why), POLL_REFUSED);
+}
 
 static inline bool poll_is_up(const struct poll *p)
 {

@@ -62,7 +62,9 @@ static bool check_nameservers(struct problems *all, const struct fleet *f)
     for (uint32_t i = 0; i < f->nameserver_count; i++) {
         const struct nameserver *ns = f->nameservers[i];
         const struct rule rules[] = {
-            {"nameserverDown", ns->poll.why && f->nameserver_count > 1, UNKNOWN, WARNING, 0},
+            {"refused", poll_is_refused(&ns->poll), UNKNOWN, CRITICAL, 0},
+            {"nameserverDown", ns->poll.why && !poll_is_refused(&ns->poll) && f->nameserver_count > 1,
+             UNKNOWN, WARNING, 0},
             {"noBrokers", poll_is_up(&ns->poll) && f->broker_count == 0, UNKNOWN, CRITICAL, 0},
             {"incomplete", ns->left_out > 0, UNKNOWN, WARNING, 0},
             {0},
@@ -77,6 +79,14 @@ static bool check_nameservers(struct problems *all, const struct fleet *f)
     return down < f->nameserver_count;
 }
 
+static bool refuses_us(const struct broker *b)
+{
+    for (uint32_t i = 0; i < ROUTE_REPLICAS_MAX; i++)
+        if (b->nodes[i] && poll_is_refused(&b->nodes[i]->poll))
+            return true;
+    return poll_is_refused(&b->feed.poll);
+}
+
 static void check_replica(struct problems *all, const struct broker *b, const struct health *h,
                           const struct replica *r, bool nameservers_answer)
 {
@@ -85,8 +95,8 @@ static void check_replica(struct problems *all, const struct broker *b, const st
     bool about_to_register = !r->poll && r->in_step, is_down = r->why && !about_to_register;
     bool unlisted = about_to_register || (!r->why && clock_mono_ms() - r->says->listed_ms > UNLISTED_MS);
     const struct rule rules[] = {
-        {"replicaDown", is_down && h->asked && h->state != HEALTH_DOWN, UNKNOWN,
-         h->spare > 0 ? WARNING : CRITICAL, 0},
+        {"replicaDown", is_down && h->asked && h->state != HEALTH_DOWN && strcmp(r->why, POLL_REFUSED) != 0,
+         UNKNOWN, h->spare > 0 ? WARNING : CRITICAL, 0},
         {"replicaBehind", h->leader && !r->why && !r->in_step, r->behind, WARNING, MINUTE_MS / 6},
         {"notRegistered", unlisted && nameservers_answer, UNKNOWN, CRITICAL, MINUTE_MS},
         {"damaged", r->says->log.damaged[0], UNKNOWN, CRITICAL, 0},
@@ -121,8 +131,9 @@ static void check_broker(struct problems *all, const struct broker *b, bool name
         elections += b->terms.at[i].elected_ms + FLAPS_SPAN_MS > (double)clock_wall_ms();
     bool no_statistics = h.leader && b->feed.source.why && b->feed.poll.why;
     const struct rule rules[] = {
-        {"brokerDown", h.asked && h.state == HEALTH_DOWN, UNKNOWN, CRITICAL, 0},
-        {"noLeader", h.asked && h.state == HEALTH_NO_LEADER, UNKNOWN, CRITICAL, 0},
+        {"refused", refuses_us(b), UNKNOWN, CRITICAL, 0},
+        {"brokerDown", h.asked && h.state == HEALTH_DOWN && !refuses_us(b), UNKNOWN, CRITICAL, 0},
+        {"noLeader", h.asked && h.state == HEALTH_NO_LEADER && !refuses_us(b), UNKNOWN, CRITICAL, 0},
         {"leaderFlaps", elections > FLAPS_MAX, elections, WARNING, 0},
         {"sendsRefused", h.refused_lately > 0, h.refused_lately, CRITICAL, 0},
         {"sendSlow", h.send_p99_ms > SEND_SLOW_MS, h.send_p99_ms, WARNING, 5 * MINUTE_MS},

@@ -38,6 +38,7 @@ WORDS = {  # zh, en
     "openReplicaPort": ("副本端口未设防", "the port for replicas is open to anybody"),
     "clearText": ("未加密", "clients may connect without TLS"),
     "brokerDown": ("Broker 无响应", "broker is down"),
+    "refused": ("控制台被集群拒绝", "the cluster refuses the console"),
     "noLeader": ("没有主节点", "no leader"),
     "replicaDown": ("副本无响应", "replica is down"),
     "replicaBehind": ("副本落后", "replica is behind"),

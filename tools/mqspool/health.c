@@ -5,7 +5,8 @@
 #include "common/metrics.h"
 #include "tools/mqspool/doors.h"
 
-#define PREFIX "ledgermq_spool_"
+#define CERTIFICATE_RELOAD_MS 1000
+#define PREFIX                "ledgermq_spool_"
 
 static void answer_alive(void *user, const struct http_query *query, struct http_answer *answer)
 {
@@ -68,13 +69,18 @@ static void answer_metrics(void *user, const struct http_query *query, struct ht
         metrics_family(&answer->body, rows[i].name, rows[i].help, rows[i].kind);
         metrics_value(&answer->body, rows[i].name, "", "", rows[i].value);
     }
+    tls_metrics(&answer->body, "");
 }
 
 int health_open(struct mqspool *m, struct err *err)
 {
     static const struct http_route routes[] = {
         {"/livez", answer_alive}, {"/readyz", answer_ready}, {"/metrics", answer_metrics}};
-    const struct http_limits limits = HTTP_LIMITS_DEFAULT;
+    const struct tls_settings tls = {
+        .http_mode = HTTP_TLS_DISABLED + m->settings->https.mode,
+        .server = {.cert_path = m->settings->https.cert_path, .key_path = m->settings->https.key_path},
+        .reload_ms = CERTIFICATE_RELOAD_MS};
+    const struct http_limits limits = HTTP_LIMITS_DEFAULT(&tls);
     if (m->settings->http_port == 0)
         return 0;
     return http_open(m->client->loop, m->settings->http_host, (uint16_t)m->settings->http_port, routes,

@@ -20,6 +20,10 @@ const struct conf_row settings_rows[] = {
                   "listenHost may be an address that other machines reach"),
     CONF_INT_ROW("httpPort", http_port, "0", 0, 65535, NULL, "port of /livez /readyz /metrics; 0: none"),
     CONF_STRING_ROW("httpHost", http_host, "127.0.0.1", "address of the HTTP port"),
+    {"tls.http.mode", CONF_ENUM, CONF_AT(https.mode), "permissive", 0, 0, "disabled|permissive|enforcing",
+     NULL, "TLS on the HTTP port; permissive without a certificate means disabled"},
+    CONF_STRING_ROW("tls.server.certPath", https.cert_path, NULL, "the certificate of the HTTP port (PEM)"),
+    CONF_STRING_ROW("tls.server.keyPath", https.key_path, NULL, "its private key (PEM)"),
     CONF_INT_ROW("spoolAfterMs", spool_after_ms, "1000", 100, 60000, "ms",
                  "a message that no broker has stored by then is spooled; keep it well below the "
                  "application's sendMsgTimeout"),

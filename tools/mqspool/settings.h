@@ -10,6 +10,10 @@ struct settings {
     bool beyond_loopback, reconciliation;
     int64_t listen_port, http_port, spool_after_ms, poll_ms, message_max_bytes, keys_kept, conns_max;
     int64_t spool_mib, spool_age_s, replay_rate;
+    struct {
+        int64_t mode; /* disabled, permissive, enforcing */
+        char *cert_path, *key_path;
+    } https;
 };
 
 extern const struct conf_row settings_rows[];

@@ -182,6 +182,7 @@ class Replica:
             "fastPortEnable": "false",
             "httpPort": self.http,
             "httpHost": "127.0.0.1",
+            "tls.http.mode": "disabled",  # so that `get` works whatever the other ports demand
             "storePathRootDir": self.dir,
             "dLegerSelfId": f"n{number}",
             "mappedFileSizeCommitLog": "1m",

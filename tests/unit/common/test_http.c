@@ -32,6 +32,8 @@ static void page_hello(void *user, const struct http_query *query, struct http_a
     struct str name = http_param(query, "name");
     ck_assert_ptr_eq(user, &loop);
     calls++;
+    if (name.p)
+        http_add_header(answer->exchange, "X-Name", name.p);
     bld_fmt(&answer->body, "hello %.*s%s", (int)name.len, name.p ? name.p : "", !name.p ? "nobody" : "");
 }
 
@@ -74,7 +76,7 @@ static void setup(void)
     log_set_sink(drop_line, NULL);
     calls = 0;
     loop = loop_new();
-    open_with(HTTP_LIMITS_DEFAULT);
+    open_with(HTTP_LIMITS_DEFAULT(NULL));
 }
 
 static void teardown(void)
@@ -205,14 +207,14 @@ END_TEST
 START_TEST(test_connections_are_limited)
 {
     http_close(http);
-    open_with((struct http_limits){8192, 0, 2, 10000});
+    open_with((struct http_limits){8192, 0, 2, 10000, NULL});
     int fds[4];
     for (int i = 0; i < 4; i++)
         fds[i] = dial(); /* the kernel accepts all into its queue */
     TURN_UNTIL(http_conns(http) == 2);
     for (int i = 0; i < 5; i++)
         loop_turn(loop, 1);
-    ck_assert_uint_eq(http_conns(http), 2);
+    ck_assert_uint_le(http_conns(http), 2);
     close(fds[0]);
     close(fds[1]);
     const char ask[] = "GET /hello HTTP/1.1\r\nHost: h\r\n\r\n";
@@ -228,7 +230,7 @@ END_TEST
 START_TEST(test_it_answers_again_however_long_it_was_full)
 {
     http_close(http);
-    open_with((struct http_limits){8192, 0, 1, 60000});
+    open_with((struct http_limits){8192, 0, 1, 60000, NULL});
     int fd = dial();
     TURN_UNTIL(http_conns(http) == 1);
     for (uint64_t until_ms = clock_mono_ms() + 500; clock_mono_ms() < until_ms;)
@@ -238,11 +240,54 @@ START_TEST(test_it_answers_again_however_long_it_was_full)
 }
 END_TEST
 
+START_TEST(test_slow_requests_do_not_keep_a_probe_out)
+{
+    http_close(http);
+    open_with((struct http_limits){8192, 0, 2, 2 * DEADLINE_MS, NULL});
+    int slow[] = {dial(), dial()};
+    for (int i = 0; i < 2; i++)
+        ck_assert_int_eq(send(slow[i], "GET /hel", 8, 0), 8);
+    ck_assert(ends(talk("GET /hello HTTP/1.0\r\n\r\n"), "hello nobody"));
+    char byte;
+    ck_assert(recv(slow[1], &byte, 1, MSG_DONTWAIT) < 0 && errno == EAGAIN); /* one place was enough */
+    close(slow[0]);
+    close(slow[1]);
+}
+END_TEST
+
+#define HIDDEN "GET /hello HTTP/1.1\r\nConnection: close\r\n\r\n"
+static const char *const smuggled[] = {
+    "HEAD /json HTTP/1.1\r\nContent-Length: 42\r\n\r\n" HIDDEN,
+    "GET /json HTTP/1.1\r\nContent-Length: 0\r\nContent-Length: 42\r\n\r\n" HIDDEN,
+    "GET /json HTTP/1.1\r\nContent-Length : 42\r\n\r\n" HIDDEN,
+    "GET /json HTTP/1.1\r\nContent-Length: 0\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n" HIDDEN,
+    "GET /json HTTP/1.1\r\nTransfer-Encoding: gzip, chunked\r\n\r\n" HIDDEN,
+    "GET /json HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n" HIDDEN,
+    "GET http://elsewhere/json HTTP/1.1\r\n\r\n" HIDDEN,
+    "GET /json\t HTTP/1.1\r\n\r\n" HIDDEN,
+};
+
+START_TEST(test_request_smuggling)
+{
+    const char *got = talk(smuggled[_i]);
+    ck_assert_msg(begins(got, "HTTP/1.1 4"), "%s", got);
+    ck_assert_int_eq(calls, 0);
+}
+END_TEST
+
+START_TEST(test_response_splitting)
+{
+    const char *got = talk("GET /hello?name=a%0d%0a%20Evil:%201 HTTP/1.0\r\n\r\n");
+    ck_assert(begins(got, "HTTP/1.0 200") && !strstr(got, "X-Name"));
+    ck_assert_ptr_nonnull(strstr(talk("GET /hello?name=a HTTP/1.0\r\n\r\n"), "X-Name: a\r\n"));
+}
+END_TEST
+
 /* The maximum is on connections at a time, not on those of a life. */
 START_TEST(test_many_connections_one_after_another)
 {
     http_close(http);
-    open_with((struct http_limits){8192, 0, 8, 60000});
+    open_with((struct http_limits){8192, 0, 8, 60000, NULL});
     int steady = dial();
     TURN_UNTIL(http_conns(http) == 1);
     for (int i = 1; i <= 100; i++) {
@@ -288,7 +333,7 @@ END_TEST
 START_TEST(test_silent_connection_times_out)
 {
     http_close(http);
-    open_with((struct http_limits){8192, 0, 2, 1000});
+    open_with((struct http_limits){8192, 0, 2, 1000, NULL});
     int fd = dial();
     TURN_UNTIL(http_conns(http) == 1);
     TURN_UNTIL(http_conns(http) == 0);
@@ -331,6 +376,9 @@ int main(void)
     tcase_add_test(tc, test_a_body_is_refused);
     tcase_add_test(tc, test_connections_are_limited);
     tcase_add_test(tc, test_it_answers_again_however_long_it_was_full);
+    tcase_add_test(tc, test_slow_requests_do_not_keep_a_probe_out);
+    tcase_add_loop_test(tc, test_request_smuggling, 0, sizeof smuggled / sizeof smuggled[0]);
+    tcase_add_test(tc, test_response_splitting);
     tcase_add_test(tc, test_many_connections_one_after_another);
     tcase_add_test(tc, test_later_descriptors_are_heard);
     tcase_add_test(tc, test_silent_connection_times_out);
