@@ -56,22 +56,30 @@ static void grow_slots(struct net *net)
     net->slot_cap = cap;
 }
 
-/* NULL only when there are CONN_SLOTS_MAX connections already. */
-static struct conn *conn_new(struct net *net, const struct conn_ops *ops, const struct conn_limits *limits,
-                             void *user)
+static bool has_free_slot(struct net *net)
+{
+    if (net->free_count == 0 && net->slot_cap < CONN_SLOTS_MAX)
+        grow_slots(net);
+    return net->free_count > 0;
+}
+
+static void take_slot(struct conn *conn, struct net *net)
 {
     /* Shared by all loops of the process, so that no two connections ever have the same id. */
     static _Atomic uint64_t last_serial;
-    if (net->free_count == 0) {
-        if (net->slot_cap >= CONN_SLOTS_MAX)
-            return NULL;
-        grow_slots(net);
-    }
-    struct conn *conn = mem_new(1, sizeof *conn);
+    ENSURE(has_free_slot(net)); /* a process has fewer descriptors than CONN_SLOTS_MAX */
     uint32_t slot = net->free_slots[--net->free_count];
     net->slots[slot] = conn;
     conn->id = (atomic_fetch_add(&last_serial, 1) + 1) << CONN_SLOT_BITS | slot;
     conn->net = net;
+    ENSURE(evtimer_assign(&conn->ev_timer, loop_base(net->loop), on_deadline, conn) == 0);
+}
+
+static struct conn *conn_new(struct net *net, const struct conn_ops *ops, const struct conn_limits *limits,
+                             void *user)
+{
+    struct conn *conn = mem_new(1, sizeof *conn);
+    take_slot(conn, net);
     conn->ops = ops;
     conn->user = user;
     conn->limits = *limits;
@@ -79,8 +87,18 @@ static struct conn *conn_new(struct net *net, const struct conn_ops *ops, const 
     conn->fd = -1;
     conn->born_ms = conn->last_read_ms = conn->last_write_ms = loop_now_ms(net->loop);
     framer_init(&conn->in, limits->frame_min_bytes, limits->frame_max_bytes);
-    ENSURE(evtimer_assign(&conn->ev_timer, loop_base(net->loop), on_deadline, conn) == 0);
     return conn;
+}
+
+/* The output of a carried connection is counted by its stand-in. */
+static size_t bytes_held(const struct conn *conn)
+{
+    if (conn->state == CONN_CLOSED || conn->state == CONN_MOVING)
+        return 0;
+    size_t in = conn->stand_in ? conn->stand_in->held_bytes : conn->in.cap;
+    if (conn->stream)
+        in += conn_tls_held_bytes(conn);
+    return conn->carried ? in : in + conn_waiting_bytes(conn);
 }
 
 /* Tell its listener how much this connection holds now. False: all connections together hold too much,
@@ -88,15 +106,16 @@ static struct conn *conn_new(struct net *net, const struct conn_ops *ops, const 
 static bool weigh(struct conn *conn)
 {
     struct listener *l = conn->listener;
-    size_t holds = conn->in.cap + conn->out.bytes;
     if (!l)
         return true;
-    if (conn->stream)
-        holds += conn->sealed.bytes + conn_tls_held_bytes(conn);
-    l->held_bytes = l->held_bytes - conn->weighed + holds;
+    if (conn->carried && conn->state == CONN_OPEN)
+        conn->carried->on_progress(conn);
+    size_t holds = bytes_held(conn);
+    if (holds != conn->weighed)
+        l->held_bytes += (uint64_t)holds - conn->weighed;
     conn->weighed = holds;
     uint64_t max = l->limits.all_max_bytes;
-    return max == 0 || l->held_bytes <= max || holds <= max / l->conns;
+    return max == 0 || l->held_bytes <= max || (uint64_t)holds * l->conns <= max;
 }
 
 static void holds_too_much(struct conn *conn)
@@ -108,38 +127,70 @@ static void holds_too_much(struct conn *conn)
     conn_end(conn, ERR_BUSY);
 }
 
+void conn_check_weight(struct conn *conn)
+{
+    if (!weigh(conn) && conn->state == CONN_OPEN)
+        holds_too_much(conn);
+}
+
 void listener_free_when_done(struct listener *l)
 {
-    if (l->fd >= 0 || l->conns > 0)
+    if (l->fd >= 0 || l->conns > 0 || l->kept)
         return;
     tls_unref(l->limits.tls);
     free(l);
 }
 
-static void conn_free(struct conn *conn)
+/* Give up its places in the loop and the listener. */
+static void leave_net(struct conn *conn)
 {
     struct net *net = conn->net;
     uint32_t slot = (uint32_t)conn->id & (CONN_SLOTS_MAX - 1);
     net->slots[slot] = NULL;
     net->free_slots[net->free_count++] = slot;
-    framer_release(&conn->in);
-    if (conn->listener) {
-        (void)weigh(conn);
+    if (conn->listener && !conn->carried) {
         conn->listener->conns--;
         listener_free_when_done(conn->listener);
     }
+    conn->listener = NULL;
+    conn->net = NULL;
+}
+
+static void conn_free(struct conn *conn)
+{
+    if (conn->stand_in)
+        conn->stand_in->ops->release(conn);
+    framer_release(&conn->in);
     tls_unref(conn->limits.tls);
     free(conn->peer_names);
     free(conn);
 }
 
-static void bind_socket(struct conn *conn, int fd)
+static void assign_events(struct conn *conn)
 {
     struct event_base *base = loop_base(conn->net->loop);
+    ENSURE(event_assign(&conn->ev_read, base, conn->fd, EV_READ | EV_PERSIST, on_readable, conn) == 0);
+    ENSURE(event_assign(&conn->ev_write, base, conn->fd, EV_WRITE | EV_PERSIST, on_writable, conn) == 0);
+}
+
+/* Its loop calls it no more. */
+static void withdraw(struct conn *conn)
+{
+    event_del(&conn->ev_timer);
+    if (conn->fd >= 0) {
+        event_del(&conn->ev_read);
+        event_del(&conn->ev_write);
+    }
+    if (conn->dirty)
+        TAILQ_REMOVE(&conn->net->dirty, conn, dirty_link);
+    conn->dirty = conn->awaits_writable = false;
+}
+
+static void bind_socket(struct conn *conn, int fd)
+{
     conn->fd = fd;
     conn_socket_options(fd);
-    ENSURE(event_assign(&conn->ev_read, base, fd, EV_READ | EV_PERSIST, on_readable, conn) == 0);
-    ENSURE(event_assign(&conn->ev_write, base, fd, EV_WRITE | EV_PERSIST, on_writable, conn) == 0);
+    assign_events(conn);
 }
 
 void conn_socket_options(int fd)
@@ -147,6 +198,14 @@ void conn_socket_options(int fd)
     int one = 1;
     /* Nothing to do when this fails: the socket is dead then, and the first read will say so. */
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+}
+
+static void handshake_over(struct conn *conn)
+{
+    if (!conn->unreported)
+        return;
+    TAILQ_REMOVE(&conn->listener->unreported, conn, unreported_link);
+    conn->listener->unreported_count--;
 }
 
 static void set_peer(struct conn *conn, const union addr *peer)
@@ -164,15 +223,13 @@ void conn_end(struct conn *conn, int why)
     conn_tls_end(conn, why);
     conn->state = CONN_CLOSED;
     conn->why = why;
-    event_del(&conn->ev_timer);
-    if (conn->fd >= 0) {
-        event_del(&conn->ev_read);
-        event_del(&conn->ev_write);
+    handshake_over(conn);
+    withdraw(conn);
+    if (conn->fd >= 0)
         close(conn->fd);
-        conn->fd = -1;
-    }
-    if (conn->dirty)
-        TAILQ_REMOVE(&net->dirty, conn, dirty_link);
+    conn->fd = -1;
+    if (conn->stand_in)
+        conn->stand_in->ops->end(conn);
     outq_release(&conn->out);
     (void)weigh(conn);
     TAILQ_INSERT_TAIL(&net->closed, conn, closed_link);
@@ -198,6 +255,7 @@ static void report_closed(void *state)
         TAILQ_REMOVE(&now, conn, closed_link);
         if (!conn->unreported)
             conn->ops->on_close(conn, conn->why);
+        leave_net(conn);
         conn_free(conn);
     }
 }
@@ -258,7 +316,7 @@ static bool take_frame(void *arg, const uint8_t *frame, size_t len)
     return conn->state == CONN_OPEN && !conn->paused && !conn->draining;
 }
 
-static void refuse_frame(struct conn *conn, int rc)
+void conn_refuse_frame(struct conn *conn, int rc)
 {
     if (!conn->is_tls && conn->in.len > 0 && conn->in.held[0] == TLS_FIRST_BYTE)
         conn->cause = "the peer speaks TLS, which is disabled here";
@@ -266,6 +324,20 @@ static void refuse_frame(struct conn *conn, int rc)
                    conn->cause ? conn->cause : err_text(rc), conn->limits.frame_min_bytes,
                    conn->limits.frame_max_bytes);
     conn_end(conn, rc);
+}
+
+/* The framer has handed out what it could, and returned `rc`. */
+static void frames_cut(struct conn *conn, int rc)
+{
+    if (conn->state != CONN_OPEN)
+        return;
+    if (rc == ERR_TOO_LARGE && conn->carried) {
+        conn->in.stopped = true;
+        conn->carried->on_too_long(conn);
+    } else if (rc != 0) {
+        conn_refuse_frame(conn, rc);
+    }
+    conn_check_weight(conn);
 }
 
 /* Everything is written and our direction is closed. If we closed the socket with bytes unread, the
@@ -296,11 +368,7 @@ static size_t read_some(struct conn *conn)
         return 0;
     }
     conn->last_read_ms = loop_now_ms(conn->net->loop);
-    int rc = framer_fed(&conn->in, conn->net->scratch, (size_t)n, take_frame, conn);
-    if (rc != 0 && conn->state == CONN_OPEN)
-        refuse_frame(conn, rc);
-    else if (!weigh(conn) && conn->state == CONN_OPEN)
-        holds_too_much(conn);
+    frames_cut(conn, framer_fed(&conn->in, conn->net->scratch, (size_t)n, take_frame, conn));
     return (size_t)n < room ? 0 : (size_t)n;
 }
 
@@ -318,11 +386,8 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
         discard_some(conn);
         return;
     }
-    if (conn->in.stopped) {
-        int rc = framer_resume(&conn->in, take_frame, conn);
-        if (rc != 0 && conn->state == CONN_OPEN)
-            refuse_frame(conn, rc);
-    }
+    if (conn->in.stopped)
+        frames_cut(conn, framer_resume(&conn->in, take_frame, conn));
     /* What TLS has read from the socket already is finished in any case: no event would remind us of it. */
     for (size_t sum = 0, n = 1; (n > 0 && sum < CONN_READ_TURN_BYTES) || conn_tls_has_input(conn); sum += n) {
         if (conn->state != CONN_OPEN || conn->in.stopped || conn->paused || conn->draining)
@@ -346,6 +411,10 @@ void conn_pause(struct conn *conn, bool paused)
     conn->paused = paused;
     if (conn->state != CONN_OPEN || conn->draining)
         return;
+    if (conn->stand_in) {
+        conn->stand_in->ops->steer(conn);
+        return;
+    }
     if (paused) {
         event_del(&conn->ev_read);
         return;
@@ -422,16 +491,26 @@ static void write_out(struct conn *conn)
         drained(conn);
 }
 
+void conn_flush(struct conn *conn)
+{
+    if (!conn->dirty)
+        return;
+    TAILQ_REMOVE(&conn->net->dirty, conn, dirty_link);
+    conn->dirty = false;
+    if (conn->stand_in)
+        conn->stand_in->ops->flush(conn);
+    else
+        write_out(conn);
+}
+
 /* Runs last in a turn. */
 static void write_dirty(void *state)
 {
     struct net *net = state;
-    struct conn *conn;
-    while ((conn = TAILQ_FIRST(&net->dirty))) {
-        TAILQ_REMOVE(&net->dirty, conn, dirty_link);
-        conn->dirty = false;
-        write_out(conn);
-    }
+    while (!TAILQ_EMPTY(&net->dirty))
+        conn_flush(TAILQ_FIRST(&net->dirty));
+    for (struct net_threads *t = net->threads; t; t = net_threads_base(t)->next)
+        net_threads_base(t)->send_orders(t);
 }
 
 /* Whether anything may still be written. */
@@ -484,9 +563,19 @@ void conn_write_slice(struct conn *conn, struct buf *b, size_t offset, size_t le
     queued(conn);
 }
 
+void conn_write_queue(struct conn *conn, struct outq *q)
+{
+    if (!takes_output(conn)) {
+        outq_release(q);
+        return;
+    }
+    outq_move(&conn->out, q);
+    queued(conn);
+}
+
 size_t conn_waiting_bytes(const struct conn *conn)
 {
-    return conn->out.bytes + conn->sealed.bytes;
+    return conn->out.bytes + (conn->stand_in ? conn->stand_in->away_bytes : conn->sealed.bytes);
 }
 
 void conn_close(struct conn *conn)
@@ -502,6 +591,10 @@ void conn_close_after_write(struct conn *conn)
     conn->drain_ms = loop_now_ms(conn->net->loop);
     if (conn->state != CONN_OPEN)
         return;
+    if (conn->stand_in) {
+        conn->stand_in->ops->steer(conn);
+        return;
+    }
     event_del(&conn->ev_read);
     arm_deadline(conn);
     if (conn_waiting_bytes(conn) == 0)
@@ -529,8 +622,10 @@ static void open_now(struct conn *conn)
         event_del(&conn->ev_read);
     if (conn->draining || conn->limits.idle_ms > 0 || event_pending(&conn->ev_timer, EV_TIMEOUT, NULL))
         arm_deadline(conn);
-    if (!conn->draining)
+    if (!conn->draining) {
+        handshake_over(conn);
         conn->unreported = false;
+    }
     if (conn->ops->on_open && !conn->draining)
         conn->ops->on_open(conn);
     if (conn->state != CONN_OPEN)
@@ -565,7 +660,11 @@ static void connected(struct conn *conn)
     }
     conn->state = CONN_HANDSHAKING;
     conn->unreported = !conn->stream;
-    conn->born_ms = loop_now_ms(conn->net->loop);
+    conn->accepted_ms = conn->born_ms = loop_now_ms(conn->net->loop);
+    if (conn->unreported) {
+        TAILQ_INSERT_TAIL(&conn->listener->unreported, conn, unreported_link);
+        conn->listener->unreported_count++;
+    }
     arm_deadline(conn);
     ENSURE(event_add(&conn->ev_read, NULL) == 0);
     if (conn->stream) /* the client speaks first */
@@ -574,11 +673,11 @@ static void connected(struct conn *conn)
 
 bool conn_accepted(struct listener *l, int fd, const union addr *peer)
 {
-    struct conn *conn = conn_new(l->net, l->ops, &l->limits, l->user);
-    if (!conn) {
+    if (!has_free_slot(l->net)) {
         close(fd);
         return false;
     }
+    struct conn *conn = conn_new(l->net, l->ops, &l->limits, l->user);
     conn->listener = l;
     l->conns++;
     bind_socket(conn, fd);
@@ -672,7 +771,6 @@ struct conn *conn_connect(struct loop *loop, const char *host, uint16_t port, co
 {
     struct net *net = net_of(loop);
     struct conn *conn = conn_new(net, ops, limits, user);
-    ENSURE(conn); /* a process has fewer descriptors than CONN_SLOTS_MAX */
     if (conn->limits.connect_ms == 0)
         conn->limits.connect_ms = CONN_CONNECT_MS_DEFAULT;
     if (limits->tls)
@@ -695,6 +793,56 @@ struct conn *conn_connect(struct loop *loop, const char *host, uint16_t port, co
     return conn;
 }
 
+/* ---- from one loop to another ---- */
+
+void conn_leave(struct conn *conn)
+{
+    ENSURE(conn->state == CONN_OPEN && conn->out.bytes == 0);
+    conn->state = CONN_MOVING;
+    withdraw(conn);
+    (void)weigh(conn);
+    leave_net(conn);
+}
+
+void conn_discard(struct conn *conn)
+{
+    conn_tls_end(conn, 0);
+    close(conn->fd);
+    conn_free(conn);
+}
+
+void conn_enter(struct conn *conn, struct net *net)
+{
+    take_slot(conn, net);
+    assign_events(conn);
+    open_now(conn);
+    if (conn_is_open(conn) && !conn->paused && conn_tls_has_input(conn)) /* it came with the handshake */
+        event_active(&conn->ev_read, EV_READ, 0);
+}
+
+void conn_adopt(struct listener *l, struct conn *conn)
+{
+    conn->ops = l->ops;
+    conn->user = l->user;
+    conn->listener = l;
+    l->conns++;
+    conn_enter(conn, l->net);
+}
+
+struct conn *conn_new_like(const struct conn *model, struct listener *l)
+{
+    struct conn *conn = conn_new(l->net, l->ops, &l->limits, l->user);
+    conn->listener = l;
+    l->conns++;
+    conn->state = CONN_OPEN;
+    set_peer(conn, &model->peer);
+    conn->local_v4 = model->local_v4;
+    conn->is_tls = model->is_tls;
+    if (model->peer_names)
+        conn->peer_names = mem_copy(model->peer_names, strlen(model->peer_names));
+    return conn;
+}
+
 /* ---- the net part of a loop ---- */
 
 static void net_release(void *state)
@@ -705,6 +853,11 @@ static void net_release(void *state)
             conn_end(net->slots[slot], 0);
     while (!TAILQ_EMPTY(&net->closed))
         report_closed(net);
+    while (net->threads) {
+        struct net_threads *t = net->threads;
+        net->threads = net_threads_base(t)->next;
+        net_threads_base(t)->release(t);
+    }
     resolver_free(net->resolver);
     free(net->slots);
     free(net->free_slots);
@@ -800,6 +953,11 @@ bool conn_is_tls(const struct conn *conn)
 const char *conn_peer_names(const struct conn *conn)
 {
     return conn->peer_names ? conn->peer_names : "";
+}
+
+const void *conn_note(const struct conn *conn)
+{
+    return conn->stand_in ? conn->stand_in->note : NULL;
 }
 
 bool conn_is_open(const struct conn *conn)

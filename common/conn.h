@@ -25,6 +25,7 @@
 
 struct conn;
 struct listener;
+struct net_threads;
 struct tls;
 
 struct conn_ops {
@@ -65,6 +66,12 @@ struct conn_limits {
     /* Listeners that enforce TLS; may be NULL. Given the first bytes of a plain client, which need not be a whole
      * frame, it returns the answer that tells him why he is sent away, or NULL. Any thread may call it. */
     struct buf *(*answer_plain)(const uint8_t *bytes, size_t len);
+    /* Listeners with TLS; 0: 4096. Connections that are accepted but not open yet. When there are so many, the oldest
+     * is closed for the next one, if it has had a second; until then the next one waits with the kernel. */
+    uint32_t handshakes_max;
+    /* Listeners with TLS; may be NULL. Who accepts, shakes hands and encrypts instead of the loop: net_threads.h.
+     * Then conns_max counts open connections only, and input and output each have the share of all_max_bytes. */
+    struct net_threads *threads;
 };
 
 /* Listen on host:port. host: a numeric address, a name, or NULL for all addresses, of IPv4 and IPv6; port 0: any
@@ -129,6 +136,8 @@ bool conn_is_tls(const struct conn *conn);
  * "DNS:a.example IP:10.0.0.1 URI:ledgermq://group/n0"; else "", also beyond 8 KiB.
  * See tls_names_have. From on_open on, as long as `conn` lives. */
 const char *conn_peer_names(const struct conn *conn);
+/* In on_frame: what a network thread has found out about this frame (net_note_fn), lent for the call; or NULL. */
+const void *conn_note(const struct conn *conn);
 
 /* Take longer frames from the next one on. Example: a stranger may send little until it has said
  * who it is. Not less than before. */

@@ -1,5 +1,6 @@
 /*
- * conn_internal.h - shared by conn.c (connections), conn_tls.c (their TLS) and listener.c (accepting them); nobody else includes it.
+ * conn_internal.h - shared by conn.c (connections), conn_tls.c (their TLS), listener.c (accepting them) and the files
+ * behind net_threads.h; nobody else includes it.
  *
  * States of a connection; it only moves down:
  *
@@ -8,12 +9,17 @@
  * HANDSHAKING: only with limits.tls; an accepted connection waits here for its first byte as well.
  * CLOSED: the socket is gone, on_close is still to be called, before the end-of-turn hooks of this turn or
  * the next one.
+ * MOVING: an open connection between conn_leave and conn_enter, on its way to another loop.
+ *
+ * A connection on a network thread is two of these: the *carried* one there, which has the socket, and a *stand-in* on
+ * the program's loop. conn.c reaches the code of the threads only through the three tables of functions below.
  */
 #ifndef COMMON_CONN_INTERNAL_H
 #define COMMON_CONN_INTERNAL_H
 
 #include <event2/event.h>
 #include <event2/event_struct.h>
+#include <stdatomic.h>
 #include <sys/queue.h>
 
 #include "common/conn.h"
@@ -21,9 +27,46 @@
 #include "common/outq.h"
 #include "common/resolve.h"
 
-#define CONN_PEER_TEXT_MAX ADDR_TEXT_MAX /* names are cut while they are not resolved */
+#define LISTENER_HANDSHAKE_GRACE_MS 1000u         /* see conn_limits.handshakes_max */
+#define CONN_PEER_TEXT_MAX          ADDR_TEXT_MAX /* names are cut while they are not resolved */
 
-enum conn_state { CONN_RESOLVING, CONN_CONNECTING, CONN_HANDSHAKING, CONN_OPEN, CONN_CLOSED };
+enum conn_state { CONN_RESOLVING, CONN_CONNECTING, CONN_HANDSHAKING, CONN_OPEN, CONN_MOVING, CONN_CLOSED };
+
+/* What a stand-in does instead of using a socket. */
+struct stand_in_ops {
+    void (*flush)(struct conn *conn); /* take conn->out */
+    void (*steer)(struct conn *conn); /* `paused` or `draining` has changed */
+    void (*end)(struct conn *conn);
+    void (*release)(struct conn *conn); /* after on_close */
+};
+
+/* The beginning of a struct stand_in. */
+struct stand_in_base {
+    const struct stand_in_ops *ops;
+    const void *note;  /* for conn_note */
+    size_t away_bytes; /* given to the thread, not yet taken by the peer */
+    size_t held_bytes; /* memory for frames that wait for the end of a pause */
+};
+
+/* What a carried connection tells beyond conn_ops. */
+struct carried_ops {
+    void (*on_progress)(struct conn *conn); /* it may have read or written */
+    void (*on_too_long)(struct conn *conn); /* instead of ending with ERR_TOO_LARGE; the callee pauses it */
+};
+
+/* The beginning of a struct net_threads. */
+struct net_threads_base {
+    void (*begin_accepting)(struct listener *l); /* sets l->threads_accept, if they do */
+    void (*end_accepting)(struct listener *l);
+    void (*send_orders)(struct net_threads *threads); /* last in each turn */
+    void (*release)(struct net_threads *threads);
+    struct net_threads *next; /* of this loop */
+};
+
+static inline struct net_threads_base *net_threads_base(struct net_threads *threads)
+{
+    return (struct net_threads_base *)threads;
+}
 
 struct conn {
     struct net *net;
@@ -42,15 +85,18 @@ struct conn {
     bool unreported;      /* accepted, and its user has not heard of it: no on_close either */
     bool is_tls, tls_failed;
     struct conn_limits limits;
-    uint64_t born_ms, last_read_ms, last_write_ms, drain_ms;
+    uint64_t accepted_ms, born_ms, last_read_ms, last_write_ms, drain_ms;
     struct framer in;
     struct outq out;
     struct tls_stream *stream; /* NULL: plain, or ended */
     struct outq sealed;        /* with a stream: what goes to the socket, encrypted from `out` */
     char *peer_names;
+    struct stand_in_base *stand_in; /* NULL: it is none */
+    const struct carried_ops
+        *carried;   /* NULL: it is not. Of its listener it uses only held_bytes, conns, limits */
     size_t weighed; /* of what it holds, in its listener's sum */
     struct event ev_read, ev_write, ev_timer;
-    TAILQ_ENTRY(conn) dirty_link, closed_link;
+    TAILQ_ENTRY(conn) dirty_link, closed_link, unreported_link;
     union addr peer;
     struct sockaddr_in peer_v4, local_v4; /* see addr_v4 */
     char peer_text[CONN_PEER_TEXT_MAX];
@@ -65,9 +111,10 @@ struct net {
     struct conn **slots;
     uint32_t *free_slots;
     uint32_t slot_cap, free_count;
-    struct conn_list dirty;    /* have output to be written at the end of the turn */
-    struct conn_list closed;   /* wait for on_close */
-    struct resolver *resolver; /* made for the first name */
+    struct conn_list dirty;      /* have output to be written at the end of the turn */
+    struct conn_list closed;     /* wait for on_close */
+    struct resolver *resolver;   /* made for the first name */
+    struct net_threads *threads; /* the first of a list; they work for this loop */
     uint8_t scratch[FRAMER_SCRATCH_BYTES];
 };
 
@@ -77,8 +124,12 @@ struct listener {
     void *user;
     struct conn_limits limits;
     int fd; /* -1: closed; lives on until its last connection is freed */
-    uint32_t conns;
-    uint64_t held_bytes; /* by all its connections */
+    _Atomic uint32_t conns;
+    _Atomic uint64_t held_bytes; /* by all its connections, on whatever thread */
+    struct conn_list unreported; /* those in their handshake, oldest first */
+    uint32_t unreported_count;
+    bool threads_accept; /* and ev_accept is not added */
+    bool kept;           /* by network threads, which may still point to it */
     uint16_t port;
     struct event ev_accept;
     struct timer pause; /* no descriptors left: accepting rests */
@@ -92,5 +143,28 @@ void conn_end(struct conn *conn, int why);
 /* Its connections count themselves in it, so a closed listener is freed with the last of them. */
 void listener_free_when_done(struct listener *l);
 void conn_socket_options(int fd);
+
+/* ---- for the network threads ---- */
+
+/* listener_open for a socket that listens already, which it takes over. */
+struct listener *listener_on_socket(struct loop *loop, int fd, uint16_t port, const struct conn_ops *ops,
+                                    const struct conn_limits *limits, void *user);
+/* Whether conns_max allows one more; if not, the log says that `peer` is refused. */
+bool listener_has_room(const struct listener *l, const union addr *peer);
+
+/* In on_open: take `conn` out of its loop and its listener, without an on_close. When the call that reported it has
+ * returned, any one thread may have it, for one of the next three. */
+void conn_leave(struct conn *conn);
+void conn_discard(struct conn *conn);                   /* close and free it; nobody is told */
+void conn_adopt(struct listener *l, struct conn *conn); /* as if `l` had accepted it */
+/* It goes on in `net` under a new id, with the ops, user and listener that the caller has set. Calls on_open. */
+void conn_enter(struct conn *conn, struct net *net);
+/* An open connection of `l` without a socket, that has the addresses and names of `model`. */
+struct conn *conn_new_like(const struct conn *model, struct listener *l);
+
+void conn_write_queue(struct conn *conn, struct outq *q); /* takes all that is in it */
+void conn_flush(struct conn *conn);                /* write now what would be written at the turn's end */
+void conn_check_weight(struct conn *conn);         /* it holds more or less; may end it with ERR_BUSY */
+void conn_refuse_frame(struct conn *conn, int rc); /* log, and end it */
 
 #endif

@@ -11,6 +11,7 @@
 
 #include "common/codes.h"
 #include "common/log.h"
+#include "common/remoting_note.h"
 
 #define DISPATCH_INDEX        ((int32_t)(sizeof(((struct dispatch *)0)->index) / sizeof(int16_t)))
 #define DISPATCH_NO_ROW       (-1)
@@ -117,7 +118,10 @@ static int decode(struct dispatch *d, const char *peer, const uint8_t *frame, si
 int dispatch_frame(struct dispatch *d, struct conn *conn, const struct reply_to *via, const uint8_t *frame,
                    size_t len)
 {
-    if (decode(d, conn_peer(conn), frame, len) != 0) {
+    const void *note = conn_note(conn);
+    if (note) { /* a network thread has decoded it */
+        remoting_note_read(frame, len, note, &d->scratch);
+    } else if (decode(d, conn_peer(conn), frame, len) != 0) {
         conn_close(conn);
         return ERR_MALFORMED;
     }

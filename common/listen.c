@@ -10,7 +10,9 @@
 
 #include "common/resolve.h"
 
-#define LISTEN_BACKLOG 1024
+/* After a failover all clients come at once, and one that finds the queue full tries again only a second later. The
+ * kernel allows at most net.core.somaxconn. */
+#define LISTEN_BACKLOG 16384
 #define LENT_RANGE     "/proc/sys/net/ipv4/ip_local_port_range"
 
 /* Whether the kernel lends `port` to outgoing connections: one that was closed without SO_REUSEADDR holds it for

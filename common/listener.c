@@ -12,14 +12,15 @@
 #include "common/mem.h"
 #include "common/tls.h"
 
-#define LISTENER_ACCEPT_PER_TURN 64u
-#define LISTENER_PAUSE_MS        100u
-#define LISTENER_LOG_EVERY_MS    1000u
+#define LISTENER_ACCEPT_PER_TURN    64u
+#define LISTENER_HANDSHAKES_DEFAULT 4096u
+#define LISTENER_PAUSE_MS           100u
+#define LISTENER_LOG_EVERY_MS       1000u
 
-static void rest(struct listener *l, int error)
+static void rest(struct listener *l, const char *cause)
 {
     LOG_WARN_EVERY(LISTENER_LOG_EVERY_MS, "accepting rests", "port=%u cause=\"%s\" pause_ms=%u", l->port,
-                   strerror(error), LISTENER_PAUSE_MS);
+                   cause, LISTENER_PAUSE_MS);
     event_del(&l->ev_accept);
     timer_start(&l->pause, LISTENER_PAUSE_MS);
 }
@@ -30,18 +31,45 @@ static void on_rested(void *arg)
     ENSURE(event_add(&l->ev_accept, NULL) == 0);
 }
 
-static void take(struct listener *l, int fd, const union addr *peer)
+bool listener_has_room(const struct listener *l, const union addr *peer)
 {
-    if (l->conns < l->limits.conns_max) {
-        if (!conn_accepted(l, fd, peer))
-            rest(l, ENFILE);
-        return;
-    }
-    close(fd);
+    if (l->conns < l->limits.conns_max)
+        return true;
     char text[ADDR_TEXT_MAX];
     addr_text(peer, text);
     LOG_WARN_EVERY(LISTENER_LOG_EVERY_MS, "connection refused", "port=%u peer=%s conns=%u max=%u", l->port,
-                   text, l->conns, l->limits.conns_max);
+                   text, (uint32_t)l->conns, l->limits.conns_max);
+    return false;
+}
+
+/* Whoever begins handshakes and does not finish them must not keep others out, so the oldest makes room. But not one
+ * that has only just begun: when thousands of honest clients come at once, each would push out another. */
+static bool may_begin_handshake(const struct listener *l)
+{
+    return l->unreported_count < l->limits.handshakes_max ||
+           loop_now_ms(l->net->loop) >=
+               TAILQ_FIRST(&l->unreported)->accepted_ms + LISTENER_HANDSHAKE_GRACE_MS;
+}
+
+static void drop_oldest_handshake(struct listener *l)
+{
+    struct conn *oldest = TAILQ_FIRST(&l->unreported);
+    LOG_WARN_EVERY(LISTENER_LOG_EVERY_MS, "too many handshakes: the oldest is closed",
+                   "port=%u peer=%s max=%u", l->port, oldest->peer_text, l->limits.handshakes_max);
+    oldest->cause = "newer handshakes needed its place";
+    conn_end(oldest, ERR_BUSY);
+}
+
+static void take(struct listener *l, int fd, const union addr *peer)
+{
+    if (!listener_has_room(l, peer)) {
+        close(fd);
+        return;
+    }
+    if (l->unreported_count >= l->limits.handshakes_max)
+        drop_oldest_handshake(l);
+    if (!conn_accepted(l, fd, peer))
+        rest(l, strerror(ENFILE));
 }
 
 static void on_acceptable(evutil_socket_t listen_fd, short what, void *arg)
@@ -51,6 +79,10 @@ static void on_acceptable(evutil_socket_t listen_fd, short what, void *arg)
     loop_woke(l->net->loop);
     /* on_open may close the listener */
     for (uint32_t i = 0; i < LISTENER_ACCEPT_PER_TURN && l->fd >= 0; i++) {
+        if (!may_begin_handshake(l)) {
+            rest(l, "too many handshakes have just begun");
+            return;
+        }
         union addr peer;
         socklen_t len = sizeof peer;
         int fd = accept4(listen_fd, &peer.any, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -60,11 +92,34 @@ static void on_acceptable(evutil_socket_t listen_fd, short what, void *arg)
         } else if (errno == EAGAIN) {
             return;
         } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-            rest(l, errno);
+            rest(l, strerror(errno));
             return;
         }
         /* Any other error belongs to a connection that died before we took it: go on with the next. */
     }
+}
+
+struct listener *listener_on_socket(struct loop *loop, int fd, uint16_t port, const struct conn_ops *ops,
+                                    const struct conn_limits *limits, void *user)
+{
+    struct listener *l = mem_new(1, sizeof *l);
+    l->net = net_of(loop);
+    l->ops = ops;
+    l->user = user;
+    l->limits = *limits;
+    if (limits->handshakes_max == 0)
+        l->limits.handshakes_max = LISTENER_HANDSHAKES_DEFAULT;
+    tls_ref(limits->tls);
+    l->fd = fd;
+    l->port = port;
+    TAILQ_INIT(&l->unreported);
+    timer_init(&l->pause, loop, on_rested, l);
+    ENSURE(event_assign(&l->ev_accept, loop_base(loop), fd, EV_READ | EV_PERSIST, on_acceptable, l) == 0);
+    if (limits->threads)
+        net_threads_base(limits->threads)->begin_accepting(l);
+    if (!l->threads_accept)
+        ENSURE(event_add(&l->ev_accept, NULL) == 0);
+    return l;
 }
 
 int listener_open(struct loop *loop, const char *host, uint16_t port, const struct conn_ops *ops,
@@ -72,24 +127,9 @@ int listener_open(struct loop *loop, const char *host, uint16_t port, const stru
 {
     int fd = -1;
     uint16_t bound_port = 0;
-    *out = NULL;
     int rc = listen_socket(host, port, &fd, &bound_port, err);
-    if (rc != 0)
-        return rc;
-
-    struct listener *l = mem_new(1, sizeof *l);
-    l->net = net_of(loop);
-    l->ops = ops;
-    l->user = user;
-    l->limits = *limits;
-    tls_ref(limits->tls);
-    l->fd = fd;
-    l->port = bound_port;
-    timer_init(&l->pause, loop, on_rested, l);
-    ENSURE(event_assign(&l->ev_accept, loop_base(loop), fd, EV_READ | EV_PERSIST, on_acceptable, l) == 0);
-    ENSURE(event_add(&l->ev_accept, NULL) == 0);
-    *out = l;
-    return 0;
+    *out = rc == 0 ? listener_on_socket(loop, fd, bound_port, ops, limits, user) : NULL;
+    return rc;
 }
 
 uint16_t listener_port(const struct listener *l)
@@ -102,9 +142,16 @@ uint32_t listener_conns(const struct listener *l)
     return l->conns;
 }
 
-void listener_pause(struct listener *l)
+static void end_accepting(struct listener *l)
 {
     event_del(&l->ev_accept);
+    if (l->threads_accept)
+        net_threads_base(l->limits.threads)->end_accepting(l);
+}
+
+void listener_pause(struct listener *l)
+{
+    end_accepting(l);
     timer_stop(&l->pause);
     for (uint32_t slot = 0; slot < l->net->slot_cap; slot++)
         if (l->net->slots[slot] && l->net->slots[slot]->listener == l)
@@ -126,8 +173,10 @@ void listener_close(struct listener *l)
         return;
     ENSURE(l->fd >= 0);
     struct net *net = l->net;
-    event_del(&l->ev_accept);
+    end_accepting(l);
     timer_release(&l->pause);
+    if (l->kept) /* an acceptor may not have closed its descriptor yet, but the port must be free now */
+        (void)shutdown(l->fd, SHUT_RDWR);
     close(l->fd);
     l->fd = -1;
     for (uint32_t slot = 0; slot < net->slot_cap; slot++)

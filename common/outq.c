@@ -77,6 +77,16 @@ void outq_ref(struct outq *q, struct buf *b, size_t offset, size_t len)
     q->tail_is_private = false;
 }
 
+void outq_move(struct outq *q, struct outq *from)
+{
+    for (uint32_t i = 0; i < from->count; i++) {
+        const struct out_part *part = part_at(from, i);
+        outq_ref(q, part->b, part->offset, part->len);
+    }
+    from->count = 0; /* the references have moved */
+    outq_release(from);
+}
+
 int outq_vectors(const struct outq *q, struct iovec *iov, int max, size_t *sum)
 {
     int n = 0;

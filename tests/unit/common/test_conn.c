@@ -15,6 +15,7 @@
 #include "common/clock.h"
 #include "common/conn_internal.h"
 #include "common/log.h"
+#include "common/net_threads.h"
 #include "tests/lib/descriptors.h"
 
 #define DEADLINE_MS 60000u
@@ -87,16 +88,29 @@ static const struct conn_ops ops = {on_frame, on_open, on_close};
 
 static int descriptors;
 
-static void setup(void)
+static void set_up(bool on_threads)
 {
     descriptors = descriptors_open();
     log_set_sink(drop_line, NULL);
     loop = loop_new();
+    struct net_threads_options threads = {.acceptors = 1, .carriers = 2, .plain_too = true};
+    limits.threads = on_threads ? net_threads_new(loop, &threads) : NULL;
     server = client = (struct seen){.why = NOT_CLOSED};
     server_echoes = true;
     server_hook = NULL;
     struct err err;
     ck_assert_int_eq(listener_open(loop, "127.0.0.1", 0, &ops, &limits, &server, &listener, &err), 0);
+}
+
+static void setup(void)
+{
+    set_up(false);
+}
+
+/* The server's connections are stand-ins for sockets on network threads, and must behave the same. */
+static void setup_on_threads(void)
+{
+    set_up(true);
 }
 
 static void teardown(void)
@@ -417,7 +431,7 @@ START_TEST(test_peer_that_does_not_read_is_cut_off)
     }
     ck_assert_int_eq(server.closes, 1);
     ck_assert_int_eq(server.why, ERR_BUSY);
-    ck_assert_uint_eq(atomic_load(&b->refs), 1); /* all references dropped */
+    TURN_UNTIL(atomic_load(&b->refs) == 1); /* all references dropped */
     buf_unref(b);
     close(fd);
 }
@@ -512,7 +526,7 @@ START_TEST(test_what_connections_held_is_free_again_while_others_stay)
         for (size_t echoed = 0; echoed < WHOLE; loop_turn(loop, 1))
             echoed += drain(other);
         ck_assert_uint_eq(server.frames, (uint64_t)round + 1);
-        ck_assert_uint_eq(listener->held_bytes, steady_holds);
+        TURN_UNTIL(listener->held_bytes == steady_holds);
     }
     close(other);
     TURN_UNTIL(server.closes == ROUNDS / 10);
@@ -565,7 +579,7 @@ START_TEST(test_slow_reader_gets_everything)
         loop_turn(loop, 0);
     }
     free(sink);
-    ck_assert_uint_eq(conn_waiting_bytes(server.conn), 0);
+    TURN_UNTIL(conn_waiting_bytes(server.conn) == 0);
     buf_unref(b);
     close(fd);
 }
@@ -1006,21 +1020,21 @@ START_TEST(test_a_paused_listener_takes_nothing_more)
     TURN_UNTIL(server.opens == 1);
     listener_pause(listener);
     conn_write_buf(conn, frame_of(20, 'a'));
-    struct conn *late = connect_client(&limits);
-    TURN_UNTIL(client.opens == 2);
+    int late = raw_connect();
     ck_assert_uint_eq(listener_waiting_bytes(listener), 0);
     conn_write_buf(server.conn, frame_of(30, 'b'));
     ck_assert_uint_eq(listener_waiting_bytes(listener), 30);
-    TURN_UNTIL(client.frames == 1);
-    ck_assert_uint_eq(listener_waiting_bytes(listener), 0);
+    TURN_UNTIL(client.frames == 1 && listener_waiting_bytes(listener) == 0);
     ck_assert_uint_eq(server.frames, 0);
     ck_assert_uint_eq(server.opens, 1);
-    conn_close(late);
-    TURN_UNTIL(client.closes == 1);
     listener_close(listener);
     listener = NULL;
-    TURN_UNTIL(client.closes == 2);
-    ck_assert_int_eq(client.why, ERR_IO);
+    TURN_UNTIL(client.closes == 1);
+    /* A thread may have read the request before it heard of the pause, and then the kernel sees no reason to reset. */
+    ck_assert(client.why == ERR_IO || (limits.threads && client.why == ERR_CLOSED));
+    char byte;
+    ck_assert_int_le(recv(late, &byte, 1, 0), 0);
+    close(late);
 }
 END_TEST
 
@@ -1047,11 +1061,10 @@ START_TEST(test_ipv6)
 }
 END_TEST
 
-int main(void)
+static TCase *cases(const char *name, void (*fixture)(void))
 {
-    Suite *s = suite_create("conn");
-    TCase *tc = tcase_create("conn");
-    tcase_add_checked_fixture(tc, setup, teardown);
+    TCase *tc = tcase_create(name);
+    tcase_add_checked_fixture(tc, fixture, teardown);
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, test_echo);
     tcase_add_test(tc, test_name_is_resolved);
@@ -1077,7 +1090,6 @@ int main(void)
     tcase_add_test(tc, test_close_after_write_of_nothing);
     tcase_add_test(tc, test_close_after_write_before_open);
     tcase_add_test(tc, test_no_frame_after_close);
-    tcase_add_test(tc, test_writing_where_nobody_reads_raises_no_signal);
     tcase_add_test(tc, test_pause_holds_frames_back);
     tcase_add_test(tc, test_a_paused_connection_wakes_nobody);
     tcase_add_test(tc, test_idle_connection_is_closed);
@@ -1085,15 +1097,25 @@ int main(void)
     tcase_add_test(tc, test_a_stranger_that_is_known_now_may_send_more);
     tcase_add_test(tc, test_connections_over_the_maximum_are_closed);
     tcase_add_test(tc, test_many_connections_one_after_another);
-    tcase_add_test(tc, test_accepting_rests_without_descriptors);
-    tcase_add_loop_test(tc, test_closed_while_accepting_rests, 0, 2);
     tcase_add_test(tc, test_an_ended_connection_leaves_nothing_in_the_loop);
     tcase_add_test(tc, test_a_fast_peer_leaves_others_their_turn);
     tcase_add_test(tc, test_ids_are_not_reused);
     tcase_add_test(tc, test_listener_close_ends_its_connections);
     tcase_add_test(tc, test_a_paused_listener_takes_nothing_more);
     tcase_add_loop_test(tc, test_ipv6, 0, 3);
+    return tc;
+}
+
+int main(void)
+{
+    Suite *s = suite_create("conn");
+    TCase *tc = cases("conn", setup);
+    /* These count on it that the server does nothing between two turns. */
+    tcase_add_test(tc, test_writing_where_nobody_reads_raises_no_signal);
+    tcase_add_test(tc, test_accepting_rests_without_descriptors);
+    tcase_add_loop_test(tc, test_closed_while_accepting_rests, 0, 2);
     suite_add_tcase(s, tc);
+    suite_add_tcase(s, cases("threads", setup_on_threads));
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);
     int failed = srunner_ntests_failed(runner);
