@@ -6,6 +6,7 @@
  *
  * Threads (docs/architecture.md): the loop, and workers that own one thing each: flush (records), meta (term
  * and vote), state (LMDB and index files), read (cold bytes, preparing segments), copy (snapshots, see copies.c).
+ * With TLS, network threads (common/net_threads.h).
  */
 #include "broker/broker.h"
 
@@ -31,6 +32,7 @@
 #include "common/credentials.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/net_threads.h"
 
 #define CLIENT_FRAME_MIN  8u
 #define VIP_PORT_DISTANCE 2
@@ -194,6 +196,7 @@ static int listen_for_clients(struct broker *b, struct err *err)
         .all_max_bytes = (uint64_t)s->conns_max_bytes,
         .tls = b->tls,
         .answer_plain = dispatch_answer_plain,
+        .threads = net_threads_for_remoting(b->loop, (uint32_t)s->net_threads),
     };
     int rc = listener_open(b->loop, s->listen_host, (uint16_t)s->listen_port, &hooks_for_clients, &limits,
                            &b->front, &b->clients, err);
@@ -335,8 +338,10 @@ int broker_new(struct conf *conf, struct damage *damage, uint64_t seed, struct b
 {
     struct settings *settings = conf->settings;
     struct broker *b = mem_new(1, sizeof *b);
-    /* Threads hand memory to each other: more arenas only cost resident memory. */
-    (void)mallopt(M_ARENA_MAX, 2);
+    /* Threads hand memory to each other: more arenas only cost resident memory. But handshakes allocate all the time,
+     * and the loop must not wait for a lock that they hold. */
+    if (tls_server_mode(&settings->tls) == TLS_DISABLED)
+        (void)mallopt(M_ARENA_MAX, 2);
     b->front.damage = damage;
     b->settings = settings;
     b->front.conf = conf;

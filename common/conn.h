@@ -66,8 +66,9 @@ struct conn_limits {
     /* Listeners that enforce TLS; may be NULL. Given the first bytes of a plain client, which need not be a whole
      * frame, it returns the answer that tells him why he is sent away, or NULL. Any thread may call it. */
     struct buf *(*answer_plain)(const uint8_t *bytes, size_t len);
-    /* Listeners with TLS; 0: 4096. Connections that are accepted but not open yet. When there are so many, the oldest
-     * is closed for the next one, if it has had a second; until then the next one waits with the kernel. */
+    /* Listeners with TLS; 0: 4096, or a quarter of the process's descriptors if that is less. Connections that are
+     * accepted but not open yet. When there are so many, the oldest is closed for the next one, if it has had a second;
+     * until then the next one waits with the kernel. */
     uint32_t handshakes_max;
     /* Listeners with TLS; may be NULL. Who accepts, shakes hands and encrypts instead of the loop: net_threads.h.
      * Then conns_max counts open connections only, and input and output each have the share of all_max_bytes. */

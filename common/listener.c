@@ -1,6 +1,7 @@
 /* listener.c - accepting connections for conn.c; the listener half of conn.h. */
 #include <errno.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -12,10 +13,10 @@
 #include "common/mem.h"
 #include "common/tls.h"
 
-#define LISTENER_ACCEPT_PER_TURN    64u
-#define LISTENER_HANDSHAKES_DEFAULT 4096u
-#define LISTENER_PAUSE_MS           100u
-#define LISTENER_LOG_EVERY_MS       1000u
+#define LISTENER_ACCEPT_PER_TURN 64u
+#define LISTENER_HANDSHAKES_MAX  4096u /* some 50 KiB each */
+#define LISTENER_PAUSE_MS        100u
+#define LISTENER_LOG_EVERY_MS    1000u
 
 static void rest(struct listener *l, const char *cause)
 {
@@ -42,13 +43,26 @@ bool listener_has_room(const struct listener *l, const union addr *peer)
     return false;
 }
 
+/* Strangers must leave descriptors for those who are known, and for files. */
+static uint32_t default_handshakes_max(void)
+{
+    struct rlimit files;
+    ENSURE(getrlimit(RLIMIT_NOFILE, &files) == 0);
+    return files.rlim_cur / 4 < LISTENER_HANDSHAKES_MAX ? (uint32_t)files.rlim_cur / 4
+                                                        : LISTENER_HANDSHAKES_MAX;
+}
+
+static bool handshakes_are_full(const struct listener *l)
+{
+    return l->unreported_count > 0 && l->unreported_count >= l->limits.handshakes_max;
+}
+
 /* Whoever begins handshakes and does not finish them must not keep others out, so the oldest makes room. But not one
  * that has only just begun: when thousands of honest clients come at once, each would push out another. */
 static bool may_begin_handshake(const struct listener *l)
 {
-    return l->unreported_count < l->limits.handshakes_max ||
-           loop_now_ms(l->net->loop) >=
-               TAILQ_FIRST(&l->unreported)->accepted_ms + LISTENER_HANDSHAKE_GRACE_MS;
+    return !handshakes_are_full(l) || loop_now_ms(l->net->loop) >= TAILQ_FIRST(&l->unreported)->accepted_ms +
+                                                                       LISTENER_HANDSHAKE_GRACE_MS;
 }
 
 static void drop_oldest_handshake(struct listener *l)
@@ -66,7 +80,7 @@ static void take(struct listener *l, int fd, const union addr *peer)
         close(fd);
         return;
     }
-    if (l->unreported_count >= l->limits.handshakes_max)
+    if (handshakes_are_full(l))
         drop_oldest_handshake(l);
     if (!conn_accepted(l, fd, peer))
         rest(l, strerror(ENFILE));
@@ -107,8 +121,8 @@ struct listener *listener_on_socket(struct loop *loop, int fd, uint16_t port, co
     l->ops = ops;
     l->user = user;
     l->limits = *limits;
-    if (limits->handshakes_max == 0)
-        l->limits.handshakes_max = LISTENER_HANDSHAKES_DEFAULT;
+    if (limits->tls && limits->handshakes_max == 0)
+        l->limits.handshakes_max = default_handshakes_max();
     tls_ref(limits->tls);
     l->fd = fd;
     l->port = port;

@@ -12,6 +12,7 @@
 #include "common/credentials.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/net_threads.h"
 #include "common/unsupported.h"
 #include "nameserver/handlers.h"
 
@@ -62,6 +63,7 @@ static int open_door(struct nameserver *ns, struct str name, const char *host, u
         .all_max_bytes = (uint64_t)s->conns_max_bytes,
         .tls = ns->tls,
         .answer_plain = dispatch_answer_plain,
+        .threads = ns->threads,
     };
 
     struct door *door = &ns->doors[ns->door_count];
@@ -146,8 +148,10 @@ int nameserver_new(struct conf *conf, struct nameserver **out, struct err *err)
     ns->settings = conf->settings;
     ns->loop = loop_new();
     /* With several threads glibc makes an arena of memory for each. Here one thread frees what the other
-     * allocates, so a second one would only cost memory. */
-    (void)mallopt(M_ARENA_MAX, 1);
+     * allocates, so a second one would only cost memory. Network threads need their own. */
+    if (tls_server_mode(&ns->settings->tls) == TLS_DISABLED)
+        (void)mallopt(M_ARENA_MAX, 1);
+    ns->threads = net_threads_for_remoting(ns->loop, (uint32_t)ns->settings->net_threads);
     ns->worker = worker_new(ns->loop, "kv", 1);
     ns->routes = routes_new();
     dispatch_init(&ns->dispatch, handler_rows, handler_row_count, ns);

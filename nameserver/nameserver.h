@@ -36,8 +36,9 @@ struct nameserver {
     struct credentials *credentials; /* of the guard's calls to brokers; NULL: plain */
     struct door doors[1 + ADDR_LIST_MAX];
     uint32_t door_count;
-    struct tls *tls;   /* of all doors; NULL: disabled */
-    struct http *http; /* NULL without httpPort */
+    struct tls *tls;             /* of all doors; NULL: disabled */
+    struct net_threads *threads; /* of all doors; the loop owns them */
+    struct http *http;           /* NULL without httpPort */
     struct timer scan;
     uint64_t scan_due_ms, slept_ms; /* see nameserver_now_ms */
     bool stopping;

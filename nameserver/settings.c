@@ -1,6 +1,8 @@
 /* settings.c - the table of mqnamesrv's settings (NamesrvConfig.java, NettyServerConfig.java). */
 #include "nameserver/settings.h"
 
+#include "common/net_threads.h"
+
 #include <string.h>
 
 #define MIB (1024ll * 1024)
@@ -45,6 +47,8 @@ const struct conf_row settings_rows[] = {
         "than their share"),
     CONF_INT_ROW("serverChannelMaxIdleTimeSeconds", conn_idle_s, "120", 10, 86400, "s",
                  "silent connections are closed"),
+    CONF_INT_ROW("serverSelectorThreads", net_threads, "0", 0, NET_THREADS_MAX, "threads",
+                 "with TLS: so many shake hands, and as many encrypt; 0: half the cores, 1 to 4"),
     TLS_SETTINGS_ROWS(tls),
 
     CONF_IGNORED_ROW("rocketmqHome", "nothing is read from there"),
@@ -63,7 +67,6 @@ const struct conf_row settings_rows[] = {
     CONF_IGNORED_ROW("enableControllerInNamesrv", "the brokers elect their leader themselves"),
     CONF_IGNORED_ROW("bindAddress", "see listenHost"),
     CONF_IGNORED_ROW("serverWorkerThreads", "one loop thread serves all requests"),
-    CONF_IGNORED_ROW("serverSelectorThreads", "one loop thread serves all requests"),
     CONF_IGNORED_ROW("serverCallbackExecutorThreads", "one loop thread serves all requests"),
     CONF_IGNORED_ROW("serverOnewaySemaphoreValue", "no effect"),
     CONF_IGNORED_ROW("serverAsyncSemaphoreValue", "no effect"),

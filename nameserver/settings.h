@@ -23,7 +23,7 @@ struct settings {
     struct cluster_key_settings cluster_key;
     int64_t scan_ms;
     struct audit_settings audit;
-    int64_t conns_max, conns_max_bytes, conn_out_max_bytes, conn_idle_s;
+    int64_t conns_max, conns_max_bytes, conn_out_max_bytes, conn_idle_s, net_threads;
     struct tls_settings tls;
 };
 

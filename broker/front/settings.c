@@ -14,6 +14,7 @@
 #include "common/codes.h"
 #include "common/conn.h"
 #include "common/log.h"
+#include "common/net_threads.h"
 
 #define KIB 1024ll
 #define MIB (1024ll * 1024)
@@ -254,7 +255,7 @@ const struct conf_row settings_rows[] = {
                   "senders may take back a message that is not delivered yet"),
     CONF_INT_ROW("lockLiveTimeMs", lock_expire_ms, "60000", 1000, 600000, "ms",
                  "queue lock of an orderly consumer"),
-    CONF_INT_ROW("connectionsMax", conns_max, "8192", 1, 1000000, "connections", "client connections"),
+    CONF_INT_ROW("connectionsMax", conns_max, "16384", 1, 1000000, "connections", "client connections"),
     CONF_SIZE_ROW("connectionOutMaxBytes", conn_out_max_bytes, "64m", 1 * MIB, 1024 * MIB,
                   "unread answers of one client before it is cut off"),
     CONF_SIZE_ROW("connectionsMaxBytes", conns_max_bytes, "1g", 1 * MIB, 1024 * 1024 * MIB,
@@ -263,6 +264,8 @@ const struct conf_row settings_rows[] = {
                   "more than their share"),
     CONF_INT_ROW("serverChannelMaxIdleTimeSeconds", conn_idle_s, "120", 10, 86400, "s",
                  "silent connections are closed"),
+    CONF_INT_ROW("serverSelectorThreads", net_threads, "0", 0, NET_THREADS_MAX, "threads",
+                 "with TLS: so many shake hands, and as many encrypt; 0: half the cores, 1 to 4"),
     TLS_SETTINGS_ROWS(tls),
     CONF_INT_ROW("shutdownHandoverMs", shutdown_handover_ms, "2000", 0, 60000, "ms",
                  "on SIGTERM: wait for a new leader"),

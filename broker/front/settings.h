@@ -80,7 +80,7 @@ struct settings {
     bool recall;
     int64_t register_period_ms, channel_expired_ms, lock_expire_ms;
     int64_t stuck_after_ms, nobody_after_ms, slow_after_ms;
-    int64_t conns_max, conns_max_bytes, conn_out_max_bytes, conn_idle_s;
+    int64_t conns_max, conns_max_bytes, conn_out_max_bytes, conn_idle_s, net_threads;
     struct tls_settings tls;
     int64_t shutdown_handover_ms, linger_ms;
 };
