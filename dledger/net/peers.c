@@ -13,6 +13,7 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/net_threads.h"
 #include "common/resolve.h"
 #include "common/tls.h"
 #include "dledger/net/peers_private.h"
@@ -392,12 +393,16 @@ static void fill_members(struct dl_peers *p, const struct dl_peers_opts *opts)
 int dl_peers_open(const struct dl_peers_opts *opts, struct dl_peers **out, struct dl_transport *transport,
                   struct err *err)
 {
+    /* A stranger's handshake never runs on the loop, and a member's never waits behind those of clients. The link itself
+     * lives on the loop, so that a heartbeat waits for no other thread. */
+    static const struct net_threads_options one_acceptor = {.acceptors = 1};
     const struct conn_limits limits = {.frame_max_bytes = WIRE_STRANGER_MAX,
                                        .frame_min_bytes = WIRE_HEAD,
                                        .out_max_bytes = DL_PEERS_OUT_MAX,
                                        .idle_ms = DL_PEERS_IDLE_MS,
                                        .conns_max = 16 * DL_PEERS_MAX,
                                        .tls = opts->server_tls,
+                                       .threads = net_threads_new(opts->loop, &one_acceptor),
                                        .handshake_ms = DL_PEERS_HANDSHAKE_MS};
     wire_check_methods();
     uint16_t port = 0;

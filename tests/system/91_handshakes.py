@@ -26,6 +26,7 @@ def closed_group(root, count, **settings):
     group = brokers.Group(root, count, **settings)
     for r in group.replicas:
         r.settings |= {"tls.config.file": ca.replica("broker-s", r.number).properties, "tls.server.mode": "enforcing"}
+        r.settings["dLegerTls"] = "enforcing"
         r.tls = ca.context()
     return group
 
@@ -96,7 +97,7 @@ def withstand(group, leader, port, let_in):
         for s in socks:
             s.close()
     with open(leader.log) as log:
-        assert "too many handshakes: the oldest is closed" in log.read()
+        assert f"too many handshakes: the oldest is closed port={port} " in log.read()
     assert group.wait() is leader and leader.status()["term"] == term
 
 
@@ -104,6 +105,17 @@ def test_slow_handshakes_by_the_thousand_on_the_client_port(root):
     group = closed_group(root, 3, **brokers.STEADY)
     leader = group.start()
     withstand(group, leader, leader.port, lambda: leader.client().put("orders", b"honest"))
+
+
+def test_slow_handshakes_by_the_thousand_on_the_replica_port(root):
+    group = closed_group(root, 3, **brokers.STEADY)
+    leader = group.start()
+
+    def follower_returns():
+        next(r for r in group.replicas if r is not leader).kill()
+        group.start()
+
+    withstand(group, leader, leader.peer_port, follower_returns)
 
 
 def test_a_stop_answers_every_send_that_it_has_stored(root):
