@@ -22,6 +22,7 @@ import prices
 import scrapes
 import pushes
 import search
+import secured
 import signatures
 import spools
 import topics
@@ -313,6 +314,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "replace": years.replace, "search": search.search, "keyed": search.keyed, "scrapes": scrapes.scrapes,
             "sql": filters.sql, "batching": filters.batching, "lists": lists.lists, "console": watching.console,
             "relay": cures.relay, "waiting": cures.waiting, "scaling": cures.scaling, "spool": spools.spool,
+            "tls": secured.tls, "storm": secured.storm,
             "signatures": signatures.signatures,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before}
 

@@ -118,12 +118,15 @@ refuse_neighbours() {
     done
 }
 
+more_settings() { [ ! -e "$RUN_DIR/$1.more" ] || cat "$RUN_DIR/$1.more"; }
+
 start_namesrv() {
     alive "$RUN_DIR/namesrv.pid" && return
     ended "$RUN_DIR/namesrv.pid"
     mkdir -p "$RUN_DIR/namesrv"
+    more_settings namesrv >"$RUN_DIR/namesrv.conf"
     "$BIN/mqnamesrv" -D listenPort=$namesrv_port -D listenHost="$namesrv_host" -D "kvConfigPath=$RUN_DIR/namesrv/kvConfig.json" \
-        </dev/null >>"$RUN_DIR/namesrv.log" 2>&1 &
+        -c "$RUN_DIR/namesrv.conf" </dev/null >>"$RUN_DIR/namesrv.log" 2>&1 &
     echo $! >"$RUN_DIR/namesrv.pid"
 }
 
@@ -205,6 +208,7 @@ start_broker() {
         [ "$n" -lt "$nodes" ] || echo "dLegerJoin=true"
         [ "$groups" -gt 1 ] && echo "preferredLeaderId=n$((g % nodes))"
         one_a_line "${EXTRA:-}"
+        more_settings "$id"
     } >"$RUN_DIR/$id.conf"
     launch "$id" "${enter[@]}" "$BIN/mqbroker" -c "$RUN_DIR/$id.conf"
 }

@@ -1,0 +1,143 @@
+"""Sections "tls" and "storm" of bench/run.py: what TLS costs on connections that stand, and when all are made anew."""
+import json
+import os
+import subprocess
+import time
+
+from measure import NODES, PRODUCERS, RUN_SECONDS, RUNS, cluster, cpu_ms, level, produce, report, usage, wait_ready, wiped
+from replicas import DEPLOY, programs
+
+SECONDS = min(RUN_SECONDS, 4)
+STORM_CLIENTS = int(os.environ.get("STORM_CLIENTS", "10000"))
+LOADS = (("closed loop", PRODUCERS, 1), ("pipelined", 8, 64))
+
+
+def with_tls(name):
+    """(A fresh cluster in which every call and every replica link is TLS, the folder of its client.)
+
+    The ports for clients are permissive, which changes nothing for a TLS client and leaves /metrics readable."""
+    c = cluster(name)
+    c.script("wipe")
+    keys = os.path.join(c.run_dir, "keys")
+    os.makedirs(c.run_dir)
+    subprocess.run([os.path.join(DEPLOY, "tls.sh"), keys, "--namesrv", "127.0.0.1", "--client", "bench", "--group", "RaftNode00",
+                    ";".join("n%d-127.0.0.1" % n for n in range(NODES))], check=True, stdout=subprocess.DEVNULL)
+    with open(os.path.join(c.run_dir, "namesrv.more"), "w") as f:
+        f.write("tls.config.file=%s/namesrv-127.0.0.1/tls.properties\n" % keys)
+    for n in range(NODES):
+        with open(os.path.join(c.run_dir, "g0-n%d.more" % n), "w") as f:
+            f.write("tls.config.file=%s/RaftNode00-n%d/tls.properties\ntls.enable=true\ndLegerTls=enforcing\n" % (keys, n))
+    c.script("start")
+    return c, os.path.join(keys, "client-bench")
+
+
+# ---- connections that stand ----------------------------------------------------------------------------------
+
+def sends(secure):
+    """For each load: rate, p99, and processor time for each message in the leader's loop and in all brokers."""
+    c, client = with_tls("tls") if secure else (wiped("tls"), None)
+    options = ("--tlsConfigFile", os.path.join(client, "tls.properties")) if secure else ()
+    try:
+        leader = c.pid("g0-n%d" % c.wait_leader(10))
+
+        def used_us():
+            return 1e3 * cpu_ms(leader), 1e6 * sum(usage(c.pid("g0-n%d" % n))[1] for n in range(NODES))
+
+        produce(c, PRODUCERS, 1, "-d", "1", *options)  # does not count
+        rows = []
+        for _, connections, window in LOADS:
+            before = used_us()
+            sent = produce(c, connections, window, "-d", str(SECONDS), *options)
+            loop, brokers = ((b - a) / sent["messages"] for a, b in zip(before, used_us()))
+            rows.append({"rate": sent["messagesPerSecond"], "p99": sent["latencyMs"]["p99"], "loop": loop, "brokers": brokers})
+        return rows
+    finally:
+        c.script("wipe")
+
+
+def in_turns(measure, one, other):
+    """RUNS pairs; neither side is always the first."""
+    pairs = []
+    for i in range(RUNS):
+        results = {kind: measure(kind) for kind in ((one, other) if i % 2 == 0 else (other, one))}
+        pairs.append((results[one], results[other]))
+    return pairs
+
+
+def handoff(where, connections, window):
+    return json.loads(subprocess.run([os.path.join(programs(), "handoff"), where, str(connections), str(window), "1"],
+                                     check=True, stdout=subprocess.PIPE).stdout)
+
+
+def tls():
+    report.section("TLS on every wire, against none")
+    pairs = in_turns(sends, False, True)
+    for load, (name, _, window) in enumerate(LOADS):
+        rows = [(plain[load], secure[load]) for plain, secure in pairs]
+        report.figure(name + ": plain", [p["rate"] for p, _ in rows], "msg/s")
+        report.figure(name + ": TLS, as a share of that", [s["rate"] / p["rate"] for p, s in rows], "", least=0.75)
+        # With many sends in flight, latency is only their number divided by the rate.
+        report.figure(name + ": TLS adds to p99", [s["p99"] - p["p99"] for p, s in rows], "ms", most=1 if window == 1 else None)
+        for key, what in (("loop", "the leader's loop"), ("brokers", "all brokers")):
+            for side, kind in enumerate(("plain", "TLS")):
+                report.figure("%s: %s, %s" % (name, what, kind), [row[side][key] for row in rows], "us/msg")
+
+    report.section("plain connections on network threads, against on the loop (no log)")
+    for name, connections, window in (("one sender", 1, 1), *LOADS):
+        pairs = in_turns(lambda where: handoff(where, connections, window), "loop", "threads")
+        report.figure(name + ": rate, as a ratio", [t["perSecond"] / on_loop["perSecond"] for on_loop, t in pairs], "")
+        report.figure(name + ": on the loop", [on_loop["serverUs"] for on_loop, _ in pairs], "us/msg")
+        report.figure(name + ": on threads", [t["serverUs"] for _, t in pairs], "us/msg")
+        report.figure(name + ": of that in the loop", [t["loopUs"] for _, t in pairs], "us/msg")
+
+
+# ---- all at once ---------------------------------------------------------------------------------------------
+
+def one_storm(c, client):
+    """Kill the leader under STORM_CLIENTS clients. They all run to one other replica, which may or may not be elected."""
+    old = c.wait_leader(10)
+    target = (old + 1) % NODES
+    generators = min(os.cpu_count(), 8)
+    verify = [os.path.join(client, "ca.pem")] if os.environ.get("STORM_VERIFY") == "1" else []
+    ports = [str(30911 + 10 * n + c.base) for n in (old, target)]
+    storms = [subprocess.Popen([os.path.join(c.bin, "storm"), str((STORM_CLIENTS + i) // generators), "storm", *ports, *verify],
+                               stdout=subprocess.PIPE, text=True) for i in range(generators)]
+    try:
+        if any(s.stdout.readline() != "ready\n" for s in storms):
+            raise RuntimeError("the clients could not connect to the leader")
+        memory, _ = usage(c.pid("g0-n%d" % old))
+        _, cpu_before = usage(c.pid("g0-n%d" % target))
+        term = c.metrics(old)["ledgermq_term"]
+        killed_s = c.kill("g0-n%d" % old)
+        first = c.wait_leader(10)
+        first_term = c.metrics(first, 10)["ledgermq_term"]
+        rows = [json.loads(s.stdout.readline()) for s in storms]
+        return {"back": max(r["backAtMs"] for r in rows) / 1e3 - killed_s, "memory": memory,
+                "terms": first_term - term, "elections": c.metrics(target, 10)["ledgermq_term"] - first_term,
+                "again": sum(r["connectsAgain"] for r in rows),
+                "cpu": 1e3 * (usage(c.pid("g0-n%d" % target))[1] - cpu_before) / STORM_CLIENTS}
+    finally:
+        for s in storms:
+            s.kill()
+            s.wait()
+
+
+def storm():
+    report.section("%d TLS clients connect anew at once, after kill -9 of the leader" % STORM_CLIENTS)
+    c, client = with_tls("storm")
+    rows = []
+    try:
+        for _ in range(RUNS):
+            rows.append(one_storm(c, client))
+            c.script("restart-dead")
+            wait_ready(c)
+            level(c)
+            time.sleep(1)  # the brokers are still closing connections
+    finally:
+        c.script("wipe")
+    report.figure("from the kill until all have an answer", [r["back"] for r in rows], "s", most=5)
+    report.figure("elections after the first leader, in all runs", sum(r["elections"] for r in rows), "", most=0,
+                  termsUntilIt=[int(r["terms"]) for r in rows])
+    report.figure("connections that had to be made twice", [r["again"] for r in rows], "")
+    report.figure("the broker's processor time for a client", [r["cpu"] for r in rows], "ms")
+    report.figure("the leader with all its clients", [r["memory"] for r in rows], "MiB")
