@@ -10,8 +10,9 @@
 #define COMMON_CARRIER_H
 
 #include "common/conn_internal.h"
-#include "common/net_threads.h"
 #include "common/side_loop.h"
+
+#define CARRIER_NOTE_MAX_BYTES 8192u
 
 enum order_kind { ORDER_CARRY, ORDER_WRITE, ORDER_PAUSE, ORDER_RAISE, ORDER_DRAIN, ORDER_CLOSE };
 
@@ -55,9 +56,9 @@ struct report {
 struct carrier {
     struct loop *home;
     struct side_loop *side;
-    net_note_fn write_note;                               /* may be NULL */
+    size_t (*write_note)(const uint8_t *frame, size_t len, void *note, size_t cap); /* may be NULL */
     uint32_t conns;                                       /* home's: how many it carries */
-    uint64_t note[NET_NOTE_MAX_BYTES / sizeof(uint64_t)]; /* the thread's */
+    uint64_t note[CARRIER_NOTE_MAX_BYTES / sizeof(uint64_t)]; /* the thread's */
 };
 
 /* The thread's, from ORDER_CARRY on. */

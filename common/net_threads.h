@@ -18,7 +18,6 @@
 #include "common/conn.h"
 
 #define NET_THREADS_MAX    64 /* of each kind */
-#define NET_NOTE_MAX_BYTES 8192u
 
 /* On a carrier, for each frame: write up to `cap` bytes that save the loop some work, and return how many. The program
  * finds them with conn_note. dispatch_frame takes any note for one of remoting_note_write. */

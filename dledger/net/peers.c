@@ -393,8 +393,8 @@ static void fill_members(struct dl_peers *p, const struct dl_peers_opts *opts)
 int dl_peers_open(const struct dl_peers_opts *opts, struct dl_peers **out, struct dl_transport *transport,
                   struct err *err)
 {
-    /* A stranger's handshake never runs on the loop, and a member's never waits behind those of clients. The link itself
-     * lives on the loop, so that a heartbeat waits for no other thread. */
+    /* A stranger's handshake never runs on the loop, and a member's never waits behind those of clients. The link
+     * itself lives on the loop, so that a heartbeat waits for no other thread. */
     static const struct net_threads_options one_acceptor = {.acceptors = 1};
     const struct conn_limits limits = {.frame_max_bytes = WIRE_STRANGER_MAX,
                                        .frame_min_bytes = WIRE_HEAD,
