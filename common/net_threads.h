@@ -17,7 +17,7 @@
 
 #include "common/conn.h"
 
-#define NET_THREADS_MAX    64 /* of each kind */
+#define NET_THREADS_MAX 64 /* of each kind */
 
 /* On a carrier, for each frame: write up to `cap` bytes that save the loop some work, and return how many. The program
  * finds them with conn_note. dispatch_frame takes any note for one of remoting_note_write. */
