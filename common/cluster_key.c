@@ -1,8 +1,8 @@
 /*
  * cluster_key.c - see cluster_key.h.
  *
- * The key's text may have an "otherSecretKey", which is accepted but never used for sealing. So a running cluster gets a
- * new secret in three rounds of restarts: all learn it as the other one, all swap the two, all drop the old one.
+ * The key's text may have an "otherSecretKey", which is accepted but never used for sealing. So a running cluster gets
+ * a new secret in three rounds of restarts: all learn it as the other one, all swap the two, all drop the old one.
  */
 #include "common/cluster_key.h"
 

@@ -4,8 +4,8 @@
  *
  * Our programs put a seal on a request: an HMAC-SHA256 of its code, a time, the names and values of its fields, and its
  * body (docs/formats/remoting.md). They never sign with this key as RocketMQ does, since that signature covers neither
- * code nor names nor time: whoever answered at a broker's old address could turn it into another request. A seal is good
- * for an exact copy of its request only, and for CLUSTER_KEY_SKEW_MS. TLS prevents such copies.
+ * code nor names nor time: whoever answered at a broker's old address could turn it into another request. A seal is
+ * good for an exact copy of its request only, and for CLUSTER_KEY_SKEW_MS. TLS prevents such copies.
  *
  * Java brokers have the same setting and know only RocketMQ's signature. It is accepted for RocketMQ's request codes.
  *
@@ -31,7 +31,7 @@ struct cluster_key_settings {
 /* clang-format off */
 #define CLUSTER_KEY_ROWS(at) \
     CONF_SECRET_ROW("innerClientAuthenticationCredentials", at.text, \
-                    "the key by which brokers and nameservers know each other: {\"accessKey\":\"..\",\"secretKey\":\"..\"}"), \
+                    "by which brokers and nameservers know each other: {\"accessKey\":\"..\",\"secretKey\":\"..\"}"), \
     CONF_STRING_ROW("innerClientAuthenticationCredentialsFile", at.path, NULL, \
                     "a file with that text, such as cluster-key.json of mqtls; read at the start")
 /* clang-format on */

@@ -12,7 +12,7 @@
 #define LOG_EVERY_MS   1000u
 #define USER_MAX_BYTES 256u
 
-/* An operator's request, while brokers are asked. The brokers are chosen at the start, since routes change meanwhile. */
+/* An operator's request, while brokers are asked. They are chosen at the start, since routes change meanwhile. */
 struct waiting {
     LIST_ENTRY(waiting) link;
     struct guard *g;
@@ -24,7 +24,7 @@ struct waiting {
     char frame[];
 };
 
-/* Every request that is checked ends here. `user` has proved to be its sender, or is NULL. `fault` NULL: it is allowed. */
+/* Every request that is checked ends here. `user` is its proven sender, or NULL. Without `fault` it is allowed. */
 static void conclude(struct guard *g, struct request *req, const struct dispatch_row *row, const char *user,
                      const struct err *fault)
 {

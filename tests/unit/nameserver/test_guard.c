@@ -1,6 +1,6 @@
 /*
- * test_guard.c - a nameserver with authenticationEnabled, asked through its socket. The brokers that it asks in turn are
- * listeners of this program, and answer as the test tells them to.
+ * test_guard.c - a nameserver with authenticationEnabled, asked through its socket. The brokers that it asks in turn
+ * are listeners of this program, and answer as the test tells them to.
  */
 #include <check.h>
 #include <stdio.h>
