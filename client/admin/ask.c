@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "client/admin/bulkhead.h"
+#include "client/denial.h"
 #include "common/clock.h"
 #include "common/codes.h"
 #include "common/mem.h"
@@ -194,7 +195,12 @@ int ask(struct asker *a, const char *address, struct remoting_out *out, const vo
     if (q.err != 0)
         return err_set(err, q.err, "cannot reach %s: %s", address,
                        q.err == ERR_CLOSED ? caller_why(c) : err_text(q.err));
-    return 0;
+    if (denial_in(answer->code, answer->remark) != ERR_TLS)
+        return 0;
+    answer_release(answer);
+    asker_close(a, address); /* the server does so too, and the next question would learn only that */
+    return err_set(err, ERR_CLOSED,
+                   "%s takes TLS only, and no tlsConfigFile or LEDGERMQ_TLS_CONFIG_FILE is given", address);
 }
 
 int ask_ok(struct asker *a, const char *address, struct remoting_out *out, const void *body, size_t body_len,

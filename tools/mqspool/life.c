@@ -39,7 +39,7 @@ static int start_library(struct mqspool *m, struct err *err)
                     lmq_producer_new(m->client, PRODUCER_GROUP, &m->producer, &error) != LMQ_OK))
         rc = err_set(err, ERR_INVALID, "%s", error.text);
     lmq_options_free(options);
-    return rc;
+    return rc != 0 ? rc : settings_check_credentials(m->settings, m->client->credentials, err);
 }
 
 /* ---- on the library's thread ---- */

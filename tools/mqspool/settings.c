@@ -7,17 +7,22 @@
 #include "client/wire.h"
 #include "common/addr.h"
 #include "common/cut.h"
+#include "common/tls.h"
 
 const struct conf_row settings_rows[] = {
     CONF_STRING_ROW("namesrvAddr", namesrv, NULL, "nameservers of the cluster, host:port;host:port"),
     CONF_STRING_ROW("dataDir", data_dir, NULL,
                     "directory of the spool, the routes and the ports; must be set"),
+    CONF_STRING_ROW("accessKeyFile", key_file, NULL,
+                    "the key that signs all requests, in place of the application's; read again each second"),
+    CONF_STRING_ROW("tlsConfigFile", tls_file, NULL, "a tls.properties: speak TLS to the cluster"),
     CONF_STRING_ROW("listenHost", listen_host, "127.0.0.1",
                     "numeric address to listen on; routes name it as the address of every broker"),
     CONF_INT_ROW("listenPort", listen_port, "9700", 1, 65000, NULL,
                  "the application's namesrvAddr; each broker group gets one of the ports that follow"),
-    CONF_BOOL_ROW("listenBeyondLoopback", beyond_loopback, "false",
-                  "listenHost may be an address that other machines reach"),
+    CONF_BOOL_ROW(
+        "listenBeyondLoopback", beyond_loopback, "false",
+        "listenHost may be an address that other machines reach; not with a key or a client certificate"),
     CONF_INT_ROW("httpPort", http_port, "0", 0, 65535, NULL, "port of /livez /readyz /metrics; 0: none"),
     CONF_STRING_ROW("httpHost", http_host, "127.0.0.1", "address of the HTTP port"),
     {"tls.http.mode", CONF_ENUM, CONF_AT(https.mode), "permissive", 0, 0, "disabled|permissive|enforcing",
@@ -79,6 +84,19 @@ int settings_check(const struct settings *s, struct err *err)
     return 0;
 }
 
+int settings_check_credentials(const struct settings *s, const struct credentials *c, struct err *err)
+{
+    union addr a;
+    const struct tls *tls = credentials_tls(c);
+    bool is_somebody = credentials_have_key(c) || (tls && tls_options_of(tls)->cert_path);
+    if (!is_somebody || (addr_numeric(s->listen_host, 0, &a) && is_loopback(&a)))
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "listenHost=%s is not a loopback address, and mqspool has a key or a certificate: whoever "
+                   "reached it would act with them. Run one mqspool beside each application",
+                   s->listen_host);
+}
+
 static int set(lmq_options *options, struct err *err, const char *name, const char *fmt, ...)
     PRINTF_LIKE(4, 5);
 static int set(lmq_options *options, struct err *err, const char *name, const char *fmt, ...)
@@ -104,6 +122,11 @@ static int set_more(lmq_options *options, struct str list, struct err *err)
         if (!str_copy(str_cut(&value, '='), name, sizeof name) || value.len == 0)
             return err_set(err, ERR_INVALID, "clientOptions: \"%.*s\" is not name=value", (int)pair.len,
                            pair.p);
+        if (strcmp(name, "secretKey") == 0 || strcmp(name, "securityToken") == 0 ||
+            strcmp(name, "tlsKeyPassword") == 0)
+            return err_set(err, ERR_INVALID,
+                           "clientOptions are not kept secret: put %s into accessKeyFile or tlsConfigFile",
+                           name);
         if (set(options, err, name, "%.*s", (int)value.len, value.p) != 0)
             return err_set(err, ERR_INVALID, "clientOptions: %s", err->text);
     }
@@ -113,6 +136,8 @@ static int set_more(lmq_options *options, struct str list, struct err *err)
 int settings_to_options(const struct settings *s, lmq_options *o, struct err *err)
 {
     int rc = set(o, err, "namesrvAddr", "%s", s->namesrv ? s->namesrv : "");
+    rc = rc != 0 ? rc : set(o, err, "accessKeyFile", "%s", s->key_file ? s->key_file : "");
+    rc = rc != 0 ? rc : set(o, err, "tlsConfigFile", "%s", s->tls_file ? s->tls_file : "");
     rc = rc != 0 ? rc : set(o, err, "routeCacheDir", "%s/routes", s->data_dir);
     rc = rc != 0 ? rc : set(o, err, "enableLocalSpool", "true");
     rc = rc != 0 ? rc : set(o, err, "localSpoolDir", "%s/spool", s->data_dir);
