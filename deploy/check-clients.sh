@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Unmodified RocketMQ clients against a real cluster of three replicas, one of which is killed while they work, and
-# Java nameservers and brokers beside it. Arguments are handed to tests/clients/run.sh (suites; none = all).
+# Java nameservers and brokers and two closed clusters beside it. Arguments are suites of tests/clients/run.sh (none = all).
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
 cluster=("$top/deploy/cluster.sh")
@@ -29,4 +29,4 @@ export KILL_ALL_CMD="$top/deploy/cluster.sh kill-all ${args[*]}" START_ALL_CMD="
 trap '"${cluster[@]}" stop "${args[@]}"; "${spare[@]}" stop --name check-clients-spare' EXIT
 "${cluster[@]}" start "${args[@]}"
 "${cluster[@]}" spool "${args[@]}"
-"$top/tests/clients/run.sh" "$@"
+BIN=$LEDGERMQ_BIN python3 -B "$top/tests/system/lib/closed.py" "$top/tests/clients/run.sh" "$@"

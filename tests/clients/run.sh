@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs unmodified RocketMQ clients against a live cluster and says what held.
 #
-#   tests/clients/run.sh [java49|java5|go|node|mqadmin|spool|interop]...     (default: all)
+#   tests/clients/run.sh [java49|java5|go|node|mqadmin|spool|closed|interop]...     (default: all)
 #
 # Environment:
 #   NAMESRV_ADDR     nameservers of the cluster, host:port;host:port      (127.0.0.1:9876)
@@ -20,6 +20,9 @@
 #                    suite is left out and said so
 #   SPOOL_ADDR       of an mqspool in front of the cluster. When not set the suite spool is left out and said so. That needs
 #                    KILL_ALL_CMD and START_ALL_CMD, too, which kill all brokers and nameservers, and start them again
+#   CLOSED_NAMESRV_ADDR  of a cluster that wants TLS and keys. When not set the suite closed is left out and said so. That
+#                    needs CLOSED_TLS_FILE, a client's tls.properties; CLOSED_SPOOL_ADDR, an mqspool in front of it;
+#                    CLOSED_PLAIN_NAMESRV_ADDR, a cluster that wants only keys; PUBLISHER_SECRET and SUBSCRIBER_SECRET
 #   B                where everything is built and logged                 (build/clients)
 #
 # Prints a line for each job and last "N passed, N failed"; the exit status is 1 when one failed.
@@ -35,7 +38,7 @@ export RUN_ID
 source "$here/servers/servers.sh"
 
 readonly suite_limit_s=600
-readonly all_suites=(java49 java5 go node mqadmin spool interop)
+readonly all_suites=(java49 java5 go node mqadmin spool closed interop)
 readonly java_jobs=(NoNameserver ResetOffsets Frozen Widening OrderlyPush ConcurrentPushClustering NewGroup SyncAsyncOnewaySend AutoCreateTopic Broadcasting Trace
     LitePull SqlFilter TagFilter Offsets ViewMessageById QueryMessage Delays DeadLetter OrderlySuspend FollowerReads Transactions LeaderKill)
 readonly java5_jobs=(Timers DashboardCalls SqlReference "${java_jobs[@]}")
@@ -64,7 +67,7 @@ need() { # program, Debian package
 
 check_tools() {
     case $1 in
-    spool) check_tools java5 && check_tools go && check_tools node ;;
+    spool | closed) check_tools java5 && check_tools go && check_tools node ;;
     java49 | java5 | mqadmin | interop)
         need java default-jdk-headless
         need javac default-jdk-headless
@@ -114,7 +117,7 @@ build() { # suite
     case $1 in
     java49 | java5) build_java "$1" ;;
     mqadmin) build_java java49 && build_java java5 ;;
-    spool) build_java java49 && build_java java5 && build_go && build_node ;;
+    spool | closed) build_java java49 && build_java java5 && build_go && build_node ;;
     interop) build_java java5 && build_servers java49 && build_servers java5 ;;
     go) build_go ;;
     node) build_node ;;
@@ -126,17 +129,17 @@ java_run() { # profile, then the arguments of the runner
     shift
     timeout -k 5 $suite_limit_s java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 \
         "-Duser.home=$B/home" "-Drocketmq.home.dir=$quiet" "-Dlogback.configurationFile=$quiet/conf/logback_tools.xml" \
-        -cp "$B/$profile/classes:$B/$profile/lib/*" clients.Main "$@"
+        ${TLS_FILE:+"-Dtls.config.file=$TLS_FILE"} -cp "$B/$profile/classes:$B/$profile/lib/*" clients.Main "$@"
 }
 
 run_jobs() { # suite, log directory, jobs: runs them; the runner's lines come out as they are printed
     local suite=$1 logs=$2
     shift 2
     case $suite in
-    java49 | mqadmin49 | spool-java49) java_run java49 "$suite" "$logs" "$@" ;;
-    java5 | mqadmin5 | spool-java5 | interop-*) java_run java5 "$suite" "$logs" "$@" ;;
-    go | spool-go) SUITE=$suite HOME=$B/home timeout -k 5 $suite_limit_s "$B/check-go" "$logs" "$@" ;;
-    node | spool-node) SUITE=$suite HOME=$B/home timeout -k 5 $suite_limit_s node "$B/node/main.js" "$logs" "$@" ;;
+    java49 | mqadmin49 | *-java49) java_run java49 "$suite" "$logs" "$@" ;;
+    java5 | mqadmin5 | *-java5 | interop-*) java_run java5 "$suite" "$logs" "$@" ;;
+    go | *-go) SUITE=$suite HOME=$B/home timeout -k 5 $suite_limit_s "$B/check-go" "$logs" "$@" ;;
+    node | *-node) SUITE=$suite HOME=$B/home timeout -k 5 $suite_limit_s node "$B/node/main.js" "$logs" "$@" ;;
     esac
 }
 
@@ -211,6 +214,21 @@ run_interop() {
     EXPECT_BROKERS=$own run_suite interop-gone clusterList
 }
 
+# Java with TLS and keys. Go and Node have no TLS: they sign in clear text, or reach a TLS cluster through mqspool.
+run_closed() {
+    local client
+    for client in java49 java5; do
+        CLOSED_NAME=closed-$client CLOSED_CHECKS_KEYS=1 NAMESRV_ADDR=$CLOSED_NAMESRV_ADDR TLS_FILE=$CLOSED_TLS_FILE \
+            run_suite "closed-$client" Closed
+    done
+    for client in go node; do
+        CLOSED_NAME=closed-$client CLOSED_CHECKS_KEYS=1 NAMESRV_ADDR=$CLOSED_PLAIN_NAMESRV_ADDR run_suite "closed-$client" Closed
+    done
+    for client in java5 go node; do
+        CLOSED_NAME=closed-spool-$client NAMESRV_ADDR=$CLOSED_SPOOL_ADDR run_suite "closed-spool-$client" Closed
+    done
+}
+
 suites=("$@")
 ((${#suites[@]})) || suites=("${all_suites[@]}")
 for suite in "${suites[@]}"; do
@@ -224,6 +242,10 @@ for suite in "${suites[@]}"; do
     fi
     if [[ $suite == spool && -z ${SPOOL_ADDR:-} ]]; then
         echo "SKIP spool: SPOOL_ADDR is not set"
+        continue
+    fi
+    if [[ $suite == closed && -z ${CLOSED_NAMESRV_ADDR:-} ]]; then
+        echo "SKIP closed: CLOSED_NAMESRV_ADDR is not set"
         continue
     fi
     if ! build "$suite" >"$B/build-$suite.log" 2>&1; then
@@ -244,6 +266,7 @@ for suite in "${suites[@]}"; do
             NAMESRV_ADDR=$SPOOL_ADDR run_suite "spool-$client" Outage
         done
         ;;
+    closed) run_closed ;;
     interop) run_interop ;;
     esac
 done

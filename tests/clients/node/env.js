@@ -115,8 +115,8 @@ class Env {
     }, more);
   }
 
-  async producer() {
-    const producer = new Producer(this.options({ producerGroup: this.name('p') }));
+  async producer(more) {
+    const producer = new Producer(this.options({ producerGroup: this.name('p'), ...more }));
     producer.on('error', err => this.log(err.stack));
     this.clients.push(producer);
     await producer.ready();

@@ -18,6 +18,7 @@ const JOBS = {
   Delays: require('./jobs/delays'),
   DeadLetter: require('./jobs/dead_letter'),
   LeaderKill: require('./jobs/leader_kill'),
+  Closed: require('./jobs/closed'),
   Outage: require('./jobs/outage'),
 };
 

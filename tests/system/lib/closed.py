@@ -121,7 +121,7 @@ def for_foreign_clients(root, replicas, mode, port):
     cluster = Closed(root, replicas, mode, port, **soon)
     cluster.add_user("publisher", {"Topic:closed-*": "Pub"})
     cluster.add_user("subscriber", {"Topic:closed-*": "Sub", "Group:closed-*": "Sub"})
-    suites = [f"closed-{way}{client}" for way in ("", "spool-") for client in ("java49", "java5", "go", "node")]
+    suites = ["closed-" + x for x in ("java49", "java5", "go", "node", "spool-java5", "spool-go", "spool-node")]
     cluster.add_topics(*suites, *(f"%RETRY%{suite}" for suite in suites), "salaries")
     return cluster
 

@@ -51,6 +51,7 @@ public final class Main {
         JOBS.put("Transactions", new Transactions());
         JOBS.put("LeaderKill", new LeaderKill());
         JOBS.put("Outage", new Outage());
+        JOBS.put("Closed", new Closed());
         JOBS.putAll(AdminTables.jobs());
         JOBS.put("DashboardCalls", new DashboardCalls());
         JOBS.put("AllVerbs", new AllVerbs());
