@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Our C client with a broker of RocketMQ 5, not with ours: the programs of its pages are compiled, run, and must print what
 # the pages say. Then compressed bodies go to Java's client and back, and the console looks at the broker and moves offsets.
+# At the end the library signs for a broker that wants keys.
 #
 #   tests/system/with-rocketmq.sh [PAGE...]     client/README.md and all client/pages/*.md, or only those named
 #
@@ -56,6 +57,19 @@ else
     failed=$((failed + 1))
 fi
 if NAMESRV_ADDR=$NAMESRV_ADDR BIN=$build/bin BROKER_PORT=19590 python3 -B tests/system/lib/foreign_messages.py; then
+    passed=$((passed + 1))
+else
+    failed=$((failed + 1))
+fi
+# Last, a broker with access control in the first one's place.
+server_stop rocketmq
+key_file=$servers/run/admin.key secret=$(od -An -N8 -tx8 /dev/urandom | tr -d ' ')
+(umask 077 && printf 'accessKey=admin\nsecretKey=%s\n' "$secret" >"$key_file")
+java_broker closed java5 19590 RocketMQ brokerFastFailureEnable=false authenticationEnabled=true \
+    authenticationMetadataProvider=org.apache.rocketmq.auth.authentication.provider.LocalAuthenticationMetadataProvider \
+    "initAuthenticationUser={\"username\":\"admin\",\"password\":\"$secret\"}"
+booted closed
+if NAMESRV_ADDR=$NAMESRV_ADDR BIN=$build/bin KEY_FILE=$key_file python3 -B tests/system/lib/foreign_keys.py; then
     passed=$((passed + 1))
 else
     failed=$((failed + 1))
