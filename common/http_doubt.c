@@ -37,7 +37,7 @@ const char *http_doubt(struct evhttp_request *req)
          h = h->next.tqe_next) {
         if (!is_made_of(h->key, NAME_CHARS))
             return "the name of a header has a character that is not allowed";
-        /* Also alone: evhttp adds the trailer of a chunked body to the headers, where it would pass for the proxy's. */
+        /* Also alone: an unpatched libevent 2.1 adds the trailer of a chunked body to the headers. */
         if (is_named(h, "Transfer-Encoding"))
             return "Transfer-Encoding is not supported: send Content-Length";
         if (is_named(h, "Host") && ++hosts > 1)
