@@ -223,7 +223,7 @@ mqadmin sendMessage -n 127.0.0.1:9876 -t Hello -p 'hello, ledger'
 until busybox wget -q -O - http://127.0.0.1:9699/readyz; do sleep 0.1; done
 until busybox wget -q -O - http://127.0.0.1:8082/readyz && journalctl -u ledgermq-console | grep -c password; do sleep 0.1; done
 sees_cluster "$(journalctl -u ledgermq-console)"
-test "$(systemd-run -qP -p User=ledgermq ls "/proc/$(pidof mqconsole)/cwd/var/lib/ledgermq")" = console
+grep ' /var/lib/ledgermq .* - tmpfs ' "/proc/$(pidof mqconsole)/mountinfo" # which hides the brokers' stores from it
 echo 'a long password' | mqconsole user ann viewer -c /etc/ledgermq/console.conf
 test "$(stat -c %U /var/lib/ledgermq/console/users)" = ledgermq
 MACHINE
