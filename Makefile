@@ -327,7 +327,7 @@ begin      = @rm -f $(RESULTS)
 total      = $(RUN) --total
 
 .PHONY: all tests help packages check check-unit check-scenario check-lint check-sim check-system check-console check-clients
-.PHONY: sim sim-long chaos bench demo demo-backlog demo-orders demo-scores demo-nameservers demo-outage fuzz format install install-system deb python uninstall clean distclean
+.PHONY: sim sim-long chaos bench demo demo-backlog demo-orders demo-scores demo-nameservers demo-outage demo-secure fuzz format install install-system deb python uninstall clean distclean
 
 ifeq ($(FLAVOUR),fuzz)
 all: $(FUZZ_TARGETS)
@@ -401,6 +401,9 @@ demo-nameservers: all packages $(B)/bin/till ## clients go on, and new ones star
 
 demo-outage: all packages $(B)/bin/till ## 1,000,000 payments while all brokers are dead; the sender is killed in its replay
 	deploy/demo-outage.sh
+
+demo-secure: all ## a cluster is closed under load, with TLS and keys; then attempts to get in are refused
+	deploy/secure.sh
 
 ifeq ($(FLAVOUR),fuzz)
 fuzz: $(FUZZ_TARGETS)

@@ -29,11 +29,14 @@ usage: cluster.sh COMMAND [--groups G] [--nodes N] [--name NAME]
   leader         print the replica that leads group GROUP
   restart-dead   start again what has died
   restart-brokers  the same, but not the nameserver
+  roll           restart the nameserver and each broker, one at a time
+  roll-clients   restart console and mqspool, if they run
   wipe           stop and remove all data
 Defaults: one group, three nodes, name "cluster". Environment: BIN (directory of the programs), RUN_DIR (data, logs, pids),
 PORT_BASE, REPLICA_PORT, EXTRA (more broker settings, "key=value key=value"); HOSTS and NAMESRV_HOST (addresses of the nodes and of
 the nameserver, all 127.0.0.1), NETNS (files of network namespaces, one per node, in which its brokers run), MEMBERS (the nodes
 that are meant, as "0 2 3", when replicas change; those from N on wait for `mqadmin addReplica`).
+Further settings of one process stand in RUN_DIR: namesrv.more, g0-n0.more, console.more, spool.more.
 TXT
 }
 
@@ -165,6 +168,7 @@ start_console() {
         echo "namesrvAddr=$namesrv_host:$namesrv_port"
         echo "dataDir=$RUN_DIR/console"
         one_a_line "${CONSOLE_EXTRA:-}"
+        more_settings console
     } >"$conf"
     if [ ! -s "$password" ] || [ -n "${CONSOLE_PASSWORD:-}" ]; then
         (umask 077 && echo "${CONSOLE_PASSWORD:-$(od -An -N8 -tx8 /dev/urandom | tr -d ' ')}" >"$password")
@@ -179,7 +183,8 @@ start_console() {
 start_spool() {
     alive "$RUN_DIR/spool.pid" && return
     ended "$RUN_DIR/spool.pid"
-    launch spool "$BIN/mqspool" -n "$namesrv_host:$namesrv_port" -D "dataDir=$RUN_DIR/spool" -D listenPort=$spool_port \
+    more_settings spool >"$RUN_DIR/spool.conf"
+    launch spool "$BIN/mqspool" -c "$RUN_DIR/spool.conf" -n "$namesrv_host:$namesrv_port" -D "dataDir=$RUN_DIR/spool" -D listenPort=$spool_port \
         -D httpPort=$((spool_port - 1))
     alive "$RUN_DIR/spool.pid" || fail "no mqspool: $(tail -n 1 "$RUN_DIR/spool.log")"
 }
@@ -214,15 +219,18 @@ start_broker() {
 }
 
 # fetch GROUP NODE PATH: what its HTTP port says; empty when it does not answer. Called as $(fetch ...) only.
-# Bash alone does it, so that the demo needs nothing but what the build needs.
+# Bash alone does it, or openssl for a closed broker, so that the demo needs nothing but what the build needs.
 fetch() {
     local fd answer=""
     trap '' PIPE
-    {
+    if grep -qsx tls.server.mode=enforcing "$RUN_DIR/g$1-n$2.conf"; then
+        answer=$(printf 'GET %s HTTP/1.0\r\n\r\n' "$3" |
+            timeout $answer_s openssl s_client -quiet -connect "$(host "$2"):$(http_port "$1" "$2")" 2>/dev/null) || true
+    else
         exec {fd}<>"/dev/tcp/$(host "$2")/$(http_port "$1" "$2")" || return 0
         printf 'GET %s HTTP/1.0\r\n\r\n' "$3" >&"$fd" || return 0
         IFS= read -r -t $answer_s -d '' answer <&"$fd" || true
-    } 2>/dev/null
+    fi 2>/dev/null
     printf '%s' "${answer#*$'\r\n\r\n'}"
 }
 
@@ -283,6 +291,23 @@ show_broker() {
         "$(figure "$text" ledgermq_log_end_index)" "$(figure "$text" ledgermq_log_committed_index)" \
         "$(awk "BEGIN { print $(figure "$text" process_resident_memory_bytes) / 1048576 }")"
     printf '  %s:%s\n' "$(host "$2")" "$(broker_port "$1" "$2")"
+}
+
+# end_process ID: status 1 when it did not run.
+end_process() {
+    alive "$RUN_DIR/$1.pid" || return 1
+    kill "$(cat "$RUN_DIR/$1.pid")"
+    ended "$RUN_DIR/$1.pid"
+}
+
+# Its settings stay as they were, also those of EXTRA and REPLICA_PORT; a further one that comes later in the file wins.
+roll_broker() {
+    local id="g$1-n$2" enter=()
+    end_process "$id" || true
+    more_settings "$id" >>"$RUN_DIR/$id.conf"
+    [ -n "${netns[$2]:-}" ] && enter=(nsenter "--net=${netns[$2]}")
+    launch "$id" "${enter[@]}" "$BIN/mqbroker" -c "$RUN_DIR/$id.conf"
+    wait_ready
 }
 
 stop_all() {
@@ -378,6 +403,16 @@ kill-all)
 restart-dead)
     start_namesrv
     each_broker start_broker
+    ;;
+roll)
+    end_process namesrv || true
+    start_namesrv
+    wait_ready
+    each_broker roll_broker
+    ;;
+roll-clients)
+    if end_process console; then start_console; fi
+    if end_process spool; then start_spool; fi
     ;;
 wipe)
     stop_all

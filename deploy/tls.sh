@@ -16,7 +16,9 @@
 # 'n0-192.0.2.10,mq-0.example.com,[2001:db8::10]'. A replica needs brokerIP1 and the hosts of its advertisedListeners.
 #
 # Each folder has cert.pem, key.pem (PKCS#8, which Java reads too), ca.pem and tls.properties; those of replicas and
-# nameservers have cluster-key.json as well. Copy each to its machine. DIR/ca.key stays here: who has it can be anybody.
+# nameservers have cluster-key.json as well, and closed.conf: append that to broker.conf or namesrv.conf. A cluster that must
+# not stop takes step1.conf and step2.conf before it (docs/security.md). DIR/admin.key is the key of the first admin.
+# Copy each folder to its machine. DIR/ca.key stays here: who has it can be anybody.
 #
 # Run it again to add a member or to renew. The authority and all keys stay as they are, so only cert.pem changes, and the
 # programs read it without a restart. For a new key, remove the folder first. More: docs/tls.md.
@@ -228,6 +230,14 @@ properties() # folder, kind
     fi
 }
 
+# Each file is complete, so it may be appended to any other: the later line of a setting wins.
+step() # folder, kind, tls.enable, tls.server.mode, aclPermissive
+{
+    printf '%s\n' '' "tls.config.file=$at/$1/tls.properties" "tls.enable=$3" "tls.server.mode=$4" "aclPermissive=$5" \
+        "innerClientAuthenticationCredentialsFile=$at/$1/cluster-key.json" authenticationEnabled=true
+    [ "$2" != replica ] || printf '%s\n' authorizationEnabled=true "initAuthenticationUserFile=$at/$1/admin.key"
+}
+
 make_folder() # folder, subjectAltName
 {
     local kind=${2#URI:ledgermq://} usage=serverAuth,clientAuth
@@ -250,7 +260,15 @@ END
     if [ ! -e "$1/tls.properties" ] || [ "$at" != "$dir" ]; then
         properties "$1" "$kind" | put 644 "$1/tls.properties"
     fi
-    case $kind in replica | namesrv) put 600 "$1/cluster-key.json" <cluster-key.json ;; esac
+    if [[ $kind =~ ^(replica|namesrv)$ ]]; then
+        put 600 "$1/cluster-key.json" <cluster-key.json
+        [ "$kind" != replica ] || put 600 "$1/admin.key" <admin.key
+        if [ ! -e "$1/closed.conf" ] || [ "$at" != "$dir" ]; then
+            step "$1" "$kind" false permissive true | put 644 "$1/step1.conf"
+            step "$1" "$kind" true permissive true | put 644 "$1/step2.conf"
+            step "$1" "$kind" true enforcing false | put 644 "$1/closed.conf"
+        fi
+    fi
     echo "$dir/$1: until $(date -d "@$end_s" +%F) for $2"
 }
 
@@ -258,6 +276,12 @@ END
 if [ ! -e cluster-key.json ]; then
     secret=$(openssl rand -hex 32)
     printf '{"accessKey":"ledgermq-cluster","secretKey":"%s"}\n' "$secret" | put 600 cluster-key.json
+fi
+if [ ! -e admin.key ]; then
+    secret=$(openssl rand -hex 24)
+    printf 'accessKey=admin\nsecretKey=%s\n' "$secret" | put 600 admin.key
+    echo "$dir/admin.key: the key of the first admin"
+    [ ! -t 1 ] || echo "    its secret, shown this once: $secret"
 fi
 for folder in $(printf '%s\n' "${!names_of[@]}" | sort); do
     make_folder "$folder" "${names_of[$folder]}"
