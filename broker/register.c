@@ -328,11 +328,13 @@ static void on_checked(void *arg, int err, const struct remoting_cmd *cmd)
     ask(ns);
 }
 
-/* Whoever has the address now does not know us, so nothing is lost with the old connection. */
+/* Only a nameserver that has no version of ours (an empty body) replaces the old connection. "changed" alone proves
+ * nothing: ours says it over every connection but the one we registered by, and would forget us if we closed that. */
 static void on_spare_checked(void *arg, int err, const struct remoting_cmd *cmd)
 {
     struct nameserver *ns = arg;
-    if (err || ns->parting || !ns->registered || !remoting_bool_or(cmd, "changed", false))
+    if (err || ns->parting || !ns->registered || !remoting_bool_or(cmd, "changed", false) ||
+        cmd->body.len > 0)
         return;
     LOG_INFO("a nameserver was replaced, registers again", "nameserver=%s", ns->address);
     struct caller *old = ns->caller;

@@ -15,6 +15,7 @@ import threading
 import time
 from contextlib import closing, suppress
 from pathlib import Path
+from types import SimpleNamespace
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 from brokers import PROCESSES, Client, Replica, freeze, run, until  # noqa: E402
@@ -195,35 +196,62 @@ def a_silent_machine_returns(root):
     until(lambda: broker.get("/readyz") == (200, "ok\n"), "the alarm is over")
 
 
-def a_vanished_machine_is_replaced(root):
-    """The old connection stays open and mute for ever, as when its machine has vanished. A relay in front of the nameserver plays that."""
-    first, second = Nameserver(root, 1).start(), Nameserver(root, 2).start()
-    serving = first
+class Relay:
+    """Stands in front of a nameserver. The connections that it has when `stall` is called stay open and carry nothing more."""
 
-    def pump(source, sink, ns):
+    def __init__(self, nameserver):
+        self.server = socket.create_server(("127.0.0.1", 0))
+        self.address = f"127.0.0.1:{self.server.getsockname()[1]}"
+        self.stall(nameserver)
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def stall(self, next_nameserver):
+        self.current = SimpleNamespace(port=next_nameserver.port, checks=0)
+
+    def accept(self):
+        with suppress(OSError):
+            while near := self.server.accept()[0]:
+                target = self.current
+                far = socket.create_connection(("127.0.0.1", target.port))
+                for ends in (near, far), (far, near):
+                    threading.Thread(target=self.pump, args=(*ends, target), daemon=True).start()
+
+    def pump(self, source, sink, target):
         with suppress(OSError):
             while data := source.recv(65536):
-                if ns is serving:
+                if target is self.current:
                     sink.sendall(data)
+                    target.checks += b'"changed"' in data
 
-    def relay(server):
-        with suppress(OSError):
-            while near := server.accept()[0]:
-                ns = serving
-                far = socket.create_connection(("127.0.0.1", ns.port))
-                for ends in (near, far), (far, near):
-                    threading.Thread(target=pump, args=(*ends, ns), daemon=True).start()
+    def close(self):
+        self.server.close()
 
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        threading.Thread(target=relay, args=(server,), daemon=True).start()
-        broker = ready_broker(root, namesrvAddr=f"127.0.0.1:{server.getsockname()[1]}")
+
+def a_vanished_machine_is_replaced(root):
+    """The old connection stays open and mute for ever, as when its machine has vanished."""
+    first, second = Nameserver(root, 1).start(), Nameserver(root, 2).start()
+    with closing(Relay(first)) as relay:
+        broker = ready_broker(root, namesrvAddr=relay.address)
         until(first.brokers, "the broker is known")
-        serving, since = second, time.monotonic()
+        relay.stall(second)
+        since = time.monotonic()
         until(second.brokers, "the new nameserver knows the broker")
         print(f"  registered again after {time.monotonic() - since:.2f} s")
         assert "a nameserver was replaced" in Path(broker.log).read_text(), "it waited until the old connection timed out"
 
 
+def a_slow_connection_is_kept(root):
+    """The spare connection reaches the same nameserver, which would drop the broker from its routes if the first one were closed."""
+    ns = Nameserver(root, 1).start()
+    with closing(Relay(ns)) as relay:
+        broker = ready_broker(root, namesrvAddr=relay.address)
+        until(ns.brokers, "the broker is known")
+        relay.stall(ns)
+        until(lambda: relay.current.checks >= 2, "two checks are answered over other connections")
+        assert "a nameserver was replaced" not in Path(broker.log).read_text()
+
+
 if __name__ == "__main__":
-    tests = a_file_changes, the_setting_changes, all_hang, a_broker_stands_in_the_list, a_silent_machine_returns, a_vanished_machine_is_replaced
+    tests = a_file_changes, the_setting_changes, all_hang, a_broker_stands_in_the_list, a_silent_machine_returns
+    tests += a_vanished_machine_is_replaced, a_slow_connection_is_kept
     sys.exit(run([(test.__name__, test) for test in tests]))
