@@ -113,6 +113,7 @@ static struct group *group_new(struct lmq_client *c, const char *name)
     g->client = c;
     snprintf(g->name, sizeof g->name, "%s", name);
     g->line = line_new(c->loop, c->options.connect_ms, &group_ops, g);
+    line_expect_group(g->line, g->name);
     g->scout = scout_new(c->loop, on_leader, g);
     c->groups[c->group_count++] = g;
     return g;

@@ -91,6 +91,29 @@ static bool is_news(const struct link *k, const struct remoting_cmd *cmd)
     return cmd->code == LEADER_CHANGED;
 }
 
+/* Addresses are used again: that of a dead replica may have passed to one of another group. If the line believed what
+ * that one says about leaders, it would store our messages there. */
+static bool is_of_another_group(const struct line *l, const struct remoting_cmd *news)
+{
+    struct str name = remoting_str(news, FIELD_GROUP_NAME);
+    return l->group && name.len > 0 && !str_is(name, l->group);
+}
+
+/* Frees the link. */
+static void leave_replica(struct link *k)
+{
+    struct line *l = k->line;
+    const char *others[LINE_REPLICAS_MAX];
+    uint32_t count = 0;
+    LOG_WARN_EVERY(LINE_LOG_EVERY_MS, "address belongs to another broker group", "address=%s expected=%s",
+                   k->address, l->group);
+    line_note_failure(k, 0, STR("it belongs to another broker group"));
+    for (uint32_t i = 0; i < l->link_count; i++)
+        if (l->links[i] != k)
+            others[count++] = l->links[i]->address;
+    line_set_replicas(l, others, count, -1);
+}
+
 static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
     struct link *k = conn_data(conn);
@@ -104,7 +127,9 @@ static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
         return;
     }
     l->asking = conn;
-    if (is_news(k, &l->cmd))
+    if (is_news(k, &l->cmd) && is_of_another_group(l, &l->cmd))
+        leave_replica(k);
+    else if (is_news(k, &l->cmd))
         line_take_news(k, &l->cmd);
     else if (l->cmd.flag & REMOTING_FLAG_RESPONSE)
         take_answer(k, &l->cmd);
@@ -282,6 +307,11 @@ struct line *line_new(struct loop *loop, uint32_t connect_ms, const struct line_
     timer_init(&l->rest, loop, on_rested, l);
     timer_init(&l->leader_look, loop, line_on_leader_look, l);
     return l;
+}
+
+void line_expect_group(struct line *l, const char *broker_name)
+{
+    l->group = broker_name;
 }
 
 void line_free(struct line *l)

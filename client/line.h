@@ -55,6 +55,8 @@ struct line;
 struct line *line_new(struct loop *loop, uint32_t connect_ms, const struct line_ops *ops, void *user);
 /* All calls end with ERR_CLOSED inside. Not from a call's `done`. NULL is allowed. */
 void line_free(struct line *line);
+/* A replica that names another group as its own is taken off the line. The name is lent as long as the line lives. */
+void line_expect_group(struct line *line, const char *broker_name);
 /* The replicas now, and which of them leads (index, or -1: unknown, stay where we are). Calls in flight at one
  * that is gone move on. Texts are copied; addresses that are none are left out. */
 void line_set_replicas(struct line *line, const char *const *addresses, uint32_t count, int leader);

@@ -38,6 +38,7 @@ struct line {
     const struct line_ops *ops;
     struct conn *asking; /* valid inside ops->on_request */
     void *user;
+    const char *group; /* see line_expect_group; NULL: any */
     struct link *links[LINE_REPLICAS_MAX];
     uint32_t link_count;
     struct link *current;

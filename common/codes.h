@@ -215,6 +215,8 @@ const char *response_code_name(int code);
 /* Fields of LEADER_CHANGED, and of the answer to WATCH_LEADER. */
 #define FIELD_TERM  "term"
 #define FIELD_LEADS "leads"
+/* In the answer only: the group to which the replica belongs. */
+#define FIELD_GROUP_NAME "brokerName"
 
 /* The field of JUDGE_REQUEST, and those of its answer. */
 #define FIELD_CLIENT_ADDRESS "clientAddress"

@@ -139,7 +139,7 @@ void handle_heartbeat(struct request *req)
 void handle_watch_leader(struct request *req)
 {
     const struct front *f = req->user;
-    watchers_add(f->watchers, &req->reply);
+    watchers_add(f->watchers, &req->reply, f->settings->broker_name);
 }
 
 void handle_unregister(struct request *req)

@@ -65,7 +65,7 @@ static struct watcher *find(const struct watchers *w, uint64_t conn_id)
     return one;
 }
 
-void watchers_add(struct watchers *w, const struct reply_to *asker)
+void watchers_add(struct watchers *w, const struct reply_to *asker, const char *broker_name)
 {
     if (!find(w, asker->conn_id)) {
         struct watcher *one = mem_new(1, sizeof *one);
@@ -76,6 +76,7 @@ void watchers_add(struct watchers *w, const struct reply_to *asker)
     struct remoting_out out;
     reply_begin(asker, &out, RC_SUCCESS, (struct str){NULL, 0});
     put_news(w, &out);
+    remoting_put_str(&out, FIELD_GROUP_NAME, str_of(broker_name));
     reply_out(asker, &out, NULL);
 }
 

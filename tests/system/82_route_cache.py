@@ -26,7 +26,7 @@ def only_watchers_are_told(root):
     term = old.status()["term"]
     watchers, bystander = [old.client() for _ in range(WATCHERS)], old.client()
     for watcher in watchers + watchers[:1]:
-        assert watcher.call(WATCH_LEADER)[0] == {"term": str(term), "leads": "true"}
+        assert watcher.call(WATCH_LEADER)[0] == {"term": str(term), "leads": "true", "brokerName": "broker-s"}
     watchers.pop().close()
     with idle_client.handed_over(old):
         for watcher in watchers:

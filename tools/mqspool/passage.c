@@ -242,6 +242,8 @@ static struct passage *passage_new(struct guest *g, struct group *group)
     struct passage *p = mem_new(1, sizeof *p);
     *p = (struct passage){.m = g->m, .guest = g, .group = group};
     p->line = line_new(c->loop, c->options.connect_ms, group ? &to_group : &to_nameservers, p);
+    if (group)
+        line_expect_group(p->line, group->name);
     TAILQ_INIT(&p->passings);
     timer_init(&p->away, c->loop, on_away, p);
     timer_init(&p->greet, c->loop, on_greet, p);

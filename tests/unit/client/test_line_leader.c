@@ -18,6 +18,7 @@ static struct replica {
     int64_t term; /* -1: it does not know WATCH_LEADER */
     bool leads;
     bool stopped, slow; /* it answers nothing; no sends */
+    const char *group;
     int questions;
     struct conn *watcher;
 } replicas[REPLICAS];
@@ -54,6 +55,7 @@ static int32_t answer(struct mock *m, struct remoting_out *out, struct buf **bod
     if (r->term < 0)
         return RC_NOT_SUPPORTED;
     r->watcher = m->conn;
+    remoting_put_str(out, FIELD_GROUP_NAME, str_of(r->group));
     put_news(r, out);
     return 0;
 }
@@ -127,9 +129,10 @@ static void setup(void)
         mock_start(&mocks[i], loop, 0);
         mocks[i].script = answer;
         addresses[i] = mocks[i].address;
-        replicas[i] = (struct replica){.term = 5, .leads = i == 0};
+        replicas[i] = (struct replica){.term = 5, .leads = i == 0, .group = "a"};
     }
     line = line_new(loop, WAIT_MS, &ops, NULL);
+    line_expect_group(line, "a");
     line_set_replicas(line, addresses, REPLICAS, 0);
     send_message(WAIT_MS, 0);
     TURN_UNTIL(outcome == 0 && line_knows_leader(line));
@@ -158,6 +161,16 @@ START_TEST(test_an_idle_line_finds_the_next_leader_when_its_only_connection_ends
     learn(2, 6, true);
     conn_close(replicas[0].watcher);
     TURN_UNTIL(is_at(2) && line_knows_leader(line));
+}
+END_TEST
+
+/* Replica 2 has died, and the leader of another group has got its address. */
+START_TEST(test_the_leader_of_another_group_is_not_followed)
+{
+    replicas[2] = (struct replica){.term = 40, .leads = true, .group = "b"};
+    connect_to_all();
+    TURN_UNTIL(is_at(2) || line_replica_count(line) == 2);
+    ck_assert(is_at(0) && line_knows_leader(line));
 }
 END_TEST
 
@@ -254,6 +267,7 @@ int main(void)
     tcase_set_timeout(tc, 120);
     tcase_add_test(tc, test_an_idle_line_finds_a_leader_to_which_it_was_not_connected);
     tcase_add_test(tc, test_an_idle_line_finds_the_next_leader_when_its_only_connection_ends);
+    tcase_add_test(tc, test_the_leader_of_another_group_is_not_followed);
     tcase_add_test(tc, test_the_highest_term_wins);
     tcase_add_test(tc, test_a_group_that_is_set_up_anew_begins_with_term_1);
     tcase_add_test(tc, test_a_message_leaves_a_stopped_leader_when_another_is_elected);
