@@ -177,7 +177,12 @@ void lmq_options_free(lmq_options *o)
     free(o);
 }
 
-/* Texts are not quoted in errors, and neither is the value of a misspelt name: it may be a secret. */
+static bool is_of_login(const struct setting *s)
+{
+    return s->at >= AT(login) && s->at < AT(login) + SIZE(login);
+}
+
+/* An error quotes no value that may be a secret, and so not that of a misspelt name. */
 lmq_status lmq_options_set(lmq_options *o, const char *name, const char *value, lmq_error *error)
 {
     for (size_t i = 0; i < SETTINGS; i++) {
@@ -187,7 +192,8 @@ lmq_status lmq_options_set(lmq_options *o, const char *name, const char *value, 
         if (set(o, s, value) == 0)
             return LMQ_OK;
         if (s->kind == SETTING_TEXT)
-            return client_fail(error, LMQ_INVALID, "%s: more than %zu bytes", name, s->size - 1);
+            return client_fail(error, LMQ_INVALID, "%s = %.40s...: more than %zu bytes", name,
+                               is_of_login(s) ? "" : value, s->size - 1);
         if (s->kind == SETTING_WORD)
             return client_fail(error, LMQ_INVALID, "%s = %s: one of these is wanted: %s", name, value,
                                s->words);

@@ -33,7 +33,7 @@ def failure(call, *args, **options):
 
 WRONG_OPTIONS = [
     ("namesrvAddr", "localhost"), ("namesrvAddr", "127.0.0.1:98765"), ("brokerAddr", "null"), ("sendMsgTimeout", "3s"),
-    ("consumeThreads", "0"), ("compressType", "GZIP"), ("sendMessageTimeout", "3000"), ("instanceName", "i" * 200),
+    ("consumeThreads", "0"), ("compressType", "GZIP"), ("instanceName", "i" * 200),
 ]
 WRONG_BROKERS = [
     ("listenPort", "99999"), ("listenHost", NOT_OURS), ("flushDiskType", "FAST"), ("namesrvAddr", "localhost"),
@@ -47,6 +47,7 @@ WRONG_WORDS = [("-n", "localhost"), ("-n", "null"), ("-w", "many"), ("-p", "9")]
 def test_wrong_options(_root):
     for key, value in WRONG_OPTIONS:
         has(failure(ledgermq.Client, DEAD, **{key: value}), key, value[:40], "[LMQ_INVALID]")
+    has(failure(ledgermq.Client, DEAD, sendMessageTimeout=3000), "sendMessageTimeout: no setting has this name [LMQ_INVALID]")
 
 
 def refusal(root, program, settings):

@@ -111,6 +111,7 @@ def test_no_key_wrong_key_and_foreign_topic(root):
     fails(client(cluster, None), Status.DENIED, "after 1 attempt: the request is not signed")
     fails(client(cluster, None, accessKey="shop", secretKey="guess"), Status.DENIED, "after 1 attempt: User:shop is unknown, or")
     fails(client(cluster), Status.DENIED, "after 1 attempt: User:shop has no permission to Pub Topic:salaries", "salaries")
+    assert cluster.group.replicas[0].metrics()["ledgermq_access_forbidden_total"] == 1, "a denied send was tried again"
     fails(client(cluster, None, enableLocalSpool=True, localSpoolDir=root + "/spool"), Status.DENIED, "not signed")
     broker = f"127.0.0.1:{cluster.group.replicas[0].port}"
     fails(client(cluster, None, namesrvAddr=broker), Status.DENIED, "about topic orders")
