@@ -13,8 +13,8 @@
 #include "common/remoting_note.h"
 #include "common/stand_in.h"
 
-#define NET_THREADS_DEFAULT_MAX 4u    /* they can feed more than one loop can take */
-#define CARRIER_REPORTS_MAX     1024u /* in one turn of the program's loop: some 4 ms of sends */
+#define NET_THREADS_CORES_MAX 8u    /* used by default: four carriers bring more than one loop can take */
+#define CARRIER_REPORTS_MAX   1024u /* in one turn of the program's loop: some 4 ms of sends */
 
 struct net_threads {
     struct net_threads_base base; /* what conn.c and listener.c know of it */
@@ -128,20 +128,20 @@ struct net_threads *net_threads_new(struct loop *loop, const struct net_threads_
     return t;
 }
 
-static uint32_t default_count(void)
+static uint32_t cores_up_to(uint32_t max)
 {
     cpu_set_t cores;
     if (sched_getaffinity(0, sizeof cores, &cores) != 0) /* more cores than the set can hold */
-        return NET_THREADS_DEFAULT_MAX;
-    uint32_t half = (uint32_t)CPU_COUNT(&cores) / 2;
-    return half < 1 ? 1 : half > NET_THREADS_DEFAULT_MAX ? NET_THREADS_DEFAULT_MAX : half;
+        return max;
+    return (uint32_t)CPU_COUNT(&cores) < max ? (uint32_t)CPU_COUNT(&cores) : max;
 }
 
+/* Acceptors sleep until all clients come at once, and then every core helps. */
 struct net_threads *net_threads_for_remoting(struct loop *loop, uint32_t count)
 {
-    if (count == 0)
-        count = default_count();
-    struct net_threads_options options = {
-        .acceptors = count, .carriers = count, .write_note = remoting_note_write};
+    uint32_t cores = cores_up_to(NET_THREADS_CORES_MAX);
+    struct net_threads_options options = {.acceptors = count ? count : cores,
+                                          .carriers = count ? count : (cores + 1) / 2,
+                                          .write_note = remoting_note_write};
     return net_threads_new(loop, &options);
 }

@@ -48,7 +48,7 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("serverChannelMaxIdleTimeSeconds", conn_idle_s, "120", 10, 86400, "s",
                  "silent connections are closed"),
     CONF_INT_ROW("serverSelectorThreads", net_threads, "0", 0, NET_THREADS_MAX, "threads",
-                 "with TLS: so many shake hands, and as many encrypt; 0: half the cores, 1 to 4"),
+                 "with TLS: so many shake hands, and as many encrypt; 0: by the number of cores"),
     TLS_SETTINGS_ROWS(tls),
 
     CONF_IGNORED_ROW("rocketmqHome", "nothing is read from there"),

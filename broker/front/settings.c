@@ -265,7 +265,7 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("serverChannelMaxIdleTimeSeconds", conn_idle_s, "120", 10, 86400, "s",
                  "silent connections are closed"),
     CONF_INT_ROW("serverSelectorThreads", net_threads, "0", 0, NET_THREADS_MAX, "threads",
-                 "with TLS: so many shake hands, and as many encrypt; 0: half the cores, 1 to 4"),
+                 "with TLS: so many shake hands, and as many encrypt; 0: by the number of cores"),
     TLS_SETTINGS_ROWS(tls),
     CONF_INT_ROW("shutdownHandoverMs", shutdown_handover_ms, "2000", 0, 60000, "ms",
                  "on SIGTERM: wait for a new leader"),
