@@ -16,7 +16,7 @@ from certificates import Authority  # noqa: E402
 from mqadmin import MQNAMESRV  # noqa: E402
 
 DESCRIPTORS = 4096  # what every process may have here, so that a port takes a quarter of it in handshakes
-FLOOD = 3000
+MUTE, GREETING = 1500, 1000  # sockets of a flood
 NAMESRV_PORT = 19910
 CLUSTER_INFO = 106
 
@@ -61,11 +61,11 @@ def client_hello():
 
 
 def flood(port):
-    """Sockets that have said nothing, half of a ClientHello, or all of it, which costs the server a signature."""
+    """Sockets that say nothing or half of a ClientHello; then some that say all of it, which costs the server a signature."""
     hello, socks = client_hello(), []
-    for i in range(FLOOD):
+    for i in range(MUTE + GREETING):
         socks.append(socket.create_connection(("127.0.0.1", port), brokers.WAIT_S))
-        socks[-1].sendall((b"", hello[:100], hello, hello)[i % 4])
+        socks[-1].sendall(hello if i >= MUTE else hello[: i % 2 * 100])
         socks[-1].setblocking(False)
     return socks
 

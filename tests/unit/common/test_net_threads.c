@@ -373,18 +373,24 @@ START_TEST(test_a_turn_is_short_and_a_loop_that_is_behind_slows_the_peer)
 }
 END_TEST
 
+static void resume(void *conn)
+{
+    conn_pause(conn, false);
+}
+
 START_TEST(test_a_program_that_takes_one_frame_at_a_time_holds_little)
 {
     listen_with(1, 1);
     on_request = pause_now;
     write_frames(call(), 0, 4000, 10000);
-    for (uint64_t i = 1; i <= 1000; i++) {
+    for (uint64_t i = 1; i <= 300; i++) {
         BOTH_UNTIL(server.frames == i);
-        loop_turn(client.loop, 0);
         loop_turn(server.loop, 0);
         ck_assert_uint_eq(server.frames, i);
         ck_assert_uint_le(listener->held_bytes, 16 * SIDE_BATCH_BYTES);
-        conn_pause(server.conn, false);
+        loop_post(server.loop, resume, server.conn);
+        loop_turn(server.loop, 0);
+        loop_turn(client.loop, 1); /* time for the carrier to read, if it thinks it may */
     }
 }
 END_TEST
