@@ -107,6 +107,7 @@ def one_storm(c, client):
             raise RuntimeError("the clients could not connect to the leader")
         memory, _ = usage(c.pid("g0-n%d" % old))
         _, cpu_before = usage(c.pid("g0-n%d" % target))
+        clients_before = sum(usage(s.pid)[1] for s in storms)
         term = c.metrics(old)["ledgermq_term"]
         killed_s = c.kill("g0-n%d" % old)
         first = c.wait_leader(10)
@@ -114,6 +115,7 @@ def one_storm(c, client):
         rows = [json.loads(s.stdout.readline()) for s in storms]
         return {"back": max(r["backAtMs"] for r in rows) / 1e3 - killed_s, "memory": memory,
                 "terms": first_term - term, "elections": c.metrics(target, 10)["ledgermq_term"] - first_term,
+                "clients": 1e3 * (sum(usage(s.pid)[1] for s in storms) - clients_before) / STORM_CLIENTS,
                 "again": sum(r["connectsAgain"] for r in rows),
                 "cpu": 1e3 * (usage(c.pid("g0-n%d" % target))[1] - cpu_before) / STORM_CLIENTS}
     finally:
@@ -140,4 +142,5 @@ def storm():
                   termsUntilIt=[int(r["terms"]) for r in rows])
     report.figure("connections that had to be made twice", [r["again"] for r in rows], "")
     report.figure("the broker's processor time for a client", [r["cpu"] for r in rows], "ms")
+    report.figure("a client's own, on the same cores", [r["clients"] for r in rows], "ms")
     report.figure("the leader with all its clients", [r["memory"] for r in rows], "MiB")

@@ -11,6 +11,7 @@
  */
 #include <stdio.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include "common/clock.h"
 #include "common/codes.h"
@@ -54,6 +55,8 @@ static void all_acknowledged(void)
     if (all.storming) {
         printf("{\"backAtMs\":%llu,\"connectsAgain\":%u,\"sendsAgain\":%u}\n",
                (unsigned long long)clock_mono_ms(), all.connects_again, all.sends_again);
+        fflush(stdout);
+        sleep(GIVE_UP_MS / 1000); /* closing now would be work for a broker that still serves other storms */
         exit(0);
     }
     all.storming = true;
