@@ -6,7 +6,8 @@
 # Environment:
 #   NAMESRV_ADDR     nameservers of the cluster, host:port;host:port      (127.0.0.1:9876)
 #   KILL_LEADER_CMD  shell command that kills a leader and sees to it that the cluster can take another kill later;
-#                    when not set the jobs LeaderKill and Transactions are left out and said so
+#                    when not set the jobs LeaderKill and Transactions are left out and said so. Transactions needs a short
+#                    transactionCheckInterval: with 30 s, the second question after a change of leader can come too late
 #   SPARE_CLUSTER_CMD  takes the commands of deploy/cluster.sh for a second cluster, of two groups, whose nameserver is at
 #                    SPARE_NAMESRV_ADDR. When not set NoNameserver is left out and said so
 #   DELAY_LEVELS     the cluster's messageDelayLevel, in seconds: "1s 1s 2s". When not set the Delays jobs are left out and
