@@ -91,6 +91,8 @@ START_TEST(test_tampering_with_a_value_the_body_or_the_signature)
         value->len--;
         ck_assert_int_eq(verify(), 0);
     }
+    setup();
+    a_signed_request();
     cmd.body = STR("bodY");
     ck_assert_int_eq(verify(), ERR_NO_PERMISSION);
 }
