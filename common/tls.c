@@ -361,3 +361,18 @@ void tls_metrics(struct bld *out, const char *labels)
     }
     pthread_mutex_unlock(&all_lock);
 }
+
+struct tls_health tls_health(void)
+{
+    struct tls_health health = {.expires_s = UINT64_MAX};
+    pthread_mutex_lock(&all_lock);
+    for (struct tls *tls = LIST_FIRST(&all); tls; tls = LIST_NEXT(tls, link)) {
+        health.files_are_refused |= metric_get(&tls->stale) != 0;
+        uint64_t end_s;
+        for (int family = GAUGE_EXPIRY; family <= GAUGE_TRUST_EXPIRY; family++)
+            if (value_of(tls, family, &end_s) && end_s < health.expires_s)
+                health.expires_s = end_s;
+    }
+    pthread_mutex_unlock(&all_lock);
+    return health;
+}

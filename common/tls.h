@@ -52,6 +52,13 @@ void tls_count(struct tls *tls, enum tls_event event);
 uint64_t tls_counted(struct tls *tls, enum tls_event event);
 /* Append the metrics of every `struct tls` of this process; nothing if it has none. `labels` as in metrics.h. */
 void tls_metrics(struct bld *out, const char *labels);
+/* The worst of them all. */
+struct tls_health {
+    /* when the first certificate or authority ends, since 1970; UINT64_MAX: there is none */
+    uint64_t expires_s;
+    bool files_are_refused;
+};
+struct tls_health tls_health(void);
 
 /* Whether `name`, such as "URI:ledgermq://group/n0", is one of `names`, a text from conn_peer_names. Exact match. */
 bool tls_names_have(const char *names, const char *name);

@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "common/codes.h"
 #include "common/json_put.h"
+#include "common/tls.h"
 
 /* ---- 28: a table of texts ---- */
 
@@ -47,6 +48,14 @@ static void kv_disk(const struct front *f, struct jw *w)
     snprintf(text, sizeof text, "%.4f", all ? (double)space.used / (double)all : 0.0);
     jw_put_cstr(w, "commitLogDiskRatio", text);
     jw_put_cstr(w, "consumeQueueDiskRatio", text);
+}
+
+static void kv_tls(struct jw *w)
+{
+    struct tls_health tls = tls_health();
+    if (tls.expires_s != UINT64_MAX)
+        kv_u64(w, "tlsExpiryTimestamp", tls.expires_s * 1000);
+    jw_put_cstr(w, "tlsFilesRefused", tls.files_are_refused ? "true" : "false");
 }
 
 /* RocketMQ's tools fail without these keys. What they count does not exist here. */
@@ -101,6 +110,7 @@ void handle_runtime_info(struct request *req)
         jw_put_cstr(&w, exposure_words[how].figure, is_exposed(f->settings, how) ? "true" : "false");
     write_rates(f, &w);
     kv_disk(f, &w);
+    kv_tls(&w);
     uint64_t earliest_ms = state_earliest_ms(f->state);
     kv_u64(&w, "earliestMessageTimeStamp", earliest_ms ? earliest_ms : clock_wall_ms());
     kv_u64(&w, "bootTimestamp", f->started_ms);

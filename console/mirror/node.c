@@ -32,6 +32,7 @@ const struct node *node_unknown(void)
                                                 .clients = UNKNOWN,
                                                 .sends_refused = UNKNOWN},
                                         .started_ms = UNKNOWN,
+                                        .tls_expires_ms = UNKNOWN,
                                         .in_rate = UNKNOWN,
                                         .out_rate = UNKNOWN,
                                         .disk_ratio = UNKNOWN,
@@ -176,6 +177,8 @@ static void hear_runtime(struct node *n, const struct json *answer)
     n->started_ms = figure_in(table, "bootTimestamp");
     for (enum exposure how = 0; how < EXPOSURES; how++)
         n->is_exposed[how] = json_get_bool(table, exposure_words[how].figure, false);
+    n->tls_expires_ms = figure_in(table, "tlsExpiryTimestamp");
+    n->tls_files_are_refused = json_get_bool(table, "tlsFilesRefused", false);
     struct str version = json_get_str(table, "ledgermqVersion");
     (void)str_copy(version.len > 0 ? version : json_get_str(table, "brokerVersionDesc"), n->version,
                    sizeof n->version);

@@ -45,7 +45,8 @@ struct node {
     char id[REPLICA_ID_MAX]; /* "n0"; "": not known, or it has no Raft log */
     struct node_log log;
     char version[32];
-    bool is_exposed[EXPOSURES];
+    bool is_exposed[EXPOSURES], tls_files_are_refused;
+    double tls_expires_ms; /* wall clock */
     double started_ms, in_rate, out_rate, disk_ratio;
     double entries_rate;           /* onto its disk, a second */
     double refused_lately;         /* sends, in a run without a pause of a minute */

@@ -17,6 +17,7 @@
 #define DISK_HIGH_PERCENT     75
 #define DISK_CRITICAL_PERCENT 85
 #define FULL_SOON_MS          (72 * HOUR_MS)
+#define CERTIFICATE_SOON_MS   (21 * 24 * HOUR_MS)
 #define SEND_SLOW_MS          500
 #define FSYNC_SLOW_MS         100
 #define FLAPS_MAX             3 /* elections in FLAPS_SPAN_MS */
@@ -104,6 +105,9 @@ static void check_replica(struct problems *all, const struct broker *b, const st
          disk_percent > DISK_CRITICAL_PERCENT ? CRITICAL : WARNING, 0},
         {"diskFullSoon", full_in_ms < FULL_SOON_MS && r->says->growth_span_ms > HOUR_MS, full_in_ms, WARNING,
          0},
+        {"certificateExpires", r->says->tls_expires_ms < (double)clock_wall_ms() + CERTIFICATE_SOON_MS,
+         UNKNOWN, WARNING, 0},
+        {"certificateNotReloaded", r->says->tls_files_are_refused, UNKNOWN, WARNING, MINUTE_MS},
         {"diskSlow", fsync_ms > FSYNC_SLOW_MS, fsync_ms, WARNING, 5 * MINUTE_MS},
         {0},
     };

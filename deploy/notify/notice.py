@@ -37,6 +37,8 @@ WORDS = {  # zh, en
     "openAccess": ("未启用访问控制", "no access control"),
     "openReplicaPort": ("副本端口未设防", "the port for replicas is open to anybody"),
     "clearText": ("未加密", "clients may connect without TLS"),
+    "certificateExpires": ("证书即将过期", "certificate expires soon"),
+    "certificateNotReloaded": ("新证书未生效", "new certificate is refused"),
     "brokerDown": ("Broker 无响应", "broker is down"),
     "refused": ("控制台被集群拒绝", "the cluster refuses the console"),
     "noLeader": ("没有主节点", "no leader"),

@@ -142,7 +142,8 @@ def console_of_a_closed_cluster(root):
 
     plain = Console(root, console.PORT + 1, accessKeyFile=key).start()
     own = private_file(f"{root}/console.key", f"accessKey=root\nsecretKey={SECRET}wrong\n")
-    c = Console(root, accessKeyFile=own, **{"tls.config.file": ca.client().properties}).start()
+    client = ca.client()
+    c = Console(root, accessKeyFile=own, **{"tls.config.file": client.properties}).start()
     for each in plain, c:
         api = each.login()
         until(lambda: kinds(api) == {"refused"}, "the console says that it is refused, and not that the broker is down")
@@ -152,6 +153,11 @@ def console_of_a_closed_cluster(root):
     plan = api.post("/plans", {"action": "createTopic", "args": {"topic": "Orders"}})  # on a worker's loop
     api.post(f"/plans/{plan['id']}/apply", {"confirm": plan["confirm"] or ""})
     until(lambda: "Orders" in json.dumps(api.get("/topics")), "the topic is seen")
+    ca.replica("broker-s", 0, until="20 days")
+    until(lambda: kinds(api) == {"certificateExpires"}, "the console warns of the certificate's end")
+    Path(broker.settings["tls.config.file"]).with_name("cert.pem").write_text("")
+    until(lambda: '"tlsFilesRefused":"true"' in mqadmin.admin("brokerStatus", "-b", f"127.0.0.1:{broker.port}", "--json", "--accessKeyFile", own, "--tlsConfigFile",
+                                                            client.properties, namesrv=False).replace(" ", ""), "the broker tells of the bad file")
     assert Api(c).get("/topics", 401)["type"] == "notLoggedIn"
     assert SECRET not in json.dumps(api.get("/support")) + Path(c.log).read_text()
     c.stop()

@@ -68,6 +68,14 @@ START_TEST(an_open_replica_opens_its_group_also_while_it_is_silent)
 }
 END_TEST
 
+START_TEST(a_certificate_that_is_not_taken)
+{
+    ck_assert(!is_found("certificateNotReloaded") && !is_found("certificateExpires"));
+    node.tls_files_are_refused = true;
+    ck_assert(is_found("certificateNotReloaded"));
+}
+END_TEST
+
 START_TEST(a_full_disk_is_not_over_when_its_broker_dies)
 {
     struct problems all = {0};
@@ -131,6 +139,7 @@ int main(void)
     tcase_add_test(tc, a_replica_that_no_nameserver_names);
     tcase_add_test(tc, a_cluster_without_brokers_is_not_fine);
     tcase_add_test(tc, an_open_replica_opens_its_group_also_while_it_is_silent);
+    tcase_add_test(tc, a_certificate_that_is_not_taken);
     tcase_add_test(tc, a_full_disk_is_not_over_when_its_broker_dies);
     tcase_add_loop_test(tc, less_comes_in_than_yesterday, 0, 5);
     tcase_add_loop_test(tc, a_backlog_that_shrinks_but_is_old, 0, 2);
