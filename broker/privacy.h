@@ -7,7 +7,7 @@
 
 #include "broker/front/settings.h"
 
-/* Whatever the process makes from now on gives no rights to "others", and the folders that are in the store already lose
+/* Whatever the process makes from now on gives no rights to "others", and the folders already in the store lose
  * theirs. The group's rights stay the operator's choice, by umask. With access control there is no core dump. */
 void privacy_begin(const struct settings *s);
 

@@ -1,4 +1,4 @@
-/* http_doubt.c - see http_doubt.h. The rules are those of RFC 9112, sections 3.2, 5.1 and 6.3, without their options. */
+/* http_doubt.c - see http_doubt.h. The rules are RFC 9112, sections 3.2, 5.1 and 6.3, without their options. */
 #include "common/http_doubt.h"
 
 #include <event2/http.h>

@@ -1,6 +1,6 @@
 /*
  * http_server.h - libevent's evhttp behind one door, with limits: requests, replies now or later, streams.
- * http.h is the short way for a few pages of text. Everything here happens on the loop's thread; TLS has a thread of its
+ * http.h is the short way for a few pages of text. All this happens on the loop's thread; TLS has a thread of its
  * own (http_tls.h). A handler sees no request that is ambiguous (http_doubt.h), or plain where TLS is demanded.
  */
 #ifndef COMMON_HTTP_SERVER_H

@@ -20,7 +20,7 @@ struct http_tls *http_tls_new(struct tls *tls, uint32_t conns_max, uint32_t ling
 void http_tls_free(struct http_tls *t);
 
 /* `fd` is an accepted socket of which nothing has been read, and which no loop watches just now. The thread gets the
- * socket, and from now on the same number is our end of the clear text. False: there are no descriptors left; close it. */
+ * socket, and from now on the same number is our end of the clear text. False: no descriptors are left; close it. */
 bool http_tls_take(struct http_tls *t, int fd) MUSTCHECK;
 
 #endif

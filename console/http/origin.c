@@ -32,7 +32,7 @@ static bool is_our_host(const struct settings *settings, struct str host)
     return same_letters(name, STR("localhost")) || settings_address(name, &address);
 }
 
-/* In clear text either scheme will do: a proxy may have taken TLS off. With TLS only https, since anybody on the way can
+/* In clear text either scheme will do: a proxy may have taken TLS off. With TLS only https, as anybody on the way can
  * have forged a page that came by http. */
 static bool is_our_origin(struct str origin, struct str host, bool is_tls)
 {

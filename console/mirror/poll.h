@@ -10,7 +10,7 @@
 #define POLL_ADDRESS_MAX 280u
 #define POLL_REFUSED     "refused" /* as `why`: TLS is missing or has failed, or the key does not do */
 
-/* Gets an answer with any code but RC_NO_PERMISSION, lent. Returns NULL if it is of use, else why not. It may ask again. */
+/* Gets any answer but RC_NO_PERMISSION, lent. Returns NULL if it is of use, else why not. It may ask again. */
 typedef const char *poll_fn(void *arg, const struct remoting_cmd *answer);
 
 /* Begins zeroed, and stays where it is until poll_release. */
