@@ -1,26 +1,24 @@
 /* credentials.c - see credentials.h. The lock is held for one signature or one change of key, never for a file. */
 #include "common/credentials.h"
 
-#include "common/clock.h"
+#include <pthread.h>
+
 #include "common/log.h"
 #include "common/loop_internal.h"
 #include "common/mem.h"
+#include "common/reloader.h"
 #include "common/secret.h"
 #include "common/signature.h"
-#include "common/thread.h"
 #include "common/tls_settings.h"
 
 struct credentials {
     struct tls *tls;
     bool has_key;
-    char *key_file;   /* or NULL */
-    bool file_is_bad; /* and the log has said so */
-    uint32_t reload_ms;
-    pthread_t reloader; /* if reload_ms is not 0 */
+    char *key_file;            /* or NULL */
+    bool file_is_bad;          /* and the log has said so */
+    struct reloader *reloader; /* or NULL */
 
     pthread_mutex_t mutex; /* guards the rest */
-    pthread_cond_t ending;
-    bool ends;
     struct access_key key;
     struct signer signer; /* its texts are those of `key` */
 };
@@ -56,23 +54,9 @@ bool credentials_reload(struct credentials *c)
     return is_new;
 }
 
-/* False: the credentials are being freed. */
-static bool pause_between_reloads(struct credentials *c)
+static void reload(void *c)
 {
-    uint64_t end_ms = clock_mono_ms() + c->reload_ms;
-    pthread_mutex_lock(&c->mutex);
-    while (!c->ends && thread_wait(&c->ending, &c->mutex, end_ms))
-        ;
-    bool goes_on = !c->ends;
-    pthread_mutex_unlock(&c->mutex);
-    return goes_on;
-}
-
-static void *keep_reloading(void *c)
-{
-    while (pause_between_reloads(c))
-        (void)credentials_reload(c);
-    return NULL;
+    (void)credentials_reload(c);
 }
 
 static int follow_file(struct credentials *c, const char *path, uint32_t reload_ms, struct err *err)
@@ -84,11 +68,7 @@ static int follow_file(struct credentials *c, const char *path, uint32_t reload_
     if (key_file_is_public(path))
         LOG_WARN("everybody on this machine can read the key", "file=%s cure=\"chmod o-r\"", path);
     c->key_file = mem_copy(path, strlen(path));
-    c->reload_ms = reload_ms;
-    if (reload_ms == 0 || thread_start(&c->reloader, keep_reloading, c) == 0)
-        return 0;
-    c->reload_ms = 0;
-    return err_set(err, ERR_IO, "cannot start a thread that follows the key file");
+    return reload_ms > 0 ? reloader_start("key-file", reload_ms, reload, c, &c->reloader, err) : 0;
 }
 
 /* ---- life ---- */
@@ -106,7 +86,6 @@ int credentials_new(const struct credentials_options *o, struct credentials **ou
         return 0;
     struct credentials *c = mem_new(1, sizeof *c);
     ENSURE(pthread_mutex_init(&c->mutex, NULL) == 0);
-    thread_cond_init(&c->ending);
     c->tls = tls_ref(o->tls);
     c->has_key = o->key || from_file;
     if (o->key) {
@@ -125,13 +104,7 @@ void credentials_free(struct credentials *c)
 {
     if (!c)
         return;
-    pthread_mutex_lock(&c->mutex);
-    c->ends = true;
-    pthread_cond_signal(&c->ending);
-    pthread_mutex_unlock(&c->mutex);
-    if (c->reload_ms > 0)
-        pthread_join(c->reloader, NULL);
-    pthread_cond_destroy(&c->ending);
+    reloader_free(c->reloader);
     pthread_mutex_destroy(&c->mutex);
     tls_unref(c->tls);
     free(c->key_file);

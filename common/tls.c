@@ -8,6 +8,7 @@
 
 #include <openssl/evp.h>
 #include <openssl/sha.h>
+#include <pthread.h>
 #include <string.h>
 #include <sys/queue.h>
 
@@ -15,7 +16,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/metrics.h"
-#include "common/thread.h"
+#include "common/reloader.h"
 #include "common/tls_pem.h"
 #include "common/whole_file.h"
 
@@ -29,14 +30,11 @@ struct tls {
     metric_t events[TLS_EVENTS];
     metric_t stale; /* 1: the files hold something that we refused */
     LIST_ENTRY(tls) link;
+    struct reloader *reloader; /* or NULL */
 
-    pthread_mutex_t lock; /* for the next three; never held while a file is read */
+    pthread_mutex_t lock; /* for the next two; never held while a file is read */
     SSL_CTX *ctx;
     struct tls_dates dates;
-    bool ending;
-    pthread_cond_t ends;
-    pthread_t thread;
-    bool has_thread;
 
     pthread_mutex_t reload_lock;        /* one tls_reload at a time; for the next two */
     uint8_t hash[SHA256_DIGEST_LENGTH]; /* of the files in use */
@@ -151,24 +149,9 @@ bool tls_reload(struct tls *tls)
     return rc == 0;
 }
 
-/* False: the thread must end. */
-static bool rest(struct tls *tls)
+static void reload(void *tls)
 {
-    uint64_t end_ms = clock_mono_ms() + tls->options.reload_ms;
-    pthread_mutex_lock(&tls->lock);
-    while (!tls->ending && thread_wait(&tls->ends, &tls->lock, end_ms))
-        continue;
-    bool goes_on = !tls->ending;
-    pthread_mutex_unlock(&tls->lock);
-    return goes_on;
-}
-
-static void *watch(void *arg)
-{
-    (void)pthread_setname_np(pthread_self(), "tls-files");
-    while (rest(arg))
-        (void)tls_reload(arg);
-    return NULL;
+    (void)tls_reload(tls);
 }
 
 /* ---- life ---- */
@@ -200,29 +183,15 @@ static int check_options(const struct tls_options *o, struct err *err)
     return 0;
 }
 
-static int start_thread(struct tls *tls, struct err *err)
-{
-    int error = thread_start(&tls->thread, watch, tls);
-    tls->has_thread = error == 0;
-    return error == 0 ? 0 : err_set(err, ERR_IO, "no thread to watch the files of TLS: %s", strerror(error));
-}
-
 static void destroy(struct tls *tls)
 {
-    if (tls->has_thread) {
-        pthread_mutex_lock(&tls->lock);
-        tls->ending = true;
-        pthread_cond_signal(&tls->ends);
-        pthread_mutex_unlock(&tls->lock);
-        pthread_join(tls->thread, NULL);
-    }
+    reloader_free(tls->reloader);
     SSL_CTX_free(tls->ctx);
     for (size_t i = 0; i < TLS_TEXTS; i++) {
         if (tls->texts[i])
             explicit_bzero(tls->texts[i], strlen(tls->texts[i]));
         free(tls->texts[i]);
     }
-    pthread_cond_destroy(&tls->ends);
     pthread_mutex_destroy(&tls->lock);
     pthread_mutex_destroy(&tls->reload_lock);
     free(tls);
@@ -239,12 +208,11 @@ int tls_new(const struct tls_options *options, struct tls **out, struct err *err
     copy_options(tls, options);
     pthread_mutex_init(&tls->lock, NULL);
     pthread_mutex_init(&tls->reload_lock, NULL);
-    thread_cond_init(&tls->ends);
     int rc = check_options(&tls->options, err);
     if (rc == 0)
         rc = load(tls, err);
     if (rc == 0 && options->reload_ms > 0 && (tls->options.cert_path || tls->options.trust_path))
-        rc = start_thread(tls, err);
+        rc = reloader_start("tls-files", options->reload_ms, reload, tls, &tls->reloader, err);
     if (rc != 0) {
         destroy(tls);
         return rc;
