@@ -11,6 +11,7 @@
 #include "common/json_put.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/secret.h"
 #include "common/whole_file.h"
 #include "common/worker.h"
 
@@ -136,8 +137,7 @@ static int read_file(const struct acl_files *a, struct listing *l, uint32_t plac
     if (rc != 0)
         return err_set(err, rc, "%s: %s", path, err->text);
     rc = plain_acl_add(acl, path, (struct str){(const char *)text->data, text->len}, err);
-    explicit_bzero(text->data, text->len);
-    buf_unref(text);
+    secret_free_buf(text);
     l->has_data[place] = rc == 0;
     if (rc != ERR_NOT_FOUND)
         return rc;

@@ -57,8 +57,7 @@ static int read_file(const char *path, struct access_key *out, struct err *err)
         return err_set(err, rc, "%.200s: %s", path, err->text);
     struct str text = str_trim((struct str){(const char *)file->data, file->len});
     rc = str_starts(text, "{") ? read_json(text, out, err) : key_file_read(path, out, err);
-    explicit_bzero(file->data, file->len);
-    buf_unref(file);
+    secret_free_buf(file);
     return rc;
 }
 

@@ -4,6 +4,7 @@
 #include "common/codes.h"
 #include "common/conf.h"
 #include "common/json_put.h"
+#include "common/secret.h"
 
 #define BODY_MAX_BYTES (256u * 1024) /* a longer one is not read: the loop has no time for it */
 #define BODY_NODES_MAX 20000u
@@ -38,15 +39,8 @@ void audit_put_text(struct jw *w, const char *key, struct str text)
 
 static bool names_secret(struct str name)
 {
-    static const char *const words[] = {"secret", "password",  "credential",
-                                        "token",  "signature", "initAuthentication"};
     char text[AUDIT_TEXT_MAX_BYTES];
-    if (!str_copy(name, text, sizeof text))
-        return true;
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
-        if (strcasestr(text, words[i]))
-            return true;
-    return false;
+    return !str_copy(name, text, sizeof text) || secret_is_named(text);
 }
 
 static bool has_room(struct values *v)

@@ -80,8 +80,7 @@ static int read_file(struct cluster_key *key, const char *path, struct err *err)
     if (rc != 0)
         return rc;
     rc = read_text(key, (struct str){(const char *)file->data, file->len}, err);
-    OPENSSL_cleanse(file->data, file->len);
-    buf_unref(file);
+    secret_free_buf(file);
     return rc;
 }
 

@@ -63,8 +63,7 @@ int key_file_read(const char *path, struct access_key *out, struct err *err)
     if (rc == 0) {
         struct reading r = {out, is_yaml(path), &cause};
         rc = conf_each_property((struct str){(const char *)text->data, text->len}, take_line, &r);
-        explicit_bzero(text->data, text->len);
-        buf_unref(text);
+        secret_free_buf(text);
     }
     if (rc == 0 && (out->name[0] == '\0' || out->secret[0] == '\0'))
         rc = err_set(&cause, ERR_INVALID, "%s is missing", out->name[0] == '\0' ? "accessKey" : "secretKey");

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/rng.h"
+#include "common/secret.h"
 #include "common/whole_file.h"
 
 void key_make_secret(struct access_key *key)
@@ -33,7 +34,6 @@ int key_make_file(const char *path, const struct access_key *key, struct err *er
     text->len = (uint32_t)(w.p - text->data);
     struct err cause;
     int rc = whole_file_replace(path, text, 0600, &cause);
-    explicit_bzero(text->data, text->len);
-    buf_unref(text);
+    secret_free_buf(text);
     return rc == 0 ? 0 : err_set(err, rc, "key file %.200s: %s", path, cause.text);
 }

@@ -2,11 +2,11 @@
 #include "common/secret.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "common/buf.h"
 #include "common/log.h"
 
 static atomic_bool awaits_first_secret;
@@ -28,4 +28,22 @@ void secret_free(char *text)
     if (text)
         explicit_bzero(text, strlen(text));
     free(text);
+}
+
+void secret_free_buf(struct buf *bytes)
+{
+    if (bytes)
+        explicit_bzero(bytes->data, bytes->len);
+    buf_unref(bytes);
+}
+
+bool secret_is_named(const char *name)
+{
+    /* The last three are in RocketMQ's initAuthenticationUser, metricsGrpcExporterHeader and socksProxyConfig. */
+    static const char *const words[] = {"secret",    "password",           "credential",     "token",
+                                        "signature", "AuthenticationUser", "ExporterHeader", "socksProxy"};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
+        if (strcasestr(name, words[i]))
+            return true;
+    return false;
 }

@@ -1,5 +1,5 @@
 /*
- * secret.h - keeps passwords and keys out of core dumps and out of freed memory. Any thread.
+ * secret.h - keeps passwords and keys out of core dumps, freed memory and what is shown to people. Any thread.
  *
  * Code that takes in a secret calls secret_held(). In our own programs that makes the process "not dumpable"
  * (PR_SET_DUMPABLE): Linux then writes no core dump, not even into a pipe of core_pattern, which `ulimit -c 0` does not
@@ -9,6 +9,10 @@
  */
 #ifndef COMMON_SECRET_H
 #define COMMON_SECRET_H
+
+#include <stdbool.h>
+
+struct buf;
 
 /* With the value "true" in the environment, our programs stay dumpable whatever they hold. */
 #define SECRET_DUMPS_VARIABLE "LEDGERMQ_CORE_DUMPS"
@@ -20,5 +24,11 @@ void secret_held(void);
 
 /* Overwrites a text and frees it. NULL is allowed. */
 void secret_free(char *text);
+/* The same for the only reference to a buffer, such as a key file from whole_file_read. */
+void secret_free_buf(struct buf *bytes);
+
+/* Whether a field or setting of this name may hold a secret, such as "secretKey" or "tls.server.keyPassword". For names
+ * that come from outside, RocketMQ's included; our own settings say it in their row (CONF_SECRET_ROW). */
+bool secret_is_named(const char *name);
 
 #endif

@@ -17,6 +17,7 @@
 #include "common/mem.h"
 #include "common/metrics.h"
 #include "common/reloader.h"
+#include "common/secret.h"
 #include "common/tls_pem.h"
 #include "common/whole_file.h"
 
@@ -63,10 +64,8 @@ static int read_files(const struct tls_options *o, struct tls_pem *pem, struct e
 
 static void release_files(struct tls_pem *pem)
 {
-    if (pem->key)
-        explicit_bzero(pem->key->data, pem->key->len);
     buf_unref(pem->cert);
-    buf_unref(pem->key);
+    secret_free_buf(pem->key);
     buf_unref(pem->trust);
 }
 
@@ -187,11 +186,8 @@ static void destroy(struct tls *tls)
 {
     reloader_free(tls->reloader);
     SSL_CTX_free(tls->ctx);
-    for (size_t i = 0; i < TLS_TEXTS; i++) {
-        if (tls->texts[i])
-            explicit_bzero(tls->texts[i], strlen(tls->texts[i]));
-        free(tls->texts[i]);
-    }
+    for (size_t i = 0; i < TLS_TEXTS; i++)
+        secret_free(tls->texts[i]);
     pthread_mutex_destroy(&tls->lock);
     pthread_mutex_destroy(&tls->reload_lock);
     free(tls);

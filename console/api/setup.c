@@ -2,6 +2,7 @@
 #include "console/api/setup.h"
 
 #include "common/mem.h"
+#include "common/secret.h"
 #include "console/api/fanout.h"
 
 static void write_setting(struct jw *w, const char *broker, struct str name, struct str value,
@@ -118,17 +119,7 @@ void setup_prepare_broker(struct api_request *rq)
         reply_problem(rq, 502, "brokerFailed", "no such replica of broker %s answers", b->name);
 }
 
-/* RocketMQ's configuration has some, and every viewer may see this page. */
-static bool is_secret(const char *name)
-{
-    static const char *const words[] = {"password",           "secret",         "credential", "token",
-                                        "AuthenticationUser", "ExporterHeader", "socksProxy"};
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
-        if (strcasestr(name, words[i]))
-            return true;
-    return false;
-}
-
+/* RocketMQ's configuration has secrets, and every viewer may see this page: they are hidden. */
 void setup_broker(struct api_request *rq)
 {
     struct remoting_out q;
@@ -145,8 +136,8 @@ void setup_broker(struct api_request *rq)
     for (char *left = text, *value; (value = strsep(&left, "\n"));) {
         const char *name = strsep(&value, "=");
         if (value)
-            write_setting(w, rq->part[0], str_of(name), str_of(*value && is_secret(name) ? "***" : value),
-                          NULL);
+            write_setting(w, rq->part[0], str_of(name),
+                          str_of(*value && secret_is_named(name) ? "***" : value), NULL);
     }
     fanout_end_rows(w, &(struct fanout){0});
     free(text);

@@ -284,7 +284,7 @@ START_TEST(secrets_stay_out)
     change(UPDATE_AND_CREATE_TOPIC, "Signature", "TELL", "{\"password\":\"TELL\"");
     change(UPDATE_BROKER_CONFIG, "SecurityToken", "TELL",
            "traceOn=true\ntls.server.keyPassword=TELL\ninitAuthenticationUser=TELL\n"
-           "innerClientAuthenticationCredentials=TELL");
+           "innerClientAuthenticationCredentials=TELL\nmetricsGrpcExporterHeader=Authorization:TELL");
     (void)ask(UPDATE_AND_CREATE_TOPIC, "secretKey", "TELL", "\"TELL\"", &refused);
     restart();
     ck_assert(read_lines("changes") == 3 && !file_has("TELL") && file_has("bob") &&
