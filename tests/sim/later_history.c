@@ -4,6 +4,8 @@
  */
 #include "tests/sim/later_history.h"
 
+#include <sys/param.h>
+
 #include "common/codes.h"
 #include "common/mem.h"
 #include "proto/command.pb-c.h"
@@ -35,6 +37,7 @@ struct later_history {
     uint64_t checked;            /* so many were sent before an earlier end */
     struct ring rows;            /* struct later_row: all that have waited, by position */
     uint64_t ends[LATER_PLACES]; /* of the queues */
+    uint64_t busy_until_us;      /* lateness counts from here at the earliest: see allow_for_entry */
 };
 
 static struct later_fate *fate_of(const struct later_history *h, uint64_t number)
@@ -150,7 +153,7 @@ static void on_delivered(const struct later_history *h, uint64_t number)
     const struct later_fate *f = fate_of(h, number);
     const struct world *w = h->w;
     uint64_t due_us = f->m.due_ms > 0 ? (f->m.due_ms - SIM_EPOCH_MS) * MS : 0;
-    uint64_t from_us = w->well_us > due_us ? w->well_us : due_us;
+    uint64_t from_us = MAX(h->busy_until_us, due_us);
     if (f->m.due_ms > 0 && w->now_us + SIM_AHEAD_MS * MS <= due_us)
         world_fail(h->w, "B11: message %llu is delivered %llu ms early", (unsigned long long)number,
                    (unsigned long long)(due_us - w->now_us) / MS);
@@ -241,8 +244,21 @@ static void count_checks(struct later_history *h, const struct dl_entry *e)
     ledgermq__command__halves_check__free_unpacked(all, NULL);
 }
 
+/* When the clients stop, the leader may still have a backlog, and a spool goes on with its replay. Entries are
+ * committed in order, so no delivery can overtake them: with a window of one entry and a slow network, 70 of them
+ * take 5 s. Each committed entry therefore excuses its share of a window's time, but never time that is still to come.
+ * A group that sits idle while a timer is due commits nothing, and has no excuse. */
+static void allow_for_entry(struct later_history *h)
+{
+    const struct world *w = h->w;
+    uint64_t entry_us = world_window_us(w) / w->tune.window_entries;
+    if (w->well_us > 0)
+        h->busy_until_us = MIN(MAX(h->busy_until_us, w->well_us) + entry_us, w->now_us);
+}
+
 void later_on_apply(struct later_history *h, struct replica *r, const struct dl_entry *e)
 {
+    allow_for_entry(h);
     if (e->kind == CMD_HALVES_CHECK)
         count_checks(h, e);
     for (uint32_t place = 0; e->kind >= CMD_MESSAGE_LATER && place < LATER_PLACES; place++)

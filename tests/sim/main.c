@@ -82,20 +82,27 @@ static void run_until(struct world *w, uint64_t end_us)
  * entry and a slow network, 200 entries take 15 s. */
 static uint64_t catch_up_us(struct world *w)
 {
-    const struct tunables *t = &w->tune;
-    return checks_entries_behind(w->checks) / t->window_entries * (2 * t->net_max_us + t->disk_max_us);
+    return checks_entries_behind(w->checks) / w->tune.window_entries * world_window_us(w);
 }
 
 /* The faults are over: a leader and progress for every client within some election time outs, once all
- * processes are back. */
+ * processes are back. A majority may need a member that is still fetching a snapshot, one file after the other: 18 MB
+ * in small segments take 30 s on a slow network. So the wait is repeated while pieces are sent, up to SETTLE_US. */
 static void demand_progress(struct world *w)
 {
-    uint64_t limit_us = w->now_us + 10 * SECOND + HEAL_ELECTIONS * w->tune.election_max_ms * MS + 2 * SECOND;
-    uint64_t more_us = catch_up_us(w);
+    uint64_t wait_us = 10 * SECOND + HEAL_ELECTIONS * w->tune.election_max_ms * MS + 2 * SECOND;
+    uint64_t limit_us = w->now_us + wait_us, last_us = limit_us + SETTLE_US;
+    uint64_t more_us = catch_up_us(w), pieces = w->count.snapshot_pieces;
     faults_heal(w);
     (void)clients_least_acks(w->clients);
     run_until(w, limit_us);
     bool served = clients_least_acks(w->clients) > 0;
+    while (!served && w->count.snapshot_pieces > pieces && limit_us < last_us) {
+        pieces = w->count.snapshot_pieces;
+        limit_us += wait_us;
+        run_until(w, limit_us);
+        served = clients_least_acks(w->clients) > 0;
+    }
     if (!served && more_us > 0) {
         run_until(w, limit_us + more_us);
         served = clients_least_acks(w->clients) > 0;

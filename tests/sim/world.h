@@ -72,7 +72,7 @@ struct tunables {
     X(spooled) X(spool_replayed) X(spool_outages) X(spool_adopted) X(spool_replays_cut) \
     X(spool_power_cuts) X(spool_cut_in_write) X(spool_broken) \
     X(forgotten) X(forgotten_past_absent) X(forgotten_past_blank) X(trimmed) \
-    X(snapshots_offered) X(snapshots_installed) X(snapshots_cut) X(fetches_cut) X(installs_cut) \
+    X(snapshots_offered) X(snapshot_pieces) X(snapshots_installed) X(snapshots_cut) X(fetches_cut) X(installs_cut) \
     X(learners_added) X(learners_promoted) X(voters_removed) X(changes_refused) X(lists_cut) \
     X(rot_in_records) X(rot_in_heads) X(rot_in_index_files) X(rot_in_hard_state) \
     X(rot_in_blocks) X(rot_in_checkpoints) X(rot_in_snapshots) \
@@ -118,6 +118,12 @@ struct world {
 static inline uint64_t world_wall_ms(const struct world *w)
 {
     return SIM_EPOCH_MS + w->now_us / 1000;
+}
+
+/* The longest that one window of entries takes without faults: to a follower, onto its disk, and the answer back. */
+static inline uint64_t world_window_us(const struct world *w)
+{
+    return 2 * w->tune.net_max_us + w->tune.disk_max_us;
 }
 
 typedef void (*event_fn)(void *arg, uint64_t a, uint64_t b);
