@@ -22,6 +22,7 @@
 
 #include "common/ensure.h"
 #include "common/log.h"
+#include "tests/sim/accounts.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/draining.h"
@@ -235,6 +236,7 @@ static bool run_seed(const struct options *o, uint64_t seed, struct totals *tota
     forgetting_start(w.forgetting);
     operator_start(&w);
     resets_start(&w);
+    accounts_start(&w);
     faults_start(&w);
     if (o->hours > 0)
         run_long(o, &w);

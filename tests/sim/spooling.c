@@ -424,8 +424,6 @@ bool spooling_is_settled(const struct spooling *s)
 
 struct spooling *spooling_start(struct world *w, bool is_on)
 {
-    /* Replicas that push a few entries at a time would need so long for the replay that timers are late (B11). */
-    is_on = is_on && w->tune.window_entries > 4;
     struct spooling *s = mem_new(1, sizeof *s);
     *s = (struct spooling){.w = w, .is_on = is_on, .disk = fakespool_new(SLOT), .keep = 1};
     if (is_on) {
