@@ -20,6 +20,7 @@ import console
 import mqadmin
 from brokers import Refused, Replica, until
 from certificates import Authority
+from closed import write_key, write_secretly
 from console import Api, Console
 
 GET_CONFIG, UPDATE_CONFIG, NAMESRV_GET_CONFIG, NAMESRV_UPDATE_CONFIG = 26, 25, 319, 318
@@ -44,12 +45,6 @@ def nameserver(root, settings={}, *args):
 
 def with_tls(folder, mode="enforcing"):
     return {"tls.config.file": folder.properties, "tls.server.mode": mode, "tls.http.mode": "auto"}
-
-
-def private_file(path, text):
-    Path(path).touch(0o600)
-    Path(path).write_text(text)
-    return path
 
 
 def dial(port, context=None):
@@ -131,7 +126,7 @@ def console_login_is_not_downgraded(root):
 
 def console_of_a_closed_cluster(root):
     ca = Authority(root)
-    key = private_file(f"{root}/admin.key", f"accessKey=root\nsecretKey={SECRET}of-root\n")
+    key = write_key(f"{root}/admin.key", ("root", f"{SECRET}of-root"))
     nameserver(root, with_tls(ca.namesrv(), "permissive"))
     broker = Replica(root, namesrvAddr=mqadmin.NAMESRV, authorizationEnabled="true", initAuthenticationUserFile=key,
                      **with_tls(ca.replica("broker-s", 0))).start()
@@ -141,7 +136,7 @@ def console_of_a_closed_cluster(root):
         return {x["kind"] for x in api.get("/problems")["rows"]}
 
     plain = Console(root, console.PORT + 1, accessKeyFile=key).start()
-    own = private_file(f"{root}/console.key", f"accessKey=root\nsecretKey={SECRET}wrong\n")
+    own = write_key(f"{root}/console.key", ("root", f"{SECRET}wrong"))
     client = ca.client()
     c = Console(root, accessKeyFile=own, **{"tls.config.file": client.properties}).start()
     for each in plain, c:
@@ -267,14 +262,14 @@ def secrets_are_searched_for(root):
     secrets = {"tls.server.keyPassword": SECRET + "a", "tls.client.keyPassword": SECRET + "b",
                "innerClientAuthenticationCredentials": json.dumps({"accessKey": "cluster", "secretKey": SECRET + "of-the-cluster"}),
                "initAuthenticationUser": json.dumps({"username": "root", "password": SECRET + "of-root"})}
-    conf = private_file(f"{root}/secrets.conf", "".join(f"{k}={v}\n" for k, v in secrets.items()))
+    conf = write_secretly(f"{root}/secrets.conf", "".join(f"{k}={v}\n" for k, v in secrets.items()))
     broker = Replica(root, namesrvAddr=mqadmin.NAMESRV, authorizationEnabled="true", aclPermissive="true")
     Path(broker.dir, "log").mkdir(parents=True)
     Path(broker.dir, "log").chmod(0o755)  # as an older version has left it
     processes = [nameserver(root, {}, "-c", conf), spawn(root, "mqbroker", broker.settings, "-c", conf)]
     broker.process = processes[1]
     until(broker.ready, "the broker is ready")
-    key = private_file(f"{root}/root.key", f"accessKey=root\nsecretKey={SECRET}of-root\n")
+    key = write_key(f"{root}/root.key", ("root", f"{SECRET}of-root"))
 
     def admin(*args):
         return subprocess.run([mqadmin.MQADMIN, *args, "-b", f"127.0.0.1:{broker.port}", "--accessKeyFile", key], capture_output=True, text=True)

@@ -13,7 +13,7 @@ import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 import brokers
-from brokers import HEARTBEAT, ONEWAY, PULL, SEND, Client, Group, Refused, freeze, messages, pull_fields, until
+from brokers import HEARTBEAT, ONEWAY, PULL, SEND, Client, Group, code_of, freeze, messages, pull_fields, refusal, until
 
 OK, BUSY, UNAVAILABLE, NO_PERMISSION = 0, 2, 14, 16
 QUERY, PUT_TOPIC, VIEW, SEND_BACK, END, CHECK, LOCK, ROUTE = 12, 17, 33, 36, 37, 39, 41, 105
@@ -73,18 +73,6 @@ def connect(port, user, source="127.0.0.1"):
     client.sock = socket.create_connection(("127.0.0.1", port), brokers.WAIT_S, (source, 0))
     client.key, client.opaque = user and key(user), 0
     return client
-
-
-def refusal(call, *args, **options):
-    try:
-        call(*args, **options)
-    except Refused as refused:
-        return refused
-    return Refused(OK, "")
-
-
-def code_of(call, *args, **options):
-    return refusal(call, *args, **options).code
 
 
 def next_answer(client):

@@ -9,7 +9,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib
 import brokers
 import certificates
 import mqadmin
-from brokers import RAFT_TRANSFER, Client, Refused, Replica, until
+from brokers import RAFT_TRANSFER, Client, Replica, code_of, until
 
 OK, NO_PERMISSION = 0, 16
 PUT_TOPIC, UPDATE_CONFIG, PUT_KV, DELETE_TOPIC, RESET, CREATE_USER = 17, 25, 100, 215, 222, 3001
@@ -48,14 +48,6 @@ def lines(directory, name="changes", **wanted):
 
 def line(directory, name="changes", **wanted):
     return until(lambda: lines(directory, name, **wanted), f"a line in {name} with {wanted}")[0]
-
-
-def code_of(call, *args):
-    try:
-        call(*args)
-    except Refused as refused:
-        return refused.code
-    return OK
 
 
 def started(r):

@@ -77,6 +77,19 @@ class Refused(Exception):
         self.code, self.remark = code, remark
 
 
+def refusal(call, *args, **options):
+    """The Refused that the call raises. If it succeeds: one with code 0."""
+    try:
+        call(*args, **options)
+    except Refused as refused:
+        return refused
+    return Refused(0, "")
+
+
+def code_of(call, *args, **options):
+    return refusal(call, *args, **options).code
+
+
 class Client:
     """With `key`, (access key, secret), it signs each request; with `tls`, see trusting(), it speaks TLS."""
 
