@@ -1,5 +1,5 @@
 /*
- * denial.h - tells a "no" to the caller from a "no" to his request.
+ * denial.h - recognises a *denial*: a server refuses the caller, for its key, its rights or its lack of TLS.
  *
  * A denial says nothing against the message, and another broker would say the same. So it is not tried elsewhere, and
  * the spool waits until somebody has put the key right. RocketMQ has no response code for it: 5.x uses that of a

@@ -70,7 +70,7 @@ struct settings {
 };
 static const struct conf_row tls_rows[] = {TLS_SETTINGS_ROWS(tls)};
 
-/* Who names a certificate wants TLS, unless he says otherwise. Then the file speaks, then the single options. */
+/* Any option of TLS switches it on, unless the file or useTLS says no. Single options win over the file. */
 static int read_tls_settings(struct login *l, struct conf *conf, struct err *err)
 {
     int rc = is_set(l, PART_TLS) ? conf_set(conf, "useTLS", STR("tls.enable"), STR("true"), err) : 0;

@@ -13,9 +13,9 @@
 #include "common/dispatch.h"
 #include "common/json.h"
 
-#define AUDIT_ANSWER_MS 500u /* the line of a change waits for the answer up to twice as long */
-/* Refusals that are alike get one line in this time, and then one with their number. So many kinds of them are told
- * apart, of one address and of all; the others are only counted. */
+#define AUDIT_ANSWER_MS 500u /* the line of a change waits for its answer between once and twice this time */
+/* Refusals with the same address, user, code and reason are one *kind*. The first gets a line at once; its repeats get
+ * one line with their number after AUDIT_REPEATS_MS. Kinds beyond the two limits are only counted. */
 #define AUDIT_REPEATS_MS           10000u
 #define AUDIT_KINDS_OF_ADDRESS_MAX 32u
 #define AUDIT_KINDS_MAX            256u

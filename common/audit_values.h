@@ -1,7 +1,7 @@
 /*
  * audit_values.h - what a client has sent, as members of a line of the audit trail. Pure.
  *
- * All of it is hostile: texts are cut, and a line has a limit. It may hold secrets: the value of a field, member or
+ * None of it is trusted: texts are cut, and a line has a limit. It may hold secrets: the value of a field, member or
  * setting whose name speaks of one is hidden, and a body that cannot be taken apart is not shown at all.
  */
 #ifndef COMMON_AUDIT_VALUES_H

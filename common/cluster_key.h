@@ -22,7 +22,7 @@
 #include "common/remoting.h"
 
 #define CLUSTER_KEY_SKEW_MS    (15 * 60 * 1000) /* by how much the clocks of two machines may differ */
-#define CLUSTER_KEY_SECRET_MIN 16u              /* bytes. Who sees one request can try secrets at home */
+#define CLUSTER_KEY_SECRET_MIN 16u              /* bytes. One overheard request allows guessing offline */
 
 struct cluster_key_settings {
     char *text, *path;

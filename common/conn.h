@@ -64,13 +64,13 @@ struct conn_limits {
     struct tls *tls;
     uint32_t handshake_ms; /* 0: 10 s for a listener, else connect_ms once more */
     /* Listeners that enforce TLS; may be NULL. Given the first bytes of a plain client, which need not be a whole
-     * frame, it returns the answer that tells him why he is sent away, or NULL. Any thread may call it. */
+     * frame, it returns the answer that tells the client why it is refused, or NULL. Any thread may call it. */
     struct buf *(*answer_plain)(const uint8_t *bytes, size_t len);
     /* Listeners with TLS; 0: 4096, or a quarter of the process's descriptors if that is less. Connections that are
      * accepted but not open yet. When there are so many, the oldest is closed for the next one, if it has had a second;
      * until then the next one waits with the kernel. */
     uint32_t handshakes_max;
-    /* Listeners with TLS; may be NULL. Who accepts, shakes hands and encrypts instead of the loop: net_threads.h.
+    /* Listeners with TLS; may be NULL. These accept, shake hands and encrypt instead of the loop: net_threads.h.
      * Then conns_max counts open connections only, and input and output each have the share of all_max_bytes. */
     struct net_threads *threads;
 };
@@ -122,8 +122,10 @@ const char *conn_peer(const struct conn *conn); /* "ip:port", "[ip]:port" */
 /* In on_close, for people: the system's own words where there are some ("Connection refused"), those of TLS
  * ("certificate has expired"), or err_text(why). A static text. */
 const char *conn_why_text(const struct conn *conn);
+/* Whole, also of IPv6. Whatever is decided by address must use this, and not conn_peer_addr. */
 const union addr *conn_peer_address(const struct conn *conn);
-/* In on_close: one side has refused the other's certificate or protocol, and would again. Not: it was only cut. */
+/* In on_close: one side has refused the other's certificate or protocol, so a retry will fail too. False for a
+ * connection that was merely cut. */
 bool conn_tls_failed(const struct conn *conn);
 /* An IPv6 address is told as 0.0.0.0, with its port. */
 const struct sockaddr_in *conn_peer_addr(const struct conn *conn);

@@ -91,9 +91,10 @@ struct conn {
     struct tls_stream *stream; /* NULL: plain, or ended */
     struct outq sealed;        /* with a stream: what goes to the socket, encrypted from `out` */
     char *peer_names;
-    struct stand_in_base *stand_in; /* NULL: it is none */
-    const struct carried_ops
-        *carried;   /* NULL: it is not. Of its listener it uses only held_bytes, conns, limits */
+    struct stand_in_base *stand_in; /* NULL: it is no stand-in */
+    /* Set while it lives on a carrier. Of its listener, which is another thread's, it then uses only held_bytes, conns
+     * and limits. */
+    const struct carried_ops *carried;
     size_t weighed; /* of what it holds, in its listener's sum */
     struct event ev_read, ev_write, ev_timer;
     TAILQ_ENTRY(conn) dirty_link, closed_link, unreported_link;

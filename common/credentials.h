@@ -20,13 +20,13 @@ struct tls_settings;
 /* Everything may be left out. Texts and key are copied. */
 struct credentials_options {
     struct tls *tls;              /* a client's side; the credentials take a reference of their own */
-    const struct access_key *key; /* or else: */
-    const char *key_file;         /* see key_file.h */
+    const struct access_key *key; /* the key itself ... */
+    const char *key_file;         /* ... or a file with it (key_file.h), but not both */
     uint32_t reload_ms;           /* a thread of its own calls credentials_reload so often; 0: no thread */
 };
 
 /* Waits for the disk. *out is NULL when there is nothing to show. ERR_INVALID: the key lacks name or secret; the errors
- * of key_file_read; ERR_IO without a thread. Warns in the log of a key file that everybody can read. */
+ * of key_file_read; ERR_IO if no thread starts. Warns in the log of a key file that everybody can read. */
 int credentials_new(const struct credentials_options *options, struct credentials **out,
                     struct err *err) MUSTCHECK;
 /* After the loops that they were attached to. */

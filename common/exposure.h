@@ -9,8 +9,8 @@ enum exposure { EXPOSURE_ACCESS, EXPOSURE_REPLICA_PORT, EXPOSURE_CLEAR_TEXT, EXP
 
 struct exposure_words {
     const char *name;
-    const char
-        *figure; /* its key in the answer to GET_BROKER_RUNTIME_INFO, with the value "true" or "false" */
+    /* Its key in the answer to GET_BROKER_RUNTIME_INFO, with the value "true" or "false". */
+    const char *figure;
     const char *weight; /* "alarm" or "note" */
     const char *meaning, *remedy;
 };

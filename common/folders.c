@@ -1,4 +1,4 @@
-/* folders.c - makes folders that only their owner may enter. Waits for the disk. */
+/* folders.c - see folders.h. */
 #include "common/folders.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* folders.h - see folders.c. */
+/* folders.h - makes folders that only their owner may enter. Waits for the disk. */
 #ifndef COMMON_FOLDERS_H
 #define COMMON_FOLDERS_H
 

@@ -43,7 +43,7 @@ bool listener_has_room(const struct listener *l, const union addr *peer)
     return false;
 }
 
-/* Strangers must leave descriptors for those who are known, and for files. */
+/* Unfinished handshakes must not use up the descriptors that open connections and files need. */
 static uint32_t default_handshakes_max(void)
 {
     struct rlimit files;

@@ -5,7 +5,7 @@
  *
  *     written (the writer's) -> sent (under the mutex) -> read (the reader's)
  *
- * Invariant: who makes `sent` non-empty posts one call that reads it to the reader's loop.
+ * Invariant: whoever makes `sent` non-empty posts one call that reads it to the reader's loop.
  */
 #include "common/side_loop.h"
 

@@ -6,8 +6,8 @@
  * AccessKey, which names the user, and SecurityToken are among those fields (AclUtils.java of RocketMQ).
  *
  * The signature shows that the sender knows the secret, and no more. It covers neither the request code, nor the names
- * of the fields, nor where one value ends, nor a time: who has seen a signed request can send it again, also changed.
- * Only TLS prevents that.
+ * of the fields, nor where one value ends, nor a time: whoever has seen a signed request can send it again, even with
+ * another code. Only TLS prevents that.
  *
  * Any thread; a key is only read. Checking allocates nothing, and nothing here initialises OpenSSL.
  */

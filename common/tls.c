@@ -1,8 +1,8 @@
 /*
  * tls.c - the life of a `struct tls`: reading its files, reading them again, counting.
  *
- * A change is found by a hash of what the files hold, not by their dates: Kubernetes replaces a secret by turning a
- * symbolic link, and `cp -p` keeps the date.
+ * A change is found by a hash of what the files hold, not by their dates: Kubernetes replaces a secret by giving a
+ * symbolic link another target, and `cp -p` keeps the date.
  */
 #include "common/tls.h"
 

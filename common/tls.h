@@ -6,9 +6,9 @@
  * data. docs/tls.md is the reference for operators; tls_settings.h turns their settings into tls_options.
  *
  * The files can be read again while the program runs. New connections get what was read last and found good;
- * connections that stand are not touched.
+ * open connections are not touched.
  *
- * A `struct tls` is counted, and any thread may use it. OpenSSL is not initialised before the first tls_new.
+ * A `struct tls` is reference-counted, and any thread may use it. OpenSSL is not initialised before the first tls_new.
  */
 #ifndef COMMON_TLS_H
 #define COMMON_TLS_H

@@ -10,8 +10,8 @@ enum tls_client_auth { TLS_CLIENT_AUTH_NONE, TLS_CLIENT_AUTH_OPTIONAL, TLS_CLIEN
 
 /* Texts are copied; NULL and "" both mean "not given". All files are PEM. */
 struct tls_options {
-    const char
-        *use; /* for the log and as a label of metrics, one of its kind in a process: "server", "replicas" */
+    /* Names it in the log and in metrics, such as "server" or "replicas". No two in a process have the same. */
+    const char *use;
     bool server;              /* it accepts connections; else it makes them */
     const char *cert_path;    /* our certificate, then the intermediate ones. A client may have none */
     const char *key_path;     /* its private key */
@@ -19,8 +19,8 @@ struct tls_options {
     /* The authorities whose certificates we accept. A client without it trusts those of the system; a server that
      * asks for certificates must have it. */
     const char *trust_path;
-    const char *protocols; /* fewer than all: "TLSv1.3" */
-    const char *ciphers;   /* fewer than all, by IANA's names, with commas between them */
+    const char *protocols; /* only this version: "TLSv1.3" */
+    const char *ciphers;   /* only these suites, by IANA's names, with commas between them */
     uint32_t reload_ms;    /* a thread of its own calls tls_reload so often; 0: no thread */
 
     bool permissive;                  /* server: it serves plain connections as well */

@@ -61,7 +61,8 @@ int tls_server_new(const struct tls_settings *s, struct tls **out, struct err *e
         return refuse_test_mode(err);
     if (s->mode == TLS_DISABLED)
         return 0;
-    /* Who asks for client certificates and forgets his own must not get an open port; tls_new says what is missing. */
+    /* An operator who demands client certificates but forgets the server's must not get a plain port. tls_new
+     * says what is missing. */
     if (tls_server_mode(s) == TLS_DISABLED && s->client_auth == TLS_CLIENT_AUTH_NONE)
         return 0;
     if (s->mode == TLS_PERMISSIVE && s->client_auth == TLS_CLIENT_AUTH_REQUIRE)

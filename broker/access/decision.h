@@ -23,7 +23,7 @@
 /* Who asks, from where, and in which cluster. */
 struct applicant {
     const struct account *user;
-    const union addr *peer; /* NULL: not known. Of the rules with addresses only those that deny fit then */
+    const union addr *peer; /* NULL: not known. A rule with addresses then fits only if it denies */
     struct str cluster, trace_topic;
 };
 

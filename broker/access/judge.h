@@ -25,8 +25,8 @@ int code_list_read(const char *text, struct code_list *out, struct err *err) MUS
 struct account_source {
     /* Asked for names that the table does not have. NULL: there is none. */
     const struct account *(*find)(void *arg, struct str name);
-    /* Asked first: as which account this address may act without a signature, or NULL. `name` may be empty,
-     * and is so when the table has a user of that name. */
+    /* Asked first: the account as which this address may act without a signature (a white list), or NULL. `name` is
+     * the request's AccessKey; empty if it has none, or if the replicated table has a user of that name. */
     const struct account *(*vouch)(void *arg, struct str name, const union addr *peer);
     uint64_t (*edition)(void *arg);
     void *arg;

@@ -33,7 +33,7 @@ struct need needs_of_message(int32_t code, const struct message *m);
 /* The topic is one of the broker's own, in which messages of other topics wait for their time or for a decision. */
 bool needs_is_waiting_topic(struct str topic);
 /* The code asks for routes or for the state of a replica, which clients and operators need most when the group has no
- * leader. An outdated table of accounts may allow it. */
+ * leader. So it is allowed even by a table of accounts that may be outdated. */
 bool needs_no_leader(int32_t code);
 
 /* What the cluster's own key (common/cluster_key.h) has to do with a request code. */

@@ -7,7 +7,8 @@
  *   the table may be older than that (freshness.h) ................... it waits; at last code 14, and clients try again
  *
  * While a request waits its connection is not read. So requests keep their order, and a connection has one waiting.
- * A connection on which no user has shown itself is closed after STRANGER_MS, or when it was refused too much.
+ * A connection without a valid signature so far is a *stranger*. It is closed after STRANGER_MS, or sooner when many of
+ * its requests were refused.
  *
  * An open broker has no admission: f->admission is NULL, and all functions here take that and allow. Loop thread.
  */

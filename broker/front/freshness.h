@@ -12,7 +12,8 @@
 
 #include "broker/front/front.h"
 
-/* Every replica has one, since closed followers ask an open leader, too. It asks nobody before freshness_watch. */
+/* Every replica has one: a leader without access control must still answer followers that have it. It asks nobody
+ * before freshness_watch. */
 struct freshness *freshness_new(const struct front *f);
 /* After front_stop, when the transport has called back for the last time. */
 void freshness_free(struct freshness *fr);
