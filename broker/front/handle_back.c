@@ -8,6 +8,7 @@
  * SendMessageProcessor.consumerSendMsgBack.
  */
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "broker/front/admission.h"
 #include "broker/front/entry.h"
@@ -29,33 +30,49 @@ struct back {
     struct delay delay; /* due_ms 0: to the dead letters, at once */
 };
 
+/* A sender may have written any number there. With a negative one the pause would have a level that does not exist. */
+static int64_t tries_of(const struct message *m)
+{
+    return MAX(m->reconsume_times, 0);
+}
+
 /* Where it goes, and when. */
 static void find_way(const struct front *f, const struct group *g, const struct message *m, struct back *b)
 {
     int64_t tries = b->tries_max >= 0 ? b->tries_max : g->retry_max_times;
-    int64_t level = b->level != 0 ? b->level : (int64_t)FIRST_RETRY_LEVEL + m->reconsume_times;
-    bool dead = level < 0 || m->reconsume_times >= tries;
+    int64_t level = b->level != 0 ? b->level : FIRST_RETRY_LEVEL + tries_of(m);
+    bool dead = level < 0 || tries_of(m) >= tries;
     snprintf(b->topic, sizeof b->topic, "%s%s", dead ? DLQ_PREFIX : RETRY_PREFIX, g->name);
     if (!dead)
         b->delay = delay_of_level(
             f->delays, level < PARKING_LEVELS_MAX ? (uint32_t)level : PARKING_LEVELS_MAX, clock_wall_ms());
 }
 
+/* Clients show a retry to their listener as a message of RETRY_TOPIC. In an ordinary topic that property is its
+ * sender's, who could pass his message off as one of a topic to which he may not send. Whoever sends to a retry topic
+ * can write anything there, too, so it must be a name. */
+static struct str first_topic(const struct message *m)
+{
+    struct str claimed = message_property(m->properties, PROP_RETRY_TOPIC);
+    bool came_back = str_starts(m->topic, RETRY_PREFIX) || str_starts(m->topic, DLQ_PREFIX) ||
+                     str_is(m->topic, TOPIC_DELAYED);
+    return came_back && topic_name_ok(claimed) ? claimed : m->topic;
+}
+
 /* Its first topic and id stay with the message, however often it comes back. */
 static struct str properties_back(const struct front *f, const struct message *m, bool dead, uint8_t *text)
 {
-    struct str topic = message_property(m->properties, PROP_RETRY_TOPIC);
+    struct str topic = first_topic(m);
     struct str origin = message_property(m->properties, PROP_ORIGIN_ID);
     char id[MESSAGE_ID_CHARS + 1], more[TOPIC_NAME_MAX + 128];
     message_id_format(&f->store_host, m->position, id);
-    if (topic.len == 0)
-        topic = m->topic;
     if (origin.len == 0)
         origin = str_of(id);
     /* A dead letter that is sent again with its properties is not to wait. The DELAY of others: park_message. */
     int len = snprintf(more, sizeof more, PROP_RETRY_TOPIC "\1%.*s\2" PROP_ORIGIN_ID "\1%.*s\2%s",
                        (int)topic.len, topic.p, (int)(origin.len < 64 ? origin.len : 64), origin.p,
                        dead ? PROP_DELAY "\0010\2" : "");
+    ENSURE((size_t)len < sizeof more);
     return properties_with(m->properties,
                            (const char *[]){PROP_RETRY_TOPIC, PROP_ORIGIN_ID, PROP_DELAY, NULL},
                            (struct str){more, (size_t)len}, text);
@@ -68,7 +85,7 @@ static void store_back(struct pending *p, const struct message *was, const struc
     struct message m = *was;
     m.topic = str_of(b->topic);
     m.queue_id = 0;
-    m.reconsume_times++;
+    m.reconsume_times = (int32_t)MIN(tries_of(was) + 1, INT32_MAX);
     m.sys_flag &= ~(MESSAGE_ONCE | MESSAGE_AGAIN); /* each retry has the id of the first delivery */
     m.store_ms = clock_wall_ms();
     m.store = f->store_host;

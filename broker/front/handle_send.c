@@ -258,7 +258,7 @@ static bool begin(struct request *req, struct send_header *h, struct message *m)
     }
     if (refused(req, h) || dropped_as_trace(req, h))
         return false;
-    if (str_starts(h->topic, RETRY_PREFIX) && !find_dead_letters(req, h))
+    if (str_starts(h->topic, RETRY_PREFIX) && topic_name_ok(h->topic) && !find_dead_letters(req, h))
         return false;
     const struct topic *t = front_find_topic(f, req, h->topic, h->template_topic, h->queues);
     if (!t)

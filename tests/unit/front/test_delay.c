@@ -476,6 +476,42 @@ START_TEST(given_back_as_the_consumer_wants)
 }
 END_TEST
 
+/* The sender writes the number of tries. With -3 the first pause would be that of level 0, which does not exist. */
+START_TEST(given_back_with_a_forged_number_of_tries)
+{
+    char position[24];
+    struct message m;
+    rig_ask(1, SEND_MESSAGE, SEND_FIELDS("T", "2", ""), "reconsumeTimes", _i == 0 ? "-3" : "2147483647");
+    rig_settle();
+    newest("T", 2, position, &m);
+    rig_ask(2, CONSUMER_SEND_MSG_BACK, "offset", position, "group", "g", "delayLevel", "0");
+    rig_settle();
+    rig_expect(2, RC_SUCCESS);
+    newest(_i == 0 ? TOPIC_DELAYED : "%DLQ%g", _i == 0 ? 2 : 0, position, &m);
+    ck_assert_int_eq(m.reconsume_times, (_i == 0 ? 1 : INT32_MAX));
+}
+END_TEST
+
+/* The sender writes RETRY_TOPIC: a topic that is not his (_i 0), or more than a name has room for (_i 1). */
+START_TEST(given_back_with_a_forged_first_topic)
+{
+    static char too_long[2000] = "RETRY_TOPIC\1";
+    memset(too_long + strlen(too_long), 'x', 1900);
+    const char *topic = _i == 0 ? "T" : "%RETRY%g";
+    char position[24];
+    struct message m;
+    rig_ask(1, SEND_MESSAGE, SEND_FIELDS(topic, "0", _i == 0 ? "RETRY_TOPIC\1salaries\2" : too_long));
+    rig_settle();
+    newest(topic, 0, position, &m);
+    rig_ask(2, CONSUMER_SEND_MSG_BACK, "offset", position, "group", "g", "delayLevel", "-1");
+    rig_settle();
+    rig_expect(2, RC_SUCCESS);
+    newest("%DLQ%g", 0, position, &m);
+    ck_assert(str_is(message_property(m.properties, "RETRY_TOPIC"), topic));
+    ck_assert_uint_lt(m.properties.len, 256);
+}
+END_TEST
+
 /* The broker leads no more when it has read the message: whoever leads next stores it, once. */
 START_TEST(given_back_while_the_leader_changes)
 {
@@ -575,6 +611,25 @@ START_TEST(sent_back_by_the_client_and_lost)
 }
 END_TEST
 
+/* The group in that name is looked for among the locks of T, whose keys have no room for it. */
+START_TEST(sent_to_a_retry_topic_that_is_too_long)
+{
+    char topic[400] = RETRY_PREFIX;
+    memset(topic + strlen(topic), 'g', 300);
+    send_with(1, "");
+    char lock[256];
+    snprintf(lock, sizeof lock,
+             "{\"consumerGroup\":\"g\",\"clientId\":\"c\",\"mqSet\":[{\"topic\":\"T\",\"brokerName\":\"%s\","
+             "\"queueId\":1}]}",
+             rig.settings.broker_name);
+    rig_ask_body(2, LOCK_BATCH_MQ, str_of(lock), NULL);
+    rig_settle();
+    rig_ask(3, SEND_MESSAGE, SEND_FIELDS(topic, "0", "RETRY_TOPIC\1T\2"), "maxReconsumeTimes", "2");
+    rig_settle();
+    rig_expect(3, RC_INVALID_PARAMETER);
+}
+END_TEST
+
 START_TEST(what_cannot_be_given_back)
 {
     rig_ask(1, CONSUMER_SEND_MSG_BACK, "offset", "1", "group", "g", "delayLevel", "0");
@@ -641,6 +696,9 @@ int main(void)
     tcase_add_loop_test(t, sent_twice_and_answered_alike, 0, 4);
     tcase_add_test(t, given_back_until_it_is_dead);
     tcase_add_test(t, given_back_as_the_consumer_wants);
+    tcase_add_loop_test(t, given_back_with_a_forged_number_of_tries, 0, 2);
+    tcase_add_loop_test(t, given_back_with_a_forged_first_topic, 0, 2);
+    tcase_add_test(t, sent_to_a_retry_topic_that_is_too_long);
     tcase_add_test(t, given_back_while_the_leader_changes);
     tcase_add_test(t, sent_back_by_the_client);
     tcase_add_test(t, resent_to_orderly_consumers);
