@@ -151,7 +151,7 @@ static void judge_broker(const struct judge *j, const struct remoting_cmd *cmd, 
     v->by_table = false;
 }
 
-/* True: the sender is a user whose rules decide. False: the verdict is complete. */
+/* True: the sender is a Normal user, who may not do everything. False: the verdict is complete. */
 static bool is_for_rules(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
                          struct access_verdict *v)
 {
@@ -172,7 +172,7 @@ static bool is_for_rules(struct judge *j, const struct remoting_cmd *cmd, const 
         strcpy(v->why, "the address is on a white list");
     else
         authenticate(j, cmd, name, v);
-    return v->user && !v->user->super && j->opts.authorizes && !is_listed(&j->opts.for_every_user, cmd->code);
+    return v->user && !v->user->super && !is_listed(&j->opts.for_every_user, cmd->code);
 }
 
 /* One request before the rules of one user. */
@@ -215,6 +215,12 @@ void judge_request(struct judge *j, const struct remoting_cmd *cmd, const union 
 {
     if (!is_for_rules(j, cmd, peer, v))
         return;
+    if (!j->opts.authorizes) {
+        if (needs_super_without_rules(cmd->code))
+            refuse(v, FOUND_FORBIDDEN, "%s has no permission for request code %d: it is for Super users only",
+                   v->user->subject, cmd->code);
+        return;
+    }
     struct hearing h = {applicant_of(j, v->user, peer), v};
     struct err err;
     int rc = needs_each(cmd, is_met, &h, &err);
@@ -226,7 +232,7 @@ void judge_request(struct judge *j, const struct remoting_cmd *cmd, const union 
 void judge_message(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
                    const struct message *m, struct access_verdict *v)
 {
-    if (!is_for_rules(j, cmd, peer, v))
+    if (!is_for_rules(j, cmd, peer, v) || !j->opts.authorizes)
         return;
     struct need need = needs_of_message(cmd->code, m);
     (void)is_met(&(struct hearing){applicant_of(j, v->user, peer), v}, &need);

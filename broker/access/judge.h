@@ -35,7 +35,7 @@ struct account_source {
 struct judge_opts {
     const struct state *state;
     const struct cluster_key *cluster_key; /* lent for the judge's life; may be NULL */
-    bool authorizes;                       /* false: every user may do everything */
+    bool authorizes;                       /* false: no rule is looked at; see needs_super_without_rules */
     struct str cluster, trace_topic;       /* lent for the judge's life */
     struct code_list for_anybody;          /* authenticationWhitelist */
     struct code_list for_every_user;       /* authorizationWhitelist */

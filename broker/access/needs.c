@@ -187,6 +187,12 @@ bool needs_no_leader(int32_t code)
     return row && row->no_leader;
 }
 
+bool needs_super_without_rules(int32_t code)
+{
+    const struct row *row = row_of(code);
+    return !row || (row->parts[0].type == RESOURCE_CLUSTER && row->parts[0].actions == UPDATE);
+}
+
 enum cluster_key_use needs_cluster_key(int32_t code)
 {
     switch (code) {

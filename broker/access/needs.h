@@ -35,6 +35,9 @@ bool needs_is_waiting_topic(struct str topic);
 /* The code asks for routes or for the state of a replica, which clients and operators need most when the group has no
  * leader. So it is allowed even by a table of accounts that may be outdated. */
 bool needs_no_leader(int32_t code);
+/* With authenticationEnabled alone a Normal user may send every code but these: those without a row, and those that
+ * change the cluster. */
+bool needs_super_without_rules(int32_t code);
 
 /* What the cluster's own key (common/cluster_key.h) has to do with a request code. */
 enum cluster_key_use {

@@ -22,8 +22,8 @@
 
 /* ---- what requests have in common ---- */
 
-/* False: refused. The judge has checked the signature. But with authenticationEnabled alone it lets every user pass,
- * and a Normal one could then make itself Super. */
+/* False: refused. The judge has checked the signature. But it lets every user pass if authorizationWhitelist has the
+ * code, and a Normal one could then make itself Super. */
 static bool is_served(const struct request *req)
 {
     const struct front *f = req->user;

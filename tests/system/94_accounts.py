@@ -194,8 +194,9 @@ def may_send(replica, key):
 
 
 def a_normal_user_makes_itself_super(root):
-    for number, switch in enumerate(["authenticationEnabled", "authorizationEnabled"]):
-        broker, ann = Replica(root, number, **{switch: "true"}).start(), ("ann", "of ann")
+    listed = CLOSED | {"authorizationWhitelist": ",".join(map(str, range(CREATE_USER, LIST_ACL + 1)))}
+    for number, switch in enumerate([{"authenticationEnabled": "true"}, {"authorizationEnabled": "true"}, listed]):
+        broker, ann = Replica(root, number, **switch).start(), ("ann", "of ann")
         broker.key = key_of(broker)
         ask(broker, CREATE_USER, {"password": ann[1]}, username="ann")
         ask(broker, CREATE_ACL, acl("*", actions=["All"]), subject="User:ann")

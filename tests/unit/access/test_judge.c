@@ -76,6 +76,26 @@ START_TEST(no_rule_leads_to_more_rights)
 }
 END_TEST
 
+START_TEST(without_rules_the_cluster_still_belongs_to_super_users)
+{
+    static const int32_t codes[] = {AUTH_UPDATE_USER,      RAFT_MEMBERS,         BACKUP,       DRAIN_CHANGE,
+                                    UPDATE_NAMESRV_CONFIG, UPDATE_BROKER_CONFIG, RAFT_TRANSFER};
+    struct judge_opts opts = court_opts();
+    opts.authorizes = false;
+    judge_free(court.judge);
+    court.judge = judge_new(&opts);
+    ck_assert(may_send("T") && may(DELETE_TOPIC_IN_BROKER, "topic", "T") && may_with(GET_BROKER_CONFIG, ""));
+    judge_message(court.judge, &court.cmd, &court.peer, &(struct message){.topic = STR("T")}, &court.verdict);
+    ck_assert_int_eq(court.verdict.finding, FOUND_ALLOWED);
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+        court.ann.super = false;
+        ck_assert_int_eq(ask_any("ann", "sesame", codes[i]), FOUND_FORBIDDEN);
+        court.ann.super = true;
+        ck_assert_int_eq(ask_any("ann", "sesame", codes[i]), FOUND_ALLOWED);
+    }
+}
+END_TEST
+
 /* ---- names ---- */
 
 START_TEST(each_element_of_a_list_counts)
@@ -253,6 +273,7 @@ int main(void)
     tcase_add_test(tc, a_user_without_rules_may_next_to_nothing);
     tcase_add_test(tc, pub_and_sub_are_enough_for_clients_and_no_more);
     tcase_add_test(tc, no_rule_leads_to_more_rights);
+    tcase_add_test(tc, without_rules_the_cluster_still_belongs_to_super_users);
     tcase_add_test(tc, each_element_of_a_list_counts);
     tcase_add_test(tc, a_name_is_not_cut_at_a_nul);
     tcase_add_test(tc, fields_that_a_request_may_have_count_when_it_has_them);
