@@ -112,6 +112,17 @@ groups:
           description_zh: '先让客户端改用 TLS，再在每个副本上设置 tls.server.mode=enforcing。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
 
+      - alert: AuditFailing
+        expr: 'ledgermq_audit_failing == 1'
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.broker }} {{ $labels.replica }} cannot write its audit trail: requests go on, and their lines will be lost'
+          description: 'Its log names the file and the cause. Make room in auditDir, or mend its permissions.'
+          summary_zh: '{{ $labels.broker }} {{ $labels.replica }} 无法写入审计日志：请求照常处理，但其记录将会丢失'
+          description_zh: '其日志会给出文件和原因。请为 auditDir 腾出空间或修复权限。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
       - alert: ReplicaDown
         expr: 'up{job="ledgermq"} == 0'
         for: 1m

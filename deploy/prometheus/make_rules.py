@@ -102,6 +102,10 @@ def replica_alerts(at):
         (f"{BROKER} serves clients without TLS", "Switch the clients to TLS, then set tls.server.mode=enforcing on each replica."),
         (f"{BROKER} 允许客户端不使用 TLS 连接", "先让客户端改用 TLS，再在每个副本上设置 tls.server.mode=enforcing。"))
     yield Alert(
+        "AuditFailing", "critical", "1m", "/cluster", "ledgermq_audit_failing == 1",
+        (f"{REPLICA} cannot write its audit trail: requests go on, and their lines will be lost", "Its log names the file and the cause. Make room in auditDir, or mend its permissions."),
+        (f"{REPLICA} 无法写入审计日志：请求照常处理，但其记录将会丢失", "其日志会给出文件和原因。请为 auditDir 腾出空间或修复权限。"))
+    yield Alert(
         "ReplicaDown", "critical", "1m", "/cluster", 'up{job="ledgermq"} == 0',
         ("{{ $labels.instance }} does not answer", "Read the end of its log and start it again. It catches up by itself."),
         ("{{ $labels.instance }} 无响应", "查看日志末尾并重新启动，它会自动追平数据。"))

@@ -312,6 +312,12 @@ def certificate_ages(prom, stage):
     prom.quiet("CertificateExpires CertificateNotReloaded", broker=stage.name)
 
 
+def audit_trail_is_blocked(prom, stage):
+    prom.fire("AuditFailing", broker=stage.name)
+    Path(stage.root, "no-directory").unlink()
+    prom.quiet("AuditFailing", broker=stage.name)
+
+
 def doors_stand_open(prom, stage):
     prom.fire("OpenAccess OpenReplicaPort ClearText", broker=stage.name)
     stage.replicas[0].stop()
@@ -330,8 +336,10 @@ def alerts_and_boards(root):
               disk_stalls: Stage(root, 3, "stalling"),
               certificate_ages: Stage(root, 5, "certified", **{"tls.server.certPath": files.cert, "tls.server.keyPath": files.key}),
               doors_stand_open: Stage(root, 6, "open", listenHost="0.0.0.0", dLegerPeers="n0-127.0.0.1:32390"),
+              audit_trail_is_blocked: Stage(root, 7, "unaudited", auditDir=os.path.join(root, "no-directory")),
               others_leave: Stage(root, 4, "lonely", namesrvAddr=list_nameserver(root, NAMESRV_PORT), registerNameServerPeriod=1000)}
     stages[disk_stalls].replicas[0].program = PROGRAM + "_fragile"
+    Path(root, "no-directory").touch()
     stages[certificate_ages].authority = authority
     stages[others_leave].nameserver = nameserver(root)
     for stage in stages.values():

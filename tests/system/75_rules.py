@@ -70,6 +70,7 @@ CASES = {
     "CertificateExpires": ({"ledgermq_tls_certificate_expiry_timestamp_seconds": "1815570+0x39 9999999+0x9",
                             "ledgermq_tls_authority_expiry_timestamp_seconds": "8888888+0x50"}, 25, 40),
     "CertificateNotReloaded": ({"ledgermq_tls_files_refused": fault(0, 1)}, 25, 40),
+    "AuditFailing": ({"ledgermq_audit_failing": fault(0, 1)}, 21, 40),
     # 11 a second; a day later a tenth of that and a little more, then nothing.
     "IntakeDropped": ({"ledgermq_messages_in_total": "0+660x60 _x1379 50000+67x19 51273+0x19 52000+660x9"}, 1470, 1482),
 }
