@@ -42,6 +42,7 @@ enum audit_kind audit_kind_of(const struct remoting_cmd *cmd)
     case AUTH_CREATE_USER:
     case AUTH_UPDATE_USER:
     case AUTH_DELETE_USER:
+    case AUTH_GET_USER: /* changes nothing, but its answer has the secret */
     case AUTH_CREATE_ACL:
     case AUTH_UPDATE_ACL:
     case AUTH_DELETE_ACL:

@@ -9,6 +9,7 @@
 #define BODY_MAX_BYTES (256u * 1024) /* a longer one is not read: the loop has no time for it */
 #define BODY_NODES_MAX 20000u
 #define BODY_DEPTH_MAX 8u
+#define NAME_MAX_BYTES 255u /* of a topic, which has the longest names */
 
 struct values {
     struct jw *w;
@@ -69,15 +70,46 @@ static bool is_read(const struct remoting_cmd *cmd, const struct remoting_field 
     return str_copy(f->key, name, sizeof name) && remoting_str(cmd, name).p == f->value.p;
 }
 
+static bool could_be_name(struct str value)
+{
+    for (size_t i = 0; i < value.len && i < NAME_MAX_BYTES; i++)
+        if ((uint8_t)value.p[i] < ' ' || (uint8_t)value.p[i] > '~')
+            return false;
+    return value.len <= NAME_MAX_BYTES;
+}
+
+/* These say what a request acts on. They are written first and whatever room is left, or a sender could hide them by
+ * filling the line with other fields. */
+static bool names_target(const struct remoting_field *f)
+{
+    static const char *const names[] = {
+        "topic",   "b",      "group",           "consumerGroup", "groupName", "destGroup", "username",
+        "subject", "offset", "commitLogOffset", "msgId",         "key",       "brokerName"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (str_is(f->key, names[i]))
+            return could_be_name(f->value);
+    return false;
+}
+
+static void put_some_fields(struct values *v, const struct remoting_cmd *cmd, bool targets)
+{
+    for (const struct remoting_field *f = cmd->fields; f < cmd->fields + cmd->field_count; f++) {
+        bool signs = str_is(f->key, "AccessKey") || str_is(f->key, "Signature");
+        if (signs || names_target(f) != targets || !is_read(cmd, f))
+            continue;
+        if (targets)
+            jw_key_str(v->w, f->key);
+        if (targets || begin_member(v, f->key))
+            write_text(v->w, f->value);
+    }
+}
+
 static void put_fields(struct values *v, const struct remoting_cmd *cmd)
 {
     jw_key(v->w, "fields");
     jw_object(v->w);
-    for (const struct remoting_field *f = cmd->fields; f < cmd->fields + cmd->field_count; f++) {
-        bool signs = str_is(f->key, "AccessKey") || str_is(f->key, "Signature");
-        if (!signs && is_read(cmd, f) && begin_member(v, f->key))
-            write_text(v->w, f->value);
-    }
+    put_some_fields(v, cmd, true);
+    put_some_fields(v, cmd, false);
     jw_end_object(v->w);
 }
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/audit.h"
+#include "common/audit_values.h"
 #include "common/codes.h"
 #include "common/log.h"
 #include "common/whole_file.h"
@@ -332,6 +333,35 @@ START_TEST(oversized_fields_and_bodies)
 }
 END_TEST
 
+/* Who is audited chooses the order of his fields, and can fill the line before they say what he does. */
+START_TEST(hiding_the_topic_behind_padding)
+{
+    static char names[REMOTING_FIELDS_MAX][AUDIT_TEXT_MAX_BYTES];
+    struct remoting_cmd cmd = {.code = _i == 0 ? DELETE_TOPIC_IN_BROKER : SEND_MESSAGE_V2,
+                               .field_count = REMOTING_FIELDS_MAX};
+    for (uint32_t i = 0; i < REMOTING_FIELDS_MAX; i++) {
+        memset(names[i], 1, sizeof names[i] - 1);
+        names[i][0] = (char)('0' + i);
+        cmd.fields[i] = (struct remoting_field){str_of(names[i]), str_of(names[i])};
+    }
+    cmd.fields[REMOTING_FIELDS_MAX - 1] =
+        (struct remoting_field){str_of(_i == 0 ? "topic" : "b"), STR("orders")};
+    settings.sends = true;
+    restart();
+    (void)record(&cmd, &allowed);
+    restart();
+    ck_assert(read_lines(_i == 0 ? "changes" : "traffic") == 1 && file_has("\"orders\""));
+}
+END_TEST
+
+START_TEST(reading_a_users_secret_is_recorded)
+{
+    change(AUTH_GET_USER, "username", "bob", "");
+    restart();
+    ck_assert(read_lines("changes") == 1 && file_has("\"bob\""));
+}
+END_TEST
+
 START_TEST(flood_of_refusals_from_one_address)
 {
     settings.file_max_bytes = 4096;
@@ -441,6 +471,8 @@ int main(void)
     tcase_add_test(tc, secrets_stay_out);
     tcase_add_test(tc, forged_lines_in_names);
     tcase_add_test(tc, oversized_fields_and_bodies);
+    tcase_add_loop_test(tc, hiding_the_topic_behind_padding, 0, 2);
+    tcase_add_test(tc, reading_a_users_secret_is_recorded);
     tcase_add_test(tc, flood_of_refusals_from_one_address);
     tcase_add_test(tc, flood_of_refusals_from_many_addresses_is_counted_exactly);
     tcase_add_test(tc, files_are_rotated_and_the_oldest_goes);
