@@ -15,8 +15,9 @@ import brokers  # noqa: E402
 from certificates import Authority  # noqa: E402
 from mqadmin import MQNAMESRV  # noqa: E402
 
-DESCRIPTORS = 4096  # what every process may have here, so that a port takes a quarter of it in handshakes
-MUTE, GREETING = 1500, 1000  # sockets of a flood
+# What every process may have here. A port takes a quarter of it in handshakes. After `ulimit -n 1024` the flood is smaller.
+DESCRIPTORS = min(4096, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
+MUTE, GREETING = DESCRIPTORS * 3 // 8, DESCRIPTORS // 4  # sockets of a flood
 NAMESRV_PORT = 19910
 CLUSTER_INFO = 106
 

@@ -3,6 +3,7 @@
 signatures and on other users' messages, and how soon a change of the rules holds."""
 
 import base64
+import contextlib
 import json
 import os
 import signal
@@ -18,7 +19,7 @@ from brokers import HEARTBEAT, ONEWAY, PULL, SEND, Client, Group, code_of, freez
 OK, BUSY, UNAVAILABLE, NO_PERMISSION = 0, 2, 14, 16
 QUERY, PUT_TOPIC, VIEW, SEND_BACK, END, CHECK, LOCK, ROUTE = 12, 17, 33, 36, 37, 39, 41, 105
 DELETE_TOPIC, RUNNING_INFO, CONSUME_DIRECTLY, RESUME, RECALL, FACTS = 215, 307, 309, 323, 370, 30013
-CREATE_USER, UPDATE_USER, CREATE_ACL, DELETE_ACL = 3001, 3002, 3006, 3008
+CREATE_USER, UPDATE_USER, GET_USER, CREATE_ACL, DELETE_ACL = 3001, 3002, 3004, 3006, 3008
 COMMIT, ROLLBACK = 8, 12
 CHAIN = 7 << 8
 SECRET = os.urandom(12).hex()
@@ -27,6 +28,12 @@ DOOR = 19399
 
 def key(name):
     return name, SECRET + name
+
+
+def has_admin(replica):
+    """That a request passes would not prove it: with aclPermissive all do."""
+    with contextlib.suppress(Refused), contextlib.closing(replica.client()) as client:
+        return client.call(GET_USER, {"username": "admin"})[1]
 
 
 def closed(root, count, **settings):
@@ -40,7 +47,7 @@ def closed(root, count, **settings):
         r.start()
     for r in group.replicas:
         until(r.ready, "it is ready")
-        until(lambda: code_of(r.status) == OK, "the first user is there")
+        until(lambda: has_admin(r), "the first user is there")
     leader = group.wait()
     admin = leader.client()
     for topic in ("orders", "orders-eu", "salaries"):
@@ -316,6 +323,10 @@ def foreign_messages(root):
         redirecting_by_properties(thief, admin)
         catching_an_operators_signature(thief, leader)
         joining_anothers_producer_group(thief, admin)
+    leader.stop()  # what waits in memory is written
+    with open(os.path.join(leader.dir, "audit", "refusals.jsonl")) as f:
+        refused = {line.get("code") for line in map(json.loads, f) if line.get("user") == "thief"}
+    assert refused >= {VIEW, SEND_BACK, FACTS, END, RECALL}, "those that only the message decides are recorded, too"
 
 
 # ---- when a change holds ----
