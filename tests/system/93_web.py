@@ -264,8 +264,9 @@ def secrets_are_searched_for(root):
                "initAuthenticationUser": json.dumps({"username": "root", "password": SECRET + "of-root"})}
     conf = write_secretly(f"{root}/secrets.conf", "".join(f"{k}={v}\n" for k, v in secrets.items()))
     broker = Replica(root, namesrvAddr=mqadmin.NAMESRV, authorizationEnabled="true", aclPermissive="true")
-    Path(broker.dir, "log").mkdir(parents=True)
-    Path(broker.dir, "log").chmod(0o755)  # as an older version has left it
+    for folder in "log", "state", "backup":
+        Path(broker.dir, folder).mkdir(parents=True)
+        Path(broker.dir, folder).chmod(0o755)  # as an older version has left it
     processes = [nameserver(root, {}, "-c", conf), spawn(root, "mqbroker", broker.settings, "-c", conf)]
     broker.process = processes[1]
     until(broker.ready, "the broker is ready")

@@ -32,7 +32,7 @@ def key(name):
 
 def has_admin(replica):
     """That a request passes would not prove it: with aclPermissive all do."""
-    with contextlib.suppress(Refused), contextlib.closing(replica.client()) as client:
+    with contextlib.suppress(brokers.Refused), contextlib.closing(replica.client()) as client:
         return client.call(GET_USER, {"username": "admin"})[1]
 
 

@@ -32,11 +32,41 @@ START_TEST(the_more_specific_rule_wins)
 }
 END_TEST
 
+START_TEST(the_longer_prefix_wins_at_every_length)
+{
+    char topic[RESOURCE_NAME_MAX + 1] = "", resource[RESOURCE_TEXT_SIZE];
+    memset(topic, 'a', RESOURCE_NAME_MAX);
+    struct need need = {RESOURCE_TOPIC, str_of(topic), ACTION_PUB, false};
+    for (int len = 1; len < (int)RESOURCE_NAME_MAX; len++) {
+        court.ann.rule_count = 0;
+        for (int more = 0; more < 2; more++) {
+            snprintf(resource, sizeof resource, "Topic:%.*s*", len + more, topic);
+            court_rule(&court.ann, more == _i, ACTION_PUB, resource);
+        }
+        ck_assert_msg(judge_allows_user(court.judge, STR("ann"), &court.peer, &need) == _i, "length %d", len);
+    }
+}
+END_TEST
+
 START_TEST(deny_wins_a_tie)
 {
     court_rule(&court.ann, _i, ACTION_PUB, "Topic:orders");
     court_rule(&court.role, !_i, ACTIONS_ALL, "Topic:orders");
     ck_assert(!may_send("orders"));
+}
+END_TEST
+
+START_TEST(each_role_of_a_user_counts)
+{
+    static struct account idle = {.subject = "Role:idle"};
+    allow(ACTION_PUB, "Topic:*");
+    court_rule(&court.role, false, ACTION_PUB, "Topic:salaries");
+    court.ann.role_count = ACCOUNT_ROLES_MAX;
+    for (uint32_t place = 0; place < ACCOUNT_ROLES_MAX; place++) {
+        for (uint32_t i = 0; i < ACCOUNT_ROLES_MAX; i++)
+            court.ann.roles[i] = i == place ? &court.role : &idle;
+        ck_assert_msg(may_send("orders") && !may_send("salaries"), "role %u", place);
+    }
 }
 END_TEST
 
@@ -149,7 +179,9 @@ int main(void)
     tcase_add_checked_fixture(tc, court_open, court_close);
     tcase_add_test(tc, a_rule_fits_its_type_name_and_actions_only);
     tcase_add_loop_test(tc, the_more_specific_rule_wins, 0, 4);
+    tcase_add_loop_test(tc, the_longer_prefix_wins_at_every_length, 0, 2);
     tcase_add_loop_test(tc, deny_wins_a_tie, 0, 2);
+    tcase_add_test(tc, each_role_of_a_user_counts);
     tcase_add_test(tc, default_rules_count_only_where_no_custom_one_fits);
     tcase_add_test(tc, a_rule_with_addresses_fits_those_only);
     tcase_add_test(tc, an_unknown_address_is_the_worst_one);

@@ -7,12 +7,6 @@
 #define NAMING(topic, group)                                                                             \
     "topic", topic, "b", topic, "consumerGroup", group, "group", group, "groupName", group, "destGroup", \
         group, "srcGroup", group
-#define BODY_NAMING(topic, group)                                                                         \
-    "{\"consumerGroup\":\"" group "\",\"groupName\":\"" group "\",\"mqSet\":[{\"topic\":\"" topic "\"}]," \
-    "\"topicConfigList\":[{\"topicName\":\"" topic "\"}],\"groupConfigList\":[{\"groupName\":\"" group    \
-    "\"}],"                                                                                               \
-    "\"consumerDataSet\":[{\"groupName\":\"" group "\",\"subscriptionDataSet\":[{\"topic\":\"" topic      \
-    "\"}]}]}"
 
 static enum finding ask_any(const char *user, const char *secret, int32_t code)
 {

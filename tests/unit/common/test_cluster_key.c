@@ -134,14 +134,33 @@ START_TEST(a_captured_request_is_changed)
 }
 END_TEST
 
-/* The seal is made here as docs/formats/remoting.md says, so this also holds the format still. */
+/* A registration holds all topics of its broker. */
+START_TEST(a_large_body_is_changed_anywhere)
+{
+    static char body[(4u << 20) + 1];
+    struct remoting_out out;
+    struct buf *bytes;
+    remoting_request(&out, REMOTING_BINARY, REGISTER_BROKER, 1, false);
+    cluster_key_seal(key, &out, (struct str){body, sizeof body});
+    ck_assert_int_eq(remoting_encode(&out, body, sizeof body, &bytes), 0);
+    receive(bytes);
+    cmd.body.p = body;
+    for (size_t at = 1; at < sizeof body; at *= 4) {
+        body[at] = 1;
+        ck_assert_msg(check() == ERR_NO_PERMISSION, "byte %zu", at);
+        body[at] = 0;
+    }
+    ck_assert_int_eq(check(), 0);
+}
+END_TEST
+
+/* The seal is made here as docs/formats/remoting.md says, so this also holds the format and the 15 minutes. */
 START_TEST(a_captured_request_is_replayed_later)
 {
-    static const int64_t off_ms[] = {-CLUSTER_KEY_SKEW_MS - 60000, -CLUSTER_KEY_SKEW_MS + 60000,
-                                     CLUSTER_KEY_SKEW_MS - 60000, CLUSTER_KEY_SKEW_MS + 60000};
+    static const int64_t off_minutes[] = {-16, -14, 14, 16};
     char time[32], seal[45];
     uint8_t text[128], mac[32];
-    snprintf(time, sizeof time, "%lld", (long long)clock_wall_ms() + off_ms[_i]);
+    snprintf(time, sizeof time, "%lld", (long long)clock_wall_ms() + off_minutes[_i] * 60000);
     struct wr w = wr_of(text, sizeof text);
     wr_be32(&w, REPLICA_REPORT);
     wr_be32(&w, 1);
@@ -219,6 +238,7 @@ int main(void)
     tcase_add_loop_test(tc, a_seal_is_accepted_in_both_forms, 0, 2);
     tcase_add_test(tc, a_request_without_a_seal);
     tcase_add_loop_test(tc, a_captured_request_is_changed, 0, 8);
+    tcase_add_test(tc, a_large_body_is_changed_anywhere);
     tcase_add_loop_test(tc, a_captured_request_is_replayed_later, 0, 4);
     tcase_add_test(tc, java_brokers_sign_and_get_only_their_own_codes);
     tcase_add_test(tc, a_new_secret_in_three_rounds);

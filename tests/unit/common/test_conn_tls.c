@@ -447,6 +447,24 @@ START_TEST(test_a_false_client_is_refused)
 }
 END_TEST
 
+/* A server that has named its authority, a client that has, and a client that has not. */
+START_TEST(test_the_systems_authorities_count_only_where_none_is_named)
+{
+    struct cert everybodys = cert_authority(dir, "public");
+    struct cert bought = cert_issue(&everybodys, dir, "bought", NAMES, CERT_DAY_S);
+    setenv("SSL_CERT_FILE", everybodys.path, 1);
+    use(&server, _i == 0 ? cert_server(&own, &ca) : cert_server(&bought, NULL));
+    use(&client, cert_client(&bought, &ca));
+    if (_i == 2) {
+        change(&client, (struct tls_options){0});
+        call_and_echo("127.0.0.1");
+    } else {
+        call_in_vain("127.0.0.1", _i == 0 ? "does not trust" : "unable to get local issuer");
+    }
+    unsetenv("SSL_CERT_FILE");
+}
+END_TEST
+
 START_TEST(test_optional_takes_none_but_no_false_certificate)
 {
     struct tls_options options = options_of(&server);
@@ -497,6 +515,7 @@ int main(void)
     tcase_add_loop_test(tc, test_a_client_that_checks_less, 0, 2);
     tcase_add_test(tc, test_a_client_is_known_by_its_names);
     tcase_add_loop_test(tc, test_a_false_client_is_refused, 0, 3);
+    tcase_add_loop_test(tc, test_the_systems_authorities_count_only_where_none_is_named, 0, 3);
     tcase_add_loop_test(tc, test_optional_takes_none_but_no_false_certificate, 0, 2);
     tcase_add_test(tc, test_a_new_certificate_is_for_new_connections);
     suite_add_tcase(s, tc);

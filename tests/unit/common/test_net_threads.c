@@ -87,6 +87,7 @@ static void drop_line(void *arg, enum log_level level, const char *line)
 
 static _Atomic enum { NOBODY, ACCEPTOR, CARRIER } holding;
 static atomic_bool held;
+static atomic_uint noted; /* frames that carriers have read */
 
 static void wait_while_holding(unsigned who)
 {
@@ -100,6 +101,7 @@ static size_t note_the_thread(const uint8_t *frame, size_t len, void *note, size
 {
     (void)frame, (void)len, (void)cap;
     wait_while_holding(CARRIER);
+    noted++;
     *(pid_t *)note = gettid();
     return sizeof(pid_t);
 }
@@ -135,6 +137,7 @@ static void setup(void)
     on_request = echo;
     holding = NOBODY;
     held = false;
+    noted = 0;
 }
 
 static void teardown(void)
@@ -395,6 +398,65 @@ START_TEST(test_a_program_that_takes_one_frame_at_a_time_holds_little)
 }
 END_TEST
 
+START_TEST(test_frames_that_are_held_count_for_the_limit_of_all)
+{
+    listen_with(1, 1);
+    on_request = pause_now;
+    struct conn *conn = call();
+    BOTH_UNTIL(server.opens == 1);
+    write_frames(conn, 0, 21, 10000);
+    CLIENT_UNTIL(noted == 21);
+    BOTH_UNTIL(server.conn->weighed >= 20 * 10000);
+    ck_assert_uint_ge(listener->held_bytes, 20 * 10000);
+}
+END_TEST
+
+static struct conn *pausing;
+
+static void pause_one_and_resume_it_by_another(struct conn *conn, const uint8_t *frame, size_t len)
+{
+    (void)len;
+    if (get_be32(frame + 4) == 0)
+        conn_pause(pausing, conn == pausing);
+}
+
+START_TEST(test_a_new_frame_does_not_overtake_those_that_are_held)
+{
+    listen_with(1, 1);
+    struct conn *first = call();
+    BOTH_UNTIL(server.opens == 1);
+    pausing = server.conn;
+    struct conn *second = call();
+    BOTH_UNTIL(server.opens == 2);
+    on_request = pause_one_and_resume_it_by_another;
+    /* All in one batch: a pause, a frame that is held, the resume, and a new frame. */
+    struct conn *senders[] = {first, first, second, first, second};
+    for (uint32_t i = 0; i < 5; i++) {
+        write_frames(senders[i], (uint32_t[]){0, 1, 0, 2, 1}[i], 1, 20);
+        CLIENT_UNTIL(noted == i + 1);
+    }
+    BOTH_UNTIL(server.frames == 5);
+}
+END_TEST
+
+/* Other tests turn the loop every millisecond. A daemon's loop sleeps until something wakes it. */
+START_TEST(test_a_resume_between_two_turns_wakes_the_loop)
+{
+    listen_with(1, 1);
+    struct conn *conn = call();
+    BOTH_UNTIL(server.opens == 1);
+    conn_pause(server.conn, true);
+    /* orders keep their order: when this has come, the socket is paused */
+    write_frames(server.conn, 0, 1, 20);
+    BOTH_UNTIL(client.frames == 1 && conn_waiting_bytes(server.conn) == 0);
+    write_frames(conn, 0, 1, 20);
+    CLIENT_UNTIL(conn_waiting_bytes(conn) == 0);
+    loop_turn(server.loop, 0);
+    conn_pause(server.conn, false);
+    UNTIL(server.frames == 1, loop_turn(server.loop, 2 * DEADLINE_MS));
+}
+END_TEST
+
 START_TEST(test_the_peer_closes_behind_frames_that_are_held)
 {
     listen_with(1, 1);
@@ -416,6 +478,22 @@ START_TEST(test_the_peer_closes_behind_frames_that_are_held)
     BOTH_UNTIL(server.closes == 1);
     ck_assert_uint_eq(server.frames, _i == 0 ? 3 : 1);
     ck_assert_uint_eq(listener->held_bytes, 0);
+}
+END_TEST
+
+/* Else a large message on a slow line would be cut off as idle. */
+START_TEST(test_a_part_of_a_frame_is_a_sign_of_life)
+{
+    listen_with(1, 1);
+    struct conn *conn = call();
+    BOTH_UNTIL(server.opens == 1);
+    conn_write(conn, "\0\xff\0\0", 4);
+    for (int i = 0; i < 3; i++) {
+        uint64_t before_ms = conn_last_read_ms(server.conn);
+        UNTIL(conn_last_read_ms(server.conn) > before_ms,
+              (conn_write(conn, "x", 1), loop_turn(client.loop, 0), loop_turn(server.loop, 1)));
+    }
+    ck_assert_uint_eq(server.frames, 0);
 }
 END_TEST
 
@@ -538,7 +616,11 @@ int main(void)
     tcase_add_test(tc, test_open_connections_do_not_wait_for_a_busy_acceptor);
     tcase_add_loop_test(tc, test_a_turn_is_short_and_a_loop_that_is_behind_slows_the_peer, 0, 2);
     tcase_add_test(tc, test_a_program_that_takes_one_frame_at_a_time_holds_little);
+    tcase_add_test(tc, test_frames_that_are_held_count_for_the_limit_of_all);
+    tcase_add_test(tc, test_a_new_frame_does_not_overtake_those_that_are_held);
+    tcase_add_test(tc, test_a_resume_between_two_turns_wakes_the_loop);
     tcase_add_loop_test(tc, test_the_peer_closes_behind_frames_that_are_held, 0, 2);
+    tcase_add_test(tc, test_a_part_of_a_frame_is_a_sign_of_life);
     tcase_add_test(tc, test_the_last_answer_is_sent_though_the_carrier_is_late);
     tcase_add_test(tc, test_a_closed_listener_frees_its_port_though_the_acceptor_is_late);
     tcase_add_test(tc, test_slow_handshakes_make_room_oldest_first);

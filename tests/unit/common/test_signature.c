@@ -98,6 +98,26 @@ START_TEST(test_tampering_with_a_value_the_body_or_the_signature)
 }
 END_TEST
 
+START_TEST(test_tampering_anywhere_in_a_large_body)
+{
+    static char body[(4u << 20) + 1];
+    struct remoting_out out;
+    struct buf *frame;
+    remoting_request(&out, REMOTING_BINARY, SEND_MESSAGE_V2, 1, false);
+    ck_assert_int_eq(signature_encode(&signer, &out, (struct str){body, sizeof body}, &frame), 0);
+    ck_assert_int_eq(remoting_decode(frame->data, frame->len, &cmd, &err), 0);
+    cmd.body.p = body;
+    for (size_t at = 1; at < sizeof body; at *= 4) {
+        body[at] = 1;
+        ck_assert_msg(verify() == ERR_NO_PERMISSION, "byte %zu", at);
+        body[at] = 0;
+    }
+    ck_assert_int_eq(verify(), 0);
+    remoting_release(&cmd);
+    buf_unref(frame);
+}
+END_TEST
+
 START_TEST(test_wrong_secret_and_no_signature)
 {
     ck_assert_int_eq(verify(), ERR_NO_PERMISSION);
@@ -215,6 +235,7 @@ int main(void)
     tcase_add_test(tc, test_known_answers_of_hmac);
     tcase_add_test(tc, test_values_in_the_order_of_their_names_then_the_body);
     tcase_add_test(tc, test_tampering_with_a_value_the_body_or_the_signature);
+    tcase_add_test(tc, test_tampering_anywhere_in_a_large_body);
     tcase_add_test(tc, test_wrong_secret_and_no_signature);
     tcase_add_test(tc, test_smuggling_a_second_field_of_one_name);
     tcase_add_test(tc, test_fields_that_some_clients_do_not_sign);

@@ -157,6 +157,18 @@ START_TEST(test_a_client_verifies_unless_told)
 }
 END_TEST
 
+START_TEST(test_a_client_that_takes_any_name_still_verifies_the_chain)
+{
+    set("tls.enable", "true");
+    set("tls.client.verifyHostname", "false");
+    ck_assert_int_eq(tls_client_new(&settings.tls, &tls, &err), 0);
+    ck_assert(tls_options_of(tls)->any_name);
+    SSL_CTX *ctx = tls_context(tls);
+    ck_assert_int_eq(SSL_CTX_get_verify_mode(ctx), SSL_VERIFY_PEER);
+    SSL_CTX_free(ctx);
+}
+END_TEST
+
 START_TEST(test_fewer_ciphers_mean_fewer_versions)
 {
     set("tls.ciphers", _i == 0 ? "TLS_AES_256_GCM_SHA384" : " TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, ");
@@ -272,6 +284,7 @@ int main(void)
     tcase_add_loop_test(tc, test_bad_settings_are_named, 0, 8);
     tcase_add_test(tc, test_client_certificates_are_never_taken_unverified);
     tcase_add_test(tc, test_a_client_verifies_unless_told);
+    tcase_add_test(tc, test_a_client_that_takes_any_name_still_verifies_the_chain);
     tcase_add_loop_test(tc, test_fewer_ciphers_mean_fewer_versions, 0, 2);
     tcase_add_test(tc, test_an_encrypted_key);
     tcase_add_test(tc, test_an_expired_certificate_at_the_start_is_a_warning);

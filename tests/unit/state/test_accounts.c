@@ -1,7 +1,10 @@
 /*
  * test_accounts.c - users, roles and rules: their texts, and what the four commands do to the table.
  */
+#include <sys/prctl.h>
+
 #include "broker/state/accounts.h"
+#include "common/secret.h"
 #include "tests/unit/state/commands.h"
 
 #define OF(list) list, sizeof list / sizeof list[0]
@@ -285,6 +288,43 @@ START_TEST(a_role_stays_while_a_user_has_it)
 }
 END_TEST
 
+START_TEST(new_roles_take_the_place_of_the_old)
+{
+    ck_assert_int_eq(create("ann", SWITCH_KEEP), 0);
+    ck_assert_int_eq(put_rule("Role:pay", rule_on("Topic:a", ACTION_PUB)), 0);
+    ck_assert_int_eq(put_rule("Role:look", rule_on("Topic:a", ACTION_GET)), 0);
+    ck_assert(give_role("ann", "pay") == 0 && give_role("ann", "look") == 0);
+    ck_assert_uint_eq(user("ann")->role_count, 1);
+    ck_assert_str_eq(user("ann")->roles[0]->subject, "Role:look");
+}
+END_TEST
+
+#define CHANGES(command)                                               \
+    do {                                                               \
+        uint64_t before_ = state_accounts_edition(rig.state);          \
+        ck_assert_int_eq(command, 0);                                  \
+        ck_assert_uint_ne(state_accounts_edition(rig.state), before_); \
+    } while (0)
+
+/* Only a new edition makes a broker judge held pulls again, and a follower wait for the change. */
+START_TEST(every_kind_of_change_makes_a_new_edition)
+{
+    ck_assert_int_eq(create("boss", SWITCH_ON), 0);
+    CHANGES(create("ann", SWITCH_ON));
+    CHANGES(put_user(USER_UPDATE, "ann", "", SWITCH_OFF, SWITCH_KEEP, NULL));
+    CHANGES(put_user(USER_UPDATE, "ann", "sesamf", SWITCH_KEEP, SWITCH_KEEP, NULL));
+    CHANGES(put_rule("Role:pay", rule_on("Topic:a", ACTION_PUB)));
+    CHANGES(give_role("ann", "pay"));
+    CHANGES(put_rule("Role:pay", rule_on("Topic:a", ACTION_GET)));
+    CHANGES(give_role("ann", ""));
+    CHANGES(delete_rule("Role:pay", POLICY_CUSTOM, ""));
+    CHANGES(put_rule("User:ann", rule_on("Topic:a", ACTION_PUB)));
+    CHANGES(delete_rule("User:ann", POLICY_CUSTOM, "Topic:a"));
+    CHANGES(put_user(USER_UPDATE, "ann", "", SWITCH_KEEP, SWITCH_OFF, NULL));
+    CHANGES(delete_user("ann"));
+}
+END_TEST
+
 START_TEST(rules_and_accounts_have_limits)
 {
     static struct rule rules[ACCOUNT_RULES_MAX];
@@ -333,6 +373,18 @@ START_TEST(neither_digest_nor_text_of_a_command_tells_of_a_secret)
 }
 END_TEST
 
+/* Users can be made while the broker is open, and has no other secret. */
+START_TEST(a_process_with_users_leaves_no_core_dump)
+{
+    unsetenv(SECRET_DUMPS_VARIABLE);
+    secret_guard_process();
+    ck_assert_int_eq(create("ann", SWITCH_KEEP), 0);
+    int dumpable = prctl(PR_GET_DUMPABLE);
+    ck_assert_int_eq(prctl(PR_SET_DUMPABLE, 1), 0); /* the leak sanitizer must be able to trace us */
+    ck_assert_int_eq(dumpable, 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("accounts");
@@ -348,8 +400,11 @@ int main(void)
     tcase_add_test(tc, of_two_leaders_that_propose_a_first_admin_one_wins);
     tcase_add_test(tc, a_rule_replaces_the_one_with_its_policy_type_and_resource);
     tcase_add_test(tc, a_role_stays_while_a_user_has_it);
+    tcase_add_test(tc, new_roles_take_the_place_of_the_old);
+    tcase_add_test(tc, every_kind_of_change_makes_a_new_edition);
     tcase_add_test(tc, rules_and_accounts_have_limits);
     tcase_add_test(tc, neither_digest_nor_text_of_a_command_tells_of_a_secret);
+    tcase_add_test(tc, a_process_with_users_leaves_no_core_dump);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
 }
