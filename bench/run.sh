@@ -5,7 +5,7 @@
 #                 transactions|halves|timers|search|keyed|lists|console|scrapes|sql|trace|topics|batching|durability|backlog|relay|waiting|scaling|spool|order|join|soak|replace|tls|storm|before ...]     none: all
 #
 # Environment: FULL=1 (100 kills, 1000 of them in consumers, 10 GiB of log), KILLS, CONSUMER_RATE, LOG_GIB, TIMERS, ORDERED,
-# JOIN_RATE, STORM_CLIENTS, STORM_VERIFY, SIFTED, RELAYED, RELAYED_KIB, WAITING, SPOOLED, EXTRA, SOAK_MINUTES, SOAK_LOG,
+# JOIN_RATE, STORM_CLIENTS, SIFTED, RELAYED, RELAYED_KIB, WAITING, SPOOLED, EXTRA, SOAK_MINUTES, SOAK_LOG,
 # BUSY_SECONDS, BUSY_LOOPS, RUNS, RUN_SECONDS, BEFORE (programs of another version), OUT (build/bench), PORT_BASE, BIN.
 # The status is 1 when a figure misses its limit.
 set -euo pipefail

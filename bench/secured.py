@@ -93,14 +93,13 @@ def tls():
 
 # ---- all at once ---------------------------------------------------------------------------------------------
 
-def one_storm(c, client):
+def one_storm(c):
     """Kill the leader under STORM_CLIENTS clients. They all run to one other replica, which may or may not be elected."""
     old = c.wait_leader(10)
     target = (old + 1) % NODES
     generators = min(os.cpu_count(), 8)
-    verify = [os.path.join(client, "ca.pem")] if os.environ.get("STORM_VERIFY") == "1" else []
     ports = [str(30911 + 10 * n + c.base) for n in (old, target)]
-    storms = [subprocess.Popen([os.path.join(c.bin, "storm"), str((STORM_CLIENTS + i) // generators), "storm", *ports, *verify],
+    storms = [subprocess.Popen([os.path.join(c.bin, "storm"), str((STORM_CLIENTS + i) // generators), "storm", *ports],
                                stdout=subprocess.PIPE, text=True) for i in range(generators)]
     try:
         if any(s.stdout.readline() != "ready\n" for s in storms):
@@ -126,11 +125,12 @@ def one_storm(c, client):
 
 def storm():
     report.section("%d TLS clients connect anew at once, after kill -9 of the leader" % STORM_CLIENTS)
-    c, client = with_tls("storm")
+    report.say("  The broker's handshakes are whole. The clients share one key and check no certificate or signature.")
+    c, _ = with_tls("storm")
     rows = []
     try:
         for _ in range(RUNS):
-            rows.append(one_storm(c, client))
+            rows.append(one_storm(c))
             c.script("restart-dead")
             wait_ready(c)
             level(c)

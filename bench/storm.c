@@ -1,53 +1,57 @@
 /*
  * storm.c - many TLS clients that lose their broker at the same moment, and all run to another one.
  *
- *   storm CLIENTS TOPIC FIRST_PORT NEXT_PORT [CA_FILE]
+ *   storm CLIENTS TOPIC FIRST_PORT NEXT_PORT
  *
  * Each client connects to 127.0.0.1:FIRST_PORT and sends one message. When all are acknowledged, "ready" is printed.
  * A client whose connection ends from then on connects to NEXT_PORT at once, with a full handshake, and sends one
  * more. When all of those are acknowledged, one line of JSON says when that was, by the monotonic clock, and how many
- * connections and sends had to be repeated. Without CA_FILE the broker's certificate is not verified, which leaves more
- * of a shared machine to the broker.
+ * connections and sends had to be repeated. The clients stand for as many other machines, so they do as little as they
+ * can (bare_tls.h).
  */
+#include <errno.h>
+#include <event2/event.h>
+#include <event2/event_struct.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "bench/bare_tls.h"
 #include "common/clock.h"
 #include "common/codes.h"
-#include "common/conn.h"
 #include "common/mem.h"
 #include "common/remoting.h"
-#include "common/tls.h"
 
 #define CLIENTS_MAX 100000
-#define PATIENCE_MS 30000u /* for connecting and for a handshake: giving up would only add work */
-#define AGAIN_MS    100u
+#define AGAIN_MS    100
 #define GIVE_UP_MS  60000u
+#define WIRE_BYTES  8192u /* of one read or write */
 
 struct client {
-    struct conn *conn;
-    struct timer again;
-    bool acknowledged;
+    enum { CLOSED, CONNECTING, SHAKING, ASKING, REFUSED, ACKNOWLEDGED } state;
+    int fd;
+    uint16_t port;
+    struct event event;
+    struct bare_tls tls;
 };
 
 static struct {
-    struct loop *loop;
-    struct conn_limits limits;
+    struct event_base *base;
     struct buf *request;
     uint16_t port, next_port;
     bool storming;
     uint32_t clients, waiting, connects_again, sends_again;
 } all;
 
-static const struct conn_ops ops;
+static void on_event(evutil_socket_t fd, short what, void *arg);
 
-static void send_one(void *arg)
+/* `what` 0: AGAIN_MS. */
+static void await(struct client *c, short what)
 {
-    struct client *c = arg;
-    if (!c->conn)
-        c->conn = conn_connect(all.loop, "127.0.0.1", all.port, &ops, &all.limits, c);
-    conn_write_buf(c->conn, buf_ref(all.request));
+    static const struct timeval again = {0, AGAIN_MS * 1000};
+    ENSURE(event_assign(&c->event, all.base, what ? c->fd : -1, what, on_event, c) == 0);
+    ENSURE(event_add(&c->event, what ? NULL : &again) == 0);
 }
 
 static void all_acknowledged(void)
@@ -67,41 +71,110 @@ static void all_acknowledged(void)
     fflush(stdout);
 }
 
-static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
+static void begin_again(struct client *c)
+{
+    close(c->fd);
+    all.connects_again++;
+    c->state = CLOSED;
+    await(c, 0);
+}
+
+static void say_hello(struct client *c)
+{
+    if (send(c->fd, bare.hello, sizeof bare.hello, MSG_NOSIGNAL) > 0) {
+        c->state = SHAKING;
+        await(c, EV_READ);
+    } else if (errno == EAGAIN) {
+        c->state = CONNECTING;
+        await(c, EV_WRITE);
+    } else {
+        begin_again(c);
+    }
+}
+
+static void begin(struct client *c)
+{
+    struct sockaddr_in to = {AF_INET, htons(all.port), {htonl(INADDR_LOOPBACK)}, {0}};
+    int one = 1;
+    c->port = all.port;
+    c->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    if (c->fd < 0)
+        fatal("no socket: %s", strerror(errno));
+    /* Our port may be one on which the killed broker wants to listen again. */
+    ENSURE(setsockopt(c->fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one) == 0);
+    if (connect(c->fd, (struct sockaddr *)&to, sizeof to) == 0 || errno == EINPROGRESS)
+        say_hello(c);
+    else
+        begin_again(c);
+}
+
+/* `hello`: the server's part of the handshake, if that is still to be finished. */
+static void ask(struct client *c, uint8_t *hello, size_t hello_len)
+{
+    uint8_t bytes[WIRE_BYTES];
+    struct wr w = wr_of(bytes, sizeof bytes);
+    if (hello)
+        bare_finish(&c->tls, hello, hello + hello_len, &w);
+    bare_seal(&c->tls, RECORD_DATA, all.request->data, all.request->len, &w);
+    (void)send(c->fd, bytes, (size_t)(w.p - bytes), MSG_NOSIGNAL); /* the next read tells of a failure */
+    c->state = ASKING;
+    await(c, EV_READ);
+}
+
+static void take_answer(struct client *c, uint8_t *bytes, size_t len)
 {
     static struct remoting_cmd answer;
-    struct client *c = conn_user(conn);
-    struct err err;
-    ENSURE(remoting_decode(frame, len, &answer, &err) == 0);
-    if (!(answer.flag & REMOTING_FLAG_RESPONSE))
-        return;
-    if (answer.code != RC_SUCCESS) {
-        all.sends_again++;
-        timer_start(&c->again, AGAIN_MS);
+    uint8_t type;
+    struct str frame = bare_open(&c->tls, &bytes, bytes + len, &type);
+    if (type != RECORD_DATA) { /* an alert */
+        begin_again(c);
         return;
     }
-    c->acknowledged = true;
+    ENSURE(remoting_decode((const uint8_t *)frame.p, frame.len, &answer, NULL) == 0);
+    ENSURE(answer.flag & REMOTING_FLAG_RESPONSE);
+    if (answer.code != RC_SUCCESS) {
+        all.sends_again++;
+        c->state = REFUSED;
+        await(c, 0);
+        return;
+    }
+    c->state = ACKNOWLEDGED;
+    await(c, EV_READ);
     if (--all.waiting == 0)
         all_acknowledged();
 }
 
-static void on_close(struct conn *conn, int why)
+static void on_readable(struct client *c)
 {
-    (void)why;
-    struct client *c = conn_user(conn);
-    c->conn = NULL;
-    if (!c->acknowledged) {
-        all.connects_again++;
-        timer_start(&c->again, AGAIN_MS);
-        return;
+    uint8_t bytes[WIRE_BYTES];
+    ssize_t n = read(c->fd, bytes, sizeof bytes);
+    if (c->state == ACKNOWLEDGED) {
+        if (n > 0 || !all.storming || c->port == all.next_port)
+            fatal("a connection that stood has ended");
+        close(c->fd);
+        begin(c);
+    } else if (n <= 0) {
+        begin_again(c);
+    } else if (c->state == SHAKING) {
+        ask(c, bytes, (size_t)n);
+    } else {
+        take_answer(c, bytes, (size_t)n);
     }
-    if (!all.storming || ntohs(conn_peer_addr(conn)->sin_port) == all.next_port)
-        fatal("a connection that stood has ended: %s", conn_why_text(conn));
-    c->acknowledged = false;
-    send_one(c);
 }
 
-static const struct conn_ops ops = {.on_frame = on_frame, .on_close = on_close};
+static void on_event(evutil_socket_t fd, short what, void *arg)
+{
+    (void)fd, (void)what;
+    struct client *c = arg;
+    if (c->state == CLOSED)
+        begin(c);
+    else if (c->state == CONNECTING)
+        say_hello(c);
+    else if (c->state == REFUSED)
+        ask(c, NULL, 0);
+    else
+        on_readable(c);
+}
 
 static struct buf *send_request(const char *topic)
 {
@@ -117,16 +190,10 @@ static struct buf *send_request(const char *topic)
     return frame;
 }
 
-static void give_up(void *arg)
-{
-    (void)arg;
-    fatal("%u of %u clients have no answer after %u ms", all.waiting, all.clients, GIVE_UP_MS);
-}
-
 int main(int argc, char **argv)
 {
-    if (argc < 5 || argc > 6 || atoi(argv[1]) < 1 || atoi(argv[1]) > CLIENTS_MAX) {
-        fputs("usage: storm CLIENTS TOPIC FIRST_PORT NEXT_PORT [CA_FILE]\n", stderr);
+    if (argc != 5 || atoi(argv[1]) < 1 || atoi(argv[1]) > CLIENTS_MAX) {
+        fputs("usage: storm CLIENTS TOPIC FIRST_PORT NEXT_PORT\n", stderr);
         return 2;
     }
     struct rlimit files;
@@ -134,28 +201,17 @@ int main(int argc, char **argv)
     files.rlim_cur = files.rlim_max;
     ENSURE(setrlimit(RLIMIT_NOFILE, &files) == 0);
 
-    all.loop = loop_new();
+    bare_start();
+    all.base = event_base_new();
     all.waiting = all.clients = (uint32_t)atoi(argv[1]);
     all.request = send_request(argv[2]);
     all.port = (uint16_t)atoi(argv[3]);
     all.next_port = (uint16_t)atoi(argv[4]);
-    all.limits = (struct conn_limits){.frame_max_bytes = REMOTING_FRAME_MAX_BYTES,
-                                      .frame_min_bytes = 8,
-                                      .out_max_bytes = REMOTING_FRAME_MAX_BYTES,
-                                      .connect_ms = PATIENCE_MS,
-                                      .handshake_ms = PATIENCE_MS};
-    struct tls_options options = {.use = "client", .trust_path = argv[5], .any_certificate = !argv[5]};
-    struct err err;
-    if (tls_new(&options, &all.limits.tls, &err) != 0)
-        fatal("%s", err.text);
 
     struct client *clients = mem_new(all.clients, sizeof *clients);
-    for (struct client *c = clients; c < clients + all.clients; c++) {
-        timer_init(&c->again, all.loop, send_one, c);
-        send_one(c);
-    }
-    struct timer too_long;
-    timer_init(&too_long, all.loop, give_up, NULL);
-    timer_start(&too_long, GIVE_UP_MS);
-    loop_run(all.loop);
+    for (struct client *c = clients; c < clients + all.clients; c++)
+        begin(c);
+    event_base_loopexit(all.base, &(struct timeval){GIVE_UP_MS / 1000, 0});
+    event_base_dispatch(all.base);
+    fatal("%u of %u clients have no answer after %u ms", all.waiting, all.clients, GIVE_UP_MS);
 }
