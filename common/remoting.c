@@ -498,7 +498,8 @@ static void encode_json(const struct remoting_out *out, struct bld *w)
     bld_bytes(w, "}", 1);
 }
 
-static int encode_binary(const struct remoting_out *out, struct bld *b)
+/* `copied_bytes` of body will follow: the frame is allocated once, with room for them. */
+static int encode_binary(const struct remoting_out *out, size_t copied_bytes, struct bld *b)
 {
     if (out->code < INT16_MIN || out->code > INT16_MAX || out->version < INT16_MIN ||
         out->version > INT16_MAX)
@@ -514,10 +515,10 @@ static int encode_binary(const struct remoting_out *out, struct bld *b)
     if (out->remark.len > REMOTING_FRAME_MAX_BYTES || map_len > REMOTING_FRAME_MAX_BYTES)
         return ERR_TOO_LARGE;
     size_t size = BINARY_FIXED_BYTES + out->remark.len + map_len;
-    uint8_t *room = bld_room(b, size);
-    if (!room)
+    if (copied_bytes > REMOTING_FRAME_MAX_BYTES || !bld_room(b, HEAD_BYTES + size + copied_bytes))
         return ERR_TOO_LARGE;
-    struct wr w = wr_of(room, size);
+    b->b->len = (uint32_t)(HEAD_BYTES + size);
+    struct wr w = wr_of(b->b->data + HEAD_BYTES, size);
     wr_be16(&w, (uint16_t)out->code);
     wr_u8(&w, (uint8_t)language_of(out->language));
     wr_be16(&w, (uint16_t)out->version);
@@ -541,11 +542,12 @@ int remoting_encode(const struct remoting_out *out, const void *body, size_t bod
     struct bld w = bld_of(REMOTING_FRAME_MAX_BYTES);
     int rc = ERR_OK;
     *frame = NULL;
-    bld_room(&w, HEAD_BYTES);
-    if (out->form == REMOTING_BINARY)
-        rc = encode_binary(out, &w);
-    else
+    if (out->form == REMOTING_BINARY) {
+        rc = encode_binary(out, body ? body_len : 0, &w);
+    } else {
+        bld_room(&w, HEAD_BYTES);
         encode_json(out, &w);
+    }
     size_t head_len = w.b ? w.b->len : 0;
     if (rc == 0 && (w.full || head_len - HEAD_BYTES > HEADER_MAX_BYTES ||
                     body_len > REMOTING_FRAME_MAX_BYTES - head_len))
