@@ -105,6 +105,13 @@ size_t tls_stream_held_bytes(const struct tls_stream *s)
 
 /* ---- failures ---- */
 
+/* What others left on this thread would count as our failure. Looking costs far less than clearing. */
+static void forget_errors(void)
+{
+    if (ERR_peek_error() != 0)
+        ERR_clear_error();
+}
+
 static int fail(struct tls_stream *s, const char *cause)
 {
     drop_input(s);
@@ -219,7 +226,7 @@ int tls_stream_shake(struct tls_stream *s)
 {
     if (s->end != 0)
         return ERR_IO;
-    ERR_clear_error(); /* what others left on this thread would count as our failure */
+    forget_errors();
     int result = SSL_do_handshake(s->ssl);
     if (result != 1) {
         int rc = outcome(s, result);
@@ -277,7 +284,7 @@ char *tls_stream_peer_names(const struct tls_stream *s)
 int tls_stream_read(struct tls_stream *s, uint8_t *dst, size_t room, size_t *n)
 {
     *n = 0;
-    ERR_clear_error();
+    forget_errors();
     while (*n < room && s->end == 0 && tls_stream_has_input(s)) {
         size_t got;
         if (SSL_read_ex(s->ssl, dst + *n, room - *n, &got))
@@ -319,7 +326,7 @@ static void count_for_key(struct tls_stream *s, size_t len)
 int tls_stream_write(struct tls_stream *s, struct outq *plain, size_t max_bytes)
 {
     uint8_t spare[TLS_RECORD_BYTES];
-    ERR_clear_error();
+    forget_errors();
     while (s->end != ERR_IO && plain->bytes > 0 && s->wire->bytes < max_bytes) {
         struct iovec record = next_record(plain, spare);
         count_for_key(s, record.iov_len);
