@@ -13,7 +13,8 @@
 #include "common/remoting_note.h"
 #include "common/stand_in.h"
 
-#define NET_THREADS_CORES_MAX 8u    /* used by default: four carriers bring more than one loop can take */
+#define NET_THREADS_CORES_MAX 8u /* used by default: four carriers bring more than one loop can take */
+#define CARRIER_CORES_MIN     3u /* with fewer, a carrier takes its time from the loop and the disk's thread */
 #define CARRIER_REPORTS_MAX   1024u /* in one turn of the program's loop: some 4 ms of sends */
 
 struct net_threads {
@@ -140,8 +141,9 @@ static uint32_t cores_up_to(uint32_t max)
 struct net_threads *net_threads_for_remoting(struct loop *loop, uint32_t count)
 {
     uint32_t cores = cores_up_to(NET_THREADS_CORES_MAX);
+    uint32_t carriers = cores < CARRIER_CORES_MIN ? 0 : (cores + 1) / 2;
     struct net_threads_options options = {.acceptors = count ? count : cores,
-                                          .carriers = count ? count : (cores + 1) / 2,
+                                          .carriers = count ? count : carriers,
                                           .write_note = remoting_note_write};
     return net_threads_new(loop, &options);
 }

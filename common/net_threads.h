@@ -33,7 +33,7 @@ struct net_threads_options {
 /* For listeners of `loop`, which owns the result. Listeners that share it share its threads. */
 struct net_threads *net_threads_new(struct loop *loop, const struct net_threads_options *options);
 /* For ports that speak RocketMQ's protocol: `count` acceptors, and as many carriers, which decode. 0: an acceptor
- * for each core that this process may use, at most 8, and half as many carriers. */
+ * for each core that this process may use, at most 8, and half as many carriers; none on one or two cores. */
 struct net_threads *net_threads_for_remoting(struct loop *loop, uint32_t count);
 
 #endif

@@ -24,6 +24,7 @@ CLUSTER_INFO = 106
 
 def closed_group(root, count, **settings):
     ca = Authority(root)
+    settings.setdefault("serverSelectorThreads", 2)  # carriers on a small machine, too
     group = brokers.Group(root, count, **settings)
     for r in group.replicas:
         r.settings |= {"tls.config.file": ca.replica("broker-s", r.number).properties, "tls.server.mode": "enforcing"}
@@ -142,6 +143,17 @@ def test_a_stop_answers_every_send_that_it_has_stored(root):
     for t in senders:
         t.join()
     assert sorted(group.start().client().read_all("orders")) == sorted(acknowledged)
+
+
+def test_one_core_has_no_carrier(root):
+    cores = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, {min(cores)})
+    try:
+        broker = closed_group(root, 1, serverSelectorThreads=0).start()
+    finally:
+        os.sched_setaffinity(0, cores)
+    broker.client().put("orders", b"on the loop")
+    assert network_threads(broker.process) == (1, 0)
 
 
 def test_threads_are_there_with_tls_only(root):
