@@ -316,7 +316,7 @@ void clients_subscribe(struct clients *c, struct client_group *group, struct str
     struct wish *w = wish_find(g, topic);
     if (expression.len == 0)
         expression = STR("*");
-    if (type.len == 0 || type.len >= sizeof w->s.type)
+    if (type.len == 0 || type.len >= sizeof w->s.type || memchr(type.p, 0, type.len))
         type = STR("TAG");
     bool fits = expression_fits(c, expression);
     if (!w && (!fits || !topic_name_ok(topic) || c->subscription_count >= SUBSCRIPTIONS_MAX))

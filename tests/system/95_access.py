@@ -310,6 +310,12 @@ def catching_an_operators_signature(thief, replica):
     assert "Signature" not in question["extFields"], question
 
 
+def nul_in_the_type_of_a_subscription(thief):
+    subscriptions = [{"topic": "orders", "expressionType": "a\0b"}]
+    body = {"clientID": "thief", "consumerDataSet": [{"groupName": "billing", "subscriptionDataSet": subscriptions}]}
+    thief.call(HEARTBEAT, {}, json.dumps(body).encode())
+
+
 def foreign_messages(root):
     group, leader, admin = closed(root, 3, **brokers.STEADY)
     rules = rule("Topic:*", "All"), rule("Topic:salaries", "All", "Deny"), rule("Group:billing", "Sub")
@@ -321,6 +327,7 @@ def foreign_messages(root):
         deciding_for_another(thief, admin)
         forged_recall_handle(thief, admin)
         redirecting_by_properties(thief, admin)
+        nul_in_the_type_of_a_subscription(thief)
         catching_an_operators_signature(thief, leader)
         joining_anothers_producer_group(thief, admin)
     leader.stop()  # what waits in memory is written
