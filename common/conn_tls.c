@@ -182,7 +182,10 @@ void conn_tls_end(struct conn *conn, int why)
         LOG_WARN_EVERY(CONN_TLS_LOG_EVERY_MS, "TLS record refused", "peer=%s use=%s cause=\"%s\"",
                        conn->peer_text, use, cause);
     conn->tls_failed = tls_stream_cause(conn->stream);
-    tls_stream_goodbye(conn->stream);
+    /* A peer that has just closed its socket waits for no goodbye, which is a third of what an end costs. One that has
+     * said goodbye may wait for ours; its stream still has that to tell. */
+    if (why != ERR_CLOSED || tls_stream_has_input(conn->stream))
+        tls_stream_goodbye(conn->stream);
     send_last_words(conn);
     tls_stream_free(conn->stream);
     conn->stream = NULL;
