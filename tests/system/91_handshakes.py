@@ -145,6 +145,12 @@ def test_a_stop_answers_every_send_that_it_has_stored(root):
     assert sorted(group.start().client().read_all("orders")) == sorted(acknowledged)
 
 
+def test_a_goodbye_is_answered(root):
+    broker = closed_group(root, 1).start()
+    sock = socket.create_connection(("127.0.0.1", broker.port), brokers.WAIT_S)
+    broker.tls.wrap_socket(sock, server_hostname="127.0.0.1").unwrap().close()  # raises if the broker only closes
+
+
 def test_one_core_has_no_carrier(root):
     cores = os.sched_getaffinity(0)
     os.sched_setaffinity(0, {min(cores)})
