@@ -89,7 +89,8 @@ static void close_parts(struct console *c)
     logins_close(c->logins);
     notify_free(c->notify);
     audit_close(c->audit);
-    plan_store_expire(c->plans, UINT64_MAX);
+    if (c->plans)
+        plan_store_expire(c->plans, UINT64_MAX);
     free(c->plans);
     mirror_free(c->mirror); /* last: the others may turn the loop */
 }

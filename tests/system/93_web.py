@@ -135,6 +135,8 @@ def console_of_a_closed_cluster(root):
     def kinds(api):
         return {x["kind"] for x in api.get("/problems")["rows"]}
 
+    keyless = spawn(root, "mqconsole", {"namesrvAddr": mqadmin.NAMESRV, "dataDir": root, "accessKeyFile": f"{root}/missing.key"})
+    assert keyless.wait() == 1 and "missing.key" in Path(root, "mqconsole.log").read_text()
     plain = Console(root, console.PORT + 1, accessKeyFile=key).start()
     own = write_key(f"{root}/console.key", ("root", f"{SECRET}wrong"))
     client = ca.client()
