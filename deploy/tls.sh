@@ -9,7 +9,8 @@
 #   --console HOST        the folder console
 #   --client NAME         a folder client-NAME, for an application or an operator. It is no good for a server
 #   --renew               a new certificate for each folder that is there
-#   --at DIR              where the folders will lie on their machines, for the paths in tls.properties. Default: where they are
+#   --at DIR              where the folders will lie on their machines, for the paths in tls.properties. Default: as the last
+#                         time, or else where they are
 #   --until DATE          when the new certificates end, as `date -d` reads it. Default: '2 years'
 #
 # Ports may be left out. A machine that is reached under several names lists them all, with commas:
@@ -129,7 +130,8 @@ case ${1:-} in
 esac
 dir=$(realpath -m -- "$1")
 shift
-at=$dir until='2 years' renew=
+at=$dir at_is_given= until='2 years' renew=
+[ ! -e "$dir/at" ] || at=$(<"$dir/at")
 while [ $# -gt 0 ]; do
     case $1 in
     --renew) words=1 ;;
@@ -144,7 +146,7 @@ while [ $# -gt 0 ]; do
     --namesrv) want_nameservers "$2" ;;
     --console) read_hosts "$2" && want console "URI:ledgermq://console,$hosts" ;;
     --client) check_name client "$2" && want "client-$2" "URI:ledgermq://client/$2" ;;
-    --at) at=${2%/} ;;
+    --at) at=${2%/} at_is_given=yes ;;
     --until) until=$2 ;;
     esac
     shift $words
@@ -257,13 +259,13 @@ subjectAltName=$2
 END
     put 644 "$1/ca.pem" <ca.pem
     put 644 "$1/names" <<<"$2"
-    if [ ! -e "$1/tls.properties" ] || [ "$at" != "$dir" ]; then
+    if [ ! -e "$1/tls.properties" ] || [ -n "$at_is_given" ]; then
         properties "$1" "$kind" | put 644 "$1/tls.properties"
     fi
     if [[ $kind =~ ^(replica|namesrv)$ ]]; then
         put 600 "$1/cluster-key.json" <cluster-key.json
         [ "$kind" != replica ] || put 600 "$1/admin.key" <admin.key
-        if [ ! -e "$1/closed.conf" ] || [ "$at" != "$dir" ]; then
+        if [ ! -e "$1/closed.conf" ] || [ -n "$at_is_given" ]; then
             step "$1" "$kind" false permissive true | put 644 "$1/step1.conf"
             step "$1" "$kind" true permissive true | put 644 "$1/step2.conf"
             step "$1" "$kind" true enforcing false | put 644 "$1/closed.conf"
@@ -273,6 +275,7 @@ END
 }
 
 [ -e ca.pem ] || make_authority
+[ -z "$at_is_given" ] || put 644 at <<<"$at"
 if [ ! -e cluster-key.json ]; then
     secret=$(openssl rand -hex 32)
     printf '{"accessKey":"ledgermq-cluster","secretKey":"%s"}\n' "$secret" | put 600 cluster-key.json

@@ -82,6 +82,7 @@ def one_command_and_again(root):
     second = files()
     assert {x for x in first if second[x] != first[x]} == {x for x in first if x.endswith("/cert.pem")}
     assert f"{ca.path}/g-n2/cert.pem" in second
+    assert "=/etc/ledgermq/tls/g-n2/tls.properties" in second[f"{ca.path}/g-n2/closed.conf"], "--at is remembered"
 
 
 # ---- the port for replicas ----
