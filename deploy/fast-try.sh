@@ -23,8 +23,11 @@ admin=$(here "${BIN:-$top/build/release/bin}/mqadmin")
 [ -x "$admin" ] || admin=mqadmin # an installed one
 namesrv=127.0.0.1:$((9876 + ${PORT_BASE:-0}))
 self=$(here "$top/deploy/fast-try.sh")
+echo
+keys=$RUN_DIR/keys # of secure.sh
+[ ! -e "$keys" ] ||
+    echo "  it is closed, so  export LEDGERMQ_ACCESS_KEY_FILE=$keys/admin.key LEDGERMQ_TLS_CONFIG_FILE=$keys/client-shop/tls.properties"
 cat <<TXT
-
   send a message    $admin sendMessage -n $namesrv -t Hello -p 'hello, ledger'
   read it           $admin consumeMessage -n $namesrv -t Hello
   kill the leader   $self kill-leader    then look: $self status

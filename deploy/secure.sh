@@ -179,7 +179,7 @@ attack() {
         env "LEDGERMQ_TLS_CONFIG_FILE=$keys/foreign/client-stranger/tls.properties" "$BIN/mqadmin" brokerStatus -b "$broker"
 }
 
-audit_has() { cat "$RUN_DIR"/g*/audit/refusals.jsonl | grep '"verdict":"refused"' | grep -m 1 "$1"; }
+audit_has() { sed -n "/$1.*\"verdict\":\"refused\"/{p;q}" "$RUN_DIR"/g*/audit/refusals.jsonl | grep .; }
 
 if [ $# = 0 ]; then
     cluster wipe >/dev/null
