@@ -124,7 +124,8 @@ static void authenticate(struct judge *j, const struct remoting_cmd *cmd, struct
 {
     if (name.len == 0) {
         refuse(v, FOUND_UNSIGNED,
-               "the request is not signed: this broker wants an AccessKey and a Signature");
+               "the request is not signed: give the client its key, with accessKeyFile or "
+               "LEDGERMQ_ACCESS_KEY_FILE, in Java with an AclClientRPCHook");
         return;
     }
     const struct account *user = find_user(j, name, &v->by_table);

@@ -236,6 +236,7 @@ def test_mqadmin_and_mqperf(root):
     words = tool("mqadmin", "topicStatus", "-t", "orders", *at, *admin, want=1)
     assert "takes TLS only" in words, words
     assert "not signed" in tool("mqadmin", "topicStatus", "-t", "orders", *at, *tls, want=1)
+    assert "LEDGERMQ_ACCESS_KEY_FILE" in tool("mqadmin", "clusterList", *at, *tls), "NO_ANSWER alone would be misleading"
     assert "User:shop has no permission" in tool("mqadmin", "topicStatus", "-t", "orders", *at, *tls, *shop, want=1)
     foreign = Authority(root, "foreign").client().properties
     assert "no trusted TLS connection" in tool("mqadmin", "topicList", *at, "--tlsConfigFile", foreign, want=1)

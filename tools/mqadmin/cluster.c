@@ -94,13 +94,16 @@ static void report_exposed(struct admin *a, const struct exposed exposed[EXPOSUR
     }
 }
 
+/* A replica that answers but refuses, such as one that wants a key, leaves its reason in `refusal`. */
 static void list_replica(struct admin *a, const struct route_broker *b, const struct route_replica *r,
-                         struct exposed exposed[EXPOSURES])
+                         struct exposed exposed[EXPOSURES], struct err *refusal)
 {
     struct json_doc *doc;
     struct err err;
-    const struct json *t =
-        load_figures(a, r->address, &doc, &err) == 0 ? json_get(json_root(doc), "table") : NULL;
+    int rc = load_figures(a, r->address, &doc, &err);
+    if (rc == ERR_IO)
+        *refusal = err;
+    const struct json *t = rc == 0 ? json_get(json_root(doc), "table") : NULL;
     report_text(a, b->cluster);
     report_text(a, b->name);
     report_i64(a, r->id);
@@ -133,9 +136,12 @@ static int cluster_list(struct admin *a, struct err *err)
     qsort(c->brokers, c->broker_count, sizeof c->brokers[0], by_cluster);
     report_table(a, NULL, admin_has(a, 'm') ? total_columns : rate_columns);
     struct exposed exposed[EXPOSURES] = {0};
+    struct err refusal = {0};
     for (const struct route_broker *b = c->brokers; b < c->brokers + c->broker_count; b++)
         for (uint32_t i = 0; i < b->replica_count; i++)
-            list_replica(a, b, &b->replicas[i], exposed);
+            list_replica(a, b, &b->replicas[i], exposed, &refusal);
+    if (refusal.text[0] != '\0')
+        report_note(a, "\n%s\n", refusal.text);
     report_exposed(a, exposed);
     free(c);
     struct err which;
