@@ -18,6 +18,8 @@
 #define CHUNK_BYTES     16384u /* one record of TLS */
 #define UNSENT_BYTES    32768  /* left alone, the kernel keeps megabytes of a stream for a slow reader */
 #define LINGER_CHECK_MS 250
+/* Handshake messages after the handshake. A change of keys is 27 bytes for the client, and work for us. */
+#define LATE_MESSAGES_MAX 32u
 
 struct ends {
     int outer; /* to the client */
@@ -36,6 +38,7 @@ struct relay {
     short outer_events, inner_events; /* what it waits for */
     bool has_moved;                   /* bytes in its last step, so there may be more */
     bool is_established, request_has_ended;
+    uint32_t late_messages;
     uint64_t give_up_ms; /* 0 until evhttp has closed its end */
     struct chunk request, reply;
 };
@@ -125,6 +128,13 @@ static bool pass_reply(struct relay *r)
     return true;
 }
 
+static void on_message(int sent, int version, int type, const void *data, size_t len, SSL *ssl, void *arg)
+{
+    (void)version, (void)data, (void)len, (void)ssl;
+    struct relay *r = arg;
+    r->late_messages += r->is_established && !sent && type == SSL3_RT_HANDSHAKE;
+}
+
 /* At most one chunk in each direction, so that a busy connection does not keep the others waiting. */
 static bool step(struct http_tls *t, struct relay *r)
 {
@@ -140,7 +150,7 @@ static bool step(struct http_tls *t, struct relay *r)
         r->is_established = true;
         tls_count(t->tls, TLS_HANDSHAKE_DONE);
     }
-    return pass_request(r) && pass_reply(r);
+    return pass_request(r) && pass_reply(r) && r->late_messages <= LATE_MESSAGES_MAX;
 }
 
 /* ---- All connections ---- */
@@ -187,6 +197,10 @@ static void begin_relay(struct http_tls *t, struct ends ends)
     SSL_CTX_free(context);
     if (!r->ssl || !SSL_set_fd(r->ssl, ends.outer))
         fatal("out of memory for a connection with TLS");
+    /* Else SSL_read does not return as long as the client sends messages that are no data. */
+    SSL_clear_mode(r->ssl, SSL_MODE_AUTO_RETRY);
+    SSL_set_msg_callback(r->ssl, on_message);
+    SSL_set_msg_callback_arg(r->ssl, r);
     (void)setsockopt(ends.outer, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_BYTES}, sizeof(int));
 }
 

@@ -251,6 +251,22 @@ START_TEST(test_silent_and_truncated_handshakes_time_out)
 }
 END_TEST
 
+/* A change of keys is 27 bytes for the client and work for the one thread that serves all clients. */
+START_TEST(test_a_flood_of_key_updates_ends_the_connection)
+{
+    serve(TLS_ENFORCING, HTTP_TLS_AUTO, 8, DEADLINE_MS);
+    SSL *ssl = dial_tls();
+    TURN_UNTIL(SSL_do_handshake(ssl) == 1);
+    for (int i = 0; i < (_i == 0 ? 3 : 100) && SSL_key_update(ssl, SSL_KEY_UPDATE_NOT_REQUESTED); i++)
+        (void)SSL_do_handshake(ssl);
+    TURN_UNTIL(has_sent(ssl, STR(GET("/"))));
+    got_len = 0;
+    TURN_UNTIL(has_read_all(ssl));
+    ck_assert_int_eq(got_len > 0, _i == 0);
+    SSL_free(ssl);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("https");
@@ -264,6 +280,7 @@ int main(void)
     tcase_add_test(tc, test_a_stream_ends_when_its_client_leaves);
     tcase_add_test(tc, test_a_client_that_never_reads_is_dropped);
     tcase_add_test(tc, test_silent_and_truncated_handshakes_time_out);
+    tcase_add_loop_test(tc, test_a_flood_of_key_updates_ends_the_connection, 0, 2);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);
