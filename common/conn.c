@@ -406,6 +406,8 @@ void conn_raise_frame_max(struct conn *conn, uint32_t frame_max_bytes)
 
 void conn_pause(struct conn *conn, bool paused)
 {
+    if (conn->listener && !conn->carried && conn->listener->paused)
+        paused = true;
     if (conn->paused == paused)
         return;
     conn->paused = paused;

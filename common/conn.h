@@ -145,7 +145,8 @@ const void *conn_note(const struct conn *conn);
 /* Take longer frames from the next one on. Example: a stranger may send little until it has said
  * who it is. Not less than before. */
 void conn_raise_frame_max(struct conn *conn, uint32_t frame_max_bytes);
-/* Stop reading, and go on later: the peer is slowed down by TCP. Frames that have come already wait as well. */
+/* Stop reading, and go on later: the peer is slowed down by TCP. Frames that have come already wait as well.
+ * After listener_pause, a connection of that listener does not go on. */
 void conn_pause(struct conn *conn, bool paused);
 
 #endif

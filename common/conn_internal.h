@@ -129,6 +129,7 @@ struct listener {
     _Atomic uint64_t held_bytes; /* by all its connections, on whatever thread */
     struct conn_list unreported; /* those in their handshake, oldest first */
     uint32_t unreported_count;
+    bool paused;         /* by listener_pause, for good */
     bool threads_accept; /* and ev_accept is not added */
     bool kept;           /* by network threads, which may still point to it */
     uint16_t port;

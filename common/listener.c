@@ -165,6 +165,7 @@ static void end_accepting(struct listener *l)
 
 void listener_pause(struct listener *l)
 {
+    l->paused = true;
     end_accepting(l);
     timer_stop(&l->pause);
     for (uint32_t slot = 0; slot < l->net->slot_cap; slot++)

@@ -1018,7 +1018,9 @@ START_TEST(test_a_paused_listener_takes_nothing_more)
 {
     struct conn *conn = connect_client(&limits);
     TURN_UNTIL(server.opens == 1);
+    conn_pause(server.conn, true);
     listener_pause(listener);
+    conn_pause(server.conn, false); /* whoever paused it knows nothing of the end */
     conn_write_buf(conn, frame_of(20, 'a'));
     int late = raw_connect();
     ck_assert_uint_eq(listener_waiting_bytes(listener), 0);
