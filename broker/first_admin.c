@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "broker/files.h"
+#include "broker/repair.h"
 #include "broker/state/accounts.h"
 #include "common/key_make.h"
 #include "common/log.h"
@@ -197,6 +198,16 @@ static void look(void *arg)
         look_again(a, LOOK_MS);
 }
 
+/* The configured user is needed once, and operators remove its file afterwards. A replica that has no state, since it
+ * repairs itself or is being added, will get the group's users from the log: it must not fail for lack of that file. */
+static bool may_need_configured(const struct front *f)
+{
+    struct dl_core_start log;
+    dl_store_start(f->store, &log);
+    bool group_exists = log.hard.term > 0 || f->settings->join || repair_awaits_refill(f->settings);
+    return state_supers(f->state) == 0 && !(group_exists && state_applied(f->state) == 0);
+}
+
 int first_admin_new(const struct front *f, struct worker *worker, struct first_admin **out, struct err *err)
 {
     *out = NULL;
@@ -205,10 +216,15 @@ int first_admin_new(const struct front *f, struct worker *worker, struct first_a
     secret_held();
     struct first_admin *a = mem_new(1, sizeof *a);
     int rc = read_configured(f->settings, &a->configured, err);
-    if (rc != 0 && state_supers(f->state) == 0) { /* else the file has done its work, and may be gone */
+    if (rc != 0 && may_need_configured(f)) {
         first_admin_free(a);
         return rc;
     }
+    if (rc != 0 && state_supers(f->state) == 0)
+        LOG_WARN("should the group have no Super user, it gets one with a random secret", "cause=\"%s\"",
+                 err->text);
+    if (rc != 0)
+        explicit_bzero(&a->configured, sizeof a->configured);
     if (f->settings->level_max > 0 && f->settings->level_max < LEVEL_ACCESS)
         LOG_WARN("levelMax keeps this group from having users", "needed=%u", LEVEL_ACCESS);
     a->job = (struct job){.run = run_writing, .done = on_written};
