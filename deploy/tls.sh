@@ -21,6 +21,9 @@
 # not stop takes step1.conf and step2.conf before it (docs/security.md). DIR/admin.key is the key of the first admin.
 # Copy each folder to its machine. DIR/ca.key stays here: who has it can be anybody.
 #
+# admin.key counts only in a group that has no Super user yet. So after the admin's secret was changed, write the new one into
+# DIR/admin.key before you add a group: else the old secret opens that group.
+#
 # Run it again to add a member or to renew. The authority and all keys stay as they are, so only cert.pem changes, and the
 # programs read it without a restart. For a new key, remove the folder first. More: docs/tls.md.
 set -euo pipefail
@@ -166,6 +169,9 @@ done
 [ ${#names_of[@]} -gt 0 ] || refuse "nothing to do; see --help"
 command -v openssl >/dev/null || refuse "the program openssl is not installed"
 [ -e "$dir/ca.key" ] || [ ! -e "$dir/ca.pem" ] || refuse "$dir has ca.pem but no ca.key, so nothing can be signed here"
+for file in "$dir"/*/cluster-key.json; do # with a new key, the folders of this run would be strangers to the others
+    [ ! -e "$file" ] || [ -e "$dir/cluster-key.json" ] || refuse "$dir lacks cluster-key.json; copy it back, for example from $file"
+done
 
 # ---- Making it. Each file is written under another name and renamed, since running programs read them. ------------
 mkdir -p "$dir"
@@ -240,6 +246,20 @@ step() # folder, kind, tls.enable, tls.server.mode, aclPermissive
     [ "$2" != replica ] || printf '%s\n' authorizationEnabled=true "initAuthenticationUserFile=$at/$1/admin.key"
 }
 
+# For the folder of a new replica. A renewal makes no key: the operator may have taken admin.key to a safer place.
+offer_admin_key()
+{
+    local secret others=("${1%-n*}"-n*/closed.conf)
+    if [ ! -e admin.key ]; then
+        secret=$(openssl rand -hex 24)
+        printf 'accessKey=admin\nsecretKey=%s\n' "$secret" | put 600 admin.key
+        echo "$dir/admin.key: the key of the first admin, in groups that have no Super user yet"
+        [ ! -t 1 ] || echo "    its secret, shown this once: $secret"
+    elif [ -n "$admin_key_is_old" ] && [ ! -e "${others[0]}" ]; then
+        echo "$dir/admin.key will open the new group ${1%-n*}. If that secret was given up, put the present one there and run this again"
+    fi
+}
+
 make_folder() # folder, subjectAltName
 {
     local kind=${2#URI:ledgermq://} usage=serverAuth,clientAuth
@@ -264,7 +284,10 @@ END
     fi
     if [[ $kind =~ ^(replica|namesrv)$ ]]; then
         put 600 "$1/cluster-key.json" <cluster-key.json
-        [ "$kind" != replica ] || put 600 "$1/admin.key" <admin.key
+        if [ "$kind" = replica ] && [ ! -e "$1/closed.conf" ]; then
+            offer_admin_key "$1"
+        fi
+        [ "$kind" != replica ] || [ ! -e admin.key ] || put 600 "$1/admin.key" <admin.key
         if [ ! -e "$1/closed.conf" ] || [ -n "$at_is_given" ]; then
             step "$1" "$kind" false permissive true | put 644 "$1/step1.conf"
             step "$1" "$kind" true permissive true | put 644 "$1/step2.conf"
@@ -280,12 +303,8 @@ if [ ! -e cluster-key.json ]; then
     secret=$(openssl rand -hex 32)
     printf '{"accessKey":"ledgermq-cluster","secretKey":"%s"}\n' "$secret" | put 600 cluster-key.json
 fi
-if [ ! -e admin.key ]; then
-    secret=$(openssl rand -hex 24)
-    printf 'accessKey=admin\nsecretKey=%s\n' "$secret" | put 600 admin.key
-    echo "$dir/admin.key: the key of the first admin"
-    [ ! -t 1 ] || echo "    its secret, shown this once: $secret"
-fi
+admin_key_is_old=
+[ ! -e admin.key ] || admin_key_is_old=yes
 for folder in $(printf '%s\n' "${!names_of[@]}" | sort); do
     make_folder "$folder" "${names_of[$folder]}"
 done

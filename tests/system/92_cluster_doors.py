@@ -84,6 +84,14 @@ def one_command_and_again(root):
     assert f"{ca.path}/g-n2/cert.pem" in second
     assert "=/etc/ledgermq/tls/g-n2/tls.properties" in second[f"{ca.path}/g-n2/closed.conf"], "--at is remembered"
 
+    assert "will open the new group h" in ca.run("--group", "h", "n0-192.0.2.20").stdout
+    os.remove(f"{ca.path}/admin.key")  # taken to a safer place: a renewal must not make up another
+    third = files()
+    assert ca.run("--renew").returncode == 0
+    assert all(x.endswith("/cert.pem") for x, text in files().items() if text != third.get(x))
+    os.remove(ca.cluster_key)
+    assert "lacks cluster-key.json" in ca.run("--group", "g", "n3-192.0.2.13").stderr
+
 
 # ---- the port for replicas ----
 
