@@ -25,7 +25,7 @@
 #define LEVEL_MEMBERS 4u /* changes of members, MESSAGES_LAZY, sealed messages, OUTCOMES_KEPT */
 #define LEVEL_SEARCH  5u /* messages are found by key; offsets are reset */
 #define LEVEL_BACKLOG 6u /* drains; topics change their queues in phases */
-#define LEVEL_ACCESS  7u /* users, roles and their rules */
+#define LEVEL_ACCESS  7u /* users, roles and their rules; safe names against repeats */
 #define LEVEL_NEWEST  7u /* that this program knows */
 
 /* What apply refuses to go beyond, so that no client can fill the memory of all replicas. */

@@ -6,6 +6,10 @@
  * 96 bits), and where it was stored. The second one finds the row, is not stored, and is answered as the first one
  * would have been. The last 2,000,000 rows are known, or as many as deduplicationWindow of the leader says.
  *
+ * Where all may write everything, a quick hash makes the name. But a sender can find a key whose quick hash is that of
+ * somebody else's next message, which would then be acknowledged and not stored. So from its first Super user on, which
+ * is for ever, a group makes *safe* names, by SHA-256. Quick names are still looked for until their rows are forgotten.
+ *
  * Nearly all messages are new, and must not pay for the few that are not. So the rows are searched only when one of the
  * two messages says that it may be a repetition (MESSAGE_AGAIN). Mostly that is the second one to arrive. But a replica
  * that hangs for a while may pass on the first attempt after the second was stored. Therefore a Bloom filter knows the
@@ -19,6 +23,7 @@
  * checkpoint has a record for each block, not for each row.
  */
 #include "broker/state/internal.h"
+#include "common/sha256.h"
 
 #define BUCKETS        (1u << 18) /* 1 MiB: more would push out of the processor's cache what all messages need */
 #define NAME_ROW_BYTES 28u
@@ -27,7 +32,9 @@
 #define FORGET_BLOCKS  2u                  /* at once, when there is a new one */
 #define QUEUE_SHIFT    48                  /* in `place`: above the queue offset and ... */
 #define PLACE_AGAIN    (UINT64_C(1) << 47) /* ... that it came with MESSAGE_AGAIN */
-#define BUCKET_ROWS    256u                /* looked at: names may be chosen so that all are in one bucket */
+#define PLACE_SAFE     (UINT64_C(1) << 46) /* ... and that its name is a safe one */
+#define PLACE_OFFSET   (PLACE_SAFE - 1)
+#define BUCKET_ROWS    256u /* looked at: names may be chosen so that all are in one bucket */
 
 struct name {
     uint32_t parts[3]; /* the first says which bucket */
@@ -37,7 +44,7 @@ struct repeat_row {
     struct name name;
     uint32_t older;    /* the row before it in the bucket */
     uint64_t position; /* of the message in the log */
-    uint64_t place;    /* queue id << QUEUE_SHIFT | PLACE_AGAIN, or 0 | queue offset */
+    uint64_t place;    /* queue id << QUEUE_SHIFT | PLACE_AGAIN, or 0 | PLACE_SAFE, or 0 | queue offset */
 };
 
 static struct repeat_row *row_at(const struct repeats *r, uint64_t number)
@@ -52,26 +59,74 @@ static uint64_t known(const struct repeats *r)
     return there < r->window ? there : r->window;
 }
 
-/* One name for all messages of the entry together, so a batch repeats only the same batch: in another one the message
- * may be among others that are new and must be stored. False: a message has no UNIQ_KEY. */
-static bool name_of(const struct entry *e, const struct message *first, uint64_t where, struct name *name)
+/* The UNIQ_KEYs of the messages of an entry, one after the other. */
+struct unique_keys {
+    struct str rest; /* the messages that are still to come, `m` first */
+    struct message m;
+};
+
+/* False: there are no more, or a message has none; then `rest` is not empty. */
+static bool next_key(struct unique_keys *keys, struct str *key)
 {
-    uint64_t a = digest_u64(DIGEST_SEED, where), b = digest_u64(~DIGEST_SEED, where);
-    struct message m = *first;
-    for (uint32_t at = 0;;) {
-        struct str key = message_property(m.properties, PROP_UNIQ_KEY);
-        if (key.len == 0)
-            return false;
-        a = digest_bytes(a, key.p, key.len);
-        b = digest_bytes(b, key.p, key.len);
-        at += m.total_size;
-        if (at == e->messages.len)
-            break;
-        int rc = message_decode((const uint8_t *)e->messages.p + at, e->messages.len - at, false, &m);
+    if (keys->rest.len == 0)
+        return false;
+    *key = message_property(keys->m.properties, PROP_UNIQ_KEY);
+    if (key->len == 0)
+        return false;
+    keys->rest = (struct str){keys->rest.p + keys->m.total_size, keys->rest.len - keys->m.total_size};
+    if (keys->rest.len > 0) {
+        int rc = message_decode((const uint8_t *)keys->rest.p, keys->rest.len, false, &keys->m);
         ENSURE(rc == 0);
     }
-    *name = (struct name){{(uint32_t)a, (uint32_t)(a >> 32), (uint32_t)b}};
     return true;
+}
+
+static struct name quick_name(struct unique_keys *keys, uint64_t where)
+{
+    uint64_t a = digest_u64(DIGEST_SEED, where), b = digest_u64(~DIGEST_SEED, where);
+    for (struct str key; next_key(keys, &key);) {
+        a = digest_bytes(a, key.p, key.len);
+        b = digest_bytes(b, key.p, key.len);
+    }
+    return (struct name){{(uint32_t)a, (uint32_t)(a >> 32), (uint32_t)b}};
+}
+
+static struct name safe_name(struct unique_keys *keys, uint64_t where)
+{
+    struct sha256 sha;
+    uint8_t bytes[SHA256_BYTES];
+    sha256_begin(&sha);
+    put_le64(bytes, where);
+    sha256_add(&sha, bytes, 8);
+    for (struct str key; next_key(keys, &key);) {
+        put_le32(bytes, (uint32_t)key.len);
+        sha256_add(&sha, bytes, 4);
+        sha256_add(&sha, key.p, key.len);
+    }
+    sha256_end(&sha, bytes);
+    return (struct name){{get_le32(bytes), get_le32(bytes + 4), get_le32(bytes + 8)}};
+}
+
+/* One name for all messages of the entry together, so a batch repeats only the same batch: in another one the message
+ * may be among others that are new and must be stored. False: a message has no UNIQ_KEY. */
+static bool name_of(const struct entry *e, const struct message *first, uint64_t where, bool safe,
+                    struct name *name)
+{
+    struct unique_keys keys = {e->messages, *first};
+    *name = safe ? safe_name(&keys, where) : quick_name(&keys, where);
+    return keys.rest.len == 0;
+}
+
+static bool makes_safe_names(const struct state *s)
+{
+    return s->accounts.super_count > 0;
+}
+
+/* Names are safe now, but rows from before still count. */
+static bool has_quick_names_left(const struct state *s)
+{
+    const struct repeats *r = &s->repeats;
+    return makes_safe_names(s) && known(r) > 0 && !(row_at(r, r->end - known(r))->place & PLACE_SAFE);
 }
 
 /* One of the two must say that it may be a repetition. The Bloom filter alone must not decide that: its wrong answers
@@ -108,6 +163,11 @@ static const struct repeat_row *find(const struct repeats *r, const struct name 
             return row;
     }
     return find_linked(r, name, again);
+}
+
+static bool may_be_known(const struct repeats *r, const struct name *name, bool again)
+{
+    return again || bloom_maybe(&r->repeated, name->parts[1]);
 }
 
 static void block_put(struct state *s, uint64_t number, uint32_t rows)
@@ -191,7 +251,7 @@ static void add(struct state *s, const struct repeat_row *row)
 /* A transaction that came to nothing may be tried anew with the same message. */
 static bool is_over(const struct state *s, const struct repeat_row *half)
 {
-    enum half_outcome outcome = state_outcome(s, half->place & (PLACE_AGAIN - 1));
+    enum half_outcome outcome = state_outcome(s, half->place & PLACE_OFFSET);
     return outcome == HALF_ROLLED_BACK || outcome == HALF_GIVEN_UP;
 }
 
@@ -199,28 +259,32 @@ bool repeat_found(struct state *s, const struct entry *e, const struct message *
                   bool half)
 {
     struct state_result *result = &s->result;
-    struct name name;
+    struct name name, quick;
     if (!(m->sys_flag & MESSAGE_ONCE) || s->level < LEVEL_REPEATS)
         return false;
     if (s->repeats.window == 0) {
         forget_blocks(s); /* else nobody would, as no more rows come */
         return false;
     }
-    if (!name_of(e, m, (uint64_t)half << 32 | t->t.uid, &name))
+    const struct repeats *r = &s->repeats;
+    uint64_t where = (uint64_t)half << 32 | t->t.uid;
+    bool again = m->sys_flag & MESSAGE_AGAIN, safe = makes_safe_names(s);
+    if (!name_of(e, m, where, safe, &name))
         return false;
-    bool again = m->sys_flag & MESSAGE_AGAIN;
-    const struct repeat_row *row =
-        again || bloom_maybe(&s->repeats.repeated, name.parts[1]) ? find(&s->repeats, &name, again) : NULL;
+    const struct repeat_row *row = may_be_known(r, &name, again) ? find(r, &name, again) : NULL;
+    if (!row && has_quick_names_left(s) && name_of(e, m, where, false, &quick) &&
+        may_be_known(r, &quick, again))
+        row = find(r, &quick, again);
     if (row && !(half && is_over(s, row))) {
         result->repeated = true;
         total_add(s, TOTAL_REPEATS);
         result->position = row->position;
         result->queue_id = (uint32_t)(row->place >> QUEUE_SHIFT);
-        result->queue_offset = row->place & (PLACE_AGAIN - 1);
+        result->queue_offset = row->place & PLACE_OFFSET;
         return true;
     }
-    uint64_t place =
-        (uint64_t)result->queue_id << QUEUE_SHIFT | (again ? PLACE_AGAIN : 0) | result->queue_offset;
+    uint64_t place = (uint64_t)result->queue_id << QUEUE_SHIFT | (again ? PLACE_AGAIN : 0) |
+                     (safe ? PLACE_SAFE : 0) | result->queue_offset;
     add(s, &(struct repeat_row){.name = name, .position = result->position, .place = place});
     return false;
 }
@@ -229,9 +293,12 @@ bool repeat_is_possible(const struct state *s, const struct entry *e, const stru
                         const struct topic_rec *t)
 {
     struct name name;
-    if (!(m->sys_flag & MESSAGE_ONCE) || !name_of(e, m, t->t.uid, &name))
+    if (!(m->sys_flag & MESSAGE_ONCE) || !name_of(e, m, t->t.uid, makes_safe_names(s), &name))
         return false;
-    return m->sys_flag & MESSAGE_AGAIN || bloom_maybe(&s->repeats.repeated, name.parts[1]);
+    bool again = m->sys_flag & MESSAGE_AGAIN;
+    return may_be_known(&s->repeats, &name, again) ||
+           (has_quick_names_left(s) && name_of(e, m, t->t.uid, false, &name) &&
+            may_be_known(&s->repeats, &name, again));
 }
 
 /* ---- the table ---- */

@@ -1,4 +1,5 @@
 /* test_repeats.c - a message that is sent twice is stored once, as far back as names are remembered. */
+#include "broker/state/accounts.h"
 #include "tests/unit/state/commands.h"
 
 #define PROPERTIES "UNIQ_KEY\1%s\2TAGS\1t\2"
@@ -106,6 +107,44 @@ START_TEST(test_what_is_no_repetition)
     delete_topic("T");
     put_topic("T", 4, 4);
     ck_assert(!put("T", 0, "a").repeated);
+}
+END_TEST
+
+static void make_a_super_user(void)
+{
+    raise_level(LEVEL_ACCESS);
+    Ledgermq__Command__UserPut user = LEDGERMQ__COMMAND__USER_PUT__INIT;
+    user.name = (char[]){"admin"};
+    user.secret = (ProtobufCBinaryData){6, (uint8_t[]){"sesame"}};
+    user.super = SWITCH_ON;
+    entry_pack(&e, CMD_USER_PUT, &user);
+    ck_assert_int_eq(apply(), 0);
+}
+
+/* The forged key has, in U, the quick name that the payment has in T. The open group shows that this is so. */
+START_TEST(test_a_key_that_is_forged_in_another_topic_drops_no_message_of_a_closed_group)
+{
+    bool closed = _i == 1;
+    if (closed)
+        make_a_super_user();
+    put("U", 0, "\xd7\x66\xab\x0f\x43\x41\x41\x41\x6f\x8e\x4e\xd2\x20\xc2\x57\xed");
+    ck_assert_int_eq(put("T", 0, "payment-00012345").repeated, !closed);
+    ck_assert(put("T", 0, "payment-00012345").repeated);
+}
+END_TEST
+
+/* Either of the two may be the one that says that it is a repetition. */
+START_TEST(test_names_from_before_the_first_super_user_still_count)
+{
+    put_with(_i == 0 ? FIRST : SECOND, "T", 1, "before");
+    make_a_super_user();
+    struct state_result after = put_with(_i == 0 ? FIRST : SECOND, "T", 1, "after");
+    restart();
+    ck_assert(put_with(_i == 0 ? SECOND : FIRST, "T", 1, "before").repeated);
+    struct state_result again = put_with(_i == 0 ? SECOND : FIRST, "T", 2, "after");
+    ck_assert(!after.repeated && again.repeated);
+    ck_assert_uint_eq(again.queue_offset, 1);
+    ck_assert_uint_eq(again.queue_id, 1);
 }
 END_TEST
 
@@ -338,6 +377,9 @@ int main(void)
     tcase_add_checked_fixture(tc, begin, teardown);
     tcase_add_loop_test(tc, test_second_is_answered_like_the_first, 0, 3);
     tcase_add_test(tc, test_what_is_no_repetition);
+    tcase_add_loop_test(tc, test_a_key_that_is_forged_in_another_topic_drops_no_message_of_a_closed_group, 0,
+                        2);
+    tcase_add_loop_test(tc, test_names_from_before_the_first_super_user_still_count, 0, 2);
     tcase_add_test(tc, test_a_batch_is_no_repetition_of_its_first);
     tcase_add_test(tc, test_delayed_ones);
     tcase_add_loop_test(tc, test_transactions, HALF_COMMITTED, HALF_GIVEN_UP + 1);
