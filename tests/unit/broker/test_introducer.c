@@ -45,6 +45,11 @@ uint64_t clock_month_start_ms(uint64_t wall_ms, int months_later, bool utc)
     return wall_ms;
 }
 
+void clock_text(uint64_t wall_ms, char text[CLOCK_TEXT_SIZE])
+{
+    snprintf(text, CLOCK_TEXT_SIZE, "%llu", (unsigned long long)wall_ms);
+}
+
 uint32_t clock_hour(void)
 {
     return 12;
