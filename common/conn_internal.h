@@ -1,6 +1,13 @@
 /*
- * conn_internal.h - shared by conn.c (connections), conn_tls.c (their TLS), listener.c (accepting them) and the files
- * behind net_threads.h; nobody else includes it.
+ * conn_internal.h - shared by the files behind conn.h and net_threads.h; nobody else includes it. Each of these uses
+ * only those above it:
+ *
+ *     conn_tls.c    TLS between socket and frames
+ *     conn.c        id, memory, deadlines, the end
+ *     conn_io.c     reading and writing
+ *     conn_net.c    all connections of a loop
+ *     conn_open.c   connecting and the handshake
+ *     listener.c    accepting
  *
  * States of a connection; it only moves down:
  *
@@ -12,7 +19,7 @@
  * MOVING: an open connection between conn_leave and conn_enter, on its way to another loop.
  *
  * A connection on a network thread is two of these: the *carried* one there, which has the socket, and a *stand-in* on
- * the program's loop. conn.c reaches the code of the threads only through the three tables of functions below.
+ * the program's loop. These files reach the code of the threads only through the three tables of functions below.
  */
 #ifndef COMMON_CONN_INTERNAL_H
 #define COMMON_CONN_INTERNAL_H
@@ -27,6 +34,9 @@
 #include "common/outq.h"
 #include "common/resolve.h"
 
+#define CONN_SLOT_BITS              20u
+#define CONN_SLOTS_MAX              (1u << CONN_SLOT_BITS)
+#define CONN_LOG_EVERY_MS           1000u
 #define LISTENER_HANDSHAKE_GRACE_MS 1000u         /* see conn_limits.handshakes_max */
 #define CONN_PEER_TEXT_MAX          ADDR_TEXT_MAX /* names are cut while they are not resolved */
 
@@ -145,6 +155,30 @@ void conn_end(struct conn *conn, int why);
 /* Its connections count themselves in it, so a closed listener is freed with the last of them. */
 void listener_free_when_done(struct listener *l);
 void conn_socket_options(int fd);
+
+/* ---- conn.c, for conn_*.c ---- */
+
+bool net_has_free_slot(struct net *net);
+void net_report_closed(void *net); /* in each turn: on_close of those that have ended */
+struct conn *conn_new(struct net *net, const struct conn_ops *ops, const struct conn_limits *limits,
+                      void *user);
+void conn_take_slot(struct conn *conn, struct net *net); /* and with it an id */
+void conn_set_peer(struct conn *conn, const union addr *peer);
+/* Tell its listener how much this connection holds now. False: all connections together hold too much,
+ * and this one more than its share. */
+bool conn_weigh(struct conn *conn);
+void conn_holds_too_much(struct conn *conn);  /* log, and end it */
+void conn_handshake_over(struct conn *conn);  /* it leaves its listener's `unreported` */
+void conn_arm_deadline(struct conn *conn);    /* for the state that it has now */
+void conn_fail(struct conn *conn, int error); /* conn_end for an errno */
+
+/* ---- conn_io.c, for conn_open.c and conn_net.c ---- */
+
+void conn_read_in(struct conn *conn);   /* its socket is readable */
+void conn_write_out(struct conn *conn); /* as much as the socket takes now */
+void conn_queued(struct conn *conn);    /* `out` has grown: check the limits, and write at the turn's end */
+void conn_await_writable(struct conn *conn, bool wanted);
+void net_write_dirty(void *net); /* last in each turn */
 
 /* ---- for the network threads ---- */
 

@@ -1,7 +1,7 @@
 /*
- * conn_tls.h - what stands between the socket of a connection and its frames when conn_limits.tls is set. Only conn.c
- * calls it. These functions read the socket and fill conn->sealed, but never end a connection or call its user: they
- * return what conn.c must do, with the words in conn->cause.
+ * conn_tls.h - what stands between the socket of a connection and its frames when conn_limits.tls is set. Only the
+ * other conn*.c call it. These functions read the socket and fill conn->sealed, but never end a connection or call its
+ * user: they return what the caller must do, with the words in conn->cause.
  */
 #ifndef COMMON_CONN_TLS_H
 #define COMMON_CONN_TLS_H

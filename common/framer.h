@@ -1,6 +1,6 @@
 /*
  * framer.h - cuts a byte stream into frames of a 4-byte big-endian length and what it counts. Pure: no
- * sockets, used by conn.c and its tests.
+ * sockets, used by conn_io.c and its tests.
  *
  * Bytes are read into a scratch area that all connections of a loop share; a framer owns memory only while it
  * holds a part of a frame, so an idle connection holds none. A length is believed only as far as bytes have

@@ -17,7 +17,7 @@ struct loop_part {
     void (*release)(void *state);
 };
 
-/* The part of this loop; filled in by its only user, conn.c. */
+/* The part of this loop; filled in by its only user, conn_net.c. */
 struct loop_part *loop_net_part(struct loop *loop);
 /* Where this loop keeps them; for credentials.c. */
 struct credentials **loop_credentials(struct loop *loop);

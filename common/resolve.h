@@ -1,7 +1,7 @@
 /*
  * resolve.h - host names to addresses without making the loop wait: getaddrinfo(3) on a thread for each. A name that
  * has both kinds means its IPv4 address: "localhost" is both, and most programs listen on IPv4 only. Used by
- * conn.c and listen.c.
+ * conn_open.c and listen.c.
  *
  * No answer is kept, so a name that has moved is found by the next connection. A name is looked up by one thread at a
  * time, and all who ask meanwhile get that answer: otherwise the retries for one dead machine, whose name takes
