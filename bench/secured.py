@@ -9,6 +9,7 @@ from replicas import DEPLOY, programs
 
 SECONDS = min(RUN_SECONDS, 4)
 STORM_CLIENTS = int(os.environ.get("STORM_CLIENTS", "10000"))
+PACED_RATE = 5000  # a closed loop uses up all processors, so its latency is also a queue for them
 LOADS = (("closed loop", PRODUCERS, 1), ("pipelined", 8, 64))
 
 
@@ -34,7 +35,7 @@ def with_tls(name):
 # ---- connections that stand ----------------------------------------------------------------------------------
 
 def sends(secure):
-    """For each load: rate, p99, and processor time for each message in the leader's loop and in all brokers."""
+    """For each load: rate, p99, and processor time for each message in the leader's loop and in all brokers. Then p99 at PACED_RATE."""
     c, client = with_tls("tls") if secure else (wiped("tls"), None)
     options = ("--tlsConfigFile", os.path.join(client, "tls.properties")) if secure else ()
     try:
@@ -50,7 +51,8 @@ def sends(secure):
             sent = produce(c, connections, window, "-d", str(SECONDS), *options)
             loop, brokers = ((b - a) / sent["messages"] for a, b in zip(before, used_us()))
             rows.append({"rate": sent["messagesPerSecond"], "p99": sent["latencyMs"]["p99"], "loop": loop, "brokers": brokers})
-        return rows
+        paced = produce(c, PRODUCERS, 1, "-d", str(SECONDS), "-r", str(PACED_RATE), *options)
+        return rows + [paced["latencyMs"]["p99"]]
     finally:
         c.script("wipe")
 
@@ -81,6 +83,7 @@ def tls():
         for key, what in (("loop", "the leader's loop"), ("brokers", "all brokers")):
             for side, kind in enumerate(("plain", "TLS")):
                 report.figure("%s: %s, %s" % (name, what, kind), [row[side][key] for row in rows], "us/msg")
+    report.figure("both at %d msg/s: TLS adds to p99" % PACED_RATE, [secure[-1] - plain[-1] for plain, secure in pairs], "ms", most=1)
 
     report.section("plain connections on network threads, against on the loop (no log)")
     for name, connections, window in (("one sender", 1, 1), *LOADS):
