@@ -302,6 +302,11 @@ struct conn *conn_new_like(const struct conn *model, struct listener *l)
 
 /* ---- what it tells ---- */
 
+size_t conn_waiting_bytes(const struct conn *conn)
+{
+    return conn->out.bytes + (conn->stand_in ? conn->stand_in->away_bytes : conn->sealed.bytes);
+}
+
 struct loop *conn_loop(const struct conn *conn)
 {
     return conn->net->loop;

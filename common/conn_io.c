@@ -281,11 +281,6 @@ void conn_write_queue(struct conn *conn, struct outq *q)
     conn_queued(conn);
 }
 
-size_t conn_waiting_bytes(const struct conn *conn)
-{
-    return conn->out.bytes + (conn->stand_in ? conn->stand_in->away_bytes : conn->sealed.bytes);
-}
-
 void conn_close_after_write(struct conn *conn)
 {
     if (conn->state == CONN_CLOSED || conn->draining)
