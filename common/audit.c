@@ -403,6 +403,11 @@ void audit_end_event(struct audit *a)
     write_and_forget(a, AUDIT_CHANGES, n);
 }
 
+bool audit_is_failing(struct audit *a)
+{
+    return a && audit_files_fail(a->files);
+}
+
 void audit_print_metrics(struct audit *a, struct bld *out, const char *prefix, const char *labels)
 {
     if (!a)
@@ -417,8 +422,7 @@ void audit_print_metrics(struct audit *a, struct bld *out, const char *prefix, c
          a->dropped[AUDIT_CHANGES]},
         {"others_dropped_total", "lines of refusals and traffic that found its buffer full", METRIC_COUNTER,
          a->dropped[AUDIT_REFUSALS] + a->dropped[AUDIT_TRAFFIC]},
-        {"failing", "1 while a file of the audit trail cannot be written", METRIC_GAUGE,
-         audit_files_fail(a->files)},
+        {"failing", "1 while a file of the audit trail cannot be written", METRIC_GAUGE, audit_is_failing(a)},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char name[80];

@@ -70,6 +70,7 @@ void audit_request(struct audit *a, struct request *req, const struct audit_judg
 struct jw *audit_begin_event(struct audit *a, const char *event);
 void audit_end_event(struct audit *a);
 
+bool audit_is_failing(struct audit *a); /* one of its files cannot be written */
 /* Appends the trail's figures as Prometheus text. `prefix` begins their names; `labels` as for metrics_print. */
 void audit_print_metrics(struct audit *a, struct bld *out, const char *prefix, const char *labels);
 

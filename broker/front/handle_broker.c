@@ -50,12 +50,13 @@ static void kv_disk(const struct front *f, struct jw *w)
     jw_put_cstr(w, "consumeQueueDiskRatio", text);
 }
 
-static void kv_tls(struct jw *w)
+static void kv_security(struct jw *w, const struct front *f)
 {
     struct tls_health tls = tls_health();
     if (tls.expires_s != UINT64_MAX)
         kv_u64(w, "tlsExpiryTimestamp", tls.expires_s * 1000);
     jw_put_cstr(w, "tlsFilesRefused", tls.files_are_refused ? "true" : "false");
+    jw_put_cstr(w, "auditFailing", audit_is_failing(f->audit) ? "true" : "false");
 }
 
 /* RocketMQ's tools fail without these keys. What they count does not exist here. */
@@ -110,7 +111,7 @@ void handle_runtime_info(struct request *req)
         jw_put_cstr(&w, exposure_words[how].figure, is_exposed(f->settings, how) ? "true" : "false");
     write_rates(f, &w);
     kv_disk(f, &w);
-    kv_tls(&w);
+    kv_security(&w, f);
     uint64_t earliest_ms = state_earliest_ms(f->state);
     kv_u64(&w, "earliestMessageTimeStamp", earliest_ms ? earliest_ms : clock_wall_ms());
     kv_u64(&w, "bootTimestamp", f->started_ms);

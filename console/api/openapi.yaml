@@ -628,7 +628,7 @@ components:
         # refused, brokerDown, noLeader, replicaDown, replicaBehind (entries), damaged,
         # leaderFlaps (elections), diskHigh (percent), diskFullSoon (ms), sendsRefused, sendSlow (ms), diskSlow (ms),
         # notRegistered, intakeDropped (percent of yesterday), backlogOld (ms),
-        # openAccess, openReplicaPort, clearText, certificateExpires, certificateNotReloaded,
+        # openAccess, openReplicaPort, clearText, certificateExpires, certificateNotReloaded, auditFailing,
         # backlogLarge, deadLetters, incomplete. In brackets the unit of `value`, else messages
         kind: {type: string}
         severity: {enum: [critical, warning]}

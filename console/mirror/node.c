@@ -179,6 +179,7 @@ static void hear_runtime(struct node *n, const struct json *answer)
         n->is_exposed[how] = json_get_bool(table, exposure_words[how].figure, false);
     n->tls_expires_ms = figure_in(table, "tlsExpiryTimestamp");
     n->tls_files_are_refused = json_get_bool(table, "tlsFilesRefused", false);
+    n->audit_is_failing = json_get_bool(table, "auditFailing", false);
     struct str version = json_get_str(table, "ledgermqVersion");
     (void)str_copy(version.len > 0 ? version : json_get_str(table, "brokerVersionDesc"), n->version,
                    sizeof n->version);

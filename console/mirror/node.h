@@ -45,7 +45,7 @@ struct node {
     char id[REPLICA_ID_MAX]; /* "n0"; "": not known, or it has no Raft log */
     struct node_log log;
     char version[32];
-    bool is_exposed[EXPOSURES], tls_files_are_refused;
+    bool is_exposed[EXPOSURES], tls_files_are_refused, audit_is_failing;
     double tls_expires_ms; /* wall clock */
     double started_ms, in_rate, out_rate, disk_ratio;
     double entries_rate;           /* onto its disk, a second */

@@ -108,6 +108,7 @@ static void check_replica(struct problems *all, const struct broker *b, const st
         {"certificateExpires", r->says->tls_expires_ms < (double)clock_wall_ms() + CERTIFICATE_SOON_MS,
          UNKNOWN, WARNING, 0},
         {"certificateNotReloaded", r->says->tls_files_are_refused, UNKNOWN, WARNING, MINUTE_MS},
+        {"auditFailing", r->says->audit_is_failing, UNKNOWN, CRITICAL, MINUTE_MS},
         {"diskSlow", fsync_ms > FSYNC_SLOW_MS, fsync_ms, WARNING, 5 * MINUTE_MS},
         {0},
     };

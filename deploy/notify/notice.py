@@ -38,6 +38,7 @@ WORDS = {  # zh, en
     "openReplicaPort": ("副本端口未设防", "the port for replicas is open to anybody"),
     "clearText": ("未加密", "clients may connect without TLS"),
     "certificateExpires": ("证书即将过期", "certificate expires soon"),
+    "auditFailing": ("审计日志无法写入", "audit trail cannot be written"),
     "certificateNotReloaded": ("新证书未生效", "new certificate is refused"),
     "brokerDown": ("Broker 无响应", "broker is down"),
     "refused": ("控制台被集群拒绝", "the cluster refuses the console"),

@@ -149,6 +149,7 @@ def test_a_broken_disk_stops_no_request(root):
     client.call(DELETE_TOPIC, {"topic": "orders"})
     until(lambda: r.metrics()["ledgermq_audit_failing"] == 1, "the metric says so")
     assert "the audit trail cannot be written" in read(r.log)
+    assert json.loads(client.call(28)[1])["table"]["auditFailing"] == "true"  # GET_BROKER_RUNTIME_INFO, which the console reads
     os.remove(f"{root}/audit")
     line(root, code=DELETE_TOPIC, answer=OK)
     until(lambda: r.metrics()["ledgermq_audit_failing"] == 0, "it is well again")

@@ -68,6 +68,14 @@ START_TEST(an_open_replica_opens_its_group_also_while_it_is_silent)
 }
 END_TEST
 
+START_TEST(an_audit_trail_that_is_not_written)
+{
+    ck_assert(!is_found("auditFailing"));
+    node.audit_is_failing = true;
+    ck_assert(is_found("auditFailing"));
+}
+END_TEST
+
 START_TEST(a_certificate_that_is_not_taken)
 {
     ck_assert(!is_found("certificateNotReloaded") && !is_found("certificateExpires"));
@@ -140,6 +148,7 @@ int main(void)
     tcase_add_test(tc, a_cluster_without_brokers_is_not_fine);
     tcase_add_test(tc, an_open_replica_opens_its_group_also_while_it_is_silent);
     tcase_add_test(tc, a_certificate_that_is_not_taken);
+    tcase_add_test(tc, an_audit_trail_that_is_not_written);
     tcase_add_test(tc, a_full_disk_is_not_over_when_its_broker_dies);
     tcase_add_loop_test(tc, less_comes_in_than_yesterday, 0, 5);
     tcase_add_loop_test(tc, a_backlog_that_shrinks_but_is_old, 0, 2);
