@@ -125,6 +125,7 @@ static const char *words_for(const struct tls_stream *s, unsigned long error)
     switch (ERR_GET_LIB(error) == ERR_LIB_SSL ? ERR_GET_REASON(error) : 0) {
     case SSL_R_CERTIFICATE_VERIFY_FAILED:
         return X509_verify_cert_error_string(SSL_get_verify_result(s->ssl));
+    case SSL_R_BAD_RECORD_TYPE:
     case SSL_R_WRONG_VERSION_NUMBER:
         return s->established ? "bytes that are no TLS record" : "the peer does not speak TLS";
     case SSL_R_UNSUPPORTED_PROTOCOL:
@@ -147,6 +148,21 @@ static const char *words_for(const struct tls_stream *s, unsigned long error)
     }
 }
 
+/* The last one that says what went wrong. From 3.2 on, OpenSSL follows it with one that only says where. */
+static unsigned long take_errors(void)
+{
+    unsigned long last = 0;
+    for (unsigned long error; (error = ERR_get_error()) != 0;) {
+#ifdef SSL_R_RECORD_LAYER_FAILURE
+        if (last != 0 && ERR_GET_LIB(error) == ERR_LIB_SSL &&
+            ERR_GET_REASON(error) == SSL_R_RECORD_LAYER_FAILURE)
+            continue;
+#endif
+        last = error;
+    }
+    return last;
+}
+
 /* What became of a call that returned `result` and did not succeed. */
 static int outcome(struct tls_stream *s, int result)
 {
@@ -157,9 +173,7 @@ static int outcome(struct tls_stream *s, int result)
         return ERR_AGAIN;
     if (kind == SSL_ERROR_ZERO_RETURN)
         return s->end = ERR_CLOSED;
-    const char *cause = words_for(s, ERR_peek_last_error());
-    ERR_clear_error();
-    return fail(s, cause);
+    return fail(s, words_for(s, take_errors()));
 }
 
 static void on_late_message(int sent, int version, int type, const void *data, size_t len, SSL *ssl,
