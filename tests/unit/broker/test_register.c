@@ -61,13 +61,14 @@ static uint32_t packed_topics(struct str body)
     return count;
 }
 
-static struct remoting_cmd cmd; /* the newest registration */
-static struct conn *asking;     /* who sent it */
-static bool silent;             /* the nameserver takes its time: the test calls accept_registration */
-static bool deaf;               /* it answers nothing, not even whether it knows the broker */
-static bool refuses;            /* somebody else has the name */
-static uint32_t checks;         /* questions whether it knows the broker */
-static bool forgotten;          /* the answer to them */
+static struct remoting_cmd cmd;  /* the newest registration */
+static uint64_t registered_over; /* an id: a new connection may get the address of an old one */
+static struct conn *asking;      /* who sent it */
+static bool silent;              /* the nameserver takes its time: the test calls accept_registration */
+static bool deaf;                /* it answers nothing, not even whether it knows the broker */
+static bool refuses;             /* somebody else has the name */
+static uint32_t checks;          /* questions whether it knows the broker */
+static bool forgotten;           /* the answer to them */
 
 static void answer_with(int32_t code, bool changed)
 {
@@ -110,6 +111,7 @@ static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
     /* Or a nameserver of 5.x, asked to delete what a table lacks, forgets all topics with the leader. */
     ck_assert_uint_eq(remoting_str(&cmd, "enableActingMaster").len, 0);
     registrations++;
+    registered_over = conn_id(conn);
     asking = conn;
     if (refuses)
         answer_with(RC_SYSTEM_ERROR, false);
@@ -305,14 +307,14 @@ START_TEST(a_connection_that_answers_nothing_is_replaced)
     start();
     until_checked(1);
     turns(5);
-    struct conn *first = asking;
+    uint64_t first = registered_over;
     uint64_t heard_ms = loop_now_ms(f.loop);
     deaf = true;
     while (registrations < 2) {
         loop_turn(f.loop, 10);
         ck_assert_uint_lt(loop_now_ms(f.loop), heard_ms + REGISTER_LIFE_MS);
     }
-    ck_assert_ptr_ne(asking, first);
+    ck_assert_uint_ne(registered_over, first);
 }
 END_TEST
 
