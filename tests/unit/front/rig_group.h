@@ -99,10 +99,16 @@ void dl_node_trim(struct dl_node *n, dl_index_t index)
     rig.trimmed = index;
 }
 
+/* Later ones count as a part of this one's segment. */
+static dl_index_t last_placed_entry(void)
+{
+    return rig.index < ENTRIES_MAX ? rig.index : ENTRIES_MAX - 1;
+}
+
 dl_index_t dl_store_first_at(const struct dl_store *s, dl_pos_t pos)
 {
     (void)s;
-    dl_index_t index = rig.index;
+    dl_index_t index = last_placed_entry();
     while (index > 0 && rig.entry_at[index] > pos)
         index--;
     return pos >= rig.log_len ? rig.index + 1 : index;
@@ -111,7 +117,7 @@ dl_index_t dl_store_first_at(const struct dl_store *s, dl_pos_t pos)
 dl_pos_t dl_store_segment_of(const struct dl_store *s, dl_index_t index)
 {
     (void)s;
-    return index > rig.index ? rig.log_len : rig.entry_at[index];
+    return index > rig.index ? rig.log_len : rig.entry_at[index < ENTRIES_MAX ? index : last_placed_entry()];
 }
 
 void dl_store_view(const struct dl_store *s, struct dl_store_view *view)
