@@ -3,6 +3,7 @@
  * says that it is n1 and has whatever certificate the test gives it.
  */
 #include <check.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -28,25 +29,38 @@ struct end {
 };
 
 static char dir[64], logged[65536];
+static pthread_mutex_t logged_mutex = PTHREAD_MUTEX_INITIALIZER; /* acceptors log, too */
 static struct cert ca;
 static struct loop *loop;
 static struct dl_peer_addr addrs[2];
 static struct end ends[2];
 
-#define TURN_UNTIL(cond)                                                              \
-    do {                                                                              \
-        uint64_t end_ms_ = clock_mono_ms() + WAIT_MS;                                 \
-        while (!(cond)) {                                                             \
-            ck_assert_msg(clock_mono_ms() < end_ms_, "never: %s\n%s", #cond, logged); \
-            loop_turn(loop, 50);                                                      \
-        }                                                                             \
+#define TURN_UNTIL(cond)                                                                  \
+    do {                                                                                  \
+        uint64_t end_ms_ = clock_mono_ms() + WAIT_MS;                                     \
+        while (!(cond)) {                                                                 \
+            ck_assert_msg(clock_mono_ms() < end_ms_, "never: %s\n%s", #cond, log_text()); \
+            loop_turn(loop, 50);                                                          \
+        }                                                                                 \
     } while (0)
 
 static void log_to_memory(void *arg, enum log_level level, const char *line)
 {
     (void)arg, (void)level;
+    pthread_mutex_lock(&logged_mutex);
     size_t used = strlen(logged);
     snprintf(logged + used, sizeof logged - used, "%s\n", line);
+    pthread_mutex_unlock(&logged_mutex);
+}
+
+/* A copy, good until the next call. */
+static const char *log_text(void)
+{
+    static char copy[sizeof logged];
+    pthread_mutex_lock(&logged_mutex);
+    strcpy(copy, logged);
+    pthread_mutex_unlock(&logged_mutex);
+    return copy;
 }
 
 static void on_up(void *arg, dl_peer_t peer)
@@ -154,9 +168,10 @@ static void refused_both_ways(enum mode mode, const char *names)
 {
     open_end(0, mode, &ca, N0);
     open_end(1, ENFORCING, &ca, names);
-    TURN_UNTIL(anybody_is_up() || (strstr(logged, "replica refused why=\"the caller's certificate is not") &&
-                                   strstr(logged, "another one's certificate group=g self=n0 peer=n1")));
-    ck_assert_msg(!anybody_is_up(), "%s", logged);
+    TURN_UNTIL(anybody_is_up() ||
+               (strstr(log_text(), "replica refused why=\"the caller's certificate is not") &&
+                strstr(log_text(), "another one's certificate group=g self=n0 peer=n1")));
+    ck_assert_msg(!anybody_is_up(), "%s", log_text());
 }
 
 START_TEST(foreign_replica_with_a_valid_client_certificate)
