@@ -57,6 +57,8 @@ static inline uint64_t watched_free_bytes(struct spool_disk *d, const char *path
 
 static inline struct spool_disk *watched_disk(void)
 {
+    if (watched.write) /* the threads of an earlier client may be using it */
+        return &watched;
     watched = *spool_real_disk();
     watched.write = watched_write;
     watched.sync_dir = watched_sync_dir;
