@@ -83,7 +83,8 @@ def test_changes_in_an_open_cluster(root):
     refusal = code_of(client.call, UPDATE_CONFIG, {}, b"auditEnable=false")
     client.call(DELETE_TOPIC, {"topic": "orders"})
     client.call(RAFT_TRANSFER, {"to": follower.number})
-    line(follower.dir, event="leading", term=until(group.leader, "a leader").status()["term"])
+    until(lambda: group.leader() is follower, "the lead is handed over")  # the answer only says that this has begun
+    line(follower.dir, event="leading", term=follower.status()["term"])
     follower.stop()  # what waits in memory is written
 
     told = lines(follower.dir, event="request", verdict="unchecked", claimedUser="somebody", tls=False, **{"from": here})
