@@ -72,6 +72,8 @@ struct repeats {
     uint64_t digest;       /* of all rows there ever were */
     uint32_t window;       /* so many of the newest rows count */
     struct bloom repeated; /* names of rows that came as repetitions */
+    struct bloom all;      /* names of all rows that count, as far as ... */
+    uint64_t all_end;      /* ... this one */
     bool dirty;            /* the newest block has rows that are not in the delta */
 };
 

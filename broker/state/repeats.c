@@ -15,6 +15,10 @@
  * that hangs for a while may pass on the first attempt after the second was stored. Therefore a Bloom filter knows the
  * names of all that came with MESSAGE_AGAIN.
  *
+ * A spool that is replayed sends millions with MESSAGE_AGAIN, and nearly all of them are new as well. A second Bloom
+ * filter, of all names, spares them the search. Only messages with MESSAGE_AGAIN fill it, each with a few rows, so the
+ * others do not pay for it. It is asked when it has caught up.
+ *
  * Rows lie in blocks, in the order of the log. They are found by a hash table: `newest` has the newest row of each
  * bucket, and each row knows the next older one of its bucket, by the last 32 bits of its number. Rows enter it when
  * their block is full, so that the processor fetches the buckets of a whole block from memory together; the rows of the
@@ -34,6 +38,7 @@
 #define PLACE_AGAIN    (UINT64_C(1) << 47) /* ... that it came with MESSAGE_AGAIN */
 #define PLACE_SAFE     (UINT64_C(1) << 46) /* ... and that its name is a safe one */
 #define PLACE_OFFSET   (PLACE_SAFE - 1)
+#define CATCH_UP_ROWS  256u /* that one message adds to the filter of all names */
 #define BUCKET_ROWS    256u /* looked at: names may be chosen so that all are in one bucket */
 
 struct name {
@@ -165,9 +170,21 @@ static const struct repeat_row *find(const struct repeats *r, const struct name 
     return find_linked(r, name, again);
 }
 
+/* Add the next rows to the filter of all names. Those that count no more are passed over. */
+static void catch_up(struct repeats *r)
+{
+    if (r->all_end < r->end - known(r))
+        r->all_end = r->end - known(r);
+    for (uint32_t i = 0; i < CATCH_UP_ROWS && r->all_end < r->end; i++)
+        bloom_add(&r->all, row_at(r, r->all_end++)->name.parts[1], r->window);
+}
+
+/* False: `find` would find nothing. */
 static bool may_be_known(const struct repeats *r, const struct name *name, bool again)
 {
-    return again || bloom_maybe(&r->repeated, name->parts[1]);
+    if (again)
+        return r->all_end < r->end || bloom_maybe(&r->all, name->parts[1]);
+    return bloom_maybe(&r->repeated, name->parts[1]);
 }
 
 static void block_put(struct state *s, uint64_t number, uint32_t rows)
@@ -271,6 +288,8 @@ bool repeat_found(struct state *s, const struct entry *e, const struct message *
     bool again = m->sys_flag & MESSAGE_AGAIN, safe = makes_safe_names(s);
     if (!name_of(e, m, where, safe, &name))
         return false;
+    if (again)
+        catch_up(&s->repeats);
     const struct repeat_row *row = may_be_known(r, &name, again) ? find(r, &name, again) : NULL;
     if (!row && has_quick_names_left(s) && name_of(e, m, where, false, &quick) &&
         may_be_known(r, &quick, again))
@@ -295,10 +314,12 @@ bool repeat_is_possible(const struct state *s, const struct entry *e, const stru
     struct name name;
     if (!(m->sys_flag & MESSAGE_ONCE) || !name_of(e, m, t->t.uid, makes_safe_names(s), &name))
         return false;
-    bool again = m->sys_flag & MESSAGE_AGAIN;
-    return may_be_known(&s->repeats, &name, again) ||
+    if (m->sys_flag &
+        MESSAGE_AGAIN) /* the first may be in an entry that is not applied yet, and in no filter */
+        return true;
+    return may_be_known(&s->repeats, &name, false) ||
            (has_quick_names_left(s) && name_of(e, m, t->t.uid, false, &name) &&
-            may_be_known(&s->repeats, &name, again));
+            may_be_known(&s->repeats, &name, false));
 }
 
 /* ---- the table ---- */
@@ -381,6 +402,7 @@ static void release(struct state *s)
     free(r->blocks);
     free(r->newest);
     bloom_release(&r->repeated);
+    bloom_release(&r->all);
 }
 
 const struct table repeats_table = {

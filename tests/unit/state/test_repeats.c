@@ -263,6 +263,26 @@ START_TEST(test_each_is_found_at_once_and_later)
 }
 END_TEST
 
+/* A spool is replayed after many plain sends. Its first messages find the filter of all names far behind. */
+START_TEST(test_each_is_found_while_the_filter_of_all_names_catches_up)
+{
+    enum { PLAIN = 3000 };
+    const struct repeats *r = &rig.state->repeats;
+    char name[16];
+    for (uint32_t i = 0; i < PLAIN; i++) {
+        snprintf(name, sizeof name, "%u", i);
+        put_with(FIRST, "T", 1, name);
+    }
+    ck_assert_ptr_null(r->all.younger); /* plain sends do not pay for it */
+    ck_assert(put_number(PLAIN - 1).repeated);
+    ck_assert_uint_lt(r->all_end, r->end); /* nor does one message pay for all */
+    for (uint32_t i = PLAIN; i-- > 0;)
+        ck_assert(put_number(i).repeated);
+    ck_assert_uint_eq(r->all_end, r->end);
+    ck_assert_uint_eq(end_of("T", 1), PLAIN);
+}
+END_TEST
+
 START_TEST(test_window)
 {
     ck_assert_int_eq(set_window(1000), 0);
@@ -386,6 +406,7 @@ int main(void)
     tcase_add_test(tc, test_refused_ones_are_not_remembered);
     tcase_add_test(tc, test_a_small_window_takes_no_new_memory_at_every_name);
     tcase_add_test(tc, test_each_is_found_at_once_and_later);
+    tcase_add_test(tc, test_each_is_found_while_the_filter_of_all_names_catches_up);
     tcase_add_test(tc, test_window);
     tcase_add_loop_test(tc, test_old_names_do_not_matter, 0, 2);
     tcase_add_test(tc, test_restart_after_each_entry);
