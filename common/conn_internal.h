@@ -33,6 +33,7 @@
 #include "common/framer.h"
 #include "common/outq.h"
 #include "common/resolve.h"
+#include "common/tls_stream.h"
 
 #define CONN_SLOT_BITS              20u
 #define CONN_SLOTS_MAX              (1u << CONN_SLOT_BITS)
@@ -127,6 +128,7 @@ struct net {
     struct resolver *resolver;   /* made for the first name */
     struct net_threads *threads; /* the first of a list; they work for this loop */
     uint8_t scratch[FRAMER_SCRATCH_BYTES];
+    uint8_t sealed_scratch[TLS_STREAM_IN_BYTES]; /* what TLS decrypts into `scratch` */
 };
 
 struct listener {

@@ -22,10 +22,9 @@ static bool is_failure(ssize_t n)
 /* read(2) into the stream. */
 static ssize_t feed(struct conn *conn)
 {
-    ssize_t n = read(conn->fd, tls_stream_room(conn->stream), TLS_STREAM_IN_BYTES);
-    int error = errno;
-    tls_stream_fed(conn->stream, n > 0 ? (size_t)n : 0);
-    errno = error;
+    ssize_t n = read(conn->fd, conn->net->sealed_scratch, sizeof conn->net->sealed_scratch);
+    if (n > 0)
+        tls_stream_feed(conn->stream, conn->net->sealed_scratch, (size_t)n);
     return n;
 }
 

@@ -19,8 +19,9 @@
 struct tls_stream {
     SSL *ssl;
     struct outq *wire;
-    uint8_t *in; /* from the wire, not yet taken by OpenSSL; NULL: nothing */
-    uint32_t in_at, in_len;
+    struct str in; /* from the wire, not yet taken by OpenSSL: in the caller's memory, or in ... */
+    char *kept;    /* ... this copy; NULL: there is none */
+    size_t kept_bytes;
     uint32_t late_messages;
     uint64_t key_bytes; /* sent with the present key */
     int end;            /* 0, ERR_CLOSED or ERR_IO */
@@ -32,23 +33,33 @@ struct tls_stream {
 
 static void drop_input(struct tls_stream *s)
 {
-    free(s->in);
-    s->in = NULL;
-    s->in_at = s->in_len = 0;
+    free(s->kept);
+    s->kept = NULL;
+    s->kept_bytes = 0;
+    s->in = (struct str){NULL, 0};
+}
+
+/* The caller will use its memory for another connection. Mostly nothing is left, and nothing is allocated. */
+static void keep_input(struct tls_stream *s)
+{
+    if (s->in.len == 0 || s->kept)
+        return;
+    s->in.p = s->kept = mem_copy(s->in.p, s->in.len);
+    s->kept_bytes = s->in.len;
 }
 
 static int wire_read(BIO *bio, char *dst, size_t size, size_t *n)
 {
     struct tls_stream *s = BIO_get_data(bio);
     BIO_clear_retry_flags(bio);
-    if (!s->in) {
+    if (s->in.len == 0) {
         BIO_set_retry_read(bio);
         return 0;
     }
-    *n = s->in_len - s->in_at < size ? s->in_len - s->in_at : size;
-    memcpy(dst, s->in + s->in_at, *n);
-    s->in_at += (uint32_t)*n;
-    if (s->in_at == s->in_len)
+    *n = s->in.len < size ? s->in.len : size;
+    memcpy(dst, s->in.p, *n);
+    s->in = (struct str){s->in.p + *n, s->in.len - *n};
+    if (s->in.len == 0)
         drop_input(s);
     return 1;
 }
@@ -78,29 +89,22 @@ static void make_wire_method(void)
     BIO_meth_set_ctrl(wire_method, wire_control);
 }
 
-uint8_t *tls_stream_room(struct tls_stream *s)
+void tls_stream_feed(struct tls_stream *s, const uint8_t *bytes, size_t n)
 {
-    ENSURE(!s->in);
-    return s->in = mem_resize(NULL, TLS_STREAM_IN_BYTES, 1);
-}
-
-void tls_stream_fed(struct tls_stream *s, size_t n)
-{
-    ENSURE(n <= TLS_STREAM_IN_BYTES);
-    s->in_len = (uint32_t)n;
+    ENSURE(s->in.len == 0 && n <= TLS_STREAM_IN_BYTES);
+    if (s->end == 0)
+        s->in = (struct str){(const char *)bytes, n};
     s->late_messages = 0;
-    if (n == 0)
-        drop_input(s);
 }
 
 bool tls_stream_has_input(const struct tls_stream *s)
 {
-    return s->in || s->end != 0 || SSL_pending(s->ssl) > 0;
+    return s->in.len > 0 || s->end != 0 || SSL_pending(s->ssl) > 0;
 }
 
 size_t tls_stream_held_bytes(const struct tls_stream *s)
 {
-    return (s->in ? TLS_STREAM_IN_BYTES : 0) + (SSL_has_pending(s->ssl) ? TLS_RECORD_BYTES : 0);
+    return s->kept_bytes + (SSL_has_pending(s->ssl) ? TLS_RECORD_BYTES : 0);
 }
 
 /* ---- failures ---- */
@@ -232,7 +236,7 @@ void tls_stream_free(struct tls_stream *s)
     if (!s)
         return;
     SSL_free(s->ssl);
-    free(s->in);
+    free(s->kept);
     free(s);
 }
 
@@ -242,6 +246,7 @@ int tls_stream_shake(struct tls_stream *s)
         return ERR_IO;
     forget_errors();
     int result = SSL_do_handshake(s->ssl);
+    keep_input(s);
     if (result != 1) {
         int rc = outcome(s, result);
         return rc == ERR_CLOSED ? fail(s, "the peer gave up in the TLS handshake") : rc;
@@ -306,6 +311,7 @@ int tls_stream_read(struct tls_stream *s, uint8_t *dst, size_t room, size_t *n)
         else
             (void)outcome(s, 0);
     }
+    keep_input(s);
     if (*n > 0)
         return 0;
     return s->end != 0 ? s->end : ERR_AGAIN;
@@ -340,8 +346,8 @@ static void count_for_key(struct tls_stream *s, size_t len)
 int tls_stream_write(struct tls_stream *s, struct outq *plain, size_t max_bytes)
 {
     uint8_t spare[TLS_RECORD_BYTES];
-    forget_errors();
     while (s->end != ERR_IO && plain->bytes > 0 && s->wire->bytes < max_bytes) {
+        forget_errors();
         struct iovec record = next_record(plain, spare);
         count_for_key(s, record.iov_len);
         size_t n;

@@ -23,9 +23,9 @@ struct tls_stream;
 struct tls_stream *tls_stream_new(struct tls *tls, const char *host, struct outq *wire);
 void tls_stream_free(struct tls_stream *s); /* NULL is allowed */
 
-/* Room for TLS_STREAM_IN_BYTES from the wire, then how many came, which may be 0. Not while it has input. */
-uint8_t *tls_stream_room(struct tls_stream *s);
-void tls_stream_fed(struct tls_stream *s, size_t n);
+/* Up to TLS_STREAM_IN_BYTES from the wire; not while earlier ones are left. They are lent until the next
+ * tls_stream_shake or tls_stream_read returns, which must follow at once and copies what it does not use. */
+void tls_stream_feed(struct tls_stream *s, const uint8_t *bytes, size_t n);
 /* Whether tls_stream_read has something to tell without more bytes from the wire. */
 bool tls_stream_has_input(const struct tls_stream *s);
 size_t tls_stream_held_bytes(const struct tls_stream *s); /* memory for input that is not handed out yet */

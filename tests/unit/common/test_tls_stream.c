@@ -24,8 +24,7 @@ static size_t client_says(void)
 
 static void feed(const uint8_t *data, size_t len)
 {
-    memcpy(tls_stream_room(server), data, len);
-    tls_stream_fed(server, len);
+    tls_stream_feed(server, data, len);
 }
 
 static void server_answers(void)
@@ -42,14 +41,19 @@ static void hang_up(void)
     outq_release(&wire);
 }
 
-/* The server gets the handshake a byte at a time. */
-static void call(void)
+static void pick_up(void)
 {
     SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
     client = SSL_new(ctx);
     SSL_CTX_free(ctx);
     SSL_set_bio(client, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
     server = tls_stream_new(tls, NULL, &wire);
+}
+
+/* The server gets the handshake a byte at a time. */
+static void call(void)
+{
+    pick_up();
     for (int rc = ERR_AGAIN; rc != 0; server_answers()) {
         (void)SSL_connect(client);
         for (size_t at = 0, len = client_says(); at < len; at++) {
@@ -94,6 +98,42 @@ START_TEST(test_one_read_brings_many_records)
     ck_assert_int_eq(server_reads(&n), 0);
     ck_assert_uint_eq(n, 3);
     ck_assert_uint_eq(tls_stream_held_bytes(server), 0);
+}
+END_TEST
+
+START_TEST(test_input_that_is_left_outlives_the_memory_it_came_in)
+{
+    SSL_write(client, "abc", 3);
+    SSL_write(client, "def", 3);
+    SSL_write(client, "ghi", 3);
+    feed(bytes, client_says());
+    for (size_t at = 0, n; at < 9; at += n) {
+        ck_assert(at == 0 || tls_stream_held_bytes(server) > 0);
+        ck_assert_int_eq(tls_stream_read(server, plain + at, 3, &n), 0);
+        memset(bytes, 0, sizeof bytes); /* another connection is read */
+    }
+    ck_assert_mem_eq(plain, "abcdefghi", 9);
+    ck_assert_uint_eq(tls_stream_held_bytes(server), 0);
+}
+END_TEST
+
+/* A client sends its first request together with the end of its handshake. */
+START_TEST(test_input_behind_the_handshake_outlives_the_memory_it_came_in)
+{
+    hang_up();
+    pick_up();
+    (void)SSL_connect(client);
+    feed(bytes, client_says());
+    ck_assert_int_eq(tls_stream_shake(server), ERR_AGAIN);
+    server_answers();
+    ck_assert_int_eq(SSL_connect(client), 1);
+    SSL_write(client, "abc", 3);
+    feed(bytes, client_says());
+    ck_assert_int_eq(tls_stream_shake(server), 0);
+    memset(bytes, 0, sizeof bytes);
+    size_t n;
+    ck_assert_int_eq(server_reads(&n), 0);
+    ck_assert_uint_eq(n, 3);
 }
 END_TEST
 
@@ -195,6 +235,8 @@ int main(void)
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, test_one_read_brings_many_records);
+    tcase_add_test(tc, test_input_that_is_left_outlives_the_memory_it_came_in);
+    tcase_add_test(tc, test_input_behind_the_handshake_outlives_the_memory_it_came_in);
     tcase_add_test(tc, test_small_parts_fill_whole_records);
     tcase_add_test(tc, test_what_came_before_the_goodbye_is_read_first);
     tcase_add_test(tc, test_tampered_record_in_every_byte);
