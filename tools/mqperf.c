@@ -42,6 +42,8 @@ static const char usage_text[] =
     "  -r, --rate N              send so many messages a second, all producers together (0: as many as "
     "can be)\n"
     "  -d, --duration SECONDS    how long (10); SIGINT and SIGTERM end it earlier, with all figures\n"
+    "      --warm-up MS          produce: first send for so long without counting, to make the connections "
+    "(0)\n"
     "  -m, --messages N          how many, instead of how long\n"
     "      --from-end            consume only what comes from now on\n"
     "  -g, --group NAME          consumer group of subscribe (mqperf_subscriber)\n"
@@ -82,6 +84,7 @@ static const struct option_row option_rows[] = {
     {"-b", "--batch", OPTION_NUMBER, AT(batch), 1, BATCH_MAX},
     {"-r", "--rate", OPTION_NUMBER, AT(rate), 0, 10000000},
     {"-d", "--duration", OPTION_NUMBER, AT(duration_s), 1, 1000000},
+    {NULL, "--warm-up", OPTION_NUMBER, AT(warm_up_ms), 0, 3600000},
     {"-m", "--messages", OPTION_COUNT, AT(messages), 1, UINT64_MAX / 2},
     {NULL, "--keys", OPTION_FLAG, AT(keys), 0, 0},
     {NULL, "--by-key", OPTION_FLAG, AT(by_key), 0, 0},
@@ -157,6 +160,8 @@ static int read_options(int argc, char **argv, struct perf_options *o, struct er
         return err_set(err, ERR_INVALID, "--transactions goes neither with --batch nor with --acks");
     if (o->topics > 1 && (strcmp(o->mode, "produce") != 0 || o->acks_file))
         return err_set(err, ERR_INVALID, "--topics goes only with produce, and not with --acks");
+    if (o->warm_up_ms > 0 && (strcmp(o->mode, "produce") != 0 || o->messages > 0))
+        return err_set(err, ERR_INVALID, "--warm-up goes only with produce, and not with --messages");
     if ((uint64_t)o->batch * (o->size_bytes + 128u) > BODY_MAX)
         return err_set(err, ERR_INVALID, "a batch of %u messages of %u bytes is over %u bytes", o->batch,
                        o->size_bytes, BODY_MAX);

@@ -35,6 +35,7 @@ struct perf_options {
     const char *how;                 /* subscribe: mqperf_ways.c */
     uint32_t size_bytes, connections, window, duration_s, topics, queues, timeout_ms, gap_ms;
     uint64_t messages;      /* 0: until duration_s has passed */
+    uint32_t warm_up_ms;    /* produce: before duration_s, and not in the figures */
     uint32_t batch;         /* messages per request */
     uint32_t rate;          /* produce: messages a second, 0: no limit */
     const char *durability; /* NULL: sends name no class */
@@ -151,6 +152,7 @@ void figures_print(const struct figures *f, const struct perf_options *o, FILE *
 
 /* From now on the first SIGINT or SIGTERM ends the time, and the second one the process. */
 void time_ends_on_signals(void);
+bool time_is_interrupted(void);
 /* o->duration_s have passed since the figures began, or a signal has come. */
 bool time_is_over(const struct perf_options *o, const struct figures *f);
 

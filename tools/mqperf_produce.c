@@ -289,13 +289,30 @@ static void send_those_in_time(struct run *r)
     }
 }
 
+static void turn(struct run *r)
+{
+    loop_turn(r->place->loop, r->o->rate > 0 ? TURN_RATE_MS : TURN_MS);
+    send_those_in_time(r);
+}
+
+/* Afterwards figures and rate begin anew. Only failures are not forgotten. */
+static void warm_up(struct run *r)
+{
+    struct figures *f = r->f;
+    while (clock_mono_us() < f->begin_us + r->o->warm_up_ms * 1000ull && !time_is_interrupted())
+        turn(r);
+    struct figures fresh = {.what = f->what, .begin_us = clock_mono_us(), .failed = f->failed};
+    memcpy(fresh.first_failure, f->first_failure, sizeof fresh.first_failure);
+    *f = fresh;
+    r->sent = 0;
+}
+
 static void turn_until_done(struct run *r)
 {
     const struct perf_options *o = r->o;
     uint64_t next_us = r->f->begin_us + PROGRESS_US, before = 0;
     while (!r->stopped || r->in_flight > 0) {
-        loop_turn(r->place->loop, o->rate > 0 ? TURN_RATE_MS : TURN_MS);
-        send_those_in_time(r);
+        turn(r);
         progress(r, clock_mono_us(), &next_us, &before);
         if (r->reading)
             (void)consumer_turn(r->reading);
@@ -326,6 +343,8 @@ int produce_run(struct place *place, const struct perf_options *o, struct acks *
     for (uint32_t i = 0; i < o->connections; i++)
         for (uint32_t j = 0; j < o->window; j++)
             send_next(&r.lanes[i].slots[j]);
+    if (o->warm_up_ms > 0)
+        warm_up(&r);
     turn_until_done(&r);
     f->end_us = clock_mono_us();
     place->on_leader = NULL;

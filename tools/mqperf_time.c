@@ -19,7 +19,12 @@ void time_ends_on_signals(void)
     ENSURE(sigaction(SIGTERM, &once, NULL) == 0);
 }
 
+bool time_is_interrupted(void)
+{
+    return interrupted != 0;
+}
+
 bool time_is_over(const struct perf_options *o, const struct figures *f)
 {
-    return interrupted != 0 || clock_mono_us() >= f->begin_us + o->duration_s * 1000000ull;
+    return time_is_interrupted() || clock_mono_us() >= f->begin_us + o->duration_s * 1000000ull;
 }

@@ -50,6 +50,15 @@ def check(verdict):
         assert verdict[what] == 0, verdict
 
 
+def test_what_is_sent_to_warm_up_is_not_in_the_figures(root):
+    start(root)
+    acks = os.path.join(root, "acks")
+    made = perf("produce", "-t", "T", "-r", "200", "--warm-up", "1000", "-d", "1", "--acks", acks)["produce"]
+    assert 0 < made["messages"] <= 200 * made["seconds"] + 2, made
+    assert perf("verify", "-t", "T", "--acks", acks)["verify"]["acked"] > made["messages"]
+    assert perf("produce", "--warm-up", "1000", "-m", "1", want=2) == perf("run", "--warm-up", "1000", want=2) == {}
+
+
 def test_produce_then_consume_then_verify(root):
     start(root)
     acks = os.path.join(root, "acks")
