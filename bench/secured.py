@@ -1,6 +1,7 @@
 """Sections "tls" and "storm" of bench/run.py: what TLS costs on connections that stand, and when all are made anew."""
 import json
 import os
+import statistics
 import subprocess
 import time
 
@@ -9,7 +10,9 @@ from replicas import DEPLOY, programs
 
 SECONDS = min(RUN_SECONDS, 4)
 STORM_CLIENTS = int(os.environ.get("STORM_CLIENTS", "10000"))
-PACED_RATE = 5000  # a closed loop uses up all processors, so its latency is also a queue for them
+WARM_UP_MS = 400  # the connections are made in this time: what handshakes cost is the matter of "storm"
+PACED_RATES = (1000, 5000)
+PACED_SECONDS = 5
 LOADS = (("closed loop", PRODUCERS, 1), ("pipelined", 8, 64))
 
 
@@ -34,10 +37,16 @@ def with_tls(name):
 
 # ---- connections that stand ----------------------------------------------------------------------------------
 
+def paced_p99(c, rate, options):
+    """Of the median second. In one long run it would tell only whether a segment was prepared meanwhile."""
+    return statistics.median(produce(c, PRODUCERS, 1, "-d", "1", "-r", str(rate), *options)["latencyMs"]["p99"]
+                             for _ in range(PACED_SECONDS))
+
+
 def sends(secure):
-    """For each load: rate, p99, and processor time for each message in the leader's loop and in all brokers. Then p99 at PACED_RATE."""
+    """For each load: rate, p99, and processor time for each message in the leader's loop and in all brokers. Then {paced rate: p99}."""
     c, client = with_tls("tls") if secure else (wiped("tls"), None)
-    options = ("--tlsConfigFile", os.path.join(client, "tls.properties")) if secure else ()
+    options = ("--warm-up", str(WARM_UP_MS)) + (("--tlsConfigFile", os.path.join(client, "tls.properties")) if secure else ())
     try:
         leader = c.pid("g0-n%d" % c.wait_leader(10))
 
@@ -49,10 +58,10 @@ def sends(secure):
         for _, connections, window in LOADS:
             before = used_us()
             sent = produce(c, connections, window, "-d", str(SECONDS), *options)
-            loop, brokers = ((b - a) / sent["messages"] for a, b in zip(before, used_us()))
+            messages = sent["messagesPerSecond"] * (sent["seconds"] + WARM_UP_MS / 1000)
+            loop, brokers = ((b - a) / messages for a, b in zip(before, used_us()))
             rows.append({"rate": sent["messagesPerSecond"], "p99": sent["latencyMs"]["p99"], "loop": loop, "brokers": brokers})
-        paced = produce(c, PRODUCERS, 1, "-d", str(SECONDS), "-r", str(PACED_RATE), *options)
-        return rows + [paced["latencyMs"]["p99"]]
+        return rows + [{rate: paced_p99(c, rate, options) for rate in PACED_RATES}]
     finally:
         c.script("wipe")
 
@@ -74,16 +83,19 @@ def handoff(where, connections, window):
 def tls():
     report.section("TLS on every wire, against none")
     pairs = in_turns(sends, False, True)
-    for load, (name, _, window) in enumerate(LOADS):
+    for load, (name, _, _) in enumerate(LOADS):
         rows = [(plain[load], secure[load]) for plain, secure in pairs]
         report.figure(name + ": plain", [p["rate"] for p, _ in rows], "msg/s")
         report.figure(name + ": TLS, as a share of that", [s["rate"] / p["rate"] for p, s in rows], "", least=0.75)
-        # With many sends in flight, latency is only their number divided by the rate.
-        report.figure(name + ": TLS adds to p99", [s["p99"] - p["p99"] for p, s in rows], "ms", most=1 if window == 1 else None)
+        # No limit here: at full load, latency is the number of sends in flight divided by the rate, which has its own.
+        report.figure(name + ": TLS adds to p99", [s["p99"] - p["p99"] for p, s in rows], "ms")
         for key, what in (("loop", "the leader's loop"), ("brokers", "all brokers")):
             for side, kind in enumerate(("plain", "TLS")):
                 report.figure("%s: %s, %s" % (name, what, kind), [row[side][key] for row in rows], "us/msg")
-    report.figure("both at %d msg/s: TLS adds to p99" % PACED_RATE, [secure[-1] - plain[-1] for plain, secure in pairs], "ms", most=1)
+    for rate in PACED_RATES:
+        rows = [(plain[-1][rate], secure[-1][rate]) for plain, secure in pairs]
+        report.figure("at %d msg/s: p99, plain" % rate, [p for p, _ in rows], "ms")
+        report.figure("at %d msg/s: TLS adds to p99" % rate, [s - p for p, s in rows], "ms", most=1)
 
     report.section("plain connections on network threads, against on the loop (no log)")
     for name, connections, window in (("one sender", 1, 1), *LOADS):
