@@ -3,10 +3,11 @@
 #
 #   tests/system/bare-debian.sh [CASE...]      as root; all cases, or those named:
 #
-#   root13   Debian 13, root: every command of README.md to the letter, from a git clone to `make check`
-#   user12   Debian 12, a copy without git, an ordinary user: first without sudo, then with it
+#   root13   Debian 13, root: every command of README.md to the letter, from a git clone on. Then `make check` as an ordinary user
+#   user12   Debian 12, a copy without git, an ordinary user: first without sudo, then with it; of `make check` only the lints
 #   run12, run13   nothing but the packages of `make deb`, installed as deploy/README.md says
 #
+# The whole of `make check` takes long, so it runs once: where both Debian and user differ from those of .ci/run's own.
 # What is committed is tested. `.ci/run` runs this, `make check` does not: it needs Debian's packages, and 10 to 15 minutes.
 #
 # Each case has a root of its own, made by debootstrap, and everything runs in new mount, process and network namespaces: whatever was
@@ -164,10 +165,10 @@ root13() {
     } | as root | tee "$work/shown"
     must "hello, ledger" "$work/shown"
     stage 13
-    echo "cd ledgermq && make check SIM_CHECK_COUNT=$seeds" | as root
-    # In a clone that belongs to somebody else
-    chown -R 1000:1000 "$root/root/ledgermq"
-    echo "cd ledgermq && make check-lint" | as root
+    # In a clone that belongs to somebody else. This installs all that `make check` needs.
+    echo "useradd -m -s /bin/bash newcomer && chown -R newcomer: ledgermq && cd ledgermq && make check-lint" | as root
+    echo "chown -R newcomer: ledgermq && chmod a+x ." | as root
+    echo "cd ~root/ledgermq && make check SIM_CHECK_COUNT=$seeds" | as newcomer
 }
 
 user12() {
@@ -184,7 +185,7 @@ user12() {
     must "console: http://127.0.0.1:8082" <(sed '/demo: all held/q' "$work/shown") # not that of fast-try.sh, which follows
     must "BODY: hello, ledger" "$work/shown"
     stage 12
-    echo "cd ledgermq && make check SIM_CHECK_COUNT=$seeds" | as newcomer
+    echo "cd ledgermq && make check-lint" | as newcomer
 }
 
 # stage VERSION: packages that were built on this machine lie ready for the next, which has nothing but them.
