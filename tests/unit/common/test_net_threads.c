@@ -1,6 +1,7 @@
 /*
  * test_net_threads.c - what is special about connections on network threads. That they keep the promises of conn.h is
- * tested in test_conn.c. Server and clients have a loop each, so that a test can let one of them stand still.
+ * tested in test_conn.c, test_conn_io.c and test_listener.c. Server and clients have a loop each, so that a test can
+ * let one of them stand still.
  */
 #include <arpa/inet.h>
 #include <check.h>
