@@ -55,18 +55,18 @@ static bool secret_is(const char *secret)
     return strcmp(a ? a->secret : "", secret) == 0;
 }
 
-/* The loop stands still until a look is due, so that look comes right after the write. */
+/* The first look, after ACL_LOOK_MS, finds the change. Only the second one, after twice that time, may take it. */
 START_TEST(a_file_that_may_still_be_written_is_not_taken)
 {
     write_account("conf/plain_acl.yml", "the-old");
+    uint64_t opened_ms = clock_mono_ms();
     ck_assert_int_eq(open_files(home), 0);
-    usleep(ACL_LOOK_MS * 1000);
     write_account("conf/plain_acl.yml", "the-new");
     const struct account_source *source = acl_files_source(files);
-    uint64_t written_ms = clock_mono_ms(), edition = source->edition(source->arg);
+    uint64_t edition = source->edition(source->arg);
     while (!secret_is("the-new"))
         loop_turn(loop, 10);
-    ck_assert_uint_ge(clock_mono_ms() - written_ms, ACL_LOOK_MS / 2);
+    ck_assert_uint_ge(clock_mono_ms() - opened_ms, ACL_LOOK_MS * 3 / 2);
     ck_assert_uint_ne(source->edition(source->arg), edition); /* or the judge would keep the old secret */
 }
 END_TEST
