@@ -323,13 +323,13 @@ END_TEST
 /* Stands in for the system's function in this program: a peer that takes all there is, at once. */
 static bool peer_is_fast;
 
-ssize_t writev(int fd, const struct iovec *iov, int count)
+ssize_t sendmsg(int fd, const struct msghdr *out, int flags)
 {
     ssize_t sum = 0;
     if (!peer_is_fast)
-        return syscall(SYS_writev, fd, iov, count);
-    for (int i = 0; i < count; i++)
-        sum += (ssize_t)iov[i].iov_len;
+        return syscall(SYS_sendmsg, fd, out, flags);
+    for (size_t i = 0; i < out->msg_iovlen; i++)
+        sum += (ssize_t)out->msg_iov[i].iov_len;
     errno = ENOENT; /* whatever: after a success it tells nothing */
     return sum;
 }
@@ -346,6 +346,7 @@ START_TEST(test_a_fast_peer_leaves_others_their_turn)
     ck_assert_uint_gt(conn_waiting_bytes(conn), 0);
     TURN_UNTIL(conn_waiting_bytes(conn) == 0);
     ck_assert_int_eq(client.closes, 0);
+    ck_assert_uint_eq(server.bytes, 0); /* all went to the function above, not to the system's */
     peer_is_fast = false;
     buf_unref(b);
 }
