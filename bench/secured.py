@@ -38,7 +38,7 @@ def with_tls(name):
 # ---- connections that stand ----------------------------------------------------------------------------------
 
 def paced_p99(c, rate, options):
-    """Of the median second. In one long run it would tell only whether a segment was prepared meanwhile."""
+    """The median p99 of several runs of 1 s. That of one long run would only tell whether the log prepared a new segment meanwhile."""
     return statistics.median(produce(c, PRODUCERS, 1, "-d", "1", "-r", str(rate), *options)["latencyMs"]["p99"]
                              for _ in range(PACED_SECONDS))
 
@@ -87,7 +87,7 @@ def tls():
         rows = [(plain[load], secure[load]) for plain, secure in pairs]
         report.figure(name + ": plain", [p["rate"] for p, _ in rows], "msg/s")
         report.figure(name + ": TLS, as a share of that", [s["rate"] / p["rate"] for p, s in rows], "", least=0.75)
-        # No limit here: at full load, latency is the number of sends in flight divided by the rate, which has its own.
+        # No limit here: at full load, latency is the number of sends in flight divided by the rate, and the rate has a limit.
         report.figure(name + ": TLS adds to p99", [s["p99"] - p["p99"] for p, s in rows], "ms")
         for key, what in (("loop", "the leader's loop"), ("brokers", "all brokers")):
             for side, kind in enumerate(("plain", "TLS")):

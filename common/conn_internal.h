@@ -128,7 +128,7 @@ struct net {
     struct resolver *resolver;   /* made for the first name */
     struct net_threads *threads; /* the first of a list; they work for this loop */
     uint8_t scratch[FRAMER_SCRATCH_BYTES];
-    uint8_t sealed_scratch[TLS_STREAM_IN_BYTES]; /* what TLS decrypts into `scratch` */
+    uint8_t sealed_scratch[TLS_STREAM_IN_BYTES]; /* encrypted, as read from a socket */
 };
 
 struct listener {

@@ -48,7 +48,7 @@ void timer_release(struct timer *t); /* stops it; required before its memory goe
 /* Call fn on the loop thread when the signal arrives. */
 void loop_on_signal(struct loop *loop, int signo, void (*fn)(void *arg), void *arg);
 
-/* For common/conn.c and HTTP servers only. */
+/* Only for the files behind conn.h and net_threads.h, and for HTTP servers. */
 struct event_base *loop_base(struct loop *loop);
 
 #endif

@@ -19,8 +19,8 @@
 struct tls_stream {
     SSL *ssl;
     struct outq *wire;
-    struct str in; /* from the wire, not yet taken by OpenSSL: in the caller's memory, or in ... */
-    char *kept;    /* ... this copy; NULL: there is none */
+    struct str in; /* from the wire, not yet taken by OpenSSL; in the caller's memory or in `kept` */
+    char *kept;    /* our copy of the input that a call left over; NULL: there is none */
     size_t kept_bytes;
     uint32_t late_messages;
     uint64_t key_bytes; /* sent with the present key */
@@ -39,7 +39,8 @@ static void drop_input(struct tls_stream *s)
     s->in = (struct str){NULL, 0};
 }
 
-/* The caller will use its memory for another connection. Mostly nothing is left, and nothing is allocated. */
+/* Copy the input that OpenSSL has not taken, because the caller will read another connection into the same memory.
+ * Mostly nothing is left, and nothing is allocated. */
 static void keep_input(struct tls_stream *s)
 {
     if (s->in.len == 0 || s->kept)

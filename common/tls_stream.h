@@ -23,8 +23,8 @@ struct tls_stream;
 struct tls_stream *tls_stream_new(struct tls *tls, const char *host, struct outq *wire);
 void tls_stream_free(struct tls_stream *s); /* NULL is allowed */
 
-/* Up to TLS_STREAM_IN_BYTES from the wire; not while earlier ones are left. They are lent until the next
- * tls_stream_shake or tls_stream_read returns, which must follow at once and copies what it does not use. */
+/* Lend the stream up to TLS_STREAM_IN_BYTES from the wire; not while bytes of an earlier call are left. Call
+ * tls_stream_shake or tls_stream_read next. They copy what they do not use, so `bytes` may then be overwritten. */
 void tls_stream_feed(struct tls_stream *s, const uint8_t *bytes, size_t n);
 /* Whether tls_stream_read has something to tell without more bytes from the wire. */
 bool tls_stream_has_input(const struct tls_stream *s);

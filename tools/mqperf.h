@@ -152,7 +152,7 @@ void figures_print(const struct figures *f, const struct perf_options *o, FILE *
 
 /* From now on the first SIGINT or SIGTERM ends the time, and the second one the process. */
 void time_ends_on_signals(void);
-bool time_is_interrupted(void);
+bool time_is_interrupted(void); /* that first signal has come */
 /* o->duration_s have passed since the figures began, or a signal has come. */
 bool time_is_over(const struct perf_options *o, const struct figures *f);
 

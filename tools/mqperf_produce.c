@@ -295,7 +295,7 @@ static void turn(struct run *r)
     send_those_in_time(r);
 }
 
-/* Afterwards figures and rate begin anew. Only failures are not forgotten. */
+/* Send for --warm-up, then count and pace from zero. Sends that failed meanwhile stay in the figures. */
 static void warm_up(struct run *r)
 {
     struct figures *f = r->f;

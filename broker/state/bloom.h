@@ -1,6 +1,7 @@
 /*
- * bloom.h - a Bloom filter: may this name be among the last ones? A "no" is certain. A "yes" is wrong for one name in
- * ten at most, and the caller has to look into its table. So it costs little to learn that a name is new.
+ * bloom.h - a Bloom filter: may this name be among the last ones? A "no" is certain, so it costs little to learn that a
+ * name is new. After a "yes" the caller has to look into its table. The filter has a fixed size: with a window of
+ * 2,000,000 up to one new name in nine gets a "yes", with 16,000,000 up to six in ten.
  *
  * Private to repeats.c.
  */

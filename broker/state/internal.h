@@ -72,8 +72,8 @@ struct repeats {
     uint64_t digest;       /* of all rows there ever were */
     uint32_t window;       /* so many of the newest rows count */
     struct bloom repeated; /* names of rows that came as repetitions */
-    struct bloom all;      /* names of all rows that count, as far as ... */
-    uint64_t all_end;      /* ... this one */
+    struct bloom all;      /* names of the rows before `all_end`, repetitions or not */
+    uint64_t all_end;      /* `all` lacks the rows from this number on */
     bool dirty;            /* the newest block has rows that are not in the delta */
 };
 

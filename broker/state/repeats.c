@@ -7,17 +7,19 @@
  * would have been. The last 2,000,000 rows are known, or as many as deduplicationWindow of the leader says.
  *
  * Where all may write everything, a quick hash makes the name. But a sender can find a key whose quick hash is that of
- * somebody else's next message, which would then be acknowledged and not stored. So from its first Super user on, which
- * is for ever, a group makes *safe* names, by SHA-256. Quick names are still looked for until their rows are forgotten.
+ * somebody else's next message, which would then be acknowledged and not stored. So a group that has a Super user makes
+ * *safe* names, by SHA-256. It never goes back to quick ones, because the last Super user cannot be removed. Quick
+ * names from before are still looked for until their rows are forgotten.
  *
  * Nearly all messages are new, and must not pay for the few that are not. So the rows are searched only when one of the
  * two messages says that it may be a repetition (MESSAGE_AGAIN). Mostly that is the second one to arrive. But a replica
  * that hangs for a while may pass on the first attempt after the second was stored. Therefore a Bloom filter knows the
  * names of all that came with MESSAGE_AGAIN.
  *
- * A spool that is replayed sends millions with MESSAGE_AGAIN, and nearly all of them are new as well. A second Bloom
- * filter, of all names, spares them the search. Only messages with MESSAGE_AGAIN fill it, each with a few rows, so the
- * others do not pay for it. It is asked when it has caught up.
+ * A client that replays its spool sends millions with MESSAGE_AGAIN, and nearly all of them are new as well. A second
+ * Bloom filter, of all names, spares them the search. Plain sends must not pay for it, so it lags behind the rows: each
+ * message with MESSAGE_AGAIN first adds up to CATCH_UP_ROWS of the missing names. While any is missing, the filter is
+ * not asked, and the rows are searched.
  *
  * Rows lie in blocks, in the order of the log. They are found by a hash table: `newest` has the newest row of each
  * bucket, and each row knows the next older one of its bucket, by the last 32 bits of its number. Rows enter it when
@@ -38,8 +40,8 @@
 #define PLACE_AGAIN    (UINT64_C(1) << 47) /* ... that it came with MESSAGE_AGAIN */
 #define PLACE_SAFE     (UINT64_C(1) << 46) /* ... and that its name is a safe one */
 #define PLACE_OFFSET   (PLACE_SAFE - 1)
-#define CATCH_UP_ROWS  256u /* that one message adds to the filter of all names */
-#define BUCKET_ROWS    256u /* looked at: names may be chosen so that all are in one bucket */
+#define CATCH_UP_ROWS  256u /* one message adds at most so many to the filter of all names */
+#define BUCKET_ROWS    256u /* a search ends after so many: a sender may aim all names at one bucket */
 
 struct name {
     uint32_t parts[3]; /* the first says which bucket */
@@ -170,7 +172,7 @@ static const struct repeat_row *find(const struct repeats *r, const struct name 
     return find_linked(r, name, again);
 }
 
-/* Add the next rows to the filter of all names. Those that count no more are passed over. */
+/* Add the oldest missing rows to the filter of all names. Rows that have left the window are skipped. */
 static void catch_up(struct repeats *r)
 {
     if (r->all_end < r->end - known(r))
@@ -179,7 +181,7 @@ static void catch_up(struct repeats *r)
         bloom_add(&r->all, row_at(r, r->all_end++)->name.parts[1], r->window);
 }
 
-/* False: `find` would find nothing. */
+/* Asks the Bloom filters. False is certain: `find` would find nothing, so the caller need not search. */
 static bool may_be_known(const struct repeats *r, const struct name *name, bool again)
 {
     if (again)
@@ -314,8 +316,8 @@ bool repeat_is_possible(const struct state *s, const struct entry *e, const stru
     struct name name;
     if (!(m->sys_flag & MESSAGE_ONCE) || !name_of(e, m, t->t.uid, makes_safe_names(s), &name))
         return false;
-    if (m->sys_flag &
-        MESSAGE_AGAIN) /* the first may be in an entry that is not applied yet, and in no filter */
+    /* The first attempt may be in an entry that is not applied yet. No filter knows it then. */
+    if (m->sys_flag & MESSAGE_AGAIN)
         return true;
     return may_be_known(&s->repeats, &name, false) ||
            (has_quick_names_left(s) && name_of(e, m, t->t.uid, false, &name) &&

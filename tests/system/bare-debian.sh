@@ -7,7 +7,7 @@
 #   user12   Debian 12, a copy without git, an ordinary user: first without sudo, then with it; of `make check` only the lints
 #   run12, run13   nothing but the packages of `make deb`, installed as deploy/README.md says
 #
-# The whole of `make check` takes long, so it runs once: where both Debian and user differ from those of .ci/run's own.
+# The whole of `make check` takes long, so only root13 runs it: on Debian 13 and as an ordinary user, both unlike the run of CI itself.
 # What is committed is tested. `.ci/run` runs this, `make check` does not: it needs Debian's packages, and 10 to 15 minutes.
 #
 # Each case has a root of its own, made by debootstrap, and everything runs in new mount, process and network namespaces: whatever was
@@ -165,7 +165,7 @@ root13() {
     } | as root | tee "$work/shown"
     must "hello, ledger" "$work/shown"
     stage 13
-    # In a clone that belongs to somebody else. This installs all that `make check` needs.
+    # Root runs the lints in a clone that belongs to somebody else. That also installs the packages for the newcomer's `make check`.
     echo "useradd -m -s /bin/bash newcomer && chown -R newcomer: ledgermq && cd ledgermq && make check-lint" | as root
     echo "chown -R newcomer: ledgermq && chmod a+x ." | as root
     echo "cd ~root/ledgermq && make check SIM_CHECK_COUNT=$seeds" | as newcomer
