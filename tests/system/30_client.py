@@ -27,9 +27,9 @@ def start_nameserver(root):
     return process
 
 
-def start(root):
+def start(root, **settings):
     nameserver = start_nameserver(root)
-    group = brokers.Group(root, 3, port=PORT, peer_port=PEER_PORT, namesrvAddr=NAMESRV)
+    group = brokers.Group(root, 3, port=PORT, peer_port=PEER_PORT, namesrvAddr=NAMESRV, **settings)
     group.start()
     perf("produce", "-m", "1", "-t", "first")  # registered, routable
     return nameserver, group
@@ -57,6 +57,27 @@ def test_what_is_sent_to_warm_up_is_not_in_the_figures(root):
     assert 0 < made["messages"] <= 200 * made["seconds"] + 2, made
     assert perf("verify", "-t", "T", "--acks", acks)["verify"]["acked"] > made["messages"]
     assert perf("produce", "--warm-up", "1000", "-m", "1", want=2) == perf("run", "--warm-up", "1000", want=2) == {}
+
+
+def test_after_the_warm_up_the_rate_begins_anew_and_failures_stay(root):
+    start(root, maxMessageSize=2000)
+    slowly = ("produce", "-t", "first", "-r", "1", "--warm-up", "1100", "-d", "1")
+    assert perf(*slowly)["produce"]["messages"] > 0  # the first one is due at once
+    acks = os.path.join(root, "acks")
+    made = perf(*slowly, "-s", "3000", "--acks", acks, want=1)["produce"]
+    with open(acks) as f:
+        assert made["failed"] > 0 and f" unknown={made['failed']:.0f} " in f.readline(), made
+
+
+def test_a_signal_ends_the_warm_up(root):
+    _, group = start(root)
+    args = ["produce", "-t", "first", "-r", "10", "--warm-up", "3600000", "-n", NAMESRV, "--quiet"]
+    process = subprocess.Popen([MQPERF, *args], stdout=subprocess.DEVNULL)
+    brokers.PROCESSES.append(process)
+    client = group.wait().client()
+    brokers.until(lambda: len(client.read_all("first")) > 1, "mqperf sends")
+    process.terminate()
+    assert process.wait(brokers.WAIT_S) == 0
 
 
 def test_produce_then_consume_then_verify(root):

@@ -1,5 +1,6 @@
 /* test_tls_stream.c - our server's side of TLS against OpenSSL's own client, through memory and without a socket. */
 #include <check.h>
+#include <malloc.h>
 #include <openssl/ssl.h>
 #include <string.h>
 
@@ -114,6 +115,33 @@ START_TEST(test_input_that_is_left_outlives_the_memory_it_came_in)
     }
     ck_assert_mem_eq(plain, "abcdefghi", 9);
     ck_assert_uint_eq(tls_stream_held_bytes(server), 0);
+}
+END_TEST
+
+/* Bytes in use, by malloc's own count; 0 where a sanitizer has replaced malloc, and looks for leaks itself. */
+static size_t heap_bytes(void)
+{
+    struct mallinfo2 info = mallinfo2();
+    return info.uordblks + info.hblkhd;
+}
+
+/* Connections that end while they are paused, with most of a large read left. */
+START_TEST(test_input_that_is_left_is_counted_and_freed)
+{
+    enum { RECORDS = 60, SMALL_BYTES = 1000, ROUNDS = 20 };
+    size_t n, before = heap_bytes();
+    for (int round = 0; round < ROUNDS; round++) {
+        for (int i = 0; i < RECORDS; i++)
+            SSL_write(client, plain, SMALL_BYTES);
+        feed(bytes, client_says());
+        for (size_t i = 1; i <= 3; i++) {
+            ck_assert_int_eq(tls_stream_read(server, plain, SMALL_BYTES, &n), 0);
+            ck_assert_uint_ge(tls_stream_held_bytes(server), (RECORDS - i) * SMALL_BYTES);
+        }
+        hang_up();
+        call();
+    }
+    ck_assert_uint_lt(heap_bytes(), before + ROUNDS * RECORDS * SMALL_BYTES / 4);
 }
 END_TEST
 
@@ -236,6 +264,7 @@ int main(void)
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, test_one_read_brings_many_records);
     tcase_add_test(tc, test_input_that_is_left_outlives_the_memory_it_came_in);
+    tcase_add_test(tc, test_input_that_is_left_is_counted_and_freed);
     tcase_add_test(tc, test_input_behind_the_handshake_outlives_the_memory_it_came_in);
     tcase_add_test(tc, test_small_parts_fill_whole_records);
     tcase_add_test(tc, test_what_came_before_the_goodbye_is_read_first);

@@ -1,5 +1,6 @@
 /* test_repeats.c - a message that is sent twice is stored once, as far back as names are remembered. */
 #include "broker/state/accounts.h"
+#include "broker/state/forecast.h"
 #include "tests/unit/state/commands.h"
 
 #define PROPERTIES "UNIQ_KEY\1%s\2TAGS\1t\2"
@@ -121,6 +122,34 @@ static void make_a_super_user(void)
     ck_assert_int_eq(apply(), 0);
 }
 
+static void begin_closed(void)
+{
+    begin();
+    make_a_super_user();
+}
+
+static int copy_first_row(void *row, struct str key, struct str value)
+{
+    if (key.len > 1)
+        memcpy(row, value.p + 8, 28);
+    return 0;
+}
+
+/* Names lie in checkpoints, so the next version must make the same ones. In Python:
+ * hashlib.sha256(struct.pack("<QI", 1, 7) + b"payment").digest()[:12] */
+START_TEST(test_a_safe_name_in_the_checkpoint)
+{
+    uint8_t row[28] = {0};
+    ck_assert_uint_eq(rig_uid(&rig, "T"), 1);
+    put_with(FIRST, "T", 3, "payment");
+    rig_flush(&rig);
+    struct checkpoint c = memory_checkpoint_door(store);
+    ck_assert_int_eq(c.scan(c.impl, (struct str){&repeats_table.letter, 1}, copy_first_row, row), 0);
+    ck_assert_mem_eq(row, "\xee\x94\xef\x02\x55\x84\xaa\xe1\x09\xba\xd1\xfa", 12);
+    ck_assert_uint_eq(get_le64(row + 20), UINT64_C(3) << 48 | UINT64_C(1) << 46);
+}
+END_TEST
+
 /* The forged key has, in U, the quick name that the payment has in T. The open group shows that this is so. */
 START_TEST(test_a_key_that_is_forged_in_another_topic_drops_no_message_of_a_closed_group)
 {
@@ -165,6 +194,54 @@ START_TEST(test_a_batch_is_no_repetition_of_its_first)
         ck_assert_uint_eq(r->queue_offset, i < 2 ? 1 : 3);
     }
     ck_assert_uint_eq(end_of("T", 1), 5);
+}
+END_TEST
+
+static bool is_pair_repeated(const char *one, const char *other)
+{
+    static struct entry_bytes batch;
+    fill("T", 1, one, SECOND);
+    batch = e;
+    fill("T", 1, other, SECOND);
+    memcpy(batch.data + batch.len, e.data, e.len);
+    batch.len += e.len;
+    return rig_apply(&rig, &batch)->repeated;
+}
+
+START_TEST(test_the_same_letters_in_other_keys_are_no_repetition)
+{
+    ck_assert(!is_pair_repeated("ab", "c"));
+    ck_assert(!is_pair_repeated("a", "bc"));
+    ck_assert(!is_pair_repeated("c", "ab"));
+    ck_assert(!put("T", 1, "abc").repeated);
+    ck_assert(is_pair_repeated("a", "bc"));
+}
+END_TEST
+
+/* Whether an `async` sender would be told an offset before its message is applied. */
+static bool is_foretold(int32_t sys_flag, const char *name)
+{
+    struct forecast f = {0};
+    struct state_result result;
+    fill("T", 1, name, sys_flag);
+    struct dl_place place = {.index = forecast_next(&f, rig.state), .term = 1, .end = rig.position + e.len};
+    bool foretold = forecast_take(&f, rig.state, place, e.kind, e.data, e.len, &result);
+    forecast_clear(&f);
+    return foretold;
+}
+
+/* The group is open, is closed between the two attempts, or was closed before. */
+START_TEST(test_no_offset_is_foretold_for_what_may_be_a_repetition)
+{
+    if (_i == 2)
+        make_a_super_user();
+    put("T", 1, "overtaken");
+    if (_i == 1)
+        make_a_super_user();
+    ck_assert(put("T", 1, "overtaken").repeated); /* the filter of all names has caught up */
+    ck_assert(is_foretold(FIRST, "new"));
+    ck_assert(!is_foretold(SECOND, "new")); /* the first may be in the log, and not applied yet */
+    ck_assert(!is_foretold(FIRST, "overtaken"));
 }
 END_TEST
 
@@ -280,6 +357,44 @@ START_TEST(test_each_is_found_while_the_filter_of_all_names_catches_up)
         ck_assert(put_number(i).repeated);
     ck_assert_uint_eq(r->all_end, r->end);
     ck_assert_uint_eq(end_of("T", 1), PLAIN);
+}
+END_TEST
+
+/* The oldest name that counts, and the newest, when the filter of all names is behind by about as many rows as one
+ * message adds to it (256). */
+START_TEST(test_the_ends_of_the_window_are_found_by_the_first_repetition)
+{
+    enum { PLAIN = 600 };
+    const uint32_t window = 255 + (uint32_t)_i / 2, wanted = _i % 2 ? PLAIN - 1 : PLAIN - window;
+    char name[16];
+    ck_assert_int_eq(set_window(window), 0);
+    for (uint32_t i = 0; i < PLAIN; i++) {
+        snprintf(name, sizeof name, "%u", i);
+        put_with(FIRST, "T", 1, name);
+    }
+    ck_assert(put_number(wanted).repeated);
+    ck_assert(put_number(wanted).repeated);
+}
+END_TEST
+
+/* Both filters are told that they have got millions of names, which would take seconds to send. The oldest name is
+ * their millionth, or their two millionth: the last before a filter may be changed. */
+START_TEST(test_the_filters_remember_a_whole_window)
+{
+    enum { WINDOW = 2000000, STEP = WINDOW / 4 - 2 };
+    struct repeats *r = &rig.state->repeats;
+    ck_assert_int_eq(set_window(WINDOW), 0);
+    r->all.count = r->repeated.count = WINDOW / 2 * (uint32_t)_i - 1;
+    put("T", 1, "oldest");
+    for (uint32_t i = 0; i < 4; i++) {
+        put_number(i);
+        ck_assert(put_number(i).repeated);
+        r->all.count += STEP;
+        r->repeated.count += STEP;
+    }
+    put("T", 1, "newest");
+    ck_assert(put_with(SECOND, "T", 1, "oldest").repeated);
+    ck_assert(put_with(FIRST, "T", 1, "oldest").repeated);
 }
 END_TEST
 
@@ -407,12 +522,27 @@ int main(void)
     tcase_add_test(tc, test_a_small_window_takes_no_new_memory_at_every_name);
     tcase_add_test(tc, test_each_is_found_at_once_and_later);
     tcase_add_test(tc, test_each_is_found_while_the_filter_of_all_names_catches_up);
+    tcase_add_loop_test(tc, test_the_ends_of_the_window_are_found_by_the_first_repetition, 0, 8);
+    tcase_add_loop_test(tc, test_the_filters_remember_a_whole_window, 1, 3);
+    tcase_add_loop_test(tc, test_no_offset_is_foretold_for_what_may_be_a_repetition, 0, 3);
+    tcase_add_test(tc, test_the_same_letters_in_other_keys_are_no_repetition);
     tcase_add_test(tc, test_window);
     tcase_add_loop_test(tc, test_old_names_do_not_matter, 0, 2);
     tcase_add_test(tc, test_restart_after_each_entry);
     tcase_add_test(tc, test_memory_and_records_are_bounded);
     tcase_add_test(tc, test_attribute_of_a_topic);
     suite_add_tcase(suite, tc);
+    TCase *closed = tcase_create("safe names");
+    tcase_add_checked_fixture(closed, begin_closed, teardown);
+    tcase_add_test(closed, test_a_safe_name_in_the_checkpoint);
+    tcase_add_loop_test(closed, test_second_is_answered_like_the_first, 0, 3);
+    tcase_add_test(closed, test_what_is_no_repetition);
+    tcase_add_test(closed, test_a_batch_is_no_repetition_of_its_first);
+    tcase_add_test(closed, test_the_same_letters_in_other_keys_are_no_repetition);
+    tcase_add_test(closed, test_delayed_ones);
+    tcase_add_loop_test(closed, test_transactions, HALF_COMMITTED, HALF_GIVEN_UP + 1);
+    tcase_add_test(closed, test_window);
+    suite_add_tcase(suite, closed);
     TCase *low = tcase_create("level");
     tcase_add_checked_fixture(low, NULL, teardown);
     tcase_add_test(low, test_not_before_its_level);
