@@ -10,6 +10,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
@@ -205,6 +206,17 @@ def a_normal_user_makes_itself_super(root):
             assert refused.code == NO_PERMISSION and "Super users" in refused.remark, (switch, code, refused)
 
 
+def a_refused_change_of_replicas_ends_at_once(root):
+    """A refusal was once taken for "no leader yet", and repeated for 30 s."""
+    broker = Replica(root, 0, **CLOSED).start()
+    broker.key = key_of(broker)
+    at_level(broker)
+    for verb in ("addReplica", "-a", "n1-127.0.0.1:1"), ("removeReplica", "-r", "n1"):
+        begun = time.monotonic()
+        assert "not signed" in admin(*verb, *at(broker), want=1, namesrv=False)
+        assert time.monotonic() - begun < 25, "it has waited for NO_ANSWER_MS"
+
+
 def in_force_on_all_replicas(root):
     """Also after the leader was killed, after a restart of all, and at a replica that begins with a snapshot."""
     group = Group(root, 3, logMaxBytes="2m", cleanResourceInterval=100, checkpointMs=50, **CLOSED)
@@ -310,5 +322,6 @@ def the_first_admin_from_the_settings(root):
 
 TESTS = [verbs_at_two_groups, password_read_from_the_process_list, secrets_read_while_the_cluster_is_open, mistakes_change_nothing]
 TESTS += [a_normal_user_makes_itself_super, in_force_on_all_replicas, the_first_admin_is_never_lost, the_first_admin_from_the_settings]
+TESTS += [a_refused_change_of_replicas_ends_at_once]
 if __name__ == "__main__":
     sys.exit(run([(test.__name__, test) for test in TESTS]))

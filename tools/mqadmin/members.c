@@ -35,7 +35,10 @@ static int read_progress(struct answer *r, struct progress *out, struct err *err
     return 0;
 }
 
-/* ERR_INVALID: refused for good. ERR_BUSY: for now. Other errors: no leader has answered. */
+/*
+ * ERR_INVALID: refused for good. ERR_BUSY: for now. ERR_NO_PERMISSION: not with our key.
+ * Other errors: no leader has answered.
+ */
 static int ask_change(struct admin *a, const char *address, struct progress *out, struct err *err)
 {
     struct remoting_out q;
@@ -52,6 +55,8 @@ static int ask_change(struct admin *a, const char *address, struct progress *out
         return read_progress(&r, out, err);
     bool for_good = r.code == RC_INVALID_PARAMETER || r.code == RC_NOT_SUPPORTED;
     rc = for_good ? ERR_INVALID : r.code == RC_SYSTEM_BUSY ? ERR_BUSY : ERR_AGAIN;
+    if (r.code == RC_NO_PERMISSION)
+        rc = ERR_NO_PERMISSION;
     err_set(err, rc, "%s refuses: %.*s", address, (int)r.remark.len, r.remark.len > 0 ? r.remark.p : "");
     answer_release(&r);
     return rc;
