@@ -7,6 +7,7 @@
 
 #include <arpa/inet.h>
 #include <check.h>
+#include <sched.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -117,7 +118,12 @@ static void teardown(void)
     listener_close(listener);
     loop_free(loop);
     ck_assert_int_eq(server.opens, server.closes);
-    ck_assert_int_eq(descriptors_open(), descriptors);
+    /* The thread that looks up a name may outlive the loop, with /etc/hosts open. */
+    uint64_t give_up_ms = clock_mono_ms() + DEADLINE_MS / 2;
+    int now_open;
+    while ((now_open = descriptors_open()) > descriptors && clock_mono_ms() < give_up_ms)
+        sched_yield();
+    ck_assert_int_eq(now_open, descriptors);
 }
 
 #define TURN_UNTIL(cond)                                      \
