@@ -15,9 +15,9 @@
  * until 16 million more have begun. Here every block has such a one, so a smaller setting would not help. No simulated
  * run has 16 million, so outcomes grow all the time; that much is allowed. */
 #define OUTCOME_BYTES 0.3
-/* Each of the two Bloom filters of broker/state/repeats.c allocates another 4 MiB when it has a window's worth of
- * names (bloom.h). That happens once, here after a day or so. */
-#define BLOOM_BYTES (2 * (4u << 20))
+/* A process makes its second Bloom filter when it has seen a window's worth of repetitions (broker/state/bloom.h). That
+ * happens once, here after a day or so. */
+#define BLOOM_BYTES (4u << 20)
 
 enum { MEMORY, CHECKPOINT, DISK, START, FIGURES };
 
