@@ -83,12 +83,12 @@ def handoff(where, connections, window):
 def tls():
     report.section("TLS on every wire, against none")
     pairs = in_turns(sends, False, True)
-    for load, (name, _, _) in enumerate(LOADS):
+    for load, (name, _, window) in enumerate(LOADS):
         rows = [(plain[load], secure[load]) for plain, secure in pairs]
         report.figure(name + ": plain", [p["rate"] for p, _ in rows], "msg/s")
         report.figure(name + ": TLS, as a share of that", [s["rate"] / p["rate"] for p, s in rows], "", least=0.75)
-        # No limit here: at full load, latency is the number of sends in flight divided by the rate, and the rate has a limit.
-        report.figure(name + ": TLS adds to p99", [s["p99"] - p["p99"] for p, s in rows], "ms")
+        # With many sends in flight, latency is only their number divided by the rate.
+        report.figure(name + ": TLS adds to p99", [s["p99"] - p["p99"] for p, s in rows], "ms", most=1 if window == 1 else None)
         for key, what in (("loop", "the leader's loop"), ("brokers", "all brokers")):
             for side, kind in enumerate(("plain", "TLS")):
                 report.figure("%s: %s, %s" % (name, what, kind), [row[side][key] for row in rows], "us/msg")
