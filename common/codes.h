@@ -82,6 +82,9 @@ enum request_code {
     QUERY_CONSUME_QUEUE = 321,
     RESUME_CHECK_HALF_MESSAGE = 323,
     QUERY_DATA_VERSION = 322,
+    SEND_REPLY_MESSAGE = 324,
+    SEND_REPLY_MESSAGE_V2 = 325,
+    PUSH_REPLY_MESSAGE_TO_CLIENT = 326,
     ADD_WRITE_PERM_OF_BROKER = 327,
     GET_ALL_PRODUCER_INFO = 328,
     DELETE_EXPIRED_COMMITLOG = 329,
@@ -195,6 +198,13 @@ const char *response_code_name(int code);
 #define PROP_TRACE_ON   "TRACE_ON"              /* "false": clients write no records about this message */
 #define PROP_REGION     "MSG_REGION"
 #define PROP_CLUSTER    "CLUSTER" /* added by the broker that stores the message */
+
+/* Request-reply. */
+#define REPLY_TOPIC_SUFFIX   "_REPLY_TOPIC"    /* after the name of the cluster */
+#define PROP_CORRELATION_ID  "CORRELATION_ID"  /* matches a reply with its request */
+#define PROP_REPLY_TO_CLIENT "REPLY_TO_CLIENT" /* the client id of the requester */
+#define PROP_REQUEST_TTL     "TTL"             /* how long the requester waits, in ms */
+#define PROP_MESSAGE_TYPE    "MSG_TYPE"        /* "reply" in a reply */
 
 /* Reconciliation, which is ours (docs/formats/reconcile.md). */
 #define TOPIC_TALLIES   "LEDGERMQ_RECONCILIATION" /* clients report their counts there */
