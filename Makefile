@@ -34,11 +34,14 @@ endif
 # Packages are installed before anything is compiled, for all goals at once: sudo may ask for a password, and whoever
 # typed `make check` is still there then.
 PACKAGES := build
-ifneq ($(filter check check-lint check-system check-console check-clients chaos fuzz bench,$(MAKECMDGOALS)),)
+ifneq ($(filter check check-lint check-system check-console check-clients check-conformance chaos fuzz bench,$(MAKECMDGOALS)),)
 PACKAGES += check
 endif
-ifneq ($(filter check-clients,$(MAKECMDGOALS)),)
+ifneq ($(filter check-clients check-conformance $(if $(filter java,$(LOAD)),chaos),$(MAKECMDGOALS)),)
 PACKAGES += clients
+endif
+ifneq ($(filter lint,$(MAKECMDGOALS)),)
+PACKAGES += lint
 endif
 ifneq ($(filter check-console pictures,$(MAKECMDGOALS)),)
 PACKAGES += console
@@ -327,6 +330,7 @@ begin      = @rm -f $(RESULTS)
 total      = $(RUN) --total
 
 .PHONY: all tests help packages check check-unit check-scenario check-lint check-sim check-system check-console check-clients
+.PHONY: check-conformance lint
 .PHONY: sim sim-long chaos bench demo demo-backlog demo-orders demo-scores demo-nameservers demo-outage demo-secure fuzz format install install-system deb python uninstall clean distclean
 
 ifeq ($(FLAVOUR),fuzz)
@@ -353,6 +357,11 @@ check-lint: packages all ## formatting, direction of dependencies, links, and ot
 	$(begin)
 	@$(run_lint); $(total)
 
+# Not a part of `make check`, which needs nothing but Debian's packages: four of these tools come from PyPI and npm.
+lint: export LINT_CFLAGS = -std=c11 $(ALL_CPPFLAGS) -Iclient
+lint: packages $(PROTO_HEADERS) ## clang-tidy, ruff, shellcheck, eslint, mypy and tsc on new files, all or FILES=
+	@$(if $(FILES),,tests/lint/linters/test_run.py && )tests/lint/linters/run.py $(FILES)
+
 check-sim: $(SIM) ## SIM_CHECK_COUNT=1000 seeds of SIM_SECONDS=60 simulated seconds
 	$(begin)
 	@$(run_sim); $(total)
@@ -369,8 +378,11 @@ check-console: all $(TRACED) $(FRAGILE) $(EXAMPLES) packages ## tests/console: w
 pictures: all $(EXAMPLES) packages ## every page of the console, on the demo, into build/pictures
 	BIN=$(abspath $(B)/bin) /usr/bin/python3 -B tests/console/pictures.py build/pictures
 
-check-clients: all $(TRACED) packages ## unmodified RocketMQ clients against a three-replica cluster
-	deploy/check-clients.sh
+check-clients: all $(TRACED) packages ## unmodified RocketMQ clients against a three-replica cluster, all or SUITES=
+	deploy/check-clients.sh $(SUITES)
+
+check-conformance: all packages ## the same requests to LedgerMQ and to Apache RocketMQ, with the answers compared
+	tests/conformance/run.sh
 
 sim: $(SIM) ## one or more simulator runs: SEED=1 COUNT=1 SIM_SECONDS=60
 	$(SIM) --seed $(SEED) --count $(COUNT) --seconds $(SIM_SECONDS)
@@ -378,8 +390,8 @@ sim: $(SIM) ## one or more simulator runs: SEED=1 COUNT=1 SIM_SECONDS=60
 sim-long: $(SIM) ## one simulated cluster for SIM_HOURS=72, in which nothing may grow
 	$(SIM) --seed $(SEED) --hours $(SIM_HOURS)
 
-chaos: all packages $(LOADS) ## kill, stop and partition real processes under load, for CHAOS_SECONDS=60
-	CHAOS_SECONDS=$(CHAOS_SECONDS) deploy/chaos.sh
+chaos: all packages $(LOADS) ## kill, stop and partition real processes under load, for CHAOS_SECONDS=60; LOAD=java for Java clients
+	CHAOS_SECONDS=$(CHAOS_SECONDS) $(if $(LOAD),LOAD=$(LOAD) )deploy/chaos.sh
 
 bench: all packages $(BENCHES) ## measure, with the raw disk figure of the same minute
 	bench/run.sh

@@ -4,8 +4,8 @@
 #   deploy/install-deps.sh [-n] [GROUP...]     -n: only say what is missing (status 1 if anything is)
 #
 # Groups: build (make), check (make check, fuzz and chaos as well), demo (make demo-orders, demo-scores), clients
-# (make check-clients), image (deploy/compose/Dockerfile), deb (make deb), engine and bare (tests/system/containers.sh and
-# bare-debian.sh), console (make check-console). Default: build.
+# (make check-clients, check-conformance, chaos LOAD=java), image (deploy/compose/Dockerfile), deb (make deb), engine and bare (tests/system/containers.sh and
+# bare-debian.sh), console (make check-console), lint (make lint). Default: build.
 # A thing is looked for by using it - the command, the header, the pkg-config module - not by asking dpkg, so that
 # a Java, Go or Node.js from somewhere else on PATH is respected. If nothing is missing, nothing is done.
 set -eu
@@ -45,6 +45,12 @@ check    iproute2               cmd ip
 check    nftables               cmd nft
 check    e2fsprogs              cmd mkfs.ext4
 check    libsqlite3-dev         hdr sqlite3.h
+lint     clang-tidy-19          cmd clang-tidy-19
+lint     shellcheck             cmd shellcheck
+lint     python3-venv           has venv
+lint     nodejs                 cmd node
+lint     npm                    cmd npm
+lint     libsqlite3-dev         hdr sqlite3.h
 console  chromium-driver        cmd chromedriver
 console  chromium-headless-shell cmd chromium-headless-shell
 console  python3-selenium       py  selenium
@@ -81,6 +87,11 @@ has_libfuzzer()
         clang -fsanitize=fuzzer,address -x c -o /dev/null - 2>/dev/null
 }
 
+has_venv()
+{
+    python3 -c 'import ensurepip' 2>/dev/null
+}
+
 present()
 {
     case $1 in
@@ -103,9 +114,9 @@ fi
 missing=
 for group; do
     case $group in
-    build | check | console | demo | clients | image | deb | engine | bare) ;;
+    build | check | lint | console | demo | clients | image | deb | engine | bare) ;;
     *)
-        echo "install-deps: unknown group \"$group\"; there are: build check console demo clients image deb engine bare" >&2
+        echo "install-deps: unknown group \"$group\"; there are: build check lint console demo clients image deb engine bare" >&2
         exit 2
         ;;
     esac

@@ -1,0 +1,170 @@
+#!/usr/bin/env python3
+"""Runs clang-tidy, ruff, shellcheck and eslint on all new files, and mypy and tsc on those that are not tests.
+
+    make lint [FILES="a.c b.py folder"]
+
+A file is new unless exempt.txt lists it. The Makefile passes the compiler's flags in LINT_CFLAGS. The tools that Debian
+lacks are installed in build/linters at their first use, in the versions of requirements.txt and package-lock.json.
+"""
+
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent))
+import tree  # noqa: E402
+
+TOOLS = Path(tree.ROOT, "build", "linters")
+LANGUAGES = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell", ".js": "js", ".mjs": "js", ".cjs": "js"}
+
+
+def call(*command: str | Path) -> str:
+    """Returns the output of a command that fails, and an empty string if it succeeds."""
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
+    return (done.stdout.strip() or f"{command[0]}: status {done.returncode}") + "\n" if done.returncode else ""
+
+
+def install(folder: Path, pins: str, commands: list[list[str | Path]]) -> None:
+    """Runs the commands that fill `folder`, unless they have already succeeded with today's file of pinned versions."""
+    stamp, wanted = folder / "installed-from", (HERE / pins).read_bytes()
+    if stamp.exists() and stamp.read_bytes() == wanted:
+        return
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    for command in commands:
+        if output := call(*command):
+            sys.exit(f"{output}cannot install the tools of {pins} in {folder}")
+    stamp.write_bytes(wanted)
+
+
+def python_tool(name: str) -> Path:
+    venv = TOOLS / "python"
+    pip: list[str | Path] = [venv / "bin/pip", "install", "--quiet", "-r", HERE / "requirements.txt"]
+    install(venv, "requirements.txt", [[sys.executable, "-m", "venv", venv], pip])
+    return venv / "bin" / name
+
+
+def node_tool(name: str) -> Path:
+    folder = TOOLS / "node"
+    copy: list[str | Path] = ["cp", HERE / "package.json", HERE / "package-lock.json", folder]
+    install(folder, "package-lock.json", [copy, ["npm", "ci", "--prefix", folder, "--no-audit", "--no-fund", "--ignore-scripts"]])
+    return folder / "node_modules/.bin" / name
+
+
+def without_exempt(output: str, start: str) -> str:
+    """Drops the findings that lie in exempt files. `start` matches the first line of a finding and captures its file."""
+    kept, keep, skipped = "", True, exempt()
+    for line in output.splitlines(keepends=True):
+        if finding := re.match(start, line):
+            keep = os.path.relpath(finding[1]) not in skipped
+        if keep:
+            kept += line
+    return kept
+
+
+def clang_tidy(files: list[str]) -> str:
+    flags = shlex.split(os.environ["LINT_CFLAGS"])
+
+    def one(name: str) -> str:
+        output = call("clang-tidy-19", "--quiet", f"--config-file={HERE / 'clang-tidy.yaml'}", name, "--", "-xc", *flags)
+        output = re.sub(r"(?m)^\d+ warnings? generated\.\n", "", output)
+        # A file that does not compile was not checked, wherever the error lies.
+        return output if "clang-diagnostic-error" in output else without_exempt(output, r"(.+?):\d+:\d+: error: ")
+
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        return "".join(pool.map(one, files))
+
+
+def ruff(files: list[str]) -> str:
+    return call(python_tool("ruff"), "check", "--no-cache", "--config", HERE / "ruff.toml", *files)
+
+
+def shellcheck(files: list[str]) -> str:
+    return call("shellcheck", "--external-sources", "--source-path=SCRIPTDIR", "--format=gcc", *files)
+
+
+def eslint(files: list[str]) -> str:
+    program = node_tool("eslint")
+    # Node.js looks for the modules that the configuration imports beside the configuration.
+    config = shutil.copy(HERE / "eslint.config.mjs", TOOLS / "node")
+    return call(program, "--config", config, "--max-warnings=0", *files)
+
+
+def mypy(files: list[str]) -> str:
+    # One run per folder, because scripts in different folders may have the same module name.
+    options = [f"--config-file={HERE / 'mypy.ini'}", f"--cache-dir={TOOLS / 'mypy-cache'}"]
+    folders = sorted({os.path.dirname(name) for name in files})
+    return "".join(call(python_tool("mypy"), *options, *(n for n in files if os.path.dirname(n) == f)) for f in folders)
+
+
+def tsc(files: list[str]) -> str:
+    options = ["--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "preserve"]
+    output = call(node_tool("tsc"), *options, "--typeRoots", TOOLS / "node/node_modules/@types", *files)
+    return without_exempt(output, r"(.+?)\(\d+,\d+\): error ")
+
+
+# Name, function, language, and whether tests are checked too.
+LINTERS: list[tuple[str, Callable[[list[str]], str], str, bool]] = [
+    ("clang-tidy", clang_tidy, "c", True),
+    ("ruff", ruff, "python", True),
+    ("shellcheck", shellcheck, "shell", True),
+    ("eslint", eslint, "js", True),
+    ("mypy", mypy, "python", False),
+    ("tsc", tsc, "js", False),
+]
+
+
+def exempt() -> set[str]:
+    return {line for line in (HERE / "exempt.txt").read_text().splitlines() if not line.startswith("#")}
+
+
+def language_of(name: str) -> str | None:
+    if language := LANGUAGES.get(Path(name).suffix):
+        return language
+    with open(name, "rb") as file:
+        first = file.readline(200)
+    if re.match(rb"#!.*\b(ba|da)?sh\b", first):
+        return "shell"
+    return "python" if re.match(rb"#!.*\bpython", first) else None
+
+
+def chosen(everything: list[str], paths: list[str]) -> list[str]:
+    """Returns the files at or below `paths`, or all files if no path is given."""
+    found = set() if paths else set(everything)
+    for path in map(os.path.relpath, paths):
+        below = {name for name in everything if Path(name).is_relative_to(path)}
+        if not below:
+            sys.exit(f"{path}: no such file or folder in the project")
+        found |= below
+    return sorted(found)
+
+
+def main(paths: list[str]) -> int:
+    os.chdir(tree.ROOT)
+    everything, old = tree.files(), exempt()
+    new = [name for name in chosen(everything, paths) if name not in old]
+    failures = []
+
+    def report(what: str, findings: str) -> None:
+        failures.append(bool(findings))
+        print(f"{findings}{'FAIL' if findings else 'PASS'} lint {what}", flush=True)
+
+    gone = sorted(old - set(everything))
+    report("exempt.txt", "".join(f"{name} is gone: change or remove its line in {HERE / 'exempt.txt'}\n" for name in gone))
+    for title, linter, language, tests_too in LINTERS:
+        files = [name for name in new if language_of(name) == language and (tests_too or not name.startswith("tests/"))]
+        if files:
+            report(f"{title} ({len(files)} files)", linter(files))
+    print(f"{failures.count(False)} passed, {failures.count(True)} failed, 0 skipped")
+    return int(any(failures))
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
