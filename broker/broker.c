@@ -2,7 +2,7 @@
  * broker.c - builds the parts in this order, and takes them apart again. hooks.c passes on what they report.
  *
  *   disk -> store -> checkpoint -> state -> front -> replicas' transport -> node -> registrar -> routing ->
- *   client listeners -> HTTP
+ *   client listeners -> group address -> HTTP
  *
  * Threads (docs/architecture.md): the loop, and workers that own one thing each: flush (records), meta (term
  * and vote), state (LMDB and index files), read (cold bytes, preparing segments), copy (snapshots, see copies.c).
@@ -34,8 +34,7 @@
 #include "common/mem.h"
 #include "common/net_threads.h"
 
-#define CLIENT_FRAME_MIN  8u
-#define VIP_PORT_DISTANCE 2
+#define CLIENT_FRAME_MIN 8u
 
 static const char *group_name(const struct broker *b)
 {
@@ -205,12 +204,13 @@ static int listen_for_clients(struct broker *b, struct err *err)
                            &hooks_for_clients, &limits, &b->front, &b->vip, err);
     if (rc != 0)
         return err_set(err, rc, "listenHost, listenPort: %s", err->text);
-    return routing_listen(b->routing, &limits, err);
+    rc = group_address_open(&b->front, &hooks_for_clients, &limits, &b->group_address, err);
+    return rc != 0 ? rc : routing_listen(b->routing, &limits, err);
 }
 
 static int open_health(struct broker *b, struct err *err)
 {
-    struct health_parts parts = {&b->front, b->registrar, b->peers, b->clients, b->vip};
+    struct health_parts parts = {&b->front, b->registrar, b->peers, b->clients, b->vip, b->group_address};
     return health_open(&parts, &b->health, err);
 }
 
@@ -405,6 +405,7 @@ void broker_free(struct broker *b)
         listener_pause(b->clients);
     if (b->vip)
         listener_pause(b->vip);
+    group_address_close(b->group_address);
     introducer_free(b->introducer);
     b->introducer = NULL;
     if (b->registrar)
@@ -437,6 +438,7 @@ void broker_free(struct broker *b)
     worker_free(b->flush);
     worker_free(b->meta);
     loop_turn(b->loop, 0); /* their last reports */
+    group_address_free(b->group_address);
     mirrors_free(b->mirrors);
     routing_free(b->routing);
     if (b->front_made)

@@ -33,17 +33,35 @@ void health_on_livez(void *user, const struct http_query *query, struct http_ans
     bld_str(&answer->body, STR("ok\n"));
 }
 
+/* `why_not` is NULL when all is well. */
+static void answer_probe(struct http_answer *answer, const char *why_not)
+{
+    if (why_not)
+        answer->status = 503;
+    bld_fmt(&answer->body, "%s\n", why_not ? why_not : "ok");
+}
+
+static void on_groupz(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    const struct health *h = user;
+    (void)query;
+    answer_probe(answer, group_address_refusal(h->parts.group_address));
+}
+
+static void on_leaderz(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    const struct health *h = user;
+    (void)query;
+    answer_probe(answer, gate_role(h->parts.front->gate)->serving ? NULL : "this replica does not lead");
+}
+
 static void on_readyz(void *user, const struct http_query *query, struct http_answer *answer)
 {
     const struct health *h = user;
     char why[READY_TEXT_MAX];
     (void)query;
-    if (is_ready(h->parts.front, h->parts.registrar, why)) {
-        bld_str(&answer->body, STR("ok\n"));
-    } else {
-        answer->status = 503;
-        bld_fmt(&answer->body, "%s\n", why);
-    }
+    bool ready = is_ready(h->parts.front, h->parts.registrar, why);
+    answer_probe(answer, ready ? group_address_trouble(h->parts.group_address) : why);
     const char *damaged = damage_now(h->parts.front->damage);
     if (damaged)
         bld_fmt(&answer->body, "damaged: %s\n", damaged);
@@ -73,7 +91,8 @@ static uint64_t resident_bytes(void)
 
 static uint32_t connections(const struct health_parts *parts)
 {
-    return listener_conns(parts->clients) + (parts->fast ? listener_conns(parts->fast) : 0);
+    return listener_conns(parts->clients) + (parts->fast ? listener_conns(parts->fast) : 0) +
+           group_address_conns(parts->group_address);
 }
 
 /* A figure that is computed when asked for. */
@@ -122,6 +141,8 @@ static void print_gauges(struct health *h, struct bld *out)
         {"ledgermq_disk_bytes", "used and free together", METRIC_GAUGE, space.used + space.available},
         {"ledgermq_log_appended_bytes_total", "bytes appended", METRIC_COUNTER, v.appended_bytes},
         {"ledgermq_fsyncs_total", "fdatasyncs of the log", METRIC_COUNTER, v.fsyncs},
+        {"ledgermq_group_address_active", "1 when connections to the group address may come to this replica",
+         METRIC_GAUGE, !group_address_refusal(h->parts.group_address)},
         {"ledgermq_connections", "open connections of clients, on the fast port too", METRIC_GAUGE,
          connections(&h->parts)},
         {"ledgermq_clients", "members of producer and consumer groups", METRIC_GAUGE,
@@ -256,7 +277,8 @@ static void on_queues(void *user, const struct http_query *query, struct http_an
 
 static const struct http_route routes[] = {
     {"/livez", health_on_livez},    {"/readyz", on_readyz},         {"/metrics", on_metrics},
-    {"/metrics/topics", on_topics}, {"/metrics/queues", on_queues},
+    {"/metrics/topics", on_topics}, {"/metrics/queues", on_queues}, {"/groupz", on_groupz},
+    {"/leaderz", on_leaderz},
 };
 
 void health_labels(const struct settings *s, dl_peer_t self, char labels[HEALTH_LABELS_MAX])

@@ -1,11 +1,13 @@
 /*
- * health.h - what machines ask about this broker, over HTTP: /livez (the loop turns), /readyz (ready.h), /metrics
- * (figures for Prometheus). Answers are made on the loop's thread, and nothing here changes anything.
+ * health.h - what machines ask about this broker, over HTTP: /livez (the loop turns), /readyz (ready.h), /groupz and
+ * /leaderz (for load balancers), /metrics (figures for Prometheus). Answers are made on the loop's thread, and nothing
+ * here changes anything.
  */
 #ifndef BROKER_HEALTH_H
 #define BROKER_HEALTH_H
 
 #include "broker/front/front.h"
+#include "broker/group_address.h"
 #include "broker/register.h"
 #include "common/conn.h"
 #include "common/http.h"
@@ -17,8 +19,9 @@ struct health;
 struct health_parts {
     struct front *front;
     struct registrar *registrar;
-    struct dl_peers *peers;          /* NULL in a group of one */
-    struct listener *clients, *fast; /* fast: NULL without fastPort */
+    struct dl_peers *peers;              /* NULL in a group of one */
+    struct listener *clients, *fast;     /* fast: NULL without fastPort */
+    struct group_address *group_address; /* NULL: the group has none */
 };
 
 /* Serve on httpHost:httpPort. *out is NULL when httpPort is 0. */

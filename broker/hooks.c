@@ -45,6 +45,7 @@ static void on_changed(void *arg, const struct dl_node_status *status)
 {
     struct broker *b = arg;
     front_on_changed(&b->front, status);
+    group_address_on_changed(b->group_address);
 }
 
 static void on_persisted(void *arg, dl_index_t index, dl_term_t term)
@@ -201,7 +202,8 @@ void hooks_stop(void *arg)
     if (b->rescuing)
         loop_stop(b->loop);
     else
-        stop_begin(&b->stop, &(struct stop_parts){&b->front, b->clients, b->vip, b->registrar});
+        stop_begin(&b->stop, &(struct stop_parts){&b->front, b->clients, b->vip, b->registrar,
+                                                  b->group_address, b->removed});
 }
 
 /* A snapshot is to take the place of log and state, or the state is to be made anew. */
@@ -223,6 +225,7 @@ static void on_removed(void *arg, dl_peer_t says)
     LOG_WARN("this replica was removed from its group, and ends; to come back it needs an empty store and a "
              "new id",
              "self=n%u says=n%u", b->id.self - 1, says - 1);
+    b->removed = true;
     gate_stop(b->front.gate); /* no leader will speak to us again: nobody is to wait for one */
     hooks_stop(b);
     b->idles = !b->settings->exit_when_removed;

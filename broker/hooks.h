@@ -39,11 +39,13 @@ struct broker {
     struct introducer *introducer;
     struct health *health;
     struct listener *clients, *vip;
-    struct tls *tls;                 /* of all ports for clients; NULL: disabled */
-    struct credentials *credentials; /* of our calls to nameservers and other groups; NULL: plain */
+    struct group_address *group_address; /* NULL: the group has none */
+    struct tls *tls;                     /* of all ports for clients; NULL: disabled */
+    struct credentials *credentials;     /* of our calls to nameservers and other groups; NULL: plain */
     struct timer wake, checkpoint_timer;
     struct repair repair;
     bool rescuing; /* store or state cannot be opened: nothing above them is built */
+    bool removed;  /* from its group */
     struct stop stop;
     struct copies copies;
     struct mirrors *mirrors;

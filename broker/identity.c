@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "broker/register.h"
+#include "routes/routes.h"
 
 /* First IPv4 address of an interface that is up and not loopback. */
 static struct in_addr detect_address(void)
@@ -35,8 +36,34 @@ static void set_address(struct front *f)
     host->sin_port = htons((uint16_t)f->settings->listen_port);
     if (!f->settings->broker_ip1 || inet_pton(AF_INET, f->settings->broker_ip1, &host->sin_addr) != 1)
         host->sin_addr = detect_address();
+    f->own_ip = host->sin_addr;
     inet_ntop(AF_INET, &host->sin_addr, ip, sizeof ip);
     snprintf(f->address, sizeof f->address, "%s:%u", ip, (unsigned)f->settings->listen_port);
+}
+
+/* Clients look a message up at the address in its id, so that address should outlive this replica. An id has room for
+ * IPv4 only. */
+static int use_group_address(struct front *f, struct err *err)
+{
+    const struct settings *s = f->settings;
+    struct routes_registration names = {.cluster = str_of(s->cluster_name),
+                                        .broker = STR("any"),
+                                        .addr = str_of(s->group_address),
+                                        .named_addrs = str_of(s->group_advertised)};
+    if (routes_check_names(&names, err) != 0)
+        return err_set(err, ERR_INVALID, "groupAddress, groupAdvertisedListeners: %s", err->text);
+    char host[ADDR_HOST_MAX];
+    uint16_t port;
+    union addr ip;
+    ENSURE(addr_split(names.addr, host, sizeof host, &port) == 0);
+    bool is_v4 = addr_numeric(host, port, &ip) && ip.any.sa_family == AF_INET;
+    if (is_v4 && ip.v4.sin_addr.s_addr == f->own_ip.s_addr &&
+        (port == s->listen_port || s->group_address_mode == GROUP_ADDRESS_FLOATING))
+        return err_set(err, ERR_INVALID, "groupAddress: %s is this replica's own address (brokerIP1)",
+                       s->group_address);
+    if (is_v4)
+        f->store_host = ip.v4;
+    return 0;
 }
 
 int identity_read(struct front *f, struct identity *id, struct err *err)
@@ -53,5 +80,6 @@ int identity_read(struct front *f, struct identity *id, struct err *err)
     }
     set_address(f);
     id->first.mark = register_first_mark(f, id->first.count);
-    return settings_name_broker(f->conf, err);
+    rc = f->settings->group_address ? use_group_address(f, err) : 0;
+    return rc != 0 ? rc : settings_name_broker(f->conf, err);
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "broker/register_private.h"
+#include "common/broker_ids.h"
 #include "common/codes.h"
 #include "common/crc.h"
 #include "common/log.h"
@@ -17,6 +18,7 @@
 #define REGISTER_TIMEOUT_MS 6000u
 #define CHECK_TIMEOUT_MS    4000u
 #define PART_TIMEOUT_MS     1000u
+#define IDLE_CHECKS_MAX     3u /* see stand_by */
 #define CHECK_BODY_MAX      256u
 /* While a nameserver's machine is down, nothing answers. The kernel would repeat its call after 1 s, 3 s and so on; we
  * call anew and are heard within 1 s when it is back. The look-up of a name may take longer. */
@@ -39,6 +41,12 @@ struct waiter {
 static bool is_serving(const struct registrar *r)
 {
     return gate_role(r->f->gate)->serving;
+}
+
+/* Only the leader registers the group address. */
+static bool stands_by(const struct registrar *r)
+{
+    return r->for_group && !is_serving(r);
 }
 
 static struct edition edition_now(const struct registrar *r)
@@ -91,6 +99,7 @@ static void release_waiters(void *arg)
 
 void registrar_wait(struct registrar *r, void (*done)(void *ctx), void *ctx)
 {
+    r = r->group ? r->group : r;
     struct waiter *w = mem_new(1, sizeof *w);
     *w = (struct waiter){.topics = state_topics_version(r->f->state).counter,
                          .until_ms = loop_now_ms(r->f->loop) + REGISTER_WAIT_MS,
@@ -120,6 +129,29 @@ static void drop_spare(struct nameserver *ns)
 {
     caller_free(ns->spare);
     ns->spare = NULL;
+}
+
+static void disconnect(struct nameserver *ns)
+{
+    struct caller *old = ns->caller;
+    ns->caller = new_caller(ns, CONNECT_TIMEOUT_MS);
+    drop_spare(ns);
+    caller_free(old);
+    ns->registered = false;
+}
+
+/* A nameserver forgets the group address with the connection that registered it last. So a deposed leader closes its
+ * connection only when its successor has had the time to register. */
+static void stand_by(struct nameserver *ns)
+{
+    if (ns->term == 0)
+        return;
+    if (ns->idle_checks++ < IDLE_CHECKS_MAX) {
+        timer_start(&ns->next, REGISTER_CHECK_MS);
+        return;
+    }
+    ns->term = 0;
+    disconnect(ns);
 }
 
 static void await(struct nameserver *ns)
@@ -175,8 +207,9 @@ static void on_answer(void *arg, int err, const struct remoting_cmd *cmd)
 static void put_identity(const struct registrar *r, bool serving, struct remoting_out *out)
 {
     const struct front *f = r->f;
-    remoting_put_str(out, "brokerAddr", str_of(f->address));
-    remoting_put_i64(out, "brokerId", serving ? 0 : (int64_t)f->self);
+    int64_t leader_id = r->group ? BROKER_ID_LEADER : 0;
+    remoting_put_str(out, "brokerAddr", str_of(r->for_group ? f->settings->group_address : f->address));
+    remoting_put_i64(out, "brokerId", serving ? leader_id : (int64_t)f->self);
     remoting_put_str(out, "brokerName", str_of(f->settings->broker_name));
     remoting_put_str(out, "clusterName", str_of(f->settings->cluster_name));
 }
@@ -207,22 +240,35 @@ static void call(struct nameserver *ns, struct caller *caller, struct remoting_o
     caller_send(caller, out, bytes.p, bytes.len, timeout_ms, fn, ns);
 }
 
+static void put_addresses(const struct registrar *r, struct remoting_out *out)
+{
+    const struct settings *s = r->f->settings;
+    const char *listeners = r->for_group ? settings_group_listeners(s) : s->advertised;
+    if (listeners)
+        remoting_put_str(out, "advertisedListeners", str_of(listeners));
+    if (s->group_address)
+        remoting_put_str(out, "groupAddress", str_of(s->group_address));
+    if (s->group_address && settings_group_listeners(s))
+        remoting_put_str(out, "groupListeners", str_of(settings_group_listeners(s)));
+}
+
 static void tell(struct nameserver *ns)
 {
     const struct registrar *r = ns->r;
+    ns->due = false;
+    if (stands_by(r))
+        return;
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, REGISTER_BROKER, 0, false);
     put_identity(r, r->edition.serving, &out);
     remoting_put_i64(&out, "groupMark", r->f->members->mark);
-    if (r->f->settings->advertised)
-        remoting_put_str(&out, "advertisedListeners", str_of(r->f->settings->advertised));
+    put_addresses(r, &out);
     remoting_put_str(&out, "haServerAddr", str_of(r->f->address));
     remoting_put_bool(&out, "compressed", r->body.packed);
     remoting_put_i64(&out, "bodyCrc32", r->body.crc32);
     remoting_put_i64(&out, "heartbeatTimeoutMillis", REGISTER_LIFE_MS);
     /* No enableActingMaster, not even false: a nameserver of 5.x takes who says that for no "old broker", and of
      * those it takes the table of the follower with the least id as soon as the leader has gone. Ours is empty. */
-    ns->due = false;
     ns->asking = true;
     ns->asking_for = r->edition;
     await(ns);
@@ -260,7 +306,7 @@ static void on_made(void *arg, struct register_body body)
 static void make_body(struct registrar *r)
 {
     r->edition = edition_now(r);
-    r->maker = body_maker_new(r->f, r->edition.version, r->edition.serving, on_made, r);
+    r->maker = body_maker_new(r->f, r->edition.version, r->edition.serving && !r->group, on_made, r);
     body_maker_start(r->maker);
 }
 
@@ -277,8 +323,14 @@ static bool is_newcomer(const struct front *f)
 static void ask(struct nameserver *ns)
 {
     struct registrar *r = ns->r;
-    if (r->leaving)
+    if (r->leaving || stands_by(r))
         return;
+    /* Our nameservers give an address to the newest connection that claims it. */
+    if (r->for_group && ns->term != gate_role(r->f->gate)->term) {
+        ns->term = gate_role(r->f->gate)->term;
+        ns->idle_checks = 0;
+        disconnect(ns);
+    }
     if (is_newcomer(r->f)) {
         timer_start(&ns->next, REGISTER_RETRY_MS);
         return;
@@ -364,6 +416,10 @@ static void on_next(void *arg)
     struct nameserver *ns = arg;
     if (ns->r->leaving)
         return;
+    if (stands_by(ns->r)) {
+        stand_by(ns);
+        return;
+    }
     if (!ns->registered) {
         if (!ns->asking) /* else its answer sets the timer again */
             ask(ns);
@@ -394,7 +450,7 @@ static void on_state(void *user, struct caller *caller, bool up, int why)
         timer_start(&ns->next, REGISTER_RETRY_MS);
 }
 
-void registrar_poke(struct registrar *r)
+static void poke(struct registrar *r)
 {
     const struct gate_role *role = gate_role(r->f->gate);
     uint64_t now_ms = loop_now_ms(r->f->loop);
@@ -404,6 +460,13 @@ void registrar_poke(struct registrar *r)
     if (r->asked_role.term != role->term || r->asked_role.serving != role->serving || now_ms >= due_ms)
         due_ms = now_ms;
     timer_start(&r->soon, (uint32_t)(due_ms - now_ms));
+}
+
+void registrar_poke(struct registrar *r)
+{
+    poke(r);
+    if (r->group)
+        poke(r->group);
 }
 
 /* ---- life ---- */
@@ -450,10 +513,11 @@ static void on_parted(void *arg, int err, const struct remoting_cmd *cmd)
 
 void nameserver_part(struct nameserver *ns)
 {
-    LOG_INFO("nameserver left", "nameserver=%s", ns->address);
+    if (!ns->r->for_group)
+        LOG_INFO("nameserver left", "nameserver=%s", ns->address);
     ns->parting = true;
     timer_stop(&ns->next);
-    if (caller_is_up(ns->caller)) {
+    if (caller_is_up(ns->caller) && !ns->r->for_group) {
         LIST_INSERT_HEAD(&ns->r->parting, ns, link);
         unregister(ns, on_parted);
     } else {
@@ -474,6 +538,8 @@ void registrar_init(struct registrar *r, struct front *f)
 void registrar_leave(struct registrar *r)
 {
     r->leaving = true;
+    if (r->group)
+        r->group->leaving = true;
     for (uint32_t i = 0; i < r->count; i++)
         if (caller_is_up(r->servers[i]->caller))
             unregister(r->servers[i], NULL);

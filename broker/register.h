@@ -18,7 +18,11 @@
  * common/namesrv_alarm.h; its beginning and its end get a line in the log each.
  *
  * The leader registers as broker id 0, with the Raft term as the stateVersion of its data version; a follower as its
- * number + 1, without topics (so does RocketMQ's DLedger mode). Loop thread.
+ * number + 1, without topics (so does RocketMQ's DLedger mode).
+ *
+ * With groupAddress the leader registers twice: that address as id 0 with the topics, and its own as BROKER_ID_LEADER
+ * without. RocketMQ's nameservers tie one address to a connection, so each has its own. The group address is never
+ * unregistered, because that would remove the next leader's entry. Loop thread.
  */
 #ifndef BROKER_REGISTER_H
 #define BROKER_REGISTER_H

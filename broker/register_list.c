@@ -81,8 +81,11 @@ static void look(void *registrar)
         return;
     bool has_sources = namesrv_list_has_sources(r->list);
     /* A setting that was changed to a source that fails must not cost us the nameservers that we have. */
-    if (namesrv_list_news(r->list, &r->list_edition, &list) && (list.count > 0 || !has_sources))
+    if (namesrv_list_news(r->list, &r->list_edition, &list) && (list.count > 0 || !has_sources)) {
         take_list(r, &list);
+        if (r->group)
+            take_list(r->group, &list);
+    }
     judge(r);
     if (has_sources || r->count > 0)
         timer_start(&r->look, NAMESRV_LIST_LOOK_MS);
@@ -109,6 +112,11 @@ int registrar_new(struct front *f, const char *addresses, struct registrar **out
 {
     struct registrar *r = mem_new(1, sizeof *r);
     registrar_init(r, f);
+    if (f->settings->group_address) {
+        r->group = mem_new(1, sizeof *r->group);
+        r->group->for_group = true;
+        registrar_init(r->group, f);
+    }
     timer_init(&r->look, f->loop, look, r);
     int rc = registrar_follow(r, addresses, err);
     if (rc != 0)
@@ -121,6 +129,9 @@ int registrar_new(struct front *f, const char *addresses, struct registrar **out
 void registrar_free(struct registrar *r)
 {
     registrar_release(r);
+    if (r->group)
+        registrar_release(r->group);
+    free(r->group);
     timer_release(&r->look);
     namesrv_list_close(r->list);
     free(r->list_text);
@@ -189,8 +200,9 @@ bool registrar_is_unknown(const struct registrar *r)
 bool registrar_told_templates(const struct registrar *r)
 {
     for (uint32_t i = 0; i < r->count; i++) {
-        const struct nameserver *ns = r->servers[i];
-        if (knows_us(ns) && !(ns->told.serving && ns->told.templates))
+        const struct nameserver *master = (r->group ? r->group : r)->servers[i];
+        if (knows_us(r->servers[i]) &&
+            !(master->registered && master->told.serving && master->told.templates))
             return false;
     }
     return true;

@@ -34,11 +34,16 @@ struct nameserver {
     bool is_broker;                  /* and said that it is no nameserver */
     uint64_t awaited_ms;             /* since when it owes us an answer or a connection; 0: it does not */
     bool parting;                    /* it was taken off the list, and is being told so */
+    dl_term_t term;                  /* for_group: in which `caller` was first used; 0: it was not */
+    uint32_t idle_checks;            /* for_group: periods of REGISTER_CHECK_MS since that term ended */
     LIST_ENTRY(nameserver) link;     /* among those */
 };
 
 struct registrar {
     struct front *f;
+    /* With groupAddress a second registrar registers that. It has no list: its servers are these, in this order. */
+    struct registrar *group;
+    bool for_group; /* this is that second one */
     struct namesrv_list *list;
     char *list_text;
     uint32_t list_edition;

@@ -6,9 +6,10 @@
 #include "broker/front/hold.h"
 #include "common/log.h"
 
-#define STEP_MS   10u
-#define ANSWER_MS 500u /* after the hand-over: for requests somebody waits for */
-#define LOG_MS    500u /* for the log's disk, see on_log_late */
+#define STEP_MS        10u
+#define ANSWER_STEP_MS 1u   /* a request that arrives while we do not read is lost to its client */
+#define ANSWER_MS      500u /* after the hand-over: for requests somebody waits for */
+#define LOG_MS         500u /* for the log's disk, see on_log_late */
 
 static void on_last_checkpoint(void *arg)
 {
@@ -36,7 +37,8 @@ static void on_log_late(void *arg)
 static bool owes_answers(const struct stop_parts *parts)
 {
     return gate_unanswered(parts->front->gate) > 0 || listener_waiting_bytes(parts->clients) > 0 ||
-           (parts->vip && listener_waiting_bytes(parts->vip) > 0);
+           (parts->vip && listener_waiting_bytes(parts->vip) > 0) ||
+           group_address_waiting_bytes(parts->group_address) > 0;
 }
 
 /* Another replica is to take over first. If the one that was asked does not, perhaps because it hangs, the core gives
@@ -54,33 +56,51 @@ static bool hands_over(const struct stop *s)
     return true;
 }
 
+/* Whoever hears nothing waits for his time-out. A client that is busy sending always has requests under way, and would
+ * send again what was stored; a consumer whose pull is held would stand still for 30 s. */
+static void take_no_more_requests(struct stop *s)
+{
+    const struct stop_parts *parts = &s->parts;
+    s->paused = true;
+    group_address_pause(parts->group_address);
+    listener_pause(parts->clients);
+    if (parts->vip)
+        listener_pause(parts->vip);
+    hold_end_all(parts->front->hold);
+    gate_end_pulls(parts->front->gate);
+}
+
+/* Clients of the group address have somewhere else to go, and need not wait for the last checkpoint. Those of a load
+ * balancer are on our own ports. */
+static void disconnect_clients(const struct stop_parts *parts)
+{
+    group_address_disconnect(parts->group_address);
+    if (parts->front->settings->group_address_mode != GROUP_ADDRESS_EXTERNAL)
+        return;
+    listener_disconnect(parts->clients);
+    if (parts->vip)
+        listener_disconnect(parts->vip);
+}
+
 /* Hand over, then answer the requests that were taken. */
 static void on_step(void *arg)
 {
     struct stop *s = arg;
     const struct front *f = s->parts.front;
     uint64_t now_ms = loop_now_ms(f->loop);
-    bool waits = hands_over(s);
+    bool waits = hands_over(s) || (!s->paused && group_address_is_leaving(s->parts.group_address));
+    if (!waits && !s->paused)
+        take_no_more_requests(s);
     if (!waits && s->answer_until_ms == 0)
         s->answer_until_ms = now_ms + ANSWER_MS;
     if (waits || (now_ms < s->answer_until_ms && owes_answers(&s->parts))) {
-        timer_start(&s->step, STEP_MS);
+        timer_start(&s->step, waits ? STEP_MS : ANSWER_STEP_MS);
         return;
     }
+    disconnect_clients(&s->parts);
     registrar_leave(s->parts.registrar);
     timer_start(&s->log_late, LOG_MS);
     state_flush(f->state, on_last_checkpoint, s);
-}
-
-/* Whoever hears nothing waits for his time-out. A client that is busy sending always has requests under way, and would
- * send again what was stored; a consumer whose pull is held would stand still for 30 s. */
-static void take_no_more_requests(const struct stop_parts *parts)
-{
-    listener_pause(parts->clients);
-    if (parts->vip)
-        listener_pause(parts->vip);
-    hold_end_all(parts->front->hold);
-    gate_end_pulls(parts->front->gate);
 }
 
 void stop_begin(struct stop *s, const struct stop_parts *parts)
@@ -91,7 +111,9 @@ void stop_begin(struct stop *s, const struct stop_parts *parts)
     s->begun = true;
     s->parts = *parts;
     LOG_INFO("stopping", "serving=%d", gate_role(f->gate)->serving);
-    take_no_more_requests(parts);
+    group_address_leave(parts->group_address);
+    if (!parts->group_address || parts->removed)
+        take_no_more_requests(s);
     s->hand_over_until_ms = loop_now_ms(f->loop) + (uint64_t)f->settings->shutdown_handover_ms;
     on_step(s);
 }

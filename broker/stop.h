@@ -2,29 +2,36 @@
  * stop.h - from the signal to end until the loop stops, so that nobody waits for a broker that has gone: it hands its
  * leadership over, answers the requests that it took, leaves the nameservers, and writes a last checkpoint.
  *
+ * With a group address it goes on serving until new connections go elsewhere and another replica leads. Only then does
+ * it stop reading, and it closes the connections as soon as it owes no answer: their clients come back at once.
+ *
  * None of this is needed for safety: after kill -9 the others elect a leader, and the log has everything.
  */
 #ifndef BROKER_STOP_H
 #define BROKER_STOP_H
 
 #include "broker/front/front.h"
+#include "broker/group_address.h"
 #include "broker/register.h"
 
 struct stop_parts {
     struct front *front;
     struct listener *clients, *vip; /* vip: NULL when there is none */
     struct registrar *registrar;
+    struct group_address *group_address; /* NULL: the group has none */
+    bool removed;                        /* it can forward nothing any more */
 };
 
 struct stop {
     struct stop_parts parts;
     struct timer step, log_late;
     uint64_t hand_over_until_ms, answer_until_ms; /* loop time; 0: not yet */
-    bool begun;
+    bool begun, paused;
 };
 
 void stop_init(struct stop *s, struct loop *loop);
-/* Begin; the loop stops some moments later, at most after shutdownHandoverMs and about a second. Once is enough. */
+/* Begin; the loop stops some moments later, at most after shutdownHandoverMs or shutdownDrainMs and about a second.
+ * Once is enough. */
 void stop_begin(struct stop *s, const struct stop_parts *parts);
 void stop_release(struct stop *s);
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/broker_ids.h"
 #include "common/json_put.h"
 #include "common/mem.h"
 
@@ -20,6 +21,23 @@ static int compare_brokers(const void *a, const void *b)
     return strcmp(((const struct route_broker *)a)->name, ((const struct route_broker *)b)->name);
 }
 
+/* See common/broker_ids.h. The leader, which is last, takes the place of the group address. */
+static void set_group_address_aside(struct route_broker *b)
+{
+    if (b->replica_count == 0 || b->replicas[b->replica_count - 1].id != BROKER_ID_LEADER)
+        return;
+    struct route_replica *last = &b->replicas[b->replica_count - 1];
+    bool has_master = b->replicas[0].id == 0;
+    last->id = 0;
+    if (has_master) {
+        memcpy(b->group_address, b->replicas[0].address, sizeof b->group_address);
+        b->replicas[0] = *last;
+        memset(last, 0, sizeof *last);
+        b->replica_count--;
+    }
+    qsort(b->replicas, b->replica_count, sizeof b->replicas[0], compare_replicas);
+}
+
 static void take_replicas(const struct json *addresses, struct route_broker *b)
 {
     for (const struct json *a = addresses ? addresses->first : NULL; a; a = a->next) {
@@ -31,6 +49,7 @@ static void take_replicas(const struct json *addresses, struct route_broker *b)
             b->replica_count++;
     }
     qsort(b->replicas, b->replica_count, sizeof b->replicas[0], compare_replicas);
+    set_group_address_aside(b);
 }
 
 static uint32_t queue_number(const struct json *q, const char *key)
@@ -91,8 +110,13 @@ static void write_addresses(struct jw *w, const struct route_broker *b)
     jw_object(w);
     jw_key(w, "brokerAddrs");
     jw_object(w);
+    if (b->group_address[0]) {
+        jw_key_int(w, 0, true);
+        jw_cstr(w, b->group_address);
+    }
     for (uint32_t i = 0; i < b->replica_count; i++) {
-        jw_key_int(w, b->replicas[i].id, true);
+        jw_key_int(w, b->group_address[0] && b->replicas[i].id == 0 ? BROKER_ID_LEADER : b->replicas[i].id,
+                   true);
         jw_cstr(w, b->replicas[i].address);
     }
     jw_end_object(w);
@@ -165,6 +189,14 @@ const struct route_broker *route_find(const struct route *r, const char *broker_
         if (strcmp(r->brokers[i].name, broker_name) == 0)
             return &r->brokers[i];
     return NULL;
+}
+
+bool route_has_address(const struct route_broker *b, struct str address)
+{
+    for (uint32_t i = 0; i < b->replica_count; i++)
+        if (str_is(address, b->replicas[i].address))
+            return true;
+    return address.len > 0 && str_is(address, b->group_address);
 }
 
 int route_leader(const struct route_broker *b)

@@ -28,6 +28,9 @@ struct route_broker {
     uint32_t read_queues, write_queues, perm; /* all 0 when the topic has no queues there */
     uint32_t replica_count;
     struct route_replica replicas[ROUTE_REPLICAS_MAX]; /* by id */
+    /* What RocketMQ's clients call in place of the leader, or "". It is none of `replicas`: our programs follow the
+     * leader themselves, and some ask one replica about itself. */
+    char group_address[280];
 };
 
 struct route {
@@ -45,6 +48,8 @@ struct route *route_copy(const struct route *r); /* free with free() */
 struct route *route_join(struct route *a, struct route *b);
 bool route_same(const struct route *a, const struct route *b);
 const struct route_broker *route_find(const struct route *r, const char *broker_name); /* NULL: not there */
+/* It is the address of one of its replicas, or its group address. */
+bool route_has_address(const struct route_broker *b, struct str address);
 /* Index of the leader's address in replicas, -1 when the route names none. */
 int route_leader(const struct route_broker *b);
 

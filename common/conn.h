@@ -82,8 +82,16 @@ struct conn_limits {
 int listener_open(struct loop *loop, const char *host, uint16_t port, const struct conn_ops *ops,
                   const struct conn_limits *limits, void *user, struct listener **out,
                   struct err *err) MUSTCHECK;
+/* The same on a socket of listen_bind, which is the listener's after success. */
+int listener_adopt(struct loop *loop, int fd, uint16_t port, const struct conn_ops *ops,
+                   const struct conn_limits *limits, void *user, struct listener **out,
+                   struct err *err) MUSTCHECK;
 uint16_t listener_port(const struct listener *l);
 uint32_t listener_conns(const struct listener *l); /* how many are open now */
+/* Give up the port for good, and go on serving the connections that are open. */
+void listener_stop_accepting(struct listener *l);
+/* Close all its connections; their on_close calls follow. */
+void listener_disconnect(struct listener *l);
 /* Take nothing more: no connections, and no requests over those there are, which can still be written to. For a
  * process that ends: it closes them when it has answered everything it has taken. What comes meanwhile stays with the
  * kernel, which resets those connections at the end, so that their clients need not wait for a time-out. */

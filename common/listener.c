@@ -146,6 +146,14 @@ int listener_open(struct loop *loop, const char *host, uint16_t port, const stru
     return rc;
 }
 
+int listener_adopt(struct loop *loop, int fd, uint16_t port, const struct conn_ops *ops,
+                   const struct conn_limits *limits, void *user, struct listener **out, struct err *err)
+{
+    int rc = listen_begin(fd, port, err);
+    *out = rc == 0 ? listener_on_socket(loop, fd, port, ops, limits, user) : NULL;
+    return rc;
+}
+
 uint16_t listener_port(const struct listener *l)
 {
     return l->port;
@@ -161,6 +169,22 @@ static void end_accepting(struct listener *l)
     event_del(&l->ev_accept);
     if (l->threads_accept)
         net_threads_base(l->limits.threads)->end_accepting(l);
+}
+
+void listener_stop_accepting(struct listener *l)
+{
+    if (!l->threads_accept) /* the kernel would reset those that wait */
+        on_acceptable(l->fd, EV_READ, l);
+    end_accepting(l);
+    timer_stop(&l->pause);
+    (void)shutdown(l->fd, SHUT_RDWR);
+}
+
+void listener_disconnect(struct listener *l)
+{
+    for (uint32_t slot = 0; slot < l->net->slot_cap; slot++)
+        if (l->net->slots[slot] && l->net->slots[slot]->listener == l)
+            conn_end(l->net->slots[slot], 0);
 }
 
 void listener_pause(struct listener *l)
@@ -187,15 +211,12 @@ void listener_close(struct listener *l)
     if (!l)
         return;
     ENSURE(l->fd >= 0);
-    struct net *net = l->net;
     end_accepting(l);
     timer_release(&l->pause);
     if (l->kept) /* an acceptor may not have closed its descriptor yet, but the port must be free now */
         (void)shutdown(l->fd, SHUT_RDWR);
     close(l->fd);
     l->fd = -1;
-    for (uint32_t slot = 0; slot < net->slot_cap; slot++)
-        if (net->slots[slot] && net->slots[slot]->listener == l)
-            conn_end(net->slots[slot], 0);
+    listener_disconnect(l);
     listener_free_when_done(l);
 }

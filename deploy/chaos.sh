@@ -12,7 +12,7 @@ command=(python3 "$top/chaos.py" "$@")
 if command -v mkfs.ext4 >/dev/null && [ -w "$(unshare --mount losetup --find 2>/dev/null)" ]; then
     command=(unshare --mount "${command[@]}" --own-disks)
 else
-    echo "chaos: no loop devices for this user, or no mkfs.ext4: the full disks of the schedule are left out"
+    echo "SKIP chaos full disks: no loop devices for this user, or no mkfs.ext4"
 fi
 
 own_net=()
@@ -27,6 +27,6 @@ fi
 if [ ${#own_net[@]} -gt 0 ]; then
     exec "${own_net[@]}" "${command[@]}" --own-net
 else
-    echo "chaos: no network namespaces here (or CHAOS_NET=0): the partitions of the schedule are left out"
+    echo "SKIP chaos partitions: no network namespaces with a bridge and nftables here, or CHAOS_NET=0"
     exec "${command[@]}"
 fi

@@ -6,12 +6,23 @@ import time
 
 NODES = 3
 BRIDGE_HOST = "10.91.0.1"
+FLOATING_HOST = "10.91.0.5"  # for a group address
 HOSTS = ["10.91.0.%d" % n for n in range(10, 255)]  # by the number of the replica
 DISK_BYTES = 256 << 30  # only what is written takes room
 
 
 def sh(*args):
     subprocess.run(args, check=True, stdout=subprocess.DEVNULL)
+
+
+def own_network():
+    """A command that runs the one behind it in a new network namespace in which Net works; None: there is none."""
+    probe = "ip link add try0 type veth peer name try1 && ip link add try2 type bridge && nft add table inet try3"
+    os.environ["PATH"] += ":/usr/local/sbin:/usr/sbin:/sbin"
+    for command in (["unshare", "--net"], ["unshare", "--map-root-user", "--net"]):
+        if subprocess.run([*command, "sh", "-c", probe], stderr=subprocess.DEVNULL).returncode == 0:
+            return command
+    return None
 
 
 class Net:
@@ -22,7 +33,7 @@ class Net:
         self.holders = []
         self.files = []
         sh("ip", "link", "set", "lo", "up")
-        sh("ip", "link", "add", "hub", "type", "bridge")
+        sh("ip", "link", "add", "hub", "address", "02:00:00:00:00:01", "type", "bridge")  # else it changes with its ports
         sh("ip", "addr", "add", BRIDGE_HOST + "/24", "dev", "hub")
         sh("ip", "link", "set", "hub", "up")
         for _ in range(NODES):
@@ -51,6 +62,13 @@ class Net:
     def deafen(self, n, *sources):
         """Replica n does not hear these addresses any more."""
         self.within(n, "nft", "add rule inet chaos in ip saddr { %s } drop" % ", ".join(sources))
+
+    def unplug(self, n):
+        """Its machine vanishes: nothing reaches it or comes from it, and its own link stays up."""
+        sh("ip", "link", "set", "wire%d" % n, "nomaster")
+
+    def plug(self, n):
+        sh("ip", "link", "set", "wire%d" % n, "master", "hub")
 
     def heal(self):
         for n in range(len(self.files)):

@@ -5,7 +5,7 @@
 #   deploy/cluster.sh stop|status|memory|kill-leader|restart-dead|wipe|... see usage below
 #
 # Ports: nameserver 9876; broker 30911 + 10 * node + 100 * group; replicas REPLICA_PORT + node + 10 * group; HTTP 25911 + node +
-# 10 * group; console 8082; mqspool 9700 and those that follow, its HTTP 9699.
+# 10 * group; group address 30905 + 100 * group; console 8082; mqspool 9700 and those that follow, its HTTP 9699.
 # PORT_BASE is added to all of them. RocketMQ's replica ports (40911...) lie among those the kernel lends to outgoing
 # connections, which may hold one for a minute: REPLICA_PORT is 20911 unless given; fast-try.sh asks for RocketMQ's.
 # Group g is called RaftNode0g and prefers replica g % N as its leader, so that leaders are spread.
@@ -35,7 +35,8 @@ usage: cluster.sh COMMAND [--groups G] [--nodes N] [--name NAME]
 Defaults: one group, three nodes, name "cluster". Environment: BIN (directory of the programs), RUN_DIR (data, logs, pids),
 PORT_BASE, REPLICA_PORT, EXTRA (more broker settings, "key=value key=value"); HOSTS and NAMESRV_HOST (addresses of the nodes and of
 the nameserver, all 127.0.0.1), NETNS (files of network namespaces, one per node, in which its brokers run), MEMBERS (the nodes
-that are meant, as "0 2 3", when replicas change; those from N on wait for `mqadmin addReplica`).
+that are meant, as "0 2 3", when replicas change; those from N on wait for `mqadmin addReplica`), GROUP_ADDRESS ("shared": each
+group's replicas share a port; an IP address: it floats with the leader of the only group; unset or "none": no group address).
 Further settings of one process stand in RUN_DIR: namesrv.more, g0-n0.more, console.more, spool.more.
 TXT
 }
@@ -76,6 +77,7 @@ spool_port=$((9700 + PORT_BASE))
 broker_port() { echo $((30911 + 10 * $2 + 100 * $1 + PORT_BASE)); }
 replica_port() { echo $((REPLICA_PORT + $2 + 10 * $1 + PORT_BASE)); }
 http_port() { echo $((25911 + $2 + 10 * $1 + PORT_BASE)); }
+group_port() { echo $((30905 + 100 * $1 + PORT_BASE)); }
 host() { echo "${hosts[$1]:-127.0.0.1}"; }
 group_name() { printf 'RaftNode%02d' "$1"; }
 
@@ -189,6 +191,14 @@ start_spool() {
     alive "$RUN_DIR/spool.pid" || fail "no mqspool: $(tail -n 1 "$RUN_DIR/spool.log")"
 }
 
+group_address_settings() {
+    case ${GROUP_ADDRESS:-none} in
+    none) ;;
+    shared) printf 'groupAddress=%s:%d\ngroupAddressMode=shared\n' "$(host 0)" "$(group_port "$1")" ;;
+    *) printf 'groupAddress=%s:%d\ngroupAddressMode=floating\n' "$GROUP_ADDRESS" "$(group_port "$1")" ;;
+    esac
+}
+
 start_broker() {
     local g=$1 n=$2 id="g$1-n$2" peers="" enter=() i
     alive "$RUN_DIR/$id.pid" && return
@@ -212,6 +222,7 @@ start_broker() {
         echo "dLegerSelfId=n$n"
         [ "$n" -lt "$nodes" ] || echo "dLegerJoin=true"
         [ "$groups" -gt 1 ] && echo "preferredLeaderId=n$((g % nodes))"
+        group_address_settings "$g"
         one_a_line "${EXTRA:-}"
         more_settings "$id"
     } >"$RUN_DIR/$id.conf"

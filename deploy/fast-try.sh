@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The quick start: one nameserver (9876) and one group of three (brokers 30911, 30921, 30931; replicas 40911-40913), the ports
-# of RocketMQ's own dledger/fast-try.sh; and the web console (8082).
+# of RocketMQ's own dledger/fast-try.sh; the group's address (30905), which outlives its leader; and the web console (8082).
 #
 #   deploy/fast-try.sh start|status|kill-leader|stop|wipe
 set -euo pipefail
@@ -12,6 +12,7 @@ start | stop | status | kill-leader | wipe | leader | restart-dead) ;;
     ;;
 esac
 top=$(cd "$(dirname "$0")/.." && pwd)
+export GROUP_ADDRESS=${GROUP_ADDRESS:-shared}
 export REPLICA_PORT=${REPLICA_PORT:-40911} RUN_DIR=${RUN_DIR:-$top/build/run/fast-try}
 "$top/deploy/cluster.sh" "$1" --groups 1 --nodes 3 --name fast-try
 [ "$1" = start ] || exit 0

@@ -44,6 +44,8 @@ static int read_registration(const struct request *req, struct routes_registrati
         .addr = remoting_str(cmd, "brokerAddr"),
         .ha_addr = remoting_str(cmd, "haServerAddr"),
         .named_addrs = remoting_str(cmd, "advertisedListeners"),
+        .group_addr = remoting_str(cmd, "groupAddress"),
+        .group_named_addrs = remoting_str(cmd, "groupListeners"),
         .group = (uint32_t)remoting_i64_or(cmd, "groupMark", 0),
         .conn_id = conn_id(req->conn),
         .timeout_ms = timeout_ms > 0 ? (uint64_t)timeout_ms : 0,

@@ -14,6 +14,12 @@ static bool name_ok(struct str s)
     return s.len > 0 && s.len <= ROUTES_NAME_MAX;
 }
 
+static bool named_addrs_ok(struct str list)
+{
+    struct err why;
+    return list.len == 0 || (name_ok(list) && addr_list_check(list, &why) == 0);
+}
+
 int routes_check_names(const struct routes_registration *reg, struct err *err)
 {
     const struct {
@@ -34,10 +40,10 @@ int routes_check_names(const struct routes_registration *reg, struct err *err)
                        reg->addr.p);
     if (reg->ha_addr.len > ROUTES_NAME_MAX)
         return err_set(err, ERR_INVALID, "haServerAddr has more than %u bytes", ROUTES_NAME_MAX);
-    if (reg->named_addrs.len == 0)
-        return 0;
-    struct err why;
-    if (!name_ok(reg->named_addrs) || addr_list_check(reg->named_addrs, &why) != 0)
+    if (reg->group_addr.len > 0 &&
+        (!name_ok(reg->group_addr) || !memchr(reg->group_addr.p, ':', reg->group_addr.len)))
+        return err_set(err, ERR_INVALID, "groupAddress must be host:port, in %u bytes", ROUTES_NAME_MAX);
+    if (!named_addrs_ok(reg->named_addrs) || !named_addrs_ok(reg->group_named_addrs))
         return err_set(err, ERR_INVALID,
                        "advertisedListeners must be name-host:port;name-host:port, in %u bytes",
                        ROUTES_NAME_MAX);

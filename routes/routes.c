@@ -188,6 +188,8 @@ static void member_remove(struct broker *b, struct member *m)
     free(m->addr);
     free(m->ha_addr);
     free(m->named_addrs);
+    free(m->group_addr);
+    free(m->group_named_addrs);
     b->count--;
     memmove(m, m + 1, (size_t)(&b->members[b->count] - m) * sizeof *m);
 }
@@ -237,6 +239,8 @@ static enum routes_news place(struct broker *b, const struct routes_registration
     set_text(&m->addr, reg->addr);
     set_text(&m->ha_addr, reg->ha_addr);
     set_text(&m->named_addrs, reg->named_addrs);
+    set_text(&m->group_addr, reg->group_addr);
+    set_text(&m->group_named_addrs, reg->group_named_addrs);
     m->version = reg->version;
     m->group = reg->group;
     m->conn_id = reg->conn_id;

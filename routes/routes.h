@@ -55,10 +55,12 @@ struct routes_topic {
 struct routes_registration {
     struct str cluster, broker, addr, ha_addr;
     struct str named_addrs; /* for clients that come by a named listener (common/addr.h); may be empty */
-    int64_t id;             /* 0: the leader; more: followers; -1: not decided yet */
-    uint32_t group;         /* a number that the replicas of one group have in common; 0: not told */
-    uint64_t conn_id;       /* newer connections have higher numbers */
-    uint64_t timeout_ms;    /* 0: ROUTES_HEARTBEAT_MS */
+    /* The same two of its group (common/broker_ids.h); may be empty. */
+    struct str group_addr, group_named_addrs;
+    int64_t id;          /* 0: the leader; more: followers; -1: not decided yet */
+    uint32_t group;      /* a number that the replicas of one group have in common; 0: not told */
+    uint64_t conn_id;    /* newer connections have higher numbers */
+    uint64_t timeout_ms; /* 0: ROUTES_HEARTBEAT_MS */
     struct routes_version version;
     const struct routes_topic *topics;
     uint32_t topic_count;

@@ -7,7 +7,7 @@
 
 struct member {
     int64_t id;
-    char *addr, *ha_addr, *named_addrs;
+    char *addr, *ha_addr, *named_addrs, *group_addr, *group_named_addrs;
     struct routes_version version;
     uint32_t group;
     uint64_t conn_id, last_ms, timeout_ms;

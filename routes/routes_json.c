@@ -7,6 +7,7 @@
 #include "routes/routes_internal.h"
 
 #include "common/addr.h"
+#include "common/broker_ids.h"
 #include "common/json.h"
 
 #define FLAG_UNIT     1 /* TopicSysFlag */
@@ -27,13 +28,27 @@ static bool stands_in(const struct broker *b, uint32_t i)
     return i == 0 && !routes_leader(b) && b->members[i].group != 0;
 }
 
+/* The id of the replica that stands in. A group address keeps id 0, and is written here. */
+static int64_t stand_in_json(struct jw *w, const struct broker *b, struct str listener, bool standard)
+{
+    const struct member *m = &b->members[0];
+    if (m->group_addr[0] == '\0')
+        return ROUTES_LEADER;
+    struct str named = addr_list_find(str_of(m->group_named_addrs), listener);
+    jw_key_int(w, ROUTES_LEADER, standard);
+    jw_str(w, named.len > 0 ? named : str_of(m->group_addr));
+    return b->members[b->count - 1].id == BROKER_ID_LEADER ? m->id : BROKER_ID_LEADER;
+}
+
 static void addrs_json(struct jw *w, const struct broker *b, struct str listener, bool standard,
                        bool for_topic)
 {
     jw_key(w, "brokerAddrs");
     jw_object(w);
     for (uint32_t i = 0; i < b->count; i++) {
-        jw_key_int(w, for_topic && stands_in(b, i) ? ROUTES_LEADER : b->members[i].id, standard);
+        int64_t id =
+            for_topic && stands_in(b, i) ? stand_in_json(w, b, listener, standard) : b->members[i].id;
+        jw_key_int(w, id, standard);
         jw_str(w, addr_for(&b->members[i], listener));
     }
     jw_end_object(w);

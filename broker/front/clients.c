@@ -29,12 +29,19 @@
 struct session;
 struct online_group;
 
+/* A member's presence on one connection. */
+struct link {
+    struct member *member;
+    struct session *session; /* NULL: not in use */
+    struct sockaddr_in addr;
+    LIST_ENTRY(link) of_session;
+};
+
 struct member {
     struct client c; /* first: what others see. So in the structs below */
     struct online_group *group;
-    struct session *session;
+    struct link links[2]; /* the second one with a group address only */
     struct claims claims;
-    LIST_ENTRY(member) of_session;
     TAILQ_ENTRY(member) by_silence;
     UT_hash_handle hh;
 };
@@ -42,7 +49,7 @@ struct member {
 /* What joined over one connection, so that its end looks at nothing else. */
 struct session {
     uint64_t conn_id;
-    LIST_HEAD(, member) members;
+    LIST_HEAD(, link) links;
     UT_hash_handle hh;
 };
 
@@ -120,32 +127,47 @@ static struct session *session_find(const struct clients *c, uint64_t conn_id)
     return s;
 }
 
-static void session_leave(struct clients *c, struct member *m)
+static void session_leave(struct clients *c, struct link *k)
 {
-    struct session *s = m->session;
+    struct session *s = k->session;
     if (!s)
         return;
-    LIST_REMOVE(m, of_session);
-    m->session = NULL;
-    if (!LIST_EMPTY(&s->members))
+    LIST_REMOVE(k, of_session);
+    k->session = NULL;
+    if (!LIST_EMPTY(&s->links))
         return;
     HASH_DEL(c->sessions, s);
     free(s);
 }
 
-static void session_join(struct clients *c, struct member *m, uint64_t conn_id)
+/* NULL: the member has sent no heartbeat over this connection, or a newer one has replaced it. */
+static struct link *link_find(struct member *m, uint64_t conn_id)
 {
-    struct session *s = session_find(c, conn_id);
-    if (s && m->session == s)
-        return;
-    session_leave(c, m);
+    for (struct link *k = m->links; k < m->links + 2; k++)
+        if (k->session && k->session->conn_id == conn_id)
+            return k;
+    return NULL;
+}
+
+static struct link *other_link(struct link *k)
+{
+    return k == k->member->links ? k + 1 : k - 1;
+}
+
+/* With a group address the connection of the member's last heartbeat stays; else the new one replaces it. */
+static void session_join(struct clients *c, struct member *m, const struct client *who)
+{
+    struct link *last = link_find(m, m->c.conn_id);
+    struct link *k = last && c->settings->group_address ? other_link(last) : m->links;
+    session_leave(c, k);
+    struct session *s = session_find(c, who->conn_id);
     if (!s) {
         s = mem_new(1, sizeof *s);
-        s->conn_id = conn_id;
+        s->conn_id = who->conn_id;
         HASH_ADD(hh, c->sessions, conn_id, sizeof s->conn_id, s);
     }
-    LIST_INSERT_HEAD(&s->members, m, of_session);
-    m->session = s;
+    *k = (struct link){.member = m, .session = s, .addr = who->addr};
+    LIST_INSERT_HEAD(&s->links, k, of_session);
 }
 
 /* ---- telling members ---- */
@@ -166,6 +188,17 @@ static void tell(struct clients *c, const struct online_group *g)
         return;
     for (const struct member *m = g->members; m; m = m->hh.next)
         clients_tell_one(c, &g->g, m->c.conn_id);
+}
+
+void clients_tell_consumers(struct clients *c)
+{
+    for (const struct session *s = c->sessions; s; s = s->hh.next) {
+        const struct link *k = LIST_FIRST(&s->links);
+        while (k && k->member->group->g.kind != CLIENT_CONSUMER)
+            k = LIST_NEXT(k, of_session);
+        if (k)
+            clients_tell_one(c, &k->member->group->g, s->conn_id);
+    }
 }
 
 static void mark_changed(struct clients *c, struct online_group *g)
@@ -266,11 +299,11 @@ struct client_group *clients_join(struct clients *c, enum client_kind kind, stru
             return NULL;
         g = g ? g : group_new(c, kind, group);
         m = member_new(c, g, str_of(who->id));
-        mark_changed(c, g);
-    } else if (m->c.conn_id != who->conn_id) {
+    }
+    if (!link_find(m, who->conn_id)) {
+        session_join(c, m, who);
         mark_changed(c, g);
     }
-    session_join(c, m, who->conn_id);
     m->c.conn_id = who->conn_id;
     m->c.language = who->language;
     m->c.version = who->version;
@@ -382,7 +415,8 @@ void clients_set_sticky(struct clients *c, struct client_group *g, struct str cl
 static void member_leave(struct clients *c, struct member *m)
 {
     mark_changed(c, m->group);
-    session_leave(c, m);
+    session_leave(c, &m->links[0]);
+    session_leave(c, &m->links[1]);
     walks_leave(&c->walks, m);
     if (m->group->turn == m)
         m->group->turn = m->hh.next;
@@ -403,11 +437,23 @@ void clients_leave(struct clients *c, enum client_kind kind, struct str group, s
     clients_settle(c);
 }
 
+static void link_close(struct clients *c, struct link *k)
+{
+    const struct link *other = other_link(k);
+    if (!other->session) {
+        member_leave(c, k->member);
+        return;
+    }
+    k->member->c.conn_id = other->session->conn_id;
+    k->member->c.addr = other->addr;
+    session_leave(c, k);
+}
+
 void clients_on_close(struct clients *c, uint64_t conn_id)
 {
     struct session *s;
     while ((s = session_find(c, conn_id))) /* it goes with its last member */
-        member_leave(c, LIST_FIRST(&s->members));
+        link_close(c, LIST_FIRST(&s->links));
     clients_settle(c);
 }
 
@@ -495,7 +541,7 @@ const struct subscription *clients_subscription(const struct client_group *g, st
 const char *clients_id_of(const struct clients *c, uint64_t conn_id)
 {
     const struct session *s = session_find(c, conn_id);
-    return s ? LIST_FIRST(&s->members)->c.id : NULL;
+    return s ? LIST_FIRST(&s->links)->member->c.id : NULL;
 }
 
 void clients_name(const struct clients *c, const struct pending *pull, char name[CLIENT_ID_MAX + 1])

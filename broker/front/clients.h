@@ -5,7 +5,8 @@
  * Each replica has its own tables, in memory only. Consumers send heartbeats to every replica, so that each can
  * say who is in a group. A member leaves when it says so, when its connection closes, or after
  * channelExpiredTimeout without a heartbeat. A client that comes back over a new connection is the same member:
- * it stays when the old connection closes later.
+ * it stays when the old connection closes later. With a group address a client may reach one replica by two addresses,
+ * so a member then has its last two connections, and leaves when both have closed.
  *
  * Each consumer works out which queues are its own from the list of members, or asks for them (sharing.h). So all
  * members of a group are told at once when the list or the topics change (request 40); otherwise queues have two
@@ -129,6 +130,8 @@ void clients_set_sticky(struct clients *c, struct client_group *g, struct str cl
                         const struct json *topics);
 /* Tell the member on this connection to look at its share now (40). */
 void clients_tell_one(struct clients *c, const struct client_group *g, uint64_t conn_id);
+/* The same once on every connection that has a consumer. */
+void clients_tell_consumers(struct clients *c);
 /* Tell the members of changed consumer groups, each once. */
 void clients_settle(struct clients *c);
 

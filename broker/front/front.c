@@ -137,7 +137,7 @@ void front_init(struct front *f)
     f->admission = admission_new(f);
     admission_guard(f, &f->dispatch);
     f->unique = mem_new(1, sizeof *f->unique);
-    *f->unique = (struct unique){ntohl(f->store_host.sin_addr.s_addr), f->started_ms, 0};
+    *f->unique = (struct unique){ntohl(f->own_ip.s_addr), f->started_ms, 0};
     f->recent = recent_new(f->started_ms);
     f->trace_share = mem_new(1, sizeof *f->trace_share);
     f->questions = questions_new();

@@ -88,8 +88,9 @@ struct front {
     const struct account_source *more_accounts; /* the files of ACL 1.0; may be NULL */
     dl_peer_t self;
     const struct dl_members *members; /* the list in force: dl_node_members */
-    struct sockaddr_in store_host;    /* brokerIP1:listenPort: goes into every message and message id */
-    char address[64];                 /* the same as text */
+    struct sockaddr_in store_host;    /* in messages and their ids: groupAddress if IPv4, else `address` */
+    struct in_addr own_ip;            /* brokerIP1 */
+    char address[64];                 /* brokerIP1:listenPort */
     uint64_t started_ms;              /* wall clock */
     uint64_t seed;                    /* of what this room leaves to chance */
     void (*register_now)(void *arg);  /* tell the nameservers soon: topics, role or settings have changed */

@@ -16,7 +16,9 @@
 #include "broker/front/clients.h"
 #include "broker/front/front.h"
 #include "broker/front/handlers.h"
+#include "broker/front/remote_members.h"
 #include "broker/front/sharing.h"
+#include "common/clock.h"
 #include "common/codes.h"
 #include "common/crc.h"
 #include "common/json_put.h"
@@ -28,16 +30,85 @@
 #define CLAIMED_QUEUES_MAX (4 * SHARED_QUEUES_MAX)
 #define QUESTION_NODES_MAX (4 * (SHARED_BROKERS_MAX + SHARED_QUEUES_MAX))
 
-static void write_members(const struct front *f, const struct client_group *g, struct jw *w)
+/* By then a replica that has started knows all consumers: they get routes, and send heartbeats, every 30 s. */
+#define UNKNOWN_TO_CLIENTS_MS 65000u
+
+static void write_ids(struct clients *table, struct str group, const struct client_group *except,
+                      struct jw *w)
 {
+    const struct client_group *g = clients_group(table, CLIENT_CONSUMER, group);
+    if (!g)
+        return;
     struct walk walk;
-    jw_key(w, "consumerIdList");
-    jw_array(w);
-    clients_walk_members(f->clients, g, &walk);
+    clients_walk_members(table, g, &walk);
     for (const struct client *member; (member = walk_next(&walk));)
-        jw_cstr(w, member->id);
+        if (!except || !clients_member(except, str_of(member->id)))
+            jw_cstr(w, member->id);
     walk_end(&walk);
-    jw_end_array(w);
+}
+
+static void refuse_offline(const struct reply_to *to, struct str group)
+{
+    reply_code(to, RC_SYSTEM_ERROR, "no consumer of group %.*s is connected", (int)group.len, group.p);
+}
+
+/* ---- members that only other replicas know ---- */
+
+struct listing {
+    struct pending *request;
+    char group[GROUP_NAME_MAX + 1];
+};
+
+/* A consumer that connects to the group address sends a heartbeat to the replica that it reaches, and asks for the list
+ * at once. If the list lacked it, it would give up all its queues. libledgermq does not use that address. */
+static bool others_may_know_more(const struct request *req, const struct client_group *g)
+{
+    const struct front *f = req->user;
+    return f->settings->group_address && !remoting_has(req->cmd, "round") &&
+           (!g || clock_wall_ms() - f->started_ms < UNKNOWN_TO_CLIENTS_MS);
+}
+
+static void reply_all_members(const struct listing *l, struct clients *remote)
+{
+    const struct front *f = l->request->user;
+    struct str group = str_of(l->group);
+    const struct client_group *here = clients_group(f->clients, CLIENT_CONSUMER, group);
+    const struct client_group *there = clients_group(remote, CLIENT_CONSUMER, group);
+    if (!here && !there) {
+        refuse_offline(&l->request->reply, group);
+        return;
+    }
+    struct bld body = bld_of(FRONT_BODY_MAX);
+    struct jw w = jw_of(&body);
+    jw_object(&w);
+    jw_key(&w, "consumerIdList");
+    jw_array(&w);
+    write_ids(f->clients, group, NULL, &w);
+    write_ids(remote, group, here, &w); /* a heartbeat may have come here while the others were asked */
+    jw_end_array(&w);
+    jw_end_object(&w);
+    reply_body(&l->request->reply, &body);
+}
+
+static void on_remote_members(void *ctx, struct clients *remote)
+{
+    struct listing *l = ctx;
+    if (gate_role(l->request->gate)->serving) {
+        reply_all_members(l, remote);
+        gate_end(l->request);
+    } else {
+        gate_again(l->request);
+    }
+    clients_free(remote);
+    free(l);
+}
+
+static void ask_other_replicas(const struct request *req, struct str group)
+{
+    struct listing *l = mem_new(1, sizeof *l);
+    ENSURE(str_copy(group, l->group, sizeof l->group));
+    l->request = gate_keep(req);
+    remote_members_find(req->user, group, on_remote_members, l);
 }
 
 /* ---- the question ---- */
@@ -174,16 +245,22 @@ void handle_consumer_list(struct request *req)
     const struct front *f = req->user;
     struct str name = remoting_str(req->cmd, "consumerGroup");
     const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, name);
+    if (name.len <= GROUP_NAME_MAX && others_may_know_more(req, g) && !gate_is_full(f->gate, 0)) {
+        ask_other_replicas(req, name);
+        return;
+    }
     if (!g) {
-        reply_code(&req->reply, RC_SYSTEM_ERROR, "no consumer of group %.*s is connected", (int)name.len,
-                   name.p);
+        refuse_offline(&req->reply, name);
         return;
     }
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
     struct err err;
     jw_object(&w);
-    write_members(f, g, &w);
+    jw_key(&w, "consumerIdList");
+    jw_array(&w);
+    write_ids(f->clients, name, NULL, &w);
+    jw_end_array(&w);
     if (share_out(req, g, &w, &err) != 0) {
         bld_drop(&body);
         reply_code(&req->reply, RC_SYSTEM_ERROR, "%s", err.text);

@@ -40,6 +40,20 @@ const struct conf_row settings_rows[] = {
     CONF_BOOL_ROW("fastPortEnable", fast_port, "true",
                   "also listen on listenPort - 2, where clients with VIP channels call"),
     CONF_STRING_ROW(
+        "groupAddress", group_address, NULL,
+        "host:port that outlives the leader and is registered as the group's master; the same on all "
+        "replicas; unset: the leader's own address. See docs/group-address.md"),
+    {"groupAddressMode", CONF_ENUM, CONF_AT(group_address_mode), "none", 0, 0,
+     "none|shared|floating|external", NULL,
+     "what keeps groupAddress alive: the replicas of one machine share its port; the leader adds the IP "
+     "address to "
+     "its machine; or a load balancer does"},
+    CONF_STRING_ROW("groupAddressInterface", group_interface, NULL,
+                    "network interface of a floating groupAddress; unset: the one in whose subnet it is"),
+    CONF_STRING_ROW("groupAdvertisedListeners", group_advertised, NULL,
+                    "more addresses of groupAddress, in the form of advertisedListeners; unset: the leader's "
+                    "advertisedListeners"),
+    CONF_STRING_ROW(
         "namesrvAddr", namesrv_addr, NULL,
         "nameservers, separated by semicolons: host:port, file:/path, dns:name:port or http://host/path; the "
         "group registers with all of them, and follows when they change"),
@@ -269,6 +283,9 @@ const struct conf_row settings_rows[] = {
     TLS_SETTINGS_ROWS(tls),
     CONF_INT_ROW("shutdownHandoverMs", shutdown_handover_ms, "2000", 0, 60000, "ms",
                  "on SIGTERM: wait for a new leader"),
+    CONF_INT_ROW(
+        "shutdownDrainMs", shutdown_drain_ms, "2000", 0, 60000, "ms",
+        "on SIGTERM with groupAddressMode=external: go on serving until the load balancer has noticed"),
     CONF_BOOL_ROW("exitWhenRemoved", exit_when_removed, "true",
                   "false: a removed replica closes ports and store, and waits for SIGTERM. For containers "
                   "that are restarted whenever they end"),
@@ -434,6 +451,45 @@ static int check_whitelists(const struct settings *s, struct err *err)
     return 0;
 }
 
+/* A port that the broker opens for the group address must not be one of its own. */
+static bool is_own_port(const struct settings *s, uint16_t port)
+{
+    return port == s->listen_port || (s->fast_port && llabs(port - s->listen_port) == 2);
+}
+
+static int check_group_address(const struct settings *s, struct err *err)
+{
+    bool floats = s->group_address_mode == GROUP_ADDRESS_FLOATING;
+    if (s->group_interface && !floats)
+        return err_set(err, ERR_INVALID, "groupAddressInterface: needs groupAddressMode=floating");
+    if (!s->group_address && (s->group_address_mode != GROUP_ADDRESS_NONE || s->group_advertised))
+        return err_set(err, ERR_INVALID, "groupAddress: not set, although %s is",
+                       s->group_advertised ? "groupAdvertisedListeners" : "groupAddressMode");
+    if (!s->group_address)
+        return 0;
+    char host[ADDR_HOST_MAX];
+    uint16_t port;
+    union addr ip;
+    struct err why;
+    if (addr_split(str_of(s->group_address), host, sizeof host, &port) != 0)
+        return err_set(err, ERR_INVALID, "groupAddress: \"%.80s\" is not of the form host:port",
+                       s->group_address);
+    if (s->group_address_mode == GROUP_ADDRESS_NONE)
+        return err_set(err, ERR_INVALID, "groupAddressMode: groupAddress needs shared, floating or external");
+    if (floats && (strlen(host) >= ADDR_TEXT_MAX || !addr_numeric(host, port, &ip)))
+        return err_set(err, ERR_INVALID, "groupAddress: a floating address must be numeric, not \"%.80s\"",
+                       host);
+    if (s->group_address_mode != GROUP_ADDRESS_EXTERNAL && is_own_port(s, port))
+        return err_set(
+            err, ERR_INVALID,
+            "groupAddress: port %u collides with listenPort %lld, or one of them with the other's VIP "
+            "channel, which is 2 lower",
+            port, (long long)s->listen_port);
+    if (addr_list_check(str_of(s->group_advertised), &why) != 0)
+        return err_set(err, ERR_INVALID, "groupAdvertisedListeners: %s", why.text);
+    return 0;
+}
+
 /* Who the replicas are, and that `self` is one of them. Without dLegerPeers it is the only one. */
 static int find_peers(const struct settings *s, dl_peer_t self, struct settings_peer *peers, uint32_t *count,
                       struct err *err)
@@ -474,6 +530,7 @@ int settings_group(const struct settings *s, struct settings_peer *peers, uint32
         return err_set(err, ERR_INVALID, "routeListeners: %s", why.text);
     rc = check_times(s, err);
     rc = rc != 0 ? rc : check_whitelists(s, err);
+    rc = rc != 0 ? rc : check_group_address(s, err);
     if (rc)
         return rc;
     struct delay_levels levels;

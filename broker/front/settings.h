@@ -13,6 +13,13 @@
 
 enum flush_disk_type { SYNC_FLUSH, ASYNC_FLUSH };
 
+enum group_address_mode {
+    GROUP_ADDRESS_NONE,
+    GROUP_ADDRESS_SHARED,
+    GROUP_ADDRESS_FLOATING,
+    GROUP_ADDRESS_EXTERNAL
+};
+
 /* dLegerTls. Replicas whose modes are neighbours in this list can talk to each other. */
 enum replica_tls {
     REPLICA_TLS_AUTO,
@@ -29,6 +36,8 @@ struct settings {
     bool namesrv_by_dns, namesrv_by_server;
     int64_t listen_port;
     bool fast_port; /* listenPort - 2: what clients call the VIP channel */
+    char *group_address, *group_advertised, *group_interface;
+    int64_t group_address_mode; /* enum group_address_mode */
     int64_t http_port, metrics_series_max;
     char *http_host;
     char *store_dir, *backup_dir;
@@ -82,7 +91,7 @@ struct settings {
     int64_t stuck_after_ms, nobody_after_ms, slow_after_ms;
     int64_t conns_max, conns_max_bytes, conn_out_max_bytes, conn_idle_s, net_threads;
     struct tls_settings tls;
-    int64_t shutdown_handover_ms, linger_ms;
+    int64_t shutdown_handover_ms, shutdown_drain_ms, linger_ms;
 };
 
 extern const struct conf_row settings_rows[];
@@ -96,6 +105,12 @@ static inline bool settings_authorizes(const struct settings *s)
 static inline bool settings_authenticates(const struct settings *s)
 {
     return s->authentication || settings_authorizes(s);
+}
+
+/* What clients that come by a named listener are told in place of the group address; may be NULL. */
+static inline const char *settings_group_listeners(const struct settings *s)
+{
+    return s->group_advertised ? s->group_advertised : s->advertised;
 }
 
 /* The mode that is in force; never REPLICA_TLS_AUTO. */

@@ -1,6 +1,7 @@
 /* greeter.c - see greeter.h. */
 #include "broker/routing/greeter.h"
 
+#include "common/broker_ids.h"
 #include "common/codes.h"
 #include "routes/routes.h"
 
@@ -14,13 +15,22 @@
 
 /* ---- what a nameserver lists ---- */
 
+static bool has_group_address(const struct json *addresses)
+{
+    int64_t id;
+    for (const struct json *n = addresses ? addresses->first : NULL; n; n = n->next)
+        if (str_to_i64(n->key, &id) && id == BROKER_ID_LEADER)
+            return true;
+    return false;
+}
+
 static void take_group(struct contacts *c, const struct json *group)
 {
     const struct json *addresses = json_get(group, "brokerAddrs");
     for (const struct json *n = addresses ? addresses->first : NULL; n; n = n->next) {
         struct card card = {
             .cluster = json_get_str(group, "cluster"), .broker = group->key, .address = json_str(n)};
-        if (card_check(&card, NULL) != 0)
+        if (card_check(&card, NULL) != 0 || (str_is(n->key, "0") && has_group_address(addresses)))
             continue;
         roster_add_listed(&c->roster, &card);
         contacts_introduce(c, &card);

@@ -26,7 +26,8 @@ void routing_handle_register(struct request *req)
         routing_reply_code(&req->reply, false, RC_SYSTEM_ERROR, "%s", err.text);
         return;
     }
-    if (contacts_refresh(&desk->contacts))
+    bool is_replica = !str_eq(card.address, remoting_str(req->cmd, "groupAddress"));
+    if (is_replica && contacts_refresh(&desk->contacts))
         contacts_introduce(&desk->contacts, &card);
     routing_handle_nothing(req);
 }

@@ -17,10 +17,12 @@ static struct str came_by(const struct request *req)
     for (uint32_t i = 0; i < desk->door_count && req->conn; i++)
         if (conn_user(req->conn) == &desk->doors[i])
             return desk->doors[i].name;
-    struct str list = str_of(desk->contacts.f->settings->advertised), name, address;
-    while (addr_list_next(&list, &name, &address))
-        if (str_eq(address, remoting_str(req->cmd, FIELD_CALLED)))
-            return name;
+    const struct settings *s = desk->contacts.f->settings;
+    struct str lists[] = {str_of(s->advertised), str_of(s->group_advertised)}, name, address;
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
+        while (addr_list_next(&lists[i], &name, &address))
+            if (str_eq(address, remoting_str(req->cmd, FIELD_CALLED)))
+                return name;
     return STR("");
 }
 

@@ -62,6 +62,10 @@ void report_write(const struct front *f, const struct roster *roster, const stru
     jw_object(&w);
     jw_key(&w, "card");
     card_write(&w, &roster->self);
+    if (f->settings->group_address) {
+        jw_put_cstr(&w, "groupAddress", f->settings->group_address);
+        jw_put_str(&w, "groupListeners", str_of(settings_group_listeners(f->settings)));
+    }
     write_role(&w, f);
     const struct topic *t = q->topic.len > 0 ? state_topic(f->state, q->topic) : NULL;
     if (t) {
@@ -91,6 +95,8 @@ int report_read(struct str text, struct report *report, struct err *err)
         return rc;
     const struct json *root = json_root(doc);
     *report = (struct report){.doc = doc,
+                              .group_address = json_get_str(root, "groupAddress"),
+                              .group_listeners = json_get_str(root, "groupListeners"),
                               .term = json_get_i64(root, "term", 0),
                               .applied = json_get_i64(root, "applied", 0),
                               .leads = json_get_bool(root, "leads", false),

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "common/broker_ids.h"
+
 #define MORE_FIRST(a, b) (((a) < (b)) - ((a) > (b)))
 
 int view_compare_names(struct str a, struct str b)
@@ -48,12 +50,23 @@ static void add_replica(struct view *v, uint32_t i)
                                       .broker = r->card.broker,
                                       .addr = r->card.address,
                                       .named_addrs = r->card.listeners,
+                                      .group_addr = r->group_address,
+                                      .group_named_addrs = r->group_listeners,
                                       .id = r->leads && view_is_speaker(v, i) ? ROUTES_LEADER : r->card.id,
                                       .group = r->card.mark,
                                       .conn_id = i,
                                       .version.state = r->term};
     struct routes_answer answer;
-    if (routes_register(v->routes, &reg, false, 0, &answer, NULL) != 0 && view_is_speaker(v, i))
+    int rc = 0;
+    if (reg.id == ROUTES_LEADER && r->group_address.len > 0) {
+        struct routes_registration master = reg;
+        master.addr = r->group_address;
+        master.named_addrs = r->group_listeners;
+        rc = routes_register(v->routes, &master, false, 0, &answer, NULL);
+        reg.id = BROKER_ID_LEADER;
+    }
+    rc = rc != 0 ? rc : routes_register(v->routes, &reg, false, 0, &answer, NULL);
+    if (rc != 0 && view_is_speaker(v, i))
         v->absent = r->card.broker;
 }
 

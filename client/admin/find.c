@@ -25,9 +25,8 @@ static int parse_id(const char *id, char address[64], uint64_t *position, struct
 static const struct route_broker *group_with_address(const struct route *cluster, const char *address)
 {
     for (const struct route_broker *b = cluster->brokers; b < cluster->brokers + cluster->broker_count; b++)
-        for (uint32_t i = 0; i < b->replica_count; i++)
-            if (strcmp(b->replicas[i].address, address) == 0)
-                return b;
+        if (route_has_address(b, str_of(address)))
+            return b;
     return NULL;
 }
 

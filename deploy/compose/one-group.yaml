@@ -1,12 +1,17 @@
-# A nameserver and one group of three brokers. SETTINGS: more settings for all three, "-D key=value -D key=value".
+# A nameserver and one group of three brokers behind a load balancer. SETTINGS: more settings for all three, "-D key=value -D key=value".
 x-broker: &broker
   extends: {file: parts.yaml, service: program}
   depends_on: [namesrv]
-  entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode00 -D "dLegerPeers=n0-n0:40911;n1-n1:40911;n2-n2:40911" ${SETTINGS:-}
+  entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode00 -D "dLegerPeers=n0-n0:40911;n1-n1:40911;n2-n2:40911"
+    -D groupAddress=balancer:10911 -D groupAddressMode=external -D groupAdvertisedListeners=outside-${ADDRESS:-127.0.0.1}:30905 ${SETTINGS:-}
 
 services:
   namesrv:
     extends: {file: parts.yaml, service: namesrv}
+
+  balancer:
+    extends: {file: parts.yaml, service: balancer}
+    ports: ["${ADDRESS:-127.0.0.1}:30905:10911"]
 
   n0:
     <<: *broker

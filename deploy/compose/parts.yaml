@@ -16,3 +16,13 @@ services:
       args: {BASE: "${BASE:-debian:12-slim}"}
     command: mqnamesrv -D httpPort=5557 -D listeners=outside-0.0.0.0:9877
     ports: ["${ADDRESS:-127.0.0.1}:9876:9877"]
+
+  # The address of a group, which outlives its leader (docs/group-address.md). PREFIX stands before n0, n1 and n2 in the replicas' names.
+  balancer:
+    restart: unless-stopped
+    build:
+      context: ../..
+      dockerfile: deploy/compose/Dockerfile
+      target: ledgermq-balancer
+      args: {BASE: "${BASE:-debian:12-slim}"}
+    environment: {PREFIX: ""}

@@ -4,18 +4,26 @@ x-group0: &group0
   extends: {file: parts.yaml, service: program}
   depends_on: [namesrv]
   entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode00 -D "dLegerPeers=n0-g0-n0:40911;n1-g0-n1:40911;n2-g0-n2:40911" -D preferredLeaderId=n0
+    -D groupAddress=g0-balancer:10911 -D groupAddressMode=external -D groupAdvertisedListeners=outside-${ADDRESS:-127.0.0.1}:30905
 x-group1: &group1
   extends: {file: parts.yaml, service: program}
   depends_on: [namesrv]
   entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode01 -D "dLegerPeers=n0-g1-n0:40911;n1-g1-n1:40911;n2-g1-n2:40911" -D preferredLeaderId=n1
+    -D groupAddress=g1-balancer:10911 -D groupAddressMode=external -D groupAdvertisedListeners=outside-${ADDRESS:-127.0.0.1}:31005
 x-group2: &group2
   extends: {file: parts.yaml, service: program}
   depends_on: [namesrv]
   entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode02 -D "dLegerPeers=n0-g2-n0:40911;n1-g2-n1:40911;n2-g2-n2:40911" -D preferredLeaderId=n2
+    -D groupAddress=g2-balancer:10911 -D groupAddressMode=external -D groupAdvertisedListeners=outside-${ADDRESS:-127.0.0.1}:31105
 
 services:
   namesrv:
     extends: {file: parts.yaml, service: namesrv}
+
+  g0-balancer:
+    extends: {file: parts.yaml, service: balancer}
+    environment: {PREFIX: g0-}
+    ports: ["${ADDRESS:-127.0.0.1}:30905:10911"]
 
   g0-n0:
     <<: *group0
@@ -35,6 +43,11 @@ services:
     ports: ["${ADDRESS:-127.0.0.1}:30931:10911"]
     volumes: ["g0-n2:/var/lib/ledgermq"]
 
+  g1-balancer:
+    extends: {file: parts.yaml, service: balancer}
+    environment: {PREFIX: g1-}
+    ports: ["${ADDRESS:-127.0.0.1}:31005:10911"]
+
   g1-n0:
     <<: *group1
     command: -D dLegerSelfId=n0 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31011
@@ -52,6 +65,11 @@ services:
     command: -D dLegerSelfId=n2 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31031
     ports: ["${ADDRESS:-127.0.0.1}:31031:10911"]
     volumes: ["g1-n2:/var/lib/ledgermq"]
+
+  g2-balancer:
+    extends: {file: parts.yaml, service: balancer}
+    environment: {PREFIX: g2-}
+    ports: ["${ADDRESS:-127.0.0.1}:31105:10911"]
 
   g2-n0:
     <<: *group2

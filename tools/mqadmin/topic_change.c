@@ -52,9 +52,8 @@ static int read_config(const struct admin *a, struct topic_config *t, struct err
 static const char *name_at(const struct route *groups, const char *address)
 {
     for (const struct route_broker *b = groups->brokers; b < groups->brokers + groups->broker_count; b++)
-        for (uint32_t i = 0; i < b->replica_count; i++)
-            if (strcmp(b->replicas[i].address, address) == 0)
-                return b->name;
+        if (route_has_address(b, str_of(address)))
+            return b->name;
     return NULL;
 }
 

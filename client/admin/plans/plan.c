@@ -310,9 +310,7 @@ int plan_number(const struct plan *p, const char *key, int64_t min, int64_t max,
 bool plan_selects_broker(const struct plan *p, const struct route_broker *b)
 {
     struct str broker = json_get_str(p->args, "broker"), cluster = json_get_str(p->args, "cluster");
-    bool named = broker.len == 0 || str_is(broker, b->name);
-    for (uint32_t i = 0; i < b->replica_count && !named; i++)
-        named = str_is(broker, b->replicas[i].address);
+    bool named = broker.len == 0 || str_is(broker, b->name) || route_has_address(b, broker);
     return named && (cluster.len == 0 || str_is(cluster, b->cluster));
 }
 

@@ -23,6 +23,15 @@ RETRY, DEAD = "%RETRY%", "%DLQ%"  # topics that brokers make for groups
 LONG_TOPIC_MAGIC = 0xDAA320AB  # of stored messages whose topic has two bytes for its length
 
 
+def _replicas(addresses: dict[str, str]) -> list[tuple[int, str]]:
+    """By id. Where id 0 is a group address, the leader's own address takes its place (common/broker_ids.h)."""
+    by_id = {int(number): address for number, address in addresses.items()}
+    leader_id = 2000000
+    if leader_id in by_id:
+        by_id[0] = by_id.pop(leader_id)
+    return sorted(by_id.items())
+
+
 class Admin:
     """Client.admin."""
 
@@ -44,9 +53,9 @@ class Admin:
         """Every replica: cluster, broker (the name of its group), id (0: it leads), address."""
         table = request(self._client, "", CLUSTER).json().get("brokerAddrTable", {})
         return [
-            {"cluster": b["cluster"], "broker": name, "id": int(number), "address": address}
+            {"cluster": b["cluster"], "broker": name, "id": number, "address": address}
             for name, b in sorted(table.items())
-            for number, address in sorted(b["brokerAddrs"].items(), key=lambda x: int(x[0]))
+            for number, address in _replicas(b["brokerAddrs"])
         ]
 
     def runtime(self, address: str) -> dict[str, str]:
