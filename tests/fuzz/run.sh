@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs fuzz targets, two at a time: run.sh SECONDS TARGET...   (`make fuzz` calls it)
 #
-# Inputs worth keeping are collected under $B/corpus/<target> from run to run; tests/fuzz/corpus/<target>, if there,
+# Inputs worth keeping are collected under $B/corpus/<target> from run to run; tests/fuzz/corpus/<target>
 # seeds it. An input that breaks something is left in $B/crashes; give it to the target as an argument to see it again.
 set -u
 : "${B:?}"
@@ -14,10 +14,8 @@ one='
     name=$(basename "$target")
     log=$B/logs/$name.log
     mkdir -p "$B/corpus/$name"
-    seeds=
-    [ -d "tests/fuzz/corpus/$name" ] && seeds=tests/fuzz/corpus/$name
     if timeout -k 10 $((seconds + 120)) "$target" -max_total_time="$seconds" -timeout=20 -rss_limit_mb=2048 \
-        -max_len=65536 -artifact_prefix="$B/crashes/$name-" -print_final_stats=1 "$B/corpus/$name" $seeds \
+        -max_len=65536 -artifact_prefix="$B/crashes/$name-" -print_final_stats=1 "$B/corpus/$name" "tests/fuzz/corpus/$name" \
         >"$log" 2>&1 </dev/null; then
         echo "PASS $name ($(sed -n "s/^stat::number_of_executed_units: *//p" "$log") inputs)"
     else
@@ -32,5 +30,5 @@ printf '%s\0' "$@" | xargs -0 -r -n 1 -P "${FUZZ_JOBS:-2}" sh -c "$one" "$second
 cat "$B/fuzz.out"
 passed=$(grep -c '^PASS' "$B/fuzz.out")
 failed=$(($# - passed))
-echo "$passed passed, $failed failed"
+echo "$passed passed, $failed failed, 0 skipped"
 [ "$failed" -eq 0 ]
