@@ -4,8 +4,9 @@
 #   deploy/install-deps.sh [-n] [GROUP...]     -n: only say what is missing (status 1 if anything is)
 #
 # Groups: build (make), check (make check, fuzz and chaos as well), demo (make demo-orders, demo-scores), clients
-# (make check-clients, check-conformance, chaos LOAD=java), image (deploy/compose/Dockerfile), deb (make deb), engine and bare (tests/system/containers.sh and
-# bare-debian.sh), console (make check-console), lint (make lint). Default: build.
+# (make check-clients, check-conformance, chaos LOAD=java), console (make check-console), lint (make lint), promtool (one test
+# of make check, which is skipped without it), image and balancer (deploy/compose/Dockerfile), deb (make deb),
+# engine and bare (tests/system/containers.sh and bare-debian.sh). Default: build.
 # A thing is looked for by using it - the command, the header, the pkg-config module - not by asking dpkg, so that
 # a Java, Go or Node.js from somewhere else on PATH is respected. If nothing is missing, nothing is done.
 set -eu
@@ -51,6 +52,7 @@ lint     python3-venv           has venv
 lint     nodejs                 cmd node
 lint     npm                    cmd npm
 lint     libsqlite3-dev         hdr sqlite3.h
+promtool prometheus             cmd promtool
 console  chromium-driver        cmd chromedriver
 console  chromium-headless-shell cmd chromium-headless-shell
 console  python3-selenium       py  selenium
@@ -68,6 +70,7 @@ clients  nodejs                 cmd node
 clients  npm                    cmd npm
 image    busybox-static         cmd busybox
 image    libsqlite3-dev         hdr sqlite3.h
+balancer haproxy                cmd haproxy
 deb      debhelper              cmd dh
 deb      dpkg-dev               cmd dpkg-buildpackage
 engine   docker.io            cmd dockerd
@@ -114,9 +117,9 @@ fi
 missing=
 for group; do
     case $group in
-    build | check | lint | console | demo | clients | image | deb | engine | bare) ;;
+    build | check | lint | promtool | console | demo | clients | image | balancer | deb | engine | bare) ;;
     *)
-        echo "install-deps: unknown group \"$group\"; there are: build check lint console demo clients image deb engine bare" >&2
+        echo "install-deps: unknown group \"$group\"; there are: build check lint promtool console demo clients image balancer deb engine bare" >&2
         exit 2
         ;;
     esac

@@ -10,7 +10,7 @@
 #   nameservers, outage   the demos of these names, in short form
 #   services   the packages of `make deb` are installed, run two brokers, are upgraded and removed
 #
-# The programs must be built. `.ci/run` runs this, `make check` does not: it needs Debian's packages, and 7 minutes.
+# The programs must be built. `.ci/run` runs this in one of its turns, `make check` does not: it needs Debian's packages, and 7 minutes.
 #
 # The engine runs in mount, process and network namespaces of its own, without a way out: all containers end with this script, however
 # that ends, and nothing is downloaded but the packages of the base image. ROOTS=DIR keeps that image in DIR for the next time.
@@ -40,8 +40,9 @@ make_base() {
         awk -v release="$release" '$1 == release { print $2; exit }')
     [ -n "$mirror" ] || fail "apt names no Debian mirror on this machine"
     eval "$(apt-config shell proxy Acquire::http::Proxy)"
-    packages=$(awk '/^(build|image) / { print $2 }' deploy/install-deps.sh | paste -sd,)
+    packages=$(awk '/^(build|image|balancer) / { print $2 }' deploy/install-deps.sh | paste -sd,)
     http_proxy=${http_proxy:-${proxy:-}} mmdebstrap --variant=minbase --include="$packages,systemd,systemd-sysv,dbus" \
+        --customize-hook='chroot "$1" systemctl disable haproxy' \
         --aptopt='Acquire::Check-Valid-Until "false"' "$release" "$work/base.tar" "$mirror" && mv "$work/base.tar" "$1"
 }
 
@@ -64,7 +65,7 @@ if [ "${1:-}" != --inside ]; then
     ROOTS=${ROOTS:-$work/roots}
     mkdir -p "$ROOTS"
     # Named by what is in it: a kept image would lack a package that the build has come to need.
-    BASE_TAR=$ROOTS/base-$(grep -E '^(build|image) ' deploy/install-deps.sh | cksum | cut -d' ' -f1).tar
+    BASE_TAR=$ROOTS/base-$(grep -E '^(build|image|balancer) ' deploy/install-deps.sh | cksum | cut -d' ' -f1).tar
     export BASE_TAR
     { [ -e "$BASE_TAR" ] || make_base "$BASE_TAR"; } >"$work/base.log" 2>&1 &
     make deb >"$work/deb.log" 2>&1 || { tail -n 20 "$work/deb.log"; fail "no packages"; }
@@ -95,7 +96,7 @@ until docker version >/dev/null 2>&1; do
         why="dockerd has ended"
         ! kill -0 $! 2>/dev/null || why="dockerd does not answer within $engine_s s"
         echo "SKIP containers: nothing was tested, Docker's engine does not start on this machine ($why; its log is above)"
-        echo "0 passed, 0 failed"
+        echo "0 passed, 0 failed, 1 skipped"
         exit 0
     fi
     sleep 0.1
@@ -281,5 +282,5 @@ for name in "$@"; do
     fi
     printf '%s containers, %s (%d s)\n' $verdict "$name" $((SECONDS - from))
 done
-echo "$passed passed, $failed failed"
+echo "$passed passed, $failed failed, 0 skipped"
 [ $failed = 0 ]
