@@ -27,7 +27,7 @@ B       ?= build/$(FLAVOUR)
 # ---- Configuration -----------------------------------------------------------------------------------------
 # A fresh clone has no config.mk: make finds it missing, follows the rules below and starts over.
 # These goals do without, so that they never install or configure anything.
-ifneq ($(filter-out help clean distclean format,$(or $(MAKECMDGOALS),all)),)
+ifneq ($(filter-out help clean distclean format check-release,$(or $(MAKECMDGOALS),all)),)
 include config.mk
 endif
 
@@ -39,6 +39,10 @@ PACKAGES += check
 endif
 ifneq ($(filter check-clients check-conformance $(if $(filter java,$(LOAD)),chaos),$(MAKECMDGOALS)),)
 PACKAGES += clients
+endif
+# Without it one test is skipped, which CI does not allow. Its package starts a service, so it is installed only there.
+ifeq ($(CI),true)
+PACKAGES += $(if $(filter check check-system,$(MAKECMDGOALS)),promtool)
 endif
 ifneq ($(filter lint,$(MAKECMDGOALS)),)
 PACKAGES += lint
@@ -64,8 +68,10 @@ WARNINGS := -Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototy
 # Assertions (common/ensure.h) are on in every flavour.
 # _FORTIFY_SOURCE warns when nothing is optimised; some compilers define it themselves.
 flavour_release := $(if $(filter -O1 -O2 -O3 -Os,$(CFLAGS)),-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
-flavour_asan    := -fsanitize=address,undefined -fno-sanitize-recover=all
-flavour_tsan    := -fsanitize=thread
+# -O1 -g1 compiles a third faster than -O2 -g, and reports still name files and lines. For a debugger, say -Og -g.
+SANITIZER_CFLAGS ?= -O1 -g1
+flavour_asan    := $(SANITIZER_CFLAGS) -fsanitize=address,undefined -fno-sanitize-recover=all
+flavour_tsan    := $(SANITIZER_CFLAGS) -fsanitize=thread
 flavour_fuzz    := -fsanitize=address,undefined -fno-sanitize-recover=all -fsanitize=fuzzer-no-link
 link_release    := -Wl,-z,relro,-z,now
 ifeq ($(filter $(FLAVOUR),release asan tsan fuzz),)
@@ -264,17 +270,17 @@ $(foreach t,$(LOADS:$(B)/%=%),$(eval $(call program,$t,\
   $(patsubst %.c,$(B)/obj/%.o,tests/chaos/$(notdir $t).c $(filter-out tests/chaos/load_%,$(wildcard tests/chaos/*.c))),\
   tools admin client common)))
 
-# A fuzz target sees the broker's rooms or the console's, which has a settings_rows as well; it is linked by clang with libFuzzer's main().
+# A fuzz target sees the broker's rooms or the console's, which has a settings_rows as well. Its main() is libFuzzer's in the
+# flavour fuzz, and that of replay.c in the others.
 FUZZ_TARGETS := $(patsubst %.c,$(B)/%,$(wildcard tests/fuzz/fuzz_*.c))
 $(B)/obj/tests/fuzz/%.o: EXTRA_CFLAGS := -Wno-missing-prototypes
 ifeq ($(FLAVOUR),fuzz)
-$(foreach t,$(FUZZ_TARGETS:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/$t.o,\
-  $(if $(filter %/fuzz_console,$t),$(call with_below,console),fixtures admin client $(BROKER_ROOMS)),-fsanitize=fuzzer)))
+FUZZ_LDFLAGS := -fsanitize=fuzzer
 else
-# Compiled with the other tests, so that a change of what they call is noticed at once.
-FUZZ_OBJECTS := $(FUZZ_TARGETS:$(B)/%=$(B)/obj/%.o)
-OBJECTS += $(FUZZ_OBJECTS)
+FUZZ_MAIN := $(B)/obj/tests/fuzz/replay.o
 endif
+$(foreach t,$(FUZZ_TARGETS:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/$t.o $(FUZZ_MAIN),\
+  $(if $(filter %/fuzz_console,$t),$(call with_below,console),fixtures admin client $(BROKER_ROOMS)),$(FUZZ_LDFLAGS))))
 
 # mqbroker on a machine whose power a test can cut.
 FRAGILE := $(B)/bin/mqbroker_fragile
@@ -314,23 +320,28 @@ SEED            ?= 1
 COUNT           ?= 1
 FUZZ_SECONDS    ?= 60
 CHAOS_SECONDS   ?= 60
-# Those with a number. bare-debian.sh needs a quarter of an hour and Debian's packages: .ci/run runs it.
+# Those with a number; .ci/run runs the others. SYSTEM_SHARE=2/5 takes the second of every five.
 SYSTEM_TESTS    := $(sort $(wildcard tests/system/[0-9]*.sh tests/system/[0-9]*.py))
+ifdef SYSTEM_SHARE
+SYSTEM_TESTS    := $(shell printf '%s\n' $(SYSTEM_TESTS) | sed -n '$(subst /,~,$(SYSTEM_SHARE))p')
+endif
 # The programs there; what they import is not executable.
 CONSOLE_TESTS    = $(sort $(shell find tests/console -maxdepth 1 -type f -perm -u+x))
 LINTS           := $(sort $(wildcard tests/lint/check-*.sh tests/lint/check-*.py))
 
+# The groups of tests, as tests/run.sh takes them.
 RUN       := tests/run.sh
-run_unit   = $(RUN) unit $(if $(ROOM),$(UNIT_TESTS_$(ROOM)),$(UNIT_TESTS))
-run_scen   = $(RUN) scenario $(SCENARIOS)
-run_lint   = $(RUN) lint $(LINTS)
-run_sim    = $(RUN) sim $(if $(SIM),'$(SIM) --seed 1 --count $(SIM_CHECK_COUNT) --seconds $(SIM_SECONDS)')
-run_system = $(RUN) system $(SYSTEM_TESTS)
+unit       = unit $(if $(ROOM),$(UNIT_TESTS_$(ROOM)),$(UNIT_TESTS))
+scenario   = scenario $(SCENARIOS)
+lint       = lint $(LINTS)
+sim        = sim $(if $(SIM),'$(SIM) --seed 1 --count $(SIM_CHECK_COUNT) --seconds $(SIM_SECONDS)')
+system     = system $(SYSTEM_TESTS)
+corpus     = corpus $(foreach t,$(FUZZ_TARGETS),'$t $(wildcard tests/fuzz/corpus/$(notdir $t)/*)')
 begin      = @rm -f $(RESULTS)
 total      = $(RUN) --total
 
 .PHONY: all tests help packages check check-unit check-scenario check-lint check-sim check-system check-console check-clients
-.PHONY: check-conformance lint
+.PHONY: check-conformance check-corpus check-release lint unit-tests
 .PHONY: sim sim-long chaos bench demo demo-backlog demo-orders demo-scores demo-nameservers demo-outage demo-secure fuzz format install install-system deb python uninstall clean distclean
 
 ifeq ($(FLAVOUR),fuzz)
@@ -339,23 +350,26 @@ else
 all: $(PROGRAMS) $(CLIENT_LIBRARIES) $(call archives,$(ROOMS)) ## build libraries and programs (the default)
 endif
 
-tests: all $(UNIT_TESTS) $(SCENARIOS) $(SIM) $(LOADS) $(TRACED) $(MEMBER) $(BENCHES) $(FUZZ_OBJECTS) ## build the test programs as well
+tests: all $(UNIT_TESTS) $(SCENARIOS) $(SIM) $(LOADS) $(TRACED) $(MEMBER) $(BENCHES) $(EXAMPLES) $(FUZZ_TARGETS) ## build the test programs as well
 
-check: tests $(EXAMPLES) packages ## run unit, scenario, lint, a short simulation and system tests
+unit-tests: $(UNIT_TESTS) ## build only the unit test programs
+
+# The longest programs start first, so that the short ones fill the pool at the end.
+check: tests packages ## run unit, scenario, lint, a short simulation, the fuzz corpus and system tests
 	$(begin)
-	@$(run_lint); $(run_unit); $(run_scen); $(run_sim); $(run_system); $(total)
+	@$(RUN) $(sim) -- $(system) -- $(lint) -- $(unit) -- $(scenario) -- $(corpus); $(total)
 
 check-unit: $(if $(ROOM),$(UNIT_TESTS_$(ROOM)),$(UNIT_TESTS)) ## unit tests, all or those of ROOM=
 	$(begin)
-	@$(run_unit); $(total)
+	@$(RUN) $(unit); $(total)
 
 check-scenario: $(SCENARIOS) ## transcripts of tests/scenario
 	$(begin)
-	@$(run_scen); $(total)
+	@$(RUN) $(scenario); $(total)
 
 check-lint: packages all ## formatting, direction of dependencies, links, and other rules about the text
 	$(begin)
-	@$(run_lint); $(total)
+	@$(RUN) $(lint); $(total)
 
 # Not a part of `make check`, which needs nothing but Debian's packages: four of these tools come from PyPI and npm.
 lint: export LINT_CFLAGS = -std=c11 $(ALL_CPPFLAGS) -Iclient
@@ -364,11 +378,15 @@ lint: packages $(PROTO_HEADERS) ## clang-tidy, ruff, shellcheck, eslint, mypy an
 
 check-sim: $(SIM) ## SIM_CHECK_COUNT=1000 seeds of SIM_SECONDS=60 simulated seconds
 	$(begin)
-	@$(run_sim); $(total)
+	@$(RUN) $(sim); $(total)
 
-check-system: all $(TRACED) $(MEMBER) $(EXAMPLES) packages ## real processes, tests/system
+check-corpus: $(FUZZ_TARGETS) ## each fuzz target once on each of its seeds
 	$(begin)
-	@$(run_system); $(total)
+	@$(RUN) $(corpus); $(total)
+
+check-system: all $(TRACED) $(MEMBER) $(EXAMPLES) packages ## real processes, tests/system; SYSTEM_SHARE=2/5 for a fifth of them
+	$(begin)
+	@$(RUN) $(system); $(total)
 
 check-console: all $(TRACED) $(FRAGILE) $(EXAMPLES) packages ## tests/console: with a browser, Prometheus and the API's description
 	$(begin)
@@ -383,6 +401,9 @@ check-clients: all $(TRACED) packages ## unmodified RocketMQ clients against a t
 
 check-conformance: all packages ## the same requests to LedgerMQ and to Apache RocketMQ, with the answers compared
 	tests/conformance/run.sh
+
+check-release: ## everything that .ci/run can run, or its STEPS=
+	.ci/run $(or $(STEPS),--all)
 
 sim: $(SIM) ## one or more simulator runs: SEED=1 COUNT=1 SIM_SECONDS=60
 	$(SIM) --seed $(SEED) --count $(COUNT) --seconds $(SIM_SECONDS)
@@ -510,4 +531,4 @@ distclean: ## remove all flavours and the configuration
 
 help: ## this list
 	@echo 'Goals (FLAVOUR=release|asan|tsan|fuzz, B=build directory, CC=gcc|clang, V=1 to see commands):'
-	@sed -n 's/^\([a-z-]*\):[^#]*## \(.*\)/  \1\t\2/p' Makefile | sort | expand -t 18
+	@sed -n 's/^\([a-z-]*\):[^#]*## \(.*\)/  \1\t\2/p' Makefile | sort | expand -t 21

@@ -11,6 +11,7 @@ import socket
 import struct
 import subprocess
 import sys
+from unittest import mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 from brokers import HEARTBEAT, MAX_OFFSET, OFFSET_GET, OFFSET_PUT, PULL, RAFT_TRANSFER, SEND  # noqa: E402
@@ -229,7 +230,9 @@ def hostile_names(root):
 
 def hostile_amounts(root):
     """What one client can make the broker keep is bounded by what it sent, or by a named limit."""
-    r = started(root)
+    # AddressSanitizer holds back 256 MiB of freed memory by default, which is more than the bound below.
+    with mock.patch.dict(os.environ, ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=16"):
+        r = started(root)
     c = r.client()
     for i in range(20):
         heartbeat(c, "c", f"g{i}", "T", "x" * 4_000_000)

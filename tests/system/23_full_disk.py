@@ -14,7 +14,7 @@ from brokers import Client, Group, Refused, run, until  # noqa: E402
 from disks import Disk, may_mount  # noqa: E402
 
 if __name__ == "__main__" and not may_mount():
-    print("SKIP: a small file system needs a mount, and this user may make none here; root may")
+    print("SKIP full disks: a small file system needs a mount, and this user may make none here; root may")
     sys.exit(0)
 
 BODY = b"x" * 60000

@@ -105,4 +105,9 @@ def thresholds(root):
 
 
 if __name__ == "__main__":
-    sys.exit(run([("up_to_date", up_to_date), *([("thresholds", thresholds)] if shutil.which("promtool") else [])]))
+    tests = [("up_to_date", up_to_date)]
+    if shutil.which("promtool"):
+        tests.append(("thresholds", thresholds))
+    else:
+        print("SKIP alert thresholds: promtool is not installed (deploy/install-deps.sh promtool)")
+    sys.exit(run(tests))

@@ -39,7 +39,8 @@ def previous():
         os.makedirs(source, exist_ok=True)
         archive = subprocess.run(["git", "-C", TOP, "archive", commit], stdout=subprocess.PIPE, check=True).stdout
         subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
-        subprocess.run(["make", "-s", "-C", source, f"-j{os.cpu_count()}", "B=build/release", "all"], check=True, env=clean())
+        subprocess.run(["make", "-s", "-C", source, f"-j{os.cpu_count()}", "B=build/release", "build/release/bin/mqbroker"],
+                       check=True, env=clean())
     return program
 
 

@@ -74,5 +74,5 @@ if NAMESRV_ADDR=$NAMESRV_ADDR BIN=$build/bin KEY_FILE=$key_file python3 -B tests
 else
     failed=$((failed + 1))
 fi
-echo "$passed passed, $failed failed"
+echo "$passed passed, $failed failed, 0 skipped"
 [ $failed = 0 ]
