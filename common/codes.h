@@ -95,6 +95,7 @@ enum request_code {
     UPDATE_AND_GET_GROUP_FORBIDDEN = 353,
     LITE_PULL_MESSAGE = 361,
     RECALL_MESSAGE = 370,
+    QUERY_ASSIGNMENT = 400,
     SET_MESSAGE_REQUEST_MODE = 401,
     GET_BROKER_MEMBER_GROUP = 901,
     BROKER_HEARTBEAT = 904,
@@ -171,6 +172,10 @@ enum response_code {
 };
 /* "TOPIC_NOT_EXIST"; NULL: none of these. Each has a page in docs/errors. */
 const char *response_code_name(int code);
+
+/* Versions of clients, as their requests carry them (MQVersion.java). */
+#define VERSION_3_4_9 121
+#define VERSION_5_0_0 413
 
 /* Properties of messages (MessageConst.java). Those that only one file knows are named there. */
 #define PROP_UNIQ_KEY       "UNIQ_KEY"          /* the message id that its sender gave it */

@@ -70,6 +70,7 @@ struct reply_to reply_to_conn(struct conn *conn, const struct remoting_cmd *cmd)
                              .opaque = cmd->opaque,
                              .code = cmd->code,
                              .form = cmd->form,
+                             .library = {cmd->language, cmd->version},
                              .oneway = cmd->flag & REMOTING_FLAG_ONEWAY};
 }
 
@@ -82,6 +83,7 @@ static void handle(struct dispatch *d, struct request *req)
     req->reply.opaque = cmd->opaque;
     req->reply.code = cmd->code;
     req->reply.form = cmd->form;
+    req->reply.library = (struct client_library){cmd->language, cmd->version};
     req->reply.oneway = (cmd->flag & REMOTING_FLAG_ONEWAY) != 0;
     d->requests++;
 
@@ -187,15 +189,25 @@ struct buf *dispatch_answer_plain(const uint8_t *bytes, size_t len)
 
 void reply_begin(const struct reply_to *to, struct remoting_out *out, int32_t code, struct str remark)
 {
-    remoting_request(out, to->form, code, to->opaque, false);
+    remoting_request(out, to->form, refusal_code(to->library, to->code, code), to->opaque, false);
     out->flag = REMOTING_FLAG_RESPONSE;
     out->remark = remark;
+}
+
+bool reply_is_withheld(const struct reply_to *to, int32_t code, struct str remark)
+{
+    if (to->forwarded || !refusal_is_withheld(to->library, to->code, code))
+        return false;
+    LOG_WARN_EVERY(DISPATCH_LOG_EVERY_MS, "a refusal is withheld, because the client would misread it",
+                   "request=%d code=%d cause=\"%.*s\"", to->code, code, (int)remark.len,
+                   remark.p ? remark.p : "");
+    return true;
 }
 
 void reply_out(const struct reply_to *to, const struct remoting_out *out, struct buf *body)
 {
     struct buf *head;
-    if (to->oneway) {
+    if (to->oneway || reply_is_withheld(to, out->code, out->remark)) {
         buf_unref(body);
         return;
     }

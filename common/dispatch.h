@@ -10,6 +10,7 @@
 #define COMMON_DISPATCH_H
 
 #include "common/conn.h"
+#include "common/refusal.h"
 #include "common/remoting.h"
 
 /* Where and how to answer one request. May be copied and kept. */
@@ -22,7 +23,9 @@ struct reply_to {
     int32_t opaque; /* the client's number for this request */
     int32_t code;   /* of the request */
     enum remoting_form form;
-    bool oneway; /* the client wants no answer: none is ever sent */
+    struct client_library library;
+    bool oneway;    /* the client wants no answer: none is ever sent */
+    bool forwarded; /* The response goes to another server, which decides whether its client gets it. */
 };
 
 struct request {
@@ -91,7 +94,10 @@ struct reply_to reply_to_conn(struct conn *conn, const struct remoting_cmd *cmd)
  * with the whole header of a request that wants an answer. Any thread. */
 struct buf *dispatch_answer_plain(const uint8_t *bytes, size_t len);
 
-/* Answers. None of them sends anything for a oneway request. */
+/* Returns true, and logs the cause, if the client must not get a response with this code (refusal.h). */
+bool reply_is_withheld(const struct reply_to *to, int32_t code, struct str remark);
+
+/* Answers. None of them sends anything for a oneway request, or a refusal that is withheld. */
 void reply_ok(const struct reply_to *to); /* code 0 and nothing else */
 /* Any code, with a text for people (RocketMQ's `remark`). */
 void reply_code(const struct reply_to *to, int32_t code, const char *fmt, ...) PRINTF_LIKE(3, 4);

@@ -236,7 +236,7 @@ void gate_on_relay(struct gate *g, dl_peer_t from, uint64_t ticket, const struct
     struct arrival via = {from, relay};
     struct request req = {.frame = relay->frame,
                           .client = relay->client,
-                          .reply = {.send = send_by_relay, .arg = g, .conn_id = ticket},
+                          .reply = {.send = send_by_relay, .arg = g, .conn_id = ticket, .forwarded = true},
                           .repeated = relay->repeated,
                           .origin = &via};
     metric_add(&g->counters.relayed_here, 1);

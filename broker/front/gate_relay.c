@@ -24,6 +24,19 @@ static bool is_refusal(const uint8_t *frame, uint32_t len)
     return code == RC_SYSTEM_BUSY || code == RC_SERVICE_NOT_AVAILABLE;
 }
 
+/* Only responses to the few requests whose refusals can be withheld are decoded. */
+static bool is_withheld(const struct pending *p, const uint8_t *frame, uint32_t len)
+{
+    if (!refusal_is_withheld(p->reply.library, p->reply.code, RC_SERVICE_NOT_AVAILABLE))
+        return false;
+    struct remoting_cmd response = {0};
+    struct err err;
+    bool withheld = remoting_decode(frame, len, &response, &err) == 0 &&
+                    reply_is_withheld(&p->reply, response.code, response.remark);
+    remoting_release(&response);
+    return withheld;
+}
+
 static void on_relay_answer(void *arg, int err, const uint8_t *frame, uint32_t len)
 {
     struct pending *p = arg;
@@ -34,7 +47,8 @@ static void on_relay_answer(void *arg, int err, const uint8_t *frame, uint32_t l
         TAILQ_REMOVE(&g->pulls, p, link);
     }
     if (err == 0) {
-        if (len > 0 && !p->reply.oneway && (!(p->flags & ROW_LONG) || g->opts.may_pass_on(p)))
+        if (len > 0 && !p->reply.oneway && !is_withheld(p, frame, len) &&
+            (!(p->flags & ROW_LONG) || g->opts.may_pass_on(p)))
             p->reply.send(p->reply.arg, p->reply.conn_id, buf_copy(frame, len), NULL);
         if (is_refusal(frame, len))
             gate_refused(p);

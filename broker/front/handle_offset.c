@@ -90,8 +90,6 @@ void handle_offset_query(struct request *req)
 
 /* ---- commit ---- */
 
-#define VERSION_5_0_0 413
-
 static void on_committed(void *arg, int err, const struct state_result *refused)
 {
     struct pending *p = arg;

@@ -207,7 +207,8 @@ static void pull_as_follower(const struct request *req, int32_t sys_flag, struct
     bool known = sys_flag & PULL_SUBSCRIPTION || clients_group(f->clients, CLIENT_CONSUMER, o->group);
     struct request silent = *req;
     silent.reply.oneway = true;
-    if (group && known && !(sys_flag & PULL_COMMIT_OFFSET) && read_order(&silent, group, sys_flag, o))
+    if (group && known && !(sys_flag & PULL_COMMIT_OFFSET) && !o->lacks_offset &&
+        read_order(&silent, group, sys_flag, o))
         pull_start(req, o);
     else
         gate_again(gate_keep(req));
@@ -231,6 +232,8 @@ void handle_pull(struct request *req)
         return;
     }
     o.queue_id = (uint32_t)queue_id;
+    /* Push consumers send the offset that they have in memory with each pull, and -1 while they have none. */
+    o.lacks_offset = client_guesses_offset(req->reply.library) && remoting_i64_or(cmd, "commitOffset", 0) < 0;
     o.count_max = count < 1 ? 1 : (uint32_t)count;
     if (p->on_follower)
         pull_as_follower(req, sys_flag, &o);

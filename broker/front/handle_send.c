@@ -22,6 +22,7 @@
 #include "broker/state/resizes.h"
 #include "common/clock.h"
 #include "common/codes.h"
+#include "common/send_header.h"
 
 /* Programs fill a batch up to 1 MiB, as RocketMQ's documents tell them: that are tens of thousands of small messages.
  * The answer names each, and its header must stay under 1 MiB (common/remoting.c). */
@@ -67,7 +68,7 @@ static int field_i32(const struct remoting_cmd *cmd, const char *name, int32_t a
 
 static int read_header(const struct remoting_cmd *cmd, struct send_header *h, struct err *err)
 {
-    const char *const *names = field_names[cmd->code == SEND_MESSAGE ? 0 : 1];
+    const char *const *names = field_names[send_has_long_names(cmd) ? 0 : 1];
     h->is_dead_letter = false;
     h->group = remoting_str(cmd, names[F_GROUP]);
     h->topic = remoting_str(cmd, names[F_TOPIC]);
@@ -220,7 +221,7 @@ static bool find_dead_letters(struct request *req, struct send_header *h)
     struct str group = {h->topic.p + strlen(RETRY_PREFIX), h->topic.len - strlen(RETRY_PREFIX)};
     const struct group *g = state_group(f->state, group);
     int64_t tries = g ? g->retry_max_times : DEFAULT_TRIES;
-    const char *most = req->cmd->code == SEND_MESSAGE ? "maxReconsumeTimes" : "l";
+    const char *most = send_has_long_names(req->cmd) ? "maxReconsumeTimes" : "l";
     if (req->cmd->version >= SENDS_TRIES_MAX)
         tries = remoting_i64_or(req->cmd, most, tries);
     if (h->reconsume_times <= tries &&
@@ -449,7 +450,7 @@ static bool find_delay(struct request *req, const struct send_header *h, struct 
     return false;
 }
 
-void handle_send(struct request *req)
+static void send_one(struct request *req)
 {
     const struct front *f = req->user;
     struct send_header h;
@@ -536,7 +537,7 @@ static bool encode_batch(struct request *req, struct message *m, struct bld *out
     return true;
 }
 
-void handle_send_batch(struct request *req)
+static void send_batch(struct request *req)
 {
     struct send_header h;
     struct message m;
@@ -557,4 +558,12 @@ void handle_send_batch(struct request *req)
         refuse_size(req);
         bld_drop(&out);
     }
+}
+
+void handle_send(struct request *req)
+{
+    if (send_is_batch(req->cmd))
+        send_batch(req);
+    else
+        send_one(req);
 }

@@ -42,7 +42,7 @@ struct pull {
     uint32_t queue_id, count_max;
     uint32_t topic_uid; /* which topic of this name: it may be deleted and made again */
     dl_index_t reset;   /* the last one under which guard.c has let it pass; 0: none */
-    bool may_wait;
+    bool may_wait, lacks_offset;
     bool placed; /* the group's place on the queue is in the log, or nobody needs it there */
     struct str group, topic;
     char names[];
@@ -124,6 +124,8 @@ static void answer(struct pull *p, int32_t code, const char *status, uint64_t ne
     struct offset_name q = name_of(p);
     if (p->reset && code != RC_PULL_OFFSET_MOVED)
         guard_on_given(p->f->guard, &q, p->reset, next);
+    if (p->lacks_offset && code != RC_PULL_OFFSET_MOVED)
+        pulls_expect(p->f->pulls, queue_of(p), next);
     /* A pull that a follower has handed to us would be handed on again. */
     bool may_move = p->position > 0 && next < b.max && !p->request->relayed_here;
     struct remoting_out out;
@@ -421,6 +423,29 @@ static void run(struct pull *p)
     }
 }
 
+/* The C++ client and ali-ons take any failure of their offset query for "no offset", and then start at one end of the
+ * queue. The query may never have reached a broker, so the guess is corrected at the pull. Returns true if the consumer
+ * was sent to the group's committed offset. */
+static bool guess_was_corrected(struct pull *p)
+{
+    char client[CLIENT_ID_MAX + 1];
+    uint64_t committed;
+    struct bounds b;
+    if (gather_offset(p->f->gather, p->group, p->topic, p->queue_id, &committed) != 0 ||
+        state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) != 0)
+        return false;
+    uint64_t start = MAX(new_offset(p, b), b.min);
+    clients_name(p->f->clients, p->request, client);
+    if (p->offset == (int64_t)start ||
+        pulls_is_expected(p->f->pulls, queue_of(p), client, (uint64_t)p->offset))
+        return false;
+    LOG_WARN_EVERY(10000, "a consumer has missed its group's offset, and is sent there",
+                   "group=%s topic=%s queue=%u from=%lld to=%llu", p->group.p, p->topic.p, p->queue_id,
+                   (long long)p->offset, (unsigned long long)start);
+    answer(p, RC_PULL_OFFSET_MOVED, "OFFSET_RESET", start, b, NULL);
+    return true;
+}
+
 static struct str copy_name(char *to, struct str name)
 {
     memcpy(to, name.p, name.len);
@@ -446,6 +471,7 @@ void pull_start(const struct request *req, const struct pull_order *o)
     p->queue_id = o->queue_id;
     p->count_max = count_max < HARVEST_ROWS_MAX ? count_max : HARVEST_ROWS_MAX;
     p->may_wait = o->hold_ms > 0;
+    p->lacks_offset = o->lacks_offset;
     p->placed = !o->shared;
     p->topic = copy_name(p->names, o->topic);
     p->group = copy_name(p->names + o->topic.len + 1, o->group);
@@ -453,6 +479,8 @@ void pull_start(const struct request *req, const struct pull_order *o)
                             .until_ms = loop_now_ms(f->loop) + o->hold_ms,
                             .conn_id = p->request->relayed_here ? 0 : p->request->reply.conn_id,
                             .bytes = size + filter_size(p->filter) + p->request->frame_len};
+    if (p->lacks_offset && guess_was_corrected(p))
+        return;
     note_pull(p);
     run(p);
 }

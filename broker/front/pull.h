@@ -33,6 +33,8 @@ struct pull_order {
     /* The group's members share the queues. When one takes a queue over from another, it begins at the offset that the
      * broker knows. */
     bool shared;
+    /* The consumer has not learned the group's offset, and may have guessed where to start. */
+    bool lacks_offset;
 };
 
 /* Answer the request, now or later. */

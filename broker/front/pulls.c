@@ -15,6 +15,8 @@ struct row {
     uint64_t offset, pulled_ms, moved_ms;
     uint64_t news_ms; /* when a pull last counted as news */
     struct lag_trend trend;
+    uint64_t expected; /* See pulls_expect; valid while is_expected is set. */
+    bool is_expected;
     uint32_t office; /* pulls.office at the last pull */
     TAILQ_ENTRY(row) by_use;
     UT_hash_handle hh;
@@ -102,6 +104,7 @@ bool pulls_on_pull(struct pulls *p, struct group_queue q, const char *client, ui
     if (!same_client) {
         free(row->client);
         row->client = mem_copy(client, strlen(client));
+        row->is_expected = false;
     }
     row->office = p->office;
     row->offset = offset;
@@ -120,9 +123,24 @@ void pulls_on_answer(struct pulls *p, struct group_queue q, uint64_t next)
         row->offset = next;
 }
 
+void pulls_expect(struct pulls *p, struct group_queue q, uint64_t next)
+{
+    struct row *row = use(p, q);
+    row->expected = next;
+    row->is_expected = true;
+}
+
+bool pulls_is_expected(const struct pulls *p, struct group_queue q, const char *client, uint64_t offset)
+{
+    const struct row *row = find(p, q);
+    return row && row->is_expected && row->expected == offset && row->office == p->office && row->client &&
+           strcmp(row->client, client) == 0;
+}
+
 struct lag_trend *pulls_on_move(struct pulls *p, struct group_queue q, uint64_t now_ms)
 {
     struct row *row = use(p, q);
+    row->is_expected = false;
     if (row->moved_ms < p->begun_ms)
         row->trend = (struct lag_trend){0};
     row->moved_ms = now_ms;

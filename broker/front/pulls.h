@@ -2,7 +2,7 @@
  * pulls.h - who reads which queue: the last pull of each group on each queue, and when its offset last moved.
  *
  * This answers "which client has this queue?" and "how much has it fetched and not finished?" for clients of every
- * language, without asking them. It is in the leader's memory only, and for display only: the next leader begins anew,
+ * language, without asking them. It is in the leader's memory only: the next leader begins anew,
  * and pulls that a follower answers itself (slaveReadEnable) are not in it. Beyond PULLS_MAX rows the one that was
  * unused for longest is forgotten. Times are the loop's. Loop thread.
  */
@@ -42,6 +42,10 @@ bool pulls_on_pull(struct pulls *p, struct group_queue q, const char *client, ui
                    uint64_t now_ms);
 /* It is answered with the messages before `next`. */
 void pulls_on_answer(struct pulls *p, struct group_queue q, uint64_t next);
+/* The client of the last pull has no offset of its own yet, and was told to go on at `next`. */
+void pulls_expect(struct pulls *p, struct group_queue q, uint64_t next);
+/* Returns true if this client was told to go on at `offset`, and the group has committed nothing since. */
+bool pulls_is_expected(const struct pulls *p, struct group_queue q, const char *client, uint64_t offset);
 /* The group commits another offset than before, or is held back. The result is lent for lag_trend_note. */
 struct lag_trend *pulls_on_move(struct pulls *p, struct group_queue q, uint64_t now_ms);
 

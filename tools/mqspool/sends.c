@@ -10,6 +10,7 @@
 #include "client/foreign.h"
 #include "common/codes.h"
 #include "common/mem.h"
+#include "common/send_header.h"
 #include "tools/mqspool/passage.h"
 #include "tools/mqspool/seen.h"
 
@@ -41,7 +42,7 @@ struct taken {
 /* Code 10 has long names for its fields, the others have letters. */
 static const char *name_of(const struct remoting_cmd *cmd, const char *word, const char *letter)
 {
-    return cmd->code == SEND_MESSAGE ? word : letter;
+    return send_has_long_names(cmd) ? word : letter;
 }
 
 static int read_fields(const struct remoting_cmd *cmd, struct send_fields *f, struct err *err)
@@ -52,7 +53,7 @@ static int read_fields(const struct remoting_cmd *cmd, struct send_fields *f, st
         .properties = remoting_str(cmd, name_of(cmd, "properties", "i")),
         .born_ms = (uint64_t)remoting_i64_or(cmd, name_of(cmd, "bornTimestamp", "g"), 0),
         .queue_id = -1,
-        .batch = cmd->code == SEND_BATCH_MESSAGE,
+        .batch = send_is_batch(cmd),
     };
     const struct {
         const char *name;
