@@ -201,6 +201,11 @@ void clients_tell_consumers(struct clients *c)
     }
 }
 
+void clients_request_rebalance(struct clients *c, const struct client_group *g)
+{
+    tell(c, group_of(g));
+}
+
 static void mark_changed(struct clients *c, struct online_group *g)
 {
     if (g->changed)

@@ -132,6 +132,8 @@ void clients_set_sticky(struct clients *c, struct client_group *g, struct str cl
 void clients_tell_one(struct clients *c, const struct client_group *g, uint64_t conn_id);
 /* The same once on every connection that has a consumer. */
 void clients_tell_consumers(struct clients *c);
+/* Asks all members of a consumer group to rebalance now (request 40). */
+void clients_request_rebalance(struct clients *c, const struct client_group *g);
 /* Tell the members of changed consumer groups, each once. */
 void clients_settle(struct clients *c);
 

@@ -123,6 +123,8 @@ void gate_on_relay(struct gate *g, dl_peer_t from, uint64_t ticket, const struct
 void gate_on_changed(struct gate *g, const struct gate_role *role);
 /* This broker is about to end, and has no leader any more: who waits, or comes back from now on, is told so. */
 void gate_stop(struct gate *g);
+/* Returns true if a request was given up for lack of a leader since the last call. */
+bool gate_take_outage(struct gate *g);
 /* For whom the group waits before it can have a leader (forming.h), to be told to clients; "" when for nobody. */
 void gate_set_missing(struct gate *g, const char *text);
 /* The log has moved on, so it may have room again. */

@@ -40,6 +40,7 @@ struct gate {
     uint64_t kept, kept_pulls;    /* KEPT: short ones, and pulls of our own clients */
     bool ending;                  /* this process ends: pulls wait for nothing any more ... */
     bool stopped;                 /* ... and nor does anybody else */
+    bool had_outage;              /* See gate_take_outage. */
     uint64_t relays, long_relays; /* under way; of these, with ROW_LONG */
     struct timer retry;
     char missing[FORMING_TEXT_MAX]; /* see gate_set_missing */

@@ -133,6 +133,7 @@ void gate_end(struct pending *p)
 void gate_give_up(struct pending *p, const char *why)
 {
     const struct gate_role *role = &p->gate->role;
+    p->gate->had_outage |= role->leader == DL_NOBODY;
     if (role->leader == DL_NOBODY && p->gate->missing[0])
         reply_code(&p->reply, RC_SERVICE_NOT_AVAILABLE, "the group has no leader and waits for %s",
                    p->gate->missing);
@@ -142,6 +143,13 @@ void gate_give_up(struct pending *p, const char *why)
         reply_code(&p->reply, RC_SERVICE_NOT_AVAILABLE, "%s: the leader is n%u", why, role->leader - 1);
     gate_refused(p);
     gate_end(p);
+}
+
+bool gate_take_outage(struct gate *g)
+{
+    bool had_outage = g->had_outage;
+    g->had_outage = false;
+    return had_outage;
 }
 
 void gate_come_back(struct pending *p)
