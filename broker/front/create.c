@@ -275,6 +275,23 @@ static void propose_group(const struct front *f, struct str name, struct pending
     buf_unref(body);
 }
 
+/* RocketMQ has these groups from its start, whatever the settings say. Its tools read messages under their names. */
+static bool is_system_group(struct str name)
+{
+    static const char *const names[] = {"TOOLS_CONSUMER",     "FILTERSRV_CONSUMER", "SELF_TEST_C_GROUP",
+                                        "CID_ONS-HTTP-PROXY", "CID_ONSAPI_PULL",    "CID_ONSAPI_PERMISSION",
+                                        "CID_ONSAPI_OWNER"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (str_is(name, names[i]))
+            return true;
+    return str_starts(name, "CID_RMQ_SYS_");
+}
+
+bool front_may_use_group(const struct front *f, struct str name)
+{
+    return f->settings->auto_create_group || is_system_group(name) || state_group(f->state, name);
+}
+
 const struct group *front_find_group(const struct front *f, struct request *req, struct str name)
 {
     const struct group *g = state_group(f->state, name);
@@ -285,7 +302,7 @@ const struct group *front_find_group(const struct front *f, struct request *req,
                    GROUP_NAME_RULE);
         return NULL;
     }
-    if (!f->settings->auto_create_group) {
+    if (!front_may_use_group(f, name)) {
         reply_code(&req->reply, RC_SUBSCRIPTION_GROUP_NOT_EXIST,
                    "group %.*s does not exist and autoCreateSubscriptionGroup is false", (int)name.len,
                    name.p);
@@ -297,7 +314,7 @@ const struct group *front_find_group(const struct front *f, struct request *req,
 
 void front_want_group(const struct front *f, struct str group, bool retry_topic)
 {
-    if (!gate_role(f->gate)->serving || !f->settings->auto_create_group || !group_name_ok(group))
+    if (!gate_role(f->gate)->serving || !group_name_ok(group) || !front_may_use_group(f, group))
         return;
     if (!state_group(f->state, group))
         propose_group(f, group, NULL);

@@ -183,6 +183,8 @@ const struct topic *front_find_topic(const struct front *f, struct request *req,
 bool front_has_topic(const struct front *f, struct pending *p, const char *name);
 /* The same for a consumer group (26 when it may not be created). */
 const struct group *front_find_group(const struct front *f, struct request *req, struct str name);
+/* Returns true if the consumer group exists, or is created by its first use. */
+bool front_may_use_group(const struct front *f, struct str name);
 /* Propose a consumer group and its retry topic when missing; nobody waits (heartbeats). Does nothing unless this
  * replica serves. */
 void front_want_group(const struct front *f, struct str group, bool retry_topic);

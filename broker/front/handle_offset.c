@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "broker/front/answer.h"
+#include "broker/front/clients.h"
 #include "broker/front/finished.h"
 #include "broker/front/gather.h"
 #include "broker/front/guard.h"
@@ -30,6 +31,15 @@ static bool is_retry_topic_of(struct str topic, struct str group)
            memcmp(topic.p + prefix.len, group.p, group.len) == 0;
 }
 
+/* Such a consumer searches by its start time when it hears that the group has no offset, so it misses nothing. The C++
+ * client does not search, and would never start. */
+static bool starts_at_a_time(const struct front *f, const struct remoting_cmd *cmd, struct str group)
+{
+    const struct client_group *members = clients_group(f->clients, CLIENT_CONSUMER, group);
+    return members && cmd->language != LANG_CPP &&
+           strcmp(members->model.from_where, "CONSUME_FROM_TIMESTAMP") == 0;
+}
+
 /* Where a group begins that has no offset on the queue. Returns 0; ERR_AGAIN when row 0 has to be loaded first;
  * or ERR_NOT_FOUND: the client decides, by its consumeFromWhere.
  *
@@ -43,7 +53,11 @@ static int first_offset(const struct front *f, const struct remoting_cmd *cmd, c
     if (!remoting_bool_or(cmd, "setZeroIfNotFound", true) || q->queue_id < 0)
         return ERR_NOT_FOUND;
     *offset = q->min;
-    if (q->min == q->max || is_retry_topic_of(q->topic, group))
+    if (is_retry_topic_of(q->topic, group))
+        return 0;
+    if (q->exists && starts_at_a_time(f, cmd, group))
+        return ERR_NOT_FOUND;
+    if (q->min == q->max)
         return 0;
     if (q->min > 0)
         return ERR_NOT_FOUND;
@@ -160,7 +174,9 @@ void handle_offset_update(struct request *req)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "commitOffset is missing or no number");
     } else if (!q.exists) {
         refuse(&req->reply, &q, offset, ERR_NOT_FOUND);
-    } else if (offset < 0 || !group_name_ok(group)) { /* ali-ons sends -1 for "do not know" */
+    } else if (!group_name_ok(group)) {
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "consumerGroup: %s", GROUP_NAME_RULE);
+    } else if (offset < 0) { /* ali-ons sends -1 for "do not know" */
         reply_ok(&req->reply);
     } else if (!guard_admits_commit(f->guard, &(struct offset_name){group, q.topic, (uint32_t)q.queue_id},
                                     (uint64_t)offset)) {
