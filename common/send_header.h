@@ -5,9 +5,9 @@
 #include "common/codes.h"
 #include "common/remoting.h"
 
-/* A retry or dead letter gets more properties: its first topic and id, its delay, and what the consumer adds. New
- * messages must leave this many bytes of the limit on properties free, so that each can be retried. */
-#define RETRY_PROPERTIES_BYTES 768u
+/* Limits the bytes of a new message's properties. The stored format takes 32,767; the rest is for what the broker adds,
+ * and for what broker and consumer add when the message is retried. */
+#define NEW_PROPERTIES_MAX 31744u
 
 /* Returns true if the fields have their full names. In the other send requests each name is one letter. */
 static inline bool send_has_long_names(const struct remoting_cmd *cmd)

@@ -78,7 +78,7 @@ static struct str properties_back(const struct front *f, const struct message *m
                            (struct str){more, (size_t)len}, text);
 }
 
-static void store_back(struct pending *p, const struct message *was, const struct back *b)
+static void store_back(struct pending *p, const struct message *was, struct back *b)
 {
     const struct front *f = p->user;
     uint8_t properties[MESSAGE_PROPERTIES_MAX];
@@ -93,10 +93,16 @@ static void store_back(struct pending *p, const struct message *was, const struc
     m.properties = properties_back(f, was, !is_delayed, properties);
     struct buf *entry = is_delayed ? entry_of_delayed(f, &m, &b->delay) : entry_of_message(&m);
     if (!entry) {
-        reply_code(&p->reply, RC_MESSAGE_ILLEGAL,
-                   "the message's properties leave no room for what a retry adds");
-        gate_end(p);
-        return;
+        /* An earlier version has accepted properties that leave no room for what a retry adds. A refusal would make
+         * the consumer try for ever, so the message becomes a dead letter with the properties that it has. */
+        snprintf(b->topic, sizeof b->topic, "%s%s", DLQ_PREFIX, b->group);
+        if (!front_has_topic(f, p, b->topic))
+            return;
+        m.topic = str_of(b->topic);
+        m.properties = was->properties;
+        is_delayed = false;
+        entry = entry_of_message(&m);
+        ENSURE(entry);
     }
     gate_propose_kept(p, is_delayed ? CMD_MESSAGE_LATER : CMD_MESSAGES, entry, gate_reply_result);
 }

@@ -122,7 +122,8 @@ static bool refused(const struct request *req, const struct send_header *h)
                h->topic.p);
     else if (body_len == 0) /* RocketMQ's clients refuse it, and its broker fails in the middle */
         refuse(req, RC_MESSAGE_ILLEGAL, "the message body length is zero");
-    else if (body_len > (size_t)f->settings->max_message_bytes)
+    /* A retry was accepted once, and must still pass after the setting was lowered. */
+    else if (body_len > (size_t)f->settings->max_message_bytes && !str_starts(h->topic, RETRY_PREFIX))
         refuse(req, RC_MESSAGE_ILLEGAL, "body of %zu bytes is over maxMessageSize (%lld)", body_len,
                (long long)f->settings->max_message_bytes);
     else
@@ -206,6 +207,22 @@ static struct str complete_properties(const struct pending *p, struct str proper
     return w.full ? (struct str){NULL, 0} : (struct str){(const char *)text, (size_t)(w.p - text)};
 }
 
+/* Returns the topic that a retry was first sent to, written to `name` if need be. Clients cut their namespace off
+ * RETRY_TOPIC; the group's name still begins with it. */
+static struct str retried_topic(const struct front *f, struct str properties, struct str group,
+                                char name[TOPIC_NAME_MAX + 1])
+{
+    struct str topic = message_property(properties, PROP_RETRY_TOPIC);
+    const char *separator = memchr(group.p, '%', group.len);
+    size_t prefix_len = separator ? (size_t)(separator - group.p) + 1 : 0;
+    if (prefix_len == 0 || topic.len == 0 || prefix_len + topic.len > TOPIC_NAME_MAX)
+        return topic;
+    memcpy(name, group.p, prefix_len);
+    memcpy(name + prefix_len, topic.p, topic.len);
+    struct str full = {name, prefix_len + topic.len};
+    return state_topic(f->state, full) ? full : topic;
+}
+
 /* A consumer that cannot give a message back by request 36 sends it to its retry topic. If it has been tried often
  * enough, it goes to the dead letters instead.
  *
@@ -224,9 +241,10 @@ static bool find_dead_letters(struct request *req, struct send_header *h)
     const char *most = send_has_long_names(req->cmd) ? "maxReconsumeTimes" : "l";
     if (req->cmd->version >= SENDS_TRIES_MAX)
         tries = remoting_i64_or(req->cmd, most, tries);
+    char name[TOPIC_NAME_MAX + 1];
     if (h->reconsume_times <= tries &&
         (!remoting_has(req->cmd, most) ||
-         !state_locked(f->state, message_property(h->properties, PROP_RETRY_TOPIC), group)))
+         !state_locked(f->state, retried_topic(f, h->properties, group, name), group)))
         return true;
     snprintf(h->dlq_topic, sizeof h->dlq_topic, "%s%.*s", DLQ_PREFIX, (int)group.len, group.p);
     h->topic = str_of(h->dlq_topic);
@@ -304,6 +322,17 @@ static bool find_durability(const struct request *req, const struct send_header 
     else if (own < *asked)
         *asked = own;
     return own != DURABILITY_UNSET;
+}
+
+/* False: the request was refused, because a retry of this message could not be stored. */
+static bool leaves_room_for_retries(const struct request *req, const struct send_header *h,
+                                    struct str properties)
+{
+    if (properties.len <= NEW_PROPERTIES_MAX || h->is_dead_letter || str_starts(h->topic, RETRY_PREFIX))
+        return true;
+    refuse(req, RC_MESSAGE_ILLEGAL, "properties of %zu bytes are over %u, which leaves room for retries",
+           properties.len, NEW_PROPERTIES_MAX);
+    return false;
 }
 
 /* ---- the answer ---- */
@@ -441,6 +470,8 @@ static bool find_delay(struct request *req, const struct send_header *h, struct 
     int rc = delay_read(f->delays, f->settings->timer_max_s, h->properties, clock_wall_ms(), delay, &err);
     if (rc)
         refuse(req, RC_MESSAGE_ILLEGAL, "%s", err.text);
+    else if (is_half(h->properties, h->reconsume_times) && h->group.len > GROUP_NAME_MAX)
+        refuse(req, RC_MESSAGE_ILLEGAL, "the producer group of a transaction: %s", GROUP_NAME_RULE);
     else if (state_level(f->state) < level_for(h, delay))
         refuse(req, RC_SERVICE_NOT_AVAILABLE,
                "delayed and transaction messages: not every broker of the group runs a version that knows "
@@ -460,7 +491,8 @@ static void send_one(struct request *req)
         return;
     struct delay delay;
     enum durability asked = DURABILITY_ASYNC;
-    if (!find_delay(req, &h, &delay) || !find_durability(req, &h, h.properties, &asked))
+    if (!leaves_room_for_retries(req, &h, h.properties) || !find_delay(req, &h, &delay) ||
+        !find_durability(req, &h, h.properties, &asked))
         return;
     m.body = req->cmd->body;
     m.properties = complete_properties(req->kept, h.properties, properties);
@@ -506,7 +538,8 @@ static bool batch_is_good(struct request *req, const struct send_header *h, enum
             refuse(req, RC_MESSAGE_ILLEGAL, "delayed and transaction messages cannot be sent in a batch");
             return false;
         }
-        if (!find_durability(req, h, part.properties, asked))
+        if (!leaves_room_for_retries(req, h, part.properties) ||
+            !find_durability(req, h, part.properties, asked))
             return false;
         if (part.body.len == 0) {
             refuse(req, RC_MESSAGE_ILLEGAL, "the message body length is zero (message %u of the batch)",

@@ -17,7 +17,7 @@
 #define TOPIC_MAX       127u
 #define TOPIC_LETTERS   "%|_-0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define GROUP_MAX       255u
-#define OWN_PROPERTIES  256u /* bytes that a broker adds, and we */
+#define OWN_PROPERTIES  64u /* bytes of the unique key that we may add */
 #define BATCH_PARTS_MAX 30000u
 /* A connection is not read while it has so much without an answer. Nothing else holds back one-way sends. */
 #define GUEST_SENDS_MAX 4096u
@@ -80,9 +80,9 @@ static int check_message(struct str properties, struct str body, struct err *err
 {
     if (body.len == 0)
         return err_set(err, ERR_TOO_LARGE, "the message body length is zero");
-    if (properties.len > PROPERTIES_MAX - OWN_PROPERTIES)
+    if (properties.len > NEW_PROPERTIES_MAX - OWN_PROPERTIES)
         return err_set(err, ERR_TOO_LARGE, "properties of %zu bytes are over %u", properties.len,
-                       PROPERTIES_MAX - OWN_PROPERTIES);
+                       NEW_PROPERTIES_MAX - OWN_PROPERTIES);
     return 0;
 }
 
