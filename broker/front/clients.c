@@ -25,6 +25,7 @@
 #define EXPRESSION_MAX    32768u              /* bytes of one */
 #define EXPRESSIONS_MAX   (64u * 1024 * 1024) /* bytes of all; more are not registered */
 #define OWN_WISHES_MAX    (16u * 1024 * 1024) /* bytes of all client.wishes */
+#define LONG_IDS_MAX      (64u * 1024 * 1024) /* This limits the bytes of all client ids that were shortened. */
 
 struct session;
 struct online_group;
@@ -43,7 +44,8 @@ struct member {
     struct link links[2]; /* the second one with a group address only */
     struct claims claims;
     TAILQ_ENTRY(member) by_silence;
-    UT_hash_handle hh;
+    UT_hash_handle hh, by_id; /* by_id links producers only. */
+    char long_id[];           /* It holds c.full_id if that is not c.id. */
 };
 
 /* What joined over one connection, so that its end looks at nothing else. */
@@ -78,12 +80,14 @@ struct clients {
     struct pushes *pushes;
     struct online_group *groups[2]; /* by enum client_kind */
     struct online_group *changed;
+    struct member
+        *producers; /* They are found by client id, which the members of several groups can share. */
     struct session *sessions; /* by connection; none without members */
     TAILQ_HEAD(, member) by_silence;
     struct walks walks;
     uint64_t member_count, subscription_count, expression_bytes, editions;
     uint64_t filters_edition;
-    uint64_t own_wishes_bytes, claims_bytes;
+    uint64_t own_wishes_bytes, claims_bytes, long_id_bytes;
     void (*on_topic)(void *arg, struct str topic);
     void *on_topic_arg;
     struct timer expiry;
@@ -105,8 +109,9 @@ static struct online_group *group_find(const struct clients *c, enum client_kind
 static struct member *member_find(const struct online_group *g, struct str client_id)
 {
     struct member *m = NULL;
-    if (client_id.len > 0)
-        HASH_FIND(hh, g->members, client_id.p, client_id.len, m);
+    char id[CLIENT_ID_MAX + 1];
+    if (client_id_shorten(client_id, id))
+        HASH_FIND(hh, g->members, id, strlen(id), m);
     return m;
 }
 
@@ -266,7 +271,8 @@ static void watch_silence(struct clients *c)
 /* Limits are for new members: known ones are always renewed. */
 static bool has_room(const struct clients *c)
 {
-    if (c->member_count < MEMBERS_MAX && c->subscription_count < SUBSCRIPTIONS_MAX)
+    if (c->member_count < MEMBERS_MAX && c->subscription_count < SUBSCRIPTIONS_MAX &&
+        c->long_id_bytes < LONG_IDS_MAX)
         return true;
     LOG_WARN_EVERY(10000, "too many clients, heartbeat ignored", "members=%llu subscriptions=%llu",
                    (unsigned long long)c->member_count, (unsigned long long)c->subscription_count);
@@ -282,10 +288,17 @@ static struct online_group *group_new(struct clients *c, enum client_kind kind, 
     return g;
 }
 
-static struct member *member_new(struct clients *c, struct online_group *g, struct str id)
+static struct member *member_new(struct clients *c, struct online_group *g, const struct client *who)
 {
-    struct member *m = mem_new(1, sizeof *m);
+    struct str id = str_of(who->id);
+    size_t long_len = who->full_id.len > CLIENT_ID_MAX ? who->full_id.len : 0;
+    struct member *m = mem_new(1, sizeof *m + long_len);
     ENSURE(str_copy(id, m->c.id, sizeof m->c.id));
+    m->c.full_id =
+        long_len > 0 ? (struct str){memcpy(m->long_id, who->full_id.p, long_len), long_len} : str_of(m->c.id);
+    c->long_id_bytes += long_len;
+    if (g->g.kind == CLIENT_PRODUCER)
+        HASH_ADD_KEYPTR(by_id, c->producers, m->c.id, id.len, m);
     m->group = g;
     m->claims.all_bytes = &c->claims_bytes;
     HASH_ADD_KEYPTR(hh, g->members, m->c.id, id.len, m);
@@ -294,16 +307,21 @@ static struct member *member_new(struct clients *c, struct online_group *g, stru
     return m;
 }
 
+bool clients_group_name_ok(enum client_kind kind, struct str name)
+{
+    return kind == CLIENT_PRODUCER ? name_ok(name, PRODUCER_GROUP_MAX) : group_name_ok(name);
+}
+
 struct client_group *clients_join(struct clients *c, enum client_kind kind, struct str group,
                                   const struct client *who)
 {
     struct online_group *g = group_find(c, kind, group);
     struct member *m = g ? member_find(g, str_of(who->id)) : NULL;
     if (!m) {
-        if (!group_name_ok(group) || !has_room(c))
+        if (!clients_group_name_ok(kind, group) || !has_room(c))
             return NULL;
         g = g ? g : group_new(c, kind, group);
-        m = member_new(c, g, str_of(who->id));
+        m = member_new(c, g, who);
     }
     if (!link_find(m, who->conn_id)) {
         session_join(c, m, who);
@@ -347,7 +365,7 @@ static struct wish *wish_new(struct clients *c, struct online_group *g, struct s
     return w;
 }
 
-void clients_subscribe(struct clients *c, struct client_group *group, struct str topic, struct str type,
+bool clients_subscribe(struct clients *c, struct client_group *group, struct str topic, struct str type,
                        struct str expression, int64_t version)
 {
     struct online_group *g = group_of(group);
@@ -357,24 +375,27 @@ void clients_subscribe(struct clients *c, struct client_group *group, struct str
     if (type.len == 0 || type.len >= sizeof w->s.type || memchr(type.p, 0, type.len))
         type = STR("TAG");
     bool fits = expression_fits(c, expression);
-    if (!w && (!fits || !topic_name_ok(topic) || c->subscription_count >= SUBSCRIPTIONS_MAX))
-        return;
+    if (!topic_name_ok(topic)) /* No such topic can exist, so there is nothing to deliver. */
+        return true;
+    if (!w && (!fits || c->subscription_count >= SUBSCRIPTIONS_MAX))
+        return false;
     if (!w) {
         w = wish_new(c, g, topic);
         g->has_offsets = false;
     }
     w->named = true;
     if (version < w->s.version || !fits)
-        return;
+        return fits;
     w->s.version = version;
     if (str_is(expression, w->s.expression) && str_is(type, w->s.type))
-        return;
+        return true;
     c->expression_bytes += expression.len - strlen(w->s.expression);
     free((char *)(uintptr_t)w->s.expression);
     w->s.expression = mem_copy(expression.p, expression.len);
     c->filters_edition += str_is(type, "SQL92") || strcmp(w->s.type, "SQL92") == 0;
     ENSURE(str_copy(type, w->s.type, sizeof w->s.type));
     w->s.edition = ++c->editions;
+    return true;
 }
 
 void clients_subscribed(struct clients *c, struct client_group *group)
@@ -426,6 +447,10 @@ static void member_leave(struct clients *c, struct member *m)
     if (m->group->turn == m)
         m->group->turn = m->hh.next;
     HASH_DEL(m->group->members, m);
+    if (m->group->g.kind == CLIENT_PRODUCER)
+        HASH_DELETE(by_id, c->producers, m);
+    if (m->c.full_id.len > CLIENT_ID_MAX)
+        c->long_id_bytes -= m->c.full_id.len;
     TAILQ_REMOVE(&c->by_silence, m, by_silence);
     c->member_count--;
     keep_wishes(c, m, STR(""));
@@ -494,6 +519,15 @@ bool clients_broadcast(const struct clients *c, struct str group)
 const struct client *clients_member(const struct client_group *g, struct str client_id)
 {
     const struct member *m = member_find(group_of(g), client_id);
+    return m ? &m->c : NULL;
+}
+
+const struct client *clients_producer(const struct clients *c, struct str client_id)
+{
+    struct member *m = NULL;
+    char id[CLIENT_ID_MAX + 1];
+    if (client_id_shorten(client_id, id))
+        HASH_FIND(by_id, c->producers, id, strlen(id), m);
     return m ? &m->c : NULL;
 }
 

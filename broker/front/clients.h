@@ -19,11 +19,13 @@
 
 #include <netinet/in.h>
 
+#include "broker/front/client_id.h"
 #include "broker/front/settings.h"
 #include "broker/state/state.h"
 #include "common/walk.h"
 
-#define CLIENT_ID_MAX 255
+/* Limits the name of a producer group, as RocketMQ 4 does. Only transactions need one of GROUP_NAME_MAX bytes. */
+#define PRODUCER_GROUP_MAX 255
 
 struct claims; /* claims.h */
 struct clients;
@@ -35,9 +37,10 @@ enum client_kind { CLIENT_PRODUCER, CLIENT_CONSUMER };
 
 /* A member, as its newest heartbeat has it. */
 struct client {
-    char id[CLIENT_ID_MAX + 1];
-    uint64_t conn_id, seen_ms; /* seen_ms: loop time of the heartbeat */
-    int32_t language, version; /* as in the header of its requests */
+    char id[CLIENT_ID_MAX + 1]; /* The short form (client_id.h). */
+    struct str full_id;         /* The id as the client knows it. */
+    uint64_t conn_id, seen_ms;  /* seen_ms: loop time of the heartbeat */
+    int32_t language, version;  /* as in the header of its requests */
     struct sockaddr_in addr;
     /* What this one consumer subscribes to; its group follows whichever member has spoken last. */
     char *wishes;           /* a JSON object of topics and expressions; NULL: not known, or too long */
@@ -52,7 +55,7 @@ struct client_model {
 };
 
 struct client_group {
-    char name[GROUP_NAME_MAX + 1];
+    char name[PRODUCER_GROUP_MAX + 1];
     enum client_kind kind;
     struct client_model model; /* of consumers */
 };
@@ -79,8 +82,10 @@ void clients_on_topic(struct clients *c, void (*fn)(void *arg, struct str topic)
 const struct client_group *clients_group(const struct clients *c, enum client_kind kind, struct str name);
 /* Its consumers are online and broadcast: each has offsets of its own, and none commits any here. */
 bool clients_broadcast(const struct clients *c, struct str group);
-/* NULL: no member has this id. */
+/* NULL: no member has this id, in its full or its short form. */
 const struct client *clients_member(const struct client_group *g, struct str client_id);
+/* Returns a member of any producer group that has this client id, or NULL. */
+const struct client *clients_producer(const struct clients *c, struct str client_id);
 /* Which queues it has; for sharing.c to read and write. */
 struct claims *clients_claims(const struct client *member);
 /* One of its members, another one each time. */
@@ -112,13 +117,16 @@ void clients_walk_subscriptions(struct clients *c, const struct client_group *g,
 
 /* ---- news ---- */
 
+/* Returns true if a group of this kind may have this name. */
+bool clients_group_name_ok(enum client_kind kind, struct str name);
 /* A heartbeat names a group of which `who` is a member. The consumer's model and subscriptions follow; at the end
  * of the heartbeat comes clients_settle. NULL: not registered, because there is no room or the name is bad. */
 struct client_group *clients_join(struct clients *c, enum client_kind kind, struct str group,
                                   const struct client *who);
 void clients_set_model(struct client_group *g, const struct client_model *model);
-/* One of the topics the heartbeat names. An expression that is older than what is known changes nothing. */
-void clients_subscribe(struct clients *c, struct client_group *g, struct str topic, struct str type,
+/* One of the topics the heartbeat names. An expression that is older than what is known changes nothing.
+ * Returns false if the expression is over its limit, or there is no room for it. */
+bool clients_subscribe(struct clients *c, struct client_group *g, struct str topic, struct str type,
                        struct str expression, int64_t version);
 /* That were all of them: the group no longer wants the others. */
 void clients_subscribed(struct clients *c, struct client_group *g);

@@ -16,14 +16,15 @@
 
 static bool read_client(struct request *req, struct str id, struct client *who)
 {
-    *who = (struct client){.conn_id = req->reply.conn_id,
+    *who = (struct client){.full_id = id,
+                           .conn_id = req->reply.conn_id,
                            .language = req->cmd->language,
                            .version = req->cmd->version,
                            .addr = req->client};
-    if (id.len > 0 && !memchr(id.p, 0, id.len) && str_copy(id, who->id, sizeof who->id))
+    if (client_id_shorten(id, who->id))
         return true;
-    reply_code(&req->reply, RC_INVALID_PARAMETER, "clientID is missing, over %d bytes or has a NUL in it",
-               CLIENT_ID_MAX);
+    reply_code(&req->reply, RC_INVALID_PARAMETER, "clientID is missing, over %u bytes or has a NUL in it",
+               CLIENT_ID_FULL_MAX);
     return false;
 }
 
@@ -56,11 +57,29 @@ static struct client_model read_model(const struct json *consumer)
     return m;
 }
 
-static void join_producer(const struct front *f, struct str name, const struct client *who)
+/* Returns the group, or NULL with the cause in `refusal`. */
+static struct client_group *join(const struct front *f, enum client_kind kind, struct str name,
+                                 const struct client *who, struct err *refusal)
+{
+    struct client_group *g = clients_join(f->clients, kind, name, who);
+    if (g)
+        return g;
+    if (clients_group_name_ok(kind, name))
+        (void)err_set(refusal, ERR_BUSY, "this broker has no room for more clients or subscriptions");
+    else
+        (void)err_set(refusal, ERR_INVALID,
+                      "a %s group's name has 1 to %d characters out of a-z A-Z 0-9 _ - %% |: \"%.*s\"",
+                      kind == CLIENT_PRODUCER ? "producer" : "consumer",
+                      kind == CLIENT_PRODUCER ? PRODUCER_GROUP_MAX : GROUP_NAME_MAX, (int)name.len,
+                      name.p ? name.p : "");
+    return NULL;
+}
+
+static void join_producer(const struct front *f, struct str name, const struct client *who,
+                          struct err *refusal)
 {
     bool was_away = !clients_group(f->clients, CLIENT_PRODUCER, name);
-    if (clients_join(f->clients, CLIENT_PRODUCER, name, who) && was_away &&
-        state_half_count_of(f->state, name) > 0)
+    if (join(f, CLIENT_PRODUCER, name, who, refusal) && was_away && state_half_count_of(f->state, name) > 0)
         hasten_start(f->hasten);
 }
 
@@ -87,11 +106,24 @@ static void note_wishes(const struct front *f, struct client_group *g, const str
     bld_drop(&text);
 }
 
+static void subscribe(const struct front *f, struct client_group *g, const struct json *s,
+                      struct err *refusal)
+{
+    struct str topic = json_get_str(s, "topic"), expression = json_get_str(s, "subString");
+    if (!clients_subscribe(f->clients, g, topic, json_get_str(s, "expressionType"), expression,
+                           json_get_i64(s, "subVersion", 0)))
+        (void)err_set(
+            refusal, ERR_INVALID,
+            "the subscription to %.*s is not registered: its expression of %zu bytes is too long, or "
+            "this broker has no room for more",
+            (int)topic.len, topic.p, expression.len);
+}
+
 static void join_consumer(const struct front *f, const struct json *consumer, bool with_subscriptions,
-                          const struct client *who)
+                          const struct client *who, struct err *refusal)
 {
     struct str name = json_get_str(consumer, "groupName");
-    struct client_group *g = clients_join(f->clients, CLIENT_CONSUMER, name, who);
+    struct client_group *g = join(f, CLIENT_CONSUMER, name, who, refusal);
     if (!g)
         return;
     struct client_model model = read_model(consumer);
@@ -99,8 +131,7 @@ static void join_consumer(const struct front *f, const struct json *consumer, bo
     if (with_subscriptions) {
         const struct json *list = json_get(consumer, "subscriptionDataSet");
         for (const struct json *s = list ? list->first : NULL; s; s = s->next)
-            clients_subscribe(f->clients, g, json_get_str(s, "topic"), json_get_str(s, "expressionType"),
-                              json_get_str(s, "subString"), json_get_i64(s, "subVersion", 0));
+            subscribe(f, g, s, refusal);
         clients_subscribed(f->clients, g);
         note_wishes(f, g, who, list);
         clients_set_sticky(f->clients, g, str_of(who->id), json_get(consumer, "stickyTopics"));
@@ -108,9 +139,31 @@ static void join_consumer(const struct front *f, const struct json *consumer, bo
     front_want_group(f, name, !model.broadcasting);
 }
 
-void handle_heartbeat(struct request *req)
+/* One process sends one heartbeat for all its groups. A group that is refused does not keep the others out. */
+static void join_all(const struct request *req, const struct json *heartbeat, const struct client *who)
 {
     const struct front *f = req->user;
+    struct err refusal = {0};
+    const struct json *list = json_get(heartbeat, "producerDataSet");
+    for (const struct json *n = list ? list->first : NULL; n; n = n->next)
+        join_producer(f, json_get_str(n, "groupName"), who, &refusal);
+    list = json_get(heartbeat, "consumerDataSet");
+    for (const struct json *n = list ? list->first : NULL; n; n = n->next)
+        join_consumer(f, n, !json_get_bool(heartbeat, "withoutSub", false), who, &refusal);
+    clients_settle(f->clients);
+    if (refusal.code != 0) {
+        reply_err(&req->reply, &refusal);
+        return;
+    }
+    struct remoting_out out;
+    reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
+    remoting_put_bool(&out, "IS_SUPPORT_HEART_BEAT_V2", true);
+    remoting_put_bool(&out, "IS_SUB_CHANGE", true); /* always ask for the full form next time */
+    reply_out(&req->reply, &out, NULL);
+}
+
+void handle_heartbeat(struct request *req)
+{
     struct json_doc *doc;
     struct err err;
     if (json_parse(req->cmd->body, HEARTBEAT_NODES_MAX, &doc, &err) != 0) {
@@ -119,20 +172,8 @@ void handle_heartbeat(struct request *req)
     }
     const struct json *root = json_root(doc);
     struct client who;
-    if (read_client(req, json_get_str(root, "clientID"), &who)) {
-        const struct json *list = json_get(root, "producerDataSet");
-        for (const struct json *n = list ? list->first : NULL; n; n = n->next)
-            join_producer(f, json_get_str(n, "groupName"), &who);
-        list = json_get(root, "consumerDataSet");
-        for (const struct json *n = list ? list->first : NULL; n; n = n->next)
-            join_consumer(f, n, !json_get_bool(root, "withoutSub", false), &who);
-        clients_settle(f->clients);
-        struct remoting_out out;
-        reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
-        remoting_put_bool(&out, "IS_SUPPORT_HEART_BEAT_V2", true);
-        remoting_put_bool(&out, "IS_SUB_CHANGE", true); /* always ask for the full form next time */
-        reply_out(&req->reply, &out, NULL);
-    }
+    if (read_client(req, json_get_str(root, "clientID"), &who))
+        join_all(req, root, &who);
     json_free(doc);
 }
 

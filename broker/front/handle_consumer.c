@@ -131,7 +131,7 @@ void handle_consumer_connections(struct request *req)
 
 static void write_member(struct bld *out, const char *group, const struct client *c)
 {
-    uint8_t row[GROUP_NAME_MAX + CLIENT_ID_MAX + 16];
+    uint8_t row[PRODUCER_GROUP_MAX + CLIENT_ID_MAX + 16];
     struct wr w = wr_of(row, sizeof row);
     wr_u8(&w, (uint8_t)strlen(group));
     wr_bytes(&w, group, strlen(group));
@@ -175,10 +175,10 @@ void handle_producer_members(struct request *req)
 }
 
 struct producers {
-    struct answer answer;           /* first */
-    char group[GROUP_NAME_MAX + 1]; /* 204 */
-    struct clients *others;         /* those that are not connected here; a table for this answer alone */
-    bool at_others;                 /* our own are written */
+    struct answer answer;               /* first */
+    char group[PRODUCER_GROUP_MAX + 1]; /* 204 */
+    struct clients *others;             /* those that are not connected here; a table for this answer alone */
+    bool at_others;                     /* our own are written */
     void (*begin)(struct producers *p);
 };
 
@@ -250,7 +250,7 @@ static void begin_one_group(struct producers *p)
         begin_connections(&p->answer);
         return;
     }
-    char remark[GROUP_NAME_MAX + 40];
+    char remark[PRODUCER_GROUP_MAX + 40];
     snprintf(remark, sizeof remark, "the producer group[%s] not exist", p->group);
     answer_refuse(&p->answer, RC_SYSTEM_ERROR, remark);
 }

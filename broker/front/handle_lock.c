@@ -8,6 +8,7 @@
  * The answer names the queues that are now the client's. Apply says which by their place in the command; the names are
  * read from the request's body a second time, so that nothing but the request waits for the commit.
  */
+#include "broker/front/client_id.h"
 #include "broker/front/front.h"
 #include "broker/front/handlers.h"
 #include "common/codes.h"
@@ -75,7 +76,7 @@ static int wish_read(struct wish *w, struct str body, const char *broker, struct
     char *topic = w->topics;
     bool good = queues <= LOCK_QUEUES_MAX &&
                 has_name(json_get_str(root, "consumerGroup"), w->group, sizeof w->group) &&
-                has_name(json_get_str(root, "clientId"), w->client_id, sizeof w->client_id);
+                client_id_shorten(json_get_str(root, "clientId"), w->client_id);
     for (const struct json *q = set ? set->first : NULL; q && good; q = q->next)
         good = add_queue(w, q, broker, &topic);
     if (good)

@@ -43,7 +43,7 @@ static void write_ids(struct clients *table, struct str group, const struct clie
     clients_walk_members(table, g, &walk);
     for (const struct client *member; (member = walk_next(&walk));)
         if (!except || !clients_member(except, str_of(member->id)))
-            jw_cstr(w, member->id);
+            jw_str(w, member->full_id);
     walk_end(&walk);
 }
 
@@ -122,7 +122,8 @@ static int compare_seats(const void *a, const void *b)
 static bool find_seats(const struct request *req, const struct client_group *g, struct sharing_question *q)
 {
     const struct front *f = req->user;
-    struct str topic = remoting_str(req->cmd, "topic"), asker = remoting_str(req->cmd, "clientID");
+    struct str topic = remoting_str(req->cmd, "topic");
+    const struct client *asker = clients_member(g, remoting_str(req->cmd, "clientID"));
     uint32_t cap = 0, claimed = 0;
     bool all_sticky = true;
     struct walk walk;
@@ -138,10 +139,10 @@ static bool find_seats(const struct request *req, const struct client_group *g, 
         q->seats[q->seat_count++] = (struct sharing_seat){member->id, member->conn_id, claims, claim, false};
     }
     walk_end(&walk);
-    if (!all_sticky || claimed > CLAIMED_QUEUES_MAX || q->seat_count == 0)
+    if (!asker || !all_sticky || claimed > CLAIMED_QUEUES_MAX || q->seat_count == 0)
         return false;
     qsort(q->seats, q->seat_count, sizeof *q->seats, compare_seats);
-    while (q->asker < q->seat_count && !str_is(asker, q->seats[q->asker].id))
+    while (q->asker < q->seat_count && q->seats[q->asker].id != asker->id)
         q->asker++;
     return q->asker < q->seat_count;
 }

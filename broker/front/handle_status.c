@@ -132,11 +132,12 @@ static void on_members(void *ctx, struct clients *remote)
 
 void handle_consumer_status(struct request *req)
 {
+    struct str only = remoting_str(req->cmd, "clientAddr");
     struct survey s = {.f = req->user, .body = bld_of(FRONT_BODY_MAX), .open = 1};
     struct str topic = remoting_str(req->cmd, "topic");
     if (!topic_name_ok(topic) || !str_copy(topic, s.topic, sizeof s.topic) ||
         !str_copy(remoting_str(req->cmd, "group"), s.group, sizeof s.group) ||
-        !str_copy(remoting_str(req->cmd, "clientAddr"), s.only, sizeof s.only)) {
+        (only.len > 0 && !client_id_shorten(only, s.only))) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "topic, group or clientAddr is missing or not allowed");
         return;
     }

@@ -5,7 +5,7 @@
 
 #include "common/codes.h"
 
-static bool name_ok(struct str name, size_t max)
+bool name_ok(struct str name, size_t max)
 {
     if (name.len < 1 || name.len > max)
         return false;

@@ -21,6 +21,8 @@
 #define GROUP_NAME_RULE "a group's name has 1 to 120 characters out of a-z A-Z 0-9 _ - % |"
 _Static_assert(TOPIC_NAME_MAX == 255 && TOPIC_PLAIN_MAX == 127 && GROUP_NAME_MAX == 120, "as the texts say");
 
+/* Returns true if the name has 1 to `max` of the characters that RocketMQ allows. */
+bool name_ok(struct str name, size_t max);
 bool topic_name_ok(struct str name);
 bool group_name_ok(struct str name);
 
