@@ -9,6 +9,8 @@ enum audit_kind audit_kind_of(const struct remoting_cmd *cmd)
     case SEND_MESSAGE:
     case SEND_MESSAGE_V2:
     case SEND_BATCH_MESSAGE:
+    case SEND_REPLY_MESSAGE:
+    case SEND_REPLY_MESSAGE_V2:
     case END_TRANSACTION:
     case RECALL_MESSAGE:
         return AUDIT_SEND;

@@ -11,7 +11,6 @@ static const struct {
 } reasons[] = {
     {50, 54,
      "brokers do not change plain_acl.yml: edit it, or use mqadmin createUser, createAcl and listAcl"},
-    {324, 325, "this version has no request-reply messages"},
     {354, 355, "there is no RocksDB: see mqadmin exportMetadata"},
     {400, 402, NO_POP},
     {513, 513, "there are no static topics: a group moves with its queues, see mqadmin replaceReplica"},

@@ -55,8 +55,18 @@ bool front_is_unsendable_topic(struct str name)
     return false;
 }
 
+/* Returns the topic to which replies are sent, written to `name`. It is empty if the cluster's name is too long. */
+static struct str reply_topic(const struct front *f, char name[TOPIC_PLAIN_MAX + 1])
+{
+    int len = snprintf(name, TOPIC_PLAIN_MAX + 1, "%s" REPLY_TOPIC_SUFFIX, f->settings->cluster_name);
+    return len <= TOPIC_PLAIN_MAX ? str_of(name) : STR("");
+}
+
 bool front_is_system_topic(const struct front *f, struct str name)
 {
+    char replies[TOPIC_PLAIN_MAX + 1];
+    if (name.len > 0 && str_eq(name, reply_topic(f, replies)))
+        return true;
     for (size_t i = 0; i < SYSTEM_TOPICS; i++)
         if (str_is(name, system_topics[i].name))
             return true;
@@ -172,6 +182,9 @@ void front_ensure_system_topics(const struct front *f)
         if (own_template(f, str_of(templates[i]), &queues, &perm))
             want_topic(f, templates[i], queues, perm);
     }
+    char replies[TOPIC_PLAIN_MAX + 1];
+    if (topic_name_ok(reply_topic(f, replies)))
+        want_topic(f, replies, 1, PERM_RW);
     if (s->trace_topic)
         want_topic(f, s->trace_topic_name, 1, PERM_RW);
 }

@@ -7,6 +7,7 @@
 #include "broker/front/freshness.h"
 #include "broker/front/handlers.h"
 #include "broker/front/remote_members.h"
+#include "broker/front/reply_push.h"
 #include "broker/state/names.h"
 #include "common/codes.h"
 #include "common/mem.h"
@@ -164,6 +165,8 @@ static request_fn handler_of(int32_t code)
     case RESET_CONSUMER_CLIENT_OFFSET:
     case GET_CONSUMER_STATUS_FROM_CLIENT:
         return handle_ask_for_leader;
+    case PUSH_REPLY_MESSAGE_TO_CLIENT:
+        return reply_push_for_leader;
     case PRODUCER_MEMBERS:
         return handle_producer_members;
     case CONSUMERS_THERE:

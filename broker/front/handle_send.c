@@ -12,12 +12,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/front/client_id.h"
 #include "broker/front/disk_space.h"
 #include "broker/front/durability.h"
 #include "broker/front/entry.h"
 #include "broker/front/front.h"
 #include "broker/front/handlers.h"
 #include "broker/front/recall.h"
+#include "broker/front/reply_push.h"
 #include "broker/front/transactions.h"
 #include "broker/state/resizes.h"
 #include "common/clock.h"
@@ -396,7 +398,8 @@ static void answer(struct pending *p, const struct dl_entry *e, const struct sta
     buf_unref(many_ids);
 }
 
-static void on_sent(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r)
+/* Counts the outcome of a send. False: it was not stored, and the client has been told why. */
+static bool was_stored(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r)
 {
     const struct front *f = p->user;
     if (err) {
@@ -410,8 +413,14 @@ static void on_sent(struct pending *p, int err, const struct dl_entry *e, const 
         metric_add(&f->counters->acknowledged[durability_reached(p, e->kind)], r->message_count);
         metric_add(&f->counters->send_bytes, dl_entry_body_len(e));
         metric_hist_add(&f->counters->send_latency, clock_mono_us() - p->began_us);
-        answer(p, e, r);
     }
+    return err == 0 && r->code == 0;
+}
+
+static void on_sent(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    if (was_stored(p, err, e, r))
+        answer(p, e, r);
 }
 
 /* ---- one message ---- */
@@ -599,4 +608,56 @@ void handle_send(struct request *req)
         send_batch(req);
     else
         send_one(req);
+}
+
+/* ---- the reply of request-reply: stored like any message, and then pushed to the requester ---- */
+
+static void on_reply_stored(struct pending *p, int err, const struct dl_entry *e,
+                            const struct state_result *r)
+{
+    if (!was_stored(p, err, e, r))
+        return;
+    struct message m;
+    struct remoting_cmd cmd = {0};
+    struct send_header h;
+    struct err why;
+    ENSURE(message_decode(dl_entry_body(e), dl_entry_body_len(e), false, &m) == 0);
+    ENSURE(remoting_decode(p->frame->data, p->frame->len, &cmd, &why) == 0);
+    ENSURE(read_header(&cmd, &h, &why) == 0);
+    reply_push(p->user, &p->reply, h.group, &m, r);
+    remoting_release(&cmd);
+}
+
+/* False: the request was refused. */
+static bool is_deliverable_reply(struct request *req, const struct send_header *h)
+{
+    char requester[CLIENT_ID_MAX + 1];
+    struct delay delay;
+    if (!leaves_room_for_retries(req, h, h->properties) || !find_delay(req, h, &delay))
+        return false;
+    if (!client_id_shorten(message_property(h->properties, PROP_REPLY_TO_CLIENT), requester))
+        refuse(req, RC_SYSTEM_ERROR, "a reply needs a client id in the property " PROP_REPLY_TO_CLIENT);
+    else if (send_is_batch(req->cmd) || delay.due_ms > 0 || is_half(h->properties, 0) || h->is_dead_letter ||
+             str_starts(h->topic, RETRY_PREFIX))
+        refuse(req, RC_MESSAGE_ILLEGAL,
+               "a reply cannot be a batch, a retry, delayed or part of a transaction");
+    else
+        return true;
+    return false;
+}
+
+void handle_send_reply(struct request *req)
+{
+    struct send_header h;
+    struct message m;
+    uint8_t properties[MESSAGE_PROPERTIES_MAX];
+    if (!begin(req, &h, &m) || !is_deliverable_reply(req, &h))
+        return;
+    m.body = req->cmd->body;
+    m.properties = complete_properties(req->kept, h.properties, properties);
+    struct buf *entry = entry_of_message(&m);
+    if (entry)
+        gate_propose(req, CMD_MESSAGES, entry, on_reply_stored);
+    else
+        refuse_size(req);
 }

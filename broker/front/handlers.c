@@ -20,6 +20,8 @@ const struct dispatch_row handler_rows[] = {
     ROW(SEND_MESSAGE, handle_send, WRITE | ROW_SEND),
     ROW(SEND_MESSAGE_V2, handle_send, WRITE | ROW_SEND),
     ROW(SEND_BATCH_MESSAGE, handle_send, WRITE | ROW_SEND),
+    ROW(SEND_REPLY_MESSAGE, handle_send_reply, WRITE | ROW_SEND),
+    ROW(SEND_REPLY_MESSAGE_V2, handle_send_reply, WRITE | ROW_SEND),
     ROW(RECALL_MESSAGE, handle_recall, WRITE | ROW_ASKS),
     ROW(CONSUMER_SEND_MSG_BACK, handle_send_back, WRITE | ROW_ASKS),
     ROW(END_TRANSACTION, handle_end_transaction, WRITE | ROW_ASKS),

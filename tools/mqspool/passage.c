@@ -13,7 +13,7 @@
 #define HEARTBEAT_GOOD_MS 60000u /* an older one is not repeated: its client hangs, and brokers must notice */
 #define PASSING_MAX_BYTES (128u << 20)
 #define QUESTIONS_MAX \
-    16u /* of brokers, that the application has not answered yet; then the oldest is dropped */
+    256u /* of brokers, that the application has not answered yet; then the oldest is dropped */
 
 /* A request on its way. */
 struct passing {

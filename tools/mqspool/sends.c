@@ -1,9 +1,9 @@
 /*
  * sends.c - see sends.h.
  *
- * A message keeps all its fields, and goes to the queue that the application chose. Three kinds pass through instead
+ * A message keeps all its fields, and goes to the queue that the application chose. Four kinds pass through instead
  * (passage.h), since a late delivery would be wrong or worthless: halves of transactions, what a consumer sends to its
- * retry topic, and trace records.
+ * retry topic, trace records, and requests whose sender waits for a reply.
  */
 #include "tools/mqspool/sends.h"
 
@@ -73,7 +73,8 @@ static int read_fields(const struct remoting_cmd *cmd, struct send_fields *f, st
 static bool is_never_spooled(const struct send_fields *f)
 {
     return str_is(props_get(f->properties, PROP_HALF), "true") || str_starts(f->topic, RETRY_PREFIX) ||
-           str_starts(f->topic, DLQ_PREFIX) || str_starts(f->group, TRACE_PRODUCERS);
+           str_starts(f->topic, DLQ_PREFIX) || str_starts(f->group, TRACE_PRODUCERS) ||
+           props_get(f->properties, PROP_REPLY_TO_CLIENT).len > 0;
 }
 
 static int check_message(struct str properties, struct str body, struct err *err)

@@ -29,7 +29,8 @@ static const struct rights {
      .no_leader = true},
     {.codes = {CHECK_CLIENT_CONFIG}},
     /* clients */
-    {{SEND_MESSAGE, SEND_MESSAGE_V2, SEND_BATCH_MESSAGE}, .topic = PUB},
+    {{SEND_MESSAGE, SEND_MESSAGE_V2, SEND_BATCH_MESSAGE, SEND_REPLY_MESSAGE, SEND_REPLY_MESSAGE_V2},
+     .topic = PUB},
     {{END_TRANSACTION}, .message = PUB},
     {{RECALL_MESSAGE}, .topic = PUB, .message = PUB},
     {{PULL_MESSAGE, LITE_PULL_MESSAGE, HEART_BEAT, LOCK_BATCH_MQ, UNLOCK_BATCH_MQ},

@@ -48,6 +48,9 @@ static const struct code_row code_rows[] = {
      LEADER,
      A_BATCH,
      {"a", "p", "b", "T", "c", "TBW102", "d", "4", "e", "1", "f", "0", "g", "1", "h", "0", "i", ""}},
+    /* The requester is not connected. */
+    {SEND_REPLY_MESSAGE, RC_SYSTEM_ERROR, LEADER, "hi", {SEND_FIELDS("T", "1", "REPLY_TO_CLIENT\1gone\2")}},
+    {SEND_REPLY_MESSAGE_V2, RC_SYSTEM_ERROR, LEADER, "hi", {"b", "T", "i", "REPLY_TO_CLIENT\1gone\2"}},
     {PULL_MESSAGE, RC_SUCCESS, LEADER_LONG, NULL, {PULL_FIELDS("T", "0", "0", "6", "*")}},
     {LITE_PULL_MESSAGE, RC_SUCCESS, LEADER_LONG, NULL, {PULL_FIELDS("T", "0", "0", "22", "*")}},
     {VIEW_MESSAGE_BY_ID, RC_SUCCESS, LEADER, NULL, {"offset", position}},
