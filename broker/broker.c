@@ -290,6 +290,7 @@ static void make_front(struct broker *b, uint64_t seed)
     f->started_ms = clock_wall_ms();
     f->register_now = register_now;
     f->when_registered = when_registered;
+    f->nameserver = any_nameserver;
     f->register_arg = b;
     f->backup = backup_ask;
     f->backup_arg = &b->copies.backup;

@@ -12,7 +12,7 @@ static const struct {
     {50, 54,
      "brokers do not change plain_acl.yml: edit it, or use mqadmin createUser, createAcl and listAcl"},
     {354, 355, "there is no RocksDB: see mqadmin exportMetadata"},
-    {400, 402, NO_POP},
+    {402, 402, NO_POP},
     {513, 513, "there are no static topics: a group moves with its queues, see mqadmin replaceReplica"},
     {902, 903, "there are no broker containers: a process is one replica, see mqadmin addReplica"},
     {908, 908, "there is no flush offset to reset: a replica that lacks committed entries is never elected"},

@@ -88,6 +88,7 @@ static const struct row rows[] = {
     /* With a clientID it does not only ask, but says which queues that member has. */
     NEEDS(GET_CONSUMER_LIST_BY_GROUP, GROUP("consumerGroup", SUB | GET),
           GROUP_WITH("clientID", "consumerGroup", SUB)),
+    NEEDS(QUERY_ASSIGNMENT, GROUP(".consumerGroup", SUB), TOPIC(".topic", SUB)),
     NEEDS(LOCK_BATCH_MQ, GROUP(".consumerGroup", SUB), TOPIC(".mqSet.*.topic", SUB)),
     NEEDS(UNLOCK_BATCH_MQ, GROUP(".consumerGroup", SUB), TOPIC(".mqSet.*.topic", SUB)),
     NEEDS(CHECK_CLIENT_CONFIG, EVERY_USER),

@@ -33,6 +33,7 @@
 #include "broker/front/remote_subscriptions.h"
 #include "broker/front/resizer.h"
 #include "broker/front/retention.h"
+#include "broker/front/route_lookup.h"
 #include "broker/front/stuck.h"
 #include "broker/front/watchers.h"
 #include "common/clock.h"
@@ -155,6 +156,7 @@ void front_init(struct front *f)
     f->drainer = drainer_new(f);
     f->hasten = hasten_new(f);
     f->elsewhere = elsewhere_new(f, hasten_start);
+    f->route_lookup = route_lookup_new(f);
     f->mover = mover_new(f);
     f->retention = retention_new(f);
     f->delays = mem_new(1, sizeof *f->delays);
@@ -172,6 +174,8 @@ void front_init(struct front *f)
 void front_stop(struct front *f)
 {
     f->stopped = true;
+    route_lookup_free(f->route_lookup); /* Its requests are answered while the transport is still there. */
+    f->route_lookup = NULL;
     admission_stop(f->admission);
     gate_stop(f->gate);
     timer_stop(&f->rates.second);

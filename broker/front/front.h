@@ -43,6 +43,7 @@ struct retention;            /* retention.h: the log forgets its oldest part */
 struct hasten;               /* hasten.h: transactions whose producers are back */
 struct elsewhere;            /* elsewhere.h: producers that are connected to another replica */
 struct recent;               /* recent.h: deliveries and commits, for the life of a message */
+struct route_lookup;         /* route_lookup.h: routes as clients get them */
 struct mover;                /* move.h: messages that the log must not forget */
 struct live_settings;        /* live_settings.h: what operators have changed */
 struct delay_levels;         /* parking.h */
@@ -102,6 +103,8 @@ struct front {
     void (*register_now)(void *arg);  /* tell the nameservers soon: topics, role or settings have changed */
     /* Call back when the nameservers know the topics, or do not answer in time (registrar_wait). */
     void (*when_registered)(void *arg, void (*done)(void *ctx), void *ctx);
+    /* Returns the address of a nameserver that answers, or NULL. The hook itself is NULL in tests. */
+    const char *(*nameserver)(void *arg);
     void *register_arg;
     /* Begin a backup with this name (begin), or say what became of it. ERR_BUSY: another is being made. ERR_NOT_FOUND:
      * there was none since the start. NULL in tests. */
@@ -134,6 +137,7 @@ struct front {
     struct drainer *drainer;
     struct hasten *hasten;
     struct elsewhere *elsewhere;
+    struct route_lookup *route_lookup;
     struct mover *mover;
     struct live_settings *live_settings;
     struct retention *retention;

@@ -49,6 +49,7 @@ const struct dispatch_row handler_rows[] = {
     ROW(HEART_BEAT, handle_heartbeat, ROW_LOCAL),
     ROW(UNREGISTER_CLIENT, handle_unregister, ROW_LOCAL),
     ROW(GET_CONSUMER_LIST_BY_GROUP, handle_consumer_list, READ),
+    ROW(QUERY_ASSIGNMENT, handle_assignment, READ),
     ROW(CHECK_CLIENT_CONFIG, handle_check_client_config, ROW_LOCAL),
     ROW(WATCH_LEADER, handle_watch_leader, ROW_LOCAL),
     /* queue locks of orderly consumers: replicated state */

@@ -65,6 +65,8 @@ void handle_unregister(struct request *req);          /* 35 */
 void handle_consumer_list(struct request *req);       /* 38 */
 void handle_check_client_config(struct request *req); /* 46 */
 void handle_watch_leader(struct request *req);        /* WATCH_LEADER */
+/* handle_assignment.c */
+void handle_assignment(struct request *req); /* 400 */
 /* handle_lock.c */
 void handle_lock(struct request *req);   /* 41 */
 void handle_unlock(struct request *req); /* 42 */

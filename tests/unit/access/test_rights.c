@@ -33,7 +33,7 @@ static const struct rights {
      .topic = PUB},
     {{END_TRANSACTION}, .message = PUB},
     {{RECALL_MESSAGE}, .topic = PUB, .message = PUB},
-    {{PULL_MESSAGE, LITE_PULL_MESSAGE, HEART_BEAT, LOCK_BATCH_MQ, UNLOCK_BATCH_MQ},
+    {{PULL_MESSAGE, LITE_PULL_MESSAGE, HEART_BEAT, LOCK_BATCH_MQ, UNLOCK_BATCH_MQ, QUERY_ASSIGNMENT},
      .topic = SUB,
      .group = SUB},
     {{UNREGISTER_CLIENT}, .group = SUB},

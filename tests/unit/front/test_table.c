@@ -69,6 +69,12 @@ static const struct code_row code_rows[] = {
     {WATCH_LEADER, RC_SUCCESS, ANYBODY, NULL, {NULL}},
     {GET_CONSUMER_LIST_BY_GROUP, RC_SUCCESS, LEADER, NULL, {GROUP}},
     {CHECK_CLIENT_CONFIG, RC_SUCCESS, ANYBODY, "{\"subscriptionData\":{\"expressionType\":\"TAG\"}}", {NULL}},
+    /* The rig has no nameserver, so only a refusal can be shown here. */
+    {QUERY_ASSIGNMENT,
+     RC_INVALID_PARAMETER,
+     LEADER,
+     "{\"topic\":\"T\",\"consumerGroup\":\"g\",\"clientId\":\"c\",\"strategyName\":\"CONFIG\"}",
+     {NULL}},
     {LOCK_BATCH_MQ, RC_SUCCESS, LEADER, LOCKING, {NULL}},
     {UNLOCK_BATCH_MQ, RC_SUCCESS, LEADER, LOCKING, {NULL}},
     {UPDATE_AND_CREATE_TOPIC,
