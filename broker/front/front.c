@@ -31,6 +31,7 @@
 #include "broker/front/questions.h"
 #include "broker/front/recent.h"
 #include "broker/front/remote_subscriptions.h"
+#include "broker/front/reset_notice.h"
 #include "broker/front/resizer.h"
 #include "broker/front/retention.h"
 #include "broker/front/route_lookup.h"
@@ -150,6 +151,7 @@ void front_init(struct front *f)
     f->gather = gather_new(f);
     f->remote_subscriptions = remote_subscriptions_new(f);
     f->guard = guard_new(f);
+    f->reset_notices = reset_notices_new(f);
     f->finished = finished_new(f);
     f->hold = hold_new(f->loop, f->pieces);
     f->deliver = deliver_new(f);
@@ -198,6 +200,7 @@ void front_release(struct front *f)
     flows_free(f->flows);
     stuck_free(f->stuck);
     remote_subscriptions_free(f->remote_subscriptions);
+    reset_notices_free(f->reset_notices);
     guard_free(f->guard);
     finished_free(f->finished);
     deliver_free(f->deliver);

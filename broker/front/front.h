@@ -43,6 +43,7 @@ struct retention;            /* retention.h: the log forgets its oldest part */
 struct hasten;               /* hasten.h: transactions whose producers are back */
 struct elsewhere;            /* elsewhere.h: producers that are connected to another replica */
 struct recent;               /* recent.h: deliveries and commits, for the life of a message */
+struct reset_notices;        /* reset_notice.h: resets that consumers have yet to act on */
 struct route_lookup;         /* route_lookup.h: routes as clients get them */
 struct mover;                /* move.h: messages that the log must not forget */
 struct live_settings;        /* live_settings.h: what operators have changed */
@@ -137,6 +138,7 @@ struct front {
     struct drainer *drainer;
     struct hasten *hasten;
     struct elsewhere *elsewhere;
+    struct reset_notices *reset_notices;
     struct route_lookup *route_lookup;
     struct mover *mover;
     struct live_settings *live_settings;

@@ -18,6 +18,7 @@ struct range {
         uint32_t topic_uid, queue_id;
     } key;
     bool begun;          /* a consumer has pulled from the new offset */
+    bool redirects;      /* See guard_redirect_next_pull. */
     uint64_t from, to;   /* offsets that may be committed, both included */
     uint64_t obeying_ms; /* loop time until which consumers may be busy with request 220 */
     UT_hash_handle hh;
@@ -110,7 +111,8 @@ enum guard_verdict guard_pull(struct guard *g, const struct offset_name *q, uint
         return GUARD_PASS;
     struct range *r = at.range;
     extend(r, min); /* the log may have forgotten the new offset by now */
-    bool is_astray = r->begun ? *offset > r->to : *offset != r->to;
+    bool is_astray = r->redirects || (r->begun ? *offset > r->to : *offset != r->to);
+    r->redirects = false;
     if (is_astray && !at.time_is_up && !clients_broadcast(g->f->clients, q->group)) {
         *offset = at.committed > min ? at.committed : min;
         return loop_now_ms(g->f->loop) < r->obeying_ms ? GUARD_WAIT : GUARD_MOVE;
@@ -135,8 +137,25 @@ void guard_on_given(struct guard *g, const struct offset_name *q, dl_index_t res
 void guard_on_told(struct guard *g, const struct offset_name *q)
 {
     struct guarded at;
+    if (!find(g, q, &at))
+        return;
+    at.range->obeying_ms = loop_now_ms(g->f->loop) + OBEYING_MS;
+    at.range->redirects = false;
+}
+
+void guard_redirect_next_pull(struct guard *g, const struct offset_name *q)
+{
+    struct guarded at;
     if (find(g, q, &at))
-        at.range->obeying_ms = loop_now_ms(g->f->loop) + OBEYING_MS;
+        at.range->redirects = true;
+}
+
+enum reset_progress guard_progress(struct guard *g, const struct offset_name *q, dl_index_t entry)
+{
+    struct guarded at;
+    if (!find(g, q, &at) || at.range->key.reset != entry || at.range->begun)
+        return RESET_STARTED;
+    return at.range->redirects ? RESET_UNNOTICED : RESET_NOTICED;
 }
 
 struct guard *guard_new(const struct front *f)

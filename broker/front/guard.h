@@ -43,5 +43,14 @@ enum guard_verdict guard_pull(struct guard *g, const struct offset_name *q, uint
 void guard_on_given(struct guard *g, const struct offset_name *q, dl_index_t reset, uint64_t next);
 /* Consumers that obey request 220 have been sent one for this queue. */
 void guard_on_told(struct guard *g, const struct offset_name *q);
+/* Redirects the next pull even if it asks for the new offset, so that its consumer drops the messages that it holds. */
+void guard_redirect_next_pull(struct guard *g, const struct offset_name *q);
+
+enum reset_progress {
+    RESET_UNNOTICED, /* No pull has come since guard_redirect_next_pull. */
+    RESET_NOTICED,   /* The consumer has been told, but has not pulled from the new offset yet. */
+    RESET_STARTED,   /* It has, or the reset of log entry `entry` is no longer the queue's newest. */
+};
+enum reset_progress guard_progress(struct guard *g, const struct offset_name *q, dl_index_t entry);
 
 #endif

@@ -3,15 +3,12 @@
 
 #include "broker/front/clients.h"
 #include "broker/front/gather.h"
-#include "broker/front/guard.h"
-#include "broker/front/hold.h"
-#include "broker/front/push.h"
 #include "broker/front/remote_members.h"
+#include "broker/front/reset_notice.h"
 #include "broker/state/drains.h"
 #include "common/codes.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/queue_key.h"
 #include "proto/command.pb-c.h"
 
 struct reset *reset_new(const struct front *f)
@@ -48,92 +45,9 @@ int reset_add(struct reset *r, const struct topic *t, uint32_t queue_id, int64_t
     return 0;
 }
 
-/* ---- telling consumers ---- */
-
-/* ResetOffsetBody of the queues from..to-1; `as_list`: ResetOffsetBodyForC, the only one that C++ clients can read. */
-static void write_table(const struct reset *r, uint32_t from, uint32_t to, bool as_list, struct jw *w)
-{
-    jw_object(w);
-    jw_key(w, "offsetTable");
-    (as_list ? jw_array : jw_object)(w);
-    for (uint32_t i = from; i < to; i++) {
-        const struct reset_queue *q = &r->queues[i];
-        if (q->after == OFFSET_NONE)
-            continue;
-        (as_list ? jw_object : jw_key_object)(w);
-        queue_key_members(w, str_of(q->topic), str_of(r->f->settings->broker_name), q->queue_id);
-        if (as_list) {
-            jw_key(w, "offset");
-            jw_i64(w, q->after);
-            jw_end_object(w);
-        } else {
-            jw_end_key_object(w);
-            jw_i64(w, q->after);
-        }
-    }
-    (as_list ? jw_end_array : jw_end_object)(w);
-    jw_end_object(w);
-}
-
 void reset_write_table(const struct reset *r, struct jw *w)
 {
-    write_table(r, 0, r->count, false, w);
-}
-
-/* Request 220 about the queues from..to-1, which are of one topic, to the C++ members or to all others. */
-static void tell_members(const struct reset *r, struct clients *table, const struct client_group *members,
-                         uint32_t from, uint32_t to, bool cpp)
-{
-    const struct client_group *here = clients_group(r->f->clients, CLIENT_CONSUMER, str_of(r->group));
-    struct buf *body = NULL;
-    struct walk walk;
-    clients_walk_members(table, members, &walk);
-    for (const struct client *c; (c = walk_next(&walk));) {
-        bool came_meanwhile = table == r->remote && here && clients_member(here, str_of(c->id));
-        if ((c->language == LANG_CPP) != cpp || came_meanwhile)
-            continue;
-        if (!body) {
-            struct bld text = bld_of(FRONT_BODY_MAX);
-            struct jw w = jw_of(&text);
-            write_table(r, from, to, cpp, &w);
-            if (!(body = bld_take(&text)))
-                break;
-        }
-        struct remoting_out out;
-        remoting_request(&out, REMOTING_JSON, RESET_CONSUMER_CLIENT_OFFSET, 0, true);
-        remoting_put_str(&out, "topic", str_of(r->queues[from].topic));
-        remoting_put_str(&out, "group", str_of(r->group));
-        remoting_put_i64(&out, "timestamp", r->time_ms);
-        remoting_put_bool(&out, "isForce", !r->only_back);
-        struct str offsets = {(const char *)body->data, body->len};
-        if (table == r->remote)
-            remote_members_tell(r->f, str_of(r->group), c, &out, offsets);
-        else
-            push_oneway(r->f->pushes, c->conn_id, &out, offsets);
-    }
-    walk_end(&walk);
-    buf_unref(body);
-}
-
-static void tell_consumers(const struct reset *r, struct clients *table)
-{
-    const struct front *f = r->f;
-    const struct client_group *members = clients_group(table, CLIENT_CONSUMER, str_of(r->group));
-    /* Only push consumers act on request 220. */
-    bool obey = members && strcmp(members->model.consume_type, "CONSUME_PASSIVELY") == 0;
-    for (uint32_t from = 0, i = 0; i < r->count; i++) {
-        const struct reset_queue *q = &r->queues[i];
-        bool tells = obey && clients_subscription(members, str_of(q->topic));
-        if (tells)
-            guard_on_told(f->guard, &(struct offset_name){str_of(r->group), str_of(q->topic), q->queue_id});
-        if (i + 1 < r->count && q[1].topic_uid == q->topic_uid)
-            continue;
-        if (tells) {
-            tell_members(r, table, members, from, i + 1, false);
-            tell_members(r, table, members, from, i + 1, true);
-        }
-        from = i + 1;
-    }
+    reset_notice_write_table(r, 0, r->count, false, w);
 }
 
 /* ---- the entry ---- */
@@ -148,7 +62,6 @@ static void answer(struct reset *r)
     } else {
         reply_ok(&r->request->reply);
     }
-    reset_free(r);
 }
 
 /* With the old offsets, as far as a line has room: RocketMQ's tools do not show them, and they undo a mistake. */
@@ -173,11 +86,9 @@ static void on_decided(void *ctx, int err, const struct dl_entry *e, const struc
         return;
     }
     log_reset(r);
-    tell_consumers(r, r->f->clients);
-    tell_consumers(r, r->remote);
-    for (uint32_t i = 0; i < r->count; i++)
-        hold_on_arrival(r->f->hold, str_of(r->queues[i].topic), r->queues[i].queue_id);
     answer(r);
+    reset_notices_add(r->f->reset_notices, r, e->index);
+    reset_free(r);
 }
 
 static void propose_reset(struct reset *r)
@@ -241,12 +152,14 @@ static bool find_next(void *arg)
 {
     struct reset *r = arg;
     if (r->found == r->count) {
-        if (r->dry_run || r->count == 0)
+        if (r->dry_run || r->count == 0) {
             answer(r);
-        else if (gate_can_write(r->f->gate))
+            reset_free(r);
+        } else if (gate_can_write(r->f->gate)) {
             propose_reset(r);
-        else
+        } else {
             on_decided(r, ERR_NOT_LEADER, NULL, NULL);
+        }
         return false;
     }
     struct reset_queue *q = &r->queues[r->found];

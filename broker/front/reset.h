@@ -1,7 +1,7 @@
 /*
  * reset.h - an operator moves offsets of one consumer group: from the list of queues to the answer.
  *
- *   find each new offset --> propose one entry --> applied: tell the consumers (220), wake their pulls --> answer
+ *   find each new offset --> propose one entry --> applied: tell the consumers (reset_notice.h) --------> answer
  *                       '--- dry run -------------------------------------------------------------------'
  *
  * Consumers that are not reached learn of it when they pull (guard.h). Called by handle_reset.c; loop thread.
