@@ -29,6 +29,8 @@
 /* Programs fill a batch up to 1 MiB, as RocketMQ's documents tell them: that are tens of thousands of small messages.
  * The answer names each, and its header must stay under 1 MiB (common/remoting.c). */
 #define BATCH_MESSAGES_MAX 30000u
+/* The properties that complete_properties adds take at most this much. */
+#define BROKER_PROPERTIES_BYTES 288u
 
 /* The request header of 10 and of 310/320, which has one-letter names (SendMessageRequestHeaderV2). */
 enum send_field {
@@ -331,6 +333,10 @@ static bool leaves_room_for_retries(const struct request *req, const struct send
                                     struct str properties)
 {
     if (properties.len <= NEW_PROPERTIES_MAX || h->is_dead_letter || str_starts(h->topic, RETRY_PREFIX))
+        return true;
+    /* A send that starts over after a change of leader already has what the broker adds. */
+    if (properties.len <= NEW_PROPERTIES_MAX + BROKER_PROPERTIES_BYTES &&
+        message_property(properties, PROP_CLUSTER).len > 0)
         return true;
     refuse(req, RC_MESSAGE_ILLEGAL, "properties of %zu bytes are over %u, which leaves room for retries",
            properties.len, NEW_PROPERTIES_MAX);

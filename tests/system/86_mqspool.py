@@ -17,7 +17,7 @@ from brokers import frame, freeze, messages, pull_fields, run, until  # noqa: E4
 NAMESRV, LISTEN = 19860, 19870
 SEND_V1, CREATE_TOPIC, UNREGISTER, END_TRANSACTION, MEMBERS, CHECK, ROUTE, CLUSTER = 10, 17, 35, 37, 38, 39, 105, 106
 DELETE_TOPIC, DELETE_ROUTE, RUNNING_INFO, BATCH, LOCK = 215, 216, 307, 320, 41
-BUSY, ILLEGAL, NOT_AVAILABLE, NOT_EXIST, INVALID = 2, 13, 14, 17, 29
+ILLEGAL, NOT_AVAILABLE, NOT_EXIST, INVALID = 13, 14, 17, 29
 HALF = "TRAN_MSG\x01true\x02PGROUP\x01payers\x02"
 ONCE = 0x10000  # a bit of sysFlag
 AGAIN = 0x1000000  # in the flag of a request that libledgermq repeats
@@ -392,7 +392,7 @@ def a_full_spool_says_so(root):
         taken += 1
         assert taken < 12
     refused = refusal(client, SEND, head(f"m{taken}"), b"x" * 100000)
-    assert taken > 5 and refused.code == BUSY and "localSpoolMaxMegabytes" in refused.remark, refused
+    assert taken > 5 and refused.code == NOT_AVAILABLE and "localSpoolMaxMegabytes" in refused.remark, refused
     assert spool.figure("waiting_messages") == taken
     assert spool.figure("sends_repeated_total") == 0  # trying again after a refusal is no repetition
 

@@ -424,6 +424,7 @@ def replica_that_is_cut_off(group, follower):
     assert follower.metrics()["ledgermq_access_unjudged_total"] >= 2
     for r in others:
         r.process.send_signal(signal.SIGCONT)
+    client.language = "OTHER"  # Only our own client has chains, and is told "busy".
     until(lambda: code_of(client.call, SEND, send_fields("late"), b"would overtake it", CHAIN) == BUSY, "it judges again")
 
 

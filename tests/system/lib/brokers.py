@@ -94,6 +94,7 @@ class Client:
     """With `key`, (access key, secret), it signs each request; with `tls`, see trusting(), it speaks TLS."""
 
     key = None
+    language = "JAVA"
 
     def __init__(self, port, wait_s=WAIT_S, host="127.0.0.1", key=None, tls=None):
         self.sock = socket.create_connection((host, port), timeout=wait_s)
@@ -104,7 +105,7 @@ class Client:
 
     def send(self, code, ext=None, body=b"", flag=0):
         self.opaque += 1
-        header = {"code": code, "language": "JAVA", "version": 399, "opaque": self.opaque, "flag": flag}
+        header = {"code": code, "language": self.language, "version": 399, "opaque": self.opaque, "flag": flag}
         header["extFields"] = {k: str(v) for k, v in (ext or {}).items()}
         if self.key:
             header["extFields"] = signed(header["extFields"], body, self.key)

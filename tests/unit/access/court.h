@@ -122,11 +122,12 @@ static inline enum finding court_ask(const char *user, const char *secret, int32
 #define may_pull(topic)      may(PULL_MESSAGE, "topic", topic, "consumerGroup", "g")
 
 /* Every place in which any body names a topic or a group. */
-#define BODY_NAMING(topic, group)                                                                         \
-    "{\"consumerGroup\":\"" group "\",\"groupName\":\"" group "\",\"mqSet\":[{\"topic\":\"" topic "\"}]," \
-    "\"topicConfigList\":[{\"topicName\":\"" topic "\"}],\"groupConfigList\":[{\"groupName\":\"" group    \
-    "\"}],"                                                                                               \
-    "\"consumerDataSet\":[{\"groupName\":\"" group "\",\"subscriptionDataSet\":[{\"topic\":\"" topic      \
+#define BODY_NAMING(topic, group)                                                                      \
+    "{\"topic\":\"" topic "\",\"consumerGroup\":\"" group "\",\"groupName\":\"" group                  \
+    "\",\"mqSet\":[{\"topic\":\"" topic "\"}],"                                                        \
+    "\"topicConfigList\":[{\"topicName\":\"" topic "\"}],\"groupConfigList\":[{\"groupName\":\"" group \
+    "\"}],"                                                                                            \
+    "\"consumerDataSet\":[{\"groupName\":\"" group "\",\"subscriptionDataSet\":[{\"topic\":\"" topic   \
     "\"}]}]}"
 
 #endif

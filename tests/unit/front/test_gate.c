@@ -1,6 +1,7 @@
 /*
  * Where requests are handled: here, relayed, parked, given up; and what proposals come to.
  */
+#include "common/send_header.h"
 #include "tests/unit/front/rig.h"
 
 START_TEST(serves_and_answers_after_commit)
@@ -19,7 +20,7 @@ START_TEST(unknown_code_is_3)
 {
     rig_ask(1, 999, "a", "b");
     rig_expect(1, RC_NOT_SUPPORTED);
-    const int32_t explained[] = {324, 325, 400, 200050, 200051, 200053};
+    const int32_t explained[] = {354, 402, 513, 200050, 200051, 200053};
     for (int32_t i = 0; i < 6; i++) {
         rig_ask(2 + i, explained[i], "a", "b");
         rig_expect(2 + i, RC_NOT_SUPPORTED);
@@ -587,7 +588,7 @@ END_TEST
 /* The second time its properties have grown by what the broker added. That makes it no less good. */
 START_TEST(lost_sends_with_many_properties_start_over)
 {
-    static char properties[MESSAGE_PROPERTIES_MAX - 200];
+    static char properties[NEW_PROPERTIES_MAX + 1];
     memset(properties, 'x', sizeof properties - 1);
     properties[1] = 1;
     properties[sizeof properties - 2] = 2;
@@ -846,11 +847,18 @@ START_TEST(nothing_asks_for_the_node_after_the_stop)
 }
 END_TEST
 
+/* Only our own client numbers its sends, and gets every refusal as it is (common/refusal.h). */
+static void begin(void)
+{
+    rig_begin();
+    rig.language = LANG_OTHER;
+}
+
 int main(void)
 {
     Suite *s = suite_create("gate");
     TCase *t = tcase_create("gate");
-    tcase_add_checked_fixture(t, rig_begin, rig_end);
+    tcase_add_checked_fixture(t, begin, rig_end);
     tcase_add_test(t, serves_and_answers_after_commit);
     tcase_add_test(t, unknown_code_is_3);
     tcase_add_test(t, parks_without_a_leader_and_goes_on_with_one);

@@ -51,8 +51,8 @@ static const struct long_row long_rows[] = {
     {GET_TOPIC_STATS_INFO, "topic", "T", "offsetTable", QUEUES},
     {GET_CONSUME_STATS, "consumerGroup", "g", "offsetTable", QUEUES},
     {GET_ALL_CONSUMER_OFFSET, "x", "", "offsetTable", QUEUES},
-    {GET_ALL_TOPIC_CONFIG, "x", "", "topicConfigTable", TOPICS + 10},
-    {GET_SYSTEM_TOPIC_LIST_FROM_BROKER, "x", "", "topicList", TOPICS + 9},
+    {GET_ALL_TOPIC_CONFIG, "x", "", "topicConfigTable", TOPICS + 11},
+    {GET_SYSTEM_TOPIC_LIST_FROM_BROKER, "x", "", "topicList", TOPICS + 10},
 };
 
 static uint64_t longest_turn_us, all_turns_us;

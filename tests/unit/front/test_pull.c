@@ -430,6 +430,7 @@ END_TEST
 START_TEST(too_many_want_the_disk)
 {
     enum { ASKED = 400 };
+    rig.language = LANG_OTHER; /* A Java client would hear nothing of a refused offset query. */
     store_many();
     state_flush(rig.f.state, NULL, NULL);
     pull(500, "1", "0", AT_ONCE, "*"); /* makes the group */

@@ -288,6 +288,7 @@ END_TEST
 
 START_TEST(a_push_consumer_is_not_told_twice)
 {
+    rig.language = _i ? LANG_JAVA : LANG_GO; /* These two get request 220 at once. */
     rig_consumer(_i ? "BROADCASTING" : "CLUSTERING", "CONSUME_PASSIVELY", "*", 1);
     reset_to("30");
     ask_pull("80");

@@ -168,10 +168,9 @@ END_TEST
 
 START_TEST(properties_limit)
 {
-    /* Those that the broker adds count: between 1 and 512 bytes. */
-    send_one(1, "T", "0", properties(MESSAGE_PROPERTIES_MAX - 512));
+    send_one(1, "T", "0", properties(31744));
     rig_expect(1, RC_SUCCESS);
-    send_one(2, "T", "0", properties(MESSAGE_PROPERTIES_MAX));
+    send_one(2, "T", "0", properties(31745));
     rig_expect(2, RC_MESSAGE_ILLEGAL);
 }
 END_TEST

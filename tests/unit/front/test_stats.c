@@ -154,6 +154,7 @@ START_TEST(a_reset_ends_what_was_in_flight_and_stuck)
     uint64_t reset_ms = clock_wall_ms();
     ask(INVOKE_BROKER_TO_RESET_OFFSET, "group", "g", "topic", "T", "timestamp", "0", "isForce", "true");
     ck_assert_int_eq(progress("pullOffset"), 0);
+    ck_assert_int_eq(ask(PULL_MESSAGE, PULL_FIELDS("T", "0", "0", "4", "*")), RC_PULL_OFFSET_MOVED);
     ck_assert_int_eq(ask(PULL_MESSAGE, PULL_FIELDS("T", "0", "0", "4", "*")), RC_SUCCESS);
     commit("0");
     int64_t stuck_ms = progress("stuckMillis");

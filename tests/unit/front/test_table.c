@@ -336,6 +336,7 @@ END_TEST
 START_TEST(without_a_leader)
 {
     const struct code_row *r = &code_rows[_i];
+    rig.language = LANG_OTHER; /* Other clients get no response that they would misread. */
     rig.settings.park_send_ms = rig.settings.park_read_ms = 30;
     rig_role(false, DL_NOBODY);
     ask_row(1, r, false);
