@@ -2,6 +2,7 @@
  * test_delay.c - messages that are delivered later: what asks for that, how they wait, that the leader delivers them,
  * and messages that a consumer gives back.
  */
+#include "broker/front/entry.h"
 #include "broker/front/level.h"
 #include "broker/front/parking.h"
 #include "broker/front/recall.h"
@@ -512,6 +513,27 @@ START_TEST(given_back_with_a_forged_first_topic)
 }
 END_TEST
 
+/* An earlier version has stored it with so many properties that a retry has no room. */
+START_TEST(given_back_without_room_for_a_retry)
+{
+    static char properties[MESSAGE_PROPERTIES_MAX] = "P\1";
+    memset(properties + 2, 'x', sizeof properties - 2);
+    send_with(1, "");
+    struct message m = {
+        .topic = STR("T"), .queue_id = 2, .body = STR("old"), .properties = {properties, sizeof properties}};
+    struct proposal proposal;
+    propose(rig.f.proposals, &proposal, CMD_MESSAGES, entry_of_message(&m), rig_stored, NULL);
+    rig_settle();
+    char position[24];
+    newest("T", 2, position, &m);
+    rig_ask(2, CONSUMER_SEND_MSG_BACK, "offset", position, "group", "g", "delayLevel", "0");
+    rig_settle();
+    rig_expect(2, RC_SUCCESS);
+    newest("%DLQ%g", 0, position, &m);
+    ck_assert(str_is(m.body, "old") && m.properties.len == sizeof properties);
+}
+END_TEST
+
 /* The broker leads no more when it has read the message: whoever leads next stores it, once. */
 START_TEST(given_back_while_the_leader_changes)
 {
@@ -696,6 +718,7 @@ int main(void)
     tcase_add_loop_test(t, sent_twice_and_answered_alike, 0, 4);
     tcase_add_test(t, given_back_until_it_is_dead);
     tcase_add_test(t, given_back_as_the_consumer_wants);
+    tcase_add_test(t, given_back_without_room_for_a_retry);
     tcase_add_loop_test(t, given_back_with_a_forged_number_of_tries, 0, 2);
     tcase_add_loop_test(t, given_back_with_a_forged_first_topic, 0, 2);
     tcase_add_test(t, sent_to_a_retry_topic_that_is_too_long);

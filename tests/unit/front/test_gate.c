@@ -20,7 +20,7 @@ START_TEST(unknown_code_is_3)
 {
     rig_ask(1, 999, "a", "b");
     rig_expect(1, RC_NOT_SUPPORTED);
-    const int32_t explained[] = {354, 402, 513, 200050, 200051, 200053};
+    const int32_t explained[] = {402, 200070, 200151, 200050, 200051, 200053};
     for (int32_t i = 0; i < 6; i++) {
         rig_ask(2 + i, explained[i], "a", "b");
         rig_expect(2 + i, RC_NOT_SUPPORTED);
