@@ -240,27 +240,15 @@ static bool want_group(void *arg)
     return g != NULL;
 }
 
-/* A consumer whose rebalance failed during an outage would try again only after 20 s. */
-static bool rebalance_group(void *arg)
+static void want_groups(struct front *f)
 {
-    struct front *f = arg;
-    const struct client_group *g = walk_next(&f->rebalancing.groups);
-    if (g)
-        clients_request_rebalance(f->clients, g);
-    else
-        walk_end(&f->rebalancing.groups);
-    return g != NULL;
-}
-
-static void start_sweep(struct front *f, struct group_sweep *sweep, bool (*next)(void *front))
-{
-    if (sweep->work.waits) { /* from the last time, and not done yet */
-        pieces_stop(f->pieces, &sweep->work);
-        walk_end(&sweep->groups);
+    if (f->wanting.work.waits) { /* from the last time it led, and not done yet */
+        pieces_stop(f->pieces, &f->wanting.work);
+        walk_end(&f->wanting.groups);
     }
-    sweep->work = (struct piecework){.next = next, .arg = f};
-    clients_walk_groups(f->clients, CLIENT_CONSUMER, &sweep->groups);
-    pieces_start(f->pieces, &sweep->work);
+    f->wanting.work = (struct piecework){.next = want_group, .arg = f};
+    clients_walk_groups(f->clients, CLIENT_CONSUMER, &f->wanting.groups);
+    pieces_start(f->pieces, &f->wanting.work);
 }
 
 static void note_leader(struct front *f, dl_peer_t last, const struct gate_role *is)
@@ -297,14 +285,15 @@ void front_on_changed(struct front *f, const struct dl_node_status *status)
         audit_leading(f, is.term);
         pulls_begin(f->pulls, loop_now_ms(f->loop));
         front_ensure_system_topics(f);
-        start_sweep(f, &f->wanting, want_group);
+        want_groups(f);
         level_look(f);
         deliver_look(f->deliver);
         drainer_look(f->drainer);
         hasten_start(f->hasten);
     }
+    /* A consumer whose rebalance has failed during an outage would try again only after 20 s. */
     if (is.leader != DL_NOBODY && gate_take_outage(f->gate))
-        start_sweep(f, &f->rebalancing, rebalance_group);
+        clients_tell_consumers(f->clients);
     if (is.leader != was.leader || is.serving != was.serving)
         f->register_now(f->register_arg);
 }

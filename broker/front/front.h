@@ -74,12 +74,6 @@ struct backup_view {
     uint64_t bytes;
 };
 
-/* A pass over the connected consumer groups, spread over turns of the loop. */
-struct group_sweep {
-    struct piecework work;
-    struct walk groups;
-};
-
 /* The parts of this room, each with a header of its own. Handlers find it in req->user and can change nothing in it. */
 struct front {
     /* Given by broker.c before front_init, for as long as the room exists. */
@@ -150,8 +144,10 @@ struct front {
     struct trace_share *trace_share;
     struct recent *recent;
     struct rng *rng;
-    struct group_sweep wanting;     /* begins with this replica's office */
-    struct group_sweep rebalancing; /* It begins when the group has a leader again after an outage. */
+    struct {
+        struct piecework work; /* begins with this replica's office */
+        struct walk groups;
+    } wanting;
     struct front_counters *counters;
     struct {
         struct front_rate put, get, pulls;

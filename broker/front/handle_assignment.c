@@ -7,6 +7,7 @@
  */
 #include "broker/front/clients.h"
 #include "broker/front/handlers.h"
+#include "broker/front/remote_members.h"
 #include "broker/front/route_lookup.h"
 #include "common/codes.h"
 #include "common/json_put.h"
@@ -27,6 +28,7 @@ struct assignment {
     struct pending *request;
     char topic[TOPIC_NAME_MAX + 1], group[GROUP_NAME_MAX + 1], client_id[CLIENT_ID_MAX + 1];
     enum strategy strategy;
+    struct clients *remote; /* These members are known to other replicas only. It may be NULL. */
     uint64_t members, rank; /* rank counts the members whose id sorts before the asker's. */
 };
 
@@ -47,18 +49,45 @@ static int compare_brokers(const void *a, const void *b)
     return compare_text(((const struct broker_queues *)a)->broker, ((const struct broker_queues *)b)->broker);
 }
 
-/* Returns false if this replica does not know the asker as a member of its group. */
+static const struct client_group *group_in(const struct clients *table, const struct assignment *a)
+{
+    return table ? clients_group(table, CLIENT_CONSUMER, str_of(a->group)) : NULL;
+}
+
+static const struct client *member_of(const struct client_group *g, const char *id)
+{
+    return g ? clients_member(g, str_of(id)) : NULL;
+}
+
+/* Counts the group's members in `table` that are not in `counted`, which may be NULL. */
+static void count_members(struct clients *table, const struct client_group *counted,
+                          const struct client *asker, struct assignment *a)
+{
+    const struct client_group *g = group_in(table, a);
+    if (!g)
+        return;
+    struct walk walk;
+    clients_walk_members(table, g, &walk);
+    for (const struct client *member; (member = walk_next(&walk));) {
+        if (member_of(counted, member->id))
+            continue;
+        a->members++;
+        a->rank += compare_text(member->full_id, asker->full_id) < 0;
+    }
+    walk_end(&walk);
+}
+
+/* Returns false if no replica knows the asker as a member of its group. */
 static bool find_rank(const struct front *f, struct assignment *a)
 {
-    const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, str_of(a->group));
-    const struct client *asker = g ? clients_member(g, str_of(a->client_id)) : NULL;
+    const struct client_group *here = group_in(f->clients, a);
+    const struct client *asker = member_of(here, a->client_id);
+    if (!asker)
+        asker = member_of(group_in(a->remote, a), a->client_id);
     if (!asker)
         return false;
-    struct walk walk;
-    clients_walk_members(f->clients, g, &walk);
-    for (const struct client *member; (member = walk_next(&walk)); a->members++)
-        a->rank += compare_text(member->full_id, asker->full_id) < 0;
-    walk_end(&walk);
+    count_members(f->clients, NULL, asker, a);
+    count_members(a->remote, here, asker, a);
     return true;
 }
 
@@ -127,6 +156,13 @@ static void respond(struct assignment *a, const struct json *route)
     reply_body(&a->request->reply, &body);
 }
 
+static void assignment_free(struct assignment *a)
+{
+    if (a->remote)
+        clients_free(a->remote);
+    free(a);
+}
+
 static void on_route(void *arg, int err, const struct remoting_cmd *response)
 {
     struct assignment *a = arg;
@@ -142,7 +178,31 @@ static void on_route(void *arg, int err, const struct remoting_cmd *response)
                    a->topic, err ? err_text(err) : "the nameserver has refused it");
     json_free(doc);
     gate_end(a->request);
-    free(a);
+    assignment_free(a);
+}
+
+static void on_members(void *arg, struct clients *remote)
+{
+    struct assignment *a = arg;
+    const struct front *f = a->request->user;
+    a->remote = remote;
+    if (gate_role(f->gate)->serving) {
+        route_lookup_start(f->route_lookup, str_of(a->topic), on_route, a);
+    } else {
+        gate_again(a->request);
+        assignment_free(a);
+    }
+}
+
+static void start(const struct request *req, const struct assignment *question)
+{
+    const struct front *f = req->user;
+    struct assignment *a = mem_copy(question, sizeof *question);
+    a->request = gate_keep(req);
+    if (remote_members_are_likely(f, group_in(f->clients, a)))
+        remote_members_find(f, str_of(a->group), on_members, a);
+    else
+        on_members(a, NULL);
 }
 
 static int read_question(const struct json *body, struct assignment *a, struct err *err)
@@ -181,8 +241,7 @@ void handle_assignment(struct request *req)
     } else if (gate_is_full(f->gate, req->frame.len)) {
         gate_refuse_full(req->kept);
     } else {
-        a.request = gate_keep(req);
-        route_lookup_start(f->route_lookup, str_of(a.topic), on_route, mem_copy(&a, sizeof a));
+        start(req, &a);
     }
     json_free(doc);
 }

@@ -18,7 +18,6 @@
 #include "broker/front/handlers.h"
 #include "broker/front/remote_members.h"
 #include "broker/front/sharing.h"
-#include "common/clock.h"
 #include "common/codes.h"
 #include "common/crc.h"
 #include "common/json_put.h"
@@ -29,9 +28,6 @@
 /* Of one topic, by all members together: each question walks through them. A queue has one or two honest claims. */
 #define CLAIMED_QUEUES_MAX (4 * SHARED_QUEUES_MAX)
 #define QUESTION_NODES_MAX (4 * (SHARED_BROKERS_MAX + SHARED_QUEUES_MAX))
-
-/* By then a replica that has started knows all consumers: they get routes, and send heartbeats, every 30 s. */
-#define UNKNOWN_TO_CLIENTS_MS 65000u
 
 static void write_ids(struct clients *table, struct str group, const struct client_group *except,
                       struct jw *w)
@@ -58,15 +54,6 @@ struct listing {
     struct pending *request;
     char group[GROUP_NAME_MAX + 1];
 };
-
-/* A consumer that connects to the group address sends a heartbeat to the replica that it reaches, and asks for the list
- * at once. If the list lacked it, it would give up all its queues. libledgermq does not use that address. */
-static bool others_may_know_more(const struct request *req, const struct client_group *g)
-{
-    const struct front *f = req->user;
-    return f->settings->group_address && !remoting_has(req->cmd, "round") &&
-           (!g || clock_wall_ms() - f->started_ms < UNKNOWN_TO_CLIENTS_MS);
-}
 
 static void reply_all_members(const struct listing *l, struct clients *remote)
 {
@@ -246,7 +233,8 @@ void handle_consumer_list(struct request *req)
     const struct front *f = req->user;
     struct str name = remoting_str(req->cmd, "consumerGroup");
     const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, name);
-    if (name.len <= GROUP_NAME_MAX && others_may_know_more(req, g) && !gate_is_full(f->gate, 0)) {
+    if (name.len <= GROUP_NAME_MAX && !remoting_has(req->cmd, "round") && remote_members_are_likely(f, g) &&
+        !gate_is_full(f->gate, 0)) {
         ask_other_replicas(req, name);
         return;
     }

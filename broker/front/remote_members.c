@@ -1,6 +1,7 @@
 /* remote_members.c - see remote_members.h. */
 #include "broker/front/remote_members.h"
 
+#include "common/clock.h"
 #include "common/codes.h"
 #include "common/json_put.h"
 #include "common/mem.h"
@@ -9,6 +10,8 @@
 #define ANSWER_MAX_BYTES (256u << 10) /* some thousand members; of a larger group nothing is told */
 #define ANSWER_NODES_MAX 100000u
 #define NO_CONNECTION    (UINT64_C(1) << 63) /* a member's conn_id is this plus its replica */
+/* By then a replica that has started knows all consumers: they get routes, and send heartbeats, every 30 s. */
+#define UNKNOWN_TO_CLIENTS_MS 65000u
 
 /* ---- the replica that is asked ---- */
 
@@ -21,8 +24,10 @@ static void write_group(const struct front *f, const struct client_group *g, str
     jw_object(w);
     struct walk walk;
     clients_walk_members(f->clients, g, &walk);
-    for (const struct client *c; !w->out->full && (c = walk_next(&walk));)
-        jw_put_i64(w, c->id, c->language);
+    for (const struct client *c; !w->out->full && (c = walk_next(&walk));) {
+        jw_key_str(w, c->full_id);
+        jw_i64(w, c->language);
+    }
     walk_end(&walk);
     jw_end_object(w);
     jw_key(w, "subscriptions");
@@ -65,9 +70,10 @@ static struct client_group *take_members(struct finding *n, const struct json *t
     const struct json *members = json_get(told, "members");
     struct client_group *g = NULL;
     for (const struct json *m = members ? members->first : NULL; m; m = m->next) {
-        struct client c = {.conn_id = NO_CONNECTION + (dl_peer_t)json_get_i64(told, "replica", 0),
+        struct client c = {.full_id = m->key,
+                           .conn_id = NO_CONNECTION + (dl_peer_t)json_get_i64(told, "replica", 0),
                            .language = (int32_t)json_i64(m, 0)};
-        if (str_copy(m->key, c.id, sizeof c.id) && c.id[0] && !(here && clients_member(here, m->key)))
+        if (client_id_shorten(m->key, c.id) && !(here && clients_member(here, m->key)))
             g = clients_join(n->remote, CLIENT_CONSUMER, str_of(n->group), &c);
     }
     return g;
@@ -102,6 +108,11 @@ static bool on_answer(void *ctx, const struct remoting_cmd *answer)
         take_group(n, json_root(doc));
     json_free(doc);
     return true;
+}
+
+bool remote_members_are_likely(const struct front *f, const struct client_group *here)
+{
+    return f->settings->group_address && (!here || clock_wall_ms() - f->started_ms < UNKNOWN_TO_CLIENTS_MS);
 }
 
 void remote_members_find(const struct front *f, struct str group, remote_members_fn fn, void *ctx)

@@ -14,6 +14,11 @@
 #include "broker/front/around.h"
 #include "broker/front/clients.h"
 
+/* Returns true if a member list without the remote members could make consumers drop their queues. A consumer that
+ * connects to the group address sends a heartbeat to the replica that it reaches, and rebalances at once. `here` is the
+ * group as this replica knows it, or NULL. */
+bool remote_members_are_likely(const struct front *f, const struct client_group *here);
+
 /* `remote` is a table of its own, to be freed with clients_free. It has the group if any member is not connected here,
  * and only those members. */
 typedef void (*remote_members_fn)(void *ctx, struct clients *remote);
