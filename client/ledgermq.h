@@ -157,7 +157,7 @@ typedef struct lmq_queue {
 } lmq_queue;
 
 typedef struct lmq_message lmq_message;
-/* Body and topic are copied; NULL when the topic is empty or body_size over 4 MiB. */
+/* Body and topic are copied; NULL when the topic is empty or body_size over 15 MiB. */
 lmq_message *lmq_message_new(const char *topic, const void *body, size_t body_size);
 /* A new message with the topic, body, flag and properties of another one, to be changed and sent; what the sending
  * client, the broker or a retry added to a received one (ids, queue, ...) is left out. NULL when the body is over 4

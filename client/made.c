@@ -38,7 +38,7 @@ static const char travel_notes[] = PROP_DURABILITY
 
 lmq_message *lmq_message_new(const char *topic, const void *body, size_t body_size)
 {
-    if (!topic || topic[0] == '\0' || body_size > BODY_MAX || (!body && body_size > 0))
+    if (!topic || topic[0] == '\0' || body_size > LARGE_BODY_MAX || (!body && body_size > 0))
         return NULL;
     struct made *made = mem_new(1, sizeof *made);
     struct lmq_message *m = &made->message;

@@ -81,7 +81,7 @@ static const struct setting settings[] = {
     NUMBER("batchMaxDelayMs", batch_delay_ms, 0, 0, 30000,
            "ms a message waits for others to share a request with; 0: none does"),
     NUMBER("batchMaxBytes", batch_bytes, 32768, 1024, 2097152, "bytes of such a request"),
-    NUMBER("maxMessageSize", max_message_bytes, 4194304, 1, 4194304, "bytes of the largest body"),
+    NUMBER("maxMessageSize", max_message_bytes, 4194304, 1, 15728640, "bytes of the largest body"),
     NUMBER("maxInFlightMessages", in_flight_messages, 1024, 1, 65536,
            "sends of one producer without an answer"),
     NUMBER("maxInFlightBytes", in_flight_bytes, 104857600, 1024, 2147483647, "their bytes"),

@@ -157,7 +157,7 @@ static lmq_status prepare(struct lmq_producer *p, const lmq_message *message, st
 {
     lmq_message *m = message_to_send(message);
     lmq_status s = m ? prepare_own(p, m, out, error)
-                     : client_fail(error, LMQ_INVALID, "no message, or a received one of more than 4 MiB");
+                     : client_fail(error, LMQ_INVALID, "no message, or a received one of more than 15 MiB");
     lmq_message_free(m);
     return s;
 }
@@ -186,7 +186,7 @@ static void add_to_batch(struct bld *body, const lmq_message *m, const char *id)
 static lmq_status prepare_batch(struct lmq_producer *p, lmq_message *const *messages, size_t count,
                                 struct sending **out, lmq_error *error)
 {
-    struct bld body = bld_of(BODY_MAX);
+    struct bld body = bld_of(p->client->options.max_message_bytes);
     if (count == 0 || count > BATCH_MAX)
         return client_fail(error, LMQ_INVALID, "a batch has 1 to %u messages", BATCH_MAX);
     char first_id[UNIQ_CHARS + 1], id[UNIQ_CHARS + 1];

@@ -12,10 +12,12 @@
 #include "common/err.h"
 #include "common/remoting.h"
 
-#define UNIQ_CHARS           32u
-#define OFFSET_ID_CHARS      32u /* of a broker with an IPv4 address */
-#define OFFSET_ID_MAX        56u /* with an IPv6 address */
-#define PROPERTIES_MAX       32767u
+#define UNIQ_CHARS      32u
+#define OFFSET_ID_CHARS 32u /* of a broker with an IPv4 address */
+#define OFFSET_ID_MAX   56u /* with an IPv6 address */
+#define PROPERTIES_MAX  32767u
+/* Limits a body that a program sends, after it has raised maxMessageSize. BODY_MAX is what every broker takes. */
+#define LARGE_BODY_MAX       (15u * 1024 * 1024)
 #define BODY_MAX             (4u * 1024 * 1024)
 #define EXPRESSION_MAX       32768u /* of a subscription */
 #define BATCH_MAX            4096u

@@ -18,7 +18,9 @@
 #define QUERIES_MAX   32u                /* under way at once */
 #define PAGE_MESSAGES 256u               /* whatever maxNum says */
 #define PAGE_BYTES    (4u * 1024 * 1024) /* of messages read, whether they have the key or not; then one more */
-#define PAGE_BLOCKS   4096u              /* of the index: enough for 170 million keys */
+/* With that one more, a page still fits a frame. So does the largest message alone. */
+#define PAGE_MAX_BYTES (MESSAGE_BODY_MAX + (256u << 10))
+#define PAGE_BLOCKS    4096u /* of the index: enough for 170 million keys */
 /* RocketMQ's clients never ask for a second page, so the first one looks further for them. */
 #define ONLY_PAGE_BLOCKS 65536u
 
@@ -60,7 +62,7 @@ static void answer(const struct query *q, dl_pos_t before)
                                       "with " FIELD_BEFORE ", or with an earlier endTimestamp"
                          : q->count == 0 ? "no message has this key in this range of time"
                                          : NULL;
-    struct bld body = bld_of(PAGE_BYTES + DL_RECORD_MAX);
+    struct bld body = bld_of(PAGE_MAX_BYTES);
     for (uint32_t i = q->count; i-- > 0;)
         bld_bytes(&body, q->found[i]->data, q->found[i]->len);
     struct remoting_out out;
@@ -104,7 +106,8 @@ static void look(const struct front *f, struct query *q)
 {
     struct index_row row;
     int rc = state_key_next(f->state, &q->search, &row);
-    if (rc == 0 && q->count < q->wanted && q->bytes_read < PAGE_BYTES) {
+    if (rc == 0 && q->count < q->wanted && q->bytes_read < PAGE_BYTES &&
+        q->bytes_read + row.size <= PAGE_MAX_BYTES) {
         q->bytes_read += row.size;
         fetch_row(f->state, f->store, &row, on_fetched, q);
     } else if (rc == ERR_AGAIN && q->search.blocks_read < q->blocks_max) {

@@ -130,6 +130,13 @@ static bool refused(const struct request *req, const struct send_header *h)
     else if (body_len > (size_t)f->settings->max_message_bytes && !str_starts(h->topic, RETRY_PREFIX))
         refuse(req, RC_MESSAGE_ILLEGAL, "body of %zu bytes is over maxMessageSize (%lld)", body_len,
                (long long)f->settings->max_message_bytes);
+    else if (body_len > MESSAGE_BODY_MAX)
+        refuse(req, RC_MESSAGE_ILLEGAL, "body of %zu bytes is over %u", body_len, MESSAGE_BODY_MAX);
+    else if (body_len > level_limits(state_level(f->state))->body_bytes)
+        refuse(
+            req, RC_SERVICE_NOT_AVAILABLE,
+            "a body of %zu bytes needs level %u: not every broker of the group runs a version that knows it",
+            body_len, LEVEL_LARGE);
     else
         return false;
     return true;
@@ -598,7 +605,8 @@ static void send_batch(struct request *req)
     enum durability asked = DURABILITY_ASYNC;
     if (!batch_is_good(req, &h, &asked))
         return;
-    struct bld out = bld_of(DL_RECORD_MAX);
+    const struct front *f = req->user;
+    struct bld out = bld_of(level_limits(state_level(f->state))->record_bytes);
     memset(bld_room(&out, DL_RECORD_HEAD), 0, DL_RECORD_HEAD);
     if (encode_batch(req, &m, &out)) {
         gate_propose(req, durability_prepare(req->kept, asked), bld_take(&out), on_sent);

@@ -209,7 +209,7 @@ const struct conf_row settings_rows[] = {
     CONF_SIZE_ROW("traceMaxBytesPerSecond", trace_bytes_per_s, "4m", 0, 1024 * MIB,
                   "trace records of clients beyond this are dropped and counted"),
 
-    CONF_SIZE_ROW("maxMessageSize", max_message_bytes, "4194304", 1, 4 * MIB, "largest message body"),
+    CONF_SIZE_ROW("maxMessageSize", max_message_bytes, "4194304", 1, 15 * MIB, "largest message body"),
     CONF_BOOL_ROW("slaveReadEnable", follower_reads, "false",
                   "consumers that are far behind are sent to a follower, which reads for them; the same on "
                   "all replicas"),

@@ -11,8 +11,13 @@
 
 #define LIMITS_2 LIMITS_1, .agenda = 10000000, .halves_of_group = 1000000
 
-static const struct limits limits[] = {[1] = {LIMITS_1}, [2] = {LIMITS_2}, [3] = {LIMITS_2}, [4] = {LIMITS_2},
-                                       [5] = {LIMITS_2}, [6] = {LIMITS_2}, [7] = {LIMITS_2}};
+#define SIZES_1 .body_bytes = 4u << 20, .record_bytes = 8u << 20
+#define SIZES_8 .body_bytes = 15u << 20, .record_bytes = 16u << 20
+
+static const struct limits limits[] = {
+    [1] = {LIMITS_1, SIZES_1}, [2] = {LIMITS_2, SIZES_1}, [3] = {LIMITS_2, SIZES_1},
+    [4] = {LIMITS_2, SIZES_1}, [5] = {LIMITS_2, SIZES_1}, [6] = {LIMITS_2, SIZES_1},
+    [7] = {LIMITS_2, SIZES_1}, [8] = {LIMITS_2, SIZES_8}};
 _Static_assert(sizeof limits / sizeof limits[0] == LEVEL_NEWEST + 1, "the newest level needs a row");
 
 const struct limits *level_limits(uint32_t level)

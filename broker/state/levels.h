@@ -26,7 +26,8 @@
 #define LEVEL_SEARCH  5u /* messages are found by key; offsets are reset */
 #define LEVEL_BACKLOG 6u /* drains; topics change their queues in phases */
 #define LEVEL_ACCESS  7u /* users, roles and their rules; safe names against repeats */
-#define LEVEL_NEWEST  7u /* that this program knows */
+#define LEVEL_LARGE   8u /* Bodies may have more than 4 MiB, and records more than 8 MiB. */
+#define LEVEL_NEWEST  8u /* that this program knows */
 
 /* What apply refuses to go beyond, so that no client can fill the memory of all replicas. */
 struct limits {
@@ -39,6 +40,8 @@ struct limits {
     uint32_t agenda;          /* messages that wait for their time, 24 to 48 bytes each */
     uint32_t halves_of_group; /* undecided transactions of one producer group, 200 bytes each */
     uint32_t topic_attributes_bytes, group_config_bytes;
+    /* The front keeps these two: an older program would take a longer body or record for damage. */
+    uint32_t body_bytes, record_bytes;
 };
 
 /* Those of a level from LEVEL_FIRST to LEVEL_NEWEST. */

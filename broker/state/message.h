@@ -32,7 +32,7 @@
 
 #define MESSAGE_MAGIC_V1        0xDAA320A7u
 #define MESSAGE_MAGIC_V2        0xDAA320ABu
-#define MESSAGE_BODY_MAX        (4u * 1024 * 1024)
+#define MESSAGE_BODY_MAX        (15u * 1024 * 1024) /* With its header it fits a frame of RocketMQ, 16 MiB. */
 #define MESSAGE_PROPERTIES_MAX  32767u
 #define MESSAGE_FIXED_BYTES     91u /* without body, topic, properties; V1, IPv4 */
 #define MESSAGE_QUEUE_OFFSET_AT 20u

@@ -165,8 +165,8 @@ int jsonl_read(struct str text, struct jsonl *l, struct err *err)
     l->m.flag = (int32_t)json_get_i64(root, "flag", 0);
     l->m.body = json_get_str(root, "body");
     rc = binary ? read_base64(binary, &l->body, &l->m.body, err) : 0;
-    if (rc == 0 && (l->m.body.len == 0 || l->m.body.len > BODY_MAX))
-        return err_set(err, ERR_INVALID, "body or bodyBase64 must have 1 to %u bytes", BODY_MAX);
+    if (rc == 0 && (l->m.body.len == 0 || l->m.body.len > LARGE_BODY_MAX))
+        return err_set(err, ERR_INVALID, "body or bodyBase64 must have 1 to %u bytes", LARGE_BODY_MAX);
     return rc != 0 ? rc : read_properties(l, root, err);
 }
 

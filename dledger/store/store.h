@@ -44,7 +44,7 @@
 
 #define DL_RECORD_HEAD 48u
 #define DL_RECORD_CRC  44u /* where in the head its checksum stands */
-#define DL_RECORD_MAX  (8u * 1024 * 1024)
+#define DL_RECORD_MAX  (16u * 1024 * 1024)
 
 struct dl_store;
 struct dl_scrub;

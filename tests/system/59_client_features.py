@@ -12,7 +12,7 @@ from spooled_cluster import Cluster, route
 
 SEND_V1, SET_CONFIG, SEARCH, LEAVE, SEND_BACK, MEMBERS, REBALANCE, LOCK, UNLOCK = 10, 25, 29, 35, 36, 38, 40, 41, 42
 CREATE_GROUP, CONNECTIONS, NEW_OFFSETS, RESET, RUNNING_INFO, ASSIGNMENT = 200, 203, 220, 222, 307, 400
-REPLY_V1, REPLY, PUSH_REPLY = 324, 325, 326
+QUERY, REPLY_V1, REPLY, PUSH_REPLY = 12, 324, 325, 326
 SYSTEM_ERROR, BUSY, ILLEGAL, MOVED, NO_OFFSET, NO_GROUP, INVALID = 1, 2, 13, 21, 22, 26, 29
 LONG_NAMES = {"a": "producerGroup", "b": "topic", "c": "defaultTopic", "d": "defaultTopicQueueNums", "e": "queueId"}
 LONG_NAMES |= {"f": "sysFlag", "g": "bornTimestamp", "h": "flag", "i": "properties", "m": "batch"}
@@ -201,6 +201,47 @@ def the_largest_message_is_retried(root):
     assert client.code(SEND, send_fields("%RETRY%" + group, P=filler + "x" * 300), b"m" * 2000) == 0
 
 
+def large_messages(root):
+    """They take every way that a message can take, each through a follower."""
+    settings = {"maxMessageSize": "15m", "messageDelayLevel": "1s 1s 1s", "parkSendMs": 30000, "parkReadMs": 30000}
+    cluster = Cluster(root, replicas=3, levelMax=7, **settings)
+    client, large = LibraryClient(cluster.followers()[0].port), os.urandom(15 << 20)
+    header, _ = client.ask(SEND, send_fields("T"), large[: (4 << 20) + 1])
+    assert header["code"] == 14 and "level 8" in header["remark"], header
+    client.store("T", large[: 4 << 20], KEYS="k")
+    group = cluster.groups["a"]
+    group.end()
+    for replica in group.replicas:
+        del replica.settings["levelMax"]
+    group.start()
+    until(lambda: cluster.leader().status()["level"] >= 8, "level 8")
+    late, follower = cluster.followers()
+    late.kill()
+    client = LibraryClient(follower.port)
+    assert client.code(SEND, send_fields("T"), large + b"x") == ILLEGAL
+    assert client.code(SEND, send_fields("%RETRY%g"), large + b"x") == ILLEGAL
+    client.store("T", large, KEYS="k")
+    client.store("T", large[: 3 << 20], KEYS="k")
+    (message,) = messages(client.ask(PULL, pull_fields("T", 0, 1))[1])
+    assert message["body"] == large
+    search = {"topic": "T", "key": "k", "maxNum": 32, "beginTimestamp": 0, "endTimestamp": 1 << 62}
+    for size in (3 << 20, 15 << 20, 4 << 20):
+        header, page = client.ask(QUERY, search)
+        assert [len(found["body"]) for found in messages(page)] == [size], header
+        search["lmqBefore"] = header["extFields"].get("lmqBefore")
+    assert client.code(SEND_BACK, {"group": "g", "offset": message["position"], "delayLevel": 1}) == 0
+    until(lambda: stored_in(client, "%RETRY%g") == 1, "the retry is delivered")
+    end = cluster.leader().status()["committedIndex"]
+    late.start()
+    until(lambda: late.ready() and late.status()["committedIndex"] >= end, "the third replica has caught up")
+    spool = LibraryClient(cluster.start_spool(maxMessageSize="15m"))
+    group.end()
+    assert spool.store("T", large, queue=1)["queueOffset"] == "-1", "it is spooled"
+    reader = group.start().client()
+    assert reader.read_all("%RETRY%g") == [large]
+    assert until(lambda: reader.read_all("T", 1), "the spool is replayed") == [large]
+
+
 def reset_without_a_pause(root):
     port = Cluster(root).leader().port
     operator, java, go = LibraryClient(port), LibraryClient(port, JAVA_5), LibraryClient(port, GO)
@@ -223,5 +264,6 @@ def reset_without_a_pause(root):
 
 if __name__ == "__main__":
     cases = [batch_by_field, request_reply, assignment, long_client_ids, impossible_names, no_automatic_groups]
-    cases += [start_at_a_time, dead_letters_of_orderly_consumers, the_largest_message_is_retried, reset_without_a_pause]
+    cases += [start_at_a_time, dead_letters_of_orderly_consumers, the_largest_message_is_retried, large_messages]
+    cases += [reset_without_a_pause]
     sys.exit(run([(case.__name__, case) for case in cases]))

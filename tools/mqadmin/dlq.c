@@ -200,14 +200,14 @@ static int read_body(struct resending *r, const char *path, struct err *err)
     FILE *f = fopen(path, "rb");
     if (!f)
         return err_set(err, ERR_IO, "%s: %s", path, strerror(errno));
-    r->body = mem_new(BODY_MAX + 1, 1);
-    r->body_len = fread(r->body, 1, BODY_MAX + 1, f);
+    r->body = mem_new(LARGE_BODY_MAX + 1, 1);
+    r->body_len = fread(r->body, 1, LARGE_BODY_MAX + 1, f);
     bool failed = ferror(f);
     fclose(f);
     if (failed)
         return err_set(err, ERR_IO, "%s cannot be read", path);
-    if (r->body_len == 0 || r->body_len > BODY_MAX)
-        return err_set(err, ERR_INVALID, "%s: a body has 1 to %u bytes", path, BODY_MAX);
+    if (r->body_len == 0 || r->body_len > LARGE_BODY_MAX)
+        return err_set(err, ERR_INVALID, "%s: a body has 1 to %u bytes", path, LARGE_BODY_MAX);
     return 0;
 }
 

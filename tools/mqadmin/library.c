@@ -30,6 +30,8 @@ int admin_start_traced_client(struct admin *a, bool traced, lmq_client **out, st
     lmq_options *o = admin_options(a);
     int rc = 0;
     lmq_error e;
+    /* The brokers' own maxMessageSize decides what an operator may send again. */
+    ENSURE(lmq_options_set(o, "maxMessageSize", "15728640", NULL) == LMQ_OK);
     if (lmq_options_set(o, "namesrvAddr", a->namesrv_text, &e) != LMQ_OK ||
         lmq_options_set(o, "enableMsgTrace", traced ? "true" : "false", &e) != LMQ_OK ||
         lmq_client_new(o, out, &e) != LMQ_OK)

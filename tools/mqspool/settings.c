@@ -43,7 +43,7 @@ const struct conf_row settings_rows[] = {
                     "aside, and such groups leave the routes"),
     CONF_INT_ROW("pollNameServerInterval", poll_ms, "5000", 100, 3600000, "ms",
                  "between looks at the route of a topic"),
-    CONF_SIZE_ROW("maxMessageSize", message_max_bytes, "4m", 1, BODY_MAX,
+    CONF_SIZE_ROW("maxMessageSize", message_max_bytes, "4m", 1, LARGE_BODY_MAX,
                   "larger bodies are refused; set it as on the brokers, or the spool takes what they refuse"),
     CONF_INT_ROW("uniqueKeysKept", keys_kept, "1000000", 1, 100000000, "messages",
                  "within so many, a message that the application sends again on purpose is stored again"),

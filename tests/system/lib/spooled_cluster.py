@@ -53,8 +53,8 @@ class Cluster:
         leader = self.leader(name)
         return [replica for replica in self.groups[name].running() if replica is not leader]
 
-    def start_spool(self):
+    def start_spool(self, **more):
         """Starts mqspool, and returns the port behind which it serves group a."""
         settings = {"namesrvAddr": f"127.0.0.1:{NAMESRV}", "dataDir": self.root + "/spool", "pollNameServerInterval": 100}
-        spool = start_daemon(self.root, "mqspool", SPOOL, **settings)
+        spool = start_daemon(self.root, "mqspool", SPOOL, **settings | more)
         return until(lambda: route(spool, "T").get("a"), "mqspool knows the route")

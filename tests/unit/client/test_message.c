@@ -144,7 +144,7 @@ START_TEST(test_made)
     lmq_message_free(m);
     ck_assert_ptr_null(lmq_message_new("", "x", 1));
     ck_assert_ptr_null(lmq_message_new("T", NULL, 1));
-    ck_assert_ptr_null(lmq_message_new("T", "x", (4u << 20) + 1));
+    ck_assert_ptr_null(lmq_message_new("T", "x", (15u << 20) + 1));
 }
 END_TEST
 
