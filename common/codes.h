@@ -113,6 +113,8 @@ enum request_code {
     AUTH_DELETE_ACL = 3008,
     AUTH_GET_ACL = 3009,
     AUTH_LIST_ACL = 3010,
+    DELETE_TOPIC_IN_BROKER_LIST = 5002,
+    DELETE_SUBSCRIPTION_GROUP_LIST = 5003,
     /* Ours, outside RocketMQ's ranges and below 32768 so that both header forms carry them. */
     RAFT_STATUS = 30001,
     RAFT_TRANSFER = 30002,
@@ -226,6 +228,9 @@ const char *response_code_name(int code);
 /* Fields of QUERY_MESSAGE. The second is ours: where in the log a page begins (broker/front/handle_query.c). */
 #define FIELD_UNIQUE_KEY "_UNIQUE_KEY_QUERY"
 #define FIELD_BEFORE     "lmqBefore"
+
+/* Our cursor in the lists of topics and groups, in requests and answers (broker/front/paging.h). */
+#define FIELD_AFTER "lmqAfter"
 
 /* Fields of LEADER_CHANGED, and of the answer to WATCH_LEADER. */
 #define FIELD_TERM  "term"

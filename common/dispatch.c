@@ -12,6 +12,7 @@
 #include "common/codes.h"
 #include "common/log.h"
 #include "common/remoting_note.h"
+#include "common/unsupported.h"
 
 #define DISPATCH_INDEX        ((int32_t)(sizeof(((struct dispatch *)0)->index) / sizeof(int16_t)))
 #define DISPATCH_NO_ROW       (-1)
@@ -94,6 +95,11 @@ static void handle(struct dispatch *d, struct request *req)
         const char *reason = d->why_not ? d->why_not(cmd->code) : NULL;
         reply_code(&req->reply, RC_NOT_SUPPORTED, "request code %d not supported%s%s", cmd->code,
                    reason ? ": " : "", reason ? reason : "");
+        return;
+    }
+    const char *refusal = unsupported_field(cmd);
+    if (refusal) {
+        reply_code(&req->reply, RC_NOT_SUPPORTED, "%s", refusal);
         return;
     }
     if (is_next)

@@ -23,7 +23,8 @@ struct part {
     enum resource_type type;
     uint32_t actions; /* 0: no more parts */
     /* Where the name stands: a field; or, beginning with a dot, a path through the JSON body, in which a star is each
-     * element of a list. NULL: there is no name. */
+     * element of a list; or, beginning with a semicolon, a field with any number of names that semicolons separate.
+     * NULL: there is no name. */
     const char *where;
     const char *only_with; /* the part counts only if the request has this field */
     bool reads;
@@ -116,6 +117,7 @@ static const struct row rows[] = {
     NEEDS(UPDATE_AND_CREATE_TOPIC, TOPIC("topic", CREATE)),
     NEEDS(UPDATE_AND_CREATE_TOPIC_LIST, TOPIC(".topicConfigList.*.topicName", CREATE)),
     NEEDS(DELETE_TOPIC_IN_BROKER, TOPIC("topic", DELETE)),
+    NEEDS(DELETE_TOPIC_IN_BROKER_LIST, TOPIC(".topicList.*", DELETE)),
     NEEDS(DELETE_TOPIC_IN_NAMESRV, TOPIC("topic", DELETE)),
     NEEDS(GET_TOPIC_CONFIG, TOPIC("topic", GET)),
     NEEDS(GET_TOPIC_STATS_INFO, TOPIC("topic", GET)),
@@ -128,6 +130,7 @@ static const struct row rows[] = {
     NEEDS(UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, GROUP(".groupName", CREATE)),
     NEEDS(UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, GROUP(".groupConfigList.*.groupName", CREATE)),
     NEEDS(DELETE_SUBSCRIPTIONGROUP, GROUP("groupName", DELETE)),
+    NEEDS(DELETE_SUBSCRIPTION_GROUP_LIST, GROUP(".groupNameList.*", DELETE)),
     NEEDS(UPDATE_AND_GET_GROUP_FORBIDDEN, GROUP("group", UPDATE), TOPIC("topic", UPDATE)),
     NEEDS(INVOKE_BROKER_TO_RESET_OFFSET, MOVES_OFFSETS_OF("group")),
     NEEDS(MOVE_OFFSETS, MOVES_OFFSETS_OF("group")),
@@ -135,7 +138,8 @@ static const struct row rows[] = {
     NEEDS(GET_SUBSCRIPTIONGROUP_CONFIG, GROUP("group", GET)),
     NEEDS(GET_CONSUMER_CONNECTION_LIST, GROUP("consumerGroup", GET)),
     NEEDS(GET_CONSUMER_RUNNING_INFO, GROUP("consumerGroup", GET)),
-    NEEDS(GET_CONSUME_STATS, GROUP("consumerGroup", GET), TOPIC_IF_ANY("topic", GET)),
+    NEEDS(GET_CONSUME_STATS, GROUP("consumerGroup", GET), TOPIC_IF_ANY("topic", GET),
+          TOPIC(";topicList", GET)),
     NEEDS(INVOKE_BROKER_TO_GET_CONSUMER_STATUS, GROUP("group", GET), TOPIC_IF_ANY("topic", GET)),
     NEEDS(QUERY_SUBSCRIPTION_BY_CONSUMER, GROUP("group", GET), TOPIC_IF_ANY("topic", GET)),
     NEEDS(QUERY_CONSUME_TIME_SPAN, GROUP_IF_ANY("group", GET), TOPIC("topic", GET)),
@@ -249,12 +253,24 @@ static int take_path(const struct reading *r, const struct part *part, const str
     return rc;
 }
 
+static int take_names(const struct reading *r, const struct part *part, struct str names)
+{
+    int rc = 0;
+    while (rc == 0 && names.len > 0) {
+        struct str name = str_cut(&names, ';');
+        rc = name.len > 0 ? take_name(r, part, name) : 0;
+    }
+    return rc;
+}
+
 static int take_part(struct reading *r, const struct part *part)
 {
     if (part->only_with && remoting_str(r->cmd, part->only_with).len == 0)
         return 0;
     if (!part->where)
         return take_name(r, part, STR(""));
+    if (part->where[0] == ';')
+        return take_names(r, part, remoting_str(r->cmd, part->where + 1));
     if (part->where[0] != '.')
         return take_name(r, part, remoting_str(r->cmd, part->where));
     int rc = r->body ? 0 : json_parse(r->cmd->body, BODY_NODES_MAX, &r->body, r->err);

@@ -3,13 +3,74 @@
 
 #include "broker/state/state.h"
 #include "common/cut.h"
+#include "common/unsupported.h"
 
 #define NODES_MAX 10000u
 
-/* Ours, and those of RocketMQ 5's TopicAttributes, which are only kept and shown. Others are refused: a misspelt
- * "+durability=strict" must not leave the topic with the group's default, which may be weaker. */
-static const char *const keys[] = {"durability",     "deduplicate",  "trace",        "queue.type",
-                                   "cleanup.policy", "message.type", "reserve.time", "lite.topic.expiration"};
+/* Each check says why a value is refused, or returns NULL. */
+
+static const char *check_durability(struct str value)
+{
+    return durability_named(value) == DURABILITY_UNSET ? DURABILITY_RULE : NULL;
+}
+
+static const char *check_deduplicate(struct str value)
+{
+    return str_is(value, "true") || str_is(value, "false") ? NULL : "must be true or false";
+}
+
+static const char *check_trace(struct str value)
+{
+    return topic_trace_percent(value) < 0 ? "must be true, false, or 0% to 100%" : NULL;
+}
+
+static const char *check_queue_type(struct str value)
+{
+    return str_is(value, "SimpleCQ") ? NULL : "must be SimpleCQ: this version has no batch queues";
+}
+
+static const char *check_cleanup_policy(struct str value)
+{
+    return str_is(value, "DELETE") ? NULL : "must be DELETE: this version has no compaction";
+}
+
+static const char *check_message_type(struct str value)
+{
+    static const char *const types[] = {"UNSPECIFIED", "NORMAL", "FIFO", "DELAY", "TRANSACTION", "MIXED"};
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++)
+        if (str_is(value, types[i]))
+            return NULL;
+    return str_is(value, "PRIORITY") ? UNSUPPORTED_PRIORITY
+           : str_is(value, "LITE")   ? UNSUPPORTED_LITE
+                                     : "must be NORMAL, FIFO, DELAY, TRANSACTION, MIXED or UNSPECIFIED";
+}
+
+static const char *check_reserve_time(struct str value)
+{
+    return str_is(value, "-1") ? NULL
+                               : "must be -1: all topics of a broker have one retention, fileReservedTime";
+}
+
+static const char *check_lite_expiration(struct str value)
+{
+    return str_is(value, "-1") ? NULL : "must be -1: " UNSUPPORTED_LITE;
+}
+
+/* Ours, and those of RocketMQ 5's TopicAttributes. Others are refused: a misspelt "+durability=strict" must not leave
+ * the topic with the group's default, which may be weaker. */
+static const struct {
+    const char *name;
+    const char *(*check)(struct str value);
+} keys[] = {
+    {"durability", check_durability},
+    {"deduplicate", check_deduplicate},
+    {"trace", check_trace},
+    {"queue.type", check_queue_type},
+    {"cleanup.policy", check_cleanup_policy},
+    {"message.type", check_message_type},
+    {"reserve.time", check_reserve_time},
+    {"lite.topic.expiration", check_lite_expiration},
+};
 #define KEYS (sizeof keys / sizeof keys[0])
 
 /* Of each key; empty: the topic does not have it. */
@@ -17,19 +78,17 @@ struct values {
     struct str of[KEYS];
 };
 
-/* Why the change is refused, or NULL. */
+/* Why the change is refused, or NULL. A value that the topic has already is not checked: earlier releases stored any,
+ * and tools send back what they have read. */
 static const char *change(struct values *v, char sign, struct str key, struct str value)
 {
     if (sign != (value.len > 0 ? '+' : '-'))
         return "must be +key=value or -key";
-    if (sign == '+' && str_is(key, "durability") && durability_named(value) == DURABILITY_UNSET)
-        return DURABILITY_RULE;
-    if (sign == '+' && str_is(key, "trace") && topic_trace_percent(value) < 0)
-        return "must be true, false, or 0% to 100%";
     for (size_t i = 0; i < KEYS; i++) {
-        if (str_is(key, keys[i])) {
+        if (str_is(key, keys[i].name)) {
+            const char *fault = sign == '+' && !str_eq(value, v->of[i]) ? keys[i].check(value) : NULL;
             v->of[i] = value;
-            return NULL;
+            return fault;
         }
     }
     return sign == '+' ? "unsupported key" : NULL;
@@ -70,7 +129,7 @@ static int write_json(const struct values *v, char out[ATTRIBUTES_JSON_SIZE], st
     jw_object(&w);
     for (size_t i = 0; i < KEYS; i++) {
         if (v->of[i].len > 0) {
-            jw_key(&w, keys[i]);
+            jw_key(&w, keys[i].name);
             jw_str(&w, v->of[i]);
         }
     }
@@ -93,7 +152,7 @@ int attributes_change(const char *before, struct str text, const struct json *ma
     const struct json *had = json_parse(str_of(before), NODES_MAX, &doc, NULL) == 0 ? json_root(doc) : NULL;
     struct values v;
     for (size_t i = 0; i < KEYS; i++)
-        v.of[i] = json_get_str(had, keys[i]);
+        v.of[i] = json_get_str(had, keys[i].name);
     int rc = change_all(&v, text, map, err);
     if (rc == 0)
         rc = write_json(&v, after, err);

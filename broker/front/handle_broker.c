@@ -39,6 +39,21 @@ static void kv_runtime(struct jw *w, uint64_t ms)
     jw_put_cstr(w, "runtime", text);
 }
 
+/* "1.5 GiB", as RocketMQ writes sizes. */
+static const char *size_text(uint64_t bytes, char text[32])
+{
+    static const char *const units[] = {"KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+    size_t unit = 0;
+    double value = (double)bytes / 1024;
+    for (; value >= 1024; unit++)
+        value /= 1024;
+    if (bytes < 1024)
+        snprintf(text, 32, "%u B", (unsigned)bytes);
+    else
+        snprintf(text, 32, "%.1f %s", value, units[unit]);
+    return text;
+}
+
 static void kv_disk(const struct front *f, struct jw *w)
 {
     struct dl_space space;
@@ -48,6 +63,45 @@ static void kv_disk(const struct front *f, struct jw *w)
     snprintf(text, sizeof text, "%.4f", all ? (double)space.used / (double)all : 0.0);
     jw_put_cstr(w, "commitLogDiskRatio", text);
     jw_put_cstr(w, "consumeQueueDiskRatio", text);
+    char capacity[96], available[32];
+    snprintf(capacity, sizeof capacity, "Total : %s, Free : %s.", size_text(all, text),
+             size_text(space.available, available));
+    jw_put_cstr(w, "commitLogDirCapacity", capacity);
+}
+
+static void kv_fraction(struct jw *w, const char *key, double value)
+{
+    char text[32];
+    snprintf(text, sizeof text, "%.2f", value);
+    jw_put_cstr(w, key, text);
+}
+
+/* Since the start. The times are in ms, and are upper bounds of the histogram's buckets. */
+static void kv_sends(const struct front *f, struct jw *w)
+{
+    uint64_t sends = metric_get(&f->counters->sends), bytes = metric_get(&f->counters->send_bytes);
+    struct metric_hist *latency = &f->counters->send_latency;
+    kv_u64(w, "msgPutTotalTodayNow", sends);
+    kv_u64(w, "putMessageTimesTotal", sends);
+    kv_u64(w, "putMessageSizeTotal", bytes);
+    kv_fraction(w, "putMessageAverageSize", sends ? (double)bytes / (double)sends : 0.0);
+    kv_fraction(w, "putLatency99", (double)metric_hist_quantile(latency, 0.99) / 1000);
+    kv_fraction(w, "putLatency999", (double)metric_hist_quantile(latency, 0.999) / 1000);
+    kv_u64(w, "putMessageEntireTimeMax", metric_hist_quantile(latency, 1.0) / 1000);
+    jw_put_cstr(w, "putMessageDistributeTime", "null"); /* RocketMQ's word for "not measured" */
+}
+
+/* For each delay level that has been used: how many of its messages were delivered, and how many it has had. */
+static void kv_delay_levels(const struct front *f, struct jw *w)
+{
+    for (uint32_t level = 1; level <= PARKING_LEVELS_MAX; level++) {
+        uint64_t delivered = front_delay_offset(f, level), all = delivered + state_waiting(f->state, level);
+        char key[48], text[48];
+        snprintf(key, sizeof key, "scheduleMessageOffset_%u", level);
+        snprintf(text, sizeof text, "%llu,%llu", (unsigned long long)delivered, (unsigned long long)all);
+        if (all > 0)
+            jw_put_cstr(w, key, text);
+    }
 }
 
 static void kv_security(struct jw *w, const struct front *f)
@@ -59,7 +113,7 @@ static void kv_security(struct jw *w, const struct front *f)
     jw_put_cstr(w, "auditFailing", audit_is_failing(f->audit) ? "true" : "false");
 }
 
-/* RocketMQ's tools fail without these keys. What they count does not exist here. */
+/* RocketMQ's tools fail without these keys. What they count does not exist here, or is not measured. */
 static const char *const zero_keys[] = {
     "sendThreadPoolQueueSize",
     "pullThreadPoolQueueSize",
@@ -71,6 +125,14 @@ static const char *const zero_keys[] = {
     "timerCongestNum",
     "dispatchBehindBytes",
     "remainTransientStoreBufferNumbs",
+    "sendThreadPoolQueueCapacity",
+    "pullThreadPoolQueueCapacity",
+    "queryThreadPoolQueueCapacity",
+    "queryThreadPoolQueueSize",
+    "queryThreadPoolQueueHeadWaitTimeMills",
+    "dispatchMaxBuffer",
+    "getMessageEntireTimeMax",
+    "startAcceptSendRequestTimeStamp",
 };
 static const char *const zero_rate_keys[] = {"timerEnqueueTps", "timerDequeueTps"};
 
@@ -85,6 +147,7 @@ static void write_rates(const struct front *f, struct jw *w)
     kv_u64(w, "msgPutTotalTodayMorning", f->rates.put.today);
     kv_u64(w, "msgGetTotalYesterdayMorning", f->rates.get.yesterday);
     kv_u64(w, "msgGetTotalTodayMorning", f->rates.get.today);
+    jw_put_cstr(w, "remainHowManyDataToFlush", "0 B");
     jw_put_cstr(w, "getMissTps", "0.0 0.0 0.0");
     for (size_t i = 0; i < sizeof zero_keys / sizeof zero_keys[0]; i++)
         jw_put_cstr(w, zero_keys[i], "0");
@@ -95,7 +158,6 @@ static void write_rates(const struct front *f, struct jw *w)
 void handle_runtime_info(struct request *req)
 {
     const struct front *f = req->user;
-    uint64_t sends = metric_get(&f->counters->sends);
     struct dl_store_view log;
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
@@ -116,12 +178,11 @@ void handle_runtime_info(struct request *req)
     kv_u64(&w, "earliestMessageTimeStamp", earliest_ms ? earliest_ms : clock_wall_ms());
     kv_u64(&w, "bootTimestamp", f->started_ms);
     kv_runtime(&w, clock_wall_ms() - f->started_ms);
-    kv_u64(&w, "msgPutTotalTodayNow", sends);
+    kv_sends(f, &w);
+    kv_delay_levels(f, &w);
     kv_u64(&w, "msgGetTotalTodayNow", metric_get(&f->counters->pull_messages));
     kv_u64(&w, "commitLogMinOffset", log.begin_pos);
     kv_u64(&w, "commitLogMaxOffset", log.end_pos);
-    kv_u64(&w, "putMessageTimesTotal", sends);
-    kv_u64(&w, "putMessageSizeTotal", metric_get(&f->counters->send_bytes));
     jw_end_object(&w);
     jw_end_object(&w);
     reply_body(&req->reply, &body);

@@ -162,7 +162,7 @@ static const char *read_request(const struct remoting_cmd *cmd, struct query *q)
     if (pages && (remoting_i64(cmd, FIELD_BEFORE, &before) != 0 || before < 0))
         return FIELD_BEFORE " is no position in the log";
     q->key = buf_copy(key.p, key.len);
-    q->unique = remoting_bool_or(cmd, FIELD_UNIQUE_KEY, false);
+    q->unique = remoting_bool_or(cmd, FIELD_UNIQUE_KEY, false) || str_is(remoting_str(cmd, "indexType"), "U");
     q->wanted = wanted < PAGE_MESSAGES ? (uint32_t)wanted : PAGE_MESSAGES;
     q->blocks_max = pages ? PAGE_BLOCKS : ONLY_PAGE_BLOCKS;
     q->search = (struct key_search){.begin_ms = begin_ms > 0 ? (uint64_t)begin_ms : 0,

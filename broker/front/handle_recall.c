@@ -18,12 +18,14 @@ static void on_recalled(struct pending *p, int err, const struct dl_entry *e, co
     } else if (r->code != 0) {
         reply_code(&p->reply, r->code, "%s", r->remark);
     } else {
+        const struct front *f = p->user;
         struct remoting_out out;
         Ledgermq__Command__MessageRecall *recall =
             ledgermq__command__message_recall__unpack(NULL, dl_entry_body_len(e), dl_entry_body(e));
         ENSURE(recall); /* we made it */
         reply_begin(&p->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
         remoting_put_str(&out, "msgId", str_of(recall->message_id));
+        remoting_put_str(&out, PROP_REGION, str_of(f->settings->region_id));
         reply_out(&p->reply, &out, NULL);
         ledgermq__command__message_recall__free_unpacked(recall, NULL);
     }
@@ -85,11 +87,15 @@ void handle_recall(struct request *req)
     struct str topic = remoting_str(req->cmd, "topic");
     struct recall_handle h;
     char text[RECALL_TEXT_MAX];
+    int rc = recall_handle_read(remoting_str(req->cmd, "recallHandle"), text, &h);
     if (!f->settings->recall)
         reply_code(&req->reply, RC_NO_PERMISSION, "recallMessageEnable is false");
     else if (!state_topic(f->state, topic))
         reply_code(&req->reply, RC_TOPIC_NOT_EXIST, "topic %.*s does not exist", (int)topic.len, topic.p);
-    else if (recall_handle_read(remoting_str(req->cmd, "recallHandle"), text, &h) != 0)
+    else if (rc == ERR_UNSUPPORTED)
+        reply_code(&req->reply, RC_ILLEGAL_OPERATION,
+                   "recallHandle was issued by a RocketMQ broker: its message is not stored here");
+    else if (rc != 0)
         reply_code(&req->reply, RC_ILLEGAL_OPERATION, "recallHandle is missing or damaged");
     else if (!str_eq(h.topic, topic) || !str_is(h.broker, f->settings->broker_name))
         reply_code(&req->reply, RC_ILLEGAL_OPERATION, "recallHandle is of topic %.*s on broker %.*s",

@@ -25,6 +25,7 @@
 #include "common/clock.h"
 #include "common/codes.h"
 #include "common/send_header.h"
+#include "common/unsupported.h"
 
 /* Programs fill a batch up to 1 MiB, as RocketMQ's documents tell them: that are tens of thousands of small messages.
  * The answer names each, and its header must stay under 1 MiB (common/remoting.c). */
@@ -350,6 +351,15 @@ static bool leaves_room_for_retries(const struct request *req, const struct send
     return false;
 }
 
+/* False: a property asks for a feature that we lack, and the request was answered. */
+static bool is_supported(const struct request *req, const struct send_header *h, struct str properties)
+{
+    const char *why = h->is_dead_letter ? NULL : unsupported_property(h->topic, properties);
+    if (why)
+        refuse(req, RC_MESSAGE_ILLEGAL, "%s", why);
+    return !why;
+}
+
 /* ---- the answer ---- */
 
 /* The ids of all messages, separated by commas. */
@@ -513,8 +523,8 @@ static void send_one(struct request *req)
         return;
     struct delay delay;
     enum durability asked = DURABILITY_ASYNC;
-    if (!leaves_room_for_retries(req, &h, h.properties) || !find_delay(req, &h, &delay) ||
-        !find_durability(req, &h, h.properties, &asked))
+    if (!is_supported(req, &h, h.properties) || !leaves_room_for_retries(req, &h, h.properties) ||
+        !find_delay(req, &h, &delay) || !find_durability(req, &h, h.properties, &asked))
         return;
     m.body = req->cmd->body;
     m.properties = complete_properties(req->kept, h.properties, properties);
@@ -560,7 +570,7 @@ static bool batch_is_good(struct request *req, const struct send_header *h, enum
             refuse(req, RC_MESSAGE_ILLEGAL, "delayed and transaction messages cannot be sent in a batch");
             return false;
         }
-        if (!leaves_room_for_retries(req, h, part.properties) ||
+        if (!is_supported(req, h, part.properties) || !leaves_room_for_retries(req, h, part.properties) ||
             !find_durability(req, h, part.properties, asked))
             return false;
         if (part.body.len == 0) {

@@ -12,6 +12,7 @@
 #include "broker/front/lag.h"
 #include "common/clock.h"
 #include "common/codes.h"
+#include "common/cut.h"
 #include "common/json_put.h"
 #include "common/mem.h"
 #include "common/queue_key.h"
@@ -331,17 +332,25 @@ static bool write_consume_stats(struct answer *a)
 void handle_consume_stats(struct request *req)
 {
     const struct front *f = req->user;
-    struct str group = remoting_str(req->cmd, "consumerGroup"), only = remoting_str(req->cmd, "topic");
+    struct str group = remoting_str(req->cmd, "consumerGroup"), only = remoting_str(req->cmd, "topicList");
+    bool is_list = only.len > 0;
+    if (!is_list)
+        only = remoting_str(req->cmd, "topic");
     if (group.len > GROUP_NAME_MAX) /* nobody has this name */
         group = STR("");
     struct names_answer *n = names_answer_new(req, group, find_topic, write_consume_stats);
-    const struct topic *t = only.len > 0 ? state_topic(f->state, only) : NULL;
     if (only.len == 0)
         state_walk_progress_of_group(f->state, group, &n->answer.walk);
     else
         n->answer.next = n->write;
-    if (t)
-        add_name(n, t->name);
+    while (only.len > 0) {
+        /* Only the list is split: the field `topic` is authorized as one name. */
+        const struct topic *t = state_topic(f->state, is_list ? str_cut(&only, ';') : only);
+        if (t)
+            add_name(n, t->name);
+        if (!is_list)
+            break;
+    }
     begin_consume_stats(n);
     answer_start(&n->answer);
 }

@@ -1,11 +1,12 @@
 /*
- * handle_topic.c - topics: create and change (17, 18), delete (215), list (21, 305), one (351).
+ * handle_topic.c - topics: create and change (17, 18), delete (215, 5002), list (21, 305), one (351).
  * Follows RocketMQ's AdminBrokerProcessor.
  */
 #include "broker/front/answer.h"
 #include "broker/front/attributes.h"
 #include "broker/front/handlers.h"
 #include "broker/front/joint.h"
+#include "broker/front/paging.h"
 #include "broker/state/resizes.h"
 #include "common/codes.h"
 #include "proto/command.pb-c.h"
@@ -169,19 +170,57 @@ void handle_topic_put_list(struct request *req)
     json_free(doc);
 }
 
+/* Copies the name of a topic that may be deleted. False: the request was answered. */
+static bool read_deletable(const struct request *req, struct str topic, char name[TOPIC_NAME_MAX + 1])
+{
+    if (topic.len > 0 && str_copy(topic, name, TOPIC_NAME_MAX + 1) &&
+        !front_is_system_topic(req->user, topic))
+        return true;
+    reply_code(&req->reply, RC_INVALID_PARAMETER, "topic \"%.*s\" is a system topic or not a name",
+               (int)topic.len, topic.len > 0 ? topic.p : "");
+    return false;
+}
+
 void handle_topic_delete(struct request *req)
 {
-    const struct front *f = req->user;
-    struct str topic = remoting_str(req->cmd, "topic");
     char name[TOPIC_NAME_MAX + 1];
-    if (!str_copy(topic, name, sizeof name) || front_is_system_topic(f, topic)) {
-        reply_code(&req->reply, RC_INVALID_PARAMETER, "topic \"%.*s\" is a system topic or not a name",
-                   (int)topic.len, topic.p);
-        return;
-    }
     Ledgermq__Command__TopicDelete del = LEDGERMQ__COMMAND__TOPIC_DELETE__INIT;
     del.name = name;
-    gate_propose_command(req, CMD_TOPIC_DELETE, &del.base);
+    if (read_deletable(req, remoting_str(req->cmd, "topic"), name))
+        gate_propose_command(req, CMD_TOPIC_DELETE, &del.base);
+}
+
+/* One wrong name refuses the whole list. */
+static void delete_list(const struct request *req, const struct json *list)
+{
+    const struct front *f = req->user;
+    char name[TOPIC_NAME_MAX + 1];
+    for (const struct json *n = list->first; n; n = n->next)
+        if (!read_deletable(req, json_str(n), name))
+            return;
+    struct joint *joint = joint_new(req, json_count(list));
+    for (const struct json *n = list->first; n; n = n->next) {
+        Ledgermq__Command__TopicDelete del = LEDGERMQ__COMMAND__TOPIC_DELETE__INIT;
+        ENSURE(str_copy(json_str(n), name, sizeof name));
+        del.name = name;
+        propose_command(f->proposals, CMD_TOPIC_DELETE, &del.base, joint_done, joint);
+    }
+}
+
+void handle_topic_delete_list(struct request *req)
+{
+    struct json_doc *doc;
+    struct err err;
+    if (json_parse(req->cmd->body, LIST_NODES_MAX, &doc, &err) != 0) {
+        reply_err(&req->reply, &err);
+        return;
+    }
+    const struct json *list = json_get(json_root(doc), "topicList");
+    if (list && list->type == JSON_ARRAY && list->first)
+        delete_list(req, list);
+    else
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "topicList must be an array of at least one name");
+    json_free(doc);
 }
 
 /* ---- read ---- */
@@ -204,9 +243,35 @@ static bool write_topic(struct answer *a)
     return t != NULL;
 }
 
+static void begin_page(struct jw *w, const struct state *s, bool is_first_page)
+{
+    (void)is_first_page;
+    front_topic_table_begin(w, state_topics_version(s));
+}
+
+static void write_row(struct jw *w, const struct state *s, const char *name)
+{
+    front_topic_table_row(w, state_topic(s, str_of(name)), OWN_PERMISSION);
+}
+
+static const struct paged_list paged_topics = {
+    .seq_field = "topicSeq",
+    .max_field = "maxTopicNum",
+    .total_field = "totalTopicNum",
+    .count = state_topic_count,
+    .version = state_topics_version,
+    .name_at = state_topic_name_at,
+    .place_after = state_topic_place_after,
+    .write_begin = begin_page,
+    .write_row = write_row,
+    .write_end = front_topic_table_end,
+};
+
 void handle_topics_all(struct request *req)
 {
     const struct front *f = req->user;
+    if (paging_answer(req, &paged_topics))
+        return;
     struct answer *a = answer_new(req, sizeof *a, write_topic);
     front_topic_table_begin(&a->w, state_topics_version(f->state));
     answer_start(a);

@@ -28,15 +28,17 @@ void handle_transaction_status(struct request *req); /* TRANSACTION_STATUS */
 void handle_topic_put(struct request *req);      /* 17 */
 void handle_topic_put_list(struct request *req); /* 18 */
 void handle_topic_delete(struct request *req);   /* 215 */
-void handle_topics_all(struct request *req);     /* 21 */
-void handle_topic_get(struct request *req);      /* 351 */
-void handle_system_topics(struct request *req);  /* 305 */
+void handle_topic_delete_list(struct request *req);
+void handle_topics_all(struct request *req);    /* 21 */
+void handle_topic_get(struct request *req);     /* 351 */
+void handle_system_topics(struct request *req); /* 305 */
 /* handle_group.c */
 void handle_group_put(struct request *req);      /* 200 */
 void handle_group_put_list(struct request *req); /* 225 */
 void handle_group_delete(struct request *req);   /* 207 */
-void handle_groups_all(struct request *req);     /* 201 */
-void handle_group_get(struct request *req);      /* 352 */
+void handle_group_delete_list(struct request *req);
+void handle_groups_all(struct request *req); /* 201 */
+void handle_group_get(struct request *req);  /* 352 */
 /* handle_pull.c */
 void handle_pull(struct request *req); /* 11, 361 */
 /* handle_view.c */

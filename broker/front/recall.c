@@ -29,6 +29,8 @@ int recall_handle_read(struct str handle, char text[RECALL_TEXT_MAX], struct rec
     out->broker = str_cut(&left, ' ');
     struct str due = str_cut(&left, ' ');
     out->id = str_cut(&left, ' ');
+    if (left.len == 0 && out->id.len > 0 && str_to_i64(due, &due_ms))
+        return ERR_UNSUPPORTED;
     if (!str_to_i64(due, &due_ms) || !str_to_i64(str_cut(&left, ' '), &position) || due_ms < 0 ||
         position < 0)
         return ERR_INVALID;

@@ -21,7 +21,8 @@ struct recall_handle {
 };
 
 void recall_handle_write(const struct recall_handle *h, char out[RECALL_HANDLE_MAX]);
-/* ERR_INVALID: this is no handle. Its words are lent by `text`. */
+/* ERR_INVALID: this is no handle. ERR_UNSUPPORTED: it is RocketMQ's, which lacks the position. Its words are lent by
+ * `text`. */
 int recall_handle_read(struct str handle, char text[RECALL_TEXT_MAX], struct recall_handle *out) MUSTCHECK;
 
 #endif

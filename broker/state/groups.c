@@ -180,3 +180,14 @@ const struct group *state_group_after(const struct state *s, struct str name)
     uint32_t i = sorted_behind(&s->group_names, name);
     return i < s->group_names.count ? (const struct group *)(void *)s->group_names.names[i] : NULL;
 }
+
+const char *state_group_name_at(const struct state *s, uint32_t place)
+{
+    ENSURE(place < s->group_names.count);
+    return s->group_names.names[place];
+}
+
+uint32_t state_group_place_after(const struct state *s, struct str name)
+{
+    return sorted_behind(&s->group_names, name);
+}

@@ -285,6 +285,12 @@ const struct topic *state_topic_after(const struct state *s, struct str name);
 uint32_t state_topics_after(const struct state *s, struct str name, const struct topic **topics,
                             uint32_t max);
 const struct group *state_group_after(const struct state *s, struct str name);
+/* The same order by place, counted from 0: the name in a place below the count, and the place of what comes after a
+ * name. */
+const char *state_topic_name_at(const struct state *s, uint32_t place);
+const char *state_group_name_at(const struct state *s, uint32_t place);
+uint32_t state_topic_place_after(const struct state *s, struct str name);
+uint32_t state_group_place_after(const struct state *s, struct str name);
 
 /* An operator has forbidden the group to read the topic (bans.c). */
 bool state_banned(const struct state *s, struct str group, const struct topic *t);

@@ -319,3 +319,14 @@ uint32_t state_topics_after(const struct state *s, struct str name, const struct
         topics[count++] = (const struct topic *)(void *)s->topic_names.names[i];
     return count;
 }
+
+const char *state_topic_name_at(const struct state *s, uint32_t place)
+{
+    ENSURE(place < s->topic_names.count);
+    return s->topic_names.names[place];
+}
+
+uint32_t state_topic_place_after(const struct state *s, struct str name)
+{
+    return sorted_behind(&s->topic_names, name);
+}

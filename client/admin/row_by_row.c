@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "client/admin/consumers.h"
+#include "client/admin/listing.h"
 #include "common/clock.h"
 
 #define NAME_SIZE 256u /* of a topic or group, with its NUL */
@@ -205,7 +206,7 @@ static enum topic_type type_of(const struct route_broker *b, const struct json *
 static int list_topics(const struct row_by_row *r, bool names_only, struct err *err)
 {
     struct json_doc *doc;
-    int rc = ask_about(r, GET_ALL_TOPIC_CONFIG, NULL, NULL, &doc, err);
+    int rc = listing_of_group(r->site, r->broker, GET_ALL_TOPIC_CONFIG, &doc, err);
     char topic[NAME_SIZE];
     for (const struct json *t = site_first(doc, "topicConfigTable"); t && rc == 0; t = t->next) {
         uint32_t queues = (uint32_t)number_in(t, "readQueueNums");
@@ -222,7 +223,7 @@ static int list_topics(const struct row_by_row *r, bool names_only, struct err *
 static int list_groups(const struct row_by_row *r, struct err *err)
 {
     struct json_doc *doc;
-    int rc = ask_about(r, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, NULL, NULL, &doc, err);
+    int rc = listing_of_group(r->site, r->broker, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &doc, err);
     for (const struct json *g = site_first(doc, "subscriptionGroupTable"); g && rc == 0; g = g->next)
         if (g->key.len < NAME_SIZE)
             rc = add(r,

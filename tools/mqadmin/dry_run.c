@@ -164,7 +164,7 @@ static int run(struct admin *a, int (*fn)(struct admin *, struct err *), struct 
     report_begin(a);
     int rc = fn(a, err);
     if (!report_end(a, rc != 0))
-        return err_set(err, ERR_TOO_LARGE, "more than %u MiB of JSON: ask for less", ADMIN_BODY_MAX >> 20);
+        return err_set(err, ERR_TOO_LARGE, "more than %u MiB of JSON: ask for less", ADMIN_OUT_MAX >> 20);
     return rc;
 }
 

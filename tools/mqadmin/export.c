@@ -1,4 +1,5 @@
 /* export.c - exportMetadata, exportMetrics: what users have made in a cluster and how much they use it, as files. */
+#include "client/admin/listing.h"
 #include "client/admin/plans/definitions.h"
 #include "common/clock.h"
 #include "common/json_put.h"
@@ -53,8 +54,8 @@ static int add_metadata(struct admin *a, const struct route_broker *b, void *arg
     struct metadata *m = arg;
     struct json_doc *system, *topics = NULL, *groups = NULL;
     int rc = load(a, b, GET_SYSTEM_TOPIC_LIST_FROM_BROKER, &system, err);
-    rc = rc != 0 ? rc : load(a, b, GET_ALL_TOPIC_CONFIG, &topics, err);
-    rc = rc != 0 ? rc : load(a, b, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &groups, err);
+    rc = rc != 0 ? rc : listing_of_group(admin_site(a), b, GET_ALL_TOPIC_CONFIG, &topics, err);
+    rc = rc != 0 ? rc : listing_of_group(admin_site(a), b, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &groups, err);
     for (const struct json *t = site_first(topics, "topicConfigTable"); t; t = t->next)
         if (is_users_topic(a, t->key, system))
             add_config(&m->topics, t);

@@ -72,7 +72,7 @@ int files_export(struct admin *a, const char *name, const struct admin_out *json
     snprintf(path, sizeof path, "%s/%s", admin_has(a, 'f') ? admin_value(a, 'f') : EXPORT_DIR, name);
     snprintf(pattern, sizeof pattern, "%s.XXXXXX", path);
     if (json->text.full)
-        return err_set(err, ERR_TOO_LARGE, "%s would have more than %u MiB", path, ADMIN_BODY_MAX >> 20);
+        return err_set(err, ERR_TOO_LARGE, "%s would have more than %u MiB", path, ADMIN_OUT_MAX >> 20);
     make_parents(path);
     if (!replace_file(path, pattern, admin_out_text(json)))
         return err_set(err, ERR_IO, "%s: %s", path, strerror(errno));

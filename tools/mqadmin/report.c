@@ -277,7 +277,7 @@ bool report_end(struct admin *a, bool failed)
 
 void admin_out_begin(struct admin_out *o)
 {
-    o->text = bld_of(ADMIN_BODY_MAX);
+    o->text = bld_of(ADMIN_OUT_MAX);
     o->w = jw_of(&o->text);
 }
 

@@ -58,6 +58,7 @@ bool report_end(struct admin *a, bool failed);
 /* ---- JSON that is no table: the verb writes and prints it by itself ---- */
 
 #define ADMIN_BODY_MAX (64u << 20)
+#define ADMIN_OUT_MAX  (1u << 30) /* of an admin_out: it holds an export of all topics and groups */
 
 struct admin_out {
     struct bld text;

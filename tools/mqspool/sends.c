@@ -11,6 +11,7 @@
 #include "common/codes.h"
 #include "common/mem.h"
 #include "common/send_header.h"
+#include "common/unsupported.h"
 #include "tools/mqspool/passage.h"
 #include "tools/mqspool/seen.h"
 
@@ -77,8 +78,11 @@ static bool is_never_spooled(const struct send_fields *f)
            props_get(f->properties, PROP_REPLY_TO_CLIENT).len > 0;
 }
 
-static int check_message(struct str properties, struct str body, struct err *err)
+static int check_message(struct str topic, struct str properties, struct str body, struct err *err)
 {
+    const char *unsupported = unsupported_property(topic, properties);
+    if (unsupported) /* ERR_TOO_LARGE is answered with RC_MESSAGE_ILLEGAL */
+        return err_set(err, ERR_TOO_LARGE, "%s", unsupported);
     if (body.len == 0)
         return err_set(err, ERR_TOO_LARGE, "the message body length is zero");
     if (properties.len > NEW_PROPERTIES_MAX - OWN_PROPERTIES)
@@ -87,7 +91,7 @@ static int check_message(struct str properties, struct str body, struct err *err
     return 0;
 }
 
-static int check_batch(struct str batch, struct err *err)
+static int check_batch(struct str topic, struct str batch, struct err *err)
 {
     struct rd left = rd_of(batch.p, batch.len);
     int rc = 0;
@@ -97,7 +101,7 @@ static int check_batch(struct str batch, struct err *err)
             return err_set(err, ERR_TOO_LARGE,
                            "the batch is malformed or has over %u messages (at message %u)", BATCH_PARTS_MAX,
                            n);
-        rc = check_message(properties, body, err);
+        rc = check_message(topic, properties, body, err);
     }
     return rc;
 }
@@ -118,8 +122,8 @@ static int check(const struct mqspool *m, const struct send_fields *f, struct st
     if (body.len > (size_t)m->settings->message_max_bytes)
         return err_set(err, ERR_TOO_LARGE, "body of %zu bytes is over maxMessageSize (%lld)", body.len,
                        (long long)m->settings->message_max_bytes);
-    int rc = check_message(f->properties, body, err);
-    return rc == 0 && f->batch ? check_batch(body, err) : rc;
+    int rc = check_message(f->topic, f->properties, body, err);
+    return rc == 0 && f->batch ? check_batch(f->topic, body, err) : rc;
 }
 
 /* ---- repetitions ---- */

@@ -46,18 +46,13 @@ bool definitions_is_users_group(struct str name)
     return !str_starts(name, "CID_RMQ_SYS_") && !str_starts(name, "CID_ONS");
 }
 
-static int load(struct plan *p, const char *broker, int32_t code, struct json_doc **out, struct err *err)
-{
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
-    return plan_ask_json(p, broker, &q, STR(""), out, err);
-}
-
 static int gather_topics(struct plan *p, const char *broker, struct err *err)
 {
     struct json_doc *system, *all = NULL;
-    int rc = load(p, broker, GET_SYSTEM_TOPIC_LIST_FROM_BROKER, &system, err);
-    rc = rc != 0 ? rc : load(p, broker, GET_ALL_TOPIC_CONFIG, &all, err);
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_SYSTEM_TOPIC_LIST_FROM_BROKER, 0, false);
+    int rc = plan_ask_json(p, broker, &q, STR(""), &system, err);
+    rc = rc != 0 ? rc : plan_ask_list(p, broker, GET_ALL_TOPIC_CONFIG, &all, err);
     for (const struct json *t = site_first(all, "topicConfigTable"); t; t = t->next)
         if (definitions_is_users_topic(t->key, system) && !str_starts(t->key, RETRY_PREFIX) &&
             !str_starts(t->key, DLQ_PREFIX))
@@ -70,7 +65,7 @@ static int gather_topics(struct plan *p, const char *broker, struct err *err)
 static int gather_groups(struct plan *p, const char *broker, struct err *err)
 {
     struct json_doc *all;
-    int rc = load(p, broker, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &all, err);
+    int rc = plan_ask_list(p, broker, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &all, err);
     for (const struct json *g = site_first(all, "subscriptionGroupTable"); g && rc == 0; g = g->next)
         if (definitions_is_users_group(g->key) &&
             !value_set_merged(&named_add_one(p, &group_kind, broker, g->key)->before, g, NULL))

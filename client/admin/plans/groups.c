@@ -13,10 +13,8 @@
 /* From the list of all: asked for one group, RocketMQ makes it. */
 static int read_groups(struct plan *p, struct step *run, uint32_t count, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, 0, false);
     struct json_doc *doc;
-    int rc = plan_ask_json(p, run->broker, &q, STR(""), &doc, err);
+    int rc = plan_ask_list(p, run->broker, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &doc, err);
     for (struct step *s = run; s < run + count && rc == 0; s++)
         if (!value_set_node(&s->now, json_get(json_get(json_root(doc), "subscriptionGroupTable"), s->group)))
             rc = err_set(err, ERR_TOO_LARGE, "the settings of group %s are too long", s->group);

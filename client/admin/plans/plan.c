@@ -1,6 +1,7 @@
 /* plan.c - see plan.h. */
 #include "client/admin/plans/plan.h"
 
+#include "client/admin/listing.h"
 #include "common/mem.h"
 
 /* ---- steps and warnings ---- */
@@ -378,4 +379,20 @@ int plan_ask_json(struct plan *p, const char *broker, struct remoting_out *q, st
     rc = rc != 0 ? rc : json_parse(answer_body(&answer), SITE_NODES_MAX, out, err);
     answer_release(&answer);
     return rc;
+}
+
+struct list_source {
+    struct plan *plan;
+    const char *broker;
+};
+
+static int ask_page(void *arg, struct remoting_out *q, struct answer *answer, struct err *err)
+{
+    const struct list_source *source = arg;
+    return plan_ask(source->plan, source->broker, q, STR(""), answer, err);
+}
+
+int plan_ask_list(struct plan *p, const char *broker, int32_t code, struct json_doc **out, struct err *err)
+{
+    return listing_load(ask_page, &(struct list_source){p, broker}, code, out, err);
 }

@@ -127,6 +127,9 @@ int plan_ask(struct plan *p, const char *broker, struct remoting_out *q, struct 
 /* The same with the body parsed: json_free(*out). */
 int plan_ask_json(struct plan *p, const char *broker, struct remoting_out *q, struct str body,
                   struct json_doc **out, struct err *err) MUSTCHECK;
+/* All topics or groups of the broker: see client/admin/listing.h. */
+int plan_ask_list(struct plan *p, const char *broker, int32_t code, struct json_doc **out,
+                  struct err *err) MUSTCHECK;
 /* Send a change once, to the replica that has answered last. `answer` may be NULL. ERR_TIMEOUT, ERR_CLOSED and
  * ERR_NOT_LEADER from a `write` mean that the change may have been made; other errors, that it was not. */
 int plan_tell(struct plan *p, const char *broker, struct remoting_out *q, struct str body,

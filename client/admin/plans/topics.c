@@ -99,10 +99,8 @@ static struct remoting_out *about_topic(struct remoting_out *q, int32_t code, co
 /* RocketMQ 4 cannot be asked for one topic, and early versions of 5 call a missing one a system error. */
 static int read_from_list(struct plan *p, struct step *run, uint32_t count, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_ALL_TOPIC_CONFIG, 0, false);
     struct json_doc *doc;
-    int rc = plan_ask_json(p, run->broker, &q, STR(""), &doc, err);
+    int rc = plan_ask_list(p, run->broker, GET_ALL_TOPIC_CONFIG, &doc, err);
     for (struct step *s = run; s < run + count && rc == 0; s++) {
         const struct json *config = json_get(json_get(json_root(doc), "topicConfigTable"), s->topic);
         if (config)

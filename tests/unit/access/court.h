@@ -126,7 +126,7 @@ static inline enum finding court_ask(const char *user, const char *secret, int32
     "{\"topic\":\"" topic "\",\"consumerGroup\":\"" group "\",\"groupName\":\"" group                  \
     "\",\"mqSet\":[{\"topic\":\"" topic "\"}],"                                                        \
     "\"topicConfigList\":[{\"topicName\":\"" topic "\"}],\"groupConfigList\":[{\"groupName\":\"" group \
-    "\"}],"                                                                                            \
+    "\"}],\"topicList\":[\"" topic "\"],\"groupNameList\":[\"" group "\"],"                            \
     "\"consumerDataSet\":[{\"groupName\":\"" group "\",\"subscriptionDataSet\":[{\"topic\":\"" topic   \
     "\"}]}]}"
 

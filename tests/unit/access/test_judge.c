@@ -55,6 +55,15 @@ START_TEST(pub_and_sub_are_enough_for_clients_and_no_more)
 }
 END_TEST
 
+START_TEST(each_topic_of_a_list_in_a_field_is_judged)
+{
+    allow(ACTION_GET, "Group:g");
+    allow(ACTION_GET, "Topic:T");
+    ck_assert(may(GET_CONSUME_STATS, "consumerGroup", "g", "topicList", "T;T;"));
+    ck_assert(!may(GET_CONSUME_STATS, "consumerGroup", "g", "topicList", "T;U;"));
+}
+END_TEST
+
 START_TEST(no_rule_leads_to_more_rights)
 {
     static const int32_t codes[] = {AUTH_CREATE_USER, AUTH_UPDATE_USER,      AUTH_GET_USER,
@@ -111,6 +120,8 @@ START_TEST(each_element_of_a_list_counts)
          "\"",
          "\"}]}]}"},
         {LOCK_BATCH_MQ, "{\"consumerGroup\":\"g\",\"mqSet\":[{\"topic\":\"", "\"},{\"topic\":\"T\"}]}"},
+        {DELETE_TOPIC_IN_BROKER_LIST, "{\"topicList\":[\"T\",\"", "\"]}"},
+        {DELETE_SUBSCRIPTION_GROUP_LIST, "{\"groupNameList\":[\"g\",\"", "\"]}"},
         {UNLOCK_BATCH_MQ, "{\"consumerGroup\":\"", "\",\"mqSet\":[]}"},
         {UPDATE_AND_CREATE_TOPIC_LIST, "{\"topicConfigList\":[{\"topicName\":\"T\"},{\"topicName\":\"",
          "\"}]}"},
@@ -266,6 +277,7 @@ int main(void)
     tcase_add_test(tc, no_code_passes_without_a_signature);
     tcase_add_test(tc, a_user_without_rules_may_next_to_nothing);
     tcase_add_test(tc, pub_and_sub_are_enough_for_clients_and_no_more);
+    tcase_add_test(tc, each_topic_of_a_list_in_a_field_is_judged);
     tcase_add_test(tc, no_rule_leads_to_more_rights);
     tcase_add_test(tc, without_rules_the_cluster_still_belongs_to_super_users);
     tcase_add_test(tc, each_element_of_a_list_counts);

@@ -284,7 +284,7 @@ START_TEST(a_topic_is_as_it_was_made)
 {
     rig_ask(1, UPDATE_AND_CREATE_TOPIC, "topic", "A", "readQueueNums", "5", "writeQueueNums", "6", "perm",
             "4", "topicFilterType", "MULTI_TAG", "topicSysFlag", "2", "order", "true", "attributes",
-            "+message.type=FIFO,-gone,+queue.type=v=w");
+            "+message.type=FIFO,-gone,+queue.type=SimpleCQ");
     rig_ask_body(2, UPDATE_AND_CREATE_TOPIC_LIST,
                  STR("{\"topicConfigList\":[{\"topicName\":\"B\",\"readQueueNums\":5,\"writeQueueNums\":6,"
                      "\"perm\":4,\"topicFilterType\":\"MULTI_TAG\",\"topicSysFlag\":2,\"order\":true}]}"),
@@ -307,7 +307,7 @@ START_TEST(a_topic_is_as_it_was_made)
             const struct json *attributes = json_get(t, "attributes");
             ck_assert_uint_eq(json_count(attributes), 2);
             ck_assert(str_is(json_get_str(attributes, "message.type"), "FIFO"));
-            ck_assert(str_is(json_get_str(attributes, "queue.type"), "v=w"));
+            ck_assert(str_is(json_get_str(attributes, "queue.type"), "SimpleCQ"));
         }
     }
 }

@@ -1,6 +1,7 @@
 /* What operators change by request: attributes of topics, settings, bans. Restarts: tests/system/66_requests.py. */
 #include "broker/front/level.h"
 #include "broker/front/live_settings.h"
+#include "proto/command.pb-c.h"
 #include "tests/unit/front/rig.h"
 
 #define expect(answer, code, body, ...)                         \
@@ -23,6 +24,58 @@ static bool has(struct str text, const char *part)
 {
     return memmem(text.p, text.len, part, strlen(part)) != NULL;
 }
+
+static void on_stored(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    (void)ctx;
+    (void)e;
+    ck_assert(err == 0 && r->code == 0);
+}
+
+/* The command goes past the front's checks, as it did in earlier releases. */
+static void store_unchecked(uint32_t kind, ProtobufCMessage *command)
+{
+    propose_command(rig.f.proposals, kind, command, on_stored, NULL);
+    rig_settle();
+}
+
+START_TEST(a_topic_keeps_values_that_are_refused_now)
+{
+    Ledgermq__Command__TopicConfig config = LEDGERMQ__COMMAND__TOPIC_CONFIG__INIT;
+    config.name = "T";
+    config.read_queues = config.write_queues = 1;
+    config.perm = 6;
+    config.filter_type = "SINGLE_TAG";
+    config.attributes = "{\"cleanup.policy\":\"COMPACTION\",\"message.type\":\"nonsense\"}";
+    Ledgermq__Command__TopicPut put = LEDGERMQ__COMMAND__TOPIC_PUT__INIT;
+    put.topic = &config;
+    store_unchecked(CMD_TOPIC_PUT, &put.base);
+    expect(0, SEND_MESSAGE, "hi", SEND_FIELDS("T", "0", ""));
+    expect(0, UPDATE_AND_CREATE_TOPIC, "", "topic", "T", "attributes", "+message.type=nonsense");
+    ck_assert_str_eq(attributes(), config.attributes);
+    expect(RC_INVALID_PARAMETER, UPDATE_AND_CREATE_TOPIC, "", "topic", "T", "attributes",
+           "+message.type=LITE");
+    expect(0, UPDATE_AND_CREATE_TOPIC, "", "topic", "T", "attributes", "-cleanup.policy,+message.type=FIFO");
+    ck_assert_str_eq(attributes(), "{\"message.type\":\"FIFO\"}");
+}
+END_TEST
+
+#define GROUP_WITH(members) "{\"groupName\":\"old\",\"attributes\":{" members "}}"
+
+START_TEST(a_group_keeps_attributes_that_are_refused_now)
+{
+    Ledgermq__Command__GroupPut put = LEDGERMQ__COMMAND__GROUP_PUT__INIT;
+    put.name = "old";
+    put.config_json = GROUP_WITH("\"+priority.factor\":\"5\"");
+    store_unchecked(CMD_GROUP_PUT, &put.base);
+    expect(0, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, put.config_json, NULL);
+    expect(0, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, GROUP_WITH("\"priority.factor\":\"5\""), NULL);
+    expect(RC_INVALID_PARAMETER, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP,
+           GROUP_WITH("\"+priority.factor\":\"6\""), NULL);
+    expect(0, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, GROUP_WITH("\"-priority.factor\":\"\""), NULL);
+    ck_assert_str_eq(state_group(rig.f.state, STR("old"))->config_json, GROUP_WITH(""));
+}
+END_TEST
 
 START_TEST(attributes_stay_unless_they_are_named)
 {
@@ -134,6 +187,8 @@ int main(void)
     TCase *t = tcase_create("changes");
     tcase_add_checked_fixture(t, rig_begin, rig_end);
     tcase_add_loop_test(t, attributes_stay_unless_they_are_named, 0, 2);
+    tcase_add_test(t, a_topic_keeps_values_that_are_refused_now);
+    tcase_add_test(t, a_group_keeps_attributes_that_are_refused_now);
     tcase_add_test(t, two_changes_at_once_both_hold);
     tcase_add_test(t, older_replicas_get_no_new_entries);
     tcase_add_loop_test(t, a_refused_setting_changes_nothing, 0, sizeof refusals / sizeof refusals[0]);

@@ -97,8 +97,8 @@ END_TEST
 
 START_TEST(other_words_are_refused)
 {
-    put_topic("+queue.type=SimpleCQ,+cleanup.policy=DELETE,+message.type=LITE,+reserve.time=1,"
-              "+lite.topic.expiration=1,-durability",
+    put_topic("+queue.type=SimpleCQ,+cleanup.policy=DELETE,+message.type=DELAY,+reserve.time=-1,"
+              "+lite.topic.expiration=-1,-durability",
               RC_SUCCESS);
     put_topic("+message.type=FIFO,+durability=Strict", RC_INVALID_PARAMETER);
     put_topic("+durabilty=strict", RC_INVALID_PARAMETER);

@@ -88,6 +88,8 @@ static const struct code_row code_rows[] = {
      "{\"topicConfigList\":[{\"topicName\":\"V\"}]}",
      {NULL}},
     {DELETE_TOPIC_IN_BROKER, RC_SUCCESS, LEADER, NULL, {"topic", "T"}},
+    {DELETE_TOPIC_IN_BROKER_LIST, RC_SUCCESS, LEADER, "{\"topicList\":[\"T\"]}", {NULL}},
+    {DELETE_SUBSCRIPTION_GROUP_LIST, RC_SUCCESS, LEADER, "{\"groupNameList\":[\"g\"]}", {NULL}},
     {GET_ALL_TOPIC_CONFIG, RC_SUCCESS, LEADER, NULL, {NULL}},
     {GET_TOPIC_CONFIG, RC_SUCCESS, LEADER, NULL, {"topic", "T"}},
     {GET_SYSTEM_TOPIC_LIST_FROM_BROKER, RC_SUCCESS, LEADER, NULL, {NULL}},
