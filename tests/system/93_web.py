@@ -13,6 +13,7 @@ import ssl
 import subprocess
 import sys
 from pathlib import Path
+from unittest import mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 import brokers
@@ -269,7 +270,9 @@ def secrets_are_searched_for(root):
     for folder in "log", "state", "backup":
         Path(broker.dir, folder).mkdir(parents=True)
         Path(broker.dir, folder).chmod(0o755)  # as an older version has left it
-    processes = [nameserver(root, {}, "-c", conf), spawn(root, "mqbroker", broker.settings, "-c", conf)]
+    # These two are ended by SIGABRT below, which AddressSanitizer must not catch and report.
+    with mock.patch.dict(os.environ, ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":handle_abort=0"):
+        processes = [nameserver(root, {}, "-c", conf), spawn(root, "mqbroker", broker.settings, "-c", conf)]
     broker.process = processes[1]
     until(broker.ready, "the broker is ready")
     key = write_key(f"{root}/root.key", ("root", f"{SECRET}of-root"))
