@@ -243,12 +243,17 @@ static struct str retried_topic(const struct front *f, struct str properties, st
  * first topic's queues is an orderly consumer. An operator who gives the group a dead letter again (mqadmin dlqResend)
  * is none, and does not say how often it may be tried, as consumers do.
  *
- * False: the topic of the dead letters is being made, and the request starts over after that. */
+ * False: the request was refused; or the topic of the dead letters is being made, and it starts over after that. */
 static bool find_dead_letters(struct request *req, struct send_header *h)
 {
     const struct front *f = req->user;
     struct str group = {h->topic.p + strlen(RETRY_PREFIX), h->topic.len - strlen(RETRY_PREFIX)};
     const struct group *g = state_group(f->state, group);
+    if (!g && !front_may_use_group(f, group)) {
+        refuse(req, RC_SUBSCRIPTION_GROUP_NOT_EXIST,
+               "group %.*s does not exist and autoCreateSubscriptionGroup is false", (int)group.len, group.p);
+        return false;
+    }
     int64_t tries = g ? g->retry_max_times : DEFAULT_TRIES;
     const char *most = send_has_long_names(req->cmd) ? "maxReconsumeTimes" : "l";
     if (req->cmd->version >= SENDS_TRIES_MAX)

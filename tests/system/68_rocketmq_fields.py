@@ -16,7 +16,7 @@ from spooled_cluster import Cluster
 
 QUERY, PUT_TOPIC, TOPICS, OFFSET_BY_TIME, ALL_OFFSETS, ROUTE, PUT_GROUP, GROUPS = 12, 17, 21, 29, 43, 105, 200, 201
 CONSUME_STATS, PUT_GROUPS, BATCH, RECALL, DELETE_TOPICS, DELETE_GROUPS = 208, 225, 320, 370, 5002, 5003
-NOT_SUPPORTED, MESSAGE_ILLEGAL, INVALID, ILLEGAL_OPERATION = 3, 13, 29, 604
+NOT_SUPPORTED, MESSAGE_ILLEGAL, NO_SUCH_GROUP, INVALID, ILLEGAL_OPERATION = 3, 13, 26, 29, 604
 
 
 def refused(code, word, call, *args, **options):
@@ -59,6 +59,14 @@ def mqspool_refuses_before_it_spools(root):
     refused(MESSAGE_ILLEGAL, "_SYS_MSG_PRIORITY_", client.put, "T", b"x", properties=properties)
     fields = {"a": "p", "b": "T", "c": "TBW102", "d": 4, "e": 0, "f": 0, "g": 1, "h": 0, "i": ""}
     refused(MESSAGE_ILLEGAL, "_SYS_MSG_PRIORITY_", client.call, BATCH, fields, batch_of("", properties))
+
+
+def only_known_groups_have_retries(root):
+    client = Group(root, 1, autoCreateSubscriptionGroup="false").start().client()
+    refused(NO_SUCH_GROUP, "autoCreateSubscriptionGroup", client.put, "%RETRY%g", b"x", queues=1)
+    assert "%RETRY%g" not in table(client, TOPICS, "topicConfigTable")
+    client.call(PUT_GROUP, body=body(groupName="g"))
+    assert client.put("%RETRY%g", b"x", queues=1) == 0
 
 
 def attributes_are_checked(root):
@@ -164,5 +172,6 @@ def runtime_info_suits_the_exporter(root):
 
 if __name__ == "__main__":
     tests = [properties_are_refused, attributes_are_checked, fields_are_read, zone_routes_are_refused]
-    tests += [mqspool_refuses_before_it_spools, lists_are_deleted, runtime_info_suits_the_exporter]
+    tests += [only_known_groups_have_retries, mqspool_refuses_before_it_spools]
+    tests += [lists_are_deleted, runtime_info_suits_the_exporter]
     sys.exit(run([(f.__name__, f) for f in tests]))
