@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "client/consuming.h"
+#include "client/replies.h"
 #include "common/codes.h"
 #include "common/json.h"
 
@@ -34,6 +35,8 @@ static void on_request(void *user, const struct remoting_cmd *cmd)
     struct group *g = user;
     if (cmd->code == CHECK_TRANSACTION_STATE)
         checks_take(g, cmd);
+    if (cmd->code == PUSH_REPLY_MESSAGE_TO_CLIENT)
+        replies_take(g, cmd);
     struct lmq_consumer *c;
     TAILQ_FOREACH(c, &g->client->consumers, link)
         if (cmd->code == NOTIFY_CONSUMER_IDS_CHANGED && str_is(remoting_str(cmd, "consumerGroup"), c->group))
@@ -310,6 +313,7 @@ static struct buf *heartbeat_body(const struct lmq_client *c)
 void heartbeat_now(struct lmq_client *c)
 {
     c->heartbeat_set = false;
+    c->greeted_groups = c->group_count;
     timer_start(&c->heartbeat, c->options.heartbeat_ms);
     if (TAILQ_EMPTY(&c->producers) && TAILQ_EMPTY(&c->consumers))
         return;
@@ -322,6 +326,12 @@ void heartbeat_now(struct lmq_client *c)
             line_broadcast(c->groups[i]->line, frame);
     }
     buf_unref(body);
+}
+
+void heartbeat_if_due(struct lmq_client *c)
+{
+    if (c->heartbeat_set || c->greeted_groups != c->group_count)
+        heartbeat_now(c);
 }
 
 void unregister(struct lmq_client *c, const char *producer_group, const char *consumer_group)

@@ -81,6 +81,7 @@ void client_trouble(struct lmq_client *c, lmq_status status, const char *fmt, ..
 struct lmq_message {
     atomic_uint owners;
     bool received; /* never changes, so any number of threads may read it */
+    bool is_reply; /* made by lmq_message_new_reply */
     const char *topic, *broker;
     struct str props;          /* name 1 value 2 name 1 value 2 ... */
     const char *texts;         /* a copy of `props` in which each name and value ends with a NUL */
@@ -108,6 +109,8 @@ struct lmq_message *message_again(struct lmq_message *m);
 /* What is sent when the program sends this message: itself, or a copy of a received one. lmq_message_free. NULL: none
  * can be made. */
 struct lmq_message *message_to_send(const struct lmq_message *m);
+/* lmq_message_copy that also keeps the queue, selector and timeout of a message that the program has made. */
+struct lmq_message *message_copy_routed(const struct lmq_message *m);
 /* It asks to be delivered later. */
 bool message_is_delayed(const struct lmq_message *m);
 /* What a waiting message counts for limits. */
@@ -166,8 +169,10 @@ struct lmq_client {
     /* [loop] from here */
     struct group *groups[CLIENT_GROUPS_MAX];
     uint32_t group_count;
-    struct route_cache *route_cache; /* NULL: none is kept */
-    struct sources *sources;         /* see sources.h */
+    uint32_t greeted_groups;          /* so many of them got the last heartbeat */
+    struct pending_request *requests; /* see replies.h */
+    struct route_cache *route_cache;  /* NULL: none is kept */
+    struct sources *sources;          /* see sources.h */
     struct contact contacts[CLIENT_CONTACTS_MAX];
     struct topic *topics; /* by name */
     /* NULL, or who has the last word when sources say something about a topic that had the route `known`. It takes
@@ -244,6 +249,8 @@ void group_stored(struct group *g);
 /* A message sent at since_ms was not stored in its time. When nothing else was either, the group rests. */
 void group_failed(struct group *g, uint64_t since_ms);
 void heartbeat_now(struct lmq_client *c);
+/* The same, but only if some broker may not know this client yet. */
+void heartbeat_if_due(struct lmq_client *c);
 /* Tell all replicas that this client has left a producer group or a consumer group (request 35). */
 void unregister(struct lmq_client *c, const char *producer_group, const char *consumer_group);
 
@@ -299,6 +306,8 @@ struct lmq_producer {
     /* A callback runs: its send is over, but counted until it returns. What it sends takes that room first. */
     bool ending;
     size_t ending_bytes;
+    uint32_t requests; /* that wait for replies */
+    bool closing;      /* lmq_producer_free has begun; written on the client's thread */
 };
 
 /* ---- transactions (transaction.c, checks.c) ---- */

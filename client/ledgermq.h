@@ -315,6 +315,27 @@ typedef lmq_decision (*lmq_transaction)(void *arg, const char *message_id);
 lmq_status lmq_producer_send_in_transaction(lmq_producer *producer, const lmq_message *message,
                                             lmq_transaction transaction, void *arg, lmq_error *error);
 
+/* Request-reply (client/pages/request.md). Sends the message and waits until a consumer of its topic has replied, at
+ * most timeout_ms (at least 1) in all. *reply: the first reply, for lmq_message_free; NULL after an error. Later
+ * replies are dropped. LMQ_TIMEOUT: the request may still be consumed. LMQ_BUSY: maxInFlightMessages requests of this
+ * producer wait already. Other errors are those of lmq_producer_send. A request is neither spooled nor batched. */
+lmq_status lmq_producer_request(lmq_producer *producer, const lmq_message *message, uint32_t timeout_ms,
+                                lmq_message **reply, lmq_error *error);
+/* reply and error are lent for the call, and exactly one of them is NULL; lmq_message_keep keeps the reply. [client] */
+typedef void (*lmq_reply_callback)(void *arg, const lmq_message *reply, const lmq_error *error);
+/* Sends a request as lmq_producer_request does, but does not wait for the reply; it waits for room as
+ * lmq_producer_send_async does. The callback runs exactly once if, and only if, this returns LMQ_OK.
+ * lmq_producer_flush does not wait for replies, and lmq_producer_free ends the requests that wait with LMQ_CLOSED. */
+lmq_status lmq_producer_request_async(lmq_producer *producer, const lmq_message *message, uint32_t timeout_ms,
+                                      lmq_reply_callback callback, void *arg, lmq_error *error);
+/* Makes the reply to a request that a consumer has received. The body is copied; *out is for lmq_message_free, and NULL
+ * after an error. Tag, keys and properties may be set. Send it with lmq_producer_send, _async or _oneway of any
+ * producer: it is never spooled, and is refused in a batch, in a transaction and with a delay. That send ends with
+ * LMQ_REFUSED when the requester is no longer connected. lmq_message_copy of a reply is an ordinary message.
+ * LMQ_INVALID: `request` is not a request, or the body is empty. LMQ_TOO_LARGE: the body is over 4 MiB. */
+lmq_status lmq_message_new_reply(const lmq_message *request, const void *body, size_t body_size,
+                                 lmq_message **out, lmq_error *error);
+
 /* Send what waits for batchMaxDelayMs, and wait until nothing is in flight. LMQ_INVALID in a callback. */
 lmq_status lmq_producer_flush(lmq_producer *producer, uint32_t timeout_ms);
 typedef struct lmq_producer_counters {

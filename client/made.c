@@ -128,6 +128,19 @@ lmq_message *lmq_message_copy(const lmq_message *from)
     return m;
 }
 
+struct lmq_message *message_copy_routed(const struct lmq_message *from)
+{
+    struct lmq_message *m = lmq_message_copy(from);
+    if (!m || from->received)
+        return m;
+    memcpy(((struct made *)m)->broker, ((const struct made *)from)->broker, ROUTE_NAME_MAX);
+    m->queue_id = from->queue_id;
+    m->selector = from->selector;
+    m->selector_arg = from->selector_arg;
+    m->timeout_ms = from->timeout_ms;
+    return m;
+}
+
 struct lmq_message *message_to_send(const struct lmq_message *m)
 {
     return m && m->received ? lmq_message_copy(m) : lmq_message_keep(m);

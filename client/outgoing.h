@@ -27,6 +27,7 @@ struct sending {
     bool hurried;       /* and it is well: the group asked now has only its share of the time */
     bool doubted;       /* its route has been doubted once */
     bool batchable;     /* batching is on, and brokers take this message in a batch as they would alone */
+    bool is_request;    /* its sender waits for a reply: replies.h */
     bool awaited;       /* a thread of the program waits for it */
     bool weakly_stored; /* a group has stored it less safely than asked, and another one is tried */
     uint32_t groups_tried;

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "client/batching.h"
+#include "client/replies.h"
 #include "client/sending.h"
 #include "common/clock.h"
 #include "common/codes.h"
@@ -24,7 +25,7 @@
 
 /* Wait for room for one more send, or LMQ_BUSY. When nothing is in flight there is always room, however large the
  * message is. On the client's thread this is called by a callback, whose own send is over. */
-static lmq_status take_room(struct lmq_producer *p, size_t bytes, uint64_t deadline_ms, lmq_error *error)
+lmq_status producer_take_room(struct lmq_producer *p, const struct sending *s, lmq_error *error)
 {
     const struct lmq_options *o = &p->client->options;
     bool in_callback = client_on_loop(p->client), may_wait = !in_callback;
@@ -32,7 +33,7 @@ static lmq_status take_room(struct lmq_producer *p, size_t bytes, uint64_t deadl
     if (in_callback)
         sending_give_back(p);
     while (p->counters.in_flight >= o->in_flight_messages ||
-           (p->counters.in_flight > 0 && p->counters.in_flight_bytes + bytes > o->in_flight_bytes)) {
+           (p->counters.in_flight > 0 && p->counters.in_flight_bytes + s->bytes > o->in_flight_bytes)) {
         if (!may_wait) {
             uint32_t n = p->counters.in_flight;
             pthread_mutex_unlock(&p->mutex);
@@ -40,10 +41,10 @@ static lmq_status take_room(struct lmq_producer *p, size_t bytes, uint64_t deadl
                                "%u sends are in flight: maxInFlightMessages or maxInFlightBytes is reached",
                                n);
         }
-        may_wait = thread_wait(&p->room, &p->mutex, deadline_ms);
+        may_wait = thread_wait(&p->room, &p->mutex, s->deadline_ms);
     }
     p->counters.in_flight++;
-    p->counters.in_flight_bytes += bytes;
+    p->counters.in_flight_bytes += s->bytes;
     pthread_mutex_unlock(&p->mutex);
     return LMQ_OK;
 }
@@ -93,6 +94,7 @@ static struct sending *sending_new(struct lmq_producer *p, const lmq_message *m,
         (void)str_copy(props_get(properties, PROP_UNIQ_KEY), s->id, sizeof s->id);
     }
     s->fields.flag = m->flag;
+    s->fields.reply = m->is_reply;
     s->fields.born_ms = clock_wall_ms();
     s->fields.sys_flag = SYS_ONCE;
     s->timeout_ms = m->timeout_ms > 0 ? m->timeout_ms : p->client->options.send_timeout_ms;
@@ -117,9 +119,9 @@ static struct sending *sending_new(struct lmq_producer *p, const lmq_message *m,
  * broker would not see in a batch. */
 static bool is_batchable(const lmq_message *m, int32_t sys_flag)
 {
-    return sys_flag == SYS_ONCE && !str_starts(str_of(m->topic), RETRY_PREFIX) && !message_is_delayed(m) &&
-           m->props.len <= PROPERTIES_MAX / 2 && props_get(m->props, PROP_UNIQ_KEY).len == 0 &&
-           props_get(m->props, PROP_HALF).len == 0;
+    return sys_flag == SYS_ONCE && !m->is_reply && !str_starts(str_of(m->topic), RETRY_PREFIX) &&
+           !message_is_delayed(m) && m->props.len <= PROPERTIES_MAX / 2 &&
+           props_get(m->props, PROP_UNIQ_KEY).len == 0 && props_get(m->props, PROP_HALF).len == 0;
 }
 
 static lmq_status prepare_own(struct lmq_producer *p, const lmq_message *m, struct sending **out,
@@ -134,6 +136,8 @@ static lmq_status prepare_own(struct lmq_producer *p, const lmq_message *m, stru
                            o->max_message_bytes);
     if (body.len == 0)
         return client_fail(error, LMQ_INVALID, "a message must have a body");
+    if (m->is_reply && message_is_delayed(m))
+        return client_fail(error, LMQ_INVALID, "a reply cannot be delayed");
     if (m->props.len + UNIQ_PROPERTY_BYTES > PROPERTIES_MAX)
         return client_fail(error, LMQ_TOO_LARGE, "properties of %zu bytes are over %u", m->props.len,
                            PROPERTIES_MAX);
@@ -152,8 +156,8 @@ static lmq_status prepare_own(struct lmq_producer *p, const lmq_message *m, stru
     return LMQ_OK;
 }
 
-static lmq_status prepare(struct lmq_producer *p, const lmq_message *message, struct sending **out,
-                          lmq_error *error)
+lmq_status producer_prepare(struct lmq_producer *p, const lmq_message *message, struct sending **out,
+                            lmq_error *error)
 {
     lmq_message *m = message_to_send(message);
     lmq_status s = m ? prepare_own(p, m, out, error)
@@ -165,7 +169,7 @@ static lmq_status prepare(struct lmq_producer *p, const lmq_message *message, st
 static bool fits_batch(const lmq_message *m, const lmq_message *first)
 {
     return m && first && strcmp(m->topic, first->topic) == 0 && lmq_message_sharding_key(m)[0] == '\0' &&
-           !m->selector && !message_is_delayed(m) && message_body(m).len > 0;
+           !m->selector && !m->is_reply && !message_is_delayed(m) && message_body(m).len > 0;
 }
 
 static void add_to_batch(struct bld *body, const lmq_message *m, const char *id)
@@ -201,7 +205,7 @@ static lmq_status prepare_batch(struct lmq_producer *p, lmq_message *const *mess
             bld_drop(&body);
             return client_fail(error, LMQ_INVALID,
                                "message %zu of the batch has another topic, a sharding key, a selector, a "
-                               "delay or no body",
+                               "delay or no body, or is a reply",
                                i);
         }
     }
@@ -223,7 +227,7 @@ static lmq_status prepare_batch(struct lmq_producer *p, lmq_message *const *mess
 
 lmq_status producer_hand_over(struct lmq_producer *p, struct sending *s, lmq_error *error)
 {
-    lmq_status st = take_room(p, s->bytes, s->deadline_ms, error);
+    lmq_status st = producer_take_room(p, s, error);
     if (st == LMQ_OK)
         client_post(p->client, sending_begin, s);
     else
@@ -235,7 +239,7 @@ lmq_status lmq_producer_send_async(lmq_producer *p, const lmq_message *m, lmq_se
                                    void *arg, lmq_error *error)
 {
     struct sending *s;
-    lmq_status st = prepare(p, m, &s, error);
+    lmq_status st = producer_prepare(p, m, &s, error);
     if (st != LMQ_OK)
         return st;
     s->callback = callback;
@@ -246,7 +250,7 @@ lmq_status lmq_producer_send_async(lmq_producer *p, const lmq_message *m, lmq_se
 lmq_status lmq_producer_send_oneway(lmq_producer *p, const lmq_message *m, lmq_error *error)
 {
     struct sending *s;
-    lmq_status st = prepare(p, m, &s, error);
+    lmq_status st = producer_prepare(p, m, &s, error);
     if (st != LMQ_OK)
         return st;
     s->fields.oneway = true;
@@ -290,7 +294,7 @@ lmq_status lmq_producer_send(lmq_producer *p, const lmq_message *m, lmq_send_res
     if (client_on_loop(p->client))
         return client_fail(error, LMQ_INVALID, "a callback must not wait for a send");
     struct sending *s;
-    lmq_status st = prepare(p, m, &s, error);
+    lmq_status st = producer_prepare(p, m, &s, error);
     return st != LMQ_OK ? st : send_and_wait(p, s, result, error);
 }
 
@@ -369,6 +373,7 @@ void lmq_producer_free(lmq_producer *p)
         LOG_ERROR("a producer was not freed", "why=\"a callback cannot wait for its own end\"");
         return;
     }
+    client_run(p->client, replies_close, p);
     while (lmq_producer_flush(p, p->client->options.send_timeout_ms) != LMQ_OK)
         continue; /* every send ends by its own deadline */
     client_run(p->client, leave_client, p);

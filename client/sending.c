@@ -34,6 +34,12 @@ static void on_written(struct call *call, int err, const struct remoting_cmd *an
 static void find_queue(struct sending *s);
 static void renew_route(struct sending *s);
 
+/* Requests and replies bypass the spool: by the time it is replayed, nobody waits for them. */
+static bool uses_spool(const struct sending *s)
+{
+    return s->producer->client->spooler && !s->is_request && !s->fields.reply;
+}
+
 /* ---- the end of a send ---- */
 
 void sending_give_back(struct lmq_producer *p)
@@ -240,7 +246,7 @@ static uint32_t retries_left(const struct sending *s)
 static void send_now(struct sending *s)
 {
     struct lmq_client *c = s->producer->client;
-    if (c->spooler && spooler_diverts(s))
+    if (uses_spool(s) && spooler_diverts(s))
         return;
     struct group *g = group_find(c, s->broker);
     char why[LMQ_ERROR_TEXT_MAX];
@@ -265,8 +271,10 @@ static void send_now(struct sending *s)
     s->call.answer_ms = c->options.answer_ms;
     s->call.flags = CALL_IN_ORDER | (s->fields.oneway ? CALL_ONEWAY : 0);
     s->call.done = s->fields.oneway ? on_written : on_done;
-    if (c->spooler)
+    if (uses_spool(s))
         spooler_note_leaving(s);
+    if (s->is_request) /* the broker must know this client before the reply comes */
+        heartbeat_if_due(c);
     line_send(g->line, &s->call);
 }
 
@@ -318,7 +326,7 @@ static bool try_again(struct sending *s, int err, int32_t code)
  * repetition. */
 static bool is_spooled(struct sending *s, int err, const struct remoting_cmd *answer)
 {
-    return s->producer->client->spooler && spooler_takes_failed(s, err, answer);
+    return uses_spool(s) && spooler_takes_failed(s, err, answer);
 }
 
 /* retryAnotherBrokerWhenNotStoreOK. The first copy stays, so the message will be there twice. */
@@ -421,7 +429,7 @@ static void on_route(void *arg, int err, const struct route *route, const char *
 
 static void find_queue(struct sending *s)
 {
-    if (s->producer->client->spooler)
+    if (uses_spool(s))
         spooler_find_route(s);
     else
         directory_want(s->producer->client, s->fields.topic.p, s->deadline_ms, on_route, s);

@@ -14,19 +14,14 @@
 /* The same message, marked. NULL: none can be made of this one. */
 static lmq_message *half_of(const struct lmq_producer *p, const lmq_message *m, lmq_status *status)
 {
-    lmq_message *half = lmq_message_copy(m);
+    lmq_message *half = message_copy_routed(m);
     *status = half ? lmq_message_set_property(half, PROP_HALF, "true") : LMQ_INVALID;
     if (*status == LMQ_OK)
         *status = lmq_message_set_property(half, PROP_PRODUCER_GROUP, p->group);
-    if (*status == LMQ_OK && !m->received && m->queue_id >= 0)
-        *status = lmq_message_set_queue(half, m->broker, m->queue_id);
     if (*status != LMQ_OK) {
         lmq_message_free(half);
         return NULL;
     }
-    half->selector = m->selector;
-    half->selector_arg = m->selector_arg;
-    half->timeout_ms = m->timeout_ms;
     half->sys_flag = SYS_HALF;
     return half;
 }
@@ -55,6 +50,8 @@ lmq_status lmq_producer_send_in_transaction(lmq_producer *p, const lmq_message *
     uint64_t position;
     if (!atomic_load(&p->checker))
         return client_fail(error, LMQ_INVALID, "lmq_producer_on_check comes first");
+    if (m && m->is_reply)
+        return client_fail(error, LMQ_INVALID, "a reply cannot be sent in a transaction");
     lmq_message *half = half_of(p, m, &s);
     if (!half)
         return client_fail(error, s, "no message, or its properties or body are too large");

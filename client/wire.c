@@ -175,7 +175,8 @@ int wire_request(struct remoting_out *out, const void *body, size_t body_len, st
 /* Field names are those of SendMessageRequestHeaderV2. */
 void wire_send_head(struct remoting_out *out, const struct send_fields *f)
 {
-    remoting_request(out, REMOTING_BINARY, f->batch ? SEND_BATCH_MESSAGE : SEND_MESSAGE_V2, 0, f->oneway);
+    int32_t code = f->reply ? SEND_REPLY_MESSAGE_V2 : SEND_MESSAGE_V2;
+    remoting_request(out, REMOTING_BINARY, f->batch ? SEND_BATCH_MESSAGE : code, 0, f->oneway);
     remoting_put_str(out, "a", f->group);
     remoting_put_str(out, "b", f->topic);
     remoting_put_str(out, "c", f->must_exist ? f->topic : STR(DEFAULT_TOPIC)); /* RocketMQ wants one */

@@ -58,10 +58,11 @@ struct send_fields {
     int32_t queue_id, sys_flag, flag, reconsume_times;
     uint64_t born_ms;
     bool batch; /* body is a batch: code 320 */
+    bool reply; /* to a request: code 325 */
     bool oneway;
     bool must_exist; /* a broker that does not have the topic shall not create it */
 };
-/* A send request (310, or 320 for a batch) with its body copied behind. ERR_TOO_LARGE. */
+/* A send request (310; 320 for a batch, 325 for a reply) with its body copied behind. ERR_TOO_LARGE. */
 int wire_send(const struct send_fields *f, const void *body, size_t body_len, struct buf **frame) MUSTCHECK;
 /* The same request, not yet encoded. Texts are lent until it is. */
 void wire_send_head(struct remoting_out *out, const struct send_fields *f);

@@ -8,13 +8,13 @@ import os
 import time
 from typing import Any, Iterable, Iterator, Mapping, NamedTuple
 
-from . import transactions
+from . import replies, transactions
 from .admin import Admin
 from .consumer import Consumer, handling
 from .errors import Error, Status
 from .handle import Handle
 from .library import as_text, call, from_text, lib, lmq_send_result, lmq_spool_counters, lmq_trace_counters
-from .message import DURABILITIES, Message, Queue, made
+from .message import DURABILITIES, Message, Queue, describe, made
 from .request import Answer, request
 from .transactions import Check, Decision, Transaction
 
@@ -157,6 +157,31 @@ class Client:
         if not self._has_check:
             raise Error(Status.INVALID, "who sends in transactions has to answer for them: Client(check=...)")
         return transactions.send(self._producer, made(topic, body, **options), transaction)
+
+    def send_request(self, topic: str, body: bytes | str, *, timeout: float = 3, **options: Any) -> Message:
+        """Sends a message and returns the first reply of a consumer. The options are those of send().
+
+        Error with TIMEOUT: no reply came within `timeout` seconds; the request may still be consumed. Error with CLOSED:
+        another thread has closed the client. A request is never spooled."""
+        return replies.request(self._producer, made(topic, body, **options), timeout)
+
+    def send_reply(
+        self,
+        request: Message,
+        body: bytes | str,
+        *,
+        tag: str = "",
+        keys: str = "",
+        properties: Mapping[str, str] | None = None,
+        timeout: float = 0,
+    ) -> None:
+        """Replies to a message that was sent as a request, and returns when the requester's client has the reply.
+
+        Error with INVALID: the message is not a request. Error with REFUSED: the requester is no longer connected."""
+        with replies.reply_to(request, body) as message:
+            describe(message, tag, keys, properties, timeout)
+            with self._producer as producer:
+                call(lib.lmq_producer_send, producer, message, None)
 
     def recall(self, handle: str) -> None:
         """Take back a message that is not delivered yet: `recall_handle` of its send. Error with REFUSED: it is too late."""

@@ -111,6 +111,23 @@ def as_time(ms: int) -> datetime:
         return datetime.fromtimestamp(0, timezone.utc)
 
 
+def _put(pointer: int, function: str, what: str, *values: object) -> None:
+    if getattr(lib, function)(pointer, *values) != 0:
+        raise Error(Status.INVALID, f"{what} is not allowed, or too long")
+
+
+def describe(pointer: int, tag: str, keys: str, properties: Mapping[str, str] | None, timeout: float) -> None:
+    """Sets the tag, keys, properties and timeout of a message that is to be sent."""
+    if tag:
+        _put(pointer, "lmq_message_set_tag", f"the tag {tag!r}", as_text(tag))
+    if keys:
+        _put(pointer, "lmq_message_set_keys", f"the keys {keys!r}", as_text(keys))
+    for name, value in (properties or {}).items():
+        _put(pointer, "lmq_message_set_property", f"the property {name!r}: {value!r}", as_text(name), as_text(value))
+    if timeout:
+        lib.lmq_message_set_timeout(pointer, max(1, int(timeout * 1000)))
+
+
 @contextlib.contextmanager
 def made(
     topic: str,
@@ -136,16 +153,10 @@ def made(
         raise Error(Status.INVALID, f"no message: the topic {topic!r} is empty, or {len(data)} bytes are too many")
 
     def put(function: str, what: str, *values: object) -> None:
-        if getattr(lib, function)(pointer, *values) != 0:
-            raise Error(Status.INVALID, f"{what} is not allowed, or too long")
+        _put(pointer, function, what, *values)
 
     try:
-        if tag:
-            put("lmq_message_set_tag", f"the tag {tag!r}", as_text(tag))
-        if keys:
-            put("lmq_message_set_keys", f"the keys {keys!r}", as_text(keys))
-        for name, value in (properties or {}).items():
-            put("lmq_message_set_property", f"the property {name!r}: {value!r}", as_text(name), as_text(value))
+        describe(pointer, tag, keys, properties, timeout)
         if sharding_key:
             put("lmq_message_set_sharding_key", f"the sharding key {sharding_key!r}", as_text(sharding_key))
         if queue:
@@ -160,8 +171,6 @@ def made(
         if durability:
             number = DURABILITIES.index(durability) if durability in DURABILITIES else -1
             put("lmq_message_set_durability", f"the durability {durability!r}", number)
-        if timeout:
-            lib.lmq_message_set_timeout(pointer, max(1, int(timeout * 1000)))
         yield pointer
     finally:
         lib.lmq_message_free(pointer)
