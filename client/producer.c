@@ -17,6 +17,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/rng.h"
+#include "common/send_header.h"
 #include "common/thread.h"
 
 #define UNIQ_PROPERTY_BYTES (sizeof(PROP_UNIQ_KEY) + UNIQ_CHARS + 1)
@@ -50,6 +51,13 @@ lmq_status producer_take_room(struct lmq_producer *p, const struct sending *s, l
 }
 
 /* ---- making a send ---- */
+
+/* LedgerMQ's brokers keep room for what a retry adds, and RocketMQ's do not. Each can speak for itself, unless the
+ * message may be spooled: then its sender would never hear of the refusal. */
+static uint32_t properties_max(const struct lmq_producer *p)
+{
+    return p->client->spooler ? NEW_PROPERTIES_MAX : PROPERTIES_MAX;
+}
 
 static void make_id(struct lmq_producer *p, char id[UNIQ_CHARS + 1])
 {
@@ -138,9 +146,9 @@ static lmq_status prepare_own(struct lmq_producer *p, const lmq_message *m, stru
         return client_fail(error, LMQ_INVALID, "a message must have a body");
     if (m->is_reply && message_is_delayed(m))
         return client_fail(error, LMQ_INVALID, "a reply cannot be delayed");
-    if (m->props.len + UNIQ_PROPERTY_BYTES > PROPERTIES_MAX)
-        return client_fail(error, LMQ_TOO_LARGE, "properties of %zu bytes are over %u", m->props.len,
-                           PROPERTIES_MAX);
+    if (m->props.len + UNIQ_PROPERTY_BYTES > properties_max(p))
+        return client_fail(error, LMQ_TOO_LARGE, "properties of %zu bytes are over %u",
+                           m->props.len + UNIQ_PROPERTY_BYTES, properties_max(p));
     size_t small_len;
     int32_t method = 0;
     if (body.len >= o->compress_over_bytes && o->compress_over_bytes > 0 &&
@@ -172,10 +180,10 @@ static bool fits_batch(const lmq_message *m, const lmq_message *first)
            !m->selector && !m->is_reply && !message_is_delayed(m) && message_body(m).len > 0;
 }
 
-static void add_to_batch(struct bld *body, const lmq_message *m, const char *id)
+static void add_to_batch(struct bld *body, const lmq_message *m, const char *id, uint32_t props_max)
 {
     uint8_t properties[PROPERTIES_MAX];
-    struct wr w = wr_of(properties, sizeof properties);
+    struct wr w = wr_of(properties, props_max);
     wr_bytes(&w, m->props.p, m->props.len);
     put_id(&w, id);
     if (w.full) {
@@ -199,7 +207,7 @@ static lmq_status prepare_batch(struct lmq_producer *p, lmq_message *const *mess
         bool fits = fits_batch(m, messages[0]);
         make_id(p, i == 0 ? first_id : id);
         if (fits)
-            add_to_batch(&body, m, i == 0 ? first_id : id);
+            add_to_batch(&body, m, i == 0 ? first_id : id, properties_max(p));
         lmq_message_free(m);
         if (!fits) {
             bld_drop(&body);
@@ -212,8 +220,9 @@ static lmq_status prepare_batch(struct lmq_producer *p, lmq_message *const *mess
     struct buf *b = bld_take(&body);
     if (!b || b->len > p->client->options.max_message_bytes) {
         buf_unref(b);
-        return client_fail(error, LMQ_TOO_LARGE, "batch is over maxMessageSize (%u bytes)",
-                           p->client->options.max_message_bytes);
+        return client_fail(error, LMQ_TOO_LARGE,
+                           "batch is over maxMessageSize (%u bytes), or a message's properties over %u",
+                           p->client->options.max_message_bytes, properties_max(p));
     }
     *out = sending_new(p, messages[0], (struct str){NULL, 0}, false,
                        (struct str){(const char *)b->data, b->len});

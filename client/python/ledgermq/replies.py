@@ -33,7 +33,7 @@ def _end_request(number: int, reply: int | None, error: Any) -> None:
         if error:
             raise Error(error[0].status, error[0].text.decode("utf-8", "replace"), error[0].answer)
         outcome.put(received(reply))
-    except Exception as failure:  # noqa: BLE001 - raised again on the thread that waits
+    except Exception as failure:  # raised again on the thread that waits
         outcome.put(failure)
 
 

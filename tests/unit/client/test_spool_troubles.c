@@ -51,6 +51,23 @@ START_TEST(the_replay_waits_for_a_group_that_the_routes_have_closed)
 }
 END_TEST
 
+/* ---- what a broker would refuse later ---- */
+
+/* The library adds 42 bytes for the id; "p" and its separators take 3. */
+START_TEST(properties_that_no_broker_takes_are_not_spooled)
+{
+    static char value[32768];
+    spool_for(0, "x");
+    memset(value, 'v', (size_t)(31744 - 42 - 3 + _i));
+    lmq_message *m = message('y', NULL, 0);
+    ck_assert_int_eq(lmq_message_set_queue(m, "a", 0), LMQ_OK);
+    ck_assert_int_eq(lmq_message_set_property(m, "p", value), LMQ_OK);
+    ck_assert_int_eq(lmq_producer_send_batch(producer, &m, 1, NULL, &error),
+                     _i == 0 ? LMQ_OK : LMQ_TOO_LARGE);
+    ck_assert_int_eq(send_message(m), _i == 0 ? (int)LMQ_SEND_SPOOLED : (int)LMQ_TOO_LARGE);
+}
+END_TEST
+
 /* ---- a file that cannot be opened ---- */
 
 START_TEST(the_spool_works_again_when_there_are_descriptors)
@@ -217,6 +234,7 @@ int main(void)
     tcase_add_loop_test(t, the_replay_waits_for_a_broker_that_is_read_only, 0, 2);
     tcase_add_test(t, a_topic_that_is_read_only_holds_up_no_other);
     tcase_add_test(t, the_replay_waits_for_a_group_that_the_routes_have_closed);
+    tcase_add_loop_test(t, properties_that_no_broker_takes_are_not_spooled, 0, 2);
     tcase_add_test(t, the_spool_works_again_when_there_are_descriptors);
     tcase_add_loop_test(t, a_send_is_spooled_or_refused_whichever_open_fails, 0, 7);
     tcase_add_test(t, a_failed_open_lets_nothing_into_the_segment_of_an_earlier_owner);
