@@ -166,12 +166,13 @@ def test_readme(root):
     start(root)
     with open(PACKAGE + "/README.md", encoding="utf-8") as f:
         snippets = re.findall(r"```python\n(.*?)```", f.read(), re.S)
-    assert len(snippets) == 9
+    assert len(snippets) == 10
     outs = [run(s.replace("127.0.0.1:9876", NAMESRV)) for s in snippets]
     assert "42 new two books" in outs[1] and "order 99" in outs[1], outs[1]
     assert "billing 0" in outs[2] and outs[2].count("follower") == 2, outs[2]
     assert "Bills" in outs[3] and "two books" in outs[4], outs
-    assert outs[6:] == ["try 0\ntry 1\ndead letter: a book from Gifts\n", "Decision.COMMIT\n", "ann ordered\nann paid\nann shipped\n"], outs
+    assert outs[9] == "tea costs 4.20\n", outs[9]
+    assert outs[6:9] == ["try 0\ntry 1\ndead letter: a book from Gifts\n", "Decision.COMMIT\n", "ann ordered\nann paid\nann shipped\n"], outs
 
 
 def test_left_loops_give_back(root):
@@ -496,6 +497,80 @@ def test_batches_and_a_condition(root):
     group.wait()
     out, err = process.communicate("\n", timeout=WAIT_S)
     assert process.returncode == 0 and "at byte 9: > 5" in out and "Traceback" not in err, (out, err)
+
+
+def test_request_reply(root):
+    """Many at once, large and compressed ones, no reply, an ordinary message, and a requester that has gone."""
+    start(root)
+    run("""
+        import threading
+        from concurrent.futures import ThreadPoolExecutor
+        def fails(fn, *args, **options):
+            try:
+                fn(*args, **options)
+            except Error as error:
+                return error
+        client.admin.create_topic("Calls", queues=2)
+        client.admin.create_topic("Unheard", queues=1)
+        def serve():
+            for m in client.consume("Calls", group="servers", limit=41):
+                client.send_reply(m, m.body[::-1], tag="done", properties={"for": m.keys})
+                client.send_reply(m, "a second reply")
+        server = threading.Thread(target=serve)
+        server.start()
+        with Client(enableLocalSpool=True, localSpoolDir=%r, batchMaxDelayMs=5) as asker:
+            def ask(body):
+                reply = asker.send_request("Calls", body, keys=str(len(body)), timeout=50)
+                assert (reply.body, reply.tag, reply.properties["for"]) == (body[::-1], "done", str(len(body))), reply
+            with ThreadPoolExecutor(8) as pool:
+                list(pool.map(ask, [b"ab" * n for n in [*range(1, 41), 500000]]))
+            server.join()
+            assert fails(asker.send_request, "Unheard", "x", timeout=0).status == Status.INVALID
+            assert fails(asker.send_request, "Unheard", "x", timeout=0.5).status == Status.TIMEOUT
+            closed = ThreadPoolExecutor(1).submit(fails, asker.send_request, "Unheard", "last", timeout=600)
+            last = next(m for m in client.consume("Unheard", group="slow") if m.text == "last")
+        assert closed.result().status == Status.CLOSED
+        until(lambda: fails(client.send_reply, last, "too late"))
+        assert fails(client.send_reply, last, "too late").status == Status.REFUSED
+        client.send("Plain", "no request")
+        error = fails(client.send_reply, next(client.consume("Plain", group="g")), "x")
+        assert error.status == Status.INVALID and "CORRELATION_ID" in str(error), error
+    """ % (root + "/spool"))
+
+
+def test_a_request_outlasts_its_leader(root):
+    group = start(root)
+    process = script("""
+        from concurrent.futures import ThreadPoolExecutor
+        client.admin.create_topic("Calls", queues=1)
+        reply = ThreadPoolExecutor(1).submit(Client().send_request, "Calls", "ping", timeout=50)
+        for request in client.consume("Calls", group="servers", limit=1):
+            print("received", flush=True)
+            input()
+            client.send_reply(request, "pong", timeout=30)
+        print(reply.result().text)
+    """)
+    assert process.stdout.readline() == "received\n", process.communicate()
+    group.wait().kill()
+    out, err = process.communicate("\n", timeout=WAIT_S)
+    assert process.returncode == 0 and out == "pong\n", (out, err)
+
+
+def test_ctrl_c_ends_the_wait_for_a_reply(root):
+    start(root)
+    run("""
+        import os, signal, threading
+        client.admin.create_topic("Calls", queues=1)
+        def interrupt():
+            for _ in client.consume("Calls", group="g", limit=1):
+                os.kill(os.getpid(), signal.SIGINT)
+        threading.Thread(target=interrupt).start()
+        try:
+            client.send_request("Calls", "ping", timeout=600)
+            raise AssertionError("a reply from nobody")
+        except KeyboardInterrupt:
+            pass
+    """)
 
 
 if __name__ == "__main__":
