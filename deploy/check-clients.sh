@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Unmodified RocketMQ clients against a real cluster of three replicas, one of which is killed while they work, and
 # Java nameservers and brokers and two closed clusters beside it. Arguments are suites of tests/clients/run.sh (none = all).
+# With --build first, they are only downloaded and compiled.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)
 cluster=("$top/deploy/cluster.sh")
@@ -18,12 +19,15 @@ export EXTRA="$later $reads queueStuckMs=1000 namesrvAddr=$NAMESRV_ADDR;127.0.0.
 export EXPECT_BROKERS=3
 export KILL_LEADER_CMD="env RESTART=1 $top/deploy/cluster.sh kill-leader ${args[*]}"
 spare_base=$((1000 + ${PORT_BASE:-0}))
-spare=(env "PORT_BASE=$spare_base" EXTRA= "${cluster[@]}")
+spare=(env "PORT_BASE=$spare_base" EXTRA= ${RUN_DIR:+"RUN_DIR=$RUN_DIR/spare"} "${cluster[@]}")
 export SPARE_NAMESRV_ADDR=127.0.0.1:$((9876 + spare_base))
 export SPARE_CLUSTER_CMD="spare() { ${spare[*]} \$1 --groups 2 --name check-clients-spare; }; spare"
 export SPOOL_ADDR=127.0.0.1:$((9700 + ${PORT_BASE:-0}))
 export KILL_ALL_CMD="$top/deploy/cluster.sh kill-all ${args[*]}" START_ALL_CMD="$top/deploy/cluster.sh start ${args[*]}"
+export SIDE_CLUSTER_CMD=$top/tests/system/lib/side-cluster.sh
+export REPLY_PEER_CMD="LEDGERMQ_LIBRARY=$LEDGERMQ_BIN/../lib/libledgermq.so $top/tests/system/lib/reply_peer.py"
 
+[[ ${1:-} != --build ]] || exec "$top/tests/clients/run.sh" "$@"
 "${spare[@]}" wipe --name check-clients-spare
 "${cluster[@]}" wipe "${args[@]}"
 trap '"${cluster[@]}" stop "${args[@]}"; "${spare[@]}" stop --name check-clients-spare' EXIT

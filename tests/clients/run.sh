@@ -1,7 +1,10 @@
 #!/usr/bin/env bash
 # Runs unmodified RocketMQ clients against a live cluster and says what held.
 #
-#   tests/clients/run.sh [java49|java5|go|node|mqadmin|spool|closed|interop]...     (default: all)
+#   tests/clients/run.sh [--build] [java49|java5|go|node|mqadmin|spool|closed|interop|quorum|production|spring]...
+#
+# Without a suite, all run. With --build they are only downloaded and compiled; a later run needs no network.
+# quorum, production and spring have clusters of their own, and run beside the others.
 #
 # Environment:
 #   NAMESRV_ADDR     nameservers of the cluster, host:port;host:port      (127.0.0.1:9876)
@@ -13,9 +16,10 @@
 #   DELAY_LEVELS     the cluster's messageDelayLevel, in seconds: "1s 1s 2s". When not set the Delays jobs are left out and
 #                    said so. The first five should be short, or DeadLetter takes long
 #   FAR_BEHIND_BYTES from when on the cluster sends a consumer to a follower. When not set FollowerReads is left out and said so
-#   LEDGERMQ_BIN     where our programs mqadmin and traced are. When not set Trace, Frozen, Widening and AllVerbs are left out and said so.
-#                    Frozen needs a cluster with a short queueStuckMs, Widening one with a single broker group
-#   EXPECT_BROKERS   how many rows mqadmin clusterList must show          (not checked)
+#   LEDGERMQ_BIN     where our programs mqadmin and traced are. When not set Trace, Frozen, Widening, AllVerbs and QuorumAway
+#                    are left out and said so. Frozen needs a cluster with a short queueStuckMs, Widening one with a single broker group
+#   EXPECT_BROKERS   how many rows mqadmin clusterList must show. When not set that is not checked, and
+#                    RequestReplyReplicas, which needs three replicas, is left out and said so
 #   JAVA_PORT        first of 24 free ports for the Java servers of the interop suite. The cluster's brokers must register
 #                    at 127.0.0.1:JAVA_PORT and JAVA_PORT + 1, too; nothing need listen there before. When not set the
 #                    suite is left out and said so
@@ -24,9 +28,12 @@
 #   CLOSED_NAMESRV_ADDR  of a cluster that wants TLS and keys. When not set the suite closed is left out and said so. That
 #                    needs CLOSED_TLS_FILE, a client's tls.properties; CLOSED_SPOOL_ADDR, an mqspool in front of it;
 #                    CLOSED_PLAIN_NAMESRV_ADDR, a cluster that wants only keys; PUBLISHER_SECRET and SUBSCRIBER_SECRET
+#   REPLY_PEER_CMD   libledgermq as one side of request-reply. When not set RequestReplyWithC is left out and said so
+#   SIDE_CLUSTER_CMD starts, disturbs and stops further clusters, as tests/system/lib/side-cluster.sh does. When not set the
+#                    suites quorum, production and spring are left out and said so
 #   B                where everything is built and logged                 (build/clients)
 #
-# Prints a line for each job and last "N passed, N failed"; the exit status is 1 when one failed.
+# Prints a line for each job and last "N passed, N failed, N skipped"; the exit status is 1 when one failed.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -39,23 +46,46 @@ export RUN_ID
 source "$here/servers/servers.sh"
 
 readonly suite_limit_s=600
-readonly all_suites=(java49 java5 go node mqadmin spool closed interop)
+readonly all_suites=(java49 java5 go node mqadmin spool closed interop quorum production spring)
 readonly java_jobs=(NoNameserver ResetOffsets Frozen Widening OrderlyPush ConcurrentPushClustering NewGroup SyncAsyncOnewaySend AutoCreateTopic Broadcasting Trace
-    LitePull SqlFilter TagFilter Offsets ViewMessageById QueryMessage Delays DeadLetter OrderlySuspend FollowerReads Transactions LeaderKill)
-readonly java5_jobs=(Timers DashboardCalls SqlReference "${java_jobs[@]}")
+    LitePull SqlFilter TagFilter Offsets ViewMessageById QueryMessage Delays DeadLetter OrderlySuspend FollowerReads
+    RequestReply RequestReplyWithC RequestReplyReplicas Transactions LeaderKill)
+readonly java5_jobs=(Timers DashboardCalls SqlReference BrokerAssignment "${java_jobs[@]}")
 readonly go_jobs=(ResetOffsets Frozen OrderlyPush ConcurrentPushClustering SyncAsyncOnewaySend Broadcasting PullConsumer SqlFilter TagFilter
-    Delays DeadLetter OrderlySuspend Trace Transactions LeaderKill)
+    Delays DeadLetter OrderlySuspend Trace RequestReply Transactions LeaderKill)
 readonly node_jobs=(PushClustering Broadcasting SqlFilter TagFilter ShardingKeyOrder Delays DeadLetter LeaderKill)
 readonly admin_jobs=(clusterList updateTopic topicRoute topicStatus consumerProgress queryMsgById exportConfigs)
+readonly production_jobs=(ProductionPlain ProductionRetries ProductionOrdered ProductionTransactions ProductionDelayed
+    ProductionRequestReply)
+readonly spring_jobs=(Sends Orderly SendInTransaction SendAndReceive)
 # Clients are 5.x, which are done with a killed leader soonest.
 readonly java_namesrv_jobs=(SyncAsyncOnewaySend clusterList topicRoute LeaderKill)
 readonly java_broker_jobs=(SyncAsyncOnewaySend ConcurrentPushClustering clusterList updateTopic topicRoute)
 # What a job cannot do without.
 readonly -A setting_of=([LeaderKill]=KILL_LEADER_CMD [Transactions]=KILL_LEADER_CMD [Delays]=DELAY_LEVELS
-    [NoNameserver]=SPARE_CLUSTER_CMD [FollowerReads]=FAR_BEHIND_BYTES [Trace]=LEDGERMQ_BIN [Frozen]=LEDGERMQ_BIN [Widening]=LEDGERMQ_BIN [AllVerbs]=LEDGERMQ_BIN)
+    [NoNameserver]=SPARE_CLUSTER_CMD [FollowerReads]=FAR_BEHIND_BYTES [Trace]=LEDGERMQ_BIN [Frozen]=LEDGERMQ_BIN [Widening]=LEDGERMQ_BIN [AllVerbs]=LEDGERMQ_BIN
+    [QuorumAway]=LEDGERMQ_BIN [RequestReplyWithC]=REPLY_PEER_CMD [RequestReplyReplicas]=EXPECT_BROKERS)
+# The same for a suite.
+readonly -A setting_of_suite=([interop]=JAVA_PORT [spool]=SPOOL_ADDR [closed]=CLOSED_NAMESRV_ADDR
+    [quorum]=SIDE_CLUSTER_CMD [production]=SIDE_CLUSTER_CMD [spring]=SIDE_CLUSTER_CMD)
 
-passed=0
-failed=0
+# A word for each outcome. It is a file because suites run side by side.
+readonly outcomes=$B/outcomes-$RUN_ID
+: >"$outcomes"
+count() { grep -cx "$1" "$outcomes" || true; }
+
+skip() { # what, why
+    echo skipped >>"$outcomes"
+    echo "SKIP $1: $2"
+}
+
+wanted() { [[ " ${suites[*]} " == *" $1 "* ]]; } # suite
+
+# The clients of the suites spool, closed and quorum: Go and Node take part when their own suites run.
+foreign_clients() {
+    local client
+    for client in go node; do ! wanted $client || echo $client; done
+}
 
 die() {
     echo "run.sh: $*" >&2
@@ -68,8 +98,7 @@ need() { # program, Debian package
 
 check_tools() {
     case $1 in
-    spool | closed) check_tools java5 && check_tools go && check_tools node ;;
-    java49 | java5 | mqadmin | interop)
+    java49 | java5 | mqadmin | interop | spool | closed | quorum | production | spring)
         need java default-jdk-headless
         need javac default-jdk-headless
         need mvn maven
@@ -95,10 +124,17 @@ check_tools() {
 }
 
 # Each build_* is quiet when it works.
-declare -A java_built=()
-build_java() { # profile; two suites may want the same
-    [[ -v java_built[$1] ]] && return
-    (cd "$here/java" && mvn -q -B "-P$1" "-Dbuild.dir=$B/$1" process-classes) && java_built[$1]=1
+build_maven() { # project, name of the build, more arguments; nothing is done when the sources have not changed
+    local known=$B/$2/.built-from sources
+    sources=$(cd "$here/$1" && find pom.xml src -type f -print0 | sort -z | xargs -0 sha256sum)
+    [[ -e $known && $(<"$known") == "$sources" ]] && return
+    rm -rf "${B:?}/$2"
+    (cd "$here/$1" && MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${MAVEN_OPTS:-}" \
+        mvn -q -B "${@:3}" "-Dbuild.dir=$B/$2" process-classes) && echo "$sources" >"$known"
+}
+
+build_java() { # profile
+    build_maven java "$1" "-P$1"
 }
 
 build_go() {
@@ -117,20 +153,22 @@ build_node() {
 build() { # suite
     case $1 in
     java49 | java5) build_java "$1" ;;
-    mqadmin) build_java java49 && build_java java5 ;;
-    spool | closed) build_java java49 && build_java java5 && build_go && build_node ;;
+    mqadmin | spool | closed | quorum | production) build_java java49 && build_java java5 ;;
+    spring) build_maven spring spring ;;
     interop) build_java java5 && build_servers java49 && build_servers java5 ;;
     go) build_go ;;
     node) build_node ;;
     esac
 }
 
-java_run() { # profile, then the arguments of the runner
-    local profile=$1 quiet=$here/java/mqadmin-home
+java_run() { # name of the build, then the arguments of the runner
+    local profile=$1 quiet=$here/java/mqadmin-home main=clients.Main
+    [[ $profile != spring ]] || main=clients.spring.Main
     shift
     timeout -k 5 $suite_limit_s java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 \
         "-Duser.home=$B/home" "-Drocketmq.home.dir=$quiet" "-Dlogback.configurationFile=$quiet/conf/logback_tools.xml" \
-        ${TLS_FILE:+"-Dtls.config.file=$TLS_FILE"} -cp "$B/$profile/classes:$B/$profile/lib/*" clients.Main "$@"
+        ${TLS_FILE:+"-Dtls.config.file=$TLS_FILE"} ${REBALANCE_MS:+"-Drocketmq.client.rebalance.waitInterval=$REBALANCE_MS"} \
+        -cp "$B/$profile/classes:$B/$profile/lib/*" "$main" "$@"
 }
 
 run_jobs() { # suite, log directory, jobs: runs them; the runner's lines come out as they are printed
@@ -139,13 +177,14 @@ run_jobs() { # suite, log directory, jobs: runs them; the runner's lines come ou
     case $suite in
     java49 | mqadmin49 | *-java49) java_run java49 "$suite" "$logs" "$@" ;;
     java5 | mqadmin5 | *-java5 | interop-*) java_run java5 "$suite" "$logs" "$@" ;;
+    spring) java_run spring "$suite" "$logs" "$@" ;;
     go | *-go) SUITE=$suite HOME=$B/home timeout -k 5 $suite_limit_s "$B/check-go" "$logs" "$@" ;;
     node | *-node) SUITE=$suite HOME=$B/home timeout -k 5 $suite_limit_s node "$B/node/main.js" "$logs" "$@" ;;
     esac
 }
 
 failure() { # line, log file
-    failed=$((failed + 1))
+    echo failed >>"$outcomes"
     echo "$1"
     if [[ -s $2 ]]; then
         echo "    the end of $2:"
@@ -161,7 +200,7 @@ run_suite() { # suite, jobs
     for job in "$@"; do
         local setting=${setting_of[$job]:-}
         if [[ -n $setting && -z ${!setting:-} ]]; then
-            echo "SKIP $suite $job: $setting is not set"
+            skip "$suite $job" "$setting is not set"
             continue
         fi
         owed[$job]=1
@@ -174,7 +213,7 @@ run_suite() { # suite, jobs
         [[ -v owed[$job] ]] || continue
         unset "owed[$job]"
         if [[ $word == PASS ]]; then
-            passed=$((passed + 1))
+            echo passed >>"$outcomes"
             echo "$line"
         else
             failure "$line" "$logs/$job.log"
@@ -222,38 +261,55 @@ run_closed() {
         CLOSED_NAME=closed-$client CLOSED_CHECKS_KEYS=1 NAMESRV_ADDR=$CLOSED_NAMESRV_ADDR TLS_FILE=$CLOSED_TLS_FILE \
             run_suite "closed-$client" Closed
     done
-    for client in go node; do
+    for client in $(foreign_clients); do
         CLOSED_NAME=closed-$client CLOSED_CHECKS_KEYS=1 NAMESRV_ADDR=$CLOSED_PLAIN_NAMESRV_ADDR run_suite "closed-$client" Closed
     done
-    for client in java5 go node; do
+    for client in java5 $(foreign_clients); do
         CLOSED_NAME=closed-spool-$client NAMESRV_ADDR=$CLOSED_SPOOL_ADDR run_suite "closed-spool-$client" Closed
     done
 }
 
-suites=("$@")
-((${#suites[@]})) || suites=("${all_suites[@]}")
-for suite in "${suites[@]}"; do
-    check_tools "$suite"
-done
-trap 'server_stop "${!server_pid[@]}"' EXIT
-for suite in "${suites[@]}"; do
-    if [[ $suite == interop && -z ${JAVA_PORT:-} ]]; then
-        echo "SKIP interop: JAVA_PORT is not set"
-        continue
+# Starts side cluster number $1 with its command $2, runs the other arguments with the settings that it prints, and stops it.
+on_side_cluster() (
+    local side="$SIDE_CLUSTER_CMD $1" log=$B/side-cluster-$1.log settings line
+    trap 'bash -c "$side stop" 2>>"$log"' EXIT
+    if ! settings=$(bash -c "$side $2" 2>"$log"); then
+        failure "FAIL ${*:3}: the cluster does not start" "$log"
+        return
     fi
-    if [[ $suite == spool && -z ${SPOOL_ADDR:-} ]]; then
-        echo "SKIP spool: SPOOL_ADDR is not set"
-        continue
-    fi
-    if [[ $suite == closed && -z ${CLOSED_NAMESRV_ADDR:-} ]]; then
-        echo "SKIP closed: CLOSED_NAMESRV_ADDR is not set"
-        continue
-    fi
-    if ! build "$suite" >"$B/build-$suite.log" 2>&1; then
-        failure "FAIL $suite build" "$B/build-$suite.log"
-        continue
-    fi
-    case $suite in
+    while read -r line; do export "${line?}"; done <<<"$settings"
+    QUORUM_AWAY_CMD="$side away" QUORUM_BACK_CMD="$side back" "${@:3}"
+)
+
+await_runners() { # process ids
+    local pid
+    for pid in "$@"; do
+        wait "$pid" || failure "FAIL run.sh: a runner in the background ended with status $?" /dev/null
+    done
+}
+
+# A rebalance that failed during an outage is repeated after REBALANCE_MS instead of 20 s.
+run_quorum() {
+    local runners=() number=0 client
+    for client in java49 java5 $(foreign_clients); do
+        REBALANCE_MS=2000 on_side_cluster $number start run_suite "quorum-$client" QuorumAway &
+        number=$((number + 1))
+        runners+=($!)
+    done
+    await_runners "${runners[@]}"
+}
+
+run_production() {
+    local runners=() client
+    for client in java49 java5; do
+        run_suite "production-$client" "${production_jobs[@]}" &
+        runners+=($!)
+    done
+    await_runners "${runners[@]}"
+}
+
+run_named() { # suite
+    case $1 in
     java49) run_suite java49 "${java_jobs[@]}" ;;
     java5) run_suite java5 "${java5_jobs[@]}" ;;
     go) run_suite go "${go_jobs[@]}" ;;
@@ -263,13 +319,53 @@ for suite in "${suites[@]}"; do
         run_suite mqadmin5 "${admin_jobs[@]}" AllVerbs
         ;;
     spool)
-        for client in java49 java5 go node; do
+        for client in java49 java5 $(foreign_clients); do
             NAMESRV_ADDR=$SPOOL_ADDR run_suite "spool-$client" Outage
         done
         ;;
     closed) run_closed ;;
     interop) run_interop ;;
+    quorum) run_quorum ;;
+    production) on_side_cluster 3 production run_production ;;
+    spring) on_side_cluster 0 start run_suite spring "${spring_jobs[@]}" ;;
     esac
+}
+
+run_in_turn() { # suites
+    local each began
+    for each in "$@"; do
+        began=$SECONDS
+        run_named "$each"
+        echo "suite $each took $((SECONDS - began)) s"
+    done
+}
+
+build_only=false
+[[ ${1:-} != --build ]] || { build_only=true && shift; }
+suites=("$@")
+((${#suites[@]})) || suites=("${all_suites[@]}")
+for suite in "${suites[@]}"; do
+    check_tools "$suite"
 done
-echo "$passed passed, $failed failed"
-((failed == 0))
+trap 'server_stop "${!server_pid[@]}"; rm -f "$outcomes"' EXIT
+on_main=() on_side=()
+for suite in "${suites[@]}"; do
+    needed=${setting_of_suite[$suite]:-}
+    if ! $build_only && [[ -n $needed && -z ${!needed:-} ]]; then
+        skip "$suite" "$needed is not set"
+    elif ! build "$suite" >"$B/build-$suite.log" 2>&1; then
+        failure "FAIL $suite build" "$B/build-$suite.log"
+    elif [[ $needed == SIDE_CLUSTER_CMD ]]; then
+        on_side+=("$suite")
+    else
+        on_main+=("$suite")
+    fi
+done
+if ! $build_only; then
+    run_in_turn "${on_side[@]}" &
+    side_runner=$!
+    run_in_turn "${on_main[@]}"
+    await_runners $side_runner
+    echo "$(count passed) passed, $(count failed) failed, $(count skipped) skipped"
+fi
+(($(count failed) == 0))

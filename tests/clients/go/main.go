@@ -39,9 +39,11 @@ var jobs = []job{
 	{"Trace", trace, 90 * time.Second, false},
 	{"DeadLetter", deadLetter, 120 * time.Second, false},
 	{"OrderlySuspend", orderlySuspend, 90 * time.Second, false},
+	{"RequestReply", requestReply, 120 * time.Second, false},
 	{"Closed", closed, 120 * time.Second, false},
 	{"Transactions", transactions, 200 * time.Second, true},
 	{"LeaderKill", leaderKill, 300 * time.Second, true},
+	{"QuorumAway", quorumAway, 480 * time.Second, true},
 	{"Outage", outage, 200 * time.Second, true},
 }
 

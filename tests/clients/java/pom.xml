@@ -18,6 +18,7 @@
     <maven.compiler.release>17</maven.compiler.release>
     <rocketmq.version>5.5.0</rocketmq.version>
     <only.in.5/>
+    <needs.assignment/>
     <needs.filter.jar/>
     <build.dir>${project.basedir}/target</build.dir>
   </properties>
@@ -28,6 +29,7 @@
       <properties>
         <rocketmq.version>4.9.8</rocketmq.version>
         <only.in.5>**/Timers.java</only.in.5>
+        <needs.assignment>**/BrokerAssignment.java</needs.assignment>
         <needs.filter.jar>**/SqlReference.java</needs.filter.jar>
       </properties>
     </profile>
@@ -72,6 +74,7 @@
           </compilerArgs>
           <excludes>
             <exclude>${only.in.5}</exclude>
+            <exclude>${needs.assignment}</exclude>
             <exclude>${needs.filter.jar}</exclude>
           </excludes>
         </configuration>

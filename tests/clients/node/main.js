@@ -19,6 +19,7 @@ const JOBS = {
   DeadLetter: require('./jobs/dead_letter'),
   LeaderKill: require('./jobs/leader_kill'),
   Closed: require('./jobs/closed'),
+  QuorumAway: require('./jobs/quorum_away'),
   Outage: require('./jobs/outage'),
 };
 

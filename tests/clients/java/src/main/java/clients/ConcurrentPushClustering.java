@@ -16,7 +16,7 @@ import org.apache.rocketmq.common.message.MessageQueue;
  * Two push consumers of one group share the queues; when one leaves the other takes over at once (the broker tells
  * it, the 20 s timer of the client is not waited for); messages sent all the while are all consumed.
  */
-final class ConcurrentPushClustering implements Job {
+class ConcurrentPushClustering implements Job {
     private static final int QUEUES = 8;
     private static final int PACE_MS = 5;
     private static final int REBALANCE_S = 12;
@@ -74,9 +74,14 @@ final class ConcurrentPushClustering implements Job {
             + bySecond.size() + " by the second consumer";
     }
 
-    private static DefaultMQPushConsumer consumer(Env env, String group, String topic, Tally tally, Set<String> own)
+    /** For variants of this job. */
+    void configure(DefaultMQPushConsumer consumer) {
+    }
+
+    private DefaultMQPushConsumer consumer(Env env, String group, String topic, Tally tally, Set<String> own)
         throws Exception {
         DefaultMQPushConsumer consumer = env.pushConsumer(group);
+        configure(consumer);
         consumer.subscribe(topic, "*");
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
             for (MessageExt message : messages) {

@@ -12,6 +12,9 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.Callable;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
@@ -53,6 +56,7 @@ final class Env {
     private final Deque<Runnable> closers = new ArrayDeque<>();
     private final AtomicInteger instances = new AtomicInteger();
     private String namesrvAddr = NAMESRV_ADDR;
+    private volatile boolean sideBySide;
 
     Env(String suite, String job, Path logDir) throws Exception {
         this.job = suite + "-" + job;
@@ -94,6 +98,19 @@ final class Env {
         }
     }
 
+    /** Runs the deferred actions all at once, and does not wait for them. Each client takes up to 3 s to shut down. */
+    void closeSideBySide() {
+        sideBySide = true;
+    }
+
+    static <T> Future<T> inBackground(Callable<T> work) {
+        FutureTask<T> task = new FutureTask<>(work);
+        Thread thread = new Thread(task);
+        thread.setDaemon(true);
+        thread.start();
+        return task;
+    }
+
     void close() {
         while (true) {
             Runnable action;
@@ -104,7 +121,11 @@ final class Env {
                 action = closers.pop();
             }
             try {
-                action.run();
+                if (sideBySide) {
+                    inBackground(Executors.callable(action));
+                } else {
+                    action.run();
+                }
             } catch (RuntimeException e) {
                 log(e);
             }
@@ -154,15 +175,18 @@ final class Env {
         shell(hook);
     }
 
-    void shell(String hook) throws Exception {
-        log("running %s", hook);
+    /** Returns what the command has printed. */
+    String shell(String hook) throws Exception {
+        log("running %.500s", hook);
         Path output = Files.createTempFile("hook", ".log");
         Process process = new ProcessBuilder("bash", "-c", hook).redirectErrorStream(true)
             .redirectOutput(output.toFile()).start();
         boolean ended = process.waitFor(HOOK_S, TimeUnit.SECONDS);
-        log("hook said: %s", Files.readString(output));
+        String said = Files.readString(output);
+        log("hook said: %s", said);
         Files.delete(output);
-        check(ended && process.exitValue() == 0, "failed: %s", hook);
+        check(ended && process.exitValue() == 0, "failed: %.500s", hook);
+        return said;
     }
 
     /** Seconds of each delay level, from level 1 on: DELAY_LEVELS, which is in seconds only. */
@@ -180,7 +204,11 @@ final class Env {
     }
 
     DefaultMQAdminExt admin(boolean vipChannel) throws Exception {
-        DefaultMQAdminExt admin = new DefaultMQAdminExt(20_000L);
+        return admin(vipChannel, null);
+    }
+
+    DefaultMQAdminExt admin(boolean vipChannel, RPCHook key) throws Exception {
+        DefaultMQAdminExt admin = new DefaultMQAdminExt(key, 20_000L);
         admin.setAdminExtGroup(name("admin"));
         admin.setVipChannelEnabled(vipChannel);
         admin.setInstanceName(instance());

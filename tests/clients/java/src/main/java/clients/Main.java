@@ -47,11 +47,15 @@ public final class Main {
         JOBS.put("OrderlySuspend", new OrderlySuspend());
         JOBS.put("Widening", new Widening());
         since5("Timers");
+        since5("BrokerAssignment");
+        JOBS.putAll(RequestReply.jobs());
         JOBS.put("FollowerReads", new FollowerReads());
         JOBS.put("Transactions", new Transactions());
         JOBS.put("LeaderKill", new LeaderKill());
         JOBS.put("Outage", new Outage());
         JOBS.put("Closed", new Closed());
+        JOBS.put("QuorumAway", new QuorumAway());
+        JOBS.putAll(Production.jobs());
         JOBS.putAll(AdminTables.jobs());
         JOBS.put("DashboardCalls", new DashboardCalls());
         JOBS.put("AllVerbs", new AllVerbs());

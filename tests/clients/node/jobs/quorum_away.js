@@ -1,0 +1,57 @@
+'use strict';
+
+const { execFileSync, execSync } = require('child_process');
+const { Tally, setting, sleep } = require('../env');
+
+/** This client waits 5 s for its offset. Then it takes the group to have none, and waits 3 s for the end of the queue. */
+const OUTAGES = [[ 3, 'NAMESRV_ADDR' ], [ 6, 'NAMESRV_ADDR' ], [ 3, 'SPOOL_ADDR' ], [ 6, 'SPOOL_ADDR' ], [ 12, 'NAMESRV_ADDR' ]];
+const COUNT = 20;
+const COMMITTED = 5;
+const WAIT_S = 90;
+
+/** An allocation strategy runs just before the offset query. This one takes all queues, and the first time the quorum away. */
+class OutageAtFirstQuery {
+  constructor(topic) {
+    this.topic = topic;
+    this.name = 'ALL';
+    this.began = false;
+  }
+
+  allocate(_group, _member, queues) {
+    if (!this.began && queues[0].topic === this.topic) {
+      execSync(setting('QUORUM_AWAY_CMD'), { shell: '/bin/bash' });
+      this.began = true;
+    }
+    return queues;
+  }
+}
+
+/** A consumer with a backlog starts while its broker group has no quorum, and skips nothing. For LedgerMQ only. */
+async function run(env) {
+  const topic = await env.topic('t', 1);
+  const producer = await env.producer();
+  const ids = Array.from({ length: COUNT }, (_, i) => `m${i}`);
+  let broker;
+  for (const id of ids) {
+    broker = (await env.sendOk(producer, env.message(topic, 'tag', id))).messageQueue.brokerName;
+  }
+  const backlog = new Set(ids.slice(COMMITTED));
+  for (const [ seconds, way ] of OUTAGES) {
+    const group = env.name(`${seconds}s-${way}`);
+    execFileSync(`${setting('LEDGERMQ_BIN')}/mqadmin`,
+      [ 'setOffsets', '-n', setting('NAMESRV_ADDR'), '-g', group, '-t', topic, '-o', `${broker}:0=${COMMITTED}` ]);
+    const tally = new Tally();
+    const strategy = new OutageAtFirstQuery(topic);
+    await env.listen(topic, '*', id => tally.add(id), {
+      consumerGroup: group, consumeFromWhere: 'CONSUME_FROM_LAST_OFFSET', nameSrv: [ setting(way) ],
+      allocateMessageQueueStrategy: strategy,
+    });
+    await env.await('the outage', WAIT_S, () => strategy.began);
+    await sleep(seconds * 1000);
+    await env.runHook('QUORUM_BACK_CMD');
+    await env.await(`the backlog of ${group}`, WAIT_S, () => !tally.missingOf(backlog).length);
+  }
+  return `${OUTAGES.length} groups got their whole backlog through outages of 3 to 12 s`;
+}
+
+module.exports = { run, timeoutS: 400, alone: true };
