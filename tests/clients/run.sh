@@ -16,8 +16,8 @@
 #   DELAY_LEVELS     the cluster's messageDelayLevel, in seconds: "1s 1s 2s". When not set the Delays jobs are left out and
 #                    said so. The first five should be short, or DeadLetter takes long
 #   FAR_BEHIND_BYTES from when on the cluster sends a consumer to a follower. When not set FollowerReads is left out and said so
-#   LEDGERMQ_BIN     where our programs mqadmin and traced are. When not set Trace, Frozen, Widening, AllVerbs and QuorumAway
-#                    are left out and said so. Frozen needs a cluster with a short queueStuckMs, Widening one with a single broker group
+#   LEDGERMQ_BIN     where our programs mqadmin and traced are. When not set Trace, Frozen, Widening and AllVerbs are left out and said so.
+#                    Frozen needs a cluster with a short queueStuckMs, Widening one with a single broker group
 #   EXPECT_BROKERS   how many rows mqadmin clusterList must show. When not set that is not checked, and
 #                    RequestReplyReplicas, which needs three replicas, is left out and said so
 #   JAVA_PORT        first of 24 free ports for the Java servers of the interop suite. The cluster's brokers must register
@@ -64,7 +64,7 @@ readonly java_broker_jobs=(SyncAsyncOnewaySend ConcurrentPushClustering clusterL
 # What a job cannot do without.
 readonly -A setting_of=([LeaderKill]=KILL_LEADER_CMD [Transactions]=KILL_LEADER_CMD [Delays]=DELAY_LEVELS
     [NoNameserver]=SPARE_CLUSTER_CMD [FollowerReads]=FAR_BEHIND_BYTES [Trace]=LEDGERMQ_BIN [Frozen]=LEDGERMQ_BIN [Widening]=LEDGERMQ_BIN [AllVerbs]=LEDGERMQ_BIN
-    [QuorumAway]=LEDGERMQ_BIN [RequestReplyWithC]=REPLY_PEER_CMD [RequestReplyReplicas]=EXPECT_BROKERS)
+    [RequestReplyWithC]=REPLY_PEER_CMD [RequestReplyReplicas]=EXPECT_BROKERS)
 # The same for a suite.
 readonly -A setting_of_suite=([interop]=JAVA_PORT [spool]=SPOOL_ADDR [closed]=CLOSED_NAMESRV_ADDR
     [quorum]=SIDE_CLUSTER_CMD [production]=SIDE_CLUSTER_CMD [spring]=SIDE_CLUSTER_CMD)
@@ -278,7 +278,7 @@ on_side_cluster() (
         return
     fi
     while read -r line; do export "${line?}"; done <<<"$settings"
-    QUORUM_AWAY_CMD="$side away" QUORUM_BACK_CMD="$side back" "${@:3}"
+    QUORUM_AWAY_CMD="$side away" QUORUM_BACK_CMD="$side back" COMMIT_OFFSET_CMD="$side commit" "${@:3}"
 )
 
 await_runners() { # process ids

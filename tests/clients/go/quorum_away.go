@@ -52,16 +52,15 @@ func quorumAway(e *env) string {
 // which runs just before the offset query, waits for the outage.
 func startWithBacklog(e *env, name string, o *quorumOutage, via consumer.Option) func() bool {
 	topic, group := e.name(name+"-backlog"), e.name(name+"-late")
-	queue := e.make(message(topic, "", primer), producer.WithDefaultTopicQueueNums(1))[0]
+	e.make(message(topic, "", primer), producer.WithDefaultTopicQueueNums(1))
 	sent, got := newTally(), newTally()
 	p := e.producer(producer.WithQueueSelector(oneQueue{}))
 	for i := 0; i < 10; i++ {
 		e.sendOK(p, message(topic, "", fmt.Sprint("m", i)))
 		sent.add(fmt.Sprint("m", i))
 	}
-	output, err := exec.Command(setting("LEDGERMQ_BIN", "")+"/mqadmin", "setOffsets", "-n", setting("NAMESRV_ADDR", ""),
-		"-g", group, "-t", topic, "-o", queue.BrokerName+":0=1").CombinedOutput()
-	e.check(err == nil, "setOffsets: %s", output)
+	output, err := exec.Command("bash", "-c", fmt.Sprintf("%s %s %s 1", setting("COMMIT_OFFSET_CMD", "false"), group, topic)).CombinedOutput()
+	e.check(err == nil, "COMMIT_OFFSET_CMD: %s", output)
 	var first sync.Once
 	late := func(group, me string, queues []*primitive.MessageQueue, members []string) []*primitive.MessageQueue {
 		if len(queues) > 0 && queues[0].Topic == topic {

@@ -8,6 +8,7 @@
 #               NAMESRV_ADDR=..., ADMIN_SECRET=... and APP_SECRET=...; "app" may use topics and groups that begin with ck-
 #   away        pause both followers; returns when the leader has stepped down
 #   back        let them go on; returns when there is a leader again
+#   commit GROUP TOPIC OFFSET   creates the consumer group, with this offset in queue 0
 #   stop
 #
 # Environment: BIN, RUN_DIR and PORT_BASE, as for deploy/cluster.sh.
@@ -98,6 +99,10 @@ away) pause_followers ;;
 back)
     resume
     await "a leader" print_leader
+    ;;
+commit)
+    "$BIN/mqadmin" updateSubGroup -n "$namesrv" -c RaftCluster -g "$3"
+    "$BIN/mqadmin" setOffsets -n "$namesrv" -g "$3" -t "$4" -o "RaftNode00:0=$5"
     ;;
 stop) resume && cluster stop ;;
 *)

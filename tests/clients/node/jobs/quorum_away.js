@@ -1,6 +1,6 @@
 'use strict';
 
-const { execFileSync, execSync } = require('child_process');
+const { execSync } = require('child_process');
 const { Tally, setting, sleep } = require('../env');
 
 /** This client waits 5 s for its offset. Then it takes the group to have none, and waits 3 s for the end of the queue. */
@@ -31,15 +31,13 @@ async function run(env) {
   const topic = await env.topic('t', 1);
   const producer = await env.producer();
   const ids = Array.from({ length: COUNT }, (_, i) => `m${i}`);
-  let broker;
   for (const id of ids) {
-    broker = (await env.sendOk(producer, env.message(topic, 'tag', id))).messageQueue.brokerName;
+    await env.sendOk(producer, env.message(topic, 'tag', id));
   }
   const backlog = new Set(ids.slice(COMMITTED));
   for (const [ seconds, way ] of OUTAGES) {
     const group = env.name(`${seconds}s-${way}`);
-    execFileSync(`${setting('LEDGERMQ_BIN')}/mqadmin`,
-      [ 'setOffsets', '-n', setting('NAMESRV_ADDR'), '-g', group, '-t', topic, '-o', `${broker}:0=${COMMITTED}` ]);
+    execSync(`${setting('COMMIT_OFFSET_CMD')} ${group} ${topic} ${COMMITTED}`, { shell: '/bin/bash' });
     const tally = new Tally();
     const strategy = new OutageAtFirstQuery(topic);
     await env.listen(topic, '*', id => tally.add(id), {

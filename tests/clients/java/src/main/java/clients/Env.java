@@ -50,6 +50,8 @@ final class Env {
     private static final int HEARTBEAT_MS = 2000;
     private static final int CHECK_EVERY_MS = 20;
     private static final int HOOK_S = 60;
+    /** A JVM's first request loads many classes, which takes long when several start at once. */
+    private static final int COLD_START_S = 90;
 
     private final String job;
     private final PrintWriter log;
@@ -226,7 +228,7 @@ final class Env {
     String makeTopic(String topic, int queues) throws Exception {
         DefaultMQAdminExt admin = admin();
         Set<String> masters = new HashSet<>();
-        await("a master of each broker name", 20, () -> {
+        await("a master of each broker name", COLD_START_S, () -> {
             masters.clear();
             for (var broker : admin.examineBrokerClusterInfo().getBrokerAddrTable().values()) {
                 masters.add(broker.getBrokerAddrs().get(0L));

@@ -30,13 +30,14 @@ final class Timers implements Job {
         due.put("1500 ms", now + 1500);
         Env.sendOk(producer, message);
         message = Env.message(topic, "", "mistake");
+        now = System.currentTimeMillis(); // the first sends of a JVM can take seconds
         message.setDeliverTimeMs(now + 2500);
         SendResult mistake = Env.sendOk(producer, message);
+        producer.recallMessage(topic, mistake.getRecallHandle());
         message = Env.message(topic, "", "at a time");
         message.setDeliverTimeMs(now + 3500);
         due.put("at a time", now + 3500);
         Env.sendOk(producer, message);
-        producer.recallMessage(topic, mistake.getRecallHandle());
         env.await("all but one", LATE_S, () -> arrivals.tally.hasAll(due.keySet()));
         try {
             producer.recallMessage(topic, first.getRecallHandle());

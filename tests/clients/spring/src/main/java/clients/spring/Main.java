@@ -81,9 +81,9 @@ public final class Main {
         List<String> topics = new ArrayList<>(Shop.TOPICS.stream().map(Main::topic).toList());
         topics.add("%RETRY%" + topic("orders"));
         for (String topic : topics) {
-            producer.createTopic("TBW102", topic, topic.startsWith("%") ? 1 : 4, null);
             await("the route of " + topic, () -> {
                 try {
+                    producer.createTopic("TBW102", topic, topic.startsWith("%") ? 1 : 4, null); // gives up after 3 s
                     return !producer.fetchPublishMessageQueues(topic).isEmpty();
                 } catch (MQClientException notYet) {
                     return false;
