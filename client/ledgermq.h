@@ -332,7 +332,7 @@ lmq_status lmq_producer_request_async(lmq_producer *producer, const lmq_message 
  * after an error. Tag, keys and properties may be set. Send it with lmq_producer_send, _async or _oneway of any
  * producer: it is never spooled, and is refused in a batch, in a transaction and with a delay. That send ends with
  * LMQ_REFUSED when the requester is no longer connected. lmq_message_copy of a reply is an ordinary message.
- * LMQ_INVALID: `request` is not a request, or the body is empty. LMQ_TOO_LARGE: the body is over 4 MiB. */
+ * LMQ_INVALID: `request` is not a request, or the body is empty. LMQ_TOO_LARGE: the body is over 15 MiB. */
 lmq_status lmq_message_new_reply(const lmq_message *request, const void *body, size_t body_size,
                                  lmq_message **out, lmq_error *error);
 

@@ -38,7 +38,7 @@ static lmq_status prepare_request(struct pending_request *r, const lmq_message *
 {
     lmq_message *m = message_copy_routed(message);
     if (!m)
-        return client_fail(error, LMQ_INVALID, "no message, or a received one of more than 4 MiB");
+        return client_fail(error, LMQ_INVALID, "no message, or a received one of more than 15 MiB");
     lmq_status s = mark_request(m, r);
     s = s == LMQ_OK ? producer_prepare(r->producer, m, out, error)
                     : client_fail(error, s, "the message has no room for the properties of a request");
@@ -161,7 +161,7 @@ lmq_status lmq_message_new_reply(const lmq_message *request, const void *body, s
         return client_fail(error, LMQ_INVALID, "the request's property CLUSTER is too long for a topic name");
     lmq_message *m = lmq_message_new(topic, body, body_size);
     if (!m)
-        return client_fail(error, LMQ_TOO_LARGE, "body of %zu bytes is over %u", body_size, BODY_MAX);
+        return client_fail(error, LMQ_TOO_LARGE, "body of %zu bytes is over %u", body_size, LARGE_BODY_MAX);
     lmq_status s = address_reply(m, request);
     if (s != LMQ_OK) {
         lmq_message_free(m);
