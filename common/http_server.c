@@ -270,12 +270,18 @@ static void refuse(struct http_exchange *x, int status, const char *why)
     http_reply(x, status, "text/plain; charset=utf-8", bld_take(&text));
 }
 
+static bool is_probe(struct str path)
+{
+    return str_is(path, "/livez") || str_is(path, "/readyz") || str_is(path, "/groupz") ||
+           str_is(path, "/leaderz");
+}
+
 static bool may_be_plain(const struct http_exchange *x)
 {
     const struct http *http = x->http;
     if (!http->tls)
         return true;
-    if (http->mode != HTTP_TLS_ENFORCING && (str_is(x->path, "/livez") || str_is(x->path, "/readyz")))
+    if (http->mode != HTTP_TLS_ENFORCING && is_probe(x->path))
         return true;
     bool is_served = !http_demands_tls(http);
     tls_count(http->tls, is_served ? TLS_PLAIN_SERVED : TLS_PLAIN_REFUSED);

@@ -146,11 +146,12 @@ def with_tls(root):
     group = brokers.Group(root, 3, port=mqadmin.PORT, peer_port=mqadmin.PEER_PORT, **SHARED, **brokers.STEADY)
     for r in group.replicas:
         r.settings |= {"tls.config.file": authority.replica("broker-s", r.number).properties, "tls.server.mode": "enforcing"}
-        r.settings["serverSelectorThreads"] = 1
+        r.settings |= {"serverSelectorThreads": 1, "tls.http.mode": "auto"}
         r.tls = authority.client().context()
     leader = group.start()
     for replica in group.replicas:
         send(connect_to(replica, tls=leader.tls), b"encrypted")
+    assert [leader.get(probe)[0] for probe in ("/groupz", "/leaderz")] == [200, 200], "probes need no TLS"
     assert brokers.code_of(send, Client(PORT), b"plain") != 0
     leader.stop()
     for _ in range(10):  # the acceptor threads of the stopped one have given up the port

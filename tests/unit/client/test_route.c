@@ -34,6 +34,31 @@ START_TEST(test_brokers_by_name_and_replicas_by_id)
 }
 END_TEST
 
+/* 1: the nameserver has heard only one of the leader's two registrations. */
+START_TEST(test_the_leader_takes_the_place_of_a_group_address)
+{
+    struct route *r = parse(_i == 0 ? "{\"brokerDatas\":[{\"brokerName\":\"b\",\"brokerAddrs\":"
+                                      "{2000000:\"h:2\",0:\"group:1\",1:\"h:1\"}}]}"
+                                    : "{\"brokerDatas\":[{\"brokerName\":\"b\",\"brokerAddrs\":"
+                                      "{2000000:\"h:2\",1:\"h:1\"}}]}");
+    const struct route_broker *b = &r->brokers[0];
+    ck_assert_uint_eq(b->replica_count, 2);
+    ck_assert_int_eq(route_leader(b), 0);
+    ck_assert_str_eq(b->replicas[0].address, "h:2");
+    ck_assert_str_eq(b->replicas[1].address, "h:1");
+    ck_assert(route_has_address(b, STR("group:1")) == (_i == 0));
+    ck_assert(route_has_address(b, STR("h:1")) && !route_has_address(b, STR("")));
+    struct bld text = bld_of(1000);
+    route_write(r, &text);
+    bld_bytes(&text, "", 1);
+    struct route *again = parse((const char *)text.b->data);
+    ck_assert(route_same(r, again));
+    bld_drop(&text);
+    free(again);
+    free(r);
+}
+END_TEST
+
 START_TEST(test_queues_follow_permissions)
 {
     struct route *r = parse(two_brokers);
@@ -127,6 +152,7 @@ int main(void)
     Suite *s = suite_create("route");
     TCase *tc = tcase_create("route");
     tcase_add_test(tc, test_brokers_by_name_and_replicas_by_id);
+    tcase_add_loop_test(tc, test_the_leader_takes_the_place_of_a_group_address, 0, 2);
     tcase_add_test(tc, test_queues_follow_permissions);
     tcase_add_test(tc, test_wrong_routes_are_refused_or_cut);
     tcase_add_test(tc, test_join_keeps_one_of_each_name);

@@ -271,6 +271,28 @@ START_TEST(the_newest_connection_wins)
 }
 END_TEST
 
+/* Its heartbeats take turns on two connections. _i is the one that closes first. */
+START_TEST(with_a_group_address_a_member_has_two_connections)
+{
+    struct err err;
+    ck_assert_int_eq(conf_set(&rig.conf, "test", STR("groupAddress"), STR("h:1"), &err), 0);
+    heartbeat(0, "c0", "CLUSTERING", "T");
+    heartbeat(1, "c0", "CLUSTERING", "T");
+    uint32_t told = notices[0] + notices[1];
+    heartbeat(0, "c0", "CLUSTERING", "T");
+    heartbeat(1, "c0", "CLUSTERING", "T");
+    ck_assert_uint_eq(notices[0] + notices[1], told);
+    conn_close(clients[_i]);
+    rig_until(!clients[_i] && listener_conns(listener) == 2);
+    ck_assert_uint_eq(members(), 1);
+    told = notices[1 - _i];
+    heartbeat(2, "c2", "CLUSTERING", "T");
+    rig_until(notices[1 - _i] == told + 1);
+    conn_close(clients[1 - _i]);
+    rig_until(members() == 1);
+}
+END_TEST
+
 /* What its group was told while it was away, it has missed. */
 START_TEST(who_comes_back_is_told)
 {
@@ -533,6 +555,7 @@ int main(void)
     tcase_add_test(t, close_is_leaving);
     tcase_add_test(t, members_take_turns);
     tcase_add_test(t, the_newest_connection_wins);
+    tcase_add_loop_test(t, with_a_group_address_a_member_has_two_connections, 0, 2);
     tcase_add_test(t, who_comes_back_is_told);
     tcase_add_test(t, unregister);
     tcase_add_test(t, pulls_use_the_subscription_of_the_heartbeat);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/broker_ids.h"
 #include "routes/routes.h"
 
 #define JSON_MAX (64u * 1024 * 1024)
@@ -432,6 +433,30 @@ START_TEST(a_follower_stands_in_for_a_dead_leader)
 }
 END_TEST
 
+/* 0: the whole leader is gone. 1: only its connection for the group address is. */
+START_TEST(the_group_address_keeps_id_0_without_a_leader)
+{
+    struct routes_registration all[] = {reg_of(0, "9.9.9.9:9", 3), reg_of(BROKER_ID_LEADER, "1.1.1.1:1", 3),
+                                        reg_of(2, "1.1.1.1:2", 3)};
+    for (int i = 0; i < 3; i++) {
+        all[i].group = 11;
+        all[i].group_addr = STR("9.9.9.9:9");
+        all[i].group_named_addrs = STR("outside-h:9");
+        put_ok(all[i]);
+    }
+    routes_conn_closed(routes, all[0].conn_id, NULL, NULL);
+    if (_i == 0)
+        routes_conn_closed(routes, all[1].conn_id, NULL, NULL);
+    ck_assert(has(route("T1"), _i == 0 ? "{0:\"9.9.9.9:9\",2000000:\"1.1.1.1:2\"}"
+                                       : "{0:\"9.9.9.9:9\",2:\"1.1.1.1:2\",2000000:\"1.1.1.1:1\"}"));
+    struct bld out = bld_of(JSON_MAX);
+    ck_assert(routes_topic_json(routes, STR("T1"), STR(""), STR("outside"), false, &out));
+    ck_assert(has(text_of(&out), "{0:\"h:9\","));
+    all[2].group_addr = STR("a,b:1");
+    ck_assert_int_eq(put(&all[2], 0), ERR_INVALID);
+}
+END_TEST
+
 /* Nobody has led yet, so nobody can tell whose name it is. The first leader decides. */
 START_TEST(strangers_go_when_the_first_leader_comes)
 {
@@ -851,6 +876,7 @@ int main(void)
     tcase_add_loop_test(all, a_follower_stands_in_for_a_dead_leader, 0, 2);
     tcase_add_test(all, strangers_go_when_the_first_leader_comes);
     tcase_add_loop_test(all, a_java_broker_and_ours_do_not_share_a_name, 0, 2);
+    tcase_add_loop_test(all, the_group_address_keeps_id_0_without_a_leader, 0, 2);
     tcase_add_test(all, two_leaders_in_one_term_are_strangers);
     tcase_add_test(all, a_replica_that_moved_waits_for_its_time_out_at_most);
     tcase_add_test(all, leaders_of_a_large_group);
