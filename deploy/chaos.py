@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 """Faults for real processes under load, from one seed; the verdict comes from the client's history.
 
-    chaos.py [--own-net] [--own-disks]   CHAOS_SECONDS (60), SEED (random), RUN_DIR from the environment
+    chaos.py [--own-net] [--own-disks]   CHAOS_SECONDS (60), SEED (random), LOAD, RUN_DIR from the environment
 
 The schedule - when, what, to whom, for how long - follows from seed and seconds alone; roles in it ("leader", "follower 1")
 are looked up when the time has come. mqperf sends, consumes and judges meanwhile; the programs of tests/chaos do the same for
 transactions, timers, and order by key. Afterwards everything is healed and started, and the replicas must agree. Prints a
 line per fault, one PASS or FAIL per check, a JSON summary (also in RUN_DIR/summary.json) and at last "N passed, N failed".
+
+With LOAD=java the load and its verdict are those of chaos_java.py instead, and the group has a group address: a floating one
+with --own-net, else a shared port.
 
 With --own-net this process is alone in a network namespace (chaos.sh sees to that): each replica then gets a namespace of its
 own behind a bridge, and partitions are made by nftables in there. With --own-disks it is alone in a mount namespace, and each
@@ -23,7 +26,9 @@ import subprocess
 import sys
 import time
 
-from chaos_machines import BRIDGE_HOST, HOSTS, NODES, Disk, Net
+import chaos_java
+import foreign_load
+from chaos_machines import BRIDGE_HOST, FLOATING_HOST, HOSTS, NODES, Disk, Net
 from replicas import Cluster, TOP
 
 GROUP = "g0"
@@ -415,13 +420,22 @@ def same_logs(cluster, applied):
     return good, sorted(said) + at_odds
 
 
-def judge(run, loads, faults_end):
-    cluster = run.cluster
+def start_java_load(run):
+    queues = str(foreign_load.QUEUES)
+    for topic in foreign_load.topics(chaos_java.CLIENT):
+        run.admin("updateTopic", "-c", "RaftCluster", "-t", topic, "-r", queues, "-w", queues)
+    return {"java": chaos_java.start(run.cluster.namesrv, run.cluster.run_dir)}
+
+
+def heal_all(run):
     if run.net is not None:
         run.net.heal()
-    for n in cluster.members:
-        cluster.signal(name(n), signal.SIGCONT)
-    cluster.script("restart-dead")
+    for n in run.cluster.members:
+        run.cluster.signal(name(n), signal.SIGCONT)
+    run.cluster.script("restart-dead")
+
+
+def judge_loads(run, loads, faults_end):
     until = time.monotonic() + VERIFY_S
     statuses = {program: load.wait(until) for program, load in loads.items()}
     rows = {r["what"]: r for r in loads["mqperf"].rows()}
@@ -444,6 +458,11 @@ def judge(run, loads, faults_end):
         run.check(what, statuses[program] == 0 and said["wrong"] == 0, json.dumps(said))
     late = [g for g in p.get("gapsMs", []) if g["at"] + g["length"] > faults_end * 1000 + LEADER_S * 1000]
     run.check("sends go on after the last fault", p.get("messages", 0) > 0 and not late, "%d acknowledged" % p.get("messages", 0))
+    return v, p
+
+
+def judge_replicas(run):
+    cluster = run.cluster
     run.check("nobody ended by itself", not run.wrong, "; ".join(run.wrong))
     run.check("full disks are noticed, damage is repaired, new replicas join", not run.missed, "; ".join(run.missed))
     converged = cluster.converged(CONVERGE_S)
@@ -452,7 +471,6 @@ def judge(run, loads, faults_end):
     cluster.script("stop")
     equal, said = same_logs(cluster, min(applied))
     run.check("logs are whole and equal", equal, "" if equal else said)
-    return v, p
 
 
 def main():
@@ -463,6 +481,7 @@ def main():
     seconds = float(os.environ.get("CHAOS_SECONDS", "60"))
     seed = int(os.environ.get("SEED") or random.SystemRandom().randrange(1 << 31))
     run_dir = os.environ.get("RUN_DIR") or os.path.join(TOP, "build", "run", "chaos")
+    java = os.environ.get("LOAD") == "java"
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
 
     net, loads = None, {}
@@ -471,17 +490,25 @@ def main():
         if options.own_net:
             net = Net()
             cluster = Cluster(run_dir, HOSTS[:NODES], BRIDGE_HOST, net.files, extra=SETTINGS)
+        if java:
+            cluster.env["GROUP_ADDRESS"] = FLOATING_HOST if net else "shared"
+            cluster.env["EXTRA"] += " " + chaos_java.SETTINGS
         faults = schedule(seed, seconds)
         print("chaos: seed %d, %d s, %d faults, network namespaces: %s" % (seed, seconds, len(faults),
                                                                         "yes" if net else "no"), flush=True)
         cluster.script("wipe")
         disks = [Disk(os.path.join(run_dir, name(n))) for n in cluster.members if options.own_disks]
         cluster.script("start")
-        loads = start_loads(cluster, seed, seconds)
         run = Run(cluster, net, disks)
+        loads = start_java_load(run) if java else start_loads(cluster, seed, seconds)
         run.begin = time.monotonic()
         run.carry_out(faults)
-        v, p = judge(run, loads, max([f.at + f.hold for f in faults], default=0))
+        heal_all(run)
+        if java:
+            v, p = chaos_java.judge(loads["java"], run.check), {}
+        else:
+            v, p = judge_loads(run, loads, max([f.at + f.hold for f in faults], default=0))
+        judge_replicas(run)
     finally:
         for load in loads.values():
             load.kill()
@@ -502,7 +529,7 @@ def main():
         json.dump(summary, f, indent=1)
     print(json.dumps({k: summary[k] for k in ("seed", "seconds", "ownNet", "faultsDone", "faultsLeftOut", "verify",
                                              "longestGapsMs")}))
-    print("again: SEED=%d CHAOS_SECONDS=%d deploy/chaos.sh; everything: %s" % (seed, seconds, run_dir))
+    print("again: %sSEED=%d CHAOS_SECONDS=%d deploy/chaos.sh; everything: %s" % ("LOAD=java " if java else "", seed, seconds, run_dir))
     print("%d passed, %d failed" % (len(run.checks) - failed, failed))
     return 1 if failed else 0
 

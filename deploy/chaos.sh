@@ -1,13 +1,22 @@
 #!/usr/bin/env bash
 # Real processes under load while they are killed, stopped, restarted and cut off from each other: see chaos.py.
 #
-#   CHAOS_SECONDS=60 SEED=n deploy/chaos.sh
+#   CHAOS_SECONDS=60 SEED=n [LOAD=java] deploy/chaos.sh
 #
 # Where this machine allows it, everything runs in namespaces of its own, which end with it: nothing outside is touched.
 set -euo pipefail
 top=$(cd "$(dirname "$0")" && pwd)
 export PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 command=(python3 "$top/chaos.py" "$@")
+
+case ${LOAD:-} in
+"") ;;
+java) python3 "$top/foreign_load.py" java5 ;;
+*)
+    echo "chaos: LOAD is \"$LOAD\"; it may be java, or unset for our own client" >&2
+    exit 2
+    ;;
+esac
 
 if command -v mkfs.ext4 >/dev/null && [ -w "$(unshare --mount losetup --find 2>/dev/null)" ]; then
     command=(unshare --mount "${command[@]}" --own-disks)
