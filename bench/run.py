@@ -14,6 +14,7 @@ import time
 
 import before
 import cures
+import failover
 import filters
 import kills
 import later
@@ -307,7 +308,7 @@ def ready():
 
 
 SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawdisk()), "closed": closed,
-            "pipelined": pipelined, "half": half, "consume": consume, "failover": kills.failover, "mqadmin": verbs.verbs,
+            "pipelined": pipelined, "half": half, "consume": consume, "failover": failover.failover, "mqadmin": verbs.verbs,
             "push": pushes.push, "consumers": kills.consumers, "order": kills.order, "busy": busy, "idle": idle,
             "outstanding": outstanding, "ready": ready, "delete": delete, "transactions": later.transactions, "halves": later.halves,
             "timers": later.timers, "topics": topics.topics, "join": years.join, "soak": years.soak,

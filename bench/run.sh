@@ -6,7 +6,7 @@
 #
 # Environment: FULL=1 (100 kills, 1000 of them in consumers, 10 GiB of log), KILLS, CONSUMER_RATE, LOG_GIB, TIMERS, ORDERED,
 # JOIN_RATE, STORM_CLIENTS, SIFTED, RELAYED, RELAYED_KIB, WAITING, SPOOLED, EXTRA, SOAK_MINUTES, SOAK_LOG,
-# BUSY_SECONDS, BUSY_LOOPS, RUNS, RUN_SECONDS, BEFORE (programs of another version), OUT (build/bench), PORT_BASE, BIN.
+# CASES and CLIENTS (of failover), BUSY_SECONDS, BUSY_LOOPS, RUNS, RUN_SECONDS, BEFORE (programs of another version), OUT (build/bench), PORT_BASE, BIN.
 # The status is 1 when a figure misses its limit.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd)

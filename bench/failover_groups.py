@@ -1,0 +1,131 @@
+"""The groups whose leaders failover.py ends: three replicas of LedgerMQ, or of RocketMQ in its DLedger mode.
+
+The calling process is alone in a network namespace."""
+
+import re
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "deploy"))
+from chaos_machines import BRIDGE_HOST, FLOATING_HOST, HOSTS, NODES, Net
+from foreign_load import BUILT, QUEUES, SMALL_JVM, TOP, copy_jars
+from replicas import Cluster, programs
+
+PATIENCE_S = 300  # a dozen JVMs start at once
+
+
+def wait_for(condition: Callable[[], object]) -> bool:
+    until = time.monotonic() + PATIENCE_S
+    while not condition():
+        if time.monotonic() > until:
+            return False
+        time.sleep(0.25)
+    return True
+
+
+def require(what: str, condition: Callable[[], object]) -> None:
+    if not wait_for(condition):
+        raise RuntimeError(f"not within {PATIENCE_S} s: {what}")
+
+
+def admin(*args: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([f"{programs()}/mqadmin", *args], capture_output=True, text=True)
+
+
+class LedgerMQ:
+    """`address` is "none", "shared" or "floating"."""
+
+    def __init__(self, run_dir: str, address: str) -> None:
+        self.net = Net()
+        if address == "shared":
+            self.cluster = Cluster(run_dir)
+        else:
+            self.cluster = Cluster(run_dir, HOSTS[:NODES], BRIDGE_HOST, self.net.files)
+        self.cluster.env["GROUP_ADDRESS"] = FLOATING_HOST if address == "floating" else address
+        self.namesrv: str = self.cluster.namesrv
+
+    def start(self) -> None:
+        """Whatever does not run."""
+        self.cluster.script("start")
+
+    def create_topic(self, topic: str) -> None:
+        queues = str(QUEUES)
+        admin("updateTopic", "-n", self.namesrv, "-c", "RaftCluster", "-t", topic, "-r", queues, "-w", queues).check_returncode()
+
+    def leader(self) -> int:
+        return int(self.cluster.wait_leader(PATIENCE_S))
+
+    def end(self, replica: int, how: signal.Signals) -> None:
+        self.cluster.kill(f"g0-n{replica}", how)
+
+    def close(self) -> None:
+        self.cluster.script("kill-all", check=False)
+        self.net.close()
+
+
+class RocketMQ:
+    PORT = 30911
+
+    @staticmethod
+    def build() -> None:
+        copy_jars(TOP / "tests/clients/servers/pom.xml", BUILT / "rocketmq")
+
+    def __init__(self, run_dir: str) -> None:
+        self.net = Net()
+        self.dir = Path(run_dir)
+        self.namesrv = f"{BRIDGE_HOST}:9876"
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+
+    def launch(self, name: str, main: str, settings: dict[str, object], *under: str) -> None:
+        if name in self.processes:
+            return
+        conf, log = self.dir / f"{name}.conf", self.dir / f"{name}.log"
+        conf.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+        opens = [f"--add-opens=java.base/{package}=ALL-UNNAMED" for package in ("java.nio", "sun.nio.ch", "jdk.internal.ref")]
+        java = ["java", *SMALL_JVM, *opens, f"-Duser.home={self.dir / name}", f"-Drocketmq.home.dir={self.dir}"]
+        with log.open("w") as out:
+            self.processes[name] = subprocess.Popen([*under, *java, "-cp", f"{BUILT}/rocketmq/lib/*", main, "-c", conf],
+                                                    stdin=subprocess.DEVNULL, stdout=out, stderr=out)
+
+    def start(self) -> None:
+        self.launch("namesrv", "org.apache.rocketmq.namesrv.NamesrvStartup", {"listenPort": 9876})
+        peers = ";".join(f"n{n}-{HOSTS[n]}:20911" for n in range(NODES))
+        for n in range(NODES):
+            settings: dict[str, object] = {
+                "brokerName": "RaftNode00", "brokerIP1": HOSTS[n], "listenPort": self.PORT, "namesrvAddr": self.namesrv,
+                "enableDLegerCommitLog": "true", "dLegerGroup": "RaftNode00", "dLegerPeers": peers, "dLegerSelfId": f"n{n}",
+                "mappedFileSizeCommitLog": 64 << 20, "timerWheelEnable": "false",
+            }
+            self.launch(f"n{n}", "org.apache.rocketmq.broker.BrokerStartup", settings, "nsenter", f"--net={self.net.files[n]}")
+        require("RocketMQ starts", lambda: all("boot success" in (self.dir / f"{x}.log").read_text() for x in self.processes))
+        require("all brokers register", lambda: len(self.route()) == NODES and 0 in self.route())
+
+    def route(self) -> dict[int, str]:
+        """The hosts by broker id."""
+        text = admin("topicRoute", "-n", self.namesrv, "-t", "TBW102", "-l").stdout
+        return {int(number): host for number, host in re.findall(r"(\d+)=([\d.]+):", text)}
+
+    def create_topic(self, topic: str) -> None:
+        for host in HOSTS[:NODES]:  # each broker has its own table of topics
+            queues = str(QUEUES)
+            admin("updateTopic", "-b", f"{host}:{self.PORT}", "-n", self.namesrv, "-t", topic, "-r", queues, "-w", queues)
+        require("the topic has a route", lambda: admin("topicRoute", "-n", self.namesrv, "-t", topic).returncode == 0)
+
+    def leader(self) -> int:
+        require("a master", lambda: 0 in self.route())
+        return int(HOSTS.index(self.route()[0]))
+
+    def end(self, replica: int, how: signal.Signals) -> None:
+        process = self.processes.pop(f"n{replica}")
+        process.send_signal(how)
+        process.wait()
+
+    def close(self) -> None:
+        for process in self.processes.values():
+            process.kill()
+            process.wait()
+        self.net.close()
