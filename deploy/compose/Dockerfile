@@ -45,7 +45,8 @@ COPY --from=build /orders/ /
 
 # The load balancer that keeps a group's address: Debian's HAProxy.
 FROM ${BASE} AS ledgermq-balancer
-RUN apt-get update && apt-get install -y --no-install-recommends haproxy && rm -rf /var/lib/apt/lists
+COPY deploy/install-deps.sh /tmp/
+RUN /tmp/install-deps.sh balancer && rm -rf /var/lib/apt/lists/*
 COPY deploy/compose/haproxy.cfg /etc/haproxy/haproxy.cfg
 USER haproxy
 HEALTHCHECK --interval=2s --timeout=2s CMD ["bash", "-c", ": </dev/tcp/127.0.0.1/10911"]

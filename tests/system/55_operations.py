@@ -42,6 +42,9 @@ class Site:
         for n, machine in enumerate(THREE):
             conf = pathlib.Path(TOP, f"deploy/conf/broker-n{n}.conf").read_text()
             conf = re.sub("namesrvAddr=.*", "namesrvAddr=" + NAMESRV, conf).replace("/var/lib", "var/lib")
+            # These machines are addresses of one interface, so none can float. 57_floating_address.py has real ones.
+            conf = re.sub("groupAddress=.*", "groupAddress=127.0.0.1:%d" % (PORT - 6), conf).replace("=floating", "=external")
+            conf += "shutdownDrainMs=0\n"
             self.path(machine, "etc/ledgermq/RaftNode00.conf").write_text(self.translate(conf, machine) + QUICK)
 
     def path(self, machine, path=""):
