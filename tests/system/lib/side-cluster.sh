@@ -8,7 +8,7 @@
 #               NAMESRV_ADDR=..., ADMIN_SECRET=... and APP_SECRET=...; "app" may use topics and groups that begin with ck-
 #   away        pause both followers; returns when the leader has stepped down
 #   back        let them go on; returns when there is a leader again
-#   commit GROUP TOPIC OFFSET   creates the consumer group, with this offset in queue 0
+#   commit GROUP TOPIC OFFSET   commits this offset for queue 0
 #   stop
 #
 # Environment: BIN, RUN_DIR and PORT_BASE, as for deploy/cluster.sh.
@@ -65,6 +65,16 @@ pause_followers() {
     await "the leader steps down" serving "$leader" 0
 }
 
+# As a consumer does. After mqadmin's setOffsets, which is a reset, the broker would steer any consumer to the offset.
+commit() { # group, topic, offset
+    PYTHONPATH=$top/tests/system/lib python3 -B - $((30911 + PORT_BASE)) "$@" <<'END'
+import sys
+from brokers import OFFSET_PUT, Client
+port, group, topic, offset = sys.argv[1:]
+Client(int(port)).call(OFFSET_PUT, {"consumerGroup": group, "topic": topic, "queueId": 0, "commitOffset": offset})
+END
+}
+
 secret() { od -An -N12 -tx1 /dev/urandom | tr -d ' '; }
 
 start_production() {
@@ -100,10 +110,7 @@ back)
     resume
     await "a leader" print_leader
     ;;
-commit)
-    "$BIN/mqadmin" updateSubGroup -n "$namesrv" -c RaftCluster -g "$3"
-    "$BIN/mqadmin" setOffsets -n "$namesrv" -g "$3" -t "$4" -o "RaftNode00:0=$5"
-    ;;
+commit) commit "${@:3}" ;;
 stop) resume && cluster stop ;;
 *)
     echo "side-cluster.sh: unknown command $command" >&2
