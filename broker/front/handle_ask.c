@@ -16,7 +16,7 @@
 #include "common/codes.h"
 #include "common/mem.h"
 
-#define ASKINGS_MAX            64u /* at once: each may keep a message of 4 MiB until its client answers */
+#define ASKINGS_MAX            64u /* at once: each may keep a whole message until its client answers */
 #define ASK_CLIENT_MS          10000u
 #define ASK_REPLICA_MS         (ASK_CLIENT_MS + 2000u)
 #define OLDEST_ASKABLE_VERSION 62 /* V3_1_8_SNAPSHOT */

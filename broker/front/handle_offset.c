@@ -32,11 +32,11 @@ static bool is_retry_topic_of(struct str topic, struct str group)
 }
 
 /* Such a consumer searches by its start time when it hears that the group has no offset, so it misses nothing. The C++
- * client does not search, and would never start. */
+ * client does not search, and would never start. Go's takes its local time for UTC, and could start hours late. */
 static bool starts_at_a_time(const struct front *f, const struct remoting_cmd *cmd, struct str group)
 {
     const struct client_group *members = clients_group(f->clients, CLIENT_CONSUMER, group);
-    return members && cmd->language != LANG_CPP &&
+    return members && cmd->language != LANG_CPP && cmd->language != LANG_GO &&
            strcmp(members->model.from_where, "CONSUME_FROM_TIMESTAMP") == 0;
 }
 

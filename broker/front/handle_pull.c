@@ -233,7 +233,10 @@ void handle_pull(struct request *req)
     }
     o.queue_id = (uint32_t)queue_id;
     /* Push consumers send the offset that they have in memory with each pull, and -1 while they have none. */
-    o.lacks_offset = client_guesses_offset(req->reply.library) && remoting_i64_or(cmd, "commitOffset", 0) < 0;
+    int64_t own_offset =
+        client_guesses_offset(req->reply.library) ? remoting_i64_or(cmd, "commitOffset", 0) : 1;
+    o.lacks_offset = own_offset < 0;
+    o.may_lack_offset = own_offset <= 0;
     o.count_max = count < 1 ? 1 : (uint32_t)count;
     if (p->on_follower)
         pull_as_follower(req, sys_flag, &o);

@@ -42,7 +42,7 @@ struct pull {
     uint32_t queue_id, count_max;
     uint32_t topic_uid; /* which topic of this name: it may be deleted and made again */
     dl_index_t reset;   /* the last one under which guard.c has let it pass; 0: none */
-    bool may_wait, lacks_offset;
+    bool may_wait, may_lack_offset;
     bool placed; /* the group's place on the queue is in the log, or nobody needs it there */
     struct str group, topic;
     char names[];
@@ -124,7 +124,7 @@ static void answer(struct pull *p, int32_t code, const char *status, uint64_t ne
     struct offset_name q = name_of(p);
     if (p->reset && code != RC_PULL_OFFSET_MOVED)
         guard_on_given(p->f->guard, &q, p->reset, next);
-    if (p->lacks_offset && code != RC_PULL_OFFSET_MOVED)
+    if (p->may_lack_offset && !p->request->on_follower && code != RC_PULL_OFFSET_MOVED)
         pulls_expect(p->f->pulls, queue_of(p), next);
     /* A pull that a follower has handed to us would be handed on again. */
     bool may_move = p->position > 0 && next < b.max && !p->request->relayed_here;
@@ -471,7 +471,7 @@ void pull_start(const struct request *req, const struct pull_order *o)
     p->queue_id = o->queue_id;
     p->count_max = count_max < HARVEST_ROWS_MAX ? count_max : HARVEST_ROWS_MAX;
     p->may_wait = o->hold_ms > 0;
-    p->lacks_offset = o->lacks_offset;
+    p->may_lack_offset = o->may_lack_offset;
     p->placed = !o->shared;
     p->topic = copy_name(p->names, o->topic);
     p->group = copy_name(p->names + o->topic.len + 1, o->group);
@@ -479,7 +479,7 @@ void pull_start(const struct request *req, const struct pull_order *o)
                             .until_ms = loop_now_ms(f->loop) + o->hold_ms,
                             .conn_id = p->request->relayed_here ? 0 : p->request->reply.conn_id,
                             .bytes = size + filter_size(p->filter) + p->request->frame_len};
-    if (p->lacks_offset && guess_was_corrected(p))
+    if (o->lacks_offset && guess_was_corrected(p))
         return;
     note_pull(p);
     run(p);

@@ -35,6 +35,8 @@ struct pull_order {
     bool shared;
     /* The consumer has not learned the group's offset, and may have guessed where to start. */
     bool lacks_offset;
+    /* It lacks the offset, or its next pull may seem to: ali-ons turns an offset of 0 into "none". */
+    bool may_lack_offset;
 };
 
 /* Answer the request, now or later. */

@@ -249,8 +249,10 @@ struct reset_notices *reset_notices_new(const struct front *f)
 
 void reset_notices_free(struct reset_notices *notices)
 {
-    while (!LIST_EMPTY(&notices->list))
-        notice_free(notices, LIST_FIRST(&notices->list));
+    for (struct followed_reset *n = LIST_FIRST(&notices->list), *next; n; n = next) {
+        next = LIST_NEXT(n, link);
+        notice_free(notices, n);
+    }
     timer_release(&notices->check);
     free(notices);
 }

@@ -134,7 +134,8 @@ def long_client_ids(root):
 
 
 def impossible_names(root):
-    client = LibraryClient(Cluster(root).leader().port)
+    client = LibraryClient(Cluster(root, groupAddress="127.0.0.1:19590", groupAddressMode="shared").groups["a"].wait().port)
+    assert client.code(MEMBERS, {"consumerGroup": "a\0b"}) == SYSTEM_ERROR
     header = client.heartbeat("c", consumers=["a.b", "g"])
     assert header["code"] == INVALID and '"a.b"' in header["remark"], header
     assert json.loads(client.ask(MEMBERS, QUEUE)[1])["consumerIdList"] == ["c"], "its other group is served"
@@ -167,7 +168,7 @@ def start_at_a_time(root):
     assert client.code(OFFSET_GET, QUEUE) == NO_OFFSET
     assert client.code(OFFSET_GET, QUEUE | {"consumerGroup": "last"}) == 0
     assert client.code(OFFSET_GET, QUEUE | {"topic": "%RETRY%g"}) == 0
-    assert LibraryClient(port, CPP).code(OFFSET_GET, QUEUE) == 0
+    assert [LibraryClient(port, library).code(OFFSET_GET, QUEUE) for library in (CPP, GO)] == [0, 0]
 
 
 def dead_letters_of_orderly_consumers(root):
