@@ -384,8 +384,8 @@ bool clients_subscribe(struct clients *c, struct client_group *group, struct str
         g->has_offsets = false;
     }
     w->named = true;
-    if (version < w->s.version || !fits)
-        return fits;
+    if (version < w->s.version || !fits) /* What is registered already needs no room. */
+        return fits || str_is(expression, w->s.expression);
     w->s.version = version;
     if (str_is(expression, w->s.expression) && str_is(type, w->s.type))
         return true;

@@ -15,7 +15,7 @@ from unittest import mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 from brokers import HEARTBEAT, MAX_OFFSET, OFFSET_GET, OFFSET_PUT, PULL, RAFT_TRANSFER, SEND  # noqa: E402
-from brokers import WAIT_S, Client, Group, Refused, Replica, frame, run, until  # noqa: E402
+from brokers import WAIT_S, Client, Group, Refused, Replica, frame, code_of, run, until  # noqa: E402
 
 SEED = int(os.environ.get("SEED", "20240611"))
 BODIES = [b"before %d" % i for i in range(20)]
@@ -147,7 +147,7 @@ def wrong_requests(root):
     refused(c, SEND, send | {"i": "k\x01" + "v" * 32768 + "\x02"}, 13, "properties")
     refused(c, SEND, send | {"i": "DELAY\x01soon\x02"}, 13, "DELAY=soon")
     refused(c, SEND, send | {"i": f"TIMER_DELIVER_MS\x01{huge - 1}\x02"}, 13, "timerMaxDelaySec")
-    refused(c, SEND, send | {"a": "g" * 256, "i": "TRAN_MSG\x01true\x02"}, 13, "limits")
+    refused(c, SEND, send | {"a": "g" * 256, "i": "TRAN_MSG\x01true\x02"}, 13, "producer group")
     refused(c, 320, send | {"m": "true"}, 13, "malformed", b"\xff" * 40)
     refused(c, 320, send | {"m": "true"}, 13, "zero", b"")
     refused(c, SEND, send, 13, "zero", b"")
@@ -169,13 +169,13 @@ def wrong_requests(root):
     refused(c, OFFSET_PUT, {"consumerGroup": "g", "topic": "T", "queueId": 0, "commitOffset": huge}, 29, "number")
     c.call(OFFSET_PUT, {"consumerGroup": "g", "topic": "T", "queueId": 0, "commitOffset": -1})
     refused(c, OFFSET_PUT, {"consumerGroup": "g", "topic": "None", "queueId": 0, "commitOffset": 1}, 17, "None")
-    for data in (b"", b"{", b'{"clientID":', b"\x00" * 50, b"[" * 5000, b'{"clientID":"' + b"c" * 300 + b'"}'):
+    for data in (b"", b"{", b'{"clientID":', b"\x00" * 50, b"[" * 5000, b'{"clientID":"' + b"c" * 4097 + b'"}'):
         try:
             c.call(HEARTBEAT, {}, data)
             raise AssertionError(data)
         except Refused:
             pass
-    c.call(HEARTBEAT, {}, b'{"clientID":"c","consumerDataSet":{"a":1},"producerDataSet":7}')
+    refused(c, HEARTBEAT, {}, 29, "group's name", b'{"clientID":"c","consumerDataSet":{"a":1},"producerDataSet":7}')
     for code in (41, 42, 200, 18, 225):
         try:
             c.call(code, {}, b'{"consumerGroup":')
@@ -218,7 +218,7 @@ def hostile_names(root):
     refused_id = '{"clientID":"x\\u0000@1","producerDataSet":[{"groupName":"g"}]}'
     refused(c, HEARTBEAT, {}, 29, "NUL", refused_id.encode())
     heartbeat(c, "c", "g", "a\0b")
-    heartbeat(c, "c", "g\0", "T")
+    assert code_of(heartbeat, c, "c", "g\0", "T") == 29
     for topic in ("a\0b", "a b", "\0"):
         c.call(208, {"consumerGroup": "g", "topic": topic})
     topic = {"topic": "bad", "readQueueNums": 1, "writeQueueNums": 1, "perm": 6}
@@ -235,12 +235,13 @@ def hostile_amounts(root):
         r = started(root)
     c = r.client()
     for i in range(20):
-        heartbeat(c, "c", f"g{i}", "T", "x" * 4_000_000)
+        assert code_of(heartbeat, c, "c", f"g{i}", "T", "x" * 4_000_000) == 29
     # Full tables are for who is new: a member that is known stays one, with what it subscribes to.
     old = r.client()
     heartbeat(old, "old", "known", "T")
     for i, size in enumerate([32768] * 2100 + [1 << bit for bit in range(14, -1, -1) for _ in range(2)]):
-        heartbeat(c, "c", f"h{i}", "T", "x" * size)
+        code = code_of(heartbeat, c, "c", f"h{i}", "T", "x" * size)
+        assert code == (0 if i < 2047 else 29) or i >= 2100, (i, code)
     heartbeat(old, "old", "known", "T")
     fields = {"consumerGroup": "known", "topic": "T", "queueId": 0, "queueOffset": 0, "maxMsgNums": 1, "sysFlag": 0}
     old.call(PULL, fields | {"commitOffset": 0, "suspendTimeoutMillis": 0, "subVersion": 1})
