@@ -22,7 +22,7 @@ sys.path.insert(0, os.path.join(TOP, "tests", "system", "lib"))
 from brokers import PROCESSES, PROGRAM, RAFT_TRANSFER, WAIT_S, Group, Refused, run, until  # noqa: E402
 from mqadmin import admin  # noqa: E402
 
-OLD_LEVEL = 3
+OLD_LEVEL = 7
 SECONDS = 300  # of load at most; the replacing has to be done by then
 LEVEL_LOOKS_S = 2.5  # in this time a leader looks twice whether the level can be raised
 VERIFY_S = 60
@@ -196,16 +196,20 @@ def unsynced(root):
 
 
 def other_members(root):
-    """The old program must not count majorities by its dLegerPeers when the group has another list."""
-    group = Group(root, 3)
+    """The old program goes by the list of members that a new one has changed, not by its dLegerPeers."""
+    group = Group(root, 3, levelMax=OLD_LEVEL)
     stays = group.start()
-    until(lambda: stays.status()["level"] > OLD_LEVEL, "the level rises")
-    leaves = (stays.number + 1) % 3
-    admin("removeReplica", "-b", f"127.0.0.1:{stays.port}", "-r", f"n{leaves}", namesrv=False)
-    stays.stop()
-    refuses(stays, previous(), "but dLegerPeers names")
-    stays.settings["dLegerPeers"] = ";".join(p for n, p in enumerate(stays.settings["dLegerPeers"].split(";")) if n != leaves)
-    refuses(stays, previous())
+    until(lambda: stays.status()["level"] == OLD_LEVEL, "the level rises")
+    leaves = group.replicas[(stays.number + 1) % 3]
+    admin("removeReplica", "-b", f"127.0.0.1:{stays.port}", "-r", f"n{leaves.number}", namesrv=False)
+    stays.client().put("T", b"kept")
+    group.end()
+    members = [r for r in group.replicas if r is not leaves]
+    for r in members:
+        r.program = previous()
+        r.start()
+    assert group.wait().client().read_all("T") == [b"kept"]
+    assert [len(r.status()["members"]) for r in members] == [2, 2]
 
 
 def as_written(root):
