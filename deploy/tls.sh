@@ -14,7 +14,7 @@
 #   --until DATE          when the new certificates end, as `date -d` reads it. Default: '2 years'
 #
 # Ports may be left out. A machine that is reached under several names lists them all, with commas:
-# 'n0-192.0.2.10,mq-0.example.com,[2001:db8::10]'. A replica needs brokerIP1 and the hosts of its advertisedListeners.
+# 'n0-192.0.2.10,mq-0.example.com,[2001:db8::10]'. A replica needs brokerIP1, and the hosts of its groupAddress and advertisedListeners.
 #
 # Each folder has cert.pem, key.pem (PKCS#8, which Java reads too), ca.pem and tls.properties; those of replicas and
 # nameservers have cluster-key.json as well, and closed.conf: append that to broker.conf or namesrv.conf. A cluster that must

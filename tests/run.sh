@@ -24,7 +24,7 @@ refused()
     awk -v list="$(dirname "$0")/../.ci/allowed-skips.txt" '
         BEGIN {
             while ((getline line <list) > 0)
-                if (line !~ /^#/ && match(line, / +\| +[^ ]/))
+                if (line ~ /^[^# ]/ && match(line, / +\| +[^ ]/))
                     allowed["SKIP " substr(line, 1, RSTART - 1)]
         }
         /^SKIP/ {

@@ -479,6 +479,9 @@ static int check_group_address(const struct settings *s, struct err *err)
     if (floats && (strlen(host) >= ADDR_TEXT_MAX || !addr_numeric(host, port, &ip)))
         return err_set(err, ERR_INVALID, "groupAddress: a floating address must be numeric, not \"%.80s\"",
                        host);
+    if (strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0)
+        return err_set(err, ERR_INVALID, "groupAddress: clients cannot connect to the wildcard address %s",
+                       host);
     if (s->group_address_mode != GROUP_ADDRESS_EXTERNAL && is_own_port(s, port))
         return err_set(
             err, ERR_INVALID,

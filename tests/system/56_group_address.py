@@ -186,6 +186,8 @@ def refused_at_the_start(root):
     assert "groupAddress: not set" in refusal(groupAddressMode="shared")
     assert "host:port" in refusal(groupAddress="10.0.0.1", groupAddressMode="external")
     assert "without blanks, commas" in refusal(groupAddress="a,b:1", groupAddressMode="external")
+    for wildcard in ("0.0.0.0:1", "[::]:1"):
+        assert "wildcard" in refusal(groupAddress=wildcard, groupAddressMode="shared")
     assert "must be numeric" in refusal(groupAddress="mq.example:1", groupAddressMode="floating")
     assert "needs groupAddressMode=floating" in refusal(**SHARED, groupAddressInterface="eth0")
     own_port = f"127.0.0.1:{mqadmin.PORT + 10}"
