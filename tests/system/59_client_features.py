@@ -83,7 +83,7 @@ def request_reply(root):
 
 
 def assignment(root):
-    cluster = Cluster(root, names="ab")
+    cluster = Cluster(root, names="ba")  # The route then lists b first, and the broker has to sort it.
     names = ["c2", "c1", "c3" + "x" * 300]
     members = [LibraryClient(cluster.leader(broker).port) for broker in "ab" for _ in names]
     for member, name in zip(members, names * 2, strict=True):
@@ -106,6 +106,7 @@ def assignment(root):
     assert queues("stranger") is None and queues("c1", topic="missing") is None
     cluster.leader("a").client().call(17, {"topic": "T", "readQueueNums": 4, "writeQueueNums": 4, "perm": 2})
     until(lambda: [queues(name) for name in sorted(names)] == ["b0 b1", "b2", "b3"], "unreadable queues are left out")
+    until(lambda: set(route(cluster.leader("a"), "T")) == {"a", "b"}, "group a has learned of group b")
     cluster.namesrv.kill()
     until(lambda: queues("c2") == "b2", "the brokers answer in the nameserver's place")
 
@@ -260,6 +261,7 @@ def reset_without_a_pause(root):
     assert [java.pull_from(4)[0], java.pull_from(2, queue=1)[0]] == [19, 19]
     table = java.request(NEW_OFFSETS)[1].decode()
     assert [f'"queueId":{queue}' in table for queue in range(4)] == [False, False, True, True], table
+    assert java.pull_from(0, queue=2) == (19, 0), "after request 220 a pull from the new offset passes"
     java.request(REBALANCE)
 
 
