@@ -9,7 +9,7 @@ from brokers import MAX_OFFSET, OFFSET_GET, OFFSET_PUT, SEND, run, until
 from library_client import ALI_ONS, CPP, GO, JAVA_4, JAVA_5, LEDGERMQ, LibraryClient, send_fields
 from spooled_cluster import Cluster
 
-SEND_BACK, MEMBERS, REBALANCE = 36, 38, 40
+SEND_V1, SEND_BACK, MEMBERS, REBALANCE, SEND_BATCH, REPLY_V1, REPLY = 10, 36, 38, 40, 320, 324, 325
 SYSTEM_ERROR, BUSY, NOT_AVAILABLE, MOVED, INVALID = 1, 2, 14, 21, 29
 QUEUE = {"consumerGroup": "g", "topic": "T", "queueId": 0}
 QUICK = {"parkReadMs": 200, "parkSendMs": 200}
@@ -83,8 +83,10 @@ def a_full_broker(root):
     leader.kill()
     until(lambda: survivor.status()["leader"] != f"n{leader.number}", "the survivor has lost its leader")
     for library, code in ((JAVA_4, NOT_AVAILABLE), (GO, NOT_AVAILABLE), (LEDGERMQ, BUSY)):
-        header, _ = LibraryClient(survivor.port, library).ask(SEND, send_fields("T"), b"x" * 70000)
-        assert header["code"] == code and "parkMaxBytes" in header["remark"], header
+        client = LibraryClient(survivor.port, library)
+        for request in (SEND_V1, SEND, SEND_BATCH, REPLY_V1, REPLY):
+            header, _ = client.ask(request, send_fields("T"), b"x" * 70000)
+            assert header["code"] == code and "parkMaxBytes" in header["remark"], (request, header)
 
 
 def a_guessed_offset_is_corrected(root):
@@ -113,6 +115,20 @@ def a_guessed_offset_is_corrected(root):
     assert LibraryClient(ports[0], CPP).pull_from(8, group="new", commitOffset=-1) == (0, 10)
 
 
+def only_the_expected_offset_passes(root):
+    port = Cluster(root).leader().port
+    first, second = LibraryClient(port, CPP), LibraryClient(port, CPP)
+    for _ in range(10):
+        first.store("T", b"m")
+    assert first.code(OFFSET_PUT, QUEUE | {"commitOffset": 3}) == 0
+    assert first.pull_from(3, commitOffset=-1) == (0, 5)
+    assert first.pull_from(10, commitOffset=-1) == (MOVED, 3), "the same consumer guesses again"
+    assert first.pull_from(3, commitOffset=-1) == (0, 5)
+    assert second.pull_from(7, commitOffset=3) == (0, 9)
+    assert second.pull_from(5, commitOffset=-1) == (MOVED, 3), "only the first consumer was expected there"
+
+
 if __name__ == "__main__":
     cases = [without_a_quorum, through_mqspool, lasting_refusals, a_full_broker, a_guessed_offset_is_corrected]
+    cases += [only_the_expected_offset_passes]
     sys.exit(run([(case.__name__, case) for case in cases]))

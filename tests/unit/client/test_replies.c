@@ -267,6 +267,19 @@ START_TEST(test_waiting_requests_are_limited_and_end_with_the_producer)
 }
 END_TEST
 
+START_TEST(test_a_request_outlives_another_producer)
+{
+    lmq_producer *other;
+    ck_assert_int_eq(lmq_producer_new(client, "other", &other, &error), LMQ_OK);
+    ck_assert_int_eq(request_async(LONG_MS, on_end), LMQ_OK);
+    WAIT_UNTIL(atomic_load(&sends) == 1);
+    lmq_producer_free(other);
+    at_mocks(push_from_first);
+    WAIT_UNTIL(atomic_load(&ends) == 1);
+    ck_assert_int_eq(atomic_load(&last_status), LMQ_OK);
+}
+END_TEST
+
 START_TEST(test_a_wrong_request_takes_no_room)
 {
     lmq_message *reply, *empty = lmq_message_new("T", "", 0);
@@ -386,6 +399,7 @@ int main(void)
     tcase_add_test(tc, test_the_reply_may_come_from_the_next_leader);
     tcase_add_test(tc, test_a_refused_send_ends_the_request);
     tcase_add_loop_test(tc, test_waiting_requests_are_limited_and_end_with_the_producer, 0, 2);
+    tcase_add_test(tc, test_a_request_outlives_another_producer);
     tcase_add_test(tc, test_a_wrong_request_takes_no_room);
     tcase_add_test(tc, test_a_reply_goes_to_the_group_of_its_request);
     tcase_add_test(tc, test_what_cannot_be_a_reply_is_refused);

@@ -297,6 +297,39 @@ START_TEST(a_push_consumer_is_not_told_twice)
 }
 END_TEST
 
+/* Resets all queues, and returns the code that the consumer's next pull gets. */
+static int32_t pull_after_a_reset(void)
+{
+    reset("timestamp", "0");
+    ends_with(RC_SUCCESS);
+    ask_pull("80");
+    rig_settle_until(rig_answered(last));
+    return rig_answer(last)->code;
+}
+
+/* A reset that a later one has replaced is forgotten at the next periodic check. */
+static void reset_until_it_redirects(void)
+{
+    for (int tries = 0; pull_after_a_reset() != RC_PULL_OFFSET_MOVED; tries++) {
+        ck_assert_msg(tries < 10, "no reset redirects the consumer any more");
+        uint64_t checked_ms = clock_mono_ms() + 500;
+        rig_settle_until(clock_mono_ms() > checked_ms);
+    }
+}
+
+/* One reset fills the limit. Beyond it the consumer gets request 220, and has to wait. */
+START_TEST(the_limit_of_followed_queues_is_freed_each_time)
+{
+    put_topic("16384", "4");
+    rig_consumer("CLUSTERING", "CONSUME_PASSIVELY", "*", 1);
+    reset_until_it_redirects();
+    for (int round = 0; round < 2; round++) {
+        ck_assert_int_eq(pull_after_a_reset(), RC_SYSTEM_BUSY);
+        reset_until_it_redirects();
+    }
+}
+END_TEST
+
 START_TEST(a_follower_leaves_guarded_pulls_to_the_leader)
 {
     pull("80", RC_SUCCESS, 90);
@@ -342,6 +375,7 @@ int main(void)
     tcase_add_test(t, the_log_forgets_the_new_offset_before_a_consumer_comes);
     tcase_add_test(t, a_pull_that_waits_is_sent_back_at_once);
     tcase_add_loop_test(t, a_push_consumer_is_not_told_twice, 0, 2);
+    tcase_add_test(t, the_limit_of_followed_queues_is_freed_each_time);
     tcase_add_test(t, a_commit_that_is_ignored_is_no_success);
     tcase_add_test(t, a_follower_leaves_guarded_pulls_to_the_leader);
     tcase_add_loop_test(t, a_clone_tells_none_from_zero, 0, 2);
