@@ -28,7 +28,8 @@ struct pending_request {
     UT_hash_handle hh;
 };
 
-/* Count one more request of this producer. LMQ_BUSY: maxInFlightMessages wait already. LMQ_CLOSED: it is being freed. */
+/* Count one more request of this producer. LMQ_BUSY: maxInFlightMessages wait already. LMQ_CLOSED:
+ * it is being freed. */
 lmq_status replies_reserve(struct lmq_producer *p, lmq_error *error);
 /* Undo replies_reserve for a request that never reaches replies_await. */
 void replies_release(struct lmq_producer *p);

@@ -11,8 +11,8 @@
 #include "common/queue_key.h"
 
 #define CHECK_MS 500u
-/* Older Java clients give a redirected queue up after 10 s, as all do after request 220, and take it again only at their
- * next rebalance. From then on they are asked to rebalance, until they pull or FOLLOW_MS have passed. */
+/* Older Java clients give a redirected queue up after 10 s, as all do after request 220, and take it again only at
+ * their next rebalance. From then on they are asked to rebalance, until they pull or FOLLOW_MS have passed. */
 #define REBALANCE_FROM_MS 10000u
 #define FOLLOW_MS         40000u
 /* Limits the queues of all resets that are followed. Beyond it consumers get request 220 at once. */

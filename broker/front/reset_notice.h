@@ -9,7 +9,7 @@
 #ifndef BROKER_FRONT_RESET_NOTICE_H
 #define BROKER_FRONT_RESET_NOTICE_H
 
-#include "broker/front/reset.h"
+#include "broker/front/reset_plan.h"
 
 #define RESET_PULL_WAIT_MS 3000u
 
