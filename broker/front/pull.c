@@ -406,6 +406,9 @@ static void run(struct pull *p)
         end(p);
     } else if (b.max == 0 && p->offset != 0) {
         answer(p, RC_PULL_OFFSET_MOVED, "NO_MESSAGE_IN_QUEUE", 0, b, NULL);
+    } else if (p->offset < 0 && new_offset(p, b) > b.min) {
+        /* An orderly Java 4 consumer whose offset query has timed out. It would commit whatever it is told. */
+        answer(p, RC_PULL_OFFSET_MOVED, "OFFSET_TOO_SMALL", new_offset(p, b), b, NULL);
     } else if (p->offset < (int64_t)b.min) {
         too_late(p, b);
     } else if (!same && p->offset == 0) {

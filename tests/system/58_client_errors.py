@@ -111,6 +111,7 @@ def a_guessed_offset_is_corrected(root):
     assert writer.code(OFFSET_PUT, QUEUE | {"commitOffset": 0}) == 0
     assert client.pull_from(0, commitOffset=0) == (0, 2)
     assert client.pull_from(2, commitOffset=-1) == (0, 4), "ali-ons has turned its 0 into -1"
+    assert LibraryClient(ports[0], JAVA_4).pull_from(-1, group="g0") == (MOVED, 4), "an orderly consumer without an offset"
     assert LibraryClient(ports[0], JAVA_5).pull_from(8, group="g0", commitOffset=-1) == (0, 10), "its own offset store"
     assert LibraryClient(ports[0], CPP).pull_from(8, group="new", commitOffset=-1) == (0, 10)
 
