@@ -12,8 +12,10 @@
 #include "broker/front/handlers.h"
 #include "broker/front/offset_table.h"
 #include "broker/front/queue_ref.h"
+#include "broker/front/remote_members.h"
 #include "common/clock.h"
 #include "common/codes.h"
+#include "common/mem.h"
 
 /* RocketMQ calls a message young while it is "still in memory": within 40 % of RAM of the log's end. */
 static bool is_young(const struct front *f, const struct index_row *row)
@@ -31,13 +33,17 @@ static bool is_retry_topic_of(struct str topic, struct str group)
            memcmp(topic.p + prefix.len, group.p, group.len) == 0;
 }
 
-/* Such a consumer searches by its start time when it hears that the group has no offset, so it misses nothing. The C++
- * client does not search, and would never start. Go's takes its local time for UTC, and could start hours late. */
-static bool starts_at_a_time(const struct front *f, const struct remoting_cmd *cmd, struct str group)
+/* Returns true if this client searches by its start time when it hears that the group has no offset. The C++ client
+ * does not search, and would never start. Go's takes its local time for UTC, and could start hours late. */
+static bool searches_by_time(const struct remoting_cmd *cmd)
 {
-    const struct client_group *members = clients_group(f->clients, CLIENT_CONSUMER, group);
-    return members && cmd->language != LANG_CPP && cmd->language != LANG_GO &&
-           strcmp(members->model.from_where, "CONSUME_FROM_TIMESTAMP") == 0;
+    return cmd->language != LANG_CPP && cmd->language != LANG_GO;
+}
+
+static bool starts_at_a_time(const struct clients *table, struct str group)
+{
+    const struct client_group *members = clients_group(table, CLIENT_CONSUMER, group);
+    return members && strcmp(members->model.from_where, "CONSUME_FROM_TIMESTAMP") == 0;
 }
 
 /* Where a group begins that has no offset on the queue. Returns 0; ERR_AGAIN when row 0 has to be loaded first;
@@ -55,7 +61,7 @@ static int first_offset(const struct front *f, const struct remoting_cmd *cmd, c
     *offset = q->min;
     if (is_retry_topic_of(q->topic, group))
         return 0;
-    if (q->exists && starts_at_a_time(f, cmd, group))
+    if (q->exists && searches_by_time(cmd) && starts_at_a_time(f->clients, group))
         return ERR_NOT_FOUND;
     if (q->min == q->max)
         return 0;
@@ -81,6 +87,42 @@ static void reply_offset(const struct request *req, const struct offset_name *q,
     reply_out(&req->reply, &out, NULL);
 }
 
+/* An offset query that waits until the other replicas have said how its group starts. */
+struct start_query {
+    struct pending *request;
+    char group[GROUP_NAME_MAX + 1];
+};
+
+static void on_remote_members(void *arg, struct clients *remote)
+{
+    struct start_query *query = arg;
+    struct pending *p = query->request;
+    if (gate_can_read(p->gate) && starts_at_a_time(remote, str_of(query->group))) {
+        reply_code(&p->reply, RC_QUERY_NOT_FOUND, "group %s has no offset on this queue", query->group);
+        gate_end(p);
+    } else {
+        p->repeated = true; /* The others are asked only once. */
+        gate_again(p);
+    }
+    clients_free(remote);
+    free(query);
+}
+
+/* A new consumer's heartbeat may have reached only a follower so far. Returns true if the request was taken over. */
+static bool asks_other_replicas(const struct request *req, const struct queue_ref *q, struct str group)
+{
+    const struct front *f = req->user;
+    if (req->repeated || req->cmd->language != LANG_JAVA || f->members->count < 2 || q->min == q->max ||
+        !group_name_ok(group) || is_retry_topic_of(q->topic, group) ||
+        clients_group(f->clients, CLIENT_CONSUMER, group) || gate_is_full(f->gate, req->frame.len))
+        return false;
+    struct start_query *query = mem_new(1, sizeof *query);
+    ENSURE(str_copy(group, query->group, sizeof query->group));
+    query->request = gate_keep(req);
+    remote_members_find(f, group, on_remote_members, query);
+    return true;
+}
+
 void handle_offset_query(struct request *req)
 {
     const struct front *f = req->user;
@@ -91,8 +133,11 @@ void handle_offset_query(struct request *req)
         return;
     int rc = q.queue_id < 0 ? ERR_NOT_FOUND
                             : gather_offset(f->gather, group, q.topic, (uint32_t)q.queue_id, &offset);
-    if (rc)
+    if (rc) {
         rc = first_offset(f, req->cmd, &q, group, &offset);
+        if (rc == 0 && asks_other_replicas(req, &q, group))
+            return;
+    }
     if (rc == ERR_AGAIN)
         queue_ref_load(req, &q, 0);
     else if (rc == 0)

@@ -20,6 +20,7 @@ static void write_group(const struct front *f, const struct client_group *g, str
     jw_put_i64(w, "replica", f->self);
     jw_put_bool(w, "broadcasting", g->model.broadcasting);
     jw_put_cstr(w, "consumeType", g->model.consume_type);
+    jw_put_cstr(w, "consumeFromWhere", g->model.from_where);
     jw_key(w, "members");
     jw_object(w);
     struct walk walk;
@@ -86,6 +87,7 @@ static void take_group(struct finding *n, const struct json *told)
         return;
     struct client_model model = {.broadcasting = json_get_bool(told, "broadcasting", false)};
     (void)str_copy(json_get_str(told, "consumeType"), model.consume_type, sizeof model.consume_type);
+    (void)str_copy(json_get_str(told, "consumeFromWhere"), model.from_where, sizeof model.from_where);
     clients_set_model(g, &model);
     const struct json *list = json_get(told, "subscriptions");
     for (const struct json *s = list ? list->first : NULL; s; s = s->next)

@@ -4,7 +4,8 @@
  * Consumers send heartbeats to every replica, but 30 s apart. So a leader that has just started knows nothing of them,
  * while they go on pulling. It asks the others (CONSUMERS_THERE, by around.h), and each answers with what it knows:
  *
- *   {"replica":2,"broadcasting":false,"consumeType":"...","members":{"id":language},"subscriptions":[SubscriptionData]}
+ *   {"replica":2,"broadcasting":false,"consumeType":"...","consumeFromWhere":"...",
+ *    "members":{"id":language},"subscriptions":[SubscriptionData]}
  *
  * Loop thread.
  */

@@ -161,9 +161,14 @@ def no_automatic_groups(root):
 
 
 def start_at_a_time(root):
-    port = Cluster(root).leader().port
+    cluster = Cluster(root, replicas=3)
+    port = cluster.leader().port
     client = LibraryClient(port)
     client.store("T", b"young")
+    at_follower = LibraryClient(cluster.followers()[0].port)
+    for group, start, code in (("timed", "CONSUME_FROM_TIMESTAMP", NO_OFFSET), ("plain", "CONSUME_FROM_LAST_OFFSET", 0)):
+        at_follower.heartbeat("only here", consumers=[group], consumeFromWhere=start)
+        assert at_follower.code(OFFSET_GET, QUEUE | {"consumerGroup": group}) == code, group
     client.heartbeat("c", consumers=["g"], consumeFromWhere="CONSUME_FROM_TIMESTAMP")
     client.heartbeat("c", consumers=["last"], consumeFromWhere="CONSUME_FROM_LAST_OFFSET")
     assert client.code(OFFSET_GET, QUEUE) == NO_OFFSET
