@@ -21,7 +21,7 @@ struct plain_body stored_body(const struct stored *m)
     struct plain_body body = {.bytes = m->body, .flaw = m->damaged ? "damaged" : NULL};
     if (m->damaged || !(m->sys_flag & SYS_COMPRESSED))
         return body;
-    int rc = body_inflate(m->sys_flag, m->body.p, m->body.len, BODY_MAX, &body.owned);
+    int rc = body_inflate(m->sys_flag, m->body.p, m->body.len, LARGE_BODY_MAX, &body.owned);
     if (rc == 0)
         body.bytes = (struct str){(const char *)body.owned->data, body.owned->len};
     else

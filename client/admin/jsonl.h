@@ -13,7 +13,7 @@
 
 struct plain_body {
     struct str bytes;  /* as its sender gave them; with a flaw, as they are stored */
-    const char *flaw;  /* NULL, "damaged", "unknownCompression", or "tooLarge": it inflates beyond BODY_MAX */
+    const char *flaw;  /* NULL, "damaged", "unknownCompression", or "tooLarge": it inflates beyond 15 MiB */
     struct buf *owned; /* for buf_unref */
 };
 struct plain_body stored_body(const struct stored *m);

@@ -120,7 +120,7 @@ def check_odd_bytes(api, a, root):
 def check_large_bodies(api, a):
     noise = random.randbytes(65536) + b"\x80" + random.randbytes(BODY_MAX - 65537)  # a part ends as if inside a character
     sent = [a.mail("Large", body, sys_flag=flag, KEYS="large") for body, flag in (
-        (b"small", 0), (noise, 0), (zlib.compress(bytes(BODY_MAX)), COMPRESSED), (zlib.compress(bytes(BODY_MAX + 1)), COMPRESSED),
+        (b"small", 0), (noise, 0), (zlib.compress(bytes(BODY_MAX)), COMPRESSED), (zlib.compress(bytes((15 << 20) + 1)), COMPRESSED),
         (b"not zlib", COMPRESSED))]
     found = rows(api, topic="Large")[::-1]
     assert [row.get("flaw", row["size"]) for row in found] == [5, BODY_MAX, BODY_MAX, "tooLarge", "damaged"]

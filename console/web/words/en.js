@@ -822,7 +822,7 @@ export default {
     'bodyAs.text': 'Text',
     'bodyAs.hex': 'Hex',
     'flaw.damaged': 'The body is damaged. These are its bytes as they are stored.',
-    'flaw.tooLarge': 'It inflates to more than 4 MiB. These are its compressed bytes.',
+    'flaw.tooLarge': 'It inflates to more than 15 MiB. These are its compressed bytes.',
     'flaw.unknownCompression': 'Its compression is unknown. These are its compressed bytes.',
     'why.noBodies': 'Viewers see no message bodies (viewerSeesBodies)',
     'why.notTraced': 'No trace record was found; consumers write them with enableMsgTrace',

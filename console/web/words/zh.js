@@ -800,7 +800,7 @@ export default {
     'bodyAs.text': '文本',
     'bodyAs.hex': '十六进制',
     'flaw.damaged': '消息体已损坏。以下是存储的原始字节。',
-    'flaw.tooLarge': '解压后超过 4 MiB。以下是压缩的字节。',
+    'flaw.tooLarge': '解压后超过 15 MiB。以下是压缩的字节。',
     'flaw.unknownCompression': '压缩方式未知。以下是压缩的字节。',
     'why.noBodies': '只读用户不能查看消息体（viewerSeesBodies）',
     'why.notTraced': '没有找到轨迹记录；消费者需开启 enableMsgTrace',
