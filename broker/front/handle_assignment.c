@@ -173,6 +173,12 @@ static void on_route(void *arg, int err, const struct remoting_cmd *response)
     else if (err == 0 && response->code == RC_SUCCESS &&
              json_parse(response->body, ROUTE_NODES_MAX, &doc, &why) == 0)
         respond(a, json_root(doc));
+    else if (err == 0 && response->code == RC_NO_PERMISSION)
+        reply_code(
+            &a->request->reply, RC_SERVICE_NOT_AVAILABLE,
+            "this broker may not ask for the route of topic %s: it needs a nameserver, or the cluster's key "
+            "(innerClientAuthenticationCredentialsFile)",
+            a->topic);
     else
         reply_code(&a->request->reply, RC_SERVICE_NOT_AVAILABLE, "the route of topic %s cannot be had: %s",
                    a->topic, err ? err_text(err) : "the nameserver has refused it");
