@@ -21,7 +21,7 @@ HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
 import tree  # noqa: E402
 
-TOOLS = Path(tree.ROOT, "build", "linters")
+TOOLS = Path(tree.ROOT, "build", "linters").resolve()  # npm refuses its lock file behind a symbolic link.
 LANGUAGES = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell", ".js": "js", ".mjs": "js", ".cjs": "js"}
 
 
