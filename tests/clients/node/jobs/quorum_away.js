@@ -9,15 +9,19 @@ const COUNT = 20;
 const COMMITTED = 5;
 const WAIT_S = 90;
 
-/** An allocation strategy runs just before the offset query. This one takes all queues, and the first time the quorum away. */
+/** An allocation strategy runs just before the offset query. Once armed, this one takes all queues, and the quorum away. */
 class OutageAtFirstQuery {
   constructor(topic) {
     this.topic = topic;
     this.name = 'ALL';
+    this.armed = false;
     this.began = false;
   }
 
   allocate(_group, _member, queues) {
+    if (!this.armed) {
+      return [];
+    }
     if (!this.began && queues[0].topic === this.topic) {
       execSync(setting('QUORUM_AWAY_CMD'), { shell: '/bin/bash' });
       this.began = true;
@@ -40,10 +44,14 @@ async function run(env) {
     execSync(`${setting('COMMIT_OFFSET_CMD')} ${group} ${topic} ${COMMITTED}`, { shell: '/bin/bash' });
     const tally = new Tally();
     const strategy = new OutageAtFirstQuery(topic);
-    await env.listen(topic, '*', id => tally.add(id), {
+    const consumer = await env.listen(topic, '*', id => tally.add(id), {
       consumerGroup: group, consumeFromWhere: 'CONSUME_FROM_LAST_OFFSET', nameSrv: [ setting(way) ],
       allocateMessageQueueStrategy: strategy,
     });
+    // If the rebalance within subscribe() fails, at any broker, this client never starts its loop over the messages.
+    await env.await('the consumer waits for messages', WAIT_S, () => consumer.listenerCount(`topic_${topic}_changed`) > 0);
+    strategy.armed = true;
+    consumer.doRebalance().catch(err => env.log(err.stack));
     await env.await('the outage', WAIT_S, () => strategy.began);
     await sleep(seconds * 1000);
     await env.runHook('QUORUM_BACK_CMD');
