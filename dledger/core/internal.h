@@ -62,6 +62,7 @@ struct blank {
     struct told {
         dl_peer_t peer; /* who had this slot when it answered, since our start ... */
         bool joined;    /* ... and this is its newest answer, see dl_have_rsp */
+        bool trusted;
         dl_index_t last_index;
         dl_term_t last_term;
     } told[DL_PEERS_MAX];

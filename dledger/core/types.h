@@ -173,6 +173,8 @@ struct dl_have_rsp {
     dl_index_t last_index; /* end of the log */
     dl_term_t last_term;   /* of that entry; 0 from older programs */
     bool joined; /* who answers counts in majorities, and by its list there is one without who asks */
+    /* Its log is empty, and an operator has given it a vote because a majority of the disks is gone. */
+    bool trusted;
 };
 
 struct dl_msg {
