@@ -3,4 +3,4 @@ ROOMS          += access
 access_SRCS    := $(wildcard broker/access/*.c)
 access_ARCHIVE := libmqaccess.a
 access_NEEDS   := state proto common
-access_LIBS    := $(YAML_LIBS)
+access_LIBS    :=

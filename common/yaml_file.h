@@ -1,11 +1,11 @@
 /*
- * yaml_file.h - a YAML text as libyaml's tree, within limits, and ways to look at its nodes. For plain_acl.c.
+ * yaml_file.h - a YAML text as libyaml's tree, within limits, and ways to look at its nodes.
  *
  * An alias is a second reference to a node, never a copy, and may form a circle: walk the tree to a fixed depth only.
  * The text holds secrets, so messages name file and line and quote nothing. Any thread.
  */
-#ifndef BROKER_ACCESS_YAML_FILE_H
-#define BROKER_ACCESS_YAML_FILE_H
+#ifndef COMMON_YAML_FILE_H
+#define COMMON_YAML_FILE_H
 
 #include <yaml.h>
 

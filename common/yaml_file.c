@@ -1,5 +1,5 @@
 /* yaml_file.c - see yaml_file.h. */
-#include "broker/access/yaml_file.h"
+#include "common/yaml_file.h"
 
 #include <stdarg.h>
 
