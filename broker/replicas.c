@@ -28,6 +28,15 @@ static int open_tls(const struct settings *settings, struct dl_peers_opts *opts,
     return rc != 0 || mode == REPLICA_TLS_PERMISSIVE ? rc : tls_new(&client, &opts->client_tls, err);
 }
 
+int replicas_check_tls(const struct settings *settings, struct err *err)
+{
+    struct dl_peers_opts opts = {0};
+    int rc = open_tls(settings, &opts, err);
+    tls_unref(opts.server_tls);
+    tls_unref(opts.client_tls);
+    return rc;
+}
+
 int replicas_connect(struct loop *loop, const struct settings *settings, const struct dl_store_opts *store,
                      const struct dl_transport_hooks *hooks, struct dl_peers **out,
                      struct dl_transport *transport, struct err *err)

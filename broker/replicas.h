@@ -14,5 +14,7 @@
 int replicas_connect(struct loop *loop, const struct settings *settings, const struct dl_store_opts *store,
                      const struct dl_transport_hooks *hooks, struct dl_peers **out,
                      struct dl_transport *transport, struct err *err) MUSTCHECK;
+/* The errors of TLS that replicas_connect would have, without opening a port. */
+int replicas_check_tls(const struct settings *settings, struct err *err) MUSTCHECK;
 
 #endif

@@ -447,6 +447,14 @@ static int open_tls(const struct tls_settings *s, struct tls **out, struct err *
     return tls_new(&options, out, err);
 }
 
+int http_check_tls(const struct tls_settings *s, struct err *err)
+{
+    struct tls *tls = NULL;
+    int rc = open_tls(s, &tls, err);
+    tls_unref(tls);
+    return rc;
+}
+
 int http_serve(struct loop *loop, const char *host, uint16_t port, http_handler *handle, void *user,
                const struct http_limits *limits, struct http **out, struct err *err)
 {

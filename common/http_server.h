@@ -48,6 +48,8 @@ typedef void http_handler(void *user, struct http_exchange *x);
 /* host NULL: all addresses; port 0: any. Errors are those of listen_socket and tls_new. */
 int http_serve(struct loop *loop, const char *host, uint16_t port, http_handler *handle, void *user,
                const struct http_limits *limits, struct http **out, struct err *err) MUSTCHECK;
+/* The errors that http_serve would have with these settings, without opening a port. */
+int http_check_tls(const struct tls_settings *s, struct err *err) MUSTCHECK;
 uint16_t http_port(const struct http *http);
 uint32_t http_conns(const struct http *http);
 /* Nothing but perhaps the probes is served in clear text. */

@@ -136,7 +136,7 @@ static char *path_in(const char *dir, const char *name)
     return path;
 }
 
-int settings_complete(struct settings *s, struct err *err)
+int settings_check(const struct settings *s, struct err *err)
 {
     if (!s->namesrv_addr || s->namesrv_addr[0] == '\0')
         return err_set(err, ERR_INVALID, "namesrvAddr: no address");
@@ -145,6 +145,13 @@ int settings_complete(struct settings *s, struct err *err)
     if (s->prometheus_url && !str_starts(str_of(s->prometheus_url), "http://"))
         return err_set(err, ERR_INVALID, "prometheusUrl: \"%s\" does not begin with http://",
                        s->prometheus_url);
+    return check_lists(s, err);
+}
+
+int settings_complete(struct settings *s, struct err *err)
+{
+    if (settings_check(s, err) != 0)
+        return err->code;
     const char *home = getenv("HOME");
     if (!s->data_dir)
         s->data_dir = path_in(home ? home : ".", "mqconsole");
@@ -152,5 +159,5 @@ int settings_complete(struct settings *s, struct err *err)
         s->users_file = path_in(s->data_dir, "users");
     if (mkdir(s->data_dir, 0700) != 0 && errno != EEXIST)
         return err_set(err, ERR_IO, "dataDir: cannot make %s: %s", s->data_dir, strerror(errno));
-    return check_lists(s, err);
+    return 0;
 }

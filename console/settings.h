@@ -46,5 +46,7 @@ bool settings_next(struct str *list, struct str *item);
 /* An item of trustedProxies, and one of otherConsoles. False when it has another form. */
 bool settings_address(struct str text, union addr *out);
 bool settings_link(struct str item, struct str *name, struct str *url);
+/* The part of settings_complete that changes nothing. */
+int settings_check(const struct settings *s, struct err *err) MUSTCHECK;
 
 #endif
