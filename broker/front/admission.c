@@ -369,6 +369,14 @@ struct conn *admission_next_producer(const struct front *f, const struct client_
     return NULL;
 }
 
+const char *admission_user_of(const struct admission *a, uint64_t conn_id)
+{
+    if (!a || !a->enforces)
+        return NULL;
+    const struct guest *g = find_guest(a, conn_id);
+    return !g ? "" : g->user[0] != '\0' ? g->user : NULL;
+}
+
 bool admission_verdict(struct admission *a, const struct remoting_cmd *cmd, const union addr *peer,
                        struct access_verdict *v)
 {

@@ -44,6 +44,9 @@ bool admission_allows_still(struct admission *a, struct pending *p);
 /* The connection of the producer to be asked next about a transaction of `topic`, or NULL. The question holds the
  * message, and any user can join any producer group, so only members are chosen that may send to the topic. */
 struct conn *admission_next_producer(const struct front *f, const struct client_group *g, struct str topic);
+/* Returns the user who has signed the last heartbeat on this connection, or "" if it has closed. Returns NULL if the
+ * connection needs no user, because rules are not enforced or its address is trusted. */
+const char *admission_user_of(const struct admission *a, uint64_t conn_id);
 
 /* The verdict on a request that has come to a nameserver, which enforces and records it. `a` is not NULL. False: the
  * table may be too old for this verdict. */

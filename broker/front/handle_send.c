@@ -19,6 +19,7 @@
 #include "broker/front/front.h"
 #include "broker/front/handlers.h"
 #include "broker/front/recall.h"
+#include "broker/front/reply_address.h"
 #include "broker/front/reply_push.h"
 #include "broker/front/transactions.h"
 #include "broker/state/resizes.h"
@@ -523,9 +524,10 @@ static void send_one(struct request *req)
     const struct front *f = req->user;
     struct send_header h;
     struct message m;
-    uint8_t properties[MESSAGE_PROPERTIES_MAX], buried[MESSAGE_PROPERTIES_MAX];
+    uint8_t properties[MESSAGE_PROPERTIES_MAX], buried[MESSAGE_PROPERTIES_MAX], bound[MESSAGE_PROPERTIES_MAX];
     if (!begin(req, &h, &m))
         return;
+    h.properties = reply_address_bind(f, req->cmd, h.properties, bound);
     struct delay delay;
     enum durability asked = DURABILITY_ASYNC;
     if (!is_supported(req, &h, h.properties) || !leaves_room_for_retries(req, &h, h.properties) ||
@@ -664,7 +666,7 @@ static bool is_deliverable_reply(struct request *req, const struct send_header *
     struct delay delay;
     if (!leaves_room_for_retries(req, h, h->properties) || !find_delay(req, h, &delay))
         return false;
-    if (!client_id_shorten(message_property(h->properties, PROP_REPLY_TO_CLIENT), requester))
+    if (!client_id_shorten(reply_address_client(h->properties), requester))
         refuse(req, RC_SYSTEM_ERROR, "a reply needs a client id in the property " PROP_REPLY_TO_CLIENT);
     else if (send_is_batch(req->cmd) || delay.due_ms > 0 || is_half(h->properties, 0) || h->is_dead_letter ||
              str_starts(h->topic, RETRY_PREFIX))

@@ -8,6 +8,7 @@
 #include "broker/front/clients.h"
 #include "broker/front/parking.h"
 #include "broker/front/push.h"
+#include "broker/front/reply_address.h"
 #include "common/clock.h"
 #include "common/codes.h"
 #include "common/mem.h"
@@ -24,11 +25,6 @@ struct delivery {
     struct state_result stored;
     char requester[CLIENT_ID_MAX + 1];
 };
-
-static struct str requester_of(struct str properties)
-{
-    return message_property(properties, PROP_REPLY_TO_CLIENT);
-}
 
 /* ---- the leader ---- */
 
@@ -121,11 +117,11 @@ void reply_push(const struct front *f, const struct reply_to *responder, struct 
 {
     struct delivery *d = mem_new(1, sizeof *d);
     *d = (struct delivery){.f = f, .responder = *responder, .stored = *stored};
-    (void)client_id_shorten(requester_of(reply->properties), d->requester);
+    (void)client_id_shorten(reply_address_client(reply->properties), d->requester);
     struct header_texts texts;
     struct remoting_out out;
     write_header(&out, producer_group, reply, &texts);
-    const struct client *requester = clients_producer(f->clients, str_of(d->requester));
+    const struct client *requester = reply_address_find(f, reply->properties);
     if (requester)
         push_call(f->pushes, requester->conn_id, &out, reply->body, CONFIRM_MS, on_confirmation, d);
     else
@@ -149,8 +145,7 @@ void reply_push_for_leader(struct request *req)
 {
     const struct front *f = req->user;
     const struct remoting_cmd *cmd = req->cmd;
-    const struct client *requester =
-        clients_producer(f->clients, requester_of(remoting_str(cmd, "properties")));
+    const struct client *requester = reply_address_find(f, remoting_str(cmd, "properties"));
     if (!requester) {
         reply_code(&req->reply, RC_QUERY_NOT_FOUND, "the requester is not connected to this replica");
         return;

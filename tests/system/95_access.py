@@ -6,6 +6,7 @@ import base64
 import contextlib
 import json
 import os
+import re
 import signal
 import socket
 import struct
@@ -20,6 +21,7 @@ OK, BUSY, UNAVAILABLE, NO_PERMISSION = 0, 2, 14, 16
 QUERY, PUT_TOPIC, VIEW, SEND_BACK, END, CHECK, LOCK, ROUTE = 12, 17, 33, 36, 37, 39, 41, 105
 DELETE_TOPIC, RUNNING_INFO, CONSUME_DIRECTLY, RESUME, RECALL, FACTS = 215, 307, 309, 323, 370, 30013
 CREATE_USER, UPDATE_USER, GET_USER, CREATE_ACL, DELETE_ACL = 3001, 3002, 3004, 3006, 3008
+REPLY, PUSH_REPLY = 325, 326
 COMMIT, ROLLBACK = 8, 12
 CHAIN = 7 << 8
 SECRET = os.urandom(12).hex()
@@ -316,6 +318,26 @@ def nul_in_the_type_of_a_subscription(thief):
     thief.call(HEARTBEAT, {}, json.dumps(body).encode())
 
 
+def claiming_a_requesters_client_id(replica, admin):
+    name = f"requester-{replica.port}"
+    requester, thief = replica.client(key=key("admin")), replica.client(key=key("thief"))
+    heartbeat = json.dumps({"clientID": name, "producerDataSet": [{"groupName": "requesters"}]}).encode()
+    offset = requester.put("salaries", b"ping", properties=f"REPLY_TO_CLIENT\1{name}\2CORRELATION_ID\0011\2")
+    address = re.search(b"REPLY_TO_CLIENT\1([^\2]*)", admin.pull("salaries", 0, offset, 1)[1])[1].decode()
+    assert address.startswith(name) and "admin" not in address, address
+    reply = {"a": "p", "b": "DefaultCluster_REPLY_TOPIC", "e": 0, "i": f"REPLY_TO_CLIENT\1{address}\2"}
+    thief.call(HEARTBEAT, None, heartbeat)
+    assert f"client {name} is not connected" in refusal(admin.call, REPLY, reply, b"secret").remark
+    thief.send(HEARTBEAT, None, heartbeat)
+    assert thief.receive()[0]["flag"] & 1, "something was pushed to the thief before this response"
+    requester.call(HEARTBEAT, None, heartbeat)
+    admin.send(REPLY, reply, b"secret")
+    push, body = requester.receive()
+    assert (push["code"], body) == (PUSH_REPLY, b"secret")
+    requester.sock.sendall(brokers.frame({"code": 0, "opaque": push["opaque"], "flag": 1}))
+    assert admin.receive()[0]["code"] == OK
+
+
 def foreign_messages(root):
     group, leader, admin = closed(root, 3, **brokers.STEADY)
     rules = rule("Topic:*", "All"), rule("Topic:salaries", "All", "Deny"), rule("Group:billing", "Sub")
@@ -330,6 +352,7 @@ def foreign_messages(root):
         nul_in_the_type_of_a_subscription(thief)
         catching_an_operators_signature(thief, leader)
         joining_anothers_producer_group(thief, admin)
+        claiming_a_requesters_client_id(replica, admin)
     leader.stop()  # what waits in memory is written
     with open(os.path.join(leader.dir, "audit", "refusals.jsonl")) as f:
         refused = {line.get("code") for line in map(json.loads, f) if line.get("user") == "thief"}
