@@ -285,8 +285,9 @@ $(foreach t,$(FUZZ_TARGETS:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/$t.o $(FU
 
 # mqbroker on a machine whose power a test can cut.
 FRAGILE := $(B)/bin/mqbroker_fragile
-FRAGILE_WRAPS := -Wl,--wrap=fdatasync,--wrap=pwritev,--wrap=sendmsg
-$(eval $(call program,bin/mqbroker_fragile,$(B)/obj/broker/main.o $(B)/obj/tests/system/lib/fragile.o,$(BROKER_ROOMS),$$(FRAGILE_WRAPS)))
+FRAGILE_WRAPS := -Wl,--wrap=fdatasync,--wrap=pwritev,--wrap=sendmsg,--wrap=clock_wall_ms
+FRAGILE_OBJECTS := $(addprefix $(B)/obj/,broker/main.o tests/system/lib/fragile.o tests/system/lib/settable_clock.o)
+$(eval $(call program,bin/mqbroker_fragile,$(FRAGILE_OBJECTS),$(BROKER_ROOMS),$$(FRAGILE_WRAPS)))
 tests check-system: $(FRAGILE)
 
 # Programs that measure: bench/<name>.c each.

@@ -11,11 +11,15 @@
  * A message that this replica cannot read any more, since its disk has damaged it, must not hold up what is due after
  * it: it is passed over, and its row stays for a leader that has it whole. It is tried again after a repair,
  * and now and then.
+ *
+ * When nothing is due by the wall clock, the relative waits that are due by a clock that was set back (clock_step.h)
+ * go the same way.
  */
 #include "broker/front/deliver.h"
 
 #include <stdlib.h>
 
+#include "broker/front/clock_step.h"
 #include "broker/front/fetch.h"
 #include "broker/front/front.h"
 #include "broker/front/parking.h"
@@ -52,6 +56,9 @@ struct deliver {
     uint64_t damaged[DAMAGED_MAX]; /* positions of messages that are passed over, */
     uint64_t damaged_until_ms;     /* until then, */
     uint64_t repairs;              /* or until segments were repaired more often than this */
+    struct clock_steps steps;
+    struct clock_step *step; /* The rows are due by this old clock; NULL: by the wall clock. */
+    bool failed;             /* The rows must be examined again. */
 };
 
 static bool is_damaged(const struct deliver *d, uint64_t position)
@@ -83,6 +90,11 @@ static void wait_until(struct deliver *d, uint64_t due_ms, uint64_t now_ms)
     timer_start(&d->timer, (uint32_t)wait_ms);
 }
 
+static struct due row_after(const struct due *row)
+{
+    return (struct due){.due_ms = row->due_ms, .position = row->position + 1};
+}
+
 /* One entry less is on its way. When it was the last, look again. */
 static void end(struct deliver *d, uint32_t pause_ms)
 {
@@ -91,17 +103,21 @@ static void end(struct deliver *d, uint32_t pause_ms)
         return;
     buf_unref(d->bytes);
     d->bytes = NULL;
+    if (d->step && !d->failed)
+        d->step->next = row_after(&d->rows[d->count - 1]);
     uint64_t now_ms = clock_wall_ms();
     wait_until(d, now_ms + d->pause_ms, now_ms);
 }
 
 static void on_stored(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
 {
+    struct deliver *d = ctx;
     (void)e;
     bool refused = err == 0 && r->code != 0 && r->code != RC_ILLEGAL_OPERATION; /* decided just before */
     if (refused)
         LOG_ERROR("what is due was refused", "code=%d remark=\"%s\"", r->code, r->remark);
-    end(ctx, err || refused ? AGAIN_MS : 0);
+    d->failed |= err || refused;
+    end(d, err || refused ? AGAIN_MS : 0);
 }
 
 /* ---- transactions that are not decided ---- */
@@ -164,6 +180,19 @@ static void propose_messages(struct deliver *d, Ledgermq__Command__MessagesDue *
                      (struct str){(const char *)messages->data, messages->len}, on_delivered, d);
 }
 
+/* A row that is due by an old clock stays if it has a point in time, or was stamped by another clock. */
+static bool stays(const struct deliver *d, const struct due *row, const struct half *h,
+                  const struct message *m)
+{
+    if (!d->step)
+        return false;
+    if (!h)
+        return !delay_is_relative(m) || !clock_step_stamped(d->step, row->position, m->store_ms);
+    if (h->checks == 0 && h->missed_ms == 0)
+        return !clock_step_stamped(d->step, row->position, h->since_ms);
+    return !check_is_too_far(d->f, h, clock_wall_ms());
+}
+
 static void propose_all(struct deliver *d)
 {
     Ledgermq__Command__DueRef refs[ROWS_AT_ONCE], *list[ROWS_AT_ONCE];
@@ -176,7 +205,10 @@ static void propose_all(struct deliver *d)
         const uint8_t *bytes = d->ranges[i].dst;
         struct message m;
         bool read = d->ranges[i].len > 0;
-        if (read && (message_decode(bytes, d->rows[i].size, true, &m) != 0 || (!h && !unpark_message(&m)))) {
+        bool intact = read && message_decode(bytes, d->rows[i].size, true, &m) == 0;
+        if ((h || intact) && stays(d, &d->rows[i], h, &m))
+            continue;
+        if (read && (!intact || (!h && !unpark_message(&m)))) {
             dl_store_suspect(d->f->store, d->ranges[i].pos);
             pass_over(d, d->rows[i].position);
         } else if (h) {
@@ -206,7 +238,8 @@ static void on_read(void *arg, int err)
     if (damaged && d->count == 1)
         pass_over(d, d->rows[0].position);
     d->most = damaged && d->count > 1 ? d->count / 2 : ROWS_AT_ONCE;
-    if (err == 0 && gate_can_write(d->f->gate))
+    d->failed = err != 0 || !gate_can_write(d->f->gate);
+    if (!d->failed)
         propose_all(d);
     /* The reading itself has ended. If nothing came of it, there is no hurry. */
     end(d, d->under_way == 1 ? AGAIN_MS : 0);
@@ -232,12 +265,12 @@ static void read_messages(struct deliver *d, uint32_t bytes)
 }
 
 /* Note what is due and can be read: how many bytes. *next_ms: when there is more. */
-static uint32_t find_due(struct deliver *d, uint64_t now_ms, uint64_t *next_ms)
+static uint32_t find_due(struct deliver *d, const struct due *from, uint64_t now_ms, uint64_t *next_ms)
 {
     struct due rows[ROWS_AT_ONCE + DAMAGED_MAX];
-    uint32_t found = state_agenda(d->f->state, rows, d->most + d->damaged_count), bytes = 0;
+    uint32_t found = state_agenda_from(d->f->state, from, rows, d->most + d->damaged_count), bytes = 0;
     d->count = 0;
-    *next_ms = d->damaged_until_ms;
+    *next_ms = UINT64_MAX;
     for (uint32_t i = 0; i < found && d->count < d->most; i++) {
         if (is_damaged(d, rows[i].position))
             continue;
@@ -251,21 +284,85 @@ static uint32_t find_due(struct deliver *d, uint64_t now_ms, uint64_t *next_ms)
     return bytes;
 }
 
+static bool has_row_before(const struct deliver *d, dl_pos_t position)
+{
+    for (uint32_t i = 0; i < d->count; i++)
+        if (d->rows[i].position < position)
+            return true;
+    return false;
+}
+
+static uint64_t longest_wait_ms(const struct front *f)
+{
+    uint64_t ms = (uint64_t)f->settings->timer_max_s * 1000;
+    for (uint32_t i = 0; i < f->delays->count; i++)
+        ms = f->delays->ms[i] > ms ? f->delays->ms[i] : ms;
+    return ms + LOOK_MS;
+}
+
+/* Does the same by the clocks that were set back, and lowers *next_ms. A step is dropped when no row is left for it. */
+static uint32_t find_due_before_step(struct deliver *d, uint64_t now_ms, uint64_t *next_ms)
+{
+    for (uint32_t i = d->steps.count; i-- > 0;) {
+        struct clock_step *step = &d->steps.items[i];
+        uint64_t old_ms = clock_step_old_ms(step, clock_mono_ms()), due_ms;
+        uint32_t bytes = find_due(d, &step->next, old_ms, &due_ms);
+        if (has_row_before(d, step->log_end)) {
+            d->step = step;
+            return bytes;
+        }
+        if (d->count > 0) { /* They all came after the step, and need not be read. */
+            step->next = row_after(&d->rows[d->count - 1]);
+            d->count = 0;
+            *next_ms = now_ms;
+        } else if (due_ms == UINT64_MAX || old_ms <= now_ms ||
+                   old_ms - step->old_ms > longest_wait_ms(d->f)) {
+            clock_steps_drop(&d->steps, i);
+        } else if (due_ms - old_ms + now_ms < *next_ms) {
+            *next_ms = due_ms - old_ms + now_ms;
+        }
+    }
+    return 0;
+}
+
+static void observe_clock(struct deliver *d, uint64_t now_ms)
+{
+    struct dl_store_view log;
+    dl_store_view(d->f->store, &log);
+    struct clock_reading now = {.term = gate_role(d->f->gate)->term,
+                                .wall_ms = now_ms,
+                                .mono_ms = clock_mono_ms(),
+                                .state_ms = state_clock_ms(d->f->state),
+                                .log_end = log.end_pos};
+    uint64_t step_ms = clock_steps_observe(&d->steps, &now);
+    if (step_ms > 0)
+        LOG_WARN("the clock is behind times in the log: delays that began earlier keep their length",
+                 "behind_ms=%llu", (unsigned long long)step_ms);
+}
+
 void deliver_look(struct deliver *d)
 {
     uint64_t now_ms = clock_wall_ms(), next_ms;
     struct due head;
     checks_follow_term(&d->checks, gate_role(d->f->gate)->term, now_ms);
-    if (d->under_way > 0 || !gate_can_write(d->f->gate) || state_agenda(d->f->state, &head, 1) == 0)
+    if (d->under_way > 0 || !gate_can_write(d->f->gate))
         return;
-    if (head.due_ms > now_ms) {
+    observe_clock(d, now_ms);
+    if (state_agenda(d->f->state, &head, 1) == 0) {
+        d->steps.count = 0;
+        return;
+    }
+    if (head.due_ms > now_ms && d->steps.count == 0) {
         wait_until(d, head.due_ms, now_ms);
         return;
     }
     if (now_ms >= d->damaged_until_ms || d->f->damage->repaired[DAMAGE_SEGMENT] > d->repairs)
         d->damaged_count = 0;
     d->repairs = d->f->damage->repaired[DAMAGE_SEGMENT];
-    uint32_t bytes = find_due(d, now_ms, &next_ms);
+    d->step = NULL;
+    uint32_t bytes = find_due(d, &(struct due){0}, now_ms, &next_ms);
+    if (d->count == 0)
+        bytes = find_due_before_step(d, now_ms, &next_ms);
     if (d->count > 0)
         read_messages(d, bytes);
     else

@@ -111,6 +111,13 @@ int delay_read(const struct delay_levels *levels, int64_t timer_max_s, struct st
     return 0;
 }
 
+bool delay_is_relative(const struct message *parked)
+{
+    return str_is(parked->topic, TOPIC_DELAYED) ||
+           message_property(parked->properties, "TIMER_DELAY_SEC").len > 0 ||
+           message_property(parked->properties, "TIMER_DELAY_MS").len > 0;
+}
+
 void fit_queue(struct message *m, const struct topic *t)
 {
     if (t)

@@ -31,6 +31,8 @@ struct delay {
 /* When the sender wants the message to be delivered. ERR_INVALID: a time that is no number, or too far away. */
 int delay_read(const struct delay_levels *levels, int64_t timer_max_s, struct str properties, uint64_t now_ms,
                struct delay *out, struct err *err) MUSTCHECK;
+/* Returns true if the sender of a parked message asked for a duration, and false if for a point in time. */
+bool delay_is_relative(const struct message *parked);
 /* A level of this number, from 1 on; greater ones are the last. */
 struct delay delay_of_level(const struct delay_levels *levels, uint32_t level, uint64_t now_ms);
 

@@ -64,6 +64,16 @@ static uint64_t pause_ms(const struct front *f, uint32_t checks)
     return levels->ms[checks < levels->count ? checks : levels->count - 1];
 }
 
+bool check_is_too_far(const struct front *f, const struct half *h, uint64_t now_ms)
+{
+    uint64_t longest_ms = pause_ms(f, h->checks), before_ms = pause_ms(f, h->checks > 0 ? h->checks - 1 : 0);
+    if (longest_ms < before_ms)
+        longest_ms = before_ms;
+    if (h->missed_ms > 0 && longest_ms < ABSENT_MAX_MS)
+        longest_ms = ABSENT_MAX_MS;
+    return (h->checks > 0 || h->missed_ms > 0) && h->due_ms > now_ms + longest_ms;
+}
+
 bool half_is_hopeless(const struct front *f, const struct half *h)
 {
     return h->checks >= (uint64_t)f->settings->check_max && state_topic(f->state, STR(TOPIC_GIVEN_UP));
