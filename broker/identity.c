@@ -2,43 +2,20 @@
 #include "broker/identity.h"
 
 #include <arpa/inet.h>
-#include <ifaddrs.h>
-#include <net/if.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "broker/own_address.h"
 #include "broker/register.h"
 #include "routes/routes.h"
 
-/* First IPv4 address of an interface that is up and not loopback. */
-static struct in_addr detect_address(void)
-{
-    struct in_addr found = {htonl(INADDR_LOOPBACK)};
-    struct ifaddrs *list;
-    if (getifaddrs(&list) != 0)
-        return found;
-    for (const struct ifaddrs *i = list; i; i = i->ifa_next) {
-        if (!i->ifa_addr || i->ifa_addr->sa_family != AF_INET || (i->ifa_flags & IFF_LOOPBACK) ||
-            !(i->ifa_flags & IFF_UP))
-            continue;
-        found = ((const struct sockaddr_in *)(const void *)i->ifa_addr)->sin_addr;
-        break;
-    }
-    freeifaddrs(list);
-    return found;
-}
-
 static void set_address(struct front *f)
 {
-    struct sockaddr_in *host = &f->store_host;
-    char ip[INET_ADDRSTRLEN];
-    host->sin_family = AF_INET;
-    host->sin_port = htons((uint16_t)f->settings->listen_port);
-    if (!f->settings->broker_ip1 || inet_pton(AF_INET, f->settings->broker_ip1, &host->sin_addr) != 1)
-        host->sin_addr = detect_address();
-    f->own_ip = host->sin_addr;
-    inet_ntop(AF_INET, &host->sin_addr, ip, sizeof ip);
-    snprintf(f->address, sizeof f->address, "%s:%u", ip, (unsigned)f->settings->listen_port);
+    struct own_address own;
+    uint16_t port = (uint16_t)f->settings->listen_port;
+    own_address_find(f->settings, &own);
+    f->store_host = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = own.v4};
+    f->own_ip = own.v4;
+    addr_join(own.host, port, f->address, sizeof f->address);
 }
 
 /* Clients look a message up at the address in its id, so that address should outlive this replica. An id has room for
@@ -57,8 +34,11 @@ static int use_group_address(struct front *f, struct err *err)
     union addr ip;
     ENSURE(addr_split(names.addr, host, sizeof host, &port) == 0);
     bool is_v4 = addr_numeric(host, port, &ip) && ip.any.sa_family == AF_INET;
-    if (is_v4 && ip.v4.sin_addr.s_addr == f->own_ip.s_addr &&
-        (port == s->listen_port || s->group_address_mode == GROUP_ADDRESS_FLOATING))
+    char as_own[sizeof f->address];
+    addr_join(host, (uint16_t)s->listen_port, as_own, sizeof as_own);
+    bool is_own_host =
+        strcmp(as_own, f->address) == 0 || (is_v4 && ip.v4.sin_addr.s_addr == f->own_ip.s_addr);
+    if (is_own_host && (port == s->listen_port || s->group_address_mode == GROUP_ADDRESS_FLOATING))
         return err_set(err, ERR_INVALID, "groupAddress: %s is this replica's own address (brokerIP1)",
                        s->group_address);
     if (is_v4)

@@ -95,6 +95,21 @@ int addr_split(struct str text, char *host, size_t host_size, uint16_t *port)
     return 0;
 }
 
+bool addr_host(struct str text, char host[ADDR_HOST_MAX])
+{
+    static const char name_chars[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
+    bool bracketed = text.len > 2 && text.p[0] == '[' && text.p[text.len - 1] == ']';
+    if (text.len == 0 ||
+        !str_copy(bracketed ? (struct str){text.p + 1, text.len - 2} : text, host, ADDR_HOST_MAX))
+        return false;
+    if (bracketed || strchr(host, ':'))
+        return is_v6_text(host);
+    struct in_addr ip;
+    if (host[strspn(host, "0123456789.")] == '\0')
+        return inet_pton(AF_INET, host, &ip) == 1;
+    return host[strspn(host, name_chars)] == '\0' && host[0] != '.' && host[0] != '-' && !strstr(host, "..");
+}
+
 void addr_join(const char *host, uint16_t port, char *text, size_t size)
 {
     snprintf(text, size, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);

@@ -37,7 +37,10 @@ void addr_text(const union addr *a, char text[ADDR_TEXT_MAX]);
 /* Take "host:port" or "[IPv6]:port" apart; host_size includes the final NUL. ERR_INVALID when `text` is something
  * else. */
 int addr_split(struct str text, char *host, size_t host_size, uint16_t *port) MUSTCHECK;
-/* The other way: puts an IPv6 host into brackets. Cut when it does not fit. */
+/* Copies a host without a port: an IPv4 address, a name, or an IPv6 address, whose brackets are dropped. Returns false
+ * for anything else, such as "10.0.0.256" or "10.0.0.1:10911". */
+bool addr_host(struct str text, char host[ADDR_HOST_MAX]);
+/* The reverse of addr_split: puts an IPv6 host into brackets. Cut when it does not fit. */
 void addr_join(const char *host, uint16_t port, char *text, size_t size);
 
 /* ---- several addresses: "10.0.0.1:9876;ns-b:9876" ---- */

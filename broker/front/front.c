@@ -38,6 +38,7 @@
 #include "broker/front/stuck.h"
 #include "broker/front/watchers.h"
 #include "common/clock.h"
+#include "common/crc.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/unsupported.h"
@@ -139,7 +140,8 @@ void front_init(struct front *f)
     f->admission = admission_new(f);
     admission_guard(f, &f->dispatch);
     f->unique = mem_new(1, sizeof *f->unique);
-    *f->unique = (struct unique){ntohl(f->own_ip.s_addr), f->started_ms, 0};
+    uint32_t host = f->own_ip.s_addr ? ntohl(f->own_ip.s_addr) : crc32c(0, f->address, strlen(f->address));
+    *f->unique = (struct unique){host, f->started_ms, 0};
     f->recent = recent_new(f->started_ms);
     f->trace_share = mem_new(1, sizeof *f->trace_share);
     f->questions = questions_new();

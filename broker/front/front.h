@@ -91,8 +91,8 @@ struct front {
     dl_peer_t self;
     const struct dl_members *members; /* the list in force: dl_node_members */
     struct sockaddr_in store_host;    /* in messages and their ids: groupAddress if IPv4, else `address` */
-    struct in_addr own_ip;            /* brokerIP1 */
-    char address[64];                 /* brokerIP1:listenPort */
+    struct in_addr own_ip;            /* brokerIP1, as far as IPv4 can say it (broker/own_address.h) */
+    char address[ADDRESSES_TEXT_MAX]; /* brokerIP1:listenPort */
     uint64_t started_ms;              /* wall clock */
     uint64_t seed;                    /* of what this room leaves to chance */
     void (*register_now)(void *arg);  /* tell the nameservers soon: topics, role or settings have changed */

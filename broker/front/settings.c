@@ -1,6 +1,5 @@
 #include "broker/front/settings.h"
 
-#include <arpa/inet.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,8 +15,9 @@
 #include "common/log.h"
 #include "common/net_threads.h"
 
-#define KIB 1024ll
-#define MIB (1024ll * 1024)
+#define BROKER_HOST_MAX 249u /* With its port, brokerIP1 must fit into a route. */
+#define KIB             1024ll
+#define MIB             (1024ll * 1024)
 
 const struct conf_row settings_rows[] = {
     CONF_STRING_ROW("brokerClusterName", cluster_name, "DefaultCluster", "cluster this group belongs to"),
@@ -25,9 +25,10 @@ const struct conf_row settings_rows[] = {
         "brokerName", broker_name, NULL,
         "name clients see for the group; the same on all its replicas, and no other group has it; "
         "unset: the host's name, for a group of one only"),
-    CONF_STRING_ROW("brokerIP1", broker_ip1, NULL,
-                    "IPv4 address registered with nameservers and stored in messages; "
-                    "unset: the first non-loopback address"),
+    CONF_STRING_ROW(
+        "brokerIP1", broker_ip1, NULL,
+        "IPv4 address, IPv6 address or host name that nameservers give to clients; unset: listenHost, "
+        "or else the first address that is neither loopback nor on a container bridge"),
     CONF_STRING_ROW(
         "advertisedListeners", advertised, NULL,
         "more addresses of this broker, name-host:port;name-host:port; clients that ask a nameserver by "
@@ -520,12 +521,15 @@ static int find_peers(const struct settings *s, dl_peer_t self, struct settings_
 int settings_group(const struct settings *s, struct settings_peer *peers, uint32_t *count, dl_peer_t *self,
                    dl_peer_t *preferred, struct err *err)
 {
-    struct in_addr ip;
+    char host[ADDR_HOST_MAX];
     int rc = check_names(s, err);
     if (rc)
         return rc;
-    if (s->broker_ip1 && inet_pton(AF_INET, s->broker_ip1, &ip) != 1)
-        return err_set(err, ERR_INVALID, "brokerIP1: \"%s\" is not an IPv4 address", s->broker_ip1);
+    if (s->broker_ip1 && (!addr_host(str_of(s->broker_ip1), host) || strlen(host) > BROKER_HOST_MAX))
+        return err_set(err, ERR_INVALID,
+                       "brokerIP1: \"%s\" is not an IPv4 address, an IPv6 address or a host name of up to %u "
+                       "bytes, without a port",
+                       s->broker_ip1, BROKER_HOST_MAX);
     struct err why;
     if (addr_list_check(str_of(s->advertised), &why) != 0)
         return err_set(err, ERR_INVALID, "advertisedListeners: %s", why.text);

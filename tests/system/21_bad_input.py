@@ -317,7 +317,7 @@ def settings(root):
     two = "n0-127.0.0.1:32300;n1-127.0.0.1:32301"
     fails(r, "listenPort", "70000", listenPort=70000)
     fails(r, "listenPort", "abc", listenPort="abc")
-    fails(r, "brokerIP1", "nowhere", brokerIP1="nowhere")
+    fails(r, "brokerIP1", "no where", brokerIP1="no where")
     fails(r, "brokerName", "a b", brokerName="a b")
     fails(r, "brokerClusterName", brokerClusterName="x" * 128)
     fails(r, "storePathRootDir", storePathRootDir="/" + "d" * 600)
