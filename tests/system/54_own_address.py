@@ -35,7 +35,7 @@ def expect(host, *interfaces, warns=False, **settings):
         assert [row["address"] for row in value("clusterList")] == [f"{host}:{PORT}"]
         admin("updateTopic", "-c", "DefaultCluster", "-t", "T")
         sent = value("sendMessage", "-t", "T", "-p", "hello")
-        assert "hello" in admin("queryMsgById", "-t", "T", "-i", sent["offsetMsgId"])
+        assert sent["msgId"] in admin("queryMsgById", "-t", "T", "-i", sent["offsetMsgId"])
         with open(broker.log) as log:
             assert (UNREACHABLE in log.read()) == warns
 
