@@ -16,7 +16,7 @@ static const char *const live_keys[] = {
     /* retention and disk space */
     "fileReservedTime", "deleteWhen", "logMaxBytes", "diskMaxUsedSpaceRatio", "diskSpaceCleanForciblyRatio",
     "cleanFileForciblyEnable", "cleanResourceInterval", "diskSpaceWarningLevelRatio",
-    "diskSpaceWarningFreeBytes",
+    "diskSpaceWarningFreeBytes", "retainUnreadMessages",
     /* consumers */
     "slaveReadEnable", "slaveReadBehindBytes", "longPollingEnable", "shortPollingTimeMills",
     "maxTransferCountOnMessageInMemory", "maxTransferBytesOnMessageInMemory",

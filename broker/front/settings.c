@@ -144,6 +144,8 @@ const struct conf_row settings_rows[] = {
                  "and beyond this it forgets the oldest segments, whatever their age"),
     CONF_BOOL_ROW("cleanFileForciblyEnable", clean_forcibly, "true",
                   "false: it does not, and takes no more messages when the disk is full"),
+    CONF_BOOL_ROW("retainUnreadMessages", retain_unread, "false",
+                  "true: refuse sends rather than delete unread messages younger than fileReservedTime"),
     CONF_SIZE_ROW("logMaxBytes", log_max_bytes, "0", 0, 1024ll * 1024 * 1024 * MIB,
                   "so long at most is the log, whatever the messages' age; 0: no limit"),
     CONF_INT_ROW("cleanResourceInterval", clean_interval_ms, "10000", 100, 3600000, "ms",

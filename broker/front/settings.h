@@ -52,6 +52,7 @@ struct settings {
     int64_t reserved_hours, log_max_bytes, disk_clean_percent, disk_force_percent, clean_interval_ms;
     char *delete_when;
     bool clean_forcibly;
+    bool retain_unread;
     int64_t flush_disk_type; /* enum flush_disk_type */
     int64_t flush_interval_ms;
     /* access control */
