@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include "broker/broker.h"
+#include "broker/check.h"
 #include "broker/privacy.h"
 #include "common/daemon.h"
 #include "common/log.h"
@@ -39,6 +40,8 @@ static int run(struct conf *conf)
     struct damage damage = {0};
     struct broker *broker;
     struct err err = {0};
+    if (check_replication_mode(conf, &err) != 0)
+        return daemon_fail("mqbroker", conf, &err);
     privacy_begin(conf->settings);
     while (broker_new(conf, &damage, rng_entropy(), &broker, &err) == 0) {
         int rc = broker_run(broker, &err);
@@ -51,8 +54,7 @@ static int run(struct conf *conf)
         if (next != BROKER_RESTART)
             return 0;
     }
-    fprintf(stderr, "mqbroker: %s\n", err.text);
-    return 1;
+    return daemon_fail("mqbroker", conf, &err);
 }
 
 int main(int argc, char **argv)
@@ -60,6 +62,7 @@ int main(int argc, char **argv)
     struct settings settings = {0};
     struct conf conf;
     conf_init(&conf, settings_rows, settings_row_count, &settings);
+    conf.check = check_settings;
     int status = daemon_start("mqbroker", usage, argc, argv, &conf, "namesrvAddr");
     if (status == DAEMON_GO_ON)
         status = run(&conf);

@@ -155,7 +155,7 @@ static void describe_range(const struct conf_row *row, char *dst, size_t size)
 
 void conf_init(struct conf *c, const struct conf_row *rows, uint32_t count, void *settings)
 {
-    *c = (struct conf){rows, count, settings, mem_new(count, 1)};
+    *c = (struct conf){rows, count, settings, mem_new(count, sizeof *c->origins), NULL};
     for (uint32_t i = 0; i < count; i++) {
         if (is_text(&rows[i]))
             *(char **)field_of(c, &rows[i]) = NULL;
@@ -169,14 +169,18 @@ void conf_init(struct conf *c, const struct conf_row *rows, uint32_t count, void
 void conf_release(struct conf *c)
 {
     for (uint32_t i = 0; i < c->count; i++) {
+        if (c->origins) {
+            free(c->origins[i].where);
+            secret_free(c->origins[i].text);
+        }
         if (!is_text(&c->rows[i]))
             continue;
         char **field = field_of(c, &c->rows[i]);
         secret_free(*field);
         *field = NULL;
     }
-    free(c->was_set);
-    c->was_set = NULL;
+    free(c->origins);
+    c->origins = NULL;
 }
 
 static uint32_t min3(uint32_t a, uint32_t b, uint32_t c)
@@ -278,8 +282,46 @@ int conf_set(struct conf *c, const char *where, struct str key, struct str value
         return err_set(err, ERR_INVALID, "%s: %s=%.*s is not allowed; allowed: %s", where, row->key,
                        value_len, value.p, range);
     }
-    c->was_set[i] = 1;
+    struct conf_origin old = c->origins[i];
+    c->origins[i].where = mem_copy(where, strlen(where));
+    c->origins[i].text = row->kind == CONF_SECRET ? NULL : mem_copy(value.p, value.len);
+    free(old.where);
+    secret_free(old.text);
     return ERR_OK;
+}
+
+struct str conf_given(const struct conf *c, const char *key)
+{
+    uint32_t i = row_number(c, str_of(key));
+    ENSURE(i < c->count);
+    return str_of(c->origins[i].text);
+}
+
+static const char *file_and_line(const struct conf *c, uint32_t i)
+{
+    const char *where = i < c->count ? c->origins[i].where : NULL;
+    return where && strchr(where, ':') ? where : NULL;
+}
+
+const char *conf_locate(const struct conf *c, const struct err *err)
+{
+    static const char between[] = " ,:=();";
+    const char *p = err->text;
+    struct str first = {p, strcspn(p, between)};
+    if (row_number(c, first) == c->count) {
+        for (uint32_t i = 0; i < c->count; i++)
+            if (c->rows[i].kind == CONF_STRING && first.len > 0 && str_is(first, c->origins[i].text))
+                return file_and_line(c, i);
+        return NULL;
+    }
+    for (; *p != '\0'; p += strspn(p, between)) {
+        struct str word = {p, strcspn(p, between)};
+        const char *where = file_and_line(c, row_number(c, word));
+        if (where)
+            return where;
+        p += word.len;
+    }
+    return NULL;
 }
 
 /* ---- Reading ------------------------------------------------------------------------------------------ */
@@ -389,7 +431,7 @@ void conf_print(const struct conf *c, FILE *out)
         bld_fmt(&w, "%s=", row->key);
         append_value(c, row, &w);
         bld_fmt(&w, "  # default %s, %s, %s%s\n", row->def ? row->def : "unset", range, row->meaning,
-                !c->was_set[i]             ? ""
+                !c->origins[i].where       ? ""
                 : row->kind == CONF_SECRET ? " (set, not shown)"
                                            : " (set)");
     }

@@ -56,11 +56,19 @@ struct conf_row {
     {key, CONF_BOOL, CONF_AT(field), def, 0, 0, NULL, NULL, meaning}
 #define CONF_IGNORED_ROW(key, meaning) {key, CONF_IGNORED, 0, NULL, 0, 0, NULL, NULL, meaning}
 
+/* How a row was last set. Both are NULL while it has its default. */
+struct conf_origin {
+    char *where; /* "broker.conf:12", or "-D" */
+    char *text;  /* the value as it was given; NULL for a secret */
+};
+
 struct conf {
     const struct conf_row *rows;
     uint32_t count;
-    void *settings;   /* the program's struct */
-    uint8_t *was_set; /* per row; owned */
+    void *settings;              /* the program's struct */
+    struct conf_origin *origins; /* per row; owned */
+    /* For daemon.h's -p: the checks of a start that no single row can make. It changes no file. May be NULL. */
+    int (*check)(struct conf *c, struct err *err);
 };
 
 /* Bind table and struct and fill in all defaults. `settings` must outlive. */
@@ -75,6 +83,11 @@ int conf_set(struct conf *c, const char *where, struct str key, struct str value
  * ERR_NO_PERMISSION: it is a secret. */
 int conf_check_key(const struct conf *c, struct str key, struct err *err) MUSTCHECK;
 bool conf_is_secret(const struct conf *c, struct str key);
+/* The value that was given for a key of the table, also for one without effect. Lent; empty if there was none. */
+struct str conf_given(const struct conf *c, const char *key);
+/* File and line of the setting that an error is about, or NULL. Such an error begins with a key, or with a value that
+ * is a path. If that key was not set in a file, the next one that the error names counts. Lent. */
+const char *conf_locate(const struct conf *c, const struct err *err);
 /* The value of a key of the table that is no secret, as conf_set takes it; one reference for the caller. */
 struct buf *conf_value(const struct conf *c, struct str key);
 /* `-p`: every setting as `key=value` with default, unit, range and meaning as comments. */

@@ -18,7 +18,7 @@ struct command_line {
     const char *usage, *namesrv_key;
     const char *tls_file; /* from -D */
     struct conf *conf;
-    bool print, help, version;
+    bool print, help, version, has_settings;
     bool misused; /* the usage is shown with the error */
 };
 
@@ -73,6 +73,7 @@ static int read_pass(struct command_line *c, char pass, struct err *err)
         c->help |= option == 'h';
         c->print |= option == 'p';
         c->version |= option == 'v';
+        c->has_settings |= option == pass;
         if (option == ':' || option == '?')
             return bad_option(c, option == ':', err);
         if (option == 'D' && strncmp(optarg, TLS_FILE_OPTION, strlen(TLS_FILE_OPTION)) == 0)
@@ -119,6 +120,24 @@ static void raise_file_limit(void)
     }
 }
 
+int daemon_fail(const char *name, const struct conf *conf, const struct err *err)
+{
+    const char *where = conf_locate(conf, err);
+    fprintf(stderr, "%s: %s%s%s\n", name, where ? where : "", where ? ": " : "", err->text);
+    return 1;
+}
+
+/* Without any setting, -p is the manual, and what a start would lack is no error. */
+static int print_and_check(const char *name, const struct command_line *c)
+{
+    struct err err;
+    conf_print(c->conf, stdout);
+    fflush(stdout);
+    if (c->has_settings && c->conf->check && c->conf->check(c->conf, &err) != 0)
+        return daemon_fail(name, c->conf, &err);
+    return 0;
+}
+
 int daemon_start(const char *name, const char *usage, int argc, char **argv, struct conf *conf,
                  const char *namesrv_key)
 {
@@ -138,10 +157,8 @@ int daemon_start(const char *name, const char *usage, int argc, char **argv, str
         printf("%s " LEDGERMQ_VERSION "\n", name);
         return 0;
     }
-    if (c.print) {
-        conf_print(conf, stdout);
-        return 0;
-    }
+    if (c.print)
+        return print_and_check(name, &c);
     raise_file_limit();
     signal(SIGPIPE, SIG_IGN); /* whoever reads our log or asks our HTTP port may go at any time */
     return DAEMON_GO_ON;

@@ -17,5 +17,7 @@
  * core dump (secret.h). */
 int daemon_start(const char *name, const char *usage, int argc, char **argv, struct conf *conf,
                  const char *namesrv_key) MUSTCHECK;
+/* Prints why the daemon cannot start, with file and line if a setting is the cause. Returns the status to exit with. */
+int daemon_fail(const char *name, const struct conf *conf, const struct err *err);
 
 #endif

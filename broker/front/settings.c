@@ -296,8 +296,12 @@ const struct conf_row settings_rows[] = {
                  "a running replica is removed only when the leader has led for so long: RocketMQ's clients "
                  "ask for routes every 30 s"),
 
-    CONF_IGNORED_ROW("brokerId", "role and id follow the election: 0 for the leader"),
-    CONF_IGNORED_ROW("brokerRole", "role follows the election"),
+    CONF_IGNORED_ROW("brokerId",
+                     "role and id follow the election: 0 for the leader. Above 0 it needs dLegerPeers"),
+    CONF_IGNORED_ROW("brokerRole", "role follows the election. SLAVE needs dLegerPeers"),
+    CONF_IGNORED_ROW("enableControllerMode",
+                     "the replicas elect their leader themselves. true needs dLegerPeers"),
+    CONF_IGNORED_ROW("brokerConfigPaths", "must be empty: start one mqbroker for each of these files"),
     CONF_IGNORED_ROW("brokerIP2", "replicas talk over dLegerPeers"),
     CONF_IGNORED_ROW("haListenPort", "replicas talk over dLegerPeers"),
     CONF_IGNORED_ROW("storePathCommitLog", "everything is below storePathRootDir"),

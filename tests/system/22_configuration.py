@@ -31,6 +31,10 @@ The names are those of RocketMQ's `broker.conf` and `namesrv.conf`, and such fil
 With `-p` each program prints what a start would use. A wrong value ends the start, with a message that names file, line and
 setting and says what is allowed. An unknown setting is a warning that names the nearest known one.
 
+Brokers replicate as Raft groups only. RocketMQ's file for a slave (`brokerRole=SLAVE`, `brokerId` above 0) or for controller mode is
+refused unless it has `dLegerPeers`: it would start a second, empty master. To turn a master and its slaves into a group, give all
+the same `brokerName` and `dLegerPeers`, and each its own `dLegerSelfId`, as [`deploy/conf`](../deploy/conf) does. Three replicas survive the loss of one.
+
 This page is made from the tables in the programs, by `tests/system/22_configuration.py --write`, and `make check` compares the two.
 """
 
