@@ -35,6 +35,15 @@ static bool subnet_contains(const struct ifaddrs *i, const union addr *ip)
     return true;
 }
 
+static bool is_subnet_or_broadcast(const struct ifaddrs *i, const union addr *ip)
+{
+    if (ip->any.sa_family != AF_INET || !subnet_contains(i, ip))
+        return false;
+    uint32_t host_bits = ~get_be32((const uint8_t *)ip_bytes(i->ifa_netmask).p);
+    uint32_t host = ntohl(ip->v4.sin_addr.s_addr) & host_bits;
+    return host_bits > 1 && (host == 0 || host == host_bits);
+}
+
 static int describe(const struct ifaddrs *list, const char *name, struct interface *out, struct err *err)
 {
     for (const struct ifaddrs *i = list; i; i = i->ifa_next) {
@@ -61,6 +70,8 @@ static int choose(const struct ifaddrs *list, const char *name, const union addr
         if (str_eq(ip_bytes(i->ifa_addr), ip_bytes(ip)))
             return err_set(err, ERR_INVALID, "%s has this IP address for good; a floating one must be unused",
                            i->ifa_name);
+        if (is_subnet_or_broadcast(i, ip))
+            return err_set(err, ERR_INVALID, "this is the network or broadcast address of %s", i->ifa_name);
         if (!name && subnet_contains(i, ip))
             name = i->ifa_name;
     }

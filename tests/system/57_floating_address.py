@@ -143,6 +143,7 @@ def refused_at_the_start(root):
     assert "set groupAddressInterface" in refusal(groupAddress="10.92.0.5:10905")
     assert "no interface named" in refusal(groupAddressInterface="eth7")
     assert "no Ethernet interface" in refusal(groupAddressInterface="lo")
+    assert "broadcast address" in refusal(groupAddress="10.91.0.255:10905")
     assert "own address" in refusal(groupAddress=f"{HOSTS[0]}:10905")
     NET.within(0, "ip", "addr", "add", "10.91.0.7/24", "dev", "wire")
     assert "a floating one must be unused" in refusal(groupAddress="10.91.0.7:10905")
