@@ -73,7 +73,7 @@ static void on_step_done(struct job *job)
         start_step(ip);
         return;
     }
-    if (up && ip->term != 0 && ip->round++ == 0)
+    if (up && ip->term != 0 && ip->round++ == FLOATING_SETTLED_MS / RENEW_MS)
         ip->on_announced(ip->arg);
     if (ip->wanted)
         timer_start(&ip->renew, RENEW_MS);

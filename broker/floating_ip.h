@@ -13,10 +13,14 @@
 
 #define FLOATING_LIFETIME_S 2u
 
+/* By then clients have noticed the resets of a leader that was killed or has handed over. */
+#define FLOATING_SETTLED_MS 600u
+
 struct floating_ip;
 
 /* `host` is numeric; `interface` as in interface_find. Removes the address if an earlier process has left it here.
- * `on_announced` follows the first announcement of each term. The errors name a capability that is missing. */
+ * `on_announced` is called once in each term, FLOATING_SETTLED_MS after the first announcement. The errors name a
+ * capability that is missing. */
 int floating_ip_new(struct loop *loop, const char *host, const char *interface,
                     void (*on_announced)(void *arg), void *arg, struct floating_ip **out,
                     struct err *err) MUSTCHECK;

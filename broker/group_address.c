@@ -91,7 +91,9 @@ static bool is_able(const struct front *f)
 }
 
 /* A consumer whose long polls went to a machine that has vanished notices nothing until it writes to that connection.
- * Told to rebalance over its connection to our own address, it writes at once, and gets our reset. */
+ * Told to rebalance over its connection to our own address, it writes at once, and gets our reset.
+ * This must not coincide with another reset: if one thread of Java's client writes while another closes the connection,
+ * the client forgets to fail its long polls, and waits 30 s for them. */
 static void on_announced(void *arg)
 {
     const struct group_address *g = arg;
