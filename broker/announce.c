@@ -1,4 +1,4 @@
-/* announce.c - see announce.h. */
+/* announce.c - sends a gratuitous ARP request or an unsolicited neighbour advertisement; see announce.h. */
 #include "broker/announce.h"
 
 #include <errno.h>

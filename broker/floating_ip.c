@@ -1,4 +1,4 @@
-/* floating_ip.c - see floating_ip.h. */
+/* floating_ip.c - adds, renews and announces the floating IP address on a worker; see floating_ip.h. */
 #include "broker/floating_ip.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* group_address.c - see group_address.h. */
+/* group_address.c - listens on the group address, and follows the replica's role; see group_address.h. */
 #include "broker/group_address.h"
 
 #include <unistd.h>

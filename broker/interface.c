@@ -1,4 +1,4 @@
-/* interface.c - see interface.h. */
+/* interface.c - finds a network interface, and changes its addresses by rtnetlink; see interface.h. */
 #include "broker/interface.h"
 
 #include <errno.h>

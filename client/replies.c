@@ -1,4 +1,4 @@
-/* replies.c - see replies.h. */
+/* replies.c - matches replies with the requests that wait for them; see replies.h. */
 #include "client/replies.h"
 
 #include <stdlib.h>

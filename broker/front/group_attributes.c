@@ -1,4 +1,4 @@
-/* group_attributes.c - see group_attributes.h. */
+/* group_attributes.c - checks the attributes of a consumer group; see group_attributes.h. */
 #include "broker/front/group_attributes.h"
 
 #include "common/unsupported.h"

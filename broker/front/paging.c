@@ -1,4 +1,4 @@
-/* paging.c - see paging.h. */
+/* paging.c - answers one page of the list of topics or groups; see paging.h. */
 #include "broker/front/paging.h"
 
 #include "common/codes.h"

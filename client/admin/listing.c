@@ -1,4 +1,4 @@
-/* listing.c - see listing.h. */
+/* listing.c - reads a broker's list of topics or groups page by page; see listing.h. */
 #include "client/admin/listing.h"
 
 #define LISTING_MAX_BYTES (1u << 30)
