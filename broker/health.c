@@ -4,8 +4,10 @@
 #include "broker/health.h"
 
 #include <stdio.h>
+#include <sys/queue.h>
 #include <unistd.h>
 
+#include "broker/front/can_stop.h"
 #include "broker/front/clients.h"
 #include "broker/front/exposed.h"
 #include "broker/front/hold.h"
@@ -19,11 +21,20 @@
 
 #define GAUGES_MAX 56
 
+/* A request for /stopz that waits for the leader. */
+struct stop_probe {
+    struct http_answer answer;
+    bool is_answered; /* by health_close */
+    LIST_ENTRY(stop_probe) link;
+};
+
 struct health {
     struct health_parts parts;
     struct http *http;
     struct scrapes scrapes;
+    LIST_HEAD(, stop_probe) stop_probes;
     char labels[HEALTH_LABELS_MAX];
+    char not_ready[READY_TEXT_MAX];
 };
 
 void health_on_livez(void *user, const struct http_query *query, struct http_answer *answer)
@@ -55,13 +66,45 @@ static void on_leaderz(void *user, const struct http_query *query, struct http_a
     answer_probe(answer, gate_role(h->parts.front->gate)->serving ? NULL : "this replica does not lead");
 }
 
+static void answer_stop_probe(struct stop_probe *probe, const char *why_not)
+{
+    answer_probe(&probe->answer, why_not);
+    http_finish(&probe->answer);
+    probe->is_answered = true;
+    LIST_REMOVE(probe, link);
+}
+
+static void on_can_stop(void *arg, const char *why_not)
+{
+    struct stop_probe *probe = arg;
+    if (!probe->is_answered)
+        answer_stop_probe(probe, why_not);
+    free(probe);
+}
+
+static void on_stopz(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    struct health *h = user;
+    (void)query;
+    struct stop_probe *probe = mem_new(1, sizeof *probe);
+    probe->answer = http_postpone(answer);
+    LIST_INSERT_HEAD(&h->stop_probes, probe, link);
+    can_stop_ask(h->parts.front, on_can_stop, probe);
+}
+
+static const char *why_not_ready(void *arg)
+{
+    struct health *h = arg;
+    return is_ready(h->parts.front, h->parts.registrar, h->not_ready)
+               ? group_address_trouble(h->parts.group_address)
+               : h->not_ready;
+}
+
 static void on_readyz(void *user, const struct http_query *query, struct http_answer *answer)
 {
-    const struct health *h = user;
-    char why[READY_TEXT_MAX];
+    struct health *h = user;
     (void)query;
-    bool ready = is_ready(h->parts.front, h->parts.registrar, why);
-    answer_probe(answer, ready ? group_address_trouble(h->parts.group_address) : why);
+    answer_probe(answer, why_not_ready(h));
     const char *damaged = damage_now(h->parts.front->damage);
     if (damaged)
         bld_fmt(&answer->body, "damaged: %s\n", damaged);
@@ -278,7 +321,7 @@ static void on_queues(void *user, const struct http_query *query, struct http_an
 static const struct http_route routes[] = {
     {"/livez", health_on_livez},    {"/readyz", on_readyz},         {"/metrics", on_metrics},
     {"/metrics/topics", on_topics}, {"/metrics/queues", on_queues}, {"/groupz", on_groupz},
-    {"/leaderz", on_leaderz},
+    {"/leaderz", on_leaderz},       {"/stopz", on_stopz},
 };
 
 void health_labels(const struct settings *s, dl_peer_t self, char labels[HEALTH_LABELS_MAX])
@@ -289,26 +332,24 @@ void health_labels(const struct settings *s, dl_peer_t self, char labels[HEALTH_
 
 int health_open(const struct health_parts *parts, struct health **out, struct err *err)
 {
-    const struct front *f = parts->front;
+    struct front *f = parts->front;
     struct http_limits limits = HTTP_LIMITS_DEFAULT(&f->settings->tls);
-    *out = NULL;
-    if (f->settings->http_port == 0)
-        return 0;
-    struct health *h = mem_new(1, sizeof *h);
+    struct health *h = *out = mem_new(1, sizeof *h);
     h->parts = *parts;
     health_labels(f->settings, f->self, h->labels);
-    int rc = http_open(f->loop, f->settings->http_host, (uint16_t)f->settings->http_port, routes,
-                       sizeof routes / sizeof routes[0], h, &limits, &h->http, err);
-    if (rc) {
-        free(h);
-        return rc;
-    }
-    *out = h;
-    return 0;
+    f->why_not_ready = why_not_ready;
+    f->ready_arg = h;
+    if (f->settings->http_port == 0)
+        return 0;
+    return http_open(f->loop, f->settings->http_host, (uint16_t)f->settings->http_port, routes,
+                     sizeof routes / sizeof routes[0], h, &limits, &h->http, err);
 }
 
 void health_close(struct health *h)
 {
+    h->parts.front->why_not_ready = NULL;
+    while (!LIST_EMPTY(&h->stop_probes))
+        answer_stop_probe(LIST_FIRST(&h->stop_probes), "this replica is stopping");
     scrapes_release(&h->scrapes, h->parts.front);
     http_close(h->http);
     free(h);

@@ -1,7 +1,7 @@
 /*
- * health.h - what machines ask about this broker, over HTTP: /livez (the loop turns), /readyz (ready.h), /groupz and
- * /leaderz (for load balancers), /metrics (figures for Prometheus). Answers are made on the loop's thread, and nothing
- * here changes anything.
+ * health.h - what machines ask about this broker, over HTTP: /livez (the loop turns), /readyz (ready.h), /stopz
+ * (front/can_stop.h), /groupz and /leaderz (for load balancers), /metrics (figures for Prometheus). Answers are made on
+ * the loop's thread, and nothing here changes anything.
  */
 #ifndef BROKER_HEALTH_H
 #define BROKER_HEALTH_H
@@ -24,7 +24,7 @@ struct health_parts {
     struct group_address *group_address; /* NULL: the group has none */
 };
 
-/* Serve on httpHost:httpPort. *out is NULL when httpPort is 0. */
+/* Serve on httpHost:httpPort, unless that is 0, and set front->why_not_ready. Close *out after an error too. */
 int health_open(const struct health_parts *parts, struct health **out, struct err *err) MUSTCHECK;
 void health_close(struct health *h);
 

@@ -23,11 +23,12 @@ static void without_leader(const struct front *f, bool joined, char why[READY_TE
 }
 
 /* There is one. What is missing here, or there, or NULL. */
-static const char *with_leader(const struct front *f, const struct registrar *r, bool joined)
+static const char *with_leader(const struct front *f, const struct registrar *r,
+                               const struct dl_node_status *s)
 {
     const struct gate_role *role = gate_role(f->gate);
     bool leads = role->leader == f->self;
-    if (!joined)
+    if (!s->core.joined)
         return "the store is new or fenced here: counts in no majority until it has caught up with the "
                "leader";
     if (!leads && damage_now(f->damage))
@@ -36,6 +37,13 @@ static const char *with_leader(const struct front *f, const struct registrar *r,
         return "leader, but its first entry is not applied yet";
     if (!leads && !f->transport->is_up(f->transport->impl, role->leader))
         return "the leader cannot be reached from here";
+    if (s->core.forgotten > 0)
+        return "behind the leader: needs a snapshot, because the leader has deleted the entries that it "
+               "lacks";
+    if (!leads && !s->caught_up)
+        return "behind the leader: is catching up with the log";
+    if (!leads && !members_is_voter(f->members, f->self))
+        return "not a voter yet: the leader promotes a new replica when it has caught up";
     if (!front_has_templates(f))
         return "the template topics are not made yet";
     if (registrar_is_unknown(r))
@@ -53,7 +61,7 @@ bool is_ready(const struct front *f, const struct registrar *r, char why[READY_T
         without_leader(f, s.core.joined, why);
         return false;
     }
-    const char *missing = with_leader(f, r, s.core.joined);
+    const char *missing = with_leader(f, r, &s);
     if (missing)
         snprintf(why, READY_TEXT_MAX, "%s", missing);
     return !missing;

@@ -1,5 +1,6 @@
 /*
- * ready.h - may clients be sent to this replica? Yes, when a first send to a new topic would succeed now.
+ * ready.h - may clients be sent to this replica? Yes, when a first send to a new topic would succeed now,
+ * and the replica votes and has caught up with the log, so that the group's quorum can count on it.
  *
  * Such a send needs more than a leader: its client asks a nameserver for the template topic (TBW102), and the
  * leader makes the new topic after it. A group that has just begun has made and registered it some moments later;

@@ -273,7 +273,7 @@ static void refuse(struct http_exchange *x, int status, const char *why)
 static bool is_probe(struct str path)
 {
     return str_is(path, "/livez") || str_is(path, "/readyz") || str_is(path, "/groupz") ||
-           str_is(path, "/leaderz");
+           str_is(path, "/leaderz") || str_is(path, "/stopz");
 }
 
 static bool may_be_plain(const struct http_exchange *x)

@@ -218,6 +218,7 @@ static void step_one(struct dl_node *n, const struct dl_event *given, const stru
         dl_store_note(n->store, n->commit, n->applied);
     node_members_tell(n);
     node_apply_run(n);
+    node_lag_update(n, event.now_ms);
 }
 
 static void take_queued(struct dl_node *n)
@@ -303,6 +304,8 @@ void dl_node_on_message(struct dl_node *n, const struct dl_msg *msg, struct buf 
     }
     struct dl_event event = node_event(n, DL_EV_MESSAGE);
     event.msg = msg;
+    if (msg->type == DL_MSG_PUSH_REQ)
+        node_lag_on_push(n, msg, event.now_ms);
     struct incoming in = {records, offset, len};
     node_step(n, &event, &in);
 }
@@ -485,11 +488,15 @@ void dl_node_status(const struct dl_node *n, struct dl_node_status *status)
         .messages_held = n->held_count,
     };
     dl_core_view(n->core, &status->core);
+    status->caught_up = node_lag_is_caught_up(n, &status->core);
 }
 
 bool dl_node_peer_view(const struct dl_node *n, dl_peer_t peer, struct dl_peer_view *view)
 {
-    return dl_core_peer_view(n->core, peer, view);
+    if (!dl_core_peer_view(n->core, peer, view))
+        return false;
+    view->caught_up = node_lag_peer_is_caught_up(n, view);
+    return true;
 }
 
 uint32_t dl_node_members_level(const struct dl_node *n)

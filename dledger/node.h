@@ -26,6 +26,8 @@ struct dl_node_status {
     /* Of a follower: it has not yet applied what was committed when it first heard a leader. Its state may be older
      * than before its start. */
     bool replaying;
+    /* It has stored and applied what the group had committed a few seconds ago, at most (node_lag.c). */
+    bool caught_up;
     uint64_t proposals_waiting;
     uint64_t waiting_bytes;
     uint64_t messages_held; /* they wait until our term and vote are on disk */

@@ -5,6 +5,7 @@
  *   node_propose.c  gathering proposals, waiters
  *   node_members.c  who is told when the list of members changes; asking for a change
  *   node_apply.c    committed entries in order to the owner
+ *   node_lag.c      whether this replica, or a follower of it, has caught up
  *   node_push.c     the push loop, and cold loads for it and for apply
  *
  * Invariants:
@@ -77,6 +78,22 @@ struct incoming {
     uint32_t offset, len;
 };
 
+/* A leader's commit index, and when we heard of it. */
+struct commit_mark {
+    dl_index_t index;
+    uint64_t ms;
+    bool is_set;
+};
+
+struct node_lag {
+    struct commit_mark told, round; /* the newest; the one that ends the present round */
+    uint64_t current_ms;            /* all that was committed by then is stored and applied here */
+    uint64_t updated_ms;
+    bool caught_up;
+    dl_index_t older_commit, newer_commit; /* two samples of our own commit index */
+    uint64_t sampled_ms;
+};
+
 struct dl_node {
     struct dl_core *core;
     struct dl_store *store;
@@ -133,6 +150,8 @@ struct dl_node {
     uint64_t apply_load_from_ms; /* the last one failed: no other before this moment */
     bool applying, apply_more;
 
+    struct node_lag lag;
+
     /* node_push.c */
     uint32_t push_wanted;                 /* peers to look at when the gate opens or a load ends */
     struct node_peer peers[DL_PEERS_MAX]; /* as members.id */
@@ -173,6 +192,12 @@ void node_members_tell(struct dl_node *n);
 /* node_apply.c */
 void node_apply_run(struct dl_node *n);
 void node_apply_release(struct dl_node *n);
+
+/* node_lag.c */
+void node_lag_on_push(struct dl_node *n, const struct dl_msg *push, uint64_t now_ms);
+void node_lag_update(struct dl_node *n, uint64_t now_ms); /* at the end of each step */
+bool node_lag_is_caught_up(const struct dl_node *n, const struct dl_core_view *core);
+bool node_lag_peer_is_caught_up(const struct dl_node *n, const struct dl_peer_view *peer);
 
 /* node_push.c */
 void node_push_run(struct dl_node *n, uint32_t mask);

@@ -105,6 +105,9 @@ struct front {
      * there was none since the start. NULL in tests. */
     int (*backup)(void *arg, struct str name, bool begin, struct backup_view *view, struct err *err);
     void *backup_arg;
+    /* What /readyz misses, lent until the next call; NULL: this replica is ready. The hook is NULL in tests. */
+    const char *(*why_not_ready)(void *arg);
+    void *ready_arg;
 
     /* Made by front_init. */
     bool stopped; /* by front_stop: node and store may be gone */

@@ -20,6 +20,7 @@ struct asker {
     struct bulkhead *bulkhead; /* NULL: none is needed */
     ask_filter *passes;        /* NULL: all do */
     void *passes_arg;
+    bool denied; /* the last question */
     uint32_t count;
     struct caller *callers[ASK_ADDRESSES_MAX];
 };
@@ -73,6 +74,11 @@ void asker_limit(struct asker *a, uint64_t end_ms, struct bulkhead *bulkhead)
 struct loop *asker_loop(struct asker *a)
 {
     return a->loop;
+}
+
+bool asker_was_denied(const struct asker *a)
+{
+    return a->denied;
 }
 
 void asker_filter(struct asker *a, ask_filter *passes, void *arg)
@@ -169,6 +175,7 @@ int ask(struct asker *a, const char *address, struct remoting_out *out, const vo
     struct asking q = {false, 0, answer};
     struct caller *c = caller_for(a, address, err);
     memset(answer, 0, sizeof *answer);
+    a->denied = false;
     if (!c)
         return err->code;
     if (a->passes && !a->passes(a->passes_arg, address, out, (struct str){body, body_len})) {
@@ -188,6 +195,8 @@ int ask(struct asker *a, const char *address, struct remoting_out *out, const vo
         loop_turn(a->loop, wait_ms);
     if (a->bulkhead)
         bulkhead_leave(a->bulkhead, &permit);
+    a->denied = q.err == 0 ? denial_in(answer->code, answer->remark) != 0
+                           : q.err == ERR_CLOSED && caller_tls_failed(c);
     if (q.err == ERR_TIMEOUT)
         return err_set(err, q.err, "no answer from %s within %u ms", address, timeout_ms);
     if (q.err == ERR_CLOSED && caller_tls_failed(c))

@@ -228,6 +228,7 @@ struct dl_peer_view {
     uint32_t inflight_entries, inflight_bytes;
     bool comparing; /* it is not known yet where the logs agree */
     bool joined;    /* it counts in majorities */
+    bool caught_up; /* it has stored what was committed a second ago; only dl_node_peer_view sets this */
 };
 bool dl_core_peer_view(const struct dl_core *core, dl_peer_t peer, struct dl_peer_view *view);
 

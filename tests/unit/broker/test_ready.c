@@ -50,6 +50,7 @@ static void begin(void)
     char address[32];
     struct err err;
     rig_open();
+    rig.members = (struct dl_members){.count = 1, .id = {SELF}, .voter = {true}};
     registrations = 0;
     asking = NULL;
     snprintf(rig.f.address, sizeof rig.f.address, "127.0.0.1:10911");
@@ -102,13 +103,19 @@ START_TEST(a_leader_is_ready_when_the_nameserver_knows_the_templates)
 }
 END_TEST
 
-START_TEST(a_follower_is_ready_when_it_reaches_the_leader)
+START_TEST(a_follower_is_ready_when_it_has_caught_up_and_votes)
 {
     rig_role(true, SELF);
     rig_settle();
     rig_role(false, OTHER);
     expect_missing("cannot be reached");
     rig.other_up = true;
+    rig.replaying = true;
+    expect_missing("behind the leader");
+    rig.replaying = false;
+    rig.members.voter[0] = false;
+    expect_missing("not a voter");
+    rig.members.voter[0] = true;
     if (!registrar_has_alarm(registrar)) /* which a very busy machine may have brought about by now */
         expect_missing("no nameserver knows");
     while (registrar_registered(registrar) == 0) {
@@ -136,7 +143,7 @@ int main(void)
     tcase_set_timeout(t, 60);
     tcase_add_checked_fixture(t, begin, end);
     tcase_add_test(t, a_leader_is_ready_when_the_nameserver_knows_the_templates);
-    tcase_add_test(t, a_follower_is_ready_when_it_reaches_the_leader);
+    tcase_add_test(t, a_follower_is_ready_when_it_has_caught_up_and_votes);
     tcase_add_test(t, templates_are_not_missed_where_they_are_not_wanted);
     suite_add_tcase(s, t);
     return rig_main(s);

@@ -54,6 +54,7 @@ void dl_node_status(const struct dl_node *n, struct dl_node_status *status)
     status->core.transferring = rig.transferring;
     status->core.joined = true;
     status->replaying = rig.replaying;
+    status->caught_up = !rig.replaying;
 }
 
 void dl_node_set_disk_full(struct dl_node *n, bool full)

@@ -1,0 +1,12 @@
+/* raft_status.h - how the log and the group look from this replica: the answer to RAFT_STATUS. Loop thread. */
+#ifndef BROKER_FRONT_RAFT_STATUS_H
+#define BROKER_FRONT_RAFT_STATUS_H
+
+#include "broker/front/front.h"
+
+enum raft_status_part { RAFT_STATUS_HISTORY = 1u << 0, RAFT_STATUS_LOAD = 1u << 1 };
+
+/* Writes members into an object that the caller has begun. `parts` selects the optional ones. */
+void raft_status_put(const struct front *f, struct jw *w, unsigned parts);
+
+#endif
