@@ -15,6 +15,7 @@
 #include "broker/ready.h"
 #include "broker/scrapes.h"
 #include "common/clock.h"
+#include "common/descriptors.h"
 #include "common/http.h"
 #include "common/mem.h"
 #include "common/namesrv_alarm.h"
@@ -298,6 +299,7 @@ static void on_metrics(void *user, const struct http_query *query, struct http_a
 
     print_gauges(h, &answer->body);
     print_vacancy(h, &answer->body);
+    descriptors_metrics(&answer->body, "ledgermq", h->labels);
     audit_print_metrics(h->parts.front->audit, &answer->body, "ledgermq", h->labels);
     metrics_print(&answer->body, rows, sizeof rows / sizeof rows[0], h->labels);
     damage_print_metrics(h->parts.front->damage, h->labels, &answer->body);

@@ -9,6 +9,7 @@
 
 #include "common/conn_internal.h"
 #include "common/conn_tls.h"
+#include "common/descriptors.h"
 #include "common/log.h"
 #include "common/loop_internal.h"
 #include "common/tls.h"
@@ -182,6 +183,11 @@ static void start_connect(struct conn *conn)
         conn_arm_deadline(conn);
     }
     int fd = socket(conn->peer.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && (uint32_t)fd >= descriptors_now().calls) {
+        close(fd);
+        fd = -1;
+        errno = EMFILE;
+    }
     if (fd < 0) {
         conn_fail(conn, errno);
         LOG_WARN_EVERY(CONN_LOG_EVERY_MS, "no socket", "peer=%s cause=\"%s\"", conn->peer_text,

@@ -19,6 +19,7 @@
 #include <poll.h>
 #include <stdio.h>
 
+#include "common/descriptors.h"
 #include "common/http_doubt.h"
 #include "common/http_tls.h"
 #include "common/listen.h"
@@ -28,6 +29,7 @@
 
 #define HTTP_PAUSE_MS       100u
 #define HTTP_LOG_EVERY_MS   1000u
+#define TLS_DESCRIPTORS     3u /* of one connection: its socket, and the pair of http_tls.h */
 #define REFUSAL_MAX_BYTES   256u
 #define STREAM_SOCKET_BYTES 32768 /* left alone, the kernel keeps megabytes of old news for a slow reader */
 
@@ -192,8 +194,12 @@ static void displace_oldest(struct http *http)
         if (c->conn && !c->awaits_reply && !c->stream && (!oldest || c->accepted_ms < oldest->accepted_ms))
             oldest = c;
     struct pollfd newcomer = {.fd = evconnlistener_get_fd(http->listener), .events = POLLIN};
-    if (oldest && loop_now_ms(http->loop) >= oldest->accepted_ms + HTTP_SAFE_MS && poll(&newcomer, 1, 0) == 1)
-        evhttp_connection_free(oldest->conn);
+    if (!oldest || loop_now_ms(http->loop) < oldest->accepted_ms + HTTP_SAFE_MS || poll(&newcomer, 1, 0) != 1)
+        return;
+    LOG_WARN_EVERY(HTTP_LOG_EVERY_MS, "too many HTTP connections: the oldest is closed", "port=%u max=%u",
+                   http->port, http->limits.conns_max);
+    descriptors_count_refusal();
+    evhttp_connection_free(oldest->conn);
 }
 
 static void accept_if_room(void *arg)
@@ -455,6 +461,19 @@ int http_check_tls(const struct tls_settings *s, struct err *err)
     return rc;
 }
 
+/* A port that takes POSTs serves the process's clients. The others serve probes and metrics, from the reserve. */
+static uint32_t affordable_conns(const struct http_limits *limits, bool has_tls)
+{
+    struct descriptor_shares shares = descriptors_now();
+    uint32_t conns =
+        (limits->body_max_bytes > 0 ? shares.clients : shares.http) / (has_tls ? TLS_DESCRIPTORS : 1);
+    if (conns >= limits->conns_max)
+        return limits->conns_max;
+    LOG_WARN("the limit of open files allows fewer HTTP connections", "limit=%u allowed=%u wanted=%u",
+             shares.limit, conns, limits->conns_max);
+    return conns > 0 ? conns : 1;
+}
+
 int http_serve(struct loop *loop, const char *host, uint16_t port, http_handler *handle, void *user,
                const struct http_limits *limits, struct http **out, struct err *err)
 {
@@ -470,11 +489,12 @@ int http_serve(struct loop *loop, const char *host, uint16_t port, http_handler 
     struct http *http = mem_new(1, sizeof *http);
     *http = (struct http){
         .loop = loop, .handle = handle, .user = user, .limits = *limits, .port = port, .next = servers};
-    http->clients = mem_new(limits->conns_max, sizeof *http->clients);
+    http->limits.conns_max = affordable_conns(limits, tls != NULL);
+    http->clients = mem_new(http->limits.conns_max, sizeof *http->clients);
     if (tls) {
         http->mode = mode_of(limits->tls);
         http->tls = tls;
-        http->tls_thread = http_tls_new(tls, limits->conns_max, limits->timeout_ms);
+        http->tls_thread = http_tls_new(tls, http->limits.conns_max, limits->timeout_ms);
     }
     timer_init(&http->pause, loop, accept_if_room, http);
     start_evhttp(http, fd);
@@ -490,6 +510,11 @@ uint16_t http_port(const struct http *http)
 uint32_t http_conns(const struct http *http)
 {
     return http->conns;
+}
+
+uint32_t http_conns_max(const struct http *http)
+{
+    return http->limits.conns_max;
 }
 
 bool http_demands_tls(const struct http *http)

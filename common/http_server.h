@@ -52,6 +52,8 @@ int http_serve(struct loop *loop, const char *host, uint16_t port, http_handler 
 int http_check_tls(const struct tls_settings *s, struct err *err) MUSTCHECK;
 uint16_t http_port(const struct http *http);
 uint32_t http_conns(const struct http *http);
+/* That of the limits, or fewer if the limit of open files is low (descriptors.h). */
+uint32_t http_conns_max(const struct http *http);
 /* Nothing but perhaps the probes is served in clear text. */
 bool http_demands_tls(const struct http *http);
 /* `user` is given to free() by http_close. */

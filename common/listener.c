@@ -1,12 +1,12 @@
 /* listener.c - accepting connections for conn.c; the listener half of conn.h. */
 #include <errno.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/conn.h"
 #include "common/conn_internal.h"
+#include "common/descriptors.h"
 #include "common/listen.h"
 #include "common/log.h"
 #include "common/loop_internal.h"
@@ -32,24 +32,36 @@ static void on_rested(void *arg)
     ENSURE(event_add(&l->ev_accept, NULL) == 0);
 }
 
-bool listener_has_room(const struct listener *l, const union addr *peer)
+/* With network threads a port has two listeners, one for handshakes and one for open connections. Each gets half. */
+static bool may_keep_descriptor(const struct listener *l, int fd, const struct descriptor_shares *shares)
 {
-    if (l->conns < l->limits.conns_max)
+    return (uint32_t)fd < shares->clients || (l->limits.is_for_replicas && l->conns < shares->replicas / 2);
+}
+
+bool listener_has_room(const struct listener *l, int fd, const union addr *peer)
+{
+    struct descriptor_shares shares = descriptors_now();
+    bool is_full = l->conns >= l->limits.conns_max;
+    if (!is_full && may_keep_descriptor(l, fd, &shares))
         return true;
     char text[ADDR_TEXT_MAX];
     addr_text(peer, text);
-    LOG_WARN_EVERY(LISTENER_LOG_EVERY_MS, "connection refused", "port=%u peer=%s conns=%u max=%u", l->port,
-                   text, (uint32_t)l->conns, l->limits.conns_max);
+    descriptors_count_refusal();
+    if (is_full)
+        LOG_WARN_EVERY(LISTENER_LOG_EVERY_MS, "connection refused", "port=%u peer=%s conns=%u max=%u",
+                       l->port, text, (uint32_t)l->conns, l->limits.conns_max);
+    else
+        LOG_WARN_EVERY(LISTENER_LOG_EVERY_MS, "connection refused: the remaining descriptors are reserved",
+                       "port=%u peer=%s limit=%u remedy=\"raise the limit of open files\"", l->port, text,
+                       shares.limit);
     return false;
 }
 
-/* Unfinished handshakes must not use up the descriptors that open connections and files need. */
+/* Unfinished handshakes must not use up the descriptors that open connections need. */
 static uint32_t default_handshakes_max(void)
 {
-    struct rlimit files;
-    ENSURE(getrlimit(RLIMIT_NOFILE, &files) == 0);
-    return files.rlim_cur / 4 < LISTENER_HANDSHAKES_MAX ? (uint32_t)files.rlim_cur / 4
-                                                        : LISTENER_HANDSHAKES_MAX;
+    uint32_t quarter = descriptors_now().limit / 4;
+    return quarter < LISTENER_HANDSHAKES_MAX ? quarter : LISTENER_HANDSHAKES_MAX;
 }
 
 static bool handshakes_are_full(const struct listener *l)
@@ -76,7 +88,7 @@ static void drop_oldest_handshake(struct listener *l)
 
 static void take(struct listener *l, int fd, const union addr *peer)
 {
-    if (!listener_has_room(l, peer)) {
+    if (!listener_has_room(l, fd, peer)) {
         close(fd);
         return;
     }
@@ -123,6 +135,8 @@ struct listener *listener_on_socket(struct loop *loop, int fd, uint16_t port, co
     l->limits = *limits;
     if (limits->tls && limits->handshakes_max == 0)
         l->limits.handshakes_max = default_handshakes_max();
+    if (!limits->is_for_replicas && limits->conns_max != UINT32_MAX)
+        descriptors_check_limit(limits->conns_max);
     tls_ref(limits->tls);
     l->fd = fd;
     l->port = port;

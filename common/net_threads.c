@@ -40,7 +40,7 @@ static struct carrier *least_busy(const struct net_threads *t)
 static void on_arrival(struct listener *l, struct conn *conn)
 {
     const struct net_threads *t = l->limits.threads;
-    if (!l->threads_accept || !listener_has_room(l, &conn->peer))
+    if (!l->threads_accept || !listener_has_room(l, conn->fd, &conn->peer))
         conn_discard(conn);
     else if (t->options.carriers > 0 && (conn_is_tls(conn) || t->options.plain_too))
         stand_in_open(l, conn, least_busy(t));

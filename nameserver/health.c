@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/descriptors.h"
 #include "common/metrics.h"
 #include "nameserver/nameserver.h"
 
@@ -107,6 +108,7 @@ static void answer_metrics(void *user, const struct http_query *query, struct ht
     answer->type = "text/plain; version=0.0.4; charset=utf-8";
     metrics_print(&answer->body, rows, sizeof rows / sizeof rows[0], "");
     audit_print_metrics(((struct nameserver *)user)->audit, &answer->body, "ledgermq_nameserver", "");
+    descriptors_metrics(&answer->body, "ledgermq_nameserver", "");
     tls_metrics(&answer->body, "");
 }
 

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "common/descriptors.h"
 #include "common/metrics.h"
 #include "console/console.h"
 #include "console/http/server.h"
@@ -49,5 +50,6 @@ void health_metrics(struct api_request *rq)
         metrics_family(out, rows[i].name, rows[i].help, rows[i].kind);
         metrics_value(out, rows[i].name, "", "", rows[i].value);
     }
+    descriptors_metrics(out, "ledgermq_console", "");
     tls_metrics(out, "");
 }

@@ -233,7 +233,7 @@ static bool may_open(const struct streams *all, struct api_request *rq)
     else if (paths == 0 || paths > VIEWS_MAX || paths != rq->param_count)
         reply_problem(rq, 400, "invalid", "give see=PATH 1 to %u times, percent-encoded, and nothing else",
                       VIEWS_MAX);
-    else if (all->count >= rq->settings->conns_max / 2)
+    else if (all->count >= http_conns_max(rq->exchange->http) / 2)
         reply_problem(rq, 503, "busy", "%u event streams are open, half of connectionsMax", all->count);
     return rq->status == 0;
 }

@@ -401,6 +401,7 @@ int dl_peers_open(const struct dl_peers_opts *opts, struct dl_peers **out, struc
                                        .out_max_bytes = DL_PEERS_OUT_MAX,
                                        .idle_ms = DL_PEERS_IDLE_MS,
                                        .conns_max = 16 * DL_PEERS_MAX,
+                                       .is_for_replicas = true,
                                        .tls = opts->server_tls,
                                        .threads = net_threads_new(opts->loop, &one_acceptor),
                                        .handshake_ms = DL_PEERS_HANDSHAKE_MS};

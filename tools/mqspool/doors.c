@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/cut.h"
+#include "common/descriptors.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/whole_file.h"
@@ -153,6 +154,7 @@ int doors_open(struct mqspool *m, const struct conn_ops *ops, struct err *err)
     struct doors *d = m->doors = mem_new(1, sizeof *d);
     d->m = m;
     d->ops = ops;
+    descriptors_set_proxy();
     snprintf(d->path, sizeof d->path, "%s/" FILE_NAME, m->settings->data_dir);
     int rc = open_door(d, STR(""), (uint16_t)m->settings->listen_port, err);
     if (rc == 0 && (rc = read_file(d, err)) != 0)

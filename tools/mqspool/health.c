@@ -1,6 +1,7 @@
 /* health.c - see health.h. */
 #include "tools/mqspool/health.h"
 
+#include "common/descriptors.h"
 #include "common/http.h"
 #include "common/metrics.h"
 #include "tools/mqspool/doors.h"
@@ -69,6 +70,7 @@ static void answer_metrics(void *user, const struct http_query *query, struct ht
         metrics_family(&answer->body, rows[i].name, rows[i].help, rows[i].kind);
         metrics_value(&answer->body, rows[i].name, "", "", rows[i].value);
     }
+    descriptors_metrics(&answer->body, "ledgermq_spool", "");
     tls_metrics(&answer->body, "");
 }
 
