@@ -48,6 +48,7 @@
     X(acl_verbs) \
     X(accounts_copy_verbs) \
     X(raft_verbs) \
+    X(ready_verbs) \
     X(ha_verbs) \
     X(members_verbs) \
     X(backup_verbs)
