@@ -9,13 +9,13 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "broker/files.h"
 #include "broker/front/disk_space.h"
 #include "broker/mirror_texts.h"
 #include "common/clock.h"
+#include "common/folders.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -48,7 +48,7 @@ struct mirrors {
 /* False: errno says why. */
 static bool write_chunk(struct mirrors *m, const char *temporary, const char *path)
 {
-    if (!m->file && ((mkdir(m->dir, 0755) != 0 && errno != EEXIST) || !(m->file = fopen(temporary, "we"))))
+    if (!m->file && (folder_make(m->dir, 0755) != 0 || !(m->file = fopen(temporary, "we"))))
         return false;
     errno = EFBIG;
     if (m->chunk.full || fwrite(m->chunk.b->data, m->chunk.b->len, 1, m->file) != 1)

@@ -34,7 +34,8 @@ struct lines {
 };
 
 struct audit_files {
-    char dir[PATH_MAX]; /* with a slash at its end */
+    char dir[PATH_MAX];  /* with a slash at its end */
+    bool dir_is_durable; /* only the thread uses it */
     uint64_t file_max_bytes;
     uint32_t files_max;
     pthread_t thread;
@@ -76,7 +77,8 @@ static int rotate(const struct audit_files *fs, int dir, enum audit_file file, s
 /* Opens everything anew each time: an operator may have moved the files away, or mounted another disk. */
 static int write_batch(struct audit_files *fs, enum audit_file file, const struct buf *batch, struct err *err)
 {
-    int rc = folders_make(fs->dir, err);
+    int rc = fs->dir_is_durable && access(fs->dir, F_OK) == 0 ? 0 : folders_make(fs->dir, err);
+    fs->dir_is_durable = rc == 0;
     if (rc != 0)
         return rc;
     int dir = open(fs->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

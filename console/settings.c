@@ -2,8 +2,8 @@
 #include "console/settings.h"
 
 #include <errno.h>
-#include <sys/stat.h>
 
+#include "common/folders.h"
 #include "common/mem.h"
 #include "common/namesrv_list.h"
 
@@ -157,7 +157,7 @@ int settings_complete(struct settings *s, struct err *err)
         s->data_dir = path_in(home ? home : ".", "mqconsole");
     if (!s->users_file)
         s->users_file = path_in(s->data_dir, "users");
-    if (mkdir(s->data_dir, 0700) != 0 && errno != EEXIST)
+    if (folder_make(s->data_dir, 0700) != 0)
         return err_set(err, ERR_IO, "dataDir: cannot make %s: %s", s->data_dir, strerror(errno));
     return 0;
 }

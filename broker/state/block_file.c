@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "broker/state/direct_io.h"
+#include "common/folders.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -78,7 +79,7 @@ static int slots_used(int dir_fd, uint32_t *first, uint32_t *next_slot)
 int block_files_open(struct block_files *f, const char *dir, struct err *err)
 {
     *f = (struct block_files){.dir_fd = -1, .fd = -1};
-    if (mkdir(dir, 0755) != 0 && errno != EEXIST)
+    if (folder_make(dir, 0755) != 0)
         return err_set(err, ERR_IO, "%s: cannot be made: %s", dir, strerror(errno));
     f->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (f->dir_fd < 0)

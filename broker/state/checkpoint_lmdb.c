@@ -29,6 +29,7 @@
 #include "broker/state/lmdb_check.h"
 #include "broker/state/lmdb_crash.h"
 #include "broker/state/record.h"
+#include "common/folders.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -540,7 +541,7 @@ static void find_map(struct lmdb *l)
 static int open_all(struct lmdb *l, struct str group, dl_peer_t self, struct err *err)
 {
     char index_dir[4096];
-    if (mkdir(l->dir, 0755) != 0 && errno != EEXIST)
+    if (folder_make(l->dir, 0755) != 0)
         return err_set(err, ERR_IO, "%s: cannot be made: %s", l->dir, strerror(errno));
     int rc = lock_take(l, err);
     if (rc == 0)

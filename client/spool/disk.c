@@ -10,6 +10,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/folders.h"
+
 #define LOCK_TRIES    200u
 #define LOCK_PAUSE_US 1000u
 
@@ -42,11 +44,8 @@ static int sync_dir(struct spool_disk *d, const char *path, struct err *err)
 
 static int make_dir(struct spool_disk *d, const char *path, struct err *err)
 {
-    if (mkdir(path, 0700) != 0)
-        return errno == EEXIST ? 0 : failed("make the directory", path, err);
-    char parent[SPOOL_PATH_MAX + sizeof "/.."];
-    snprintf(parent, sizeof parent, "%s/..", path);
-    return sync_dir(d, parent, err);
+    (void)d;
+    return folder_make(path, 0700) == 0 ? 0 : failed("make the directory", path, err);
 }
 
 /* An owner's lock is exclusive. A shared one is that of spool_has_owner, and is gone in a moment: a program that

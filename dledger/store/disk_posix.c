@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/ensure.h"
+#include "common/folders.h"
 #include "dledger/store/disk.h"
 
 #define PATH_BYTES (sizeof(((struct disk *)0)->root) + 64)
@@ -273,26 +274,6 @@ static const struct disk_ops posix_ops = {
     .drop_cache = posix_drop_cache,
 };
 
-/* Make the directory unless it is there, with its entry durable in its parent. One that is there may have been
- * made by a process that died before its sync; not, though, in a parent where we have no rights or which cannot
- * be synced (EINVAL, autofs). `path` is changed and restored. */
-static int make_dir(char *path)
-{
-    int made = result(mkdir(path, 0755));
-    if (made != 0 && made != -EEXIST)
-        return made;
-    char *slash = strrchr(path, '/');
-    char *end = slash == path ? slash + 1 : slash; /* the parent of "/a" is "/" */
-    char kept = slash ? *end : '\0';
-    if (slash)
-        *end = '\0';
-    const char *parent = slash ? path : ".";
-    int rc = made == 0 || access(parent, R_OK | W_OK) == 0 ? sync_path(parent) : 0;
-    if (slash)
-        *end = kept;
-    return made == -EEXIST && rc == -EINVAL ? 0 : rc;
-}
-
 int disk_posix_init(struct disk *d, const char *root)
 {
     size_t len = strlen(root);
@@ -307,12 +288,12 @@ int disk_posix_init(struct disk *d, const char *root)
     memcpy(d->root, root, len);
     for (char *slash = strchr(d->root + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
-        int rc = make_dir(d->root);
+        int rc = result(folder_make(d->root, 0755));
         *slash = '/';
         if (rc != 0)
             return rc;
     }
-    int rc = make_dir(d->root);
+    int rc = result(folder_make(d->root, 0755));
     if (rc != 0)
         return rc;
     struct stat st;

@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/folders.h"
 #include "common/http.h"
 #include "common/mem.h"
 #include "tools/mqspool/absent.h"
@@ -22,8 +22,7 @@
 static int lock_directory(struct mqspool *m, struct err *err)
 {
     const char *dir = m->settings->data_dir;
-    if ((mkdir(dir, 0700) != 0 && errno != EEXIST) ||
-        (m->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
+    if (folder_make(dir, 0700) != 0 || (m->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
         return err_set(err, ERR_IO, "dataDir %s: %s", dir, strerror(errno));
     if (flock(m->dir_fd, LOCK_EX | LOCK_NB) != 0)
         return err_set(err, ERR_LOCKED, "dataDir %s is in use by another mqspool", dir);
