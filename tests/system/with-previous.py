@@ -3,8 +3,8 @@
 
     tests/system/with-previous.py [TEST...]
 
-tests/previous names the commit of the version before. It is built in build/previous (once). `.ci/run` runs this, `make check`
-does not. When a version is released, its commit goes into tests/previous, and its level into OLD_LEVEL.
+The version before is the last one in tests/releases. It is built in build/releases (once). `.ci/run` runs this, `make check`
+does not. When a version is released, its commit goes into tests/releases, and its level into OLD_LEVEL.
 """
 
 import hashlib
@@ -19,6 +19,7 @@ import time
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 os.environ.setdefault("BIN", os.path.join(TOP, "build", "release", "bin"))
 sys.path.insert(0, os.path.join(TOP, "tests", "system", "lib"))
+import releases  # noqa: E402
 from brokers import PROCESSES, PROGRAM, RAFT_TRANSFER, WAIT_S, Group, Refused, run, until  # noqa: E402
 from mqadmin import admin  # noqa: E402
 
@@ -31,22 +32,7 @@ MESSAGES = 300  # acknowledged in each mixture, at least
 
 def previous():
     """The mqbroker of the version before."""
-    with open(os.path.join(TOP, "tests", "previous")) as f:
-        commit = next(line.strip() for line in f if line[0] != "#")
-    source = os.path.join(TOP, "build", "previous", commit)
-    program = os.path.join(source, "build", "release", "bin", "mqbroker")
-    if not os.path.exists(program):
-        os.makedirs(source, exist_ok=True)
-        archive = subprocess.run(["git", "-C", TOP, "archive", commit], stdout=subprocess.PIPE, check=True).stdout
-        subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
-        subprocess.run(["make", "-s", "-C", source, f"-j{os.cpu_count()}", "B=build/release", "build/release/bin/mqbroker"],
-                       check=True, env=clean())
-    return program
-
-
-def clean():
-    """The environment without what belongs to the build that we are a part of."""
-    return {k: v for k, v in os.environ.items() if k not in ("B", "BIN", "FLAVOUR", "MAKEFLAGS", "MFLAGS", "MAKELEVEL")}
+    return str(releases.programs(releases.commits()[-1], "mqbroker") / "mqbroker")
 
 
 class Load:
