@@ -2,5 +2,5 @@
 ROOMS          += broker
 broker_SRCS    := $(filter-out broker/main.c,$(wildcard broker/*.c))
 broker_ARCHIVE := libmqbroker.a
-broker_NEEDS   := routing routes front access state dledger dlnet dlstore dlcore proto common
+broker_NEEDS   := routing routes front access state dledger dlnet dlsnap dlstore dlcore proto common
 broker_LIBS    := $(ZLIB_LIBS)

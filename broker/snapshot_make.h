@@ -16,8 +16,8 @@
 #ifndef BROKER_SNAPSHOT_MAKE_H
 #define BROKER_SNAPSHOT_MAKE_H
 
-#include "broker/snapshot.h"
 #include "broker/state/state.h"
+#include "dledger/snapshot/snapshot.h"
 #include "dledger/store/store.h"
 
 struct maker;

@@ -5,5 +5,5 @@ TOOLS         += $(patsubst tools/%/main.c,%,$(wildcard tools/*/main.c))
 ROOMS         += tools
 tools_SRCS    := $(wildcard tools/common_*.c)
 tools_ARCHIVE := libmqtools.a
-tools_NEEDS   := admin client dlstore dlcore common
+tools_NEEDS   := admin client dlsnap dlstore dlcore common
 tools_LIBS    :=

@@ -1,5 +1,5 @@
 /* files.c - see files.h. */
-#include "broker/files.h"
+#include "dledger/snapshot/files.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,13 +11,14 @@
 
 #include "common/clock.h"
 #include "common/crc.h"
+#include "common/folders.h"
 #include "common/mem.h"
 
 #define BLOCK        4096u
 #define NAP_MS       20u /* a job that is to end is found asleep for so long at most */
 #define TREE_FDS_MAX 16
 
-static int failed(const char *path, const char *what, struct err *err)
+int file_failed(const char *path, const char *what, struct err *err)
 {
     int code = errno == ENOENT ? ERR_NOT_FOUND : errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : ERR_IO;
     return err_set(err, code, "%s: %s: %s", path, what, strerror(errno));
@@ -45,7 +46,7 @@ int pace_take(struct pace *p, uint64_t bytes)
 static int each_piece(int fd, const char *path, uint64_t bytes, struct pace *pace,
                       int (*fn)(void *arg, const uint8_t *data, size_t len), void *arg, struct err *err)
 {
-    uint8_t *data = mem_new(FILES_PIECE_MAX, 1);
+    uint8_t *data = mem_resize(NULL, FILES_PIECE_MAX, 1);
     int rc = 0;
     while (rc == 0 && bytes > 0) {
         size_t want = bytes < FILES_PIECE_MAX ? (size_t)bytes : FILES_PIECE_MAX;
@@ -53,7 +54,7 @@ static int each_piece(int fd, const char *path, uint64_t bytes, struct pace *pac
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
-            rc = failed(path, "read", err);
+            rc = file_failed(path, "read", err);
         if (n <= 0)
             break;
         if (pace_take(pace, (uint64_t)n) != 0) {
@@ -80,19 +81,47 @@ static int add_sum(void *arg, const uint8_t *data, size_t len)
     return 0;
 }
 
-int file_sum(const char *path, uint64_t *size, uint32_t *crc, struct pace *pace, struct err *err)
+int file_sum_more(const char *path, uint64_t bytes, uint64_t *size, uint32_t *crc, struct pace *pace,
+                  struct err *err)
 {
-    struct sum sum = {0};
+    struct sum sum = {*size, *crc};
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return failed(path, "open", err);
-    int rc = fsync(fd) != 0 ? failed(path, "fsync", err) : 0;
-    if (rc == 0)
-        rc = each_piece(fd, path, UINT64_MAX, pace, add_sum, &sum, err);
+        return file_failed(path, "open", err);
+    int rc = lseek(fd, (off_t)*size, SEEK_SET) < 0 ? file_failed(path, "lseek", err)
+                                                   : each_piece(fd, path, bytes, pace, add_sum, &sum, err);
     close(fd);
     *size = sum.size;
     *crc = sum.crc;
     return rc;
+}
+
+int file_sync(const char *path, struct err *err)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return file_failed(path, "open", err);
+    int rc = fsync(fd) != 0 ? file_failed(path, "fsync", err) : 0;
+    close(fd);
+    return rc;
+}
+
+int file_sum(const char *path, uint64_t *size, uint32_t *crc, struct pace *pace, struct err *err)
+{
+    *size = *crc = 0;
+    int rc = file_sync(path, err);
+    return rc != 0 ? rc : file_sum_more(path, UINT64_MAX, size, crc, pace, err);
+}
+
+int file_read_at(const char *path, uint64_t offset, void *data, size_t len, struct err *err)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return file_failed(path, "open", err);
+    ssize_t n = pread(fd, data, len, (off_t)offset);
+    int rc = n < 0 ? file_failed(path, "read", err) : 0;
+    close(fd);
+    return rc == 0 && (size_t)n < len ? err_set(err, ERR_NOT_FOUND, "%s: is cut short", path) : rc;
 }
 
 /* ---- copying ---- */
@@ -104,20 +133,22 @@ struct target {
     struct err *err;
 };
 
+int file_write(int fd, const char *path, const void *data, size_t len, struct err *err)
+{
+    for (size_t done = 0; done < len;) {
+        ssize_t n = write(fd, (const char *)data + done, len - done);
+        if (n < 0 && errno != EINTR)
+            return file_failed(path, "write", err);
+        done += n > 0 ? (size_t)n : 0;
+    }
+    return 0;
+}
+
 static int put(void *arg, const uint8_t *data, size_t len)
 {
     struct target *t = arg;
-    while (len > 0) {
-        ssize_t n = write(t->fd, data, len);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return failed(t->path, "write", t->err);
-        data += n;
-        len -= (size_t)n;
-        t->size += (uint64_t)n;
-    }
-    return 0;
+    t->size += len;
+    return file_write(t->fd, t->path, data, len, t->err);
 }
 
 static int copy_open(int fd, const char *from, const char *to, uint64_t bytes, struct pace *pace,
@@ -125,12 +156,12 @@ static int copy_open(int fd, const char *from, const char *to, uint64_t bytes, s
 {
     struct target t = {to, open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644), 0, err};
     if (t.fd < 0)
-        return failed(to, "create", err);
+        return file_failed(to, "create", err);
     int rc = each_piece(fd, from, bytes, pace, put, &t, err);
     if (rc == 0 && ftruncate(t.fd, (off_t)((t.size + BLOCK - 1) / BLOCK * BLOCK)) != 0)
-        rc = failed(to, "ftruncate", err);
+        rc = file_failed(to, "ftruncate", err);
     if (rc == 0 && fsync(t.fd) != 0)
-        rc = failed(to, "fsync", err);
+        rc = file_failed(to, "fsync", err);
     close(t.fd);
     return rc;
 }
@@ -139,7 +170,7 @@ int file_copy(const char *from, const char *to, uint64_t bytes, struct pace *pac
 {
     int fd = open(from, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return failed(from, "open", err);
+        return file_failed(from, "open", err);
     int rc = copy_open(fd, from, to, bytes, pace, err);
     close(fd);
     return rc;
@@ -149,7 +180,7 @@ int file_link(const char *from, const char *to, struct pace *pace, struct err *e
 {
     if (link(from, to) == 0)
         return 0;
-    return errno == ENOENT ? failed(from, "link", err) : file_copy(from, to, UINT64_MAX, pace, err);
+    return errno == ENOENT ? file_failed(from, "link", err) : file_copy(from, to, UINT64_MAX, pace, err);
 }
 
 /* ---- directories ---- */
@@ -167,13 +198,13 @@ bool file_exists(const char *path)
 
 int dir_make(const char *path, struct err *err)
 {
-    return mkdir(path, 0755) != 0 && errno != EEXIST ? failed(path, "mkdir", err) : 0;
+    return folder_make(path, 0755) != 0 ? file_failed(path, "mkdir", err) : 0;
 }
 
 int dir_sync(const char *path, struct err *err)
 {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int rc = fd < 0 || fsync(fd) != 0 ? failed(path, "fsync", err) : 0;
+    int rc = fd < 0 || fsync(fd) != 0 ? file_failed(path, "fsync", err) : 0;
     if (fd >= 0)
         close(fd);
     return rc;
@@ -188,6 +219,6 @@ static int remove_one(const char *path, const struct stat *st, int type, struct 
 int dir_remove(const char *path, struct err *err)
 {
     if (nftw(path, remove_one, TREE_FDS_MAX, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT)
-        return failed(path, "remove", err);
+        return file_failed(path, "remove", err);
     return 0;
 }

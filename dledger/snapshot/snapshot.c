@@ -1,5 +1,5 @@
 /* snapshot.c - see snapshot.h. */
-#include "broker/snapshot.h"
+#include "dledger/snapshot/snapshot.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -13,12 +13,14 @@
 #include "common/mem.h"
 #include "dledger/store/members_record.h"
 
-#define HEAD       "ledgermq-snapshot "
-#define VERSION    1u
-#define MEMBERS    "members "
-#define LINE_BYTES (sizeof MEMBERS + 2 * DL_MEMBERS_BYTES_MAX)
+#define HEAD           "ledgermq-snapshot "
+#define VERSION        1u
+#define MEMBERS        "members "
+#define LINE_BYTES     (sizeof MEMBERS + 2 * DL_MEMBERS_BYTES_MAX)
+#define FILE_MAX_BYTES (UINT64_C(1) << 44) /* so that the sum of all sizes cannot overflow */
+#define DIR_MAX_BYTES  (FILES_PATH_MAX - 64u)
 
-static const char *const dirs[] = {"log", "state", "state/index"};
+const char *const snapshot_dirs[SNAPSHOT_DIRS] = {"log", "state", "state/index"};
 
 void snapshot_release(struct snapshot *s)
 {
@@ -34,23 +36,44 @@ uint64_t snapshot_bytes(const struct snapshot *s)
     return bytes;
 }
 
+void snapshot_append(struct snapshot *s, const struct snapshot_file *file)
+{
+    s->files = mem_grow(s->files, s->count, &s->cap, sizeof *s->files);
+    s->files[s->count++] = *file;
+}
+
+void snapshot_make_printable(char *text)
+{
+    for (; *text; text++)
+        if ((uint8_t)*text < ' ' || (uint8_t)*text > '~')
+            *text = '?';
+}
+
+int snapshot_check_dir_name(const char *dir, struct err *err)
+{
+    size_t len = strlen(dir);
+    if (len > 0 && len <= DIR_MAX_BYTES)
+        return 0;
+    return err_set(err, ERR_INVALID, "the path of a backup has 1 to %u bytes, not %zu", DIR_MAX_BYTES, len);
+}
+
 int snapshot_make_dirs(const char *dir, struct err *err)
 {
     char path[FILES_PATH_MAX];
     int rc = dir_make(dir, err);
-    for (size_t i = 0; rc == 0 && i < sizeof dirs / sizeof dirs[0]; i++) {
-        path_join(path, dir, dirs[i]);
+    for (size_t i = 0; rc == 0 && i < SNAPSHOT_DIRS; i++) {
+        path_join(path, dir, snapshot_dirs[i]);
         rc = dir_make(path, err);
     }
     return rc;
 }
 
-static int sync_names(const char *dir, struct err *err)
+int snapshot_sync_names(const char *dir, struct err *err)
 {
     char path[FILES_PATH_MAX];
     int rc = 0;
-    for (size_t i = 0; rc == 0 && i < sizeof dirs / sizeof dirs[0]; i++) {
-        path_join(path, dir, dirs[i]);
+    for (size_t i = 0; rc == 0 && i < SNAPSHOT_DIRS; i++) {
+        path_join(path, dir, snapshot_dirs[i]);
         rc = dir_sync(path, err);
     }
     return rc == 0 ? dir_sync(dir, err) : rc;
@@ -67,8 +90,7 @@ int snapshot_add(struct snapshot *s, const char *dir, const char *path, struct p
     int rc = file_sum(full, &file.size, &file.crc, pace, err);
     if (rc != 0)
         return rc;
-    s->files = mem_grow(s->files, s->count, &s->cap, sizeof *s->files);
-    s->files[s->count++] = file;
+    snapshot_append(s, &file);
     return 0;
 }
 
@@ -85,8 +107,12 @@ static void put_members(struct bld *text, const struct dl_members *members)
 static struct buf *encode(struct snapshot *s)
 {
     struct bld text = bld_of(SNAPSHOT_MANIFEST_MAX);
-    bld_fmt(&text, HEAD "%u\ngroup %s\nplace %" PRIu64 " %" PRIu64 " %" PRIu64 " %08" PRIx32 "\n", VERSION,
+    bld_fmt(&text, HEAD "%u\ngroup %s\nplace %" PRIu64 " %" PRIu64 " %" PRIu64 " %08" PRIx32, VERSION,
             s->group, s->place.index, s->place.term, s->place.end, s->place.crc);
+    /* Earlier releases refuse a line that they do not know, but ignore the rest of this one. */
+    if (s->made_ms > 0)
+        bld_fmt(&text, " made %" PRIu64 " newest %" PRIu64, s->made_ms, s->newest_message_ms);
+    bld_fmt(&text, "\n");
     if (s->members.index > 0)
         put_members(&text, &s->members);
     for (uint32_t i = 0; i < s->count; i++)
@@ -116,8 +142,8 @@ int snapshot_save(struct snapshot *s, const char *dir, struct err *err)
     if (!text)
         return err_set(err, ERR_TOO_LARGE, "%s: too many files for a snapshot", dir);
     path_join(path, dir, SNAPSHOT_MANIFEST);
-    path_join(part, dir, SNAPSHOT_MANIFEST ".part");
-    int rc = sync_names(dir, err);
+    path_join(part, dir, SNAPSHOT_PART);
+    int rc = snapshot_sync_names(dir, err);
     rc = rc != 0 ? rc : write_file(part, text, err);
     buf_unref(text);
     if (rc == 0 && rename(part, path) != 0)
@@ -133,9 +159,9 @@ static bool path_is_ours(const char *path)
     size_t dir = strcspn(path, "/");
     const char *name = strrchr(path, '/');
     bool known = false;
-    for (size_t i = 0; name && i < sizeof dirs / sizeof dirs[0]; i++)
-        known = known ||
-                (strlen(dirs[i]) == (size_t)(name - path) && strncmp(dirs[i], path, strlen(dirs[i])) == 0);
+    for (size_t i = 0; name && i < SNAPSHOT_DIRS; i++)
+        known = known || (strlen(snapshot_dirs[i]) == (size_t)(name - path) &&
+                          strncmp(snapshot_dirs[i], path, strlen(snapshot_dirs[i])) == 0);
     return known && dir > 0 &&
            strspn(name + 1, "0123456789abcdefghijklmnopqrstuvwxyz.") == strlen(name + 1) && name[1] != '.' &&
            name[1] != '\0';
@@ -146,10 +172,9 @@ static int take_file(struct snapshot *s, const char *line)
     struct snapshot_file file = {0};
     int len = 0;
     if (sscanf(line, "file %" SCNu64 " %" SCNx32 " %47s%n", &file.size, &file.crc, file.path, &len) != 3 ||
-        line[len] != '\0' || !path_is_ours(file.path))
+        line[len] != '\0' || file.size > FILE_MAX_BYTES || !path_is_ours(file.path))
         return ERR_MALFORMED;
-    s->files = mem_grow(s->files, s->count, &s->cap, sizeof *s->files);
-    s->files[s->count++] = file;
+    snapshot_append(s, &file);
     return 0;
 }
 
@@ -162,6 +187,14 @@ static bool take_group(struct snapshot *s, const char *line)
     return true;
 }
 
+static bool take_place(struct snapshot *s, const char *line)
+{
+    return sscanf(line,
+                  "place %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNx32 " made %" SCNu64 " newest %" SCNu64,
+                  &s->place.index, &s->place.term, &s->place.end, &s->place.crc, &s->made_ms,
+                  &s->newest_message_ms) >= 4;
+}
+
 static bool take_members(struct snapshot *s, const char *hex)
 {
     uint8_t bytes[DL_MEMBERS_BYTES_MAX];
@@ -172,21 +205,21 @@ static bool take_members(struct snapshot *s, const char *hex)
 }
 
 /* Lines in this order: head, group, place, perhaps members, files, end. */
-static int take_line(struct snapshot *s, uint32_t number, const char *line, struct err *err)
+static int take_line(struct snapshot *s, uint32_t number, char *line, struct err *err)
 {
     unsigned version;
     if (number == 0 && sscanf(line, HEAD "%u", &version) == 1 && version != VERSION)
         return err_set(err, ERR_VERSION, "this snapshot has format %u, this program knows %u", version,
                        VERSION);
-    bool good = number == 0   ? sscanf(line, HEAD "%u", &version) == 1
-                : number == 1 ? take_group(s, line)
-                : number == 2 ? sscanf(line, "place %" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNx32,
-                                       &s->place.index, &s->place.term, &s->place.end, &s->place.crc) == 4
+    bool good = number == 0                                        ? sscanf(line, HEAD "%u", &version) == 1
+                : number == 1                                      ? take_group(s, line)
+                : number == 2                                      ? take_place(s, line)
                 : number == 3 && str_starts(str_of(line), MEMBERS) ? take_members(s, line + strlen(MEMBERS))
                                                                    : take_file(s, line) == 0;
-    return good
-               ? 0
-               : err_set(err, ERR_MALFORMED, "manifest of a snapshot, line %u: \"%.100s\"", number + 1, line);
+    if (good)
+        return 0;
+    snapshot_make_printable(line);
+    return err_set(err, ERR_MALFORMED, "manifest of a snapshot, line %u: \"%.100s\"", number + 1, line);
 }
 
 static int parse(struct str text, struct snapshot *out, struct err *err)
@@ -200,9 +233,10 @@ static int parse(struct str text, struct snapshot *out, struct err *err)
             break;
         memcpy(line, text.p + at, len);
         line[len] = '\0';
-        if (sscanf(line, "end %" SCNx32, &out->id) == 1 && number > 2 && at + len + 1 == text.len &&
-            out->id == crc32c(0, text.p, at))
-            return 0;
+        if (sscanf(line, "end %" SCNx32, &out->id) == 1 && number > 2 && at + len + 1 == text.len)
+            return out->id == crc32c(0, text.p, at)
+                       ? 0
+                       : err_set(err, ERR_MALFORMED, "the manifest of a snapshot has a wrong checksum");
         int rc = take_line(out, number, line, err);
         if (rc != 0)
             return rc;
@@ -251,6 +285,16 @@ int snapshot_load(const char *dir, struct snapshot *out, struct err *err)
     return rc;
 }
 
+int snapshot_compare_file(const struct snapshot_file *file, const char *name, uint64_t size, uint32_t crc,
+                          struct err *err)
+{
+    if (size == file->size && crc == file->crc)
+        return 0;
+    return err_set(err, ERR_DAMAGED,
+                   "%s: %" PRIu64 " bytes with checksum %08" PRIx32 ", but it had %" PRIu64 " and %08" PRIx32,
+                   name, size, crc, file->size, file->crc);
+}
+
 int snapshot_check_file(const char *dir, const struct snapshot_file *file, struct pace *pace, struct err *err)
 {
     char path[FILES_PATH_MAX];
@@ -258,12 +302,7 @@ int snapshot_check_file(const char *dir, const struct snapshot_file *file, struc
     uint32_t crc;
     path_join(path, dir, file->path);
     int rc = file_sum(path, &size, &crc, pace, err);
-    if (rc == 0 && (size != file->size || crc != file->crc))
-        rc = err_set(err, ERR_DAMAGED,
-                     "%s: %" PRIu64 " bytes with checksum %08" PRIx32 ", but it had %" PRIu64
-                     " and %08" PRIx32,
-                     path, size, crc, file->size, file->crc);
-    return rc;
+    return rc != 0 ? rc : snapshot_compare_file(file, path, size, crc, err);
 }
 
 int snapshot_check(const struct snapshot *s, const char *dir, struct pace *pace, struct err *err)
@@ -273,5 +312,8 @@ int snapshot_check(const struct snapshot *s, const char *dir, struct pace *pace,
         if (rc != 0)
             return rc;
     }
-    return sync_names(dir, err);
+    char manifest[FILES_PATH_MAX];
+    path_join(manifest, dir, SNAPSHOT_MANIFEST);
+    int rc = file_sync(manifest, err);
+    return rc != 0 ? rc : snapshot_sync_names(dir, err);
 }
