@@ -72,7 +72,8 @@ struct checkpoint {
 };
 
 /* Open the checkpoint in `dir`, or make it. ERR_FOREIGN: the directory belongs to another group or replica.
- * ERR_VERSION: another version of the program wrote it. ERR_LOCKED: another process has it. ERR_DAMAGED. */
+ * ERR_VERSION: a newer program wrote it. ERR_UNSUPPORTED: the first release wrote it, and it has to be rebuilt from the
+ * log. ERR_LOCKED: another process has it. ERR_DAMAGED. */
 int checkpoint_lmdb_open(const char *dir, const char *group, dl_peer_t self, struct checkpoint *out,
                          struct err *err) MUSTCHECK;
 

@@ -33,7 +33,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 
-#define CHECKPOINT_FORMAT 3u /* 1 and 2: before version 0.1 */
+#define CHECKPOINT_FORMAT 3u
+#define FIRST_FORMAT      1u /* Of the first release. No release wrote format 2. */
 #define GROUP_BYTES_MAX   255u
 #define PLACE_BYTES       28u
 #define SCRUB_TRIES       3
@@ -477,12 +478,12 @@ static int identity_check(struct lmdb *l, struct str group, dl_peer_t self, stru
     uint32_t format = get_le32(fields);
     uint32_t replica = get_le32(fields + 4);
     struct str name = {(const char *)fields + 8, len - 8};
+    if (format == FIRST_FORMAT)
+        return err_set(err, ERR_UNSUPPORTED, "%s: format %u, which a broker migrates when it starts", l->dir,
+                       format);
     if (format != CHECKPOINT_FORMAT)
         return err_set(err, ERR_VERSION, "%s: format %u, this program knows %u only; %s", l->dir, format,
-                       CHECKPOINT_FORMAT,
-                       format < CHECKPOINT_FORMAT
-                           ? "this store is from before version 0.1, begin with an empty one"
-                           : LEVEL_WAY_OUT);
+                       CHECKPOINT_FORMAT, format < CHECKPOINT_FORMAT ? "no release wrote it" : LEVEL_WAY_OUT);
     if (replica == DL_NOBODY && str_eq(name, group)) /* a copy, see lmdb_copy */
         return identity_write(l, group, self, err);
     if (!str_eq(name, group) || replica != self)
