@@ -293,6 +293,7 @@ static void make_front(struct broker *b, uint64_t seed)
     f->nameserver = any_nameserver;
     f->register_arg = b;
     f->backup = backup_ask;
+    f->last_backup_ms = &b->copies.backup.last_ms;
     f->backup_arg = &b->copies.backup;
     f->seed = seed;
     f->more_accounts = acl_files_source(b->acl_files);

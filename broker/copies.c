@@ -39,7 +39,8 @@ void copies_open(struct copies *c, const struct copies_parts *p)
                                .worker = c->worker,
                                .bytes_per_s = (uint64_t)p->settings->snapshot_bytes_per_s};
     c->maker = maker_new(&maker);
-    backup_init(&c->backup, p->settings, c->maker);
+    backup_init(&c->backup,
+                &(struct backup_opts){p->loop, p->settings, c->maker, c->worker, p->group, p->self});
     if (p->transport->fetch)
         open_for_replicas(c, p);
 }
@@ -48,6 +49,7 @@ void copies_stop(struct copies *c)
 {
     if (!c->worker)
         return;
+    backup_stop(&c->backup);
     maker_stop(c->maker);
     if (c->sender) {
         sender_stop(c->sender);
@@ -59,6 +61,7 @@ void copies_stop(struct copies *c)
 
 void copies_release(struct copies *c)
 {
+    backup_release(&c->backup);
     catch_up_free(c->catch_up);
     sender_free(c->sender);
     maker_free(c->maker);

@@ -5,7 +5,7 @@
 #ifndef BROKER_COPIES_H
 #define BROKER_COPIES_H
 
-#include "broker/backup.h"
+#include "broker/backup_requests.h"
 #include "broker/catch_up.h"
 #include "broker/snapshot_send.h"
 

@@ -3,10 +3,12 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "broker/snapshot_segment.h"
 #include "broker/state/checkpoint.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -14,8 +16,9 @@
 struct maker {
     struct maker_opts opts;
     struct job job;
-    atomic_bool stop;
+    atomic_bool stop, cancelled;
     bool busy;
+    dl_index_t min_index;
     char dir[FILES_PATH_MAX];
     maker_fn done;
     void *arg;
@@ -137,11 +140,9 @@ static int check_segments(struct maker *m)
         path_join(from, m->opts.store_dir, file->index_path);
         path_join(to, m->dir, file->index_path);
         rc = file->complete ? file_copy(from, to, UINT64_MAX, &m->pace, &m->err) : 0;
-        /* First the reader that keeps the pace: the other one finds the segment in the page cache then. */
         if (rc == 0 || rc == ERR_NOT_FOUND)
-            rc = snapshot_add(&m->snapshot, m->dir, file->path, &m->pace, &m->err);
-        if (rc == 0)
-            rc = dl_segment_check(&disk, file->path, m->opts.group, file->bytes, &m->err);
+            rc = snapshot_add_segment(&m->snapshot, &disk, file, &m->snapshot.newest_message_ms, &m->pace,
+                                      &m->err);
         if (rc == ERR_DAMAGED || rc == ERR_IO)
             m->damaged = file;
         if (rc == 0 && file_exists(to) && file->complete)
@@ -250,6 +251,11 @@ static bool add_segments(struct maker *m)
 static void on_state(struct job *job)
 {
     struct maker *m = (struct maker *)(void *)((char *)job - offsetof(struct maker, job));
+    if (m->rc == 0 && m->snapshot.place.index < m->min_index)
+        m->rc = err_set(&m->err, ERR_AGAIN,
+                        "the state on disk ends at entry %" PRIu64 ", but %" PRIu64
+                        " is acknowledged: the disk is full, or the state is being repaired",
+                        m->snapshot.place.index, m->min_index);
     if (m->rc == 0 && !atomic_load(&m->stop)) {
         const struct dl_members *members = dl_store_members_at(m->opts.store, m->snapshot.place.index);
         if (members && add_segments(m)) {
@@ -293,7 +299,8 @@ static void find_sealed(struct maker *m)
     m->segments = dl_store_segments(m->opts.store, &place, &m->segment_count);
 }
 
-int maker_start(struct maker *m, const char *dir, maker_fn done, void *arg)
+int maker_start_backup(struct maker *m, const char *dir, const struct maker_backup *backup, maker_fn done,
+                       void *arg)
 {
     if (m->busy || atomic_load(&m->stop))
         return ERR_BUSY;
@@ -301,12 +308,26 @@ int maker_start(struct maker *m, const char *dir, maker_fn done, void *arg)
     m->done = done;
     m->arg = arg;
     m->rc = 0;
-    m->pace = (struct pace){.bytes_per_s = m->opts.bytes_per_s, .stop = &m->stop};
+    m->min_index = backup->min_index;
+    m->snapshot.made_ms = backup->made_ms;
+    atomic_store(&m->cancelled, false);
+    m->pace = (struct pace){.bytes_per_s = backup->bytes_per_s, .stop = &m->cancelled};
     snprintf(m->dir, sizeof m->dir, "%s", dir);
     snprintf(m->snapshot.group, sizeof m->snapshot.group, "%s", m->opts.group);
     find_sealed(m);
     submit(m, sealed_run, on_sealed);
     return 0;
+}
+
+/* Without times: a replica of an earlier release writes the manifest anew, and must arrive at the same id. */
+int maker_start(struct maker *m, const char *dir, maker_fn done, void *arg)
+{
+    return maker_start_backup(m, dir, &(struct maker_backup){.bytes_per_s = m->opts.bytes_per_s}, done, arg);
+}
+
+void maker_cancel(struct maker *m)
+{
+    atomic_store(&m->cancelled, true);
 }
 
 struct maker *maker_new(const struct maker_opts *opts)
@@ -319,6 +340,7 @@ struct maker *maker_new(const struct maker_opts *opts)
 void maker_stop(struct maker *m)
 {
     atomic_store(&m->stop, true);
+    maker_cancel(m);
 }
 
 void maker_free(struct maker *m)

@@ -11,7 +11,7 @@
  *   3. worker   LMDB's file is copied from a read transaction, then the index files are named: all blocks that the
  *               copy names were on disk before it
  *   4. loop     says which segments hold the log up to the place of the copy
- *   5. worker   names and copies the new ones, checks every record, reads all for the checksums, writes the manifest
+ *   5. worker   names and copies the new ones, checks every record while it computes checksums, writes the manifest
  */
 #ifndef BROKER_SNAPSHOT_MAKE_H
 #define BROKER_SNAPSHOT_MAKE_H
@@ -40,5 +40,16 @@ void maker_free(struct maker *m);
  * and an error with words, and nothing is left. ERR_BUSY when one is being made. */
 typedef void (*maker_fn)(void *arg, const struct snapshot *s, const struct err *err);
 int maker_start(struct maker *m, const char *dir, maker_fn done, void *arg) MUSTCHECK;
+
+struct maker_backup {
+    dl_index_t min_index; /* It fails unless it goes up to this entry, which is applied. */
+    uint64_t made_ms;     /* for the manifest */
+    uint64_t bytes_per_s; /* instead of that of maker_opts */
+};
+/* The same for a backup, whose manifest also has times. */
+int maker_start_backup(struct maker *m, const char *dir, const struct maker_backup *backup, maker_fn done,
+                       void *arg) MUSTCHECK;
+/* The one that is being made fails soon, unless it is nearly complete. `done` is called as usual. */
+void maker_cancel(struct maker *m);
 
 #endif

@@ -1,11 +1,8 @@
 /* snapshot_send.c - see snapshot_send.h. */
 #include "broker/snapshot_send.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/log.h"
 #include "common/mem.h"
@@ -43,11 +40,7 @@ struct piece {
 static void piece_run(struct job *job)
 {
     struct piece *p = (struct piece *)job;
-    int fd = open(p->path, O_RDONLY | O_CLOEXEC);
-    ssize_t n = fd < 0 ? -1 : pread(fd, p->data->data, p->data->len, (off_t)p->offset);
-    p->rc = n == (ssize_t)p->data->len ? 0 : n < 0 && errno != ENOENT ? ERR_IO : ERR_NOT_FOUND;
-    if (fd >= 0)
-        close(fd);
+    p->rc = file_read_at(p->path, p->offset, p->data->data, p->data->len, NULL);
 }
 
 static void remove_it(struct sender *s);

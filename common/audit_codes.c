@@ -68,6 +68,8 @@ enum audit_kind audit_kind_of(const struct remoting_cmd *cmd)
 
     case BACKUP: /* without `begin` it asks whether the backup is ready */
         return remoting_bool_or(cmd, "begin", false) ? AUDIT_CHANGE : AUDIT_NOTHING;
+    case BACKUP_EXPORT: /* changes nothing, but gives away all messages and secrets */
+        return str_is(remoting_str(cmd, "step"), "begin") ? AUDIT_CHANGE : AUDIT_NOTHING;
     default:
         return AUDIT_NOTHING;
     }

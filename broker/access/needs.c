@@ -66,8 +66,8 @@ enum {
 /* clang-format on */
 
 /* Searched from the top, so the frequent codes come first. Left out on purpose, because they lead to everybody's
- * messages or rights: users and rules, RAFT_MEMBERS, BACKUP, DRAIN_CHANGE, UPDATE_NAMESRV_CONFIG, and what brokers say
- * to each other. */
+ * messages or rights: users and rules, RAFT_MEMBERS, BACKUP, BACKUP_EXPORT, DRAIN_CHANGE, UPDATE_NAMESRV_CONFIG, and
+ * what brokers say to each other. */
 static const struct row rows[] = {
     /* producers */
     NEEDS(SEND_MESSAGE_V2, TOPIC("b", PUB)),

@@ -48,6 +48,9 @@ void freshness_answer(struct request *req)
     note_change(f->freshness);
     reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
     remoting_put_i64(&out, FIELD_INDEX, (int64_t)f->freshness->changed_at);
+    struct dl_node_status status;
+    dl_node_status(f->node, &status);
+    remoting_put_i64(&out, FRESHNESS_LAST_INDEX, (int64_t)status.core.last);
     reply_out(&req->reply, &out, NULL);
 }
 
@@ -80,22 +83,29 @@ static void on_answer(void *arg, int err, const uint8_t *frame, uint32_t len)
     remoting_release(&answer);
 }
 
-static void ask(struct freshness *fr)
+bool freshness_ask_leader(const struct front *f, freshness_answer_fn fn, void *arg)
 {
-    const struct front *f = fr->f;
     dl_peer_t leader = gate_role(f->gate)->leader;
-    if (fr->question != QUESTION_NONE || leader == DL_NOBODY || leader == f->self)
-        return;
+    if (leader == DL_NOBODY || leader == f->self)
+        return false;
     struct remoting_out out;
     struct buf *frame;
     remoting_request(&out, REMOTING_JSON, ACCOUNTS_CHANGED_AT, 0, false);
     ENSURE(remoting_encode(&out, NULL, 0, &frame) == 0);
     struct dl_relay relay = {.left_ms = QUESTION_TIMEOUT_MS,
                              .frame = {(const char *)frame->data, frame->len}};
-    fr->asked_us = clock_mono_us();
-    if (f->transport->relay(f->transport->impl, leader, &relay, QUESTION_TIMEOUT_MS, on_answer, fr) == 0)
-        fr->question = QUESTION_ASKED;
+    int rc = f->transport->relay(f->transport->impl, leader, &relay, QUESTION_TIMEOUT_MS, fn, arg);
     buf_unref(frame);
+    return rc == 0;
+}
+
+static void ask(struct freshness *fr)
+{
+    if (fr->question != QUESTION_NONE)
+        return;
+    fr->asked_us = clock_mono_us();
+    if (freshness_ask_leader(fr->f, on_answer, fr))
+        fr->question = QUESTION_ASKED;
 }
 
 /* ---- both ---- */

@@ -29,4 +29,10 @@ void freshness_on_applied(struct freshness *fr);
 /* ACCOUNTS_CHANGED_AT from another replica, by way of elsewhere.c. */
 void freshness_answer(struct request *req);
 
+/* For read_index.c: the leader's answer also names the last entry of its log, in this field. */
+#define FRESHNESS_LAST_INDEX "lastIndex"
+typedef void (*freshness_answer_fn)(void *arg, int err, const uint8_t *frame, uint32_t len);
+/* Returns false if there is no other leader to ask. Otherwise `fn` is called once, later. */
+bool freshness_ask_leader(const struct front *f, freshness_answer_fn fn, void *arg);
+
 #endif

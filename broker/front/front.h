@@ -66,14 +66,6 @@ struct front_counters {
     uint64_t answer_bytes;       /* see ANSWERS_BYTES_MAX */
 };
 
-struct backup_view {
-    bool ready; /* all is there and checked */
-    int failed; /* ERR_*, and `error` says why */
-    char dir[1024], error[ERR_TEXT_MAX];
-    dl_index_t last; /* entry up to which it goes */
-    uint64_t bytes;
-};
-
 /* The parts of this room, each with a header of its own. Handlers find it in req->user and can change nothing in it. */
 struct front {
     /* Given by broker.c before front_init, for as long as the room exists. */
@@ -101,9 +93,9 @@ struct front {
     /* Returns the address of a nameserver that answers, or NULL. The hook itself is NULL in tests. */
     const char *(*nameserver)(void *arg);
     void *register_arg;
-    /* Begin a backup with this name (begin), or say what became of it. ERR_BUSY: another is being made. ERR_NOT_FOUND:
-     * there was none since the start. NULL in tests. */
-    int (*backup)(void *arg, struct str name, bool begin, struct backup_view *view, struct err *err);
+    /* Answers BACKUP and BACKUP_EXPORT; and when the last completed backup began, or 0. Both are NULL in tests. */
+    void (*backup)(void *arg, struct request *req);
+    const uint64_t *last_backup_ms;
     void *backup_arg;
     /* What /readyz misses, lent until the next call; NULL: this replica is ready. The hook is NULL in tests. */
     const char *(*why_not_ready)(void *arg);

@@ -177,6 +177,7 @@ void handle_runtime_info(struct request *req)
     uint64_t earliest_ms = state_earliest_ms(f->state);
     kv_u64(&w, "earliestMessageTimeStamp", earliest_ms ? earliest_ms : clock_wall_ms());
     kv_u64(&w, "bootTimestamp", f->started_ms);
+    kv_u64(&w, "lastBackupTime", f->last_backup_ms ? *f->last_backup_ms : 0);
     kv_runtime(&w, clock_wall_ms() - f->started_ms);
     kv_sends(f, &w);
     kv_delay_levels(f, &w);

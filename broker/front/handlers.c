@@ -122,5 +122,6 @@ const struct dispatch_row handler_rows[] = {
     ROW(CONTROLLER_GET_SYNC_STATE_DATA, handle_sync_state, READ),
     ROW(CONTROLLER_ELECT_MASTER, handle_elect_master, WRITE | ROW_ASKS),
     ROW(BACKUP, handle_backup, ROW_LOCAL),
+    ROW(BACKUP_EXPORT, handle_backup, ROW_LOCAL),
 };
 const uint32_t handler_row_count = sizeof handler_rows / sizeof handler_rows[0];

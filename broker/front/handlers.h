@@ -130,7 +130,7 @@ void handle_drain_change(struct request *req);
 void handle_drain_list(struct request *req);
 void handle_resize_plan(struct request *req);
 /* handle_backup.c */
-void handle_backup(struct request *req); /* BACKUP */
+void handle_backup(struct request *req); /* BACKUP, BACKUP_EXPORT */
 /* handle_life.c */
 void handle_message_facts(struct request *req);
 void handle_message_recent(struct request *req);

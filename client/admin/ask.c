@@ -87,7 +87,7 @@ void asker_filter(struct asker *a, ask_filter *passes, void *arg)
     a->passes_arg = arg;
 }
 
-static struct caller *caller_for(struct asker *a, const char *address, struct err *err)
+struct caller *asker_caller(struct asker *a, const char *address, struct err *err)
 {
     for (uint32_t i = 0; i < a->count; i++)
         if (strcmp(caller_address(a->callers[i]), address) == 0)
@@ -173,7 +173,7 @@ int ask(struct asker *a, const char *address, struct remoting_out *out, const vo
         struct answer *answer, struct err *err)
 {
     struct asking q = {false, 0, answer};
-    struct caller *c = caller_for(a, address, err);
+    struct caller *c = asker_caller(a, address, err);
     memset(answer, 0, sizeof *answer);
     a->denied = false;
     if (!c)

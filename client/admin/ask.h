@@ -14,6 +14,8 @@
 struct asker; /* the connections of a tool, by address */
 struct asker *asker_new(struct loop *loop);
 void asker_free(struct asker *a);
+/* The connection that `ask` uses, for several requests at once; they pass no filter. Lent. NULL: it is no address. */
+struct caller *asker_caller(struct asker *a, const char *address, struct err *err);
 /* Close the connection to this address, if there is one. */
 void asker_close(struct asker *a, const char *address);
 void asker_wait_for(struct asker *a, uint32_t timeout_ms); /* from now on, instead of ASK_TIMEOUT_MS */

@@ -89,6 +89,12 @@ void segment_mark_encode(uint8_t out[SEGMENT_MARK_BYTES], uint64_t secret, const
 bool segment_mark_decode(const uint8_t in[SEGMENT_MARK_BYTES], uint64_t secret, dl_pos_t pos,
                          struct segment_mark *mark);
 
+typedef void (*segment_record_fn)(void *arg, const struct record_head *head, const uint8_t *record);
+/* Checks each record in the first `bytes` bytes of a segment's file, or of a copy, and lends it to `each`. Blocks.
+ * ERR_DAMAGED, ERR_IO, ERR_VERSION. */
+int segment_check(struct disk *disk, const char *path, const char *group, uint64_t bytes,
+                  segment_record_fn each, void *arg, struct err *err) MUSTCHECK;
+
 /* A walk over the records of a segment, each checked in full (place, salt, index, chain, checksum). */
 struct segment_scan {
     struct disk *disk;
@@ -104,7 +110,7 @@ struct segment_scan {
     dl_term_t term; /* of the record before; terms do not fall */
     uint32_t prev_crc;
     /* Called for each good record; bytes are lent for the call. May be NULL. */
-    void (*each)(void *arg, const struct record_head *head, const uint8_t *record);
+    segment_record_fn each;
     void *arg;
 };
 /* A walk from the segment's first record on. */

@@ -37,7 +37,7 @@ static int read_head(struct disk *disk, int fd, const char *path, const char *gr
 }
 
 static int check_records(struct disk *disk, int fd, const char *path, const char *group, uint64_t bytes,
-                         struct err *err)
+                         segment_record_fn each, void *arg, struct err *err)
 {
     struct segment_head head;
     int rc = read_head(disk, fd, path, group, &head, err);
@@ -47,6 +47,8 @@ static int check_records(struct disk *disk, int fd, const char *path, const char
         return err_set(err, ERR_DAMAGED, "%s/%s: is too short", disk->root, path);
     struct segment_scan scan =
         segment_scan_of(disk, fd, group, &head, head.first_pos + (bytes - SEGMENT_HEAD_BYTES));
+    scan.each = each;
+    scan.arg = arg;
     rc = segment_scan(&scan, err);
     if (rc == 0 && scan.pos != scan.limit)
         rc = err_set(err, ERR_DAMAGED, "%s/%s: entry %" PRIu64 " is damaged (offset %" PRIu64 ")", disk->root,
@@ -54,12 +56,13 @@ static int check_records(struct disk *disk, int fd, const char *path, const char
     return rc;
 }
 
-int dl_segment_check(struct disk *disk, const char *path, const char *group, uint64_t bytes, struct err *err)
+int segment_check(struct disk *disk, const char *path, const char *group, uint64_t bytes,
+                  segment_record_fn each, void *arg, struct err *err)
 {
     int fd = disk->ops->open(disk, path, false);
     if (fd < 0)
         return err_set(err, ERR_IO, "%s/%s: open: %s", disk->root, path, strerror(-fd));
-    int rc = check_records(disk, fd, path, group, bytes, err);
+    int rc = check_records(disk, fd, path, group, bytes, each, arg, err);
     disk->ops->close(disk, fd);
     return rc;
 }

@@ -256,10 +256,7 @@ struct dl_segment_file {
 /* Malloced. NULL when the log does not hold the entry before the place. */
 struct dl_segment_file *dl_store_segments(const struct dl_store *s, const struct dl_place *place,
                                           uint32_t *count);
-/* Read a segment's file, or a copy of it, and check each record. Blocks; any thread. ERR_DAMAGED, ERR_IO... */
-int dl_segment_check(struct disk *disk, const char *path, const char *group, uint64_t bytes,
-                     struct err *err) MUSTCHECK;
-/* Where the entry `index` stands in that file. ERR_NOT_FOUND: it holds neither that entry nor the next one. */
+/* Where the entry `index` stands in a segment's file. ERR_NOT_FOUND: it holds neither that entry nor the next one. */
 int dl_segment_place(struct disk *disk, const char *path, const char *group, dl_index_t index,
                      struct dl_place *place, struct err *err) MUSTCHECK;
 /* Held while a store is open (disk_ops.lock). Whoever changes the directory of a closed one takes it, too. */

@@ -66,9 +66,9 @@ END_TEST
 
 START_TEST(no_rule_leads_to_more_rights)
 {
-    static const int32_t codes[] = {AUTH_CREATE_USER, AUTH_UPDATE_USER,      AUTH_GET_USER,
-                                    AUTH_CREATE_ACL,  RAFT_MEMBERS,          BACKUP,
-                                    DRAIN_CHANGE,     UPDATE_NAMESRV_CONFIG, POP_MESSAGE};
+    static const int32_t codes[] = {AUTH_CREATE_USER,      AUTH_UPDATE_USER, AUTH_GET_USER, AUTH_CREATE_ACL,
+                                    RAFT_MEMBERS,          BACKUP,           BACKUP_EXPORT, DRAIN_CHANGE,
+                                    UPDATE_NAMESRV_CONFIG, POP_MESSAGE};
     allow(ACTIONS_ALL, "*");
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
         court.ann.super = false;
@@ -81,8 +81,9 @@ END_TEST
 
 START_TEST(without_rules_the_cluster_still_belongs_to_super_users)
 {
-    static const int32_t codes[] = {AUTH_UPDATE_USER,      RAFT_MEMBERS,         BACKUP,       DRAIN_CHANGE,
-                                    UPDATE_NAMESRV_CONFIG, UPDATE_BROKER_CONFIG, RAFT_TRANSFER};
+    static const int32_t codes[] = {AUTH_UPDATE_USER,     RAFT_MEMBERS, BACKUP,
+                                    BACKUP_EXPORT,        DRAIN_CHANGE, UPDATE_NAMESRV_CONFIG,
+                                    UPDATE_BROKER_CONFIG, RAFT_TRANSFER};
     struct judge_opts opts = court_opts();
     opts.authorizes = false;
     judge_free(court.judge);

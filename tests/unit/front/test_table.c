@@ -185,6 +185,7 @@ static const struct code_row code_rows[] = {
      NULL,
      {"remove", "n1"}}, /* the rig has no port for replicas */
     {BACKUP, RC_NOT_SUPPORTED, ANYBODY, NULL, {"name", "b", "begin", "true"}}, /* the rig has no disk */
+    {BACKUP_EXPORT, RC_NOT_SUPPORTED, ANYBODY, NULL, {"step", "begin"}},
 };
 #define CODE_ROWS ((int)(sizeof code_rows / sizeof code_rows[0]))
 
