@@ -1,18 +1,27 @@
-"""Builds the wheel: the package and the libledgermq.so that `make` has built. Needs nothing but Python.
+"""Builds the wheel, which is the package with libledgermq.so in it, and the sdist, which has the library's sources.
 
-Called by pip (PEP 517), or by hand: build_wheel.py DIRECTORY. LEDGERMQ_LIBRARY is another library to put in.
+Called by pip (PEP 517), or by hand: build_wheel.py [--sdist] DIRECTORY. The wheel takes the library of LEDGERMQ_LIBRARY,
+else the one that `make` has built, and else compiles it (build_library.py).
 """
 
 import base64
 import hashlib
+import io
 import os
 import re
 import sys
 import sysconfig
+import tarfile
+import tempfile
 import zipfile
+from pathlib import Path
+
+import build_library
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-TOP = os.path.dirname(os.path.dirname(HERE))
+SDIST_SOURCES = "c"  # the folder of an sdist that stands for the top of the source tree
+IN_SDIST = os.path.isdir(os.path.join(HERE, SDIST_SOURCES))
+TOP = os.path.join(HERE, SDIST_SOURCES) if IN_SDIST else os.path.dirname(os.path.dirname(HERE))
 METADATA = """\
 Metadata-Version: 2.1
 Name: ledgermq
@@ -36,29 +45,66 @@ def read(*path):
         return f.read()
 
 
+def package_version() -> str:
+    return re.search(r'^VERSION = "(.*)"', read(HERE, "ledgermq/library.py").decode(), re.M)[1]
+
+
+def library_bytes(version: str) -> bytes:
+    named, made = os.environ.get("LEDGERMQ_LIBRARY"), os.path.join(TOP, "build/release/lib/libledgermq.so." + version)
+    if named and not os.path.exists(named):
+        sys.exit(f"LEDGERMQ_LIBRARY: {named} is not there")
+    if named or os.path.exists(made):
+        return read(named or made)
+    if not os.path.exists(os.path.join(TOP, "client/ledgermq.h")):
+        sys.exit("The sources of libledgermq are not beside this folder. Install from the whole repository, or from an sdist.")
+    with tempfile.TemporaryDirectory() as directory:
+        return build_library.build(Path(TOP), version, Path(directory)).read_bytes()
+
+
+def package_files() -> dict[str, bytes]:
+    names = [name for name in sorted(os.listdir(os.path.join(HERE, "ledgermq"))) if name.endswith((".py", ".typed"))]
+    return {"ledgermq/" + name: read(HERE, "ledgermq", name) for name in names}
+
+
+def metadata(version: str) -> bytes:
+    return METADATA.format(version=version).encode() + read(HERE, "README.md")
+
+
 def files(version, tag):
     """(name in the wheel, content)."""
-    library = os.environ.get("LEDGERMQ_LIBRARY") or os.path.join(TOP, "build/release/lib/libledgermq.so." + version)
-    if not os.path.exists(library):
-        sys.exit(f"{library} is not there. Run `make` in the source tree first, or set LEDGERMQ_LIBRARY.")
-    package, info = os.path.join(HERE, "ledgermq"), f"ledgermq-{version}.dist-info"
-    for name in sorted(os.listdir(package)):
-        if name.endswith((".py", ".typed")):
-            yield "ledgermq/" + name, read(package, name)
-    yield "ledgermq/libledgermq.so", read(library)
-    yield info + "/METADATA", METADATA.format(version=version).encode() + read(HERE, "README.md")
+    info = f"ledgermq-{version}.dist-info"
+    yield from package_files().items()
+    yield "ledgermq/libledgermq.so", library_bytes(version)
+    yield info + "/LICENSE", read(TOP, "LICENSE")
+    yield info + "/METADATA", metadata(version)
     yield info + "/WHEEL", WHEEL.format(tag=tag).encode()
 
 
+def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
+    version = package_version()
+    content = package_files() | {"PKG-INFO": metadata(version)}
+    content |= {name: read(HERE, name) for name in ("README.md", "pyproject.toml", "build_wheel.py", "build_library.py")}
+    for path in [Path(TOP, "LICENSE"), *build_library.sources(Path(TOP))]:
+        content[f"{SDIST_SOURCES}/{path.relative_to(TOP)}"] = path.read_bytes()
+    os.makedirs(sdist_directory, exist_ok=True)
+    name = f"ledgermq-{version}.tar.gz"
+    with tarfile.open(os.path.join(sdist_directory, name), "w:gz") as archive:
+        for path, data in content.items():
+            entry = tarfile.TarInfo(f"ledgermq-{version}/{path}")
+            entry.size = len(data)
+            archive.addfile(entry, io.BytesIO(data))
+    return name
+
+
 def build_wheel(wheel_directory, config_settings=None, metadata_directory=None):
-    version = re.search(r'^VERSION = "(.*)"', read(HERE, "ledgermq/library.py").decode(), re.M)[1]
+    version = package_version()
     # The library is the machine's, but of no version of Python: ctypes loads it.
     tag = "py3-none-" + re.sub(r"[-.]", "_", sysconfig.get_platform())
     name, record = f"ledgermq-{version}-{tag}.whl", f"ledgermq-{version}.dist-info/RECORD"
-    lines = []
+    lines, content = [], list(files(version, tag))
     os.makedirs(wheel_directory, exist_ok=True)
     with zipfile.ZipFile(os.path.join(wheel_directory, name), "w", zipfile.ZIP_DEFLATED) as wheel:
-        for path, data in files(version, tag):
+        for path, data in content:
             digest = base64.urlsafe_b64encode(hashlib.sha256(data).digest()).rstrip(b"=").decode()
             lines.append(f"{path},sha256={digest},{len(data)}\n")
             wheel.writestr(_entry(path), data)
@@ -75,6 +121,6 @@ def _entry(path):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2:
+    if len(sys.argv) < 2 or sys.argv[1:-1] not in ([], ["--sdist"]):
         sys.exit(__doc__)
-    print(os.path.join(sys.argv[1], build_wheel(sys.argv[1])))
+    print(os.path.join(sys.argv[-1], (build_sdist if len(sys.argv) == 3 else build_wheel)(sys.argv[-1])))

@@ -177,8 +177,8 @@ def load() -> ctypes.CDLL:
         version = library.lmq_version().decode()
     except (OSError, AttributeError) as error:
         raise ImportError(f"libledgermq cannot be loaded from {path}: {error}") from error
-    if version != VERSION:
-        raise ImportError(f"{path} is libledgermq {version}, but this package is for {VERSION}")
+    if [int(part) for part in version.split(".")] < [int(part) for part in VERSION.split(".")]:
+        raise ImportError(f"{path} is libledgermq {version}, but this package needs {VERSION} or later")
     for name, (result, *arguments) in FUNCTIONS.items():
         function = getattr(library, name, None)
         if function is None:

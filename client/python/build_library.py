@@ -1,0 +1,82 @@
+"""Compiles libledgermq for a wheel, with nothing but a C compiler and the libraries that it is linked with.
+
+The project's Makefile is not used here: it needs the broker's build tools too, and installs what is missing.
+CC, CPPFLAGS, CFLAGS and LDFLAGS are honoured.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+FOLDERS = ("client", "client/spool", "common")
+# Each dependency has a header, linker flags, and a package in Debian and in Fedora.
+DEPENDENCIES = (
+    ("stdio.h", "", "libc6-dev", "glibc-devel"),
+    ("event2/event.h", "-levent_pthreads -levent", "libevent-dev", "libevent-devel"),
+    ("libdeflate.h", "-ldeflate", "libdeflate-dev", "libdeflate-devel"),
+    ("lmdb.h", "-llmdb", "liblmdb-dev", "lmdb-devel"),
+    ("lz4frame.h", "-llz4", "liblz4-dev", "lz4-devel"),
+    ("openssl/ssl.h", "-lssl -lcrypto", "libssl-dev", "openssl-devel"),
+    ("uthash.h", "", "uthash-dev", "uthash-devel"),
+    ("yaml.h", "-lyaml", "libyaml-dev", "libyaml-devel"),
+    ("zlib.h", "-lz", "zlib1g-dev", "zlib-devel"),
+    ("zstd.h", "-lzstd", "libzstd-dev", "libzstd-devel"),
+)
+
+
+def sources(top: Path) -> list[Path]:
+    """Returns the C files and headers of the library."""
+    return [path for folder in FOLDERS for path in sorted((top / folder).glob("*.[ch]"))]
+
+
+def words(variable: str, default: str = "") -> list[str]:
+    return shlex.split(os.environ.get(variable) or default)
+
+
+def lacks(header: str) -> bool:
+    command = [*words("CC", "cc"), *words("CPPFLAGS"), "-E", "-x", "c", "-"]
+    return subprocess.run(command, input=f"#include <{header}>\n".encode(), capture_output=True, check=False).returncode != 0
+
+
+def check_dependencies() -> None:
+    """Ends the build with the names of the system packages that are missing."""
+    if not shutil.which(words("CC", "cc")[0]):
+        missing = [("gcc", "gcc"), *((debian, fedora) for _, _, debian, fedora in DEPENDENCIES)]
+    else:
+        missing = [(debian, fedora) for header, _, debian, fedora in DEPENDENCIES if lacks(header)]
+    if missing:
+        sys.exit(
+            "ledgermq compiles its C library, and needs these system packages for that:\n"
+            f"    Debian, Ubuntu:  apt-get install {' '.join(debian for debian, _ in missing)}\n"
+            f"    Fedora:          dnf install {' '.join(fedora for _, fedora in missing)}"
+        )
+
+
+def run(command: list[str]) -> None:
+    if subprocess.run(command, check=False).returncode != 0:
+        sys.exit(f"ledgermq: this command has failed: {shlex.join(command)}")
+
+
+def build(top: Path, version: str, directory: Path) -> Path:
+    """Compiles the sources below `top` in `directory`, and returns the path of the shared library."""
+    check_dependencies()
+    compiler = [*words("CC", "cc"), "-pthread"]
+    flags = ["-std=c11", "-fPIC", "-ffunction-sections", "-fstack-protector-strong", "-D_GNU_SOURCE", f"-I{top}"]
+    flags += [f'-DLEDGERMQ_VERSION="{version}"', *words("CPPFLAGS"), *words("CFLAGS", "-O2")]
+    files = [path for path in sources(top) if path.suffix == ".c"]
+    objects = [str(directory / f"{number}.o") for number in range(len(files))]
+    commands = [[*compiler, *flags, "-c", "-o", objects[number], str(path)] for number, path in enumerate(files)]
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        list(pool.map(run, commands))
+    exported, library = directory / "exported.map", directory / "libledgermq.so"
+    exported.write_text("LEDGERMQ_0 { global: lmq_*; local: *; };\n")
+    link = ["-shared", "-Wl,-z,defs,-z,nodelete,-z,relro,-z,now", "-Wl,--gc-sections", f"-Wl,--version-script,{exported}"]
+    libraries = [flag for _, linked, _, _ in DEPENDENCIES for flag in linked.split()]
+    run([*compiler, *link, *words("LDFLAGS"), "-o", str(library), *objects, *libraries])
+    return library
