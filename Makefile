@@ -159,10 +159,15 @@ $(B)/gen/%.pb-c.c $(B)/gen/%.pb-c.h: %.proto
 PROGRAMS :=
 BROKER_ROOMS := $(call with_below,broker)
 
+# The commit for --version: COMMIT=, or that of this clone or archive. If none can be found, the last one stays.
+COMMIT ?= $(shell { test -e .git && git rev-parse HEAD || cat deploy/archive-commit.txt; } 2>/dev/null | grep -o '^[0-9a-f]\{12\}')
+$(B)/gen/commit.c: FORCE
+	$(if $(or $(COMMIT),$(if $(wildcard $@),,none)),$(call remember,const char version_commit[] = "$(or $(COMMIT),unknown)";))
+
 # $(call installed,name,main.c and friends,rooms): a program that `make install` installs, if its source is there.
 define installed
 PROGRAMS += $(B)/bin/$1
-$(call program,bin/$1,$(2:%.c=$(B)/obj/%.o),$3)
+$(call program,bin/$1,$(2:%.c=$(B)/obj/%.o) $(B)/obj/gen/commit.o,$3)
 endef
 $(if $(wildcard nameserver/main.c),$(eval $(call installed,mqnamesrv,nameserver/main.c,$(call with_below,nameserver))))
 $(if $(wildcard broker/main.c),$(eval $(call installed,mqbroker,broker/main.c,$(BROKER_ROOMS))))
@@ -203,12 +208,14 @@ $(CLIENT_STATIC): $(CLIENT_OBJECTS) $(B)/gen/ledgermq.names $(B)/lib/client-pic.
 	$(call say,AR,$@) rm -f $@ && $(CC) -r -nostdlib -o $(B)/pic/ledgermq.o $(CLIENT_OBJECTS) && \
 	$(OBJCOPY) --keep-global-symbols=$(B)/gen/ledgermq.names $(B)/pic/ledgermq.o && $(AR) rcs $@ $(B)/pic/ledgermq.o
 
+# On some systems the static OpenSSL needs more libraries than the shared one.
+OPENSSL_STATIC_LIBS = $(shell pkg-config --static --libs openssl 2>/dev/null)
 # Made anew each time: prefix may be given to `make install` only. After `sudo make install` the old one is root's, which
 # its next writer can remove but not change.
 $(B)/lib/ledgermq.pc: deploy/ledgermq.pc.in FORCE
 	@mkdir -p $(@D) && rm -f $@ && \
 	sed -e 's|@prefix@|$(prefix)|' -e 's|@exec_prefix@|$(exec_prefix)|' -e 's|@libdir@|$(libdir)|' \
-	  -e 's|@includedir@|$(includedir)|' -e 's|@version@|$(PACKAGE_VERSION)|' -e 's|@libs@|$(strip $(CLIENT_LIBS))|' $< >$@
+	  -e 's|@includedir@|$(includedir)|' -e 's|@version@|$(PACKAGE_VERSION)|' -e 's|@libs@|$(strip $(CLIENT_LIBS) $(OPENSSL_STATIC_LIBS))|' $< >$@
 
 # A library with a sanitizer's calls in it is of no use to others.
 ifeq ($(FLAVOUR),release)
@@ -453,17 +460,26 @@ format: ## put all C into the shape of .clang-format
 
 datadir ?= $(prefix)/share
 mandir  ?= $(prefix)/share/man
+docdir  ?= $(prefix)/share/doc/ledgermq
 bashdir ?= $(prefix)/share/bash-completion/completions
 zshdir  ?= $(prefix)/share/zsh/site-functions
 # $(call install_help,page,path): what `mqadmin help page` prints.
 install_help = install -D -m 644 /dev/null $(DESTDIR)$2 && $(B)/bin/mqadmin help $1 >$(DESTDIR)$2
 
+SCRIPTS    := mqshutdown mqtls
+# The pages keep their places, so that the links between them work.
+MANUAL     := LICENSE README.md CHANGELOG.md docs deploy/README.md deploy/compose/README.md client/README.md client/pages \
+  client/python/README.md
 MONITORING := $(wildcard $(addprefix deploy/,prometheus/*.* grafana/*.* grafana/provisioning/*/*.yml notify/*.py))
 install: all $(if $(CLIENT_HEADER),$(B)/lib/ledgermq.pc) ## DESTDIR= and prefix= as usual
 	install -d $(DESTDIR)$(bindir) $(DESTDIR)$(libdir)/pkgconfig $(DESTDIR)$(includedir)
 	$(if $(PROGRAMS),install -m 755 $(PROGRAMS) deploy/mqshutdown $(DESTDIR)$(bindir))
 	install -m 755 deploy/tls.sh $(DESTDIR)$(bindir)/mqtls
-	$(call install_help,man,$(mandir)/man1/mqadmin.1)
+	sed -i "s/^version=.*/version='$$($(B)/bin/mqadmin --version | cut -d' ' -f2-)'/" $(SCRIPTS:%=$(DESTDIR)$(bindir)/%)
+	deploy/man-pages.sh $(DESTDIR)$(bindir) $(DESTDIR)$(mandir)/man1 $(notdir $(PROGRAMS)) $(SCRIPTS)
+	install -d $(DESTDIR)$(docdir)
+	tar -c $(MANUAL) | tar -x --no-same-owner -C $(DESTDIR)$(docdir)
+	chmod -R u=rwX,go=rX $(DESTDIR)$(docdir)
 	$(call install_help,bash,$(bashdir)/mqadmin)
 	$(call install_help,zsh,$(zshdir)/_mqadmin)
 	for f in $(MONITORING:deploy/%=%); do \
@@ -509,19 +525,21 @@ endif
 deb: all ## Debian packages, in B/deb
 	@deploy/install-deps.sh deb
 	rm -rf $(B)/deb && mkdir -p $(B)/deb/source && cp -r deploy/debian $(B)/deb/source
-	printf 'ledgermq (%s) unstable; urgency=medium\n\n  * See the log of the source tree.\n\n -- %s  %s\n' \
+	cp CHANGELOG.md $(B)/deb/source && cp LICENSE $(B)/deb/source/debian/copyright
+	printf 'ledgermq (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' \
 	  '$(PACKAGE_VERSION)' "$$(sed -n 's/^Maintainer: //p' deploy/debian/control)" "$$(date -R)" >$(B)/deb/source/debian/changelog
 	cd $(B)/deb/source && TOP=$(CURDIR) dpkg-buildpackage --build=binary --no-sign --no-check-builddeps
 	rm -r $(B)/deb/source
 
-python: $(CLIENT_SHARED) ## a wheel with the client library in it, see client/python
+python: $(CLIENT_SHARED) ## a wheel with the client library in it, and an sdist; see client/python
 	@LEDGERMQ_LIBRARY=$< python3 client/python/build_wheel.py $(B)/python
+	@python3 client/python/build_wheel.py --sdist $(B)/python
 
 uninstall: ## remove what install and install-system put there, but for settings
-	rm -f $(addprefix $(DESTDIR)$(bindir)/,$(notdir $(PROGRAMS)) mqshutdown mqtls) $(DESTDIR)$(includedir)/ledgermq.h \
+	rm -f $(addprefix $(DESTDIR)$(bindir)/,$(notdir $(PROGRAMS)) $(SCRIPTS)) $(DESTDIR)$(includedir)/ledgermq.h \
 	  $(DESTDIR)$(libdir)/libledgermq.* $(DESTDIR)$(libdir)/pkgconfig/ledgermq.pc
-	rm -rf $(DESTDIR)$(datadir)/ledgermq
-	rm -f $(addprefix $(DESTDIR),$(mandir)/man1/mqadmin.1 $(bashdir)/mqadmin $(zshdir)/_mqadmin)
+	rm -rf $(DESTDIR)$(datadir)/ledgermq $(DESTDIR)$(docdir)
+	rm -f $(addprefix $(DESTDIR),$(patsubst %,$(mandir)/man1/%.1,$(notdir $(PROGRAMS)) $(SCRIPTS)) $(bashdir)/mqadmin $(zshdir)/_mqadmin)
 	rm -rf $(SYSTEM_DIR)/systemd/system/ledgermq-* $(SYSTEM_DIR)/sysusers.d/ledgermq.conf $(SYSTEM_DIR)/sysctl.d/60-ledgermq.conf \
 	  $(DESTDIR)$(prefix)/share/doc/ledgermq
 

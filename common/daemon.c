@@ -9,6 +9,7 @@
 #include "common/mem.h"
 #include "common/secret.h"
 #include "common/tls_settings.h"
+#include "common/version.h"
 
 #define TLS_FILE_OPTION TLS_CONFIG_FILE_KEY "="
 
@@ -153,10 +154,8 @@ int daemon_start(const char *name, const char *usage, int argc, char **argv, str
         fputs(usage, stdout);
         return 0;
     }
-    if (c.version) {
-        printf("%s " LEDGERMQ_VERSION "\n", name);
-        return 0;
-    }
+    if (c.version)
+        return version_print(name);
     if (c.print)
         return print_and_check(name, &c);
     raise_file_limit();

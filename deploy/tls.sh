@@ -29,6 +29,7 @@
 set -euo pipefail
 export LC_ALL=C
 umask 077
+version='(source tree)' # make install fills it in
 
 usage()
 {
@@ -129,6 +130,7 @@ want_nameservers()
 
 case ${1:-} in
 -h | --help) usage && exit ;;
+--version) echo "mqtls $version" && exit ;;
 '' | -*) usage >&2 && exit 2 ;;
 esac
 dir=$(realpath -m -- "$1")

@@ -22,6 +22,7 @@
 #include "common/bytes.h"
 #include "common/mem.h"
 #include "common/secret.h"
+#include "common/version.h"
 #include "dledger/store/meta.h"
 #include "dledger/store/segment.h"
 #include "dledger/store/store.h"
@@ -278,12 +279,17 @@ static int open_read_only(struct disk *disk, const char *path, bool create)
     return fd < 0 ? -errno : fd;
 }
 
-static int usage(void)
+static int usage(FILE *out)
 {
     fputs("usage: logdump [--json] [--records] [--from INDEX] [--to INDEX] DIRECTORY\n"
-          "  shows and checks a replica's log (the directory holds `hard` and `log/`)\n",
-          stderr);
-    return EXIT_UNREADABLE;
+          "Shows and checks a replica's log. The directory holds `hard` and `log/`.\n\n"
+          "  -j, --json         one JSON object for each line\n"
+          "  -r, --records      list the records, without their content\n"
+          "  -f, --from INDEX   the first record to list\n"
+          "  -t, --to INDEX     the last record to list\n"
+          "  -h, --help, --version\n",
+          out);
+    return out == stdout ? EXIT_GOOD : EXIT_UNREADABLE;
 }
 
 static bool parse_index(const char *text, dl_index_t *out)
@@ -297,25 +303,32 @@ static bool parse_index(const char *text, dl_index_t *out)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"json", no_argument, NULL, 'j'},       {"records", no_argument, NULL, 'r'},
-        {"from", required_argument, NULL, 'f'}, {"to", required_argument, NULL, 't'},
-        {"help", no_argument, NULL, 'h'},       {NULL, 0, NULL, 0}};
+    static const struct option options[] = {{"json", no_argument, NULL, 'j'},
+                                            {"records", no_argument, NULL, 'r'},
+                                            {"from", required_argument, NULL, 'f'},
+                                            {"to", required_argument, NULL, 't'},
+                                            {"help", no_argument, NULL, 'h'},
+                                            {"version", no_argument, NULL, 'v'},
+                                            {NULL, 0, NULL, 0}};
     struct dump d = {.to = UINT64_MAX};
     struct stat st;
     int c;
     secret_guard_process();
     secret_held(); /* the log has users' secrets in it; no record's content is ever printed */
     while ((c = getopt_long(argc, argv, "jrf:t:h", options, NULL)) != -1) {
+        if (c == 'h')
+            return usage(stdout);
+        if (c == 'v')
+            return version_print("logdump");
         if (c == 'j')
             d.json = true;
         else if (c == 'r')
             d.records = true;
         else if ((c != 'f' || !parse_index(optarg, &d.from)) && (c != 't' || !parse_index(optarg, &d.to)))
-            return usage();
+            return usage(stderr);
     }
     if (optind + 1 != argc)
-        return usage();
+        return usage(stderr);
     if (stat(argv[optind], &st) != 0 || !S_ISDIR(st.st_mode)) {
         fprintf(stderr, "logdump: %s: no such directory\n", argv[optind]);
         return EXIT_UNREADABLE;

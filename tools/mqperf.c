@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/rng.h"
+#include "common/version.h"
 #include "tools/mqperf.h"
 
 #define EXIT_USAGE 2
@@ -60,7 +61,8 @@ static const char usage_text[] =
     "      --gap-ms MS           list every gap between acknowledgements from MS on (0: none)\n"
     "      --acks FILE           write down what was acknowledged\n"
     "      --json                figures as JSON\n"
-    "      --quiet               no line per second\n";
+    "      --quiet               no line per second\n"
+    "  -h, --help, --version     in place of a mode\n";
 
 enum option_kind { OPTION_TEXT, OPTION_NUMBER, OPTION_COUNT, OPTION_FLAG };
 struct option_row {
@@ -338,6 +340,8 @@ int main(int argc, char **argv)
         fputs(usage_text, argc < 2 ? stderr : stdout);
         return argc < 2 ? EXIT_USAGE : 0;
     }
+    if (strcmp(argv[1], "--version") == 0)
+        return version_print("mqperf");
     for (size_t i = 0; i < sizeof mode_rows / sizeof mode_rows[0]; i++)
         if (strcmp(mode_rows[i].name, argv[1]) == 0)
             mode = &mode_rows[i];

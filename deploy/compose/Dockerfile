@@ -10,6 +10,8 @@ WORKDIR /build
 COPY deploy/install-deps.sh deploy/
 RUN deploy/install-deps.sh build image
 COPY . .
+# The commit that --version shows: --build-arg COMMIT=$(git rev-parse --short=12 HEAD)
+ARG COMMIT
 RUN bin=build/release/bin; \
     make -j"$(nproc)" CFLAGS=-O2 $bin/mqnamesrv $bin/mqbroker $bin/mqconsole $bin/mqspool $bin/mqadmin $bin/mqperf $bin/logdump \
         $bin/order_payment $bin/till

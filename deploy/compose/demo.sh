@@ -18,7 +18,7 @@ export BIN=$RUN_DIR/bin
 # program NAME TARGET OPTIONS: builds the image that has it, and puts a script into BIN that runs it there, with these options of
 # `docker run`.
 program() {
-    docker build -q -t "$2" --target "$2" --build-arg "BASE=${BASE:-debian:12-slim}" -f "$top/deploy/compose/Dockerfile" "$top" >/dev/null
+    docker build -q -t "$2" --target "$2" --build-arg "BASE=${BASE:-debian:12-slim}" --build-arg COMMIT -f "$top/deploy/compose/Dockerfile" "$top" >/dev/null
     printf '#!/bin/sh\nexec docker run --rm --init %s %s %s "$@"\n' "$3" "$2" "$1" >"$BIN/$1"
     chmod +x "$BIN/$1"
 }

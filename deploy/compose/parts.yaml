@@ -13,7 +13,7 @@ services:
     build:
       context: ../..
       dockerfile: deploy/compose/Dockerfile
-      args: {BASE: "${BASE:-debian:12-slim}"}
+      args: {BASE: "${BASE:-debian:12-slim}", COMMIT: null}
     command: mqnamesrv -D httpPort=5557 -D listeners=outside-0.0.0.0:9877
     ports: ["${ADDRESS:-127.0.0.1}:9876:9877"]
 

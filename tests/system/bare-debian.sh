@@ -206,7 +206,7 @@ run_only() {
     cp "$work/stage$1"/*.deb "$root/root/"
     { echo "apt-get update"; committed deploy/README.md | grep '^apt-get install .*[.]deb'; } | as root
     # All libraries are looked for at the start.
-    echo "mqnamesrv -v && mqbroker -v && mqadmin -h && mqperf -h && { logdump -h || [ \$? = 2 ]; }" | as root
+    echo "mqnamesrv -v && mqbroker -v && mqadmin -h && mqperf -h && logdump -h" | as root
 }
 run12() { run_only 12; }
 run13() { run_only 13; }

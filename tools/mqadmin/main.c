@@ -8,6 +8,7 @@
 #include "client/login.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/version.h"
 #include "tools/mqadmin/first_ping.h"
 #include "tools/mqadmin/help.h"
 #include "tools/mqadmin/refused.h"
@@ -165,6 +166,8 @@ int main(int argc, char **argv)
     }
     if (strcmp(argv[1], "help") == 0 || strcmp(argv[1], "-h") == 0 || strcmp(argv[1], "--help") == 0)
         return help(argc > 2 ? argv[2] : "");
+    if (strcmp(argv[1], "--version") == 0)
+        return version_print("mqadmin");
     char **words = argv + 1;
     struct admin a = {.verb = take_verb(&words)};
     if (!a.verb)
