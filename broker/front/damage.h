@@ -24,6 +24,7 @@ enum damage_plan {
     PLAN_NONE,
     PLAN_NEW_STATE, /* the checkpoint is not to be used, even if it looks good through the page cache */
     PLAN_NEW_LOG,   /* nor the log, even if it opens: an entry cannot be applied, and nobody has a copy */
+    PLAN_MAKE_ROOM, /* nor the log, though it is whole: the snapshot that replaces it does not fit beside it */
     PLAN_REFILL,    /* the log was set aside: all is repaired when the replica has joined again */
 };
 
@@ -33,6 +34,9 @@ struct damage {
     char last_repair[ERR_TEXT_MAX + 64];
     uint64_t scrubbed_bytes, scrub_passes;
     enum damage_plan plan;
+    /* Why the snapshot that this replica needs does not fit on its disk (broker/catch_up.h), or "". It is no damage. */
+    char no_room[ERR_TEXT_MAX];
+    bool log_is_in_the_way; /* The snapshot would fit without this replica's log. */
 };
 
 /* All that is found of a kind until it is repaired counts once. */

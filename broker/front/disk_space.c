@@ -29,6 +29,12 @@ static uint64_t wanted(const struct disk_space_watch *w, const struct dl_space *
     return bytes > space->needed ? bytes : space->needed;
 }
 
+uint64_t disk_space_shortfall(const struct disk_space_watch *w, const struct dl_space *space)
+{
+    uint64_t bytes = wanted(w, space);
+    return bytes > space->available ? bytes - space->available : 0;
+}
+
 bool disk_space_is_short(struct disk_space_watch *w, const char **why)
 {
     struct dl_space space;

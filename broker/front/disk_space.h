@@ -26,5 +26,7 @@ void disk_space_free(struct disk_space_watch *w);
 /* True when messages are to be refused; *why says where, how much is free, and how much it takes (lent until the next
  * call). */
 bool disk_space_is_short(struct disk_space_watch *w, const char **why);
+/* Returns how many more bytes must be available before messages are taken. */
+uint64_t disk_space_shortfall(const struct disk_space_watch *w, const struct dl_space *space);
 
 #endif

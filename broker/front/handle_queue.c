@@ -15,8 +15,14 @@ void handle_offset_max(struct request *req)
 
 void handle_offset_min(struct request *req)
 {
+    const struct front *f = req->user;
     struct queue_ref q;
-    if (queue_ref_read(req, &q))
+    if (!queue_ref_read(req, &q))
+        return;
+    if (q.exists &&
+        state_offset_at(f->state, state_topic(f->state, q.topic), (uint32_t)q.queue_id, 0).high > q.min)
+        queue_ref_load(req, &q, q.min);
+    else
         reply_field(&req->reply, "offset", q.exists ? (int64_t)q.min : -1);
 }
 

@@ -17,7 +17,8 @@ struct directory *directory_add(struct directory *d, struct block_ref ref)
             d->end = count;
         } else {
             uint32_t begin = d ? d->begin : 0, cap = d ? d->cap * 2 : 4;
-            d = mem_resize(d, 1, sizeof *d + cap * sizeof *d->refs);
+            size_t bytes = sizeof *d + cap * sizeof *d->refs;
+            d = d ? mem_resize(d, 1, bytes) : mem_new(1, bytes);
             d->begin = begin;
             d->end = begin + count;
             d->cap = cap;

@@ -19,6 +19,8 @@ struct block_ref {
 struct directory {
     uint32_t begin, end, cap; /* refs[begin..end-1] are in use */
     uint32_t ordered_from; /* from this block on times never fall; not 0 after a leader's clock was wrong */
+    /* The queue's oldest message when that was last looked up (qread.c). Position 0: it never was. */
+    uint64_t oldest_offset, oldest_position;
     struct block_ref refs[];
 };
 

@@ -455,8 +455,7 @@ uint64_t offset_or_zero(const struct state *s, const struct topic_rec *t, struct
 uint64_t offset_in_queue(const struct state *s, const struct topic_rec *t, struct str group,
                          uint32_t queue_id)
 {
-    uint64_t offset = offset_or_zero(s, t, group, queue_id),
-             min = queue_min(&t->queues[queue_id], s->log_begin);
+    uint64_t offset = offset_or_zero(s, t, group, queue_id), min = queue_oldest(s, &t->queues[queue_id]);
     return MAX(offset, min);
 }
 
@@ -471,6 +470,11 @@ int state_offset(const struct state *s, struct str group, struct str topic, uint
         return ERR_NOT_FOUND;
     *offset = row ? row->offset : 0;
     return 0;
+}
+
+bool state_has_offsets(const struct state *s, struct str group, const struct topic *t)
+{
+    return cursors_find(s, (const struct topic_rec *)t, group) != NULL;
 }
 
 uint64_t state_offset_removals(const struct state *s)

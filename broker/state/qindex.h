@@ -83,6 +83,8 @@ int block_rows(struct state *s, const struct queue *q, uint32_t block, const uin
 /* The first offset whose message the log still holds. Blocks count as a whole: when the log begins in the middle of
  * one, its first offset. */
 uint64_t queue_min(const struct queue *q, dl_pos_t log_begin);
+/* The `min` of state_queue_bounds. It depends on what is in memory, so apply must not use it. */
+uint64_t queue_oldest(const struct state *s, const struct queue *q);
 
 /* Give the row the next offset of its queue. */
 void queue_append(struct state *s, struct topic_rec *t, uint32_t queue_id, struct index_row row);

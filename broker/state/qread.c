@@ -3,6 +3,8 @@
  *
  * Rows of the tail and of cached blocks are answered at once; others after state_load_rows.
  */
+#include <sys/param.h>
+
 #include "broker/state/internal.h"
 
 struct queue *queue_find(const struct state *s, struct str topic, uint32_t queue_id, struct topic_rec **t)
@@ -33,6 +35,39 @@ uint64_t queue_min(const struct queue *q, dl_pos_t log_begin)
     return block_first(q, block) + row_at_position((const uint8_t *)q->tail, tail_rows(q), log_begin);
 }
 
+/* The answer for the log's beginning is remembered, so it stays exact after its block has left the cache. */
+static struct offset_range offset_at(const struct state *s, const struct queue *q, dl_pos_t position)
+{
+    struct directory *d = q->blocks;
+    position = MAX(position, s->log_begin);
+    uint32_t block = directory_find_position(d, position);
+    uint64_t first = queue_min(q, position);
+    if (position == 0 || block == directory_count(d))
+        return (struct offset_range){first, first};
+    if (position <= d->oldest_position)
+        return (struct offset_range){d->oldest_offset, d->oldest_offset};
+    const uint8_t *rows = block_cache_get(s->cache, directory_at(d, block)->slot);
+    if (!rows)
+        return (struct offset_range){MAX(first, d->oldest_offset), first + ROWS_PER_BLOCK - 1};
+    uint32_t row = row_at_position(rows, ROWS_PER_BLOCK, position);
+    if (position == s->log_begin) {
+        d->oldest_offset = first + row;
+        d->oldest_position = block_row(rows, row).position;
+    }
+    return (struct offset_range){first + row, first + row};
+}
+
+uint64_t queue_oldest(const struct state *s, const struct queue *q)
+{
+    return offset_at(s, q, 0).low;
+}
+
+struct offset_range state_offset_at(const struct state *s, const struct topic *t, uint32_t queue_id,
+                                    dl_pos_t position)
+{
+    return offset_at(s, &((const struct topic_rec *)t)->queues[queue_id], position);
+}
+
 int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_id, uint64_t *min,
                        uint64_t *max)
 {
@@ -40,7 +75,7 @@ int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_i
     const struct queue *q = queue_find(s, topic, queue_id, &t);
     if (!q)
         return ERR_NOT_FOUND;
-    *min = queue_min(q, s->log_begin);
+    *min = queue_oldest(s, q);
     *max = q->max;
     return 0;
 }

@@ -309,6 +309,8 @@ const struct override *state_override(const struct state *s, struct str key); /*
 /* Committed consumer offset; ERR_NOT_FOUND. */
 int state_offset(const struct state *s, struct str group, struct str topic, uint32_t queue_id,
                  uint64_t *offset) MUSTCHECK;
+/* Returns true if the group has committed an offset on some queue of the topic. */
+bool state_has_offsets(const struct state *s, struct str group, const struct topic *t);
 /* Another number after each change of any offset. Replicas do not have the same. */
 uint64_t state_offsets_edition(const struct state *s);
 /* The same, but only when offsets have been removed. */
@@ -346,8 +348,17 @@ void state_walk_progress(struct state *s, struct walk *w);
 void state_walk_progress_of_group(struct state *s, struct str group, struct walk *w);
 void state_walk_progress_on_topic(struct state *s, struct str topic, struct walk *w);
 
-/* Bounds of a queue: its messages have offsets min..max-1. The log may have forgotten up to 169 of the first: blocks of
- * rows count as a whole, so that nothing has to be read to know `min`. ERR_NOT_FOUND: no such topic or queue. */
+/* An offset from low to high, both included. If they differ, state_load_rows at `low` makes the next answer exact. */
+struct offset_range {
+    uint64_t low, high;
+};
+/* Returns the offset of the first message that is kept and lies at `position` or behind it, or the queue's end. The
+ * topic must have this queue. */
+struct offset_range state_offset_at(const struct state *s, const struct topic *t, uint32_t queue_id,
+                                    dl_pos_t position);
+/* Bounds of a queue: its messages have offsets min..max-1. `min` is the `low` of state_offset_at for position 0: right
+ * after a deletion or a start it can be up to 169 too low, until its block is loaded (broker/front/min_offsets.h).
+ * ERR_NOT_FOUND: no such topic or queue. */
 int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_id, uint64_t *min,
                        uint64_t *max) MUSTCHECK;
 

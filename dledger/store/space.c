@@ -21,8 +21,25 @@ void dl_store_space(struct dl_store *s, struct dl_space *space)
         .available = s->shared.space.available,
         .needed = store_file_needs(s),
         .room = !s->shared.disk_full && (s->shared.spare_count > 1 || room_for_a_file(s)),
+        .begin_pos = s->look.known.begin_pos,
+        .oldest_is_linked = s->look.known.is_linked,
     };
     pthread_mutex_unlock(&s->shared.mutex);
+}
+
+/* A snapshot links all sealed segments from the oldest on, so the oldest tells. If it cannot be opened, the last
+ * answer stands. */
+static void look_for_link(struct dl_store *s)
+{
+    if (!s->look.sealed_path[0]) {
+        s->look.found.is_linked = false;
+        return;
+    }
+    int fd = s->disk->ops->open(s->disk, s->look.sealed_path, false);
+    if (fd < 0)
+        return;
+    s->look.found.is_linked = s->disk->ops->links(s->disk, fd) > 1;
+    s->disk->ops->close(s->disk, fd);
 }
 
 static void look_run(struct job *job)
@@ -37,6 +54,7 @@ static void look_run(struct job *job)
     else
         LOG_WARN_EVERY(60000, "cannot tell how full the disk is", "dir=%s error=\"%s\"", s->disk->root,
                        strerror(-rc));
+    look_for_link(s);
     store_leave(s);
 }
 
@@ -44,6 +62,7 @@ static void look_done(struct job *job)
 {
     struct dl_store *s = STORE_OF(job, look.job);
     s->look.busy = false;
+    s->look.known = s->look.found;
     if (!s->closed) {
         pthread_mutex_lock(&s->shared.mutex);
         bool waited = s->shared.disk_full, room = s->shared.spare_count > 0 || room_for_a_file(s);
@@ -66,8 +85,16 @@ static void look_done(struct job *job)
 
 void dl_store_look(struct dl_store *s)
 {
-    if (!s->look.busy && !s->closed)
-        s->look.busy = store_submit(s, s->opts.read, &s->look.job) == 0; /* a full queue: next time */
+    if (s->look.busy || s->closed)
+        return;
+    const struct segment *oldest = s->log.seg_count > 0 ? s->log.segs[0] : NULL;
+    s->look.sealed_path[0] = '\0';
+    if (oldest && s->log.seg_count > 1)
+        segment_path(s->look.sealed_path, oldest->head.first_pos);
+    if (s->ahead.retiring || s->ahead.retired) /* Trimmed, and still on the disk. */
+        oldest = s->ahead.retiring ? s->ahead.retiring : s->ahead.retired;
+    s->look.found.begin_pos = oldest ? oldest->head.first_pos : 0;
+    s->look.busy = store_submit(s, s->opts.read, &s->look.job) == 0; /* a full queue: next time */
 }
 
 void space_init(struct dl_store *s)

@@ -496,7 +496,12 @@ START_TEST(messages_that_the_log_has_forgotten)
         send_tagged("T", "a");
     uint64_t in_tail = position_of(180);
     state_trim(rig.f.state, position_of(100));
-    pull(1, "0", "0", AT_ONCE, "*");
+    pull(5, "0", "99", AT_ONCE, "*");
+    rig_expect(5, RC_PULL_OFFSET_MOVED);
+    ck_assert_int_eq(rig_number(5, "nextBeginOffset"), 100);
+    ck_assert_int_eq(rig_number(5, "minOffset"), 100);
+    ck_assert_uint_eq(metric_get(&rig.f.counters->pulls_too_late), 1);
+    pull(1, "0", "100", AT_ONCE, "*");
     rig_expect(1, RC_SUCCESS);
     ck_assert_int_eq(
         message_decode((const uint8_t *)rig_answer(1)->body.p, rig_answer(1)->body.len, true, &m), 0);

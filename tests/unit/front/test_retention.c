@@ -4,6 +4,7 @@
  */
 #include <time.h>
 
+#include "broker/front/laggards.h"
 #include "broker/front/level.h"
 #include "broker/front/retention.h"
 #include "proto/command.pb-c.h"
@@ -131,36 +132,328 @@ START_TEST(by_size)
 }
 END_TEST
 
-/* Segment after segment goes, however young: better than to take no messages. */
-START_TEST(by_force)
+/* ---- a disk that fills ---- */
+
+#define DISK_BYTES    100000000u
+#define MESSAGE_BYTES 70000u
+
+/* The disk is used by so many bytes beyond diskSpaceCleanForciblyRatio. */
+static void overfill(uint64_t bytes)
 {
     rig.settings.reserved_hours = 1000;
     rig.settings.segment_bytes = 30000;
     rig.settings.disk_force_percent = 85;
-    ck_assert_uint_eq(look(), 0);
-    rig.space = (struct dl_space){.used = 85, .available = 15, .room = true};
+    rig.space.used = DISK_BYTES / 100 * 85 + bytes;
+    rig.space.available = DISK_BYTES - rig.space.used;
+}
+
+static dl_pos_t look_often(void)
+{
+    for (int i = 0; i < 40; i++)
+        look();
+    return look();
+}
+
+/* Returns the value of a key in request 28's answer. It is lent until the next call. */
+static const char *info(const char *key)
+{
+    static char value[4096];
+    struct bld body = bld_of(FRONT_BODY_MAX);
+    struct jw w = jw_of(&body);
+    struct json_doc *doc;
+    struct err err;
+    jw_object(&w);
+    retention_put_info(rig.f.retention, &w);
+    jw_end_object(&w);
+    ck_assert_int_eq(json_parse((struct str){(const char *)body.b->data, body.b->len}, 100, &doc, &err), 0);
+    ck_assert(json_get(json_root(doc), key));
+    ck_assert(str_copy(json_str(json_get(json_root(doc), key)), value, sizeof value));
+    json_free(doc);
+    bld_drop(&body);
+    return value;
+}
+
+/* Whole segments go, however young, but no more than it takes. The files stay here, as before a checkpoint. */
+START_TEST(by_force)
+{
+    overfill(places[1] + 1000);
     rig.settings.clean_forcibly = false;
     ck_assert_uint_eq(look(), 0);
     rig.settings.clean_forcibly = true;
-    ck_assert_uint_eq(look(), 30000);
-    dl_pos_t at = look();
-    ck_assert(at >= 60000 && at < 61000);
-    /* However fast producers are, the disk does not get fuller. */
-    store(0);
-    store(0);
-    ck_assert_uint_ge(look(), at + 30000 + 2 * 70000);
+    dl_pos_t first_step = look();
+    ck_assert(first_step > 0 && first_step <= places[0]);
+    ck_assert_str_eq(info("forcedDeletions"), "1");
+    ck_assert_uint_eq(look_often(), places[2]);
+    ck_assert_str_ne(info("forcedDeletionTime"), "0");
+    ck_assert_str_eq(info("retentionBlocked"), "");
 }
 END_TEST
 
-/* The disk is full of something else. The file that is being written would stay, so its messages stay, too. */
-START_TEST(force_stops_at_the_newest_segment)
+/* However fast producers are, the disk does not get fuller. */
+START_TEST(force_keeps_up_with_producers)
+{
+    overfill(0);
+    look();
+    store(0);
+    store(0);
+    overfill(2 * MESSAGE_BYTES);
+    ck_assert_uint_ge(look(), 2 * MESSAGE_BYTES);
+}
+END_TEST
+
+START_TEST(force_spares_what_a_backup_has_linked)
+{
+    overfill(places[1]);
+    rig.space.oldest_is_linked = true;
+    ck_assert_uint_eq(look_often(), 0);
+    ck_assert_str_eq(info("retentionBlocked"), "linked");
+    rig.space.oldest_is_linked = false;
+    ck_assert_uint_eq(look_often(), places[2]);
+    ck_assert_str_eq(info("retentionBlocked"), "");
+}
+END_TEST
+
+/* Without any log the disk would still be beyond the ratio. Messages go only when that lets sends go on. */
+START_TEST(force_spares_the_log_when_other_files_fill_the_disk)
+{
+    overfill(DISK_BYTES / 100);
+    ck_assert_uint_eq(look_often(), 0);
+    ck_assert_str_eq(info("retentionBlocked"), "otherFiles");
+    overfill(DISK_BYTES / 100 * 10);
+    ck_assert_uint_eq(look_often(), 0);
+    overfill(DISK_BYTES / 100 * 5 + places[1]); /* Sends are refused from 90 % on. */
+    ck_assert_uint_eq(look_often(), places[1]);
+}
+END_TEST
+
+START_TEST(restored_messages_count_as_new)
+{
+    retention_protect_restored(rig.f.retention, rig.log_len, now_ms - 71 * HOUR_MS);
+    ck_assert(begins_at(-1));
+    overfill(places[1]);
+    ck_assert_uint_eq(look_often(), 0);
+    rig.settings.reserved_hours = 70;
+    rig.settings.clean_forcibly = false;
+    ck_assert(begins_at(1));
+}
+END_TEST
+
+/* ---- unread messages ---- */
+
+static void commit(const char *group, const char *topic, const char *queue, const char *offset)
+{
+    rig_again(1);
+    rig_ask(1, UPDATE_CONSUMER_OFFSET, "consumerGroup", group, "topic", topic, "queueId", queue,
+            "commitOffset", offset);
+    uint64_t stored;
+    rig_settle_until(
+        state_offset(rig.f.state, str_of(group), str_of(topic), (uint32_t)(queue[0] - '0'), &stored) == 0 &&
+        stored == strtoull(offset, NULL, 10));
+}
+
+static void make_topic(const char *name)
+{
+    rig_again(500);
+    rig_ask(500, UPDATE_AND_CREATE_TOPIC, "topic", name, "readQueueNums", "1", "writeQueueNums", "1", "perm",
+            "6");
+    rig_settle();
+    rig_expect(500, RC_SUCCESS);
+}
+
+/* logMaxBytes wants all before this position gone. */
+static dl_pos_t cut_before(dl_pos_t position)
+{
+    rig.settings.log_max_bytes = (int64_t)(rig.log_len - position);
+    return look();
+}
+
+static bool has_lost(const char *row)
+{
+    return strstr(info("unreadDeleted"), row) != NULL;
+}
+
+static const char *holders(void)
+{
+    const char *text = retention_holders(rig.f.retention, STR("T"));
+    return text ? text : "nobody";
+}
+
+START_TEST(losses_are_counted_for_every_cause)
+{
+    commit("slow", "T", "0", "0");
+    commit("quick", "T", "0", "2");
+    commit("done", "T", "0", "5");
+    commit("TOOLS_CONSUMER", "T", "0", "0");
+    ck_assert(begins_at(1));
+    ck_assert(has_lost("T,slow,1,"));
+    ck_assert_str_eq(info("unreadDeletedMessages"), "1");
+    cut_before(places[3]);
+    ck_assert(has_lost("T,slow,3,") && has_lost("T,quick,1,"));
+    rig.settings.log_max_bytes = 0;
+    overfill(places[3] + 1000);
+    look_often();
+    ck_assert(has_lost("T,slow,4,") && has_lost("T,quick,2,"));
+    ck_assert_str_eq(info("unreadDeletedMessages"), "6");
+    ck_assert_str_eq(holders(), "nobody");
+}
+END_TEST
+
+/* More blocks than the cache holds, so the survey and the minimum offset need the disk. */
+START_TEST(losses_and_minimum_offsets_are_exact_in_cold_blocks)
+{
+    static const char *const queues[] = {"1", "2", "3"};
+    rig.settings.reserved_hours = 1000;
+    dl_pos_t cut = 0;
+    for (int i = 0; i < 23 * 170; i++) {
+        cut = i == 300 ? rig.log_len : cut;
+        for (int32_t queue = 1; queue <= 3; queue++)
+            rig_store_at("T", queue, now_ms);
+    }
+    commit("g", "T", "0", "5");
+    for (int i = 0; i < 3; i++)
+        commit("g", "T", queues[i], "290");
+    state_flush(rig.f.state, NULL, NULL);
+    rig_settle();
+    const struct topic *t = state_topic(rig.f.state, STR("T"));
+    struct offset_range range = state_offset_at(rig.f.state, t, 1, cut);
+    ck_assert(range.low == 170 && range.high == 339);
+    if (_i == 0) {
+        ck_assert_uint_eq(cut_before(cut), cut);
+        ck_assert_str_eq(info("unreadDeletedMessages"), "30");
+    } else if (_i == 1) {
+        state_trim(rig.f.state, cut);
+        rig_ask(2, GET_MIN_OFFSET, "topic", "T", "queueId", "1");
+        rig_settle();
+        ck_assert_int_eq(rig_number(2, "offset"), 300);
+    } else { /* As on a follower, which makes no survey. */
+        Ledgermq__Command__LogForget forget = LEDGERMQ__COMMAND__LOG_FORGET__INIT;
+        forget.before = cut;
+        propose_command(rig.f.proposals, CMD_LOG_FORGET, &forget.base, rig_stored, NULL);
+        rig_settle_until(state_offset_at(rig.f.state, t, 1, 0).low == 300);
+    }
+}
+END_TEST
+
+START_TEST(series_are_bounded_and_nothing_is_left_uncounted)
+{
+    for (int i = 0; i < 300; i++) {
+        char group[16];
+        snprintf(group, sizeof group, "g%d", i);
+        commit(group, "T", "0", i < 280 ? "1" : "0");
+    }
+    cut_before(places[2]);
+    ck_assert_str_eq(info("unreadDeletedMessages"), "320");
+    struct bld page = bld_of(FRONT_BODY_MAX);
+    retention_print_metrics(rig.f.retention, "b=\"x\"", &page);
+    bld_bytes(&page, "", 1);
+    const char *text = (const char *)page.b->data;
+    int series = 0;
+    for (const char *at = text; (at = strstr(at, "\nledgermq_unread_deleted_total{")); at++)
+        series++;
+    ck_assert_int_eq(series, 257);
+    ck_assert(strstr(text, "ledgermq_unread_deleted_total{b=\"x\",topic=\"T\",group=\"g299\"} 2\n"));
+    ck_assert(strstr(text, "ledgermq_unread_deleted_total{b=\"x\",topic=\"*\",group=\"*\"} 44\n"));
+    bld_drop(&page);
+}
+END_TEST
+
+START_TEST(unread_messages_hold_the_log_until_they_are_read)
+{
+    rig.settings.retain_unread = true;
+    commit("quick", "T", "0", "2");
+    commit("slow", "T", "0", "0");
+    commit("done", "T", "0", "5");
+    ck_assert(is_at(cut_before(places[3]), 1)); /* What has expired goes, and is counted. */
+    ck_assert(has_lost("T,slow,1,"));
+    ck_assert_str_eq(holders(), "group slow on topic T, group quick on topic T");
+    ck_assert_str_eq(info("retentionBlocked"), "unread");
+    ck_assert(!retention_holders(rig.f.retention, STR("%RETRY%slow")));
+    commit("slow", "T", "0", "3");
+    ck_assert_uint_eq(cut_before(places[3]), places[2]);
+    ck_assert_str_eq(holders(), "group quick on topic T");
+    commit("quick", "T", "0", "4");
+    rig.settings.log_max_bytes = (int64_t)(rig.log_len - places[3]);
+    rig_settle_until(!retention_holders(rig.f.retention, STR("T"))); /* It looks again by itself. */
+    ck_assert_uint_eq(state_log_begin(rig.f.state), places[3]);
+    ck_assert_str_eq(info("unreadDeletedMessages"), "1");
+}
+END_TEST
+
+START_TEST(unread_messages_hold_against_force)
+{
+    rig.settings.retain_unread = true;
+    commit("g", "T", "0", "1");
+    overfill(places[2]);
+    ck_assert_uint_eq(look_often(), places[1]);
+    ck_assert_str_eq(holders(), "group g on topic T");
+    ck_assert_str_eq(info("unreadDeletedMessages"), "0");
+}
+END_TEST
+
+static const struct {
+    const char *topic, *model, *holders, *loss;
+} unknown_readers[] = {
+    {"T", "CLUSTERING", "group g on topic T", "T,g,6,"},
+    {"T", "BROADCASTING", "group g on topic T", NULL},
+    {"Unread", NULL, "topic Unread (no group)", "Unread,,1,"},
+    {"%DLQ%g", NULL, "topic %DLQ%g (no group)", "%DLQ%g,,1,"},
+    {"TBW102", NULL, "nobody", NULL},
+};
+
+/* Where the broker knows of no offset, it takes everything for unread. */
+START_TEST(readers_without_offsets)
 {
     rig.settings.reserved_hours = 1000;
-    rig.settings.segment_bytes = 1 << 30;
-    rig.settings.disk_force_percent = 85;
-    rig.space = (struct dl_space){.used = 99, .available = 1, .room = true};
-    dl_pos_t newest = rig.entry_at[rig.index];
-    ck_assert_uint_eq(look(), newest);
+    if (unknown_readers[_i].model)
+        rig_consumer(unknown_readers[_i].model, "CONSUME_PASSIVELY", "*", 1);
+    else if (!state_topic(rig.f.state, str_of(unknown_readers[_i].topic)))
+        make_topic(unknown_readers[_i].topic);
+    rig_store_at(unknown_readers[_i].topic, 0, now_ms);
+    dl_pos_t end = rig.log_len;
+    commit("done", "T", "0", unknown_readers[_i].model ? "6" : "5");
+    static const char filler[2 * MESSAGE_BYTES];
+    rig_store_body("TBW102", 0, now_ms, (struct str){filler, sizeof filler});
+    rig.settings.retain_unread = true;
+    cut_before(end);
+    ck_assert_str_eq(holders(), unknown_readers[_i].holders);
+    ck_assert_str_eq(info("unreadDeletedMessages"), "0");
+    rig.settings.retain_unread = false;
+    ck_assert_str_eq(holders(), "nobody");
+    ck_assert_uint_eq(cut_before(end), end);
+    if (unknown_readers[_i].loss)
+        ck_assert(has_lost(unknown_readers[_i].loss));
+    else
+        ck_assert_str_eq(info("unreadDeletedMessages"), "0");
+}
+END_TEST
+
+/* ---- other replicas ---- */
+
+START_TEST(a_slow_replica_does_not_fill_the_disk)
+{
+    rig.match = 2;
+    ck_assert_uint_eq(look(), rig.entry_at[3]);
+    ck_assert_str_eq(info("retentionBlocked"), "replica");
+    ck_assert_str_eq(info("retentionBlockedBy"), "n1");
+    rig.space = (struct dl_space){.used = 88, .available = 12, .room = true};
+    ck_assert(begins_at(1));
+}
+END_TEST
+
+START_TEST(a_stalled_replica_is_not_waited_for)
+{
+    struct laggards laggards = {0};
+    dl_peer_t who;
+    rig.match = 1;
+    laggards_watch(&laggards, &rig.f, 1000);
+    rig.match = 2;
+    laggards_watch(&laggards, &rig.f, 2000);
+    laggards_watch(&laggards, &rig.f, 3000);
+    uint64_t stalled_ms = 2000 + LAGGARD_STALLED_MS;
+    ck_assert_uint_eq(laggards_limit(&laggards, &rig.f, places[2], false, stalled_ms - 1, &who),
+                      rig.entry_at[3]);
+    ck_assert_uint_eq(who, OTHER);
+    ck_assert_uint_eq(laggards_limit(&laggards, &rig.f, places[2], false, stalled_ms, &who), places[2]);
 }
 END_TEST
 
@@ -275,7 +568,18 @@ int main(void)
     tcase_add_loop_test(t, by_the_timer, 0, sizeof occasions / sizeof occasions[0]);
     tcase_add_test(t, by_size);
     tcase_add_test(t, by_force);
-    tcase_add_test(t, force_stops_at_the_newest_segment);
+    tcase_add_test(t, force_keeps_up_with_producers);
+    tcase_add_test(t, force_spares_what_a_backup_has_linked);
+    tcase_add_test(t, force_spares_the_log_when_other_files_fill_the_disk);
+    tcase_add_test(t, restored_messages_count_as_new);
+    tcase_add_test(t, losses_are_counted_for_every_cause);
+    tcase_add_test(t, series_are_bounded_and_nothing_is_left_uncounted);
+    tcase_add_test(t, unread_messages_hold_the_log_until_they_are_read);
+    tcase_add_test(t, unread_messages_hold_against_force);
+    tcase_add_test(t, a_slow_replica_does_not_fill_the_disk);
+    tcase_add_test(t, a_stalled_replica_is_not_waited_for);
+    tcase_add_loop_test(t, losses_and_minimum_offsets_are_exact_in_cold_blocks, 0, 3);
+    tcase_add_loop_test(t, readers_without_offsets, 0, sizeof unknown_readers / sizeof unknown_readers[0]);
     tcase_add_test(t, what_another_replica_needs_stays);
     tcase_add_test(t, a_replica_that_is_away_is_not_waited_for);
     tcase_add_test(t, an_empty_replica);

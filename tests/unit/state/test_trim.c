@@ -77,8 +77,12 @@ static void check(uint32_t gone, uint32_t count)
     ck_assert(min <= first && first < min + ROWS);
     if (gone == count || gone % ROWS == 0)
         ck_assert_uint_eq(min, first);
-    if (min > 0)
-        ck_assert_int_eq(state_rows(rig.state, STR("T"), 1, min - 1, 1, &row, &n), ERR_NOT_FOUND);
+    if (min >= first_offset + ROWS)
+        ck_assert_int_eq(state_rows(rig.state, STR("T"), 1, min - ROWS, 1, &row, &n), ERR_NOT_FOUND);
+    if (min < max)
+        row_at(min);
+    ck_assert_int_eq(state_queue_bounds(rig.state, STR("T"), 1, &min, &max), 0);
+    ck_assert_uint_eq(min, first); /* Its block is in memory now. */
     for (uint64_t offset = min; offset < max; offset += 7) {
         row = row_at(offset);
         ck_assert_uint_eq(row.position, positions[offset - first_offset]);
@@ -88,6 +92,8 @@ static void check(uint32_t gone, uint32_t count)
         ck_assert_uint_eq(find(positions[gone - 1]), UINT64_MAX);
     if (gone < count)
         ck_assert_uint_eq(find(positions[gone]), first);
+    ck_assert_int_eq(state_queue_bounds(rig.state, STR("T"), 1, &min, &max), 0);
+    ck_assert_uint_eq(min, first); /* It stays exact when other blocks have pushed that one out. */
     uint64_t from;
     while (state_seek_time(rig.state, STR("T"), 1, SEEK_LOWER, 0, &from) == ERR_AGAIN)
         row_at(from);
