@@ -13,7 +13,8 @@
 #include "broker/state/lmdb_check.h"
 #include "common/log.h"
 
-#define ASIDE "%s.damaged"
+#define ASIDE    "%s.damaged"
+#define OUTDATED "%s.outdated"
 
 static dl_index_t log_durable(void *store)
 {
@@ -116,14 +117,44 @@ static int set_aside(const char *dir, struct err *err)
     return 0;
 }
 
+/* Also finishes a removal that a crash has interrupted. */
+static int remove_outdated(const char *dir, struct err *err)
+{
+    char outdated[4096];
+    snprintf(outdated, sizeof outdated, OUTDATED, dir);
+    return dir_remove(outdated, err);
+}
+
+/* The rename is the one step that counts: before it a start finds the whole old checkpoint, and after it none. It must
+ * be durable before the first file is removed. The old files go at once because the new ones need their space. */
+static int discard_outdated(const char *dir, struct err *err)
+{
+    char outdated[4096], parent[4096];
+    snprintf(outdated, sizeof outdated, OUTDATED, dir);
+    snprintf(parent, sizeof parent, OUTDATED "/..", dir);
+    if (rename(dir, outdated) != 0)
+        return err_set(err, ERR_IO, "%s: cannot be renamed to %s: %s", dir, outdated, strerror(errno));
+    int rc = dir_sync(parent, err);
+    if (rc != 0)
+        return rc;
+    LOG_WARN("migrating a store of the first release: its state is rebuilt from the log, and from now on "
+             "messages older than fileReservedTime are deleted",
+             "dir=%s see=docs/upgrading.md", dir);
+    return remove_outdated(dir, err);
+}
+
 int start_state(const struct start_state *from, struct checkpoint *checkpoint, struct state **out,
                 struct err *err)
 {
     struct err cause;
     struct dl_store_view log;
-    int rc = from->known_damaged ? err_set(&cause, ERR_DAMAGED, "it was found damaged")
-                                 : load(from, checkpoint, out, &cause);
-    if (rc != ERR_DAMAGED) {
+    int rc = remove_outdated(from->dir, err);
+    if (rc != 0)
+        return rc;
+    rc = from->known_damaged ? err_set(&cause, ERR_DAMAGED, "it was found damaged")
+                             : load(from, checkpoint, out, &cause);
+    bool outdated = rc == ERR_UNSUPPORTED;
+    if (rc != ERR_DAMAGED && !outdated) {
         if (rc != 0)
             *err = cause;
         return rc;
@@ -134,6 +165,10 @@ int start_state(const struct start_state *from, struct checkpoint *checkpoint, s
                        "%s: the log begins at entry %" PRIu64 ", so the state cannot be made again from it; "
                        "it takes an empty store, filled by other replicas or from a backup (%s)",
                        from->dir, log.begin, cause.text);
+    if (outdated) {
+        rc = discard_outdated(from->dir, err);
+        return rc != 0 ? rc : load(from, checkpoint, out, err);
+    }
     rc = set_aside(from->dir, err);
     if (rc != 0)
         return rc;

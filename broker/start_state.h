@@ -6,6 +6,9 @@
  * two, or a disk has forgotten, and to go on from there would make this replica differ from the others for good. Such
  * a checkpoint, or a damaged one, is set aside as DIR.damaged, where it replaces the one before it, and the state is
  * made again from the log's first entry.
+ *
+ * A checkpoint of the first release is migrated in the same way, but not kept. That release never deleted a segment, so
+ * its log holds everything, and the migration does not change the log.
  */
 #ifndef BROKER_START_STATE_H
 #define BROKER_START_STATE_H

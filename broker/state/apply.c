@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 #include "broker/state/internal.h"
+#include "broker/state/old_commits.h"
 #include "common/log.h"
 
 /* Are the messages behind the first one well formed, and for the same queue? */
@@ -79,6 +80,8 @@ static void apply_command(struct state *s, struct entry *e, const struct command
 {
     bool whole = !c->carries || find_messages(e);
     ProtobufCMessage *msg = whole ? protobuf_c_message_unpack(c->body, NULL, e->len, e->body) : NULL;
+    if (!msg)
+        msg = old_commits_unpack(s, e);
     if (!msg) {
         refuse(s, RC_SYSTEM_ERROR, "entry %" PRIu64 " holds no well-formed %s", e->index,
                c->body->short_name);

@@ -3,10 +3,12 @@
  */
 #include <dirent.h>
 #include <ftw.h>
+#include <lmdb.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "broker/start_state.h"
+#include "broker/state/record.h"
 #include "common/log.h"
 #include "tests/lib/scratch.h"
 #include "tests/lib/storekit.h"
@@ -233,6 +235,69 @@ START_TEST(without_the_first_entry_a_bad_checkpoint_is_refused_with_advice)
 }
 END_TEST
 
+/* Gives the checkpoint the identity record of replica 1 of group G in this format. */
+static void set_format(uint32_t format)
+{
+    static const char key[] = "\0identity";
+    uint8_t value[13] = {[4] = 1, [8] = 'G'};
+    put_le32(value, format);
+    put_le32(value + 9, record_crc(key, sizeof key - 1, value, 9));
+    MDB_env *env;
+    MDB_txn *txn;
+    MDB_dbi dbi;
+    ck_assert_int_eq(mdb_env_create(&env), 0);
+    ck_assert_int_eq(mdb_env_open(env, dir, 0, 0644), 0);
+    ck_assert_int_eq(mdb_txn_begin(env, NULL, 0, &txn), 0);
+    ck_assert_int_eq(mdb_dbi_open(txn, NULL, 0, &dbi), 0);
+    MDB_val k = {sizeof key - 1, (void *)key}, v = {sizeof value, value};
+    ck_assert_int_eq(mdb_put(txn, dbi, &k, &v, 0), 0);
+    ck_assert_int_eq(mdb_txn_commit(txn), 0);
+    mdb_env_close(env);
+}
+
+START_TEST(only_the_first_format_is_migrated)
+{
+    make_checkpoint();
+    for (uint32_t format = 2; format <= 4; format += 2) {
+        set_format(format);
+        ck_assert_int_eq(start(), ERR_VERSION);
+    }
+    set_format(1);
+    ck_assert_msg(start() == 0, "%s", err.text);
+    ck_assert_uint_eq(state_applied(state), 0);
+    apply(ENTRIES);
+    stop();
+    ck_assert_int_ne(access(aside, F_OK), 0);
+}
+END_TEST
+
+START_TEST(an_interrupted_migration_is_finished)
+{
+    char outdated[96];
+    snprintf(outdated, sizeof outdated, "%s.outdated", dir);
+    make_checkpoint();
+    set_format(1);
+    ck_assert_int_eq(rename(dir, outdated), 0);
+    ck_assert_msg(start() == 0, "%s", err.text);
+    ck_assert_uint_eq(state_applied(state), 0);
+    stop();
+    ck_assert_int_ne(access(outdated, F_OK), 0);
+}
+END_TEST
+
+START_TEST(without_the_first_entry_an_old_checkpoint_is_kept)
+{
+    make_checkpoint();
+    trim();
+    set_format(1);
+    for (int i = 0; i < 2; i++) {
+        ck_assert_int_eq(start(), ERR_DAMAGED);
+        ck_assert_ptr_nonnull(strstr(err.text, "the log begins at entry"));
+        ck_assert_ptr_nonnull(strstr(err.text, "format 1"));
+    }
+}
+END_TEST
+
 START_TEST(the_checkpoint_of_another_replica_stays_and_is_named)
 {
     make_checkpoint();
@@ -319,6 +384,9 @@ int main(void)
     tcase_add_test(tc, the_checkpoint_of_another_replica_stays_and_is_named);
     tcase_add_test(tc, a_checkpoint_right_before_the_log_fits);
     tcase_add_test(tc, queues_begin_where_the_log_does);
+    tcase_add_test(tc, only_the_first_format_is_migrated);
+    tcase_add_test(tc, an_interrupted_migration_is_finished);
+    tcase_add_test(tc, without_the_first_entry_an_old_checkpoint_is_kept);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
 }

@@ -250,6 +250,49 @@ START_TEST(a_reset_is_all_or_nothing_and_outlives_a_restart)
 }
 END_TEST
 
+/* The bytes of the first release for: group G, this topic of one letter, queue and offset; then now_ms 1000. */
+#define OLD_COMMIT(topic, queue, offset) 0x0a, 10, 0x0a, 1, 'G', 0x12, 1, topic, 0x18, queue, 0x20, offset
+#define OLD_TIME                         0x10, 0xe8, 0x07
+
+static int32_t apply_old(const uint8_t *bytes, size_t len)
+{
+    e.kind = CMD_OFFSETS_COMMIT;
+    e.len = (uint32_t)len;
+    memcpy(e.data, bytes, len);
+    return apply();
+}
+
+START_TEST(commits_of_the_first_release_name_their_topics)
+{
+    static const uint8_t three[] = {OLD_COMMIT('T', 1, 7), OLD_COMMIT('X', 0, 8), OLD_COMMIT('U', 0, 9),
+                                    OLD_TIME};
+    ck_assert_uint_eq(state_level(rig.state), LEVEL_FIRST);
+    put_topic("T", 2, 2);
+    put_topic("U", 1, 1);
+    ck_assert_int_eq(apply_old(three, sizeof three), 17); /* there is no X; the others count */
+    ck_assert_uint_eq(committed("G", "T", 1), 7);
+    ck_assert_uint_eq(committed("G", "U", 0), 9);
+    ck_assert_uint_ge(state_clock_ms(rig.state), 1000);
+
+    delete_topic("T");
+    put_topic("T", 2, 2);
+    ck_assert_uint_eq(committed("G", "T", 1), NONE);
+    static const uint8_t one[] = {OLD_COMMIT('T', 1, 3), OLD_TIME};
+    ck_assert_int_eq(apply_old(one, sizeof one), 0);
+    ck_assert_uint_eq(committed("G", "T", 1), 3);
+    restart();
+
+    static const uint8_t later[] = {OLD_COMMIT('T', 1, 4), OLD_TIME};
+    ck_assert_int_eq(apply_old(later, sizeof later - 1), 1);
+    Ledgermq__Command__Level level = LEDGERMQ__COMMAND__LEVEL__INIT;
+    level.level = LEVEL_FIRST + 1;
+    entry_pack(&e, CMD_LEVEL, &level);
+    ck_assert_int_eq(apply(), 0);
+    ck_assert_int_eq(apply_old(later, sizeof later), 1); /* as every release with levels answers it */
+    ck_assert_uint_eq(committed("G", "T", 1), 3);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("offsets");
@@ -264,6 +307,7 @@ int main(void)
     tcase_add_test(tc, queues_are_committed_in_any_order);
     tcase_add_test(tc, offsets_are_limited);
     tcase_add_test(tc, a_reset_is_all_or_nothing_and_outlives_a_restart);
+    tcase_add_test(tc, commits_of_the_first_release_name_their_topics);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
 }
