@@ -366,6 +366,18 @@ lmq_status lmq_consumer_start(lmq_consumer *c, lmq_listener listener, void *arg,
     return start(c, &call, error);
 }
 
+lmq_status lmq_consumer_start_orderly(lmq_consumer *c, lmq_listener listener, void *arg, lmq_error *error)
+{
+    if (c->started) /* the client's thread reads `orderly` now */
+        return client_fail(error, LMQ_INVALID, "the consumer has started");
+    bool was_orderly = c->orderly;
+    c->orderly = true;
+    lmq_status status = lmq_consumer_start(c, listener, arg, error);
+    if (status != LMQ_OK)
+        c->orderly = was_orderly;
+    return status;
+}
+
 lmq_status lmq_consumer_start_batch(lmq_consumer *c, lmq_batch_listener listener, void *arg, size_t max,
                                     lmq_error *error)
 {

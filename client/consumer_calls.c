@@ -8,6 +8,7 @@
 
 #include "client/consuming.h"
 #include "client/once.h"
+#include "client/sized.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -268,13 +269,10 @@ static void count_queues(void *arg)
     }
 }
 
-void lmq_consumer_count(lmq_consumer *c, lmq_consumer_counters *out)
+static void count_started(lmq_consumer *c, lmq_consumer_counters *out)
 {
     struct count_call k = {c, out};
     struct handout_counts h;
-    *out = (lmq_consumer_counters){0};
-    if (!c->started)
-        return;
     handout_count(c->handout, &h);
     out->given = h.given;
     out->consumed = h.consumed;
@@ -284,4 +282,12 @@ void lmq_consumer_count(lmq_consumer *c, lmq_consumer_counters *out)
     out->unfinished = h.out;
     out->oldest_unfinished_ms = h.oldest_ms;
     client_run(c->client, count_queues, &k);
+}
+
+void lmq_consumer_count_sized(lmq_consumer *c, lmq_consumer_counters *out, size_t size)
+{
+    lmq_consumer_counters counters = {0};
+    if (c->started)
+        count_started(c, &counters);
+    sized_copy(out, size, &counters, sizeof counters);
 }

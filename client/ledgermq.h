@@ -279,9 +279,20 @@ lmq_status lmq_producer_send_async(lmq_producer *producer, const lmq_message *me
 /* No answer is asked for: LMQ_OK says that the message was handed to the client's thread. It is in flight,
  * and counts for maxInFlightMessages and maxInFlightBytes, until it has been written to a connection. */
 lmq_status lmq_producer_send_oneway(lmq_producer *producer, const lmq_message *message, lmq_error *error);
+/* An array of `lmq_message *` or of `const lmq_message *`. C converts neither to the other, hence the union. */
+#if defined __GNUC__ && !defined __cplusplus && !defined LEDGERMQ_PLAIN_DECLARATIONS
+typedef union __attribute__((__transparent_union__)) {
+    const lmq_message *const *read_only;
+    lmq_message *const *writable;
+} lmq_message_array;
+#elif defined __cplusplus
+typedef const lmq_message *const *lmq_message_array;
+#else
+typedef lmq_message *const *lmq_message_array;
+#endif
 /* All to one queue, with consecutive offsets, or none: one topic, no sharding keys, selectors or
  * delays. result: of the first one. */
-lmq_status lmq_producer_send_batch(lmq_producer *producer, lmq_message *const *messages, size_t count,
+lmq_status lmq_producer_send_batch(lmq_producer *producer, lmq_message_array messages, size_t count,
                                    lmq_send_result *result, lmq_error *error);
 /* Take back a message that is not delivered yet, by the handle from the result of its send; at any time, and from any
  * process. Waits at most sendMsgTimeout. LMQ_OK: it is not delivered, neither now nor later. LMQ_REFUSED with the
@@ -403,6 +414,9 @@ typedef lmq_consume (*lmq_batch_listener)(void *arg, const lmq_message *const *m
 lmq_status lmq_consumer_start(lmq_consumer *consumer, lmq_listener listener, void *arg, lmq_error *error);
 lmq_status lmq_consumer_start_batch(lmq_consumer *consumer, lmq_batch_listener listener, void *arg,
                                     size_t max, lmq_error *error);
+/* lmq_consumer_set_orderly and lmq_consumer_start in one call. After an error the consumer is as it was. */
+lmq_status lmq_consumer_start_orderly(lmq_consumer *consumer, lmq_listener listener, void *arg,
+                                      lmq_error *error);
 /* ... or the program fetches the messages, and finishes each. */
 lmq_status lmq_consumer_start_polling(lmq_consumer *consumer, lmq_error *error);
 /* Up to `max` messages of one queue into `out`. Each wants two calls, in any order: lmq_consumer_finish with its token,
@@ -530,6 +544,76 @@ const char *lmq_answer_remark(const lmq_answer *answer);                  /* why
 const char *lmq_answer_field(const lmq_answer *answer, const char *name); /* "" when absent */
 const void *lmq_answer_body(const lmq_answer *answer, size_t *size);
 void lmq_answer_free(lmq_answer *answer);
+
+/* ---- structs that grow ---- */
+
+/* A later release may append fields to lmq_send_result and to the structs of counters. These functions are therefore told
+ * the size of the caller's struct, and write exactly so many bytes; fields that the library does not know become 0. Bindings
+ * for other languages call them. A C or C++ program need not: the definitions below pass the size for it. Where they do
+ * not apply (a function pointer, dlsym, a compiler without GNU extensions), the function without _sized fills in only the
+ * fields of version 0.1.0. lmq_error and lmq_queue never change. */
+lmq_status lmq_producer_send_sized(lmq_producer *producer, const lmq_message *message,
+                                   lmq_send_result *result, size_t result_size, lmq_error *error);
+lmq_status lmq_producer_send_batch_sized(lmq_producer *producer, const lmq_message *const *messages,
+                                         size_t count, lmq_send_result *result, size_t result_size,
+                                         lmq_error *error);
+void lmq_producer_count_sized(const lmq_producer *producer, lmq_producer_counters *out, size_t size);
+void lmq_consumer_count_sized(lmq_consumer *consumer, lmq_consumer_counters *out, size_t size);
+void lmq_consumer_count_once_sized(lmq_consumer *consumer, lmq_once_counters *out, size_t size);
+void lmq_client_count_traces_sized(const lmq_client *client, lmq_trace_counters *out, size_t size);
+void lmq_client_count_spool_sized(const lmq_client *client, lmq_spool_counters *out, size_t size);
+
+#if defined __GNUC__ && !defined LEDGERMQ_PLAIN_DECLARATIONS
+#if __INCLUDE_LEVEL__ > 0
+/* gcc -Wpedantic accepts the union lmq_message_array only from a system header. */
+#pragma GCC system_header
+#endif
+/* Replaces calls at every optimization level, and defines no symbol. */
+#define LMQ_INLINE extern __inline__ __attribute__((__gnu_inline__, __always_inline__))
+
+LMQ_INLINE lmq_status lmq_producer_send(lmq_producer *producer, const lmq_message *message,
+                                        lmq_send_result *result, lmq_error *error)
+{
+    return lmq_producer_send_sized(producer, message, result, sizeof *result, error);
+}
+
+LMQ_INLINE lmq_status lmq_producer_send_batch(lmq_producer *producer, lmq_message_array messages,
+                                              size_t count, lmq_send_result *result, lmq_error *error)
+{
+#ifdef __cplusplus
+    return lmq_producer_send_batch_sized(producer, messages, count, result, sizeof *result, error);
+#else
+    return lmq_producer_send_batch_sized(producer, messages.read_only, count, result, sizeof *result, error);
+#endif
+}
+
+LMQ_INLINE void lmq_producer_count(const lmq_producer *producer, lmq_producer_counters *out)
+{
+    lmq_producer_count_sized(producer, out, sizeof *out);
+}
+
+LMQ_INLINE void lmq_consumer_count(lmq_consumer *consumer, lmq_consumer_counters *out)
+{
+    lmq_consumer_count_sized(consumer, out, sizeof *out);
+}
+
+LMQ_INLINE void lmq_consumer_count_once(lmq_consumer *consumer, lmq_once_counters *out)
+{
+    lmq_consumer_count_once_sized(consumer, out, sizeof *out);
+}
+
+LMQ_INLINE void lmq_client_count_traces(const lmq_client *client, lmq_trace_counters *out)
+{
+    lmq_client_count_traces_sized(client, out, sizeof *out);
+}
+
+LMQ_INLINE void lmq_client_count_spool(const lmq_client *client, lmq_spool_counters *out)
+{
+    lmq_client_count_spool_sized(client, out, sizeof *out);
+}
+
+#undef LMQ_INLINE
+#endif
 
 #ifdef __cplusplus
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "client/once_table.h"
+#include "client/sized.h"
 #include "client/tally.h"
 #include "common/clock.h"
 #include "common/codes.h"
@@ -557,9 +558,10 @@ static void copy_counters(void *arg)
     *k->out = k->once->counters;
 }
 
-void lmq_consumer_count_once(lmq_consumer *c, lmq_once_counters *out)
+void lmq_consumer_count_once_sized(lmq_consumer *c, lmq_once_counters *out, size_t size)
 {
-    *out = (lmq_once_counters){0};
+    lmq_once_counters counters = {0};
     if (c->once)
-        client_run(c->client, copy_counters, &(struct count_call){c->once, out});
+        client_run(c->client, copy_counters, &(struct count_call){c->once, &counters});
+    sized_copy(out, size, &counters, sizeof counters);
 }

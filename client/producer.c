@@ -12,6 +12,7 @@
 #include "client/batching.h"
 #include "client/replies.h"
 #include "client/sending.h"
+#include "client/sized.h"
 #include "common/clock.h"
 #include "common/codes.h"
 #include "common/log.h"
@@ -195,7 +196,7 @@ static void add_to_batch(struct bld *body, const lmq_message *m, const char *id,
               message_body(m));
 }
 
-static lmq_status prepare_batch(struct lmq_producer *p, lmq_message *const *messages, size_t count,
+static lmq_status prepare_batch(struct lmq_producer *p, const lmq_message *const *messages, size_t count,
                                 struct sending **out, lmq_error *error)
 {
     struct bld body = bld_of(p->client->options.max_message_bytes);
@@ -270,6 +271,7 @@ struct outcome {
     struct waiter waiter;
     lmq_status status;
     lmq_send_result *result;
+    size_t result_size;
     lmq_error *error;
 };
 
@@ -280,13 +282,14 @@ static void on_sync(void *arg, const lmq_send_result *result, const lmq_error *e
     if (error && o->error)
         *o->error = *error;
     if (result && o->result)
-        *o->result = *result;
+        sized_copy(o->result, o->result_size, result, sizeof *result);
     waiter_done(&o->waiter);
 }
 
-static lmq_status send_and_wait(lmq_producer *p, struct sending *s, lmq_send_result *result, lmq_error *error)
+static lmq_status send_and_wait(lmq_producer *p, struct sending *s, lmq_send_result *result,
+                                size_t result_size, lmq_error *error)
 {
-    struct outcome o = {.result = result, .error = error};
+    struct outcome o = {.result = result, .result_size = result_size, .error = error};
     waiter_init(&o.waiter);
     s->awaited = true;
     s->callback = on_sync;
@@ -298,23 +301,24 @@ static lmq_status send_and_wait(lmq_producer *p, struct sending *s, lmq_send_res
     return st != LMQ_OK ? st : o.status;
 }
 
-lmq_status lmq_producer_send(lmq_producer *p, const lmq_message *m, lmq_send_result *result, lmq_error *error)
+lmq_status lmq_producer_send_sized(lmq_producer *p, const lmq_message *m, lmq_send_result *result,
+                                   size_t result_size, lmq_error *error)
 {
     if (client_on_loop(p->client))
         return client_fail(error, LMQ_INVALID, "a callback must not wait for a send");
     struct sending *s;
     lmq_status st = producer_prepare(p, m, &s, error);
-    return st != LMQ_OK ? st : send_and_wait(p, s, result, error);
+    return st != LMQ_OK ? st : send_and_wait(p, s, result, result_size, error);
 }
 
-lmq_status lmq_producer_send_batch(lmq_producer *p, lmq_message *const *messages, size_t count,
-                                   lmq_send_result *result, lmq_error *error)
+lmq_status lmq_producer_send_batch_sized(lmq_producer *p, const lmq_message *const *messages, size_t count,
+                                         lmq_send_result *result, size_t result_size, lmq_error *error)
 {
     if (client_on_loop(p->client))
         return client_fail(error, LMQ_INVALID, "a callback must not wait for a send");
     struct sending *s = NULL;
     lmq_status st = prepare_batch(p, messages, count, &s, error);
-    return st != LMQ_OK ? st : send_and_wait(p, s, result, error);
+    return st != LMQ_OK ? st : send_and_wait(p, s, result, result_size, error);
 }
 
 lmq_status lmq_producer_flush(lmq_producer *p, uint32_t timeout_ms)
@@ -331,11 +335,11 @@ lmq_status lmq_producer_flush(lmq_producer *p, uint32_t timeout_ms)
     return done ? LMQ_OK : LMQ_TIMEOUT;
 }
 
-void lmq_producer_count(const lmq_producer *producer, lmq_producer_counters *out)
+void lmq_producer_count_sized(const lmq_producer *producer, lmq_producer_counters *out, size_t size)
 {
     struct lmq_producer *p = (struct lmq_producer *)(uintptr_t)producer; /* for its mutex */
     pthread_mutex_lock(&p->mutex);
-    *out = p->counters;
+    sized_copy(out, size, &p->counters, sizeof p->counters);
     pthread_mutex_unlock(&p->mutex);
 }
 

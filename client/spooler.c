@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "client/sized.h"
 #include "client/spooling.h"
 #include "common/clock.h"
 #include "common/log.h"
@@ -327,12 +328,12 @@ static void take_census(void *arg)
     }
 }
 
-void lmq_client_count_spool(const lmq_client *client, lmq_spool_counters *out)
+void lmq_client_count_spool_sized(const lmq_client *client, lmq_spool_counters *out, size_t size)
 {
     struct census k = {.spooler = client->spooler};
     if (k.spooler)
         client_run(k.spooler->client, take_census, &k);
-    *out = k.counters;
+    sized_copy(out, size, &k.counters, sizeof k.counters);
 }
 
 static void begin_drain_wait(void *arg)

@@ -1,4 +1,5 @@
 /* tracer.c - the thread that sends trace records, one batch after the other. See trace.h. */
+#include "client/sized.h"
 #include "client/trace.h"
 #include "client/trace_queue.h"
 #include "common/clock.h"
@@ -82,9 +83,10 @@ void tracer_stop(struct lmq_client *c)
     tracer_free(t);
 }
 
-void lmq_client_count_traces(const lmq_client *c, lmq_trace_counters *out)
+void lmq_client_count_traces_sized(const lmq_client *c, lmq_trace_counters *out, size_t size)
 {
-    *out = (lmq_trace_counters){0};
+    lmq_trace_counters counters = {0};
     if (c->traces)
-        trace_queue_count(c->traces, out);
+        trace_queue_count(c->traces, &counters);
+    sized_copy(out, size, &counters, sizeof counters);
 }

@@ -101,7 +101,7 @@ def same(header, theirs, ours):
 def test_functions_are_those_of_the_header(_root):
     with open(os.path.join(brokers.TOP, "client/ledgermq.h"), encoding="utf-8") as f:
         header = re.sub(r"/\*.*?\*/", "", f.read(), flags=re.S)
-    found = {name: (result, arguments) for result, name, arguments in re.findall(r"^([\w ]+[\s*]+)(lmq_\w+)\(([^()]*)\);", header, re.M)}
+    found = {name: (result, arguments) for result, name, arguments in re.findall(r"^(\w[\w ]*[\s*]+)(lmq_\w+)\(([^()]*)\);", header, re.M)}
     for name, (result, *arguments) in library.FUNCTIONS.items():
         theirs = [] if found[name][1] == "void" else [re.sub(r"\w+$", "", a.strip()) for a in found[name][1].split(",")]
         assert same(header, found[name][0], result), (name, found[name], result)

@@ -78,14 +78,14 @@ class Client:
         """With enableMsgTrace=True: how many trace records are sent, dropped and waiting."""
         out = lmq_trace_counters()
         with self._handle as client:
-            lib.lmq_client_count_traces(client, ctypes.byref(out))
+            lib.lmq_client_count_traces_sized(client, ctypes.byref(out), ctypes.sizeof(out))
         return {name: getattr(out, name) for name, *_ in out._fields_}
 
     def spool_counters(self) -> dict[str, int]:
         """With enableLocalSpool=True: waiting, oldest_age_ms, refused, ...: lmq_spool_counters in ledgermq.h."""
         out = lmq_spool_counters()
         with self._handle as client:
-            lib.lmq_client_count_spool(client, ctypes.byref(out))
+            lib.lmq_client_count_spool_sized(client, ctypes.byref(out), ctypes.sizeof(out))
         return {name: getattr(out, name) for name, *_ in out._fields_}
 
     def drain_spool(self, timeout: float) -> bool:
@@ -126,7 +126,7 @@ class Client:
         """
         result = lmq_send_result()
         with made(topic, body, **options) as message, self._producer as producer:
-            call(lib.lmq_producer_send, producer, message, ctypes.byref(result))
+            call(lib.lmq_producer_send_sized, producer, message, ctypes.byref(result), ctypes.sizeof(result))
         return _sent(result)
 
     def send_batch(self, topic: str, bodies: Iterable[bytes | str], **options: Any) -> SendResult:
@@ -138,7 +138,8 @@ class Client:
                 raise Error(Status.INVALID, f"a batch has 1 to {BATCH_MAX} messages, not {len(messages)}")
             array = (ctypes.c_void_p * len(messages))(*messages)
             with self._producer as producer:
-                call(lib.lmq_producer_send_batch, producer, array, len(messages), ctypes.byref(result))
+                call(lib.lmq_producer_send_batch_sized, producer, array, len(messages), ctypes.byref(result),
+                     ctypes.sizeof(result))
         return _sent(result)
 
     def send_in_transaction(
@@ -181,7 +182,7 @@ class Client:
         with replies.reply_to(request, body) as message:
             describe(message, tag, keys, properties, timeout)
             with self._producer as producer:
-                call(lib.lmq_producer_send, producer, message, None)
+                call(lib.lmq_producer_send_sized, producer, message, None, 0)
 
     def recall(self, handle: str) -> None:
         """Take back a message that is not delivered yet: `recall_handle` of its send. Error with REFUSED: it is too late."""

@@ -96,14 +96,14 @@ class Consumer:
         """ledgermq.h says what they mean: lmq_consumer_counters."""
         out = lmq_consumer_counters()
         with self._handle as consumer:
-            lib.lmq_consumer_count(consumer, ctypes.byref(out))
+            lib.lmq_consumer_count_sized(consumer, ctypes.byref(out), ctypes.sizeof(out))
         return {name: getattr(out, name) for name, *_ in out._fields_}
 
     def once_counters(self) -> dict[str, int]:
         """Of a consumer made with `once`: lmq_once_counters."""
         out = lmq_once_counters()
         with self._handle as consumer:
-            lib.lmq_consumer_count_once(consumer, ctypes.byref(out))
+            lib.lmq_consumer_count_once_sized(consumer, ctypes.byref(out), ctypes.sizeof(out))
         return {name: getattr(out, name) for name, *_ in out._fields_}
 
     def close(self) -> None:
