@@ -13,6 +13,9 @@
  *
  *   logs end with entry    n0: 90    n1: 97    n2: 95      n1 joins at once, and is elected by the others
  *
+ * An operator who gives an empty replica a vote has declared that a majority of the disks is gone. Then those that do
+ * not answer are not waited for.
+ *
  * Two things are synced in every group, and this rule relies on both. Term and vote: so no vote is forgotten. And a
  * leader's NOOP: else entries of earlier terms that were committed with it could lose against another log again (paper,
  * figure 8).
@@ -24,6 +27,22 @@ static bool is_better(const struct told *log, dl_term_t last_term, dl_index_t la
     return log->last_term != last_term ? log->last_term > last_term : log->last_index > last_index;
 }
 
+static bool majority_is_given_up(const struct dl_core *core)
+{
+    for (uint32_t slot = 0; slot < core->members.count; slot++)
+        if (core->blank.told[slot].peer == core->members.id[slot] && core->blank.told[slot].trusted)
+            return true;
+    return false;
+}
+
+static uint32_t count_voters(const struct dl_members *members)
+{
+    uint32_t voters = 0;
+    for (uint32_t slot = 0; slot < members->count; slot++)
+        voters += members->voter[slot];
+    return voters;
+}
+
 bool fenced_accepts(const struct dl_core *core, dl_term_t last_term, dl_index_t last_index)
 {
     const struct dl_members *members = &core->members;
@@ -32,10 +51,12 @@ bool fenced_accepts(const struct dl_core *core, dl_term_t last_term, dl_index_t 
         return false;
     /* The learner of a single voter. If that one asks for our vote it has promoted us, and there is no third log. */
     if (!core->is_voter)
-        return members->count == 2 && core->self_slot != MEMBERS_NO_SLOT;
+        return count_voters(members) == 1 && core->self_slot != MEMBERS_NO_SLOT;
     for (int slot = 0; slot < (int)members->count; slot++) {
         const struct told *told = &core->blank.told[slot];
         if (slot == core->self_slot || !members->voter[slot])
+            continue;
+        if (told->peer != members->id[slot] && majority_is_given_up(core))
             continue;
         /* Older programs name no term. */
         bool known = told->peer == members->id[slot] && (told->last_index == 0 || told->last_term > 0);

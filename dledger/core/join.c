@@ -30,8 +30,8 @@
  * The second way is the recovery of Viewstamped Replication Revisited (Liskov, Cowling 2012, 4.3) in Raft's
  * terms. The barrier is against votes that are still under way, which that protocol forgets (Michael, Ports,
  * Sharma, Szekeres: Recovering Shared Objects Without Stable Storage, 2017). Neither way is open when a
- * majority has lost its disks: then only an operator can say what is true (trustEmptyStore). We assume that a
- * message to or from a former life does not arrive in the next one, because connections end with the process.
+ * majority has lost its disks: then only an operator can say what is true (mqrecover, trustEmptyStore). We assume
+ * that a message to or from a former life does not arrive in the next one, because connections end with the process.
  * Answers to our questions carry the number of the life that asked.
  */
 #include "dledger/core/internal.h"
@@ -100,7 +100,8 @@ void join_on_question(struct dl_core *core, const struct dl_event *event)
         (struct dl_have_rsp){.life = msg->have_req.life,
                              .last_index = core->trail.last,
                              .last_term = trail_last_term(&core->trail),
-                             .joined = core->hard.joined && can_elect_without(&core->members, msg->from)};
+                             .joined = core->hard.joined && can_elect_without(&core->members, msg->from),
+                             .trusted = core->trusted && core->trail.last == 0};
     /* It did not answer our own question yet. Perhaps it was not there when we asked; it is now. */
     int slot = members_slot(&core->members, msg->from);
     if (slot != MEMBERS_NO_SLOT && core->blank.told[slot].peer != msg->from)
@@ -138,6 +139,7 @@ void join_on_answer(struct dl_core *core, const struct dl_event *event)
     core->blank.told[members_slot(&core->members, msg->from)] =
         (struct told){.peer = msg->from,
                       .joined = msg->have_rsp.joined,
+                      .trusted = msg->have_rsp.trusted,
                       .last_index = msg->have_rsp.last_index,
                       .last_term = msg->have_rsp.last_term};
     if (msg->term > core->blank.heard_term)

@@ -176,6 +176,7 @@ wire_have_rsp wire_of_have_rsp(const struct dl_msg *m)
     w.last_index = m->have_rsp.last_index;
     w.last_term = m->have_rsp.last_term;
     w.joined = m->have_rsp.joined;
+    w.trusted = m->have_rsp.trusted;
     return w;
 }
 
@@ -256,8 +257,11 @@ struct dl_msg wire_have_req_msg(const wire_have_req *w, dl_peer_t from, dl_peer_
 struct dl_msg wire_have_rsp_msg(const wire_have_rsp *w, dl_peer_t from, dl_peer_t to)
 {
     struct dl_msg m = msg_of(DL_MSG_HAVE_RSP, from, to, w->term);
-    m.have_rsp = (struct dl_have_rsp){
-        .life = w->life, .last_index = w->last_index, .last_term = w->last_term, .joined = w->joined};
+    m.have_rsp = (struct dl_have_rsp){.life = w->life,
+                                      .last_index = w->last_index,
+                                      .last_term = w->last_term,
+                                      .joined = w->joined,
+                                      .trusted = w->trusted};
     return m;
 }
 

@@ -133,6 +133,26 @@ START_TEST(so_can_one_that_is_told_to_join)
 }
 END_TEST
 
+START_TEST(a_trusted_empty_replica_ends_the_wait_for_one_that_is_gone)
+{
+    for (int trusted = 0; trusted <= 1; trusted++) {
+        struct dl_core_opts opts = one_core_opts(&(struct one_opts){.voters = 3, .self = 1});
+        group(3, 1);
+        isolate(3, true);
+        /* Without trust it is a replica that joined when the group began, and never got an entry. */
+        struct dl_core_start start = {
+            .hard.joined = !trusted, .trust_empty = trusted, .begin_index = 1, .now_ms = f.now_ms};
+        opts.newcomer = true;
+        dl_core_free(f.core[1]);
+        ck_assert_int_eq(dl_core_new(&opts, &start, &f.core[1]), 0);
+        cut_power(2, 3);
+        few_run(&f, 3000);
+        ck_assert_uint_eq(few_leader(&f), trusted ? 2 : DL_NOBODY);
+        few_free(&f);
+    }
+}
+END_TEST
+
 START_TEST(the_only_replica_goes_on_and_says_so)
 {
     struct dl_core_opts opts = one_core_opts(&(struct one_opts){.voters = 1, .self = 1});
@@ -207,5 +227,6 @@ END_TEST
 
 ONE_MAIN("core/fenced", the_best_log_wins, a_later_term_beats_a_longer_log,
          an_empty_replica_can_stand_in_for_one_that_is_gone, so_can_one_that_is_told_to_join,
+         a_trusted_empty_replica_ends_the_wait_for_one_that_is_gone,
          nobody_leads_while_one_is_away_that_may_have_more, the_only_replica_goes_on_and_says_so,
          a_small_group_that_grows_finds_a_leader, a_leader_waits_for_its_fenced_voters_to_catch_up)
