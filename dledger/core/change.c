@@ -199,20 +199,29 @@ void change_on_request(struct dl_core *core, const struct dl_event *event)
 
 /* While messages flow a learner always lacks the newest. In each round it gets what our log held when the round began;
  * once that takes less than an election time-out, it will not keep the group waiting (dissertation 4.2.1). */
-static void promote_when_caught_up(struct dl_core *core, int slot)
+static bool promote_when_caught_up(struct dl_core *core, int slot)
 {
     struct progress *progress = &core->progress[slot];
     if (!is_healthy(core, slot) || progress->match < progress->round.end)
-        return;
+        return false;
     if (progress->round.since_ms == 0 ||
         core->now_ms >= progress->round.since_ms + core->opts.election_min_ms) {
         progress->round.since_ms = core->now_ms;
         progress->round.end = core->trail.last;
-        return;
+        return false;
     }
     struct dl_members next = core->members;
     next.voter[slot] = true;
     append(core, &next);
+    return true;
+}
+
+/* After a forced quorum there are several learners, and one that stays away must not hold up the others. */
+static void promote_one(struct dl_core *core)
+{
+    for (int slot = 0; slot < (int)core->members.count; slot++)
+        if (!core->members.voter[slot] && promote_when_caught_up(core, slot))
+            return;
 }
 
 /* The one that is leaving may have led before us, and clients may know no other address yet. As a member it passes
@@ -249,11 +258,10 @@ void change_advance(struct dl_core *core)
 {
     if (!core->heartbeat_now || core->members.index == 0 || !may_append(core))
         return;
-    int learner = learner_slot(&core->members);
     if (join_needs_barrier(core))
         repeat_list(core);
-    else if (learner != MEMBERS_NO_SLOT)
-        promote_when_caught_up(core, learner);
+    else if (learner_slot(&core->members) != MEMBERS_NO_SLOT)
+        promote_one(core);
     else if (core->members.leaving != DL_NOBODY && can_do_without_leaving(core, &core->members))
         remove_leaving(core);
 }

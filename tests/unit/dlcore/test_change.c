@@ -97,6 +97,21 @@ START_TEST(a_learner_votes_when_it_keeps_up)
 }
 END_TEST
 
+START_TEST(a_learner_that_is_away_does_not_hold_up_another)
+{
+    struct one o = one_new((struct one_opts){.voters = 3});
+    struct dl_members forced = {.count = 5, .id = {1, 2, 3, 4, 5}, .voter = {true, true, true}, .index = 1};
+    dl_core_set_members(o.core, &forced);
+    one_lead(&o, 3);
+    list = forced;
+    beats(&o, 20, "235");
+    ck_assert(members_is_voter(&list, 5) && !members_is_voter(&list, 4));
+    beats(&o, 20, "2345");
+    ck_assert(members_is_voter(&list, 4));
+    one_free(&o);
+}
+END_TEST
+
 START_TEST(a_majority_that_is_well_must_be_left)
 {
     struct one o = leader();
@@ -254,10 +269,10 @@ START_TEST(a_learner_gets_nothing_before_the_first_entry_is_committed)
 END_TEST
 
 ONE_MAIN("change", nothing_changes_before_the_leader_has_committed_in_its_term, one_change_at_a_time,
-         a_learner_votes_when_it_keeps_up, a_majority_that_is_well_must_be_left,
-         a_removal_is_taken_back_and_a_silent_member_moves, nine_are_enough,
-         who_answers_lingers_until_clients_know_the_new_leader, nobody_inherits_what_a_removed_one_had,
-         who_was_removed_ends_no_term_and_gives_no_lease, a_learner_votes_for_a_stranger_who_is_ahead,
-         a_newcomer_begins_no_group_and_helps_none_to_begin,
+         a_learner_votes_when_it_keeps_up, a_learner_that_is_away_does_not_hold_up_another,
+         a_majority_that_is_well_must_be_left, a_removal_is_taken_back_and_a_silent_member_moves,
+         nine_are_enough, who_answers_lingers_until_clients_know_the_new_leader,
+         nobody_inherits_what_a_removed_one_had, who_was_removed_ends_no_term_and_gives_no_lease,
+         a_learner_votes_for_a_stranger_who_is_ahead, a_newcomer_begins_no_group_and_helps_none_to_begin,
          a_trusted_newcomer_does_not_lead_alone_by_a_list_of_long_ago,
          a_learner_gets_nothing_before_the_first_entry_is_committed)
