@@ -76,7 +76,7 @@ static void print_changes(const struct json *s)
     }
 }
 
-/* A dead replica is in no route, so it has no row of its own. */
+/* A dead replica is in no route, so it has no row of its own. Nor has one that was told to join, until it has. */
 static void print_away(const struct json *s)
 {
     const struct json *peers = json_get_bool(s, "serving", false) ? json_get(s, "peers") : NULL;
@@ -84,6 +84,9 @@ static void print_away(const struct json *s)
     for (const struct json *p = peers ? peers->first : NULL; p; p = p->next)
         if (!json_get_bool(p, "connected", true))
             printf("    cannot reach: %s\n", entry(p, "id", id));
+        else if (!json_get_bool(p, "joined", true))
+            printf("    being refilled: %s has entry %lld of %lld, and no vote yet\n", entry(p, "id", id),
+                   (long long)json_get_i64(p, "match", 0), (long long)json_get_i64(s, "ledgerEndIndex", 0));
 }
 
 static void print_remark(const struct json *s, const char *key)
