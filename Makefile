@@ -171,6 +171,7 @@ $(call program,bin/$1,$(2:%.c=$(B)/obj/%.o) $(B)/obj/gen/commit.o,$3)
 endef
 $(if $(wildcard nameserver/main.c),$(eval $(call installed,mqnamesrv,nameserver/main.c,$(call with_below,nameserver))))
 $(if $(wildcard broker/main.c),$(eval $(call installed,mqbroker,broker/main.c,$(BROKER_ROOMS))))
+$(eval $(call installed,mqrecover,$(wildcard broker/recovery/*.c),$(BROKER_ROOMS)))
 $(eval $(call installed,mqconsole,console/main.c,$(call with_below,console)))
 $(foreach t,$(TOOLS),$(eval $(call installed,$t,$(wildcard tools/$t.c tools/$t_*.c tools/$t/*.c),$(call with_below,tools))))
 

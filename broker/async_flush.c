@@ -1,7 +1,17 @@
 /* async_flush.c - see async_flush.h. */
 #include "broker/async_flush.h"
 
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#ifndef STATX_MNT_ID_UNIQUE
+#define STATX_MNT_ID_UNIQUE 0x4000u /* Linux 6.8; older kernels ignore it. */
+#endif
 
 #define INTERVAL_MAX_MS 500 /* docs/durability.md promises it */
 
@@ -20,6 +30,39 @@ void async_flush_init(struct async_flush *a, struct loop *loop)
     if (file)
         fclose(file);
     timer_init(&a->timer, loop, on_time, a);
+}
+
+/* These file systems make a directory in sysfs each time a volume is mounted, and its inode number is not used again.
+ * Unlike a mount id it is the same in every mount namespace, and systemd and containers make one for each start. */
+static bool find_superblock_id(const struct statx *store, uint64_t *id)
+{
+    static const char *const types[] = {"ext4", "xfs", "f2fs"};
+    char path[PATH_MAX], device[PATH_MAX] = "";
+    snprintf(path, sizeof path, "/sys/dev/block/%u:%u", store->stx_dev_major, store->stx_dev_minor);
+    const char *name = readlink(path, device, sizeof device - 1) > 0 ? strrchr(device, '/') : NULL;
+    for (size_t i = 0; name && i < sizeof types / sizeof types[0]; i++) {
+        struct stat st;
+        snprintf(path, sizeof path, "/sys/fs/%s%.*s", types[i], NAME_MAX, name);
+        if (stat(path, &st) == 0) {
+            *id = st.st_ino;
+            return true;
+        }
+    }
+    return false;
+}
+
+void async_flush_identify_mount(struct async_flush *a, const char *store_dir)
+{
+    struct statx store;
+    size_t len = strcspn(a->boot_id, "\n");
+    if (len == 0 || statx(AT_FDCWD, store_dir, 0, STATX_MNT_ID | STATX_MNT_ID_UNIQUE, &store) != 0) {
+        a->boot_id[0] = '\0';
+        return;
+    }
+    uint64_t id = store.stx_mnt_id;
+    char kind = find_superblock_id(&store, &id) ? 's' : 'm';
+    snprintf(a->boot_id + len, sizeof a->boot_id - len, " %c%" PRIx64 " %x:%x", kind, id, store.stx_dev_major,
+             store.stx_dev_minor);
 }
 
 void async_flush_start(struct async_flush *a, const struct settings *settings, struct dl_store *store)

@@ -12,10 +12,14 @@ struct async_flush {
     struct timer timer;
     struct dl_store *store;
     uint32_t interval_ms;
-    char boot_id[40]; /* "": not known, so every kill counts as a power cut */
+    /* Changes whenever the store's page cache may have been lost. "": not known, so every kill counts as a power cut. */
+    char boot_id[64];
 };
 
 void async_flush_init(struct async_flush *a, struct loop *loop);
+/* Adds to `boot_id` which mount of its file system holds the store, because a volume that is detached and attached
+ * again loses its page cache without a reboot. The directory exists. Blocks. */
+void async_flush_identify_mount(struct async_flush *a, const char *store_dir);
 /* The store is open, until async_flush_release. Does nothing with SYNC_FLUSH. */
 void async_flush_start(struct async_flush *a, const struct settings *settings, struct dl_store *store);
 void async_flush_release(struct async_flush *a);

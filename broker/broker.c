@@ -25,6 +25,7 @@
 #include "broker/install.h"
 #include "broker/introducer.h"
 #include "broker/mirrors.h"
+#include "broker/recovery_notes.h"
 #include "broker/replicas.h"
 #include "broker/rescue.h"
 #include "broker/start_state.h"
@@ -54,6 +55,19 @@ static bool syncs_later(const struct settings *s)
     return s->flush_disk_type == ASYNC_FLUSH && level_offered(s) >= LEVEL_MEMBERS;
 }
 
+/* An operator has copied a backup into the store, and a new group is to begin with it. */
+static int prepare_restore(const struct broker *b, struct err *err)
+{
+    /* Replicas that were added name only themselves in dLegerPeers: each would lead a group of its own. */
+    if (b->settings->join && b->id.first.count == 1)
+        return err_set(err, ERR_INVALID,
+                       "dLegerJoin: a backup with trustEmptyStore begins a new group: name all replicas in "
+                       "dLegerPeers, or take dLegerJoin away for a group of one");
+    dl_pos_t end;
+    int rc = install_backup_end(&b->store_opts, &end, err);
+    return rc != 0 ? rc : restored_note_write(b->settings->store_dir, end, err);
+}
+
 static int open_store(struct broker *b, struct err *err)
 {
     struct dl_store_opts opts = {
@@ -76,12 +90,10 @@ static int open_store(struct broker *b, struct err *err)
     int rc = disk_posix_init(&b->disk, b->settings->store_dir);
     if (rc != 0)
         return err_set(err, ERR_IO, "storePathRootDir: %s: %s", b->settings->store_dir, strerror(-rc));
-    /* Replicas that were added name only themselves in dLegerPeers: each would lead a group of its own. */
-    if (founds_group(b) && b->settings->join && install_source(b->settings->store_dir) == INSTALL_BACKUP)
-        return err_set(err, ERR_INVALID,
-                       "dLegerJoin: a backup with trustEmptyStore begins a new group: take dLegerJoin away, "
-                       "and name all replicas in dLegerPeers");
-    return install_open_store(&opts, founds_group(b), &b->store, err);
+    async_flush_identify_mount(&b->async_flush, b->settings->store_dir);
+    if (founds_group(b) && install_source(b->settings->store_dir) == INSTALL_BACKUP)
+        rc = prepare_restore(b, err);
+    return rc != 0 ? rc : install_open_store(&opts, founds_group(b), &b->store, err);
 }
 
 /* A new machine whose operator forgot dLegerJoin would lead a second group under the name of the real one. A nameserver
@@ -304,6 +316,7 @@ static void make_front(struct broker *b, uint64_t seed)
 static int build(struct broker *b, uint64_t seed, struct err *err)
 {
     int rc = identity_read(&b->front, &b->id, err);
+    rc = rc != 0 ? rc : rejoining_open(&b->rejoining, b->settings, err);
     rc = rc != 0 ? rc : tls_server_new(&b->settings->tls, &b->tls, err);
     rc = rc != 0 ? rc : credentials_for_daemon(&b->settings->tls, b->loop, &b->credentials, err);
     rc = rc != 0 ? rc : cluster_key_new(&b->settings->cluster_key, &b->front.cluster_key, err);
@@ -325,6 +338,7 @@ static int build(struct broker *b, uint64_t seed, struct err *err)
         return rc;
     open_copies(b);
     make_front(b, seed);
+    rejoining_watch(&b->rejoining, b->loop, b->node, b->copies.worker);
     b->mirrors = mirrors_new(&b->front, b->copies.worker);
     repair_open(&b->repair,
                 &(struct repair_parts){&b->front, &b->checkpoint, b->copies.worker, hooks_restart, b});
@@ -395,6 +409,7 @@ enum broker_next broker_next(const struct broker *b)
 void broker_free(struct broker *b)
 {
     repair_stop(&b->repair);
+    rejoining_close(&b->rejoining);
     acl_files_stop(b->acl_files);
     mirrors_stop(b->mirrors);
     first_admin_stop(b->first_admin);

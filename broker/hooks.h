@@ -11,6 +11,7 @@
 #include "broker/health.h"
 #include "broker/identity.h"
 #include "broker/register.h"
+#include "broker/rejoining.h"
 #include "broker/repair.h"
 #include "broker/routing/routing.h"
 #include "broker/stop.h"
@@ -44,6 +45,7 @@ struct broker {
     struct credentials *credentials;     /* of our calls to nameservers and other groups; NULL: plain */
     struct timer wake, checkpoint_timer;
     struct repair repair;
+    struct rejoining rejoining;
     bool rescuing; /* store or state cannot be opened: nothing above them is built */
     bool removed;  /* from its group */
     struct stop stop;

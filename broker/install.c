@@ -218,11 +218,10 @@ static int consider(const struct dl_store_opts *opts, struct dl_store **store, c
 
 /* The lists in the backup's log are those of the old group. Ours holds from the backup's end on, and has an origin of
  * its own: should the old group still run, the two refuse each other. */
-static void take_own_members(struct snapshot *s, const struct dl_members *own)
+void install_restored_members(struct dl_members *own, const struct dl_place *end)
 {
-    s->members = *own;
-    s->members.index = s->place.index;
-    s->members.origin = (members_origin(own) ^ s->place.crc) | 1;
+    own->origin = (members_origin(own) ^ end->crc) | 1;
+    own->index = end->index;
 }
 
 static bool has_begun(const char *root)
@@ -247,8 +246,10 @@ static int prepare(const struct dl_store_opts *opts, bool founds, struct snapsho
     rc = load(opts, INSTALL, s, err);
     if (rc != 0)
         return rc;
-    if (founds && s->members.index > 0 && !has(root, INSTALL "/" SNAPSHOT_FETCHED))
-        take_own_members(s, &opts->members);
+    if (founds && s->members.index > 0 && !has(root, INSTALL "/" SNAPSHOT_FETCHED)) {
+        s->members = opts->members;
+        install_restored_members(&s->members, &s->place);
+    }
     *waits = !has_begun(root);
     if (*waits)
         return 0;
@@ -258,6 +259,50 @@ static int prepare(const struct dl_store_opts *opts, bool founds, struct snapsho
     rc = rc != 0 ? rc : replace(opts, s, err);
     snapshot_release(s);
     return rc;
+}
+
+/* Counts the names other than those of a snapshot's directories. */
+static void count_file(void *arg, const char *name)
+{
+    uint32_t *files = arg;
+    *files += name[0] != '.' && strcmp(name, "log") != 0 && strcmp(name, "state") != 0;
+}
+
+/* An `incoming` without a manifest is an interrupted copy, or one in the wrong place. A replica with an empty log must
+ * not go on, or it would begin an empty group. But a crash can leave such a directory of a fetch, too: at a replica
+ * that has heard a leader, or with nothing in it. */
+static int check_unfinished_copy(const struct dl_store_opts *opts, struct dl_store *store, bool founds,
+                                 struct err *err)
+{
+    const char *root = opts->disk->root;
+    if (!has(root, INCOMING) || has(root, INCOMING "/" SNAPSHOT_MANIFEST) ||
+        has(root, INCOMING "/" SNAPSHOT_FETCHED))
+        return 0;
+    struct dl_core_start log;
+    uint32_t files = 0;
+    dl_store_start(store, &log);
+    (void)opts->disk->ops->list(opts->disk, INCOMING, count_file, &files);
+    (void)opts->disk->ops->list(opts->disk, INCOMING "/log", count_file, &files);
+    if (log.end_index == 0 && (founds || (log.hard.term == 0 && files > 0)))
+        return err_set(err, ERR_INVALID,
+                       "%s/" INCOMING ": has no file " SNAPSHOT_MANIFEST
+                       ", so it is not a complete backup: copy "
+                       "it again, or remove the directory",
+                       root);
+    if (files > 0)
+        LOG_WARN("an incomplete snapshot is ignored: it has no manifest", "dir=%s/" INCOMING, root);
+    return 0;
+}
+
+int install_backup_end(const struct dl_store_opts *opts, dl_pos_t *end, struct err *err)
+{
+    struct snapshot s;
+    int rc = load(opts, has(opts->disk->root, INSTALL) ? INSTALL : INCOMING, &s, err);
+    if (rc != 0)
+        return rc;
+    *end = s.place.end;
+    snapshot_release(&s);
+    return 0;
 }
 
 int install_open_store(const struct dl_store_opts *opts, bool founds, struct dl_store **out, struct err *err)
@@ -272,8 +317,8 @@ int install_open_store(const struct dl_store_opts *opts, bool founds, struct dl_
     if (rc != 0)
         return rc;
     rc = dl_store_open(opts, out, err);
-    if (rc == 0 && waits) {
-        rc = consider(opts, out, &s, err);
+    if (rc == 0) {
+        rc = waits ? consider(opts, out, &s, err) : check_unfinished_copy(opts, *out, founds, err);
         if (rc != 0 && *out) {
             dl_store_close(*out);
             *out = NULL;

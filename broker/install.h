@@ -4,7 +4,7 @@
  * Below the store's directory:
  *
  *   incoming/   a snapshot: fetched from another replica, or a backup that somebody has copied there. It is complete
- *               when it has a manifest
+ *               when it has a manifest. A replica with an empty log refuses to start with an operator's incomplete copy
  *   install/    the same, checked and durable. From here on each start goes on with it until it is done:
  *                 log        -> install/old-log          state        -> install/old-state
  *                 install/log   -> log                   install/state   -> state
@@ -22,7 +22,7 @@
 #ifndef BROKER_INSTALL_H
 #define BROKER_INSTALL_H
 
-#include "broker/snapshot.h"
+#include "dledger/snapshot/snapshot.h"
 #include "dledger/store/store.h"
 
 /* dl_store_open, after what an `incoming` or `install` directory asks for. At start only; blocks, for as long as it
@@ -30,6 +30,11 @@
  * always with a fetched snapshot, this replica belongs to the members that the snapshot names. */
 int install_open_store(const struct dl_store_opts *opts, bool founds, struct dl_store **out,
                        struct err *err) MUSTCHECK;
+
+/* Where the log of the backup ends that waits for a start (INSTALL_BACKUP). */
+int install_backup_end(const struct dl_store_opts *opts, dl_pos_t *end, struct err *err) MUSTCHECK;
+/* Turns a first list into that of a group which begins with a backup that ends at `end`. */
+void install_restored_members(struct dl_members *own, const struct dl_place *end);
 
 /* A snapshot in `incoming` has been checked and synced: have the next start take it. Any thread. */
 int install_accept(const char *store_dir, struct err *err) MUSTCHECK;

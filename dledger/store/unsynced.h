@@ -2,12 +2,12 @@
  * unsynced.h - the file `unsynced`: "records were reported that may be in the page cache only".
  *
  * A store that reports lazy records before it syncs them (ASYNC_FLUSH) makes the file when it opens, and removes it
- * when it closes with everything synced. The file holds the boot id of the machine. So the next start knows what has
- * happened:
+ * when it closes with everything synced. The file holds the boot id of the machine, to which the broker adds an id of
+ * the mounted volume. So the next start knows what has happened:
  *
  *   no file                a clean end
  *   our own boot id        the process was killed; the page cache has kept everything
- *   anything else          the machine has restarted, or a write has failed: reported records may be gone
+ *   anything else          a restart of the machine, a new mount, or a failed write: reported records may be gone
  *
  * All functions block, and return 0 or -errno. Any thread.
  */

@@ -1,0 +1,24 @@
+/*
+ * commands.h - the commands of mqrecover. Each one checks its preconditions, prints what will be lost, and changes the
+ * store only with `confirmed`. After an interruption the same command can be run again.
+ */
+#ifndef BROKER_RECOVERY_COMMANDS_H
+#define BROKER_RECOVERY_COMMANDS_H
+
+#include "broker/recovery/stopped_store.h"
+
+struct command_options {
+    const char *input;              /* -i */
+    const struct dl_members *peers; /* --peers; NULL if it is not given */
+    uint32_t wait_ms;               /* --wait */
+    bool confirmed;                 /* --yes */
+    bool force, delete_first;
+};
+
+int command_restore(struct stopped_store *t, const struct command_options *options,
+                    struct err *err) MUSTCHECK;
+int command_rejoin(struct stopped_store *t, const struct command_options *options, struct err *err) MUSTCHECK;
+int command_force_quorum(struct stopped_store *t, const struct command_options *options,
+                         struct err *err) MUSTCHECK;
+
+#endif

@@ -1,0 +1,227 @@
+/* main.c - mqrecover: reads the options and the broker's settings, and runs one command on its store. */
+#include <getopt.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "broker/identity.h"
+#include "broker/recovery/commands.h"
+#include "common/daemon.h"
+#include "common/log.h"
+#include "common/mem.h"
+#include "dledger/core/members.h"
+
+#define WAIT_DEFAULT_MS 2000u
+#define WAIT_MAX_S      3600
+#define STATUS_FAILED   1
+#define STATUS_MISUSED  2
+
+static const char usage[] =
+    "usage: mqrecover restore      -c broker.conf -i BACKUP [--peers LIST] [--delete-first] [--force] "
+    "[--yes]\n"
+    "       mqrecover rejoin       -c broker.conf [--force] [--yes]\n"
+    "       mqrecover force-quorum -c broker.conf [--peers LIST] [--yes]\n"
+    "Run it on a replica's machine while its broker is stopped, as root or as the owner of the store.\n"
+    "\n"
+    "  restore         replace log and state with a backup; on every replica, before any is started\n"
+    "  rejoin          begin with an empty store, and get the log from the group\n"
+    "  force-quorum    go on with this replica's log alone, after a majority is lost for good\n"
+    "\n"
+    "  -c FILE         the broker's settings; -D KEY=VALUE overrides one, as for mqbroker\n"
+    "  -i BACKUP       a directory or tar file of mqadmin backup, or - for standard input\n"
+    "  --yes           do it. Without this, the command only checks and says what would be lost\n"
+    "  --peers LIST    all replicas of the group from now on, in the syntax of dLegerPeers\n"
+    "  --delete-first  restore: if both do not fit, delete the old log before a stream is verified\n"
+    "  --force         restore: although retention will delete restored messages\n"
+    "                  rejoin: although no leader confirms that the log is not needed\n"
+    "  --wait SECONDS  how long the other replicas have to answer (2)\n"
+    "  -h, --help, -v, --version\n"
+    "\n"
+    "After an interruption, run the same command again. Exit status: 0 done or checked, 1 refused or "
+    "failed,\n"
+    "2 wrong options or settings.\n";
+
+/* The letters in `takes` are those of long_options and -i. */
+static const struct verb {
+    const char *name, *takes;
+    int (*run)(struct stopped_store *t, const struct command_options *options, struct err *err);
+} verbs[] = {{"restore", "iPFX", command_restore},
+             {"rejoin", "F", command_rejoin},
+             {"force-quorum", "P", command_force_quorum}};
+
+static const struct option long_options[] = {
+    {"yes", no_argument, NULL, 'Y'},          {"force", no_argument, NULL, 'F'},
+    {"delete-first", no_argument, NULL, 'X'}, {"peers", required_argument, NULL, 'P'},
+    {"wait", required_argument, NULL, 'W'},   {"help", no_argument, NULL, 'h'},
+    {"version", no_argument, NULL, 'v'},      {NULL, 0, NULL, 0}};
+
+struct arguments {
+    const struct verb *verb;
+    struct command_options options;
+    const char *peers;
+    char given[sizeof "iPFX"]; /* those options that only some commands take */
+    char **settings;           /* a command line for daemon_start */
+    int settings_count;
+    bool has_settings, only_prints;
+};
+
+static void pass_on(struct arguments *a, const char *word)
+{
+    a->settings[a->settings_count++] = (char *)word;
+}
+
+static int take_option(struct arguments *a, int option, const char *word, struct err *err)
+{
+    int64_t seconds;
+    if (strchr("iPFX", option) && !strchr(a->given, option))
+        a->given[strlen(a->given)] = (char)option;
+    switch (option) {
+    case 'c':
+    case 'D':
+        pass_on(a, option == 'c' ? "-c" : "-D");
+        pass_on(a, optarg);
+        a->has_settings = true;
+        return 0;
+    case 'h':
+    case 'v':
+        pass_on(a, option == 'h' ? "--help" : "--version");
+        a->only_prints = true;
+        return 0;
+    case 'i':
+        a->options.input = optarg;
+        return 0;
+    case 'P':
+        a->peers = optarg;
+        return 0;
+    case 'Y':
+        a->options.confirmed = true;
+        return 0;
+    case 'F':
+        a->options.force = true;
+        return 0;
+    case 'X':
+        a->options.delete_first = true;
+        return 0;
+    case 'W':
+        if (!str_to_i64(str_of(optarg), &seconds) || seconds < 1 || seconds > WAIT_MAX_S)
+            return err_set(err, ERR_INVALID, "--wait: \"%s\" is not a number from 1 to %d", optarg,
+                           WAIT_MAX_S);
+        a->options.wait_ms = (uint32_t)seconds * 1000;
+        return 0;
+    default:
+        return err_set(err, ERR_INVALID, "%s \"%s\"",
+                       option == ':' ? "no value after option" : "unknown option", word);
+    }
+}
+
+static int take_verb(struct arguments *a, const char *name, struct err *err)
+{
+    for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++)
+        if (strcmp(name, verbs[i].name) == 0)
+            a->verb = &verbs[i];
+    if (!a->verb)
+        return err_set(err, ERR_INVALID, "unknown command \"%s\"", name);
+    char stray = a->given[strspn(a->given, a->verb->takes)];
+    for (const struct option *o = long_options; o->name; o++)
+        if (o->val == stray)
+            return err_set(err, ERR_INVALID, "%s does not take --%s", name, o->name);
+    if (stray != '\0')
+        return err_set(err, ERR_INVALID, "%s does not take -%c", name, stray);
+    if (!a->has_settings)
+        return err_set(err, ERR_INVALID, "give the broker's settings with -c");
+    if (strchr(a->verb->takes, 'i') && !a->options.input)
+        return err_set(err, ERR_INVALID, "give the backup with -i");
+    return 0;
+}
+
+static int parse(struct arguments *a, int argc, char **argv, struct err *err)
+{
+    int option, rc = 0;
+    pass_on(a, "mqrecover");
+    opterr = 0;
+    while (rc == 0 && (option = getopt_long(argc, argv, ":c:D:i:hv", long_options, NULL)) != -1)
+        rc = take_option(a, option, argv[optind - 1], err);
+    if (rc != 0 || a->only_prints)
+        return rc;
+    if (optind == argc)
+        return err_set(err, ERR_INVALID, "give a command");
+    if (optind + 1 < argc)
+        return err_set(err, ERR_INVALID, "unexpected argument \"%s\"", argv[optind + 1]);
+    return take_verb(a, argv[optind], err);
+}
+
+static int read_identity(struct conf *conf, struct identity *id, struct err *err)
+{
+    struct front front = {.conf = conf, .settings = conf->settings};
+    *id = (struct identity){0};
+    return identity_read(&front, id, err);
+}
+
+/* --peers is read as dLegerPeers would be. */
+static int read_peers(struct conf *conf, const char *text, const struct stopped_store *t, struct identity *id,
+                      struct err *err)
+{
+    int rc = conf_set(conf, "--peers", STR("dLegerPeers"), str_of(text), err);
+    rc = rc != 0 ? rc : read_identity(conf, id, err);
+    if (rc != 0)
+        return err_set(err, rc, "--peers: %s", err->text);
+    unsigned port = t->first.address[members_slot(&t->first, t->self)].port;
+    if (id->first.address[members_slot(&id->first, t->self)].port != port)
+        return err_set(err, ERR_INVALID,
+                       "--peers: n%u needs the port that it has in dLegerPeers, which is %u", t->self - 1,
+                       port);
+    return 0;
+}
+
+static int fail(const struct err *err, int status)
+{
+    (void)fprintf(stderr, "mqrecover: %s\n", err->text);
+    return status;
+}
+
+static int run(const struct arguments *a, struct conf *conf)
+{
+    struct err err;
+    struct identity own, wanted;
+    if (read_identity(conf, &own, &err) != 0)
+        return fail(&err, STATUS_MISUSED);
+    struct stopped_store target = {.settings = conf->settings, .self = own.self, .first = own.first};
+    if (a->peers && read_peers(conf, a->peers, &target, &wanted, &err) != 0)
+        return fail(&err, STATUS_MISUSED);
+    struct command_options options = a->options;
+    options.peers = a->peers ? &wanted.first : NULL;
+    umask(umask(S_IRWXG | S_IRWXO) | S_IRWXO);
+    log_set_level(LOG_LEVEL_ERROR);
+    int rc = stopped_store_open(&target, options.confirmed, &err);
+    rc = rc != 0 ? rc : a->verb->run(&target, &options, &err);
+    stopped_store_close(&target);
+    if (rc != 0)
+        return fail(&err, STATUS_FAILED);
+    if (!options.confirmed)
+        puts("Nothing was changed. To go ahead, run the same command with --yes.");
+    return 0;
+}
+
+int main(int argc, char **argv)
+{
+    /* Each letter of an argument can become a word of the command line that is passed on. */
+    size_t words = 2;
+    for (int i = 0; i < argc; i++)
+        words += strlen(argv[i]) + 1;
+    struct arguments a = {.options.wait_ms = WAIT_DEFAULT_MS, .settings = mem_new(words, sizeof(char *))};
+    struct settings settings = {0};
+    struct conf conf;
+    struct err err;
+    int status = STATUS_MISUSED;
+    (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    conf_init(&conf, settings_rows, settings_row_count, &settings);
+    if (parse(&a, argc, argv, &err) != 0)
+        (void)fprintf(stderr, "mqrecover: %s\n%s", err.text, usage);
+    else
+        status = daemon_start("mqrecover", usage, a.settings_count, a.settings, &conf, "namesrvAddr");
+    if (status == DAEMON_GO_ON && a.verb)
+        status = run(&a, &conf);
+    conf_release(&conf);
+    free((void *)a.settings);
+    return status;
+}

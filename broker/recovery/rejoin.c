@@ -1,0 +1,65 @@
+/*
+ * rejoin.c - mqrecover rejoin: the replica gives up what it has, and is refilled by its group.
+ *
+ * To the group this is a lost disk. So a log is deleted only if the leader has a majority that works without it.
+ */
+#include <stdio.h>
+
+#include "broker/recovery/commands.h"
+#include "broker/recovery/report.h"
+#include "broker/recovery/survey.h"
+#include "broker/recovery_notes.h"
+
+static int check(const struct stopped_store *t, const struct command_options *options, bool has_log,
+                 struct err *err)
+{
+    if (t->first.address[0].port == 0)
+        return err_set(err, ERR_INVALID, "dLegerPeers is not set, so there is no group to rejoin");
+    struct survey survey;
+    int rc = survey_run(t, &t->members, options->wait_ms, has_log, &survey, err);
+    if (rc != 0)
+        return rc;
+    if (survey.removed_by != DL_NOBODY)
+        return err_set(
+            err, ERR_INVALID,
+            "n%u says that n%u was removed from the group: give it a new dLegerSelfId and an empty "
+            "store, and add it with mqadmin addReplica",
+            survey.removed_by - 1, t->self - 1);
+    if (has_log && !survey.may_drop_log && !options->force)
+        return err_set(err, ERR_BUSY,
+                       "no leader confirms that a majority works without this replica, so its log may be the "
+                       "only copy of some messages. Start the others, or run force-quorum on the best log "
+                       "that is left. --force deletes the log all the same");
+    if (!has_log)
+        puts("Will be lost: nothing.");
+    else if (survey.may_drop_log)
+        puts("Will be lost: this replica's log and state. A majority works without them.");
+    else
+        puts("Will be lost: this replica's log and state, and with them all messages that no other replica "
+             "has.");
+    if (survey.leader == DL_NOBODY)
+        puts("No leader was heard. This replica will wait for one. If a majority is lost for good, run "
+             "force-quorum on the replica with the best log.");
+    return 0;
+}
+
+int command_rejoin(struct stopped_store *t, const struct command_options *options, struct err *err)
+{
+    /* What an interrupted command has left of a log is of no use, and that command was confirmed. */
+    enum recovery_step step;
+    struct err ignored;
+    bool interrupted = recovery_step_check(t->dir, &step, &ignored) != 0 &&
+                       (step == RECOVERY_ERASING || step == RECOVERY_RESTORING);
+    report_store(t);
+    int rc = check(t, options, t->has_log && !interrupted, err);
+    if (rc != 0 || !options->confirmed)
+        return rc;
+    rc = recovery_step_write(t->dir, RECOVERY_ERASING, err);
+    rc = rc != 0 ? rc : stopped_store_erase(t, err);
+    rc = rc != 0 ? rc : stopped_store_drop_staging(t, err);
+    step = t->settings->trust_empty_store ? RECOVERY_REJOIN_UNTRUSTED : RECOVERY_REJOIN;
+    rc = rc != 0 ? rc : recovery_step_write(t->dir, step, err);
+    if (rc == 0)
+        puts("Done. Start the broker. It gets the log from the others, and votes when it has caught up.");
+    return rc;
+}

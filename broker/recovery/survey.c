@@ -1,0 +1,192 @@
+/* survey.c - see survey.h. */
+#include "broker/recovery/survey.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "broker/recovery/owner.h"
+#include "broker/replicas.h"
+#include "common/clock.h"
+#include "dledger/core/members.h"
+
+#define ASK_MS          50u
+#define ANSWER_MS       1000u
+#define CONSENT_FACTOR  4u /* The leader may first have to be elected. */
+#define HEARTBEATS_HELD 3u /* After the last answer, a leader has this long to make itself heard. */
+
+struct asking {
+    struct survey *survey;
+    const struct stopped_store *target;
+    struct dl_transport transport;
+    dl_peer_t up[DL_PEERS_MAX]; /* DL_NOBODY: a free place */
+    bool awaits_consent;        /* A question to the leader is under way. */
+    uint64_t answered_ms;       /* when the last new replica answered */
+};
+
+const struct survey_answer *survey_find(const struct survey *s, dl_peer_t peer)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if (s->answers[i].peer == peer)
+            return &s->answers[i];
+    return NULL;
+}
+
+static void replace_peer(struct asking *a, dl_peer_t from, dl_peer_t to)
+{
+    for (uint32_t i = 0; i < DL_PEERS_MAX; i++) {
+        if (a->up[i] == from) {
+            a->up[i] = to;
+            return;
+        }
+    }
+}
+
+static void on_up(void *arg, dl_peer_t peer)
+{
+    replace_peer(arg, DL_NOBODY, peer);
+}
+
+static void on_down(void *arg, dl_peer_t peer, bool reset)
+{
+    (void)reset;
+    replace_peer(arg, peer, DL_NOBODY);
+}
+
+static void on_message(void *arg, const struct dl_msg *msg, struct buf *records, uint32_t offset,
+                       uint32_t len)
+{
+    struct asking *a = arg;
+    struct survey *s = a->survey;
+    (void)records, (void)offset, (void)len;
+    if (msg->type == DL_MSG_PUSH_REQ)
+        s->leader = msg->from;
+    if (msg->type == DL_MSG_HAVE_RSP && !survey_find(s, msg->from) && s->count < DL_PEERS_MAX) {
+        s->answers[s->count++] = (struct survey_answer){msg->from, msg->term, msg->have_rsp};
+        a->answered_ms = clock_mono_ms();
+    }
+}
+
+static void on_relay(void *arg, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)
+{
+    const struct asking *a = arg;
+    (void)from, (void)relay;
+    a->transport.relay_reply(a->transport.impl, ticket, ERR_NOT_LEADER, NULL, NULL);
+}
+
+static void on_removed(void *arg, dl_peer_t says)
+{
+    const struct asking *a = arg;
+    a->survey->removed_by = says;
+}
+
+static void on_consent(void *arg, int err, const uint8_t *data, uint32_t len)
+{
+    struct asking *a = arg;
+    (void)data, (void)len;
+    a->awaits_consent = false;
+    if (err == 0)
+        a->survey->may_drop_log = true;
+}
+
+static void ask(struct asking *a, bool ask_to_drop_log)
+{
+    const struct dl_transport *t = &a->transport;
+    for (uint32_t i = 0; i < DL_PEERS_MAX; i++) {
+        /* A replica that waits to join answers only those that have entries. */
+        struct dl_msg msg = {
+            .type = DL_MSG_HAVE_REQ, .from = a->target->self, .to = a->up[i], .have_req.has_entries = true};
+        if (msg.to != DL_NOBODY && !survey_find(a->survey, msg.to))
+            t->send(t->impl, &msg, NULL, 0);
+    }
+    struct dl_fetch fetch = {.what = DL_FETCH_MAY_DROP_LOG};
+    if (ask_to_drop_log && a->survey->leader != DL_NOBODY && !a->awaits_consent)
+        a->awaits_consent = t->fetch(t->impl, a->survey->leader, &fetch, ANSWER_MS, on_consent, a) == 0;
+}
+
+/* A list that names only this replica is that of one that was added. It has to wait for the others to call. */
+static bool all_have_answered(const struct asking *a, const struct dl_members *members)
+{
+    for (uint32_t i = 0; i < members->count; i++)
+        if (members->id[i] != a->target->self && !survey_find(a->survey, members->id[i]))
+            return false;
+    uint64_t held_ms = HEARTBEATS_HELD * (uint64_t)a->target->settings->heartbeat_ms;
+    return members->count > 1 &&
+           (a->survey->leader != DL_NOBODY || clock_mono_ms() >= a->answered_ms + held_ms);
+}
+
+static void print_answers(const struct stopped_store *t, const struct dl_members *members,
+                          const struct survey *s)
+{
+    for (const struct survey_answer *a = s->answers; a < s->answers + s->count; a++) {
+        printf("n%u %s, ", a->peer - 1, a->peer == s->leader ? "leads" : "runs");
+        if (a->log.last_index == 0)
+            printf("and its log is empty.\n");
+        else
+            printf("and has entries up to %" PRIu64 " of term %" PRIu64 ".\n", a->log.last_index,
+                   a->log.last_term);
+    }
+    for (uint32_t i = 0; i < members->count; i++)
+        if (members->id[i] != t->self && !survey_find(s, members->id[i]))
+            printf("n%u does not answer.\n", members->id[i] - 1);
+}
+
+/* As the broker does, we listen on the port of dLegerPeers, whatever a later list says. */
+static int connect_replicas(struct asking *a, struct loop *loop, const struct dl_members *members,
+                            struct dl_peers **peers, struct err *err)
+{
+    const struct stopped_store *t = a->target;
+    struct dl_store_opts identity = {.group = t->group, .self = t->self, .members = *members};
+    int slot = members_slot(members, t->self);
+    if (slot == MEMBERS_NO_SLOT)
+        identity.members = t->first;
+    else
+        identity.members.address[slot] = t->first.address[members_slot(&t->first, t->self)];
+    struct dl_transport_hooks hooks = {.on_message = on_message,
+                                       .on_up = on_up,
+                                       .on_down = on_down,
+                                       .on_relay = on_relay,
+                                       .on_removed = on_removed,
+                                       .arg = a};
+    return replicas_connect(loop, t->settings, &identity, &hooks, peers, &a->transport, err);
+}
+
+static void collect(struct asking *a, struct loop *loop, const struct dl_members *members, uint32_t wait_ms,
+                    bool ask_to_drop_log)
+{
+    const struct survey *s = a->survey;
+    uint64_t begun_ms = clock_mono_ms(), ask_ms = begun_ms;
+    while (s->removed_by == DL_NOBODY && !(ask_to_drop_log ? s->may_drop_log && survey_find(s, s->leader)
+                                                           : all_have_answered(a, members))) {
+        uint64_t now_ms = clock_mono_ms();
+        if (now_ms >= begun_ms + (uint64_t)wait_ms * (ask_to_drop_log && s->count > 0 ? CONSENT_FACTOR : 1))
+            break;
+        if (now_ms >= ask_ms) {
+            ask(a, ask_to_drop_log);
+            ask_ms = now_ms + ASK_MS;
+        }
+        loop_turn(loop, ASK_MS);
+    }
+}
+
+int survey_run(const struct stopped_store *t, const struct dl_members *members, uint32_t wait_ms,
+               bool ask_to_drop_log, struct survey *out, struct err *err)
+{
+    *out = (struct survey){0};
+    if (t->first.address[0].port == 0) /* a broker without dLegerPeers */
+        return 0;
+    struct asking a = {.survey = out, .target = t};
+    struct dl_peers *peers = NULL;
+    struct loop *loop = loop_new();
+    owner_suspend();
+    int rc = connect_replicas(&a, loop, members, &peers, err);
+    if (rc == 0)
+        collect(&a, loop, members, wait_ms, ask_to_drop_log);
+    dl_peers_close(peers);
+    loop_turn(loop, 0);
+    loop_free(loop);
+    owner_resume();
+    if (rc != 0)
+        return err_set(err, rc, "the other replicas cannot be asked: %s", err->text);
+    print_answers(t, members, out);
+    return 0;
+}

@@ -1,0 +1,42 @@
+/*
+ * recovery_notes.h - the files in which mqrecover tells the broker what it has done to a store
+ * (docs/formats/log.md). Everything here blocks: call it at the start, on a worker, or in mqrecover.
+ *
+ *   recovery     what is unfinished, or that the replica is to rejoin its group
+ *   restoring/   a backup that is being copied. The old log is still in its place
+ *   restored     which part of the log came from a backup, and when. Retention spares that part for a while
+ */
+#ifndef BROKER_RECOVERY_NOTES_H
+#define BROKER_RECOVERY_NOTES_H
+
+#include "common/err.h"
+#include "dledger/core/types.h"
+
+#define RECOVERY_STAGING_DIR "restoring"
+
+enum recovery_step {
+    RECOVERY_NONE,
+    RECOVERY_RESTORING, /* The store is incomplete, and no broker may start with it. */
+    RECOVERY_ERASING,   /* The same, during a rejoin. */
+    RECOVERY_REJOIN,    /* The replica behaves as with dLegerJoin=true until it has joined. */
+    /* The same, and it ignores trustEmptyStore, which an earlier recovery had left in its settings. */
+    RECOVERY_REJOIN_UNTRUSTED,
+};
+
+/* Durable on success. RECOVERY_NONE removes the file. */
+int recovery_step_write(const char *store_dir, enum recovery_step step, struct err *err) MUSTCHECK;
+/* The step of a store that is fit for use. ERR_INVALID: a command was interrupted, and the text says how to go on.
+ * ERR_VERSION, ERR_IO. */
+int recovery_step_check(const char *store_dir, enum recovery_step *step, struct err *err) MUSTCHECK;
+
+struct restored_note {
+    dl_pos_t end;     /* of the restored log */
+    uint64_t time_ms; /* of the restore, by the wall clock */
+};
+
+/* Notes durably that the log up to `end` is restored now. */
+int restored_note_write(const char *store_dir, dl_pos_t end, struct err *err) MUSTCHECK;
+/* ERR_NOT_FOUND: the store was never restored. ERR_INVALID, ERR_VERSION, ERR_IO. */
+int restored_note_read(const char *store_dir, struct restored_note *note, struct err *err) MUSTCHECK;
+
+#endif
