@@ -42,6 +42,9 @@ def tables(leader, follower):
     assert lines[1] == row % ("T", "broker-s", 1, 3, 0, "10.1.1.1", 3, 2) + " N/A", lines
     assert lines[3] == row % ("T", "broker-s", 2, 1, "N/A", "N/A", "N/A", "N/A") + " N/A", lines
     assert lines[-2:] == ["Consume Diff Total: 4", "Consume Inflight Total: 2"], lines
+    for words, shown in ((["-s"], True), (["-s", "-t", "T"], True), (["--showClientIP=true"], True), (["-s", "false"], False)):
+        assert ("10.1.1.1" in admin("consumerProgress", "-n", NAMESRV, "-g", "readers", *words, namesrv=False)) == shown, words
+    assert "true or false" in admin("consumerProgress", "-g", "readers", "-s", "yes", want=1)
     assert value("consumerProgress", "-g", "readers")["consumeTps"] > 0
     lines = admin("consumerProgress", "--sort", "lag").splitlines()
     assert lines[2] == "%-64s  %-6d  %-24s %-5s  %-14s  %-7d  %d" % ("early", 0, "OFFLINE", "", "", 0, 1), lines

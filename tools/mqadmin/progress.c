@@ -196,7 +196,7 @@ static const struct admin_verb consumer_progress_verb = {
     VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'g', "groupName", OPT_VALUE, "queues of this group"},
      {'t', "topicName", OPT_VALUE, "with -g: this topic only"},
-     {'s', "showClientIP", OPT_VALUE, "with -g: true shows who consumes each queue (false)"},
+     {'s', "showClientIP", OPT_BOOLEAN, "with -g: alone or with true, shows who consumes each queue (false)"},
      {'c', "cluster", OPT_VALUE, "brokers of this cluster only"},
      {'S', "sort", OPT_VALUE, "name, or lag for the greatest first (name)"}}};
 

@@ -115,9 +115,11 @@ int admin_read_options(struct admin *a, char **words, struct err *err)
         }
         bool bare_watch =
             o == &watch && (!*words || (**words == '-' && !isdigit((unsigned char)(*words)[1])));
+        bool bare_boolean = o->kind == OPT_BOOLEAN && (!*words || **words == '-');
         const char *value = o->kind == OPT_FLAG ? ""
                             : word[len]         ? word + len + 1
                             : bare_watch        ? "2"
+                            : bare_boolean      ? "true"
                                                 : *words++;
         /* `-v $EMPTY --dry-run` in a script must not become a real run with the value "--dry-run". */
         if (!value || strcmp(value, "--dry-run") == 0)

@@ -16,6 +16,7 @@
 enum option_kind {
     OPT_FLAG,     /* has no value */
     OPT_VALUE,    /* has one, and may be left out */
+    OPT_BOOLEAN,  /* true or false, and may be left out; given without a value, it is true */
     OPT_REQUIRED, /* has one, and must be given */
     OPT_SECRET,   /* as OPT_VALUE, and its value is wiped from the process list */
     OPT_INTERVAL, /* RocketMQ's name for --watch */
