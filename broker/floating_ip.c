@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "broker/announce.h"
+#include "broker/tickle.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/worker.h"
@@ -13,12 +14,14 @@
 #define RENEW_MS      200u
 #define EAGER_ROUNDS  (2 * FLOATING_LIFETIME_S * 1000 / RENEW_MS) /* each of them announces */
 #define SELDOM_ROUNDS (5000 / RENEW_MS)                           /* later, one in so many does */
+#define TICKLE_ROUNDS 4u /* More than one resets stranded connections, because packets get lost. */
 
 struct floating_ip {
     struct job job; /* first */
     struct {
         bool adds, announces;
-        int error;
+        struct buf *stranded; /* NULL: no connections are reset in this step */
+        int error, tickle_error;
     } step; /* the worker's while `busy` */
     union addr address;
     char host[ADDR_TEXT_MAX];
@@ -28,8 +31,9 @@ struct floating_ip {
     struct timer renew;
     void (*on_announced)(void *arg);
     void *arg;
-    uint64_t term;  /* in which it is announced; 0: it is not */
-    uint64_t round; /* successful announcing steps of this term */
+    struct buf *stranded; /* the connections of the last holder, or NULL */
+    uint64_t term;        /* in which it is announced; 0: it is not */
+    uint64_t round;       /* successful announcing steps of this term */
     bool wanted, up, busy, changed;
 };
 
@@ -40,6 +44,9 @@ static void run_step(struct job *job)
                                    : interface_remove(&ip->interface, &ip->address);
     if (ip->step.error == 0 && ip->step.announces)
         ip->step.error = announce(ip->announce_fd, &ip->interface, &ip->address);
+    const struct buf *list = ip->step.error == 0 ? ip->step.stranded : NULL;
+    ip->step.tickle_error =
+        list ? tickle_clients(&ip->address, (struct str){(const char *)list->data, list->len}) : 0;
 }
 
 static void start_step(void *arg)
@@ -51,6 +58,8 @@ static void start_step(void *arg)
     ip->busy = true;
     ip->step.adds = ip->wanted;
     ip->step.announces = ip->term != 0 && (ip->round < EAGER_ROUNDS || ip->round % SELDOM_ROUNDS == 0);
+    if (ip->step.announces && ip->stranded && ip->round < TICKLE_ROUNDS)
+        ip->step.stranded = buf_ref(ip->stranded);
     ENSURE(worker_submit(ip->worker, &ip->job) == 0);
 }
 
@@ -59,8 +68,13 @@ static void on_step_done(struct job *job)
     struct floating_ip *ip = (struct floating_ip *)job;
     bool up = ip->step.adds && ip->step.error == 0;
     ip->busy = false;
+    buf_unref(ip->step.stranded);
+    ip->step.stranded = NULL;
     if (!ip->worker)
         return;
+    if (ip->step.tickle_error != 0)
+        LOG_WARN_EVERY(10000, "the connections of the last leader cannot be reset", "address=%s cause=\"%s\"",
+                       ip->host, strerror(ip->step.tickle_error));
     if (ip->step.error != 0)
         LOG_WARN_EVERY(10000, "the floating IP address cannot be moved",
                        "address=%s interface=%s cause=\"%s\"", ip->host, ip->interface.name,
@@ -79,10 +93,14 @@ static void on_step_done(struct job *job)
         timer_start(&ip->renew, RENEW_MS);
 }
 
-void floating_ip_hold(struct floating_ip *ip, uint64_t term)
+void floating_ip_hold(struct floating_ip *ip, uint64_t term, struct buf *stranded)
 {
-    if (ip->term == term)
+    if (ip->term == term) {
+        buf_unref(stranded);
         return;
+    }
+    buf_unref(ip->stranded);
+    ip->stranded = stranded;
     ip->wanted = true;
     ip->term = term;
     ip->round = 0;
@@ -150,5 +168,7 @@ void floating_ip_close(struct floating_ip *ip)
 
 void floating_ip_free(struct floating_ip *ip)
 {
+    if (ip)
+        buf_unref(ip->stranded);
     free(ip);
 }

@@ -8,6 +8,7 @@
 #ifndef BROKER_FLOATING_IP_H
 #define BROKER_FLOATING_IP_H
 
+#include "common/buf.h"
 #include "common/err.h"
 #include "common/loop.h"
 
@@ -28,8 +29,9 @@ int floating_ip_new(struct loop *loop, const char *host, const char *interface,
 void floating_ip_close(struct floating_ip *ip);
 void floating_ip_free(struct floating_ip *ip);
 
-/* Add, renew and announce the address from now on. In a new term the announcements begin anew. */
-void floating_ip_hold(struct floating_ip *ip, uint64_t term);
+/* Add, renew and announce the address from now on. In a new term the announcements begin anew, and the connections
+ * in `stranded` are reset (tickle.h). That list may be NULL; the call takes over its reference. */
+void floating_ip_hold(struct floating_ip *ip, uint64_t term, struct buf *stranded);
 /* Keep it, but let another machine's announcement win. */
 void floating_ip_stop_announcing(struct floating_ip *ip);
 void floating_ip_release(struct floating_ip *ip);

@@ -4,8 +4,10 @@
 #include <unistd.h>
 
 #include "broker/floating_ip.h"
+#include "broker/front/address_clients.h"
 #include "broker/front/clients.h"
 #include "broker/shared_port.h"
+#include "common/crc.h"
 #include "common/listen.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -16,6 +18,8 @@
 /* A deposed leader keeps the floating address until its successor has had the time to announce it. */
 #define SUCCESSOR_MS 150u
 #define NO_LEADER_MS 1000u
+#define COLLECT_MS   500u  /* The list of connections is made this often, and sent if it has changed. */
+#define REPUBLISH_MS 5000u /* An unchanged list is sent this often, for replicas that have restarted. */
 
 struct port {
     int fd;       /* bound, but not listening yet; -1: `listener` has it */
@@ -37,6 +41,8 @@ struct group_address {
     uint64_t able_ms;    /* when this replica could last get a request answered; 0: never */
     uint64_t release_ms; /* when the floating address is to go; 0: not planned */
     uint64_t drained_ms; /* when a load balancer has noticed that this replica stops */
+    uint64_t collected_ms, published_ms;
+    uint32_t published_crc;
 };
 
 /* ---- listening ---- */
@@ -77,6 +83,49 @@ static void each_listener(struct group_address *g, void (*fn)(struct listener *l
             fn(g->ports[i].listener);
 }
 
+/* ---- telling the successor who is connected ---- */
+
+struct collection {
+    struct address_client *list;
+    uint32_t count, cap;
+    uint16_t port;
+};
+
+static void collect_client(void *arg, const union addr *peer)
+{
+    struct collection *c = arg;
+    if (!peer || c->count == c->cap)
+        return;
+    struct address_client *client = &c->list[c->count++];
+    client->client_port = htons(addr_port(peer));
+    client->broker_port = htons(c->port);
+    if (peer->any.sa_family == AF_INET)
+        memcpy(client->ip, &peer->v4.sin_addr, sizeof peer->v4.sin_addr);
+    else
+        memcpy(client->ip, &peer->v6.sin6_addr, sizeof peer->v6.sin6_addr);
+}
+
+static void publish_clients(struct group_address *g, uint64_t now_ms)
+{
+    if (now_ms < g->collected_ms + COLLECT_MS)
+        return;
+    g->collected_ms = now_ms;
+    uint32_t conns = group_address_conns(g);
+    struct collection c = {.cap = conns < ADDRESS_CLIENTS_MAX ? conns : ADDRESS_CLIENTS_MAX};
+    c.list = mem_new(c.cap + 1, sizeof *c.list);
+    for (const struct port *p = g->ports; p < g->ports + g->port_count; p++) {
+        c.port = p->number;
+        listener_each_peer(p->listener, collect_client, &c);
+    }
+    uint32_t crc = crc32c(0, c.list, c.count * sizeof *c.list);
+    if (crc != g->published_crc || now_ms >= g->published_ms + REPUBLISH_MS) {
+        address_clients_publish(g->f, c.list, c.count);
+        g->published_crc = crc;
+        g->published_ms = now_ms;
+    }
+    free(c.list);
+}
+
 /* ---- following the role ---- */
 
 /* It leads, or it has caught up and can forward to the leader. */
@@ -90,7 +139,7 @@ static bool is_able(const struct front *f)
     return status.core.joined && !status.replaying && f->transport->is_up(f->transport->impl, role->leader);
 }
 
-/* A consumer whose long polls went to a machine that has vanished notices nothing until it writes to that connection.
+/* A consumer that the tickle has missed notices a vanished machine only when it writes to that connection.
  * Told to rebalance over its connection to our own address, it writes at once, and gets our reset.
  * This must not coincide with another reset: if one thread of Java's client writes while another closes the connection,
  * the client forgets to fail its long polls, and waits 30 s for them. */
@@ -106,7 +155,9 @@ static void move_floating_ip(struct group_address *g, uint64_t now_ms)
     if (role->serving) {
         g->release_ms = 0;
         g->holding = true;
-        floating_ip_hold(g->floating, role->term);
+        floating_ip_hold(g->floating, role->term, g->f->address_clients);
+        g->f->address_clients = NULL;
+        publish_clients(g, now_ms);
         return;
     }
     if (!g->holding)

@@ -139,7 +139,8 @@ enum request_code {
     LEADER_CHANGED = 30027,      /* from a broker to its clients: broker/front/watchers.h */
     ACCOUNTS_CHANGED_AT = 30036, /* between replicas only: broker/front/freshness.h */
     BACKUP_EXPORT = 30037,
-    JUDGE_REQUEST = 30031, /* from a nameserver to a broker: nameserver/guard.h */
+    ADDRESS_CLIENTS = 30050, /* between replicas only: broker/front/address_clients.h */
+    JUDGE_REQUEST = 30031,   /* from a nameserver to a broker: nameserver/guard.h */
     /* RocketMQ's POP codes do not fit 16 bits. */
     POP_MESSAGE = 200050,
 };

@@ -201,6 +201,13 @@ void listener_disconnect(struct listener *l)
             conn_end(l->net->slots[slot], 0);
 }
 
+void listener_each_peer(const struct listener *l, void (*fn)(void *arg, const union addr *peer), void *arg)
+{
+    for (uint32_t slot = 0; slot < l->net->slot_cap; slot++)
+        if (l->net->slots[slot] && l->net->slots[slot]->listener == l)
+            fn(arg, conn_peer_address(l->net->slots[slot]));
+}
+
 void listener_pause(struct listener *l)
 {
     l->paused = true;

@@ -1,6 +1,7 @@
 /* elsewhere.c - see elsewhere.h. */
 #include "broker/front/elsewhere.h"
 
+#include "broker/front/address_clients.h"
 #include "broker/front/admission.h"
 #include "broker/front/around.h"
 #include "broker/front/clients.h"
@@ -171,6 +172,8 @@ static request_fn handler_of(int32_t code)
         return handle_producer_members;
     case CONSUMERS_THERE:
         return remote_members_answer;
+    case ADDRESS_CLIENTS:
+        return address_clients_receive;
     case ACCOUNTS_CHANGED_AT:
         return freshness_answer;
     default:

@@ -179,6 +179,7 @@ void front_stop(struct front *f)
 {
     f->stopped = true;
     route_lookup_free(f->route_lookup); /* Its requests are answered while the transport is still there. */
+    buf_unref(f->address_clients);
     f->route_lookup = NULL;
     admission_stop(f->admission);
     gate_stop(f->gate);

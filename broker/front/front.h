@@ -127,6 +127,7 @@ struct front {
     struct drainer *drainer;
     struct hasten *hasten;
     struct elsewhere *elsewhere;
+    struct buf *address_clients; /* the last list of address_clients.h, or NULL */
     struct reset_notices *reset_notices;
     struct route_lookup *route_lookup;
     struct mover *mover;

@@ -2,6 +2,7 @@
  * handle_broker.c - figures (28) and settings (26) of this broker, and an operator's wish to forget old messages now
  * (306, 316, 329). Follows RocketMQ's AdminBrokerProcessor.
  */
+#include "broker/front/address_clients.h"
 #include "broker/front/exposed.h"
 #include "broker/front/front.h"
 #include "broker/front/handlers.h"
@@ -166,6 +167,7 @@ void handle_runtime_info(struct request *req)
     jw_key(&w, "table");
     jw_object(&w);
     jw_put_cstr(&w, "brokerVersionDesc", "V5_3_3");
+    kv_u64(&w, "groupAddressConnections", address_clients_known(f));
     jw_put_cstr(&w, "ledgermqVersion", LEDGERMQ_VERSION);
     kv_u64(&w, "brokerVersion", REMOTING_VERSION);
     jw_put_cstr(&w, "brokerActive", gate_role(f->gate)->serving ? "true" : "false");

@@ -80,10 +80,14 @@ def process_killed(root):
     survives(root, lambda _, leader: leader.kill())
 
 
-def process_killed_with_ipv6(root):
-    subprocess.run(["ip", "addr", "add", "fd91::1/64", "dev", "hub", "nodad"], check=True)
+def add_ipv6():
+    subprocess.run(["ip", "addr", "replace", "fd91::1/64", "dev", "hub", "nodad"], check=True)
     for n in range(3):
-        NET.within(n, "ip", "addr", "add", f"fd91::1{n}/64", "dev", "wire", "nodad")
+        NET.within(n, "ip", "addr", "replace", f"fd91::1{n}/64", "dev", "wire", "nodad")
+
+
+def process_killed_with_ipv6(root):
+    add_ipv6()
     survives(root, lambda _, leader: leader.kill(), FLOATING_V6)
 
 
@@ -129,6 +133,31 @@ def machine_cut_off(root):
     send(Client(PORT, host=FLOATING_HOST), b"later")
 
 
+def idle_connection_is_reset(root, host=FLOATING_HOST):
+    """It writes nothing after the machine has vanished, as a consumer in a long poll does."""
+    machines = Machines(root, NET, host)
+    leader = machines.start()
+    idle = Client(PORT, host=host)
+    send(idle, b"before")
+    for follower in machines.replicas:
+        if follower is not leader:
+            asked = Client(follower.port, host=HOSTS[follower.number])
+            until(lambda a=asked: a.call(brokers.RUNTIME_INFO)[1].count(b'"groupAddressConnections":"1"'), "the follower knows")
+    NET.unplug(leader.number)
+    try:
+        idle.receive()
+        raise AssertionError("something has arrived")
+    except ConnectionResetError:
+        pass
+    finally:
+        NET.plug(leader.number)
+
+
+def idle_ipv6_connection_is_reset(root):
+    add_ipv6()
+    idle_connection_is_reset(root, FLOATING_V6)
+
+
 def refused_at_the_start(root):
     machines = Machines(root, NET)
     replica = machines.replicas[0]
@@ -157,5 +186,6 @@ if not os.environ.get("IN_OWN_NETWORK"):
     os.execvpe(unshare[0], [*unshare, sys.executable, *sys.argv], os.environ | {"IN_OWN_NETWORK": "1"})
 
 NET = Net()
-TESTS = [process_killed, process_killed_with_ipv6, process_hangs, planned_stop, machine_cut_off, refused_at_the_start]
+TESTS = [process_killed, process_killed_with_ipv6, process_hangs, planned_stop, machine_cut_off]
+TESTS += [idle_connection_is_reset, idle_ipv6_connection_is_reset, refused_at_the_start]
 sys.exit(run([(test.__name__, test) for test in TESTS]))
