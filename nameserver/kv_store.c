@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/folders.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -47,22 +48,15 @@ static char *with_suffix(const char *path, const char *suffix)
     return name;
 }
 
-/* Make the directories that lead to `path`, as far as they are missing. */
-static int make_directories(const char *path, struct err *err)
+/* Make the directories that lead to the file: before the first change, and again if the file has been removed. */
+static int make_directories(struct kv_store *s, struct err *err)
 {
-    char *copy = mem_copy(path, strlen(path));
-    for (char *slash = strchr(copy + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        if (mkdir(copy, 0777) != 0 && errno != EEXIST) {
-            int cause = errno;
-            int rc = err_set(err, ERR_IO, "kvConfigPath: cannot make %s: %s", copy, strerror(cause));
-            free(copy);
-            return rc;
-        }
-        *slash = '/';
-    }
+    if (s->lock_fd >= 0 && access(s->path, F_OK) == 0)
+        return 0;
+    char *copy = mem_copy(s->path, strlen(s->path));
+    int rc = folders_make_with_mode(copy, 0777, err);
     free(copy);
-    return 0;
+    return rc == 0 ? 0 : err_set(err, rc, "kvConfigPath: %s", err->text);
 }
 
 static int take_lock(struct kv_store *s, struct err *err)
@@ -143,7 +137,7 @@ static int replace_file(const char *path, const struct buf *text, struct err *er
 static void run_write(struct job *job)
 {
     struct kv_store *s = (struct kv_store *)job;
-    int rc = make_directories(s->path, &s->err);
+    int rc = make_directories(s, &s->err);
     rc = rc != 0 ? rc : take_lock(s, &s->err);
     rc = rc != 0 ? rc : replace_file(s->path, s->text, &s->err);
     s->err.code = rc;

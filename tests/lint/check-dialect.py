@@ -13,6 +13,10 @@ RULES = [
     (re.compile(r"\b(?:reference|gotcha) \d"), "a chapter of what? Say it here, or name a page of this repository"),
 ]
 
+# The log's store syncs the parent itself, through a disk that the simulator replaces.
+MKDIR = re.compile(r"(?<![>\w])mkdir(?:at)?\(")
+MAY_MKDIR = ("common/folders.c", "dledger/store/disk_posix.c", "tests/", "bench/")
+
 BLOCK = re.compile(r"(?!(?:typedef|static const|const|struct|enum|union)\b.*[^)] \{$).*\{")
 DECLARATION = re.compile(
     r"(?!(?:return|goto|else)\b)(?:(?:const|static|struct|enum|unsigned) )*\w+ [*\w]+(?:\[[^]]*\])*(?:, [^()=]+| = .*)?;"
@@ -36,6 +40,8 @@ def complaints_of(name):
     before = ""
     for number, line in tree.lines(name):
         faults = [what for pattern, what in RULES if pattern.search(line) and not line.startswith("#define")]
+        if MKDIR.search(line) and not name.startswith(MAY_MKDIR):
+            faults.append("call folder_make, which makes the directory durable")
         if declares and not line:
             faults.append("no blank line between declarations and code")
         if is_torn(before, line):

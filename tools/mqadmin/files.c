@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/folders.h"
 #include "common/mem.h"
 #include "tools/mqadmin/ask.h"
 
@@ -42,15 +43,6 @@ int files_read_list(const struct admin *a, const char *key, struct jw *to, struc
     return rc == 0 ? 0 : err_set(err, rc, "%s: %s", admin_value(a, 'f'), err->text);
 }
 
-/* A failure shows when the file is made. */
-static void make_parents(char *path)
-{
-    for (char *slash = path; (slash = strchr(slash + 1, '/')); *slash = '/') {
-        *slash = '\0';
-        (void)mkdir(path, 0777);
-    }
-}
-
 /* Under a new name first: the default directory is in /tmp, where `path` may be somebody else's link. */
 static bool replace_file(const char *path, char *pattern, struct str json)
 {
@@ -59,7 +51,7 @@ static bool replace_file(const char *path, char *pattern, struct str json)
     if (!f)
         return false;
     admin_print_pretty(json, f);
-    bool written = !ferror(f);
+    bool written = fflush(f) == 0 && !ferror(f) && fsync(fd) == 0;
     if (fclose(f) == 0 && written && rename(pattern, path) == 0)
         return true;
     unlink(pattern);
@@ -73,7 +65,8 @@ int files_export(struct admin *a, const char *name, const struct admin_out *json
     snprintf(pattern, sizeof pattern, "%s.XXXXXX", path);
     if (json->text.full)
         return err_set(err, ERR_TOO_LARGE, "%s would have more than %u MiB", path, ADMIN_OUT_MAX >> 20);
-    make_parents(path);
+    if (folders_make_with_mode(path, 0777, err) != 0)
+        return ERR_IO;
     if (!replace_file(path, pattern, admin_out_text(json)))
         return err_set(err, ERR_IO, "%s: %s", path, strerror(errno));
     report_done(a, path, "export %s success", path);
