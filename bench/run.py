@@ -12,6 +12,7 @@ import subprocess
 import sys
 import time
 
+import backups
 import before
 import cures
 import failover
@@ -316,7 +317,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "sql": filters.sql, "batching": filters.batching, "lists": lists.lists, "console": watching.console,
             "relay": cures.relay, "waiting": cures.waiting, "scaling": cures.scaling, "spool": spools.spool,
             "tls": secured.tls, "storm": secured.storm,
-            "signatures": signatures.signatures,
+            "signatures": signatures.signatures, "backup": backups.backup,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before}
 
 

@@ -284,7 +284,8 @@ static int begin(struct backup *b, const struct front *f, bool is_export, uint32
     if (b->stage != BACKUP_IDLE)
         return err_set(err, ERR_BUSY, "another backup of this replica is under way; try again later");
     b->is_export = is_export;
-    b->order = (struct maker_backup){.made_ms = clock_wall_ms(), .bytes_per_s = bytes_per_s};
+    b->order =
+        (struct maker_backup){.made_ms = clock_wall_ms(), .bytes_per_s = bytes_per_s, .temporary = is_export};
     b->deadline_ms = loop_now_ms(b->opts.loop) + wait_ms;
     *current_view(b) = (struct backup_view){0};
     read_index_begin(&b->read_index, f);

@@ -311,7 +311,8 @@ int maker_start_backup(struct maker *m, const char *dir, const struct maker_back
     m->min_index = backup->min_index;
     m->snapshot.made_ms = backup->made_ms;
     atomic_store(&m->cancelled, false);
-    m->pace = (struct pace){.bytes_per_s = backup->bytes_per_s, .stop = &m->cancelled};
+    m->pace = (struct pace){
+        .bytes_per_s = backup->bytes_per_s, .stop = &m->cancelled, .temporary = backup->temporary};
     snprintf(m->dir, sizeof m->dir, "%s", dir);
     snprintf(m->snapshot.group, sizeof m->snapshot.group, "%s", m->opts.group);
     find_sealed(m);

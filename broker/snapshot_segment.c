@@ -48,7 +48,7 @@ int snapshot_add_segment(struct snapshot *s, struct disk *disk, const struct dl_
     struct pass p = {.newest_ms = *newest_ms, .paced_bytes = SEGMENT_HEAD_BYTES, .pace = pace};
     snprintf(p.file.path, sizeof p.file.path, "%s", segment->path);
     path_join(path, disk->root, segment->path);
-    int rc = file_sync(path, err);
+    int rc = pace->temporary ? 0 : file_sync(path, err);
     rc = rc != 0 ? rc : file_sum_more(path, SEGMENT_HEAD_BYTES, &p.file.size, &p.file.crc, pace, err);
     rc = rc != 0 ? rc : segment_check(disk, segment->path, s->group, segment->bytes, on_record, &p, err);
     if (rc == 0 && pace_take(pace, p.file.size - p.paced_bytes) != 0)

@@ -109,7 +109,7 @@ int file_sync(const char *path, struct err *err)
 int file_sum(const char *path, uint64_t *size, uint32_t *crc, struct pace *pace, struct err *err)
 {
     *size = *crc = 0;
-    int rc = file_sync(path, err);
+    int rc = pace->temporary ? 0 : file_sync(path, err);
     return rc != 0 ? rc : file_sum_more(path, UINT64_MAX, size, crc, pace, err);
 }
 
@@ -160,7 +160,7 @@ static int copy_open(int fd, const char *from, const char *to, uint64_t bytes, s
     int rc = each_piece(fd, from, bytes, pace, put, &t, err);
     if (rc == 0 && ftruncate(t.fd, (off_t)((t.size + BLOCK - 1) / BLOCK * BLOCK)) != 0)
         rc = file_failed(to, "ftruncate", err);
-    if (rc == 0 && fsync(t.fd) != 0)
+    if (rc == 0 && !pace->temporary && fsync(t.fd) != 0)
         rc = file_failed(to, "fsync", err);
     close(t.fd);
     return rc;

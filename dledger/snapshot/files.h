@@ -20,6 +20,7 @@
 struct pace {
     uint64_t bytes_per_s; /* 0: as fast as it goes */
     const atomic_bool *stop;
+    bool temporary; /* The files need not survive a crash, so file_copy and file_sum do not sync them. */
     uint64_t begun_ms, bytes; /* private, zero at first */
 };
 /* These bytes were read: wait until it is time for more. ERR_CLOSED: the job is to end. */

@@ -245,8 +245,9 @@ static int check_has_log_and_state(const struct snapshot *s, struct err *err)
 {
     bool log = false, state = false;
     for (uint32_t i = 0; i < s->count; i++) {
-        log = log || str_starts(str_of(s->files[i].path), "log/");
-        state = state || strcmp(s->files[i].path, "state/data.mdb") == 0;
+        struct str path = str_of(s->files[i].path);
+        log = log || str_starts(path, "log/");
+        state = state || str_is(path, "state/data.mdb");
     }
     return log && state ? 0 : err_set(err, ERR_DAMAGED, "its manifest lists no %s", log ? "state" : "log");
 }

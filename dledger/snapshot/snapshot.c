@@ -222,6 +222,16 @@ static int take_line(struct snapshot *s, uint32_t number, char *line, struct err
     return err_set(err, ERR_MALFORMED, "manifest of a snapshot, line %u: \"%.100s\"", number + 1, line);
 }
 
+static int take_end(struct snapshot *s, const char *line, uint32_t crc, struct err *err)
+{
+    char expected[sizeof "end 01234567"];
+    snprintf(expected, sizeof expected, "end %08" PRIx32, crc);
+    s->id = crc;
+    return strcmp(line, expected) == 0
+               ? 0
+               : err_set(err, ERR_MALFORMED, "the manifest of a snapshot has a wrong checksum");
+}
+
 static int parse(struct str text, struct snapshot *out, struct err *err)
 {
     char line[LINE_BYTES];
@@ -233,10 +243,8 @@ static int parse(struct str text, struct snapshot *out, struct err *err)
             break;
         memcpy(line, text.p + at, len);
         line[len] = '\0';
-        if (sscanf(line, "end %" SCNx32, &out->id) == 1 && number > 2 && at + len + 1 == text.len)
-            return out->id == crc32c(0, text.p, at)
-                       ? 0
-                       : err_set(err, ERR_MALFORMED, "the manifest of a snapshot has a wrong checksum");
+        if (str_starts(str_of(line), "end ") && number > 2 && at + len + 1 == text.len)
+            return take_end(out, line, crc32c(0, text.p, at), err);
         int rc = take_line(out, number, line, err);
         if (rc != 0)
             return rc;

@@ -1,6 +1,6 @@
 /*
  * snapshot.c - what a snapshot of the log needs to know: which files there are, whether a copy is whole, and that a log
- * has been put into the place of another (broker/snapshot.h).
+ * has been put into the place of another (dledger/snapshot/snapshot.h).
  */
 #include <inttypes.h>
 #include <string.h>

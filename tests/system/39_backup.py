@@ -107,7 +107,8 @@ def to_a_directory_and_a_stream(root):
     packed = subprocess.run(["tar", "-cC", root, "--format=pax", "monday/manifest", "monday/state", "monday/log"],
                             capture_output=True, check=True).stdout
     for data, status in (stream, 0), (packed, 0), (stream[:-5000], DAMAGED), (b"", DAMAGED):
-        assert subprocess.run([MQADMIN, "verifyBackup", "-i", "-"], input=data, capture_output=True, check=False).returncode == status
+        done = subprocess.run([MQADMIN, "verifyBackup", "-i", "-"], input=data, capture_output=True, check=False)
+        assert done.returncode == status, done
 
     os.remove(f"{target}/manifest")
     assert f'{target} is not a complete backup: it has no file "manifest"' in alone("verifyBackup", "-i", target, want=DAMAGED)
@@ -167,7 +168,8 @@ def interrupted(root):
     kill_when(lambda: pinned(replica), "the broker makes the backup")
     kill_when(lambda: list(Path(target).glob("log/*")), "files are copied")
     assert last_backup_ms(replica) == 0
-    assert "copying: " in subprocess.run([MQADMIN, "backup", *at(replica), "-o", target], capture_output=True, text=True, check=True).stderr
+    again = subprocess.run([MQADMIN, "backup", *at(replica), "-o", target], capture_output=True, text=True, check=True)
+    assert "copying: " in again.stderr
     assert messages_in(target) == bodies
 
     for form in ("-o", f"{root}/tuesday"), ("-d", "tuesday"):

@@ -199,7 +199,8 @@ def test_dry_run_changes_nothing(root):
         dlqResend -g G -i all -t T
         transferLeader -g broker-s -t n{other}
         removeReplica -g broker-s -r n{other}
-        backup -b 127.0.0.1:{leader.port} -d copy"""
+        backup -b 127.0.0.1:{leader.port} -d copy
+        backup -g broker-s -o {root}/backups/copy"""
 
     def everything():
         return (value("topicRoute", "-t", "T")["queueDatas"], value("topicStatus", "-t", "T")["queues"], value("getConsumerConfig", "-g", "G"),

@@ -22,6 +22,7 @@ static struct err err;
 static dl_index_t forget_at_copy; /* entries before it, when the state is copied */
 static struct snapshot_file first;
 static int made;
+static struct maker_backup order;
 
 static void quiet(void *arg, enum log_level level, const char *line)
 {
@@ -135,7 +136,7 @@ static void make(void)
                               .worker = worker};
     struct maker *m = maker_new(&opts);
     made = -1;
-    ck_assert_int_eq(maker_start(m, made_dir, on_made, NULL), 0);
+    ck_assert_int_eq(maker_start_backup(m, made_dir, &order, on_made, NULL), 0);
     run(worker);
     maker_free(m);
 }
@@ -187,6 +188,20 @@ START_TEST(full_disk)
 }
 END_TEST
 
+/* The checkpoint is one entry behind, in the same segment. That will do for a replica, which gets the rest later. */
+START_TEST(a_backup_does_not_end_before_what_was_acknowledged)
+{
+    state_flush(state, NULL, NULL);
+    run(worker);
+    append(ENTRIES + 1, ENTRIES + 1);
+    checkpoint.write = refuse;
+    order.min_index = ENTRIES + (dl_index_t)_i;
+    make();
+    ck_assert_int_eq(made, _i ? ERR_AGAIN : 0);
+    ck_assert(file_exists(made_dir) == !_i);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("snapshot_make");
@@ -195,6 +210,7 @@ int main(void)
     tcase_add_test(t, what_the_state_needs_is_there);
     tcase_add_test(t, no_hole);
     tcase_add_test(t, full_disk);
+    tcase_add_loop_test(t, a_backup_does_not_end_before_what_was_acknowledged, 0, 2);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_ENV);
