@@ -10,7 +10,6 @@
 #include "common/metrics.h"
 
 #define RESERVE_MIN 256u
-#define RESERVE_MAX 1024u
 
 static atomic_bool process_is_proxy, has_warned;
 static metric_t refused, refused_ms;
@@ -24,7 +23,7 @@ struct descriptor_shares descriptors_share(uint64_t limit, bool is_proxy)
 {
     uint32_t all = limit < INT32_MAX ? (uint32_t)limit : INT32_MAX;
     uint32_t reserve =
-        all / 2 < RESERVE_MIN ? lesser(RESERVE_MIN, all / 4 * 3) : lesser(RESERVE_MAX, all / 2);
+        all / 2 < RESERVE_MIN ? lesser(RESERVE_MIN, all / 4 * 3) : lesser(DESCRIPTORS_RESERVE_MAX, all / 2);
     uint32_t rest = all - reserve;
     return (struct descriptor_shares){.limit = all,
                                       .clients = is_proxy ? rest / 2 : rest,

@@ -13,6 +13,8 @@
 
 #include "common/buf.h"
 
+#define DESCRIPTORS_RESERVE_MAX 1024u
+
 struct descriptor_shares {
     uint32_t limit;   /* RLIMIT_NOFILE */
     uint32_t clients; /* a client's socket has a number below this */

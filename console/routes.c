@@ -10,6 +10,7 @@
 #include "console/api/changes.h"
 #include "console/api/cluster.h"
 #include "console/api/dead_letters.h"
+#include "console/api/doctor.h"
 #include "console/api/groups.h"
 #include "console/api/health.h"
 #include "console/api/members.h"
@@ -60,6 +61,7 @@ const struct endpoint routes_api[] = {
     {"GET", "/cluster/{broker}/replicas", ROLE_VIEWER, .on_loop = cluster_replicas},
     {"GET", "/cluster/{broker}/settings", ROLE_VIEWER, .on_loop = setup_prepare_broker,
      .on_worker = setup_broker},
+    {"GET", "/doctor", ROLE_VIEWER, .on_worker = doctor_get, .timeout_ms = DOCTOR_TIMEOUT_MS},
     {"GET", "/history", ROLE_VIEWER, .on_loop = series_from_memory, .on_worker = series_ask_prometheus,
      .after = series_from_prometheus},
     {"GET", "/search", ROLE_VIEWER, .on_loop = names_search},

@@ -3,9 +3,13 @@
  * a whole or not at all, and holds until the process ends.
  */
 #include "common/codes.h"
+#include "common/json_put.h"
 #include "common/log.h"
+#include "common/vitals.h"
 #include "nameserver/handlers.h"
 #include "nameserver/nameserver.h"
+
+#define VITALS_MAX_BYTES 4096u
 
 struct update {
     struct conf *conf;
@@ -45,9 +49,34 @@ void handle_config_update(struct request *req)
     reply_ok(&req->reply);
 }
 
+static bool demands_certificates(const struct settings *s)
+{
+    return tls_server_mode(&s->tls) == TLS_ENFORCING && s->tls.client_auth == TLS_CLIENT_AUTH_REQUIRE;
+}
+
+static void reply_vitals(const struct request *req, const struct settings *s)
+{
+    bool is_open = !addr_is_loopback(s->listen_host) && (!s->authentication || s->acl_permissive);
+    struct bld body = bld_of(VITALS_MAX_BYTES);
+    struct jw w = jw_of(&body);
+    jw_object(&w);
+    jw_key(&w, "table");
+    jw_object(&w);
+    vitals_put_process(&w, (uint64_t)s->conns_max);
+    vitals_put_tls(&w);
+    jw_put_cstr(&w, "openAccess", is_open && !demands_certificates(s) ? "true" : "false");
+    jw_end_object(&w);
+    jw_end_object(&w);
+    reply_body(&req->reply, &body);
+}
+
 void handle_config_get(struct request *req)
 {
     struct nameserver *ns = req->user;
+    if (remoting_bool_or(req->cmd, VITALS_FIELD, false)) {
+        reply_vitals(req, ns->settings);
+        return;
+    }
     struct remoting_out out;
     reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
     reply_out(&req->reply, &out, conf_properties(ns->conf));

@@ -3,6 +3,7 @@
  * (306, 316, 329). Follows RocketMQ's AdminBrokerProcessor.
  */
 #include "broker/front/address_clients.h"
+#include "broker/front/disk_space.h"
 #include "broker/front/exposed.h"
 #include "broker/front/front.h"
 #include "broker/front/handlers.h"
@@ -10,7 +11,7 @@
 #include "common/clock.h"
 #include "common/codes.h"
 #include "common/json_put.h"
-#include "common/tls.h"
+#include "common/vitals.h"
 
 /* ---- 28: a table of texts ---- */
 
@@ -107,11 +108,16 @@ static void kv_delay_levels(const struct front *f, struct jw *w)
 
 static void kv_security(struct jw *w, const struct front *f)
 {
-    struct tls_health tls = tls_health();
-    if (tls.expires_s != UINT64_MAX)
-        kv_u64(w, "tlsExpiryTimestamp", tls.expires_s * 1000);
-    jw_put_cstr(w, "tlsFilesRefused", tls.files_are_refused ? "true" : "false");
+    vitals_put_tls(w);
     jw_put_cstr(w, "auditFailing", audit_is_failing(f->audit) ? "true" : "false");
+}
+
+static void kv_vitals(struct jw *w, const struct front *f)
+{
+    const char *why = "";
+    vitals_put_process(w, (uint64_t)f->settings->conns_max);
+    kv_u64(w, "diskSpaceCleanForciblyRatio", (uint64_t)f->settings->disk_force_percent);
+    jw_put_cstr(w, "diskFull", disk_space_is_short(f->disk_space, &why) ? why : "");
 }
 
 /* RocketMQ's tools fail without these keys. What they count does not exist here, or is not measured. */
@@ -176,6 +182,8 @@ void handle_runtime_info(struct request *req)
     write_rates(f, &w);
     kv_disk(f, &w);
     kv_security(&w, f);
+    if (remoting_bool_or(req->cmd, VITALS_FIELD, false))
+        kv_vitals(&w, f);
     uint64_t earliest_ms = state_earliest_ms(f->state);
     kv_u64(&w, "earliestMessageTimeStamp", earliest_ms ? earliest_ms : clock_wall_ms());
     kv_u64(&w, "bootTimestamp", f->started_ms);

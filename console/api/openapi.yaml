@@ -252,6 +252,14 @@ paths:
       responses:
         '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Settings'}}}}
         default: {$ref: '#/components/responses/Problem'}
+  /doctor:
+    get:
+      summary: The findings of `mqadmin doctor`. Each call asks all servers anew.
+      parameters:
+        - {name: backupHours, in: query, schema: {type: integer}, description: 'how old a backup may be; default: 48'}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Doctor'}}}}
+        default: {$ref: '#/components/responses/Problem'}
   /history:
     get:
       summary: Curves. Points of 10 s for an hour, of a minute for a day; older ones from `prometheusUrl`.
@@ -629,6 +637,7 @@ components:
         # leaderFlaps (elections), diskHigh (percent), diskFullSoon (ms), sendsRefused, sendSlow (ms), diskSlow (ms),
         # notRegistered, intakeDropped (percent of yesterday), backlogOld (ms),
         # openAccess, openReplicaPort, clearText, certificateExpires, certificateNotReloaded, auditFailing,
+        # unreadDeleted, forcedDeletion, unreadHoldsLog, retentionBlocked, catchUpBlocked,
         # backlogLarge, deadLetters, incomplete. In brackets the unit of `value`, else messages
         kind: {type: string}
         severity: {enum: [critical, warning]}
@@ -642,6 +651,29 @@ components:
         link: {type: string}  # the page that explains it
         silencedUntil: {type: integer, nullable: true}
         silencedBy: {type: string, nullable: true}
+    Doctor:
+      type: object
+      additionalProperties: false
+      minProperties: 5
+      properties:
+        verdict: {enum: [ok, warning, critical]}
+        nameservers: {type: integer}
+        groups: {type: integer}
+        replicas: {type: integer}
+        findings: {type: array, items: {$ref: '#/components/schemas/Finding'}}  # the most severe first
+    Finding:
+      type: object
+      additionalProperties: false
+      minProperties: 8
+      properties:
+        check: {type: string}  # docs/doctor.md lists them
+        severity: {enum: [critical, warning, note]}
+        broker: {type: string, nullable: true}
+        replica: {type: string, nullable: true}
+        address: {type: string, nullable: true}
+        seen: {type: string}  # in English, as is `fix`
+        fix: {type: string}
+        values: {type: object, additionalProperties: {type: string}}  # what was filled into these two
     Silence:
       type: object
       additionalProperties: false

@@ -46,9 +46,20 @@ def none_is_missing(_):
     assert wanted <= dict(en).keys(), wanted - dict(en).keys()
 
 
+def the_doctor_has_the_sentences_of_mqadmin(_):
+    table = (web / "../../client/admin/doctor_report.c").read_text()
+    checks = re.findall(r'\[CHECK_\w+\] = \{"(\w+)",\s+"(.*)",\s+"(.*)"\}', table)
+    manual = (web / "../../docs/doctor.md").read_text()
+    assert checks and [check for check, _, _ in checks] == re.findall(r"^\| `(\w+)` \|", manual, re.M)
+    words = {key: text.strip()[1:-2].replace("\N{RIGHT SINGLE QUOTATION MARK}", "'") for key, text in en}
+    for check, seen, fix in checks:
+        assert (words[f"seen.{check}"], words[f"fix.{check}"]) == (seen, fix), check
+
+
 def text_never_becomes_markup(_):
     assert not re.findall(r"innerHTML|outerHTML|insertAdjacentHTML|document\.write|DOMParser", scripts)
 
 
 TESTS = same_keys, same_values_are_filled_in, all_are_used, none_is_missing, text_never_becomes_markup
+TESTS += (the_doctor_has_the_sentences_of_mqadmin,)
 sys.exit(brokers.run([(test.__name__, test) for test in TESTS]))

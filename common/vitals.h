@@ -1,0 +1,16 @@
+/*
+ * vitals.h - what a broker or a nameserver tells `mqadmin doctor` about its process: clock, open files, certificates.
+ * They are asked for with the field `vitals=true`, and answered as texts in an object "table", like request 28's.
+ */
+#ifndef COMMON_VITALS_H
+#define COMMON_VITALS_H
+
+#include "common/json.h"
+
+#define VITALS_FIELD "vitals"
+
+/* Both write members into an object that the caller has begun. A broker tells the second to everybody who asks. */
+void vitals_put_process(struct jw *w, uint64_t connections_max);
+void vitals_put_tls(struct jw *w);
+
+#endif
