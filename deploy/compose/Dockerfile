@@ -14,7 +14,7 @@ COPY . .
 ARG COMMIT
 RUN bin=build/release/bin; \
     make -j"$(nproc)" CFLAGS=-O2 $bin/mqnamesrv $bin/mqbroker $bin/mqconsole $bin/mqspool $bin/mqadmin $bin/mqperf $bin/logdump \
-        $bin/order_payment $bin/till
+        $bin/mqrecover $bin/order_payment $bin/till
 # Stripped programs, and each library in the directory where the loader looks for it.
 RUN set -e; \
     collect() { \
@@ -23,7 +23,7 @@ RUN set -e; \
         ldd "$@" | grep -o '/lib[^ ]*' | sort -u | xargs cp -L --parents -t "$root"; \
     }; \
     cd build/release/bin; \
-    collect /image mqnamesrv mqbroker mqconsole mqspool mqadmin mqperf logdump; \
+    collect /image mqnamesrv mqbroker mqconsole mqspool mqadmin mqperf logdump mqrecover; \
     collect /orders order_payment till; \
     install -D "$(command -v busybox)" /image/bin/busybox; \
     ln -s busybox /image/bin/sh; \
