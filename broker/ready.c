@@ -37,6 +37,8 @@ static const char *with_leader(const struct front *f, const struct registrar *r,
         return "leader, but its first entry is not applied yet";
     if (!leads && !f->transport->is_up(f->transport->impl, role->leader))
         return "the leader cannot be reached from here";
+    if (s->core.forgotten > 0 && f->damage->no_room[0] != '\0')
+        return f->damage->no_room;
     if (s->core.forgotten > 0)
         return "behind the leader: needs a snapshot, because the leader has deleted the entries that it "
                "lacks";
