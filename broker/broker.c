@@ -21,6 +21,7 @@
 #include "broker/first_admin.h"
 #include "broker/front/exposed.h"
 #include "broker/front/level.h"
+#include "broker/front/retention.h"
 #include "broker/hooks.h"
 #include "broker/install.h"
 #include "broker/introducer.h"
@@ -313,6 +314,18 @@ static void make_front(struct broker *b, uint64_t seed)
     b->front_made = true;
 }
 
+static int protect_restored(struct broker *b, struct err *err)
+{
+    struct restored_note note;
+    int rc = restored_note_read(b->settings->store_dir, &note, err);
+    if (rc == 0)
+        retention_protect_restored(b->front.retention, note.end, note.time_ms);
+    else if (rc != ERR_NOT_FOUND)
+        return err_set(err, rc, "%s; without this file, restored messages expire by their own age",
+                       err->text);
+    return 0;
+}
+
 static int build(struct broker *b, uint64_t seed, struct err *err)
 {
     int rc = identity_read(&b->front, &b->id, err);
@@ -342,7 +355,8 @@ static int build(struct broker *b, uint64_t seed, struct err *err)
     b->mirrors = mirrors_new(&b->front, b->copies.worker);
     repair_open(&b->repair,
                 &(struct repair_parts){&b->front, &b->checkpoint, b->copies.worker, hooks_restart, b});
-    rc = first_admin_new(&b->front, b->copies.worker, &b->first_admin, err);
+    rc = protect_restored(b, err);
+    rc = rc != 0 ? rc : first_admin_new(&b->front, b->copies.worker, &b->first_admin, err);
     rc = rc != 0 ? rc : follow_nameservers(b, err);
     if (rc == 0)
         open_routing(b);

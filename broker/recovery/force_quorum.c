@@ -29,10 +29,11 @@ static int check_members(const struct stopped_store *t, const struct dl_members 
         return err_set(err, ERR_INVALID,
                        "n%u is not in the newest list of its log: name all replicas with --peers",
                        t->self - 1);
-    if (members->count == 1 && !t->settings->join && members->id[0] == t->members.id[0] &&
-        t->members.count == 1)
+    if (members->count == 1 && t->members.count == 1)
         return err_set(err, ERR_INVALID,
-                       "n%u is the only replica of its group, and needs no quorum: start it", t->self - 1);
+                       "n%u is the only replica in its list, so it needs no quorum. If it has others, name "
+                       "all with --peers",
+                       t->self - 1);
     return 0;
 }
 

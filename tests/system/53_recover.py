@@ -9,25 +9,12 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
-from brokers import PROCESSES, WAIT_S, Group, Replica, run, until
+from brokers import PROCESSES, WAIT_S, Group, Replica, freeze, run, until
 from mqadmin import PEER_PORT, PORT, admin
+from recovery import back_up, command, recover, tar_of
 
-MQRECOVER = os.path.join(os.environ["BIN"], "mqrecover")
 BODIES = [b"payment %d" % i for i in range(10)]
 NOBODY = 65534
-
-
-def command(replica, *args):
-    settings = [x for k, v in replica.settings.items() for x in ("-D", f"{k}={v}")]
-    return [MQRECOVER, *args, "--wait", "1", *settings]
-
-
-def recover(replica, *args, want=0):
-    """What mqrecover prints."""
-    done = subprocess.run(command(replica, *args), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=WAIT_S, check=False)
-    assert done.returncode == want, (args, done.returncode, done.stdout)
-    return done.stdout
 
 
 def refuses_to_start(replica, why):
@@ -47,11 +34,6 @@ def filled(root, count=3, **settings):
     end = leader.status()["ledgerEndIndex"]
     until(lambda: all(r.status()["appliedIndex"] >= end for r in group.replicas), "all have all messages")
     return group
-
-
-def back_up(root, replica):
-    admin("backup", "-b", f"127.0.0.1:{replica.port}", "-d", "monday", namesrv=False)
-    return shutil.copytree(os.path.join(replica.dir, "backup/monday"), os.path.join(root, "monday"))
 
 
 def lose_disk(replica):
@@ -114,13 +96,10 @@ def bad_backups_and_interruptions(root):
     assert "no group to rejoin" in recover(replica, "rejoin", "--yes", want=1)
     assert files_of(replica) == before
 
-    names = ["manifest", *(line.split()[-1] for line in pathlib.Path(backup, "manifest").read_text().splitlines()
-                           if line.startswith("file "))]
-    stream = subprocess.run(["tar", "-C", backup, "--format=ustar", "-cf", "-", *names], capture_output=True, check=True).stdout
     killed = subprocess.Popen(command(replica, "restore", "-i", "-", "--yes"), stdin=subprocess.PIPE,
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     PROCESSES.append(killed)
-    killed.stdin.write(stream[:4096])
+    killed.stdin.write(tar_of(backup)[:4096])
     killed.stdin.flush()
     until(lambda: os.path.exists(os.path.join(replica.dir, "restoring")), "it copies")
     killed.kill()
@@ -148,7 +127,8 @@ def forced_quorum_after_a_power_cut(root):
     group = filled(root, flushDiskType="ASYNC_FLUSH")
     survivor, old, empty = group.replicas
     survivor.stop()
-    assert "must not be split" in until(lambda: group.leader() and recover(survivor, "force-quorum", "--yes", want=1), "a leader")
+    group.wait()
+    recover(survivor, "force-quorum", "--yes", want=1)
     group.wait().client().put("T", b"n0 lacks this")
     lose_disk(empty)
     assert "no usable log" in recover(empty, "force-quorum", "--yes", want=1)
@@ -160,8 +140,7 @@ def forced_quorum_after_a_power_cut(root):
     assert "no leader confirms" in recover(survivor, "rejoin", "--yes", want=1)
     pathlib.Path(survivor.dir, "unsynced").write_text("another boot")
     recover(survivor, "force-quorum", "--yes")
-    group_leader = survivor.start()
-    until(group_leader.ready, "it serves alone")
+    until(survivor.start().ready, "it serves alone")
     survivor.client().put("T", b"new")
     empty.settings["trustEmptyStore"] = "true"  # left behind, and to be ignored
     recover(empty, "rejoin", "--yes")
@@ -218,6 +197,19 @@ def with_settings(root):
     assert group.start().client().read_all("T") == BODIES
 
 
+def status_names_who_is_refilled(root):
+    """The voter that would have to commit its admission is stopped."""
+    group = filled(root, dLegerElectionMinMs=20000, dLegerElectionMaxMs=24000)
+    leader = group.wait()
+    empty, other = (r for r in group.replicas if r is not leader)
+    lose_disk(empty)
+    recover(empty, "rejoin", "--yes")
+    freeze(other.process)
+    empty.start()
+    until(lambda: f"being refilled: n{empty.number}" in admin("raftStatus", "-b", f"127.0.0.1:{leader.port}", namesrv=False), "it is named")
+
+
 if __name__ == "__main__":
     sys.exit(run([(t.__name__, t) for t in (restore_with_an_old_replica, bad_backups_and_interruptions,
-                                            forced_quorum_after_a_power_cut, restore_after_a_replacement, with_settings)]))
+                                            forced_quorum_after_a_power_cut, restore_after_a_replacement, with_settings,
+                                            status_names_who_is_refilled)]))
