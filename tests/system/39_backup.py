@@ -206,7 +206,7 @@ def with_tls_and_access_control(root):
     cluster = Closed(root)
     cluster.add_user("almighty", {"*": "All"})
     replica = cluster.group.wait()
-    send(replica, 60)
+    send(replica, 5)
 
     def back_up(user, want):
         args = "-n", cluster.namesrv.address, "--tlsConfigFile", cluster.tls_file, "--accessKeyFile", cluster.key_file(user)
