@@ -12,7 +12,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/secret.h"
-#include "common/whole_file.h"
+#include "common/user_file.h"
 #include "common/worker.h"
 
 #define DIR_DEPTH_MAX 4u
@@ -132,12 +132,12 @@ static int read_file(const struct acl_files *a, struct listing *l, uint32_t plac
                      struct err *err)
 {
     const char *path = l->paths[place];
-    struct buf *text;
-    int rc = whole_file_read(path, ACL_FILE_MAX_BYTES, &text, err);
+    struct str text;
+    int rc = user_file_read(path, ACL_FILE_MAX_BYTES, &text, err);
     if (rc != 0)
         return err_set(err, rc, "%s: %s", path, err->text);
-    rc = plain_acl_add(acl, path, (struct str){(const char *)text->data, text->len}, err);
-    secret_free_buf(text);
+    rc = plain_acl_add(acl, path, text, err);
+    user_file_free(text);
     l->has_data[place] = rc == 0;
     if (rc != ERR_NOT_FOUND)
         return rc;
@@ -311,6 +311,14 @@ int acl_files_open(struct loop *loop, const struct settings *s, struct audit *au
     timer_start(&a->timer, ACL_LOOK_MS);
     *out = a;
     return 0;
+}
+
+int acl_files_check(const struct settings *s, struct err *err)
+{
+    struct acl_files *a = mem_new(1, sizeof *a);
+    int rc = s->acl_enable && name_paths(a, s) ? look(a, true, err) : 0;
+    acl_files_free(a);
+    return rc == 0 ? 0 : err_set(err, rc, "aclEnable: %s", err->text);
 }
 
 void acl_files_stop(struct acl_files *a)

@@ -2,9 +2,16 @@
 #include "broker/check.h"
 
 #include <strings.h>
+#include <unistd.h>
 
+#include "broker/acl_files.h"
+#include "broker/first_admin.h"
+#include "broker/group_address.h"
 #include "broker/identity.h"
+#include "broker/replicas.h"
+#include "common/daemon.h"
 #include "common/log.h"
+#include "common/namesrv_list.h"
 
 #define WAY_TO_A_GROUP                                                                                      \
     "Give all replicas one brokerName and dLegerPeers=n0-host:40911;n1-host:40911;n2-host:40911, and each " \
@@ -40,10 +47,74 @@ int check_replication_mode(const struct conf *conf, struct err *err)
     return 0;
 }
 
+static uint16_t own_raft_port(const struct identity *id)
+{
+    for (uint32_t i = 0; i < id->first.count; i++)
+        if (id->first.id[i] == id->self)
+            return id->first.address[i].port;
+    return 0;
+}
+
+static int check_raft_port(const struct settings *s, const struct identity *id, struct err *err)
+{
+    if (own_raft_port(id) != 0)
+        return replicas_check_tls(s, err);
+    return s->join ? err_set(err, ERR_INVALID,
+                             "dLegerPeers: not set, but dLegerJoin needs a port for the other replicas")
+                   : 0;
+}
+
+static int check_ports(const struct settings *s, const struct identity *id, struct err *err)
+{
+    const struct daemon_port ports[] = {
+        {"listenPort", s->listen_host, s->listen_port},
+        {"listenPort - 2 (fastPortEnable)", s->listen_host,
+         s->fast_port ? s->listen_port - VIP_PORT_DISTANCE : 0},
+        {"dLegerPeers", s->listen_host, own_raft_port(id)},
+        {"httpPort", s->http_host, s->http_port},
+    };
+    return daemon_check_ports(ports, sizeof ports / sizeof ports[0], err);
+}
+
+static int check_nameservers(const struct settings *s, struct err *err)
+{
+    struct buf *list = settings_nameservers(s);
+    int rc = namesrv_list_check((const char *)list->data, err);
+    buf_unref(list);
+    return rc == 0 ? 0 : err_set(err, rc, "namesrvAddr: %s", err->text);
+}
+
+/* The first user is needed only where a group begins. Operators remove its file afterwards. */
+static int check_first_admin(const struct settings *s, struct err *err)
+{
+    char state_dir[SETTINGS_DIR_MAX + sizeof "/state"];
+    snprintf(state_dir, sizeof state_dir, "%s/state", s->store_dir);
+    int rc = first_admin_check(s, err);
+    if (rc == 0 || (!s->join && access(state_dir, F_OK) != 0))
+        return rc;
+    LOG_WARN("the start fails unless the group has a Super user", "cause=\"%s\"", err->text);
+    return 0;
+}
+
+static int check_keys(const struct settings *s, struct err *err)
+{
+    struct cluster_key *key;
+    int rc = cluster_key_new(&s->cluster_key, &key, err);
+    cluster_key_free(key);
+    rc = rc != 0 ? rc : acl_files_check(s, err);
+    return rc != 0 ? rc : check_first_admin(s, err);
+}
+
 int check_settings(struct conf *conf, struct err *err)
 {
     struct front front = {.conf = conf, .settings = conf->settings};
-    struct identity identity = {0};
+    const struct settings *s = conf->settings;
+    struct identity id = {0};
     int rc = check_replication_mode(conf, err);
-    return rc != 0 ? rc : identity_read(&front, &identity, err);
+    rc = rc != 0 ? rc : identity_read(&front, &id, err);
+    rc = rc != 0 ? rc : check_nameservers(s, err);
+    rc = rc != 0 ? rc : check_ports(s, &id, err);
+    rc = rc != 0 ? rc : daemon_check_tls(&s->tls, s->http_port != 0, err);
+    rc = rc != 0 ? rc : check_raft_port(s, &id, err);
+    return rc != 0 ? rc : check_keys(s, err);
 }

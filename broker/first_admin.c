@@ -15,6 +15,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/secret.h"
+#include "common/user_file.h"
 #include "common/whole_file.h"
 
 #define SETTING        "initAuthenticationUser"
@@ -42,8 +43,9 @@ struct first_admin {
 static int read_json(struct str text, struct access_key *out, struct err *err)
 {
     struct json_doc *doc;
-    if (json_parse(text, TEXT_NODES_MAX, &doc, NULL) != 0) /* the parser's words might quote the secret */
-        return err_set(err, ERR_INVALID, "it is not of the form {\"username\":\"..\",\"password\":\"..\"}");
+    if (json_parse_file(text, TEXT_NODES_MAX, &doc, err) != 0)
+        return err_set(err, ERR_INVALID,
+                       "it is not of the form {\"username\":\"..\",\"password\":\"..\"} (%s)", err->text);
     str_copy(json_get_str(json_root(doc), "username"), out->name, sizeof out->name);
     str_copy(json_get_str(json_root(doc), "password"), out->secret, sizeof out->secret);
     json_free(doc);
@@ -52,13 +54,13 @@ static int read_json(struct str text, struct access_key *out, struct err *err)
 
 static int read_file(const char *path, struct access_key *out, struct err *err)
 {
-    struct buf *file;
-    int rc = whole_file_read(path, TEXT_MAX_BYTES, &file, err);
+    struct str text;
+    int rc = user_file_read(path, TEXT_MAX_BYTES, &text, err);
     if (rc != 0)
         return err_set(err, rc, "%.200s: %s", path, err->text);
-    struct str text = str_trim((struct str){(const char *)file->data, file->len});
-    rc = str_starts(text, "{") ? read_json(text, out, err) : key_file_read(path, out, err);
-    secret_free_buf(file);
+    bool is_json = str_starts(user_trim(text), "{") || str_starts(user_trim(text), "/");
+    rc = is_json ? read_json(text, out, err) : key_file_read(path, out, err);
+    user_file_free(text);
     return rc;
 }
 
@@ -79,6 +81,14 @@ static int read_configured(const struct settings *s, struct access_key *out, str
         rc = err_set(err, ERR_INVALID, "the secret must have 1 to %u bytes, and no blank at its ends",
                      ACCOUNT_SECRET_MAX);
     return rc == 0 ? 0 : err_set(err, ERR_INVALID, SETTING "%s: %s", has_path ? "File" : "", err->text);
+}
+
+int first_admin_check(const struct settings *s, struct err *err)
+{
+    struct access_key key = {0};
+    int rc = settings_authenticates(s) ? read_configured(s, &key, err) : 0;
+    explicit_bzero(&key, sizeof key);
+    return rc;
 }
 
 /* ---- the leader proposes ---- */

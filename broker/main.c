@@ -17,7 +17,7 @@ static const char usage[] =
     "  -n LIST   nameservers (overrides namesrvAddr; NAMESRV_ADDR in the environment is used when neither is "
     "given)\n"
     "  -D K=V    one setting, over the file and -n\n"
-    "  -p        print every setting with value, default and meaning, and end\n"
+    "  -p        print every setting with value, default and meaning, check them, and end\n"
     "  -h, --help, -v, --version\n";
 
 static void on_stop_signal(void *loop)

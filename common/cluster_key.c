@@ -15,7 +15,7 @@
 #include "common/mem.h"
 #include "common/secret.h"
 #include "common/signature.h"
-#include "common/whole_file.h"
+#include "common/user_file.h"
 
 #define SETTING        "innerClientAuthenticationCredentials"
 #define TEXT_MAX_BYTES 4096u
@@ -60,8 +60,9 @@ static int add_secret(struct cluster_key *key, const char *member, struct str te
 static int read_text(struct cluster_key *key, struct str text, struct err *err)
 {
     struct json_doc *doc;
-    if (json_parse(text, TEXT_NODES_MAX, &doc, NULL) != 0) /* the parser's words might quote the secret */
-        return err_set(err, ERR_INVALID, "it is not of the form {\"accessKey\":\"..\",\"secretKey\":\"..\"}");
+    if (json_parse_file(text, TEXT_NODES_MAX, &doc, err) != 0)
+        return err_set(err, ERR_INVALID,
+                       "it is not of the form {\"accessKey\":\"..\",\"secretKey\":\"..\"} (%s)", err->text);
     const struct json *root = json_root(doc), *other = json_get(root, "otherSecretKey");
     struct str name = json_get_str(root, "accessKey");
     int rc = name.len > 0 && str_copy(name, key->name, sizeof key->name)
@@ -75,12 +76,10 @@ static int read_text(struct cluster_key *key, struct str text, struct err *err)
 
 static int read_file(struct cluster_key *key, const char *path, struct err *err)
 {
-    struct buf *file;
-    int rc = whole_file_read(path, TEXT_MAX_BYTES, &file, err);
-    if (rc != 0)
-        return rc;
-    rc = read_text(key, (struct str){(const char *)file->data, file->len}, err);
-    secret_free_buf(file);
+    struct str text;
+    int rc = user_file_read(path, TEXT_MAX_BYTES, &text, err);
+    rc = rc != 0 ? rc : read_text(key, text, err);
+    user_file_free(text);
     return rc;
 }
 

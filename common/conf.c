@@ -1,10 +1,9 @@
 /*
- * conf.c - binds a table of settings to a struct: defaults, reading, printing.
+ * conf.c - binds a table of settings to a struct: defaults, values, printing.
  */
 #include "common/conf.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -73,9 +72,14 @@ static bool parse_choice(struct str s, const char *choices, int64_t *out)
     return false;
 }
 
+static bool is_open_text(const struct conf_row *row)
+{
+    return row->kind == CONF_STRING || row->kind == CONF_WORDS;
+}
+
 static bool is_text(const struct conf_row *row)
 {
-    return row->kind == CONF_STRING || row->kind == CONF_SECRET;
+    return is_open_text(row) || row->kind == CONF_SECRET;
 }
 
 static void store_text(const struct conf_row *row, char **field, struct str s)
@@ -95,6 +99,7 @@ static bool store(const struct conf *c, const struct conf_row *row, struct str s
     bool flag;
     switch (row->kind) {
     case CONF_STRING:
+    case CONF_WORDS:
     case CONF_SECRET:
         if (s.len > CONF_STRING_MAX || (s.len > 0 && memchr(s.p, 0, s.len)))
             return false;
@@ -140,6 +145,7 @@ static void describe_range(const struct conf_row *row, char *dst, size_t size)
         snprintf(dst, size, "%s", row->choices);
         break;
     case CONF_STRING:
+    case CONF_WORDS:
         snprintf(dst, size, "text up to %u bytes%s%s", CONF_STRING_MAX, *unit != 0 ? ": " : "", unit);
         break;
     case CONF_SECRET:
@@ -251,6 +257,12 @@ int conf_check_key(const struct conf *c, struct str key, struct err *err)
     return 0;
 }
 
+const struct conf_row *conf_row_of(const struct conf *c, struct str key)
+{
+    uint32_t i = row_number(c, key);
+    return i < c->count ? &c->rows[i] : NULL;
+}
+
 bool conf_is_secret(const struct conf *c, struct str key)
 {
     uint32_t i = row_number(c, key);
@@ -303,70 +315,49 @@ static const char *file_and_line(const struct conf *c, uint32_t i)
     return where && strchr(where, ':') ? where : NULL;
 }
 
+static uint32_t row_of_path(const struct conf *c, struct str path)
+{
+    uint32_t i = 0;
+    while (i < c->count && (c->rows[i].kind != CONF_STRING || !str_is(path, c->origins[i].text)))
+        i++;
+    return i;
+}
+
 const char *conf_locate(const struct conf *c, const struct err *err)
 {
     static const char between[] = " ,:=();";
-    const char *p = err->text;
-    struct str first = {p, strcspn(p, between)};
-    if (row_number(c, first) == c->count) {
-        for (uint32_t i = 0; i < c->count; i++)
-            if (c->rows[i].kind == CONF_STRING && first.len > 0 && str_is(first, c->origins[i].text))
-                return file_and_line(c, i);
-        return NULL;
-    }
-    for (; *p != '\0'; p += strspn(p, between)) {
+    const char *p = err->text + strspn(err->text, between), *where = NULL;
+    bool is_about_key = conf_row_of(c, (struct str){p, strcspn(p, between)});
+    for (; *p != '\0' && !where; p += strspn(p, between)) {
         struct str word = {p, strcspn(p, between)};
-        const char *where = file_and_line(c, row_number(c, word));
-        if (where)
-            return where;
         p += word.len;
+        if (is_about_key)
+            where = file_and_line(c, row_number(c, word));
+        else if (*p == ':' || *p == ',')
+            return file_and_line(c, row_of_path(c, word));
     }
-    return NULL;
-}
-
-/* ---- Reading ------------------------------------------------------------------------------------------ */
-
-struct reading {
-    struct conf *conf;
-    const char *name;
-    struct err *err;
-};
-
-static int set_property(void *arg, uint32_t line, struct str key, struct str value)
-{
-    struct reading *r = arg;
-    char where[256];
-    snprintf(where, sizeof where, "%s:%u", r->name, line);
-    return conf_set(r->conf, where, key, value, r->err);
-}
-
-int conf_read_text(struct conf *c, const char *name, struct str text, struct err *err)
-{
-    if (text.len > CONF_TEXT_MAX_BYTES)
-        return err_set(err, ERR_TOO_LARGE, "%s: more than %u bytes of settings", name, CONF_TEXT_MAX_BYTES);
-    struct reading reading = {c, name, err};
-    return conf_each_property(text, set_property, &reading);
-}
-
-int conf_read_file(struct conf *c, const char *path, struct err *err)
-{
-    FILE *f = fopen(path, "rbe");
-    if (!f)
-        return err_set(err, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", path, strerror(errno));
-    setbuf(f, NULL); /* stdio would leave a copy of the secrets in freed memory */
-    char *text = mem_resize(NULL, CONF_TEXT_MAX_BYTES + 1, 1);
-    errno = 0;
-    size_t len = fread(text, 1, CONF_TEXT_MAX_BYTES + 1, f);
-    int rc = ferror(f) ? err_set(err, ERR_IO, "%s: %s", path, strerror(errno)) : ERR_OK;
-    fclose(f);
-    if (rc == 0)
-        rc = conf_read_text(c, path, (struct str){text, len}, err);
-    explicit_bzero(text, len);
-    free(text);
-    return rc;
+    return where;
 }
 
 /* ---- Printing ----------------------------------------------------------------------------------------- */
+
+/* So that the same text is read back, and no part of it looks like a comment. */
+static void append_escaped(struct str text, struct bld *out)
+{
+    static const char special[] = "\\\n\r\t\f", letters[] = "\\nrtf";
+    for (size_t i = 0; i < text.len; i++) {
+        char c = text.p[i];
+        const char *at = strchr(special, c);
+        if (at)
+            bld_fmt(out, "\\%c", letters[at - special]);
+        else if ((unsigned char)c < ' ' || (c == ' ' && (i == 0 || i + 1 == text.len)))
+            bld_fmt(out, "\\u%04x", (unsigned)c);
+        else if (c == '#' && i > 0 && text.p[i - 1] == ' ')
+            bld_str(out, STR("\\#"));
+        else
+            bld_bytes(out, &c, 1);
+    }
+}
 
 /* The value as it would be written in a file; nothing for a secret. */
 static void append_value(const struct conf *c, const struct conf_row *row, struct bld *out)
@@ -375,13 +366,8 @@ static void append_value(const struct conf *c, const struct conf_row *row, struc
     struct str choice;
     switch (row->kind) {
     case CONF_STRING:
-        for (const char *p = *(char *const *)field; p && *p != 0; p++) {
-            static const char special[] = "\\\n\r\t\f", letters[] = "\\nrtf";
-            const char *at = strchr(special, *p);
-            if (at)
-                bld_bytes(out, "\\", 1);
-            bld_bytes(out, at ? &letters[at - special] : p, 1);
-        }
+    case CONF_WORDS:
+        append_escaped(str_of(*(char *const *)field), out);
         break;
     case CONF_INT:
     case CONF_SIZE:
@@ -405,7 +391,7 @@ struct buf *conf_value(const struct conf *c, struct str key)
     uint32_t i = row_number(c, key);
     ENSURE(i < c->count && c->rows[i].kind != CONF_SECRET);
     struct bld w = bld_of(CONF_TEXT_MAX_BYTES);
-    if (c->rows[i].kind == CONF_STRING) /* without a file's escapes */
+    if (is_open_text(&c->rows[i])) /* without a file's escapes */
         bld_str(&w, str_of(*(char **)field_of(c, &c->rows[i])));
     else
         append_value(c, &c->rows[i], &w);
@@ -414,7 +400,7 @@ struct buf *conf_value(const struct conf *c, struct str key)
 
 static bool has_value_to_show(const struct conf *c, const struct conf_row *row)
 {
-    if (row->kind == CONF_STRING)
+    if (is_open_text(row))
         return *(char **)field_of(c, row);
     return row->kind != CONF_IGNORED && row->kind != CONF_SECRET;
 }
@@ -428,12 +414,13 @@ void conf_print(const struct conf *c, FILE *out)
             continue;
         char range[128];
         describe_range(row, range, sizeof range);
-        bld_fmt(&w, "%s=", row->key);
-        append_value(c, row, &w);
-        bld_fmt(&w, "  # default %s, %s, %s%s\n", row->def ? row->def : "unset", range, row->meaning,
+        bld_fmt(&w, "# default %s, %s, %s%s\n", row->def ? row->def : "unset", range, row->meaning,
                 !c->origins[i].where       ? ""
                 : row->kind == CONF_SECRET ? " (set, not shown)"
                                            : " (set)");
+        bld_fmt(&w, "%s%s=", has_value_to_show(c, row) ? "" : "#", row->key);
+        append_value(c, row, &w);
+        bld_bytes(&w, "\n", 1);
     }
     for (uint32_t i = 0; i < c->count; i++) {
         if (c->rows[i].kind == CONF_IGNORED)

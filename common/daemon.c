@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "common/http_server.h"
 #include "common/mem.h"
 #include "common/secret.h"
 #include "common/tls_settings.h"
@@ -34,7 +35,7 @@ static int set_pair(struct conf *conf, const char *text, struct err *err)
                        "-D: %.*s is a secret, and every user of this machine can read a command line. "
                        "Put it into a file and name that with -c, which may be given several times",
                        (int)key.len, key.p);
-    return conf_set(conf, "-D", key, str_of(eq + 1), err);
+    return conf_set_typed(conf, "-D", key, str_of(eq + 1), err);
 }
 
 static int take_option(struct command_line *c, int option, struct err *err)
@@ -126,6 +127,32 @@ int daemon_fail(const char *name, const struct conf *conf, const struct err *err
     const char *where = conf_locate(conf, err);
     fprintf(stderr, "%s: %s%s%s\n", name, where ? where : "", where ? ": " : "", err->text);
     return 1;
+}
+
+static bool is_any_address(const char *host)
+{
+    return !host || strcmp(host, "0.0.0.0") == 0;
+}
+
+int daemon_check_ports(const struct daemon_port *ports, size_t count, struct err *err)
+{
+    for (const struct daemon_port *a = ports; a < ports + count; a++)
+        for (const struct daemon_port *b = ports; b < a; b++)
+            if (a->port > 0 && a->port == b->port &&
+                (is_any_address(a->host) || is_any_address(b->host) || strcmp(a->host, b->host) == 0))
+                return err_set(err, ERR_INVALID, "%s and %s both need port %lld", a->key, b->key,
+                               (long long)a->port);
+    return 0;
+}
+
+int daemon_check_tls(const struct tls_settings *s, bool has_http_port, struct err *err)
+{
+    struct tls *server = NULL, *client = NULL;
+    int rc = tls_server_new(s, &server, err);
+    rc = rc != 0 ? rc : tls_client_new(s, &client, err);
+    tls_unref(server);
+    tls_unref(client);
+    return rc == 0 && has_http_port ? http_check_tls(s, err) : rc;
 }
 
 /* Without any setting, -p is the manual, and what a start would lack is no error. */

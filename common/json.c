@@ -13,6 +13,7 @@
 
 #include "common/jsonstr.h"
 #include "common/mem.h"
+#include "common/user_file.h"
 
 #define JSON_DEPTH_MAX     64u
 #define CHUNK_NODES        64u
@@ -46,10 +47,23 @@ struct parser {
     uint32_t depth;
     uint64_t ref_steps_left;
     struct err *err;
+    const char *file_text; /* as it was before strings were unescaped; NULL: it is no user's file */
 };
+
+static int bad_in_file(struct parser *ps, const char *what)
+{
+    size_t line = 1, column = 1;
+    for (const char *p = ps->file_text; p < ps->file_text + (ps->p - ps->start); p++) {
+        line += *p == '\n';
+        column = *p == '\n' ? 1 : column + ((*p & 0xC0) != 0x80);
+    }
+    return err_set(ps->err, ERR_MALFORMED, "JSON, line %zu, column %zu: %s", line, column, what);
+}
 
 static int bad(struct parser *ps, const char *what)
 {
+    if (ps->file_text)
+        return bad_in_file(ps, what);
     return err_set(ps->err, ERR_MALFORMED, "JSON, byte %zu: %s", (size_t)(ps->p - ps->start), what);
 }
 
@@ -76,9 +90,29 @@ static struct json *new_node(struct parser *ps)
     return &n->json;
 }
 
+/* 0 also for a comment without end. */
+static size_t comment_len(struct str text)
+{
+    const char *end = str_starts(text, "//") ? "\n" : str_starts(text, "/*") ? "*/" : NULL;
+    const char *at = end ? memmem(text.p + 2, text.len - 2, end, strlen(end)) : NULL;
+    if (at)
+        return (size_t)(at - text.p) + strlen(end);
+    return str_starts(text, "//") ? text.len : 0;
+}
+
+static void skip_comments(struct parser *ps)
+{
+    for (size_t len = 1; len > 0; ps->p += len) {
+        struct str rest = {ps->p, (size_t)(ps->end - ps->p)};
+        len = user_blank_len(rest) + comment_len(rest);
+    }
+}
+
 static void blanks(struct parser *ps)
 {
     ps->p += jsonstr_blanks(ps->p, ps->end) - ps->p;
+    if (ps->file_text)
+        skip_comments(ps);
 }
 
 static bool take(struct parser *ps, char c)
@@ -189,6 +223,8 @@ static int parse_children(struct parser *ps, struct json *n, char closing)
     if (take(ps, closing))
         return ERR_OK;
     do {
+        if (ps->file_text && take(ps, closing)) /* behind a comma */
+            return ERR_OK;
         struct json *child = new_node(ps);
         if (!child)
             return ERR_TOO_LARGE;
@@ -421,7 +457,7 @@ static int parse_document(struct parser *ps)
     return resolve_all(ps);
 }
 
-int json_parse(struct str text, uint32_t nodes_max, struct json_doc **out, struct err *err)
+static int parse(struct str text, bool is_file, uint32_t nodes_max, struct json_doc **out, struct err *err)
 {
     *out = NULL;
     struct json_doc *doc = mem_new(1, sizeof *doc);
@@ -429,6 +465,7 @@ int json_parse(struct str text, uint32_t nodes_max, struct json_doc **out, struc
     doc->nodes_max = nodes_max;
     struct parser ps = {
         .doc = doc, .start = doc->text, .end = doc->text + text.len, .p = doc->text, .err = err};
+    ps.file_text = is_file ? text.p : NULL;
     ps.ref_steps_left = (uint64_t)nodes_max * REF_STEPS_PER_NODE;
     int rc = parse_document(&ps);
     if (rc != 0) {
@@ -437,6 +474,16 @@ int json_parse(struct str text, uint32_t nodes_max, struct json_doc **out, struc
     }
     *out = doc;
     return ERR_OK;
+}
+
+int json_parse(struct str text, uint32_t nodes_max, struct json_doc **out, struct err *err)
+{
+    return parse(text, false, nodes_max, out, err);
+}
+
+int json_parse_file(struct str text, uint32_t nodes_max, struct json_doc **out, struct err *err)
+{
+    return parse(text, true, nodes_max, out, err);
 }
 
 const struct json *json_root(const struct json_doc *doc)

@@ -31,6 +31,9 @@ struct json_doc; /* owns all nodes and texts */
  * leads nowhere is null; in the copy of something that encloses the reference, the reference itself is null. The
  * last of two members with one name holds. */
 int json_parse(struct str text, uint32_t nodes_max, struct json_doc **out, struct err *err) MUSTCHECK;
+/* The same for a text from user_file.h. As in fastjson it may have comments in C's two styles, and a comma before a
+ * closing bracket. An error names line and column, and quotes nothing. */
+int json_parse_file(struct str text, uint32_t nodes_max, struct json_doc **out, struct err *err) MUSTCHECK;
 const struct json *json_root(const struct json_doc *doc);
 void json_free(struct json_doc *doc); /* NULL is allowed */
 

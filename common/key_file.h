@@ -5,13 +5,14 @@
  *     secretKey=...
  *     securityToken=...      (only where somebody wants one)
  *
- * The syntax is that of Java's properties (conf.h), which also reads RocketMQ's conf/tools.yml. In a file whose name
- * ends in .yml or .yaml a value may stand in quotes. Reading waits for the disk: any thread but a running loop's.
+ * The syntax is that of Java's properties (conf.h). A file whose name ends in .yml or .yaml is YAML, as RocketMQ's
+ * conf/tools.yml is. Reading waits for the disk: any thread but a running loop's.
  */
 #ifndef COMMON_KEY_FILE_H
 #define COMMON_KEY_FILE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "common/err.h"
 
@@ -22,6 +23,8 @@
 /* Wipe it before its memory goes. */
 struct access_key {
     char name[ACCESS_KEY_MAX], secret[SECRET_KEY_MAX], token[SECURITY_TOKEN_MAX];
+    uint32_t
+        doubtful_line; /* of its file: there a secret goes on behind " #", as if with a comment; 0: none */
 };
 
 /* ERR_INVALID when name or secret is missing, or a line is something else; also the errors of whole_file_read. `err`

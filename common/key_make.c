@@ -18,7 +18,7 @@ static void write_line(struct wr *w, const char *name, const char *value)
     wr_bytes(w, name, strlen(name));
     wr_u8(w, '=');
     for (; *value; value++) {
-        if (*value == '\\')
+        if (*value == '\\' || *value == '#')
             wr_u8(w, '\\');
         wr_u8(w, (uint8_t)*value);
     }

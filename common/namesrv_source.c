@@ -2,20 +2,19 @@
 #include "common/namesrv_source.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <netdb.h>
 #include <poll.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/clock.h"
 #include "common/mem.h"
+#include "common/user_file.h"
 
 #define HTTP_PORT       80
 #define HTTP_CONNECT_MS 1000u /* for one address, when the host has another */
 
-/* A file or an HTTP answer, with a NUL behind it. One byte more than is allowed shows that there is too much. */
+/* An HTTP answer, with a NUL behind it. One byte more than is allowed shows that there is too much. */
 struct text {
     size_t len;
     char bytes[NAMESRV_ANSWER_MAX_BYTES + 2];
@@ -46,10 +45,13 @@ static int take_addresses(struct str text, struct addresses *out, struct err *er
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]";
     uint32_t line = 1;
     for (const char *p = text.p; p < text.p + text.len;) {
+        size_t blank_len = user_blank_len((struct str){p, (size_t)(text.p + text.len - p)});
         if (*p == '#') {
             p += strcspn(p, "\n");
         } else if (*p != '\0' && strchr(";, \t\r\n", *p)) {
             line += *p++ == '\n';
+        } else if (blank_len > 0) {
+            p += blank_len;
         } else {
             struct str word = {p, strspn(p, allowed)};
             int rc = addresses_add(out, word, err);
@@ -65,17 +67,13 @@ static int take_addresses(struct str text, struct addresses *out, struct err *er
 
 /* ---- file ---- */
 
-static int read_file(const char *path, struct text *t, struct addresses *out, struct err *err)
+static int read_file(const char *path, struct addresses *out, struct err *err)
 {
-    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC); /* a FIFO would not open without a writer */
-    if (fd < 0)
-        return fail_errno(err, "cannot open");
-    struct stat st;
-    int rc = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? 0 : err_set(err, ERR_INVALID, "not a regular file");
-    for (bool ended = false; rc == 0 && !ended;)
-        rc = read_more(fd, t, &ended, err);
-    close(fd);
-    return rc != 0 ? rc : take_addresses((struct str){t->bytes, t->len}, out, err);
+    struct str text;
+    int rc = user_file_read(path, NAMESRV_ANSWER_MAX_BYTES, &text, err);
+    rc = rc != 0 ? rc : take_addresses(text, out, err);
+    user_file_free(text);
+    return rc;
 }
 
 /* ---- DNS ---- */
@@ -252,7 +250,7 @@ int namesrv_source_read(const struct namesrv_source *s, struct addresses *out, s
 {
     struct text *t = mem_new(1, sizeof *t);
     out->count = 0;
-    int rc = s->kind == NAMESRV_FILE  ? read_file(s->name + s->path_at, t, out, err)
+    int rc = s->kind == NAMESRV_FILE  ? read_file(s->name + s->path_at, out, err)
              : s->kind == NAMESRV_DNS ? read_dns(s, out, err)
                                       : read_http(s, t, out, err);
     free(t);

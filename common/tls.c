@@ -12,14 +12,16 @@
 #include <string.h>
 #include <sys/queue.h>
 
+#include "common/buf.h"
 #include "common/clock.h"
+#include "common/cut.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/metrics.h"
 #include "common/reloader.h"
 #include "common/secret.h"
 #include "common/tls_pem.h"
-#include "common/whole_file.h"
+#include "common/user_file.h"
 
 #define TLS_FILE_MAX_BYTES (1024u * 1024) /* Debian's file of all public authorities has 220 KiB */
 #define TLS_TEXTS          8
@@ -50,8 +52,24 @@ static pthread_mutex_t all_lock = PTHREAD_MUTEX_INITIALIZER;
 static int read_file(const char *path, struct buf **out, struct err *err)
 {
     struct err cause;
-    int rc = path ? whole_file_read(path, TLS_FILE_MAX_BYTES, out, &cause) : 0;
-    return rc == 0 ? 0 : err_set(err, rc, "%s: %s", path, cause.text);
+    struct str text;
+    if (!path)
+        return 0;
+    int rc = user_file_read(path, TLS_FILE_MAX_BYTES, &text, &cause);
+    if (rc == ERR_MALFORMED)
+        return err_set(err, ERR_INVALID, "%s: PEM is wanted, but %s", path, cause.text);
+    if (rc != 0)
+        return err_set(err, rc, "%s: %s", path, cause.text);
+    /* OpenSSL does not see a certificate that is indented, as one copied out of YAML is. */
+    *out = buf_new(text.len + 1);
+    for (struct str left = text; left.len > 0;) {
+        struct str line = user_trim(str_cut(&left, '\n'));
+        memcpy((*out)->data + (*out)->len, line.p, line.len);
+        (*out)->len += (uint32_t)line.len;
+        (*out)->data[(*out)->len++] = '\n';
+    }
+    user_file_free(text);
+    return 0;
 }
 
 static int read_files(const struct tls_options *o, struct tls_pem *pem, struct err *err)

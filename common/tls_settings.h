@@ -60,10 +60,10 @@ struct tls_settings {
                   "verify the certificates of servers; with false, anybody on the way can pose as one"), \
     CONF_BOOL_ROW("tls.client.verifyHostname", at.verify_hostname, "true", \
                   "a server's certificate must name the host or address that was called"), \
-    CONF_STRING_ROW("tls.client.serverName", at.server_name, NULL, \
+    CONF_WORDS_ROW("tls.client.serverName", at.server_name, NULL, \
                     "the name that it must have instead, for servers behind a tunnel or a load balancer"), \
-    CONF_STRING_ROW("tls.protocols", at.protocols, NULL, "TLSv1.2 or TLSv1.3; unset: both"), \
-    CONF_STRING_ROW("tls.ciphers", at.ciphers, NULL, \
+    CONF_WORDS_ROW("tls.protocols", at.protocols, NULL, "TLSv1.2 or TLSv1.3; unset: both"), \
+    CONF_WORDS_ROW("tls.ciphers", at.ciphers, NULL, \
                     "some of the cipher suites in docs/tls.md, with commas between them; unset: all"), \
     CONF_INT_ROW("tls.reloadIntervalMs", at.reload_ms, "1000", 0, 86400000, "ms", \
                  "how often certificates, keys and authorities are read again; 0: never"), \

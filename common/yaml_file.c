@@ -3,7 +3,11 @@
 
 #include <stdarg.h>
 
+#include "common/cut.h"
+#include "common/jsonstr.h"
 #include "common/log.h"
+#include "common/mem.h"
+#include "common/secret.h"
 
 #define WARNINGS_MAX 50u /* of one file */
 
@@ -92,9 +96,8 @@ static int expect_end(struct yaml_file *f, yaml_parser_t *parser, struct str tex
     return rc;
 }
 
-int yaml_file_read(struct yaml_file *f, const char *name, struct str text, struct err *err)
+static int load(struct yaml_file *f, struct str text)
 {
-    *f = (struct yaml_file){.name = name, .err = err};
     int rc = check_limits(f, text);
     if (rc != 0)
         return rc;
@@ -106,6 +109,46 @@ int yaml_file_read(struct yaml_file *f, const char *name, struct str text, struc
         yaml_file_release(f);
     yaml_parser_delete(&parser);
     return rc;
+}
+
+/* libyaml refuses bytes that are not UTF-8 even in a comment. So they are replaced by this, U+FFFD, and the file is
+ * refused only if one of them ends up in a key or value. */
+#define REPLACEMENT "\xef\xbf\xbd"
+
+static int check_no_replacement(struct yaml_file *f)
+{
+    for (const yaml_node_t *n = f->document.nodes.start; n != f->document.nodes.top; n++)
+        if (n->type == YAML_SCALAR_NODE && strstr((const char *)n->data.scalar.value, REPLACEMENT))
+            return refuse(f, ERR_MALFORMED, n->start_mark.line, "this is not UTF-8: save the file as UTF-8");
+    return 0;
+}
+
+static int load_other_encoding(struct yaml_file *f, struct str text)
+{
+    size_t size = text.len * strlen(REPLACEMENT) + 1;
+    char *copy = mem_new(size, 1);
+    struct wr w = wr_of(copy, size);
+    while (text.len > 0) {
+        struct str line = str_cut(&text, '\n');
+        bool is_utf8 = jsonstr_is_utf8(line);
+        for (size_t i = 0; i < line.len; i++) {
+            struct str put =
+                is_utf8 || (uint8_t)line.p[i] < 0x80 ? (struct str){line.p + i, 1} : STR(REPLACEMENT);
+            wr_bytes(&w, put.p, put.len);
+        }
+        wr_u8(&w, '\n');
+    }
+    int rc = load(f, (struct str){copy, (size_t)((char *)w.p - copy)});
+    if (rc == 0 && (rc = check_no_replacement(f)) != 0)
+        yaml_file_release(f);
+    secret_free(copy);
+    return rc;
+}
+
+int yaml_file_read(struct yaml_file *f, const char *name, struct str text, struct err *err)
+{
+    *f = (struct yaml_file){.name = name, .err = err};
+    return jsonstr_is_utf8(text) ? load(f, text) : load_other_encoding(f, text);
 }
 
 void yaml_file_release(struct yaml_file *f)
@@ -206,6 +249,6 @@ int yaml_file_fail(struct yaml_file *f, const yaml_node_t *node, const char *fmt
 
 void yaml_file_warn(struct yaml_file *f, const yaml_node_t *node, const char *event)
 {
-    if (f->warnings++ < WARNINGS_MAX)
+    if (!f->is_quiet && f->warnings++ < WARNINGS_MAX)
         LOG_WARN(event, "file=%s line=%zu", f->name, node->start_mark.line + 1);
 }

@@ -21,9 +21,11 @@ struct yaml_file {
     yaml_document_t document;
     struct err *err; /* of all that is done with it */
     uint32_t warnings;
+    bool is_quiet; /* no warning is logged */
 };
 
-/* ERR_MALFORMED or ERR_TOO_LARGE; nothing is to be released then. */
+/* The text comes from user_file.h; its comments need not be UTF-8.
+ * ERR_MALFORMED or ERR_TOO_LARGE; nothing is to be released then. */
 int yaml_file_read(struct yaml_file *f, const char *name, struct str text, struct err *err) MUSTCHECK;
 void yaml_file_release(struct yaml_file *f);
 

@@ -1,5 +1,6 @@
 /* main.c - mqconsole: options and settings, then either the daemon or a change of the users file. */
 #include <errno.h>
+#include <limits.h>
 #include <malloc.h>
 #include <signal.h>
 #include <unistd.h>
@@ -10,6 +11,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/secret.h"
+#include "common/user_file.h"
 #include "console/console.h"
 #include "console/http/server.h"
 #include "console/mirror/mirror.h"
@@ -27,7 +29,7 @@ static const char usage[] =
     "  -c FILE   settings, key=value\n"
     "  -n LIST   the nameservers; without it: the setting namesrvAddr, or NAMESRV_ADDR\n"
     "  -D K=V    one setting, over the file\n"
-    "  -p        print every setting with value, default and meaning, and end\n"
+    "  -p        print every setting with value, default and meaning, check them, and end\n"
     "  user      add or change a user, with the password from standard input; none removes the user\n"
     "  -h, --help, -v, --version\n";
 
@@ -40,9 +42,15 @@ static int change_user(const struct settings *s, const char *name, const char *r
         return err_set(err, ERR_INVALID, "the role \"%s\" is not viewer, operator, admin or none", role_text);
     if (role == ROLE_NONE)
         return users_put(s->users_file, name, role, "", err);
-    char line[PASSWORD_MAX_BYTES + 2];
-    char *password = isatty(STDIN_FILENO) ? getpass("password: ") : fgets(line, sizeof line, stdin);
-    return users_put(s->users_file, name, role, password ? strsep(&password, "\r\n") : "", err);
+    if (isatty(STDIN_FILENO)) {
+        const char *typed = getpass("password: ");
+        return users_put(s->users_file, name, role, typed ? typed : "", err);
+    }
+    char password[PASSWORD_MAX_BYTES + 1] = "";
+    if (user_input_line(password, sizeof password, err) != 0)
+        return err_set(err, ERR_INVALID, "a password has %u to %u bytes, but %s", PASSWORD_MIN_BYTES,
+                       PASSWORD_MAX_BYTES, err->text);
+    return users_put(s->users_file, name, role, password, err);
 }
 
 static int make_first_user(const struct settings *s, struct err *err)
@@ -129,12 +137,36 @@ static int serve(const struct settings *s, struct err *err)
     return rc;
 }
 
+static int check_users(const char *path, struct err *err)
+{
+    struct users users;
+    int rc = users_read(path, &users, err);
+    free(users.at);
+    return rc == ERR_NOT_FOUND ? 0 : rc; /* a start makes the file */
+}
+
+static int check(struct conf *conf, struct err *err)
+{
+    const struct settings *s = conf->settings;
+    struct credentials *credentials = NULL;
+    char in_data_dir[PATH_MAX];
+    snprintf(in_data_dir, sizeof in_data_dir, "%s/users", s->data_dir ? s->data_dir : "");
+    int rc = settings_check(s, err);
+    rc = rc != 0 ? rc : open_credentials(s, &credentials, err);
+    credentials_free(credentials);
+    rc = rc != 0 ? rc : http_check_tls(&s->tls, err);
+    return rc == 0 && (s->users_file || s->data_dir)
+               ? check_users(s->users_file ? s->users_file : in_data_dir, err)
+               : rc;
+}
+
 int main(int argc, char **argv)
 {
     int verb_words = argc > 3 && strcmp(argv[1], "user") == 0 ? 3 : 0;
     struct settings settings = {0};
     struct conf conf;
     conf_init(&conf, settings_rows, settings_row_count, &settings);
+    conf.check = check;
     int status = daemon_start("mqconsole", usage, argc - verb_words, argv + verb_words, &conf, "namesrvAddr");
     if (status == DAEMON_GO_ON) {
         secret_held(); /* passwords and sessions */
@@ -142,9 +174,7 @@ int main(int argc, char **argv)
         int rc = settings_complete(&settings, &err);
         if (rc == 0)
             rc = verb_words > 0 ? change_user(&settings, argv[2], argv[3], &err) : serve(&settings, &err);
-        if (rc != 0)
-            fprintf(stderr, "mqconsole: %s\n", err.text);
-        status = rc != 0;
+        status = rc != 0 ? daemon_fail("mqconsole", &conf, &err) : 0;
     }
     conf_release(&conf);
     return status;

@@ -161,14 +161,20 @@ void guard_run(struct guard *g, struct request *req, const struct dispatch_row *
     }
 }
 
-int guard_open(struct guard *g, struct loop *loop, struct err *err)
+int guard_read_key(const struct settings *s, struct cluster_key **out, struct err *err)
 {
-    int rc = cluster_key_new(&g->settings->cluster_key, &g->key, err);
-    if (rc == 0 && g->settings->authentication && !g->key)
+    int rc = cluster_key_new(&s->cluster_key, out, err);
+    if (rc == 0 && s->authentication && !*out)
         return err_set(
             err, ERR_INVALID,
             "authenticationEnabled: no broker could register, since neither "
             "innerClientAuthenticationCredentials nor innerClientAuthenticationCredentialsFile is set");
+    return rc;
+}
+
+int guard_open(struct guard *g, struct loop *loop, struct err *err)
+{
+    int rc = guard_read_key(g->settings, &g->key, err);
     g->lines = (struct lines){.loop = loop, .key = g->key};
     return rc;
 }

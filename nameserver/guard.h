@@ -47,5 +47,7 @@ void guard_close(struct guard *g);
 void guard_run(struct guard *g, struct request *req, const struct dispatch_row *row);
 /* Call it now and then: closes the connections to brokers that have not been asked for a while. */
 void guard_hang_up(struct guard *g);
+/* The cluster's key, with the errors of guard_open. *out is NULL without one. */
+int guard_read_key(const struct settings *s, struct cluster_key **out, struct err *err) MUSTCHECK;
 
 #endif

@@ -212,7 +212,7 @@ int kv_parse(struct str text, struct kv **out, struct err *err)
 {
     *out = NULL;
     struct json_doc *doc;
-    int rc = json_parse(text, KV_NODES_MAX, &doc, err);
+    int rc = json_parse_file(text, KV_NODES_MAX, &doc, err);
     if (rc != 0)
         return rc;
     const struct json *table = json_get(json_root(doc), "configTable");

@@ -12,6 +12,7 @@
 #include "common/folders.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/user_file.h"
 
 struct change {
     struct change *next;
@@ -256,25 +257,18 @@ const struct kv *kv_store_table(const struct kv_store *s)
 
 static int read_table(const char *path, struct kv **out, struct err *err)
 {
-    FILE *f = fopen(path, "rbe");
-    int rc = 0;
-    if (!f && (errno == ENOENT || errno == ENOTDIR)) {
+    if (access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR)) {
         *out = kv_new();
         return 0;
     }
-    if (!f)
-        return err_set(err, ERR_IO, "kvConfigPath: %s: %s", path, strerror(errno));
-    uint8_t *text = mem_resize(NULL, KV_FILE_MAX_BYTES + 1, 1);
-    size_t len = fread(text, 1, KV_FILE_MAX_BYTES + 1, f);
+    struct str text;
     struct err cause;
-    if (ferror(f))
-        rc = err_set(err, ERR_IO, "kvConfigPath: %s cannot be read", path);
-    else if (len > KV_FILE_MAX_BYTES)
-        rc = err_set(err, ERR_TOO_LARGE, "kvConfigPath: %s has more than %u bytes", path, KV_FILE_MAX_BYTES);
-    else if (kv_parse((struct str){(char *)text, len}, out, &cause) != 0)
+    int rc = user_file_read_once(path, KV_FILE_MAX_BYTES, &text, &cause);
+    if (rc != 0 && rc != ERR_MALFORMED)
+        return err_set(err, rc, "kvConfigPath: %s: %s", path, cause.text);
+    if (rc != 0 || kv_parse(text, out, &cause) != 0)
         rc = err_set(err, ERR_DAMAGED, "kvConfigPath: %s is not a key-value table: %s", path, cause.text);
-    fclose(f);
-    free(text);
+    user_file_free(text);
     return rc;
 }
 

@@ -1,24 +1,39 @@
 /*
  * main.c - mqnamesrv: options, settings, run.
  */
+#include "common/addr.h"
 #include "common/daemon.h"
 #include "nameserver/nameserver.h"
 
-static const char usage[] = "usage: mqnamesrv [-c namesrv.conf] [-D key=value]... [-p] [-h] [-v]\n"
-                            "  -c FILE   settings, RocketMQ's properties syntax and spellings\n"
-                            "  -D K=V    one setting, over the file\n"
-                            "  -n LIST   accepted for RocketMQ's scripts; a nameserver asks no other one\n"
-                            "  -p        print every setting with value, default and meaning, and end\n"
-                            "  -h, --help, -v, --version\n";
+static const char usage[] =
+    "usage: mqnamesrv [-c namesrv.conf] [-D key=value]... [-p] [-h] [-v]\n"
+    "  -c FILE   settings, RocketMQ's properties syntax and spellings\n"
+    "  -D K=V    one setting, over the file\n"
+    "  -n LIST   accepted for RocketMQ's scripts; a nameserver asks no other one\n"
+    "  -p        print every setting with value, default and meaning, check them, and end\n"
+    "  -h, --help, -v, --version\n";
+
+static int check(struct conf *conf, struct err *err)
+{
+    const struct settings *s = conf->settings;
+    if (addr_list_check(str_of(s->listeners), err) != 0)
+        return err_set(err, ERR_INVALID, "listeners: %s", err->text);
+    const struct daemon_port ports[] = {{"listenPort", s->listen_host, s->listen_port},
+                                        {"httpPort", s->http_host, s->http_port}};
+    struct cluster_key *key = NULL;
+    int rc = daemon_check_ports(ports, sizeof ports / sizeof ports[0], err);
+    rc = rc != 0 ? rc : daemon_check_tls(&s->tls, s->http_port != 0, err);
+    rc = rc != 0 ? rc : guard_read_key(s, &key, err);
+    cluster_key_free(key);
+    return rc;
+}
 
 static int run(struct conf *conf)
 {
     struct nameserver *ns;
     struct err err;
-    if (nameserver_new(conf, &ns, &err) != 0) {
-        fprintf(stderr, "mqnamesrv: %s\n", err.text);
-        return 1;
-    }
+    if (nameserver_new(conf, &ns, &err) != 0)
+        return daemon_fail("mqnamesrv", conf, &err);
     nameserver_run(ns);
     nameserver_free(ns);
     return 0;
@@ -29,6 +44,7 @@ int main(int argc, char **argv)
     struct settings settings = {0};
     struct conf conf;
     conf_init(&conf, settings_rows, settings_row_count, &settings);
+    conf.check = check;
     int status = daemon_start("mqnamesrv", usage, argc, argv, &conf, NULL);
     if (status == DAEMON_GO_ON)
         status = run(&conf);

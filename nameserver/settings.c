@@ -9,17 +9,17 @@
 
 const struct conf_row settings_rows[] = {
     CONF_INT_ROW("listenPort", listen_port, "9876", 1, 65535, NULL, "port for clients and brokers"),
-    CONF_STRING_ROW("listenHost", listen_host, NULL, "address to listen on; unset: all"),
-    CONF_STRING_ROW(
+    CONF_WORDS_ROW("listenHost", listen_host, NULL, "address to listen on; unset: all"),
+    CONF_WORDS_ROW(
         "listeners", listeners, NULL,
         "more ports for clients, name-host:port;name-host:port; who comes by one of them is told the "
         "brokers' addresses of that name (their advertisedListeners)"),
     CONF_INT_ROW("httpPort", http_port, "0", 0, 65535, NULL, "port of /livez /metrics; 0: none"),
-    CONF_STRING_ROW("httpHost", http_host, NULL, "address of the HTTP port; unset: all"),
+    CONF_WORDS_ROW("httpHost", http_host, NULL, "address of the HTTP port; unset: all"),
     CONF_STRING_ROW("kvConfigPath", kv_path, NULL,
                     "file of the key-value table; unset: namesrv/kvConfig.json in the home directory"),
-    CONF_STRING_ROW("configBlackList", blacklist, "configBlackList;configStorePath;kvConfigPath;rocketmqHome",
-                    "settings that cannot be changed by request, key;key"),
+    CONF_WORDS_ROW("configBlackList", blacklist, "configBlackList;configStorePath;kvConfigPath;rocketmqHome",
+                   "settings that cannot be changed by request, key;key"),
     AUDIT_CONF_ROWS("audit beside the file of kvConfigPath"),
     CONF_BOOL_ROW(
         "authenticationEnabled", authentication, "false",

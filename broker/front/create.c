@@ -161,7 +161,8 @@ static bool own_template(const struct front *f, struct str name, uint32_t *queue
         {s->broker_name, 1, s->broker_topic ? PERM_RW | PERM_INHERIT : PERM_INHERIT, true},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        if (rows[i].made && str_is(name, rows[i].name)) {
+        /* A cluster or broker with a dot in its name has no topic of that name. */
+        if (rows[i].made && str_is(name, rows[i].name) && topic_name_ok(name)) {
             *queues = rows[i].queues;
             *perm = rows[i].perm;
             return true;

@@ -20,27 +20,26 @@
 #define MIB             (1024ll * 1024)
 
 const struct conf_row settings_rows[] = {
-    CONF_STRING_ROW("brokerClusterName", cluster_name, "DefaultCluster", "cluster this group belongs to"),
-    CONF_STRING_ROW(
-        "brokerName", broker_name, NULL,
-        "name clients see for the group; the same on all its replicas, and no other group has it; "
-        "unset: the host's name, for a group of one only"),
-    CONF_STRING_ROW(
+    CONF_WORDS_ROW("brokerClusterName", cluster_name, "DefaultCluster", "cluster this group belongs to"),
+    CONF_WORDS_ROW("brokerName", broker_name, NULL,
+                   "name clients see for the group; the same on all its replicas, and no other group has it; "
+                   "unset: the host's name, for a group of one only"),
+    CONF_WORDS_ROW(
         "brokerIP1", broker_ip1, NULL,
         "IPv4 address, IPv6 address or host name that nameservers give to clients; unset: listenHost, "
         "or else the first address that is neither loopback nor on a container bridge"),
-    CONF_STRING_ROW(
+    CONF_WORDS_ROW(
         "advertisedListeners", advertised, NULL,
         "more addresses of this broker, name-host:port;name-host:port; clients that ask a nameserver by "
         "its listener of that name are told this one, all others brokerIP1:listenPort"),
-    CONF_STRING_ROW("routeListeners", route_listeners, NULL,
-                    "more ports, name-host:port;name-host:port, that answer route requests only; like a "
-                    "nameserver's listeners, they tell clients the advertisedListeners of that name"),
+    CONF_WORDS_ROW("routeListeners", route_listeners, NULL,
+                   "more ports, name-host:port;name-host:port, that answer route requests only; like a "
+                   "nameserver's listeners, they tell clients the advertisedListeners of that name"),
     CONF_INT_ROW("listenPort", listen_port, "10911", 1, 65535, NULL, "port for clients"),
-    CONF_STRING_ROW("listenHost", listen_host, NULL, "address to listen on; unset: all"),
+    CONF_WORDS_ROW("listenHost", listen_host, NULL, "address to listen on; unset: all"),
     CONF_BOOL_ROW("fastPortEnable", fast_port, "true",
                   "also listen on listenPort - 2, where clients with VIP channels call"),
-    CONF_STRING_ROW(
+    CONF_WORDS_ROW(
         "groupAddress", group_address, NULL,
         "host:port that outlives the leader and is registered as the group's master; the same on all "
         "replicas; unset: the leader's own address. See docs/group-address.md"),
@@ -49,12 +48,12 @@ const struct conf_row settings_rows[] = {
      "what keeps groupAddress alive: the replicas of one machine share its port; the leader adds the IP "
      "address to "
      "its machine; or a load balancer does"},
-    CONF_STRING_ROW("groupAddressInterface", group_interface, NULL,
-                    "network interface of a floating groupAddress; unset: the one in whose subnet it is"),
-    CONF_STRING_ROW("groupAdvertisedListeners", group_advertised, NULL,
-                    "more addresses of groupAddress, in the form of advertisedListeners; unset: the leader's "
-                    "advertisedListeners"),
-    CONF_STRING_ROW(
+    CONF_WORDS_ROW("groupAddressInterface", group_interface, NULL,
+                   "network interface of a floating groupAddress; unset: the one in whose subnet it is"),
+    CONF_WORDS_ROW("groupAdvertisedListeners", group_advertised, NULL,
+                   "more addresses of groupAddress, in the form of advertisedListeners; unset: the leader's "
+                   "advertisedListeners"),
+    CONF_WORDS_ROW(
         "namesrvAddr", namesrv_addr, NULL,
         "nameservers, separated by semicolons: host:port, file:/path, dns:name:port or http://host/path; the "
         "group registers with all of them, and follows when they change"),
@@ -63,11 +62,11 @@ const struct conf_row settings_rows[] = {
     CONF_BOOL_ROW(
         "fetchNamesrvAddrByAddressServer", namesrv_by_server, "false",
         "an unset namesrvAddr means http://rmqAddressServerDomain/rocketmq/rmqAddressServerSubGroup"),
-    CONF_STRING_ROW("rmqAddressServerDomain", address_server, "jmenv.tbsite.net",
-                    "host or host:port of that address server; without a port: 8080"),
-    CONF_STRING_ROW("rmqAddressServerSubGroup", address_server_group, "nsaddr", "the end of its URL"),
+    CONF_WORDS_ROW("rmqAddressServerDomain", address_server, "jmenv.tbsite.net",
+                   "host or host:port of that address server; without a port: 8080"),
+    CONF_WORDS_ROW("rmqAddressServerSubGroup", address_server_group, "nsaddr", "the end of its URL"),
     CONF_INT_ROW("httpPort", http_port, "5557", 0, 65535, NULL, "port of /livez /readyz /metrics; 0: none"),
-    CONF_STRING_ROW("httpHost", http_host, NULL, "address of the HTTP port; unset: all"),
+    CONF_WORDS_ROW("httpHost", http_host, NULL, "address of the HTTP port; unset: all"),
     CONF_INT_ROW("metricsSeriesMax", metrics_series_max, "10000", 0, 100000, NULL,
                  "series of topics, groups and queues on one page of metrics; the least active are left out"),
     CONF_STRING_ROW("storePathRootDir", store_dir, "./store", "directory of log and state; one per replica"),
@@ -83,16 +82,16 @@ const struct conf_row settings_rows[] = {
                   "how fast log and state are read for a backup or another replica, and fetched from one; "
                   "also how fast a replica that follows the log from far behind gains on a busy group"),
 
-    CONF_STRING_ROW("dLegerGroup", group, NULL,
-                    "name of the Raft group; unset: brokerName, or broker-a when that is unset too"),
-    CONF_STRING_ROW(
+    CONF_WORDS_ROW("dLegerGroup", group, NULL,
+                   "name of the Raft group; unset: brokerName, or broker-a when that is unset too"),
+    CONF_WORDS_ROW(
         "dLegerPeers", peers, NULL,
         "the replicas with which the group begins, n0-host:port;n1-host:port;n2-host:port; once mqadmin has "
         "changed them, only this replica's port is taken from here; unset: a group of one"),
     CONF_BOOL_ROW("enableDLegerCommitLog", several, "false",
                   "true: dLegerPeers must be set (the log is always replicated, without dLegerPeers by a "
                   "group of one)"),
-    CONF_STRING_ROW("dLegerSelfId", self_id, "n0", "which of dLegerPeers this is"),
+    CONF_WORDS_ROW("dLegerSelfId", self_id, "n0", "which of dLegerPeers this is"),
     {"dLegerTls", CONF_ENUM, CONF_AT(replica_tls), "auto", 0, 0, "auto|disabled|permissive|calling|enforcing",
      NULL,
      "mutual TLS between replicas, changed one step at a time; auto follows tls.server.mode and tls.enable"},
@@ -111,7 +110,7 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("levelMax", level_max, "0", 0, 1000000, NULL,
                  "the group is not raised beyond this level, so that an upgrade can be taken back; 0: no "
                  "limit; see docs/operations.md"),
-    CONF_STRING_ROW("preferredLeaderId", preferred, NULL, "replica that leads when its log is complete"),
+    CONF_WORDS_ROW("preferredLeaderId", preferred, NULL, "replica that leads when its log is complete"),
     CONF_INT_ROW("dLegerHeartbeatMs", heartbeat_ms, "50", 5, 10000, "ms", "leader's heartbeat"),
     CONF_INT_ROW(
         "dLegerElectionMinMs", election_min_ms, "300", 20, 60000, "ms",
@@ -137,7 +136,7 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("fileReservedTime", reserved_hours, "72", 1, 1000000, "hours",
                  "older messages are forgotten, a segment at a time; but a broker group that has gone quiet "
                  "keeps its last ones"),
-    CONF_STRING_ROW("deleteWhen", delete_when, "04", "in these hours of the day, by local time: 04;16"),
+    CONF_WORDS_ROW("deleteWhen", delete_when, "04", "in these hours of the day, by local time: 04;16"),
     CONF_INT_ROW("diskMaxUsedSpaceRatio", disk_clean_percent, "75", 10, 100, "percent",
                  "a leader whose disk is used further does so at any hour"),
     CONF_INT_ROW("diskSpaceCleanForciblyRatio", disk_force_percent, "85", 30, 100, "percent",
@@ -176,10 +175,10 @@ const struct conf_row settings_rows[] = {
     CONF_STRING_ROW("initAuthenticationUserFile", first_admin_path, NULL,
                     "a file with that text, or with the lines accessKey=.. and secretKey=.."),
     CLUSTER_KEY_ROWS(cluster_key),
-    CONF_STRING_ROW("authenticationWhitelist", authentication_whitelist, NULL,
-                    "request codes, separated by commas, that anybody may send without a signature"),
-    CONF_STRING_ROW("authorizationWhitelist", authorization_whitelist, NULL,
-                    "request codes, separated by commas, that every user may send whatever the rules say"),
+    CONF_WORDS_ROW("authenticationWhitelist", authentication_whitelist, NULL,
+                   "request codes, separated by commas, that anybody may send without a signature"),
+    CONF_WORDS_ROW("authorizationWhitelist", authorization_whitelist, NULL,
+                   "request codes, separated by commas, that every user may send whatever the rules say"),
     CONF_INT_ROW("aclStaleMs", acl_stale_ms, "5000", 100, 3600000, "ms",
                  "a replica allows nothing when it has not been up to date with a leader for so long: a user "
                  "may have lost a right meanwhile"),
@@ -196,7 +195,7 @@ const struct conf_row settings_rows[] = {
     CONF_BOOL_ROW("clusterTopicEnable", cluster_topic, "true", "topic named like the cluster is a template"),
     CONF_BOOL_ROW("brokerTopicEnable", broker_topic, "true", "topic named like the broker is a template"),
     CONF_BOOL_ROW("traceTopicEnable", trace_topic, "false", "make the trace topic at start"),
-    CONF_STRING_ROW("msgTraceTopicName", trace_topic_name, TOPIC_TRACE, "name of the trace topic"),
+    CONF_WORDS_ROW("msgTraceTopicName", trace_topic_name, TOPIC_TRACE, "name of the trace topic"),
     CONF_INT_ROW("defaultTopicQueueNums", default_queues, "8", 1, 65536, "queues", "queues of TBW102"),
     CONF_INT_ROW("brokerPermission", broker_permission, "6", 0, 7, NULL,
                  "4 read, 2 write: masks every topic's permission"),
@@ -205,7 +204,7 @@ const struct conf_row settings_rows[] = {
     CONF_BOOL_ROW("rejectPullConsumerEnable", reject_pull_consumer, "false",
                   "refuse groups that pull actively"),
     CONF_BOOL_ROW("enablePropertyFilter", sql_filters, "true", "consumers may filter by SQL92"),
-    CONF_STRING_ROW("regionId", region_id, "DefaultRegion", "property MSG_REGION of messages"),
+    CONF_WORDS_ROW("regionId", region_id, "DefaultRegion", "property MSG_REGION of messages"),
     CONF_BOOL_ROW(
         "traceOn", trace_on, "true",
         "clients with enableMsgTrace trace messages, unless the topic's attribute trace says otherwise"),
@@ -252,16 +251,16 @@ const struct conf_row settings_rows[] = {
                  "and nobody has pulled"),
     CONF_INT_ROW("queueSlowMs", slow_after_ms, "600000", 100, 86400000, "ms",
                  "a group is reported as too slow when its lag on a queue has not fallen for so long"),
-    CONF_STRING_ROW("messageDelayLevel", delay_levels,
-                    "1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h",
-                    "what DELAY=1, DELAY=2, ... of a message mean, and the pauses between retries"),
+    CONF_WORDS_ROW("messageDelayLevel", delay_levels,
+                   "1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h",
+                   "what DELAY=1, DELAY=2, ... of a message mean, and the pauses between retries"),
     CONF_INT_ROW("timerMaxDelaySec", timer_max_s, "3456000", 1, 3153600000ll, "s",
                  "how far a timer message may be away"),
     CONF_INT_ROW("transactionTimeOut", check_first_ms, "6000", 1, 86400000, "ms",
                  "when the sender of an undecided transaction message is asked for the first time"),
     CONF_INT_ROW("transactionCheckInterval", check_interval_ms, "30000", 1, 86400000, "ms", "and then again"),
-    CONF_STRING_ROW("transactionCheckLevels", check_levels, "",
-                    "pauses between these questions, as in messageDelayLevel, instead of the interval"),
+    CONF_WORDS_ROW("transactionCheckLevels", check_levels, "",
+                   "pauses between these questions, as in messageDelayLevel, instead of the interval"),
     CONF_INT_ROW("transactionCheckMax", check_max, "15", 1, 1000000, "questions",
                  "after so many the message goes to TRANS_CHECK_MAX_TIME_TOPIC"),
     CONF_INT_ROW("transactionOutcomesKept", outcomes_kept, "1000000", 1, OUTCOMES_KEPT_MAX, "transactions",
@@ -411,6 +410,15 @@ static int read_peers(const char *text, struct settings_peer *peers, uint32_t *c
     return 0;
 }
 
+/* As a topic's name, but it may have dots behind its first character, as a host's name has. */
+static bool server_name_ok(const char *name)
+{
+    for (const char *p = name; *p != '\0'; p++)
+        if (!name_ok((struct str){p, 1}, 1) && (*p != '.' || p == name))
+            return false;
+    return *name != '\0' && strlen(name) <= TOPIC_PLAIN_MAX;
+}
+
 /* Names become topics, metric labels and parts of messages. */
 static int check_names(const struct settings *s, struct err *err)
 {
@@ -419,15 +427,19 @@ static int check_names(const struct settings *s, struct err *err)
     } names[] = {
         {"brokerClusterName", s->cluster_name},
         {"brokerName", s->broker_name},
-        {"msgTraceTopicName", s->trace_topic_name},
         {"regionId", s->region_id},
         {"dLegerGroup", s->group},
     };
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (names[i].value && !topic_name_ok(str_of(names[i].value)))
-            return err_set(err, ERR_INVALID, "%s: \"%.80s\" cannot name a topic: %s", names[i].key,
-                           names[i].value, TOPIC_NAME_RULE);
+        if (names[i].value && !server_name_ok(names[i].value) && !topic_name_ok(str_of(names[i].value)))
+            return err_set(err, ERR_INVALID,
+                           "%s: \"%.80s\" is not 1 to %d characters out of a-z A-Z 0-9 _ - %% | and, but for "
+                           "the first, the dot",
+                           names[i].key, names[i].value, TOPIC_PLAIN_MAX);
     }
+    if (!topic_name_ok(str_of(s->trace_topic_name)))
+        return err_set(err, ERR_INVALID, "msgTraceTopicName: \"%.80s\" cannot name a topic: %s",
+                       s->trace_topic_name, TOPIC_NAME_RULE);
     if (strlen(s->store_dir) == 0 || strlen(s->store_dir) > SETTINGS_DIR_MAX)
         return err_set(err, ERR_INVALID, "storePathRootDir: \"%.80s\" is not 1-%u bytes long", s->store_dir,
                        SETTINGS_DIR_MAX);

@@ -10,7 +10,9 @@
 #include <unistd.h>
 
 #include "common/base64.h"
+#include "common/cut.h"
 #include "common/mem.h"
+#include "common/user_file.h"
 
 /* ---- secrets ---- */
 
@@ -58,6 +60,8 @@ const struct user *users_find(const struct users *users, struct str name)
     return NULL;
 }
 
+#define USERS_FILE_MAX_BYTES (16u << 20)
+
 int users_check_name(struct str name, struct err *err)
 {
     bool good = name.len > 0 && name.len < USER_NAME_MAX;
@@ -68,11 +72,12 @@ int users_check_name(struct str name, struct err *err)
                           USER_NAME_MAX - 1);
 }
 
-static int add_line(struct users *users, char *line, struct err *err)
+static int add_line(struct users *users, struct str line, struct err *err)
 {
-    struct str name = str_of(strsep(&line, ":"));
-    struct user user = {.role = role_named(str_of(strsep(&line, ":")))};
-    if (!line || user.role == ROLE_NONE || !str_copy(str_trim(str_of(line)), user.hash, sizeof user.hash))
+    struct str name = user_trim(str_cut(&line, ':'));
+    bool has_hash = memchr(line.p, ':', line.len);
+    struct user user = {.role = role_named(user_trim(str_cut(&line, ':')))};
+    if (!has_hash || user.role == ROLE_NONE || !str_copy(user_trim(line), user.hash, sizeof user.hash))
         return err_set(err, ERR_INVALID, "not name:role:hash with the role viewer, operator or admin");
     if (users_check_name(name, err) != 0)
         return err->code;
@@ -92,22 +97,26 @@ static int file_failed(const char *verb, const char *path, struct err *err)
                    strerror(errno));
 }
 
+/* Neither a name nor a hash has a #. */
+static struct str without_comment(struct str line)
+{
+    return user_trim(str_cut(&line, '#'));
+}
+
 int users_read(const char *path, struct users *out, struct err *err)
 {
     *out = (struct users){0};
-    FILE *file = fopen(path, "re");
-    if (!file)
-        return file_failed("read", path, err);
-    int rc = 0;
-    char *line = NULL;
-    size_t size = 0;
-    for (uint32_t number = 1; getline(&line, &size, file) > 0; number++)
-        if (line[0] != '#' && str_trim(str_of(line)).len > 0 && add_line(out, line, err) != 0)
+    struct str text;
+    int rc = user_file_read_once(path, USERS_FILE_MAX_BYTES, &text, err);
+    if (rc != 0)
+        return err_set(err, rc, "cannot read %s: %s", path, err->text);
+    struct str left = text;
+    for (uint32_t number = 1; left.len > 0; number++) {
+        struct str line = without_comment(str_cut(&left, '\n'));
+        if (line.len > 0 && add_line(out, line, err) != 0)
             rc = err_set(err, ERR_INVALID, "%s, line %u: %s", path, number, err->text);
-    if (ferror(file))
-        rc = file_failed("read", path, err);
-    free(line);
-    fclose(file);
+    }
+    user_file_free(text);
     return rc;
 }
 
@@ -116,22 +125,21 @@ int users_read(const char *path, struct users *out, struct err *err)
 /* The new file gets the owner of the old one: after `sudo mqconsole user` the daemon must still be able to read it. */
 static bool copy_others(const char *path, const char *name, int fd, bool *found)
 {
-    FILE *old = fopen(path, "re");
-    if (!old)
-        return errno == ENOENT;
     struct stat st;
-    bool good = fstat(fileno(old), &st) == 0 && fchown(fd, st.st_uid, st.st_gid) == 0 &&
-                fchmod(fd, st.st_mode & 0777) == 0;
-    char *line = NULL;
-    size_t size = 0;
-    while (good && getline(&line, &size, old) > 0)
-        if (str_is((struct str){line, strcspn(line, ":")}, name))
+    struct str text;
+    if (stat(path, &st) != 0)
+        return errno == ENOENT;
+    errno = EILSEQ; /* stays if the file can be read but is no text */
+    bool good = user_file_read_once(path, USERS_FILE_MAX_BYTES, &text, NULL) == 0 &&
+                fchown(fd, st.st_uid, st.st_gid) == 0 && fchmod(fd, st.st_mode & 0777) == 0;
+    for (struct str left = text; good && left.len > 0;) {
+        struct str line = str_cut(&left, '\n'), fields = line;
+        if (str_is(user_trim(str_cut(&fields, ':')), name))
             *found = true;
         else
-            good = dprintf(fd, "%.*s\n", (int)strcspn(line, "\n"), line) > 0;
-    good = good && !ferror(old);
-    free(line);
-    fclose(old);
+            good = dprintf(fd, "%.*s\n", (int)line.len, line.p) > 0;
+    }
+    user_file_free(text);
     return good;
 }
 

@@ -11,8 +11,8 @@ PAGE = os.path.join(ROOT, "docs", "configuration.md")
 BIN = os.environ.get("BIN", os.path.join(ROOT, "build", "release", "bin"))
 PROGRAMS = ("mqbroker", "mqnamesrv", "mqconsole", "mqspool")
 SETTING = re.compile(
-    r"^(?P<key>[\w.]+)=.*?  # default (?P<default>[^,]*), "
-    r"(?P<allowed>(?:secret )?text up to \d+ bytes(?:: \w+)?|-?\d+\.\.-?\d+(?: bytes, k m g allowed| \w+)?|[\w|]+), (?P<meaning>.*)$"
+    r"^# default (?P<default>[^,]*), "
+    r"(?P<allowed>(?:secret )?text up to \d+ bytes(?:: \w+)?|-?\d+\.\.-?\d+(?: bytes, k m g allowed| \w+)?|[\w|]+), (?P<meaning>.*)\n#?(?P<key>[\w.]+)=.*$"
 )
 IGNORED = re.compile(r"^# (?P<key>[\w.]+) is accepted without effect: (?P<meaning>.*)$")
 HEAD = """# Configuration
@@ -28,8 +28,12 @@ The names are those of RocketMQ's `broker.conf` and `namesrv.conf`, and such fil
 [`mqadmin updateBrokerConfig`](decisions/live-settings.md) changes some settings for a whole running group, and counts before all of these.
 `mqadmin getBrokerConfig` shows what is in force.
 
-With `-p` each program prints what a start would use. A wrong value ends the start, with a message that names file, line and
-setting and says what is allowed. An unknown setting is a warning that names the nearest known one.
+A wrong value ends the start, with a message that names file, line and setting and says what is allowed. An unknown setting is a
+warning that names the nearest known one. [Files and options](files.md) has the syntax: comments, units, encodings.
+
+With `-p` each program prints the settings that a start would use, as a valid file of settings without the secrets. Given any setting, it
+also checks them as a start does, reads the certificates, keys and ACL files that they name, and exits with a status other than 0 if the
+start would fail. It changes nothing. It does not look at the store, or at whether an address is this machine's and a port is free.
 
 Brokers replicate as Raft groups only. RocketMQ's file for a slave (`brokerRole=SLAVE`, `brokerId` above 0) or for controller mode is
 refused unless it has `dLegerPeers`: it would start a second, empty master. To turn a master and its slaves into a group, give all
@@ -62,7 +66,7 @@ def describe(program):
     done = call(program, "-p")
     assert done.returncode == 0, done.stderr
     settings, ignored = [], []
-    for line in done.stdout.splitlines():
+    for line in re.findall(r"(?:# default .*\n)?.+", done.stdout):
         setting, without = SETTING.match(line), IGNORED.match(line)
         assert setting or without, f"{program} -p: {line}"
         if setting:

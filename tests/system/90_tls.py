@@ -246,7 +246,7 @@ def test_rocketmq_properties_with_an_encrypted_key(root):
         f"tls.server.keyPath={root}/locked.key\ntls.server.keyPassword=sesame\ntls.protocols=TLSv1.2\n")
     Path(root, "broker.conf").write_text(f"tls.config.file={root}/tls.properties\ntls.protocols=TLSv1.3\n")
     printed = subprocess.run([PROGRAM, "-c", f"{root}/broker.conf", "-p"], capture_output=True, text=True).stdout
-    assert "tls.protocols=TLSv1.2 " in printed and "sesame" not in printed
+    assert "\ntls.protocols=TLSv1.2\n" in printed and "sesame" not in printed
     del broker.settings["tls.server.keyPath"]
     broker.settings["tls.config.file"] = f"{root}/tls.properties"
     with closing(broker.start().client()) as client:

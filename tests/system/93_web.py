@@ -291,7 +291,7 @@ def secrets_are_searched_for(root):
         path = os.path.join(os.environ["BIN"], program)
         done = subprocess.run([path, "-c", conf, "-p"], capture_output=True, text=True)
         seen[program] = done.stdout + done.stderr
-        names = re.findall(r"^([\w.]+)=", done.stdout, re.M)
+        names = re.findall(r"^#?([\w.]+)=", done.stdout, re.M)
         for name in set(names) & set(secrets):
             done = subprocess.run([path, "-p", "-D", f"{name}={SECRET}"], capture_output=True, text=True)
             assert done.returncode == 2 and "is a secret" in done.stderr and SECRET not in done.stderr, done
@@ -312,7 +312,7 @@ def no_request_changes_a_security_setting(root):
     until(broker.ready, "the broker is ready")
     for program, port, code in ("mqbroker", broker.port, UPDATE_CONFIG), ("mqnamesrv", mqadmin.NAMESRV_PORT, NAMESRV_UPDATE_CONFIG):
         table = subprocess.run([os.path.join(os.environ["BIN"], program), "-p"], capture_output=True, text=True).stdout
-        rows = re.findall(r"^(\S*(?:[Tt]ls|acl|[Aa]uth|audit|Path|File\b|Dir\b|Host|BlackList)\S*?)=(\S*)", table, re.M)
+        rows = re.findall(r"^#?(\S*(?:[Tt]ls|acl|[Aa]uth|audit|Path|File\b|Dir\b|Host|BlackList)\S*?)=(\S*)", table, re.M)
         assert len(rows) > 20, rows
         client = brokers.Client(port)
         for name, value in rows:

@@ -3,28 +3,24 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/folders.h"
-#include "common/mem.h"
+#include "common/user_file.h"
 #include "tools/mqadmin/ask.h"
 
 #define LIST_MAX_BYTES (15u << 20) /* it is sent in one frame */
 
 int files_parse(const char *path, struct json_doc **out, struct err *err)
 {
-    FILE *f = fopen(path, "rb");
-    if (!f)
-        return err_set(err, ERR_IO, "%s", strerror(errno));
-    char *text = mem_new(LIST_MAX_BYTES + 1, 1);
-    size_t len = fread(text, 1, LIST_MAX_BYTES + 1, f);
-    int rc = ferror(f) ? err_set(err, ERR_IO, "%s", strerror(errno)) : 0;
-    if (len > LIST_MAX_BYTES)
-        rc = err_set(err, ERR_TOO_LARGE, "more than %u MiB", LIST_MAX_BYTES >> 20);
-    rc = rc != 0 ? rc : json_parse((struct str){text, len}, SITE_NODES_MAX, out, err);
-    free(text);
-    fclose(f);
+    struct str text;
+    int rc = user_file_read_once(path, LIST_MAX_BYTES, &text, err);
+    if (rc == ERR_TOO_LARGE)
+        return err_set(err, rc, "more than %u MiB", LIST_MAX_BYTES >> 20);
+    rc = rc != 0 ? rc : json_parse_file(text, SITE_NODES_MAX, out, err);
+    user_file_free(text);
     return rc;
 }
 

@@ -4,16 +4,16 @@
 
 #include "common/key_make.h"
 #include "common/secret.h"
+#include "common/user_file.h"
 #include "tools/mqadmin/accounts.h"
 
 /* ---- a user's password ---- */
 
 static int read_password_line(struct access_key *key, struct err *err)
 {
-    if (!fgets(key->secret, sizeof key->secret, stdin))
-        return err_set(err, ERR_INVALID, "-f -: standard input has no line");
-    key->secret[strcspn(key->secret, "\r\n")] = '\0';
-    return 0;
+    return user_input_line(key->secret, sizeof key->secret, err) == 0
+               ? 0
+               : err_set(err, ERR_INVALID, "-f -: %s", err->text);
 }
 
 /* It is kept or shown before any broker gets it, so that it is not lost when only some of them obey. */

@@ -5,18 +5,50 @@
 #include <signal.h>
 
 #include "common/daemon.h"
+#include "common/http_server.h"
 #include "common/log.h"
+#include "common/namesrv_list.h"
 #include "tools/mqspool/life.h"
 
-static const char usage[] = "usage: mqspool [-c spool.conf] [-n host:port] [-D key=value]... [-p] [-h] [-v]\n"
-                            "  -c FILE   settings, in properties syntax\n"
-                            "  -n LIST   nameservers of the cluster, host:port;host:port\n"
-                            "  -D K=V    one setting, over the file\n"
-                            "  -p        print every setting with value, default and meaning, and end\n"
-                            "  -h, --help, -v, --version\n";
+static const char usage[] =
+    "usage: mqspool [-c spool.conf] [-n host:port] [-D key=value]... [-p] [-h] [-v]\n"
+    "  -c FILE   settings, in properties syntax\n"
+    "  -n LIST   nameservers of the cluster, host:port;host:port\n"
+    "  -D K=V    one setting, over the file\n"
+    "  -p        print every setting with value, default and meaning, check them, and end\n"
+    "  -h, --help, -v, --version\n";
 
-static int run(const struct settings *settings)
+static int check_client(const struct settings *s, struct err *err)
 {
+    lmq_options *options = lmq_options_new();
+    struct credentials *credentials = NULL;
+    int rc = settings_to_options(s, options, err);
+    if (rc == 0 && options->namesrv[0] == '\0' && options->brokers[0] == '\0')
+        rc = err_set(err, ERR_INVALID, "namesrvAddr: no address");
+    if (rc == 0 && namesrv_list_check(options->namesrv, err) != 0)
+        rc = err_set(err, ERR_INVALID, "namesrvAddr: %s", err->text);
+    rc = rc != 0 ? rc : login_open(&options->login, &credentials, err);
+    rc = rc != 0 ? rc : settings_check_credentials(s, credentials, err);
+    credentials_free(credentials);
+    lmq_options_free(options);
+    return rc;
+}
+
+static int check(struct conf *conf, struct err *err)
+{
+    const struct settings *s = conf->settings;
+    const struct daemon_port ports[] = {{"listenPort", s->listen_host, s->listen_port},
+                                        {"httpPort", s->http_host, s->http_port}};
+    const struct tls_settings https = settings_https(s);
+    int rc = settings_check(s, err);
+    rc = rc != 0 ? rc : check_client(s, err);
+    rc = rc != 0 ? rc : daemon_check_ports(ports, sizeof ports / sizeof ports[0], err);
+    return rc == 0 && s->http_port != 0 ? http_check_tls(&https, err) : rc;
+}
+
+static int run(const struct conf *conf)
+{
+    const struct settings *settings = conf->settings;
     sigset_t ending;
     sigemptyset(&ending);
     sigaddset(&ending, SIGTERM);
@@ -24,10 +56,8 @@ static int run(const struct settings *settings)
     ENSURE(pthread_sigmask(SIG_BLOCK, &ending, NULL) == 0);
     struct mqspool *m;
     struct err err;
-    if (life_begin(settings, &m, &err) != 0) {
-        fprintf(stderr, "mqspool: %s\n", err.text);
-        return 1;
-    }
+    if (life_begin(settings, &m, &err) != 0)
+        return daemon_fail("mqspool", conf, &err);
     LOG_INFO("mqspool started", "host=%s port=%lld dir=%s", settings->listen_host,
              (long long)settings->listen_port, settings->data_dir);
     int signo;
@@ -42,9 +72,10 @@ int main(int argc, char **argv)
     struct settings settings = {0};
     struct conf conf;
     conf_init(&conf, settings_rows, settings_row_count, &settings);
+    conf.check = check;
     int status = daemon_start("mqspool", usage, argc, argv, &conf, "namesrvAddr");
     if (status == DAEMON_GO_ON)
-        status = run(&settings);
+        status = run(&conf);
     conf_release(&conf);
     return status;
 }

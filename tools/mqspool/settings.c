@@ -9,22 +9,24 @@
 #include "common/cut.h"
 #include "common/tls.h"
 
+#define CERTIFICATE_RELOAD_MS 1000
+
 const struct conf_row settings_rows[] = {
-    CONF_STRING_ROW("namesrvAddr", namesrv, NULL, "nameservers of the cluster, host:port;host:port"),
+    CONF_WORDS_ROW("namesrvAddr", namesrv, NULL, "nameservers of the cluster, host:port;host:port"),
     CONF_STRING_ROW("dataDir", data_dir, NULL,
                     "directory of the spool, the routes and the ports; must be set"),
     CONF_STRING_ROW("accessKeyFile", key_file, NULL,
                     "the key that signs all requests, in place of the application's; read again each second"),
     CONF_STRING_ROW("tlsConfigFile", tls_file, NULL, "a tls.properties: speak TLS to the cluster"),
-    CONF_STRING_ROW("listenHost", listen_host, "127.0.0.1",
-                    "numeric address to listen on; routes name it as the address of every broker"),
+    CONF_WORDS_ROW("listenHost", listen_host, "127.0.0.1",
+                   "numeric address to listen on; routes name it as the address of every broker"),
     CONF_INT_ROW("listenPort", listen_port, "9700", 1, 65000, NULL,
                  "the application's namesrvAddr; each broker group gets one of the ports that follow"),
     CONF_BOOL_ROW(
         "listenBeyondLoopback", beyond_loopback, "false",
         "listenHost may be an address that other machines reach; not with a key or a client certificate"),
     CONF_INT_ROW("httpPort", http_port, "0", 0, 65535, NULL, "port of /livez /readyz /metrics; 0: none"),
-    CONF_STRING_ROW("httpHost", http_host, "127.0.0.1", "address of the HTTP port"),
+    CONF_WORDS_ROW("httpHost", http_host, "127.0.0.1", "address of the HTTP port"),
     {"tls.http.mode", CONF_ENUM, CONF_AT(https.mode), "permissive", 0, 0, "disabled|permissive|enforcing",
      NULL, "TLS on the HTTP port; permissive without a certificate means disabled"},
     CONF_STRING_ROW("tls.server.certPath", https.cert_path, NULL, "the certificate of the HTTP port (PEM)"),
@@ -38,9 +40,9 @@ const struct conf_row settings_rows[] = {
                  "of waiting for a broker group, after which more for it is refused; nothing is deleted"),
     CONF_INT_ROW("localSpoolReplayRate", replay_rate, "0", 0, 10000000, "messages",
                  "a second out of the spool; 0: as many as brokers take"),
-    CONF_STRING_ROW("localSpoolGiveUp", given_up, NULL,
-                    "broker groups and topics that will never be back, name;name: what waits for them is set "
-                    "aside, and such groups leave the routes"),
+    CONF_WORDS_ROW("localSpoolGiveUp", given_up, NULL,
+                   "broker groups and topics that will never be back, name;name: what waits for them is set "
+                   "aside, and such groups leave the routes"),
     CONF_INT_ROW("pollNameServerInterval", poll_ms, "5000", 100, 3600000, "ms",
                  "between looks at the route of a topic"),
     CONF_SIZE_ROW("maxMessageSize", message_max_bytes, "4m", 1, LARGE_BODY_MAX,
@@ -50,8 +52,8 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("connectionsMax", conns_max, "1024", 1, 65536, "connections", "to each port at a time"),
     CONF_BOOL_ROW("enableReconciliation", reconciliation, "false",
                   "count the application's sends, and report them for mqadmin reconcile"),
-    CONF_STRING_ROW("clientOptions", client_options, NULL,
-                    "more settings of the client library, name=value name=value"),
+    CONF_WORDS_ROW("clientOptions", client_options, NULL,
+                   "more settings of the client library, name=value name=value"),
 };
 const uint32_t settings_row_count = sizeof settings_rows / sizeof settings_rows[0];
 
@@ -95,6 +97,13 @@ int settings_check_credentials(const struct settings *s, const struct credential
                    "listenHost=%s is not a loopback address, and mqspool has a key or a certificate: whoever "
                    "reached it would act with them. Run one mqspool beside each application",
                    s->listen_host);
+}
+
+struct tls_settings settings_https(const struct settings *s)
+{
+    return (struct tls_settings){.http_mode = HTTP_TLS_DISABLED + s->https.mode,
+                                 .server = {.cert_path = s->https.cert_path, .key_path = s->https.key_path},
+                                 .reload_ms = CERTIFICATE_RELOAD_MS};
 }
 
 static int set(lmq_options *options, struct err *err, const char *name, const char *fmt, ...)

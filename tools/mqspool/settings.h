@@ -5,6 +5,7 @@
 #include "client/ledgermq.h"
 #include "common/conf.h"
 #include "common/credentials.h"
+#include "common/tls_settings.h"
 
 struct settings {
     char *namesrv, *data_dir, *listen_host, *http_host, *given_up, *client_options, *key_file, *tls_file;
@@ -28,5 +29,7 @@ int settings_check_credentials(const struct settings *s, const struct credential
                                struct err *err) MUSTCHECK;
 /* Set up the library, which forwards and spools. ERR_INVALID. */
 int settings_to_options(const struct settings *s, lmq_options *options, struct err *err) MUSTCHECK;
+/* The TLS of the HTTP port. The texts are lent. */
+struct tls_settings settings_https(const struct settings *s);
 
 #endif

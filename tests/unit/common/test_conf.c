@@ -99,8 +99,7 @@ START_TEST(test_bad_values_name_everything)
     ck_assert_int_eq(read_text("brokerRole=BOSS"), ERR_INVALID);
     ck_assert_str_eq(
         err.text, "broker.conf:1: brokerRole=BOSS is not allowed; allowed: ASYNC_MASTER|SYNC_MASTER|SLAVE");
-    static const char *const bad[] = {"listenPort=",
-                                      "listenPort=0",
+    static const char *const bad[] = {"listenPort=0",
                                       "listenPort=1 2",
                                       "listenPort=x",
                                       "listenPort=99999999999999999999",
@@ -111,7 +110,6 @@ START_TEST(test_bad_values_name_everything)
                                       "mappedFileSizeCommitLog=1t",
                                       "mappedFileSizeCommitLog=g",
                                       "mappedFileSizeCommitLog=9999999999999g",
-                                      "mappedFileSizeCommitLog=",
                                       "brokerRole=",
                                       "brokerRole=SLAV",
                                       "brokerRole=SLAVE|",
@@ -216,13 +214,13 @@ START_TEST(test_print)
     conf_print(&conf, out);
     fclose(out);
     ck_assert_str_eq(text,
-                     "brokerName=b  # default broker-a, text up to 4096 bytes, name of the group (set)\n"
-                     "storePathRootDir=  # default unset, text up to 4096 bytes, where data lives\n"
-                     "listenPort=5  # default 10911, 1..65535, port for clients (set)\n"
-                     "mappedFileSizeCommitLog=1073741824  # default 1g, 1024..2147483648 bytes, k m g "
-                     "allowed, size of a segment\n"
-                     "brokerRole=ASYNC_MASTER  # default ASYNC_MASTER, ASYNC_MASTER|SYNC_MASTER|SLAVE, role\n"
-                     "autoCreateTopicEnable=true  # default true, true|false, create topics on first use\n"
+                     "# default broker-a, text up to 4096 bytes, name of the group (set)\nbrokerName=b\n"
+                     "# default unset, text up to 4096 bytes, where data lives\n#storePathRootDir=\n"
+                     "# default 10911, 1..65535, port for clients (set)\nlistenPort=5\n"
+                     "# default 1g, 1024..2147483648 bytes, k m g allowed, size of a segment\n"
+                     "mappedFileSizeCommitLog=1073741824\n"
+                     "# default ASYNC_MASTER, ASYNC_MASTER|SYNC_MASTER|SLAVE, role\nbrokerRole=ASYNC_MASTER\n"
+                     "# default true, true|false, create topics on first use\nautoCreateTopicEnable=true\n"
                      "# deleteWhen is accepted without effect: retention goes by size and age\n");
     free(text);
 }

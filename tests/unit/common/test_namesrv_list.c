@@ -187,7 +187,7 @@ START_TEST(a_file_has_limits)
     write_bytes(text, sizeof text - 1);
     ck_assert_str_eq(read_source(file_word), "a:1");
     write_bytes(text, sizeof text);
-    assert_has(read_source(file_word), "longer than");
+    assert_has(read_source(file_word), "more than 32768 bytes");
 }
 END_TEST
 

@@ -70,7 +70,7 @@ START_TEST(test_it_is_not_printed_nor_answered)
     FILE *out = open_memstream(&text, &len);
     conf_print(&conf, out);
     fclose(out);
-    ck_assert_msg(!strstr(text, "hunter2") && strstr(text, "password=  #") &&
+    ck_assert_msg(!strstr(text, "hunter2") && strstr(text, "\n#password=\n") &&
                       strstr(text, "(set, not shown)"),
                   "%s", text);
     free(text);
