@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "common/escape.h"
 #include "common/http_server.h"
 #include "common/mem.h"
 #include "common/secret.h"
@@ -125,7 +126,7 @@ static void raise_file_limit(void)
 int daemon_fail(const char *name, const struct conf *conf, const struct err *err)
 {
     const char *where = conf_locate(conf, err);
-    fprintf(stderr, "%s: %s%s%s\n", name, where ? where : "", where ? ": " : "", err->text);
+    escape_fprintf(stderr, "%s: %s%s%s\n", name, where ? where : "", where ? ": " : "", err->text);
     return 1;
 }
 
@@ -174,7 +175,8 @@ int daemon_start(const char *name, const char *usage, int argc, char **argv, str
     struct err err;
     secret_guard_process();
     if (read_all(&c, &err) != 0) {
-        fprintf(stderr, "%s: %s\n%s", name, err.text, c.misused ? usage : "");
+        escape_fprintf(stderr, "%s: %s\n", name, err.text);
+        fputs(c.misused ? usage : "", stderr);
         return 2;
     }
     if (c.help) {

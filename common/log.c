@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/escape.h"
 
 #define LINE_MAX_BYTES 2048 /* with newline; longer lines are cut */
 _Static_assert(LINE_MAX_BYTES <= PIPE_BUF, "a line must fit into one atomic write");
@@ -64,15 +65,6 @@ static void write_line(const char *prefix, const char *text)
         dropped++;
 }
 
-/* Texts may hold names chosen by clients: no line breaks and no terminal control through them. */
-static void mask_control(char *text)
-{
-    for (unsigned char *p = (unsigned char *)text; *p != 0; p++) {
-        if (*p < 0x20 || *p == 0x7f)
-            *p = '?';
-    }
-}
-
 static void format_prefix(char *dst, size_t size, enum log_level level)
 {
     char time[CLOCK_TEXT_SIZE];
@@ -92,9 +84,10 @@ void log_write(enum log_level level, const char *event, const char *fmt, ...)
     va_end(args);
     if (more <= 0)
         text[used > 0 ? used - 1 : 0] = 0;
-    mask_control(text);
+    char shown[LINE_MAX_BYTES];
+    escape_copy(str_of(text), shown, sizeof shown); /* it may hold names that clients have chosen */
     if (custom_sink) {
-        custom_sink(custom_sink_arg, level, text);
+        custom_sink(custom_sink_arg, level, shown);
         return;
     }
     format_prefix(prefix, sizeof prefix, level);
@@ -105,7 +98,7 @@ void log_write(enum log_level level, const char *event, const char *fmt, ...)
         dropped = 0;
         write_line(prefix, lost);
     }
-    write_line(prefix, text);
+    write_line(prefix, shown);
     pthread_mutex_unlock(&lock);
 }
 

@@ -5,7 +5,7 @@
  *
  * A healthy running cluster prints nothing by the second; near disk and network errors use LOG_*_EVERY, which
  * prints at most once in `ms` per call site and adds suppressed=n. Any thread. Never blocks on a slow sink:
- * when stderr cannot take the line it is dropped and counted. Control characters in a line become '?'.
+ * when stderr cannot take the line it is dropped and counted. Control characters are escaped (escape.h).
  */
 #ifndef COMMON_LOG_H
 #define COMMON_LOG_H

@@ -20,6 +20,8 @@
 #include <unistd.h>
 
 #include "common/bytes.h"
+#include "common/escape.h"
+#include "common/jsonstr.h"
 #include "common/mem.h"
 #include "common/secret.h"
 #include "common/version.h"
@@ -53,24 +55,18 @@ struct field {
 
 static void print_json_text(const char *text)
 {
-    putchar('"');
-    for (; *text; text++) {
-        if (*text == '"' || *text == '\\')
-            putchar('\\');
-        if ((unsigned char)*text < 0x20)
-            printf("\\u%04x", *text);
-        else
-            putchar(*text);
-    }
-    putchar('"');
+    struct bld quoted = bld_of(SIZE_MAX);
+    jsonstr_quote(&quoted, str_of(text), false);
+    escape_write(stdout, (struct str){(const char *)quoted.b->data, quoted.b->len});
+    bld_drop(&quoted);
 }
 
 static void print_line(const struct dump *d, const char *what, const struct field *fields, size_t count)
 {
     if (d->json) {
-        printf("{\"what\":\"%s\"", what);
+        escape_printf("{\"what\":\"%s\"", what);
         for (size_t i = 0; i < count; i++) {
-            printf(",\"%s\":", fields[i].key);
+            escape_printf(",\"%s\":", fields[i].key);
             if (fields[i].text)
                 print_json_text(fields[i].text);
             else
@@ -79,12 +75,13 @@ static void print_line(const struct dump *d, const char *what, const struct fiel
         puts("}");
         return;
     }
-    printf("%s", what);
+    escape_printf("%s", what);
     for (size_t i = 0; i < count; i++) {
         if (fields[i].text)
-            printf(strchr(fields[i].text, ' ') ? " %s=\"%s\"" : " %s=%s", fields[i].key, fields[i].text);
+            escape_printf(strchr(fields[i].text, ' ') ? " %s=\"%s\"" : " %s=%s", fields[i].key,
+                          fields[i].text);
         else
-            printf(" %s=%" PRIu64, fields[i].key, fields[i].number);
+            escape_printf(" %s=%" PRIu64, fields[i].key, fields[i].number);
     }
     putchar('\n');
 }
@@ -112,7 +109,7 @@ static int dump_hard(struct dump *d)
     uint8_t block[META_BLOCK_BYTES];
     int fd = d->ops.open(&d->disk, META_PATH, false);
     if (fd < 0) {
-        fprintf(stderr, "logdump: %s/" META_PATH ": %s\n", d->disk.root, strerror(-fd));
+        escape_fprintf(stderr, "logdump: %s/" META_PATH ": %s\n", d->disk.root, strerror(-fd));
         return EXIT_UNREADABLE;
     }
     int bad = 0;
@@ -181,7 +178,7 @@ static int dump_end(struct dump *d, const struct segment_scan *scan)
     struct segment_rest rest;
     struct err err;
     if (segment_look_behind(scan, scan->limit, &rest, &err) != 0) {
-        fprintf(stderr, "logdump: %s\n", err.text);
+        escape_fprintf(stderr, "logdump: %s\n", err.text);
         return EXIT_UNREADABLE;
     }
     if (rest.mark_seen && rest.mark.start > scan->pos)
@@ -209,7 +206,7 @@ static int dump_segment(struct dump *d, dl_pos_t first_pos, bool first, bool las
     int64_t n = fd < 0 ? fd : d->ops.pread(&d->disk, fd, bytes, sizeof bytes, 0);
     int64_t size = n < 0 ? n : d->ops.size(&d->disk, fd);
     if (size < 0) {
-        fprintf(stderr, "logdump: %s/%s: %s\n", d->disk.root, path, strerror((int)-size));
+        escape_fprintf(stderr, "logdump: %s/%s: %s\n", d->disk.root, path, strerror((int)-size));
         return EXIT_UNREADABLE;
     }
     int rc = n < (int64_t)sizeof bytes ? err_set(&err, ERR_DAMAGED, "%s: the head is cut off", path)
@@ -246,7 +243,7 @@ static int dump_segment(struct dump *d, dl_pos_t first_pos, bool first, bool las
               NUM("last_term", scan->term), NUM("end_pos", scan->pos));
         rc = last ? dump_end(d, scan) : EXIT_GOOD;
     } else {
-        fprintf(stderr, "logdump: %s\n", err.text);
+        escape_fprintf(stderr, "logdump: %s\n", err.text);
         rc = EXIT_UNREADABLE;
     }
     d->ops.close(&d->disk, fd);
@@ -258,7 +255,7 @@ static int dump_segments(struct dump *d)
     struct segment_scan scan = {0};
     int rc = d->ops.list(&d->disk, SEGMENT_DIR, list_one, d);
     if (rc != 0) {
-        fprintf(stderr, "logdump: %s/" SEGMENT_DIR ": %s\n", d->disk.root, strerror(-rc));
+        escape_fprintf(stderr, "logdump: %s/" SEGMENT_DIR ": %s\n", d->disk.root, strerror(-rc));
         return EXIT_UNREADABLE;
     }
     if (d->seg_count > 0)
@@ -330,12 +327,12 @@ int main(int argc, char **argv)
     if (optind + 1 != argc)
         return usage(stderr);
     if (stat(argv[optind], &st) != 0 || !S_ISDIR(st.st_mode)) {
-        fprintf(stderr, "logdump: %s: no such directory\n", argv[optind]);
+        escape_fprintf(stderr, "logdump: %s: no such directory\n", argv[optind]);
         return EXIT_UNREADABLE;
     }
     int rc = disk_posix_init(&d.disk, argv[optind]);
     if (rc != 0) {
-        fprintf(stderr, "logdump: %s: %s\n", argv[optind], strerror(-rc));
+        escape_fprintf(stderr, "logdump: %s: %s\n", argv[optind], strerror(-rc));
         return EXIT_UNREADABLE;
     }
     d.ops = *d.disk.ops;

@@ -6,6 +6,7 @@ import base64
 import hmac
 import json
 import os
+import re
 import sys
 import time
 import urllib.request
@@ -71,6 +72,12 @@ def word(key):
     return {"zh": zh, "en": en}.get(os.environ.get("NOTIFY_LANGUAGE"), f"{zh} {en}")
 
 
+def escaped(name):
+    """A client chooses its own name, and must not add lines or turn the text around. The rule of common/escape.h."""
+    controls = r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]"
+    return re.sub(controls, lambda c: {"\n": r"\n", "\r": r"\r", "\t": r"\t"}.get(c[0], f"\\u{ord(c[0]):04x}"), name)
+
+
 def paragraph(console, news, problem):
     where = " / ".join(filter(None, map(problem.get, ("group", "topic", "client", "broker", "replica"))))
     head = f"[{word(problem['severity'] if news == 'began' else news)}] {word(problem['kind'])}"
@@ -78,7 +85,7 @@ def paragraph(console, news, problem):
         divisor, unit = UNITS.get(problem["kind"], (1, ""))
         head += f" ({problem['value'] / divisor:,.0f}{unit})"
     if where:
-        head += ": " + " ".join(where.split())  # a client chooses its own name, and must not add lines
+        head += ": " + escaped(where)
     since = time.strftime("%Y-%m-%d %H:%M:%S %Z", time.localtime(problem["since"] / 1000))
     return f"{head}\n{word('since')} {since}\n{console.rstrip('/')}{problem['link']}"
 

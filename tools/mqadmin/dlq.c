@@ -4,6 +4,7 @@
 
 #include "client/admin/jsonl.h"
 #include "client/admin/resend.h"
+#include "common/escape.h"
 #include "common/mem.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/library.h"
@@ -164,7 +165,7 @@ static int resend_letter(void *arg, const struct scan_queue *q, const struct sto
         return 0;
     int rc = resend(r, q->broker->name, m, id, err);
     if (r->all && (rc == ERR_INVALID || rc == ERR_DAMAGED)) { /* or no `all` would ever come behind it */
-        fprintf(stderr, "mqadmin: passed over: %s\n", err->text);
+        escape_fprintf(stderr, "mqadmin: passed over: %s\n", err->text);
         r->passed_over++;
         return 0;
     }

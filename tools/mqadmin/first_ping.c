@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/escape.h"
 #include "common/namesrv_alarm.h"
 
 #define PING_TIMEOUT_MS 4000u
@@ -106,7 +107,7 @@ int first_ping(struct admin *a, struct err *err)
         return 0;
     take_news(a);
     if (namesrv_list_trouble(a->namesrv_list, &roll.why) != 0 && a->namesrv.count > 0)
-        fprintf(stderr, "mqadmin: %s\n", roll.why.text);
+        escape_fprintf(stderr, "mqadmin: %s\n", roll.why.text);
     if (!needs_nameserver(a))
         return 0;
     ping_all(asker_loop(a->asker), &a->namesrv, &roll);
@@ -118,7 +119,7 @@ int first_ping(struct admin *a, struct err *err)
         (void)ask_round_ended(ERR_CLOSED, a->namesrv.count, &roll.why);
     if (roll.brokers == 0)
         return err_set(err, ERR_IO, NAMESRV_ALARM ": no nameserver answers; %s", roll.why.text);
-    fprintf(stderr, "mqadmin: " NAMESRV_ALARM ": only brokers answer; %s\n", roll.why.text);
+    escape_fprintf(stderr, "mqadmin: " NAMESRV_ALARM ": only brokers answer; %s\n", roll.why.text);
     ask_first(&a->namesrv, roll.broker_index);
     return 0;
 }

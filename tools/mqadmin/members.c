@@ -4,6 +4,7 @@
  */
 #include "common/clock.h"
 #include "common/codes.h"
+#include "common/escape.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/raft.h"
 #include "tools/mqadmin/report.h"
@@ -95,7 +96,7 @@ static int ask_until_done(struct admin *a, uint64_t wait_ms, bool *was_member, s
             return err_set(err, ERR_TIMEOUT, "not done yet: the group goes on with it, and waits for %s",
                            now.waits_for);
         if (now_ms > begun_ms + TELL_MS && strcmp(now.waits_for, told.waits_for) != 0) {
-            fprintf(stderr, "waiting for %s\n", now.waits_for);
+            escape_fprintf(stderr, "waiting for %s\n", now.waits_for);
             told = now;
         }
         while (clock_mono_ms() < now_ms + POLL_MS)
@@ -117,10 +118,10 @@ static int change_replicas(struct admin *a, struct err *err)
     if (a->json)
         printf("{\"done\":true}\n");
     if (!a->json && admin_has(a, 'a'))
-        printf("%s is a voter\n", admin_value(a, 'a'));
+        escape_printf("%s is a voter\n", admin_value(a, 'a'));
     if (!a->json && admin_has(a, 'r'))
-        printf("%s is %s\n", admin_value(a, 'r'),
-               was_member ? "removed" : "not in this group: it has left before, or was never added");
+        escape_printf("%s is %s\n", admin_value(a, 'r'),
+                      was_member ? "removed" : "not in this group: it has left before, or was never added");
     return 0;
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/codes.h"
+#include "common/escape.h"
 #include "common/json_put.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/library.h"
@@ -41,10 +42,10 @@ static int make_message(struct admin *a, lmq_message **out, struct err *err)
 static void print_sent(const struct admin *a, const lmq_send_result *r)
 {
     if (!a->json) {
-        printf("%-32s  %-4s  %-20s    %-32s  %s\n", "#Broker Name", "#QID", "#Send Result", "#MsgId",
-               "#OffsetMsgId");
-        printf("%-32s  %-4d  %-20s    %-32s  %s\n", r->broker, r->queue_id, "SEND_OK", r->message_id,
-               r->offset_id);
+        escape_printf("%-32s  %-4s  %-20s    %-32s  %s\n", "#Broker Name", "#QID", "#Send Result", "#MsgId",
+                      "#OffsetMsgId");
+        escape_printf("%-32s  %-4d  %-20s    %-32s  %s\n", r->broker, r->queue_id, "SEND_OK", r->message_id,
+                      r->offset_id);
         return;
     }
     struct admin_out o;

@@ -1,6 +1,7 @@
 /* planning.c - see planning.h. */
 #include "tools/mqadmin/planning.h"
 
+#include "common/escape.h"
 #include "common/json_put.h"
 #include "tools/mqadmin/ask.h"
 
@@ -52,7 +53,7 @@ int planning_run(struct admin *a, plan_preview *preview, struct admin_out *args,
         rc = plan_apply(p, err);
     for (size_t i = 0; i < sizeof warnings / sizeof warnings[0]; i++)
         if (plan_warns(p, warnings[i].code))
-            fprintf(stderr, "mqadmin: %s\n", warnings[i].text);
+            escape_fprintf(stderr, "mqadmin: %s\n", warnings[i].text);
     report(a, p);
     if (a->dry_run)
         report_note(a, "dry run: nothing was changed\n");

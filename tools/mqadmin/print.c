@@ -46,10 +46,12 @@ static void print_message(const struct reading *r, const lmq_message *m)
         body.p = lmq_message_body(m, &body.len);
     report_note(a,
                 "MSGID: %s MessageExt [offsetMsgId=%s, brokerName=%s, queueId=%d, queueOffset=%" PRId64
-                ", storeTimestamp=%" PRId64 ", tags=%s, keys=%s] BODY: %.*s\n",
+                ", storeTimestamp=%" PRId64 ", tags=%s, keys=%s]",
                 lmq_message_id(m), lmq_message_offset_id(m), lmq_message_broker(m), lmq_message_queue_id(m),
-                lmq_message_queue_offset(m), lmq_message_store_ms(m), lmq_message_tag(m), lmq_message_keys(m),
-                (int)body.len, body.p);
+                lmq_message_queue_offset(m), lmq_message_store_ms(m), lmq_message_tag(m),
+                lmq_message_keys(m));
+    report_note_str(a, " BODY: ", body);
+    report_note(a, "\n");
     report_text(a, lmq_message_id(m));
     report_text(a, lmq_message_offset_id(m));
     report_text(a, lmq_message_broker(m));

@@ -7,6 +7,7 @@
 #include "client/admin/resend.h"
 #include "client/compress.h"
 #include "common/codes.h"
+#include "common/escape.h"
 #include "common/json_put.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/library.h"
@@ -30,9 +31,9 @@ static void print_properties(const struct stored *m)
 {
     struct str left = m->properties, key, value;
     const char *between = "";
-    printf("%-20s {", "Properties:");
+    escape_printf("%-20s {", "Properties:");
     while (props_next(&left, &key, &value)) {
-        printf("%s%.*s=%.*s", between, (int)key.len, key.p, (int)value.len, value.p);
+        escape_printf("%s%.*s=%.*s", between, (int)key.len, key.p, (int)value.len, value.p);
         between = ", ";
     }
     printf("}\n");
@@ -40,29 +41,32 @@ static void print_properties(const struct stored *m)
 
 static void print_stored(const struct admin *a, const char *id, const struct stored *m)
 {
-    printf("%-20s %s\n", "OffsetID:", id);
-    printf("%-20s %.*s\n", "Topic:", (int)m->topic.len, m->topic.p);
+    escape_printf("%-20s %s\n", "OffsetID:", id);
+    escape_printf("%-20s %.*s\n", "Topic:", (int)m->topic.len, m->topic.p);
     char text[1024];
-    printf("%-20s [%s]\n", "Tags:", property(m, "TAGS", text));
-    printf("%-20s [%s]\n", "Keys:", property(m, "KEYS", text));
-    printf("%-20s %d\n", "Queue ID:", m->queue_id);
-    printf("%-20s %" PRId64 "\n", "Queue Offset:", m->queue_offset);
-    printf("%-20s %" PRId64 "\n", "CommitLog Offset:", m->physical_offset);
-    printf("%-20s %d\n", "Reconsume Times:", m->reconsume_times);
+    escape_printf("%-20s [%s]\n", "Tags:", property(m, "TAGS", text));
+    escape_printf("%-20s [%s]\n", "Keys:", property(m, "KEYS", text));
+    escape_printf("%-20s %d\n", "Queue ID:", m->queue_id);
+    escape_printf("%-20s %" PRId64 "\n", "Queue Offset:", m->queue_offset);
+    escape_printf("%-20s %" PRId64 "\n", "CommitLog Offset:", m->physical_offset);
+    escape_printf("%-20s %d\n", "Reconsume Times:", m->reconsume_times);
     char time[32];
-    printf("%-20s %s\n", "Born Timestamp:", admin_time(m->born_ms, time));
-    printf("%-20s %s\n", "Store Timestamp:", admin_time(m->store_ms, time));
+    escape_printf("%-20s %s\n", "Born Timestamp:", admin_time(m->born_ms, time));
+    escape_printf("%-20s %s\n", "Store Timestamp:", admin_time(m->store_ms, time));
     char host[HOST_TEXT_MAX];
     stored_host(m->born_ip, m->born_ip_len, m->born_port, host);
-    printf("%-20s %s\n", "Born Host:", host);
+    escape_printf("%-20s %s\n", "Born Host:", host);
     stored_host(m->store_ip, m->store_ip_len, m->store_port, host);
-    printf("%-20s %s\n", "Store Host:", host);
-    printf("%-20s %d\n", "System Flag:", m->sys_flag);
+    escape_printf("%-20s %s\n", "Store Host:", host);
+    escape_printf("%-20s %d\n", "System Flag:", m->sys_flag);
     print_properties(m);
-    if (admin_has(a, 'f'))
-        printf("%-20s %.*s\n", "Message Body:", (int)m->body.len, m->body.p);
-    else
-        printf("%-20s %zu\n", "Message Body Size:", m->body.len);
+    if (admin_has(a, 'f')) {
+        escape_printf("%-20s ", "Message Body:");
+        escape_write(stdout, m->body);
+        putchar('\n');
+    } else {
+        escape_printf("%-20s %zu\n", "Message Body Size:", m->body.len);
+    }
 }
 
 static void put_stored(struct jw *w, const char *id, const struct stored *m)

@@ -169,7 +169,8 @@ static void report_verdict(struct admin *a, const struct books *b)
     struct verdict v = {0};
     verdict_find(&v, b);
     report_findings(a, &v);
-    report_note(a, "%s", v.count > 0 ? "\n" : "");
+    if (v.count > 0)
+        report_note(a, "\n");
     if (v.unlisted > 0)
         fprintf(stderr, "mqadmin: %" PRId64 " more findings are not listed\n", v.unlisted);
     report_field(a, "First minute: ", "firstMinute");

@@ -1,11 +1,11 @@
 /* report.c - see report.h. */
 #include "tools/mqadmin/report.h"
 
-#include <ctype.h>
 #include <math.h>
 #include <stdarg.h>
 #include <time.h>
 
+#include "common/escape.h"
 #include "common/mem.h"
 
 #define FORMATTED_MAX 4096 /* bytes of report_fmt and report_done; more are cut */
@@ -26,20 +26,13 @@ static bool is_end(const struct column *c)
     return !c->title && !c->key;
 }
 
-/* Names come from clients, and must not be able to steer the operator's terminal. */
-static void print_harmless(struct str text)
-{
-    for (size_t i = 0; i < text.len; i++)
-        putchar(iscntrl((unsigned char)text.p[i]) ? '?' : text.p[i]);
-}
-
 static void print_cell(struct report *r, int width, struct str text)
 {
-    int missing = abs(width) > (int)text.len ? abs(width) - (int)text.len : 0;
+    int len = (int)escape_len(text), missing = abs(width) > len ? abs(width) - len : 0;
     r->blanks += width > 0 ? missing : 0;
     for (; text.len > 0 && r->blanks > 0; r->blanks--)
         putchar(' ');
-    print_harmless(text);
+    escape_write(stdout, text);
     r->blanks += GAP + (width < 0 ? missing : 0);
 }
 
@@ -225,7 +218,7 @@ void report_note(struct admin *a, const char *fmt, ...)
     va_list args;
     va_start(args, fmt);
     if (!a->json)
-        vprintf(fmt, args);
+        escape_vfprintf(stdout, fmt, args);
     va_end(args);
 }
 
@@ -234,7 +227,7 @@ void report_note_str(struct admin *a, const char *label, struct str value)
     if (a->json)
         return;
     fputs(label, stdout);
-    print_harmless(value);
+    escape_write(stdout, value);
 }
 
 void report_done(struct admin *a, const char *where, const char *fmt, ...)
@@ -281,11 +274,17 @@ void admin_out_begin(struct admin_out *o)
     o->w = jw_of(&o->text);
 }
 
+void admin_print_json(struct str json)
+{
+    escape_write_lines(stdout, json);
+    putchar('\n');
+}
+
 void admin_out_print(struct admin_out *o)
 {
     struct buf *b = bld_take(&o->text);
     if (b)
-        printf("%.*s\n", (int)b->len, (const char *)b->data);
+        admin_print_json((struct str){(const char *)b->data, b->len});
     buf_unref(b);
 }
 
@@ -300,6 +299,14 @@ void admin_print_pretty(struct str json, FILE *to)
     int depth = 0;
     bool quoted = false;
     for (size_t i = 0; i < json.len; i++) {
+        size_t run = 0;
+        while (i + run < json.len && (uint8_t)json.p[i + run] >= 0x7f)
+            run++;
+        if (run > 0) {
+            escape_write(to, (struct str){json.p + i, run});
+            i += run - 1;
+            continue;
+        }
         char c = json.p[i], next = i + 1 < json.len ? json.p[i + 1] : 0;
         quoted ^= c == '"';
         bool opens = !quoted && (c == '{' || c == '[');

@@ -41,6 +41,7 @@ void report_counted(struct admin *a, const char *label, const char *key, uint64_
 void report_row(struct admin *a, const struct json *object);
 
 /* For people only, between rows; no newline is added. */
+/* Line feeds belong into the format: those of an argument are escaped (common/escape.h). */
 void report_note(struct admin *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* The same for a value that a client has chosen: control characters are shown as '?'. */
 void report_note_str(struct admin *a, const char *label, struct str value);
@@ -65,6 +66,7 @@ struct admin_out {
     struct jw w;
 };
 void admin_out_begin(struct admin_out *o);
+void admin_print_json(struct str json);    /* and a line feed */
 void admin_out_print(struct admin_out *o); /* with a newline */
 /* What was written so far, lent until bld_drop(&o->text); empty if it was too much. */
 struct str admin_out_text(const struct admin_out *o);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "client/admin/find.h"
+#include "common/escape.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/each.h"
 #include "tools/mqadmin/report.h"
@@ -63,10 +64,7 @@ static void print_rates(struct admin *a, const struct json *first)
 static void print_stacks(struct admin *a, struct str stacks)
 {
     report_note(a, "\n#Consumer jstack#\n");
-    for (size_t i = 0; i < stacks.len; i++) { /* a client's text must not steer the terminal */
-        unsigned char c = (unsigned char)stacks.p[i];
-        putchar(c >= ' ' || c == '\n' || c == '\t' ? c : '?');
-    }
+    escape_write_lines(stdout, stacks);
 }
 
 static int show_client(struct admin *a, const struct route_broker *b, struct str client, struct err *err)

@@ -15,6 +15,7 @@
 
 #include "client/spool/store.h"
 #include "common/clock.h"
+#include "common/escape.h"
 #include "common/mem.h"
 #include "tools/mqadmin/library.h"
 #include "tools/mqadmin/report.h"
@@ -149,7 +150,7 @@ static int take_back(const char *dir, const struct spool_census *census, struct 
 static void on_trouble(void *arg, const lmq_error *error)
 {
     (void)arg;
-    fprintf(stderr, "mqadmin: %s\n", error->text);
+    escape_fprintf(stderr, "mqadmin: %s\n", error->text);
 }
 
 static int start_client(struct admin *a, bool reconciled, lmq_client **out, struct err *err)

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "common/codes.h"
+#include "common/escape.h"
 #include "common/json_put.h"
 #include "common/mem.h"
 #include "common/queue_key.h"
@@ -68,10 +69,10 @@ static void show_topic(struct admin *a, const char *topic, struct admin_out *jso
         jw_end_array(&json->w);
         jw_end_object(&json->w);
     } else if (json_count(groups) == 0) {
-        printf("%-20s  %-48s  %-48s\n", cluster, topic, "");
+        escape_printf("%-20s  %-48s  %-48s\n", cluster, topic, "");
     } else {
         for (const struct json *g = groups->first; g; g = g->next)
-            printf("%-20s  %-48s  %-48s\n", cluster, topic, text_of(json_str(g), group, sizeof group));
+            escape_printf("%-20s  %-48s  %-48s\n", cluster, topic, text_of(json_str(g), group, sizeof group));
     }
     json_free(doc);
     free(r);
@@ -90,7 +91,7 @@ static int topic_list(struct admin *a, struct err *err)
     if (a->json)
         jw_array(&json.w);
     else if (full)
-        printf("%-20s  %-48s  %-48s\n", "#Cluster Name", "#Topic", "#Consumer Group");
+        escape_printf("%-20s  %-48s  %-48s\n", "#Cluster Name", "#Topic", "#Consumer Group");
     char topic[256];
     for (const struct json *t = topics ? topics->first : NULL; t; t = t->next) {
         text_of(json_str(t), topic, sizeof topic);
@@ -101,7 +102,7 @@ static int topic_list(struct admin *a, struct err *err)
         else if (a->json)
             jw_cstr(&json.w, topic);
         else
-            printf("%s\n", topic);
+            escape_printf("%s\n", topic);
     }
     if (a->json) {
         jw_end_array(&json.w);
@@ -171,7 +172,7 @@ static int topic_route(struct admin *a, struct err *err)
         return rc;
     struct route *route;
     if (a->json) {
-        printf("%.*s\n", (int)answer_body(&r).len, answer_body(&r).p);
+        admin_print_json(answer_body(&r));
     } else if (!admin_has(a, 'l')) {
         admin_print_pretty(answer_body(&r), stdout);
     } else {

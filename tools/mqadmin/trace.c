@@ -3,6 +3,7 @@
 
 #include "client/admin/inquiry.h"
 #include "common/codes.h"
+#include "common/escape.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/report.h"
 
@@ -57,8 +58,8 @@ static int query_trace(struct admin *a, struct err *err)
         report_records(a, &t, true);
     }
     if (s.more || t.unread > 0)
-        fprintf(stderr, "mqadmin: %s\n",
-                s.more ? "there are more trace messages: raise -c" : "some records cannot be read");
+        escape_fprintf(stderr, "mqadmin: %s\n",
+                       s.more ? "there are more trace messages: raise -c" : "some records cannot be read");
     traces_release(&t);
     search_release(&s);
     return rc;

@@ -13,6 +13,7 @@
 #include "client/wire.h"
 #include "common/clock.h"
 #include "common/codes.h"
+#include "common/escape.h"
 #include "common/json_put.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/report.h"
@@ -138,7 +139,7 @@ static void print_row(struct listing *l, const struct route_broker *b, const str
     int64_t now_ms = (int64_t)clock_wall_ms(), next_ms = json_get_i64(row, "nextCheckTimestamp", 0);
     /* Its place is known in any case; the rest only when the message can be read. */
     if (load_half(l->a, b, (uint64_t)json_get_i64(row, "commitLogOffset", 0), &h, &err) != 0)
-        fprintf(stderr, "mqadmin: %s\n", err.text);
+        escape_fprintf(stderr, "mqadmin: %s\n", err.text);
     struct admin *a = l->a;
     report_text(a, b->name);
     report_str(a, json_get_str(row, "producerGroup"));
@@ -280,7 +281,7 @@ static int show_groups(struct admin *a, const struct route_broker *b, const stru
         return rc;
     const struct json *names = json_get(json_root(doc), "groupList");
     if (!a->json)
-        printf("\n%-48s  %-16s  %s\n", "#Consumer Group", "#Status", "#Failures");
+        escape_printf("\n%-48s  %-16s  %s\n", "#Consumer Group", "#Status", "#Failures");
     for (const struct json *name = names ? names->first : NULL; name && rc == 0; name = name->next) {
         char group[256];
         struct consumed c;
@@ -294,7 +295,7 @@ static int show_groups(struct admin *a, const struct route_broker *b, const stru
             jw_put_i64(&json->w, "failures", c.failures);
             jw_end_object(&json->w);
         } else if (rc == 0) {
-            printf("%-48s  %-16s  %" PRId64 "\n", group, c.status, c.failures);
+            escape_printf("%-48s  %-16s  %" PRId64 "\n", group, c.status, c.failures);
         }
     }
     json_free(doc);
@@ -328,12 +329,13 @@ static void show_half(const struct admin *a, const struct half *h, const struct 
         }
         return;
     }
-    printf("%-20s %s\n%-20s %s\n%-20s %s\n", "OffsetID:", h->id, "Producer Group:", h->group,
-           "Topic:", h->topic);
-    printf("%-20s %s\n%-20s %.*s\n", "Store Timestamp:", admin_time(h->store_ms, time),
-           "Outcome:", (int)outcome.len, outcome.p);
+    escape_printf("%-20s %s\n%-20s %s\n%-20s %s\n", "OffsetID:", h->id, "Producer Group:", h->group,
+                  "Topic:", h->topic);
+    escape_printf("%-20s %s\n%-20s %.*s\n", "Store Timestamp:", admin_time(h->store_ms, time),
+                  "Outcome:", (int)outcome.len, outcome.p);
     if (checks >= 0)
-        printf("%-20s %" PRId64 "\n%-20s %s\n", "Checks:", checks, "Next Check:", admin_time(next_ms, time));
+        escape_printf("%-20s %" PRId64 "\n%-20s %s\n", "Checks:", checks,
+                      "Next Check:", admin_time(next_ms, time));
 }
 
 /* Where the message lies that came of a committed transaction, and who has consumed it. */
@@ -344,11 +346,12 @@ static int show_message(struct admin *a, const struct route_broker *b, const str
     int rc = find_copy(admin_site(a), b, h->topic,
                        &(struct wanted_copy){.name = h->name, .after = (int64_t)h->position}, &m, err);
     if (rc == ERR_NOT_FOUND && !a->json)
-        printf("%-20s %s\n", "Message:", err->text);
+        escape_printf("%-20s %s\n", "Message:", err->text);
     if (rc != 0)
         return rc == ERR_NOT_FOUND ? 0 : rc;
     if (!a->json) {
-        printf("%-20s queue %d, offset %" PRId64 ", id %s\n", "Message:", m.queue_id, m.queue_offset, m.id);
+        escape_printf("%-20s queue %d, offset %" PRId64 ", id %s\n", "Message:", m.queue_id, m.queue_offset,
+                      m.id);
         return show_groups(a, b, h, &m, json, err);
     }
     jw_key(&json->w, "message");
@@ -430,9 +433,9 @@ static int resume_trans_check(struct admin *a, struct err *err)
     if (rc != 0)
         return rc;
     answer_release(&r);
-    printf(a->json ? "{\"offsetMsgId\":\"%s\",\"outcome\":\"UNDECIDED\"}\n"
-                   : "transaction %s is undecided again, and its producers are asked\n",
-           id);
+    escape_printf(a->json ? "{\"offsetMsgId\":\"%s\",\"outcome\":\"UNDECIDED\"}\n"
+                          : "transaction %s is undecided again, and its producers are asked\n",
+                  id);
     return 0;
 }
 

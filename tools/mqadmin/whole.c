@@ -2,6 +2,7 @@
 #include "tools/mqadmin/whole.h"
 
 #include "client/admin/absent.h"
+#include "common/escape.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/dry_run.h"
 
@@ -36,6 +37,6 @@ int whole_run(struct admin *a, struct err *err)
         return rc;
     fflush(stdout);
     if (rc != 0)
-        fprintf(stderr, "mqadmin: %s: %s\n", a->verb->name, err->text);
+        escape_fprintf(stderr, "mqadmin: %s: %s\n", a->verb->name, err->text);
     return err_set(err, ERR_IO, "incomplete, %s; " CURE, which.text);
 }

@@ -69,7 +69,7 @@ START_TEST(test_foreign_control_characters_are_masked)
     captured[0] = 0;
     log_set_sink(capture, captured);
     LOG_INFO("bad topic", "name=%s", "a\nFAKE\x1b[2J\x7f");
-    ck_assert_str_eq(captured, "bad topic name=a?FAKE?[2J?\n");
+    ck_assert_str_eq(captured, "bad topic name=a\\nFAKE\\u001b[2J\\u007f\n");
 }
 END_TEST
 
