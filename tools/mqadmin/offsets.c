@@ -127,14 +127,14 @@ static int reset(struct admin *a, struct err *err)
 }
 
 #define SKIP_OPTIONS {GROUP_OPTION, TOPIC_OPTION, FORCE_OPTION, CLUSTER_OPTION}
-#define RESET_OPTIONS                                                                 \
-    {GROUP_OPTION,                                                                    \
-     TOPIC_OPTION,                                                                    \
-     {'s', "timestamp", OPT_VALUE, "now, ms since 1970, or yyyy-MM-dd#HH:mm:ss:SSS"}, \
-     FORCE_OPTION,                                                                    \
-     CLUSTER_OPTION,                                                                  \
-     {'b', "broker", OPT_VALUE, "this broker only, by name or address"},              \
-     {'q', "queue", OPT_VALUE, "with -b: this queue only"},                           \
+#define RESET_OPTIONS                                                                          \
+    {GROUP_OPTION,                                                                             \
+     TOPIC_OPTION,                                                                             \
+     {'s', "timestamp", OPT_VALUE, "now, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"}, \
+     FORCE_OPTION,                                                                             \
+     CLUSTER_OPTION,                                                                           \
+     {'b', "broker", OPT_VALUE, "this broker only, by name or address"},                       \
+     {'q', "queue", OPT_VALUE, "with -b: this queue only"},                                    \
      {'o', "offset", OPT_VALUE, "with -q: this offset instead of a time"}}
 
 static const struct admin_verb reset_by_time_verb = {

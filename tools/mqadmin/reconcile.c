@@ -231,7 +231,8 @@ static const struct admin_verb reconcile_verb = {
     {{'t', "topic", OPT_VALUE, "this topic (all that clients report about)"},
      {'g', "consumerGroup", OPT_VALUE, "this consumer group (all that read the topic)"},
      {'b', "beginTimestamp", OPT_VALUE,
-      "messages born from this minute on, ms or yyyy-MM-dd#HH:mm:ss:SSS (an hour before the end)"},
+      "messages born from this minute on, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970 (an hour before "
+      "the end)"},
      {'e', "endTimestamp", OPT_VALUE, "and up to the end of this minute (two minutes ago)"}}};
 
 const struct admin_subject reconcile_verbs = {"The audit", {&reconcile_verb}};

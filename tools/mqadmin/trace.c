@@ -72,7 +72,8 @@ static const struct admin_verb query_trace_verb = {
     VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'i', "msgId", OPT_REQUIRED, "the id that its sender gave it"},
      {'t', "traceTopic", OPT_VALUE, "topic of the records (" TOPIC_TRACE ")"},
-     {'b', "beginTimestamp", OPT_VALUE, "records stored from here on, ms or yyyy-MM-dd#HH:mm:ss:SSS"},
+     {'b', "beginTimestamp", OPT_VALUE,
+      "records stored from here on, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"},
      {'e', "endTimestamp", OPT_VALUE, "and up to here"},
      {'c', "maxNum", OPT_VALUE, "read at most so many trace messages (64)"}}};
 

@@ -4,8 +4,9 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <time.h>
 
+#include "common/escape.h"
+#include "common/moment.h"
 #include "common/secret.h"
 
 #define WATCH_MAX_S 86400
@@ -159,35 +160,15 @@ int admin_number(const struct admin *a, char letter, int64_t def, int64_t min, i
     return 0;
 }
 
-/* Milliseconds, or yyyy-MM-dd#HH:mm:ss:SSS in local time; -1: neither. */
-static int64_t parse_time(const char *text)
-{
-    struct tm tm = {.tm_isdst = -1};
-    int ms = 0, len = 0;
-    int64_t v;
-    if (str_to_i64(str_of(text), &v))
-        return v;
-    if (sscanf(text, "%4d-%2d-%2d#%2d:%2d:%2d:%3d%n", &tm.tm_year, &tm.tm_mon, &tm.tm_mday, &tm.tm_hour,
-               &tm.tm_min, &tm.tm_sec, &ms, &len) != 7 ||
-        text[len] != '\0' || ms < 0)
-        return -1;
-    tm.tm_year -= 1900;
-    tm.tm_mon -= 1;
-    /* mktime carries over: 2026-25-12 would be a day in 2028, and a reset to it would skip the whole backlog. */
-    struct tm given = tm;
-    int64_t seconds = mktime(&tm);
-    bool exists = tm.tm_mon == given.tm_mon && tm.tm_mday == given.tm_mday && tm.tm_hour == given.tm_hour &&
-                  tm.tm_min == given.tm_min && tm.tm_sec == given.tm_sec;
-    return exists ? seconds * 1000 + ms : -1;
-}
-
 int admin_moment(const struct admin *a, char letter, int64_t def, int64_t *out_ms, struct err *err)
 {
     const char *text = admin_value(a, letter);
-    *out_ms = text ? parse_time(text) : def;
-    if (*out_ms < 0)
-        return err_set(err, ERR_INVALID,
-                       "-%c %s is no time: ms since 1970 or yyyy-MM-dd#HH:mm:ss:SSS is wanted", letter, text);
+    struct moment moment = {.ms = def};
+    if (text && moment_read(text, &moment, err) != 0)
+        return err_set(err, ERR_INVALID, "-%c %s is no time: %s", letter, text, err->text);
+    if (moment.understood[0] != '\0')
+        escape_fprintf(stderr, "mqadmin: -%c %s is %s\n", letter, text, moment.understood);
+    *out_ms = moment.ms;
     return 0;
 }
 

@@ -82,7 +82,7 @@ bool admin_has(const struct admin *a, char letter);
 /* A whole number; absent: def. ERR_INVALID names the option. */
 int admin_number(const struct admin *a, char letter, int64_t def, int64_t min, int64_t max, int64_t *out,
                  struct err *err) MUSTCHECK;
-/* A time of day, in ms or as yyyy-MM-dd#HH:mm:ss:SSS; absent: def. */
+/* A time in a form of common/moment.h; absent: def. How it was understood is printed on stderr. */
 int admin_moment(const struct admin *a, char letter, int64_t def, int64_t *out_ms, struct err *err) MUSTCHECK;
 /* The moments of -`begin_letter` (0) and -e (INT64_MAX). ERR_INVALID also when they run backwards. */
 int admin_period(const struct admin *a, char begin_letter, int64_t *begin_ms, int64_t *end_ms,
