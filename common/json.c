@@ -57,6 +57,9 @@ static int bad_in_file(struct parser *ps, const char *what)
         line += *p == '\n';
         column = *p == '\n' ? 1 : column + ((*p & 0xC0) != 0x80);
     }
+    if (!memchr(ps->file_text, '\n',
+                (size_t)(ps->end - ps->start))) /* the caller may know which line it is */
+        return err_set(ps->err, ERR_MALFORMED, "JSON, column %zu: %s", column, what);
     return err_set(ps->err, ERR_MALFORMED, "JSON, line %zu, column %zu: %s", line, column, what);
 }
 

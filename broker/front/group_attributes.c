@@ -1,9 +1,24 @@
 /* group_attributes.c - checks the attributes of a consumer group; see group_attributes.h. */
 #include "broker/front/group_attributes.h"
 
+#include "common/json_fields.h"
 #include "common/unsupported.h"
 
 #define STORED_NODES_MAX 10000u
+
+/* Apply reads only true and false, and must do so on every release. So other spellings are replaced before the log. */
+static const struct json_field fields[] = {{"consumeEnable", JSON_BOOL},
+                                           {"consumeFromMinEnable", JSON_BOOL},
+                                           {"consumeBroadcastEnable", JSON_BOOL},
+                                           {"consumeMessageOrderly", JSON_BOOL},
+                                           {"notifyConsumerIdsChangedEnable", JSON_BOOL},
+                                           {"retryQueueNums", JSON_NUMBER},
+                                           {"retryMaxTimes", JSON_NUMBER},
+                                           {"brokerId", JSON_NUMBER},
+                                           {"whichBrokerWhenConsumeSlowly", JSON_NUMBER},
+                                           {"groupSysFlag", JSON_NUMBER},
+                                           {"consumeTimeoutMinute", JSON_NUMBER},
+                                           {0}};
 
 static bool is_removal(const struct json *attribute)
 {
@@ -35,6 +50,9 @@ static int refuse(const struct json *attribute, struct err *err)
 
 int group_attributes_check(const struct json *config, const char *stored, struct err *err)
 {
+    struct str name = json_get_str(config, "groupName");
+    if (json_fields_check(config, fields, err) != 0)
+        return err_set(err, ERR_INVALID, "%.*s: %s", (int)name.len, name.p, err->text);
     const struct json *attributes = json_get(config, "attributes");
     if (attributes && attributes->type != JSON_OBJECT && attributes->type != JSON_NULL)
         return err_set(err, ERR_INVALID, "attributes must be a JSON object");
@@ -71,7 +89,7 @@ void group_attributes_write_config(struct jw *w, const struct json *config)
         if (str_is(n->key, "attributes") && n->type == JSON_OBJECT)
             write_attributes(w, n);
         else
-            jw_node(w, n);
+            json_fields_write(w, n, fields);
     }
     jw_end_object(w);
 }

@@ -9,6 +9,7 @@
 #include "broker/front/paging.h"
 #include "broker/state/resizes.h"
 #include "common/codes.h"
+#include "common/json_fields.h"
 #include "proto/command.pb-c.h"
 
 #define LIST_NODES_MAX 400000u
@@ -124,11 +125,22 @@ void handle_topic_put(struct request *req)
 /* False: the request was answered. */
 static bool read_wish(const struct request *req, const struct json *node, struct topic_wish *t)
 {
+    static const struct json_field fields[] = {
+        {"readQueueNums", JSON_NUMBER}, {"writeQueueNums", JSON_NUMBER},
+        {"perm", JSON_NUMBER},          {"topicSysFlag", JSON_NUMBER},
+        {"order", JSON_BOOL},           {0}};
+    struct err err;
+    if (json_fields_check(node, fields, &err) != 0) {
+        struct str name = json_get_str(node, "topicName");
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "topic %.*s: %s", (int)name.len, name.p ? name.p : "",
+                   err.text);
+        return false;
+    }
     *t = (struct topic_wish){.read_queues = json_get_i64(node, "readQueueNums", 8),
                              .write_queues = json_get_i64(node, "writeQueueNums", 8),
                              .perm = json_get_i64(node, "perm", 6),
                              .sys_flag = json_get_i64(node, "topicSysFlag", 0),
-                             .order = json_get_bool(node, "order", false)};
+                             .order = json_fields_bool(json_get(node, "order"), false)};
     if (str_copy(json_get_str(node, "topicName"), t->name, sizeof t->name) &&
         str_copy(json_get_str(node, "topicFilterType"), t->filter, sizeof t->filter))
         return complete_wish(req, t, STR(""), json_get(node, "attributes"));

@@ -8,6 +8,7 @@
 #include "common/addr.h"
 #include "common/base64.h"
 #include "common/codes.h"
+#include "common/json_fields.h"
 #include "common/json_put.h"
 #include "common/jsonstr.h"
 #include "common/mem.h"
@@ -125,14 +126,43 @@ void jsonl_write(struct jw *w, const char *broker, const struct stored *m)
 
 /* ---- reading ---- */
 
+/* We write base64url. The standard alphabet of `base64` and most libraries is read too, also in several lines. */
 static int read_base64(const struct json *member, struct buf **owned, struct str *out, struct err *err)
 {
-    *owned = buf_new(json_str(member).len);
-    int64_t len = base64_read(json_str(member), (*owned)->data, (*owned)->cap);
+    struct str given = json_str(member);
+    char *url = mem_new(given.len, 1);
+    size_t url_len = 0;
+    for (size_t i = 0; i < given.len; i++)
+        if (given.p[i] != '\n' && given.p[i] != '\r')
+            url[url_len++] = given.p[i] == '+' ? '-' : given.p[i] == '/' ? '_' : given.p[i];
+    *owned = buf_new(url_len);
+    int64_t len = base64_read((struct str){url, url_len}, (*owned)->data, (*owned)->cap);
+    free(url);
     if (len < 0)
-        return err_set(err, ERR_INVALID, "%.*s is no base64url", (int)member->key.len, member->key.p);
+        return err_set(err, ERR_INVALID, "%.*s is no base64", (int)member->key.len, member->key.p);
     *out = (struct str){(const char *)(*owned)->data, (size_t)len};
     return 0;
+}
+
+static int put_property(struct wr *w, struct str name, const struct json *value, struct err *err)
+{
+    struct str text = value->type == JSON_BOOL ? str_of(value->boolean ? "true" : "false") : json_str(value);
+    if (value->type == JSON_NULL || props_put(w, name, text) == 0)
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "the property \"%.*s\" is empty, too long or no text, or has the byte 1 or 2",
+                   (int)name.len, name.p);
+}
+
+/* `mqadmin printMsg --json` has tags and keys beside the body. */
+static int put_shorthand(struct wr *w, const struct json *root, const char *key, const char *name,
+                         struct err *err)
+{
+    const struct json *value = json_get(root, key);
+    bool is_empty = !value || (value->type == JSON_STRING && value->text.len == 0);
+    return is_empty || json_get(json_get(root, "properties"), name)
+               ? 0
+               : put_property(w, str_of(name), value, err);
 }
 
 static int read_properties(struct jsonl *l, const struct json *root, struct err *err)
@@ -140,19 +170,27 @@ static int read_properties(struct jsonl *l, const struct json *root, struct err 
     const struct json *exact = json_get(root, "propertiesBase64"), *object = json_get(root, "properties");
     if (exact)
         return read_base64(exact, &l->properties, &l->m.properties, err);
+    if (object && object->type != JSON_OBJECT && object->type != JSON_NULL)
+        return err_set(err, ERR_INVALID, "properties must be an object");
     l->properties = buf_new(PROPERTIES_MAX);
     struct wr w = wr_of(l->properties->data, PROPERTIES_MAX);
-    for (const struct json *p = object ? object->first : NULL; p; p = p->next)
-        if (props_put(&w, p->key, json_str(p)) != 0)
-            return err_set(err, ERR_INVALID, "a property is empty, too long, or has the byte 1 or 2");
+    int rc = 0;
+    for (const struct json *p = object ? object->first : NULL; p && rc == 0; p = p->next)
+        rc = put_property(&w, p->key, p, err);
+    rc = rc != 0 ? rc : put_shorthand(&w, root, "tags", "TAGS", err);
+    rc = rc != 0 ? rc : put_shorthand(&w, root, "keys", "KEYS", err);
     l->m.properties = (struct str){(const char *)l->properties->data, (size_t)(w.p - l->properties->data)};
-    return 0;
+    return rc;
 }
 
 int jsonl_read(struct str text, struct jsonl *l, struct err *err)
 {
     *l = (struct jsonl){0};
-    int rc = json_parse(text, JSONL_NODES_MAX, &l->doc, err);
+    static const struct json_field fields[] = {{"queueId", JSON_NUMBER}, {"flag", JSON_NUMBER}, {0}};
+    int rc = json_parse_file(text, JSONL_NODES_MAX, &l->doc, err);
+    if (rc == 0 && json_root(l->doc)->type != JSON_OBJECT)
+        rc = err_set(err, ERR_INVALID, "each line must be one JSON object");
+    rc = rc != 0 ? rc : json_fields_check(json_root(l->doc), fields, err);
     if (rc != 0)
         return rc;
     const struct json *root = json_root(l->doc), *binary = json_get(root, "bodyBase64");

@@ -3,10 +3,14 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include "client/admin/jsonl.h"
 #include "client/admin/resend.h"
-#include "common/mem.h"
+#include "common/escape.h"
+#include "common/jsonstr.h"
+#include "common/user_file.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/library.h"
 #include "tools/mqadmin/report.h"
@@ -138,30 +142,59 @@ static int check_topic(const struct import *im, const struct jsonl *l, struct er
                    (int)l->spooled_for.len, l->spooled_for.p, topic);
 }
 
-/* A line beyond the limit is cut, and so is no JSON. */
+static int take_line(struct import *im, struct str text, struct err *err)
+{
+    struct jsonl line;
+    int rc = jsonl_read(text, &line, err);
+    rc = rc != 0 ? rc : check_topic(im, &line, err);
+    if (rc == 0 && im->producer)
+        rc = send_line(im, &line, err);
+    jsonl_release(&line);
+    return rc;
+}
+
+static bool is_blank_or_comment(struct str text)
+{
+    text = user_trim(text);
+    return text.len == 0 || str_starts(text, "#") || str_starts(text, "//");
+}
+
+static int read_lines(struct import *im, struct user_lines *lines, struct err *err)
+{
+    const char *outcome =
+        im->producer ? "it may be stored, those before it are; -l goes on" : "nothing was sent";
+    bool warns = !im->producer;
+    for (int64_t number = 1;; number++) {
+        struct str text;
+        if (user_lines_next(lines, &text, err) != 0)
+            return err_set(err, err->code, "%s (%s): %s", im->file.path, outcome, err->text);
+        if (!text.p)
+            return 0;
+        if (number < im->first_line || is_blank_or_comment(text))
+            continue;
+        if (warns && !jsonstr_is_utf8(text)) {
+            escape_fprintf(stderr,
+                           "mqadmin: %s, line %" PRId64 " is not UTF-8: such bytes are sent as they are\n",
+                           im->file.path, number);
+            warns = false;
+        }
+        if (take_line(im, text, err) != 0)
+            return err_set(err, err->code, "%s, line %" PRId64 " (%s): %s", im->file.path, number, outcome,
+                           err->text);
+        im->file.messages++;
+    }
+}
+
 static int read_file(struct import *im, struct err *err)
 {
     struct file *f = &im->file;
-    char *text = mem_new(JSONL_MAX_BYTES, 1);
-    int rc = fseek(f->stream, 0, SEEK_SET) == 0 ? 0 : file_failed(f, err);
+    if (lseek(fileno(f->stream), 0, SEEK_SET) != 0)
+        return file_failed(f, err);
     f->messages = 0;
-    for (int64_t number = 1; rc == 0 && fgets(text, JSONL_MAX_BYTES, f->stream); number++) {
-        if (number < im->first_line || text[0] == '\n')
-            continue;
-        struct jsonl line;
-        rc = jsonl_read(str_of(text), &line, err);
-        rc = rc != 0 ? rc : check_topic(im, &line, err);
-        if (rc == 0 && im->producer)
-            rc = send_line(im, &line, err);
-        if (rc != 0)
-            err_set(err, rc, "line %" PRId64 " (%s): %s", number,
-                    im->producer ? "it may be stored, those before it are; -l goes on" : "nothing was sent",
-                    err->text);
-        jsonl_release(&line);
-        f->messages++;
-    }
-    free(text);
-    return rc == 0 && ferror(f->stream) ? file_failed(f, err) : rc;
+    struct user_lines *lines = user_lines_new(fileno(f->stream), JSONL_MAX_BYTES);
+    int rc = read_lines(im, lines, err);
+    user_lines_free(lines);
+    return rc;
 }
 
 static int send_file(struct import *im, struct err *err)

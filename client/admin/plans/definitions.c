@@ -178,6 +178,13 @@ static int check_entry(const struct plan *p, const struct json *entry, struct er
     if (!str_copy(json_get_str(entry, "name"), name, sizeof name) || !name[0])
         return err_set(err, ERR_INVALID, "definitions: each entry needs a name of 1 to %u bytes",
                        PLAN_NAME_MAX);
+    for (const struct json *m = entry->first; m; m = m->next) {
+        bool is_known = str_is(m->key, "name") || str_is(m->key, "settings") ||
+                        (str_is(m->key, "brokers") && m->type == JSON_ARRAY);
+        if (!is_known)
+            return err_set(err, ERR_INVALID, "%s: \"%.*s\" is not name, settings, or the array brokers", name,
+                           (int)m->key.len, m->key.p);
+    }
     for (const struct json *b = first_of(entry, "brokers"); b; b = b->next)
         if (!str_copy(json_str(b), broker, sizeof broker) || !route_find(p->cluster, broker))
             return err_set(err, ERR_INVALID, "%s: no nameserver knows a broker named %s", name, broker);
