@@ -191,6 +191,7 @@ static void open_copies(struct broker *b)
                                  .transport = &b->transport,
                                  .self = b->id.self,
                                  .restart = hooks_restart,
+                                 .damage = b->front.damage,
                                  .on_damaged = hooks_on_snapshot_damaged,
                                  .arg = b};
     copies_open(&b->copies, &parts);

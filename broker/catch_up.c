@@ -7,27 +7,29 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "broker/install.h"
+#include "broker/snapshot_room.h"
 #include "broker/snapshot_send.h"
 #include "common/log.h"
 #include "common/mem.h"
 
-#define LOOK_MS    500u
-#define ANSWER_MS  10000u
-#define LOOKS      3u           /* so many looks in a row must find that only a snapshot helps */
-#define UNNEEDED   10u          /* so many looks in a row must find that the log goes on without one */
-#define FAILURES   60u          /* in a row, half a second each: then another replica is asked */
-#define DAMAGED    2u           /* so many times the same file: then, too */
-#define ROOM_BYTES (256u << 20) /* left free */
-#define TELL_MS    10000u
+#define LOOK_MS   500u
+#define ANSWER_MS 10000u
+#define LOOKS     3u      /* so many looks in a row must find that only a snapshot helps */
+#define UNNEEDED  10u     /* so many looks in a row must find that the log goes on without one */
+#define FAILURES  60u     /* in a row, half a second each: then another replica is asked */
+#define DAMAGED   2u      /* so many times the same file: then, too */
+#define ROOM_MS   2000u   /* without room, the disk is measured this often */
+#define RENEW_MS  300000u /* and a new manifest is asked for this often: the log may have shrunk */
+#define TELL_MS   10000u
 
 enum step {
     WAIT,    /* nothing is needed, or not for long enough */
     ASK,     /* for a manifest */
     FETCH,   /* for a piece */
+    NO_ROOM, /* the snapshot does not fit */
     WORKING, /* a job of ours runs */
     READY,   /* the owner restarts */
 };
@@ -42,6 +44,8 @@ struct catch_up {
     struct snapshot snapshot;
     uint32_t file; /* being fetched; files before it are there and checked */
     uint64_t offset, done_bytes;
+    uint64_t manifest_ms, measured_ms; /* when the manifest came, and when the disk had no room for it */
+    bool fits_without_log;
     struct timer look, next;
     uint64_t pace_ms, pace_bytes, told_ms;
     struct job job; /* for which `data` and `rc` are */
@@ -318,17 +322,46 @@ static int write_manifest(struct catch_up *c)
     return good ? 0 : err_set(&c->err, ERR_IO, "%s: cannot be written: %s", path, strerror(errno));
 }
 
-/* This replica's log needs room, too, and must not find the disk full because of us. */
 static int check_room(struct catch_up *c)
 {
-    struct statvfs disk;
-    if (statvfs(c->opts.store_dir, &disk) != 0)
-        return err_set(&c->err, ERR_IO, "%s: %s", c->opts.store_dir, strerror(errno));
-    uint64_t here = (uint64_t)disk.f_bavail * disk.f_frsize;
-    uint64_t needs = snapshot_bytes(&c->snapshot) - c->done_bytes - c->offset + ROOM_BYTES;
-    return here >= needs ? 0
-                         : err_set(&c->err, ERR_NO_SPACE, "%s: needs %" PRIu64 " MiB, %" PRIu64 " are free",
-                                   c->opts.store_dir, needs >> 20, here >> 20);
+    c->fits_without_log = false;
+    return snapshot_room_check(c->opts.store_dir, snapshot_bytes(&c->snapshot) - c->done_bytes - c->offset,
+                               c->opts.segment_bytes, &c->fits_without_log, &c->err);
+}
+
+static void note_room(struct catch_up *c)
+{
+    c->opts.damage->no_room[0] = '\0';
+    c->opts.damage->log_is_in_the_way = false;
+}
+
+/* Asking again would make the other replica keep its snapshot, whose hard links stop its disk from getting free. */
+static void wait_for_room(struct catch_up *c)
+{
+    struct damage *d = c->opts.damage;
+    snprintf(d->no_room, sizeof d->no_room, "%s", c->err.text);
+    d->log_is_in_the_way = c->fits_without_log;
+    LOG_WARN_EVERY(60000, "cannot catch up: no room for a snapshot", "self=n%u why=\"%s\"", c->opts.self - 1,
+                   d->no_room);
+    c->measured_ms = loop_now_ms(c->opts.loop);
+    c->step = NO_ROOM;
+}
+
+static void room_run(struct job *job)
+{
+    struct catch_up *c = of(job);
+    c->rc = check_room(c);
+}
+
+static void room_done(struct job *job)
+{
+    struct catch_up *c = of(job);
+    if (c->stopped)
+        return;
+    if (c->rc == ERR_NO_SPACE && loop_now_ms(c->opts.loop) < c->manifest_ms + RENEW_MS)
+        wait_for_room(c);
+    else
+        c->step = ASK;
 }
 
 /* Synced: a power cut must not bring back a fetch that was given up, perhaps because its files were damaged. */
@@ -343,13 +376,13 @@ static void prepare_run(struct job *job)
     struct catch_up *c = of(job);
     bool same = is_same(c);
     c->rc = same ? 0 : remove_fetched(c);
-    /* Also when we go on: directories are synced at the end only, so a power cut may have taken one. */
-    c->rc = c->rc != 0 ? c->rc : snapshot_make_dirs(c->dir, &c->err);
-    c->rc = c->rc != 0 || same ? c->rc : write_manifest(c);
-    if (c->rc == 0) {
+    if (c->rc == 0) { /* Before anything is written, so that a disk without a free byte is judged, too. */
         find_place(c);
         c->rc = check_room(c);
     }
+    /* Also when we go on: directories are synced at the end only, so a power cut may have taken one. */
+    c->rc = c->rc != 0 ? c->rc : snapshot_make_dirs(c->dir, &c->err);
+    c->rc = c->rc != 0 || same ? c->rc : write_manifest(c);
 }
 
 static void prepare_done(struct job *job)
@@ -359,11 +392,19 @@ static void prepare_done(struct job *job)
     c->data = NULL;
     if (c->stopped)
         return;
+    c->manifest_ms = loop_now_ms(c->opts.loop);
+    if (c->rc == ERR_NO_SPACE) {
+        if (!c->fits_without_log)
+            thank(c);
+        wait_for_room(c);
+        return;
+    }
     if (c->rc != 0) {
         failed(c, c->err.text);
         c->step = ASK;
         return;
     }
+    note_room(c);
     LOG_INFO("fetching a snapshot, because the leader has forgotten what is missing here",
              "self=n%u from=n%u entry=%" PRIu64 " bytes=%" PRIu64 " here=%" PRIu64, c->opts.self - 1,
              c->peer - 1, c->snapshot.place.index, snapshot_bytes(&c->snapshot), c->done_bytes + c->offset);
@@ -436,6 +477,7 @@ static void drop_done(struct job *job)
 {
     struct catch_up *c = of(job);
     c->step = WAIT;
+    note_room(c);
     if (c->rc != 0)
         LOG_WARN("what was fetched of a snapshot cannot be removed", "why=\"%s\"", c->err.text);
 }
@@ -443,7 +485,7 @@ static void drop_done(struct job *job)
 /* Another leader, which has kept more of the log, can do without. */
 static void look_whether_needed(struct catch_up *c, const struct dl_core_view *view)
 {
-    bool can_drop = (c->step == ASK || c->step == FETCH) && !c->asked;
+    bool can_drop = (c->step == ASK || c->step == FETCH || c->step == NO_ROOM) && !c->asked;
     bool follows = view->leader != DL_NOBODY && view->forgotten == 0;
     c->unneeded = can_drop && follows ? c->unneeded + 1 : 0;
     if (c->unneeded < UNNEEDED)
@@ -472,6 +514,8 @@ static void on_look(void *arg)
         ask_manifest(c, &status.core);
     else if (c->step == FETCH)
         ask_piece(c);
+    else if (c->step == NO_ROOM && loop_now_ms(c->opts.loop) >= c->measured_ms + ROOM_MS)
+        work(c, room_run, room_done);
 }
 
 struct catch_up *catch_up_new(const struct catch_up_opts *opts)
@@ -479,6 +523,7 @@ struct catch_up *catch_up_new(const struct catch_up_opts *opts)
     struct catch_up *c = mem_new(1, sizeof *c);
     char fetched[FILES_PATH_MAX];
     c->opts = *opts;
+    note_room(c);
     path_join(c->dir, opts->store_dir, "incoming");
     path_join(fetched, c->dir, SNAPSHOT_FETCHED);
     timer_init(&c->look, opts->loop, on_look, c);

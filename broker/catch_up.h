@@ -7,12 +7,16 @@
  *              its checksum and synced
  *   ready      install_accept: the next start puts it into the place of log and state (install.h). The owner restarts
  *
+ * A snapshot that does not fit on the disk is not fetched, and `damage` says why. If it would fit without this replica's
+ * own log, repair.h gives that log up, with the leader's permission and after the replica has lost its vote.
+ *
  * The manifest is kept in `incoming` as well, as manifest.fetched. So whatever is lost meanwhile, a connection or this
  * process, it goes on where it was, as long as the other replica still has that snapshot.
  */
 #ifndef BROKER_CATCH_UP_H
 #define BROKER_CATCH_UP_H
 
+#include "broker/front/damage.h"
 #include "broker/snapshot.h"
 #include "dledger/node.h"
 
@@ -25,7 +29,8 @@ struct catch_up_opts {
     struct dl_node *node;
     const struct dl_members *members; /* the list in force */
     dl_peer_t self;
-    uint64_t bytes_per_s;
+    uint64_t bytes_per_s, segment_bytes;
+    struct damage *damage;                           /* Its no_room and log_is_in_the_way are written here. */
     void (*ready)(void *arg);                        /* called once: restart */
     void (*on_damaged)(void *arg, const char *what); /* a file is fetched again; may be NULL */
     void *arg;

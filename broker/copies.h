@@ -26,6 +26,7 @@ struct copies_parts {
     struct checkpoint *checkpoint;
     struct dl_node *node;
     const struct dl_transport *transport;
+    struct damage *damage;
     dl_peer_t self;
     void (*restart)(void *arg);                      /* a snapshot is there for the next start */
     void (*on_damaged)(void *arg, const char *what); /* see catch_up_opts */

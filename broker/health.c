@@ -11,6 +11,7 @@
 #include "broker/front/clients.h"
 #include "broker/front/exposed.h"
 #include "broker/front/hold.h"
+#include "broker/front/retention.h"
 #include "broker/group_metrics.h"
 #include "broker/ready.h"
 #include "broker/scrapes.h"
@@ -305,6 +306,7 @@ static void on_metrics(void *user, const struct http_query *query, struct http_a
     descriptors_metrics(&answer->body, "ledgermq", h->labels);
     audit_print_metrics(h->parts.front->audit, &answer->body, "ledgermq", h->labels);
     metrics_print(&answer->body, rows, sizeof rows / sizeof rows[0], h->labels);
+    retention_print_metrics(h->parts.front->retention, h->labels, &answer->body);
     damage_print_metrics(h->parts.front->damage, h->labels, &answer->body);
     tls_metrics(&answer->body, h->labels);
     group_metrics_print(h->parts.front, h->labels, &answer->body);

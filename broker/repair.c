@@ -107,6 +107,10 @@ static bool is_stuck(struct repair *r, const struct dl_node_status *status)
 
 int repair_check_log(struct damage *d, struct err *err)
 {
+    if (d->plan == PLAN_MAKE_ROOM) { /* rescue_can_help ends this plan. */
+        err_set(err, ERR_DAMAGED, "%s", d->no_room);
+        return ERR_IO;
+    }
     if (d->plan != PLAN_NEW_LOG)
         return 0;
     d->plan = PLAN_NONE;
@@ -158,6 +162,8 @@ static void on_look(void *arg)
     timer_start(&r->look, damage_now(d) ? BUSY_LOOK_MS : LOOK_MS);
     if (is_stuck(r, &status))
         ask_permission(r, status.core.leader, PLAN_NEW_LOG);
+    else if (d->log_is_in_the_way && status.core.forgotten > 0 && status.core.last > 0)
+        ask_permission(r, status.core.leader, PLAN_MAKE_ROOM);
     if (!damage_now(d))
         r->hand_over_ms = 0;
     if (d->plan == PLAN_REFILL && status.core.joined) {

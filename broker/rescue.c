@@ -40,7 +40,11 @@ bool rescue_can_help(const struct dl_store_opts *opts, bool joins, struct dl_sto
         kind = DAMAGE_HARD_STATE;
     if (members.count == 1 && !joins)
         return false;
-    damage_found(damage, snapshot != INSTALL_NONE ? DAMAGE_SNAPSHOT : kind, why->text);
+    if (damage->plan ==
+        PLAN_MAKE_ROOM) /* Nothing is damaged. Without permission, the next start is an ordinary one. */
+        damage->plan = PLAN_NONE;
+    else
+        damage_found(damage, snapshot != INSTALL_NONE ? DAMAGE_SNAPSHOT : kind, why->text);
     return true;
 }
 
@@ -153,8 +157,11 @@ static void on_readyz(void *user, const struct http_query *query, struct http_an
     const char *what = damage_now(r->opts->damage);
     (void)query;
     answer->status = 503;
-    bld_fmt(&answer->body, "damaged, waits for help from the other replicas: %s\n",
-            what ? what : "it has come");
+    if (!what && r->opts->damage->no_room[0])
+        bld_fmt(&answer->body, "%s\n", r->opts->damage->no_room);
+    else
+        bld_fmt(&answer->body, "damaged, waits for help from the other replicas: %s\n",
+                what ? what : "it has come");
 }
 
 static void on_metrics(void *user, const struct http_query *query, struct http_answer *answer)

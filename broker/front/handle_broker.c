@@ -181,6 +181,7 @@ void handle_runtime_info(struct request *req)
         jw_put_cstr(&w, exposure_words[how].figure, is_exposed(f->settings, how) ? "true" : "false");
     write_rates(f, &w);
     kv_disk(f, &w);
+    retention_put_info(f->retention, &w);
     kv_security(&w, f);
     if (remoting_bool_or(req->cmd, VITALS_FIELD, false))
         kv_vitals(&w, f);

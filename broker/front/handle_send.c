@@ -21,6 +21,7 @@
 #include "broker/front/recall.h"
 #include "broker/front/reply_address.h"
 #include "broker/front/reply_push.h"
+#include "broker/front/retention.h"
 #include "broker/front/transactions.h"
 #include "broker/state/resizes.h"
 #include "common/clock.h"
@@ -119,8 +120,11 @@ static bool refused(const struct request *req, const struct send_header *h)
 {
     const struct front *f = req->user;
     size_t body_len = req->cmd->body.len;
-    const char *why;
-    if (disk_space_is_short(f->disk_space, &why))
+    const char *why = retention_holders(f->retention, h->topic);
+    if (why)
+        refuse(req, RC_SERVICE_NOT_AVAILABLE,
+               "service not available now: the log is full of unread messages, held by %s", why);
+    else if (disk_space_is_short(f->disk_space, &why))
         refuse(req, RC_SERVICE_NOT_AVAILABLE, "service not available now: the broker's disk is full: %s",
                why);
     else if (front_is_unsendable_topic(h->topic))

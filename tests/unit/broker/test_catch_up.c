@@ -30,6 +30,7 @@ static struct catch_up *receiver;
 static struct dl_transport transport;
 static bool ready;
 static dl_index_t forgotten; /* 0: the leader can send all that is missing */
+static struct damage damage;
 static struct err err;
 
 /* catch_up.c asks the node for nothing else. */
@@ -143,6 +144,7 @@ static void start_receiver(void)
                                                     .worker = worker,
                                                     .members = &members,
                                                     .self = 1,
+                                                    .damage = &damage,
                                                     .bytes_per_s = 1u << 30,
                                                     .ready = on_ready});
 }
