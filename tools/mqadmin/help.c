@@ -22,7 +22,8 @@ static const char *const description[] = {
     "A change at several broker groups or nameservers is made at each by itself. When one fails, the output "
     "says where it was made.",
     "The exit status is 0 for success, 1 for a failure, 2 for an unknown verb or an unknown or missing "
-    "option. Some verbs succeed with bad news: `reconcile` has 3 and 4 as well; `spoolReplay`, `canStop` and "
+    "option. Some verbs succeed with bad news: `reconcile` and `doctor` have 3 and 4 as well; `spoolReplay`, "
+    "`canStop` and "
     "`waitReady` have 3.",
     "A verb may be written as two words: `spool list` is `spoolList`.",
     "`mqadmin help bash` and `mqadmin help zsh` print shell completion, `mqadmin help man` and `mqadmin help "

@@ -21,6 +21,7 @@
 /* clang-format off */
 #define SUBJECTS(X) \
     X(cluster_verbs) \
+    X(doctor_verbs) \
     X(settings_verbs) \
     X(namesrv_verbs) \
     X(topic_verbs) \
