@@ -180,6 +180,13 @@ static void hear_runtime(struct node *n, const struct json *answer)
     n->tls_expires_ms = figure_in(table, "tlsExpiryTimestamp");
     n->tls_files_are_refused = json_get_bool(table, "tlsFilesRefused", false);
     n->audit_is_failing = json_get_bool(table, "auditFailing", false);
+    struct str blocked = json_get_str(table, "retentionBlocked");
+    n->unread_holds_log = str_is(blocked, "unread");
+    n->retention_is_blocked = blocked.len > 0 && !n->unread_holds_log;
+    n->catch_up_is_blocked = json_get_str(table, "catchUpBlocked").len > 0;
+    n->unread_deleted = figure_in(table, "unreadDeletedMessages");
+    n->unread_deleted_ms = figure_in(table, "unreadDeletedTime");
+    n->forced_deletion_ms = figure_in(table, "forcedDeletionTime");
     struct str version = json_get_str(table, "ledgermqVersion");
     (void)str_copy(version.len > 0 ? version : json_get_str(table, "brokerVersionDesc"), n->version,
                    sizeof n->version);

@@ -46,7 +46,9 @@ struct node {
     struct node_log log;
     char version[32];
     bool is_exposed[EXPOSURES], tls_files_are_refused, audit_is_failing;
-    double tls_expires_ms; /* wall clock */
+    bool unread_holds_log, retention_is_blocked, catch_up_is_blocked;
+    double tls_expires_ms, unread_deleted_ms, forced_deletion_ms; /* wall clock */
+    double unread_deleted;                                        /* messages, since its start */
     double started_ms, in_rate, out_rate, disk_ratio;
     double entries_rate;           /* onto its disk, a second */
     double refused_lately;         /* sends, in a run without a pause of a minute */

@@ -92,7 +92,7 @@ static void check_replica(struct problems *all, const struct broker *b, const st
                           const struct replica *r, bool nameservers_answer)
 {
     double disk_percent = 100 * r->says->disk_ratio, full_in_ms = node_full_in_ms(r->says);
-    double fsync_ms = latency_p99_ms(&r->says->fsyncs);
+    double fsync_ms = latency_p99_ms(&r->says->fsyncs), yesterday_ms = (double)clock_wall_ms() - 24 * HOUR_MS;
     bool about_to_register = !r->poll && r->in_step, is_down = r->why && !about_to_register;
     bool unlisted = about_to_register || (!r->why && clock_mono_ms() - r->says->listed_ms > UNLISTED_MS);
     const struct rule rules[] = {
@@ -109,6 +109,11 @@ static void check_replica(struct problems *all, const struct broker *b, const st
          UNKNOWN, WARNING, 0},
         {"certificateNotReloaded", r->says->tls_files_are_refused, UNKNOWN, WARNING, MINUTE_MS},
         {"auditFailing", r->says->audit_is_failing, UNKNOWN, CRITICAL, MINUTE_MS},
+        {"unreadDeleted", r->says->unread_deleted_ms > yesterday_ms, r->says->unread_deleted, CRITICAL, 0},
+        {"forcedDeletion", r->says->forced_deletion_ms > yesterday_ms, UNKNOWN, WARNING, 0},
+        {"unreadHoldsLog", r->says->unread_holds_log, UNKNOWN, CRITICAL, 0},
+        {"retentionBlocked", r->says->retention_is_blocked, UNKNOWN, WARNING, 5 * MINUTE_MS},
+        {"catchUpBlocked", r->says->catch_up_is_blocked, UNKNOWN, CRITICAL, 0},
         {"diskSlow", fsync_ms > FSYNC_SLOW_MS, fsync_ms, WARNING, 5 * MINUTE_MS},
         {0},
     };

@@ -76,6 +76,18 @@ START_TEST(an_audit_trail_that_is_not_written)
 }
 END_TEST
 
+START_TEST(deletions_are_problems_for_a_day)
+{
+    ck_assert(!is_found("unreadDeleted") && !is_found("forcedDeletion"));
+    node.unread_deleted_ms = (double)clock_wall_ms() - 23 * 3600e3;
+    node.forced_deletion_ms = (double)clock_wall_ms() - 25 * 3600e3;
+    ck_assert(is_found("unreadDeleted") && !is_found("forcedDeletion"));
+    node.unread_deleted_ms -= 2 * 3600e3;
+    node.forced_deletion_ms += 2 * 3600e3;
+    ck_assert(!is_found("unreadDeleted") && is_found("forcedDeletion"));
+}
+END_TEST
+
 START_TEST(a_certificate_that_is_not_taken)
 {
     ck_assert(!is_found("certificateNotReloaded") && !is_found("certificateExpires"));
@@ -148,6 +160,7 @@ int main(void)
     tcase_add_test(tc, a_cluster_without_brokers_is_not_fine);
     tcase_add_test(tc, an_open_replica_opens_its_group_also_while_it_is_silent);
     tcase_add_test(tc, a_certificate_that_is_not_taken);
+    tcase_add_test(tc, deletions_are_problems_for_a_day);
     tcase_add_test(tc, an_audit_trail_that_is_not_written);
     tcase_add_test(tc, a_full_disk_is_not_over_when_its_broker_dies);
     tcase_add_loop_test(tc, less_comes_in_than_yesterday, 0, 5);
