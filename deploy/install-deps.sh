@@ -70,6 +70,8 @@ clients  golang-go              cmd go
 clients  nodejs                 cmd node
 clients  npm                    cmd npm
 image    busybox-static         cmd busybox
+image    tzdata                 file /usr/share/zoneinfo/Asia/Shanghai
+image    ca-certificates        file /etc/ssl/certs/ca-certificates.crt
 image    libsqlite3-dev         hdr sqlite3.h
 balancer haproxy                cmd haproxy
 deb      debhelper              cmd dh

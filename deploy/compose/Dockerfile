@@ -1,4 +1,4 @@
-# The programs of LedgerMQ with the libraries that they load, and BusyBox as shell: nothing else is in the image.
+# The programs of LedgerMQ with the libraries that they load, BusyBox as shell, time zones and CA certificates: nothing else is in the image.
 #
 #   docker build -t ledgermq -f deploy/compose/Dockerfile .     in the top directory of this tree
 #
@@ -28,6 +28,11 @@ RUN set -e; \
     install -D "$(command -v busybox)" /image/bin/busybox; \
     ln -s busybox /image/bin/sh; \
     mkdir -p /image/etc /image/tmp /image/var/lib/ledgermq; \
+    mkdir -p /image/usr/share /image/usr/lib/ssl; \
+    cp -a /usr/share/zoneinfo /image/usr/share/; \
+    rm -rf /image/usr/share/zoneinfo/right /image/usr/share/zoneinfo/posix; \
+    install -D -m 644 -t /image/etc/ssl/certs /etc/ssl/certs/ca-certificates.crt; \
+    ln -s /etc/ssl/certs/ca-certificates.crt /image/usr/lib/ssl/cert.pem; \
     chmod 1777 /image/tmp; \
     echo 'ledgermq:x:999:999:LedgerMQ:/var/lib/ledgermq:/bin/sh' >/image/etc/passwd; \
     echo 'ledgermq:x:999:' >/image/etc/group

@@ -157,6 +157,11 @@ readme() {
 
     docker compose -f deploy/compose/one-broker.yaml up -d --wait
     docker run --rm --network host ledgermq mqadmin sendMessage -n 127.0.0.1:9876 -t Hello -p x
+    timeout $patience_s bash -c 'until docker run --rm --network host ledgermq mqadmin topicRoute -n 127.0.0.1:9876 -t Hello; do sleep 0.1; done'
+    docker run --rm --network host -e TZ=Asia/Shanghai ledgermq mqadmin topicStatus -n 127.0.0.1:9876 -t Hello 2>&1 | tee "$work/shown"
+    must "times are local, UTC+08:00"
+    # Where OpenSSL looks when no trustCertPath is set.
+    docker run --rm ledgermq grep -q 'BEGIN CERTIFICATE' /usr/lib/ssl/cert.pem
     docker compose -f deploy/compose/one-broker.yaml down -v
 }
 

@@ -7,6 +7,7 @@
 
 #include "common/escape.h"
 #include "common/mem.h"
+#include "tools/mqadmin/zone.h"
 
 #define FORMATTED_MAX 4096 /* bytes of report_fmt and report_done; more are cut */
 #define INDENT        4    /* of pretty JSON */
@@ -263,6 +264,7 @@ bool report_end(struct admin *a, bool failed)
     bld_drop(&r->out.text);
     free(r);
     a->report = NULL;
+    zone_print();
     return fits;
 }
 
@@ -336,6 +338,7 @@ const char *admin_time(int64_t wall_ms, char text[32])
         return text;
     struct tm tm;
     localtime_r(&t, &tm);
+    zone_note(&tm);
     size_t n = strftime(text, 32, "%Y-%m-%d %H:%M:%S", &tm);
     snprintf(text + n, 32 - n, ",%03d", (int)(wall_ms % 1000));
     return text;
