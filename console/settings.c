@@ -8,18 +8,18 @@
 #include "common/namesrv_list.h"
 
 const struct conf_row settings_rows[] = {
-    CONF_STRING_ROW(
+    CONF_WORDS_ROW(
         "namesrvAddr", namesrv_addr, "127.0.0.1:9876",
         "nameservers, separated by semicolons: host:port, file:/path, dns:name:port or http://host/path"),
-    CONF_STRING_ROW("listenHost", listen_host, "127.0.0.1", "address to listen on; 0.0.0.0 or ::, all"),
+    CONF_WORDS_ROW("listenHost", listen_host, "127.0.0.1", "address to listen on; 0.0.0.0 or ::, all"),
     CONF_INT_ROW("listenPort", listen_port, "8082", 1, 65535, NULL,
                  "port of pages, API, /metrics and /readyz"),
     CONF_STRING_ROW("dataDir", data_dir, NULL,
                     "where the console keeps its files; unset: mqconsole in the home directory"),
     CONF_STRING_ROW("webDir", web_dir, NULL,
                     "for work on the pages: serve them from this folder, not from the program"),
-    CONF_STRING_ROW("otherConsoles", other_consoles, NULL,
-                    "links to the consoles of other clusters, name=URL;name=URL"),
+    CONF_WORDS_ROW("otherConsoles", other_consoles, NULL,
+                   "links to the consoles of other clusters, name=URL;name=URL"),
     CONF_INT_ROW("connectionsMax", conns_max, "256", 8, 4096, "connections",
                  "connections at a time; half of them may be event streams"),
     CONF_INT_ROW("connectionIdleMs", idle_ms, "10000", 1000, 600000, "ms",
@@ -34,8 +34,8 @@ const struct conf_row settings_rows[] = {
                   "memory for curves, of 7 KiB each: brokers first, then groups with lag, then by activity"),
     CONF_INT_ROW("historyStepMs", history_step_ms, "10000", 200, 600000, "ms",
                  "between the points of a curve; 360 are kept, and 1440 means of six"),
-    CONF_STRING_ROW("prometheusUrl", prometheus_url, NULL,
-                    "http://host:port[/path] of a Prometheus that scrapes the brokers, for longer curves"),
+    CONF_WORDS_ROW("prometheusUrl", prometheus_url, NULL,
+                   "http://host:port[/path] of a Prometheus that scrapes the brokers, for longer curves"),
     CONF_INT_ROW("staleMs", stale_ms, "10000", 100, 600000, "ms",
                  "the numbers of a broker group that does not answer are unknown after this"),
     CONF_INT_ROW("brokerForgetMs", broker_forget_ms, "86400000", 100, 2592000000, "ms",
@@ -43,8 +43,8 @@ const struct conf_row settings_rows[] = {
 
     CONF_STRING_ROW("notifyCommand", notify_command, NULL,
                     "shell command that is told of problems, as JSON on its standard input"),
-    CONF_STRING_ROW("notifyUrl", notify_url, "http://127.0.0.1:8082",
-                    "this console, for the links in what it is told"),
+    CONF_WORDS_ROW("notifyUrl", notify_url, "http://127.0.0.1:8082",
+                   "this console, for the links in what it is told"),
     CONF_INT_ROW("notifyGatherMs", notify_gather_ms, "30000", 100, 3600000, "ms",
                  "the news of so long make one run of it"),
     CONF_INT_ROW("notifyRepeatMs", notify_repeat_ms, "14400000", 100, 2592000000, "ms",
@@ -66,13 +66,13 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("sessionMs", session_ms, "43200000", 100, 2592000000, "ms", "a login holds so long"),
     CONF_INT_ROW("lockoutMs", lockout_ms, "60000", 100, 86400000, "ms",
                  "an address waits so long after five failed logins"),
-    CONF_STRING_ROW("allowedHosts", allowed_hosts, NULL,
-                    "names by which browsers reach the console, name;name, or *; localhost and numeric "
-                    "addresses are always allowed"),
-    CONF_STRING_ROW(
+    CONF_WORDS_ROW("allowedHosts", allowed_hosts, NULL,
+                   "names by which browsers reach the console, name;name, or *; localhost and numeric "
+                   "addresses are always allowed"),
+    CONF_WORDS_ROW(
         "trustedProxies", trusted_proxies, NULL,
         "numeric addresses of reverse proxies, a;b, whose X-Forwarded-For and proxyUserHeader are believed"),
-    CONF_STRING_ROW(
+    CONF_WORDS_ROW(
         "proxyUserHeader", proxy_user_header, NULL,
         "header in which a trusted proxy names the user whom it has logged in, such as X-Forwarded-User"),
     {"proxyRole", CONF_ENUM, CONF_AT(proxy_role), "viewer", 0, 0, "none|viewer|operator|admin", NULL,

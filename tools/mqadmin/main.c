@@ -7,6 +7,7 @@
 
 #include "client/login.h"
 #include "common/clock.h"
+#include "common/escape.h"
 #include "common/log.h"
 #include "common/version.h"
 #include "tools/mqadmin/first_ping.h"
@@ -90,7 +91,7 @@ static int run_once(struct admin *a)
         rc = whole_run(a, &err);
     fflush(stdout);
     if (rc != 0)
-        fprintf(stderr, "mqadmin: %s: %s\n", a->verb->name, err.text);
+        escape_fprintf(stderr, "mqadmin: %s: %s\n", a->verb->name, err.text);
     return rc;
 }
 
@@ -100,7 +101,7 @@ static int run(struct admin *a)
     struct credentials *credentials;
     struct err err;
     if (login_open_for_tool("mqadmin", a->key_file, a->tls_file, &credentials, &err) != 0) {
-        fprintf(stderr, "mqadmin: %s\n", err.text);
+        escape_fprintf(stderr, "mqadmin: %s\n", err.text);
         return err.code;
     }
     struct loop *loop = loop_new();
@@ -126,14 +127,14 @@ static int no_such_verb(const char *name)
 {
     const char *why = refused_why(name);
     if (why) {
-        fprintf(stderr, "mqadmin: %s: %s\n", name, why);
+        escape_fprintf(stderr, "mqadmin: %s: %s\n", name, why);
         return EXIT_FAILURE;
     }
-    fprintf(stderr, "mqadmin: no verb \"%s\"; mqadmin -h lists them\n", name);
+    escape_fprintf(stderr, "mqadmin: no verb \"%s\"; mqadmin -h lists them\n", name);
     for (const struct admin_subject *const *s = subjects; *s; s++)
         for (const struct admin_verb *const *v = (*s)->verbs; *v; v++)
             if (name[0] != '\0' && str_starts(str_of((*v)->name), name))
-                fprintf(stderr, "   %-24s %s\n", (*v)->name, (*v)->meaning);
+                escape_fprintf(stderr, "   %-24s %s\n", (*v)->name, (*v)->meaning);
     return EXIT_USAGE;
 }
 
@@ -176,7 +177,7 @@ int main(int argc, char **argv)
     struct err err;
     log_set_level(LOG_LEVEL_ERROR);
     if (admin_read_options(&a, words, &err) != 0) {
-        fprintf(stderr, "mqadmin: %s\n", err.text);
+        escape_fprintf(stderr, "mqadmin: %s\n", err.text);
         return EXIT_USAGE;
     }
     if (a.help)

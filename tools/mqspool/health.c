@@ -6,8 +6,7 @@
 #include "common/metrics.h"
 #include "tools/mqspool/doors.h"
 
-#define CERTIFICATE_RELOAD_MS 1000
-#define PREFIX                "ledgermq_spool_"
+#define PREFIX "ledgermq_spool_"
 
 static void answer_alive(void *user, const struct http_query *query, struct http_answer *answer)
 {
@@ -78,10 +77,7 @@ int health_open(struct mqspool *m, struct err *err)
 {
     static const struct http_route routes[] = {
         {"/livez", answer_alive}, {"/readyz", answer_ready}, {"/metrics", answer_metrics}};
-    const struct tls_settings tls = {
-        .http_mode = HTTP_TLS_DISABLED + m->settings->https.mode,
-        .server = {.cert_path = m->settings->https.cert_path, .key_path = m->settings->https.key_path},
-        .reload_ms = CERTIFICATE_RELOAD_MS};
+    const struct tls_settings tls = settings_https(m->settings);
     const struct http_limits limits = HTTP_LIMITS_DEFAULT(&tls);
     if (m->settings->http_port == 0)
         return 0;
