@@ -3,7 +3,8 @@
 #
 #   deploy/install-deps.sh [-n] [GROUP...]     -n: only say what is missing (status 1 if anything is)
 #
-# Groups: build (make), check (make check, fuzz and chaos as well), demo (make demo-orders, demo-scores), clients
+# Groups: build (make), check (make check, fuzz and chaos as well), chaos (the power cuts of make chaos, which are
+# skipped without it), demo (make demo-orders, demo-scores), clients
 # (make check-clients, check-conformance, chaos LOAD=java), console (make check-console), lint (make lint), promtool (one test
 # of make check, which is skipped without it), image and balancer (deploy/compose/Dockerfile), deb (make deb),
 # engine and bare (tests/system/containers.sh and bare-debian.sh). Default: build.
@@ -53,6 +54,8 @@ lint     python3-venv           has venv
 lint     nodejs                 cmd node
 lint     npm                    cmd npm
 lint     libsqlite3-dev         hdr sqlite3.h
+lint     libfuse3-dev           pc  fuse3
+chaos    libfuse3-dev           pc  fuse3
 promtool prometheus             cmd promtool
 console  chromium-driver        cmd chromedriver
 console  chromium-headless-shell cmd chromium-headless-shell
@@ -120,9 +123,9 @@ fi
 missing=
 for group; do
     case $group in
-    build | check | lint | promtool | console | demo | clients | image | balancer | deb | engine | bare) ;;
+    build | check | chaos | lint | promtool | console | demo | clients | image | balancer | deb | engine | bare) ;;
     *)
-        echo "install-deps: unknown group \"$group\"; there are: build check lint promtool console demo clients image balancer deb engine bare" >&2
+        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients image balancer deb engine bare" >&2
         exit 2
         ;;
     esac

@@ -1,0 +1,83 @@
+"""What a run does, and in which order. It follows from the seed and the counts alone."""
+
+import random
+from dataclasses import dataclass
+
+MIB = 1 << 20
+
+
+@dataclass(frozen=True)
+class Profile:
+    """How one cluster is set up."""
+
+    async_flush: bool
+    closed: bool  # with TLS and access control
+    retains_unread: bool = False
+    disk_bytes: int = 320 * MIB
+    log_bytes: int = 4 * MIB
+
+    def __str__(self) -> str:
+        words = ["ASYNC_FLUSH" if self.async_flush else "SYNC_FLUSH", "TLS and access control" if self.closed else "open"]
+        words += ["retainUnreadMessages"] * self.retains_unread
+        return ", ".join([*words, f"{self.log_bytes // MIB} MiB of log on disks of {self.disk_bytes // MIB} MiB"])
+
+
+PROFILES = [
+    Profile(async_flush=False, closed=True, retains_unread=True),
+    Profile(async_flush=True, closed=False),
+    Profile(async_flush=False, closed=False),
+    Profile(async_flush=True, closed=True, retains_unread=True),
+]
+
+NEARLY_FULL = Profile(async_flush=False, closed=False, disk_bytes=125 * MIB, log_bytes=100 * MIB)
+
+# The kinds of steps, with their weights.
+CUTS = {
+    "leader": 5,
+    "follower": 3,
+    "leader and follower": 3,
+    "both followers": 2,
+    "all replicas": 4,
+    "all replicas and the spool": 2,
+    "spool": 1,
+    "spool during an outage": 2,
+    "lagging replica": 1,
+}
+PROCEDURES = {"backup to a path": 2, "backup to a stream": 2, "verifyBackup": 1, "restore": 3, "rejoin": 3, "force-quorum": 3}
+LYING = "lying disks"  # the one step of the cluster that shows that a loss is noticed
+CLOCK_STEP_SHARE = 0.15
+OPEN_CLOCK_OFFSETS_S = [-7200, -3600, -30, 0, 0, 30, 3600, 7200]
+CLOSED_CLOCK_OFFSETS_S = [-400, -30, 0, 30, 400]  # with access control, clocks may differ by at most 900 s
+
+
+@dataclass(frozen=True)
+class Step:
+    kind: str
+    seed: int  # for all that the step draws: whom it hits, when, and what the disks keep
+    clock: tuple[int, int] | None  # before the step, this replica's clock gets this offset in seconds
+
+
+def draw(rng: random.Random, weights: dict[str, int], count: int) -> list[str]:
+    """Each kind occurs once before any occurs twice, so that a short run leaves out as few as it can."""
+    kinds = rng.sample(list(weights), min(count, len(weights)))
+    return kinds + rng.choices(list(weights), list(weights.values()), k=count - len(kinds))
+
+
+def profile_of(cluster: int) -> Profile:
+    return PROFILES[cluster % len(PROFILES)]
+
+
+def schedule(seed: int, cuts: int, procedures: int, clusters: int) -> list[list[Step]]:
+    """Returns the steps of each cluster."""
+    schedules = []
+    for index in range(clusters):
+        rng = random.Random(f"{seed} {index}")
+        kinds = draw(rng, CUTS, len(range(index, cuts, clusters)))
+        kinds += draw(rng, PROCEDURES, len(range(index, procedures, clusters)))
+        rng.shuffle(kinds)
+        steps, offsets = [], CLOSED_CLOCK_OFFSETS_S if profile_of(index).closed else OPEN_CLOCK_OFFSETS_S
+        for kind in kinds:
+            clock = (rng.randrange(3), rng.choice(offsets)) if rng.random() < CLOCK_STEP_SHARE else None
+            steps.append(Step(kind, rng.getrandbits(48), clock))
+        schedules.append(steps)
+    return schedules
