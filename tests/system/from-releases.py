@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+"""Today's programs open all that each release has stored, and the last release opens what today's have stored.
+
+    tests/system/from-releases.py [TEST...]
+
+tests/releases lists the releases, and lib/stored.py what they store. `.ci/run` runs this, `make check` does not.
+"""
+
+import functools
+import os
+import shutil
+import sys
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
+import releases
+import stored
+from brokers import run, until
+from installation import TODAY, Installation, released
+
+FIRST, LAST = releases.commits()[0], releases.commits()[-1]
+LAST_LEVEL = 7  # of the last release
+OF_THE_FIRST_STORE = (stored.queues, stored.topics_and_groups, stored.consumer_offsets)
+
+
+def store(site, features):
+    """Returns a function that checks what the features have stored."""
+    suspended = [feature(site) for feature in features]
+    for feature in suspended:
+        next(feature)
+
+    def check():
+        for feature in suspended:
+            next(feature, None)
+
+    return check
+
+
+def await_equal_replicas(site):
+    def equal():
+        return len({(s["appliedIndex"], s["level"]) for s in (r.status() for r in site.group.running())}) == 1
+
+    until(equal, "all replicas have applied the same")
+
+
+def upgrade(release, replicas, root):
+    """A single broker is stopped, and a group is killed, so that the checkpoints lag behind the logs."""
+    site = Installation(root, replicas, released(release)).start()
+    check = store(site, stored.of(release))
+    site.stop(kill=replicas > 1)
+    site.start(TODAY)
+    check()
+    await_equal_replicas(site)
+    assert not list(site.root.glob("n?/state.*")), "no checkpoint is left over or was taken for damaged"
+
+
+def going_back(root):
+    site = Installation(root, 1, TODAY, levelMax=LAST_LEVEL).start()
+    check = store(site, stored.of(LAST))
+    site.stop()
+    site.start(released(LAST))
+    check()
+
+
+def one_after_another(root):
+    """The first release's replicas do not talk to today's. Two of today's serve; the third, which has missed all the old
+    entries, gets them from these and leads."""
+    site = Installation(root, 3, released(FIRST)).start()
+    late = next(replica for replica in site.group.replicas if replica is not site.leader)
+    late.stop()
+    check = store(site, OF_THE_FIRST_STORE)
+    site.version = TODAY
+    for replica in site.group.running():
+        replica.stop()
+        replica.program = site.program("mqbroker")
+        replica.start()
+    site.connect()
+    late.program = site.program("mqbroker")
+    late.start()
+    until(lambda: late.ready() and late.status()["level"] > 1, "the level rises")
+    site.admin("transferLeader", "-b", f"127.0.0.1:{site.leader.port}", "-t", f"n{late.number}")
+    until(lambda: site.group.leader() is late, "the late one leads")
+    site.connect()
+    check()
+
+
+def rebuilt_again(root):
+    """The old entries keep their meaning in every later replay. The first release refuses the migrated store."""
+    site = Installation(root, 1, released(FIRST)).start()
+    check = store(site, OF_THE_FIRST_STORE)
+    site.stop()
+    replica = site.start(TODAY).leader
+    until(lambda: replica.status()["level"] > 1, "the level rises")
+    site.stop()
+    assert "migrating a store of the first release" in Path(replica.log).read_text()
+    replica.program = str(released(FIRST).bin / "mqbroker")
+    assert replica.spawn().wait(30) == 1
+    assert "format 3" in Path(replica.log).read_text().splitlines()[-1]
+    shutil.rmtree(f"{replica.dir}/state")
+    site.start()
+    check()
+
+
+UPGRADES = [
+    (f"{release[:8]}_{name}", functools.partial(upgrade, release, replicas))
+    for release in releases.commits()
+    for name, replicas in (("single", 1), ("group", 3))
+]
+sys.exit(run(UPGRADES + [(f.__name__, f) for f in (going_back, one_after_another, rebuilt_again)]))
