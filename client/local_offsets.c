@@ -2,7 +2,7 @@
  * local_offsets.c - how far a broadcasting consumer has come, in a file of its own:
  *
  *   <offsetStoreDir>/<client id, or ip@DEFAULT>/<group>/offsets.json
- *   {"offsetTable":{"<topic>@<broker>@<queue id>":<offset>, ...}}
+ *   {"formatVersion":1,"offsetTable":{"<topic>@<broker>@<queue id>":<offset>, ...}}
  *
  * Written beside and renamed over, so that it is always whole. The table belongs to the client's thread; writing
  * waits for the disk and is the worker's.
@@ -12,10 +12,12 @@
 
 #include "client/consuming.h"
 #include "common/folders.h"
+#include "common/format_version.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/whole_file.h"
 
+#define OFFSETS_FORMAT   1u
 #define OFFSETS_FILE_MAX (16u << 20)
 #define OFFSETS_MAX      65536u
 
@@ -67,9 +69,9 @@ static int load(struct local_offsets *o, struct err *err)
         return rc == ERR_NOT_FOUND ? 0 : err_set(err, rc, "cannot read %.200s: %s", o->path, err->text);
     struct json_doc *doc;
     rc = json_parse((struct str){(const char *)b->data, b->len}, 2 * OFFSETS_MAX, &doc, err);
-    const struct json *rows;
     if (rc == 0) {
-        rows = json_get(json_root(doc), "offsetTable");
+        rc = format_version_check_json(json_root(doc), OFFSETS_FORMAT, err);
+        const struct json *rows = rc == 0 ? json_get(json_root(doc), "offsetTable") : NULL;
         for (const struct json *r = rows ? rows->first : NULL; r; r = r->next) {
             char key[420];
             if (str_copy(r->key, key, sizeof key) && json_i64(r, -1) >= 0)
@@ -78,7 +80,7 @@ static int load(struct local_offsets *o, struct err *err)
         json_free(doc);
     }
     buf_unref(b);
-    return rc;
+    return rc == 0 ? 0 : err_set(err, rc, "%.180s: %s", o->path, err->text);
 }
 
 struct local_offsets *local_offsets_open(const char *dir, const char *client_id, const char *group,
@@ -126,6 +128,8 @@ struct offsets_file *local_offsets_file(const struct local_offsets *o)
     struct bld text = bld_of(OFFSETS_FILE_MAX);
     struct jw w = jw_of(&text);
     jw_object(&w);
+    jw_key(&w, FORMAT_VERSION_KEY);
+    jw_i64(&w, OFFSETS_FORMAT);
     jw_key(&w, "offsetTable");
     jw_object(&w);
     for (uint32_t i = 0; i < o->count; i++) {

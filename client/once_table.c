@@ -23,9 +23,11 @@
 
 #include "common/crc.h"
 #include "common/folders.h"
+#include "common/format_version.h"
 #include "common/lmdb_pages.h"
 #include "common/mem.h"
 
+#define TABLE_FORMAT   1u
 #define TIME_BYTES     8u
 #define VALUE_BYTES    (TIME_BYTES + 4u)
 #define SPARE_BYTES    (UINT64_C(256) << 20) /* of the file: LMDB writes copies of the pages that change */
@@ -241,12 +243,27 @@ static int lock_file(int fd, int how)
     return 0;
 }
 
+/* The file `users` has the version of the whole folder. An empty one is new, or older than versions, and gets ours. */
+static int check_format(const struct once_table *t, struct err *err)
+{
+    char text[64];
+    ssize_t len = pread(t->users_fd, text, sizeof text, 0);
+    if (len < 0)
+        return failed(t->dir, "read", errno, err);
+    if (len == 0) /* If this fails, as on a full disk, the empty file says the same. */
+        (void)dprintf(t->users_fd, FORMAT_VERSION_LINE, TABLE_FORMAT);
+    int rc = format_version_check_text((struct str){text, (size_t)len}, TABLE_FORMAT, err);
+    return rc == 0 ? 0 : err_set(err, rc, "%.160s: %s", t->dir, err->text);
+}
+
 /* Only a process that is alone checks the file. Others would write to it meanwhile, and one of them has checked it. */
 static int join_users(struct once_table *t, int dir_fd, struct err *err)
 {
     t->users_fd = openat(dir_fd, "users", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (t->users_fd < 0)
         return failed(t->dir, "open", errno, err);
+    if (check_format(t, err) != 0)
+        return err->code;
     if (lock_file(t->users_fd, LOCK_EX | LOCK_NB) == 0 && check_file(t->dir, dir_fd, err) != 0)
         return err->code;
     int rc = lock_file(t->users_fd, LOCK_SH);

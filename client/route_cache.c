@@ -16,13 +16,15 @@
 #include "common/crc.h"
 #include "common/cut.h"
 #include "common/folders.h"
+#include "common/format_version.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/table.h"
 #include "common/whole_file.h"
 #include "common/worker.h"
 
-#define HEAD_FORMAT   "ledgermq-routes 1 %08x %08x\n" /* installation, checksum of the lines */
+#define HEAD_NAME     "ledgermq-routes "
+#define HEAD_FORMAT   HEAD_NAME "1 %08x %08x\n" /* installation, checksum of the lines */
 #define HEAD_BYTES    36u
 #define ENTRIES_MAX   8192u /* in memory; more than a client has topics */
 #define LOCK_TRIES    200u  /* a process that was stopped while it wrote must not keep others from ending */
@@ -93,13 +95,17 @@ static void make_head(const struct route_cache *c, struct str lines, char head[H
 /* Topics that the table has already keep their route. */
 static int take_lines(const struct route_cache *c, struct str text, struct entry **table, struct err *err)
 {
+    struct str words = text;
+    (void)str_cut(&words, ' ');
+    if (str_starts(text, HEAD_NAME) && format_version_check(str_cut(&words, ' '), 1, err) == ERR_VERSION)
+        return ERR_VERSION;
     if (text.len < HEAD_BYTES)
         return err_set(err, ERR_MALFORMED, "it is cut off");
     struct str lines = {text.p + HEAD_BYTES, text.len - HEAD_BYTES};
     char head[HEAD_BYTES + 1];
     make_head(c, lines, head);
     if (memcmp(head, text.p, HEAD_BYTES) != 0)
-        return err_set(err, ERR_MALFORMED, "it is damaged, or of another installation or version");
+        return err_set(err, ERR_MALFORMED, "it is damaged, or of another installation");
     for (uint32_t n = 0; lines.len > 0 && n < ROUTE_CACHE_TOPICS_MAX; n++) {
         struct str line = str_cut(&lines, '\n'), topic = str_cut(&line, ' ');
         if (!find(*table, topic))

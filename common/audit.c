@@ -13,10 +13,12 @@
 #include "common/audit_values.h"
 #include "common/clock.h"
 #include "common/crc.h"
+#include "common/format_version.h"
 #include "common/json_put.h"
 #include "common/mem.h"
 #include "common/metrics.h"
 
+#define AUDIT_FORMAT     1u
 #define CHANGE_MAX_BYTES (256u * 1024) /* where audit_put_values stops, in the line of a change */
 #define OTHER_MAX_BYTES  2048u         /* and in other lines */
 #define LINE_MAX_BYTES   (2 * CHANGE_MAX_BYTES)
@@ -125,6 +127,7 @@ static bool try_line(struct audit *a, enum audit_file file, const struct note *n
     jw_object(&w);
     jw_put_cstr(&w, "time", time);
     jw_put_cstr(&w, "server", a->server);
+    jw_put_u64(&w, FORMAT_VERSION_KEY, AUDIT_FORMAT);
     jw_put_u64(&w, "id", n->id);
     jw_raw(&w, members_of(n));
     if (more.answer)

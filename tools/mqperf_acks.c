@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/format_version.h"
 #include "common/mem.h"
 #include "tools/mqperf.h"
 
@@ -63,9 +64,12 @@ int acks_load(struct acks *a, const struct place *p, const char *file, struct er
     memset(a, 0, sizeof *a);
     if (!f)
         return err_set(err, ERR_IO, "cannot read %s: %s", file, strerror(errno));
-    if (fscanf(f, "# mqperf acks 1 run=%" SCNx64 " window=%u unknown=%" SCNu64 " producers=%u\n", &a->run,
-               &a->window, &a->unknown, &a->producers) != 4 ||
-        a->producers > PERF_LANES_MAX)
+    char version[16];
+    if (fscanf(f, "# mqperf acks %15s", version) == 1 && format_version_check(str_of(version), 1, err) != 0)
+        rc = err_set(err, err->code, "%s: %s", file, err->text);
+    else if (fscanf(f, " run=%" SCNx64 " window=%u unknown=%" SCNu64 " producers=%u\n", &a->run, &a->window,
+                    &a->unknown, &a->producers) != 4 ||
+             a->producers > PERF_LANES_MAX)
         rc = err_set(err, ERR_MALFORMED, "%s is not a file of acks", file);
     for (uint32_t i = 0; rc == 0 && i < a->producers; i++)
         if (fscanf(f, "%" SCNu64 " ", &a->sent[i]) != 1)

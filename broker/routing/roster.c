@@ -2,6 +2,7 @@
 #include "broker/routing/roster.h"
 
 #include "common/crc.h"
+#include "common/format_version.h"
 #include "common/json_put.h"
 #include "common/mem.h"
 #include "routes/absent.h"
@@ -229,10 +230,13 @@ uint32_t roster_digest(const struct roster *r)
 
 /* ---- over a restart ---- */
 
+#define FILE_FORMAT 1u
+
 void roster_save(const struct roster *r, struct bld *out)
 {
     struct jw w = jw_of(out);
     jw_object(&w);
+    jw_put_u64(&w, FORMAT_VERSION_KEY, FILE_FORMAT);
     jw_key(&w, "self");
     card_write(&w, &r->self);
     jw_key(&w, "others");
@@ -271,7 +275,8 @@ int roster_load(struct roster *r, struct str text, struct err *err)
     if (rc != 0)
         return rc;
     struct card saver;
-    rc = card_read(json_get(json_root(doc), "self"), &saver, err);
+    rc = format_version_check_json(json_root(doc), FILE_FORMAT, err);
+    rc = rc != 0 ? rc : card_read(json_get(json_root(doc), "self"), &saver, err);
     if (rc == 0 && !(roster_is_own(r, &saver) && str_eq(saver.address, r->self.address)))
         rc = err_set(err, ERR_FOREIGN, "it was written by %.*s at %.*s", (int)saver.broker.len,
                      saver.broker.p, (int)saver.address.len, saver.address.p);

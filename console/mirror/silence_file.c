@@ -8,9 +8,11 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/format_version.h"
 #include "common/mem.h"
 
-#define LINE_MAX_BYTES (PROBLEM_ID_MAX + 128u)
+#define SILENCES_FORMAT 1u
+#define LINE_MAX_BYTES  (PROBLEM_ID_MAX + 128u)
 
 struct silence_file {
     char path[PATH_MAX], next_path[PATH_MAX];
@@ -31,6 +33,19 @@ static void read_line(char *line, struct problems *into)
     int64_t until_ms;
     if (id && strlen(id) < PROBLEM_ID_MAX && str_to_i64(str_of(until), &until_ms) && until_ms > 0)
         (void)!problems_put_silence(into, str_of(id), (uint64_t)until_ms, user, &(struct err){0});
+}
+
+int silence_file_check(const char *dir, struct err *err)
+{
+    char path[PATH_MAX], first[LINE_MAX_BYTES];
+    snprintf(path, sizeof path, "%s/silences", dir);
+    FILE *in = fopen(path, "re");
+    if (!in)
+        return 0;
+    int rc =
+        fgets(first, sizeof first, in) ? format_version_check_text(str_of(first), SILENCES_FORMAT, err) : 0;
+    (void)fclose(in);
+    return rc == 0 ? 0 : err_set(err, rc, "dataDir: silences: %s", err->text);
 }
 
 struct silence_file *silence_file_open(const char *dir, struct problems *into)
@@ -56,10 +71,10 @@ void silence_file_close(struct silence_file *f)
 
 struct silence_draft *silence_file_draft(struct silence_file *f, const struct problems *all)
 {
-    struct silence_draft *d = mem_new(1, sizeof *d + HASH_COUNT(all->silences) * LINE_MAX_BYTES + 1);
+    struct silence_draft *d = mem_new(1, sizeof *d + (HASH_COUNT(all->silences) + 1) * LINE_MAX_BYTES);
     d->file = f;
     d->number = ++f->drafts;
-    char *at = d->text;
+    char *at = d->text + sprintf(d->text, FORMAT_VERSION_LINE, SILENCES_FORMAT);
     for (const struct silence *s = all->silences; s; s = s->hh.next)
         if (!strchr(s->id, '\n')) /* a broker that lies could silence other problems by such a name */
             at += sprintf(at, "%" PRIu64 " %s %s\n", s->until_ms, s->user, s->id);

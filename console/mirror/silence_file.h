@@ -1,6 +1,7 @@
 /*
  * silence_file.h - keeps the silences of problems.h over a restart: the file `silences` in the console's directory,
- * with lines of "until_ms user id". The loop makes a draft of the whole file, and a worker puts it in place.
+ * with its format version and then lines of "until_ms user id". The loop makes a draft of the whole file, and a worker
+ * puts it in place.
  */
 #ifndef CONSOLE_MIRROR_SILENCE_FILE_H
 #define CONSOLE_MIRROR_SILENCE_FILE_H
@@ -10,6 +11,8 @@
 struct silence_file;
 struct silence_draft;
 
+/* Call it first. ERR_VERSION: a newer console has written the file, and this one would overwrite it. */
+int silence_file_check(const char *dir, struct err *err) MUSTCHECK;
 /* Reads the file, if there is one, and passes over lines that make no sense. Waits for the disk. */
 struct silence_file *silence_file_open(const char *dir, struct problems *into);
 void silence_file_close(struct silence_file *f);

@@ -8,10 +8,13 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "common/format_version.h"
 #include "common/line_file.h"
 #include "common/log.h"
 #include "common/mem.h"
 
+#define LINE_FORMAT       1u
+#define VERSION_MEMBER    "{\"" FORMAT_VERSION_KEY "\":"
 #define CURRENT_FILE      "changes.jsonl"
 #define OLDER_FILE        "changes.1.jsonl"
 #define END_OF_SUMMARY    ",\"args\":" /* cannot stand inside a JSON string */
@@ -58,6 +61,17 @@ static void forget(struct audit *a, struct entry *e)
     memmove(e, e + 1, (size_t)(a->entries + a->count - e) * sizeof *e);
 }
 
+/* Takes the version off the line. What is left begins with the comma behind it, where the API's object has its brace. */
+static int cut_version(struct str *line, struct err *err)
+{
+    const char *comma = str_starts(*line, VERSION_MEMBER) ? memchr(line->p, ',', line->len) : NULL;
+    if (!comma)
+        return 0;
+    const char *number = line->p + strlen(VERSION_MEMBER);
+    *line = (struct str){comma, line->len - (size_t)(comma - line->p)};
+    return format_version_check((struct str){number, (size_t)(comma - number)}, LINE_FORMAT, err);
+}
+
 /* Sets id and summary. False: it is no whole line of ours. */
 static bool read_summary(struct str line, struct entry *e)
 {
@@ -66,6 +80,7 @@ static bool read_summary(struct str line, struct entry *e)
     if (!end || memcmp(line.p + line.len - 3, "]}\n", 3) != 0)
         return false;
     e->summary = mem_copy(line.p, (size_t)(end - line.p) + 1);
+    e->summary[0] = '{';
     e->summary[end - line.p] = '}';
     struct json_doc *doc;
     struct err ignored;
@@ -77,13 +92,18 @@ static bool read_summary(struct str line, struct entry *e)
     return good;
 }
 
-static void note_line(struct audit *a, struct str line, bool is_older, off_t position)
+/* Only a line of a newer format is an error. */
+static int note_line(struct audit *a, struct str whole, bool is_older, off_t position, struct err *err)
 {
-    struct entry e = {.is_older = is_older, .position = position, .len = line.len};
-    if (line.len > PLAN_TEXT_MAX_BYTES || !read_summary(line, &e)) {
+    struct str line = whole;
+    int rc = cut_version(&line, err);
+    if (rc == ERR_VERSION)
+        return err_set(err, rc, "dataDir: a line of %s: %s", is_older ? OLDER_FILE : CURRENT_FILE, err->text);
+    struct entry e = {.is_older = is_older, .position = position + (line.p - whole.p), .len = line.len};
+    if (rc != 0 || line.len > PLAN_TEXT_MAX_BYTES || !read_summary(line, &e)) {
         LOG_WARN("a line of the audit log cannot be read", "file=%s position=%lld",
                  is_older ? OLDER_FILE : CURRENT_FILE, (long long)position);
-        return;
+        return 0;
     }
     pthread_mutex_lock(&a->entries_lock);
     struct entry *earlier = find(a, e.id);
@@ -91,6 +111,7 @@ static void note_line(struct audit *a, struct str line, bool is_older, off_t pos
         forget(a, earlier ? earlier : a->entries);
     a->entries[a->count++] = e;
     pthread_mutex_unlock(&a->entries_lock);
+    return 0;
 }
 
 bool audit_has(struct audit *a, const char *id)
@@ -129,9 +150,11 @@ static int load(struct audit *a, bool is_older, struct err *err)
     char *line = NULL;
     size_t cap = 0;
     off_t position = 0;
-    for (ssize_t len; (len = getline(&line, &cap, f)) > 0; position += len)
-        note_line(a, (struct str){line, (size_t)len}, is_older, position);
-    int rc = ferror(f) ? failed("read it", err) : 0;
+    int rc = 0;
+    for (ssize_t len; rc == 0 && (len = getline(&line, &cap, f)) > 0; position += len)
+        rc = note_line(a, (struct str){line, (size_t)len}, is_older, position, err);
+    if (ferror(f))
+        rc = failed("read it", err);
     free(line);
     fclose(f);
     return rc;
@@ -191,19 +214,23 @@ static int append_line(struct audit *a, struct str line, struct err *err)
     int rc = line_file_append(a->dir, CURRENT_FILE, line, true, &size, err);
     if (rc != 0)
         return err_set(err, rc, "audit log: %s", err->text);
-    note_line(a, line, false, size - (off_t)line.len);
+    rc = note_line(a, line, false, size - (off_t)line.len, err);
     if ((uint64_t)size >= a->max_bytes / 2)
         rotate(a);
-    return 0;
+    return rc;
 }
 
 int audit_append(struct audit *a, const struct proposal *p, struct err *err)
 {
     /* The second line has more than the first: what was read back. */
     struct bld line = bld_of(p->stage == PROPOSAL_BEGUN ? PLAN_TEXT_MAX_BYTES / 2 : PLAN_TEXT_MAX_BYTES);
+    bld_fmt(&line, VERSION_MEMBER "%u", LINE_FORMAT);
+    uint32_t brace = line.b->len;
     struct jw w = jw_of(&line);
     proposal_write(&w, p);
     bld_str(&line, STR("\n"));
+    if (!line.full)
+        line.b->data[brace] = ',';
     pthread_mutex_lock(&a->files_lock);
     int rc = line.full ? err_set(err, ERR_TOO_LARGE, "audit log: the plan is too long for it; do it in parts")
                        : append_line(a, value_text(&line), err);
@@ -223,7 +250,8 @@ static struct buf *read_line(const struct audit *a, const struct entry *e)
     struct buf *line = buf_new(e->len);
     line->len = (uint32_t)e->len - 1;
     bool is_it = pread(fd, line->data, e->len, e->position) == (ssize_t)e->len &&
-                 memcmp(line->data, e->summary, strlen(e->summary) - 1) == 0;
+                 memcmp(line->data + 1, e->summary + 1, strlen(e->summary) - 2) == 0;
+    line->data[0] = '{';
     close(fd);
     if (!is_it)
         buf_unref(line);

@@ -1,5 +1,6 @@
 /*
  * audit.h - the audit log: changes.jsonl in the console's directory, one plan as JSON in each line (proposal_write).
+ * The line's first member is formatVersion, which callers do not get to see.
  *
  * A change has two lines with one id. The first is on the disk before any broker is told; it has the values before and
  * the result "unknown", which is the truth if the console dies then. The second has the outcome. A file that has
@@ -15,7 +16,8 @@
 #define AUDIT_CHANGES_MAX 1000u /* the newest so many can be listed and undone */
 
 struct audit;
-/* ERR_LOCKED: another console has this directory. Lines that cannot be read are passed over. */
+/* ERR_LOCKED: another console has this directory. ERR_VERSION: a newer one has written a line. Other lines that cannot
+ * be read are passed over. */
 int audit_open(const char *dir, uint64_t max_bytes, struct audit **out, struct err *err) MUSTCHECK;
 void audit_close(struct audit *a); /* NULL is allowed */
 
