@@ -82,7 +82,9 @@ static int open_parts(struct console *c, struct err *err)
     c->mirror = mirror_new(c->loop, c->settings, c->namesrv);
     c->notify = notify_new(c->loop, c->settings, &c->mirror->problems);
     c->plans = mem_new(1, sizeof *c->plans);
-    int rc = audit_open(c->settings->data_dir, (uint64_t)c->settings->audit_max_bytes, &c->audit, err);
+    int rc = silence_file_check(c->settings->data_dir, err);
+    rc = rc != 0 ? rc
+                 : audit_open(c->settings->data_dir, (uint64_t)c->settings->audit_max_bytes, &c->audit, err);
     rc = rc != 0 ? rc : logins_open(c->loop, c->settings, &c->logins, err);
     if (rc != 0)
         return rc;

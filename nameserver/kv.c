@@ -3,9 +3,11 @@
 
 #include <stdlib.h>
 
+#include "common/format_version.h"
 #include "common/json.h"
 #include "common/mem.h"
 
+#define KV_FORMAT    1u
 #define KV_NODES_MAX (2 * KV_ENTRIES_MAX + 16)
 
 struct entry {
@@ -182,6 +184,8 @@ void kv_json(const struct kv *kv, struct bld *out)
 {
     struct jw w = jw_of(out);
     jw_object(&w);
+    jw_key(&w, FORMAT_VERSION_KEY);
+    jw_i64(&w, KV_FORMAT);
     jw_key(&w, "configTable");
     jw_object(&w);
     for (uint32_t at = 0; at < kv->count;) {
@@ -216,9 +220,10 @@ int kv_parse(struct str text, struct kv **out, struct err *err)
     if (rc != 0)
         return rc;
     const struct json *table = json_get(json_root(doc), "configTable");
-    if (!table || table->type != JSON_OBJECT) {
+    rc = format_version_check_json(json_root(doc), KV_FORMAT, err);
+    if (rc == 0 && (!table || table->type != JSON_OBJECT))
         rc = err_set(err, ERR_MALFORMED, "there is no object configTable");
-    } else {
+    if (rc == 0) {
         *out = kv_new();
         rc = read_namespaces(*out, table, err);
     }

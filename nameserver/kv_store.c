@@ -267,7 +267,10 @@ static int read_table(const char *path, struct kv **out, struct err *err)
     if (rc != 0 && rc != ERR_MALFORMED)
         return err_set(err, rc, "kvConfigPath: %s: %s", path, cause.text);
     if (rc != 0 || kv_parse(text, out, &cause) != 0)
-        rc = err_set(err, ERR_DAMAGED, "kvConfigPath: %s is not a key-value table: %s", path, cause.text);
+        rc = cause.code == ERR_VERSION
+                 ? err_set(err, ERR_VERSION, "kvConfigPath: %s: %s", path, cause.text)
+                 : err_set(err, ERR_DAMAGED, "kvConfigPath: %s is not a key-value table: %s", path,
+                           cause.text);
     user_file_free(text);
     return rc;
 }

@@ -8,11 +8,13 @@
 #include "common/addr.h"
 #include "common/base64.h"
 #include "common/codes.h"
+#include "common/format_version.h"
 #include "common/json_fields.h"
 #include "common/json_put.h"
 #include "common/jsonstr.h"
 #include "common/mem.h"
 
+#define JSONL_FORMAT    1u
 #define JSONL_NODES_MAX PROPERTIES_MAX
 
 /* ---- parts of a stored message ---- */
@@ -61,6 +63,12 @@ struct str stored_first_topic(const struct stored *m)
 }
 
 /* ---- writing ---- */
+
+void jsonl_begin(struct jw *w)
+{
+    jw_object(w);
+    jw_put_u64(w, FORMAT_VERSION_KEY, JSONL_FORMAT);
+}
 
 void jsonl_put_head(struct jw *w, const char *broker, const struct stored *m)
 {
@@ -114,7 +122,7 @@ void jsonl_put_properties(struct jw *w, const struct stored *m)
 void jsonl_write(struct jw *w, const char *broker, const struct stored *m)
 {
     struct plain_body body = stored_body(m);
-    jw_object(w);
+    jsonl_begin(w);
     jsonl_put_head(w, broker, m);
     jsonl_put_properties(w, m);
     if (body.flaw)
@@ -190,6 +198,7 @@ int jsonl_read(struct str text, struct jsonl *l, struct err *err)
     int rc = json_parse_file(text, JSONL_NODES_MAX, &l->doc, err);
     if (rc == 0 && json_root(l->doc)->type != JSON_OBJECT)
         rc = err_set(err, ERR_INVALID, "each line must be one JSON object");
+    rc = rc != 0 ? rc : format_version_check_json(json_root(l->doc), JSONL_FORMAT, err);
     rc = rc != 0 ? rc : json_fields_check(json_root(l->doc), fields, err);
     if (rc != 0)
         return rc;

@@ -30,6 +30,8 @@ void jsonl_put_properties(struct jw *w, const struct stored *m);
 void jsonl_put_bytes(struct jw *w, const char *key, struct str bytes);
 /* The whole object, without a newline. */
 void jsonl_write(struct jw *w, const char *broker, const struct stored *m);
+/* Opens the object of a line whose members the caller writes, and puts the format version. */
+void jsonl_begin(struct jw *w);
 
 struct jsonl {
     struct stored m; /* properties, body, flag and queue_id; the rest is zero */

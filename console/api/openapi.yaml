@@ -1359,6 +1359,7 @@ components:
     Definitions:
       type: object
       properties:
+        formatVersion: { type: integer, description: "Left out: 1." }
         topics: { type: array, items: { $ref: "#/components/schemas/Definition" } }
         groups: { type: array, items: { $ref: "#/components/schemas/Definition" } }
     Definition:

@@ -11,6 +11,7 @@
 
 #include "common/base64.h"
 #include "common/cut.h"
+#include "common/format_version.h"
 #include "common/mem.h"
 #include "common/user_file.h"
 
@@ -60,6 +61,7 @@ const struct user *users_find(const struct users *users, struct str name)
     return NULL;
 }
 
+#define USERS_FORMAT         1u
 #define USERS_FILE_MAX_BYTES (16u << 20)
 
 int users_check_name(struct str name, struct err *err)
@@ -110,7 +112,9 @@ int users_read(const char *path, struct users *out, struct err *err)
     int rc = user_file_read_once(path, USERS_FILE_MAX_BYTES, &text, err);
     if (rc != 0)
         return err_set(err, rc, "cannot read %s: %s", path, err->text);
-    struct str left = text;
+    if ((rc = format_version_check_text(text, USERS_FORMAT, err)) != 0)
+        err_set(err, rc, "%s: %s", path, err->text);
+    struct str left = rc == 0 ? text : STR("");
     for (uint32_t number = 1; left.len > 0; number++) {
         struct str line = without_comment(str_cut(&left, '\n'));
         if (line.len > 0 && add_line(out, line, err) != 0)
@@ -136,7 +140,7 @@ static bool copy_others(const char *path, const char *name, int fd, bool *found)
         struct str line = str_cut(&left, '\n'), fields = line;
         if (str_is(user_trim(str_cut(&fields, ':')), name))
             *found = true;
-        else
+        else if (!str_starts(line, FORMAT_VERSION_MARK))
             good = dprintf(fd, "%.*s\n", (int)line.len, line.p) > 0;
     }
     user_file_free(text);
@@ -145,13 +149,19 @@ static bool copy_others(const char *path, const char *name, int fd, bool *found)
 
 static int replace_line(const char *path, const char *name, enum role role, const char *hash, struct err *err)
 {
+    struct users old;
+    bool is_newer = users_read(path, &old, err) == ERR_VERSION;
+    free(old.at);
+    if (is_newer)
+        return ERR_VERSION;
     char next[PATH_MAX];
     snprintf(next, sizeof next, "%s.XXXXXX", path);
     int fd = mkostemp(next, O_CLOEXEC);
     if (fd < 0)
         return file_failed("write beside", path, err);
     bool found = false;
-    bool written = copy_others(path, name, fd, &found) &&
+    bool written = dprintf(fd, FORMAT_VERSION_LINE, USERS_FORMAT) > 0 &&
+                   copy_others(path, name, fd, &found) &&
                    (role == ROLE_NONE || dprintf(fd, "%s:%s:%s\n", name, role_name(role), hash) > 0);
     int rc = 0;
     if (written && role == ROLE_NONE && !found)

@@ -26,7 +26,8 @@ struct users {
     uint32_t count, cap;
 };
 
-/* ERR_NOT_FOUND: there is no file. ERR_INVALID names a bad line; *out has the good ones all the same. */
+/* ERR_NOT_FOUND: there is no file. ERR_INVALID names a bad line; *out has the good ones all the same.
+ * ERR_VERSION: its line `# formatVersion` is that of a newer console, and *out is empty. */
 int users_read(const char *path, struct users *out, struct err *err) MUSTCHECK;
 const struct user *users_find(const struct users *users, struct str name);
 int users_check_name(struct str name, struct err *err) MUSTCHECK;

@@ -208,7 +208,7 @@ def check_kv(server, directory):
     assert admin.call(KV_GET, at) == {"value": "b:4"}
     assert json.loads(admin.call(KV_LIST, at)) == {"table": {"T1": "b:4", "T2": "b:8"}}
     with open(server.kv) as f:
-        assert json.load(f) == {"configTable": {"ORDER_TOPIC_CONFIG": {"T1": "b:4", "T2": "b:8"}}}
+        assert json.load(f) == {"formatVersion": 1, "configTable": {"ORDER_TOPIC_CONFIG": {"T1": "b:4", "T2": "b:8"}}}
     answer = register(admin, 10911, 0, table("T1", "T2"))
     assert json.loads(answer)["table"]["T1"] == "b:4"
     assert b"orderTopicConf" not in route(admin)

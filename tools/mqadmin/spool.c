@@ -121,7 +121,7 @@ static void write_line(struct export *x, const struct spool_pile *pile, const st
     struct admin_out out;
     struct jw *w = &out.w;
     admin_out_begin(&out);
-    jw_object(w);
+    jsonl_begin(w);
     jw_put_str(w, "msgId", id.len > 0 ? id : r->id);
     jw_put_str(w, "topic", r->topic);
     jw_put_str(w, "brokerName", r->broker);

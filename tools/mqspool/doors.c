@@ -6,10 +6,13 @@
 
 #include "common/cut.h"
 #include "common/descriptors.h"
+#include "common/format_version.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/whole_file.h"
 
+/* Of `ports` and the keys beside it. Version 1 is not written, because the release that brought it refuses comments. */
+#define FILE_FORMAT     1u
 #define FILE_NAME       "ports"
 #define DOORS_MAX       (1 + CLIENT_GROUPS_MAX)
 #define FILE_MAX_BYTES  (DOORS_MAX * (ROUTE_NAME_MAX + 8))
@@ -53,6 +56,8 @@ static int open_door(struct doors *d, struct str broker, uint16_t port, struct e
 
 static int open_listed(struct doors *d, struct str text, struct err *err)
 {
+    if (format_version_check_text(text, FILE_FORMAT, err) != 0)
+        return err->code;
     for (uint32_t number = 1; text.len > 0; number++) {
         struct str name = str_cut(&text, '\n');
         int64_t port;

@@ -7,7 +7,10 @@
 #include "client/admin/plans/groups.h"
 #include "client/admin/plans/named.h"
 #include "client/admin/plans/topics.h"
+#include "common/format_version.h"
 #include "common/json_put.h"
+
+#define DEFINITIONS_FORMAT 1u
 
 static const struct section {
     const char *key;
@@ -137,6 +140,7 @@ static void write_sections(struct jw *w, struct plan *p)
         qsort(p->steps, p->count, sizeof *p->steps, compare_steps);
     uint32_t brokers = count_brokers(p);
     jw_object(w);
+    jw_put_u64(w, FORMAT_VERSION_KEY, DEFINITIONS_FORMAT);
     for (const struct section *section = sections; section->key; section++) {
         jw_key(w, section->key);
         jw_array(w);
@@ -220,6 +224,8 @@ static bool differs(const struct step *s)
 int preview_import_definitions(struct plan *p, struct err *err)
 {
     const struct json *definitions = json_get(p->args, "definitions");
+    if (format_version_check_json(definitions, DEFINITIONS_FORMAT, err) != 0)
+        return err_set(err, ERR_INVALID, "definitions: %s", err->text);
     if (!json_get(definitions, "topics") && !json_get(definitions, "groups"))
         return err_set(err, ERR_INVALID,
                        "definitions: an object with the arrays topics and groups is wanted");

@@ -41,8 +41,9 @@ START_TEST(table_in_and_out)
     ck_assert_int_eq(kv_put(kv, STR("b"), STR("k"), STR("2"), &err), 0);
     ck_assert_uint_eq(kv_count(kv), 3);
     kv_json(kv, &out);
-    ck_assert_str_eq(text_of(&out),
-                     "{\"configTable\":{\"a\":{\"x\":\"\",\"y\":\"x;\\\"\\n\"},\"b\":{\"k\":\"2\"}}}");
+    ck_assert_str_eq(
+        text_of(&out),
+        "{\"formatVersion\":1,\"configTable\":{\"a\":{\"x\":\"\",\"y\":\"x;\\\"\\n\"},\"b\":{\"k\":\"2\"}}}");
     kv_json(kv, &out);
     ck_assert_int_eq(kv_parse(str_of(text_of(&out)), &again, &err), 0);
     ck_assert(str_is(kv_get(again, STR("a"), STR("y")), "x;\"\n"));
