@@ -17,8 +17,8 @@
 #define BROKER_CATCH_UP_H
 
 #include "broker/front/damage.h"
-#include "broker/snapshot.h"
 #include "dledger/node.h"
+#include "dledger/snapshot/snapshot.h"
 
 struct catch_up;
 struct catch_up_opts {

@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/files.h"
 #include "broker/repair.h"
 #include "broker/state/accounts.h"
 #include "common/key_make.h"
@@ -17,6 +16,7 @@
 #include "common/secret.h"
 #include "common/user_file.h"
 #include "common/whole_file.h"
+#include "dledger/snapshot/files.h"
 
 #define SETTING        "initAuthenticationUser"
 #define LOOK_MS        50u

@@ -11,13 +11,13 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "broker/files.h"
 #include "broker/front/disk_space.h"
 #include "broker/mirror_texts.h"
 #include "common/clock.h"
 #include "common/folders.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "dledger/snapshot/files.h"
 
 #define CHUNK_BYTES (64u << 10)
 #define LOOP_SHARE \

@@ -1,8 +1,8 @@
 /* repair.c - see repair.h. */
 #include "broker/repair.h"
 
-#include "broker/files.h"
 #include "common/log.h"
+#include "dledger/snapshot/files.h"
 
 #define LOOK_MS          250u
 #define BUSY_LOOK_MS     50u   /* while there is damage */

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/files.h"
+#include "dledger/snapshot/files.h"
 #include "dledger/store/store.h"
 
 /* Votes and checkpoints need a little room meanwhile. It is less than retention leaves free on the other replicas. */

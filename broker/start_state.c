@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/files.h"
 #include "broker/state/levels.h"
 #include "broker/state/lmdb_check.h"
 #include "common/log.h"
+#include "dledger/snapshot/files.h"
 
 #define ASIDE    "%s.damaged"
 #define OUTDATED "%s.outdated"

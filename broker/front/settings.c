@@ -72,7 +72,7 @@ const struct conf_row settings_rows[] = {
     CONF_STRING_ROW("storePathRootDir", store_dir, "./store", "directory of log and state; one per replica"),
     CONF_STRING_ROW(
         "storePathBackup", backup_dir, NULL,
-        "directory for what `mqadmin backup` makes; unset: backup in storePathRootDir. On the same "
+        "directory for what `mqadmin backup -d` makes; unset: backup in storePathRootDir. On the same "
         "file system a backup takes little room at first"),
     CONF_SIZE_ROW("scrubBytesPerSecond", scrub_bytes_per_s, "8m", 0, 1024 * 1024 * MIB,
                   "how fast log and state are read again from the disk, to find what has rotted; 0: never"),
@@ -80,7 +80,8 @@ const struct conf_row settings_rows[] = {
                  "between two such passes; the first begins at most a minute after the start"),
     CONF_SIZE_ROW("snapshotBytesPerSecond", snapshot_bytes_per_s, "128m", 64 * KIB, 1024 * 1024 * MIB,
                   "how fast log and state are read for a backup or another replica, and fetched from one; "
-                  "also how fast a replica that follows the log from far behind gains on a busy group"),
+                  "also how fast a replica that follows the log from far behind gains on a busy group. "
+                  "`mqadmin backup -o` is limited only if this is set"),
 
     CONF_WORDS_ROW("dLegerGroup", group, NULL,
                    "name of the Raft group; unset: brokerName, or broker-a when that is unset too"),

@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/files.h"
 #include "broker/state/lmdb_check.h"
 #include "common/crc.h"
 #include "common/mem.h"
+#include "dledger/snapshot/files.h"
 #include "tests/sim/stand_in.h"
 
 #define NAME      "data.mdb"

@@ -6,10 +6,10 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "broker/files.h"
 #include "broker/mender.h"
 #include "broker/state/qindex.h"
 #include "broker/state/scrub.h"
+#include "dledger/snapshot/files.h"
 #include "tests/lib/scratch.h"
 #include "tests/unit/state/fixture.h"
 
