@@ -234,7 +234,7 @@ def operators_changes(site):
 @since(SECOND)
 def users(site):
     def accounts():
-        address = ("-b", f"127.0.0.1:{site.leader.port}")
+        address = ("-b", f"127.0.0.1:{site.group.replicas[0].port}")
         return site.admin("getUser", *address, "-u", "alice"), site.admin("listAcl", *address)
 
     cluster = ("-c", "DefaultCluster")
