@@ -61,7 +61,7 @@ static void forget(struct audit *a, struct entry *e)
     memmove(e, e + 1, (size_t)(a->entries + a->count - e) * sizeof *e);
 }
 
-/* Takes the version off the line. What is left begins with the comma behind it, where the API's object has its brace. */
+/* Takes the version off the line. The rest begins with a comma, where the API's object has its brace. */
 static int cut_version(struct str *line, struct err *err)
 {
     const char *comma = str_starts(*line, VERSION_MEMBER) ? memchr(line->p, ',', line->len) : NULL;
