@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "common/codes.h"
+#include "common/escape.h"
 #include "common/json_put.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/report.h"
@@ -71,8 +72,8 @@ static void print_changes(const struct json *s)
     for (const struct json *m = members ? members->first : NULL; m; m = m->next) {
         char group[64], id[64], address[64], state[64];
         if (strcmp(entry(m, "state", state), "voter") != 0)
-            printf("%-22s  %-5s  %-22s %s\n", entry(s, "group", group), entry(m, "id", id),
-                   entry(m, "address", address), state);
+            escape_printf("%-22s  %-5s  %-22s %s\n", entry(s, "group", group), entry(m, "id", id),
+                          entry(m, "address", address), state);
     }
 }
 
@@ -83,25 +84,26 @@ static void print_away(const struct json *s)
     char id[64];
     for (const struct json *p = peers ? peers->first : NULL; p; p = p->next)
         if (!json_get_bool(p, "connected", true))
-            printf("    cannot reach: %s\n", entry(p, "id", id));
+            escape_printf("    cannot reach: %s\n", entry(p, "id", id));
         else if (!json_get_bool(p, "joined", true))
-            printf("    being refilled: %s has entry %lld of %lld, and no vote yet\n", entry(p, "id", id),
-                   (long long)json_get_i64(p, "match", 0), (long long)json_get_i64(s, "ledgerEndIndex", 0));
+            escape_printf("    being refilled: %s has entry %lld of %lld, and no vote yet\n",
+                          entry(p, "id", id), (long long)json_get_i64(p, "match", 0),
+                          (long long)json_get_i64(s, "ledgerEndIndex", 0));
 }
 
 static void print_remark(const struct json *s, const char *key)
 {
     struct str text = json_get_str(s, key);
     if (text.len > 0)
-        printf("    %s: %.*s\n", key, (int)text.len, text.p);
+        escape_printf("    %s: %.*s\n", key, (int)text.len, text.p);
 }
 
 static void print_disk(const struct json *disk)
 {
-    printf("    disk: log %lld MiB, %lld MiB used, %lld MiB free\n",
-           (long long)json_get_i64(disk, "logBytes", 0) >> 20,
-           (long long)json_get_i64(disk, "usedBytes", 0) >> 20,
-           (long long)json_get_i64(disk, "freeBytes", 0) >> 20);
+    escape_printf("    disk: log %lld MiB, %lld MiB used, %lld MiB free\n",
+                  (long long)json_get_i64(disk, "logBytes", 0) >> 20,
+                  (long long)json_get_i64(disk, "usedBytes", 0) >> 20,
+                  (long long)json_get_i64(disk, "freeBytes", 0) >> 20);
 }
 
 static void print_history(const struct json *history)
@@ -109,26 +111,26 @@ static void print_history(const struct json *history)
     for (const struct json *o = history ? history->first : NULL; o; o = o->next) {
         char text[64], time[32];
         int64_t ended_ms = json_get_i64(o, "endedAt", 0);
-        printf("    term %lld: %s from %s", (long long)json_get_i64(o, "term", 0), entry(o, "id", text),
-               admin_time(json_get_i64(o, "electedAt", 0), time));
+        escape_printf("    term %lld: %s from %s", (long long)json_get_i64(o, "term", 0),
+                      entry(o, "id", text), admin_time(json_get_i64(o, "electedAt", 0), time));
         if (ended_ms > 0)
-            printf(" to %s, %s", admin_time(ended_ms, time), entry(o, "why", text));
+            escape_printf(" to %s, %s", admin_time(ended_ms, time), entry(o, "why", text));
         if (o->next)
-            printf("; %lld ms without a leader",
-                   (long long)(json_get_i64(o->next, "electedAt", 0) - ended_ms));
-        printf("\n");
+            escape_printf("; %lld ms without a leader",
+                          (long long)(json_get_i64(o->next, "electedAt", 0) - ended_ms));
+        escape_printf("\n");
     }
 }
 
 static void print_status(const struct admin *a, const char *address, const struct json *s)
 {
     char group[64], self[64], role[64], leader[64];
-    printf("%-22s  %-5s  %-22s %-13s %8lld  %-7s %12lld %12lld %12lld %12lld %10lld\n",
-           entry(s, "group", group), entry(s, "self", self), address, entry(s, "role", role),
-           (long long)json_get_i64(s, "term", 0), entry(s, "leader", leader),
-           (long long)json_get_i64(s, "ledgerBeginIndex", 0), (long long)json_get_i64(s, "ledgerEndIndex", 0),
-           (long long)json_get_i64(s, "committedIndex", 0), (long long)json_get_i64(s, "appliedIndex", 0),
-           (long long)json_get_i64(s, "elections", 0));
+    escape_printf(
+        "%-22s  %-5s  %-22s %-13s %8lld  %-7s %12lld %12lld %12lld %12lld %10lld\n", entry(s, "group", group),
+        entry(s, "self", self), address, entry(s, "role", role), (long long)json_get_i64(s, "term", 0),
+        entry(s, "leader", leader), (long long)json_get_i64(s, "ledgerBeginIndex", 0),
+        (long long)json_get_i64(s, "ledgerEndIndex", 0), (long long)json_get_i64(s, "committedIndex", 0),
+        (long long)json_get_i64(s, "appliedIndex", 0), (long long)json_get_i64(s, "elections", 0));
     print_remark(s, "stalled");
     print_remark(s, "damaged");
     print_remark(s, "repaired");
@@ -148,7 +150,7 @@ static void show_status(struct admin *a, const char *name, const char *address, 
         if (rc == 0)
             print_status(a, address, json_root(doc));
         else
-            printf("%-22s  %-5s  %-22s %s\n", name, "", address, err.text);
+            escape_printf("%-22s  %-5s  %-22s %s\n", name, "", address, err.text);
     } else {
         jw_object(&json->w);
         jw_put_cstr(&json->w, "brokerName", name);
@@ -193,9 +195,9 @@ static int raft_status(struct admin *a, struct err *err)
     if (a->json)
         jw_array(&json.w);
     else
-        printf("%-22s  %-5s  %-22s %-13s %8s  %-7s %12s %12s %12s %12s %10s\n", "#Broker Name", "#Self",
-               "#Addr", "#Role", "#Term", "#Leader", "#Begin", "#End", "#Committed", "#Applied",
-               "#Elections");
+        escape_printf("%-22s  %-5s  %-22s %-13s %8s  %-7s %12s %12s %12s %12s %10s\n", "#Broker Name",
+                      "#Self", "#Addr", "#Role", "#Term", "#Leader", "#Begin", "#End", "#Committed",
+                      "#Applied", "#Elections");
     for (uint32_t i = 0; admin_has(a, 'b') && i < one.count; i++)
         show_status(a, "", one.at[i], &json);
     if (c)
@@ -205,7 +207,7 @@ static int raft_status(struct admin *a, struct err *err)
         jw_end_array(&json.w);
         admin_out_print(&json);
     } else if (c && admin_find_waiting(a, waiting, sizeof waiting)) {
-        printf("%s\n", waiting);
+        escape_printf("%s\n", waiting);
     }
     free(c);
     return 0;
