@@ -7,6 +7,7 @@
 #include "broker/identity.h"
 #include "broker/recovery/commands.h"
 #include "common/daemon.h"
+#include "common/escape.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "dledger/core/members.h"
@@ -175,7 +176,7 @@ static int read_peers(struct conf *conf, const char *text, const struct stopped_
 
 static int fail(const struct err *err, int status)
 {
-    (void)fprintf(stderr, "mqrecover: %s\n", err->text);
+    escape_fprintf(stderr, "mqrecover: %s\n", err->text);
     return status;
 }
 
@@ -216,7 +217,7 @@ int main(int argc, char **argv)
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     conf_init(&conf, settings_rows, settings_row_count, &settings);
     if (parse(&a, argc, argv, &err) != 0)
-        (void)fprintf(stderr, "mqrecover: %s\n%s", err.text, usage);
+        escape_fprintf(stderr, "mqrecover: %s\nmqrecover --help lists the commands and options.\n", err.text);
     else
         status = daemon_start("mqrecover", usage, a.settings_count, a.settings, &conf, "namesrvAddr");
     if (status == DAEMON_GO_ON && a.verb)

@@ -6,12 +6,13 @@
 
 #include "common/addr.h"
 #include "common/clock.h"
+#include "common/escape.h"
 
 #define MINUTE_MS 60000u
 
 void report_store(const struct stopped_store *t)
 {
-    printf("Replica n%u of group %s, store %s\n", t->self - 1, t->group, t->dir);
+    escape_printf("Replica n%u of group %s, store %s\n", t->self - 1, t->group, t->dir);
     if (t->last_index > 0)
         printf("This replica's log ends with entry %" PRIu64 " of term %" PRIu64 ".\n", t->last_index,
                t->last_term);
@@ -35,6 +36,6 @@ void report_members(const struct dl_members *members)
     for (uint32_t i = 0; i < members->count; i++) {
         char address[DL_HOST_MAX + sizeof "[]:65535"];
         addr_join(members->address[i].host, members->address[i].port, address, sizeof address);
-        printf("%sn%u-%s", i > 0 ? ";" : "", members->id[i] - 1, address);
+        escape_printf("%sn%u-%s", i > 0 ? ";" : "", members->id[i] - 1, address);
     }
 }

@@ -103,15 +103,20 @@ static void ask(struct asking *a, bool ask_to_drop_log)
         a->awaits_consent = t->fetch(t->impl, a->survey->leader, &fetch, ANSWER_MS, on_consent, a) == 0;
 }
 
-/* A list that names only this replica is that of one that was added. It has to wait for the others to call. */
-static bool all_have_answered(const struct asking *a, const struct dl_members *members)
+static bool knows_enough(const struct asking *a, const struct dl_members *members, bool ask_to_drop_log)
 {
+    const struct survey *s = a->survey;
+    if (s->removed_by != DL_NOBODY)
+        return true;
+    if (survey_find(s, s->leader))
+        return s->may_drop_log || !ask_to_drop_log;
+    /* A list that names only this replica is that of one that was added. It has to wait for the others to call. */
+    if (ask_to_drop_log || members->count == 1)
+        return false;
     for (uint32_t i = 0; i < members->count; i++)
-        if (members->id[i] != a->target->self && !survey_find(a->survey, members->id[i]))
+        if (members->id[i] != a->target->self && !survey_find(s, members->id[i]))
             return false;
-    uint64_t held_ms = HEARTBEATS_HELD * (uint64_t)a->target->settings->heartbeat_ms;
-    return members->count > 1 &&
-           (a->survey->leader != DL_NOBODY || clock_mono_ms() >= a->answered_ms + held_ms);
+    return clock_mono_ms() >= a->answered_ms + HEARTBEATS_HELD * (uint64_t)a->target->settings->heartbeat_ms;
 }
 
 static void print_answers(const struct stopped_store *t, const struct dl_members *members,
@@ -125,7 +130,7 @@ static void print_answers(const struct stopped_store *t, const struct dl_members
             printf("and has entries up to %" PRIu64 " of term %" PRIu64 ".\n", a->log.last_index,
                    a->log.last_term);
     }
-    for (uint32_t i = 0; i < members->count; i++)
+    for (uint32_t i = 0; s->leader == DL_NOBODY && s->removed_by == DL_NOBODY && i < members->count; i++)
         if (members->id[i] != t->self && !survey_find(s, members->id[i]))
             printf("n%u does not answer.\n", members->id[i] - 1);
 }
@@ -155,8 +160,7 @@ static void collect(struct asking *a, struct loop *loop, const struct dl_members
 {
     const struct survey *s = a->survey;
     uint64_t begun_ms = clock_mono_ms(), ask_ms = begun_ms;
-    while (s->removed_by == DL_NOBODY && !(ask_to_drop_log ? s->may_drop_log && survey_find(s, s->leader)
-                                                           : all_have_answered(a, members))) {
+    while (!knows_enough(a, members, ask_to_drop_log)) {
         uint64_t now_ms = clock_mono_ms();
         if (now_ms >= begun_ms + (uint64_t)wait_ms * (ask_to_drop_log && s->count > 0 ? CONSENT_FACTOR : 1))
             break;

@@ -15,6 +15,7 @@ from recovery import back_up, command, recover, tar_of
 
 BODIES = [b"payment %d" % i for i in range(10)]
 NOBODY = 65534
+PATIENT = ("--wait", "20")  # where a leader or all will answer, however busy the machine is
 
 
 def refuses_to_start(replica, why):
@@ -57,7 +58,8 @@ def restore_with_an_old_replica(root):
     group.wait().client().put("T", b"not in the backup")
     assert "stop the broker first" in recover(first, "restore", "-i", backup, "--yes", want=1)
     first.stop()
-    assert "is running" in recover(first, "restore", "-i", backup, "--yes", want=1)
+    group.wait()
+    assert "is running" in recover(first, "restore", "-i", backup, "--yes", *PATIENT, want=1)
     group.end()
     first.settings["dLegerJoin"] = second.settings["trustEmptyStore"] = "true"
     for r in (first, second):
@@ -69,8 +71,8 @@ def restore_with_an_old_replica(root):
     first.client().put("T", b"new")
     assert not old.status()["leader"]
     old.stop()
-    assert "rejoin" in recover(old, "restore", "-i", backup, "--yes", want=1)
-    recover(old, "rejoin", "--yes")
+    assert "rejoin" in recover(old, "restore", "-i", backup, "--yes", *PATIENT, want=1)
+    recover(old, "rejoin", "--yes", *PATIENT)
     assert group.start().client().read_all("T") == [*BODIES, b"new"]
     until(lambda: not os.path.exists(os.path.join(old.dir, "recovery")), "the note is used up")
 
@@ -128,15 +130,14 @@ def forced_quorum_after_a_power_cut(root):
     survivor, old, empty = group.replicas
     survivor.stop()
     group.wait()
-    recover(survivor, "force-quorum", "--yes", want=1)
+    assert "must not be split" in recover(survivor, "force-quorum", "--yes", *PATIENT, want=1)
     group.wait().client().put("T", b"n0 lacks this")
     lose_disk(empty)
     assert "no usable log" in recover(empty, "force-quorum", "--yes", want=1)
     old.kill()
-    old.start()
-    until(lambda: old.get("/livez")[0] == 200, "n1 runs")
-    assert "n1 has a better log" in recover(survivor, "force-quorum", "--yes", want=1)
-    old.kill()
+    old.start(), empty.start()
+    assert "n1 has a better log" in recover(survivor, "force-quorum", "--yes", *PATIENT, want=1)
+    old.kill(), empty.kill()
     assert "no leader confirms" in recover(survivor, "rejoin", "--yes", want=1)
     pathlib.Path(survivor.dir, "unsynced").write_text("another boot")
     recover(survivor, "force-quorum", "--yes")
@@ -147,7 +148,7 @@ def forced_quorum_after_a_power_cut(root):
     empty.start(), old.start()
     until(lambda: voters(survivor) == ["n0", "n2"] and is_refused(old), "n2 votes, and n1 is refused")
     old.stop()
-    recover(old, "rejoin", "--yes")
+    recover(old, "rejoin", "--yes", *PATIENT)
     assert group.start().client().read_all("T") == [*BODIES, b"new"]
     until(lambda: len(voters(survivor)) == 3, "all vote")
 
@@ -160,8 +161,9 @@ def restore_after_a_replacement(root):
     backup = back_up(root, leader)
     gone.kill()
     group.replicas.append(added.start())
-    admin("replaceReplica", "-b", f"127.0.0.1:{leader.port}", "-a", added.settings["dLegerPeers"], "-r", f"n{gone.number}", namesrv=False)
-    assert "was removed" in recover(gone, "rejoin", "--yes", want=1)
+    admin("replaceReplica", "-b", f"127.0.0.1:{leader.port}", "-a", added.settings["dLegerPeers"], "-r", f"n{gone.number}",
+          namesrv=False)
+    assert "was removed" in recover(gone, "rejoin", "--yes", *PATIENT, want=1)
     members = group.running()
     group.end()
     peers = ";".join(f"n{r.number}-127.0.0.1:{r.peer_port}" for r in members)
@@ -206,7 +208,8 @@ def status_names_who_is_refilled(root):
     recover(empty, "rejoin", "--yes")
     freeze(other.process)
     empty.start()
-    until(lambda: f"being refilled: n{empty.number}" in admin("raftStatus", "-b", f"127.0.0.1:{leader.port}", namesrv=False), "it is named")
+    address = f"127.0.0.1:{leader.port}"
+    until(lambda: f"being refilled: n{empty.number}" in admin("raftStatus", "-b", address, namesrv=False), "it is named")
 
 
 if __name__ == "__main__":

@@ -53,7 +53,8 @@ def the_old_store_stays_on_the_disk(root, disk, replica):
     disk.fill_to(0.88)
     for start in (1, 2):  # The protection outlives the process.
         until(replica.start().ready, "ready")
-        until(lambda start=start: pathlib.Path(replica.log).read_text().count("restored messages are kept") >= start, "the cleaner has looked")
+        until(lambda start=start: pathlib.Path(replica.log).read_text().count("restored messages are kept") >= start,
+              "the cleaner has looked")
         assert replica.client().read_all("T") == bodies
         replica.stop()
 

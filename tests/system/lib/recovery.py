@@ -11,7 +11,7 @@ MQRECOVER = os.path.join(os.environ["BIN"], "mqrecover")
 
 def command(replica, *args):
     settings = [x for k, v in replica.settings.items() for x in ("-D", f"{k}={v}")]
-    return [MQRECOVER, *args, "--wait", "1", *settings]
+    return [MQRECOVER, "--wait", "1", *args, *settings]
 
 
 def recover(replica, *args, want=0, stdin=None):
@@ -32,4 +32,5 @@ def tar_of(backup):
     """The bytes that `mqadmin backup -o -` would have written."""
     with open(os.path.join(backup, "manifest")) as manifest:
         names = [line.split()[-1] for line in manifest if line.startswith("file ")]
-    return subprocess.run(["tar", "-C", backup, "--format=ustar", "-cf", "-", "manifest", *names], capture_output=True, check=True).stdout
+    tar = ["tar", "-C", backup, "--format=ustar", "-cf", "-", "manifest", *names]
+    return subprocess.run(tar, capture_output=True, check=True).stdout
