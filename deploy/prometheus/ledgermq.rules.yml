@@ -217,9 +217,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'At this growth the disk of {{ $labels.broker }} {{ $labels.replica }} is full within days'
-          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not.'
+          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not, unless retainUnreadMessages refuses sends.'
           summary_zh: '按当前增速，{{ $labels.broker }} {{ $labels.replica }} 的磁盘将在几天内写满'
-          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除。'
+          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除；启用 retainUnreadMessages 时则改为拒绝发送。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
 
       - alert: DiskHigh
@@ -228,9 +228,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The disk of {{ $labels.broker }} {{ $labels.replica }} is {{ $value | humanizePercentage }} full'
-          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not.'
+          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not, unless retainUnreadMessages refuses sends.'
           summary_zh: '{{ $labels.broker }} {{ $labels.replica }} 的磁盘已使用 {{ $value | humanizePercentage }}'
-          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除。'
+          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除；启用 retainUnreadMessages 时则改为拒绝发送。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
 
       - alert: DiskCritical
@@ -239,9 +239,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The disk of {{ $labels.broker }} {{ $labels.replica }} is {{ $value | humanizePercentage }} full'
-          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not.'
+          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not, unless retainUnreadMessages refuses sends.'
           summary_zh: '{{ $labels.broker }} {{ $labels.replica }} 的磁盘已使用 {{ $value | humanizePercentage }}'
-          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除。'
+          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除；启用 retainUnreadMessages 时则改为拒绝发送。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
 
       - alert: DiskSlow
@@ -254,6 +254,61 @@ groups:
           summary_zh: '{{ $labels.broker }} {{ $labels.replica }} 刷盘耗时 {{ $value | humanizeDuration }}（p99）'
           description_zh: '检查是否有其他程序在写该磁盘、是否达到性能上限。如果它是主节点，请切换主节点。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: UnreadDeleted
+        expr: 'min by (cluster, broker, topic, group) (ledgermq_unread_deleted_age_seconds) < 3600'
+        for: 0s
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.broker }} has deleted unread messages of {{ $labels.topic }}, group {{ or $labels.group "-" }}'
+          description: 'The leader''s log says how many and why. Speed up or delete the group, enlarge the disk, or set retainUnreadMessages=true.'
+          summary_zh: '{{ $labels.broker }} 删除了 {{ $labels.topic }} 中未消费的消息，消费组 {{ or $labels.group "-" }}'
+          description_zh: '主节点日志记录了数量和原因。请加快消费或删除该消费组、扩容磁盘，或设置 retainUnreadMessages=true。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
+
+      - alert: ForcedDeletion
+        expr: 'sum by (cluster, broker) (increase(ledgermq_forced_deletions_total[15m])) > 0'
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.broker }} deletes messages before their time, because its disk is full'
+          description: 'Enlarge the disk, remove other files, or shorten fileReservedTime.'
+          summary_zh: '{{ $labels.broker }} 因磁盘空间不足提前删除了消息'
+          description_zh: '请扩容磁盘、清理其他文件或缩短 fileReservedTime。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
+
+      - alert: UnreadHoldsLog
+        expr: 'max by (cluster, broker) (ledgermq_retention_blocked{cause="unread"}) == 1'
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.broker }} refuses sends: its log is full of unread messages'
+          description: 'mqadmin doctor names the groups. Let them read, move their offsets, delete them with their offsets, or enlarge the disk.'
+          summary_zh: '{{ $labels.broker }} 的日志已被未消费的消息占满，正在拒绝发送'
+          description_zh: 'mqadmin doctor 会列出相关消费组。请让它们消费、重置其位点、连同位点一起删除，或扩容磁盘。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
+
+      - alert: RetentionBlocked
+        expr: 'max by (cluster, broker, cause) (ledgermq_retention_blocked{cause!="unread"}) == 1'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.broker }} cannot delete old messages, cause {{ $labels.cause }}'
+          description: 'linked: move backups out of the store. otherFiles: remove them from the disk. replica: see why it is slow.'
+          summary_zh: '{{ $labels.broker }} 无法清理旧消息，原因：{{ $labels.cause }}'
+          description_zh: 'linked：把备份移出存储目录。otherFiles：清理磁盘上的其他文件。replica：检查该副本为何缓慢。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
+
+      - alert: CatchUpBlocked
+        expr: 'ledgermq_catch_up_blocked == 1'
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.broker }} {{ $labels.replica }} cannot catch up: a snapshot does not fit on its disk'
+          description: 'Its log says how much it needs. Remove backups and other files, or enlarge the disk.'
+          summary_zh: '{{ $labels.broker }} {{ $labels.replica }} 磁盘空间不足，无法通过快照追平数据'
+          description_zh: '其日志会给出所需空间。请清理备份和其他文件，或扩容磁盘。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
 
       - alert: SendsRefused
         expr: 'sum by (cluster, broker) (rate(ledgermq_sends_refused_total[1m])) > 0'

@@ -30,6 +30,7 @@ class Limits:
     intake_least: int = 10  # messages a second
     certificate_s: int = 21 * 86400  # that are left
     dead_letter_s: int = 600  # for so long one is new
+    deleted_s: int = 3600  # for so long a deletion of unread messages is reported
     # How far the rules look back.
     moment: str = "1m"
     lately: str = "5m"
@@ -150,8 +151,8 @@ def consumer_alerts(at):
 
 def disk_alerts(at):
     free = "ledgermq_disk_free_bytes"
-    room_en = "Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not."
-    room_zh = "扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除。"
+    room_en = "Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not, unless retainUnreadMessages refuses sends."
+    room_zh = "扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除；启用 retainUnreadMessages 时则改为拒绝发送。"
     yield Alert(
         "DiskFullSoon", "warning", "1h", "/cluster",
         # Retention frees the disk once a day. Growth that it takes back each night is no danger.
@@ -168,6 +169,35 @@ def disk_alerts(at):
         ("The disk of " + REPLICA + " takes {{ $value | humanizeDuration }} for a sync (p99)",
          "See what else writes to it, and whether it has reached its limits. If this replica leads, hand over the leadership."),
         (REPLICA + " 刷盘耗时 {{ $value | humanizeDuration }}（p99）", "检查是否有其他程序在写该磁盘、是否达到性能上限。如果它是主节点，请切换主节点。"))
+
+
+def retention_alerts(at):
+    group = '{{ or $labels.group "-" }}'
+    yield Alert(
+        "UnreadDeleted", "critical", "0s", "/doctor",
+        f"min by (cluster, broker, topic, group) (ledgermq_unread_deleted_age_seconds) < {at.deleted_s}",
+        (BROKER + " has deleted unread messages of {{ $labels.topic }}, group " + group,
+         "The leader's log says how many and why. Speed up or delete the group, enlarge the disk, or set retainUnreadMessages=true."),
+        (BROKER + " 删除了 {{ $labels.topic }} 中未消费的消息，消费组 " + group,
+         "主节点日志记录了数量和原因。请加快消费或删除该消费组、扩容磁盘，或设置 retainUnreadMessages=true。"))
+    yield Alert(
+        "ForcedDeletion", "warning", "0s", "/doctor", f"sum by (cluster, broker) (increase(ledgermq_forced_deletions_total[{at.flapping}])) > 0",
+        (f"{BROKER} deletes messages before their time, because its disk is full", "Enlarge the disk, remove other files, or shorten fileReservedTime."),
+        (f"{BROKER} 因磁盘空间不足提前删除了消息", "请扩容磁盘、清理其他文件或缩短 fileReservedTime。"))
+    yield Alert(
+        "UnreadHoldsLog", "critical", "30s", "/doctor", 'max by (cluster, broker) (ledgermq_retention_blocked{cause="unread"}) == 1',
+        (f"{BROKER} refuses sends: its log is full of unread messages",
+         "mqadmin doctor names the groups. Let them read, move their offsets, delete them with their offsets, or enlarge the disk."),
+        (f"{BROKER} 的日志已被未消费的消息占满，正在拒绝发送", "mqadmin doctor 会列出相关消费组。请让它们消费、重置其位点、连同位点一起删除，或扩容磁盘。"))
+    yield Alert(
+        "RetentionBlocked", "warning", "5m", "/doctor", 'max by (cluster, broker, cause) (ledgermq_retention_blocked{cause!="unread"}) == 1',
+        (BROKER + " cannot delete old messages, cause {{ $labels.cause }}",
+         "linked: move backups out of the store. otherFiles: remove them from the disk. replica: see why it is slow."),
+        (BROKER + " 无法清理旧消息，原因：{{ $labels.cause }}", "linked：把备份移出存储目录。otherFiles：清理磁盘上的其他文件。replica：检查该副本为何缓慢。"))
+    yield Alert(
+        "CatchUpBlocked", "critical", "1m", "/doctor", "ledgermq_catch_up_blocked == 1",
+        (f"{REPLICA} cannot catch up: a snapshot does not fit on its disk", "Its log says how much it needs. Remove backups and other files, or enlarge the disk."),
+        (f"{REPLICA} 磁盘空间不足，无法通过快照追平数据", "其日志会给出所需空间。请清理备份和其他文件，或扩容磁盘。"))
 
 
 def producer_alerts(at):
@@ -204,7 +234,7 @@ def certificate_alerts(at):
 
 
 def alerts(at=Limits()):
-    return [*replica_alerts(at), *consumer_alerts(at), *disk_alerts(at), *producer_alerts(at), *certificate_alerts(at)]
+    return [*replica_alerts(at), *consumer_alerts(at), *disk_alerts(at), *retention_alerts(at), *producer_alerts(at), *certificate_alerts(at)]
 
 
 def exporter_names(at=Limits()):

@@ -2,7 +2,7 @@
 """A real Prometheus, configured as deploy/prometheus says, scrapes real brokers. Each alert fires at a real fault and clears
 when that is mended, and each query of the boards and each recording rule has data.
 
-The rules are made with short times and small numbers; tests/system/75_rules.py has the real ones. Five stories run side by
+The rules are made with short times and small numbers; tests/system/75_rules.py has the real ones. The stories run side by
 side, each on brokers of its own. A fault lasts, or is repeated, until its alert was seen, so a slow machine only takes longer."""
 
 import dataclasses
@@ -39,9 +39,9 @@ import make_rules  # noqa: E402
 
 ADDRESS, NAMESRV_PORT, NAMESRV_HTTP = "127.0.0.1:19090", 19091, 19092
 SHORT = make_rules.Limits(behind_entries=20, leader_changes=1, lag_time_s=2, lag_large=50, lag_huge=100, full_in_s=3600, intake_least=1,
-                          dead_letter_s=3, moment="4s", lately="4s", flapping="6s", growth="4s", day="6s")
+                          dead_letter_s=3, deleted_s=6, moment="4s", lately="4s", flapping="6s", growth="4s", day="6s")
 PACE_S, PATIENCE_S = 0.2, 120
-SEND_BACK = 36
+UPDATE_CONFIG, SEND_BACK = 25, 36
 
 
 def nothing():
@@ -265,6 +265,38 @@ def disk_fills(prom, stage):
     prom.quiet("DiskFullSoon DiskHigh DiskCritical SendsRefused", stage.send, broker=stage.name)
 
 
+def log_outgrows(prom, stage):
+    def pour(count=5):
+        with closing(until(stage.leader, "a leader").client()) as client, suppress(Refused):
+            for _ in range(count):
+                client.put("Plain", b"x" * 100000)
+
+    def retain(value):
+        with closing(stage.wait().client()) as client:
+            client.call(UPDATE_CONFIG, body=b"retainUnreadMessages=" + value)
+
+    names = "UnreadDeleted ForcedDeletion UnreadHoldsLog RetentionBlocked CatchUpBlocked"
+    away = stage.replicas[stage.wait().number - 1]
+    prom.quiet(names, broker=stage.name)
+    away.stop()
+    pour(120)
+    prom.fire("UnreadDeleted", pour, broker=stage.name, topic="Plain")
+    until(lambda: all(r.metrics()["ledgermq_log_bytes"] < 10 << 20 for r in stage.running()), "old segments go")
+    stage.disk.fill_to(0.97)
+    away.start()
+    prom.fire("CatchUpBlocked RetentionBlocked", broker=stage.name)
+    stage.disk.clear()
+    stage.wait()
+    prom.quiet(names, broker=stage.name)
+    stage.disk.fill_to(0.86)
+    prom.fire("ForcedDeletion", broker=stage.name)
+    stage.disk.clear()
+    retain(b"true")
+    prom.fire("UnreadHoldsLog", pour, broker=stage.name)
+    retain(b"false")
+    prom.quiet(names, broker=stage.name)
+
+
 def disk_stalls(prom, stage):
     """See tests/system/lib/fragile.c."""
 
@@ -333,6 +365,7 @@ def alerts_and_boards(root):
     stages = {replicas_die: Stage(root, 0, "three", count=3),
               consumers_fail: Stage(root, 1, "shop", queueStuckMs=3000, queueNobodyMs=2000, queueSlowMs=2000),
               disk_fills: Stage(root, 2, "full"),
+              log_outgrows: Stage(root, 9, "outgrown", count=3, peer_port=32380, logMaxBytes="8m", cleanResourceInterval=500),
               disk_stalls: Stage(root, 3, "stalling"),
               certificate_ages: Stage(root, 5, "certified", **{"tls.server.certPath": files.cert, "tls.server.keyPath": files.key}),
               doors_stand_open: Stage(root, 6, "open", listenHost="0.0.0.0", dLegerPeers="n0-127.0.0.1:32390"),

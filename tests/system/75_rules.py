@@ -64,6 +64,11 @@ CASES = {
     "DiskHigh": (disk(75), 25, 40),
     "DiskCritical": (disk(85), 21, 40),
     "DiskSlow": (slow("ledgermq_fsync_seconds", 0.1), 25, 46),
+    "UnreadDeleted": ({"ledgermq_unread_deleted_age_seconds": "_x20 0+60x70"}, 20, 80),
+    "ForcedDeletion": ({"ledgermq_forced_deletions_total": "0+0x19 1+0x30"}, 20, 36),
+    "UnreadHoldsLog": ({'ledgermq_retention_blocked{cause="unread"}': fault(0, 1), 'ledgermq_retention_blocked{cause="linked"}': "1+0x50"}, 21, 40),
+    "RetentionBlocked": ({'ledgermq_retention_blocked{cause="linked"}': fault(0, 1), 'ledgermq_retention_blocked{cause="unread"}': "1+0x50"}, 25, 40),
+    "CatchUpBlocked": ({"ledgermq_catch_up_blocked": fault(0, 1)}, 21, 40),
     "SendsRefused": ({"ledgermq_sends_refused_total": "0+0x9 1+0x9 2+1x19 21+0x9"}, 22, 42),
     "SendSlow": (slow("ledgermq_send_seconds", 0.5), 25, 46),
     # The clock of the test begins at 0: from minute 20 on less than 21 days are left, and in minute 40 it is renewed.
