@@ -102,24 +102,27 @@ static dl_pos_t find_forced(const struct front *f, const struct dl_store_view *l
                             enum retention_block *block)
 {
     const struct settings *s = f->settings;
-    if (!s->clean_forcibly || used_percent(f) < (uint64_t)s->disk_force_percent)
-        return 0;
     struct dl_space space;
     dl_store_space(f->store, &space);
-    if (space.oldest_is_linked) {
+    /* The look for links must not be older than the measurement: a backup both makes links and fills the disk. */
+    uint64_t used = MIN(space.used, space.look.used);
+    uint64_t limit = (space.used + space.available) * (uint64_t)s->disk_force_percent / 100;
+    if (!s->clean_forcibly || used == 0 || used < limit)
+        return 0;
+    if (space.look.oldest_is_linked) {
         *block = BLOCK_LINKED;
         return 0;
     }
     dl_pos_t newest = dl_store_segment_of(f->store, log->last); /* The file that is being written stays. */
-    uint64_t deletable = newest - MIN(space.begin_pos, newest);
-    uint64_t excess = space.used - (space.used + space.available) * (uint64_t)s->disk_force_percent / 100 + 1;
+    uint64_t deletable = newest - MIN(space.look.begin_pos, newest);
+    uint64_t excess = used - limit + 1;
     if (excess > deletable) /* The ratio is out of reach. Deleting still helps if it lets sends go on. */
         excess = disk_space_shortfall(f->disk_space, &space);
     if (excess == 0 || excess > deletable) {
         *block = BLOCK_OTHER_FILES;
         return 0;
     }
-    dl_pos_t goal = space.begin_pos + excess;
+    dl_pos_t goal = space.look.begin_pos + excess;
     /* Unread messages go step by step, because whatever has filled the disk may go away again. */
     if (!s->retain_unread)
         goal = MIN(goal, MAX(state_log_begin(f->state), log->begin_pos) + written + 1);

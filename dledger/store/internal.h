@@ -187,11 +187,8 @@ struct look {
     struct job job;
     bool busy;
     bool told; /* an error has said that we wait for room */
-    /* See struct dl_space. `found` belongs to the worker while the job runs; `known` is the last look's result. */
-    struct oldest_file {
-        dl_pos_t begin_pos;
-        bool is_linked;
-    } found, known;
+    /* `found` belongs to the worker while the job runs; `known` is the last look's result. */
+    struct dl_look found, known;
     char sealed_path
         [SEGMENT_PATH_MAX]; /* The log's oldest segment; empty if that one is still being written. */
 };

@@ -21,8 +21,7 @@ void dl_store_space(struct dl_store *s, struct dl_space *space)
         .available = s->shared.space.available,
         .needed = store_file_needs(s),
         .room = !s->shared.disk_full && (s->shared.spare_count > 1 || room_for_a_file(s)),
-        .begin_pos = s->look.known.begin_pos,
-        .oldest_is_linked = s->look.known.is_linked,
+        .look = s->look.known,
     };
     pthread_mutex_unlock(&s->shared.mutex);
 }
@@ -32,13 +31,13 @@ void dl_store_space(struct dl_store *s, struct dl_space *space)
 static void look_for_link(struct dl_store *s)
 {
     if (!s->look.sealed_path[0]) {
-        s->look.found.is_linked = false;
+        s->look.found.oldest_is_linked = false;
         return;
     }
     int fd = s->disk->ops->open(s->disk, s->look.sealed_path, false);
     if (fd < 0)
         return;
-    s->look.found.is_linked = s->disk->ops->links(s->disk, fd) > 1;
+    s->look.found.oldest_is_linked = s->disk->ops->links(s->disk, fd) > 1;
     s->disk->ops->close(s->disk, fd);
 }
 
@@ -54,6 +53,7 @@ static void look_run(struct job *job)
     else
         LOG_WARN_EVERY(60000, "cannot tell how full the disk is", "dir=%s error=\"%s\"", s->disk->root,
                        strerror(-rc));
+    s->look.found.used = rc == 0 ? space.used : 0;
     look_for_link(s);
     store_leave(s);
 }

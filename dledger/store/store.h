@@ -226,10 +226,12 @@ struct dl_space {
     uint64_t used, available; /* bytes on the disk, as df(1) counts, at the last look */
     uint64_t needed;          /* so many must be available before another file is made */
     bool room;                /* the log can grow, and a file is left for what must go on */
-    /* The files of all segments before this position were gone when `used` was measured. */
-    dl_pos_t begin_pos;
-    /* A backup or snapshot has a hard link to the oldest segment, so deleting that segment frees no room. */
-    bool oldest_is_linked;
+    /* What one dl_store_look has found, in this order. `used` above also changes between looks. */
+    struct dl_look {
+        dl_pos_t begin_pos; /* The files of all segments before this position were gone. */
+        uint64_t used;
+        bool oldest_is_linked; /* A backup or snapshot has a hard link to the oldest segment. */
+    } look;
 };
 void dl_store_space(struct dl_store *s, struct dl_space *space); /* from memory */
 /* Have the read worker look at the disk, and let go on what waits for room. To be called every second or so. */

@@ -143,7 +143,7 @@ static void overfill(uint64_t bytes)
     rig.settings.reserved_hours = 1000;
     rig.settings.segment_bytes = 30000;
     rig.settings.disk_force_percent = 85;
-    rig.space.used = DISK_BYTES / 100 * 85 + bytes;
+    rig.space.look.used = rig.space.used = DISK_BYTES / 100 * 85 + bytes;
     rig.space.available = DISK_BYTES - rig.space.used;
 }
 
@@ -204,10 +204,13 @@ END_TEST
 START_TEST(force_spares_what_a_backup_has_linked)
 {
     overfill(places[1]);
-    rig.space.oldest_is_linked = true;
+    rig.space.look.used = DISK_BYTES / 2; /* The last look was before the backup. */
+    ck_assert_uint_eq(look(), 0);
+    overfill(places[1]);
+    rig.space.look.oldest_is_linked = true;
     ck_assert_uint_eq(look_often(), 0);
     ck_assert_str_eq(info("retentionBlocked"), "linked");
-    rig.space.oldest_is_linked = false;
+    rig.space.look.oldest_is_linked = false;
     ck_assert_uint_eq(look_often(), places[2]);
     ck_assert_str_eq(info("retentionBlocked"), "");
 }
