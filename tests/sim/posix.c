@@ -124,6 +124,14 @@ ssize_t __wrap_pwrite(int fd, const void *data, size_t len, off_t offset)
     return result(CALL(f->at, pwritev, f->handle, &iov, 1, (uint64_t)offset));
 }
 
+STAND_IN(lseek);
+off_t __wrap_lseek(int fd, off_t offset, int whence)
+{
+    ENSURE(whence == SEEK_SET);
+    file_of(fd)->offset = offset;
+    return offset;
+}
+
 static ssize_t advance(int fd, ssize_t n)
 {
     file_of(fd)->offset += n > 0 ? n : 0;
