@@ -4,6 +4,7 @@
 
 #include "common/clock.h"
 #include "common/codes.h"
+#include "common/escape.h"
 #include "common/json_put.h"
 #include "common/progress.h"
 #include "dledger/snapshot/reader.h"
@@ -138,8 +139,9 @@ static void print_named(const struct admin *a, const char *address, const struct
         admin_out_print(&json);
         return;
     }
-    printf("%.*s on the machine of %s: entries up to %lld, %lld bytes, checked\n", (int)dir.len, dir.p,
-           address, (long long)json_get_i64(made, "lastIndex", 0), (long long)json_get_i64(made, "bytes", 0));
+    escape_printf("%.*s on the machine of %s: entries up to %lld, %lld bytes, checked\n", (int)dir.len, dir.p,
+                  address, (long long)json_get_i64(made, "lastIndex", 0),
+                  (long long)json_get_i64(made, "bytes", 0));
 }
 
 static void request_named(const struct admin *a, struct remoting_out *q, bool begin)
@@ -177,9 +179,8 @@ static int back_up_here(struct admin *a, const char *address, uint32_t wait_ms, 
     rc = rc != 0 ? rc : backup_pull(a, address, wait_ms, w, &s, err);
     snapshot_writer_close(w);
     if (rc == 0 && w && streams) {
-        snapshot_make_printable(s.group);
-        fprintf(stderr, "group %s from %s: entries up to %" PRIu64 ", %" PRIu64 " bytes, checked\n", s.group,
-                address, s.place.index, snapshot_bytes(&s));
+        escape_fprintf(stderr, "group %s from %s: entries up to %" PRIu64 ", %" PRIu64 " bytes, checked\n",
+                       s.group, address, s.place.index, snapshot_bytes(&s));
     } else if (rc == 0 && w) {
         report_backup(a, path, &s);
         report_field(a, "From:           ", "broker");
@@ -252,7 +253,7 @@ static int verify_backup(struct admin *a, struct err *err)
     }
     snapshot_reader_close(r);
     if (rc == ERR_DAMAGED) {
-        fprintf(stderr, "mqadmin: verifyBackup: %s\n", err->text);
+        escape_fprintf(stderr, "mqadmin: verifyBackup: %s\n", err->text);
         report_field(a, NULL, "error");
         report_text(a, err->text);
         a->exit_status = EXIT_DAMAGED;

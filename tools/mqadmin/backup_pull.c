@@ -2,6 +2,7 @@
 #include "tools/mqadmin/backup_pull.h"
 
 #include "common/clock.h"
+#include "common/escape.h"
 #include "common/progress.h"
 #include "tools/mqadmin/ask.h"
 
@@ -78,7 +79,7 @@ int backup_await(struct admin *a, const char *address, struct remoting_out *begi
         if (rc != ERR_AGAIN && (rc != ERR_BUSY || now_ms >= begun_ms + wait_ms))
             return rc;
         if (now_ms >= note_ms) {
-            fprintf(stderr, "waiting: %s\n", err->text);
+            escape_fprintf(stderr, "waiting: %s\n", err->text);
             note_ms = now_ms + NOTE_MS;
         }
         /* Each refused beginning is a line in the audit trail. */
@@ -242,8 +243,9 @@ static void report_done(struct admin *a, const char *address)
     if (call(a, address, &q, &r, &err) == 0)
         answer_release(&r);
     else
-        fprintf(stderr, "mqadmin: backup: the backup is complete, but the broker has not noted it: %s\n",
-                err.text);
+        escape_fprintf(stderr,
+                       "mqadmin: backup: the backup is complete, but the broker has not noted it: %s\n",
+                       err.text);
 }
 
 int backup_pull(struct admin *a, const char *address, uint32_t wait_ms, struct snapshot_writer *w,
