@@ -3,8 +3,10 @@
 
   ```sh    typed on the machines that its first line names
   ```text  lines that this prints sooner or later, among others; "..." stands for anything
+  ```properties  a file, whose first line says where it lies
 
-A machine is a directory and an address of the loopback network; lib/machine.sh stands in for its systemd, apt and scp.
+A section has at most five commands, and none of them edits a settings file or polls in a loop.
+A machine is a directory and an address of the loopback network; lib/machine.sh stands in for its systemd, apt and ssh.
 OLD_MQBROKER is the program in the old packages (with-previous.py has one); without it, today's plays that part."""
 
 import contextlib
@@ -21,6 +23,9 @@ from mqadmin import MQNAMESRV, NAMESRV, NAMESRV_PORT, PEER_PORT, PORT  # noqa: E
 
 PAGE = pathlib.Path(TOP, "docs/operations.md").read_text()
 BLOCK = re.compile(r"^```sh\n# on (.*?)\n(.*?)^```\n(?:```text\n(.*?)^```\n)?", re.MULTILINE | re.DOTALL)
+FILE = re.compile(r"^```properties\n# /(\S+) on (\S+)\n(.*?)^```\n", re.MULTILINE | re.DOTALL)
+SECTIONS = dict(section.split("\n", 1) for section in PAGE.split("\n## ")[1:])
+COMMANDS_MAX = 5
 THREE = ("192.0.2.10", "192.0.2.11", "192.0.2.12")
 HTTP_PORT = PORT + 50
 QUICK = "mappedFileSizeCommitLog=1m\nscrubPauseMs=100\ncheckpointMs=50\nremovalLingerMs=0\n"
@@ -40,29 +45,33 @@ class Site:
             for directory in ("etc/ledgermq", "var/lib/ledgermq", "srv"):
                 self.path(machine, directory).mkdir(parents=True)
         for n, machine in enumerate(THREE):
-            conf = pathlib.Path(TOP, f"deploy/conf/broker-n{n}.conf").read_text()
-            conf = re.sub("namesrvAddr=.*", "namesrvAddr=" + NAMESRV, conf).replace("/var/lib", "var/lib")
-            # These machines are addresses of one interface, so none can float. 57_floating_address.py has real ones.
-            conf = re.sub("groupAddress=.*", "groupAddress=127.0.0.1:%d" % (PORT - 6), conf).replace("=floating", "=external")
-            conf += "shutdownDrainMs=0\n"
-            self.path(machine, "etc/ledgermq/RaftNode00.conf").write_text(self.translate(conf, machine) + QUICK)
+            self.configure(machine, "etc/ledgermq/RaftNode00.conf", pathlib.Path(TOP, f"deploy/conf/broker-n{n}.conf").read_text())
+
+    def configure(self, machine, path, conf):
+        conf = re.sub("namesrvAddr=.*", "namesrvAddr=" + NAMESRV, conf).replace("/var/lib", "var/lib")
+        # These machines are addresses of one interface, so none can float. 57_floating_address.py has real ones.
+        conf = re.sub("groupAddress=.*", "groupAddress=127.0.0.1:%d" % (PORT - 6), conf).replace("=floating", "=external")
+        self.path(machine, path).write_text(self.translate(conf, machine) + "shutdownDrainMs=0\n" + QUICK)
+
+    def settings(self):
+        return {p: p.read_text() for p in pathlib.Path(self.root).glob("*/etc/ledgermq/*.conf")}
 
     def path(self, machine, path=""):
         return pathlib.Path(self.root, here(machine), path)
 
     def translate(self, text, machine):
         """Only addresses, ports and the roots of paths change."""
-        text = re.sub(r"[\d.]+:9876", NAMESRV, text).replace("127.0.0.1:5557", machine + ":5557")
+        text = re.sub(r"127\.0\.0\.1(?=:5557|:30911)", machine, re.sub(r"[\d.]+:9876", NAMESRV, text))
         for theirs, ours in ((30911, PORT), (40911, PEER_PORT), (5557, HTTP_PORT)):
             text = text.replace(str(theirs), str(ours))
-        return re.sub(r"(?<=[ >])/(etc|var)/", r"\1/", here(text))
+        return re.sub(r"(?<=[ >])/(etc|var|srv)/", r"\1/", here(text))
 
     def type(self, machine, commands):
         """What they print."""
         env = os.environ | {"PATH": os.path.abspath(os.environ["BIN"]) + ":" + os.environ["PATH"], "no_proxy": "*",
                             "BASH_ENV": f"{TOP}/tests/system/lib/machine.sh", "ADDRESS": here(machine)}
         env.setdefault("OLD_MQBROKER", os.path.abspath(PROGRAM) + " -D " + re.search(r"levelMax=\d+", PAGE)[0])
-        shell = subprocess.Popen(["bash", "-euc", self.translate(commands, machine)], cwd=self.path(machine), env=env, text=True,
+        shell = subprocess.Popen(["bash", "-o", "pipefail", "-euc", self.translate(commands, machine)], cwd=self.path(machine), env=env, text=True,
                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         PROCESSES.append(shell)
         printed = shell.communicate(timeout=2 * WAIT_S)[0]
@@ -152,6 +161,18 @@ def run_old_version(site):
     site.start()
 
 
+def hold_level(site):
+    for machine in THREE:
+        site.type(machine, re.search("^echo .*levelMax.*", PAGE, re.MULTILINE)[0])
+    site.start()
+
+
+def back_up_and_go_on(site):
+    site.start()
+    type_section(site, "Backup")
+    Client(PORT, host=here(THREE[0])).put("T", b"not in the backup")
+
+
 BEFORE = {
     "Is all well?": Site.start,
     "The disk is full": Site.start,  # 23_full_disk.py has disks that really are
@@ -160,24 +181,51 @@ BEFORE = {
     "No leader after a power cut": cut_power,
     "A machine is replaced": Site.start,
     "A file is damaged": rot,
+    "A replica begins anew": Site.start,
     "Upgrade, and going back": run_old_version,
-    "Backup and restore": Site.start,
+    "Finish an upgrade": hold_level,
+    "Backup": Site.start,
+    "Restore": back_up_and_go_on,
 }
+# Where a section ends by sending the reader to another one: that one, and the machines.
+THEN = {"No leader after a power cut": ("A replica begins anew", THREE[1:])}
 
 
-def walk_through(root, title, text):
-    """In the end three replicas are ready, and the messages are there."""
-    site, blocks = Site(root), BLOCK.findall(text)
-    assert text.count("```") == sum(4 if wanted else 2 for _, _, wanted in blocks), "a block that would not be typed"
+def check_form(text):
+    blocks = BLOCK.findall(text)
+    fences = sum(4 if wanted else 2 for _, _, wanted in blocks) + 2 * len(FILE.findall(text))
+    assert text.count("```") == fences, "a block that would not be typed"
+    commands = [line for _, lines, _ in blocks for line in lines.splitlines()]
+    assert 0 < len(commands) <= COMMANDS_MAX, commands
+    for command in commands:
+        assert not re.search(r";|&&|\|\||>>|\b(sed|until|while)\b", command), command
+
+
+def type_section(site, title, instead_of=("", "")):
+    for machines, commands, wanted in BLOCK.findall(SECTIONS[title].replace(*instead_of)):
+        for machine in machines.split(", "):
+            lines = site.translate(wanted, machine).splitlines()
+            until(lambda: site.shows(machine, commands, lines), wanted)
+
+
+def walk_through(root, title):
+    """In the end three replicas are ready, the messages are there, and no settings file has changed."""
+    check_form(SECTIONS[title])
+    site = Site(root)
     try:
         BEFORE[title](site)
-        for machines, commands, wanted in blocks:
-            for machine in machines.split(", "):
-                until(lambda: site.shows(machine, commands, site.translate(wanted, machine).splitlines()), wanted)
+        for path, machine, conf in FILE.findall(SECTIONS[title]):
+            site.configure(machine, path, conf)
+        settings = site.settings()
+        type_section(site, title)
+        other_section, machines = THEN.get(title, (None, ()))
+        for machine in machines:
+            type_section(site, other_section, instead_of=(THREE[2], machine))
         assert len(site.running()) == 3, site.running()
         for machine in site.running():
             site.type(machine, READY)
             until(lambda: site.serves(machine), f"{machine} serves all messages")
+        assert site.settings() == settings
     finally:
         for machine in site.running():
             site.type(machine, "end_broker KILL")
@@ -185,5 +233,4 @@ def walk_through(root, title, text):
 
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # no broker stays behind
-    sections = [section.split("\n", 1) for section in PAGE.split("\n## ")[1:]]
-    sys.exit(run([(s[0], lambda root, s=s: walk_through(root, *s)) for s in sections]))
+    sys.exit(run([(title, lambda root, title=title: walk_through(root, title)) for title in SECTIONS]))

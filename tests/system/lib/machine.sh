@@ -13,10 +13,11 @@ end_broker() {
 }
 
 start_broker() {
-    local program=mqbroker
+    local program=mqbroker OPTIONS=
     if broker_runs; then return; fi
     [ ! -e old ] || program=$OLD_MQBROKER
-    $program -c etc/ledgermq/RaftNode00.conf -D "listenHost=$ADDRESS" -D "httpHost=$ADDRESS" >>"../$ADDRESS.log" 2>&1 &
+    [ ! -e etc/ledgermq/RaftNode00.options ] || . etc/ledgermq/RaftNode00.options
+    $program -c etc/ledgermq/RaftNode00.conf $OPTIONS -D "listenHost=$ADDRESS" -D "httpHost=$ADDRESS" >>"../$ADDRESS.log" 2>&1 &
     echo $! >pid
 }
 
@@ -41,7 +42,9 @@ apt-get() {
     systemctl restart ledgermq-broker@RaftNode00
 }
 
-scp() { cp $(sed -E 's,([0-9.]+):/,../\1/,' <<<"$*"); }
+ssh() { (cd "../$1" && "${@:2}"); }
+# What doctor finds depends on the host, such as its free disk space. Statuses 3 and 4 say that it has found something.
+mqadmin() { command mqadmin "$@" || { local status=$?; [[ $1 = doctor && $status = [34] ]] || return $status; }; }
+mqrecover() { command mqrecover "$@" -D "listenHost=$ADDRESS"; }
 journalctl() { cat "../$ADDRESS.log"; }
-chown() { test -e "${!#}"; }
 sleep() { command sleep 0.02; }
