@@ -547,11 +547,11 @@ void lmq_answer_free(lmq_answer *answer);
 
 /* ---- structs that grow ---- */
 
-/* A later release may append fields to lmq_send_result and to the structs of counters. These functions are therefore told
- * the size of the caller's struct, and write exactly so many bytes; fields that the library does not know become 0. Bindings
- * for other languages call them. A C or C++ program need not: the definitions below pass the size for it. Where they do
- * not apply (a function pointer, dlsym, a compiler without GNU extensions), the function without _sized fills in only the
- * fields of version 0.1.0. lmq_error and lmq_queue never change. */
+/* A later release may append fields to lmq_send_result and to the structs of counters. These functions are therefore
+ * told the size of the caller's struct, and write exactly so many bytes; fields that the library does not know become
+ * 0. Bindings for other languages call them. A C or C++ program need not: the definitions below pass the size for it.
+ * Where they do not apply (a function pointer, dlsym, a compiler without GNU extensions), the function without _sized
+ * fills in only the fields of version 0.1.0. lmq_error and lmq_queue never change. */
 lmq_status lmq_producer_send_sized(lmq_producer *producer, const lmq_message *message,
                                    lmq_send_result *result, size_t result_size, lmq_error *error);
 lmq_status lmq_producer_send_batch_sized(lmq_producer *producer, const lmq_message *const *messages,

@@ -1,7 +1,7 @@
 /*
  * unsized.c - the functions that fill in a struct without being told its size. Programs that were compiled against
- * version 0.1.0 call them, so they write that version's fields and never more. Newer programs reach the _sized functions
- * through the inline definitions in ledgermq.h.
+ * version 0.1.0 call them, so they write that version's fields and never more. Newer programs reach the _sized
+ * functions through the inline definitions in ledgermq.h.
  *
  * Nothing here changes when a struct grows.
  */
@@ -11,8 +11,10 @@
 #define SIZE_THROUGH(type, field) (offsetof(type, field) + sizeof((type *)0)->field)
 
 /* Nearly every function takes an lmq_error, and queues are passed in arrays, all without a size. */
-_Static_assert(sizeof(lmq_error) == 328, "lmq_error cannot grow: add a function for the new information");
-_Static_assert(sizeof(lmq_queue) == 388, "lmq_queue cannot grow: add a function for the new information");
+_Static_assert(sizeof(struct lmq_error) == 328,
+               "lmq_error cannot grow: add a function for the new information");
+_Static_assert(sizeof(struct lmq_queue) == 388,
+               "lmq_queue cannot grow: add a function for the new information");
 
 lmq_status lmq_producer_send(lmq_producer *producer, const lmq_message *message, lmq_send_result *result,
                              lmq_error *error)
@@ -21,7 +23,7 @@ lmq_status lmq_producer_send(lmq_producer *producer, const lmq_message *message,
                                    error);
 }
 
-lmq_status lmq_producer_send_batch(lmq_producer *producer, lmq_message_array messages, size_t count,
+lmq_status lmq_producer_send_batch(lmq_producer *producer, lmq_message *const *messages, size_t count,
                                    lmq_send_result *result, lmq_error *error)
 {
     return lmq_producer_send_batch_sized(producer, (const lmq_message *const *)messages, count, result,
