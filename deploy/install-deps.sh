@@ -7,7 +7,7 @@
 # skipped without it), demo (make demo-orders, demo-scores), clients
 # (make check-clients, check-conformance, chaos LOAD=java), console (make check-console), lint (make lint), promtool (one test
 # of make check, which is skipped without it), image and balancer (deploy/compose/Dockerfile), deb (make deb),
-# engine and bare (tests/system/containers.sh and bare-debian.sh). Default: build.
+# engine and bare (tests/system/containers.sh and bare-debian.sh), abi (tests/system/released-programs.py). Default: build.
 # A thing is looked for by using it - the command, the header, the pkg-config module - not by asking dpkg, so that
 # a Java, Go or Node.js from somewhere else on PATH is respected. If nothing is missing, nothing is done.
 set -eu
@@ -48,6 +48,9 @@ check    iproute2               cmd ip
 check    nftables               cmd nft
 check    e2fsprogs              cmd mkfs.ext4
 check    libsqlite3-dev         hdr sqlite3.h
+check    g++                    cmd g++
+check    python3-yaml           py  yaml
+abi      abigail-tools          cmd abidiff
 lint     clang-tidy-19          cmd clang-tidy-19
 lint     shellcheck             cmd shellcheck
 lint     python3-venv           has venv
