@@ -12,7 +12,7 @@ struct async_flush {
     struct timer timer;
     struct dl_store *store;
     uint32_t interval_ms;
-    /* Changes whenever the store's page cache may have been lost. "": not known, so every kill counts as a power cut. */
+    /* Changes whenever the store's page cache may be lost. "": not known, so every kill counts as a power cut. */
     char boot_id[64];
 };
 

@@ -18,7 +18,7 @@ int owner_adopt(const char *store_dir, const struct stat *dir, bool exists, stru
 /* Use files as the caller, and as the owner again. */
 void owner_suspend(void);
 void owner_resume(void);
-/* Durably gives the owner a directory that was made while suspended, with all that is in it. Call it while suspended. */
+/* Durably gives the owner a directory that root has made, with all that is in it. Call it while suspended. */
 int owner_give(const char *dir, struct err *err) MUSTCHECK;
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * stopped_store.h - the store that mqrecover works on: its lock, what it holds, and the steps that change it. Everything
- * blocks.
+ * stopped_store.h - the store that mqrecover works on: its lock, what it holds, and the steps that change it.
+ * Everything blocks.
  */
 #ifndef BROKER_RECOVERY_STOPPED_STORE_H
 #define BROKER_RECOVERY_STOPPED_STORE_H

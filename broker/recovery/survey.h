@@ -19,8 +19,9 @@ struct survey {
     bool may_drop_log;    /* The leader has a majority that works without this replica. */
 };
 
-/* Calls the replicas of `members`, and hears others that call us. Ends when a leader or all have answered, or after `wait_ms`.
- * With `ask_to_drop_log` it waits longer for the leader's consent if somebody answers. Prints the answers. */
+/* Calls the replicas of `members`, and hears others that call us. Ends when a leader or all have answered, or after
+ * `wait_ms`. With `ask_to_drop_log` it waits longer for the leader's consent if somebody answers. Prints the
+ * answers. */
 int survey_run(const struct stopped_store *t, const struct dl_members *members, uint32_t wait_ms,
                bool ask_to_drop_log, struct survey *out, struct err *err) MUSTCHECK;
 /* NULL if the replica has not answered. */
