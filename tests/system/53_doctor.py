@@ -9,7 +9,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 import console
 import mqadmin
-from brokers import WAIT_S, run, until
+from brokers import OFFSET_PUT, WAIT_S, run, until
 from closed import Closed
 
 # These depend on the machine that runs the test.
@@ -53,6 +53,20 @@ def a_group_loses_one_replica_after_the_other(root):
     assert findings(namesrv=f"127.0.0.1:{leader.port}") == (4, {("nameserverDown", None)})
 
 
+def unread_messages_are_deleted(root):
+    leader = mqadmin.start(root, logMaxBytes="2m", cleanResourceInterval=100).wait()
+    api = console.Console(root).start().login()
+    client = leader.client()
+    client.put("T", b"read")
+    client.call(OFFSET_PUT, {"consumerGroup": "G", "topic": "T", "queueId": 0, "commitOffset": 1})
+    for _ in range(50):
+        client.put("T", b"x" * 100_000)
+    until(lambda: ("unreadDeleted", f"n{leader.number}") in findings()[1], "the deletion is a finding")
+    status, text = doctor()
+    assert status == 4 and "(topic/group count): T/G " in text, text
+    until(lambda: "unreadDeleted" in [p["kind"] for p in api.get("/problems")["rows"]], "and a problem of the console")
+
+
 def with_tls_and_access_control(root):
     cluster = Closed(root)
     cluster.add_user("watcher", {"Cluster:*": "Get"})
@@ -68,4 +82,5 @@ def with_tls_and_access_control(root):
     assert checks("watcher", tls=()) == {"denied"}
 
 
-sys.exit(run([(test.__name__, test) for test in (a_group_loses_one_replica_after_the_other, with_tls_and_access_control)]))
+TESTS = a_group_loses_one_replica_after_the_other, unread_messages_are_deleted, with_tls_and_access_control
+sys.exit(run([(test.__name__, test) for test in TESTS]))

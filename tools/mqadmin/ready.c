@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "common/clock.h"
+#include "common/escape.h"
 #include "common/quorum.h"
 #include "tools/mqadmin/ask.h"
 #include "tools/mqadmin/report.h"
@@ -124,7 +125,7 @@ static int ask_until(struct admin *a, const struct question *q, const struct add
         if (is_final || now_ms >= end_ms)
             return rc;
         if (now_ms >= progress_ms) {
-            fprintf(stderr, "mqadmin: %s: waiting: %s\n", a->verb->name, rc == 0 ? v->why : err->text);
+            escape_fprintf(stderr, "mqadmin: %s: waiting: %s\n", a->verb->name, rc == 0 ? v->why : err->text);
             progress_ms = now_ms + PROGRESS_MS;
         }
         pause_until(a, now_ms + POLL_MS);
