@@ -9,7 +9,7 @@
 
 #include "common/mem.h"
 
-#define BUF_MAX_BYTES   (64u * 1024 * 1024)
+#define BUF_MAX_BYTES   (1024u * 1024 * 1024)
 #define BLD_FIRST_BYTES 256u
 
 struct buf *buf_new(size_t cap_bytes)

@@ -21,7 +21,7 @@ struct buf {
     uint8_t data[];
 };
 
-/* New buffer with one reference, len 0; out of memory stops the process. cap_bytes up to 64 MiB (ENSUREd). */
+/* New buffer with one reference, len 0; out of memory stops the process. cap_bytes up to 1 GiB (ENSUREd). */
 struct buf *buf_new(size_t cap_bytes);
 struct buf *buf_copy(const void *data, size_t len);
 struct buf *buf_ref(struct buf *b);

@@ -92,6 +92,12 @@ def a_full_broker_is_listed_and_exported(root):
     assert list(metadata["topicConfigTable"]) == topics and list(metadata["subscriptionGroupTable"]) == groups
     definitions = exported("exportDefinitions", "definitions.json")
     assert [t["name"] for t in definitions["topics"]] == topics and [g["name"] for g in definitions["groups"]] == groups
+    definitions["groups"][-1]["settings"]["retryMaxTimes"] = 3
+    with open(os.path.join(root, "changed.json"), "w") as file:
+        json.dump(definitions | {"topics": definitions["topics"][:1000]}, file, separators=(",\n" + " " * 40, ": "))
+        assert file.tell() > 15 << 20, "it is longer than a frame"
+    steps = mqadmin.value("importDefinitions", "-c", "DefaultCluster", "-f", file.name)
+    assert [(step["name"], step["result"]) for step in steps["steps"]] == [(groups[-1], "done")]
 
 
 if __name__ == "__main__":

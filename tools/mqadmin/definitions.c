@@ -6,6 +6,8 @@
 #include "tools/mqadmin/files.h"
 #include "tools/mqadmin/planning.h"
 
+#define DEFINITIONS_MAX_BYTES \
+    (512u << 20) /* The export of a broker at its limits has about a fifth of this. */
 #define CLUSTER_OPTION {'c', "clusterName", OPT_VALUE, "brokers of this cluster only"}
 
 static int export_definitions(struct admin *a, struct err *err)
@@ -57,7 +59,7 @@ static void report_import(struct admin *a, const struct plan *p)
 static int import_definitions(struct admin *a, struct err *err)
 {
     struct json_doc *file;
-    if (files_parse(admin_value(a, 'f'), &file, err) != 0)
+    if (files_parse(admin_value(a, 'f'), DEFINITIONS_MAX_BYTES, &file, err) != 0)
         return err_set(err, err->code, "%s: %s", admin_value(a, 'f'), err->text);
     struct admin_out args;
     planning_begin(&args);

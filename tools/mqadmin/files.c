@@ -7,19 +7,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/admin/plans/plan.h"
 #include "common/folders.h"
 #include "common/user_file.h"
 #include "tools/mqadmin/ask.h"
 
 #define LIST_MAX_BYTES (15u << 20) /* it is sent in one frame */
 
-int files_parse(const char *path, struct json_doc **out, struct err *err)
+int files_parse(const char *path, uint32_t max_bytes, struct json_doc **out, struct err *err)
 {
     struct str text;
-    int rc = user_file_read_once(path, LIST_MAX_BYTES, &text, err);
+    int rc = user_file_read_once(path, max_bytes, &text, err);
     if (rc == ERR_TOO_LARGE)
-        return err_set(err, rc, "more than %u MiB", LIST_MAX_BYTES >> 20);
-    rc = rc != 0 ? rc : json_parse_file(text, SITE_NODES_MAX, out, err);
+        return err_set(err, rc, "more than %u MiB", max_bytes >> 20);
+    rc = rc != 0 ? rc : json_parse_file(text, PLAN_NODES_MAX, out, err);
     user_file_free(text);
     return rc;
 }
@@ -27,7 +28,7 @@ int files_parse(const char *path, struct json_doc **out, struct err *err)
 int files_read_list(const struct admin *a, const char *key, struct jw *to, struct err *err)
 {
     struct json_doc *doc = NULL;
-    int rc = files_parse(admin_value(a, 'f'), &doc, err);
+    int rc = files_parse(admin_value(a, 'f'), LIST_MAX_BYTES, &doc, err);
     if (rc == 0 && json_root(doc)->type != JSON_ARRAY)
         rc = err_set(err, ERR_INVALID, "a JSON array is wanted");
     if (rc == 0) {

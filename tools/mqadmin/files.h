@@ -8,7 +8,7 @@
 #define EXPORT_OPTION {'f', "filePath", OPT_VALUE, "directory of the file (" EXPORT_DIR ")"}
 
 /* json_free(*out) after success. The error does not name the file. */
-int files_parse(const char *path, struct json_doc **out, struct err *err) MUSTCHECK;
+int files_parse(const char *path, uint32_t max_bytes, struct json_doc **out, struct err *err) MUSTCHECK;
 /* The file has an array: write {key: array}. */
 int files_read_list(const struct admin *a, const char *key, struct jw *to, struct err *err) MUSTCHECK;
 /* Make the directory and in it the file `name`, whole or not at all, readable by its owner; and report that. */

@@ -3,21 +3,24 @@
 
 #include <stdio.h>
 
+#include "client/admin/plans/member_index.h"
 #include "client/admin/plans/named.h"
 #include "client/admin/plans/offsets.h"
 #include "client/admin/plans/topics.h"
 
 #define GROUP_NAME_BYTES 255u
-#define GROUPS_AT_ONCE   5000u
+#define GROUPS_AT_ONCE   UINT32_MAX /* Each run reads the whole list, so there is one for each broker group. */
 
 /* From the list of all: asked for one group, RocketMQ makes it. */
 static int read_groups(struct plan *p, struct step *run, uint32_t count, struct err *err)
 {
     struct json_doc *doc;
     int rc = plan_ask_list(p, run->broker, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &doc, err);
+    struct member_index groups = member_index_of(site_first(doc, "subscriptionGroupTable"));
     for (struct step *s = run; s < run + count && rc == 0; s++)
-        if (!value_set_node(&s->now, json_get(json_get(json_root(doc), "subscriptionGroupTable"), s->group)))
+        if (!value_set_node(&s->now, member_index_get(&groups, s->group)))
             rc = err_set(err, ERR_TOO_LARGE, "the settings of group %s are too long", s->group);
+    free(groups.sorted);
     json_free(doc);
     return rc;
 }

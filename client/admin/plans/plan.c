@@ -150,7 +150,7 @@ int plan_make(const struct plan_context *context, plan_preview *preview, struct 
 {
     struct plan *p = *out = mem_new(1, sizeof *p);
     p->context = *context;
-    int rc = json_parse(args, SITE_NODES_MAX, &p->doc, err);
+    int rc = json_parse(args, PLAN_NODES_MAX, &p->doc, err);
     p->args = rc == 0 ? json_root(p->doc) : NULL;
     rc = rc != 0 ? rc : site_brokers(context->site, &p->cluster, err);
     rc = rc != 0 ? rc : preview(p, err);

@@ -14,8 +14,10 @@
 #include "client/admin/plans/value.h"
 #include "client/admin/site.h"
 
-#define PLAN_WARNINGS_MAX   16u
-#define PLAN_NAME_MAX       400u /* bytes of a name in the arguments */
+#define PLAN_WARNINGS_MAX 16u
+#define PLAN_NAME_MAX     400u /* bytes of a name in the arguments */
+#define PLAN_NODES_MAX \
+    32000000u /* This limits the JSON values in the arguments, which may define all topics and groups. */
 #define PLAN_TEXT_MAX_BYTES (15u << 20)
 
 enum step_result { STEP_PLANNED, STEP_DONE, STEP_UNCHANGED, STEP_REFUSED, STEP_UNKNOWN, STEP_NOT_TRIED };

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "client/admin/plans/member_index.h"
 #include "client/admin/plans/named.h"
 #include "client/admin/resize.h"
 #include "common/json_put.h"
@@ -101,11 +102,13 @@ static int read_from_list(struct plan *p, struct step *run, uint32_t count, stru
 {
     struct json_doc *doc;
     int rc = plan_ask_list(p, run->broker, GET_ALL_TOPIC_CONFIG, &doc, err);
+    struct member_index topics = member_index_of(site_first(doc, "topicConfigTable"));
     for (struct step *s = run; s < run + count && rc == 0; s++) {
-        const struct json *config = json_get(json_get(json_root(doc), "topicConfigTable"), s->topic);
+        const struct json *config = member_index_get(&topics, s->topic);
         if (config)
             topics_value_of(&s->now, config);
     }
+    free(topics.sorted);
     json_free(doc);
     return rc;
 }

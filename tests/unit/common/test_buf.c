@@ -76,6 +76,16 @@ START_TEST(test_builder_grows_to_its_maximum)
 }
 END_TEST
 
+/* Exports of all topics and groups are built this way. The room is never touched. */
+START_TEST(test_builder_holds_a_large_export)
+{
+    struct bld w = bld_of(1u << 30);
+    ck_assert_ptr_nonnull(bld_room(&w, 40u << 20));
+    ck_assert_ptr_nonnull(bld_room(&w, 40u << 20));
+    bld_drop(&w);
+}
+END_TEST
+
 START_TEST(test_builder_refuses_absurd_lengths)
 {
     struct bld w = bld_of(100);
@@ -139,6 +149,7 @@ int main(void)
     tcase_add_test(tc, test_copied_text_ends);
     tcase_add_test(tc, test_references_from_threads);
     tcase_add_test(tc, test_builder_grows_to_its_maximum);
+    tcase_add_test(tc, test_builder_holds_a_large_export);
     tcase_add_test(tc, test_builder_refuses_absurd_lengths);
     tcase_add_test(tc, test_format_short_long_and_exact);
     tcase_add_test(tc, test_take_of_nothing_is_an_empty_buffer);
