@@ -266,6 +266,7 @@ static void open_copies(struct replica *r)
                                  .node = r->node,
                                  .transport = &r->transport,
                                  .self = r->id,
+                                 .damage = &r->damage,
                                  .restart = replica_rebuild,
                                  .arg = r};
     copies_open(&r->copies, &parts);
