@@ -14,7 +14,7 @@ from typing import Any
 
 from ledger import AllowedLoss, Failure, Ledger
 from machine import BIN, Machine, poll
-from schedule import MIB, Profile
+from schedule import MIB, NEARLY_FULL, Profile
 
 TOP = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(TOP / "tests/system/lib"))
@@ -50,6 +50,7 @@ class Cluster:
         self.root, self.profile, self.counts = root, profile, counts
         self.ledger = Ledger(profile.log_bytes, profile.retains_unread)
         self.cut_since_ready: set[Machine] = set()
+        self.clients: dict[Machine, tuple[object, Client]] = {}
         self.credentials: dict[str, Any] = {}
         self.admin: list[str | Path] = [BIN / "mqadmin"]
         root.mkdir(parents=True)
@@ -102,6 +103,8 @@ class Cluster:
             "mappedFileSizeCommitLog": MIB,
             "logMaxBytes": self.profile.log_bytes,
             "retainUnreadMessages": str(self.profile.retains_unread).lower(),
+            # A burst takes a nearly full disk beyond 85 %, where the checker could not tell what may be deleted.
+            "cleanFileForciblyEnable": str(self.profile != NEARLY_FULL).lower(),
             "cleanResourceInterval": 500,
             "offsetsGatherMs": 5,
         }
@@ -127,13 +130,23 @@ class Cluster:
     def connect(self, replica: Machine) -> Client:
         return Client(self.port(replica), ANSWER_S, **self.credentials)
 
+    def client(self, replica: Machine) -> Client:
+        """The main thread's connection to the replica's current process. It is kept, because a TLS handshake is costly."""
+        if replica not in self.clients or self.clients[replica][0] is not replica.process:
+            self.disconnect(replica)
+            self.clients[replica] = replica.process, self.connect(replica)
+        return self.clients[replica][1]
+
+    def disconnect(self, replica: Machine) -> None:
+        if replica in self.clients:
+            self.clients.pop(replica)[1].close()
+
     def ask(self, replica: Machine, code: int, fields: dict[str, object] | None = None) -> bytes | None:
         """Returns the body of the answer, or None if the request has failed."""
         try:
-            client = self.connect(replica)
-            with client.sock:
-                return bytes(client.call(code, fields)[1])
+            return bytes(self.client(replica).call(code, fields)[1])
         except (OSError, Refused):
+            self.disconnect(replica)
             return None
 
     def status(self, replica: Machine) -> dict[str, Any]:

@@ -5,6 +5,7 @@ import random
 from cluster import Cluster
 from load import Load
 from machine import Machine, poll
+from schedule import NEARLY_FULL
 
 # A cut falls so many changes after one of a file whose name contains this; "" stands for any file.
 MOMENTS = [("", 12), ("", 12), (".seg", 4), ("hard", 3), ("data.mdb", 6)]
@@ -70,6 +71,9 @@ def cut_lagging_replica(cluster: Cluster, load: Load, rng: random.Random) -> Non
     load.pour(cluster.profile.log_bytes * 3 // 2)
     begin = cluster.status(leader).get("endPosition", 0) - cluster.profile.log_bytes * 5 // 4
     poll(lambda: cluster.status(leader).get("beginPosition", 0) >= begin, 3)
+    if cluster.profile == NEARLY_FULL:
+        used = leader.disk.tell("state").used_bytes / cluster.profile.disk_bytes
+        assert used >= 0.8, f"the log fills only {used:.1%} of the disk"
     follower.disk.tell(f"arm {rng.randrange(60)} incoming")
     follower.start()
     await_trigger([follower], 5)

@@ -79,7 +79,7 @@ class Load:
         self.spool_producer = Producer(self, self.spooled, self.connect_spool)
         self.threads = [
             threading.Thread(target=Producer(self, self.strict, self.connect_replica).run, args=[PAUSE_S]),
-            threading.Thread(target=Producer(self, self.default, self.connect_replica).run, args=[PAUSE_S / 3]),
+            threading.Thread(target=Producer(self, self.default, self.connect_replica).run, args=[PAUSE_S / 2]),
             threading.Thread(target=self.spool_producer.run, args=[PAUSE_S]),
         ]
         for thread in self.threads:
@@ -120,8 +120,8 @@ class Load:
         """Lengthens the log by about so many bytes. All is read on the way, before retention may delete it."""
         self.cluster.drain_spool()
         with contextlib.closing(Producer(self, self.bulk, self.connect_replica)) as producer:
-            give_up = time.monotonic() + RECOVERY_S
             for count in range(2 * size // self.bulk.max_bytes):
+                give_up = time.monotonic() + RECOVERY_S
                 if count % 8 == 0:
                     self.audit()
                 while not producer.send():
@@ -138,12 +138,13 @@ class Load:
         give_up = time.monotonic() + RECOVERY_S
         streams = self.streams()
         while streams:
+            leader = self.cluster.leader()
             try:
-                with contextlib.closing(self.cluster.connect(self.cluster.leader())) as client:
-                    while streams:
-                        self.audit_stream(client, streams[0], whole)
-                        streams.pop(0)
+                while streams:
+                    self.audit_stream(self.cluster.client(leader), streams[0], whole)
+                    streams.pop(0)
             except (OSError, Refused) as error:
+                self.cluster.disconnect(leader)
                 if time.monotonic() > give_up:
                     raise Stuck(f"{streams[0].name} cannot be read within {RECOVERY_S} s: {error}") from error
                 time.sleep(PAUSE_S)

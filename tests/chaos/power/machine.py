@@ -2,6 +2,7 @@
 
 import os
 import random
+import signal
 import struct
 import subprocess
 import time
@@ -108,7 +109,9 @@ class Machine:
         self.note(" ".join(map(str, command)))
         with self.log.open("ab") as log:
             self.output_begin = log.tell()
-            self.process = subprocess.Popen([*self.enter(), *command], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(
+                [*self.enter(), *command], stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0
+            )
 
     def start(self) -> None:
         if not self.process:
@@ -128,8 +131,9 @@ class Machine:
         return " | ".join(self.output().splitlines()[-3:])
 
     def signal(self, number: int) -> None:
-        if self.process:
-            self.process.send_signal(number)
+        """Signals the process, and its children if it is a shell."""
+        if self.process and self.status() is None:
+            os.killpg(self.process.pid, number)
 
     def reap(self) -> None:
         """The disk must answer requests, or a killed process cannot end."""
@@ -139,8 +143,7 @@ class Machine:
 
     def kill(self) -> None:
         """Ends the process. The disk loses nothing."""
-        if self.process:
-            self.process.kill()
+        self.signal(signal.SIGKILL)
         self.disk.tell("on")
         self.reap()
 

@@ -83,10 +83,15 @@ def why_impossible() -> str | None:
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    defaults = {"CUTS": 36, "PROCEDURES": 12, "CLUSTERS": 2, "SEED": random.SystemRandom().randrange(1 << 31)}
+    defaults = {"CUTS": 48, "PROCEDURES": 12, "CLUSTERS": 2, "SEED": random.SystemRandom().randrange(1 << 31)}
     for name, default in defaults.items():
         parser.add_argument(f"--{name.lower()}", type=int, default=os.environ.get(name) or default, help=f"default: ${name}")
-    parser.add_argument("--nearly-full", action="store_true", help="one more cluster, whose log fills 80 %% of each disk")
+    parser.add_argument(
+        "--nearly-full",
+        action="store_true",
+        default=os.environ.get("NEARLY_FULL") == "1",
+        help="one more cluster, whose log fills 80 %% of each disk; default: $NEARLY_FULL",
+    )
     run_dir = os.environ.get("RUN_DIR") or HERE.parents[2] / "build/run/chaos"
     parser.add_argument("--dir", type=Path, default=Path(f"{Path(run_dir)}-power"), help="default: $RUN_DIR-power")
     options = parser.parse_args()
@@ -137,7 +142,7 @@ def main() -> int:
         return 0
     folder, started_at, stopping = options.dir.resolve(), time.monotonic(), threading.Event()
     command = f"make chaos-power SEED={options.seed} CUTS={options.cuts} PROCEDURES={options.procedures}"
-    command += f" CLUSTERS={options.clusters}"
+    command += f" CLUSTERS={options.clusters}" + " NEARLY_FULL=1" * options.nearly_full
     print(f"power cuts: {command}", flush=True)
     clear(folder)
     for number in signal.SIGTERM, signal.SIGINT:

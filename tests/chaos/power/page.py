@@ -27,7 +27,7 @@ td:first-child { white-space: nowrap; }
 svg text { font-size: 12px; fill: currentColor; }
 svg line { stroke: var(--line); }
 svg .failure { stroke: var(--bad); stroke-width: 3; }
-svg path { stroke: #4d7fd1; stroke-width: 2; stroke-linecap: round; }
+svg path { stroke: #4d7fd1; stroke-width: 1.5; }
 .cut { fill: #e08a2e; } .procedure { fill: #9467bd; } .clock { fill: #888; } .leader { fill: #2a9d8f; }
 """
 
@@ -61,12 +61,12 @@ class Chart:
         self.parts.append(f'<rect class="{style}" x="{x}" y="{y}" width="{width}" height="14"><title>{title}</title></rect>')
 
     def add_waits(self, waits: list[tuple[float, float]]) -> None:
-        """Each column of two pixels shows its shortest and its longest wait."""
+        """Each column of two pixels shows its longest wait."""
         columns: dict[int, list[float]] = {}
         for at, wait_s in waits:
             decades = min(math.log10(max(wait_s * 1000, 1)), DECADES)
             columns.setdefault(int(self.x(at)) // 2 * 2, []).append(PLOT_BOTTOM - decades * DECADE)
-        path = "".join(f"M{x} {min(ys):.0f}V{max(ys):.0f}" for x, ys in columns.items())
+        path = "".join(f"M{x} {min(ys):.0f}V{PLOT_BOTTOM}" for x, ys in columns.items())
         self.parts.append(f'<path d="{path}"/>')
 
     def add_failure(self, failure: Span) -> None:

@@ -13,7 +13,7 @@ class Profile:
     async_flush: bool
     closed: bool  # with TLS and access control
     retains_unread: bool = False
-    disk_bytes: int = 320 * MIB
+    disk_bytes: int = 32 * MIB
     log_bytes: int = 4 * MIB
 
     def __str__(self) -> str:
@@ -29,7 +29,8 @@ PROFILES = [
     Profile(async_flush=True, closed=True, retains_unread=True),
 ]
 
-NEARLY_FULL = Profile(async_flush=False, closed=False, disk_bytes=125 * MIB, log_bytes=100 * MIB)
+# Large messages leave the end of each segment empty, so this log takes a little more than 80 % of the disk.
+NEARLY_FULL = Profile(async_flush=False, closed=False, disk_bytes=125 * MIB, log_bytes=88 * MIB)
 
 # The kinds of steps, with their weights.
 CUTS = {
