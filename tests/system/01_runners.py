@@ -11,9 +11,10 @@ from pathlib import Path
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 from brokers import TOP, run
 
-SCRIPTS = ["with-rocketmq.sh", "with-previous.py", "from-releases.py", "../chaos/power/migration.py", "bare-debian.sh", "containers.sh"]
+SCRIPTS = ["with-rocketmq.sh", "with-previous.py", "from-releases.py", "../chaos/power/migration.py", "released-programs.py",
+           "packages.py", "bare-debian.sh", "containers.sh"]
 EVERY_RUN = {"check", "lint", "conformance", "rocketmq", "previous", "chaos", "chaos-java", "asan-unit", "asan-corpus",
-             "asan-sim", "asan-system", "tsan-unit"}
+             "asan-sim", "asan-system", "tsan-unit", "old-stores", "migration", "old-programs"}
 
 
 def stub(path, text):
