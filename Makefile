@@ -34,7 +34,7 @@ endif
 # Packages are installed before anything is compiled, for all goals at once: sudo may ask for a password, and whoever
 # typed `make check` is still there then.
 PACKAGES := build
-ifneq ($(filter check check-lint check-system check-console check-clients check-conformance chaos fuzz bench,$(MAKECMDGOALS)),)
+ifneq ($(filter check check-lint check-system check-console check-clients check-conformance chaos chaos-power chaos-long fuzz bench,$(MAKECMDGOALS)),)
 PACKAGES += check
 endif
 ifneq ($(filter check-clients check-conformance $(if $(filter java,$(LOAD)),chaos),$(MAKECMDGOALS)),)
@@ -421,8 +421,12 @@ sim: $(SIM) ## one or more simulator runs: SEED=1 COUNT=1 SIM_SECONDS=60
 sim-long: $(SIM) ## one simulated cluster for SIM_HOURS=72, in which nothing may grow
 	$(SIM) --seed $(SEED) --hours $(SIM_HOURS)
 
-chaos: all packages $(LOADS) ## kill, stop and partition real processes under load, for CHAOS_SECONDS=60; LOAD=java for Java clients
-	CHAOS_SECONDS=$(CHAOS_SECONDS) $(if $(LOAD),LOAD=$(LOAD) )deploy/chaos.sh
+chaos: all packages $(LOADS) ## kills and partitions under load for CHAOS_SECONDS=60, then power cuts; LOAD=java for Java clients
+	CHAOS_SECONDS=$(CHAOS_SECONDS) $(if $(LOAD),LOAD=$(LOAD) )tests/chaos/run.sh
+
+include $(wildcard tests/chaos/power.mk)
+chaos-power: packages ## only the power cuts and operating procedures: CUTS= PROCEDURES= CLUSTERS= SEED=
+chaos-long: packages ## 1,000 power cuts and 200 procedures
 
 bench: all packages $(BENCHES) ## measure, with the raw disk figure of the same minute
 	bench/run.sh
