@@ -67,13 +67,14 @@ static int check_raft_port(const struct settings *s, const struct identity *id, 
 static int check_ports(const struct settings *s, const struct identity *id, struct err *err)
 {
     const struct daemon_port ports[] = {
-        {"listenPort", s->listen_host, s->listen_port},
-        {"listenPort - 2 (fastPortEnable)", s->listen_host,
+        {"listenPort", "listenHost", s->listen_host, s->listen_port},
+        {"listenPort - 2 (fastPortEnable)", "listenHost", s->listen_host,
          s->fast_port ? s->listen_port - VIP_PORT_DISTANCE : 0},
-        {"dLegerPeers", s->listen_host, own_raft_port(id)},
-        {"httpPort", s->http_host, s->http_port},
+        {"dLegerPeers", "listenHost", s->listen_host, own_raft_port(id)},
+        {"httpPort", "httpHost", s->http_host, s->http_port},
     };
-    return daemon_check_ports(ports, sizeof ports / sizeof ports[0], err);
+    return daemon_check_ports(ports, sizeof ports / sizeof ports[0], "routeListeners", s->route_listeners,
+                              err);
 }
 
 static int check_nameservers(const struct settings *s, struct err *err)
@@ -112,6 +113,7 @@ int check_settings(struct conf *conf, struct err *err)
     struct identity id = {0};
     int rc = check_replication_mode(conf, err);
     rc = rc != 0 ? rc : identity_read(&front, &id, err);
+    rc = rc != 0 ? rc : daemon_check_directory("storePathRootDir", s->store_dir, err);
     rc = rc != 0 ? rc : check_nameservers(s, err);
     rc = rc != 0 ? rc : check_ports(s, &id, err);
     rc = rc != 0 ? rc : daemon_check_tls(&s->tls, s->http_port != 0, err);

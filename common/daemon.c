@@ -1,14 +1,18 @@
 #include "common/daemon.h"
 
+#include <errno.h>
 #include <getopt.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 
+#include "common/addr.h"
 #include "common/escape.h"
 #include "common/http_server.h"
 #include "common/mem.h"
+#include "common/resolve.h"
 #include "common/secret.h"
 #include "common/tls_settings.h"
 #include "common/version.h"
@@ -135,15 +139,44 @@ static bool is_any_address(const char *host)
     return !host || strcmp(host, "0.0.0.0") == 0;
 }
 
-int daemon_check_ports(const struct daemon_port *ports, size_t count, struct err *err)
+static int check_port(const struct daemon_port *a, const struct daemon_port *others, size_t count,
+                      struct err *err)
 {
-    for (const struct daemon_port *a = ports; a < ports + count; a++)
-        for (const struct daemon_port *b = ports; b < a; b++)
-            if (a->port > 0 && a->port == b->port &&
-                (is_any_address(a->host) || is_any_address(b->host) || strcmp(a->host, b->host) == 0))
-                return err_set(err, ERR_INVALID, "%s and %s both need port %lld", a->key, b->key,
-                               (long long)a->port);
+    union addr addr;
+    if (a->port <= 0)
+        return 0;
+    if (a->host && !addr_numeric(a->host, 0, &addr) && resolve_now(a->host, (uint16_t)a->port, &addr) != 0)
+        return err_set(err, ERR_INVALID, "%s: \"%s\" is no address, and no name that has one", a->host_key,
+                       a->host);
+    for (const struct daemon_port *b = others; b < others + count; b++)
+        if (a->port == b->port &&
+            (is_any_address(a->host) || is_any_address(b->host) || strcmp(a->host, b->host) == 0))
+            return err_set(err, ERR_INVALID, "%s and %s both need port %lld", a->key, b->key,
+                           (long long)a->port);
     return 0;
+}
+
+int daemon_check_ports(const struct daemon_port *ports, size_t count, const char *list_key, const char *list,
+                       struct err *err)
+{
+    int rc = 0;
+    for (size_t i = 0; i < count && rc == 0; i++)
+        rc = check_port(&ports[i], ports, i, err);
+    for (struct str left = str_of(list), name, address; rc == 0 && addr_list_next(&left, &name, &address);) {
+        char host[ADDR_HOST_MAX];
+        uint16_t port;
+        ENSURE(addr_split(address, host, sizeof host, &port) == 0);
+        rc = check_port(&(struct daemon_port){list_key, list_key, host, port}, ports, count, err);
+    }
+    return rc;
+}
+
+int daemon_check_directory(const char *key, const char *path, struct err *err)
+{
+    struct stat st;
+    if (!path || (stat(path, &st) == 0 ? S_ISDIR(st.st_mode) : errno != ENOTDIR))
+        return 0;
+    return err_set(err, ERR_INVALID, "%s: %s: %s", key, path, strerror(ENOTDIR));
 }
 
 int daemon_check_tls(const struct tls_settings *s, bool has_http_port, struct err *err)

@@ -24,12 +24,16 @@ int daemon_start(const char *name, const char *usage, int argc, char **argv, str
 int daemon_fail(const char *name, const struct conf *conf, const struct err *err);
 
 struct daemon_port {
-    const char *key;
+    const char *key, *host_key;
     const char *host; /* NULL: all addresses */
     int64_t port;     /* 0 or less: none */
 };
-/* For conf.check: two of these ports could not be open at once. */
-int daemon_check_ports(const struct daemon_port *ports, size_t count, struct err *err) MUSTCHECK;
+/* For conf.check: a host has no address, or two ports could not be open at once. `list` is a setting with more of them,
+ * name-host:port;..., that has passed addr_list_check. It may be NULL. */
+int daemon_check_ports(const struct daemon_port *ports, size_t count, const char *list_key, const char *list,
+                       struct err *err) MUSTCHECK;
+/* For conf.check: a file is in the way of this directory. Permissions do not count: another user may start the daemon. */
+int daemon_check_directory(const char *key, const char *path, struct err *err) MUSTCHECK;
 /* For conf.check: the errors of a daemon's TLS as a server, as a client, and on its HTTP port if it has one. */
 int daemon_check_tls(const struct tls_settings *s, bool has_http_port, struct err *err) MUSTCHECK;
 

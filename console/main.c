@@ -153,7 +153,10 @@ static int check(struct conf *conf, struct err *err)
     struct credentials *credentials = NULL;
     char in_data_dir[PATH_MAX];
     snprintf(in_data_dir, sizeof in_data_dir, "%s/users", s->data_dir ? s->data_dir : "");
+    const struct daemon_port port = {"listenPort", "listenHost", s->listen_host, s->listen_port};
     int rc = settings_check(s, err);
+    rc = rc != 0 ? rc : daemon_check_ports(&port, 1, NULL, NULL, err);
+    rc = rc != 0 ? rc : daemon_check_directory("dataDir", s->data_dir, err);
     rc = rc != 0 ? rc : open_credentials(s, &credentials, err);
     credentials_free(credentials);
     rc = rc != 0 ? rc : http_check_tls(&s->tls, err);

@@ -18,10 +18,10 @@ static int check(struct conf *conf, struct err *err)
     const struct settings *s = conf->settings;
     if (addr_list_check(str_of(s->listeners), err) != 0)
         return err_set(err, ERR_INVALID, "listeners: %s", err->text);
-    const struct daemon_port ports[] = {{"listenPort", s->listen_host, s->listen_port},
-                                        {"httpPort", s->http_host, s->http_port}};
+    const struct daemon_port ports[] = {{"listenPort", "listenHost", s->listen_host, s->listen_port},
+                                        {"httpPort", "httpHost", s->http_host, s->http_port}};
     struct cluster_key *key = NULL;
-    int rc = daemon_check_ports(ports, sizeof ports / sizeof ports[0], err);
+    int rc = daemon_check_ports(ports, sizeof ports / sizeof ports[0], "listeners", s->listeners, err);
     rc = rc != 0 ? rc : daemon_check_tls(&s->tls, s->http_port != 0, err);
     rc = rc != 0 ? rc : guard_read_key(s, &key, err);
     cluster_key_free(key);

@@ -37,12 +37,13 @@ static int check_client(const struct settings *s, struct err *err)
 static int check(struct conf *conf, struct err *err)
 {
     const struct settings *s = conf->settings;
-    const struct daemon_port ports[] = {{"listenPort", s->listen_host, s->listen_port},
-                                        {"httpPort", s->http_host, s->http_port}};
+    const struct daemon_port ports[] = {{"listenPort", "listenHost", s->listen_host, s->listen_port},
+                                        {"httpPort", "httpHost", s->http_host, s->http_port}};
     const struct tls_settings https = settings_https(s);
     int rc = settings_check(s, err);
+    rc = rc != 0 ? rc : daemon_check_directory("dataDir", s->data_dir, err);
     rc = rc != 0 ? rc : check_client(s, err);
-    rc = rc != 0 ? rc : daemon_check_ports(ports, sizeof ports / sizeof ports[0], err);
+    rc = rc != 0 ? rc : daemon_check_ports(ports, sizeof ports / sizeof ports[0], NULL, NULL, err);
     return rc == 0 && s->http_port != 0 ? http_check_tls(&https, err) : rc;
 }
 
