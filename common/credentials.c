@@ -66,9 +66,8 @@ static int follow_file(struct credentials *c, const char *path, uint32_t reload_
         return rc;
     use_key(c, &c->key);
     if (c->key.doubtful_line > 0)
-        LOG_WARN("what looks like a comment is a part of the secret",
-                 "at=%s:%u cure=\"give it a line of its own, or write \\# to keep it\"", path,
-                 c->key.doubtful_line);
+        LOG_WARN("quotes, or what looks like a comment, are a part of the key",
+                 "at=%s:%u cure=\"remove them, or write \\# to keep a #\"", path, c->key.doubtful_line);
     if (key_file_is_public(path))
         LOG_WARN("everybody on this machine can read the key", "file=%s cure=\"chmod o-r\"", path);
     c->key_file = mem_copy(path, strlen(path));

@@ -86,6 +86,8 @@ void json_fields_write(struct jw *w, const struct json *member, const struct jso
     bool value;
     if (field && field->type == JSON_BOOL && read_bool(member, &value))
         jw_bool(w, value);
+    else if (field && field->type == JSON_NUMBER && is_whole_number(json_str(member)))
+        jw_i64(w, json_i64(member, 0));
     else
         jw_node(w, member);
 }

@@ -20,7 +20,7 @@ struct json_field {
 int json_fields_check(const struct json *object, const struct json_field *fields, struct err *err) MUSTCHECK;
 /* A switch as fastjson reads it: true, 1, "true", "1", "T", "Y" and their opposites, in any case. Else `def`. */
 bool json_fields_bool(const struct json *node, bool def);
-/* Writes the value of a checked member: a switch as true or false, and all else as it is. */
+/* Writes the value of a checked member: a switch as true or false, a number in digits, and all else as it is. */
 void json_fields_write(struct jw *w, const struct json *member, const struct json_field *fields);
 
 #endif

@@ -59,11 +59,12 @@ static int take_line(void *arg, const struct conf_property *p)
     if (str_is(p->key, "---"))
         return 0;
     for (enum field i = 0; i < FIELDS; i++) {
-        if (!str_is(p->key, field_names[i]))
+        if (p->key.len != strlen(field_names[i]) || strncasecmp(p->key.p, field_names[i], p->key.len) != 0)
             continue;
         /* A name has no blanks, so what follows one is a comment. A secret may have anything. */
         struct str value = i == FIELD_NAME ? user_trim((struct str){p->value.p, p->comment_at}) : p->value;
-        if (i != FIELD_NAME && p->comment_at < value.len)
+        bool keeps_quotes = !r->yaml && without_quotes(value).len != value.len;
+        if (keeps_quotes || p->comment_at < value.len)
             r->key->doubtful_line = p->line;
         return set_field(r, i, p->line, r->yaml ? without_quotes(value) : value);
     }

@@ -23,8 +23,7 @@
 /* Wipe it before its memory goes. */
 struct access_key {
     char name[ACCESS_KEY_MAX], secret[SECRET_KEY_MAX], token[SECURITY_TOKEN_MAX];
-    uint32_t
-        doubtful_line; /* of its file: there a secret goes on behind " #", as if with a comment; 0: none */
+    uint32_t doubtful_line; /* of its file: there a value has quotes or " #" in it; 0: none */
 };
 
 /* ERR_INVALID when name or secret is missing, or a line is something else; also the errors of whole_file_read. `err`

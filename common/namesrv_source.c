@@ -177,7 +177,11 @@ static int receive(int fd, uint64_t end_ms, struct text *t, struct addresses *ou
         rc = rc != 0 ? rc : read_more(fd, t, &ended, err);
         rc = rc != 0 ? rc : find_body(t, ended, &body, err);
     }
-    return rc != 0 ? rc : take_addresses(body, out, err);
+    struct str text = {0}; /* an address server usually serves a file that somebody has written */
+    rc = rc != 0 ? rc : user_file_decode(body, NAMESRV_ANSWER_MAX_BYTES, &text, err);
+    rc = rc != 0 ? rc : take_addresses(text, out, err);
+    user_file_free(text);
+    return rc;
 }
 
 /* HTTP/1.0, because the answer to that comes without chunks. */

@@ -25,12 +25,29 @@ static int refuse(struct yaml_file *f, int rc, size_t line, const char *why)
     return err_set(f->err, rc, "%s:%zu: %s", f->name, line + 1, why);
 }
 
+/* What cannot be seen in an editor, and libyaml does not name. */
+static const char *invisible_cause(struct str text, size_t line_number)
+{
+    struct str line = str_cut(&text, '\n');
+    for (; line_number > 0; line_number--)
+        line = str_cut(&text, '\n');
+    while (str_starts(line, " "))
+        str_cut(&line, ' ');
+    if (str_starts(line, "\t"))
+        return "YAML is indented with spaces, not with tabs";
+    return line.len > 0 && memmem(line.p, line.len, "\xc2\xa0", 2) ? "a no-break space is no space in YAML"
+                                                                   : NULL;
+}
+
 static int refuse_syntax(struct yaml_file *f, const yaml_parser_t *parser, struct str text)
 {
     size_t line = parser->problem_mark.line;
     if (parser->error == YAML_READER_ERROR) /* it has an offset instead of a mark */
         for (size_t i = 0; i < parser->problem_offset && i < text.len; i++)
             line += text.p[i] == '\n';
+    const char *cause = invisible_cause(text, line);
+    if (cause && parser->problem)
+        return err_set(f->err, ERR_MALFORMED, "%s:%zu: %s (%s)", f->name, line + 1, parser->problem, cause);
     return refuse(f, ERR_MALFORMED, line, parser->problem ? parser->problem : "out of memory");
 }
 

@@ -195,6 +195,9 @@ int jsonl_read(struct str text, struct jsonl *l, struct err *err)
 {
     *l = (struct jsonl){0};
     static const struct json_field fields[] = {{"queueId", JSON_NUMBER}, {"flag", JSON_NUMBER}, {0}};
+    if (str_starts(str_trim(text), "["))
+        return err_set(err, ERR_INVALID,
+                       "each line must be one JSON object; jq -c '.[]' makes such lines of an array");
     int rc = json_parse_file(text, JSONL_NODES_MAX, &l->doc, err);
     if (rc == 0 && json_root(l->doc)->type != JSON_OBJECT)
         rc = err_set(err, ERR_INVALID, "each line must be one JSON object");

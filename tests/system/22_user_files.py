@@ -90,6 +90,8 @@ def lists_and_messages(root):
     take("updateTopicList", '[ // ours\n{"topicName": "A", "readQueueNums": "1", "writeQueueNums": 1},\n]', *cluster)
     assert "topic B: readQueueNums" in take("updateTopicList", '[{"topicName": "B", "readQueueNums": "four"}]', *cluster, want=1)
     take("updateSubGroupList", '[{"groupName": "g", "consumeEnable": "False"}, {"groupName": "h", "consumeEnable": 0}]', *cluster)
+    take("updateSubGroupList", '[{"groupName": "j", "retryMaxTimes": 3.0}]', *cluster)
+    assert '"retryMaxTimes":3}' in admin("getConsumerConfig", "-g", "j", "--json")
     for group in "gh":
         assert '"consumeEnable":false' in admin("getConsumerConfig", "-g", group, "--json")
     assert "i: consumeEnable" in take("updateSubGroupList", '[{"groupName": "i", "consumeEnable": "off"}]', *cluster, want=1)

@@ -13,6 +13,14 @@ import {hasWord, t} from './words.js';
 const QUEUES_MAX = 65536;
 const NEW_TOPIC = {readQueueNums: 8, writeQueueNums: 8, perm: 6, order: false, attributes: {}};
 
+// Windows' shell writes UTF-16. It begins with a byte order mark, or else its first character has a zero byte.
+async function textOf(file) {
+    const bytes = new Uint8Array(await file.arrayBuffer());
+    const isBig = bytes[0] === 0xfe || bytes[0] === 0;
+    const isLittle = bytes[0] === 0xff || bytes[1] === 0;
+    return new TextDecoder(isBig ? 'utf-16be' : isLittle ? 'utf-16le' : 'utf-8').decode(bytes);
+}
+
 const hintOf = name => hasWord(`hint.${name}`) && t(`hint.${name}`);
 const labelled = (name, control) => field(t(`arg.${name}`), control, hintOf(name));
 const input = (name, value, more) =>
@@ -76,7 +84,7 @@ export const FORMS = {
     },
     importDefinitions: {
         fields: () => labelled('file', h('input', {type: 'file', name: 'file', accept: '.json', required: true})),
-        read: async ({file}) => ({definitions: JSON.parse(await file.text())}),
+        read: async ({file}) => ({definitions: JSON.parse(await textOf(file))}),
     },
     sendMessage: {          // topic
         fields: args => [

@@ -352,6 +352,7 @@ START_TEST(test_key_files)
         uint32_t doubtful_line;
     } cases[] = {
         {"key", "accessKey=admin # me\nsecretKey=a#b\n", "a#b", true, 0},
+        {"key", "AccessKey=admin\nSECRETKEY='a'\n", "'a'", true, 2},
         {"key", "accessKey=admin\nsecretKey=a #b\n", "a #b", true, 2},
         {"tools.yml", "accessKey: admin # me\nsecretKey: a#b # new\n", "a#b", true, 0},
         {"tools.YAML", "{accessKey: admin, secretKey: 'it''s # \\', other: 1}", "it's # \\", true, 0},
@@ -372,6 +373,9 @@ START_TEST(test_key_files)
         ck_assert_uint_eq(key.doubtful_line, cases[i].doubtful_line);
         bld_drop(&saved);
     }
+    write_file("tabs.yml", STR("keys:\n\taccessKey: admin\n"));
+    ck_assert(key_file_read(path, &key, &err) == ERR_INVALID && strstr(err.text, ":2: ") &&
+              strstr(err.text, "tabs)"));
     write_file("made.yml", STR("accessKey: admin\nsecretKey: a\nsecretKey: hush\n"));
     ck_assert(key_file_read(path, &key, &err) == ERR_INVALID && strstr(err.text, ":3: ") &&
               !strstr(err.text, "hush"));
