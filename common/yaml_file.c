@@ -11,6 +11,11 @@
 
 #define WARNINGS_MAX 50u /* of one file */
 
+/* libyaml refuses bytes that are not UTF-8 even in a comment. So they are replaced by this, U+FFFD, and the file is
+ * refused only if one of them ends up in a key or value. */
+#define REPLACEMENT "\xef\xbf\xbd"
+#define NOT_UTF8    "invalid UTF-8: save the file as UTF-8"
+
 /* ---- reading ---- */
 
 static void begin_parser(yaml_parser_t *parser, struct str text)
@@ -25,18 +30,27 @@ static int refuse(struct yaml_file *f, int rc, size_t line, const char *why)
     return err_set(f->err, rc, "%s:%zu: %s", f->name, line + 1, why);
 }
 
-/* What cannot be seen in an editor, and libyaml does not name. */
-static const char *invisible_cause(struct str text, size_t line_number)
+static struct str line_at(struct str text, size_t number)
 {
-    struct str line = str_cut(&text, '\n');
-    for (; line_number > 0; line_number--)
-        line = str_cut(&text, '\n');
+    for (; number > 0; number--)
+        str_cut(&text, '\n');
+    return str_cut(&text, '\n');
+}
+
+static bool has_before_comment(struct str line, const char *bytes)
+{
+    line = str_cut(&line, '#');
+    return line.len > 0 && memmem(line.p, line.len, bytes, strlen(bytes));
+}
+
+/* What cannot be seen in an editor, and libyaml does not name. */
+static const char *invisible_cause(struct str line)
+{
     while (str_starts(line, " "))
         str_cut(&line, ' ');
     if (str_starts(line, "\t"))
         return "YAML is indented with spaces, not with tabs";
-    return line.len > 0 && memmem(line.p, line.len, "\xc2\xa0", 2) ? "a no-break space is no space in YAML"
-                                                                   : NULL;
+    return has_before_comment(line, "\xc2\xa0") ? "a no-break space is no space in YAML" : NULL;
 }
 
 static int refuse_syntax(struct yaml_file *f, const yaml_parser_t *parser, struct str text)
@@ -45,7 +59,9 @@ static int refuse_syntax(struct yaml_file *f, const yaml_parser_t *parser, struc
     if (parser->error == YAML_READER_ERROR) /* it has an offset instead of a mark */
         for (size_t i = 0; i < parser->problem_offset && i < text.len; i++)
             line += text.p[i] == '\n';
-    const char *cause = invisible_cause(text, line);
+    if (parser->context && has_before_comment(line_at(text, parser->context_mark.line), REPLACEMENT))
+        return refuse(f, ERR_MALFORMED, parser->context_mark.line, NOT_UTF8);
+    const char *cause = invisible_cause(line_at(text, line));
     if (cause && parser->problem)
         return err_set(f->err, ERR_MALFORMED, "%s:%zu: %s (%s)", f->name, line + 1, parser->problem, cause);
     return refuse(f, ERR_MALFORMED, line, parser->problem ? parser->problem : "out of memory");
@@ -128,15 +144,11 @@ static int load(struct yaml_file *f, struct str text)
     return rc;
 }
 
-/* libyaml refuses bytes that are not UTF-8 even in a comment. So they are replaced by this, U+FFFD, and the file is
- * refused only if one of them ends up in a key or value. */
-#define REPLACEMENT "\xef\xbf\xbd"
-
 static int check_no_replacement(struct yaml_file *f)
 {
     for (const yaml_node_t *n = f->document.nodes.start; n != f->document.nodes.top; n++)
         if (n->type == YAML_SCALAR_NODE && strstr((const char *)n->data.scalar.value, REPLACEMENT))
-            return refuse(f, ERR_MALFORMED, n->start_mark.line, "this is not UTF-8: save the file as UTF-8");
+            return refuse(f, ERR_MALFORMED, n->start_mark.line, NOT_UTF8);
     return 0;
 }
 

@@ -232,6 +232,7 @@ static const char *const errors[][2] = {
     {ACCOUNT "  groupPerms: [=SUB]\n", "f.yml:4: groupPerms: not of the form"},
     {ACCOUNT "  <<: {admin: false}\n", "f.yml:4: merging"},
     {ACCOUNT "\xff", "f.yml:4: invalid"},
+    {"# \xe9\n" ACCOUNT "  topicPerms: [caf\xe9=PUB]\n", "f.yml:5: invalid UTF-8"},
     {ACCOUNT "---\naccounts: []\n", "f.yml:4: a second document"},
     {"accounts: &a [*a]", "f.yml:1: keys with values"},
     {"dataVersion: [[[[[[[[]]]]]]]]", "f.yml:1: nested too deeply"},
