@@ -7,8 +7,8 @@
  *              its checksum and synced
  *   ready      install_accept: the next start puts it into the place of log and state (install.h). The owner restarts
  *
- * A snapshot that does not fit on the disk is not fetched, and `damage` says why. If it would fit without this replica's
- * own log, repair.h gives that log up, with the leader's permission and after the replica has lost its vote.
+ * A snapshot that does not fit on the disk is not fetched, and `damage` says why. If it would fit without this
+ * replica's log, repair.h gives that log up, with the leader's permission and after its vote.
  *
  * The manifest is kept in `incoming` as well, as manifest.fetched. So whatever is lost meanwhile, a connection or this
  * process, it goes on where it was, as long as the other replica still has that snapshot.

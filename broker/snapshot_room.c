@@ -19,23 +19,30 @@
 #define STAT_BLOCK_BYTES  512u
 #define MIB               (1u << 20)
 
-static DIR *open_dir(const char *store_dir, const char *name)
+static DIR *open_dir(const char *store_dir, const char *name, int *fd)
 {
     char path[FILES_PATH_MAX];
     path_join(path, store_dir, name);
-    return opendir(path);
+    *fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (*fd < 0)
+        return NULL;
+    DIR *dir = fdopendir(*fd);
+    if (!dir)
+        close(*fd);
+    return dir;
 }
 
 /* Returns what removing the directory's files would free. Those that a backup has linked free nothing. */
 static uint64_t freeable_bytes(const char *store_dir, const char *name)
 {
     uint64_t bytes = 0;
-    DIR *dir = open_dir(store_dir, name);
+    int fd;
+    DIR *dir = open_dir(store_dir, name, &fd);
     if (!dir)
         return 0;
     struct stat st;
     for (const struct dirent *e; (e = readdir(dir));)
-        if (fstatat(dirfd(dir), e->d_name, &st, 0) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 1)
+        if (fstatat(fd, e->d_name, &st, 0) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 1)
             bytes += (uint64_t)st.st_blocks * STAT_BLOCK_BYTES;
     closedir(dir);
     return bytes;
@@ -44,10 +51,11 @@ static uint64_t freeable_bytes(const char *store_dir, const char *name)
 /* The log's directory stays, because it says that this replica must not begin a new group (repair.h). */
 static int remove_set_aside(const char *store_dir, struct err *err)
 {
-    DIR *dir = open_dir(store_dir, DL_STORE_ASIDE);
+    int fd;
+    DIR *dir = open_dir(store_dir, DL_STORE_ASIDE, &fd);
     if (dir) {
         for (const struct dirent *e; (e = readdir(dir));)
-            (void)unlinkat(dirfd(dir), e->d_name, 0);
+            (void)unlinkat(fd, e->d_name, 0);
         closedir(dir);
     }
     char state[FILES_PATH_MAX];

@@ -55,7 +55,7 @@ static struct reader_losses *find_row(struct retention_report *r, const struct r
     return NULL;
 }
 
-/* In a full table a new reader takes the place of one that has lost nothing for a day. Returns NULL if there is none. */
+/* In a full table a new reader takes the place of one that has lost nothing for a day. NULL: there is none. */
 static struct reader_losses *add_row(struct retention_report *r, const struct reader_name *reader,
                                      uint64_t now_ms)
 {

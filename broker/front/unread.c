@@ -1,5 +1,5 @@
 /*
- * unread.c - see unread.h. Readers are found in three passes: offsets, subscriptions, and topics that neither has named.
+ * unread.c - see unread.h. Readers are found in three passes: offsets, subscriptions, and the remaining topics.
  */
 #include "broker/front/unread.h"
 

@@ -189,8 +189,8 @@ struct look {
     bool told; /* an error has said that we wait for room */
     /* `found` belongs to the worker while the job runs; `known` is the last look's result. */
     struct dl_look found, known;
-    char sealed_path
-        [SEGMENT_PATH_MAX]; /* The log's oldest segment; empty if that one is still being written. */
+    /* The log's oldest segment; empty if that one is still being written. */
+    char sealed_path[SEGMENT_PATH_MAX];
 };
 
 /* load.c: reads that may wait for the disk. */

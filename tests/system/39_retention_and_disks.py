@@ -8,8 +8,8 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
-from brokers import OFFSET_PUT, RUNTIME_INFO, STEADY, Group, code_of, refusal, run, until  # noqa: E402
-from disks import Disk, may_mount  # noqa: E402
+from brokers import OFFSET_PUT, RUNTIME_INFO, STEADY, Group, code_of, refusal, run, until
+from disks import Disk, may_mount
 
 BODY = b"x" * 60000
 SERVICE_NOT_AVAILABLE, TOPIC_PUT, MIN_OFFSET, SEND_BACK = 14, 17, 31, 36
@@ -109,11 +109,16 @@ def returns_to_a_log_that_fills_its_disk(root):
         r.settings["storePathRootDir"] = os.path.join(disk.path, "store")
     leader = group.start()
     away = group.replicas[leader.number - 1]
+    others = [r for r in group.replicas if r is not away]
+
+    def has_all():
+        status = status_of(away)
+        return status and status["joined"] and status["beginPosition"] > 0 and at(away, "applied") == at(leader, "applied")
 
     def pour_and_trim(mib):
         for _ in range(mib // 4):
             pour(leader, 4)
-            until(lambda: all(r.metrics()["ledgermq_log_bytes"] < 49.5 * MIB for r in group.replicas if r is not away), "old segments go")
+            until(lambda: all(r.metrics()["ledgermq_log_bytes"] < 49.5 * MIB for r in others), "old segments go")
 
     pour(leader, 10)
     until(lambda: at(away, "persisted") == at(leader, "persisted"), "it has the beginning")
@@ -131,7 +136,7 @@ def returns_to_a_log_that_fills_its_disk(root):
     pour_and_trim(4)
     assert at(leader, "begin") > begin and info(leader)["retentionBlocked"] == ""
     disks[away.number].clear()
-    until(lambda: (s := status_of(away)) and s["joined"] and s["beginPosition"] > 0 and at(away, "applied") == at(leader, "applied"), "it has all")
+    until(has_all, "it has all")
     assert away.metrics()["ledgermq_log_bytes"] >= 48 * MIB
     assert "has no vote until the others have refilled it" in log_of(away) and "damage found" not in log_of(away)
     group.replicas[leader.number - 2].kill()
