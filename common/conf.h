@@ -94,7 +94,8 @@ bool conf_is_secret(const struct conf *c, struct str key);
 /* The value that was given for a key of the table, also for one without effect. Lent; empty if there was none. */
 struct str conf_given(const struct conf *c, const char *key);
 /* File and line of the setting that an error is about, or NULL. Such an error begins with a key; if no file has set
- * that one, the next key that it names counts. Or the word before its first colon or comma is a setting's path. Lent. */
+ * that one, the next key that it names counts. Or the word before its first colon or comma is a setting's path.
+ * Lent. */
 const char *conf_locate(const struct conf *c, const struct err *err);
 /* The value of a key of the table that is no secret, as conf_set takes it; one reference for the caller. */
 struct buf *conf_value(const struct conf *c, struct str key);
@@ -111,8 +112,8 @@ int conf_each_property(struct str text, int (*fn)(void *arg, uint32_t line, stru
 struct conf_property {
     uint32_t line;
     struct str key, value;
-    size_t
-        comment_at; /* in the value: the first # that follows a blank and has no backslash; else value.len */
+    /* in the value: the first # that follows a blank and has no backslash; else value.len */
+    size_t comment_at;
     bool comment_goes_on; /* behind that #, a backslash has joined the next line */
 };
 /* The same with what it takes to tell a comment behind a value. */

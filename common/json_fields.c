@@ -43,8 +43,9 @@ static bool resembles(struct str key, const char *name)
     for (size_t i = 0; i < key.len; i++) {
         if (key.p[i] == '_' || key.p[i] == '-' || key.p[i] == ' ')
             continue;
-        if (*name == '\0' || tolower((unsigned char)key.p[i]) != tolower((unsigned char)*name++))
+        if (*name == '\0' || tolower((unsigned char)key.p[i]) != tolower((unsigned char)*name))
             return false;
+        name++;
     }
     return *name == '\0';
 }

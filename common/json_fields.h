@@ -11,8 +11,8 @@
 /* A list ends with a NULL name. */
 struct json_field {
     const char *name;
-    enum json_type
-        type; /* JSON_BOOL, or JSON_NUMBER for a whole number of 32 bits, which may stand in quotes */
+    /* JSON_BOOL, or JSON_NUMBER for a whole number of 32 bits, which may stand in quotes */
+    enum json_type type;
 };
 
 /* ERR_INVALID names the member: its value is not of its type, or its name differs from a field's only in case, _ or -,

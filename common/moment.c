@@ -101,7 +101,8 @@ static bool read_compact(const char *p, struct civil *c)
 
 /* ---- From the calendar to ms ---- */
 
-/* As if it were UTC. timegm carries over: 2026-25-12 would be a day in 2028, and a reset to it would skip the backlog. */
+/* As if it were UTC. timegm carries over: 2026-25-12 would be a day in 2028, and a reset to it would skip the
+ * backlog. */
 static bool seconds_of(const struct civil *c, time_t *out)
 {
     struct tm tm = {.tm_year = c->year - 1900,

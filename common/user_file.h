@@ -19,8 +19,8 @@
 
 /* ---- A whole file ---- */
 
-/* *out is followed by a NUL and belongs to the caller: user_file_free. More errors: ERR_NOT_FOUND, ERR_IO, ERR_TOO_LARGE,
- * and ERR_INVALID if it is no regular file. */
+/* *out is followed by a NUL and belongs to the caller: user_file_free. More errors: ERR_NOT_FOUND, ERR_IO,
+ * ERR_TOO_LARGE, and ERR_INVALID if it is no regular file. */
 int user_file_read(const char *path, size_t max_bytes, struct str *out, struct err *err) MUSTCHECK;
 /* The same for a file that is read only once, and so may be a pipe, as in `-c <(envsubst <broker.conf)`. */
 int user_file_read_once(const char *path, size_t max_bytes, struct str *out, struct err *err) MUSTCHECK;
@@ -34,7 +34,8 @@ struct user_lines;
 
 /* Reads from where `fd` stands, and leaves it open. */
 struct user_lines *user_lines_new(int fd, size_t line_max_bytes);
-/* *line has no line end, is followed by a NUL, and is lent until the next call. line->p is NULL behind the last line. */
+/* *line has no line end, is followed by a NUL, and is lent until the next call. line->p is NULL behind the last
+ * line. */
 int user_lines_next(struct user_lines *l, struct str *line, struct err *err) MUSTCHECK;
 void user_lines_free(struct user_lines *l);
 /* The first line of standard input, such as a password. ERR_NOT_FOUND: there is none. */
@@ -42,8 +43,8 @@ int user_input_line(char *dst, size_t size, struct err *err) MUSTCHECK;
 
 /* ---- Blanks ---- */
 
-/* The length of the blank with which `text` begins, or 0. The no-break, ideographic and zero-width spaces that come with
- * text copied from a web page are blanks too. */
+/* The length of the blank with which `text` begins, or 0. The no-break, ideographic and zero-width spaces that come
+ * with text copied from a web page are blanks too. */
 size_t user_blank_len(struct str text);
 size_t user_last_blank_len(struct str text); /* the same at its end */
 struct str user_trim(struct str text);

@@ -45,7 +45,8 @@ def printed_settings_are_valid_input(root):
         (root / "second.conf").write_text(first.stdout)
         second = call(root, program, "-c", "second.conf", "-p")
         assert "\nlistenPort=1234\n" in first.stdout and first.stdout.replace(" (set)", "") == second.stdout.replace(" (set)", "")
-        assert (first.returncode, first.stderr, second.returncode, second.stderr) == (0, "", 0, ""), (program, first.stderr, second.stderr)
+        for done in first, second:
+            assert done.returncode == 0 and not done.stderr, (program, done.stderr)
     assert sorted(os.listdir(root)) == ["first.conf", "second.conf"]
 
 
@@ -60,7 +61,8 @@ def printing_refuses_what_a_start_refuses(root):
             "innerClientAuthenticationCredentialsFile=none", "aclEnable=true\nrocketmqHome=.\nrocketmq.acl.plain.file=bad.yml",
             "initAuthenticationUser=x\nauthenticationEnabled=true",
         ],
-        "mqnamesrv": ["listeners=x", "listeners=a-127.0.0.1:19990", "listenHost=", "authenticationEnabled=true", "httpPort=19990"],
+        "mqnamesrv": ["listeners=x", "listeners=a-127.0.0.1:19990", "listenHost=", "authenticationEnabled=true",
+                      "httpPort=19990"],
         "mqconsole": ["trustedProxies=x", "dataDir=bad.yml/data", "prometheusUrl=x", "accessKeyFile=none", "usersFile=bad.yml"],
         "mqspool": ["listenHost=0.0.0.0", "clientOptions=x=1", "accessKeyFile=none", "namesrvAddr=a"],
     }
@@ -75,7 +77,8 @@ def printing_refuses_what_a_start_refuses(root):
 
 
 def lists_and_messages(root):
-    namesrv = [mqadmin.MQNAMESRV, "-D", f"listenPort={mqadmin.NAMESRV_PORT}", "-D", "listenHost=127.0.0.1", "-D", f"kvConfigPath={root}/kv.json"]
+    namesrv = [mqadmin.MQNAMESRV, "-D", f"listenPort={mqadmin.NAMESRV_PORT}", "-D", "listenHost=127.0.0.1"]
+    namesrv += ["-D", f"kvConfigPath={root}/kv.json"]
     brokers.PROCESSES.append(subprocess.Popen(namesrv, stderr=subprocess.DEVNULL))
     names = {"brokerName": "broker.a", "brokerClusterName": "my.cluster", "namesrvAddr": mqadmin.NAMESRV}
     brokers.Group(str(root), 1, port=mqadmin.PORT, peer_port=mqadmin.PEER_PORT, **names).start()
@@ -103,9 +106,11 @@ def lists_and_messages(root):
     admin("exportMessages", "-t", "A", "-o", str(file))
     first, second = map(json.loads, file.read_bytes().splitlines())
     assert first["properties"]["b"] == "true" and second["bodyBase64"] == "-_8AAQ"
-    for command in ["consumeMessage", "-t", "A"], ["printMsg", "-t", "A"], ["queryMsgById", "-i", first["offsetMsgId"], "-f", "UTF-8"]:
+    by_id = ["queryMsgById", "-i", first["offsetMsgId"], "-f", "UTF-8"]
+    for command in ["consumeMessage", "-t", "A"], ["printMsg", "-t", "A"], by_id:
         for shown in admin(*command), admin(*command, "--json"):
-            assert r"t\u001b[31m\n\u009b\u202e." in shown and r"k\u001b." in shown and shown.replace("\n", "").isprintable(), shown
+            assert r"t\u001b[31m\n\u009b\u202e." in shown and r"k\u001b." in shown, shown
+            assert shown.replace("\n", "").isprintable(), shown
     assert value("printMsg", "-t", "A")[0]["body"] == nasty
 
     for time, count in (str(first["storeTimestamp"] // 1000), 2), ("20991227000000", 0):
