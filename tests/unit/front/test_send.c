@@ -125,8 +125,10 @@ static const struct {
 START_TEST(a_full_disk_takes_no_messages)
 {
     const uint64_t mib = 1 << 20;
-    rig.space = (struct dl_space){disk_rows[_i].used * mib, disk_rows[_i].available * mib, 64 * mib,
-                                  disk_rows[_i].room};
+    rig.space = (struct dl_space){.used = disk_rows[_i].used * mib,
+                                  .available = disk_rows[_i].available * mib,
+                                  .needed = 64 * mib,
+                                  .room = disk_rows[_i].room};
     send_one(1, "T", "0", "");
     rig_expect(1, disk_rows[_i].taken ? RC_SUCCESS : RC_SERVICE_NOT_AVAILABLE);
     if (!disk_rows[_i].taken) {
