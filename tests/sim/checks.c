@@ -474,13 +474,23 @@ static bool has_totals_of(struct replica *r, struct replica *first)
     return true;
 }
 
+/* A replica that has the queue's first block in memory knows the exact offset. One that has not knows the block. */
+static bool begins_alike(const struct state *s, const struct state *other, uint32_t queue_id)
+{
+    struct offset_range a = state_offset_at(s, state_topic(s, STR("t")), queue_id, 0);
+    struct offset_range b = state_offset_at(other, state_topic(other, STR("t")), queue_id, 0);
+    if (a.low < a.high && b.low < b.high)
+        return a.high == b.high;
+    return a.low <= b.high && b.low <= a.high;
+}
+
 static bool shows_queues_of(struct replica *r, struct replica *first)
 {
     for (uint32_t i = 0; i < SIM_QUEUES_MAX; i++) {
         uint64_t min = 0, max = 0, first_min = 0, first_max = 0;
         int rc = state_queue_bounds(replica_state(r), STR("t"), i, &min, &max);
         if (rc != state_queue_bounds(replica_state(first), STR("t"), i, &first_min, &first_max) ||
-            min != first_min || max != first_max)
+            max != first_max || (rc == 0 && !begins_alike(replica_state(r), replica_state(first), i)))
             return false;
     }
     return true;
