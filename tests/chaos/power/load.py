@@ -188,8 +188,10 @@ class Load:
                 continue
             bodies |= {message["offset"]: (message["body"], message["position"]) for message in batch}
             offset += len(batch)
-        log_end = json.loads(client.call(RAFT_STATUS)[1])["endPosition"]
-        consumer_offset = self.consumer_offset(client, stream)
+        status = json.loads(client.call(RAFT_STATUS)[1])
+        if not status["serving"]:  # its log may be shorter than the one by which retention has decided
+            raise ConnectionError("the leader has changed")
+        log_end, consumer_offset = status["endPosition"], self.consumer_offset(client, stream)
         return Reading(began_at, time.monotonic(), first, start, end, bodies, log_end, consumer_offset, spool_is_empty)
 
     def consumer_offset(self, client: Client, stream: Stream) -> int:
