@@ -71,6 +71,13 @@ static int check_others(const struct stopped_store *t, const struct survey *surv
         return err_set(err, ERR_BUSY, "the group is alive at n%u, and must not be split in two",
                        (survey->leader != DL_NOBODY ? survey->leader : survey->removed_by) - 1);
     for (const struct survey_answer *a = survey->answers; a < survey->answers + survey->count; a++)
+        if (a->is_foreign)
+            return err_set(err, ERR_BUSY,
+                           "a restore or a forced quorum separates n%u from this replica, so one of them has "
+                           "an outdated "
+                           "store. Stop that one, and run force-quorum on the other",
+                           a->peer - 1);
+    for (const struct survey_answer *a = survey->answers; a < survey->answers + survey->count; a++)
         if (a->log.last_term != t->last_term ? a->log.last_term > t->last_term
                                              : a->log.last_index > t->last_index)
             return err_set(err, ERR_BUSY, "n%u has a better log: run force-quorum there", a->peer - 1);

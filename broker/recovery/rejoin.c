@@ -9,6 +9,17 @@
 #include "broker/recovery/report.h"
 #include "broker/recovery/survey.h"
 #include "broker/recovery_notes.h"
+#include "dledger/core/members.h"
+
+/* Origins have no order. But ours is the later one if the leader's is still that of the first list. And the only voter
+ * of a forced quorum has acknowledged messages alone, whichever came later. */
+static bool may_be_ahead_of_leader(const struct stopped_store *t, const struct survey *survey)
+{
+    bool is_only_voter = true;
+    for (uint32_t i = 0; i < t->members.count; i++)
+        is_only_voter = is_only_voter && t->members.voter[i] == (t->members.id[i] == t->self);
+    return is_only_voter || survey->leader_origin == members_origin(&t->first);
+}
 
 static int check(const struct stopped_store *t, const struct command_options *options, bool has_log,
                  struct err *err)
@@ -30,8 +41,19 @@ static int check(const struct stopped_store *t, const struct command_options *op
                        "no leader confirms that a majority works without this replica, so its log may be the "
                        "only copy of some messages. Start the others, or run force-quorum on the best log "
                        "that is left. --force deletes the log all the same");
+    bool is_foreign = has_log && survey_is_foreign(t, survey.leader_origin);
+    if (is_foreign && may_be_ahead_of_leader(t, &survey) && !options->force)
+        return err_set(
+            err, ERR_BUSY,
+            "n%u leads a second group, which lacks all that this replica has acknowledged since its restore "
+            "or forced quorum. Stop that group and run rejoin there. --force deletes this log all the same",
+            survey.leader - 1);
     if (!has_log)
         puts("Will be lost: nothing.");
+    else if (is_foreign)
+        printf("Will be lost: this replica's log and state. A restore or a forced quorum separates it from "
+               "n%u, whose group lacks all that was stored here beyond that point.\n",
+               survey.leader - 1);
     else if (survey.may_drop_log)
         puts("Will be lost: this replica's log and state. A majority works without them.");
     else

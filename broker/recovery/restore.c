@@ -202,6 +202,11 @@ static void report_loss(const struct restore *r)
     puts(". Topics, consumer offsets, users and rules go back to the backup, too.");
     if (t->has_log)
         puts("This replica's log and state are deleted.");
+    /* Each replica has to arrive at the same origin, so a second restore cannot choose a new one. */
+    if (t->last_index > end && r->members.count > 1 && stopped_store_origin(t) == r->members.origin)
+        puts("Warning: this backup was restored here before. A replica that still has its store from that "
+             "time is NOT refused, and can cost the new group messages. Restore on all replicas before any "
+             "of them starts.");
 }
 
 /* ---- Steps ---- */

@@ -12,6 +12,7 @@
 #include "broker/recovery_notes.h"
 #include "broker/state/command.h"
 #include "broker/state/message.h"
+#include "dledger/core/members.h"
 #include "dledger/store/segment.h"
 #include "dledger/store/unsynced.h"
 
@@ -182,6 +183,14 @@ void stopped_store_close(struct stopped_store *t)
 {
     if (t->lock >= 0)
         t->disk.ops->close(&t->disk, t->lock);
+}
+
+uint32_t stopped_store_origin(const struct stopped_store *t)
+{
+    /* With trustEmptyStore a replica joins without knowing whether dLegerPeers is the group's first list. */
+    bool knows_list = t->members.index > 0 || !t->settings->trust_empty_store;
+    bool has_joined = t->has_hard && (t->hard.hard.joined || t->hard.hard.fenced);
+    return has_joined && knows_list ? members_origin(&t->members) : 0;
 }
 
 /* ---- Erasing ---- */

@@ -17,6 +17,7 @@
 struct asking {
     struct survey *survey;
     const struct stopped_store *target;
+    struct dl_peers *peers;
     struct dl_transport transport;
     dl_peer_t up[DL_PEERS_MAX]; /* DL_NOBODY: a free place */
     bool awaits_consent;        /* A question to the leader is under way. */
@@ -29,6 +30,12 @@ const struct survey_answer *survey_find(const struct survey *s, dl_peer_t peer)
         if (s->answers[i].peer == peer)
             return &s->answers[i];
     return NULL;
+}
+
+bool survey_is_foreign(const struct stopped_store *t, uint32_t origin)
+{
+    uint32_t own = stopped_store_origin(t);
+    return own != 0 && origin != 0 && origin != own;
 }
 
 static void replace_peer(struct asking *a, dl_peer_t from, dl_peer_t to)
@@ -58,10 +65,13 @@ static void on_message(void *arg, const struct dl_msg *msg, struct buf *records,
     struct asking *a = arg;
     struct survey *s = a->survey;
     (void)records, (void)offset, (void)len;
-    if (msg->type == DL_MSG_PUSH_REQ)
+    if (msg->type == DL_MSG_PUSH_REQ) {
         s->leader = msg->from;
+        s->leader_origin = dl_peers_origin(a->peers, msg->from);
+    }
     if (msg->type == DL_MSG_HAVE_RSP && !survey_find(s, msg->from) && s->count < DL_PEERS_MAX) {
-        s->answers[s->count++] = (struct survey_answer){msg->from, msg->term, msg->have_rsp};
+        s->answers[s->count++] =
+            (struct survey_answer){.peer = msg->from, .term = msg->term, .log = msg->have_rsp};
         a->answered_ms = clock_mono_ms();
     }
 }
@@ -137,7 +147,7 @@ static void print_answers(const struct stopped_store *t, const struct dl_members
 
 /* As the broker does, we listen on the port of dLegerPeers, whatever a later list says. */
 static int connect_replicas(struct asking *a, struct loop *loop, const struct dl_members *members,
-                            struct dl_peers **peers, struct err *err)
+                            struct err *err)
 {
     const struct stopped_store *t = a->target;
     struct dl_store_opts identity = {.group = t->group, .self = t->self, .members = *members};
@@ -152,13 +162,13 @@ static int connect_replicas(struct asking *a, struct loop *loop, const struct dl
                                        .on_relay = on_relay,
                                        .on_removed = on_removed,
                                        .arg = a};
-    return replicas_connect(loop, t->settings, &identity, &hooks, peers, &a->transport, err);
+    return replicas_connect(loop, t->settings, &identity, &hooks, &a->peers, &a->transport, err);
 }
 
 static void collect(struct asking *a, struct loop *loop, const struct dl_members *members, uint32_t wait_ms,
                     bool ask_to_drop_log)
 {
-    const struct survey *s = a->survey;
+    struct survey *s = a->survey;
     uint64_t begun_ms = clock_mono_ms(), ask_ms = begun_ms;
     while (!knows_enough(a, members, ask_to_drop_log)) {
         uint64_t now_ms = clock_mono_ms();
@@ -170,6 +180,8 @@ static void collect(struct asking *a, struct loop *loop, const struct dl_members
         }
         loop_turn(loop, ASK_MS);
     }
+    for (struct survey_answer *answer = s->answers; answer < s->answers + s->count; answer++)
+        answer->is_foreign = survey_is_foreign(a->target, dl_peers_origin(a->peers, answer->peer));
 }
 
 int survey_run(const struct stopped_store *t, const struct dl_members *members, uint32_t wait_ms,
@@ -179,13 +191,12 @@ int survey_run(const struct stopped_store *t, const struct dl_members *members, 
     if (t->first.address[0].port == 0) /* a broker without dLegerPeers */
         return 0;
     struct asking a = {.survey = out, .target = t};
-    struct dl_peers *peers = NULL;
     struct loop *loop = loop_new();
     owner_suspend();
-    int rc = connect_replicas(&a, loop, members, &peers, err);
+    int rc = connect_replicas(&a, loop, members, err);
     if (rc == 0)
         collect(&a, loop, members, wait_ms, ask_to_drop_log);
-    dl_peers_close(peers);
+    dl_peers_close(a.peers);
     loop_turn(loop, 0);
     loop_free(loop);
     owner_resume();

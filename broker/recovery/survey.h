@@ -12,11 +12,14 @@ struct survey {
         dl_peer_t peer;
         dl_term_t term;
         struct dl_have_rsp log;
+        /* A restore or a forced quorum separates its log from ours, so the two cannot be compared. */
+        bool is_foreign;
     } answers[DL_PEERS_MAX];
     uint32_t count;
-    dl_peer_t leader;     /* DL_NOBODY: none was heard. */
-    dl_peer_t removed_by; /* It says that this replica was removed from the group. DL_NOBODY: none does. */
-    bool may_drop_log;    /* The leader has a majority that works without this replica. */
+    dl_peer_t leader;       /* DL_NOBODY: none was heard. */
+    dl_peer_t removed_by;   /* It says that this replica was removed from the group. DL_NOBODY: none does. */
+    uint32_t leader_origin; /* 0: unknown */
+    bool may_drop_log;      /* The leader has a majority that works without this replica. */
 };
 
 /* Calls the replicas of `members`, and hears others that call us. Ends when a leader or all have answered, or after
@@ -24,6 +27,8 @@ struct survey {
  * answers. */
 int survey_run(const struct stopped_store *t, const struct dl_members *members, uint32_t wait_ms,
                bool ask_to_drop_log, struct survey *out, struct err *err) MUSTCHECK;
+/* Returns true if a restore or a forced quorum separates this store from a replica with that origin. */
+bool survey_is_foreign(const struct stopped_store *t, uint32_t origin);
 /* NULL if the replica has not answered. */
 const struct survey_answer *survey_find(const struct survey *s, dl_peer_t peer);
 

@@ -452,6 +452,12 @@ void dl_peers_close(struct dl_peers *p)
     free(p);
 }
 
+uint32_t dl_peers_origin(struct dl_peers *p, dl_peer_t id)
+{
+    const struct peer *peer = peers_find(p, id);
+    return peer ? peer->origin : 0;
+}
+
 struct dl_peers_counters *dl_peers_counters(struct dl_peers *p)
 {
     return &p->counters;

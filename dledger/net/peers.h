@@ -69,6 +69,9 @@ int dl_peers_open(const struct dl_peers_opts *opts, struct dl_peers **out, struc
  * the connections are gone. NULL is allowed. */
 void dl_peers_close(struct dl_peers *p);
 
+/* The origin (core/types.h) that this replica named when it last called us. 0: it has not called, or knows none. */
+uint32_t dl_peers_origin(struct dl_peers *p, dl_peer_t id);
+
 struct dl_peers_counters {
     metric_t ups, downs; /* sessions begun and lost */
     metric_t refused;    /* Hellos we refused or were refused */

@@ -153,6 +153,36 @@ def forced_quorum_after_a_power_cut(root):
     until(lambda: len(voters(survivor)) == 3, "all vote")
 
 
+def two_groups_of_one_name(root):
+    """The old stores come back after a forced quorum. Nothing that they say holds for the log that went on."""
+    group = filled(root)
+    survivor, old, other = group.replicas
+    backup = back_up(root, group.wait())
+    group.end()
+    recover(survivor, "force-quorum", "--yes")
+    until(survivor.start().ready, "it serves alone")
+    survivor.client().put("T", b"only on n0")
+    survivor.stop()
+    old.start()
+    until(lambda: b"separates n1" in subprocess.run(command(survivor, "force-quorum"), capture_output=True, check=False).stderr,
+          "force-quorum does not count n1")
+    other.start()
+    group.wait()
+    assert "leads a second group" in recover(survivor, "rejoin", "--yes", *PATIENT, want=1)
+    group.end()
+    until(survivor.start().ready, "it serves again")
+    assert "separates it from n0" in recover(old, "rejoin", *PATIENT)
+    assert survivor.client().read_all("T") == [*BODIES, b"only on n0"]
+    survivor.stop()
+
+    for r in (survivor, old):
+        assert "restored here before" not in recover(r, "restore", "-i", backup, "--yes")
+    survivor.start(), old.start()
+    group.wait().client().put("T", b"after the first restore")
+    group.end()
+    assert "restored here before" in recover(survivor, "restore", "-i", backup)
+
+
 def restore_after_a_replacement(root):
     group = filled(root)
     leader = group.wait()
@@ -214,5 +244,5 @@ def status_names_who_is_refilled(root):
 
 if __name__ == "__main__":
     sys.exit(run([(t.__name__, t) for t in (restore_with_an_old_replica, bad_backups_and_interruptions,
-                                            forced_quorum_after_a_power_cut, restore_after_a_replacement, with_settings,
-                                            status_names_who_is_refilled)]))
+                                            forced_quorum_after_a_power_cut, two_groups_of_one_name,
+                                            restore_after_a_replacement, with_settings, status_names_who_is_refilled)]))
