@@ -3,7 +3,7 @@
 
     tests/system/released-programs.py [TEST...]
 
-`.ci/run` runs this in its step `previous`, and `make check` does not. It needs abidiff, and a library built with -g.
+`.ci/run` runs this in its step `old-programs`, and `make check` does not. It needs abidiff, and a library built with -g.
 """
 
 import functools
