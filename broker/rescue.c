@@ -63,7 +63,8 @@ static void ask(struct rescue *r, enum dl_fetch_what what, dl_relay_fn on_answer
         timer_start(&r->next, ASK_MS);
 }
 
-/* The state stays: it does not fit the empty log, and so the next start sets it aside (start_state.h). */
+/* A replica that only makes room removes its state, too.
+ * Otherwise the state stays: it does not fit the empty log, and so the next start sets it aside (start_state.h). */
 static void on_permission(void *arg, int err, const uint8_t *data, uint32_t len)
 {
     struct rescue *r = arg;
@@ -79,6 +80,11 @@ static void on_permission(void *arg, int err, const uint8_t *data, uint32_t len)
              "self=n%u dir=%s", store->self - 1, store->disk->root);
     r->rc = dl_store_set_aside(store, r->err);
     r->rc = r->rc != 0 ? r->rc : install_abandon(store, r->err);
+    if (r->rc == 0 && r->opts->damage->no_room[0] && !damage_now(r->opts->damage)) {
+        char state[FILES_PATH_MAX];
+        path_join(state, store->disk->root, "state");
+        r->rc = dir_remove(state, r->err);
+    }
     r->opts->damage->plan = PLAN_REFILL;
     end(r);
 }

@@ -138,7 +138,7 @@ def returns_to_a_log_that_fills_its_disk(root):
     disks[away.number].clear()
     until(has_all, "it has all")
     assert away.metrics()["ledgermq_log_bytes"] >= 48 * MIB
-    assert "has no vote until the others have refilled it" in log_of(away) and "damage found" not in log_of(away)
+    assert "has no vote until the others have refilled it" in log_of(away) and "damage" not in log_of(away)
     group.replicas[leader.number - 2].kill()
     leader.client().put("T", b"It counts in the majority again.")
     group.end()
