@@ -143,7 +143,7 @@ static int check_retention(const struct restore *r, uint64_t other_bytes, uint64
                percent);
     if (!too_long && !(too_full && s->clean_forcibly && other_bytes <= bytes / 2)) {
         printf("However old they are, the restored messages are kept for fileReservedTime (here %" PRId64
-               " h) from now.\n",
+               " h) from now, while a replica leads on which they were restored.\n",
                s->reserved_hours);
         return 0;
     }
