@@ -1,8 +1,8 @@
 /*
  * own_address.h - finds the host that this replica gives to nameservers and clients.
  *
- * It is brokerIP1: an IPv4 address, an IPv6 address or a name. Without that it is listenHost, if that names one address,
- * and otherwise the best address of this machine. It may wait for DNS, so it is called at the start only.
+ * It is brokerIP1: an IPv4 address, an IPv6 address or a name. Without that it is listenHost, if that names one
+ * address, and otherwise the best address of this machine. It may wait for DNS, so it is called at the start only.
  */
 #ifndef BROKER_OWN_ADDRESS_H
 #define BROKER_OWN_ADDRESS_H

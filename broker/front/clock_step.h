@@ -24,9 +24,9 @@ struct clock_reading {
 };
 
 struct clock_step {
-    uint64_t old_ms,
-        mono_ms;       /* What the old clock read when the step was noticed, and the monotonic clock. */
-    uint64_t ahead_ms; /* Only the old clock can have given a later time than this. */
+    uint64_t old_ms;           /* What the old clock read when the step was noticed. */
+    uint64_t mono_ms;          /* What the monotonic clock read then. */
+    uint64_t ahead_ms;         /* Only the old clock can have given a later time than this. */
     dl_pos_t own_from, own_to; /* This part of the log was certainly stamped by the old clock. */
     dl_pos_t log_end;          /* Nothing from here on was. */
     struct due next;           /* The rows of the agenda before this one have been examined. */

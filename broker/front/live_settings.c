@@ -1,7 +1,6 @@
 /* live_settings.c - see live_settings.h. */
 #include "broker/front/live_settings.h"
 
-#include "broker/front/retention.h"
 #include "broker/front/settings.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -71,7 +70,7 @@ static int try_value(struct conf *trial, struct str key, struct str value, struc
     if (value.len == 0)
         return 0;
     uint32_t hours;
-    if (str_is(key, "deleteWhen") && retention_hours_read(value, &hours) != 0)
+    if (str_is(key, "deleteWhen") && settings_parse_hours(value, &hours) != 0)
         return err_set(err, ERR_INVALID, "deleteWhen: \"%.*s\" is not of the form 04;16", (int)value.len,
                        value.p);
     rc = str_is(key, "namesrvAddr") ? check_nameservers(value, err) : 0;

@@ -54,22 +54,6 @@ struct retention {
     struct retention_report report;
 };
 
-int retention_hours_read(struct str when, uint32_t *hours)
-{
-    *hours = 0;
-    while (when.len > 0) {
-        const char *end = memchr(when.p, ';', when.len);
-        size_t len = end ? (size_t)(end - when.p) : when.len;
-        int64_t hour;
-        if (!str_to_i64((struct str){when.p, len}, &hour) || hour < 0 || hour > 23)
-            return ERR_INVALID;
-        *hours |= 1u << hour;
-        len += end ? 1 : 0;
-        when = (struct str){when.p + len, when.len - len};
-    }
-    return *hours ? 0 : ERR_INVALID;
-}
-
 /* ---- the leader: how much? ---- */
 
 static uint64_t used_percent(const struct front *f)
@@ -294,7 +278,7 @@ static void lead(struct retention *r)
     if (!is_urgent && r->end_pos > 0 && now_ms < r->decided_ms + (uint64_t)f->settings->clean_interval_ms)
         return;
     uint32_t hours; /* deleteWhen was checked when it was set */
-    ENSURE(retention_hours_read(str_of(f->settings->delete_when), &hours) == 0);
+    ENSURE(settings_parse_hours(str_of(f->settings->delete_when), &hours) == 0);
     decide(r, hours);
 }
 

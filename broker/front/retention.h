@@ -47,7 +47,4 @@ void retention_print_metrics(const struct retention *r, const char *labels, stru
 /* Adds members to the table of request 28. */
 void retention_put_info(const struct retention *r, struct jw *w);
 
-/* "04;16", hours of the day by local time: *hours gets bits 4 and 16. ERR_INVALID. */
-int retention_hours_read(struct str when, uint32_t *hours) MUSTCHECK;
-
 #endif

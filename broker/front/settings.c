@@ -8,7 +8,6 @@
 #include "broker/access/judge.h"
 #include "broker/front/front.h"
 #include "broker/front/parking.h"
-#include "broker/front/retention.h"
 #include "common/addr.h"
 #include "common/codes.h"
 #include "common/conn.h"
@@ -343,6 +342,22 @@ enum replica_tls settings_replica_tls(const struct settings *s)
     return str_of(s->tls.server.trust_path).len > 0 ? REPLICA_TLS_PERMISSIVE : REPLICA_TLS_DISABLED;
 }
 
+int settings_parse_hours(struct str when, uint32_t *hours)
+{
+    *hours = 0;
+    while (when.len > 0) {
+        const char *end = memchr(when.p, ';', when.len);
+        size_t len = end ? (size_t)(end - when.p) : when.len;
+        int64_t hour;
+        if (!str_to_i64((struct str){when.p, len}, &hour) || hour < 0 || hour > 23)
+            return ERR_INVALID;
+        *hours |= 1u << hour;
+        len += end ? 1 : 0;
+        when = (struct str){when.p + len, when.len - len};
+    }
+    return *hours ? 0 : ERR_INVALID;
+}
+
 int settings_parse_id(struct str text, dl_peer_t *id)
 {
     int64_t n;
@@ -565,7 +580,7 @@ int settings_group(const struct settings *s, struct settings_peer *peers, uint32
     if (*s->check_levels && delay_levels_read(s->check_levels, &levels, &why) != 0)
         return err_set(err, ERR_INVALID, "transactionCheckLevels: %s", why.text);
     uint32_t hours;
-    if (retention_hours_read(str_of(s->delete_when), &hours) != 0)
+    if (settings_parse_hours(str_of(s->delete_when), &hours) != 0)
         return err_set(err, ERR_INVALID, "deleteWhen: \"%s\" is not of the form 04;16", s->delete_when);
     if (settings_parse_id(str_of(s->self_id), self) != 0)
         return err_set(err, ERR_INVALID, "dLegerSelfId: \"%s\" is not of the form n0", s->self_id);

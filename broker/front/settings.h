@@ -125,6 +125,9 @@ struct settings_peer {
     uint16_t port;
 };
 
+/* "04;16", hours of the day by local time: *hours gets bits 4 and 16. ERR_INVALID. */
+int settings_parse_hours(struct str when, uint32_t *hours) MUSTCHECK;
+
 /* "n0" is peer 1; "n1-host:port", where the host may contain hyphens. ERR_INVALID. */
 int settings_parse_id(struct str text, dl_peer_t *id) MUSTCHECK;
 int settings_parse_peer(struct str text, struct settings_peer *peer, struct err *err) MUSTCHECK;

@@ -1,4 +1,4 @@
-/* settable_clock.c - moves the wall clock of mqbroker_fragile by the milliseconds in the file that $CLOCK_OFFSET names. */
+/* settable_clock.c - moves the wall clock of mqbroker_fragile by the milliseconds in the file $CLOCK_OFFSET. */
 #include <stdio.h>
 #include <stdlib.h>
 

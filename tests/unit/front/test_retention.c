@@ -549,15 +549,15 @@ END_TEST
 START_TEST(hours)
 {
     uint32_t bits;
-    ck_assert_int_eq(retention_hours_read(STR("04"), &bits), 0);
+    ck_assert_int_eq(settings_parse_hours(STR("04"), &bits), 0);
     ck_assert_uint_eq(bits, 1u << 4);
-    ck_assert_int_eq(retention_hours_read(STR("4;16;23"), &bits), 0);
+    ck_assert_int_eq(settings_parse_hours(STR("4;16;23"), &bits), 0);
     ck_assert_uint_eq(bits, 1u << 4 | 1u << 16 | 1u << 23);
-    ck_assert_int_eq(retention_hours_read(STR(ALWAYS), &bits), 0);
+    ck_assert_int_eq(settings_parse_hours(STR(ALWAYS), &bits), 0);
     ck_assert_uint_eq(bits, (1u << 24) - 1);
     static const char *const wrong[] = {"", ";", "24", "-1", "4;x", "4;;5", "04:00"};
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
-        ck_assert_msg(retention_hours_read(str_of(wrong[i]), &bits) == ERR_INVALID, "%s", wrong[i]);
+        ck_assert_msg(settings_parse_hours(str_of(wrong[i]), &bits) == ERR_INVALID, "%s", wrong[i]);
 }
 END_TEST
 
