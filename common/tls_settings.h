@@ -38,7 +38,8 @@ struct tls_settings {
     {"tls.server.mode", CONF_ENUM, CONF_AT(at.mode), "permissive", 0, 0, "disabled|permissive|enforcing", NULL, \
      "permissive serves TLS and plain connections on one port; without a certificate it means disabled"}, \
     {"tls.http.mode", CONF_ENUM, CONF_AT(at.http_mode), "auto", 0, 0, "auto|disabled|permissive|enforcing", NULL, \
-     "the same for the HTTP port; auto follows tls.server.mode, but answers /livez and /readyz without TLS too"}, \
+     "the same for the HTTP port; auto follows tls.server.mode, but answers /livez, /readyz and " \
+     "a broker's /stopz, /groupz and /leaderz without TLS too"}, \
     CONF_STRING_ROW("tls.server.certPath", at.server.cert_path, NULL, \
                     "this server's certificate, then the intermediate ones (PEM)"), \
     CONF_STRING_ROW("tls.server.keyPath", at.server.key_path, NULL, "its private key (PEM)"), \

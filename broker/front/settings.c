@@ -64,7 +64,7 @@ const struct conf_row settings_rows[] = {
     CONF_WORDS_ROW("rmqAddressServerDomain", address_server, "jmenv.tbsite.net",
                    "host or host:port of that address server; without a port: 8080"),
     CONF_WORDS_ROW("rmqAddressServerSubGroup", address_server_group, "nsaddr", "the end of its URL"),
-    CONF_INT_ROW("httpPort", http_port, "5557", 0, 65535, NULL, "port of /livez /readyz /metrics; 0: none"),
+    CONF_INT_ROW("httpPort", http_port, "5557", 0, 65535, NULL, "port of /livez /readyz /stopz /groupz /leaderz /metrics; 0: none"),
     CONF_WORDS_ROW("httpHost", http_host, NULL, "address of the HTTP port; unset: all"),
     CONF_INT_ROW("metricsSeriesMax", metrics_series_max, "10000", 0, 100000, NULL,
                  "series of topics, groups and queues on one page of metrics; the least active are left out"),
