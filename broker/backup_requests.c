@@ -156,7 +156,7 @@ static int answer_export(struct backup *b, struct request *req, struct err *err)
         if (rc != 0)
             return rc;
     }
-    /* Only the beginning is audited, so nobody else may read. */
+    /* Only the request that begins an export is audited, so only its connection may read the export. */
     if (b->export.conn_id != req->reply.conn_id || b->stopped)
         return err_set(err, ERR_NOT_FOUND, "this connection has no backup under way");
     b->export.used_ms = loop_now_ms(b->opts.loop);

@@ -12,8 +12,8 @@
 /* A higher rank is a better address to give to clients. */
 enum rank { RANK_UNUSABLE, RANK_LOCAL_V4, RANK_V6, RANK_V4 };
 
-/* Containers and virtual machines hang on these bridges, which other machines cannot reach. A bridge with another name,
- * such as br0, usually carries the machine's real address. */
+/* Containers and virtual machines attach to these bridges, which other machines cannot reach. A bridge with another
+ * name, such as br0, usually carries the machine's real address. */
 static bool is_private_bridge(const char *name)
 {
     static const char *const prefixes[] = {

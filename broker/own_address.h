@@ -15,7 +15,7 @@ struct own_address {
     struct in_addr v4; /* Message ids have room for IPv4 only. It is 0.0.0.0 on a machine without any. */
 };
 
-/* The settings must have been checked. Logs a warning if other machines cannot reach the result by accident. */
+/* The settings must have been checked. Warns if a detected or resolved address is of no use to other machines. */
 void own_address_find(const struct settings *s, struct own_address *out);
 
 #endif

@@ -17,9 +17,9 @@
 enum recovery_step {
     RECOVERY_NONE,
     RECOVERY_RESTORING, /* The store is incomplete, and no broker may start with it. */
-    RECOVERY_ERASING,   /* The same, during a rejoin. */
+    RECOVERY_ERASING,   /* A rejoin is deleting the log, and no broker may start. */
     RECOVERY_REJOIN,    /* The replica behaves as with dLegerJoin=true until it has joined. */
-    /* The same, and it ignores trustEmptyStore, which an earlier recovery had left in its settings. */
+    /* As RECOVERY_REJOIN, and the replica ignores a trustEmptyStore that an earlier recovery left in its settings. */
     RECOVERY_REJOIN_UNTRUSTED,
 };
 

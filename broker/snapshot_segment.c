@@ -35,7 +35,7 @@ static void on_record(void *arg, const struct record_head *head, const uint8_t *
     p->file.crc = crc32c(p->file.crc, record, head->len);
     p->file.size += head->len;
     note_message(p, head->kind, record + DL_RECORD_HEAD, head->len - DL_RECORD_HEAD);
-    /* If the job is to end, the pace waits no more, and says so again behind this segment. */
+    /* A cancelled job makes pace_take fail at once. The caller sees that failure again after this segment. */
     if (p->file.size - p->paced_bytes >= PACE_STEP_BYTES &&
         pace_take(p->pace, p->file.size - p->paced_bytes) == 0)
         p->paced_bytes = p->file.size;

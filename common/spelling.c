@@ -7,7 +7,7 @@
 #include "common/cut.h"
 #include "common/user_file.h"
 
-/* With three, 1.000 would be one to some writers and a thousand to others. */
+/* This limits the decimals of a number. Three would be ambiguous: 1.000 is one or a thousand, by locale. */
 #define FRACTION_DIGITS_MAX 2u
 
 enum dimension { SIZE, TIME, SHARE };

@@ -47,7 +47,7 @@ static void text_release(struct text *t)
     free(t->p);
 }
 
-/* For so many more bytes and a NUL. */
+/* Makes room for `more` bytes and a NUL. */
 static char *text_room(struct text *t, size_t more)
 {
     if (!t->p || t->len + more >= t->cap) {
@@ -70,7 +70,7 @@ static void text_append(struct text *t, const char *p, size_t len)
 
 /* ---- Line by line ---- */
 
-/* Afterwards so many bytes are unread, unless the file ends before. */
+/* Reads until at least `bytes` are buffered, or the file ends. */
 static int fill(struct user_lines *l, size_t bytes, struct err *err)
 {
     while (l->unread.len < bytes && l->fd >= 0) {

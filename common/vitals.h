@@ -9,7 +9,7 @@
 
 #define VITALS_FIELD "vitals"
 
-/* Both write members into an object that the caller has begun. A broker tells the second to everybody who asks. */
+/* Both add members to an open JSON object. A broker sends those of vitals_put_tls even without VITALS_FIELD. */
 void vitals_put_process(struct jw *w, uint64_t connections_max);
 void vitals_put_tls(struct jw *w);
 

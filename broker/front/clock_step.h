@@ -28,7 +28,7 @@ struct clock_step {
     uint64_t mono_ms;          /* What the monotonic clock read then. */
     uint64_t ahead_ms;         /* Only the old clock can have given a later time than this. */
     dl_pos_t own_from, own_to; /* This part of the log was certainly stamped by the old clock. */
-    dl_pos_t log_end;          /* Nothing from here on was. */
+    dl_pos_t log_end;          /* The old clock stamped nothing from here on. */
     struct due next;           /* The rows of the agenda before this one have been examined. */
 };
 

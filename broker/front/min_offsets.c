@@ -8,7 +8,7 @@ static void on_loaded(void *arg, int err)
     struct min_offsets *m = arg;
     if (m->f->stopped)
         return;
-    /* Asking is what makes the state remember. A block that cannot be read has been reported to repair. */
+    /* The lookup caches the minimum offset. A block that could not be read has already been reported for repair. */
     const struct topic *t = state_topic_by_uid(m->f->state, m->topic_uid);
     if (t && err == 0)
         (void)state_offset_at(m->f->state, t, m->queue_id, 0);

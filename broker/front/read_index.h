@@ -14,15 +14,15 @@
 struct read_index {
     const struct front *f;
     dl_index_t index; /* 0: not known yet */
-    dl_term_t term;   /* in which the leader was asked */
+    dl_term_t term;   /* The term in which the leader was asked. */
     bool asking;
-    bool answer_is_stale; /* The question that is under way was sent before the moment. */
+    bool answer_is_stale; /* The pending question was sent before read_index_begin. */
     bool leader_is_old;   /* It runs a release that does not name the index. */
 };
 
-/* The moment is now. */
+/* Starts a wait for all that the group has acknowledged until now. */
 void read_index_begin(struct read_index *r, const struct front *f);
-/* To be called every few milliseconds. 0: r->index is applied here. ERR_AGAIN, with words that say what is awaited. */
+/* Call it every few milliseconds. Returns 0 once r->index is applied here, or ERR_AGAIN with what is still awaited. */
 int read_index_poll(struct read_index *r, struct err *err) MUSTCHECK;
 
 #endif

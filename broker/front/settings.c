@@ -64,7 +64,8 @@ const struct conf_row settings_rows[] = {
     CONF_WORDS_ROW("rmqAddressServerDomain", address_server, "jmenv.tbsite.net",
                    "host or host:port of that address server; without a port: 8080"),
     CONF_WORDS_ROW("rmqAddressServerSubGroup", address_server_group, "nsaddr", "the end of its URL"),
-    CONF_INT_ROW("httpPort", http_port, "5557", 0, 65535, NULL, "port of /livez /readyz /stopz /groupz /leaderz /metrics; 0: none"),
+    CONF_INT_ROW("httpPort", http_port, "5557", 0, 65535, NULL,
+                 "port of /livez /readyz /stopz /groupz /leaderz /metrics; 0: none"),
     CONF_WORDS_ROW("httpHost", http_host, NULL, "address of the HTTP port; unset: all"),
     CONF_INT_ROW("metricsSeriesMax", metrics_series_max, "10000", 0, 100000, NULL,
                  "series of topics, groups and queues on one page of metrics; the least active are left out"),
@@ -101,8 +102,8 @@ const struct conf_row settings_rows[] = {
     CONF_BOOL_ROW(
         "trustEmptyStore", trust_empty_store, "false",
         "a replica whose store is new counts in majorities at once, although the others are not all there to "
-        "say that the group is new; for a majority of lost disks, or a first start with a machine missing; "
-        "read docs/decisions/lost-disk.md first"),
+        "say that the group is new; for a first start with a machine missing. After a majority of lost disks "
+        "prefer mqrecover force-quorum; read docs/decisions/lost-disk.md first"),
     CONF_BOOL_ROW(
         "acceptLostSegments", accept_lost_segments, "false",
         "start although the oldest segments have vanished with their index files, and let consumers "
@@ -140,7 +141,7 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("diskMaxUsedSpaceRatio", disk_clean_percent, "75", 10, 100, "percent",
                  "a leader whose disk is used further does so at any hour"),
     CONF_INT_ROW("diskSpaceCleanForciblyRatio", disk_force_percent, "85", 30, 100, "percent",
-                 "and beyond this it forgets the oldest segments, whatever their age"),
+                 "and beyond this it deletes the oldest segments, whatever their age, if that frees room"),
     CONF_BOOL_ROW("cleanFileForciblyEnable", clean_forcibly, "true",
                   "false: it does not, and takes no more messages when the disk is full"),
     CONF_BOOL_ROW("retainUnreadMessages", retain_unread, "false",

@@ -176,7 +176,7 @@ static bool next_queue(struct unread_survey *s)
 
 /* ---- the readers ---- */
 
-/* Tools read a few messages and never come back. */
+/* Admin tools read a few messages and never return, so their offsets must not hold the log. */
 static bool is_tool(struct str group)
 {
     return str_is(group, "TOOLS_CONSUMER");

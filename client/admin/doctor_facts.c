@@ -54,7 +54,7 @@ static void ask_nameserver(struct site site, struct server_facts *s)
     }
     answer_release(&answer);
     ask_info(site, s, GET_NAMESRV_CONFIG);
-    /* It runs. With access control it waits for a broker to confirm the user's rights. */
+    /* It answered the first request, so it runs. Its silence means that no broker has confirmed the user's rights. */
     if (s->known && s->contact == CONTACT_UNREACHABLE)
         s->contact = CONTACT_DENIED;
 }

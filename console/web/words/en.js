@@ -997,7 +997,7 @@ export default {
     'fix.replicaNotJoined': 'Wait for it with mqadmin waitReady.',
     'seen.replicaBehind': 'The replica is {n} entries behind its leader.',
     'fix.replicaBehind':
-        'Wait with mqadmin waitReady. If it does not gain, check its disk, network and snapshotBytesPerSecond.',
+        'Wait with mqadmin waitReady. If it stays behind, check its disk, network and snapshotBytesPerSecond.',
     'seen.catchUpBlocked': 'The replica has no room to catch up: {cause}',
     'fix.catchUpBlocked': 'Free or enlarge its disk.',
     'seen.damaged': 'The store is damaged: {cause}',
@@ -1035,7 +1035,7 @@ export default {
     'seen.noBackup': 'No replica that answers has ever made a backup.',
     'fix.noBackup': 'Run mqadmin backup regularly, and keep the copies on another machine.',
     'seen.oldBackup': 'The last backup is {hours} hours old.',
-    'fix.oldBackup': 'Run mqadmin backup, and check the job that should have.',
+    'fix.oldBackup': 'Run mqadmin backup, and find out why the scheduled backup did not run.',
     'seen.clockSkew':
         'The clock differs by {seconds} s from that of the other machines. Timers and retention depend on it.',
     'fix.clockSkew': 'Synchronize it by NTP.',
