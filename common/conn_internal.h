@@ -187,7 +187,8 @@ void net_write_dirty(void *net); /* last in each turn */
 /* listener_open for a socket that listens already, which it takes over. */
 struct listener *listener_on_socket(struct loop *loop, int fd, uint16_t port, const struct conn_ops *ops,
                                     const struct conn_limits *limits, void *user);
-/* Whether conns_max and descriptors.h allow one more on socket `fd`; if not, the log says that `peer` is refused. */
+/* Whether conns_max and descriptors.h allow one more on socket `fd`. If not, the log says that `peer` is refused, and
+ * closing `fd` resets the connection. */
 bool listener_has_room(const struct listener *l, int fd, const union addr *peer);
 
 /* In on_open: take `conn` out of its loop and its listener, without an on_close. When the call that reported it has

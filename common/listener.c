@@ -47,6 +47,8 @@ bool listener_has_room(const struct listener *l, int fd, const union addr *peer)
     char text[ADDR_TEXT_MAX];
     addr_text(peer, text);
     descriptors_count_refusal();
+    /* Java 4.9 does not notice an orderly close. Its send would time out instead of trying another broker. */
+    (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
     if (is_full)
         LOG_WARN_EVERY(LISTENER_LOG_EVERY_MS, "connection refused", "port=%u peer=%s conns=%u max=%u",
                        l->port, text, (uint32_t)l->conns, l->limits.conns_max);

@@ -27,7 +27,11 @@ def start_limited(server):
 @contextlib.contextmanager
 def idle_clients(port):
     with contextlib.ExitStack() as sockets:
-        yield [sockets.enter_context(socket.create_connection(("127.0.0.1", port))) for _ in range(LIMIT + 20)]
+        idle = []
+        for _ in range(LIMIT + 20):
+            with contextlib.suppress(ConnectionResetError):  # a refusal can arrive before connect() returns
+                idle.append(sockets.enter_context(socket.create_connection(("127.0.0.1", port))))
+        yield idle
 
 
 def has_logged(server, text):

@@ -1,4 +1,6 @@
 /* test_listener.c - accepting: limits on connections and their memory, a lack of descriptors, pause and close. */
+#include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/resource.h>
 
@@ -134,8 +136,13 @@ START_TEST(test_connections_over_the_maximum_are_closed)
     TURN_UNTIL(server.opens == 1);
     connect_client(&limits);
     TURN_UNTIL(client.closes == 1);
-    ck_assert_int_eq(client.why, ERR_CLOSED);
+    ck_assert_int_eq(client.why, ERR_IO);
     ck_assert_int_eq(server.opens, 1);
+    int surplus = raw_connect();
+    char byte;
+    TURN_UNTIL(poll(&(struct pollfd){.fd = surplus, .events = POLLIN}, 1, 0) == 1);
+    ck_assert_msg(recv(surplus, &byte, 1, 0) == -1 && errno == ECONNRESET, "the refusal is not a reset");
+    close(surplus);
     close(first);
     TURN_UNTIL(server.closes == 1);
     connect_client(&limits); /* room again */
