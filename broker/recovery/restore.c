@@ -200,6 +200,9 @@ static void report_loss(const struct restore *r)
     if (t->last_index > end)
         printf(", which is %" PRIu64 " entries in this replica's log", t->last_index - end);
     puts(". Topics, consumer offsets, users and rules go back to the backup, too.");
+    puts("Stop the consumers until the group serves again. New messages get the offsets of the lost ones, "
+         "and a "
+         "consumer that keeps running may skip them.");
     if (t->has_log)
         puts("This replica's log and state are deleted.");
     /* Each replica has to arrive at the same origin, so a second restore cannot choose a new one. */
