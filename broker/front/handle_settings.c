@@ -47,6 +47,15 @@ static void propose_changes(const struct request *req, struct changes *c)
     gate_propose_command(req, CMD_SETTINGS_PUT, &put.base);
 }
 
+/* A replica of the release before ignores retainUnreadMessages, and would delete unread messages when it leads. */
+static bool all_replicas_obey(const struct request *req, const struct changes *c)
+{
+    for (const struct override *o = c->items; o < c->items + c->count; o++)
+        if (strcmp(o->key, "retainUnreadMessages") == 0 && o->value[0] != '\0')
+            return level_require(req, LEVEL_LARGE, "retainUnreadMessages");
+    return level_require(req, LEVEL_SEARCH, "updateBrokerConfig");
+}
+
 void handle_update_config(struct request *req)
 {
     struct changes c = {0};
@@ -58,6 +67,6 @@ void handle_update_config(struct request *req)
     if (rc)
         reply_code(&req->reply, rc == ERR_NO_PERMISSION ? RC_NO_PERMISSION : RC_INVALID_PARAMETER, "%s",
                    c.err.text);
-    else if (level_require(req, LEVEL_SEARCH, "updateBrokerConfig"))
+    else if (all_replicas_obey(req, &c))
         propose_changes(req, &c);
 }

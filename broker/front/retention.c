@@ -172,10 +172,13 @@ static void on_proposed(void *ctx, int err, const struct dl_entry *e, const stru
     const struct plan *plan = &r->plan;
     (void)e;
     r->busy = false;
-    if (err == 0 && result->code != 0)
+    if (err == 0 && result->code != 0) {
         LOG_ERROR("the log cannot forget its oldest part", "code=%d remark=\"%s\"", result->code,
                   result->remark);
-    if (err != 0 || result->code != 0)
+        return;
+    }
+    /* After these two errors the entry may still commit under the next leader, which would not count it. */
+    if (err != 0 && err != ERR_TIMEOUT && err != ERR_CLOSED)
         return;
     report_count_losses(&r->report, &r->found, clock_wall_ms());
     if (plan->before > plan->unforced) {

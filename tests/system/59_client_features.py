@@ -215,6 +215,8 @@ def large_messages(root):
     client, large = LibraryClient(cluster.followers()[0].port), os.urandom(15 << 20)
     header, _ = client.ask(SEND, send_fields("T"), large[: (4 << 20) + 1])
     assert header["code"] == 14 and "level 8" in header["remark"], header
+    header, _ = client.ask(SET_CONFIG, None, b"retainUnreadMessages=true")
+    assert header["code"] != 0 and "level 8" in header["remark"], "an older replica would ignore it"
     client.store("T", large[: 4 << 20], KEYS="k")
     group = cluster.groups["a"]
     group.end()

@@ -301,6 +301,18 @@ START_TEST(losses_are_counted_for_every_cause)
 }
 END_TEST
 
+START_TEST(losses_are_counted_when_the_outcome_is_unknown)
+{
+    commit("slow", "T", "0", "0");
+    rig.refuse = ERR_NOT_LEADER;
+    look();
+    ck_assert_str_eq(info("unreadDeletedMessages"), "0");
+    rig.refuse = ERR_CLOSED;
+    look();
+    ck_assert(has_lost("T,slow,1,"));
+}
+END_TEST
+
 /* More blocks than the cache holds, so the survey and the minimum offset need the disk. */
 START_TEST(losses_and_minimum_offsets_are_exact_in_cold_blocks)
 {
@@ -576,6 +588,7 @@ int main(void)
     tcase_add_test(t, force_spares_the_log_when_other_files_fill_the_disk);
     tcase_add_test(t, restored_messages_count_as_new);
     tcase_add_test(t, losses_are_counted_for_every_cause);
+    tcase_add_test(t, losses_are_counted_when_the_outcome_is_unknown);
     tcase_add_test(t, series_are_bounded_and_nothing_is_left_uncounted);
     tcase_add_test(t, unread_messages_hold_the_log_until_they_are_read);
     tcase_add_test(t, unread_messages_hold_against_force);
