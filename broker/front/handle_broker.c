@@ -15,13 +15,6 @@
 
 /* ---- 28: a table of texts ---- */
 
-static void kv_u64(struct jw *w, const char *key, uint64_t value)
-{
-    char text[32];
-    snprintf(text, sizeof text, "%llu", (unsigned long long)value);
-    jw_put_cstr(w, key, text);
-}
-
 /* Means over 10 s, 1 min and 10 min. */
 static void kv_rates(struct jw *w, const char *key, const struct front_rate *rate)
 {
@@ -83,13 +76,13 @@ static void kv_sends(const struct front *f, struct jw *w)
 {
     uint64_t sends = metric_get(&f->counters->sends), bytes = metric_get(&f->counters->send_bytes);
     struct metric_hist *latency = &f->counters->send_latency;
-    kv_u64(w, "msgPutTotalTodayNow", sends);
-    kv_u64(w, "putMessageTimesTotal", sends);
-    kv_u64(w, "putMessageSizeTotal", bytes);
+    jw_put_u64_text(w, "msgPutTotalTodayNow", sends);
+    jw_put_u64_text(w, "putMessageTimesTotal", sends);
+    jw_put_u64_text(w, "putMessageSizeTotal", bytes);
     kv_fraction(w, "putMessageAverageSize", sends ? (double)bytes / (double)sends : 0.0);
     kv_fraction(w, "putLatency99", (double)metric_hist_quantile(latency, 0.99) / 1000);
     kv_fraction(w, "putLatency999", (double)metric_hist_quantile(latency, 0.999) / 1000);
-    kv_u64(w, "putMessageEntireTimeMax", metric_hist_quantile(latency, 1.0) / 1000);
+    jw_put_u64_text(w, "putMessageEntireTimeMax", metric_hist_quantile(latency, 1.0) / 1000);
     jw_put_cstr(w, "putMessageDistributeTime", "null"); /* RocketMQ's word for "not measured" */
 }
 
@@ -116,7 +109,7 @@ static void kv_vitals(struct jw *w, const struct front *f)
 {
     const char *why = "";
     vitals_put_process(w, (uint64_t)f->settings->conns_max);
-    kv_u64(w, "diskSpaceCleanForciblyRatio", (uint64_t)f->settings->disk_force_percent);
+    jw_put_u64_text(w, "diskSpaceCleanForciblyRatio", (uint64_t)f->settings->disk_force_percent);
     jw_put_cstr(w, "diskFull", disk_space_is_short(f->disk_space, &why) ? why : "");
 }
 
@@ -150,10 +143,10 @@ static void write_rates(const struct front *f, struct jw *w)
     kv_rates(w, "getTransferredTps", &f->rates.get);
     kv_rates(w, "getTotalTps", &f->rates.pulls);
     kv_rates(w, "getFoundTps", &f->rates.pulls);
-    kv_u64(w, "msgPutTotalYesterdayMorning", f->rates.put.yesterday);
-    kv_u64(w, "msgPutTotalTodayMorning", f->rates.put.today);
-    kv_u64(w, "msgGetTotalYesterdayMorning", f->rates.get.yesterday);
-    kv_u64(w, "msgGetTotalTodayMorning", f->rates.get.today);
+    jw_put_u64_text(w, "msgPutTotalYesterdayMorning", f->rates.put.yesterday);
+    jw_put_u64_text(w, "msgPutTotalTodayMorning", f->rates.put.today);
+    jw_put_u64_text(w, "msgGetTotalYesterdayMorning", f->rates.get.yesterday);
+    jw_put_u64_text(w, "msgGetTotalTodayMorning", f->rates.get.today);
     jw_put_cstr(w, "remainHowManyDataToFlush", "0 B");
     jw_put_cstr(w, "getMissTps", "0.0 0.0 0.0");
     for (size_t i = 0; i < sizeof zero_keys / sizeof zero_keys[0]; i++)
@@ -173,9 +166,9 @@ void handle_runtime_info(struct request *req)
     jw_key(&w, "table");
     jw_object(&w);
     jw_put_cstr(&w, "brokerVersionDesc", "V5_3_3");
-    kv_u64(&w, "groupAddressConnections", address_clients_known(f));
+    jw_put_u64_text(&w, "groupAddressConnections", address_clients_known(f));
     jw_put_cstr(&w, "ledgermqVersion", LEDGERMQ_VERSION);
-    kv_u64(&w, "brokerVersion", REMOTING_VERSION);
+    jw_put_u64_text(&w, "brokerVersion", REMOTING_VERSION);
     jw_put_cstr(&w, "brokerActive", gate_role(f->gate)->serving ? "true" : "false");
     for (enum exposure how = 0; how < EXPOSURES; how++)
         jw_put_cstr(&w, exposure_words[how].figure, is_exposed(f->settings, how) ? "true" : "false");
@@ -186,15 +179,15 @@ void handle_runtime_info(struct request *req)
     if (remoting_bool_or(req->cmd, VITALS_FIELD, false))
         kv_vitals(&w, f);
     uint64_t earliest_ms = state_earliest_ms(f->state);
-    kv_u64(&w, "earliestMessageTimeStamp", earliest_ms ? earliest_ms : clock_wall_ms());
-    kv_u64(&w, "bootTimestamp", f->started_ms);
-    kv_u64(&w, "lastBackupTime", f->last_backup_ms ? *f->last_backup_ms : 0);
+    jw_put_u64_text(&w, "earliestMessageTimeStamp", earliest_ms ? earliest_ms : clock_wall_ms());
+    jw_put_u64_text(&w, "bootTimestamp", f->started_ms);
+    jw_put_u64_text(&w, "lastBackupTime", f->last_backup_ms ? *f->last_backup_ms : 0);
     kv_runtime(&w, clock_wall_ms() - f->started_ms);
     kv_sends(f, &w);
     kv_delay_levels(f, &w);
-    kv_u64(&w, "msgGetTotalTodayNow", metric_get(&f->counters->pull_messages));
-    kv_u64(&w, "commitLogMinOffset", log.begin_pos);
-    kv_u64(&w, "commitLogMaxOffset", log.end_pos);
+    jw_put_u64_text(&w, "msgGetTotalTodayNow", metric_get(&f->counters->pull_messages));
+    jw_put_u64_text(&w, "commitLogMinOffset", log.begin_pos);
+    jw_put_u64_text(&w, "commitLogMaxOffset", log.end_pos);
     jw_end_object(&w);
     jw_end_object(&w);
     reply_body(&req->reply, &body);

@@ -178,13 +178,6 @@ void report_print_metrics(const struct retention_report *r, const char *labels, 
 
 /* ---- request 28 ---- */
 
-static void put_number(struct jw *w, const char *key, uint64_t value)
-{
-    char text[32];
-    snprintf(text, sizeof text, "%" PRIu64, value);
-    jw_put_cstr(w, key, text);
-}
-
 /* "topic,group,messages,ms;...", the newest first. */
 static void put_newest_losses(const struct retention_report *r, struct jw *w)
 {
@@ -207,11 +200,11 @@ static void put_newest_losses(const struct retention_report *r, struct jw *w)
 
 void report_put_info(const struct retention_report *r, struct jw *w)
 {
-    put_number(w, "unreadDeletedMessages", r->unread_messages);
-    put_number(w, "unreadDeletedTime", r->unread_ms);
+    jw_put_u64_text(w, "unreadDeletedMessages", r->unread_messages);
+    jw_put_u64_text(w, "unreadDeletedTime", r->unread_ms);
     put_newest_losses(r, w);
-    put_number(w, "forcedDeletions", r->forced_count);
-    put_number(w, "forcedDeletionTime", r->forced_ms);
+    jw_put_u64_text(w, "forcedDeletions", r->forced_count);
+    jw_put_u64_text(w, "forcedDeletionTime", r->forced_ms);
     jw_put_cstr(w, "retentionBlocked", blocks[r->block].name);
     jw_put_cstr(w, "retentionBlockedBy", r->blocked_by);
 }
