@@ -218,6 +218,17 @@ START_TEST(the_newest_backup_of_a_group_counts)
 }
 END_TEST
 
+START_TEST(any_replica_may_have_the_newest_backup)
+{
+    for (uint32_t newest = 0; newest < 3; newest++) {
+        for (uint32_t i = 0; i < 3; i++)
+            set_info(i,
+                     i == newest ? ",'lastBackupTime':'999999999000'" : ",'lastBackupTime':'999000000000'");
+        expect("");
+    }
+}
+END_TEST
+
 START_TEST(the_majority_of_clocks_is_right)
 {
     for (uint32_t i = 0; i < 3; i++)
@@ -269,6 +280,7 @@ int main(void)
     tcase_add_test(t, an_address_that_only_we_cannot_reach);
     tcase_add_test(t, addresses_that_mislead_clients);
     tcase_add_test(t, the_newest_backup_of_a_group_counts);
+    tcase_add_test(t, any_replica_may_have_the_newest_backup);
     tcase_add_test(t, the_majority_of_clocks_is_right);
     tcase_add_test(t, other_releases_give_a_finding_and_are_checked_as_far_as_possible);
     tcase_add_test(t, nameservers_and_what_they_know);

@@ -275,6 +275,16 @@ START_TEST(test_ordinary_settings_give_those_of_a_clean_file)
 }
 END_TEST
 
+START_TEST(test_fractions_of_a_unit_are_exact)
+{
+    ck_assert_int_eq(read_saved(STR("size=1.25g\nwait=0.05s\nkept=1.5d"), true), 0);
+    ck_assert_int_eq(settings.size_bytes, 1280 << 20);
+    ck_assert_int_eq(settings.wait_ms, 50);
+    ck_assert_int_eq(settings.kept_hours, 36);
+    ck_assert_int_eq(read_saved(STR("kept=1.50h"), true), ERR_INVALID);
+}
+END_TEST
+
 START_TEST(test_a_wrong_value_names_its_line_and_is_never_the_default)
 {
     for (unsigned seed = 0; seed < SEEDS; seed++) {
@@ -443,6 +453,7 @@ int main(void)
     tcase_add_test(tc, test_any_bytes_are_read_or_refused_by_line);
     tcase_add_test(tc, test_mixed_encodings_and_limits);
     tcase_add_test(tc, test_ordinary_settings_give_those_of_a_clean_file);
+    tcase_add_test(tc, test_fractions_of_a_unit_are_exact);
     tcase_add_test(tc, test_a_wrong_value_names_its_line_and_is_never_the_default);
     tcase_add_test(tc, test_paths_and_secrets_are_kept_with_a_warning);
     tcase_add_test(tc, test_what_is_printed_is_read_back);

@@ -46,6 +46,12 @@ bool dl_node_can_read(struct dl_node *n)
     return valid;
 }
 
+/* What the node's status says of its log. It is zero unless a test sets it. */
+static struct {
+    dl_term_t term;
+    dl_index_t applied, last;
+} rig_node;
+
 void dl_node_status(const struct dl_node *n, struct dl_node_status *status)
 {
     (void)n;
@@ -53,6 +59,9 @@ void dl_node_status(const struct dl_node *n, struct dl_node_status *status)
     *status = (struct dl_node_status){.serving = rig.serving, .proposals_waiting = rig.pending_count};
     status->core.transferring = rig.transferring;
     status->core.joined = true;
+    status->core.term = rig_node.term;
+    status->core.last = rig_node.last;
+    status->applied = rig_node.applied;
     status->replaying = rig.replaying;
     status->caught_up = !rig.replaying;
 }

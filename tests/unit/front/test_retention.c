@@ -394,6 +394,34 @@ START_TEST(unread_messages_hold_the_log_until_they_are_read)
 }
 END_TEST
 
+/* The oldest unread message is first in the group's first queue, and then in a later one. */
+START_TEST(each_queue_of_a_group_holds_the_log)
+{
+    rig.settings.retain_unread = true;
+    dl_pos_t in_second_queue = rig.log_len;
+    rig_store_at("T", 1, now_ms);
+    store(0);
+    dl_pos_t end = rig.log_len;
+    commit("g", "T", "0", "2");
+    ck_assert_uint_eq(cut_before(end), places[2]);
+    commit("g", "T", "0", "5");
+    ck_assert_uint_eq(cut_before(end), in_second_queue);
+    ck_assert_str_eq(info("unreadDeletedMessages"), "0");
+}
+END_TEST
+
+/* Otherwise a consumer could never get past a message on which it fails. */
+START_TEST(retries_and_dead_letters_are_accepted_while_the_log_is_held)
+{
+    rig.settings.retain_unread = true;
+    commit("g", "T", "0", "2");
+    cut_before(places[3]);
+    ck_assert_ptr_nonnull(retention_holders(rig.f.retention, STR("Other")));
+    ck_assert_ptr_null(retention_holders(rig.f.retention, STR("%RETRY%g")));
+    ck_assert_ptr_null(retention_holders(rig.f.retention, STR("%DLQ%g")));
+}
+END_TEST
+
 START_TEST(unread_messages_hold_against_force)
 {
     rig.settings.retain_unread = true;
@@ -591,6 +619,8 @@ int main(void)
     tcase_add_test(t, losses_are_counted_when_the_outcome_is_unknown);
     tcase_add_test(t, series_are_bounded_and_nothing_is_left_uncounted);
     tcase_add_test(t, unread_messages_hold_the_log_until_they_are_read);
+    tcase_add_test(t, each_queue_of_a_group_holds_the_log);
+    tcase_add_test(t, retries_and_dead_letters_are_accepted_while_the_log_is_held);
     tcase_add_test(t, unread_messages_hold_against_force);
     tcase_add_test(t, a_slow_replica_does_not_fill_the_disk);
     tcase_add_test(t, a_stalled_replica_is_not_waited_for);
