@@ -182,6 +182,19 @@ def interrupted(root):
     alone("verifyBackup", "-i", json.loads(alone("backup", *at(replica), "-d", "tuesday", "--json"))["dir"])
 
 
+def a_named_backup_is_remembered(root):
+    replica = single(root)
+    send(replica, 1)
+    begun_ms = now_ms()
+    alone("backup", *at(replica), "-d", "monday")
+    made_ms = last_backup_ms(replica)
+    assert begun_ms <= made_ms <= now_ms()
+    replica.kill()
+    until(replica.start().ready, "it is ready again")
+    assert "is there already" in alone("backup", *at(replica), "-d", "monday", want=1)
+    assert last_backup_ms(replica) == made_ms
+
+
 def only_its_own_connection_reads_an_export(root):
     replica = single(root)
     send(replica, 60)
@@ -222,5 +235,5 @@ def with_tls_and_access_control(root):
 
 
 TESTS = (to_a_directory_and_a_stream, not_from_a_replica_that_lacks_messages, not_from_a_leader_without_quorum, interrupted,
-         only_its_own_connection_reads_an_export, with_tls_and_access_control)
+         a_named_backup_is_remembered, only_its_own_connection_reads_an_export, with_tls_and_access_control)
 sys.exit(run([(test.__name__, test) for test in TESTS]))

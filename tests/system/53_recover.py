@@ -15,6 +15,7 @@ from recovery import back_up, command, recover, tar_of
 
 BODIES = [b"payment %d" % i for i in range(10)]
 NOBODY = 65534
+PUT_TOPIC = 17
 PATIENT = ("--wait", "20")  # where a leader or all will answer, however busy the machine is
 
 
@@ -183,6 +184,29 @@ def two_groups_of_one_name(root):
     assert "restored here before" in recover(survivor, "restore", "-i", backup)
 
 
+def a_longer_log_of_an_older_term_is_not_the_better_one(root):
+    """The old leader has entries that nobody else got. The others have acknowledged a message since."""
+    patient = {"dLegerElectionMinMs": 20000, "dLegerElectionMaxMs": 24000}
+    group = filled(root, **patient)
+    old = group.wait()
+    newer, empty = (r for r in group.replicas if r is not old)
+    freeze(newer.process), freeze(empty.process)
+    clients, end = [old.client() for _ in range(8)], old.status()["ledgerEndIndex"]
+    for count, client in enumerate(clients, 1):
+        client.send(PUT_TOPIC, {"topic": f"Lost{count}", "readQueueNums": 1, "writeQueueNums": 1, "perm": 6})
+        until(lambda count=count: old.status()["ledgerEndIndex"] >= end + count, "the leader has appended it")
+    group.end()
+    for r in (newer, empty):
+        r.settings = {k: v for k, v in r.settings.items() if k not in patient}
+        r.start()
+    group.wait().client().put("T", b"acknowledged")
+    assert newer.status()["ledgerEndIndex"] < end + len(clients)
+    group.end()
+    shutil.rmtree(empty.dir)
+    newer.start(), empty.start()
+    assert f"n{newer.number} has a better log" in recover(old, "force-quorum", "--yes", *PATIENT, want=1)
+
+
 def restore_after_a_replacement(root):
     group = filled(root)
     leader = group.wait()
@@ -245,4 +269,5 @@ def status_names_who_is_refilled(root):
 if __name__ == "__main__":
     sys.exit(run([(t.__name__, t) for t in (restore_with_an_old_replica, bad_backups_and_interruptions,
                                             forced_quorum_after_a_power_cut, two_groups_of_one_name,
+                                            a_longer_log_of_an_older_term_is_not_the_better_one,
                                             restore_after_a_replacement, with_settings, status_names_who_is_refilled)]))

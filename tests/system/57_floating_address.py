@@ -2,6 +2,7 @@
 """A floating group address, with three network namespaces as machines: the leader's process is killed, hangs or is
 stopped, and its machine is cut off without a reset. The test runs in a namespace of its own, which is the clients'."""
 
+import contextlib
 import os
 import signal
 import subprocess
@@ -16,6 +17,7 @@ from chaos_machines import BRIDGE_HOST, FLOATING_HOST, HOSTS, Net, own_network
 from grouped import IDS_CHANGED, LEADER_ID, Producer, addresses, heartbeat, send
 
 PORT, NAMESRV_PORT, PEER_PORT = 10905, 9876, 20911
+VIP_PORT = PORT - 2
 FLOATING_V6 = "fd91::5"
 
 
@@ -134,21 +136,24 @@ def machine_cut_off(root):
 
 
 def idle_connection_is_reset(root, host=FLOATING_HOST):
-    """It writes nothing after the machine has vanished, as a consumer in a long poll does."""
+    """It writes nothing after the machine has vanished, as a consumer in a long poll does. Each port has one."""
     machines = Machines(root, NET, host)
+    for r in machines.replicas:
+        r.settings["fastPortEnable"] = "true"
     leader = machines.start()
-    idle = Client(PORT, host=host)
-    send(idle, b"before")
+    idle = [Client(port, host=host) for port in (PORT, VIP_PORT)]
+    for client in idle:
+        send(client, b"before")
     for follower in machines.replicas:
         if follower is not leader:
             asked = Client(follower.port, host=HOSTS[follower.number])
-            until(lambda a=asked: a.call(brokers.RUNTIME_INFO)[1].count(b'"groupAddressConnections":"1"'), "the follower knows")
+            until(lambda a=asked: a.call(brokers.RUNTIME_INFO)[1].count(b'"groupAddressConnections":"2"'), "the follower knows")
     NET.unplug(leader.number)
     try:
-        idle.receive()
-        raise AssertionError("something has arrived")
-    except ConnectionResetError:
-        pass
+        for client in idle:
+            with contextlib.suppress(ConnectionResetError):
+                client.receive()
+                raise AssertionError("something has arrived")
     finally:
         NET.plug(leader.number)
 

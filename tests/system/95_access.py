@@ -336,6 +336,9 @@ def claiming_a_requesters_client_id(replica, admin):
     assert (push["code"], body) == (PUSH_REPLY, b"secret")
     requester.sock.sendall(brokers.frame({"code": 0, "opaque": push["opaque"], "flag": 1}))
     assert admin.receive()[0]["code"] == OK
+    # A request that another user passes on is still answered to the user who has asked.
+    offset = thief.put("orders", b"ping", properties=f"REPLY_TO_CLIENT\1{address}\2")
+    assert f"REPLY_TO_CLIENT\1{address}\2".encode() in admin.pull("orders", 0, offset, 1)[1]
 
 
 def foreign_messages(root):
