@@ -23,7 +23,7 @@ struct acl_files;
  * take that. An error names file and line. `audit` may be NULL. */
 int acl_files_open(struct loop *loop, const struct settings *s, struct audit *audit, struct acl_files **out,
                    struct err *err) MUSTCHECK;
-/* Only reads them, for the same errors. */
+/* Reads the files once, for -p, and returns the errors that a start would have. */
 int acl_files_check(const struct settings *s, struct err *err) MUSTCHECK;
 const struct account_source *acl_files_source(const struct acl_files *a); /* lent; NULL without files */
 /* Ends the watching. The loop must turn once between these two. */

@@ -1,4 +1,4 @@
-/* backup_requests.c - see backup_requests.h. */
+/* backup_requests.c - answers the requests BACKUP and BACKUP_EXPORT; see backup_requests.h. */
 #include "broker/backup_requests.h"
 
 #include <string.h>

@@ -335,7 +335,7 @@ static void note_room(struct catch_up *c)
     c->opts.damage->log_is_in_the_way = false;
 }
 
-/* Asking again would make the other replica keep its snapshot, whose hard links stop its disk from getting free. */
+/* Asking again would make the other replica keep its snapshot, whose hard links keep its disk full. */
 static void wait_for_room(struct catch_up *c)
 {
     struct damage *d = c->opts.damage;

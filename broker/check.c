@@ -1,4 +1,4 @@
-/* check.c - see check.h. */
+/* check.c - checks the settings without starting a broker; see check.h. */
 #include "broker/check.h"
 
 #include <strings.h>

@@ -21,7 +21,7 @@ struct first_admin;
 /* Before the loop runs. *out is NULL when access control is off. ERR_INVALID names the setting and quotes no secret. */
 int first_admin_new(const struct front *f, struct worker *worker, struct first_admin **out,
                     struct err *err) MUSTCHECK;
-/* Only reads the configured user, for the same errors. */
+/* Reads the configured user, for -p, and returns the errors that a start would have. */
 int first_admin_check(const struct settings *s, struct err *err) MUSTCHECK;
 /* Before the worker goes: it gets no more jobs. NULL is allowed, also below. */
 void first_admin_stop(struct first_admin *a);

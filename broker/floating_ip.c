@@ -14,7 +14,7 @@
 #define RENEW_MS      200u
 #define EAGER_ROUNDS  (2 * FLOATING_LIFETIME_S * 1000 / RENEW_MS) /* each of them announces */
 #define SELDOM_ROUNDS (5000 / RENEW_MS)                           /* later, one in so many does */
-#define TICKLE_ROUNDS 4u /* More than one resets stranded connections, because packets get lost. */
+#define TICKLE_ROUNDS 4u /* Resets are sent this many times, because packets get lost. */
 
 struct floating_ip {
     struct job job; /* first */

@@ -31,7 +31,7 @@
 int install_open_store(const struct dl_store_opts *opts, bool founds, struct dl_store **out,
                        struct err *err) MUSTCHECK;
 
-/* Where the log of the backup ends that waits for a start (INSTALL_BACKUP). */
+/* Finds the end of the log in a backup that is waiting to be installed (INSTALL_BACKUP). */
 int install_backup_end(const struct dl_store_opts *opts, dl_pos_t *end, struct err *err) MUSTCHECK;
 /* Turns a first list into that of a group which begins with a backup that ends at `end`. */
 void install_restored_members(struct dl_members *own, const struct dl_place *end);

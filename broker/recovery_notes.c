@@ -1,4 +1,4 @@
-/* recovery_notes.c - see recovery_notes.h. */
+/* recovery_notes.c - reads and writes the notes that mqrecover leaves in a store; see recovery_notes.h. */
 #include "broker/recovery_notes.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* rejoining.c - see rejoining.h. */
+/* rejoining.c - has a replica wait for its group after `mqrecover rejoin`; see rejoining.h. */
 #include "broker/rejoining.h"
 
 #include "broker/recovery_notes.h"

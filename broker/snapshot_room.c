@@ -1,4 +1,4 @@
-/* snapshot_room.c - see snapshot_room.h. */
+/* snapshot_room.c - checks that a snapshot fits on the disk; see snapshot_room.h. */
 #include "broker/snapshot_room.h"
 
 #include <dirent.h>

@@ -1,4 +1,4 @@
-/* snapshot_segment.c - see snapshot_segment.h. */
+/* snapshot_segment.c - checks a segment and adds it to a snapshot; see snapshot_segment.h. */
 #include "broker/snapshot_segment.h"
 
 #include <stdio.h>

@@ -341,7 +341,7 @@ const char *conf_locate(const struct conf *c, const struct err *err)
 
 /* ---- Printing ----------------------------------------------------------------------------------------- */
 
-/* So that the same text is read back, and no part of it looks like a comment. */
+/* Escapes a value so that it is read back unchanged, and no part of it looks like a comment. */
 static void append_escaped(struct str text, struct bld *out)
 {
     static const char special[] = "\\\n\r\t\f", letters[] = "\\nrtf";

@@ -1,4 +1,4 @@
-/* descriptors.c - see descriptors.h. */
+/* descriptors.c - shares out the limit of open files; see descriptors.h. */
 #include "common/descriptors.h"
 
 #include <stdio.h>

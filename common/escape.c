@@ -1,4 +1,4 @@
-/* escape.c - see escape.h. */
+/* escape.c - escapes control characters for terminals and logs; see escape.h. */
 #include "common/escape.h"
 
 #include "common/jsonstr.h"

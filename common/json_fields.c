@@ -1,4 +1,4 @@
-/* json_fields.c - see json_fields.h. */
+/* json_fields.c - checks the switches and numbers of a JSON object; see json_fields.h. */
 #include "common/json_fields.h"
 
 #include <ctype.h>

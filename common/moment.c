@@ -1,4 +1,4 @@
-/* moment.c - see moment.h. */
+/* moment.c - parses a point in time as people type it; see moment.h. */
 #include "common/moment.h"
 
 #include <ctype.h>

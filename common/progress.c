@@ -1,4 +1,4 @@
-/* progress.c - see progress.h. */
+/* progress.c - shows the progress of a long copy; see progress.h. */
 #include "common/progress.h"
 
 #include <stdio.h>

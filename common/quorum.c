@@ -1,4 +1,4 @@
-/* quorum.c - see quorum.h. */
+/* quorum.c - counts the healthy voters of a group; see quorum.h. */
 #include "common/quorum.h"
 
 #include <stdio.h>

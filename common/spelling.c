@@ -1,4 +1,4 @@
-/* spelling.c - see spelling.h. */
+/* spelling.c - parses numbers with units, and switches; see spelling.h. */
 #include "common/spelling.h"
 
 #include <ctype.h>

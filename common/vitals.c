@@ -1,4 +1,4 @@
-/* vitals.c - see vitals.h. */
+/* vitals.c - reports a server's clock, open files and certificates; see vitals.h. */
 #include "common/vitals.h"
 
 #include "common/clock.h"

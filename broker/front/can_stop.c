@@ -1,4 +1,4 @@
-/* can_stop.c - see can_stop.h. */
+/* can_stop.c - asks whether the quorum holds without this replica; see can_stop.h. */
 #include "broker/front/can_stop.h"
 
 #include "broker/front/raft_status.h"

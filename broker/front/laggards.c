@@ -1,4 +1,4 @@
-/* laggards.c - see laggards.h. */
+/* laggards.c - decides which followers retention waits for; see laggards.h. */
 #include "broker/front/laggards.h"
 
 #include "broker/front/forget.h"

@@ -1,4 +1,4 @@
-/* min_offsets.c - see min_offsets.h. */
+/* min_offsets.c - makes the minimum offset of every queue exact; see min_offsets.h. */
 #include "broker/front/min_offsets.h"
 
 #define QUEUES_PER_PIECE 200u

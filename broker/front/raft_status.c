@@ -1,4 +1,4 @@
-/* raft_status.c - see raft_status.h. */
+/* raft_status.c - writes the answer to RAFT_STATUS; see raft_status.h. */
 #include "broker/front/raft_status.h"
 
 #include "broker/front/clients.h"

@@ -1,4 +1,4 @@
-/* read_index.c - see read_index.h. */
+/* read_index.c - waits until all acknowledged entries are applied here; see read_index.h. */
 #include "broker/front/read_index.h"
 
 #include <inttypes.h>

@@ -88,7 +88,7 @@ static dl_pos_t find_forced(const struct front *f, const struct dl_store_view *l
     const struct settings *s = f->settings;
     struct dl_space space;
     dl_store_space(f->store, &space);
-    /* The look for links must not be older than the measurement: a backup both makes links and fills the disk. */
+    /* Links and disk use must come from the same measurement: a backup both makes links and fills the disk. */
     uint64_t used = MIN(space.used, space.look.used);
     uint64_t limit = (space.used + space.available) * (uint64_t)s->disk_force_percent / 100;
     if (!s->clean_forcibly || used == 0 || used < limit)
@@ -237,7 +237,7 @@ static void on_surveyed(void *arg, const struct unread_result *found)
         return;
     mover_start(f->mover, plan->before);
     plan->before = MIN(plan->before, plan->needed_from);
-    if (plan->before > plan->begin) /* Otherwise it goes when what waits there has been moved. */
+    if (plan->before > plan->begin) /* Otherwise its waiting messages have to be moved first. */
         propose_deletion(r, found);
 }
 

@@ -53,7 +53,7 @@ uint64_t check_first_ms(const struct front *f, struct str properties, uint64_t n
 
 /* A new leader does not know the producers yet: they come within a minute. Until then it looks for them more often. */
 void checks_follow_term(struct checks *c, dl_term_t term, uint64_t now_ms);
-/* Returns true if this half was looked at before, and its next check is further away than any pause between two. */
+/* Returns true if this half message was checked before, and its next check is beyond the longest check interval. */
 bool check_is_too_far(const struct front *f, const struct half *h, uint64_t now_ms);
 /* The message is needed to go on with this half: somebody can be asked, or it is given up. */
 bool check_needs_message(const struct front *f, const struct half *h);

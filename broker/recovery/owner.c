@@ -1,4 +1,4 @@
-/* owner.c - see owner.h. */
+/* owner.c - keeps the store's owner when root runs mqrecover; see owner.h. */
 #include "broker/recovery/owner.h"
 
 #include <errno.h>

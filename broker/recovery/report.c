@@ -1,4 +1,4 @@
-/* report.c - see report.h. */
+/* report.c - prints what the commands of mqrecover have found; see report.h. */
 #include "broker/recovery/report.h"
 
 #include <inttypes.h>

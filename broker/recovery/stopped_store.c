@@ -1,4 +1,4 @@
-/* stopped_store.c - see stopped_store.h. */
+/* stopped_store.c - locks, inspects and changes the store of a stopped broker; see stopped_store.h. */
 #include "broker/recovery/stopped_store.h"
 
 #include <fcntl.h>

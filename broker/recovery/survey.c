@@ -1,4 +1,4 @@
-/* survey.c - see survey.h. */
+/* survey.c - asks the other replicas how far their logs go; see survey.h. */
 #include "broker/recovery/survey.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* doctor_facts.c - see doctor_facts.h. */
+/* doctor_facts.c - asks the servers of a cluster about themselves; see doctor_facts.h. */
 #include "client/admin/doctor_facts.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* doctor_report.c - see doctor_report.h. */
+/* doctor_report.c - writes the doctor's findings as sentences and as JSON; see doctor_report.h. */
 #include "client/admin/doctor_report.h"
 
 #include <inttypes.h>

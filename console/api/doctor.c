@@ -1,4 +1,4 @@
-/* doctor.c - see doctor.h. */
+/* doctor.c - answers /doctor with the findings of the cluster's checks; see doctor.h. */
 #include "console/api/doctor.h"
 
 #include <stdlib.h>

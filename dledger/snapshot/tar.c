@@ -1,4 +1,4 @@
-/* tar.c - see tar.h. */
+/* tar.c - encodes and decodes the header of a tar entry; see tar.h. */
 #include "dledger/snapshot/tar.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* target.c - see target.h. */
+/* target.c - writes a backup's directory durably; see target.h. */
 #include "dledger/snapshot/target.h"
 
 #include <dirent.h>

@@ -1,4 +1,4 @@
-/* writer.c - see writer.h. */
+/* writer.c - checks a backup's files against its manifest, and writes them; see writer.h. */
 #include "dledger/snapshot/writer.h"
 
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-/* zone.c - see zone.h. */
+/* zone.c - names the time zone of the times that were printed; see zone.h. */
 #include "tools/mqadmin/zone.h"
 
 #include <stdbool.h>
