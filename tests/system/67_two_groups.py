@@ -17,8 +17,9 @@ def await_replicas(count):
 
 
 def check_times():
-    for wrong in "2026-25-12#00:00:00:000", "2026-02-30#00:00:00:000", "2026-01-01#00:60:00:000", "2026-01-01#00:00:00:000+08":
+    for wrong in "2026-25-12#00:00:00:000", "2026-02-30#00:00:00:000", "2026-01-01#00:60:00:000", "2026-01-01#00:00:00:000 x":
         assert "is no time" in admin("resetOffsetByTime", "-g", "g", "-t", "T", "-s", wrong, want=1), wrong
+    assert "2026-01-01T00:00:00.000+08:00" in admin("resetOffsetByTime", "-g", "g", "-t", "T", "-s", "2026-01-01#00:00:00:000+08", want=1)
     assert len(value("queryMsgByKey", "-t", "T", "-k", "K", "-b", "2020-2-29#23:59:59:999")["messages"]) == 2
     assert "endTimestamp is before" in admin("dlqList", "-g", "g", "-b", "9", "-e", "5", want=1)
 
