@@ -126,9 +126,9 @@ fi
 missing=
 for group; do
     case $group in
-    build | check | chaos | lint | promtool | console | demo | clients | image | balancer | deb | engine | bare) ;;
+    build | check | chaos | lint | promtool | console | demo | clients | image | balancer | deb | engine | bare | abi) ;;
     *)
-        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients image balancer deb engine bare" >&2
+        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients image balancer deb engine bare abi" >&2
         exit 2
         ;;
     esac
