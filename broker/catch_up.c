@@ -319,7 +319,8 @@ static int write_manifest(struct catch_up *c)
     bool good = fd >= 0 && write(fd, c->data->data, c->data->len) == (ssize_t)c->data->len && fsync(fd) == 0;
     if (fd >= 0)
         close(fd);
-    return good ? 0 : err_set(&c->err, ERR_IO, "%s: cannot be written: %s", path, strerror(errno));
+    return good ? dir_sync(c->dir, &c->err)
+                : err_set(&c->err, ERR_IO, "%s: cannot be written: %s", path, strerror(errno));
 }
 
 static int check_room(struct catch_up *c)
@@ -364,10 +365,25 @@ static void room_done(struct job *job)
         c->step = ASK;
 }
 
+/* SNAPSHOT_FETCHED goes last. Files without it would look like a backup that an operator has copied in part, and a replica
+ * with an empty log refuses to start with that (install.c). */
+static int remove_content(struct catch_up *c)
+{
+    static const char *const names[] = {SNAPSHOT_MANIFEST, "log", "state"};
+    char path[FILES_PATH_MAX];
+    int rc = 0;
+    for (size_t i = 0; i < sizeof names / sizeof names[0] && rc == 0; i++) {
+        path_join(path, c->dir, names[i]);
+        rc = dir_remove(path, &c->err);
+    }
+    return rc == 0 && file_exists(c->dir) ? dir_sync(c->dir, &c->err) : rc;
+}
+
 /* Synced: a power cut must not bring back a fetch that was given up, perhaps because its files were damaged. */
 static int remove_fetched(struct catch_up *c)
 {
-    int rc = dir_remove(c->dir, &c->err);
+    int rc = remove_content(c);
+    rc = rc != 0 ? rc : dir_remove(c->dir, &c->err);
     return rc == 0 ? dir_sync(c->opts.store_dir, &c->err) : rc;
 }
 
