@@ -365,8 +365,8 @@ static void room_done(struct job *job)
         c->step = ASK;
 }
 
-/* SNAPSHOT_FETCHED goes last. Files without it would look like a backup that an operator has copied in part, and a replica
- * with an empty log refuses to start with that (install.c). */
+/* SNAPSHOT_FETCHED goes last. Files without it would look like a backup that an operator has copied in part, and a
+ * replica with an empty log refuses to start with that (install.c). */
 static int remove_content(struct catch_up *c)
 {
     static const char *const names[] = {SNAPSHOT_MANIFEST, "log", "state"};
