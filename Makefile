@@ -69,8 +69,8 @@ WARNINGS := -Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototy
 # _FORTIFY_SOURCE warns when nothing is optimised; some compilers define it themselves.
 flavour_release := $(if $(filter -O1 -O2 -O3 -Os,$(CFLAGS)),-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 # -O1 -g1 compiles a third faster than -O2 -g, and reports still name files and lines. For a debugger, say -Og -g.
-# At -O1 GCC knows less about values and gives false warnings, so it is the release build that fails for a warning.
-SANITIZER_CFLAGS ?= -O1 -g1 -Wno-error
+# At -O1 GCC knows less about values and gives false warnings, so two kinds are errors in the release build only.
+SANITIZER_CFLAGS ?= -O1 -g1 $(if $(findstring clang,$(CC)),,-Wno-error=format-truncation -Wno-error=restrict)
 flavour_asan    := $(SANITIZER_CFLAGS) -fsanitize=address,undefined -fno-sanitize-recover=all
 flavour_tsan    := $(SANITIZER_CFLAGS) -fsanitize=thread
 flavour_fuzz    := -fsanitize=address,undefined -fno-sanitize-recover=all -fsanitize=fuzzer-no-link
