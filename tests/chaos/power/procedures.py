@@ -151,13 +151,16 @@ class Operator:
         for replica in cluster.replicas:
             replica.kill()
         cluster.ledger.allowed.append(AllowedLoss(time.monotonic(), backup.began_at))
+        # Retention lags behind the load, so a backup can be longer than logMaxBytes. mqrecover then wants consent.
+        files = [backup.path] if backup.path.is_file() else backup.path.rglob("*")
+        consent = ["--force"] if sum(file.stat().st_size for file in files) > cluster.profile.log_bytes else []
         for replica in self.rng.sample(cluster.replicas, 3):
             if self.rng.random() < 0.3:
                 replica.replace_disk()
             if self.rng.random() < 0.5 and backup.path.is_file():
-                command = [*FROM_FILE, backup.path, *self.mqrecover(replica, "restore", "-i", "-")]
+                command = [*FROM_FILE, backup.path, *self.mqrecover(replica, "restore", "-i", "-", *consent)]
             else:
-                command = self.mqrecover(replica, "restore", "-i", backup.path)
+                command = self.mqrecover(replica, "restore", "-i", backup.path, *consent)
             self.run_despite_faults(replica, command, 100)
 
     # ---- lost disks ----
