@@ -73,7 +73,7 @@ flavour_release := $(if $(filter -O1 -O2 -O3 -Os,$(CFLAGS)),-U_FORTIFY_SOURCE -D
 SANITIZER_CFLAGS ?= -O1 -g1 $(if $(findstring clang,$(CC)),,-Wno-error=format-truncation -Wno-error=restrict)
 flavour_asan    := $(SANITIZER_CFLAGS) -fsanitize=address,undefined -fno-sanitize-recover=all
 flavour_tsan    := $(SANITIZER_CFLAGS) -fsanitize=thread
-flavour_fuzz    := -fsanitize=address,undefined -fno-sanitize-recover=all -fsanitize=fuzzer-no-link
+flavour_fuzz    := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fsanitize=fuzzer-no-link
 link_release    := -Wl,-z,relro,-z,now
 ifeq ($(filter $(FLAVOUR),release asan tsan fuzz),)
 $(error FLAVOUR is one of release, asan, tsan, fuzz; not "$(FLAVOUR)")
