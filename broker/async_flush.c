@@ -13,7 +13,7 @@
 #define STATX_MNT_ID_UNIQUE 0x4000u /* Linux 6.8; older kernels ignore it. */
 #endif
 
-#define INTERVAL_MAX_MS 500 /* docs/durability.md promises it */
+#define INTERVAL_MAX_MS 500 /* docs/guarantees.md promises it */
 
 static void on_time(void *arg)
 {

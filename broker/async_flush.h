@@ -1,6 +1,6 @@
 /*
  * async_flush.h - what a store needs from its owner to run with flushDiskType=ASYNC_FLUSH: the machine's boot id, and a
- * clock that says when to sync (docs/decisions/async-flush.md). For broker.c; loop thread.
+ * clock that says when to sync (docs/internals/design/replication.md). For broker.c; loop thread.
  */
 #ifndef BROKER_ASYNC_FLUSH_H
 #define BROKER_ASYNC_FLUSH_H

@@ -1,6 +1,6 @@
 /*
  * backup_requests.h - answers the requests of `mqadmin backup`: BACKUP for a named backup, and BACKUP_EXPORT for one
- * that the client reads. Their fields are in docs/formats/snapshot.md. Loop thread.
+ * that the client reads. Their fields are in docs/internals/formats/snapshot.md. Loop thread.
  */
 #ifndef BROKER_BACKUP_REQUESTS_H
 #define BROKER_BACKUP_REQUESTS_H

@@ -4,7 +4,7 @@
  *   disk -> store -> checkpoint -> state -> front -> replicas' transport -> node -> registrar -> routing ->
  *   client listeners -> group address -> HTTP
  *
- * Threads (docs/architecture.md): the loop, and workers that own one thing each: flush (records), meta (term
+ * Threads (docs/internals/architecture.md): the loop, and workers that own one thing each: flush (records), meta (term
  * and vote), state (LMDB and index files), read (cold bytes, preparing segments), copy (snapshots, see copies.c).
  * With TLS, network threads (common/net_threads.h).
  */

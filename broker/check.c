@@ -15,7 +15,7 @@
 
 #define WAY_TO_A_GROUP                                                                                      \
     "Give all replicas one brokerName and dLegerPeers=n0-host:40911;n1-host:40911;n2-host:40911, and each " \
-    "its own dLegerSelfId; see docs/configuration.md"
+    "its own dLegerSelfId; see docs/reference/configuration.md"
 
 static bool is_given_as(const struct conf *conf, const char *key, const char *word)
 {

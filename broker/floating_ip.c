@@ -127,9 +127,10 @@ bool floating_ip_is_up(const struct floating_ip *ip)
 
 static int refuse(const char *what, const char *capability, int error, struct err *err)
 {
-    return err_set(err, ERR_IO,
-                   "cannot %s a floating IP address: %s; the broker needs %s, see docs/group-address.md",
-                   what, strerror(error), capability);
+    return err_set(
+        err, ERR_IO,
+        "cannot %s a floating IP address: %s; the broker needs %s, see docs/operate/group-address.md", what,
+        strerror(error), capability);
 }
 
 int floating_ip_new(struct loop *loop, const char *host, const char *interface,

@@ -1,5 +1,5 @@
 /*
- * group_address.h - this replica's part in keeping the group address alive (docs/group-address.md).
+ * group_address.h - this replica's part in keeping the group address alive (docs/operate/group-address.md).
  *
  *   groupAddressMode   this replica takes connections to the group address
  *   shared             on a port that all replicas listen on (shared_port.h), once it has caught up

@@ -1,7 +1,7 @@
 /*
  * group_metrics.h - the part of /metrics that is about the whole group, not about one replica: messages that wait for
  * their time, transactions, the store, the other replicas. Each leader goes on with the numbers of the one before. Used
- * by health.c; docs/metrics.md lists them.
+ * by health.c; docs/reference/metrics.md lists them.
  */
 #ifndef BROKER_GROUP_METRICS_H
 #define BROKER_GROUP_METRICS_H

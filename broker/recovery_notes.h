@@ -1,6 +1,6 @@
 /*
  * recovery_notes.h - the files in which mqrecover tells the broker what it has done to a store
- * (docs/formats/log.md). Everything here blocks: call it at the start, on a worker, or in mqrecover.
+ * (docs/internals/formats/log.md). Everything here blocks: call it at the start, on a worker, or in mqrecover.
  *
  *   recovery     what is unfinished, or that the replica is to rejoin its group
  *   restoring/   a backup that is being copied. The old log is still in its place

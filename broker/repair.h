@@ -1,5 +1,5 @@
 /*
- * repair.h - keeps the disk of a running broker whole (docs/decisions/repair.md). Loop thread.
+ * repair.h - keeps the disk of a running broker whole (docs/internals/design/recovery.md). Loop thread.
  *
  * The scrubber and all readers find damage, and the mender mends it in its place. Here it is decided what follows from
  * damage that stays: a leader hands over, and a broker builds itself anew when its LMDB has rotted, or an entry that

@@ -57,7 +57,7 @@ int replicas_connect(struct loop *loop, const struct settings *settings, const s
     };
     if (settings_authenticates(settings) && settings_replica_tls(settings) != REPLICA_TLS_ENFORCING)
         LOG_WARN("access control can be bypassed: whoever reaches the port for replicas can pose as one",
-                 "cure=%s see=docs/tls.md", "dLegerTls=enforcing");
+                 "cure=%s see=docs/security/tls.md", "dLegerTls=enforcing");
     int rc = open_tls(settings, &opts, err);
     rc = rc != 0 ? rc : dl_peers_open(&opts, out, transport, err);
     tls_unref(opts.server_tls);

@@ -210,7 +210,7 @@ int rescue_run(const struct rescue_opts *opts, struct err *err)
         loop_run(loop);
     if (loop_now_ms(loop) >= r.until_ms)
         LOG_WARN("stalled: too damaged to start, and no leader has allowed this replica to give up its log",
-                 "self=n%u see=docs/operations.md", opts->store->self - 1);
+                 "self=n%u see=docs/operate/runbook.md", opts->store->self - 1);
     r.ended = true;
     timer_release(&r.next);
     http_close(http);

@@ -139,7 +139,7 @@ static int discard_outdated(const char *dir, struct err *err)
         return rc;
     LOG_WARN("migrating a store of the first release: its state is rebuilt from the log, and from now on "
              "messages older than fileReservedTime are deleted",
-             "dir=%s see=docs/upgrading.md", dir);
+             "dir=%s see=docs/operate/upgrading.md", dir);
     return remove_outdated(dir, err);
 }
 

@@ -19,7 +19,7 @@
  * If it answers, it is only slow, and the message stays there for its whole answer budget.
  *
  * Messages keep their order (CALL_IN_ORDER) whatever replicas do: after a refusal or a change of replica none leaves
- * before all that are in flight have come back (common/turns.h, docs/decisions/order.md).
+ * before all that are in flight have come back (common/turns.h, docs/internals/design/producing.md).
  *
  * TLS and signatures are those of the loop's credentials (common/credentials.h); each attempt is signed anew. A replica
  * at which TLS fails is left alone for a second. When it has failed at all of them, calls end with ERR_TLS.

@@ -1,6 +1,6 @@
 /*
  * once_table.h - the keys that a consumer group has finished, in LMDB. For once.c. Any thread but the client's: all
- * calls wait for the disk. The bytes: docs/formats/idempotence.md.
+ * calls wait for the disk. The bytes: docs/internals/formats/idempotence.md.
  *
  * Any number of consumers and processes of one machine may have a directory open at the same time.
  */

@@ -4,7 +4,7 @@
  *   route of the topic -> members of the group, asked of a broker (38) -> our share -> take and give up queues
  *
  * The question says which queues we have. If all members are sticky, a LedgerMQ broker answers with our share
- * (docs/decisions/rebalance.md). Else each member works it out by average: queues are sorted by broker name and id,
+ * (docs/internals/design/consuming.md). Else each member works it out by average: queues are sorted by broker name and id,
  * members by client id, so that all come to the same result. A broadcasting consumer takes all queues, without asking;
  * one whose program has assigned queues takes those.
  *

@@ -1,6 +1,6 @@
 /*
  * spooler.h - what client.c and sending.c call of the local spool (enableLocalSpool). Its inner parts are listed in
- * spooling.h. Why it is so: docs/decisions/spool.md.
+ * spooling.h. Why it is so: docs/internals/design/producing.md.
  *
  * A send that is given to one of these functions comes back through exactly one of the spooler_ops.
  */

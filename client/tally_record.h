@@ -1,5 +1,5 @@
 /*
- * tally_record.h - a client's report of what it has counted, as JSON (docs/formats/reconcile.md). libledgermq writes
+ * tally_record.h - a client's report of what it has counted, as JSON (docs/internals/formats/reconcile.md). libledgermq writes
  * it, client/admin reads it. No I/O; any thread.
  *
  * A report has a head and rows. The counts of a row only grow, and a row is named by the client's life and its own

@@ -1,5 +1,5 @@
 /*
- * audit.h - the audit trail of a broker or a nameserver: who did what, from where, allowed or not. docs/audit.md has
+ * audit.h - the audit trail of a broker or a nameserver: who did what, from where, allowed or not. docs/security/audit.md has
  * the format of its lines.
  *
  * Whoever judges a request calls audit_request, once and whatever the verdict is. The trail decides whether that is

@@ -3,7 +3,7 @@
  * requests. It comes from their configuration, not from the table of users, so it works before a group has a leader.
  *
  * Our programs put a seal on a request: an HMAC-SHA256 of its code, a time, the names and values of its fields, and its
- * body (docs/formats/remoting.md). They never sign with this key as RocketMQ does, since that signature covers neither
+ * body (docs/internals/formats/remoting.md). They never sign with this key as RocketMQ does, since that signature covers neither
  * code nor names nor time: whoever answered at a broker's old address could turn it into another request. A seal is
  * good for an exact copy of its request only, and for CLUSTER_KEY_SKEW_MS. TLS prevents such copies.
  *

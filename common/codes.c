@@ -1,4 +1,4 @@
-/* codes.c - the names of response codes, which are those of their pages in docs/errors. */
+/* codes.c - the names of response codes, which are those of their pages in docs/reference/errors. */
 #include "common/codes.h"
 
 #include <stddef.h>

@@ -174,7 +174,7 @@ enum response_code {
     RC_FLOW_CONTROL = 215,
     RC_ILLEGAL_OPERATION = 604,
 };
-/* "TOPIC_NOT_EXIST"; NULL: none of these. Each has a page in docs/errors. */
+/* "TOPIC_NOT_EXIST"; NULL: none of these. Each has a page in docs/reference/errors. */
 const char *response_code_name(int code);
 
 /* Versions of clients, as their requests carry them (MQVersion.java). */
@@ -215,7 +215,7 @@ const char *response_code_name(int code);
 #define PROP_REQUEST_TTL     "TTL"             /* how long the requester waits, in ms */
 #define PROP_MESSAGE_TYPE    "MSG_TYPE"        /* "reply" in a reply */
 
-/* Reconciliation, which is ours (docs/formats/reconcile.md). */
+/* Reconciliation, which is ours (docs/internals/formats/reconcile.md). */
 #define TOPIC_TALLIES   "LEDGERMQ_RECONCILIATION" /* clients report their counts there */
 #define TALLY_PRODUCERS "_INNER_TALLY_PRODUCER"
 #define SYS_COUNTED     0x40000 /* in a message's sysFlag: its producer has counted it */

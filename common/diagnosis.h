@@ -1,5 +1,5 @@
 /*
- * diagnosis.h - why a consumer group is behind on a topic (docs/lag.md). Pure; any thread.
+ * diagnosis.h - why a consumer group is behind on a topic (docs/operate/consumer-lag.md). Pure; any thread.
  *
  * The rule needs nothing but what a leader says of each queue (struct place), so the broker's metrics, mqadmin and the
  * console come to the same result, also in their first second:

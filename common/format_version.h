@@ -1,5 +1,5 @@
 /*
- * format_version.h - the version of a stored JSON or text file. docs/formats/README.md lists the formats.
+ * format_version.h - the version of a stored JSON or text file. docs/internals/formats/README.md lists the formats.
  *
  * A JSON object has it in the member "formatVersion", and a text file in the line "# formatVersion N". A file without
  * one has version 1. Raise a format's version when an older program would misread it; a member that may be ignored

@@ -1,5 +1,5 @@
 /*
- * net_threads.h - threads that keep the work of TLS away from a server's loop (docs/decisions/threads.md).
+ * net_threads.h - threads that keep the work of TLS away from a server's loop (docs/internals/design/network.md).
  *
  * Put them into conn_limits.threads of a listener. Nothing else changes for the program: it gets its `struct conn` on
  * its own loop, with all that conn.h promises.

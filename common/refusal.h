@@ -3,7 +3,7 @@
  *
  * Some of RocketMQ's clients read an error as data: as "this group has no offset", or as "the message was taken back".
  * The same clients handle a timeout safely, so those errors are withheld. Others retry only some codes.
- * docs/client-errors.md has the behavior of each client. Pure.
+ * docs/clients/rocketmq-errors.md has the behavior of each client. Pure.
  */
 #ifndef COMMON_REFUSAL_H
 #define COMMON_REFUSAL_H

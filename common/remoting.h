@@ -1,7 +1,7 @@
 /*
  * remoting.h - RocketMQ command <-> bytes, both header forms (JSON and compact binary); no I/O.
  *
- * Format: docs/formats/remoting.md; RemotingCommand.java and RocketMQSerializable.java of RocketMQ.
+ * Format: docs/internals/formats/remoting.md; RemotingCommand.java and RocketMQSerializable.java of RocketMQ.
  *   u32 length of the rest | u8 header form (0 JSON, 1 binary) | u24 header length | header | body
  * Decoding gives views into the frame, or into the command's own scratch where JSON escapes had to be
  * resolved; both live until remoting_release or the next decode. A command may be reused for many frames
@@ -18,7 +18,7 @@
 #define REMOTING_VERSION         479 /* V5_3_3: what we say about ourselves */
 #define REMOTING_FLAG_RESPONSE   1
 #define REMOTING_FLAG_ONEWAY     2
-/* Bits 8 to 23 of a send's flag: the chain it belongs to, or 0. Known to LedgerMQ only (docs/formats/remoting.md). */
+/* Bits 8 to 23 of a send's flag: the chain it belongs to, or 0. Known to LedgerMQ only (docs/internals/formats/remoting.md). */
 #define REMOTING_CHAIN_SHIFT 8
 #define REMOTING_CHAIN_MAX   0xFFFFu
 /* Bit 24: the sender has sent this before, and does not know what became of it. */

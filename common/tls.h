@@ -3,7 +3,7 @@
  *
  * Give a `struct tls` to a listener or a connection in conn_limits.tls; conn.h does the rest. What is spoken is not
  * negotiable: TLS 1.2 and 1.3, AEAD ciphers with forward secrecy, no renegotiation, compression, resumption or early
- * data. docs/tls.md is the reference for operators; tls_settings.h turns their settings into tls_options.
+ * data. docs/security/tls.md is the reference for operators; tls_settings.h turns their settings into tls_options.
  *
  * The files can be read again while the program runs. New connections get what was read last and found good;
  * open connections are not touched.

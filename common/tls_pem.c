@@ -72,7 +72,8 @@ static int choose_suites(const char *list, bool chosen[SUITES], struct err *err)
         while (i < SUITES && !str_is(name, suites[i].name))
             i++;
         if (i == SUITES)
-            return err_set(err, ERR_INVALID, "tls.ciphers: %.*s is not allowed; docs/tls.md lists what is",
+            return err_set(err, ERR_INVALID,
+                           "tls.ciphers: %.*s is not allowed; docs/security/tls.md lists what is",
                            (int)name.len, name.p);
         chosen[i] = true;
     }

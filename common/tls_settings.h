@@ -65,7 +65,7 @@ struct tls_settings {
                     "the name that it must have instead, for servers behind a tunnel or a load balancer"), \
     CONF_WORDS_ROW("tls.protocols", at.protocols, NULL, "TLSv1.2 or TLSv1.3; unset: both"), \
     CONF_WORDS_ROW("tls.ciphers", at.ciphers, NULL, \
-                    "some of the cipher suites in docs/tls.md, with commas between them; unset: all"), \
+                    "some of the cipher suites in docs/security/tls.md, with commas between them; unset: all"), \
     CONF_INT_ROW("tls.reloadIntervalMs", at.reload_ms, "1000", 0, 86400000, "ms", \
                  "how often certificates, keys and authorities are read again; 0: never"), \
     CONF_BOOL_ROW("tls.test.mode.enable", at.test_mode, "false", \

@@ -1,6 +1,6 @@
 /*
  * notify.h - alarms without Prometheus: tells notifyCommand of problems that have begun, that last, and that are over
- * (docs/monitoring.md has the JSON). Loop thread.
+ * (docs/operate/monitoring.md has the JSON). Loop thread.
  *
  * The command runs at most once in notifyGatherMs, with all the news. They count as told when it ends with status 0;
  * until then they are part of each further run. Memory only: a console that starts anew tells of all problems again.

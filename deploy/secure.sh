@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Closes the demo cluster step by step while a shop sends and reads, and then tries to get in. docs/security.md has the same steps.
+# Closes the demo cluster step by step while a shop sends and reads, and then tries to get in. docs/security/README.md has the same steps.
 #
 #   deploy/secure.sh          a fresh cluster, which is removed at the end; with KEEP=1 it stays up
 #   deploy/secure.sh NAME     the running cluster NAME of cluster.sh, which stays up: demo (`make demo KEEP=1`), fast-try, cluster
@@ -187,7 +187,7 @@ if [ $# = 0 ]; then
 else
     ending=status
     [ "$(cluster status | grep -cE ' (leader|follower) ')" = 3 ] || wrong "no cluster of this name runs with three replicas"
-    [ ! -e "$RUN_DIR/g1-n0.conf" ] || wrong "it has several groups; docs/security.md says how to close those by hand"
+    [ ! -e "$RUN_DIR/g1-n0.conf" ] || wrong "it has several groups; docs/security/README.md says how to close those by hand"
     [ ! -e "$keys" ] || wrong "it has been closed before: its keys are in $keys"
 fi
 close_cluster

@@ -18,14 +18,14 @@
 #
 # Each folder has cert.pem, key.pem (PKCS#8, which Java reads too), ca.pem and tls.properties; those of replicas and
 # nameservers have cluster-key.json as well, and closed.conf: append that to broker.conf or namesrv.conf. A cluster that must
-# not stop takes step1.conf and step2.conf before it (docs/security.md). DIR/admin.key is the key of the first admin.
+# not stop takes step1.conf and step2.conf before it (docs/security/README.md). DIR/admin.key is the key of the first admin.
 # Copy each folder to its machine. DIR/ca.key stays here: who has it can be anybody.
 #
 # admin.key counts only in a group that has no Super user yet. So after the admin's secret was changed, write the new one into
 # DIR/admin.key before you add a group: else the old secret opens that group.
 #
 # Run it again to add a member or to renew. The authority and all keys stay as they are, so only cert.pem changes, and the
-# programs read it without a restart. For a new key, remove the folder first. More: docs/tls.md.
+# programs read it without a restart. For a new key, remove the folder first. More: docs/security/tls.md.
 set -euo pipefail
 export LC_ALL=C
 umask 077

@@ -21,9 +21,9 @@ const struct conf_row settings_rows[] = {
     CONF_WORDS_ROW("configBlackList", blacklist, "configBlackList;configStorePath;kvConfigPath;rocketmqHome",
                    "settings that cannot be changed by request, key;key"),
     AUDIT_CONF_ROWS("audit beside the file of kvConfigPath"),
-    CONF_BOOL_ROW(
-        "authenticationEnabled", authentication, "false",
-        "brokers need the cluster's key, and a broker judges what operators change; see docs/access.md"),
+    CONF_BOOL_ROW("authenticationEnabled", authentication, "false",
+                  "brokers need the cluster's key, and a broker judges what operators change; see "
+                  "docs/security/acl.md"),
     CONF_BOOL_ROW("aclPermissive", acl_permissive, "false",
                   "what authenticationEnabled would refuse is only counted and logged"),
     CLUSTER_KEY_ROWS(cluster_key),

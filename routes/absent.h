@@ -27,7 +27,7 @@ bool absent_forget(struct absent *a, struct str broker);
 /* Tell the time, which is this table's only clock. */
 void absent_expire(struct absent *a, uint64_t now_ms);
 
-/* The answer to ABSENT_BROKERS (docs/formats/remoting.md). An empty topic or cluster stands for any. */
+/* The answer to ABSENT_BROKERS (docs/internals/formats/remoting.md). An empty topic or cluster stands for any. */
 void absent_json(const struct absent *a, struct str topic, struct str cluster, struct bld *out);
 
 #endif

@@ -1,6 +1,6 @@
 /*
  * needs.c - THE table of what each request code needs; see needs.h. It follows RocketMQ's
- * DefaultAuthorizationContextBuilder and the annotations of its request headers; docs/access.md lists where it
+ * DefaultAuthorizationContextBuilder and the annotations of its request headers; docs/security/acl.md lists where it
  * differs.
  *
  * A row must name every field by which the handler finds a topic or a group, or a user could be judged by one name and

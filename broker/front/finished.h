@@ -1,5 +1,5 @@
 /*
- * finished.h - which messages above a group's offset are finished already (docs/decisions/rebalance.md).
+ * finished.h - which messages above a group's offset are finished already (docs/internals/design/consuming.md).
  *
  * An offset stays before the first unfinished message. When libledgermq gives a queue up, its last commit (15) says in
  * the field FIELD_FINISHED which later ones are finished. The next owner gets that note with the offset (14), and

@@ -38,7 +38,7 @@ bool forming_is_stalled(struct dl_node *node, char text[FORMING_TEXT_MAX])
         snprintf(unheard, sizeof unheard, "; n%u does not answer", core->unheard - 1);
     snprintf(text, FORMING_TEXT_MAX,
              "no vote %s, and no leader to admit it; its log ends in term %" PRIu64 " with entry %" PRIu64
-             "%s; if this lasts, see docs/operations.md",
+             "%s; if this lasts, see docs/operate/runbook.md",
              core->fenced ? "after a power cut" : "with a new store", core->last_term, core->last, unheard);
     return true;
 }

@@ -1,4 +1,4 @@
-/* gate_relay.c - requests that go to the leader, which is another replica (docs/decisions/relay.md). */
+/* gate_relay.c - requests that go to the leader, which is another replica (docs/internals/design/replication.md). */
 #include "broker/front/gate_private.h"
 #include "common/codes.h"
 

@@ -1,5 +1,5 @@
 /*
- * guard.h - consumers must not undo an operator's reset (docs/decisions/offset-resets.md).
+ * guard.h - consumers must not undo an operator's reset (docs/internals/design/consuming.md).
  *
  * A consumer that has not noticed a reset pulls from its old offset, and commits that every 5 s. RocketMQ's requests do
  * not say which reset their sender knows. So the leader judges them by the mark that the reset has left in the state,

@@ -1,6 +1,6 @@
 /*
  * handle_backlog.c - an operator changes a drain (DRAIN_CHANGE), looks at drains (DRAIN_LIST), or asks what other
- * numbers of queues would do to a topic (RESIZE_PLAN). Fields and answers: docs/formats/backlog.md.
+ * numbers of queues would do to a topic (RESIZE_PLAN). Fields and answers: docs/internals/formats/backlog.md.
  */
 #include <sys/param.h>
 

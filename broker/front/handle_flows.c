@@ -1,6 +1,6 @@
 /*
  * handle_flows.c - rates of one topic or group (315, as RocketMQ's AdminBrokerProcessor), and all about all topics that
- * have changed (STATS_CHANGES, docs/formats/stats.md).
+ * have changed (STATS_CHANGES, docs/internals/formats/stats.md).
  */
 #include <inttypes.h>
 

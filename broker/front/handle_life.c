@@ -1,6 +1,6 @@
 /*
  * handle_life.c - what a broker knows about one stored message without any client's help. Not RocketMQ's requests:
- * `mqadmin messageLife` sends them, and docs/formats/trace.md has their fields.
+ * `mqadmin messageLife` sends them, and docs/internals/formats/trace.md has their fields.
  *
  *   MESSAGE_FACTS    the leader, from log and state: its entry, which replicas have it, where the groups are
  *   MESSAGE_RECENT   any replica, from its own memory (recent.h): when it was committed, who has pulled it

@@ -254,7 +254,7 @@ static void put_age(struct jw *w, const char *key, uint64_t wall_ms)
         jw_put_u64(w, key, now_ms > wall_ms ? now_ms - wall_ms : 0);
 }
 
-/* RocketMQ's OffsetWrapper, and what we know besides (docs/formats/stats.md). Its tools pass over that. */
+/* RocketMQ's OffsetWrapper, and what we know besides (docs/internals/formats/stats.md). Its tools pass over that. */
 static void write_lag(const struct front *f, struct jw *w, const struct lag *lag)
 {
     const struct place *p = &lag->place;

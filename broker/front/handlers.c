@@ -3,7 +3,7 @@
  * (not supported), and with its reason from common/unsupported.c. What is usually asked of a nameserver has a table of
  * its own, in broker/routing/routing.c.
  *
- * A new code needs rows in other tables too: see "A new request code" in docs/architecture.md.
+ * A new code needs rows in other tables too: see "A new request code" in docs/internals/architecture.md.
  *
  * The flags say who answers, see gate.h: with ROW_LEADER the leader, otherwise the replica that was asked.
  */

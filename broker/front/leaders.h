@@ -16,7 +16,7 @@ struct office {
     uint64_t elected_ms; /* when this replica learnt of it */
     uint64_t serving_ms; /* known of its own terms only */
     uint64_t ended_ms;
-    const char *why;          /* it has ended, see docs/formats/stats.md */
+    const char *why;          /* it has ended, see docs/internals/formats/stats.md */
     uint64_t parked, refused; /* requests and sends, while this replica waited for this leader */
 };
 

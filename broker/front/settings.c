@@ -41,7 +41,7 @@ const struct conf_row settings_rows[] = {
     CONF_WORDS_ROW(
         "groupAddress", group_address, NULL,
         "host:port that outlives the leader and is registered as the group's master; the same on all "
-        "replicas; unset: the leader's own address. See docs/group-address.md"),
+        "replicas; unset: the leader's own address. See docs/operate/group-address.md"),
     {"groupAddressMode", CONF_ENUM, CONF_AT(group_address_mode), "none", 0, 0,
      "none|shared|floating|external", NULL,
      "what keeps groupAddress alive: the replicas of one machine share its port; the leader adds the IP "
@@ -103,14 +103,14 @@ const struct conf_row settings_rows[] = {
         "trustEmptyStore", trust_empty_store, "false",
         "a replica whose store is new counts in majorities at once, although the others are not all there to "
         "say that the group is new; for a first start with a machine missing. After a majority of lost disks "
-        "prefer mqrecover force-quorum; read docs/decisions/lost-disk.md first"),
+        "prefer mqrecover force-quorum; read docs/internals/design/recovery.md first"),
     CONF_BOOL_ROW(
         "acceptLostSegments", accept_lost_segments, "false",
         "start although the oldest segments have vanished with their index files, and let consumers "
         "skip those messages; for one start, when no replica has them"),
     CONF_INT_ROW("levelMax", level_max, "0", 0, 1000000, NULL,
                  "the group is not raised beyond this level, so that an upgrade can be taken back; 0: no "
-                 "limit; see docs/operations.md"),
+                 "limit; see docs/operate/runbook.md"),
     CONF_WORDS_ROW("preferredLeaderId", preferred, NULL, "replica that leads when its log is complete"),
     CONF_INT_ROW("dLegerHeartbeatMs", heartbeat_ms, "50", 5, 10000, "ms", "leader's heartbeat"),
     CONF_INT_ROW(
@@ -156,7 +156,7 @@ const struct conf_row settings_rows[] = {
                   "messages taken and not yet committed; beyond it sends wait (parkSendMs)"),
 
     CONF_BOOL_ROW("authenticationEnabled", authentication, "false",
-                  "every request must be signed by a known user; see docs/access.md"),
+                  "every request must be signed by a known user; see docs/security/acl.md"),
     CONF_BOOL_ROW("authorizationEnabled", authorization, "false",
                   "and that user's rules must allow it; includes authenticationEnabled"),
     CONF_BOOL_ROW("aclEnable", acl_enable, "false",

@@ -1,6 +1,6 @@
 /*
  * sharing.h - a member of a consumer group says which queues of a topic it has, and is told which it is to have
- * (docs/decisions/rebalance.md). No I/O, and no state but the members' claims.
+ * (docs/internals/design/consuming.md). No I/O, and no state but the members' claims.
  *
  * allocation.h makes the plan, anew for each question. A member gets its part of the plan, except for queues that
  * another one still has. So a queue moves in two phases:

@@ -1,5 +1,5 @@
 /*
- * sql.h - conditions on the properties of a message, in RocketMQ's part of SQL92 (docs/filters.md):
+ * sql.h - conditions on the properties of a message, in RocketMQ's part of SQL92 (docs/clients/filters.md):
  *
  *     region IN ('eu', 'us') AND (amount BETWEEN 10 AND 500 OR vip = TRUE)
  *

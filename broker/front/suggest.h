@@ -3,7 +3,7 @@
  *
  * With slaveReadEnable a consumer that is far behind is sent to a follower, so that old messages are read from a disk
  * and by a processor that the senders do not wait for. It is sent back when it has caught up
- * (docs/decisions/follower-reads.md). Nameservers know the leader as broker 0, and a follower by its dl_peer_t. For
+ * (docs/internals/design/replication.md). Nameservers know the leader as broker 0, and a follower by its dl_peer_t. For
  * pull.c.
  */
 #ifndef BROKER_FRONT_SUGGEST_H

@@ -1,9 +1,9 @@
 /*
  * watchers.h - the client connections that have asked to be told who leads (WATCH_LEADER), and telling them
- * (LEADER_CHANGED). Only libledgermq asks; the fields are in docs/formats/remoting.md.
+ * (LEADER_CHANGED). Only libledgermq asks; the fields are in docs/internals/formats/remoting.md.
  *
  * A replica names no address. It says in which term it knows a leader, and whether it is that leader itself: the client
- * knows by which address it has reached this replica, and we do not (docs/decisions/leader-push.md).
+ * knows by which address it has reached this replica, and we do not (docs/internals/design/producing.md).
  *
  * There is at most one watcher for each connection, so their number has the limit of the connections. Loop thread.
  */

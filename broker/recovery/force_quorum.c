@@ -3,7 +3,7 @@
  *
  * The replica becomes the only voter, and the others become learners, which the leader promotes when they have
  * rejoined. The list gets a new origin, so a replica that returns with its old store is refused
- * (docs/decisions/recovery.md). One write of the hard state does all of it.
+ * (docs/internals/design/recovery.md). One write of the hard state does all of it.
  */
 #include <inttypes.h>
 #include <stdio.h>

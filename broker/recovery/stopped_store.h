@@ -36,7 +36,7 @@ struct stopped_store {
 int stopped_store_open(struct stopped_store *t, bool will_change, struct err *err) MUSTCHECK;
 void stopped_store_close(struct stopped_store *t);
 
-/* The origin of the group that this store has joined (docs/decisions/recovery.md), or 0 if that is unknown. */
+/* The origin of the group that this store has joined (docs/internals/design/recovery.md), or 0 if that is unknown. */
 uint32_t stopped_store_origin(const struct stopped_store *t);
 
 /* The bytes that stopped_store_erase would free. A file that a backup shares frees none. */

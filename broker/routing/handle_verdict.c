@@ -1,6 +1,6 @@
 /*
  * handle_verdict.c - a nameserver, which has no users, shows us an operator's request and asks whether it is allowed
- * (JUDGE_REQUEST; docs/formats/remoting.md, nameserver/guard.h). Nothing is carried out here.
+ * (JUDGE_REQUEST; docs/internals/formats/remoting.md, nameserver/guard.h). Nothing is carried out here.
  */
 #include "broker/front/admission.h"
 #include "broker/routing/handlers.h"

@@ -1,7 +1,7 @@
 /*
  * report.h - the one question that brokers ask each other about routes (REPLICA_REPORT), and its answer: who a replica
  * is, whether it leads, and what its own group has of a topic. The replica answers from memory and asks nobody in turn,
- * so questions cannot go round in circles. The bytes: docs/formats/routing.md. Loop thread.
+ * so questions cannot go round in circles. The bytes: docs/internals/formats/routing.md. Loop thread.
  */
 #ifndef BROKER_ROUTING_REPORT_H
 #define BROKER_ROUTING_REPORT_H

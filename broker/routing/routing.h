@@ -1,7 +1,7 @@
 /*
  * routing.h - the broker's door to this room: a broker answers what clients and tools ask of a nameserver, for the
  * whole installation. So the address of any broker works as their namesrvAddr. Why so:
- * docs/decisions/routes-at-brokers.md. Loop thread.
+ * docs/internals/design/network.md. Loop thread.
  */
 #ifndef BROKER_ROUTING_ROUTING_H
 #define BROKER_ROUTING_ROUTING_H

@@ -1,5 +1,5 @@
 /*
- * accounts.h - the replicated table of access control: users and roles, each with its rules (docs/access.md).
+ * accounts.h - the replicated table of access control: users and roles, each with its rules (docs/security/acl.md).
  *
  * A user's name is the AccessKey of its requests, and its secret signs them. A role is a named list of rules that
  * several users share. Requests name both as *subjects*: "User:alice", "Role:billing".

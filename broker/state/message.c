@@ -1,5 +1,5 @@
 /*
- * message.c - RocketMQ's stored message, byte by byte (layout in message.h and docs/formats/state.md).
+ * message.c - RocketMQ's stored message, byte by byte (layout in message.h and docs/internals/formats/state.md).
  *
  * Everything decoded here may come from a client or from a damaged file: each length is checked against the
  * bytes that are there before it is used, and a message must fill its totalSize exactly.

@@ -1,5 +1,5 @@
 /*
- * record.h - keys and values of the checkpoint (docs/formats/state.md).
+ * record.h - keys and values of the checkpoint (docs/internals/formats/state.md).
  *
  * A key is one letter for its table, then numbers of fixed width, then a name if there is one. The numbers are
  * big-endian, so that the records of one queue lie beside each other, in order. A topic appears in keys by its uid.

@@ -1,6 +1,6 @@
 /*
  * resizes.h - a topic gets more or fewer queues, and no message is hidden or overtaken by a later one of its key
- * (docs/decisions/backlog.md). Producers choose queue hash % n, and each learns a new n at another time.
+ * (docs/internals/design/consuming.md). Producers choose queue hash % n, and each learns a new n at another time.
  *
  *   phase       4 -> 16 queues, in order                     16 -> 4 queues                       ends
  *   announced   routes say 16; a send to q goes to q % 4     -                                    after the grace

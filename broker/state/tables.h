@@ -8,7 +8,7 @@
  *
  * A table with data of its own has a member in struct state (internal.h). Each of its commands is a message in
  * proto/command.proto with a number in command.h, and belongs to a new level (levels.h). What the front may read of the
- * table is declared in state.h; docs/formats/state.md describes its records.
+ * table is declared in state.h; docs/internals/formats/state.md describes its records.
  */
 #ifndef BROKER_STATE_TABLES_H
 #define BROKER_STATE_TABLES_H

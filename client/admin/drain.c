@@ -1,4 +1,4 @@
-/* drain.c - see drain.h. Requests and answers: docs/formats/backlog.md. */
+/* drain.c - see drain.h. Requests and answers: docs/internals/formats/backlog.md. */
 #include "client/admin/drain.h"
 
 #include "common/mem.h"

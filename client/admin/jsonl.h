@@ -1,6 +1,6 @@
 /*
  * jsonl.h - a stored message as people and files get it: its body inflated, and all of it as one line of JSON that
- * loses no byte (docs/formats/message-lines.md). No I/O.
+ * loses no byte (docs/internals/formats/message-lines.md). No I/O.
  */
 #ifndef CLIENT_ADMIN_JSONL_H
 #define CLIENT_ADMIN_JSONL_H

@@ -1,5 +1,5 @@
 /*
- * lags.h - reading what brokers say about one group's queues (208, 317; docs/formats/stats.md), and what a
+ * lags.h - reading what brokers say about one group's queues (208, 317; docs/internals/formats/stats.md), and what a
  * client says about its threads (307). No I/O.
  */
 #ifndef CLIENT_ADMIN_LAGS_H

@@ -1,6 +1,6 @@
 /*
  * summary.h - how a topic, a group, or one group on one topic is doing: the sums of a census, the diagnosis of
- * common/diagnosis.h, its cause and its cures (docs/lag.md). Worked out at each call; pure.
+ * common/diagnosis.h, its cause and its cures (docs/operate/consumer-lag.md). Worked out at each call; pure.
  */
 #ifndef CLIENT_ADMIN_SUMMARY_H
 #define CLIENT_ADMIN_SUMMARY_H

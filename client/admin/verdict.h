@@ -1,5 +1,5 @@
 /*
- * verdict.h - compares the two sides of the books (books.h), and says in words where they differ. docs/reconcile.md
+ * verdict.h - compares the two sides of the books (books.h), and says in words where they differ. docs/operate/tracing.md
  * explains each column and each kind of finding. No I/O; one thread.
  *
  * Reports may be missing, but none claims too much. So a message is called lost only when more were acknowledged than

@@ -1,5 +1,5 @@
 /*
- * record.h - the bytes of a spool's segment: one head, then a record for each send (docs/formats/spool.md).
+ * record.h - the bytes of a spool's segment: one head, then a record for each send (docs/internals/formats/spool.md).
  *
  * Pure functions on memory; any thread. No input is trusted.
  */

@@ -362,7 +362,7 @@ paths:
         default: {$ref: '#/components/responses/Problem'}
   /messages/{id}/life:
     get:
-      summary: What has happened to it, as `mqadmin messageLife --json` tells it (docs/trace.md).
+      summary: What has happened to it, as `mqadmin messageLife --json` tells it (docs/operate/tracing.md).
       parameters:
         - {name: id, in: path, required: true, schema: {type: string}, description: of either kind}
         - {name: topic, in: query, schema: {type: string}, description: 'where to look for it (all)'}
@@ -436,7 +436,7 @@ paths:
               required: [action, args]
               properties:
                 action: { type: string, example: skipBacklog }
-                args: { type: object, description: docs/changes.md names those of each action. }
+                args: { type: object, description: docs/operate/console.md names those of each action. }
       responses:
         "200":
           description: OK
@@ -666,7 +666,7 @@ components:
       additionalProperties: false
       minProperties: 8
       properties:
-        check: {type: string}  # docs/doctor.md lists them
+        check: {type: string}  # docs/operate/doctor.md lists them
         severity: {enum: [critical, warning, note]}
         broker: {type: string, nullable: true}
         replica: {type: string, nullable: true}
@@ -1170,7 +1170,7 @@ components:
         rows: {type: array, items: {$ref: '#/components/schemas/Message'}}
     Message:
       description: >
-        See docs/formats/message-lines.md. Bytes that are no text come as base64url. Who may not see bodies gets no
+        See docs/internals/formats/message-lines.md. Bytes that are no text come as base64url. Who may not see bodies gets no
         preview, part or body.
       type: object
       additionalProperties: false

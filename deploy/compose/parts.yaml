@@ -7,7 +7,7 @@ services:
     environment: {NAMESRV_ADDR: "namesrv:9876"}
 
   # It builds the image, which the brokers use as well. Clients outside ask at port 9876 of ADDRESS. That is port 9877 here, and who
-  # asks there is told the brokers' addresses outside (docs/decisions/listeners.md).
+  # asks there is told the brokers' addresses outside (docs/internals/design/network.md).
   namesrv:
     extends: {service: program}
     build:
@@ -17,7 +17,7 @@ services:
     command: mqnamesrv -D httpPort=5557 -D listeners=outside-0.0.0.0:9877
     ports: ["${ADDRESS:-127.0.0.1}:9876:9877"]
 
-  # The address of a group, which outlives its leader (docs/group-address.md). PREFIX stands before n0, n1 and n2 in the replicas' names.
+  # The address of a group, which outlives its leader (docs/operate/group-address.md). PREFIX stands before n0, n1 and n2 in the replicas' names.
   balancer:
     restart: unless-stopped
     build:

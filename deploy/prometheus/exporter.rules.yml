@@ -1,4 +1,4 @@
-# Made by deploy/prometheus/make_rules.py; docs/monitoring.md explains it.
+# Made by deploy/prometheus/make_rules.py; docs/operate/monitoring.md explains it.
 groups:
   - name: rocketmq-exporter
     rules:

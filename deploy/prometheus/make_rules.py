@@ -6,7 +6,7 @@ To change a threshold, change Limits and run this. The test with real faults mak
 import os
 from dataclasses import dataclass
 
-HEAD = "# Made by deploy/prometheus/make_rules.py; docs/monitoring.md explains it.\n"
+HEAD = "# Made by deploy/prometheus/make_rules.py; docs/operate/monitoring.md explains it.\n"
 CONSOLE = '{{ or $externalLabels.console "http://127.0.0.1:8082" }}'
 GROUP_PAGE = "/groups/{{ $labels.consumer_group | urlquery }}"
 BROKER = "{{ $labels.broker }}"

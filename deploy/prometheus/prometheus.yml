@@ -9,7 +9,7 @@ rule_files:
   - ledgermq.rules.yml
   - exporter.rules.yml # only for boards that were made for rocketmq-exporter
 
-# For a cluster that enforces TLS, give each job `scheme: https` and `tls_config: {ca_file: ca.pem}` (docs/tls.md).
+# For a cluster that enforces TLS, give each job `scheme: https` and `tls_config: {ca_file: ca.pem}` (docs/security/tls.md).
 scrape_configs:
   - job_name: ledgermq # the alert ReplicaDown knows the replicas by this name
     static_configs: &replicas

@@ -1,7 +1,7 @@
 /*
  * wire.h - bytes of a replica connection <-> struct dl_msg, and calls into the generated service. No I/O.
  *
- * A frame (big-endian; docs/formats/replica-rpc.md):
+ * A frame (big-endian; docs/internals/formats/replica-rpc.md):
  *   off size
  *   0   4  length of what follows
  *   4   1  kind: 1 request, 2 response

@@ -1,6 +1,6 @@
 /*
  * reader.h - reads a backup in either of its forms: a snapshot directory, or a tar stream of one that has the manifest
- * first (docs/formats/snapshot.md). It needs no broker, never changes the backup, and trusts no name in it.
+ * first (docs/internals/formats/snapshot.md). It needs no broker, never changes the backup, and trusts no name in it.
  *
  * All calls block. Opening reads only the manifest, so a caller can decide before the files of a stream pass by.
  */

@@ -6,7 +6,7 @@
  *   state/data.mdb         the state; belongs to no replica yet
  *   state/index/           the index blocks that the state names
  *
- * The manifest (docs/formats/snapshot.md):
+ * The manifest (docs/internals/formats/snapshot.md):
  *
  *   ledgermq-snapshot 1
  *   group broker-a

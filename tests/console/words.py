@@ -49,7 +49,7 @@ def none_is_missing(_):
 def the_doctor_has_the_sentences_of_mqadmin(_):
     table = (web / "../../client/admin/doctor_report.c").read_text()
     checks = re.findall(r'\[CHECK_\w+\] = \{"(\w+)",\s+"(.*)",\s+"(.*)"\}', table)
-    manual = (web / "../../docs/doctor.md").read_text()
+    manual = (web / "../../docs/operate/doctor.md").read_text()
     assert checks and [check for check, _, _ in checks] == re.findall(r"^\| `(\w+)` \|", manual, re.M)
     words = {key: text.strip()[1:-2].replace("\N{RIGHT SINGLE QUOTATION MARK}", "'") for key, text in en}
     for check, seen, fix in checks:

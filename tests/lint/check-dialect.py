@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""C is written in the one dialect of docs/style.md, as far as a line shows it."""
+"""C is written in the one dialect of CONTRIBUTING.md, as far as a line shows it."""
 
 import re
 

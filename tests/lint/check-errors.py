@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The catalogue in docs/errors has what the source has: a page and a row of its README for each status of the library and
+"""The catalogue in docs/reference/errors has what the source has: a page and a row of its README for each status of the library and
 each response code, with the same name and number, and nothing else. Each page has the parts that a reader looks for."""
 
 import os
@@ -7,7 +7,7 @@ import re
 
 import tree
 
-FOLDER = "docs/errors"
+FOLDER = "docs/reference/errors"
 INDEX = f"{FOLDER}/README.md"
 # The file, its enum, and what stands before a name there but not in the catalogue.
 SOURCES = [("client/ledgermq.h", "lmq_status", ""), ("common/codes.h", "response_code", "RC_")]

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Programs and scripts written against a release keep working. docs/releases.md has the promises.
+"""Programs and scripts written against a release keep working. docs/operate/upgrading.md has the promises.
 
     tests/system/02_interface.py [TEST...]
     tests/system/02_interface.py --record [RELEASE]    adds what today's programs offer to the record, or what a release does
@@ -34,7 +34,7 @@ def nothing_is_gone(root):
         print(f"{len(new)} entries are new, and unguarded until you run: {HOW_TO_ADD}")
     assert not gone, (
         f"gone or changed, but promised by tests/interface/recorded:\n{record.listing(gone)}"
-        f"Bring them back (docs/releases.md). To add new entries, run: {HOW_TO_ADD}"
+        f"Bring them back (docs/operate/upgrading.md). To add new entries, run: {HOW_TO_ADD}"
     )
 
 

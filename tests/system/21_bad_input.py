@@ -439,7 +439,7 @@ def crc32c(data):
 
 
 def raise_version(path):
-    """A segment's head of a later format (docs/formats/log.md): version 999, with a good checksum."""
+    """A segment's head of a later format (docs/internals/formats/log.md): version 999, with a good checksum."""
     with open(path, "r+b") as f:
         head = bytearray(f.read(HEAD_BYTES))
         struct.pack_into("<I", head, 8, 999)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""docs/configuration.md says what the programs say (`-p`). With --write it is made anew. Bad options show the whole usage."""
+"""docs/reference/configuration.md says what the programs say (`-p`). With --write it is made anew. Bad options show the whole usage."""
 
 import os
 import re
@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-PAGE = os.path.join(ROOT, "docs", "configuration.md")
+PAGE = os.path.join(ROOT, "docs", "reference", "configuration.md")
 BIN = os.environ.get("BIN", os.path.join(ROOT, "build", "release", "bin"))
 PROGRAMS = ("mqbroker", "mqnamesrv", "mqconsole", "mqspool")
 SETTING = re.compile(
@@ -22,14 +22,14 @@ The names are those of RocketMQ's `broker.conf` and `namesrv.conf`, and such fil
 
 1. `-D key=value`
 2. `-n host:port;host:port`, for `namesrvAddr` only
-3. the file of [`tls.config.file`](tls.md), then the file given with `-c`
+3. the file of [`tls.config.file`](../security/tls.md), then the file given with `-c`
 4. the environment variable `NAMESRV_ADDR`, for `namesrvAddr` only
 
-[`mqadmin updateBrokerConfig`](decisions/live-settings.md) changes some settings for a whole running group, and counts before all of these.
+[`mqadmin updateBrokerConfig`](../internals/design/storage.md) changes some settings for a whole running group, and counts before all of these.
 `mqadmin getBrokerConfig` shows what is in force.
 
 A wrong value ends the start, with a message that names file, line and setting and says what is allowed. An unknown setting is a
-warning that names the nearest known one. [Files and options](files.md) has the syntax: comments, units, encodings.
+warning that names the nearest known one. [Files and options](../operate/files.md) has the syntax: comments, units, encodings.
 
 With `-p` each program prints the settings that a start would use, as a valid file of settings without the secrets. Given any setting, it
 also checks them as a start does, reads the certificates, keys and ACL files that they name, and exits with a status other than 0 if the
@@ -91,5 +91,5 @@ if "--write" in sys.argv:
 else:
     with open(PAGE, encoding="utf-8") as f:
         if f.read() != page:
-            sys.exit("docs/configuration.md is stale: run tests/system/22_configuration.py --write")
+            sys.exit("docs/reference/configuration.md is stale: run tests/system/22_configuration.py --write")
     print("PASS configuration")

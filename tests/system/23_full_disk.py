@@ -135,7 +135,7 @@ def shared(root):
 
 
 def shorter_log(root):
-    """The way out that docs/operations.md shows: the log forgets, though there is not a byte free."""
+    """The way out that docs/operate/runbook.md shows: the log forgets, though there is not a byte free."""
     disk = Disk(os.path.join(root, "disk"), 150)
     group = group_on(root, [disk] * 3, cleanResourceInterval=100)
     fill_with_messages(group, "T")

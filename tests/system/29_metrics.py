@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""/metrics: a new leader goes on with what the last one counted, and docs/metrics.md (--write makes it anew) names all."""
+"""/metrics: a new leader goes on with what the last one counted, and docs/reference/metrics.md (--write makes it anew) names all."""
 
 import json
 import os
@@ -10,10 +10,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib
 from brokers import HEARTBEAT, OFFSET_PUT, SEND, STEADY, Group, run, until  # noqa: E402
 from certificates import Authority  # noqa: E402
 
-PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs", "metrics.md")
+PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs", "reference", "metrics.md")
 HEAD = """# Metrics
 
-What a broker says on `httpPort`, for Prometheus; [monitoring](monitoring.md) has the boards and alerts. Every series has the labels
+What a broker says on `httpPort`, for Prometheus; [monitoring](../operate/monitoring.md) has the boards and alerts. Every series has the labels
 `cluster` and `broker`. What RocketMQ 5 measures, too, has its name, unit and labels. These, and all about topics and groups, have its
 `node_type` and `node_id` (the `brokerName`); the others have `replica`. No client and no message is ever a label.
 
@@ -22,7 +22,7 @@ This page is made from the programs' own words, by `tests/system/29_metrics.py -
 EACH = """
 ## `/metrics` of each replica
 
-Counters and histograms begin with the process. `ledgermq_tls_*` are there only with [TLS](tls.md), and then at nameservers too.
+Counters and histograms begin with the process. `ledgermq_tls_*` are there only with [TLS](../security/tls.md), and then at nameservers too.
 """
 LEADER = """
 ## `/metrics` of the leader
@@ -125,7 +125,7 @@ def metrics(root):
         with open(PAGE, "w", encoding="utf-8") as f:
             f.write(page)
     with open(PAGE, encoding="utf-8") as f:
-        assert f.read() == page, "docs/metrics.md is stale: run tests/system/29_metrics.py --write"
+        assert f.read() == page, "docs/reference/metrics.md is stale: run tests/system/29_metrics.py --write"
     leader.kill()
     leader = until(group.leader, "another leader")
     assert group_rows(leader) == rows, (group_rows(leader), rows)

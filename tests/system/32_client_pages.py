@@ -25,7 +25,7 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "lib"))
 import brokers  # noqa: E402
 
-PAGES = sys.argv[1:] or ["client/README.md", *sorted(glob.glob("client/pages/*.md", root_dir=brokers.TOP))]
+PAGES = sys.argv[1:] or sorted(glob.glob("docs/clients/c/*.md", root_dir=brokers.TOP))
 NAMESRV_PORT, PORT = 19470, 19475
 NAMESRV = os.environ.get("PAGES_NAMESRV", f"127.0.0.1:{NAMESRV_PORT}")
 WAIT_S = 60

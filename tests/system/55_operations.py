@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Every command of docs/operations.md is typed. Each section gets a new group, made from deploy/conf, and the mishap that it is about.
+"""Every command of docs/operate/runbook.md is typed. Each section gets a new group, made from deploy/conf, and the mishap that it is about.
 
   ```sh    typed on the machines that its first line names
   ```text  lines that this prints sooner or later, among others; "..." stands for anything
@@ -21,7 +21,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib
 from brokers import PROCESSES, PROGRAM, TOP, WAIT_S, Client, Refused, run, until  # noqa: E402
 from mqadmin import MQNAMESRV, NAMESRV, NAMESRV_PORT, PEER_PORT, PORT  # noqa: E402
 
-PAGE = pathlib.Path(TOP, "docs/operations.md").read_text()
+PAGE = pathlib.Path(TOP, "docs/operate/runbook.md").read_text()
 BLOCK = re.compile(r"^```sh\n# on (.*?)\n(.*?)^```\n(?:```text\n(.*?)^```\n)?", re.MULTILINE | re.DOTALL)
 FILE = re.compile(r"^```properties\n# /(\S+) on (\S+)\n(.*?)^```\n", re.MULTILINE | re.DOTALL)
 SECTIONS = dict(section.split("\n", 1) for section in PAGE.split("\n## ")[1:])
@@ -133,7 +133,7 @@ def crc32c(data):
 
 
 def cut_power(site):
-    """n0 has the best log but has not joined, n1 is fenced, and n2 cannot start (docs/formats/log.md)."""
+    """n0 has the best log but has not joined, n1 is fenced, and n2 cannot start (docs/internals/formats/log.md)."""
     site.start()
     site.type(THREE[1], "end_broker KILL; echo another boot >/var/lib/ledgermq/RaftNode00/unsynced")
 

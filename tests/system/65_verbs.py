@@ -244,7 +244,7 @@ def test_manual_and_completion(root):
     assert complete("") == ["help", *verbs] and complete("topicR") == ["topicRoute"]
     assert complete("deleteTopic", "-t", "T", "--d") == ["--dry-run"] and complete("deleteTopic", "-t", "") == []
     assert "createUser" in admin("updateAclConfig", want=1) and "transferLeader" in admin("getControllerConfig", want=1)
-    assert page["markdown"] == pathlib.Path(brokers.TOP, "docs/mqadmin.md").read_text(), "run: mqadmin help markdown >docs/mqadmin.md"
+    assert page["markdown"] == pathlib.Path(brokers.TOP, "docs/reference/mqadmin.md").read_text(), "run: mqadmin help markdown >docs/reference/mqadmin.md"
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The cures for a backlog, with real processes: a relay whose leader is killed, two broker groups, and every command of
-docs/backlog.md as it is written there."""
+docs/operate/consumer-lag.md as it is written there."""
 
 import collections
 import json
@@ -151,7 +151,7 @@ def the_page(root):
         consume(client, "billing", topic, int(queues))
         fill(client, topic, range(1000))
     client.put("Clicks", b"x", queue=9)
-    with open(os.path.join(TOP, "docs/backlog.md")) as page:
+    with open(os.path.join(TOP, "docs/operate/consumer-lag.md")) as page:
         commands = re.findall(r"^mqadmin ([^#\n]*)", page.read(), re.M)
     for command in commands:
         admin(*command.split())

@@ -98,7 +98,7 @@ def up_to_date(_):
     for script in (make_rules, make_boards):
         for name, text in script.files().items():
             assert Path(script.__file__).with_name(name).read_text(encoding="utf-8") == text, f"{name} is stale: run {script.__file__}"
-    page = Path(TOP, "docs/monitoring.md").read_text(encoding="utf-8")
+    page = Path(TOP, "docs/operate/monitoring.md").read_text(encoding="utf-8")
     assert not [name for name in [*(a.name for a in make_rules.alerts()), *make_rules.exporter_names()] if f"`{name}`" not in page]
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Errors that help (P-10): a wrong configuration is named with key and value; who cannot be reached is named with address,
-attempts and cause; and the examples on the pages of docs/errors are what the programs really say."""
+attempts and cause; and the examples on the pages of docs/reference/errors are what the programs really say."""
 
 import os
 import re
@@ -112,7 +112,7 @@ def shows(page, text):
     def plain(words):
         return re.sub(r"\d+", "0", words).replace("broker-s", "broker-a").replace("attempts", "attempt")
 
-    with open(os.path.join(brokers.TOP, "docs/errors", page + ".md")) as f:
+    with open(os.path.join(brokers.TOP, "docs/reference/errors", page + ".md")) as f:
         example = re.search(r"```text\n(.*)\n```", f.read())[1]
     assert re.fullmatch(".*".join(map(re.escape, plain(example).split("..."))), plain(text)), (page, example, text)
 
@@ -150,7 +150,7 @@ def test_answers(root):
             raise AssertionError(f"no {page}")
         except brokers.Refused as answer:
             shows(page, answer.remark)
-            with open(os.path.join(brokers.TOP, "docs/errors", page + ".md")) as f:
+            with open(os.path.join(brokers.TOP, "docs/reference/errors", page + ".md")) as f:
                 assert f.readline() == f"# {page} ({answer.code})\n", answer
 
     client.put("Orders", b"x")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""docs/when-everything-is-down.md is done as it is written, from top to bottom, in one shell.
+"""docs/operate/outages.md is done as it is written, from top to bottom, in one shell.
 
   ```sh          typed
   ```text        lines that the block before prints, among others; "..." stands for anything, and blanks for any number of them
@@ -20,7 +20,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
 from brokers import TOP, WAIT_S, run, until  # noqa: E402
 
-PAGE = pathlib.Path(TOP, "docs/when-everything-is-down.md").read_text()
+PAGE = pathlib.Path(TOP, "docs/operate/outages.md").read_text()
 STEP = re.compile(r"^```sh\n(.*?)^```\n(?:```text\n(.*?)^```\n)?", re.MULTILINE | re.DOTALL)
 SETTINGS = re.compile(r"^```properties\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 BIN = os.path.abspath(os.environ["BIN"])

@@ -240,7 +240,7 @@ def no_start_without_an_authority(root):
 
 
 def sealed(ca, code, ext, body=b"", age_s=0):
-    """Arguments for Client.call, as docs/formats/remoting.md says."""
+    """Arguments for Client.call, as docs/internals/formats/remoting.md says."""
     ext = ext | {"ClusterTime": str(int((time.time() - age_s) * 1000))}
     texts = [x.encode() for pair in ext.items() for x in pair] + [body]
     text = struct.pack(">II", code, len(ext)) + b"".join(struct.pack(">I", len(x)) + x for x in texts)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Access control with real brokers (docs/access.md): who may do what at the leader and at a follower, attacks on
+"""Access control with real brokers (docs/security/acl.md): who may do what at the leader and at a follower, attacks on
 signatures and on other users' messages, and how soon a change of the rules holds."""
 
 import base64

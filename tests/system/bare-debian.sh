@@ -5,7 +5,7 @@
 #
 #   root13   Debian 13, root: every command of README.md to the letter, from a git clone on. Then `make check` as an ordinary user
 #   user12   Debian 12, a copy without git, an ordinary user: first without sudo, then with it; of `make check` only the lints
-#   run12, run13   nothing but the packages of `make deb`, installed as deploy/README.md says
+#   run12, run13   nothing but the packages of `make deb`, installed as docs/operate/install.md says
 #
 # The whole of `make check` takes long, so only root13 runs it: on Debian 13 and as an ordinary user, both unlike the run of CI itself.
 # What is committed is tested. `.ci/run` runs this in two of its turns, `make check` does not: it needs Debian's packages, and 10 to 15 minutes.
@@ -157,10 +157,10 @@ root13() {
     must "demo-orders: all held" "$work/shown"
     must "demo-scores: all held" "$work/shown"
     # The first program in C
-    committed client/README.md | blocks c 1 1 >"$root/root/hello.c"
+    committed docs/clients/c/README.md | blocks c 1 1 >"$root/root/hello.c"
     {
         echo "make -C ledgermq install && ledgermq/deploy/fast-try.sh start"
-        committed client/README.md | blocks sh 1 1
+        committed docs/clients/c/README.md | blocks sh 1 1
         echo "ledgermq/deploy/fast-try.sh wipe"
     } | as root | tee "$work/shown"
     must "hello, ledger" "$work/shown"
@@ -204,7 +204,7 @@ run_only() {
     [ -d "$work/stage$1" ] || fail "run$1 needs the packages that the other case of Debian $1 builds: name both"
     machine "$1"
     cp "$work/stage$1"/*.deb "$root/root/"
-    { echo "apt-get update"; committed deploy/README.md | grep '^apt-get install .*[.]deb'; } | as root
+    { echo "apt-get update"; committed docs/operate/install.md | grep '^apt-get install .*[.]deb'; } | as root
     # All libraries are looked for at the start.
     echo "mqnamesrv -v && mqbroker -v && mqadmin -h && mqperf -h && logdump -h" | as root
 }

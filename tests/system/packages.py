@@ -71,7 +71,7 @@ def pip_names_what_is_missing(root):
 def make_install(root):
     prefix = Path(root, "installed")
     output("make", "-s", "-C", TOP, "install", f"prefix={prefix}", cwd=root)
-    assert (prefix / "share/doc/ledgermq/LICENSE").exists() and (prefix / "share/doc/ledgermq/docs/operations.md").exists()
+    assert (prefix / "share/doc/ledgermq/LICENSE").exists() and (prefix / "share/doc/ledgermq/docs/operate/runbook.md").exists()
     commit = output("git", "rev-parse", "HEAD", cwd=TOP)[:12]
     version = re.search(r"AC_INIT\(\[ledgermq\], \[(.*)\]\)", Path(TOP, "configure.ac").read_text())[1]
     programs = sorted((prefix / "bin").iterdir())
@@ -82,7 +82,7 @@ def make_install(root):
         for option in re.findall(r"--[a-zA-Z][-a-zA-Z]+", output(program, "--help", cwd=root)):
             assert option in page, (program.name, option)
     start(root)
-    example = re.search(r"```c\n(.*?)```", (prefix / "share/doc/ledgermq/client/README.md").read_text(), re.DOTALL)[1]
+    example = re.search(r"```c\n(.*?)```", (prefix / "share/doc/ledgermq/docs/clients/c/README.md").read_text(), re.DOTALL)[1]
     for kind in ([], ["--static"]):
         Path(root, "hello.c").write_text(example.replace("127.0.0.1:9876", NAMESRV).replace('"Hello"', f'"Hello{len(kind)}"'))
         flags = output("pkg-config", *kind, "--cflags", "--libs", "ledgermq", cwd=root, PKG_CONFIG_PATH=f"{prefix}/lib/pkgconfig")

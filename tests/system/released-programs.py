@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Today's library and the record of the interface, held against real builds of the releases. docs/releases.md has the promises.
+"""Today's library and the record of the interface, held against real builds of the releases. docs/operate/upgrading.md has the promises.
 
     tests/system/released-programs.py [TEST...]
 

@@ -2,7 +2,7 @@
  * accounts.h - what the verbs for users (users.c), for rules (acl.c) and for copying both (accounts_copy.c) share.
  *
  * Each broker group has a table of its own, so -c goes to all of them. Every change can be repeated, for example after
- * a group was down. The requests are in docs/formats/accounts.md.
+ * a group was down. The requests are in docs/internals/formats/accounts.md.
  */
 #ifndef TOOLS_MQADMIN_ACCOUNTS_H
 #define TOOLS_MQADMIN_ACCOUNTS_H

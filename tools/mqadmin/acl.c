@@ -1,4 +1,4 @@
-/* acl.c - give rules to users and roles, delete and show them (docs/access.md). */
+/* acl.c - give rules to users and roles, delete and show them (docs/security/acl.md). */
 #include "common/json_put.h"
 #include "tools/mqadmin/accounts.h"
 

@@ -1,4 +1,4 @@
-/* drain.c - verbs that relay a backlog into a wider topic, and show how far that is (docs/backlog.md). */
+/* drain.c - verbs that relay a backlog into a wider topic, and show how far that is (docs/operate/consumer-lag.md). */
 #include "client/admin/drain.h"
 
 #include <inttypes.h>

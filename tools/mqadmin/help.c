@@ -119,7 +119,7 @@ void help_man(const struct admin_subject *const *subjects)
     putchar('\n');
 }
 
-/* ---- docs/mqadmin.md ---- */
+/* ---- docs/reference/mqadmin.md ---- */
 
 static void markdown_verb(const struct admin_verb *v)
 {

@@ -1,4 +1,4 @@
-/* users.c - make, change, delete and show users (docs/access.md). */
+/* users.c - make, change, delete and show users (docs/security/acl.md). */
 #include <stdlib.h>
 #include <unistd.h>
 

@@ -1,4 +1,4 @@
-/* offsets.c - see offsets.h. Previews and reads are dry runs of MOVE_OFFSETS (docs/formats/remoting.md). */
+/* offsets.c - see offsets.h. Previews and reads are dry runs of MOVE_OFFSETS (docs/internals/formats/remoting.md). */
 #include "client/admin/plans/offsets.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /*
- * test_rights.c - the rights that docs/access.md names for each request, against those that the judge demands.
+ * test_rights.c - the rights that docs/security/acl.md names for each request, against those that the judge demands.
  * A row of needs.c that is too lax breaks nothing that a user would report, so the table stands here a second time.
  */
 #include "common/audit_codes.h"

@@ -1,4 +1,4 @@
-/* test_report.c - every error text ends with the name of its page in docs/errors. */
+/* test_report.c - every error text ends with the name of its page in docs/reference/errors. */
 #include <check.h>
 
 #include "client/internal.h"

@@ -177,7 +177,7 @@ START_TEST(begins_when_all_have_nothing)
 }
 END_TEST
 
-/* Not even four of five may begin: the fifth may have votes that were forgotten (docs/decisions/lost-disk.md). */
+/* Not even four of five may begin: the fifth may have votes that were forgotten (docs/internals/design/recovery.md). */
 START_TEST(a_new_group_waits_for_all_whatever_its_size)
 {
     for (uint32_t voters = 3; voters <= DL_PEERS_MAX; voters += 2) {
