@@ -6,8 +6,9 @@
 #   make CC=clang V=1          another compiler; show the command lines
 #   make check-unit ROOM=common     build and run the unit tests of one room, and nothing else
 #
-# Each room (directory of sources) describes itself in its room.mk, by five variables:
-#   ROOMS       += id                    the id is also the name of its directory in tests/unit
+# Each room (folders that make one static library) describes itself in its room.mk, by six variables:
+#   ROOMS       += id
+#   id_DIRS     := ...                   its folders; their unit tests are in the same folders below tests/unit
 #   id_SRCS     := ...                   what goes into its library
 #   id_ARCHIVE  := libid.a               one static library per room
 #   id_NEEDS    := room room ...         the rooms below it, nearest first, all of them: nothing is implied, so
@@ -65,7 +66,7 @@ configure: configure.ac
 # ---- Flags -------------------------------------------------------------------------------------------------
 WARNINGS := -Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith
 
-# Assertions (common/ensure.h) are on in every flavour.
+# Assertions (common/base/ensure.h) are on in every flavour.
 # _FORTIFY_SOURCE warns when nothing is optimised; some compilers define it themselves.
 flavour_release := $(if $(filter -O1 -O2 -O3 -Os,$(CFLAGS)),-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 # -O1 -g1 compiles a third faster than -O2 -g, and reports still name files and lines. For a debugger, say -Og -g.
@@ -110,9 +111,13 @@ $(B)/flags: FORCE
 	$(call remember,$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS))
 
 # ---- Rooms -------------------------------------------------------------------------------------------------
+# $(call subtree,folder): the folders there and below that hold C files. $(call sources,folders): their C files.
+subtree = $(patsubst %/,%,$(sort $(dir $(wildcard $1/*.c $1/*/*.c $1/*/*/*.c))))
+sources = $(wildcard $(1:%=%/*.c))
+
 ROOMS :=
 include $(wildcard proto/room.mk common/room.mk dledger/*/room.mk dledger/room.mk broker/*/room.mk broker/room.mk \
-  routes/room.mk nameserver/room.mk client/room.mk client/admin/room.mk tools/room.mk console/room.mk)
+  routes/room.mk nameserver/room.mk client/room.mk admin/room.mk tools/room.mk console/room.mk)
 
 # $(call archives,rooms) and $(call syslibs,rooms): what a program made of these rooms is linked with.
 archives = $(foreach r,$1,$(B)/lib/$($r_ARCHIVE))
@@ -173,7 +178,7 @@ $(if $(wildcard nameserver/main.c),$(eval $(call installed,mqnamesrv,nameserver/
 $(if $(wildcard broker/main.c),$(eval $(call installed,mqbroker,broker/main.c,$(BROKER_ROOMS))))
 $(eval $(call installed,mqrecover,$(wildcard broker/recovery/*.c),$(BROKER_ROOMS)))
 $(eval $(call installed,mqconsole,console/main.c,$(call with_below,console)))
-$(foreach t,$(TOOLS),$(eval $(call installed,$t,$(wildcard tools/$t.c tools/$t_*.c tools/$t/*.c),$(call with_below,tools))))
+$(foreach t,$(TOOLS),$(eval $(call installed,$t,$(wildcard tools/$t.c) $(call sources,$(call subtree,tools/$t)),$(call with_below,tools))))
 
 # ---- The client library, for others ------------------------------------------------------------------------
 # It carries the parts of common/ it needs, compiled once more as position-independent code, and shows the names
@@ -245,9 +250,9 @@ $(TEST_FIXTURES): | $(PROTO_HEADERS)
 
 # A unit test is linked with its room and those below, nothing else.
 define unit_tests
-UNIT_TESTS_$1 := $(patsubst %.c,$(B)/%,$(wildcard tests/unit/$1/test_*.c))
+UNIT_TESTS_$1 := $(patsubst %.c,$(B)/%,$(wildcard $($1_DIRS:%=tests/unit/%/test_*.c)))
 UNIT_TESTS += $$(UNIT_TESTS_$1)
-$(foreach t,$(patsubst %.c,%,$(wildcard tests/unit/$1/test_*.c)),
+$(foreach t,$(patsubst %.c,%,$(wildcard $($1_DIRS:%=tests/unit/%/test_*.c))),
 $(call program,$t,$(B)/obj/$t.o,fixtures $(call with_below,$1)))
 endef
 UNIT_TESTS :=
@@ -262,7 +267,7 @@ SIM_SRCS := $(wildcard tests/sim/*.c)
 # See tests/sim/stand_in.h.
 SIM_WRAPS = $(shell sed -n 's/^STAND_IN(\(.*\));/-Wl,--wrap=\1/p' $(SIM_SRCS))
 SIM := $(if $(wildcard tests/sim/main.c tests/sim/sim.c),$(B)/tests/sim/sim)
-$(if $(SIM),$(eval $(call program,tests/sim/sim,$(patsubst %.c,$(B)/obj/%.o,$(SIM_SRCS) $(wildcard client/spool/*.c)),\
+$(if $(SIM),$(eval $(call program,tests/sim/sim,$(patsubst %.c,$(B)/obj/%.o,$(SIM_SRCS) $(wildcard client/spool/store/*.c)),\
   fixtures $(BROKER_ROOMS),$$(SIM_WRAPS))))
 
 TRACED := $(B)/bin/traced

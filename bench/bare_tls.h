@@ -15,8 +15,8 @@
 #include <openssl/params.h>
 #include <string.h>
 
-#include "common/buf.h"
-#include "common/ensure.h"
+#include "common/base/buf.h"
+#include "common/base/ensure.h"
 
 enum { HASH_BYTES = 32, SHARE_BYTES = 32, KEY_BYTES = 16, IV_BYTES = 12, TAG_BYTES = 16, HEAD_BYTES = 5 };
 enum { RECORD_CIPHER_CHANGE = 20, RECORD_HANDSHAKE = 22, RECORD_DATA = 23, MESSAGE_FINISHED = 20 };

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "bench/client.h"
-#include "common/clock.h"
+#include "common/base/clock.h"
 
 #define BATCH   32u
 #define LOOK_US 1000u

@@ -16,9 +16,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "broker/state/checkpoint.h"
+#include "broker/state/checkpoint/checkpoint.h"
 #include "broker/state/state.h"
-#include "common/loop.h"
+#include "common/runtime/loop.h"
 #include "proto/command.pb-c.h"
 
 #define MESSAGES     500u /* in one entry */

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "bench/client.h"
-#include "common/clock.h"
+#include "common/base/clock.h"
 
 #define SENDERS    16u
 #define SILENCE_MS 90000u /* three rounds of questions: then nothing more comes */

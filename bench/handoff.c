@@ -10,11 +10,11 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "common/codes.h"
-#include "common/dispatch.h"
-#include "common/net_threads.h"
-#include "common/remoting_note.h"
-#include "common/thread.h"
+#include "common/base/thread.h"
+#include "common/net/net_threads.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/remoting_note.h"
+#include "common/rpc/dispatch.h"
 
 #define BODY_BYTES 1024
 

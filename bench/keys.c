@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "bench/client.h"
-#include "common/clock.h"
+#include "common/base/clock.h"
 
 #define KEYS        64
 #define OF_EACH_KEY 600

@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "bench/client.h"
-#include "common/clock.h"
-#include "common/mem.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
 
 #define POLL_MAX   256u
 #define SILENCE_MS 60000u

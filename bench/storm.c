@@ -18,10 +18,10 @@
 #include <unistd.h>
 
 #include "bench/bare_tls.h"
-#include "common/clock.h"
-#include "common/codes.h"
-#include "common/mem.h"
-#include "common/remoting.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/remoting.h"
 
 #define CLIENTS_MAX 100000
 #define AGAIN_MS    100

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "bench/client.h"
-#include "common/clock.h"
+#include "common/base/clock.h"
 
 #define LATE_MS_MAX 60000u /* what is later counts as that */
 #define SILENCE_MS  20000u /* then nothing more comes */

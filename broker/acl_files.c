@@ -7,13 +7,13 @@
 #include <sys/stat.h>
 
 #include "broker/access/plain_acl.h"
-#include "common/crc.h"
-#include "common/json_put.h"
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/secret.h"
-#include "common/user_file.h"
-#include "common/worker.h"
+#include "common/base/crc.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
+#include "common/runtime/worker.h"
+#include "common/text/secret.h"
+#include "common/text/user_file.h"
 
 #define DIR_DEPTH_MAX 4u
 

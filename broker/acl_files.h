@@ -10,8 +10,8 @@
 #define BROKER_ACL_FILES_H
 
 #include "broker/access/judge.h"
-#include "broker/front/settings.h"
-#include "common/loop.h"
+#include "broker/config/settings.h"
+#include "common/runtime/loop.h"
 
 #define ACL_LOOK_MS        500u
 #define ACL_FILES_MAX      256u

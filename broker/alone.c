@@ -3,7 +3,7 @@
  */
 #include "broker/alone.h"
 
-#include "broker/state/levels.h"
+#include "broker/state/base/levels.h"
 
 static void alone_send(void *impl, const struct dl_msg *msg, const struct dl_slice *slices, uint32_t count)
 {

@@ -5,7 +5,7 @@
 #ifndef BROKER_ASYNC_FLUSH_H
 #define BROKER_ASYNC_FLUSH_H
 
-#include "broker/front/settings.h"
+#include "broker/config/settings.h"
 #include "dledger/store/store.h"
 
 struct async_flush {

@@ -6,7 +6,7 @@
  *
  * Threads (docs/internals/architecture.md): the loop, and workers that own one thing each: flush (records), meta (term
  * and vote), state (LMDB and index files), read (cold bytes, preparing segments), copy (snapshots, see copies.c).
- * With TLS, network threads (common/net_threads.h).
+ * With TLS, network threads (common/net/net_threads.h).
  */
 #include "broker/broker.h"
 
@@ -18,23 +18,23 @@
 
 #include "broker/acl_files.h"
 #include "broker/alone.h"
+#include "broker/config/exposed.h"
 #include "broker/first_admin.h"
-#include "broker/front/exposed.h"
-#include "broker/front/level.h"
-#include "broker/front/retention.h"
 #include "broker/hooks.h"
-#include "broker/install.h"
-#include "broker/introducer.h"
-#include "broker/mirrors.h"
+#include "broker/monitor/mirrors.h"
 #include "broker/recovery_notes.h"
+#include "broker/registration/introducer.h"
 #include "broker/replicas.h"
 #include "broker/rescue.h"
+#include "broker/retention/retention.h"
+#include "broker/service/level.h"
+#include "broker/snapshot/install.h"
 #include "broker/start_state.h"
-#include "common/clock.h"
-#include "common/credentials.h"
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/net_threads.h"
+#include "common/auth/credentials.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/net/net_threads.h"
 
 #define CLIENT_FRAME_MIN 8u
 

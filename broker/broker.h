@@ -5,8 +5,8 @@
 #ifndef BROKER_BROKER_H
 #define BROKER_BROKER_H
 
-#include "broker/front/damage.h"
-#include "broker/front/settings.h"
+#include "broker/config/settings.h"
+#include "broker/service/damage.h"
 
 struct broker;
 

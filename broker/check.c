@@ -5,13 +5,13 @@
 #include <unistd.h>
 
 #include "broker/acl_files.h"
+#include "broker/address/group_address.h"
 #include "broker/first_admin.h"
-#include "broker/group_address.h"
 #include "broker/identity.h"
 #include "broker/replicas.h"
+#include "common/base/log.h"
 #include "common/daemon.h"
-#include "common/log.h"
-#include "common/namesrv_list.h"
+#include "common/rpc/namesrv_list.h"
 
 #define WAY_TO_A_GROUP                                                                                      \
     "Give all replicas one brokerName and dLegerPeers=n0-host:40911;n1-host:40911;n2-host:40911, and each " \

@@ -5,7 +5,7 @@
 #ifndef BROKER_CHECK_H
 #define BROKER_CHECK_H
 
-#include "common/conf.h"
+#include "common/config/conf.h"
 
 /* Refuses RocketMQ's settings for a slave, a controller's broker or a container. Such a broker would lead a second,
  * empty group under its master's name, take the route, and so hide the master's messages. */

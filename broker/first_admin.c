@@ -8,14 +8,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/repair.h"
-#include "broker/state/accounts.h"
-#include "common/key_make.h"
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/secret.h"
-#include "common/user_file.h"
-#include "common/whole_file.h"
+#include "broker/repair/repair.h"
+#include "broker/state/tables/accounts.h"
+#include "common/auth/key_make.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/files/whole_file.h"
+#include "common/text/secret.h"
+#include "common/text/user_file.h"
 #include "dledger/snapshot/files.h"
 
 #define SETTING        "initAuthenticationUser"

@@ -1,11 +1,11 @@
 /* hooks.c - see hooks.h. */
 #include "broker/hooks.h"
 
-#include "broker/front/admission.h"
-#include "broker/front/elsewhere.h"
+#include "broker/service/admission.h"
 #include "broker/state/prefetch.h"
-#include "common/clock.h"
-#include "common/log.h"
+#include "broker/transaction/elsewhere.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
 
 /* ---- news from below ---- */
 

@@ -6,14 +6,14 @@
 #define BROKER_HOOKS_H
 
 #include "broker/async_flush.h"
-#include "broker/copies.h"
 #include "broker/front/front.h"
-#include "broker/health.h"
 #include "broker/identity.h"
-#include "broker/register.h"
+#include "broker/monitor/health.h"
+#include "broker/registration/register.h"
 #include "broker/rejoining.h"
-#include "broker/repair.h"
+#include "broker/repair/repair.h"
 #include "broker/routing/routing.h"
+#include "broker/snapshot/copies.h"
 #include "broker/stop.h"
 #include "dledger/net/peers.h"
 #include "dledger/store/scrub.h"

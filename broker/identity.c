@@ -4,8 +4,8 @@
 #include <arpa/inet.h>
 #include <string.h>
 
-#include "broker/own_address.h"
-#include "broker/register.h"
+#include "broker/address/own_address.h"
+#include "broker/registration/register.h"
 #include "routes/routes.h"
 
 static void set_address(struct front *f)

@@ -6,10 +6,10 @@
 #include "broker/broker.h"
 #include "broker/check.h"
 #include "broker/privacy.h"
+#include "common/base/log.h"
+#include "common/base/rng.h"
 #include "common/daemon.h"
-#include "common/log.h"
-#include "common/loop.h"
-#include "common/rng.h"
+#include "common/runtime/loop.h"
 
 static const char usage[] =
     "usage: mqbroker [-c broker.conf] [-n host:port;host:port] [-D key=value]... [-p] [-h] [-v]\n"

@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/log.h"
-#include "common/secret.h"
+#include "common/base/log.h"
+#include "common/text/secret.h"
 #include "dledger/store/segment.h"
 #include "dledger/store/store.h"
 

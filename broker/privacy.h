@@ -5,7 +5,7 @@
 #ifndef BROKER_PRIVACY_H
 #define BROKER_PRIVACY_H
 
-#include "broker/front/settings.h"
+#include "broker/config/settings.h"
 
 /* Whatever the process makes from now on gives no rights to "others", and the folders already in the store lose
  * theirs. The group's rights stay the operator's choice, by umask. With access control there is no core dump. */

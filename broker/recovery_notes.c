@@ -7,9 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/bytes.h"
-#include "common/clock.h"
-#include "common/whole_file.h"
+#include "common/base/bytes.h"
+#include "common/base/clock.h"
+#include "common/files/whole_file.h"
 #include "dledger/snapshot/files.h"
 
 #define STEP_FILE      "recovery"

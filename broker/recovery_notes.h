@@ -9,7 +9,7 @@
 #ifndef BROKER_RECOVERY_NOTES_H
 #define BROKER_RECOVERY_NOTES_H
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "dledger/core/types.h"
 
 #define RECOVERY_STAGING_DIR "restoring"

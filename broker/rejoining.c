@@ -2,7 +2,7 @@
 #include "broker/rejoining.h"
 
 #include "broker/recovery_notes.h"
-#include "common/log.h"
+#include "common/base/log.h"
 
 #define LOOK_MS 100u
 

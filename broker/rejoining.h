@@ -5,7 +5,7 @@
 #ifndef BROKER_REJOINING_H
 #define BROKER_REJOINING_H
 
-#include "broker/front/settings.h"
+#include "broker/config/settings.h"
 #include "dledger/node.h"
 
 struct rejoining {

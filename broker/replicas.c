@@ -1,8 +1,8 @@
 /* replicas.c - see replicas.h. */
 #include "broker/replicas.h"
 
-#include "broker/front/level.h"
-#include "common/log.h"
+#include "broker/service/level.h"
+#include "common/base/log.h"
 
 /* A replica has one certificate for both directions, and trusts one authority in both. Names of hosts are not checked:
  * peers.c asks for more, the name of the very replica, and that stays true when the replica moves. */

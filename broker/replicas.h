@@ -5,7 +5,7 @@
 #ifndef BROKER_REPLICAS_H
 #define BROKER_REPLICAS_H
 
-#include "broker/front/settings.h"
+#include "broker/config/settings.h"
 #include "dledger/net/peers.h"
 #include "dledger/store/store.h"
 

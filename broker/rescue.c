@@ -1,12 +1,12 @@
 /* rescue.c - see rescue.h. Nobody is served yet, so the disk is used on the loop thread, as at any start. */
 #include "broker/rescue.h"
 
-#include "broker/aid.h"
-#include "broker/health.h"
-#include "broker/install.h"
+#include "broker/monitor/health.h"
+#include "broker/repair/aid.h"
 #include "broker/replicas.h"
-#include "common/http.h"
-#include "common/log.h"
+#include "broker/snapshot/install.h"
+#include "common/base/log.h"
+#include "common/http/http.h"
 
 #define ASK_MS 20u /* pause before the next replica is asked */
 /* After so long a start is tried again: an operator may have helped, or the disk reads better the second time. */

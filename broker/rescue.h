@@ -9,8 +9,8 @@
 #ifndef BROKER_RESCUE_H
 #define BROKER_RESCUE_H
 
-#include "broker/front/damage.h"
-#include "broker/front/settings.h"
+#include "broker/config/settings.h"
+#include "broker/service/damage.h"
 #include "dledger/store/scrub.h"
 
 struct rescue_opts {

@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/state/levels.h"
-#include "broker/state/lmdb_check.h"
-#include "common/log.h"
+#include "broker/state/base/levels.h"
+#include "broker/state/checkpoint/lmdb_check.h"
+#include "common/base/log.h"
 #include "dledger/snapshot/files.h"
 
 #define ASIDE    "%s.damaged"

@@ -13,7 +13,7 @@
 #ifndef BROKER_START_STATE_H
 #define BROKER_START_STATE_H
 
-#include "broker/state/checkpoint.h"
+#include "broker/state/checkpoint/checkpoint.h"
 #include "broker/state/state.h"
 #include "dledger/store/store.h"
 

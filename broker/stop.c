@@ -3,8 +3,8 @@
  */
 #include "broker/stop.h"
 
-#include "broker/front/hold.h"
-#include "common/log.h"
+#include "broker/consume/hold.h"
+#include "common/base/log.h"
 
 #define STEP_MS        10u
 #define ANSWER_STEP_MS 1u   /* a request that arrives while we do not read is lost to its client */

@@ -10,9 +10,9 @@
 #ifndef BROKER_STOP_H
 #define BROKER_STOP_H
 
+#include "broker/address/group_address.h"
 #include "broker/front/front.h"
-#include "broker/group_address.h"
-#include "broker/register.h"
+#include "broker/registration/register.h"
 
 struct stop_parts {
     struct front *front;

@@ -4,15 +4,15 @@
 #include <unistd.h>
 
 #include "client/internal.h"
-#include "client/route_cache.h"
-#include "client/sending.h"
-#include "client/tally.h"
-#include "client/trace.h"
-#include "common/clock.h"
-#include "common/codes.h"
-#include "common/log.h"
-#include "common/rng.h"
-#include "common/thread.h"
+#include "client/producer/sending.h"
+#include "client/route/route_cache.h"
+#include "client/telemetry/tally.h"
+#include "client/telemetry/trace.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/rng.h"
+#include "common/base/thread.h"
+#include "common/protocol/codes.h"
 
 static void *thread_main(void *arg)
 {

@@ -11,15 +11,15 @@
 #include <pthread.h>
 #include <sys/queue.h>
 
-#include "client/compress.h"
+#include "client/base/login.h"
 #include "client/ledgermq.h"
-#include "client/line.h"
-#include "client/login.h"
-#include "client/route.h"
-#include "client/scout.h"
-#include "client/sources.h"
-#include "client/wire.h"
-#include "common/caller.h"
+#include "client/message/compress.h"
+#include "client/message/wire.h"
+#include "client/route/route.h"
+#include "client/route/sources.h"
+#include "client/rpc/line.h"
+#include "client/rpc/scout.h"
+#include "common/rpc/caller.h"
 
 #define CLIENT_GROUPS_MAX   256u
 #define CLIENT_CONTACTS_MAX 16u

@@ -6,14 +6,14 @@
  * reported at once. So an idle client costs nothing, and one that dies at work leaves a report whose successor is
  * missing.
  */
-#include "client/tally.h"
-#include "client/tally_table.h"
-#include "common/clock.h"
-#include "common/codes.h"
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/rng.h"
-#include "common/thread.h"
+#include "client/telemetry/tally.h"
+#include "client/telemetry/tally_table.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/base/rng.h"
+#include "common/base/thread.h"
+#include "common/protocol/codes.h"
 
 #define LOG_EVERY_MS 60000u
 #define REPORTS_MAX  (TALLY_ROWS_MAX / TALLY_REPORT_ROWS) /* at a time: enough for a full table */

@@ -1,12 +1,12 @@
 /* tracer.c - the thread that sends trace records, one batch after the other. See trace.h. */
-#include "client/sized.h"
-#include "client/trace.h"
-#include "client/trace_queue.h"
-#include "common/clock.h"
-#include "common/codes.h"
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/thread.h"
+#include "client/base/sized.h"
+#include "client/telemetry/trace.h"
+#include "client/telemetry/trace_queue.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/base/thread.h"
+#include "common/protocol/codes.h"
 
 #define LOG_EVERY_MS 60000u
 

@@ -8,14 +8,14 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
-#include "common/addr.h"
-#include "common/escape.h"
-#include "common/http_server.h"
-#include "common/mem.h"
-#include "common/resolve.h"
-#include "common/secret.h"
-#include "common/tls_settings.h"
-#include "common/version.h"
+#include "common/base/escape.h"
+#include "common/base/mem.h"
+#include "common/base/version.h"
+#include "common/http/http_server.h"
+#include "common/net/addr.h"
+#include "common/net/resolve.h"
+#include "common/text/secret.h"
+#include "common/tls/tls_settings.h"
 
 #define TLS_FILE_OPTION TLS_CONFIG_FILE_KEY "="
 

@@ -5,7 +5,7 @@
 #ifndef COMMON_DAEMON_H
 #define COMMON_DAEMON_H
 
-#include "common/conf.h"
+#include "common/config/conf.h"
 
 struct tls_settings;
 

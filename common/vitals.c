@@ -1,10 +1,10 @@
 /* vitals.c - reports a server's clock, open files and certificates; see vitals.h. */
 #include "common/vitals.h"
 
-#include "common/clock.h"
-#include "common/descriptors.h"
-#include "common/json_put.h"
-#include "common/tls.h"
+#include "common/base/clock.h"
+#include "common/json/json_put.h"
+#include "common/runtime/descriptors.h"
+#include "common/tls/tls.h"
 
 void vitals_put_process(struct jw *w, uint64_t connections_max)
 {

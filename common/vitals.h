@@ -5,7 +5,7 @@
 #ifndef COMMON_VITALS_H
 #define COMMON_VITALS_H
 
-#include "common/json.h"
+#include "common/json/json.h"
 
 #define VITALS_FIELD "vitals"
 

@@ -9,8 +9,8 @@
 
 #include <sys/types.h>
 
-#include "common/bytes.h"
-#include "common/loop.h"
+#include "common/base/bytes.h"
+#include "common/runtime/loop.h"
 
 /* `failure` says in words how the command has ended; NULL: with status 0. */
 typedef void child_done(void *arg, const char *failure);

@@ -2,8 +2,8 @@
 #ifndef CONSOLE_CONSOLE_H
 #define CONSOLE_CONSOLE_H
 
-#include "common/loop.h"
-#include "console/settings.h"
+#include "common/runtime/loop.h"
+#include "console/config/settings.h"
 
 struct console {
     const struct settings *settings;

@@ -5,16 +5,16 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include "common/clock.h"
-#include "common/credentials.h"
+#include "common/auth/credentials.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
 #include "common/daemon.h"
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/secret.h"
-#include "common/user_file.h"
+#include "common/text/secret.h"
+#include "common/text/user_file.h"
+#include "console/cache/mirror.h"
 #include "console/console.h"
 #include "console/http/server.h"
-#include "console/mirror/mirror.h"
 #include "console/notify.h"
 #include "console/plans/audit.h"
 #include "console/plans/plan_store.h"

@@ -1,10 +1,10 @@
 /* notify.c - see notify.h. Each problem has a notice, which stays after its end until that was told. */
 #include "console/notify.h"
 
-#include "common/clock.h"
-#include "common/json_put.h"
-#include "common/log.h"
-#include "common/mem.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
 #include "console/child.h"
 
 #define NAMED_MAX         100u         /* problems in one run; further ones are only counted */

@@ -8,9 +8,9 @@
 #ifndef CONSOLE_NOTIFY_H
 #define CONSOLE_NOTIFY_H
 
-#include "common/loop.h"
-#include "console/mirror/problems.h"
-#include "console/settings.h"
+#include "common/runtime/loop.h"
+#include "console/cache/problems.h"
+#include "console/config/settings.h"
 
 /* Takes the hook of `problems`, before their first round. All three must outlive. NULL without notifyCommand. */
 struct notify *notify_new(struct loop *loop, const struct settings *settings, struct problems *problems);

@@ -1,6 +1,7 @@
 # console: mqconsole, with its pages inside.
 ROOMS           += console
-console_SRCS    := $(filter-out console/main.c,$(wildcard console/*.c console/*/*.c)) $(B)/gen/console/embedded.c
+console_DIRS    := $(call subtree,console)
+console_SRCS    := $(filter-out console/main.c,$(call sources,$(console_DIRS))) $(B)/gen/console/embedded.c
 console_ARCHIVE := libconsole.a
 console_NEEDS   := admin client common
 console_LIBS    := $(CRYPT_LIBS) -lm

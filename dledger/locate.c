@@ -1,7 +1,7 @@
 /* locate.c - see locate.h. */
 #include "dledger/locate.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 
 struct locate {
     struct dl_store *store;

@@ -72,7 +72,7 @@ int dl_node_new(const struct dl_node_opts *opts, struct dl_node **out, struct er
 void dl_node_free(struct dl_node *n);
 
 /* What happens, told by the owner. At a tick it may be decided that others have been silent for too long, so it comes
- * after the messages that have arrived (common/loop.h serves sockets before timers). */
+ * after the messages that have arrived (common/runtime/loop.h serves sockets before timers). */
 void dl_node_tick(struct dl_node *n);
 void dl_node_turn_end(struct dl_node *n);
 void dl_node_on_message(struct dl_node *n, const struct dl_msg *msg, struct buf *records, uint32_t offset,

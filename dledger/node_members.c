@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "dledger/node_private.h"
 
 static void log_members(const struct dl_node *n)

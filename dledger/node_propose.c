@@ -14,7 +14,7 @@
  */
 #include <stdlib.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "dledger/node_private.h"
 
 /* ---- waiters ---- */

@@ -7,8 +7,8 @@
  */
 #include <inttypes.h>
 
-#include "common/log.h"
-#include "common/mem.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
 #include "dledger/node_private.h"
 #include "dledger/store/record.h"
 

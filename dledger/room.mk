@@ -1,6 +1,7 @@
 # dledger: the node, which drives core, store and net.
 ROOMS           += dledger
-dledger_SRCS    := $(wildcard dledger/*.c)
+dledger_DIRS    := dledger
+dledger_SRCS    := $(call sources,$(dledger_DIRS))
 dledger_ARCHIVE := libdledger.a
 dledger_NEEDS   := dlnet dlstore dlcore proto common
 dledger_LIBS    :=

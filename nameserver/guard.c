@@ -3,10 +3,10 @@
 
 #include <stdio.h>
 
-#include "common/codes.h"
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/signature.h"
+#include "common/auth/signature.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
 
 #define LINE_IDLE_MS   60000u
 #define LOG_EVERY_MS   1000u

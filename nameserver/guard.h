@@ -11,8 +11,8 @@
 
 #include <sys/queue.h>
 
-#include "common/dispatch.h"
-#include "common/lines.h"
+#include "common/rpc/dispatch.h"
+#include "common/rpc/lines.h"
 #include "nameserver/settings.h"
 #include "routes/routes.h"
 

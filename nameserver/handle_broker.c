@@ -6,10 +6,10 @@
  */
 #include <malloc.h>
 
-#include "common/codes.h"
-#include "common/crc.h"
-#include "common/json.h"
-#include "common/log.h"
+#include "common/base/crc.h"
+#include "common/base/log.h"
+#include "common/json/json.h"
+#include "common/protocol/codes.h"
 #include "nameserver/handlers.h"
 #include "nameserver/nameserver.h"
 #include "nameserver/register_body.h"

@@ -2,9 +2,9 @@
  * handle_config.c - settings by request: change (318) and show (319), Java properties text. A change is made as
  * a whole or not at all, and holds until the process ends.
  */
-#include "common/codes.h"
-#include "common/json_put.h"
-#include "common/log.h"
+#include "common/base/log.h"
+#include "common/json/json_put.h"
+#include "common/protocol/codes.h"
 #include "common/vitals.h"
 #include "nameserver/handlers.h"
 #include "nameserver/nameserver.h"

@@ -4,9 +4,9 @@
  */
 #include <stdlib.h>
 
-#include "common/codes.h"
-#include "common/log.h"
-#include "common/mem.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
 #include "nameserver/handlers.h"
 #include "nameserver/nameserver.h"
 

@@ -3,9 +3,9 @@
  * change about it (205, 327, 216, 217). Follows RocketMQ's DefaultRequestProcessor and
  * ClientRequestProcessor.
  */
-#include "common/codes.h"
-#include "common/json.h"
-#include "common/log.h"
+#include "common/base/log.h"
+#include "common/json/json.h"
+#include "common/protocol/codes.h"
 #include "nameserver/handlers.h"
 #include "nameserver/nameserver.h"
 

@@ -5,7 +5,7 @@
  */
 #include "nameserver/handlers.h"
 
-#include "common/codes.h"
+#include "common/protocol/codes.h"
 #include "nameserver/guard.h"
 
 const struct dispatch_row handler_rows[] = {

@@ -3,7 +3,7 @@
 #ifndef NAMESERVER_HANDLERS_H
 #define NAMESERVER_HANDLERS_H
 
-#include "common/dispatch.h"
+#include "common/rpc/dispatch.h"
 
 extern const struct dispatch_row handler_rows[];
 extern const uint32_t handler_row_count;

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/descriptors.h"
-#include "common/metrics.h"
+#include "common/runtime/descriptors.h"
+#include "common/runtime/metrics.h"
 #include "nameserver/nameserver.h"
 
 static void answer_ok(void *user, const struct http_query *query, struct http_answer *answer)

@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
-#include "common/format_version.h"
-#include "common/json.h"
-#include "common/mem.h"
+#include "common/base/mem.h"
+#include "common/files/format_version.h"
+#include "common/json/json.h"
 
 #define KV_FORMAT    1u
 #define KV_NODES_MAX (2 * KV_ENTRIES_MAX + 16)

@@ -7,8 +7,8 @@
 #ifndef NAMESERVER_KV_H
 #define NAMESERVER_KV_H
 
-#include "common/buf.h"
-#include "common/err.h"
+#include "common/base/buf.h"
+#include "common/base/err.h"
 
 #define KV_ENTRIES_MAX    65536u
 #define KV_NAME_MAX       255u                /* bytes of a namespace or key */

@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/folders.h"
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/user_file.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/files/folders.h"
+#include "common/text/user_file.h"
 
 struct change {
     struct change *next;

@@ -13,7 +13,7 @@
 #ifndef NAMESERVER_KV_STORE_H
 #define NAMESERVER_KV_STORE_H
 
-#include "common/worker.h"
+#include "common/runtime/worker.h"
 #include "nameserver/kv.h"
 
 #define KV_WAITING_MAX 1024u /* changes that wait for the file */

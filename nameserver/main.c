@@ -1,8 +1,8 @@
 /*
  * main.c - mqnamesrv: options, settings, run.
  */
-#include "common/addr.h"
 #include "common/daemon.h"
+#include "common/net/addr.h"
 #include "nameserver/nameserver.h"
 
 static const char usage[] =

@@ -9,11 +9,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/credentials.h"
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/net_threads.h"
-#include "common/unsupported.h"
+#include "common/auth/credentials.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/net/net_threads.h"
+#include "common/protocol/unsupported.h"
 #include "nameserver/handlers.h"
 
 #define FRAME_MIN_BYTES 8u

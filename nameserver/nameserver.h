@@ -5,9 +5,9 @@
 #ifndef NAMESERVER_NAMESERVER_H
 #define NAMESERVER_NAMESERVER_H
 
-#include "common/addr.h"
-#include "common/dispatch.h"
-#include "common/http.h"
+#include "common/http/http.h"
+#include "common/net/addr.h"
+#include "common/rpc/dispatch.h"
 #include "nameserver/guard.h"
 #include "nameserver/kv_store.h"
 #include "nameserver/settings.h"

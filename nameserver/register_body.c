@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <zlib.h>
 
-#include "common/cut.h"
-#include "common/json.h"
-#include "common/mem.h"
+#include "common/base/cut.h"
+#include "common/base/mem.h"
+#include "common/json/json.h"
 
 #define VERSION_NODES_MAX    64u
 #define UNPACK_BEGIN_BYTES   (64u * 1024)

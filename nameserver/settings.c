@@ -1,7 +1,7 @@
 /* settings.c - the table of mqnamesrv's settings (NamesrvConfig.java, NettyServerConfig.java). */
 #include "nameserver/settings.h"
 
-#include "common/net_threads.h"
+#include "common/net/net_threads.h"
 
 #include <string.h>
 

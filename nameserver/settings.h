@@ -5,10 +5,10 @@
 #ifndef NAMESERVER_SETTINGS_H
 #define NAMESERVER_SETTINGS_H
 
-#include "common/audit.h"
-#include "common/cluster_key.h"
-#include "common/conf.h"
-#include "common/tls_settings.h"
+#include "common/audit/audit.h"
+#include "common/auth/cluster_key.h"
+#include "common/config/conf.h"
+#include "common/tls/tls_settings.h"
 
 struct settings {
     char *listen_host, *http_host;

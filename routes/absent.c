@@ -1,8 +1,8 @@
 /* absent.c - see absent.h. */
 #include "routes/absent.h"
 
-#include "common/json_put.h"
-#include "common/mem.h"
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
 
 struct absentee {
     char *broker, *cluster, *leader;

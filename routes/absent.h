@@ -8,7 +8,7 @@
 #ifndef ROUTES_ABSENT_H
 #define ROUTES_ABSENT_H
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 #define ABSENT_KEEP_MS      (7ull * 24 * 3600 * 1000)
 #define ABSENT_GROUPS_MAX   64u           /* then the oldest goes */

@@ -1,7 +1,7 @@
 /* claim.c - see claim.h. */
 #include "routes/claim.h"
 
-#include "common/addr.h"
+#include "common/net/addr.h"
 
 /* Some clients cut the JSON of routes apart at commas and colons, without regard to quotes. */
 static bool name_ok(struct str s)

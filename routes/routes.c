@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "routes/claim.h"
 #include "routes/routes_internal.h"
 

@@ -25,8 +25,8 @@
 #ifndef ROUTES_ROUTES_H
 #define ROUTES_ROUTES_H
 
-#include "common/buf.h"
-#include "common/err.h"
+#include "common/base/buf.h"
+#include "common/base/err.h"
 #include "routes/absent.h"
 
 #define ROUTES_BROKERS_MAX     4096u    /* broker names */
@@ -54,8 +54,8 @@ struct routes_topic {
 
 struct routes_registration {
     struct str cluster, broker, addr, ha_addr;
-    struct str named_addrs; /* for clients that come by a named listener (common/addr.h); may be empty */
-    /* The same two of its group (common/broker_ids.h); may be empty. */
+    struct str named_addrs; /* for clients that come by a named listener (common/net/addr.h); may be empty */
+    /* The same two of its group (common/protocol/broker_ids.h); may be empty. */
     struct str group_addr, group_named_addrs;
     int64_t id;          /* 0: the leader; more: followers; -1: not decided yet */
     uint32_t group;      /* a number that the replicas of one group have in common; 0: not told */

@@ -2,7 +2,7 @@
 #ifndef ROUTES_ROUTES_INTERNAL_H
 #define ROUTES_ROUTES_INTERNAL_H
 
-#include "common/table.h"
+#include "common/base/table.h"
 #include "routes/routes.h"
 
 struct member {

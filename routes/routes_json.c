@@ -6,9 +6,9 @@
  */
 #include "routes/routes_internal.h"
 
-#include "common/addr.h"
-#include "common/broker_ids.h"
-#include "common/json.h"
+#include "common/json/json.h"
+#include "common/net/addr.h"
+#include "common/protocol/broker_ids.h"
 
 #define FLAG_UNIT     1 /* TopicSysFlag */
 #define FLAG_UNIT_SUB 2

@@ -19,12 +19,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/bytes.h"
-#include "common/escape.h"
-#include "common/jsonstr.h"
-#include "common/mem.h"
-#include "common/secret.h"
-#include "common/version.h"
+#include "common/base/bytes.h"
+#include "common/base/escape.h"
+#include "common/base/jsonstr.h"
+#include "common/base/mem.h"
+#include "common/base/version.h"
+#include "common/text/secret.h"
 #include "dledger/store/meta.h"
 #include "dledger/store/segment.h"
 #include "dledger/store/store.h"

@@ -1,7 +1,7 @@
 /* decision.c - see decision.h. */
 #include "broker/access/decision.h"
 
-#include "common/codes.h"
+#include "common/protocol/codes.h"
 
 static bool fits_resource(const struct resource *r, const struct need *need)
 {

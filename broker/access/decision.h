@@ -18,7 +18,7 @@
 #define BROKER_ACCESS_DECISION_H
 
 #include "broker/access/needs.h"
-#include "broker/state/accounts.h"
+#include "broker/state/tables/accounts.h"
 
 /* Who asks, from where, and in which cluster. */
 struct applicant {

@@ -5,9 +5,9 @@
 #include <stdio.h>
 
 #include "broker/access/decision.h"
-#include "common/mem.h"
-#include "common/signature.h"
-#include "common/table.h"
+#include "common/auth/signature.h"
+#include "common/base/mem.h"
+#include "common/base/table.h"
 
 struct prepared_key {
     const struct account *user;

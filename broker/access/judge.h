@@ -2,15 +2,15 @@
  * judge.h - the verdict on one request: who has signed it, and whether that user's rules meet all its needs.
  *
  * The judge goes by the accounts as they are now. Whether they are recent enough is for its caller to say
- * (broker/front/admission.h). It keeps each user's prepared key, so judging a send or a pull allocates nothing.
+ * (broker/service/admission.h). It keeps each user's prepared key, so judging a send or a pull allocates nothing.
  * Loop thread.
  */
 #ifndef BROKER_ACCESS_JUDGE_H
 #define BROKER_ACCESS_JUDGE_H
 
 #include "broker/access/needs.h"
-#include "broker/state/accounts.h"
-#include "common/cluster_key.h"
+#include "broker/state/tables/accounts.h"
+#include "common/auth/cluster_key.h"
 
 #define CODE_LIST_MAX 64u
 

@@ -9,10 +9,10 @@
  */
 #include "broker/access/needs.h"
 
-#include "broker/state/names.h"
-#include "common/codes.h"
-#include "common/cut.h"
-#include "common/json.h"
+#include "broker/state/base/names.h"
+#include "common/base/cut.h"
+#include "common/json/json.h"
+#include "common/protocol/codes.h"
 
 #define PARTS_MAX      3
 #define BODY_NODES_MAX 200000u /* as the most that a handler takes */

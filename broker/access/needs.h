@@ -7,9 +7,9 @@
 #ifndef BROKER_ACCESS_NEEDS_H
 #define BROKER_ACCESS_NEEDS_H
 
-#include "broker/state/message.h"
-#include "broker/state/rules.h"
-#include "common/remoting.h"
+#include "broker/state/base/message.h"
+#include "broker/state/base/rules.h"
+#include "common/protocol/remoting.h"
 
 struct need {
     enum resource_type type;
@@ -39,7 +39,7 @@ bool needs_no_leader(int32_t code);
  * change the cluster. */
 bool needs_super_without_rules(int32_t code);
 
-/* What the cluster's own key (common/cluster_key.h) has to do with a request code. */
+/* What the cluster's own key (common/auth/cluster_key.h) has to do with a request code. */
 enum cluster_key_use {
     CLUSTER_KEY_USELESS,
     CLUSTER_KEY_SUFFICES, /* brokers ask this, and users do, too */

@@ -4,11 +4,11 @@
 #include <strings.h>
 
 #include "broker/access/white_list.h"
-#include "common/codes.h"
-#include "common/mem.h"
-#include "common/secret.h"
-#include "common/table.h"
-#include "common/yaml_file.h"
+#include "common/base/mem.h"
+#include "common/base/table.h"
+#include "common/files/yaml_file.h"
+#include "common/protocol/codes.h"
+#include "common/text/secret.h"
 
 #define KEY_MIN_BYTES 7u         /* of accessKey and secretKey, as in RocketMQ */
 #define SAMPLE_SECRET "12345678" /* in the plain_acl.yml that RocketMQ ships */

@@ -14,7 +14,7 @@
 #ifndef BROKER_ACCESS_PLAIN_ACL_H
 #define BROKER_ACCESS_PLAIN_ACL_H
 
-#include "broker/state/accounts.h"
+#include "broker/state/tables/accounts.h"
 
 #define PLAIN_NAMES_MAX 1000u /* in topicPerms, and in groupPerms, of one account */
 

@@ -6,7 +6,7 @@
  */
 #include "broker/access/white_list.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 
 #define TEXT_SIZE  96u /* of one address or range */
 #define IPV6_PARTS 8u

@@ -13,7 +13,7 @@
 #ifndef BROKER_ACCESS_WHITE_LIST_H
 #define BROKER_ACCESS_WHITE_LIST_H
 
-#include "common/addr.h"
+#include "common/net/addr.h"
 
 #define WHITE_LIST_MAX 1024u /* addresses and ranges; each request is compared with them */
 

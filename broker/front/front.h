@@ -11,15 +11,15 @@
 #ifndef BROKER_FRONT_FRONT_H
 #define BROKER_FRONT_FRONT_H
 
-#include "broker/front/damage.h"
-#include "broker/front/gate.h"
-#include "broker/front/leaders.h"
-#include "broker/front/rate.h"
-#include "broker/front/trace_share.h"
-#include "broker/front/unique.h"
-#include "common/json.h"
-#include "common/pieces.h"
-#include "common/rng.h"
+#include "broker/message/unique.h"
+#include "broker/produce/trace_share.h"
+#include "broker/request/gate.h"
+#include "broker/service/damage.h"
+#include "broker/service/leaders.h"
+#include "broker/stats/rate.h"
+#include "common/base/rng.h"
+#include "common/json/json.h"
+#include "common/runtime/pieces.h"
 
 struct account_source;       /* broker/access/judge.h */
 struct admission;            /* admission.h: who may do what */
@@ -83,7 +83,7 @@ struct front {
     dl_peer_t self;
     const struct dl_members *members; /* the list in force: dl_node_members */
     struct sockaddr_in store_host;    /* in messages and their ids: groupAddress if IPv4, else `address` */
-    struct in_addr own_ip;            /* brokerIP1, as far as IPv4 can say it (broker/own_address.h) */
+    struct in_addr own_ip; /* brokerIP1, as far as IPv4 can say it (broker/address/own_address.h) */
     char address[ADDRESSES_TEXT_MAX]; /* brokerIP1:listenPort */
     uint64_t started_ms;              /* wall clock */
     uint64_t seed;                    /* of what this room leaves to chance */

@@ -1,6 +1,8 @@
 # broker/front: requests in flight: proposes, waits, answers.
 ROOMS         += front
-front_SRCS    := $(wildcard broker/front/*.c)
+front_DIRS    := $(addprefix broker/,message config request filter clients service transaction stats produce delay retention \
+  scaling consume remoting/admin remoting front)
+front_SRCS    := $(call sources,$(front_DIRS))
 front_ARCHIVE := libmqfront.a
 front_NEEDS   := access state dledger dlnet dlstore dlcore proto common
 front_LIBS    :=

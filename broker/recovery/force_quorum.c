@@ -12,7 +12,7 @@
 #include "broker/recovery/report.h"
 #include "broker/recovery/survey.h"
 #include "broker/recovery_notes.h"
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "dledger/core/members.h"
 #include "dledger/store/unsynced.h"
 

@@ -6,10 +6,10 @@
 
 #include "broker/identity.h"
 #include "broker/recovery/commands.h"
+#include "common/base/escape.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
 #include "common/daemon.h"
-#include "common/escape.h"
-#include "common/log.h"
-#include "common/mem.h"
 #include "dledger/core/members.h"
 
 #define WAIT_DEFAULT_MS 2000u

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <sys/stat.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 /* `dir` describes the store, or its nearest parent if it does not exist yet. Fails if the caller is neither root nor
  * the owner of an existing store. Ends with owner_resume. */

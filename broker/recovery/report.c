@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "common/addr.h"
-#include "common/clock.h"
-#include "common/escape.h"
+#include "common/base/clock.h"
+#include "common/base/escape.h"
+#include "common/net/addr.h"
 
 #define MINUTE_MS 60000u
 

@@ -15,13 +15,13 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
-#include "broker/install.h"
 #include "broker/recovery/commands.h"
 #include "broker/recovery/owner.h"
 #include "broker/recovery/report.h"
 #include "broker/recovery/survey.h"
 #include "broker/recovery_notes.h"
-#include "common/progress.h"
+#include "broker/snapshot/install.h"
+#include "common/runtime/progress.h"
 #include "dledger/core/members.h"
 #include "dledger/snapshot/reader.h"
 #include "dledger/store/segment.h"
@@ -130,7 +130,7 @@ static int check_others(const struct restore *r, struct err *err)
                    running - 1);
 }
 
-/* Retention spares restored messages unless the log itself is too large (broker/front/retention.h). */
+/* Retention spares restored messages unless the log itself is too large (broker/retention/retention.h). */
 static int check_retention(const struct restore *r, uint64_t other_bytes, uint64_t needed, uint64_t capacity,
                            struct err *err)
 {

@@ -10,8 +10,8 @@
 
 #include "broker/recovery/owner.h"
 #include "broker/recovery_notes.h"
-#include "broker/state/command.h"
-#include "broker/state/message.h"
+#include "broker/state/base/command.h"
+#include "broker/state/base/message.h"
 #include "dledger/core/members.h"
 #include "dledger/store/segment.h"
 #include "dledger/store/unsynced.h"

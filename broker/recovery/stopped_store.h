@@ -5,7 +5,7 @@
 #ifndef BROKER_RECOVERY_STOPPED_STORE_H
 #define BROKER_RECOVERY_STOPPED_STORE_H
 
-#include "broker/front/settings.h"
+#include "broker/config/settings.h"
 #include "dledger/snapshot/files.h"
 #include "dledger/store/meta.h"
 #include "dledger/store/store.h"

@@ -6,7 +6,7 @@
 
 #include "broker/recovery/owner.h"
 #include "broker/replicas.h"
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "dledger/core/members.h"
 
 #define ASK_MS          50u

@@ -2,8 +2,8 @@
 #include "broker/routing/batches.h"
 
 #include "broker/routing/reply.h"
-#include "common/mem.h"
-#include "common/table.h"
+#include "common/base/mem.h"
+#include "common/base/table.h"
 
 struct batch {
     UT_hash_handle hh;

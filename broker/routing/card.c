@@ -1,7 +1,7 @@
 /* card.c - see card.h. */
 #include "broker/routing/card.h"
 
-#include "common/json_put.h"
+#include "common/json/json_put.h"
 #include "routes/routes.h"
 
 void card_write(struct jw *w, const struct card *card)

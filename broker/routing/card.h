@@ -2,15 +2,15 @@
 #ifndef BROKER_ROUTING_CARD_H
 #define BROKER_ROUTING_CARD_H
 
-#include "common/json.h"
+#include "common/json/json.h"
 
 /* The texts are lent. */
 struct card {
     struct str cluster, broker; /* `broker` is the name of its group */
     struct str address;         /* brokerIP1:listenPort */
     struct str listeners;       /* advertisedListeners; may be empty */
-    uint32_t mark;              /* tells two groups of one name apart (broker/register.h); 0: not known */
-    uint32_t id;                /* its number + 1; 0: not known */
+    uint32_t mark; /* tells two groups of one name apart (broker/registration/register.h); 0: not known */
+    uint32_t id;   /* its number + 1; 0: not known */
 };
 
 void card_write(struct jw *w, const struct card *card);

@@ -1,10 +1,10 @@
 /* contacts.c - see contacts.h. */
 #include "broker/routing/contacts.h"
 
-#include "common/codes.h"
-#include "common/json_put.h"
-#include "common/log.h"
-#include "common/mem.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
+#include "common/protocol/codes.h"
 
 #define QUESTION_BYTES_MAX (16u * 1024)
 #define QUESTION_NODES_MAX 256u

@@ -9,7 +9,7 @@
 #define BROKER_ROUTING_CONTACTS_H
 
 #include "broker/routing/report.h"
-#include "common/lines.h"
+#include "common/rpc/lines.h"
 
 #define CONTACTS_ASK_MS   500u /* a client waits meanwhile: libledgermq for 1 s, Java for 3 s */
 #define CONTACTS_GREET_MS 1000u

@@ -1,8 +1,8 @@
 /* greeter.c - see greeter.h. */
 #include "broker/routing/greeter.h"
 
-#include "common/broker_ids.h"
-#include "common/codes.h"
+#include "common/protocol/broker_ids.h"
+#include "common/protocol/codes.h"
 #include "routes/routes.h"
 
 #define TICK_MS         200u

@@ -3,9 +3,9 @@
  * what operators would change at a nameserver.
  */
 #include "broker/routing/handlers.h"
-#include "common/codes.h"
-#include "common/log.h"
-#include "common/mem.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
 
 void routing_handle_report(struct request *req)
 {

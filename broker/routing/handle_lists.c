@@ -6,8 +6,8 @@
  * installation.
  */
 #include "broker/routing/handlers.h"
-#include "common/codes.h"
-#include "common/mem.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
 
 struct listing {
     LIST_ENTRY(listing) link;

@@ -3,9 +3,9 @@
  * (ABSENT_BROKERS). Each request waits for a view, and is answered with a nameserver's JSON of it.
  */
 #include "broker/routing/handlers.h"
-#include "common/codes.h"
-#include "common/json_put.h"
-#include "common/mem.h"
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
+#include "common/protocol/codes.h"
 
 #define TEXT(s) (int)(s).len, (s).p
 

@@ -2,9 +2,9 @@
  * handle_verdict.c - a nameserver, which has no users, shows us an operator's request and asks whether it is allowed
  * (JUDGE_REQUEST; docs/internals/formats/remoting.md, nameserver/guard.h). Nothing is carried out here.
  */
-#include "broker/front/admission.h"
 #include "broker/routing/handlers.h"
-#include "common/codes.h"
+#include "broker/service/admission.h"
+#include "common/protocol/codes.h"
 
 static int read_client(const struct remoting_cmd *cmd, union addr *client, struct err *err)
 {

@@ -6,7 +6,7 @@
 
 #include "broker/routing/batches.h"
 #include "broker/routing/reply.h"
-#include "common/addr.h"
+#include "common/net/addr.h"
 
 /* A port of routeListeners. It is the user of its connections. */
 struct door {

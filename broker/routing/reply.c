@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "common/codes.h"
+#include "common/protocol/codes.h"
 
 #define REMARK_MAX 1024u
 

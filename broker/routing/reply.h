@@ -1,8 +1,8 @@
-/* reply.h - answers in the place of a nameserver, with the fields that say so (common/codes.h). */
+/* reply.h - answers in the place of a nameserver, with the fields that say so (common/protocol/codes.h). */
 #ifndef BROKER_ROUTING_REPLY_H
 #define BROKER_ROUTING_REPLY_H
 
-#include "common/dispatch.h"
+#include "common/rpc/dispatch.h"
 
 /* Each answer is marked as a broker's; `whole` is FIELD_WHOLE. The body is taken over. */
 void routing_reply_body(const struct reply_to *to, bool whole, struct bld *body);

@@ -1,7 +1,7 @@
 /* report.c - see report.h. */
 #include "broker/routing/report.h"
 
-#include "common/json_put.h"
+#include "common/json/json_put.h"
 
 void question_write(struct jw *w, const struct question *q)
 {

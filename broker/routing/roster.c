@@ -1,10 +1,10 @@
 /* roster.c - see roster.h. A plain list: it is short, and a question goes to all of it anyway. */
 #include "broker/routing/roster.h"
 
-#include "common/crc.h"
-#include "common/format_version.h"
-#include "common/json_put.h"
-#include "common/mem.h"
+#include "common/base/crc.h"
+#include "common/base/mem.h"
+#include "common/files/format_version.h"
+#include "common/json/json_put.h"
 #include "routes/absent.h"
 
 /* ---- entries ---- */

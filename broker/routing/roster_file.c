@@ -4,9 +4,9 @@
 #include <limits.h>
 #include <stdio.h>
 
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/whole_file.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/files/whole_file.h"
 
 #define RETRY_MS   10000u
 #define REWRITE_MS 3600000u /* without a change: for how long replicas have been unheard is in it, too */

@@ -8,7 +8,7 @@
 #define BROKER_ROUTING_ROSTER_FILE_H
 
 #include "broker/routing/roster.h"
-#include "common/worker.h"
+#include "common/runtime/worker.h"
 
 #define ROSTER_FILE "roster.json"
 

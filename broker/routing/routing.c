@@ -1,11 +1,11 @@
 /* routing.c - the table of the requests that this room answers, and its wiring. See routing.h. */
 #include "broker/routing/routing.h"
 
-#include "broker/front/admission.h"
 #include "broker/routing/greeter.h"
 #include "broker/routing/handlers.h"
-#include "common/codes.h"
-#include "common/mem.h"
+#include "broker/service/admission.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
 
 static const struct dispatch_row rows[] = {
     /* clients and operators */

@@ -7,7 +7,7 @@
 #define BROKER_ROUTING_ROUTING_H
 
 #include "broker/front/front.h"
-#include "common/worker.h"
+#include "common/runtime/worker.h"
 
 struct routing;
 

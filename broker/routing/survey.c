@@ -1,7 +1,7 @@
 /* survey.c - see survey.h. */
 #include "broker/routing/survey.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 
 struct survey {
     struct contacts *c;

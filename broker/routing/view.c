@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "common/broker_ids.h"
+#include "common/protocol/broker_ids.h"
 
 #define MORE_FIRST(a, b) (((a) < (b)) - ((a) > (b)))
 

@@ -10,7 +10,7 @@
 
 #include "broker/state/internal.h"
 #include "broker/state/old_commits.h"
-#include "common/log.h"
+#include "common/base/log.h"
 
 /* Are the messages behind the first one well formed, and for the same queue? */
 static bool messages_agree(const struct entry *e, const struct message *first)

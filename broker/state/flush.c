@@ -17,7 +17,7 @@
 #include <stdatomic.h>
 
 #include "broker/state/internal.h"
-#include "common/log.h"
+#include "common/base/log.h"
 
 struct flush {
     struct job job;      /* first */

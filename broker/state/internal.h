@@ -9,19 +9,19 @@
 #ifndef BROKER_STATE_INTERNAL_H
 #define BROKER_STATE_INTERNAL_H
 
-#include "broker/state/block_cache.h"
-#include "broker/state/bloom.h"
-#include "broker/state/delta.h"
-#include "broker/state/hash.h"
-#include "broker/state/qindex.h"
-#include "broker/state/ranking.h"
-#include "broker/state/record.h"
-#include "broker/state/remains.h"
-#include "broker/state/sorted.h"
+#include "broker/state/base/bloom.h"
+#include "broker/state/base/hash.h"
+#include "broker/state/base/ranking.h"
+#include "broker/state/base/record.h"
+#include "broker/state/base/sorted.h"
+#include "broker/state/base/timeline.h"
+#include "broker/state/checkpoint/delta.h"
+#include "broker/state/index/block_cache.h"
+#include "broker/state/index/qindex.h"
 #include "broker/state/state.h"
 #include "broker/state/tables.h"
-#include "broker/state/timeline.h"
-#include "common/codes.h"
+#include "broker/state/tables/remains.h"
+#include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"
 
 #define QUEUES_PER_COMMAND 1024u /* bits of state_result.mask */

@@ -21,15 +21,15 @@
 #ifndef BROKER_STATE_STATE_H
 #define BROKER_STATE_STATE_H
 
-#include "broker/state/command.h"
-#include "broker/state/levels.h"
-#include "broker/state/message.h"
-#include "broker/state/names.h"
-#include "common/buf.h"
-#include "common/durability.h"
-#include "common/err.h"
-#include "common/walk.h"
-#include "common/worker.h"
+#include "broker/state/base/command.h"
+#include "broker/state/base/levels.h"
+#include "broker/state/base/message.h"
+#include "broker/state/base/names.h"
+#include "common/base/buf.h"
+#include "common/base/err.h"
+#include "common/base/walk.h"
+#include "common/protocol/durability.h"
+#include "common/runtime/worker.h"
 
 #define QUEUES_MAX         65536u /* queues in one topic */
 #define REPEATS_WINDOW     2000000u /* messages that are known by name, unless a leader wants more or fewer ... */
@@ -106,7 +106,8 @@ bool state_command_carries(uint32_t kind);
 
 /* What became of an entry, for who proposed it. */
 struct state_result {
-    int32_t code;       /* 0, or why it was refused: one of RocketMQ's response codes (common/codes.h) ... */
+    int32_t
+        code; /* 0, or why it was refused: one of RocketMQ's response codes (common/protocol/codes.h) ... */
     const char *remark; /* ... and the reason in words. With code 0: why there was nothing to do, or "" */
     /* CMD_MESSAGES. All messages of an entry go to one queue, and have offsets one after the other. */
     uint32_t queue_id;
@@ -317,7 +318,7 @@ uint64_t state_offsets_edition(const struct state *s);
 uint64_t state_offset_removals(const struct state *s);
 
 /* What an operator's reset leaves at an offset, so that consumers who have not noticed it cannot undo it
- * (broker/front/guard.h). */
+ * (broker/consume/guard.h). */
 struct reset_mark {
     dl_index_t entry;  /* of the reset */
     uint64_t offset;   /* that it has set */
@@ -357,7 +358,7 @@ struct offset_range {
 struct offset_range state_offset_at(const struct state *s, const struct topic *t, uint32_t queue_id,
                                     dl_pos_t position);
 /* Bounds of a queue: its messages have offsets min..max-1. `min` is the `low` of state_offset_at for position 0: right
- * after a deletion or a start it can be up to 169 too low, until its block is loaded (broker/front/min_offsets.h).
+ * after a deletion or a start it can be up to 169 too low, until its block is loaded (broker/retention/min_offsets.h).
  * ERR_NOT_FOUND: no such topic or queue. */
 int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_id, uint64_t *min,
                        uint64_t *max) MUSTCHECK;

@@ -13,8 +13,8 @@
 #ifndef BROKER_STATE_TABLES_H
 #define BROKER_STATE_TABLES_H
 
-#include "broker/state/command.h"
-#include "broker/state/record.h"
+#include "broker/state/base/command.h"
+#include "broker/state/base/record.h"
 #include "proto/command.pb-c.h"
 
 struct state;

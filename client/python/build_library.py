@@ -14,7 +14,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-FOLDERS = ("client", "client/spool", "common")
+FOLDERS = ("client", "common")
 # Each dependency has a header, linker flags, and a package in Debian and in Fedora.
 DEPENDENCIES = (
     ("stdio.h", "", "libc6-dev", "glibc-devel"),
@@ -32,7 +32,8 @@ DEPENDENCIES = (
 
 def sources(top: Path) -> list[Path]:
     """Returns the C files and headers of the library."""
-    return [path for folder in FOLDERS for path in sorted((top / folder).glob("*.[ch]"))]
+    found = (path for folder in FOLDERS for path in sorted((top / folder).rglob("*")))
+    return [path for path in found if path.suffix in (".c", ".h", ".def") and path.parent.name != "examples"]
 
 
 def words(variable: str, default: str = "") -> list[str]:

@@ -1,7 +1,7 @@
 /* about.c - see about.h. */
 #include "console/api/about.h"
 
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "console/api/cluster.h"
 #include "console/api/groups.h"
 #include "console/api/health.h"
@@ -9,7 +9,7 @@
 #include "console/api/topics.h"
 #include "console/console.h"
 
-/* With the level of the log (broker/state/levels.h) from which a group has it. RocketMQ's brokers have none. */
+/* With the level of the log (broker/state/base/levels.h) from which a group has it. RocketMQ's brokers have none. */
 static const struct capability {
     const char *name;
     uint32_t level;

@@ -1,8 +1,8 @@
 /* changes.c - see changes.h. */
 #include "console/api/changes.h"
 
-#include "client/admin/plans/definitions.h"
-#include "common/mem.h"
+#include "admin/plans/definitions.h"
+#include "common/base/mem.h"
 #include "console/console.h"
 #include "console/http/users.h"
 #include "console/plans/audit.h"

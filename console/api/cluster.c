@@ -1,7 +1,7 @@
 /* cluster.c - see cluster.h. */
 #include "console/api/cluster.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "console/api/known.h"
 
 /* ---- now ---- */

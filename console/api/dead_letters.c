@@ -1,14 +1,14 @@
-/* dead_letters.c - see dead_letters.h. Doubles are figures (client/admin/figure.h). */
+/* dead_letters.c - see dead_letters.h. Doubles are figures (admin/figure.h). */
 #include "console/api/dead_letters.h"
 
-#include "client/admin/inquiry.h"
-#include "client/admin/resend.h"
-#include "common/clock.h"
-#include "common/mem.h"
+#include "admin/messages/inquiry.h"
+#include "admin/messages/resend.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
 #include "console/api/messages.h"
+#include "console/cache/mirror.h"
+#include "console/cache/put.h"
 #include "console/console.h"
-#include "console/mirror/mirror.h"
-#include "console/mirror/put.h"
 
 #define GROUPS_MAX     50u /* of a list; each costs a few questions */
 #define POINTS         40  /* of a curve; each costs one */

@@ -1,4 +1,4 @@
-/* dead_letters.h - the API of /dead-letters. Resending them is a plan: client/admin/plans/messages.h. */
+/* dead_letters.h - the API of /dead-letters. Resending them is a plan: admin/plans/messages.h. */
 #ifndef CONSOLE_API_DEAD_LETTERS_H
 #define CONSOLE_API_DEAD_LETTERS_H
 

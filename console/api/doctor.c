@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "client/admin/doctor.h"
+#include "admin/doctor/doctor.h"
 
 void doctor_get(struct api_request *rq)
 {

@@ -1,8 +1,8 @@
 /* fanout.c - see fanout.h. */
 #include "console/api/fanout.h"
 
-#include "common/mem.h"
-#include "common/release.h"
+#include "common/base/mem.h"
+#include "common/protocol/release.h"
 
 #define FANOUT_MAX_BYTES (2u << 20) /* of all its answers: some 15,000 clients */
 #define NODE_MIN_BYTES   5u         /* on average, in an honest answer */

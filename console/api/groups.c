@@ -2,7 +2,7 @@
 #include "console/api/groups.h"
 
 #include "console/api/readings.h"
-#include "console/mirror/curves.h"
+#include "console/cache/curves.h"
 
 static const struct list_column columns[] = {
     LIST_COLUMN("clients", clients, put_whole),

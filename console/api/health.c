@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "common/descriptors.h"
-#include "common/metrics.h"
+#include "common/runtime/descriptors.h"
+#include "common/runtime/metrics.h"
 #include "console/console.h"
 #include "console/http/server.h"
 

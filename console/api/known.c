@@ -1,7 +1,7 @@
 /* known.c - see known.h. */
 #include "console/api/known.h"
 
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "console/console.h"
 
 #define FRESH_MS     10000

@@ -2,10 +2,10 @@
 #ifndef CONSOLE_API_KNOWN_H
 #define CONSOLE_API_KNOWN_H
 
-#include "client/admin/summary.h"
+#include "admin/stats/summary.h"
+#include "console/cache/mirror.h"
+#include "console/cache/put.h"
 #include "console/http/request.h"
-#include "console/mirror/mirror.h"
-#include "console/mirror/put.h"
 
 /* Tells it that somebody looks, so that it asks more often. */
 struct mirror *known_mirror(const struct api_request *rq);

@@ -1,8 +1,8 @@
 /* members.c - see members.h. The brokers know who is connected; the mirror knows who pulls which queue. */
 #include "console/api/members.h"
 
-#include "client/admin/consumers.h"
-#include "common/mem.h"
+#include "admin/consumers.h"
+#include "common/base/mem.h"
 #include "console/api/fanout.h"
 
 #define THREADS_TEXT_MAX 2048u

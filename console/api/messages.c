@@ -1,9 +1,9 @@
 /* messages.c - see messages.h. */
 #include "console/api/messages.h"
 
-#include "client/admin/inquiry.h"
-#include "client/admin/jsonl.h"
-#include "common/jsonstr.h"
+#include "admin/messages/inquiry.h"
+#include "admin/messages/jsonl.h"
+#include "common/base/jsonstr.h"
 
 #define ROWS_DEFAULT   50
 #define BUDGET_DEFAULT 20000

@@ -7,7 +7,7 @@
 #ifndef CONSOLE_API_MESSAGES_H
 #define CONSOLE_API_MESSAGES_H
 
-#include "client/admin/browse.h"
+#include "admin/messages/browse.h"
 #include "console/http/request.h"
 
 request_step messages_search, messages_get, messages_body, messages_life;

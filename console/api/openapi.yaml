@@ -1323,7 +1323,7 @@ components:
         result: { type: string, enum: [planned, done, unchanged, refused, unknown, notTried] }
     Relays:
       type: object
-      description: client/admin/drain.h and resize.h explain the members.
+      description: admin/drain.h and resize.h explain the members.
       required: [relays, resizes, complete]
       properties:
         complete: { type: boolean, description: All broker groups have answered. }

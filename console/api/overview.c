@@ -1,12 +1,12 @@
 /* overview.c - see overview.h. */
 #include "console/api/overview.h"
 
-#include "common/clock.h"
-#include "common/log.h"
-#include "common/mem.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
 #include "console/api/cluster.h"
 #include "console/api/known.h"
-#include "console/mirror/curves.h"
+#include "console/cache/curves.h"
 
 #define PROBLEMS_SHOWN  100
 #define FAILOVERS_SHOWN 20u

@@ -10,11 +10,11 @@
 
 #include <stdio.h>
 
-#include "client/admin/plans/messages.h"
-#include "client/admin/plans/undo.h"
-#include "common/clock.h"
-#include "common/log.h"
-#include "common/mem.h"
+#include "admin/plans/messages.h"
+#include "admin/plans/undo.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
 #include "console/console.h"
 #include "console/plans/audit.h"
 #include "console/plans/plan_store.h"

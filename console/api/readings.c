@@ -1,7 +1,7 @@
 /* readings.c - see readings.h. */
 #include "console/api/readings.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "console/api/known.h"
 
 /* An answer that is live has at most 2 MiB (http/streams.c). A queue takes up to 3,700 bytes, if the names of its

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "client/admin/drain.h"
-#include "client/admin/resize.h"
+#include "admin/drain.h"
+#include "admin/resize.h"
 
 static void write_relay(struct jw *w, const struct drain_view *v)
 {

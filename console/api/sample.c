@@ -7,8 +7,8 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
-#include "client/wire.h"
-#include "common/mem.h"
+#include "client/message/wire.h"
+#include "common/base/mem.h"
 #include "console/api/fanout.h"
 
 #define MESSAGES_MAX  32u /* from one queue */

@@ -1,12 +1,12 @@
 /* series.c - see series.h. */
 #include "console/api/series.h"
 
-#include "common/clock.h"
-#include "common/mem.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
 #include "console/api/cluster.h"
 #include "console/api/known.h"
+#include "console/cache/prometheus.h"
 #include "console/console.h"
-#include "console/mirror/prometheus.h"
 
 #define SERIES_MAX   16u
 #define POINTS_MAX   1500

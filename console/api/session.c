@@ -3,8 +3,8 @@
 
 #include <inttypes.h>
 
-#include "common/log.h"
-#include "common/mem.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
 #include "console/console.h"
 #include "console/http/origin.h"
 #include "console/http/server.h"

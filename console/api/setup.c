@@ -1,8 +1,8 @@
 /* setup.c - see setup.h. */
 #include "console/api/setup.h"
 
-#include "common/mem.h"
-#include "common/secret.h"
+#include "common/base/mem.h"
+#include "common/text/secret.h"
 #include "console/api/fanout.h"
 
 static void write_setting(struct jw *w, const char *broker, struct str name, struct str value,

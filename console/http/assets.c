@@ -5,7 +5,7 @@
 #include <limits.h>
 #include <stdio.h>
 
-#include "common/crc.h"
+#include "common/base/crc.h"
 
 #define FILE_MAX_BYTES (4u * 1024 * 1024)
 

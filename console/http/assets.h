@@ -2,7 +2,7 @@
 #ifndef CONSOLE_HTTP_ASSETS_H
 #define CONSOLE_HTTP_ASSETS_H
 
-#include "common/http_server.h"
+#include "common/http/http_server.h"
 
 struct asset {
     const char *path; /* "/parts/api.js" */

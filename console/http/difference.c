@@ -1,7 +1,7 @@
 /* difference.c - see difference.h. Both texts are walked side by side, without a tree; equal parts cost a memcmp. */
 #include "console/http/difference.h"
 
-#include "common/jsonstr.h"
+#include "common/base/jsonstr.h"
 
 #define DEPTH_MAX 8u /* what lies deeper is sent whole */
 

@@ -3,9 +3,9 @@
 
 #include <inttypes.h>
 
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/worker.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/runtime/worker.h"
 #include "console/http/origin.h"
 
 #define SESSIONS_MAX      1024u

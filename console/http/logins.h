@@ -8,7 +8,7 @@
 #ifndef CONSOLE_HTTP_LOGINS_H
 #define CONSOLE_HTTP_LOGINS_H
 
-#include "common/http_server.h"
+#include "common/http/http_server.h"
 #include "console/http/users.h"
 
 struct logins;

@@ -5,7 +5,7 @@
 #ifndef CONSOLE_HTTP_ORIGIN_H
 #define CONSOLE_HTTP_ORIGIN_H
 
-#include "common/http_server.h"
+#include "common/http/http_server.h"
 #include "console/http/request.h"
 
 /* False: Host, Origin or Content-Type of rq->exchange are not those of our own pages, and the problem is replied. */

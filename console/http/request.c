@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 
 #define PART_MAX_BYTES   1024u
 #define BODY_NODES_MAX   1000000u /* the definitions of 50,000 topics */

@@ -14,9 +14,9 @@
 #ifndef CONSOLE_HTTP_REQUEST_H
 #define CONSOLE_HTTP_REQUEST_H
 
-#include "client/admin/site.h"
-#include "common/json_put.h"
-#include "console/settings.h"
+#include "admin/site.h"
+#include "common/json/json_put.h"
+#include "console/config/settings.h"
 
 #define API_ROOT           "/api/v1"
 #define JSON_TYPE          "application/json"
@@ -50,8 +50,8 @@ struct api_request {
     enum role role;
     const struct settings *settings; /* they never change: any step may read them */
 
-    struct console *console; /* console/console.h; NULL in on_worker */
-    struct asker *asker;     /* client/admin/ask.h; in on_worker only. Past the deadline it fails at once */
+    struct console *console;         /* console/console.h; NULL in on_worker */
+    struct asker *asker;             /* admin/ask.h; in on_worker only. Past the deadline it fails at once */
     const struct addresses *namesrv; /* as they were when on_worker began; there only */
     uint64_t deadline_ms;            /* of on_worker, by clock_mono_ms */
 
@@ -85,7 +85,7 @@ bool request_number(struct api_request *rq, const char *name, int64_t min, int64
 /* False: the user's role is a lower one, and 403 is replied. */
 bool request_needs(struct api_request *rq, enum role role) MUSTCHECK;
 bool request_sees_bodies(const struct api_request *rq);
-/* For the calls of client/admin; in on_worker only. */
+/* For the calls of admin; in on_worker only. */
 struct site request_site(const struct api_request *rq);
 
 /* ---- the reply. Each of these discards what was replied before, so a step may fail half-way through its JSON ---- */

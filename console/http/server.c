@@ -1,8 +1,8 @@
 /* server.c - see server.h. */
 #include "console/http/server.h"
 
-#include "common/log.h"
-#include "common/mem.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
 #include "console/http/assets.h"
 #include "console/http/origin.h"
 #include "console/http/streams.h"

@@ -9,7 +9,7 @@
 #ifndef CONSOLE_HTTP_SERVER_H
 #define CONSOLE_HTTP_SERVER_H
 
-#include "common/namesrv_list.h"
+#include "common/rpc/namesrv_list.h"
 #include "console/http/logins.h"
 
 /* All of it must outlive the server. Both tables end with a zeroed row. */

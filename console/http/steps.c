@@ -1,11 +1,11 @@
 /* steps.c - see steps.h. */
 #include "console/http/steps.h"
 
-#include "client/admin/bulkhead.h"
-#include "common/clock.h"
-#include "common/credentials.h"
-#include "common/mem.h"
-#include "common/worker.h"
+#include "admin/bulkhead.h"
+#include "common/auth/credentials.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/runtime/worker.h"
 
 #define REQUESTS_PER_THREAD 8u /* running or waiting; more get 503 */
 

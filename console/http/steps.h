@@ -7,7 +7,7 @@
 #ifndef CONSOLE_HTTP_STEPS_H
 #define CONSOLE_HTTP_STEPS_H
 
-#include "common/namesrv_list.h"
+#include "common/rpc/namesrv_list.h"
 #include "console/http/request.h"
 
 struct steps *steps_new(struct loop *loop, const struct settings *settings, struct console *console,

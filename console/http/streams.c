@@ -1,8 +1,8 @@
 /* streams.c - see streams.h. */
 #include "console/http/streams.h"
 
-#include "common/clock.h"
-#include "common/mem.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
 #include "console/http/difference.h"
 
 #define VIEWS_MAX        16u

@@ -9,11 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base64.h"
-#include "common/cut.h"
-#include "common/format_version.h"
-#include "common/mem.h"
-#include "common/user_file.h"
+#include "common/base/cut.h"
+#include "common/base/mem.h"
+#include "common/files/format_version.h"
+#include "common/text/base64.h"
+#include "common/text/user_file.h"
 
 /* ---- secrets ---- */
 

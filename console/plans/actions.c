@@ -1,15 +1,15 @@
 /* actions.c - see actions.h. */
 #include "console/plans/actions.h"
 
-#include "client/admin/plans/brokers.h"
-#include "client/admin/plans/definitions.h"
-#include "client/admin/plans/groups.h"
-#include "client/admin/plans/messages.h"
-#include "client/admin/plans/offsets.h"
-#include "client/admin/plans/relays.h"
-#include "client/admin/plans/topics.h"
-#include "client/admin/plans/undo.h"
-#include "common/json_put.h"
+#include "admin/plans/brokers.h"
+#include "admin/plans/definitions.h"
+#include "admin/plans/groups.h"
+#include "admin/plans/messages.h"
+#include "admin/plans/offsets.h"
+#include "admin/plans/relays.h"
+#include "admin/plans/topics.h"
+#include "admin/plans/undo.h"
+#include "common/json/json_put.h"
 
 const struct action actions[] = {
     {"createTopic", RISK_LOW, preview_create_topic},

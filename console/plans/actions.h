@@ -1,11 +1,11 @@
 /*
  * actions.h - everything that the console can change. A new action is a row in actions.c with its preview
- * (client/admin/plans/plan.h), a form in web/parts/forms.js, and its words.
+ * (admin/plans/plan.h), a form in web/parts/forms.js, and its words.
  */
 #ifndef CONSOLE_PLANS_ACTIONS_H
 #define CONSOLE_PLANS_ACTIONS_H
 
-#include "client/admin/plans/plan.h"
+#include "admin/plans/plan.h"
 
 /* Operators apply plans of low and medium risk. One of high risk takes an admin, who has to type a confirmation. */
 enum risk { RISK_LOW, RISK_MEDIUM, RISK_HIGH };

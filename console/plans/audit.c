@@ -8,10 +8,10 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "common/format_version.h"
-#include "common/line_file.h"
-#include "common/log.h"
-#include "common/mem.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/files/format_version.h"
+#include "common/files/line_file.h"
 
 #define LINE_FORMAT       1u
 #define VERSION_MEMBER    "{\"" FORMAT_VERSION_KEY "\":"

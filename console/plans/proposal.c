@@ -3,12 +3,12 @@
 
 #include <stdio.h>
 
-#include "client/admin/absent.h"
-#include "client/admin/plans/undo.h"
-#include "common/clock.h"
-#include "common/json_put.h"
-#include "common/mem.h"
-#include "common/rng.h"
+#include "admin/absent.h"
+#include "admin/plans/undo.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/base/rng.h"
+#include "common/json/json_put.h"
 
 static struct str text_of(const struct buf *b)
 {

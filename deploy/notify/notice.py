@@ -78,7 +78,7 @@ def word(key):
 
 
 def escaped(name):
-    """A client chooses its own name, and must not add lines or turn the text around. The rule of common/escape.h."""
+    """A client chooses its own name, and must not add lines or turn the text around. The rule of common/base/escape.h."""
     controls = r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]"
     return re.sub(controls, lambda c: {"\n": r"\n", "\r": r"\r", "\t": r"\t"}.get(c[0], f"\\u{ord(c[0]):04x}"), name)
 

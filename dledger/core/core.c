@@ -5,8 +5,8 @@
  * A step is: the event, then (as leader) what is to be said to the peers, then the invariants. Nothing in a
  * step fails half-way: the only memory it may need is reserved at its start.
  */
-#include "common/err.h"
-#include "common/mem.h"
+#include "common/base/err.h"
+#include "common/base/mem.h"
 #include "dledger/core/internal.h"
 
 /* splitmix64 (Steele, Lea, Flood 2014): any seed is good. */

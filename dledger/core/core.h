@@ -33,7 +33,7 @@
 #ifndef DLEDGER_CORE_CORE_H
 #define DLEDGER_CORE_CORE_H
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 #include "dledger/core/types.h"
 
 struct dl_core; /* opaque; one per group; all calls from one thread */

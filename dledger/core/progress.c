@@ -1,7 +1,7 @@
 /* progress.c - see progress.h. */
 #include "dledger/core/progress.h"
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 
 static void forget_pushes(struct progress *progress)
 {

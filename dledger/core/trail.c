@@ -1,8 +1,8 @@
 /* trail.c - see trail.h. */
 #include "dledger/core/trail.h"
-#include "common/mem.h"
+#include "common/base/mem.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 
 bool trail_runs_valid(const struct dl_core_start *start)
 {

@@ -34,7 +34,7 @@ enum dl_role {
 enum dl_kind {
     DL_KIND_NOOP = 1,       /* committed by each new leader at the start of its term; no body */
     DL_KIND_MEMBERSHIP = 2, /* the whole list of members from here on: dledger/store/members_record.h */
-    DL_KIND_FIRST_APP = 16, /* application kinds start here: see broker/state/command.h */
+    DL_KIND_FIRST_APP = 16, /* application kinds start here: see broker/state/base/command.h */
 };
 
 /* False for an entry that a newer version has made for the log itself. Whoever skipped it would go on

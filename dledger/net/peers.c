@@ -11,11 +11,11 @@
 
 #include <stdio.h>
 
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/net_threads.h"
-#include "common/resolve.h"
-#include "common/tls.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/net/net_threads.h"
+#include "common/net/resolve.h"
+#include "common/tls/tls.h"
 #include "dledger/net/peers_private.h"
 
 static const struct conn_ops link_ops;

@@ -18,9 +18,9 @@
 #ifndef DLEDGER_NET_PEERS_H
 #define DLEDGER_NET_PEERS_H
 
-#include "common/err.h"
-#include "common/loop.h"
-#include "common/metrics.h"
+#include "common/base/err.h"
+#include "common/runtime/loop.h"
+#include "common/runtime/metrics.h"
 #include "dledger/net/transport.h"
 
 #define DL_PEERS_RETRY_MIN_MS 10u   /* before the first try to connect again; twice as long each time ... */

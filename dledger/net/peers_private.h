@@ -15,7 +15,7 @@
 #ifndef DLEDGER_NET_PEERS_PRIVATE_H
 #define DLEDGER_NET_PEERS_PRIVATE_H
 
-#include "common/conn.h"
+#include "common/net/conn.h"
 #include "dledger/core/members.h"
 #include "dledger/net/peers.h"
 #include "dledger/net/relays.h"

@@ -6,7 +6,7 @@
  */
 #include "dledger/net/relays.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 
 static void on_sweep(void *arg)
 {

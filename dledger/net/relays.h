@@ -8,7 +8,7 @@
 #ifndef DLEDGER_NET_RELAYS_H
 #define DLEDGER_NET_RELAYS_H
 
-#include "common/loop.h"
+#include "common/runtime/loop.h"
 #include "dledger/net/peers.h"
 
 #define RELAYS_SWEEP_MS 20u /* how exact the deadlines are */

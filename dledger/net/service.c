@@ -10,7 +10,7 @@
  *                       It says all that it answers to, so nothing is remembered meanwhile
  *   Relay, Fetch        by the ticket that the hook was given
  */
-#include "common/log.h"
+#include "common/base/log.h"
 #include "dledger/net/peers_private.h"
 
 typedef Ledgermq__Dledger__Replica_Service service_t;

@@ -11,8 +11,8 @@
 
 #include <netinet/in.h>
 
-#include "common/buf.h"
-#include "common/bytes.h"
+#include "common/base/buf.h"
+#include "common/base/bytes.h"
 #include "dledger/core/types.h"
 
 /* A part of a ref-counted buffer. */
@@ -28,12 +28,13 @@ struct dl_slice {
  * lent for the call. */
 struct dl_relay {
     /* The sender takes the receiver for the leader of this term. 0: not a client's, but the sender's own request to
-     * the receiver, whoever leads (broker/front/elsewhere.h). */
+     * the receiver, whoever leads (broker/transaction/elsewhere.h). */
     dl_term_t term;
     struct sockaddr_in client;
     uint64_t connection; /* a number of the client's connection there: its writes keep their order */
     uint32_t left_ms;    /* for so long the client still waits; a write must not be stored later */
-    bool repeated; /* another leader may have handled it in part, see struct request in common/dispatch.h */
+    bool
+        repeated; /* another leader may have handled it in part, see struct request in common/rpc/dispatch.h */
     struct str client_id; /* of pulls: what its heartbeats call the client; may be empty */
     struct str frame;     /* as the client sent it */
 };

@@ -7,7 +7,7 @@
  */
 #include "dledger/net/wire.h"
 
-#include "common/bytes.h"
+#include "common/base/bytes.h"
 #include "dledger/net/transport.h"
 
 #define ARENA_BYTES 8192u

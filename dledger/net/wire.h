@@ -18,7 +18,7 @@
 #ifndef DLEDGER_NET_WIRE_H
 #define DLEDGER_NET_WIRE_H
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "dledger/core/types.h"
 #include "proto/dledger.pb-c.h"
 

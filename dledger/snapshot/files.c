@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/clock.h"
-#include "common/crc.h"
-#include "common/folders.h"
-#include "common/mem.h"
+#include "common/base/clock.h"
+#include "common/base/crc.h"
+#include "common/base/mem.h"
+#include "common/files/folders.h"
 
 #define BLOCK        4096u
 #define NAP_MS       20u /* a job that is to end is found asleep for so long at most */

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 #define FILES_PATH_MAX  1024u
 #define FILES_PIECE_MAX (1u * 1024 * 1024) /* bytes read or written at a time */

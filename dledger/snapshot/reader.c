@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "dledger/snapshot/tar.h"
 #include "dledger/snapshot/writer.h"
 

@@ -9,8 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/crc.h"
-#include "common/mem.h"
+#include "common/base/crc.h"
+#include "common/base/mem.h"
 #include "dledger/store/members_record.h"
 
 #define HEAD           "ledgermq-snapshot "

@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 
 #define TAR_BLOCK_BYTES 512u
 #define TAR_END_BYTES   1024u

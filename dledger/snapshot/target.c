@@ -9,8 +9,8 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "common/folders.h"
-#include "common/mem.h"
+#include "common/base/mem.h"
+#include "common/files/folders.h"
 
 #define UNSYNCED_MAX 8u /* A file is synced so many files later, when the disk has had time to write it. */
 

@@ -8,8 +8,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "common/crc.h"
-#include "common/mem.h"
+#include "common/base/crc.h"
+#include "common/base/mem.h"
 #include "dledger/snapshot/tar.h"
 #include "dledger/snapshot/target.h"
 

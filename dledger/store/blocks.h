@@ -11,7 +11,7 @@
 #ifndef DLEDGER_STORE_BLOCKS_H
 #define DLEDGER_STORE_BLOCKS_H
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 #include "dledger/store/disk.h"
 
 #define BLOCKS_STAGE_BYTES (1u * 1024 * 1024) /* most bytes in one write */

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 
 #define CACHE_START        64u
 #define CACHE_ENTRY_CHARGE ((uint32_t)sizeof(struct dl_entry) + (uint32_t)sizeof(struct buf))

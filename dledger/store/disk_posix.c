@@ -12,8 +12,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "common/ensure.h"
-#include "common/folders.h"
+#include "common/base/ensure.h"
+#include "common/files/folders.h"
 #include "dledger/store/disk.h"
 
 #define PATH_BYTES (sizeof(((struct disk *)0)->root) + 64)

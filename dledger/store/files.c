@@ -5,7 +5,7 @@
 
 #include <errno.h>
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 
 static void unlink_file(struct files *f, struct file *file)
 {

@@ -24,10 +24,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/bytes.h"
-#include "common/crc.h"
-#include "common/log.h"
-#include "common/mem.h"
+#include "common/base/bytes.h"
+#include "common/base/crc.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
 #include "dledger/store/internal.h"
 
 #define INDEX_MAGIC      "LMINDEX\0"

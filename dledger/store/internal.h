@@ -25,7 +25,7 @@
 
 #include <pthread.h>
 
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "dledger/store/blocks.h"
 #include "dledger/store/cache.h"
 #include "dledger/store/files.h"

@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
-#include "common/mem.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
 
 #define REPLAY_BYTES   (1u * 1024 * 1024)
 #define LOAD_BYTES_MAX (4u * 1024 * 1024)

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "dledger/store/internal.h"
 
 #define SEGMENT_BYTES_MIN (64u * 1024)

@@ -6,7 +6,7 @@
  */
 #include <string.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "dledger/store/internal.h"
 
 static void push(struct member_lists *lists, const struct dl_members *members)

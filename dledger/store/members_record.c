@@ -1,7 +1,7 @@
 /* members_record.c - see members_record.h. */
 #include "dledger/store/members_record.h"
 
-#include "common/bytes.h"
+#include "common/base/bytes.h"
 #include "dledger/core/members.h"
 
 uint32_t dl_members_encode(const struct dl_members *members, uint8_t out[DL_MEMBERS_BYTES_MAX])

@@ -14,7 +14,7 @@
 
 #include <stddef.h>
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 #include "dledger/core/types.h"
 
 #define DL_MEMBERS_BYTES_MAX (25u + DL_PEERS_MAX * (8u + DL_HOST_MAX))

@@ -8,9 +8,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "common/bytes.h"
-#include "common/crc.h"
-#include "common/log.h"
+#include "common/base/bytes.h"
+#include "common/base/crc.h"
+#include "common/base/log.h"
 #include "dledger/store/blocks.h"
 #include "dledger/store/members_record.h"
 

@@ -47,7 +47,7 @@
 
 #include <stdbool.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "dledger/core/types.h"
 #include "dledger/store/disk.h"
 

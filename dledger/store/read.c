@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
-#include "common/mem.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
 #include "dledger/store/load.h"
 
 static bool inside(const struct dl_store *s, dl_pos_t pos, uint32_t len)

@@ -5,8 +5,8 @@
 
 #include <inttypes.h>
 
-#include "common/bytes.h"
-#include "common/crc.h"
+#include "common/base/bytes.h"
+#include "common/base/crc.h"
 #include "dledger/store/members_record.h"
 #include "dledger/store/store.h"
 

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "dledger/core/types.h"
 
 #define RECORD_MAGIC 0x31524d4cu /* "LMR1" */

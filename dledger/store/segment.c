@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/bytes.h"
-#include "common/crc.h"
-#include "common/mem.h"
+#include "common/base/bytes.h"
+#include "common/base/crc.h"
+#include "common/base/mem.h"
 #include "dledger/store/blocks.h"
 #include "dledger/store/store.h"
 

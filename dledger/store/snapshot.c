@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "dledger/store/internal.h"
 
 struct dl_segment_file *dl_store_segments(const struct dl_store *s, const struct dl_place *place,

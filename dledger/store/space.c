@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "dledger/store/internal.h"
 
 /* A segment can get a new file (shared.mutex held). */

@@ -19,7 +19,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "dledger/store/internal.h"
 
 /* ---- any worker ---- */

@@ -8,7 +8,7 @@
  *   meta    term and vote, so that a vote never stands behind data in a queue
  *   read    what is no longer in memory; files for the next segments
  *
- * With workers that have no thread (common/worker.h) and another disk (disk.h) the same code runs in the simulator.
+ * With workers that have no thread (common/runtime/worker.h) and another disk (disk.h) the same code runs in the simulator.
  *
  * A position is a byte in the endless log: the first record has position 0, each next one begins where the last
  * ended, whatever files hold them. So positions are the same on all replicas. A record is stored, and sent to
@@ -35,10 +35,10 @@
 #ifndef DLEDGER_STORE_STORE_H
 #define DLEDGER_STORE_STORE_H
 
-#include "common/buf.h"
-#include "common/bytes.h"
-#include "common/err.h"
-#include "common/worker.h"
+#include "common/base/buf.h"
+#include "common/base/bytes.h"
+#include "common/base/err.h"
+#include "common/runtime/worker.h"
 #include "dledger/core/core.h"
 #include "dledger/store/disk.h"
 

@@ -1,7 +1,7 @@
 /* unsynced.c - see unsynced.h. */
 #include "dledger/store/unsynced.h"
 
-#include "common/bytes.h"
+#include "common/base/bytes.h"
 
 #define BOOT_ID_MAX 64u
 

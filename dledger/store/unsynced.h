@@ -14,7 +14,7 @@
 #ifndef DLEDGER_STORE_UNSYNCED_H
 #define DLEDGER_STORE_UNSYNCED_H
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 #include "dledger/store/disk.h"
 
 #define UNSYNCED_PATH "unsynced"

@@ -8,9 +8,9 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "common/clock.h"
-#include "common/ensure.h"
-#include "common/json.h"
+#include "common/base/clock.h"
+#include "common/base/ensure.h"
+#include "common/json/json.h"
 
 #define WRONG_SHOWN      5u
 #define FIGURES_MAX      16u

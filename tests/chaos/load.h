@@ -10,7 +10,7 @@
 #define TESTS_CHAOS_LOAD_H
 
 #include "bench/client.h"
-#include "common/rng.h"
+#include "common/base/rng.h"
 
 #define LOAD_NUMBERS_MAX 100000u /* messages of one run */
 #define LOAD_SETTLE_MS   60000u  /* from the last send, until everything must be in place */

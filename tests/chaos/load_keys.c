@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/clock.h"
-#include "common/ensure.h"
+#include "common/base/clock.h"
+#include "common/base/ensure.h"
 #include "tests/chaos/load.h"
 
 #define TOPIC        "chaos_keys"

@@ -13,9 +13,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/clock.h"
-#include "common/codes.h"
-#include "common/ensure.h"
+#include "common/base/clock.h"
+#include "common/base/ensure.h"
+#include "common/protocol/codes.h"
 #include "tests/chaos/load.h"
 #include "tests/chaos/topic.h"
 #include "tools/common_hist.h"

@@ -14,10 +14,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/clock.h"
-#include "common/codes.h"
-#include "common/ensure.h"
-#include "common/json.h"
+#include "common/base/clock.h"
+#include "common/base/ensure.h"
+#include "common/json/json.h"
+#include "common/protocol/codes.h"
 #include "tests/chaos/load.h"
 #include "tests/chaos/topic.h"
 

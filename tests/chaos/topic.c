@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "tests/chaos/load.h"
 
 #define AT_ONCE 256u

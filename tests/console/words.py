@@ -30,7 +30,7 @@ def same_values_are_filled_in(_):
 
 def all_are_used(_):
     """A key is written out; or it is made as `area.${code}`, and a script or the server knows that code."""
-    sources = [path for room in ("console", "client/admin", "broker") for path in (web / "../.." / room).rglob("*.[ch]")]
+    sources = [path for room in ("console", "admin", "broker") for path in (web / "../.." / room).rglob("*.[ch]")]
     codes = set(re.findall(r"\w+", scripts + "".join(path.read_text() for path in sources)))
     written, areas = set(re.findall(KEY, scripts)), set(re.findall(r"`([\w.]+)\.\$\{", scripts))
     made = {key for key, _ in en for area, code in [key.rsplit(".", 1)] if area in areas and code in codes}
@@ -47,7 +47,7 @@ def none_is_missing(_):
 
 
 def the_doctor_has_the_sentences_of_mqadmin(_):
-    table = (web / "../../client/admin/doctor_report.c").read_text()
+    table = (web / "../../admin/doctor/doctor_report.c").read_text()
     checks = re.findall(r'\[CHECK_\w+\] = \{"(\w+)",\s+"(.*)",\s+"(.*)"\}', table)
     manual = (web / "../../docs/operate/doctor.md").read_text()
     assert checks and [check for check, _, _ in checks] == re.findall(r"^\| `(\w+)` \|", manual, re.M)

@@ -1,6 +1,6 @@
 /* fuzz_changes.c - arbitrary bytes as an answer to STATS_CHANGES. Required: a record that is read can be written, and
  * reads the same again. */
-#include "common/changes.h"
+#include "common/protocol/changes.h"
 
 static void round_trip(const struct change *c)
 {

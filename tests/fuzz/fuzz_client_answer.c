@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "client/internal.h"
-#include "common/codes.h"
+#include "common/protocol/codes.h"
 #include "tests/unit/client/stored.h"
 
 #define MESSAGES_MAX 64

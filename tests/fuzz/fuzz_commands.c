@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "broker/state/state.h"
-#include "common/log.h"
+#include "common/base/log.h"
 #include "proto/command.pb-c.h"
 #include "tests/lib/memory_checkpoint.h"
 

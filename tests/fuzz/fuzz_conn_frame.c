@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/bytes.h"
-#include "common/err.h"
-#include "common/framer.h"
+#include "common/base/bytes.h"
+#include "common/base/err.h"
+#include "common/net/framer.h"
 
 #define FRAME_MIN 6u
 #define FRAME_MAX 60000u

@@ -1,5 +1,5 @@
 /* fuzz_console.c - any text as path and query of a request to the console, and its halves as answers to compare. */
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "console/http/difference.h"
 #include "console/http/request.h"
 

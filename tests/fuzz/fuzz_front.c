@@ -8,18 +8,18 @@
  */
 #include <check.h>
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 
 /* The rig of the unit tests, without their runner. */
 #undef ck_assert_msg
 #define ck_assert_msg(cond, ...) ENSURE(cond)
 
-#include "broker/front/level.h"
-#include "broker/front/move.h"
-#include "broker/front/recall.h"
-#include "broker/state/keys.h"
-#include "common/log.h"
-#include "tests/unit/front/rig.h"
+#include "broker/delay/recall.h"
+#include "broker/retention/move.h"
+#include "broker/service/level.h"
+#include "broker/state/index/keys.h"
+#include "common/base/log.h"
+#include "tests/unit/broker/front/rig.h"
 
 #define REQUESTS_MAX 40
 #define KNOWN_MAX    8u

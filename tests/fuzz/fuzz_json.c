@@ -4,8 +4,8 @@
  */
 #include <stdlib.h>
 
-#include "common/conf.h"
-#include "common/json.h"
+#include "common/config/conf.h"
+#include "common/json/json.h"
 
 #define NODES_MAX     2000u
 #define OUT_MAX_BYTES (8u * 1024 * 1024)

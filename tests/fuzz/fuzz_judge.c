@@ -6,13 +6,13 @@
  */
 #include <check.h>
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 
 /* The fixture of the unit tests, without their runner. */
 #undef ck_assert_msg
 #define ck_assert_msg(cond, ...) ENSURE(cond)
 
-#include "tests/unit/access/court.h"
+#include "tests/unit/broker/access/court.h"
 
 static bool names_no(const struct remoting_cmd *cmd, const char *field)
 {

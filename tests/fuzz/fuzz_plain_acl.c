@@ -4,7 +4,7 @@
  */
 #include "broker/access/plain_acl.h"
 #include "broker/access/white_list.h"
-#include "common/log.h"
+#include "common/base/log.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
  */
 #include <stdlib.h>
 
-#include "common/remoting.h"
+#include "common/protocol/remoting.h"
 
 static struct remoting_cmd cmd, again;
 

@@ -1,7 +1,7 @@
 /*
  * fuzz_signature.c - any request is refused as it comes; signed by us it passes, with our key and no other.
  */
-#include "common/signature.h"
+#include "common/auth/signature.h"
 
 static struct remoting_cmd cmd;
 

@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "client/spooling.h"
-#include "common/crc.h"
-#include "common/log.h"
+#include "client/spool/spooling.h"
+#include "common/base/crc.h"
+#include "common/base/log.h"
 #include "tests/lib/fakespool.h"
 
 #define SLOT      "slot-0"

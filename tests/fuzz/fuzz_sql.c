@@ -4,8 +4,8 @@
  */
 #include <stdio.h>
 
-#include "broker/front/sql.h"
-#include "common/mem.h"
+#include "broker/filter/sql.h"
+#include "common/base/mem.h"
 
 /* What does not compile passes nothing. */
 static enum sql_verdict judge(struct str text, struct str properties)

@@ -3,9 +3,9 @@
  * the audit of these must come to a verdict. */
 #include <stdlib.h>
 
-#include "client/admin/verdict.h"
-#include "client/trace_record.h"
-#include "common/cut.h"
+#include "admin/stats/verdict.h"
+#include "client/telemetry/trace_record.h"
+#include "common/base/cut.h"
 
 static struct buf *written(const struct trace_record *r)
 {

@@ -11,7 +11,7 @@
 #ifndef TESTS_LIB_CERTS_H
 #define TESTS_LIB_CERTS_H
 
-#include "common/tls.h"
+#include "common/tls/tls.h"
 
 #define CERT_DAY_S    86400
 #define CERT_PATH_MAX 256

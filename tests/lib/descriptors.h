@@ -7,7 +7,7 @@
 
 #include <dirent.h>
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 
 static inline int descriptors_open(void)
 {

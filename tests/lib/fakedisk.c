@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 
 #define NAME_MAX_BYTES 48u
 #define HANDLES_MAX    512u

@@ -11,7 +11,7 @@
 
 #include <sys/stat.h>
 
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "dledger/store/disk.h"
 
 #define FAKEDISK_SECTOR 512u

@@ -1,9 +1,9 @@
-/* fakespool.c - see fakespool.h. Each function makes the calls that client/spool/disk.c makes. */
+/* fakespool.c - see fakespool.h. Each function makes the calls that client/spool/store/disk.c makes. */
 #include "tests/lib/fakespool.h"
 
 #include <stdio.h>
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 
 static struct fakedisk *fake_of(struct spool_disk *d)
 {

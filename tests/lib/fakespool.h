@@ -1,8 +1,8 @@
-/* fakespool.h - a fakedisk behind the door of the local spool (client/spool/disk.h). One slot is locked at a time. */
+/* fakespool.h - a fakedisk behind the door of the local spool (client/spool/store/disk.h). One slot is locked at a time. */
 #ifndef TESTS_LIB_FAKESPOOL_H
 #define TESTS_LIB_FAKESPOOL_H
 
-#include "client/spool/disk.h"
+#include "client/spool/store/disk.h"
 #include "tests/lib/fakedisk.h"
 
 struct fakespool {

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "common/table.h"
+#include "common/base/table.h"
 
 struct pair {
     UT_hash_handle hh;

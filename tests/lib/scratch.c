@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 
 void scratch_dir(char *path, size_t size)
 {

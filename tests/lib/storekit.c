@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "dledger/store/segment.h"
 
 static void on_persisted(void *arg, dl_index_t index, dl_term_t term)

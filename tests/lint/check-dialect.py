@@ -15,7 +15,7 @@ RULES = [
 
 # The log's store syncs the parent itself, through a disk that the simulator replaces.
 MKDIR = re.compile(r"(?<![>\w])mkdir(?:at)?\(")
-MAY_MKDIR = ("common/folders.c", "dledger/store/disk_posix.c", "tests/", "bench/")
+MAY_MKDIR = ("common/files/folders.c", "dledger/store/disk_posix.c", "tests/", "bench/")
 
 BLOCK = re.compile(r"(?!(?:typedef|static const|const|struct|enum|union)\b.*[^)] \{$).*\{")
 DECLARATION = re.compile(

@@ -10,7 +10,7 @@ import tree
 FOLDER = "docs/reference/errors"
 INDEX = f"{FOLDER}/README.md"
 # The file, its enum, and what stands before a name there but not in the catalogue.
-SOURCES = [("client/ledgermq.h", "lmq_status", ""), ("common/codes.h", "response_code", "RC_")]
+SOURCES = [("client/ledgermq.h", "lmq_status", ""), ("common/protocol/codes.h", "response_code", "RC_")]
 PARTS = ["```text\n", "| cause | what to do |", "**Stored?**", "**Try again?**"]
 
 

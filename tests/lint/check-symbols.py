@@ -41,6 +41,6 @@ def undefined(archive):
 complaints = [f"libdlcore.a({o}): calls {s}; the core may only call {', '.join(sorted(CORE_MAY_CALL))}"
               for o, s in undefined("libdlcore.a") if s not in CORE_MAY_CALL]
 for lib in ("libdlstore.a", "libdlnet.a", "libdledger.a", "libmqstate.a", "libmqfront.a", "libmqnamesrv.a"):
-    complaints += [f"{lib}({o}): calls {s}; ask common/clock.h or common/rng.h"
+    complaints += [f"{lib}({o}): calls {s}; ask common/base/clock.h or common/base/rng.h"
                    for o, s in undefined(lib) if s in TIME_AND_CHANCE]
 tree.verdict(complaints)

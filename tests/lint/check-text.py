@@ -9,7 +9,7 @@ LATER = re.compile(r"\b(TODO|FIXME|XXX)\b")
 # mem.h stops the process with a message when there is no memory; nobody else need think of it. The client library
 # lives in other people's programs, and tells them.
 MEMORY = re.compile(r"\b(malloc|calloc|realloc|strdup|strndup)\(")
-OURS = re.compile(r"(broker|common|dledger|nameserver|routes|tools)/(?!mem\.h).*\.[ch]$")
+OURS = re.compile(r"(broker|common|dledger|nameserver|routes|tools)/(?!base/mem\.h).*\.[ch]$")
 CODE = (".c", ".h", ".proto", ".sh", ".py", ".mk", ".ac", ".java", ".go", ".js", "Makefile")
 
 MACHINE = [
@@ -30,7 +30,7 @@ for name in tree.files():
         if name.endswith(CODE) and LATER.search(line):
             complaints.append(f"{name}:{number}: {LATER.search(line)[1]}: do it or make it an issue")
         if OURS.match(name) and MEMORY.search(line):
-            complaints.append(f"{name}:{number}: memory comes from common/mem.h")
+            complaints.append(f"{name}:{number}: memory comes from common/base/mem.h")
         complaints += [f"{name}:{number}: {what}: {line.strip()[:100]}" for pattern, what in MACHINE
                        if pattern.search(line)]
 tree.verdict(complaints)

@@ -1,7 +1,7 @@
 /* accounts.c - see accounts.h. */
 #include "tests/sim/accounts.h"
 
-#include "broker/state/accounts.h"
+#include "broker/state/tables/accounts.h"
 #include "proto/command.pb-c.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/replica.h"

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/crc.h"
+#include "common/base/crc.h"
 #include "tests/sim/checks_private.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/draining.h"

@@ -1,5 +1,5 @@
 /* checks_disk.c - the part of checks.h about what a disk holds, and what a start finds there: R8, R12, D2, A1, A2. */
-#include "common/crc.h"
+#include "common/base/crc.h"
 #include "dledger/store/meta.h"
 #include "tests/sim/checks_private.h"
 #include "tests/sim/rot.h"

@@ -1,8 +1,8 @@
 /* draining.c - see draining.h. */
 #include "tests/sim/draining.h"
 
-#include "broker/front/drain_batch.h"
-#include "common/mem.h"
+#include "broker/scaling/drain_batch.h"
+#include "common/base/mem.h"
 #include "tests/sim/ring.h"
 
 #define LOOK_US      (100 * MS)

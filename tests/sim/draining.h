@@ -1,6 +1,6 @@
 /*
  * draining.h - in some runs, the clients' topic is drained into a wider one all the time. The batches are the
- * product's (broker/front/drain_batch.h). Whoever serves proposes them without waiting for the
+ * product's (broker/scaling/drain_batch.h). Whoever serves proposes them without waiting for the
  * last, so many come twice.
  *
  *   B17 the copies are the stored messages, each once and in their order; only forgotten ones may be missing

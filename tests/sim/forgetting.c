@@ -1,8 +1,8 @@
 /* forgetting.c - see forgetting.h. */
 #include "tests/sim/forgetting.h"
 
-#include "broker/front/forget.h"
-#include "common/mem.h"
+#include "broker/retention/forget.h"
+#include "common/base/mem.h"
 #include "proto/command.pb-c.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/network.h"

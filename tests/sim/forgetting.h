@@ -1,5 +1,5 @@
 /*
- * forgetting.h - the log forgets its oldest part. Here is what the leader does for that in broker/front/retention.c:
+ * forgetting.h - the log forgets its oldest part. Here is what the leader does for that in broker/retention/retention.c:
  * it proposes CMD_LOG_FORGET, more often than that, and up to the last thing allowed. What every replica then does with
  * its files is in replica.c. The rules (docs/internals/testing.md):
  *

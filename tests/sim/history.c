@@ -5,8 +5,8 @@
 
 #include <stdio.h>
 
-#include "broker/state/keys.h"
-#include "common/mem.h"
+#include "broker/state/index/keys.h"
+#include "common/base/mem.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/replica.h"
 #include "tests/sim/ring.h"

@@ -4,7 +4,7 @@
  */
 #include "tests/sim/later_clients.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "proto/command.pb-c.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/history.h"

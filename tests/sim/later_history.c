@@ -6,8 +6,8 @@
 
 #include <sys/param.h>
 
-#include "common/codes.h"
-#include "common/mem.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"
 #include "tests/sim/history.h"
 #include "tests/sim/replica.h"

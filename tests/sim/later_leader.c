@@ -8,7 +8,7 @@
  */
 #include "tests/sim/later_leader.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "proto/command.pb-c.h"
 #include "tests/sim/history.h"
 #include "tests/sim/later_clients.h"

@@ -1,6 +1,6 @@
 /*
  * later_leader.h - what a leader does about messages that wait: it delivers those that are due, asks the senders of
- * transactions that are undecided, and gives up those who never say. In the product this is broker/front/deliver.c.
+ * transactions that are undecided, and gives up those who never say. In the product this is broker/delay/deliver.c.
  */
 #ifndef TESTS_SIM_LATER_LEADER_H
 #define TESTS_SIM_LATER_LEADER_H

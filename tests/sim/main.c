@@ -20,8 +20,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/ensure.h"
-#include "common/log.h"
+#include "common/base/ensure.h"
+#include "common/base/log.h"
 #include "tests/sim/accounts.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/clients.h"

@@ -11,8 +11,8 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "broker/state/levels.h"
-#include "common/mem.h"
+#include "broker/state/base/levels.h"
+#include "common/base/mem.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/replica.h"

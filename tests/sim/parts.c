@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "broker/front/forget.h"
-#include "broker/install.h"
+#include "broker/retention/forget.h"
+#include "broker/snapshot/install.h"
 #include "broker/start_state.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/forgetting.h"

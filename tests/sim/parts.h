@@ -9,9 +9,9 @@
 #define TESTS_SIM_PARTS_H
 
 #include "broker/async_flush.h"
-#include "broker/copies.h"
-#include "broker/repair.h"
+#include "broker/repair/repair.h"
 #include "broker/rescue.h"
+#include "broker/snapshot/copies.h"
 #include "tests/sim/replica.h"
 
 struct replica {

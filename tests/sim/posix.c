@@ -8,7 +8,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "tests/sim/stand_in.h"
 
 #define FIRST_FD   1000000 /* lower descriptors are real ones, such as stderr */

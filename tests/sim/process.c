@@ -1,7 +1,7 @@
 /* process.c - see process.h. Events carry the number of the life, or of the timer's start, that they are meant for. */
 #include "tests/sim/process.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "tests/sim/stand_in.h"
 
 #define WORKERS_MAX 8u

@@ -1,5 +1,5 @@
 /*
- * process.h - the loop and the threads of one simulated process. It stands in for the timers of common/loop.h and for
+ * process.h - the loop and the threads of one simulated process. It stands in for the timers of common/runtime/loop.h and for
  * worker_new, so the product's code gets its time and its workers as it does anywhere.
  *
  * Each worker is one without a thread. A submitted job runs when the simulated disk has taken its time, and some time
@@ -9,7 +9,7 @@
 #ifndef TESTS_SIM_PROCESS_H
 #define TESTS_SIM_PROCESS_H
 
-#include "common/worker.h"
+#include "common/runtime/worker.h"
 #include "tests/sim/world.h"
 
 struct process_hooks {

@@ -4,7 +4,7 @@
  */
 #include "tests/sim/readers.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "tests/sim/history.h"
 #include "tests/sim/replica.h"
 

@@ -7,7 +7,7 @@
 #include <pthread.h>
 #include <semaphore.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "dledger/net/peers.h"
 #include "tests/sim/network.h"
 #include "tests/sim/parts.h"

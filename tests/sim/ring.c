@@ -1,7 +1,7 @@
 /* ring.c - see ring.h. */
 #include "tests/sim/ring.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 
 static uint64_t all_bytes;
 

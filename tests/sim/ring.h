@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 
 #define RING_ROWS (1u << 20)
 

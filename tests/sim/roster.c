@@ -1,7 +1,7 @@
 /* roster.c - see roster.h. An entry is known by its index and term. */
 #include "tests/sim/roster.h"
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "dledger/store/members_record.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/replica.h"

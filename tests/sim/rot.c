@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 #include "dledger/store/meta.h"
 #include "dledger/store/segment.h"
 #include "tests/sim/replica.h"

@@ -11,8 +11,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "client/spool/store.h"
-#include "common/mem.h"
+#include "client/spool/store/store.h"
+#include "common/base/mem.h"
 #include "tests/lib/fakespool.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/history.h"

@@ -9,9 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/state/lmdb_check.h"
-#include "common/crc.h"
-#include "common/mem.h"
+#include "broker/state/checkpoint/lmdb_check.h"
+#include "common/base/crc.h"
+#include "common/base/mem.h"
 #include "dledger/snapshot/files.h"
 #include "tests/sim/stand_in.h"
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/state/state.h"
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 #include "tests/sim/clients.h"
 
 #define HEAP_MAX          4000000u

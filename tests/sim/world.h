@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "dledger/core/types.h"
 
 #define SIM_REPLICAS_MAX 12 /* machines in one run; a new member has a new id */

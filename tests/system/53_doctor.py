@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`mqadmin doctor` and the console's /doctor on real servers. tests/unit/admin/test_doctor.c has each check."""
+"""`mqadmin doctor` and the console's /doctor on real servers. tests/unit/admin/doctor/test_doctor.c has each check."""
 
 import json
 import os

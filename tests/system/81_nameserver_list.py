@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Broker, console and mqadmin follow a list of nameservers that changes, and say NoNameserver when none answers.
 
-The library's part is in tests/unit/client/test_sources.c, a DNS answer that changes in tests/unit/common/test_namesrv_list.c."""
+The library's part is in tests/unit/client/route/test_sources.c, a DNS answer that changes in tests/unit/common/rpc/test_namesrv_list.c."""
 
 import http.server
 import json

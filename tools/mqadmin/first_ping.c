@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "common/escape.h"
-#include "common/namesrv_alarm.h"
+#include "common/base/escape.h"
+#include "common/rpc/namesrv_alarm.h"
 
 #define PING_TIMEOUT_MS 4000u
 #define TURN_MS         50u

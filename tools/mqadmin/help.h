@@ -2,7 +2,7 @@
 #ifndef TOOLS_MQADMIN_HELP_H
 #define TOOLS_MQADMIN_HELP_H
 
-#include "tools/mqadmin/verb.h"
+#include "tools/mqadmin/cli/verb.h"
 
 typedef void help_page(const struct admin_subject *const *subjects);
 

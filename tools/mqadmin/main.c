@@ -5,11 +5,11 @@
 #include <signal.h>
 #include <stdlib.h>
 
-#include "client/login.h"
-#include "common/clock.h"
-#include "common/escape.h"
-#include "common/log.h"
-#include "common/version.h"
+#include "client/base/login.h"
+#include "common/base/clock.h"
+#include "common/base/escape.h"
+#include "common/base/log.h"
+#include "common/base/version.h"
 #include "tools/mqadmin/first_ping.h"
 #include "tools/mqadmin/help.h"
 #include "tools/mqadmin/refused.h"

@@ -1,8 +1,8 @@
 /* refused.c - see refused.h. */
 #include "tools/mqadmin/refused.h"
 
-#include "common/unsupported.h"
-#include "tools/mqadmin/verb.h"
+#include "common/protocol/unsupported.h"
+#include "tools/mqadmin/cli/verb.h"
 
 static const struct {
     const char *verbs;

@@ -1,10 +1,10 @@
 /* whole.c - see whole.h. */
 #include "tools/mqadmin/whole.h"
 
-#include "client/admin/absent.h"
-#include "common/escape.h"
-#include "tools/mqadmin/ask.h"
-#include "tools/mqadmin/dry_run.h"
+#include "admin/absent.h"
+#include "common/base/escape.h"
+#include "tools/mqadmin/cli/ask.h"
+#include "tools/mqadmin/cli/dry_run.h"
 
 #define CURE "if it is gone for good, see cleanBrokerMetadata"
 

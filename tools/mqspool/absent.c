@@ -1,10 +1,10 @@
 /* absent.c - see absent.h. */
 #include "tools/mqspool/absent.h"
 
-#include "client/route_cache.h"
-#include "client/spooling.h"
-#include "common/codes.h"
-#include "common/mem.h"
+#include "client/route/route_cache.h"
+#include "client/spool/spooling.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
 
 #define QUESTIONS_MAX 64u /* the others are asked with a later look at their routes */
 #define ANSWER_MS     3000u

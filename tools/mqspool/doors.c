@@ -4,12 +4,12 @@
 #include <limits.h>
 #include <stdio.h>
 
-#include "common/cut.h"
-#include "common/descriptors.h"
-#include "common/format_version.h"
-#include "common/log.h"
-#include "common/mem.h"
-#include "common/whole_file.h"
+#include "common/base/cut.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/files/format_version.h"
+#include "common/files/whole_file.h"
+#include "common/runtime/descriptors.h"
 
 /* Of `ports` and the keys beside it. Version 1 is not written, because the release that brought it refuses comments. */
 #define FILE_FORMAT     1u

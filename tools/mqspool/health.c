@@ -1,9 +1,9 @@
 /* health.c - see health.h. */
 #include "tools/mqspool/health.h"
 
-#include "common/descriptors.h"
-#include "common/http.h"
-#include "common/metrics.h"
+#include "common/http/http.h"
+#include "common/runtime/descriptors.h"
+#include "common/runtime/metrics.h"
 #include "tools/mqspool/doors.h"
 
 #define PREFIX "ledgermq_spool_"

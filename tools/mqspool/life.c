@@ -6,9 +6,9 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "common/folders.h"
-#include "common/http.h"
-#include "common/mem.h"
+#include "common/base/mem.h"
+#include "common/files/folders.h"
+#include "common/http/http.h"
 #include "tools/mqspool/absent.h"
 #include "tools/mqspool/doors.h"
 #include "tools/mqspool/health.h"

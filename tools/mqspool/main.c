@@ -4,10 +4,10 @@
  */
 #include <signal.h>
 
+#include "common/base/log.h"
 #include "common/daemon.h"
-#include "common/http_server.h"
-#include "common/log.h"
-#include "common/namesrv_list.h"
+#include "common/http/http_server.h"
+#include "common/rpc/namesrv_list.h"
 #include "tools/mqspool/life.h"
 
 static const char usage[] =

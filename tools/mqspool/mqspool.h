@@ -9,7 +9,7 @@
 #define TOOLS_MQSPOOL_MQSPOOL_H
 
 #include "client/internal.h"
-#include "common/worker.h"
+#include "common/runtime/worker.h"
 #include "tools/mqspool/settings.h"
 
 /* The broker in the route of a topic about which nothing is known. Its address is listenPort. */

@@ -1,8 +1,8 @@
 /* passage.c - see passage.h. */
 #include "tools/mqspool/passage.h"
 
-#include "common/codes.h"
-#include "common/mem.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
 
 #define ANSWER_MS         2700u /* clients wait 3 s; a broker without a leader gives its own reason after 2.5 s */
 #define HURRIED_MS        800u

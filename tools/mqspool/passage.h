@@ -3,7 +3,7 @@
  * cluster and back.
  *
  * A broker knows a client by its connection: that is where it sends its own requests, and the client has left when it
- * closes. So each connection of an application has a line of its own (client/line.h) to the replicas of its group, or
+ * closes. So each connection of an application has a line of its own (client/rpc/line.h) to the replicas of its group, or
  * to the nameservers if it came to listenPort. The line goes on to the next replica when one fails, and follows the
  * leader.
  *

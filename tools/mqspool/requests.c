@@ -1,8 +1,8 @@
 /* requests.c - see requests.h. A code without a row passes through, and is never sent a second time. */
 #include "tools/mqspool/requests.h"
 
-#include "common/codes.h"
-#include "common/mem.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
 #include "tools/mqspool/doors.h"
 #include "tools/mqspool/passage.h"
 #include "tools/mqspool/routes.h"

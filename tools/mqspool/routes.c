@@ -6,10 +6,10 @@
  */
 #include "tools/mqspool/routes.h"
 
-#include "client/spooling.h"
-#include "common/codes.h"
-#include "common/json_put.h"
-#include "common/mem.h"
+#include "client/spool/spooling.h"
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
+#include "common/protocol/codes.h"
 #include "tools/mqspool/doors.h"
 
 #define ASK_MS          1200u /* of the 3 s that a first send has; spoolAfterMs follows */

@@ -13,8 +13,8 @@
 #ifndef TOOLS_MQSPOOL_SEEN_H
 #define TOOLS_MQSPOOL_SEEN_H
 
-#include "common/bytes.h"
-#include "common/worker.h"
+#include "common/base/bytes.h"
+#include "common/runtime/worker.h"
 
 struct seen;
 

@@ -7,11 +7,11 @@
  */
 #include "tools/mqspool/sends.h"
 
-#include "client/foreign.h"
-#include "common/codes.h"
-#include "common/mem.h"
-#include "common/send_header.h"
-#include "common/unsupported.h"
+#include "client/producer/foreign.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/send_header.h"
+#include "common/protocol/unsupported.h"
 #include "tools/mqspool/passage.h"
 #include "tools/mqspool/seen.h"
 

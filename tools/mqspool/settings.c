@@ -4,10 +4,10 @@
 #include <limits.h>
 #include <stdarg.h>
 
-#include "client/wire.h"
-#include "common/addr.h"
-#include "common/cut.h"
-#include "common/tls.h"
+#include "client/message/wire.h"
+#include "common/base/cut.h"
+#include "common/net/addr.h"
+#include "common/tls/tls.h"
 
 #define CERTIFICATE_RELOAD_MS 1000
 

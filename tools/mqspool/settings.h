@@ -3,9 +3,9 @@
 #define TOOLS_MQSPOOL_SETTINGS_H
 
 #include "client/ledgermq.h"
-#include "common/conf.h"
-#include "common/credentials.h"
-#include "common/tls_settings.h"
+#include "common/auth/credentials.h"
+#include "common/config/conf.h"
+#include "common/tls/tls_settings.h"
 
 struct settings {
     char *namesrv, *data_dir, *listen_host, *http_host, *given_up, *client_options, *key_file, *tls_file;

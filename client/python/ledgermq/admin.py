@@ -24,7 +24,7 @@ LONG_TOPIC_MAGIC = 0xDAA320AB  # of stored messages whose topic has two bytes fo
 
 
 def _replicas(addresses: dict[str, str]) -> list[tuple[int, str]]:
-    """By id. Where id 0 is a group address, the leader's own address takes its place (common/broker_ids.h)."""
+    """By id. Where id 0 is a group address, the leader's own address takes its place (common/protocol/broker_ids.h)."""
     by_id = {int(number): address for number, address in addresses.items()}
     leader_id = 2000000
     if leader_id in by_id:

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/clock.h"
-#include "common/mem.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
 
 /* A sync takes long enough for other threads to act meanwhile, and for a cut to fall into it. */
 #define SYNC_US 1000u

@@ -26,7 +26,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 
 #define COMMAND_BYTES 512
 

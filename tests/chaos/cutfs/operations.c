@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/mem.h"
+#include "common/base/mem.h"
 
 #define BLOCK 4096u
 /* The kernel may cache all but the root and its entries: a power cut gives every other node a new number. */

@@ -21,7 +21,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "common/ensure.h"
+#include "common/base/ensure.h"
 
 __typeof__(fdatasync) __real_fdatasync, __wrap_fdatasync;
 __typeof__(pwritev) __real_pwritev, __wrap_pwritev;

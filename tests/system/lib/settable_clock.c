@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/clock.h"
+#include "common/base/clock.h"
 
 /* The linker's option --wrap prescribes these two symbols. */
 uint64_t real_wall_ms(void) __asm__("__real_clock_wall_ms");

@@ -19,8 +19,8 @@
 #include <string.h>
 
 #include "client/ledgermq.h"
-#include "common/clock.h"
-#include "common/mem.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
 
 static lmq_client *client;
 static lmq_producer *producer;

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/admin/summary.h"
+#include "admin/stats/summary.h"
 
 #define NOW 1000000u
 

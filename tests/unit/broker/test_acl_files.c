@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "broker/acl_files.h"
-#include "common/clock.h"
-#include "common/log.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
 #include "tests/lib/scratch.h"
 
 static char home[PATH_MAX];

@@ -8,11 +8,11 @@
 #include <unistd.h>
 
 #include "broker/start_state.h"
-#include "broker/state/record.h"
-#include "common/log.h"
+#include "broker/state/base/record.h"
+#include "common/base/log.h"
 #include "tests/lib/scratch.h"
 #include "tests/lib/storekit.h"
-#include "tests/unit/state/fixture.h"
+#include "tests/unit/broker/state/fixture.h"
 
 #define ENTRIES 300u
 #define BODY    600u /* bytes: the log has several segments */

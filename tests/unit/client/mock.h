@@ -12,9 +12,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/codes.h"
-#include "common/conn.h"
-#include "common/remoting.h"
+#include "common/net/conn.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/remoting.h"
 
 #define MOCK_SILENT     -1 /* no answer */
 #define MOCK_CLOSE      -2 /* the connection is closed */

@@ -10,8 +10,8 @@
 #include <sched.h>
 #include <stdatomic.h>
 
-#include "common/log.h"
-#include "common/loop.h"
+#include "common/base/log.h"
+#include "common/runtime/loop.h"
 
 static struct loop *loop; /* of the mocks */
 static pthread_t thread;

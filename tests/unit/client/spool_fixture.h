@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "client/sending.h"
-#include "client/spool/reader.h"
-#include "common/clock.h"
+#include "client/producer/sending.h"
+#include "client/spool/store/reader.h"
+#include "common/base/clock.h"
 #include "tests/lib/scratch.h"
 #include "tests/unit/client/mock.h"
 #include "tests/unit/client/mock_thread.h"

@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 
-#include "client/wire.h"
-#include "common/crc.h"
+#include "client/message/wire.h"
+#include "common/base/crc.h"
 
 /* A message as a broker stores it (V1, IPv4). */
 static inline size_t make_stored(uint8_t *to, size_t size, struct str topic, int32_t sys_flag,

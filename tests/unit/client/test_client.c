@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "client/ledgermq.h"
-#include "common/clock.h"
-#include "common/log.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
 #include "tests/unit/client/mock.h"
 #include "tests/unit/client/mock_thread.h"
 

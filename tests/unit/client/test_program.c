@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "client/internal.h"
-#include "common/log.h"
+#include "common/base/log.h"
 
 static lmq_client *client;
 static lmq_error error;

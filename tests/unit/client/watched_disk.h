@@ -11,8 +11,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "client/spool/disk.h"
-#include "client/spool/record.h"
+#include "client/spool/store/disk.h"
+#include "client/spool/store/record.h"
 
 static struct spool_disk watched;
 static atomic_int unsynced_records, unsynced_names;

@@ -12,10 +12,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/clock.h"
-#include "common/conn_internal.h"
-#include "common/log.h"
-#include "common/net_threads.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/net/conn_internal.h"
+#include "common/net/net_threads.h"
 #include "tests/lib/descriptors.h"
 
 #define DEADLINE_MS 60000u

@@ -9,8 +9,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/clock.h"
-#include "common/log.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
 #include "dledger/net/peers.h"
 #include "dledger/node.h"
 #include "tests/lib/scratch.h"

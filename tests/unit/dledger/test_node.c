@@ -4,7 +4,7 @@
  */
 #include <fcntl.h>
 
-#include "common/log.h"
+#include "common/base/log.h"
 #include "dledger/store/record.h"
 #include "tests/unit/dledger/cluster.h"
 

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/clock.h"
-#include "common/codes.h"
-#include "common/log.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/protocol/codes.h"
 #include "nameserver/handlers.h"
 #include "nameserver/nameserver.h"
 #include "tests/lib/scratch.h"

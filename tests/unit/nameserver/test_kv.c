@@ -8,7 +8,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "nameserver/kv_store.h"
 #include "tests/lib/descriptors.h"
 #include "tests/lib/scratch.h"

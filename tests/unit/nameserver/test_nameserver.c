@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/caller.h"
-#include "common/clock.h"
-#include "common/codes.h"
-#include "common/log.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/protocol/codes.h"
+#include "common/rpc/caller.h"
 #include "nameserver/handlers.h"
 #include "nameserver/nameserver.h"
 #include "routes/routes_internal.h"

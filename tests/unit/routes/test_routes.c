@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/broker_ids.h"
+#include "common/protocol/broker_ids.h"
 #include "routes/routes.h"
 
 #define JSON_MAX (64u * 1024 * 1024)

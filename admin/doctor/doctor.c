@@ -1,0 +1,478 @@
+/* doctor.c - see doctor.h. A key that a server does not send gives no finding; that it is old gives one. */
+#include "admin/doctor/doctor.h"
+
+#include <stdio.h>
+
+#include "common/base/cut.h"
+#include "common/base/mem.h"
+#include "common/protocol/quorum.h"
+#include "common/runtime/descriptors.h"
+
+#define HOUR_MS                   INT64_C(3600000)
+#define DAY_MS                    (24 * HOUR_MS)
+#define CERTIFICATE_WARNING_DAYS  21
+#define CERTIFICATE_CRITICAL_DAYS 7
+#define DISK_LIMIT_PERCENT        85 /* of a broker that does not tell its setting */
+#define DISK_MARGIN_PERCENT       10
+#define SKEW_MS                   1000
+#define DELETIONS_SHOWN           3u
+#define NUMBER_MAX                (INT64_C(1) << 60) /* sums of servers' numbers cannot overflow */
+
+struct exam {
+    const struct doctor_facts *facts;
+    struct doctor_report *report;
+    int64_t backup_hours;
+    int64_t median_offset_ms; /* of all clocks from ours */
+};
+
+/* ---- reading the facts ---- */
+
+static const struct json *root_of(const struct json_doc *doc)
+{
+    return doc ? json_root(doc) : NULL;
+}
+
+static const struct json *table_of(const struct server_facts *s)
+{
+    return json_get(root_of(s->info), "table");
+}
+
+/* 0 if it is absent or absurd. */
+static int64_t number_in(const struct json *object, const char *key)
+{
+    int64_t number = json_get_i64(object, key, 0);
+    return number > 0 && number < NUMBER_MAX ? number : 0;
+}
+
+/* Ages are measured by the clock that has noted the time. */
+static int64_t now_at(const struct exam *e, const struct json *table)
+{
+    int64_t own_ms = number_in(table, "serverTime");
+    return own_ms > 0 ? own_ms : e->facts->now_ms;
+}
+
+static bool is_recent(const struct exam *e, const struct json *table, const char *key, int64_t span_ms)
+{
+    return number_in(table, key) > 0 && now_at(e, table) - number_in(table, key) < span_ms;
+}
+
+static bool is_loopback(const char *address)
+{
+    char host[ADDR_HOST_MAX];
+    uint16_t port;
+    return addr_split(str_of(address), host, sizeof host, &port) == 0 && addr_is_loopback(host);
+}
+
+static struct doctor_place place_of(struct str broker, struct str replica, const char *address)
+{
+    struct doctor_place place = {0};
+    (void)str_copy(broker, place.broker, sizeof place.broker);
+    (void)str_copy(replica, place.replica, sizeof place.replica);
+    (void)str_copy(str_of(address), place.address, sizeof place.address);
+    return place;
+}
+
+/* A follower is registered under its number plus one. The leader has 0, so only it can tell its name. */
+static struct doctor_place replica_place(const struct group_facts *g, uint32_t i)
+{
+    char id[24] = "";
+    if (g->route.replicas[i].id > 0)
+        snprintf(id, sizeof id, "n%lld", (long long)g->route.replicas[i].id - 1);
+    struct str name = id[0] != '\0' ? str_of(id) : json_get_str(root_of(g->replicas[i].status), "self");
+    return place_of(str_of(g->route.name), name, g->replicas[i].address);
+}
+
+/* The status of the replica that serves in the highest term, or NULL. */
+static const struct json *leader_of(const struct group_facts *g)
+{
+    const struct json *leader = NULL;
+    for (uint32_t i = 0; i < g->route.replica_count; i++) {
+        const struct json *status = root_of(g->replicas[i].status);
+        if (json_get_bool(status, "serving", false) && number_in(status, "term") >= number_in(leader, "term"))
+            leader = status;
+    }
+    return leader;
+}
+
+static void add_with_text(const struct exam *e, enum doctor_check check, enum doctor_severity severity,
+                          const struct doctor_place *at, const char *name, struct str text)
+{
+    doctor_set_text(doctor_report_add(e->report, check, severity, at), name, text);
+}
+
+static void add_with_cause(const struct exam *e, enum doctor_check check, enum doctor_severity severity,
+                           const struct doctor_place *at, const struct server_facts *s)
+{
+    add_with_text(e, check, severity, at, "cause", str_of(s->cause.text));
+}
+
+static void add_if(const struct exam *e, bool holds, enum doctor_check check, enum doctor_severity severity,
+                   const struct doctor_place *at)
+{
+    if (holds)
+        doctor_report_add(e->report, check, severity, at);
+}
+
+/* ---- clocks ---- */
+
+/* False: the server does not tell its time, or took too long to be compared. */
+static bool clock_offset(const struct server_facts *s, int64_t *offset_ms)
+{
+    int64_t time_ms = number_in(table_of(s), "serverTime");
+    *offset_ms = time_ms - s->asked_ms - s->round_trip_ms / 2;
+    return time_ms > 0 && s->round_trip_ms <= SKEW_MS;
+}
+
+static int by_value(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    return (x > y) - (x < y);
+}
+
+/* Our own clock is one of them. Of two middle ones, that nearer to ours is taken. */
+static int64_t median_offset(const struct doctor_facts *facts)
+{
+    int64_t *offsets = mem_new(1 + facts->nameserver_count + (size_t)facts->group_count * ROUTE_REPLICAS_MAX,
+                               sizeof *offsets);
+    size_t count = 1;
+    for (uint32_t i = 0; i < facts->nameserver_count; i++)
+        count += clock_offset(&facts->nameservers[i], &offsets[count]);
+    for (uint32_t i = 0; i < facts->group_count; i++)
+        for (uint32_t j = 0; j < facts->groups[i].route.replica_count; j++)
+            count += clock_offset(&facts->groups[i].replicas[j], &offsets[count]);
+    qsort(offsets, count, sizeof *offsets, by_value);
+    int64_t low = offsets[(count - 1) / 2], high = offsets[count / 2];
+    free(offsets);
+    return llabs(low) < llabs(high) ? low : high;
+}
+
+static void check_clock(const struct exam *e, int64_t offset_ms, int64_t round_trip_ms,
+                        enum doctor_check check, const struct doctor_place *at)
+{
+    int64_t skew_ms = offset_ms - e->median_offset_ms;
+    if (llabs(skew_ms) <= SKEW_MS + round_trip_ms / 2)
+        return;
+    char seconds[32];
+    snprintf(seconds, sizeof seconds, "%+.1f", (double)skew_ms / 1000);
+    add_with_text(e, check, check == CHECK_CLOCK_SKEW ? DOCTOR_WARNING : DOCTOR_NOTE, at, "seconds",
+                  str_of(seconds));
+}
+
+/* ---- any server ---- */
+
+static void check_descriptors(const struct exam *e, const struct json *table, const struct doctor_place *at)
+{
+    int64_t clients = number_in(table, "clientDescriptors"), wanted = number_in(table, "connectionsMax");
+    if (clients < wanted) {
+        struct doctor_finding *f = doctor_report_add(e->report, CHECK_FEW_DESCRIPTORS, DOCTOR_WARNING, at);
+        doctor_set_number(f, "limit", number_in(table, "descriptorLimit"));
+        doctor_set_number(f, "clients", clients);
+        doctor_set_number(f, "wanted", wanted + DESCRIPTORS_RESERVE_MAX);
+    }
+    if (is_recent(e, table, "connectionRefusedTime", HOUR_MS))
+        doctor_set_number(doctor_report_add(e->report, CHECK_CONNECTIONS_REFUSED, DOCTOR_WARNING, at), "n",
+                          number_in(table, "connectionsRefused"));
+}
+
+static void check_certificates(const struct exam *e, const struct json *table, const struct doctor_place *at)
+{
+    add_if(e, json_get_bool(table, "tlsFilesRefused", false), CHECK_CERTIFICATE_NOT_RELOADED, DOCTOR_WARNING,
+           at);
+    int64_t expires_ms = number_in(table, "tlsExpiryTimestamp"), left_ms = expires_ms - now_at(e, table);
+    if (expires_ms == 0 || left_ms >= CERTIFICATE_WARNING_DAYS * DAY_MS)
+        return;
+    enum doctor_severity severity =
+        left_ms < CERTIFICATE_CRITICAL_DAYS * DAY_MS ? DOCTOR_CRITICAL : DOCTOR_WARNING;
+    if (left_ms <= 0)
+        doctor_report_add(e->report, CHECK_CERTIFICATE_EXPIRED, severity, at);
+    else
+        doctor_set_number(doctor_report_add(e->report, CHECK_CERTIFICATE_EXPIRES, severity, at), "days",
+                          left_ms / DAY_MS + 1);
+}
+
+static void check_process(const struct exam *e, const struct server_facts *s, const struct doctor_place *at)
+{
+    int64_t offset_ms;
+    if (s->contact == CONTACT_DENIED)
+        add_with_cause(e, CHECK_DENIED, DOCTOR_WARNING, at, s);
+    if (clock_offset(s, &offset_ms))
+        check_clock(e, offset_ms, s->round_trip_ms, CHECK_CLOCK_SKEW, at);
+    check_descriptors(e, table_of(s), at);
+    check_certificates(e, table_of(s), at);
+}
+
+/* ---- nameservers ---- */
+
+/* Brokers may stand in the list of nameservers. */
+static bool is_broker(const struct server_facts *s)
+{
+    for (uint32_t i = 0; s->known && i < s->known->broker_count; i++)
+        if (route_has_address(&s->known->brokers[i], str_of(s->address)))
+            return true;
+    return false;
+}
+
+static void check_nameserver(const struct exam *e, const struct server_facts *s, bool any_answers)
+{
+    struct doctor_place at = place_of(STR(""), STR(""), s->address);
+    if (s->contact == CONTACT_UNREACHABLE)
+        add_with_cause(e, CHECK_NAMESERVER_DOWN, any_answers ? DOCTOR_WARNING : DOCTOR_CRITICAL, &at, s);
+    add_if(e, s->contact == CONTACT_ANSWERED && !table_of(s) && !is_broker(s), CHECK_OTHER_SOFTWARE,
+           DOCTOR_NOTE, &at);
+    add_if(e, json_get_bool(table_of(s), "openAccess", false), CHECK_OPEN_ACCESS, DOCTOR_CRITICAL, &at);
+    check_process(e, s, &at);
+    for (uint32_t i = 0; s->known && i < e->facts->group_count; i++) {
+        const char *name = e->facts->groups[i].route.name;
+        at = place_of(str_of(name), STR(""), s->address);
+        add_if(e, !route_find(s->known, name), CHECK_NOT_REGISTERED, DOCTOR_WARNING, &at);
+    }
+}
+
+static void check_nameservers(const struct exam *e)
+{
+    const struct doctor_facts *facts = e->facts;
+    bool any_answers = false;
+    for (uint32_t i = 0; i < facts->nameserver_count; i++)
+        any_answers = any_answers || facts->nameservers[i].known;
+    for (uint32_t i = 0; i < facts->nameserver_count; i++)
+        check_nameserver(e, &facts->nameservers[i], any_answers);
+    const struct json *absent = facts->absent ? json_root(facts->absent)->first : NULL;
+    add_if(e, any_answers && !absent && facts->group_count == 0, CHECK_NO_BROKERS, DOCTOR_CRITICAL,
+           &(struct doctor_place){0});
+    for (; absent; absent = absent->next) {
+        struct doctor_place at = place_of(json_get_str(absent, "brokerName"), STR(""), "");
+        doctor_report_add(e->report, CHECK_GROUP_DOWN, DOCTOR_CRITICAL, &at);
+    }
+}
+
+/* ---- one replica ---- */
+
+static void check_disk(const struct exam *e, const struct json *table, const struct doctor_place *at)
+{
+    char ratio[32];
+    struct str full = json_get_str(table, "diskFull");
+    int64_t limit = number_in(table, "diskSpaceCleanForciblyRatio");
+    limit = limit > 0 ? limit : DISK_LIMIT_PERCENT;
+    double used =
+        str_copy(json_get_str(table, "commitLogDiskRatio"), ratio, sizeof ratio) ? strtod(ratio, NULL) : 0;
+    int64_t percent = used > 0 && used <= 1 ? (int64_t)(used * 100 + 1e-6) : 0;
+    if (full.len > 0) {
+        add_with_text(e, CHECK_DISK_FULL, DOCTOR_CRITICAL, at, "cause", full);
+    } else if (percent >= limit - DISK_MARGIN_PERCENT) {
+        struct doctor_finding *f = doctor_report_add(e->report, CHECK_DISK_HIGH,
+                                                     percent >= limit ? DOCTOR_CRITICAL : DOCTOR_WARNING, at);
+        doctor_set_number(f, "percent", percent);
+        doctor_set_number(f, "limit", limit);
+    }
+}
+
+/* `list` is "topic,group,count,time;...", the newest first. */
+static void add_unread_deleted(const struct exam *e, int64_t total, struct str list,
+                               const struct doctor_place *at)
+{
+    char which[DOCTOR_TEXT_MAX] = "";
+    for (uint32_t i = 0; i < DELETIONS_SHOWN && list.len > 0; i++) {
+        struct str row = str_cut(&list, ';');
+        struct str topic = str_cut(&row, ','), group = str_cut(&row, ','), count = str_cut(&row, ',');
+        size_t len = strlen(which);
+        snprintf(which + len, sizeof which - len, "%s%.*s%s%.*s %.*s", i > 0 ? ", " : "", (int)topic.len,
+                 topic.p, group.len > 0 ? "/" : "", (int)group.len, group.p, (int)count.len, count.p);
+    }
+    struct doctor_finding *f = doctor_report_add(e->report, CHECK_UNREAD_DELETED, DOCTOR_CRITICAL, at);
+    doctor_set_number(f, "n", total);
+    doctor_set_text(f, "which", str_of(which));
+}
+
+static void check_retention(const struct exam *e, const struct json *table, const struct doctor_place *at)
+{
+    if (is_recent(e, table, "unreadDeletedTime", DAY_MS))
+        add_unread_deleted(e, number_in(table, "unreadDeletedMessages"), json_get_str(table, "unreadDeleted"),
+                           at);
+    add_if(e, is_recent(e, table, "forcedDeletionTime", DAY_MS), CHECK_FORCED_DELETION, DOCTOR_WARNING, at);
+    struct str blocked = json_get_str(table, "retentionBlocked"),
+               by = json_get_str(table, "retentionBlockedBy");
+    if (str_is(blocked, "unread"))
+        add_with_text(e, CHECK_UNREAD_HOLDS_LOG, DOCTOR_CRITICAL, at, "which", by);
+    if (str_is(blocked, "replica"))
+        add_with_text(e, CHECK_REPLICA_HOLDS_LOG, DOCTOR_WARNING, at, "which", by);
+    add_if(e, str_is(blocked, "linked"), CHECK_BACKUP_HOLDS_LOG, DOCTOR_WARNING, at);
+    add_if(e, str_is(blocked, "otherFiles"), CHECK_OTHER_FILES_FILL_DISK, DOCTOR_WARNING, at);
+    struct str no_room = json_get_str(table, "catchUpBlocked");
+    if (no_room.len > 0)
+        add_with_text(e, CHECK_CATCH_UP_BLOCKED, DOCTOR_CRITICAL, at, "cause", no_room);
+}
+
+/* A replica that its leader misses too is down, which check_members reports. */
+static void check_unreachable(const struct exam *e, const struct group_facts *g, uint32_t i,
+                              const struct doctor_place *at)
+{
+    const struct json *leader = leader_of(g);
+    if (leader && at->replica[0] != '\0' && quorum_health(leader, str_of(at->replica)) == REPLICA_UNREACHABLE)
+        return;
+    add_with_cause(e, CHECK_ADDRESS_UNREACHABLE, leader ? DOCTOR_WARNING : DOCTOR_CRITICAL, at,
+                   &g->replicas[i]);
+}
+
+static void check_replica(const struct exam *e, const struct group_facts *g, uint32_t i)
+{
+    const struct server_facts *s = &g->replicas[i];
+    const struct json *table = table_of(s), *status = root_of(s->status);
+    struct doctor_place at = replica_place(g, i);
+    struct str self = json_get_str(status, "self"), damaged = json_get_str(status, "damaged");
+    if (s->contact == CONTACT_UNREACHABLE)
+        check_unreachable(e, g, i, &at);
+    if (self.len > 0 && !str_is(self, at.replica)) {
+        add_with_text(e, CHECK_WRONG_REPLICA, DOCTOR_CRITICAL, &at, "other", self);
+        return;
+    }
+    add_if(e, s->contact == CONTACT_ANSWERED && !status, CHECK_OTHER_SOFTWARE, DOCTOR_NOTE, &at);
+    add_if(e, s->contact == CONTACT_ANSWERED && status && !json_get(table, "serverTime"), CHECK_OLD_RELEASE,
+           DOCTOR_WARNING, &at);
+    if (damaged.len > 0)
+        add_with_text(e, CHECK_DAMAGED, DOCTOR_CRITICAL, &at, "cause", damaged);
+    add_if(e, json_get_bool(table, "auditFailing", false), CHECK_AUDIT_FAILING, DOCTOR_CRITICAL, &at);
+    check_disk(e, table, &at);
+    check_retention(e, table, &at);
+    check_process(e, s, &at);
+}
+
+/* ---- a group ---- */
+
+static int64_t entries_behind(const struct json *leader, struct str id)
+{
+    const struct json *peers = json_get(leader, "peers"), *peer = peers ? peers->first : NULL;
+    while (peer && !str_eq(json_get_str(peer, "id"), id))
+        peer = peer->next;
+    /* Until the logs are found to agree, the leader has no match. It knows only that the follower lacks `next`. */
+    int64_t has = number_in(peer, "match") > 0 ? number_in(peer, "match") : number_in(peer, "next") - 1;
+    int64_t behind = number_in(leader, "ledgerEndIndex") - has;
+    return behind > 0 ? behind : 1;
+}
+
+static void check_members(const struct exam *e, const struct group_facts *g, const struct json *leader)
+{
+    const struct json *members = json_get(leader, "members");
+    for (const struct json *m = members ? members->first : NULL; m; m = m->next) {
+        struct str id = json_get_str(m, "id");
+        struct doctor_place at = place_of(str_of(g->route.name), id, "");
+        enum replica_health health = quorum_health(leader, id);
+        add_if(e, health == REPLICA_UNREACHABLE, CHECK_REPLICA_DOWN, DOCTOR_WARNING, &at);
+        add_if(e, health == REPLICA_NOT_JOINED, CHECK_REPLICA_NOT_JOINED, DOCTOR_WARNING, &at);
+        if (health == REPLICA_BEHIND)
+            doctor_set_number(doctor_report_add(e->report, CHECK_REPLICA_BEHIND, DOCTOR_WARNING, &at), "n",
+                              entries_behind(leader, id));
+    }
+}
+
+static void check_quorum(const struct exam *e, const struct json *leader, const struct doctor_place *at)
+{
+    struct quorum q = quorum_count(leader, STR(""));
+    if (q.voters < 3)
+        doctor_set_number(doctor_report_add(e->report, CHECK_FEW_VOTERS, DOCTOR_WARNING, at), "voters",
+                          q.voters);
+    if (q.healthy < q.voters && q.healthy <= q.needed) {
+        struct doctor_finding *f = doctor_report_add(e->report, CHECK_NO_QUORUM_MARGIN, DOCTOR_CRITICAL, at);
+        doctor_set_number(f, "healthy", q.healthy);
+        doctor_set_number(f, "voters", q.voters);
+    }
+}
+
+/* A leader that only we cannot reach is a matter of addresses. */
+static void check_without_leader(const struct exam *e, const struct group_facts *g,
+                                 const struct doctor_place *at)
+{
+    uint32_t answering = 0;
+    for (uint32_t i = 0; i < g->route.replica_count; i++) {
+        const struct json *status = root_of(g->replicas[i].status);
+        if (json_get_str(status, "leader").len > 0)
+            return;
+        answering += status != NULL;
+    }
+    if (answering > 0)
+        doctor_set_number(doctor_report_add(e->report, CHECK_NO_LEADER, DOCTOR_CRITICAL, at), "n", answering);
+}
+
+static void check_loopback(const struct exam *e, const struct group_facts *g)
+{
+    enum doctor_severity severity = DOCTOR_NOTE;
+    for (uint32_t i = 0; i < e->facts->nameserver_count; i++)
+        if (!is_loopback(e->facts->nameservers[i].address))
+            severity = DOCTOR_WARNING;
+    const char *address = g->route.group_address;
+    for (uint32_t i = 0; i < g->route.replica_count && !is_loopback(address); i++)
+        address = g->replicas[i].address;
+    struct doctor_place at = place_of(str_of(g->route.name), STR(""), address);
+    add_if(e, is_loopback(address), CHECK_LOOPBACK_ADDRESS, severity, &at);
+}
+
+/* Only a leader registers the group address. */
+static void check_group_address(const struct exam *e, const struct group_facts *g, const struct json *leader)
+{
+    const struct server_facts *s = &g->group_address;
+    struct doctor_place at = place_of(str_of(g->route.name), STR(""), s->address);
+    if (s->address[0] == '\0')
+        add_if(e, route_leader(&g->route) >= 0 && json_count(json_get(leader, "members")) > 1,
+               CHECK_NO_GROUP_ADDRESS, DOCTOR_WARNING, &at);
+    else if (s->contact == CONTACT_UNREACHABLE || (s->contact == CONTACT_DENIED && leader))
+        add_with_cause(e, CHECK_GROUP_ADDRESS_UNREACHABLE, DOCTOR_CRITICAL, &at, s);
+}
+
+static void check_backups(const struct exam *e, const struct group_facts *g, const struct doctor_place *at)
+{
+    bool is_known = false;
+    int64_t age_ms = INT64_MAX;
+    for (uint32_t i = 0; i < g->route.replica_count; i++) {
+        const struct json *table = table_of(&g->replicas[i]);
+        int64_t made_ms = number_in(table, "lastBackupTime");
+        is_known = is_known || json_get(table, "lastBackupTime");
+        if (made_ms > 0 && now_at(e, table) - made_ms < age_ms)
+            age_ms = now_at(e, table) - made_ms;
+    }
+    if (age_ms == INT64_MAX)
+        add_if(e, is_known, CHECK_NO_BACKUP, DOCTOR_WARNING, at);
+    else if (age_ms > e->backup_hours * HOUR_MS)
+        doctor_set_number(doctor_report_add(e->report, CHECK_OLD_BACKUP, DOCTOR_WARNING, at), "hours",
+                          age_ms / HOUR_MS);
+}
+
+/* One open replica opens its group. */
+static bool any_says(const struct group_facts *g, const char *key)
+{
+    for (uint32_t i = 0; i < g->route.replica_count; i++)
+        if (json_get_bool(table_of(&g->replicas[i]), key, false))
+            return true;
+    return false;
+}
+
+static void check_group(const struct exam *e, const struct group_facts *g)
+{
+    const struct json *leader = leader_of(g);
+    struct doctor_place at = place_of(str_of(g->route.name), STR(""), "");
+    if (leader) {
+        check_quorum(e, leader, &at);
+        check_members(e, g, leader);
+    } else {
+        check_without_leader(e, g, &at);
+    }
+    for (uint32_t i = 0; i < g->route.replica_count; i++)
+        check_replica(e, g, i);
+    check_group_address(e, g, leader);
+    check_loopback(e, g);
+    check_backups(e, g, &at);
+    add_if(e, any_says(g, "openAccess"), CHECK_OPEN_ACCESS, DOCTOR_CRITICAL, &at);
+    add_if(e, any_says(g, "openReplicaPort"), CHECK_OPEN_REPLICA_PORT, DOCTOR_CRITICAL, &at);
+    add_if(e, any_says(g, "clearText"), CHECK_CLEAR_TEXT, DOCTOR_NOTE, &at);
+}
+
+struct doctor_report doctor_examine(const struct doctor_facts *facts, int64_t backup_hours)
+{
+    struct doctor_report report = {.nameservers = facts->nameserver_count, .groups = facts->group_count};
+    const struct exam e = {facts, &report, backup_hours, median_offset(facts)};
+    check_nameservers(&e);
+    for (uint32_t i = 0; i < facts->group_count; i++) {
+        report.replicas += facts->groups[i].route.replica_count;
+        check_group(&e, &facts->groups[i]);
+    }
+    check_clock(&e, 0, 0, CHECK_OWN_CLOCK_SKEW, &(struct doctor_place){0});
+    return report;
+}

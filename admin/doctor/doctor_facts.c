@@ -1,0 +1,142 @@
+/* doctor_facts.c - asks the servers of a cluster about themselves; see doctor_facts.h. */
+#include "admin/doctor/doctor_facts.h"
+
+#include <stdio.h>
+
+#include "admin/absent.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/vitals.h"
+
+#define ANSWER_MS 3000u /* servers are asked one after the other */
+
+/* Returns true with an answer to release. A server that does not know the request has answered all the same. */
+static bool ask_server(struct site site, struct server_facts *s, int32_t code, struct answer *answer)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, code, 0, false);
+    remoting_put_bool(&q, VITALS_FIELD, true);
+    int rc = site_ask_address(site, s->address, &q, STR(""), answer, &s->cause);
+    if (rc == ERR_CLOSED || rc == ERR_TIMEOUT)
+        s->contact = asker_was_denied(site.asker) ? CONTACT_DENIED : CONTACT_UNREACHABLE;
+    else if (rc != 0 && rc != ERR_UNSUPPORTED)
+        s->contact = CONTACT_DENIED;
+    return rc == 0;
+}
+
+static struct json_doc *ask_json(struct site site, struct server_facts *s, int32_t code)
+{
+    struct answer answer;
+    struct json_doc *doc;
+    struct err err;
+    if (s->contact != CONTACT_ANSWERED || !ask_server(site, s, code, &answer))
+        return NULL;
+    return site_parse(&answer, &doc, &err) == 0 ? doc : NULL;
+}
+
+/* The connection is open by now, so the round trip bounds the error of the server's clock. */
+static void ask_info(struct site site, struct server_facts *s, int32_t code)
+{
+    uint64_t begun_ms = clock_mono_ms();
+    s->asked_ms = (int64_t)clock_wall_ms();
+    s->info = ask_json(site, s, code);
+    s->round_trip_ms = (int64_t)(clock_mono_ms() - begun_ms);
+}
+
+static void ask_nameserver(struct site site, struct server_facts *s)
+{
+    struct answer answer;
+    if (!ask_server(site, s, GET_BROKER_CLUSTER_INFO, &answer))
+        return;
+    if (route_parse(answer_body(&answer), &s->known, &s->cause) != 0) {
+        s->known = NULL;
+        s->contact = CONTACT_UNREACHABLE;
+    }
+    answer_release(&answer);
+    ask_info(site, s, GET_NAMESRV_CONFIG);
+    /* It answered the first request, so it runs. Its silence means that no broker has confirmed the user's rights. */
+    if (s->known && s->contact == CONTACT_UNREACHABLE)
+        s->contact = CONTACT_DENIED;
+}
+
+static void ask_group(struct site site, struct group_facts *g)
+{
+    for (uint32_t i = 0; i < g->route.replica_count; i++) {
+        struct server_facts *s = &g->replicas[i];
+        snprintf(s->address, sizeof s->address, "%s", g->route.replicas[i].address);
+        s->status = ask_json(site, s, RAFT_STATUS);
+        ask_info(site, s, GET_BROKER_RUNTIME_INFO);
+        asker_close(site.asker, s->address);
+    }
+    struct server_facts *s = &g->group_address;
+    snprintf(s->address, sizeof s->address, "%s", g->route.group_address);
+    if (s->address[0] != '\0') {
+        s->status = ask_json(site, s, RAFT_STATUS);
+        asker_close(site.asker, s->address);
+    }
+}
+
+static void ask_groups(struct site site, const struct route *all, const char *cluster,
+                       struct doctor_facts *facts)
+{
+    facts->groups = mem_new(all->broker_count, sizeof *facts->groups);
+    for (const struct route_broker *b = all->brokers; b < all->brokers + all->broker_count; b++) {
+        if (cluster && strcmp(b->cluster, cluster) != 0)
+            continue;
+        struct group_facts *g = &facts->groups[facts->group_count++];
+        g->route = *b;
+        ask_group(site, g);
+    }
+}
+
+int doctor_facts_collect(struct site site, const char *cluster, struct doctor_facts *facts, struct err *err)
+{
+    if (site.namesrv->count == 0)
+        return err_set(err, ERR_INVALID, NO_NAMESRV);
+    *facts = (struct doctor_facts){.nameserver_count = site.namesrv->count,
+                                   .nameservers = mem_new(site.namesrv->count, sizeof *facts->nameservers)};
+    struct addresses *answering = mem_new(1, sizeof *answering);
+    struct route *all = NULL;
+    asker_wait_for(site.asker, ANSWER_MS);
+    for (uint32_t i = 0; i < site.namesrv->count; i++) {
+        struct server_facts *s = &facts->nameservers[i];
+        memcpy(s->address, site.namesrv->at[i], sizeof s->address);
+        ask_nameserver(site, s);
+        if (!s->known)
+            continue;
+        all = route_join(all, route_copy(s->known));
+        memcpy(answering->at[answering->count++], s->address, sizeof s->address);
+    }
+    struct err ignored; /* a list that cannot be read is like none, which RocketMQ's nameservers give */
+    if (absent_list((struct site){site.asker, answering}, cluster, NULL, &facts->absent, &ignored) != 0)
+        facts->absent = NULL;
+    if (all)
+        ask_groups(site, all, cluster, facts);
+    asker_wait_for(site.asker, ASK_TIMEOUT_MS);
+    facts->now_ms = (int64_t)clock_wall_ms();
+    free(all);
+    free(answering);
+    return 0;
+}
+
+static void release_server(struct server_facts *s)
+{
+    json_free(s->status);
+    json_free(s->info);
+    free(s->known);
+}
+
+void doctor_facts_release(struct doctor_facts *facts)
+{
+    for (uint32_t i = 0; i < facts->nameserver_count; i++)
+        release_server(&facts->nameservers[i]);
+    for (uint32_t i = 0; i < facts->group_count; i++) {
+        for (uint32_t j = 0; j < ROUTE_REPLICAS_MAX; j++)
+            release_server(&facts->groups[i].replicas[j]);
+        release_server(&facts->groups[i].group_address);
+    }
+    json_free(facts->absent);
+    free(facts->nameservers);
+    free(facts->groups);
+    *facts = (struct doctor_facts){0};
+}

@@ -1,0 +1,43 @@
+/*
+ * doctor_facts.h - what the servers of a cluster say about themselves, for the checks of doctor.h. Only the given
+ * nameservers are asked, and the addresses that they name. Nothing is changed.
+ */
+#ifndef CLIENT_ADMIN_DOCTOR_FACTS_H
+#define CLIENT_ADMIN_DOCTOR_FACTS_H
+
+#include "admin/site.h"
+
+enum contact { CONTACT_ANSWERED, CONTACT_UNREACHABLE, CONTACT_DENIED };
+
+struct server_facts {
+    char address[ADDRESSES_TEXT_MAX];
+    enum contact contact;
+    struct err cause;        /* unless it has answered */
+    struct json_doc *status; /* a replica's RAFT_STATUS, or NULL */
+    struct json_doc *info;   /* {"table": ...} with common/vitals.h, or NULL */
+    int64_t asked_ms;        /* our wall clock when `info` was asked for */
+    int64_t round_trip_ms;
+    struct route *known; /* a nameserver's groups, or NULL */
+};
+
+struct group_facts {
+    struct route_broker route;
+    struct server_facts replicas[ROUTE_REPLICAS_MAX]; /* as route.replicas */
+    struct server_facts group_address;                /* if the route has one */
+};
+
+struct doctor_facts {
+    int64_t now_ms; /* our wall clock */
+    uint32_t nameserver_count, group_count;
+    struct server_facts *nameservers;
+    struct group_facts *groups;
+    struct json_doc *absent; /* absent.h, or NULL */
+};
+
+/* `cluster` may be NULL for all. Servers that fail are facts too, so the only error is ERR_INVALID: no nameserver is
+ * given. Release *facts after success. */
+int doctor_facts_collect(struct site site, const char *cluster, struct doctor_facts *facts,
+                         struct err *err) MUSTCHECK;
+void doctor_facts_release(struct doctor_facts *facts);
+
+#endif

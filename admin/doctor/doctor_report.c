@@ -1,0 +1,286 @@
+/* doctor_report.c - writes the doctor's findings as sentences and as JSON; see doctor_report.h. */
+#include "admin/doctor/doctor_report.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/base/cut.h"
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
+
+/* clang-format off */
+static const struct {
+    const char *name, *seen, *fix;
+} words[DOCTOR_CHECKS] = {
+    [CHECK_NAMESERVER_DOWN] = {"nameserverDown",
+        "The nameserver does not answer: {cause}",
+        "Start it, or remove it from the list of nameservers."},
+    [CHECK_NO_BROKERS] = {"noBrokers",
+        "No broker has registered with the nameservers.",
+        "Start the brokers, and check their namesrvAddr."},
+    [CHECK_NOT_REGISTERED] = {"notRegistered",
+        "This nameserver does not know the group, although another one does.",
+        "Name all nameservers in namesrvAddr of each replica."},
+    [CHECK_DENIED] = {"denied",
+        "The server refuses the request, so it was not checked: {cause}",
+        "Use the cluster's TLS settings, and the key of a user who has Get on the cluster."},
+    [CHECK_OLD_RELEASE] = {"oldRelease",
+        "The broker runs an earlier release. Its clock, open files, retention and backups were not checked.",
+        "Finish the upgrade, one replica at a time."},
+    [CHECK_OTHER_SOFTWARE] = {"otherSoftware",
+        "The server is RocketMQ's or of an earlier release, so most checks were left out.",
+        "Check it with its own tools."},
+    [CHECK_GROUP_DOWN] = {"groupDown",
+        "No replica of the group is registered.",
+        "Start its replicas. If it is gone for good, run mqadmin cleanBrokerMetadata."},
+    [CHECK_NO_LEADER] = {"noLeader",
+        "The group has no leader and takes no messages. Replicas that answer: {n}.",
+        "Start replicas until a majority runs. /readyz of each says what it waits for."},
+    [CHECK_NO_QUORUM_MARGIN] = {"noQuorumMargin",
+        "Only {healthy} of {voters} voters are healthy. The group cannot bear another failure.",
+        "Bring the other replicas back, and stop none until mqadmin canStop says yes."},
+    [CHECK_FEW_VOTERS] = {"fewVoters",
+        "Voters in the group: {voters}. It stops when one machine fails.",
+        "Run three replicas on three machines: mqadmin addReplica."},
+    [CHECK_REPLICA_DOWN] = {"replicaDown",
+        "The replica does not answer its leader.",
+        "Start it, or check the network between the replicas. If its machine is lost, run mqadmin replaceReplica."},
+    [CHECK_REPLICA_NOT_JOINED] = {"replicaNotJoined",
+        "The replica has a new or fenced store, and does not count in the quorum yet.",
+        "Wait for it with mqadmin waitReady."},
+    [CHECK_REPLICA_BEHIND] = {"replicaBehind",
+        "The replica is {n} entries behind its leader.",
+        "Wait with mqadmin waitReady. If it stays behind, check its disk, network and snapshotBytesPerSecond."},
+    [CHECK_CATCH_UP_BLOCKED] = {"catchUpBlocked",
+        "The replica has no room to catch up: {cause}",
+        "Free or enlarge its disk."},
+    [CHECK_DAMAGED] = {"damaged",
+        "The store is damaged: {cause}",
+        "The replica repairs itself from the others. Check its disk, and keep the others running."},
+    [CHECK_ADDRESS_UNREACHABLE] = {"addressUnreachable",
+        "The address that clients get cannot be reached from here: {cause}",
+        "Set brokerIP1 or advertisedListeners to an address that clients reach, and open the port in the firewall."},
+    [CHECK_WRONG_REPLICA] = {"wrongReplica",
+        "Another replica, {other}, answers at the address of this one.",
+        "Give each replica its own brokerIP1 or listenPort."},
+    [CHECK_LOOPBACK_ADDRESS] = {"loopbackAddress",
+        "Clients get a loopback address, which works on the broker's own machine only.",
+        "For clients on other machines, set brokerIP1 to an address that they reach."},
+    [CHECK_NO_GROUP_ADDRESS] = {"noGroupAddress",
+        "The group has no group address. After a failover RocketMQ's clients fail for up to 30 s.",
+        "Set groupAddress and groupAddressMode on all replicas."},
+    [CHECK_GROUP_ADDRESS_UNREACHABLE] = {"groupAddressUnreachable",
+        "The group address cannot be reached from here: {cause}",
+        "Check the load balancer or the floating IP address. /groupz of each replica says whether it serves it."},
+    [CHECK_DISK_FULL] = {"diskFull",
+        "The disk is too full to take messages: {cause}",
+        "Free or enlarge the disk, or lower fileReservedTime."},
+    [CHECK_DISK_HIGH] = {"diskHigh",
+        "The disk is {percent}% full. At {limit}% retention makes room by force.",
+        "Enlarge the disk, remove other files from it, or lower fileReservedTime."},
+    [CHECK_UNREAD_DELETED] = {"unreadDeleted",
+        "Unread messages were deleted, {n} since the replica started. Most recently (topic/group count): {which}",
+        "Speed up or delete the consumer group, enlarge the disk, or set retainUnreadMessages=true."},
+    [CHECK_FORCED_DELETION] = {"forcedDeletion",
+        "Messages younger than fileReservedTime were deleted to make room.",
+        "Enlarge the disk, or lower fileReservedTime to what fits."},
+    [CHECK_UNREAD_HOLDS_LOG] = {"unreadHoldsLog",
+        "Sends are refused, because unread messages hold the log: {which}",
+        "Let these groups consume, reset their offsets or delete them, or enlarge the disk."},
+    [CHECK_REPLICA_HOLDS_LOG] = {"replicaHoldsLog",
+        "Retention waits for the lagging replica {which}.",
+        "Bring that replica back, or remove it with mqadmin removeReplica."},
+    [CHECK_BACKUP_HOLDS_LOG] = {"backupHoldsLog",
+        "Retention frees no room, because a backup or snapshot has hard links to the oldest segments.",
+        "Move backups out of the store."},
+    [CHECK_OTHER_FILES_FILL_DISK] = {"otherFilesFillDisk",
+        "Retention cannot make room, because other files fill the disk.",
+        "Remove them, or give the store a disk of its own."},
+    [CHECK_NO_BACKUP] = {"noBackup",
+        "No replica that answers has ever made a backup.",
+        "Run mqadmin backup regularly, and keep the copies on another machine."},
+    [CHECK_OLD_BACKUP] = {"oldBackup",
+        "The last backup is {hours} hours old.",
+        "Run mqadmin backup, and find out why the scheduled backup did not run."},
+    [CHECK_CLOCK_SKEW] = {"clockSkew",
+        "The clock differs by {seconds} s from that of the other machines. Timers and retention depend on it.",
+        "Synchronize it by NTP."},
+    [CHECK_OWN_CLOCK_SKEW] = {"ownClockSkew",
+        "The clock of the machine that has run the checks differs by {seconds} s from the cluster.",
+        "Synchronize it by NTP."},
+    [CHECK_FEW_DESCRIPTORS] = {"fewDescriptors",
+        "The limit of {limit} open files leaves room for {clients} clients, fewer than connectionsMax.",
+        "Raise the hard limit (LimitNOFILE, ulimit -Hn) to {wanted}, or lower connectionsMax."},
+    [CHECK_CONNECTIONS_REFUSED] = {"connectionsRefused",
+        "Connections were refused for lack of room, {n} since the server started.",
+        "Raise connectionsMax and the limit of open files, or find the client that leaks connections."},
+    [CHECK_OPEN_ACCESS] = {"openAccess",
+        "There is no authentication: anybody who reaches the port can read and change everything.",
+        "Switch access control on, without aclPermissive: docs/security/README.md."},
+    [CHECK_OPEN_REPLICA_PORT] = {"openReplicaPort",
+        "Anybody who reaches the port of dLegerPeers can pose as a replica.",
+        "Set dLegerTls=enforcing: docs/security/tls.md."},
+    [CHECK_CLEAR_TEXT] = {"clearText",
+        "Clients may connect without TLS.",
+        "Set tls.server.mode=enforcing: docs/security/tls.md."},
+    [CHECK_CERTIFICATE_EXPIRES] = {"certificateExpires",
+        "A certificate expires in less than {days} days.",
+        "Replace its file. The server reads it again without a restart."},
+    [CHECK_CERTIFICATE_EXPIRED] = {"certificateExpired",
+        "A certificate has expired.",
+        "Replace its file. The server reads it again without a restart."},
+    [CHECK_CERTIFICATE_NOT_RELOADED] = {"certificateNotReloaded",
+        "The server cannot use its changed TLS files, and goes on with the old ones.",
+        "Correct the file that its log names, before the next restart."},
+    [CHECK_AUDIT_FAILING] = {"auditFailing",
+        "The audit trail cannot be written.",
+        "Correct the cause that the broker's log names."},
+};
+/* clang-format on */
+
+/* ---- the list ---- */
+
+struct doctor_finding *doctor_report_add(struct doctor_report *r, enum doctor_check check,
+                                         enum doctor_severity severity, const struct doctor_place *place)
+{
+    r->findings = mem_grow(r->findings, r->count, &r->cap, sizeof *r->findings);
+    uint32_t at = r->count++;
+    for (; at > 0 && r->findings[at - 1].severity < severity; at--)
+        r->findings[at] = r->findings[at - 1];
+    r->findings[at] = (struct doctor_finding){.check = check, .severity = severity, .place = *place};
+    return &r->findings[at];
+}
+
+void doctor_set_text(struct doctor_finding *f, const char *name, struct str text)
+{
+    ENSURE(f->value_count < DOCTOR_VALUES_MAX);
+    struct doctor_value *value = &f->values[f->value_count++];
+    size_t len = text.len < DOCTOR_VALUE_MAX ? text.len : DOCTOR_VALUE_MAX - 1;
+    while (len > 0 && len < text.len && ((uint8_t)text.p[len] & 0xc0) == 0x80) /* not within a character */
+        len--;
+    value->name = name;
+    if (len > 0)
+        memcpy(value->text, text.p, len);
+    value->text[len] = '\0';
+}
+
+void doctor_set_number(struct doctor_finding *f, const char *name, int64_t number)
+{
+    char text[24];
+    snprintf(text, sizeof text, "%" PRId64, number);
+    doctor_set_text(f, name, str_of(text));
+}
+
+void doctor_report_drop(struct doctor_report *r, enum doctor_check check)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < r->count; i++)
+        if (r->findings[i].check != check)
+            r->findings[kept++] = r->findings[i];
+    r->count = kept;
+}
+
+uint32_t doctor_report_count(const struct doctor_report *r, enum doctor_severity severity)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < r->count; i++)
+        count += r->findings[i].severity == severity;
+    return count;
+}
+
+/* ---- words ---- */
+
+const char *doctor_check_name(enum doctor_check check)
+{
+    return words[check].name;
+}
+
+enum doctor_check doctor_check_named(struct str name)
+{
+    enum doctor_check check = 0;
+    while (check < DOCTOR_CHECKS && !str_is(name, words[check].name))
+        check++;
+    return check;
+}
+
+const char *doctor_severity_name(enum doctor_severity severity)
+{
+    static const char *const names[DOCTOR_SEVERITIES] = {"note", "warning", "critical"};
+    return names[severity];
+}
+
+static const char *value_of(const struct doctor_finding *f, struct str name)
+{
+    for (uint32_t i = 0; i < f->value_count; i++)
+        if (str_is(name, f->values[i].name))
+            return f->values[i].text;
+    ENSURE(name.len == 0);
+    return "";
+}
+
+static const char *fill(const char *sentence, const struct doctor_finding *f, char text[DOCTOR_TEXT_MAX])
+{
+    text[0] = '\0';
+    for (struct str left = str_of(sentence); left.len > 0;) {
+        struct str plain = str_cut(&left, '{'), name = str_cut(&left, '}');
+        size_t len = strlen(text);
+        snprintf(text + len, DOCTOR_TEXT_MAX - len, "%.*s%s", (int)plain.len, plain.p, value_of(f, name));
+    }
+    return text;
+}
+
+const char *doctor_seen(const struct doctor_finding *f, char text[DOCTOR_TEXT_MAX])
+{
+    return fill(words[f->check].seen, f, text);
+}
+
+const char *doctor_fix(const struct doctor_finding *f, char text[DOCTOR_TEXT_MAX])
+{
+    return fill(words[f->check].fix, f, text);
+}
+
+/* ---- JSON ---- */
+
+static void put_or_null(struct jw *w, const char *key, const char *text)
+{
+    jw_key(w, key);
+    if (text[0] != '\0')
+        jw_cstr(w, text);
+    else
+        jw_raw(w, STR("null"));
+}
+
+static void write_finding(const struct doctor_finding *f, struct jw *w)
+{
+    char text[DOCTOR_TEXT_MAX];
+    jw_object(w);
+    jw_put_cstr(w, "check", doctor_check_name(f->check));
+    jw_put_cstr(w, "severity", doctor_severity_name(f->severity));
+    put_or_null(w, "broker", f->place.broker);
+    put_or_null(w, "replica", f->place.replica);
+    put_or_null(w, "address", f->place.address);
+    jw_put_cstr(w, "seen", doctor_seen(f, text));
+    jw_put_cstr(w, "fix", doctor_fix(f, text));
+    jw_key(w, "values");
+    jw_object(w);
+    for (uint32_t i = 0; i < f->value_count; i++)
+        jw_put_cstr(w, f->values[i].name, f->values[i].text);
+    jw_end_object(w);
+    jw_end_object(w);
+}
+
+void doctor_report_write(const struct doctor_report *r, struct jw *w)
+{
+    bool is_well = r->count == 0 || r->findings[0].severity == DOCTOR_NOTE;
+    jw_object(w);
+    jw_put_cstr(w, "verdict", is_well ? "ok" : doctor_severity_name(r->findings[0].severity));
+    jw_put_u64(w, "nameservers", r->nameservers);
+    jw_put_u64(w, "groups", r->groups);
+    jw_put_u64(w, "replicas", r->replicas);
+    jw_key(w, "findings");
+    jw_array(w);
+    for (uint32_t i = 0; i < r->count; i++)
+        write_finding(&r->findings[i], w);
+    jw_end_array(w);
+    jw_end_object(w);
+}

@@ -1,0 +1,102 @@
+/*
+ * doctor_report.h - the findings of doctor.h, with their words and their JSON. The console has the same sentences in
+ * its word files, under `seen.CODE` and `fix.CODE`, and docs/operate/doctor.md has a row for each check. Pure.
+ */
+#ifndef CLIENT_ADMIN_DOCTOR_REPORT_H
+#define CLIENT_ADMIN_DOCTOR_REPORT_H
+
+#include "client/route/route.h"
+#include "common/net/addr.h"
+
+#define DOCTOR_VALUES_MAX 3u
+#define DOCTOR_VALUE_MAX  400u
+#define DOCTOR_TEXT_MAX   1024u
+
+enum doctor_check {
+    CHECK_NAMESERVER_DOWN,
+    CHECK_NO_BROKERS,
+    CHECK_NOT_REGISTERED,
+    CHECK_DENIED,
+    CHECK_OLD_RELEASE,
+    CHECK_OTHER_SOFTWARE,
+    CHECK_GROUP_DOWN,
+    CHECK_NO_LEADER,
+    CHECK_NO_QUORUM_MARGIN,
+    CHECK_FEW_VOTERS,
+    CHECK_REPLICA_DOWN,
+    CHECK_REPLICA_NOT_JOINED,
+    CHECK_REPLICA_BEHIND,
+    CHECK_CATCH_UP_BLOCKED,
+    CHECK_DAMAGED,
+    CHECK_ADDRESS_UNREACHABLE,
+    CHECK_WRONG_REPLICA,
+    CHECK_LOOPBACK_ADDRESS,
+    CHECK_NO_GROUP_ADDRESS,
+    CHECK_GROUP_ADDRESS_UNREACHABLE,
+    CHECK_DISK_FULL,
+    CHECK_DISK_HIGH,
+    CHECK_UNREAD_DELETED,
+    CHECK_FORCED_DELETION,
+    CHECK_UNREAD_HOLDS_LOG,
+    CHECK_REPLICA_HOLDS_LOG,
+    CHECK_BACKUP_HOLDS_LOG,
+    CHECK_OTHER_FILES_FILL_DISK,
+    CHECK_NO_BACKUP,
+    CHECK_OLD_BACKUP,
+    CHECK_CLOCK_SKEW,
+    CHECK_OWN_CLOCK_SKEW,
+    CHECK_FEW_DESCRIPTORS,
+    CHECK_CONNECTIONS_REFUSED,
+    CHECK_OPEN_ACCESS,
+    CHECK_OPEN_REPLICA_PORT,
+    CHECK_CLEAR_TEXT,
+    CHECK_CERTIFICATE_EXPIRES,
+    CHECK_CERTIFICATE_EXPIRED,
+    CHECK_CERTIFICATE_NOT_RELOADED,
+    CHECK_AUDIT_FAILING,
+    DOCTOR_CHECKS
+};
+
+enum doctor_severity { DOCTOR_NOTE, DOCTOR_WARNING, DOCTOR_CRITICAL, DOCTOR_SEVERITIES };
+
+/* Parts that do not apply are empty. */
+struct doctor_place {
+    char broker[ROUTE_NAME_MAX], replica[16], address[ADDRESSES_TEXT_MAX];
+};
+
+struct doctor_finding {
+    enum doctor_check check;
+    enum doctor_severity severity;
+    struct doctor_place place;
+    uint32_t value_count;
+    struct doctor_value {
+        const char *name; /* static; stands as {name} in the sentences */
+        char text[DOCTOR_VALUE_MAX];
+    } values[DOCTOR_VALUES_MAX];
+};
+
+/* Zeroed memory is empty. free(findings). */
+struct doctor_report {
+    uint32_t nameservers, groups, replicas; /* that were asked */
+    uint32_t count, cap;
+    struct doctor_finding *findings; /* the most severe first */
+};
+
+/* The finding is lent until the next one is added. */
+struct doctor_finding *doctor_report_add(struct doctor_report *r, enum doctor_check check,
+                                         enum doctor_severity severity, const struct doctor_place *place);
+void doctor_set_text(struct doctor_finding *f, const char *name, struct str text);
+void doctor_set_number(struct doctor_finding *f, const char *name, int64_t number);
+void doctor_report_drop(struct doctor_report *r, enum doctor_check check);
+uint32_t doctor_report_count(const struct doctor_report *r, enum doctor_severity severity);
+
+const char *doctor_check_name(enum doctor_check check);
+enum doctor_check doctor_check_named(struct str name); /* DOCTOR_CHECKS: there is none */
+const char *doctor_severity_name(enum doctor_severity severity);
+/* What was seen, and what to do. They may contain any bytes that a server has sent. */
+const char *doctor_seen(const struct doctor_finding *f, char text[DOCTOR_TEXT_MAX]);
+const char *doctor_fix(const struct doctor_finding *f, char text[DOCTOR_TEXT_MAX]);
+/* One object: the output of `mqadmin doctor --json`, and the console's answer. */
+void doctor_report_write(const struct doctor_report *r, struct jw *w);
+
+#endif

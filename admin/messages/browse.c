@@ -1,0 +1,364 @@
+/*
+ * browse.c - see browse.h. Cursors:
+ *
+ *   of a scan             broker-a:12.0.7,broker-b:3.3    an offset for each queue, in the order of their ids
+ *   of a search by key    81920:broker-a:Orders           before this position, at this broker, in this topic
+ */
+#include "admin/messages/browse.h"
+
+#include <inttypes.h>
+
+#include "admin/messages/find.h"
+#include "admin/messages/jsonl.h"
+#include "common/base/clock.h"
+#include "common/base/cut.h"
+#include "common/base/mem.h"
+
+#define CURSOR_MAX_BYTES  (1u << 20)
+#define HITS_ASKED        100u
+#define ROCKETMQ_HITS_MAX 64u /* whatever is asked */
+
+/* ---- the rows of a page ---- */
+
+static bool is_full(const struct browse *b)
+{
+    return b->count >= b->limit || b->bytes >= BROWSE_ROWS_MAX_BYTES;
+}
+
+static bool has_budget(const struct browse *b, int64_t scanned)
+{
+    return scanned < b->budget && clock_mono_ms() - b->begun_ms < b->budget_ms;
+}
+
+/* Behind those of the same time. */
+static void add_row(struct browse *b, struct browse_row row, const char *broker, const struct stored *m)
+{
+    struct bld json = bld_of(JSONL_MAX_BYTES);
+    struct jw w = jw_of(&json);
+    b->describe(b->arg, &w, broker, m);
+    ENSURE(!json.full); /* no frame holds a message with a longer line */
+    row.json = bld_take(&json);
+    b->bytes += row.json->len;
+    uint32_t at = b->count++;
+    for (; at > 0 && b->rows[at - 1].time_ms < row.time_ms; at--)
+        b->rows[at] = b->rows[at - 1];
+    b->rows[at] = row;
+}
+
+static void drop_last_row(struct browse *b)
+{
+    b->bytes -= b->rows[--b->count].json->len;
+    buf_unref(b->rows[b->count].json);
+}
+
+void browse_release(struct browse *b)
+{
+    while (b->count > 0)
+        drop_last_row(b);
+    buf_unref(b->next);
+    buf_unref(b->head);
+}
+
+static int wrong_cursor(const char *cursor, struct err *err)
+{
+    return err_set(err, ERR_INVALID, "\"%.80s\" is no cursor of such a search", cursor);
+}
+
+/* ---- reading queues ---- */
+
+struct merge {
+    struct browse *b;
+    struct scan scan;
+};
+
+static struct buf *write_cursor(const struct scan *s, bool of_head)
+{
+    struct bld text = bld_of(CURSOR_MAX_BYTES);
+    for (uint32_t i = 0; i < s->count; i++) {
+        const struct scan_queue *q = &s->queues[i];
+        if (i > 0 && q[-1].broker == q->broker)
+            bld_str(&text, STR("."));
+        else
+            bld_fmt(&text, "%s%s:", i > 0 ? "," : "", q->broker->name);
+        bld_fmt(&text, "%" PRId64, of_head ? q->max : q->to);
+    }
+    return bld_take(&text);
+}
+
+/* Queues that the cursor does not know stay as they are. */
+static int read_cursor(struct scan *s, const char *cursor, bool of_head, struct err *err)
+{
+    for (struct str left = str_of(cursor); left.len > 0;) {
+        struct str offsets = str_cut(&left, ','), broker = str_cut(&offsets, ':');
+        if (offsets.len == 0)
+            return wrong_cursor(cursor, err);
+        for (uint32_t i = 0; i < s->count && offsets.len > 0; i++) {
+            struct scan_queue *q = &s->queues[i];
+            int64_t offset;
+            if (!str_is(broker, q->broker->name))
+                continue;
+            if (!str_to_i64(str_cut(&offsets, '.'), &offset))
+                return wrong_cursor(cursor, err);
+            *(of_head ? &q->from : &q->to) = offset < q->from ? q->from : offset > q->to ? q->to : offset;
+        }
+    }
+    return 0;
+}
+
+static bool has_room_for(const struct browse *b, int64_t time_ms)
+{
+    return !is_full(b) || time_ms > b->rows[b->count - 1].time_ms;
+}
+
+/* A row that newer ones push off the page becomes unread again. It is never of the queue that is being read: rows are
+ * ordered by newest_ms, which only falls along a queue, even where the clocks of two leaders differed. */
+static int merge_message(void *arg, const struct scan_queue *q, const struct stored *m, struct err *err)
+{
+    struct merge *merge = arg;
+    struct browse *b = merge->b;
+    (void)err;
+    if (!has_room_for(b, q->newest_ms))
+        return SCAN_ENOUGH;
+    add_row(b, (struct browse_row){q->newest_ms, m->queue_offset, (uint32_t)(q - merge->scan.queues), NULL},
+            q->broker->name, m);
+    while (b->count > b->limit || b->bytes - b->rows[b->count - 1].json->len >= BROWSE_ROWS_MAX_BYTES) {
+        const struct browse_row *last = &b->rows[b->count - 1];
+        merge->scan.queues[last->queue].to = last->offset + 1;
+        merge->scan.queues[last->queue].newest_ms = last->time_ms;
+        drop_last_row(b);
+    }
+    return 0;
+}
+
+static int64_t unread_in(const struct scan *s, const struct scan_queue *q)
+{
+    return missing_has(&s->missing, q->broker->name) ? 0 : q->to - q->from;
+}
+
+static int64_t unread(const struct scan *s)
+{
+    int64_t sum = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        sum += unread_in(s, &s->queues[i]);
+    return sum;
+}
+
+static struct scan_queue *newest_queue(const struct scan *s)
+{
+    struct scan_queue *best = NULL;
+    for (uint32_t i = 0; i < s->count; i++)
+        if (unread_in(s, &s->queues[i]) > 0 && (!best || s->queues[i].newest_ms > best->newest_ms))
+            best = &s->queues[i];
+    return best;
+}
+
+/* Even without time left one message is read, or a slow cluster would give the same empty page for ever. */
+static void merge_queues(struct merge *merge)
+{
+    struct browse *b = merge->b;
+    struct scan *s = &merge->scan;
+    int64_t before = unread(s);
+    b->begun_ms = clock_mono_ms();
+    for (struct scan_queue *q; (q = newest_queue(s)) && has_room_for(b, q->newest_ms);) {
+        struct err why;
+        if (scan_backward(s, q, merge_message, merge, &why) < 0)
+            missing_add(&s->missing, q->broker->name, &why);
+        bool spent = !has_budget(b, s->scanned) || s->scanned_bytes >= BROWSE_READ_MAX_BYTES;
+        if ((spent && s->scanned > 0) || s->missing.count == MISSING_MAX)
+            break;
+    }
+    b->scanned = s->scanned;
+    b->left = unread(s);
+    b->covered = before - b->left;
+    b->next = b->left > 0 ? write_cursor(s, false) : NULL;
+    b->head = write_cursor(s, true);
+    b->missing = s->missing;
+}
+
+int browse_queues(struct browse *b, struct err *err)
+{
+    struct merge merge = {.b = b};
+    int rc = scan_open(&merge.scan, b->site, &b->filter, err);
+    rc = rc != 0 ? rc : read_cursor(&merge.scan, b->cursor, false, err);
+    rc = rc != 0 ? rc : read_cursor(&merge.scan, b->since, true, err);
+    if (rc == 0)
+        merge_queues(&merge);
+    scan_close(&merge.scan);
+    return rc;
+}
+
+/* ---- the index of keys ---- */
+
+struct place {
+    char topic[SITE_TOPIC_MAX], broker[ROUTE_NAME_MAX];
+    int64_t before; /* 0: this broker has no more in this topic */
+};
+
+static int by_position(const void *left, const void *right)
+{
+    const struct search_hit *a = left, *b = right;
+    return (a->m.physical_offset < b->m.physical_offset) - (a->m.physical_offset > b->m.physical_offset);
+}
+
+/* RocketMQ's brokers know no `before`, and give the same hits again. */
+static void take_hits(struct browse *b, struct search *s, struct place *at)
+{
+    if (s->count > 1)
+        qsort(s->hits, s->count, sizeof *s->hits, by_position);
+    for (uint32_t i = 0; i < s->count; i++) {
+        const struct stored *m = &s->hits[i].m;
+        if (is_full(b))
+            return;
+        if (m->physical_offset >= at->before)
+            continue;
+        at->before = m->physical_offset;
+        b->scanned++;
+        if (scan_matches(&b->filter, m))
+            add_row(b, (struct browse_row){.time_ms = m->store_ms}, at->broker, m);
+    }
+    at->before = s->group.before;
+}
+
+/* Only a broker that ignores `before` finds something before the beginning of its log. */
+static bool knows_no_pages(const struct browse *b, const struct route_broker *group,
+                           const struct search *done)
+{
+    struct search s = {.topic = done->topic,
+                       .key = done->key,
+                       .end_ms = INT64_MAX,
+                       .max = 1,
+                       .group = {.name = group->name, .before = 1}};
+    struct err why;
+    bool ignores = find_next_page(b->site, group, &s, &why) < 0 || s.group.bytes > 0;
+    search_release(&s);
+    return ignores;
+}
+
+static void ask_index(struct browse *b, const struct route_broker *group, struct place *at)
+{
+    struct search s = {.topic = at->topic,
+                       .key = b->filter.key,
+                       .begin_ms = b->filter.begin_ms,
+                       .end_ms = b->filter.end_ms,
+                       .max = HITS_ASKED,
+                       .group = {.name = group->name, .before = at->before}};
+    struct err why;
+    if (find_next_page(b->site, group, &s, &why) < 0) {
+        missing_add(&b->missing, group->name, &why);
+        b->begun_ms = clock_mono_ms();
+        at->before = 0;
+    } else {
+        b->capped |= s.count == ROCKETMQ_HITS_MAX && knows_no_pages(b, group, &s);
+        take_hits(b, &s, at);
+    }
+    search_release(&s);
+}
+
+/* False: the page has ended, and the next one begins `at`. */
+static bool search_topic(struct browse *b, const struct route *groups, struct place *at)
+{
+    for (const struct route_broker *g = groups->brokers; g < groups->brokers + groups->broker_count; g++) {
+        int order = strcmp(g->name, at->broker);
+        if (order < 0 || missing_has(&b->missing, g->name) ||
+            (b->filter.broker && strcmp(b->filter.broker, g->name) != 0))
+            continue;
+        if (order > 0)
+            at->before = INT64_MAX;
+        memcpy(at->broker, g->name, sizeof at->broker);
+        while (at->before > 0) {
+            if (is_full(b) || (b->scanned + b->covered > 0 && !has_budget(b, b->scanned + b->covered)))
+                return false;
+            ask_index(b, g, at);
+        }
+    }
+    return true;
+}
+
+static void search_topics(struct browse *b, const struct route *groups, char *const *topics, uint32_t count,
+                          struct place at)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        int order = strcmp(topics[i], at.topic);
+        if (order < 0 || !str_copy(str_of(topics[i]), at.topic, sizeof at.topic))
+            continue;
+        if (order > 0)
+            at.broker[0] = '\0';
+        if (!search_topic(b, groups, &at)) {
+            struct bld text = bld_of(CURSOR_MAX_BYTES);
+            bld_fmt(&text, "%" PRId64 ":%s:%s", at.before, at.broker, at.topic);
+            b->next = bld_take(&text);
+            b->left = count - i;
+            return;
+        }
+        b->covered++;
+    }
+}
+
+static int by_name(const void *left, const void *right)
+{
+    return strcmp(*(char *const *)left, *(char *const *)right);
+}
+
+/* Sorted. Trace records have the keys of the messages they tell of, and would only be in the way. */
+static int list_topics(const struct browse *b, char ***topics, uint32_t *count, struct err *err)
+{
+    struct remoting_out request;
+    struct json_doc *doc = NULL;
+    remoting_request(&request, REMOTING_JSON, GET_ALL_TOPIC_LIST_FROM_NAMESERVER, 0, false);
+    int rc = b->filter.topic ? 0 : site_namesrv_json(b->site, &request, &doc, err);
+    const struct json *name = site_first(doc, "topicList");
+    *topics = mem_new(name ? json_count(name->parent) : 1, sizeof **topics);
+    if (b->filter.topic)
+        (*topics)[(*count)++] = mem_copy(b->filter.topic, strlen(b->filter.topic));
+    for (; name; name = name->next)
+        if (!str_is(json_str(name), TOPIC_TRACE))
+            (*topics)[(*count)++] = mem_copy(json_str(name).p, json_str(name).len);
+    json_free(doc);
+    qsort(*topics, *count, sizeof **topics, by_name);
+    return rc;
+}
+
+int browse_index(struct browse *b, struct err *err)
+{
+    struct place at = {0};
+    struct str left = str_of(b->cursor);
+    if (b->cursor && !(str_to_i64(str_cut(&left, ':'), &at.before) &&
+                       str_copy(str_cut(&left, ':'), at.broker, sizeof at.broker) &&
+                       str_copy(left, at.topic, sizeof at.topic)))
+        return wrong_cursor(b->cursor, err);
+    struct route *groups = NULL;
+    char **topics = NULL;
+    uint32_t count = 0;
+    int rc = b->filter.topic ? ask_route(b->site.asker, b->site.namesrv, b->filter.topic, &groups, err)
+                             : site_brokers(b->site, &groups, err);
+    rc = rc != 0 ? rc : list_topics(b, &topics, &count, err);
+    b->begun_ms = clock_mono_ms();
+    if (rc == 0)
+        search_topics(b, groups, topics, count, at);
+    while (count > 0)
+        free(topics[--count]);
+    free(topics);
+    free(groups);
+    return rc;
+}
+
+/* ---- an offset id ---- */
+
+int browse_offset_id(struct browse *b, const char *id, struct err *err)
+{
+    struct route *groups;
+    int rc = site_brokers(b->site, &groups, err);
+    if (rc != 0)
+        return rc;
+    struct found found;
+    rc = find_in_cluster(b->site, groups, id, &found, err);
+    if (rc == 0 && (!b->filter.topic || str_is(found.m.topic, b->filter.topic) ||
+                    str_is(stored_first_topic(&found.m), b->filter.topic)))
+        add_row(b, (struct browse_row){0}, found.broker->name, &found.m);
+    else if (rc != 0 && rc != ERR_NOT_FOUND)
+        missing_add(&b->missing, found.broker->name, err);
+    b->scanned = b->covered = b->count;
+    answer_release(&found.answer);
+    free(groups);
+    return 0;
+}

@@ -1,0 +1,48 @@
+/*
+ * jsonl.h - a stored message as people and files get it: its body inflated, and all of it as one line of JSON that
+ * loses no byte (docs/internals/formats/message-lines.md). No I/O.
+ */
+#ifndef CLIENT_ADMIN_JSONL_H
+#define CLIENT_ADMIN_JSONL_H
+
+#include "client/message/wire.h"
+#include "common/json/json.h"
+
+#define JSONL_MAX_BYTES (2 * REMOTING_FRAME_MAX_BYTES + (1u << 20))
+#define HOST_TEXT_MAX   64u
+
+struct plain_body {
+    struct str bytes;  /* as its sender gave them; with a flaw, as they are stored */
+    const char *flaw;  /* NULL, "damaged", "unknownCompression", or "tooLarge": it inflates beyond 15 MiB */
+    struct buf *owned; /* for buf_unref */
+};
+struct plain_body stored_body(const struct stored *m);
+
+void stored_offset_id(const struct stored *m, char id[OFFSET_ID_MAX + 1]);
+void stored_host(const uint8_t *ip, uint32_t ip_len, uint32_t port, char text[HOST_TEXT_MAX]);
+/* Its topic; of a retry or dead letter, the one to which it was sent first, which is empty if it does not say. */
+struct str stored_first_topic(const struct stored *m);
+
+/* Members of an object: ids, place, times. */
+void jsonl_put_head(struct jw *w, const char *broker, const struct stored *m);
+void jsonl_put_properties(struct jw *w, const struct stored *m);
+/* The member `key` with text, or else `key`Base64. */
+void jsonl_put_bytes(struct jw *w, const char *key, struct str bytes);
+/* The whole object, without a newline. */
+void jsonl_write(struct jw *w, const char *broker, const struct stored *m);
+/* Opens the object of a line whose members the caller writes, and puts the format version. */
+void jsonl_begin(struct jw *w);
+
+struct jsonl {
+    struct stored m; /* properties, body, flag and queue_id; the rest is zero */
+    struct str broker;
+    struct str spooled_for; /* the topic, of a message out of a local spool; else empty */
+    /* private */
+    struct json_doc *doc;
+    struct buf *properties, *body;
+};
+/* ERR_MALFORMED or ERR_INVALID say what is wrong. Call jsonl_release in any case. */
+int jsonl_read(struct str text, struct jsonl *out, struct err *err) MUSTCHECK;
+void jsonl_release(struct jsonl *l);
+
+#endif

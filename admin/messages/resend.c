@@ -1,0 +1,117 @@
+/* resend.c - see resend.h. */
+#include "admin/messages/resend.h"
+
+#include <stdio.h>
+
+#include "admin/messages/jsonl.h"
+#include "client/internal.h"
+
+/* ---- one message ---- */
+
+/* Its consumers want to know where the message comes from, and whether they have seen it. A retry topic has one
+ * queue. */
+static void make_retry(lmq_message *copy, const lmq_message *original)
+{
+    static const char *const kept[] = {PROP_UNIQ_KEY, "ORIGIN_MESSAGE_ID", PROP_RETRY_TOPIC};
+    for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++)
+        (void)lmq_message_set_property(copy, kept[i], lmq_message_property(original, kept[i]));
+    (void)lmq_message_set_queue(copy, lmq_message_broker(original), 0);
+}
+
+int resend_copy(const struct stored *m, const char *broker, const char *topic, struct str body,
+                lmq_message **out, struct err *err)
+{
+    char id[OFFSET_ID_MAX + 1];
+    stored_offset_id(m, id);
+    *out = NULL;
+    struct plain_body plain = body.len > 0 ? (struct plain_body){.bytes = body} : stored_body(m);
+    if (plain.flaw)
+        return err_set(err, ERR_DAMAGED,
+                       "the body of message %s is damaged, too large, or compressed in an unknown way", id);
+    struct stored wanted = {
+        .topic = str_of(topic), .properties = m->properties, .body = plain.bytes, .flag = m->flag};
+    struct buf *no_bytes = buf_new(0); /* those of `wanted` outlive the original */
+    lmq_message *original = message_from_stored(no_bytes, &wanted, broker);
+    *out = lmq_message_copy(original);
+    if (*out && str_starts(wanted.topic, RETRY_PREFIX)) {
+        (void)lmq_message_set_topic(*out, topic);
+        make_retry(*out, original);
+    }
+    lmq_message_free(original);
+    buf_unref(no_bytes);
+    buf_unref(plain.owned);
+    return *out ? 0 : err_set(err, ERR_INVALID, "message %s cannot be sent to \"%s\"", id, topic);
+}
+
+void resend_directly(struct remoting_out *q, struct str offset_id, struct str topic, struct str group,
+                     struct str client)
+{
+    remoting_request(q, REMOTING_JSON, CONSUME_MESSAGE_DIRECTLY, 0, false);
+    remoting_put_str(q, "consumerGroup", group);
+    remoting_put_str(q, "clientId", client);
+    remoting_put_str(q, "msgId", offset_id);
+    remoting_put_str(q, "topic", topic);
+}
+
+struct str resend_outcome(const struct json *answer)
+{
+    static const char *const outcomes[] = {"CR_SUCCESS", "CR_LATER",           "CR_ROLLBACK",
+                                           "CR_COMMIT",  "CR_THROW_EXCEPTION", "CR_RETURN_NULL"};
+    uint64_t number = (uint64_t)json_get_i64(answer, "consumeResult", -1); /* as Go's client says it */
+    return number < sizeof outcomes / sizeof outcomes[0] ? str_of(outcomes[number])
+                                                         : json_get_str(answer, "consumeResult");
+}
+
+/* ---- dead letters ---- */
+
+int letters_open(struct letters *l, struct site site, const char *group, struct scan_filter filter,
+                 struct err *err)
+{
+    *l = (struct letters){0};
+    if (strlen(RETRY_PREFIX) + strlen(group) >= SITE_TOPIC_MAX)
+        return err_set(err, ERR_INVALID, "no consumer group has a name of %zu bytes", strlen(group));
+    snprintf(l->topic, sizeof l->topic, "%s%s", DLQ_PREFIX, group);
+    snprintf(l->retries, sizeof l->retries, "%s%s", RETRY_PREFIX, group);
+    filter.topic = l->topic;
+    int rc = scan_open(&l->scan, site, &filter, err);
+    return rc == ERR_NO_ROUTE
+               ? err_set(err, ERR_NOT_FOUND, "group %s has no dead letters: %s", group, err->text)
+               : rc;
+}
+
+int letters_skip_resent(const struct letters *l, struct scan_queue *q, struct err *err)
+{
+    struct remoting_out request;
+    int64_t bookmark = 0;
+    wire_about_queue(&request, QUERY_CONSUMER_OFFSET, TOOLS_GROUP, l->topic, q->id);
+    int rc = site_ask_offset(l->scan.site, q->broker, &request, &bookmark, err);
+    if (bookmark > q->from)
+        q->from = bookmark < q->to ? bookmark : q->to;
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+static int move_bookmark(const struct letters *l, const struct scan_queue *q, struct err *err)
+{
+    struct remoting_out request;
+    struct answer answer;
+    wire_about_queue(&request, UPDATE_CONSUMER_OFFSET, TOOLS_GROUP, l->topic, q->id);
+    remoting_put_i64(&request, "commitOffset", q->from);
+    int rc = site_ask_group(l->scan.site, q->broker, &request, STR(""), &answer, err);
+    if (rc == 0)
+        answer_release(&answer);
+    return rc;
+}
+
+int letters_walk(struct letters *l, struct scan_queue *q, bool remembers, scan_visit *visit, void *arg,
+                 struct err *err)
+{
+    int rc = 0;
+    while (rc == 0 && q->from < q->to) {
+        int64_t before = q->from;
+        struct err why;
+        rc = scan_forward(&l->scan, q, LETTERS_STEP, visit, arg, err);
+        if (remembers && q->from > before && move_bookmark(l, q, &why) != 0 && rc == 0)
+            rc = err_set(err, why.code, "%s", why.text);
+    }
+    return rc;
+}

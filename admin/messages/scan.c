@@ -1,0 +1,222 @@
+/* scan.c - see scan.h. */
+#include "admin/messages/scan.h"
+
+#include <inttypes.h>
+
+#include "client/internal.h"
+#include "client/route/search.h"
+#include "common/base/mem.h"
+#include "common/protocol/queue_key.h"
+
+#define FIRST_STEP         8u
+#define SMALL_ANSWER_BYTES (96u << 10) /* twice as much still fits the 256 KiB that brokers give at once */
+#define OFFSET_MAX         (INT64_MAX / SCAN_QUEUES_MAX / 2) /* so that sums over queues cannot overflow */
+
+struct scan_filter scan_everything(const char *topic)
+{
+    return (struct scan_filter){.topic = topic, .queue_id = -1, .end_ms = INT64_MAX};
+}
+
+bool scan_matches(const struct scan_filter *f, const struct stored *m)
+{
+    return m->store_ms >= f->begin_ms && m->store_ms <= f->end_ms &&
+           (f->queue_id < 0 || f->queue_id == m->queue_id) &&
+           (!f->tags || tags_match(f->tags, props_get(m->properties, "TAGS"))) &&
+           (!f->key || search_has_key(m, f->key, false));
+}
+
+/* ---- what there is to read ---- */
+
+static int64_t within(int64_t value, int64_t low, int64_t high)
+{
+    return value < low ? low : value > high ? high : value;
+}
+
+static int ask_boundary(const struct scan *s, const struct scan_queue *q, int64_t time_ms, const char *type,
+                        int64_t *offset, struct err *err)
+{
+    struct remoting_out request;
+    wire_about_queue(&request, SEARCH_OFFSET_BY_TIMESTAMP, NULL, s->filter.topic, q->id);
+    remoting_put_i64(&request, "timestamp", time_ms);
+    remoting_put_str(&request, "boundaryType", str_of(type));
+    int rc = site_ask_offset(s->site, q->broker, &request, offset, err);
+    if (rc == 0)
+        *offset = within(*offset, q->min, q->max);
+    return rc;
+}
+
+int scan_offset_at(const struct scan *s, const struct scan_queue *q, int64_t time_ms, int64_t *offset,
+                   struct err *err)
+{
+    return ask_boundary(s, q, time_ms, "LOWER", offset, err);
+}
+
+/* This only saves reading: the time of each message is looked at as well. */
+static int narrow_by_time(const struct scan *s, struct scan_queue *q, struct err *err)
+{
+    const struct scan_filter *f = &s->filter;
+    int rc = q->from < q->to && f->begin_ms > 0 ? scan_offset_at(s, q, f->begin_ms, &q->from, err) : 0;
+    if (rc != 0 || q->from == q->to || f->end_ms >= q->newest_ms)
+        return rc;
+    int64_t last = q->max;
+    rc = ask_boundary(s, q, f->end_ms, "UPPER", &last, err);
+    q->to = within(last + 1, q->from, q->max);
+    q->newest_ms = f->end_ms;
+    return rc;
+}
+
+static int add_queue(struct scan *s, const struct route_broker *b, const struct json *row, struct err *err)
+{
+    struct queue_key key;
+    if (!queue_key_read(row, &key) || (s->filter.queue_id >= 0 && s->filter.queue_id != key.id))
+        return 0;
+    if (s->count == SCAN_QUEUES_MAX)
+        return err_set(err, ERR_TOO_LARGE, "more than %u queues: name a broker or a queue", SCAN_QUEUES_MAX);
+    int64_t last_ms = json_get_i64(row, "lastUpdateTimestamp", 0);
+    struct scan_queue q = {
+        .broker = b, .id = key.id, .newest_ms = last_ms > 0 ? last_ms : INT64_MAX, .step = FIRST_STEP};
+    q.from = q.min = within(json_get_i64(row, "minOffset", 0), 0, OFFSET_MAX);
+    q.to = q.max = within(json_get_i64(row, "maxOffset", 0), q.min, OFFSET_MAX);
+    s->queues = mem_grow(s->queues, s->count, &s->cap, sizeof *s->queues);
+    s->queues[s->count] = q;
+    return narrow_by_time(s, &s->queues[s->count++], err);
+}
+
+static int by_id(const void *left, const void *right)
+{
+    const struct scan_queue *a = left, *b = right;
+    return a->id - b->id;
+}
+
+static void add_group(struct scan *s, const struct route_broker *b)
+{
+    struct remoting_out request;
+    remoting_request(&request, REMOTING_JSON, GET_TOPIC_STATS_INFO, 0, false);
+    remoting_put_str(&request, "topic", str_of(s->filter.topic));
+    struct json_doc *doc;
+    struct err why;
+    uint32_t first = s->count;
+    int rc = site_group_json(s->site, b, &request, &doc, &why);
+    for (const struct json *row = site_first(doc, "offsetTable"); row && rc == 0; row = row->next)
+        rc = add_queue(s, b, row, &why);
+    json_free(doc);
+    if (rc != 0) {
+        missing_add(&s->missing, b->name, &why);
+        s->count = first;
+    } else if (s->count > first) {
+        qsort(s->queues + first, s->count - first, sizeof *s->queues, by_id);
+    }
+}
+
+int scan_open(struct scan *s, struct site site, const struct scan_filter *filter, struct err *err)
+{
+    *s = (struct scan){.site = site, .filter = *filter};
+    int rc = ask_route(site.asker, site.namesrv, filter->topic, &s->route, err);
+    for (uint32_t i = 0; rc == 0 && i < s->route->broker_count; i++)
+        if (!filter->broker || strcmp(filter->broker, s->route->brokers[i].name) == 0)
+            add_group(s, &s->route->brokers[i]);
+    return rc;
+}
+
+void scan_close(struct scan *s)
+{
+    free(s->route);
+    free(s->queues);
+}
+
+struct scan_queue *scan_find(const struct scan *s, const char *broker, int64_t id)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if (s->queues[i].id == id && strcmp(s->queues[i].broker->name, broker) == 0)
+            return &s->queues[i];
+    return NULL;
+}
+
+/* ---- reading ---- */
+
+struct pulled {
+    struct answer answer;
+    struct stored messages[SCAN_PULL_MAX]; /* views into the answer */
+    uint32_t count;
+    int64_t next; /* the broker has looked this far: beyond the offset asked for, and q->to at most */
+};
+
+/* Release p->answer in any case. */
+static int pull(struct scan *s, const struct scan_queue *q, int64_t offset, uint32_t most, struct pulled *p,
+                struct err *err)
+{
+    struct remoting_out request;
+    wire_pull(&request, &(struct pull_fields){.group = TOOLS_GROUP,
+                                              .topic = s->filter.topic,
+                                              .expression = "*",
+                                              .queue_id = q->id,
+                                              .offset = offset,
+                                              .max = (uint32_t)within(q->to - offset, 1, most)});
+    int rc = site_reach_group(s->site, q->broker, &request, STR(""), &p->answer, NULL, err);
+    if (rc != 0)
+        return rc;
+    p->next = within(answer_i64(&p->answer, "nextBeginOffset", offset), offset, q->to);
+    if (!wire_is_pulled(p->answer.code) || p->next == offset)
+        return err_set(err, ERR_IO, "offset %" PRId64 " of %s cannot be read: %s answered %d: %.*s", offset,
+                       s->filter.topic, q->broker->name, p->answer.code, (int)p->answer.remark.len,
+                       p->answer.remark.p);
+    struct rd left = rd_of(p->answer.body->data, p->answer.body->len);
+    s->scanned_bytes += p->answer.body->len;
+    while (rc == 0 && rd_left(&left) > 0 && p->count < SCAN_PULL_MAX) {
+        struct stored *m = &p->messages[p->count];
+        rc = stored_next(&left, m, err);
+        p->count += rc == 0 && m->queue_offset >= offset && m->queue_offset < p->next;
+    }
+    return rc;
+}
+
+int scan_forward(struct scan *s, struct scan_queue *q, uint32_t most, scan_visit *visit, void *arg,
+                 struct err *err)
+{
+    struct pulled p = {0};
+    int rc = pull(s, q, q->from, most, &p, err);
+    for (const struct stored *m = p.messages; rc == 0 && m < p.messages + p.count; m++) {
+        s->scanned++;
+        q->from = m->queue_offset;
+        rc = scan_matches(&s->filter, m) ? visit(arg, q, m, err) : 0;
+    }
+    if (rc == 0)
+        q->from = p.next;
+    answer_release(&p.answer);
+    return rc;
+}
+
+/* Brokers read only forward, and stop at some bytes. An answer that ends before q->to would leave a hole. It is
+ * dropped, and tells how many messages fit into one. */
+int scan_backward(struct scan *s, struct scan_queue *q, scan_visit *visit, void *arg, struct err *err)
+{
+    struct pulled p = {0};
+    int64_t begin = within(q->to - q->step, q->from, q->to);
+    int rc = pull(s, q, begin, q->step, &p, err);
+    bool whole = p.next == q->to;
+    for (uint32_t i = p.count; rc == 0 && whole && i-- > 0;) {
+        const struct stored *m = &p.messages[i];
+        s->scanned++;
+        q->to = m->queue_offset + 1;
+        q->newest_ms = within(m->store_ms, 0, q->newest_ms);
+        rc = scan_matches(&s->filter, m) ? visit(arg, q, m, err) : 0;
+    }
+    if (rc == 0 && whole) {
+        q->to = begin;
+        if (p.answer.body->len < SMALL_ANSWER_BYTES)
+            q->step = (uint32_t)within(2 * q->step, 1, SCAN_PULL_MAX);
+    } else if (rc == 0) {
+        q->step = (uint32_t)(p.next - begin);
+    }
+    answer_release(&p.answer);
+    return rc;
+}
+
+int scan_all(struct scan *s, scan_visit *visit, void *arg, struct err *err)
+{
+    int rc = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        while (rc == 0 && s->queues[i].from < s->queues[i].to)
+            rc = scan_forward(s, &s->queues[i], SCAN_PULL_MAX, visit, arg, err);
+    return rc == SCAN_ENOUGH ? 0 : rc != 0 ? rc : missing_error(&s->missing, err);
+}

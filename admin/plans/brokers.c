@@ -1,0 +1,187 @@
+/* brokers.c - see brokers.h. */
+#include "admin/plans/brokers.h"
+
+#include <stdio.h>
+
+#include "common/base/clock.h"
+#include "common/base/cut.h"
+
+#define HAND_OVER_WAIT_MS 10000u
+#define HAND_OVER_POLL_MS 50u
+
+/* The one step of the plan, with its `before`. */
+static int add_step(struct plan *p, const struct step_kind *kind, struct err *err)
+{
+    char broker[ROUTE_NAME_MAX];
+    if (!str_copy(json_get_str(p->args, "broker"), broker, sizeof broker) || !broker[0])
+        return err_set(err, ERR_INVALID, "broker: the name of a broker group is wanted");
+    plan_add(p, kind, broker, STR(""), STR(""));
+    return plan_read(p, 0, err);
+}
+
+/* ---- the leader ---- */
+
+static int ask_status(struct plan *p, const char *broker, struct json_doc **out, struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, RAFT_STATUS, 0, false);
+    int rc = plan_ask_json(p, broker, &q, STR(""), out, err);
+    if (rc == ERR_UNSUPPORTED)
+        err_set(err, rc, "%s is a RocketMQ broker: it has no request that hands leadership over", broker);
+    return rc;
+}
+
+static int read_leader(struct plan *p, struct step *s, uint32_t count, struct err *err)
+{
+    (void)count;
+    struct json_doc *status;
+    int rc = ask_status(p, s->broker, &status, err);
+    if (rc == 0)
+        value_set_text(&s->now, json_get_str(json_root(status), "leader"));
+    json_free(status);
+    return rc;
+}
+
+static int write_leader(struct plan *p, struct step *s, uint32_t count, struct err *err)
+{
+    unsigned number;
+    if (!s->after || sscanf(s->after, "\"n%6u\"", &number) != 1)
+        return err_set(err, ERR_INVALID, "the new leader must be one of n0, n1, ...");
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, RAFT_TRANSFER, 0, false);
+    remoting_put_i64(&q, "to", number);
+    int rc = plan_tell(p, s->broker, &q, STR(""), NULL, err);
+    for (uint64_t end_ms = clock_mono_ms() + HAND_OVER_WAIT_MS; rc == 0 && !value_equal(s->now, s->after);) {
+        if (clock_mono_ms() >= end_ms)
+            return err_set(err, ERR_TIMEOUT, "n%u does not lead after %u ms", number, HAND_OVER_WAIT_MS);
+        loop_turn(asker_loop(p->context.site.asker), HAND_OVER_POLL_MS);
+        rc = read_leader(p, s, count, err);
+    }
+    return rc;
+}
+
+/* Another follower may be furthest by now; the operator has agreed to this one. */
+static bool leader_holds(const struct step *shown, struct step *fresh)
+{
+    value_set(&fresh->after, shown->after);
+    return value_equal(shown->before, fresh->before);
+}
+
+const struct step_kind leader_kind = {.name = "leader",
+                                      .read = read_leader,
+                                      .write = write_leader,
+                                      .weigh = plan_spare_equal,
+                                      .holds = leader_holds};
+
+/* How much of the log a member has; 0 if a follower was asked, which does not know. -1: it cannot lead now. */
+static int64_t fitness(const struct json *status, const struct json *member)
+{
+    if (!str_is(json_get_str(member, "state"), "voter"))
+        return -1;
+    const struct json *peers = json_get(status, "peers"), *peer = peers ? peers->first : NULL;
+    while (peer && !str_eq(json_get_str(peer, "id"), json_get_str(member, "id")))
+        peer = peer->next;
+    bool is_there = json_get_bool(peer, "connected", true) && json_get_bool(peer, "joined", true);
+    return is_there ? json_get_i64(peer, "match", 0) : -1;
+}
+
+static struct str choose_leader(const struct json *status, struct str wanted)
+{
+    const struct json *members = json_get(status, "members"), *best = NULL;
+    for (const struct json *m = members ? members->first : NULL; m; m = m->next) {
+        struct str id = json_get_str(m, "id");
+        bool is_meant = wanted.len > 0 ? str_eq(id, wanted) : !str_eq(id, json_get_str(status, "leader"));
+        if (is_meant && fitness(status, m) > fitness(status, best))
+            best = m;
+    }
+    return json_get_str(best, "id");
+}
+
+int preview_hand_over(struct plan *p, struct err *err)
+{
+    struct json_doc *status;
+    int rc = add_step(p, &leader_kind, err);
+    rc = rc != 0 ? rc : ask_status(p, p->steps->broker, &status, err);
+    if (rc != 0)
+        return rc;
+    struct step *s = p->steps;
+    value_set_text(&s->after, choose_leader(json_root(status), json_get_str(p->args, "to")));
+    json_free(status);
+    if (!s->before)
+        return err_set(err, ERR_NOT_LEADER, "%s has no leader", s->broker);
+    return s->after ? 0
+                    : err_set(err, ERR_INVALID, "%s has no such follower that votes and answers", s->broker);
+}
+
+/* ---- permission to write ---- */
+
+int brokers_ask_setting(struct plan *p, const char *broker, const char *name, char value[BROKER_SETTING_SIZE],
+                        struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_BROKER_CONFIG, 0, false);
+    struct answer answer;
+    int rc = plan_ask(p, broker, &q, STR(""), &answer, err);
+    value[0] = '\0';
+    for (struct str lines = answer_body(&answer); lines.len > 0;) {
+        struct str line = str_cut(&lines, '\n');
+        if (str_is(str_cut(&line, '='), name))
+            str_copy(str_trim(line), value, BROKER_SETTING_SIZE);
+    }
+    answer_release(&answer);
+    return rc;
+}
+
+static int read_permission(struct plan *p, struct step *s, uint32_t count, struct err *err)
+{
+    (void)count;
+    char value[BROKER_SETTING_SIZE];
+    int rc = brokers_ask_setting(p, s->broker, "brokerPermission", value, err);
+    value_set_number(&s->now, value_number(value));
+    return rc != 0 || s->now ? rc : err_set(err, ERR_UNSUPPORTED, "%s has no brokerPermission", s->broker);
+}
+
+static int write_permission(struct plan *p, struct step *s, uint32_t count, struct err *err)
+{
+    (void)count;
+    char line[64];
+    snprintf(line, sizeof line, "brokerPermission=%lld\n", (long long)value_number(s->after));
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, UPDATE_BROKER_CONFIG, 0, false);
+    return plan_tell(p, s->broker, &q, str_of(line), NULL, err);
+}
+
+const struct step_kind permission_kind = {
+    .name = "permission", .read = read_permission, .write = write_permission, .weigh = plan_spare_equal};
+
+static bool another_takes_sends(struct plan *p, const char *broker)
+{
+    for (uint32_t i = 0; i < p->cluster->broker_count; i++) {
+        const char *other = p->cluster->brokers[i].name;
+        char value[BROKER_SETTING_SIZE];
+        struct err ignored;
+        if (strcmp(other, broker) != 0 &&
+            brokers_ask_setting(p, other, "brokerPermission", value, &ignored) == 0 &&
+            (value_number(value) & PERM_WRITE))
+            return true;
+    }
+    return false;
+}
+
+int preview_stop_writing(struct plan *p, struct err *err)
+{
+    int rc = add_step(p, &permission_kind, err);
+    if (rc != 0)
+        return rc;
+    value_set_number(&p->steps->after, value_number(p->steps->before) & ~PERM_WRITE);
+    plan_warn(p, another_takes_sends(p, p->steps->broker) ? "keysMove" : "lastWritable");
+    return 0;
+}
+
+int preview_resume_writing(struct plan *p, struct err *err)
+{
+    int rc = add_step(p, &permission_kind, err);
+    if (rc == 0)
+        value_set_number(&p->steps->after, value_number(p->steps->before) | PERM_WRITE);
+    return rc;
+}

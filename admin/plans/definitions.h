@@ -1,0 +1,23 @@
+/*
+ * definitions.h - the topics and consumer groups that users have made, as one JSON object:
+ *
+ *     {"topics": [{"name": "orders", "settings": {...}, "brokers": ["broker-a"]}, ...], "groups": [...]}
+ *
+ * An entry without "brokers" is for all broker groups, so that it fits a cluster whose brokers have other names.
+ */
+#ifndef CLIENT_ADMIN_PLANS_DEFINITIONS_H
+#define CLIENT_ADMIN_PLANS_DEFINITIONS_H
+
+#include "admin/plans/plan.h"
+
+/* `cluster` and `topic` narrow it down, or are NULL. */
+int definitions_export(const struct plan_context *context, const char *cluster, const char *topic,
+                       struct jw *w, struct err *err) MUSTCHECK;
+/* definitions [cluster] [broker]. It makes and changes; what the definitions do not name stays. */
+plan_preview preview_import_definitions;
+
+/* Not one of the brokers' own. `system` is their answer to 305. Retries and dead letters belong to users. */
+bool definitions_is_users_topic(struct str name, const struct json_doc *system);
+bool definitions_is_users_group(struct str name);
+
+#endif

@@ -1,0 +1,121 @@
+/* groups.c - see groups.h. */
+#include "admin/plans/groups.h"
+
+#include <stdio.h>
+
+#include "admin/plans/member_index.h"
+#include "admin/plans/named.h"
+#include "admin/plans/offsets.h"
+#include "admin/plans/topics.h"
+
+#define GROUP_NAME_BYTES 255u
+#define GROUPS_AT_ONCE   UINT32_MAX /* Each run reads the whole list, so there is one for each broker group. */
+
+/* From the list of all: asked for one group, RocketMQ makes it. */
+static int read_groups(struct plan *p, struct step *run, uint32_t count, struct err *err)
+{
+    struct json_doc *doc;
+    int rc = plan_ask_list(p, run->broker, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &doc, err);
+    struct member_index groups = member_index_of(site_first(doc, "subscriptionGroupTable"));
+    for (struct step *s = run; s < run + count && rc == 0; s++)
+        if (!value_set_node(&s->now, member_index_get(&groups, s->group)))
+            rc = err_set(err, ERR_TOO_LARGE, "the settings of group %s are too long", s->group);
+    free(groups.sorted);
+    json_free(doc);
+    return rc;
+}
+
+/* Where they can, offsets go by steps of their own: those can be undone. But without cleanOffset, RocketMQ 5.5
+ * makes the group again while it deletes it, with the default settings. */
+static int write_group(struct plan *p, struct step *s, uint32_t count, struct err *err)
+{
+    if (count > 1)
+        return ERR_UNSUPPORTED;
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON,
+                     s->after ? UPDATE_AND_CREATE_SUBSCRIPTIONGROUP : DELETE_SUBSCRIPTIONGROUP, 0, false);
+    remoting_put_str(&q, "groupName", str_of(s->group));
+    remoting_put_bool(&q, "cleanOffset", p->drops_offsets);
+    remoting_put_bool(&q, "removeOffset", p->drops_offsets); /* its name in 4.9 */
+    return plan_tell(p, s->broker, &q, str_of(s->after), NULL, err);
+}
+
+const struct step_kind group_kind = {.name = "group",
+                                     .run_max = GROUPS_AT_ONCE,
+                                     .is_object = true,
+                                     .read = read_groups,
+                                     .write = write_group,
+                                     .weigh = plan_spare_equal};
+
+int groups_change(struct step *s, const struct json *settings, struct err *err)
+{
+    int rc = named_check_new(s, GROUP_NAME_BYTES, err);
+    rc = rc != 0 ? rc : named_merge(s, settings, err);
+    /* Brokers take the name from the settings, which must not name another group than the plan shows. */
+    struct json name = {.type = JSON_STRING, .key = STR("groupName"), .text = str_of(s->group)};
+    struct json_doc *merged = value_parse(s->after);
+    if (rc == 0 &&
+        !value_set_merged(&s->after, json_root(merged), &(struct json){.type = JSON_OBJECT, .first = &name}))
+        rc = err_set(err, ERR_TOO_LARGE, "the settings of group %s are too long", s->group);
+    json_free(merged);
+    return rc;
+}
+
+static int change_all(struct plan *p, const char *settings, struct err *err)
+{
+    struct json_doc *doc = value_parse(settings);
+    int rc = named_add_existing(p, &group_kind, err);
+    for (uint32_t i = 0; i < p->count && rc == 0; i++)
+        rc = groups_change(&p->steps[i], json_root(doc), err);
+    json_free(doc);
+    return rc;
+}
+
+int preview_pause_group(struct plan *p, struct err *err)
+{
+    return change_all(p, "{\"consumeEnable\":false}", err);
+}
+
+int preview_resume_group(struct plan *p, struct err *err)
+{
+    return change_all(p, "{\"consumeEnable\":true}", err);
+}
+
+/* ---- deleting ---- */
+
+static void add_own_topic(struct plan *p, uint32_t group_step, const char *prefix)
+{
+    const struct step *s = &p->steps[group_step];
+    char topic[sizeof RETRY_PREFIX + PLAN_NAME_MAX];
+    snprintf(topic, sizeof topic, "%s%s", prefix, s->group);
+    plan_add(p, &topic_kind, s->broker, str_of(topic), str_of(s->group));
+}
+
+static bool is_no_offset(const struct step *s)
+{
+    return s->kind != &offset_kind;
+}
+
+/* A group that consumers have only committed for has offsets but no settings. */
+int preview_delete_groups(struct plan *p, struct err *err)
+{
+    int rc = named_add(p, &group_kind, err);
+    uint32_t groups = p->count;
+    for (uint32_t i = 0; i < groups && rc == 0; i++) {
+        add_own_topic(p, i, RETRY_PREFIX);
+        add_own_topic(p, i, DLQ_PREFIX);
+    }
+    rc = rc != 0 ? rc : plan_read(p, groups, err);
+    /* The steps at the first broker name each group once. */
+    for (uint32_t i = 0; i < groups && rc == 0 && strcmp(p->steps[i].broker, p->steps->broker) == 0; i++)
+        rc = offsets_plan_removal(p, str_of(p->steps[i].group), err);
+    if (plan_warns(p, "queueByQueue")) { /* RocketMQ's brokers cannot forget single offsets */
+        plan_keep(p, is_no_offset);
+        plan_warn(p, "offsetsLost");
+    }
+    plan_keep(p, step_has_before);
+    p->drops_offsets = p->count > 0 && is_no_offset(&p->steps[p->count - 1]); /* they would come last */
+    if (rc == 0 && p->count == 0)
+        return err_set(err, ERR_NOT_FOUND, "no broker has such a group");
+    return rc != 0 ? rc : topics_examine(p, err);
+}

@@ -1,0 +1,15 @@
+/* groups.h - plans for consumer groups, whose value is RocketMQ's SubscriptionGroupConfig. Argument: group(s). */
+#ifndef CLIENT_ADMIN_PLANS_GROUPS_H
+#define CLIENT_ADMIN_PLANS_GROUPS_H
+
+#include "admin/plans/plan.h"
+
+extern const struct step_kind group_kind;
+
+plan_preview preview_pause_group, preview_resume_group;
+plan_preview preview_delete_groups; /* with their offsets, retries and dead letters */
+
+/* Set `after` to `before` with these settings. */
+int groups_change(struct step *s, const struct json *settings, struct err *err) MUSTCHECK;
+
+#endif

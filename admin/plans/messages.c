@@ -1,0 +1,384 @@
+/* messages.c - see messages.h. */
+#include "admin/plans/messages.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "admin/messages/find.h"
+#include "admin/messages/jsonl.h"
+#include "admin/messages/resend.h"
+#include "client/internal.h"
+#include "common/base/clock.h"
+
+#define PRODUCER_GROUP "mqconsole_producer"
+
+/* An argument that may be absent, and is "" then. */
+static int read_text(const struct plan *p, const char *key, char text[PLAN_NAME_MAX + 1], struct err *err)
+{
+    struct str value = json_get_str(p->args, key);
+    if ((json_get(p->args, key) && !value.p) || !str_copy(value.p ? value : STR(""), text, PLAN_NAME_MAX + 1))
+        return err_set(err, ERR_INVALID, "%s: a text of at most %u bytes is wanted", key, PLAN_NAME_MAX);
+    return 0;
+}
+
+static int read_optional_number(const struct plan *p, const char *key, int64_t *value, struct err *err)
+{
+    return json_get(p->args, key) ? plan_number(p, key, 0, INT64_MAX, value, err) : 0;
+}
+
+/* ---- sending ---- */
+
+static void give_id(lmq_message *m)
+{
+    struct uniq ids;
+    char id[UNIQ_CHARS + 1] = "";
+    uniq_init(&ids, clock_mono_us());
+    uniq_make(&ids, clock_wall_ms(), id);
+    (void)lmq_message_set_property(m, PROP_UNIQ_KEY, id);
+}
+
+/* Frees `m`. *offset_id, a value, becomes the id that the broker has given it; offset_id may be NULL. */
+static int send_once(struct plan *p, const char *broker, int64_t queue_id, lmq_message *m, char **offset_id,
+                     struct err *err)
+{
+    if (props_get(m->props, PROP_UNIQ_KEY).len == 0)
+        give_id(m);
+    struct remoting_out request;
+    wire_send_head(&request, &(struct send_fields){.group = STR(PRODUCER_GROUP),
+                                                   .topic = str_of(m->topic),
+                                                   .properties = m->props,
+                                                   .queue_id = (int32_t)queue_id,
+                                                   .flag = m->flag,
+                                                   .born_ms = clock_wall_ms()});
+    struct answer answer;
+    int rc = plan_tell(p, broker, &request, message_body(m), &answer, err);
+    if (rc == 0 && offset_id)
+        value_set_text(offset_id, answer_str(&answer, "msgId"));
+    answer_release(&answer);
+    lmq_message_free(m);
+    return rc;
+}
+
+static void add_single(struct plan *p, const struct step_kind *kind, const char *broker, struct str topic,
+                       struct str group, int64_t queue_id)
+{
+    struct step *s = plan_add(p, kind, broker, topic, group);
+    s->queue_id = queue_id;
+    s->messages = 1;
+}
+
+/* ---- a new message ---- */
+
+/* lmq_message_free(*out) in any case. */
+static int make_message(const struct plan *p, lmq_message **out, struct err *err)
+{
+    char topic[PLAN_NAME_MAX + 1], tag[PLAN_NAME_MAX + 1], keys[PLAN_NAME_MAX + 1];
+    struct str body = json_get_str(p->args, "body");
+    *out = NULL;
+    if (read_text(p, "topic", topic, err) || read_text(p, "tag", tag, err) || read_text(p, "keys", keys, err))
+        return ERR_INVALID;
+    if (body.len == 0 || !(*out = lmq_message_new(topic, body.p, body.len)))
+        return err_set(err, ERR_INVALID, "a topic and a body of 1 to %u bytes are wanted", BODY_MAX);
+    if ((*tag && lmq_message_set_tag(*out, tag) != LMQ_OK) ||
+        (*keys && lmq_message_set_keys(*out, keys) != LMQ_OK))
+        return err_set(err, ERR_INVALID, "tag or keys have bytes that separate properties");
+    return 0;
+}
+
+static int write_new(struct plan *p, struct step *s, uint32_t count, struct err *err)
+{
+    lmq_message *m;
+    (void)count;
+    ENSURE(make_message(p, &m, err) == 0); /* the preview has made the same */
+    return send_once(p, s->broker, s->queue_id, m, &s->after, err);
+}
+
+static const struct step_kind new_message = {.name = "message", .write = write_new};
+
+static int choose_queue(struct plan *p, const char *topic, int64_t queue_id, struct err *err)
+{
+    struct route *route;
+    int rc = ask_route(p->context.site.asker, p->context.site.namesrv, topic, &route, err);
+    if (rc != 0)
+        return rc;
+    for (const struct route_broker *b = route->brokers;
+         b < route->brokers + route->broker_count && p->count == 0; b++)
+        if (plan_selects_broker(p, b) && route_leader(b) >= 0 && queue_id < route_broker_write_queues(b))
+            add_single(p, &new_message, b->name, str_of(topic), STR(""), queue_id);
+    free(route);
+    return p->count > 0 ? 0
+                        : err_set(err, ERR_INVALID, "queue %" PRId64 " of topic %s cannot be written to",
+                                  queue_id, topic);
+}
+
+int preview_send_message(struct plan *p, struct err *err)
+{
+    lmq_message *m;
+    int64_t queue_id = 0;
+    int rc = make_message(p, &m, err);
+    rc = rc != 0 ? rc : read_optional_number(p, "queueId", &queue_id, err);
+    rc = rc != 0 ? rc : choose_queue(p, m->topic, queue_id, err);
+    lmq_message_free(m);
+    return rc;
+}
+
+/* ---- a stored message ---- */
+
+static int find_message(struct plan *p, const struct json *id, struct found *out, struct err *err)
+{
+    char text[OFFSET_ID_MAX + 1];
+    *out = (struct found){0};
+    if (json_str(id).len == 0 || !str_copy(json_str(id), text, sizeof text))
+        return err_set(err, ERR_INVALID, "id: an offset message id is wanted");
+    return find_in_cluster(p->context.site, p->cluster, text, out, err);
+}
+
+static int write_copy(struct plan *p, struct step *s, uint32_t count, struct err *err)
+{
+    struct found found;
+    lmq_message *copy;
+    (void)count;
+    int rc = find_message(p, json_get(p->args, "id"), &found, err);
+    rc = rc != 0 ? rc : resend_copy(&found.m, s->broker, s->topic, STR(""), &copy, err);
+    answer_release(&found.answer);
+    return rc != 0 ? rc : send_once(p, s->broker, s->queue_id, copy, &s->after, err);
+}
+
+/* A client that dies with the message in its hands may have consumed it. Brokers have one code for that and for
+ * "not online", so only their words tell: ours, or RocketMQ's. */
+static bool client_may_have_it(const struct err *refusal)
+{
+    return strstr(refusal->text, "the client did not answer") || strstr(refusal->text, "invoke consumer");
+}
+
+/* The client's remark is left out: the text of an exception may quote the body. */
+static int write_delivery(struct plan *p, struct step *s, uint32_t count, struct err *err)
+{
+    struct remoting_out request;
+    struct answer answer;
+    struct json_doc *doc = NULL;
+    (void)count;
+    resend_directly(&request, json_get_str(p->args, "id"), str_of(s->topic), str_of(s->group),
+                    json_get_str(p->args, "client"));
+    int rc = plan_tell(p, s->broker, &request, STR(""), &answer, err);
+    if (rc == ERR_INVALID && client_may_have_it(err))
+        return ERR_CLOSED;
+    if (rc == 0 && site_parse(&answer, &doc, err) == 0)
+        value_set_text(&s->after, resend_outcome(json_root(doc)));
+    if (rc == 0 && !value_equal(s->after, "\"CR_SUCCESS\""))
+        plan_warn(p, "notConsumed");
+    json_free(doc);
+    return rc;
+}
+
+static const struct step_kind copied_message = {.name = "message", .write = write_copy};
+static const struct step_kind delivery = {.name = "delivery", .write = write_delivery};
+
+static int add_stored(struct plan *p, const struct step_kind *kind, struct str group, struct err *err)
+{
+    struct found found;
+    int rc = find_message(p, json_get(p->args, "id"), &found, err);
+    if (rc == 0)
+        add_single(p, kind, found.broker->name, found.m.topic, group, found.m.queue_id);
+    answer_release(&found.answer);
+    return rc;
+}
+
+int preview_send_again(struct plan *p, struct err *err)
+{
+    int rc = add_stored(p, &copied_message, STR(""), err);
+    if (rc != 0)
+        return rc;
+    struct str topic = str_of(p->steps[0].topic);
+    if (str_starts(topic, RETRY_PREFIX) || str_starts(topic, DLQ_PREFIX))
+        return err_set(err, ERR_INVALID,
+                       "it is one group's retry or dead letter: deliver it, or resend it to that group");
+    if (str_is(topic, TOPIC_HALVES) || str_is(topic, TOPIC_DELAYED) || str_is(topic, TOPIC_TIMERS))
+        return err_set(
+            err, ERR_INVALID,
+            "it is held back for a transaction or a delay: only what has reached its topic is sent again");
+    plan_warn(p, "allGroupsGetIt");
+    return 0;
+}
+
+int preview_deliver_message(struct plan *p, struct err *err)
+{
+    struct str group, client;
+    if (plan_name(p, "group", &group, err) || plan_name(p, "client", &client, err))
+        return ERR_INVALID;
+    plan_warn(p, "outOfTurn");
+    return add_stored(p, &delivery, group, err);
+}
+
+/* ---- dead letters: a step sends those from the offset `before` up to `after` that pass the filter ---- */
+
+struct resending {
+    struct plan *plan;
+    char group[PLAN_NAME_MAX + 1], tags[PLAN_NAME_MAX + 1], key[PLAN_NAME_MAX + 1], broker[PLAN_NAME_MAX + 1];
+    struct letters letters;
+    bool all;
+    int64_t taken;
+};
+
+static int open_letters(struct resending *r, struct err *err)
+{
+    const struct plan *p = r->plan;
+    struct scan_filter f = scan_everything(NULL);
+    if (read_text(p, "group", r->group, err) || read_text(p, "tag", r->tags, err) ||
+        read_text(p, "key", r->key, err) || read_text(p, "broker", r->broker, err) ||
+        read_optional_number(p, "queueId", &f.queue_id, err) ||
+        read_optional_number(p, "from", &f.begin_ms, err) || read_optional_number(p, "to", &f.end_ms, err))
+        return ERR_INVALID;
+    f.tags = *r->tags ? r->tags : NULL;
+    f.key = *r->key ? r->key : NULL;
+    f.broker = *r->broker ? r->broker : NULL;
+    bool filters = f.tags || f.key || f.begin_ms > 0 || f.end_ms < INT64_MAX;
+    if (filters && json_get(p->args, "ids"))
+        return err_set(err, ERR_INVALID, "either ids or a filter, not both");
+    r->all = !filters && !json_get(p->args, "ids");
+    return letters_open(&r->letters, p->context.site, r->group, f, err);
+}
+
+/* NULL, with the reason in err: its broker group has not answered. */
+static struct scan_queue *queue_of(struct resending *r, const char *broker, int64_t id, struct err *err)
+{
+    struct scan_queue *q = scan_find(&r->letters.scan, broker, id);
+    if (!q)
+        err_set(err, ERR_IO, "the dead letters at %s cannot be read", broker);
+    return q;
+}
+
+/* NULL for one that can never be sent. It is passed over, or no "all" would ever come behind it. */
+static lmq_message *copy_letter(struct resending *r, const struct scan_queue *q, const struct stored *m)
+{
+    lmq_message *copy = NULL;
+    struct err why;
+    if (stored_first_topic(m).len == 0 ||
+        resend_copy(m, q->broker->name, r->letters.retries, STR(""), &copy, &why) != 0)
+        plan_warn(r->plan, "lettersPassedOver");
+    return copy;
+}
+
+static int count_letter(void *arg, const struct scan_queue *q, const struct stored *m, struct err *err)
+{
+    struct resending *r = arg;
+    if (r->taken == RESEND_MAX)
+        return r->all
+                   ? SCAN_ENOUGH
+                   : err_set(err, ERR_TOO_LARGE,
+                             "more than %d dead letters: choose fewer, or use mqadmin dlqResend", RESEND_MAX);
+    lmq_message *copy = copy_letter(r, q, m);
+    r->taken += copy ? 1 : 0;
+    lmq_message_free(copy);
+    return 0;
+}
+
+static int send_letter(void *arg, const struct scan_queue *q, const struct stored *m, struct err *err)
+{
+    struct resending *r = arg;
+    lmq_message *copy = copy_letter(r, q, m);
+    if (!copy)
+        return 0;
+    int rc = send_once(r->plan, q->broker->name, 0, copy, NULL, err);
+    r->taken += rc == 0;
+    return rc;
+}
+
+/* Once some are sent, "refused" would be a lie: the result is "unknown", and the error says how far it came. */
+static int write_letters(struct plan *p, struct step *s, uint32_t count, struct err *err)
+{
+    struct resending r = {.plan = p};
+    (void)count;
+    struct scan_queue *q = open_letters(&r, err) == 0 ? queue_of(&r, s->broker, s->queue_id, err) : NULL;
+    int rc = ERR_IO;
+    if (q) {
+        q->from = value_number(s->before);
+        q->to = value_number(s->after);
+        rc = letters_walk(&r.letters, q, r.all, send_letter, &r, err);
+        if (rc != 0 && r.taken > 0)
+            rc = err_set(err, ERR_CLOSED, "%" PRId64 " were sent, those before offset %" PRId64 ": %s",
+                         r.taken, q->from, err->text);
+        else if (rc == 0)
+            s->messages = r.taken;
+    }
+    scan_close(&r.letters.scan);
+    return rc;
+}
+
+/* Those that have died since the preview are not sent. If the bookmark has moved, somebody else was faster. */
+static bool letters_hold(const struct step *shown, struct step *fresh)
+{
+    value_set(&fresh->after, shown->after);
+    fresh->messages = shown->messages;
+    return value_equal(shown->before, fresh->before);
+}
+
+static const struct step_kind dead_letters = {
+    .name = "letters", .write = write_letters, .holds = letters_hold};
+
+/* A step for what is unread in `q`. */
+static int add_letters(struct resending *r, struct scan_queue *q, struct err *err)
+{
+    int64_t from = q->from, taken = r->taken;
+    int rc = letters_walk(&r->letters, q, false, count_letter, r, err);
+    if (rc == SCAN_ENOUGH)
+        plan_warn(r->plan, "moreLetters");
+    if (rc >= 0 && r->taken > taken) {
+        struct step *s =
+            plan_add(r->plan, &dead_letters, q->broker->name, str_of(r->letters.topic), str_of(r->group));
+        s->queue_id = q->id;
+        s->messages = r->taken - taken;
+        value_set_number(&s->before, from);
+        value_set_number(&s->after, q->from);
+    }
+    return rc < 0 ? rc : 0;
+}
+
+static bool has_step_for(const struct plan *p, const struct found *f)
+{
+    for (uint32_t i = 0; i < p->count; i++)
+        if (strcmp(p->steps[i].broker, f->broker->name) == 0 && p->steps[i].queue_id == f->m.queue_id &&
+            value_number(p->steps[i].before) == f->m.queue_offset)
+            return true;
+    return false;
+}
+
+static int add_named_letter(struct resending *r, const struct found *f, struct err *err)
+{
+    if (!str_is(f->m.topic, r->letters.topic))
+        return err_set(err, ERR_INVALID, "one of the ids is no dead letter of group %s", r->group);
+    struct scan_queue *q = queue_of(r, f->broker->name, f->m.queue_id, err);
+    if (!q)
+        return ERR_IO;
+    q->from = f->m.queue_offset;
+    q->to = q->from + 1;
+    struct scan_queue unsent = *q;
+    int rc = letters_skip_resent(&r->letters, &unsent, err);
+    if (unsent.from == unsent.to)
+        plan_warn(r->plan, "resentBefore");
+    return rc != 0 || has_step_for(r->plan, f) ? rc : add_letters(r, q, err);
+}
+
+int preview_resend_dead_letters(struct plan *p, struct err *err)
+{
+    struct resending r = {.plan = p};
+    struct scan *scan = &r.letters.scan;
+    const struct json *ids = json_get(p->args, "ids");
+    int rc = open_letters(&r, err);
+    for (const struct json *id = ids ? ids->first : NULL; id && rc == 0; id = id->next) {
+        struct found found;
+        rc = find_message(p, id, &found, err);
+        rc = rc != 0 ? rc : add_named_letter(&r, &found, err);
+        answer_release(&found.answer);
+    }
+    for (uint32_t i = 0; !ids && i < scan->count && rc == 0; i++) {
+        rc = letters_skip_resent(&r.letters, &scan->queues[i], err);
+        rc = rc != 0 ? rc : add_letters(&r, &scan->queues[i], err);
+    }
+    if (scan->missing.count > 0)
+        plan_warn(p, "lettersMissing");
+    if (!r.all)
+        plan_warn(p, "notRemembered");
+    scan_close(scan);
+    return rc;
+}

@@ -1,0 +1,19 @@
+/* named.h - what plans for topics and for consumer groups have in common. `kind` is topic_kind or group_kind. */
+#ifndef CLIENT_ADMIN_PLANS_NAMED_H
+#define CLIENT_ADMIN_PLANS_NAMED_H
+
+#include "admin/plans/plan.h"
+
+const char *named_name(const struct step *s);
+struct step *named_add_one(struct plan *p, const struct step_kind *kind, const char *broker, struct str name);
+/* Into an empty plan: a step with its `before` for each name at each broker group that is meant. The argument "topic"
+ * is one name, and "topics" an array of them; so are "group" and "groups". */
+int named_add(struct plan *p, const struct step_kind *kind, struct err *err) MUSTCHECK;
+/* The same where it exists. ERR_NOT_FOUND names one that is nowhere. */
+int named_add_existing(struct plan *p, const struct step_kind *kind, struct err *err) MUSTCHECK;
+/* ERR_INVALID: the step would make something whose name no broker takes. */
+int named_check_new(const struct step *s, uint32_t max_bytes, struct err *err) MUSTCHECK;
+/* Set `after` to `before` with the members of `settings`, which may be NULL. */
+int named_merge(struct step *s, const struct json *settings, struct err *err) MUSTCHECK;
+
+#endif

@@ -1,0 +1,140 @@
+/*
+ * plan.h - a change to a cluster as a list of steps, which an operator can read before anything happens.
+ *
+ * A *step* gives one thing at one broker group a new value: an offset, a topic's settings, the leader. Its *kind* knows
+ * how to read and write such a thing. A *preview* turns the operator's arguments into steps. The rest is the same for
+ * every change: seeing whether a plan still holds, applying it, reading it back, and undoing it (undo.h).
+ *
+ * A write is sent once. Without an answer its result is "unknown", and the plan stops there.
+ * One thread at a time may use a plan; the calls wait for the brokers.
+ */
+#ifndef CLIENT_ADMIN_PLANS_PLAN_H
+#define CLIENT_ADMIN_PLANS_PLAN_H
+
+#include "admin/plans/value.h"
+#include "admin/site.h"
+
+#define PLAN_WARNINGS_MAX 16u
+#define PLAN_NAME_MAX     400u /* bytes of a name in the arguments */
+#define PLAN_NODES_MAX \
+    32000000u /* This limits the JSON values in the arguments, which may define all topics and groups. */
+#define PLAN_TEXT_MAX_BYTES (15u << 20)
+
+enum step_result { STEP_PLANNED, STEP_DONE, STEP_UNCHANGED, STEP_REFUSED, STEP_UNKNOWN, STEP_NOT_TRIED };
+
+/* The plan frees all texts. */
+struct step {
+    const struct step_kind *kind;
+    char *broker, *topic, *group; /* which thing; "" where it does not apply */
+    int64_t queue_id;             /* -1 where it does not apply */
+    char *before, *after;         /* value.h */
+    char *now;                    /* what was read last, if `was_read` */
+    bool was_read;
+    int64_t min, max;          /* offsets of its queue */
+    int64_t skipped, repeated; /* messages that a group will miss, or get again; -1: unknown */
+    int64_t messages;          /* that are deleted, sent or moved */
+    enum step_result result;
+};
+
+/* Lent to a plan for as long as it asks anybody. */
+struct plan_context {
+    struct site site;
+    uint32_t steps_max;
+};
+
+struct plan {
+    struct plan_context context;
+    struct json_doc *doc;
+    const struct json *args; /* in `doc` */
+    struct route *cluster;   /* all broker groups */
+    struct step *steps;
+    uint32_t count, cap;
+    bool overflowed;
+    bool drops_offsets;                      /* a group that is deleted takes its offsets along */
+    const char *warnings[PLAN_WARNINGS_MAX]; /* static codes, such as "clientsOnline" */
+    uint32_t warning_count;
+};
+
+/* A *run* is `count` neighbouring steps of one kind at one broker group. */
+typedef int step_run_fn(struct plan *p, struct step *run, uint32_t count, struct err *err);
+
+/* All functions but `write` may be NULL. */
+struct step_kind {
+    const char *name;
+    uint32_t run_max; /* 0 is 1 */
+    bool of_queues;   /* the steps of a run have one topic and one group as well */
+    bool is_object;   /* a topic or group: the value NULL deletes it */
+    /* Set `now`. */
+    step_run_fn *read;
+    /* Make `after` true for those that are STEP_PLANNED, with plan_tell. After ERR_UNSUPPORTED for several steps it
+     * is called for each alone. */
+    step_run_fn *write;
+    /* Work out the numbers of messages and the warnings, and whether it is STEP_UNCHANGED. */
+    void (*weigh)(struct plan *p, struct step *s);
+    /* Does the operator's yes to `shown` cover `fresh`, which it may adjust? NULL: if their values are equal. */
+    bool (*holds)(const struct step *shown, struct step *fresh);
+};
+
+/* Add steps as p->args say, and change nothing in the cluster. ERR_INVALID names a wrong argument. */
+typedef int plan_preview(struct plan *p, struct err *err);
+
+/* ---- for those who run plans ---- */
+
+/* `args` is a JSON object. *out is NULL after an error. */
+int plan_make(const struct plan_context *context, plan_preview *preview, struct str args, struct plan **out,
+              struct err *err) MUSTCHECK;
+void plan_free(struct plan *p); /* NULL is allowed */
+/* Both come from the same arguments. True: `fresh` now does what `shown` has promised. False: it is of no more use. */
+bool plan_holds(const struct plan *shown, struct plan *fresh);
+/* Write until a step fails, whose error is returned, and read back. Then every step has its result. */
+int plan_apply(struct plan *p, struct err *err) MUSTCHECK;
+/* Free all that plan_holds does not need of `shown`, and return about how many bytes are left. */
+size_t plan_shrink(struct plan *p);
+
+/* Of the steps that have, or may have, an effect. */
+struct plan_sums {
+    int64_t skipped, repeated, messages;
+    int64_t uncounted; /* steps whose numbers are unknown */
+};
+struct plan_sums plan_sums(const struct plan *p);
+bool plan_warns(const struct plan *p, const char *code);
+/* "planned", "done", "unchanged", "refused", "unknown", "notTried" */
+const char *step_result_name(enum step_result result);
+
+/* ---- for previews and kinds ---- */
+
+/* Valid until the next one is added. Beyond steps_max the last step is replaced, and plan_make will fail. */
+struct step *plan_add(struct plan *p, const struct step_kind *kind, const char *broker, struct str topic,
+                      struct str group);
+/* Read `before` of the steps from number `first` on. */
+int plan_read(struct plan *p, uint32_t first, struct err *err) MUSTCHECK;
+/* Remove the steps that `keeps` does not want. */
+void plan_keep(struct plan *p, bool (*keeps)(const struct step *s));
+bool step_has_before(const struct step *s);
+void plan_warn(struct plan *p, const char *code);
+/* A `weigh`: a step whose values are equal is not written. */
+void plan_spare_equal(struct plan *p, struct step *s);
+/* An argument that must be a name. Lent by the plan. */
+int plan_name(const struct plan *p, const char *key, struct str *out, struct err *err) MUSTCHECK;
+/* An argument that must be a whole number within min..max. */
+int plan_number(const struct plan *p, const char *key, int64_t min, int64_t max, int64_t *out,
+                struct err *err) MUSTCHECK;
+/* The arguments "cluster" and "broker" (a name or an address) are absent, or mean this group. */
+bool plan_selects_broker(const struct plan *p, const struct route_broker *b);
+
+/* Ask the replicas of a group in turn until one answers. A refusal is ERR_NO_ROUTE (no such topic), ERR_NOT_FOUND (no
+ * such group or offset), ERR_UNSUPPORTED or ERR_INVALID. `answer` is zeroed after an error. */
+int plan_ask(struct plan *p, const char *broker, struct remoting_out *q, struct str body,
+             struct answer *answer, struct err *err) MUSTCHECK;
+/* The same with the body parsed: json_free(*out). */
+int plan_ask_json(struct plan *p, const char *broker, struct remoting_out *q, struct str body,
+                  struct json_doc **out, struct err *err) MUSTCHECK;
+/* All topics or groups of the broker: see admin/listing.h. */
+int plan_ask_list(struct plan *p, const char *broker, int32_t code, struct json_doc **out,
+                  struct err *err) MUSTCHECK;
+/* Send a change once, to the replica that has answered last. `answer` may be NULL. ERR_TIMEOUT, ERR_CLOSED and
+ * ERR_NOT_LEADER from a `write` mean that the change may have been made; other errors, that it was not. */
+int plan_tell(struct plan *p, const char *broker, struct remoting_out *q, struct str body,
+              struct answer *answer, struct err *err) MUSTCHECK;
+
+#endif

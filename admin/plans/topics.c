@@ -1,0 +1,389 @@
+/* topics.c - see topics.h. */
+#include "admin/plans/topics.h"
+
+#include <stdlib.h>
+
+#include "admin/plans/member_index.h"
+#include "admin/plans/named.h"
+#include "admin/resize.h"
+#include "common/json/json_put.h"
+
+#define TOPIC_NAME_BYTES 127u
+#define TOPICS_AT_ONCE   1000u
+
+/* Sorted, as the members of a value are. */
+static const struct number {
+    const char *key;
+    int64_t def, min, max;
+} numbers[] = {{"perm", PERM_READ | PERM_WRITE, 0, 7},
+               {"readQueueNums", 8, 1, ROUTE_QUEUES_MAX},
+               {"topicSysFlag", 0, 0, INT32_MAX},
+               {"writeQueueNums", 8, 1, ROUTE_QUEUES_MAX},
+               {0}};
+
+/* ---- values ---- */
+
+static const struct json *first_attribute(const struct json *settings)
+{
+    const struct json *attributes = json_get(settings, "attributes");
+    return attributes ? attributes->first : NULL;
+}
+
+static void put_plain_settings(struct jw *w, const struct json *settings)
+{
+    jw_put_bool(w, "order", json_get_bool(settings, "order", false));
+    for (const struct number *n = numbers; n->key; n++)
+        jw_put_i64(w, n->key, json_get_i64(settings, n->key, n->def));
+}
+
+void topics_value_of(char **value, const struct json *config)
+{
+    struct bld text = bld_of(2 * VALUE_MAX_BYTES);
+    struct jw w = jw_of(&text);
+    char *attributes = NULL;
+    value_set_merged(&attributes, json_get(config, "attributes"), NULL);
+    jw_object(&w);
+    value_put(&w, "attributes", attributes);
+    put_plain_settings(&w, config);
+    jw_end_object(&w);
+    value_take(value, &text);
+    free(attributes);
+}
+
+/* Request 17 has no way to quote these two. */
+static bool is_plain(struct str text)
+{
+    return text.len > 0 && !memchr(text.p, ',', text.len) && !memchr(text.p, '=', text.len);
+}
+
+static int check_setting(const struct json *m, struct err *err)
+{
+    for (const struct number *n = numbers; n->key; n++) {
+        int64_t value;
+        if (!str_is(m->key, n->key))
+            continue;
+        if (str_to_i64(json_str(m), &value) && value >= n->min && value <= n->max)
+            return 0;
+        return err_set(err, ERR_INVALID, "%s: a number from %lld to %lld is wanted", n->key,
+                       (long long)n->min, (long long)n->max);
+    }
+    bool good = str_is(m->key, "order") ? m->type == JSON_BOOL
+                                        : str_is(m->key, "attributes") && m->type == JSON_OBJECT;
+    for (const struct json *a = m->first; a && good; a = a->next)
+        good = a->type == JSON_STRING && is_plain(a->key) && is_plain(a->text);
+    return good ? 0
+                : err_set(err, ERR_INVALID, "%.*s: no such setting of a topic, or no such value",
+                          (int)m->key.len, m->key.p);
+}
+
+int topics_change(struct step *s, const struct json *settings, struct err *err)
+{
+    int rc = named_check_new(s, TOPIC_NAME_BYTES, err);
+    for (const struct json *m = settings ? settings->first : NULL; m && rc == 0; m = m->next)
+        rc = check_setting(m, err);
+    rc = rc != 0 ? rc : named_merge(s, settings, err);
+    struct json_doc *merged = value_parse(s->after);
+    topics_value_of(&s->after, json_root(merged));
+    json_free(merged);
+    return rc;
+}
+
+/* ---- reading ---- */
+
+static struct remoting_out *about_topic(struct remoting_out *q, int32_t code, const struct step *s)
+{
+    remoting_request(q, REMOTING_JSON, code, 0, false);
+    remoting_put_str(q, "topic", str_of(s->topic));
+    return q;
+}
+
+/* RocketMQ 4 cannot be asked for one topic, and early versions of 5 call a missing one a system error. */
+static int read_from_list(struct plan *p, struct step *run, uint32_t count, struct err *err)
+{
+    struct json_doc *doc;
+    int rc = plan_ask_list(p, run->broker, GET_ALL_TOPIC_CONFIG, &doc, err);
+    struct member_index topics = member_index_of(site_first(doc, "topicConfigTable"));
+    for (struct step *s = run; s < run + count && rc == 0; s++) {
+        const struct json *config = member_index_get(&topics, s->topic);
+        if (config)
+            topics_value_of(&s->now, config);
+    }
+    free(topics.sorted);
+    json_free(doc);
+    return rc;
+}
+
+static int read_topics(struct plan *p, struct step *run, uint32_t count, struct err *err)
+{
+    for (struct step *s = run; s < run + count; s++) {
+        struct remoting_out q;
+        struct json_doc *doc;
+        int rc = plan_ask_json(p, s->broker, about_topic(&q, GET_TOPIC_CONFIG, s), STR(""), &doc, err);
+        if (rc == ERR_UNSUPPORTED || rc == ERR_INVALID)
+            return read_from_list(p, run, count, err);
+        if (rc == 0)
+            topics_value_of(&s->now, json_root(doc));
+        else if (rc != ERR_NO_ROUTE)
+            return rc;
+        json_free(doc);
+    }
+    return 0;
+}
+
+static int count_messages(struct plan *p, struct step *s, struct err *err)
+{
+    struct remoting_out q;
+    struct json_doc *doc;
+    int rc = plan_ask_json(p, s->broker, about_topic(&q, GET_TOPIC_STATS_INFO, s), STR(""), &doc, err);
+    const struct json *queues = rc == 0 ? json_get(json_root(doc), "offsetTable") : NULL;
+    uint64_t sum = 0;
+    for (const struct json *queue = queues ? queues->first : NULL; queue; queue = queue->next)
+        sum += (uint64_t)json_get_i64(queue, "maxOffset", 0) - (uint64_t)json_get_i64(queue, "minOffset", 0);
+    s->messages = (int64_t)sum;
+    if (sum > 0)
+        plan_warn(p, "messagesLost");
+    json_free(doc);
+    return rc;
+}
+
+/* The arguments of an undo are the change that it undoes. If that has kept the order, so does the way back. */
+static bool keeps_order(const struct json *args)
+{
+    const struct json *warnings = json_get(args, "warnings");
+    for (const struct json *w = warnings ? warnings->first : NULL; w; w = w->next)
+        if (str_is(json_str(w), "keepsOrder"))
+            return true;
+    return json_get_bool(args, "keepOrder", false);
+}
+
+static struct resize_order queues_in(const struct plan *p, const struct step *s, const char *value)
+{
+    struct json_doc *doc = value_parse(value);
+    struct resize_order order = {.topic = s->topic,
+                                 .read_queues = json_get_i64(json_root(doc), "readQueueNums", 0),
+                                 .write_queues = json_get_i64(json_root(doc), "writeQueueNums", 0),
+                                 .grace_ms = RESIZE_GRACE_MS,
+                                 .keep_order = keeps_order(p->args)};
+    json_free(doc);
+    return order;
+}
+
+static bool same_queues(struct resize_order a, struct resize_order b)
+{
+    return a.read_queues == b.read_queues && a.write_queues == b.write_queues;
+}
+
+static int ask_resize(struct plan *p, const struct step *s, struct resize_order order,
+                      struct resize_view *out, struct err *err)
+{
+    struct site site = p->context.site;
+    struct route *route;
+    int rc = ask_route(site.asker, site.namesrv, s->topic, &route, err);
+    if (rc != 0)
+        return rc;
+    order.broker_count = route->broker_count;
+    free(route);
+    return resize_check(site, route_find(p->cluster, s->broker), &order, out, err);
+}
+
+static int examine_queues(struct plan *p, const struct step *s, struct err *err)
+{
+    struct resize_order before = queues_in(p, s, s->before), after = queues_in(p, s, s->after);
+    if (same_queues(before, after))
+        return 0;
+    struct resize_view view = {0};
+    int rc = s->before ? ask_resize(p, s, after, &view, err) : 0;
+    if (after.read_queues < after.write_queues)
+        plan_warn(p, "queuesUnread");
+    /* The broker has looked, and the queues that go are empty. */
+    bool is_harmless = view.read_queues > 0 && !view.retires;
+    if (after.read_queues < before.read_queues && !is_harmless)
+        plan_warn(p, view.retires ? "retires" : "queuesUnread");
+    if (s->before && after.write_queues != before.write_queues)
+        plan_warn(p, view.ordered ? "keepsOrder" : "keysMove");
+    return rc;
+}
+
+int topics_examine(struct plan *p, struct err *err)
+{
+    int rc = 0;
+    for (uint32_t i = 0; i < p->count && rc == 0; i++) {
+        struct step *s = &p->steps[i];
+        if (s->kind == &topic_kind && (s->before || s->after))
+            rc = s->after ? examine_queues(p, s, err) : count_messages(p, s, err);
+    }
+    return rc;
+}
+
+/* ---- writing ---- */
+
+static struct str attribute_in(const struct json *settings, struct str key)
+{
+    const struct json *a = first_attribute(settings);
+    while (a && !str_eq(a->key, key))
+        a = a->next;
+    return json_str(a);
+}
+
+/* "+key=value,-key", of what differs only: RocketMQ has attributes that may be set but once. */
+static void list_attribute_changes(struct bld *list, const struct json *before, const struct json *after)
+{
+    for (const struct json *a = first_attribute(after); a; a = a->next)
+        if (!str_eq(attribute_in(before, a->key), json_str(a)))
+            bld_fmt(list, "%s+%.*s=%.*s", list->b ? "," : "", (int)a->key.len, a->key.p, (int)a->text.len,
+                    a->text.p);
+    for (const struct json *a = first_attribute(before); a; a = a->next)
+        if (!attribute_in(after, a->key).p)
+            bld_fmt(list, "%s-%.*s", list->b ? "," : "", (int)a->key.len, a->key.p);
+}
+
+static int put_topic(struct plan *p, const struct step *s, struct err *err)
+{
+    struct json_doc *before = value_parse(s->before), *after = value_parse(s->after);
+    struct remoting_out q;
+    remoting_put_str(about_topic(&q, UPDATE_AND_CREATE_TOPIC, s), "defaultTopic", STR("TBW102"));
+    remoting_put_str(&q, "topicFilterType", STR("SINGLE_TAG"));
+    remoting_put_bool(&q, "order", json_get_bool(json_root(after), "order", false));
+    for (const struct number *n = numbers; n->key; n++)
+        remoting_put_i64(&q, n->key, json_get_i64(json_root(after), n->key, n->def));
+    struct resize_order queues = queues_in(p, s, s->after);
+    /* Only if the numbers change: asking for the present ones would end a resize that is under way. */
+    if (s->before && !same_queues(queues_in(p, s, s->before), queues))
+        resize_put_fields(&q, &queues);
+    struct bld changes = bld_of(PLAN_TEXT_MAX_BYTES);
+    list_attribute_changes(&changes, json_root(before), json_root(after));
+    if (changes.b)
+        remoting_put_str(&q, "attributes", value_text(&changes));
+    int rc = plan_tell(p, s->broker, &q, STR(""), NULL, err);
+    bld_drop(&changes);
+    json_free(before);
+    json_free(after);
+    return rc;
+}
+
+static void write_new_config(struct jw *w, const struct step *s)
+{
+    struct json_doc *after = value_parse(s->after);
+    jw_object(w);
+    jw_put_cstr(w, "topicName", s->topic);
+    put_plain_settings(w, json_root(after));
+    jw_key(w, "attributes");
+    jw_object(w);
+    for (const struct json *a = first_attribute(json_root(after)); a; a = a->next) {
+        char key[PLAN_NAME_MAX] = "+";
+        str_copy(a->key, key + 1, sizeof key - 1);
+        jw_key(w, key);
+        jw_node(w, a);
+    }
+    jw_end_object(w);
+    jw_end_object(w);
+    json_free(after);
+}
+
+/* One by one, each would wait for the broker to tell the nameservers all of its topics. */
+static int create_together(struct plan *p, struct step *run, uint32_t count, struct err *err)
+{
+    for (const struct step *s = run; s < run + count; s++)
+        if (s->result == STEP_PLANNED && s->before)
+            return ERR_UNSUPPORTED;
+    struct bld body = bld_of(PLAN_TEXT_MAX_BYTES);
+    struct jw w = jw_of(&body);
+    jw_object(&w);
+    jw_key(&w, "topicConfigList");
+    jw_array(&w);
+    for (const struct step *s = run; s < run + count; s++)
+        if (s->result == STEP_PLANNED)
+            write_new_config(&w, s);
+    jw_end_array(&w);
+    jw_end_object(&w);
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_TOPIC_LIST, 0, false);
+    int rc = body.full ? ERR_UNSUPPORTED : plan_tell(p, run->broker, &q, value_text(&body), NULL, err);
+    bld_drop(&body);
+    return rc;
+}
+
+static bool may_be_elsewhere(struct plan *p, const struct step *s)
+{
+    bool may = false;
+    for (uint32_t i = 0; i < p->cluster->broker_count && !may; i++) {
+        struct step there = {.broker = p->cluster->brokers[i].name, .topic = s->topic};
+        struct err ignored;
+        may = strcmp(there.broker, s->broker) != 0 && (read_topics(p, &there, 1, &ignored) != 0 || there.now);
+        free(there.now);
+    }
+    return may;
+}
+
+/* Nameservers forget a topic for all brokers at once, so they are told when the last one has deleted it. */
+static int delete_topic(struct plan *p, const struct step *s, struct err *err)
+{
+    struct remoting_out q;
+    int rc = plan_tell(p, s->broker, about_topic(&q, DELETE_TOPIC_IN_BROKER, s), STR(""), NULL, err);
+    if (rc != 0 || may_be_elsewhere(p, s))
+        return rc;
+    about_topic(&q, DELETE_TOPIC_IN_NAMESRV, s);
+    for (uint32_t i = 0; i < p->context.site.namesrv->count; i++) {
+        struct answer answer;
+        if (ask_ok(p->context.site.asker, p->context.site.namesrv->at[i], &q, NULL, 0, &answer, err) != 0)
+            plan_warn(p, "nameserverNotTold");
+        answer_release(&answer);
+    }
+    return 0;
+}
+
+static int write_topics(struct plan *p, struct step *run, uint32_t count, struct err *err)
+{
+    if (count > 1)
+        return create_together(p, run, count, err);
+    return run->after ? put_topic(p, run, err) : delete_topic(p, run, err);
+}
+
+const struct step_kind topic_kind = {.name = "topic",
+                                     .run_max = TOPICS_AT_ONCE,
+                                     .is_object = true,
+                                     .read = read_topics,
+                                     .write = write_topics,
+                                     .weigh = plan_spare_equal};
+
+/* ---- previews ---- */
+
+static int change_all(struct plan *p, const struct json *settings, struct err *err)
+{
+    int rc = 0;
+    for (uint32_t i = 0; i < p->count && rc == 0; i++)
+        rc = topics_change(&p->steps[i], settings, err);
+    return rc != 0 ? rc : topics_examine(p, err);
+}
+
+int preview_create_topic(struct plan *p, struct err *err)
+{
+    int rc = named_add(p, &topic_kind, err);
+    for (uint32_t i = 0; i < p->count && rc == 0; i++)
+        if (p->steps[i].before)
+            rc = err_set(err, ERR_EXISTS, "%s has the topic %s already", p->steps[i].broker,
+                         p->steps[i].topic);
+    return rc != 0 ? rc : change_all(p, json_get(p->args, "settings"), err);
+}
+
+int preview_change_topic(struct plan *p, struct err *err)
+{
+    int rc = named_add_existing(p, &topic_kind, err);
+    return rc != 0 ? rc : change_all(p, json_get(p->args, "settings"), err);
+}
+
+int preview_resize_topic(struct plan *p, struct err *err)
+{
+    struct json writes = {
+        .type = JSON_STRING, .key = STR("writeQueueNums"), .text = json_get_str(p->args, "queues")};
+    struct json reads = {
+        .type = JSON_STRING, .key = STR("readQueueNums"), .text = writes.text, .next = &writes};
+    int rc = named_add_existing(p, &topic_kind, err);
+    return rc != 0 ? rc : change_all(p, &(struct json){.type = JSON_OBJECT, .first = &reads}, err);
+}
+
+int preview_delete_topics(struct plan *p, struct err *err)
+{
+    int rc = named_add_existing(p, &topic_kind, err);
+    return rc != 0 ? rc : topics_examine(p, err);
+}

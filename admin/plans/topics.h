@@ -1,0 +1,27 @@
+/*
+ * topics.h - plans that make, change and delete topics, at all broker groups or at those of [cluster] and [broker].
+ *
+ * A topic's *settings* have RocketMQ's names: readQueueNums, writeQueueNums, perm, topicSysFlag, order, and attributes,
+ * an object that replaces all earlier ones.
+ */
+#ifndef CLIENT_ADMIN_PLANS_TOPICS_H
+#define CLIENT_ADMIN_PLANS_TOPICS_H
+
+#include "admin/plans/plan.h"
+
+extern const struct step_kind topic_kind;
+
+plan_preview preview_create_topic;  /* topic [settings] */
+plan_preview preview_change_topic;  /* topic settings: those that are not given stay */
+plan_preview preview_resize_topic;  /* topic queues: to read and to write */
+plan_preview preview_delete_topics; /* topics: an array of names */
+
+/* The value of RocketMQ's TopicConfig. */
+void topics_value_of(char **value, const struct json *config);
+/* Set `after` to `before` with these settings; a new topic has defaults for the others. ERR_INVALID names one. */
+int topics_change(struct step *s, const struct json *settings, struct err *err) MUSTCHECK;
+/* Ask what the steps would do: how many messages go with a topic, and whether its queues can be changed safely
+ * (admin/resize.h). The argument [keepOrder] counts in every plan. */
+int topics_examine(struct plan *p, struct err *err) MUSTCHECK;
+
+#endif

@@ -1,0 +1,132 @@
+/* value.c - see value.h. */
+#include "admin/plans/value.h"
+
+#include "common/base/mem.h"
+
+#define MEMBERS_MAX 1024u /* of one object */
+
+static int compare_keys(const void *x, const void *y)
+{
+    struct str a = (*(const struct json *const *)x)->key, b = (*(const struct json *const *)y)->key;
+    size_t shared = a.len < b.len ? a.len : b.len;
+    int order = shared > 0 ? memcmp(a.p, b.p, shared) : 0;
+    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}
+
+/* Returns the new count. A member takes the place of an earlier one with its name. */
+static uint32_t add_members(const struct json **members, uint32_t count, const struct json *object)
+{
+    for (const struct json *m = object && object->type == JSON_OBJECT ? object->first : NULL; m;
+         m = m->next) {
+        uint32_t at = 0;
+        while (at < count && !str_eq(members[at]->key, m->key))
+            at++;
+        members[at] = m;
+        count += at == count;
+    }
+    return count;
+}
+
+static bool write_sorted(struct jw *w, const struct json *base, const struct json *changes)
+{
+    uint32_t most = json_count(base) + json_count(changes);
+    if (most > MEMBERS_MAX)
+        return false;
+    const struct json **members = mem_new(most, sizeof members[0]);
+    uint32_t count = add_members(members, add_members(members, 0, base), changes);
+    qsort(members, count, sizeof members[0], compare_keys);
+    bool fits = true;
+    jw_object(w);
+    for (uint32_t i = 0; i < count && fits; i++) {
+        jw_key_str(w, members[i]->key);
+        if (members[i]->type == JSON_OBJECT)
+            fits = write_sorted(w, members[i], NULL);
+        else
+            jw_node(w, members[i]);
+    }
+    jw_end_object(w);
+    free(members);
+    return fits;
+}
+
+void value_set(char **value, const char *json)
+{
+    char *copy = json ? mem_copy(json, strlen(json)) : NULL;
+    free(*value);
+    *value = copy;
+}
+
+bool value_take(char **value, struct bld *json)
+{
+    bool fits = !json->full;
+    free(*value);
+    *value = fits && json->b ? mem_copy(json->b->data, json->b->len) : NULL;
+    bld_drop(json);
+    return fits;
+}
+
+void value_set_number(char **value, int64_t number)
+{
+    char text[I64_TEXT_MAX + 1] = "";
+    i64_text(number, text);
+    value_set(value, number < 0 ? NULL : text);
+}
+
+bool value_set_text(char **value, struct str text)
+{
+    struct bld json = bld_of(VALUE_MAX_BYTES);
+    struct jw w = jw_of(&json);
+    if (text.len > 0)
+        jw_str(&w, text);
+    return value_take(value, &json);
+}
+
+bool value_set_merged(char **value, const struct json *base, const struct json *changes)
+{
+    struct bld json = bld_of(VALUE_MAX_BYTES);
+    struct jw w = jw_of(&json);
+    if (!write_sorted(&w, base, changes))
+        json.full = true;
+    return value_take(value, &json);
+}
+
+bool value_set_node(char **value, const struct json *node)
+{
+    if (node && node->type == JSON_OBJECT)
+        return value_set_merged(value, node, NULL);
+    struct bld json = bld_of(VALUE_MAX_BYTES);
+    struct jw w = jw_of(&json);
+    if (node && node->type != JSON_NULL)
+        jw_node(&w, node);
+    return value_take(value, &json);
+}
+
+int64_t value_number(const char *value)
+{
+    int64_t number;
+    return str_to_i64(str_of(value), &number) ? number : -1;
+}
+
+bool value_equal(const char *a, const char *b)
+{
+    return str_is(str_of(a), b);
+}
+
+struct json_doc *value_parse(const char *value)
+{
+    struct json_doc *doc;
+    struct err err;
+    return json_parse(str_of(value ? value : "null"), VALUE_MAX_BYTES, &doc, &err) == 0 ? doc
+                                                                                        : value_parse(NULL);
+}
+
+void value_put(struct jw *w, const char *key, const char *value)
+{
+    jw_key(w, key);
+    jw_raw(w, str_of(value ? value : "null"));
+}
+
+struct str value_text(const struct bld *b)
+{
+    return b->b ? (struct str){(const char *)b->b->data, b->b->len} : STR("");
+}

@@ -1,0 +1,29 @@
+/*
+ * value.h - what a thing is before and after a step: a JSON text from malloc, or NULL for "there is none". Members of
+ * objects are sorted, so values that mean the same are the same text. Pure.
+ */
+#ifndef CLIENT_ADMIN_PLANS_VALUE_H
+#define CLIENT_ADMIN_PLANS_VALUE_H
+
+#include "common/json/json.h"
+
+#define VALUE_MAX_BYTES (64u << 10)
+
+/* Each of these frees what *value was. */
+void value_set(char **value, const char *json);
+void value_set_number(char **value, int64_t number); /* negative: none */
+/* False: it would be longer than VALUE_MAX_BYTES, and is none. */
+bool value_set_text(char **value, struct str text); /* as a JSON string; empty: none */
+bool value_set_node(char **value, const struct json *node);
+/* The members of both objects; of two with one name, that of `changes`. Either may be NULL. */
+bool value_set_merged(char **value, const struct json *base, const struct json *changes);
+bool value_take(char **value, struct bld *json);
+
+int64_t value_number(const char *value); /* -1: none, or no number */
+bool value_equal(const char *a, const char *b);
+struct json_doc *value_parse(const char *value); /* never NULL: none is JSON's null. json_free */
+void value_put(struct jw *w, const char *key, const char *value);
+/* What a builder holds, lent; empty if it was too much. */
+struct str value_text(const struct bld *b);
+
+#endif

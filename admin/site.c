@@ -1,0 +1,131 @@
+/* site.c - see site.h. */
+#include "admin/site.h"
+
+int site_error_of(int32_t response_code, int otherwise)
+{
+    switch (response_code) {
+    case RC_TOPIC_NOT_EXIST:
+        return ERR_NO_ROUTE;
+    case RC_QUERY_NOT_FOUND:
+    case RC_SUBSCRIPTION_GROUP_NOT_EXIST:
+    case RC_CONSUMER_NOT_ONLINE:
+        return ERR_NOT_FOUND;
+    case RC_NOT_SUPPORTED:
+        return ERR_UNSUPPORTED;
+    case RC_INVALID_PARAMETER:
+        return ERR_INVALID;
+    default:
+        return otherwise;
+    }
+}
+
+/* A refusal is released and becomes an error. */
+static int check(const char *address, struct answer *r, struct err *err)
+{
+    if (r->code == RC_SUCCESS || answer_i64(r, FIELD_BEFORE, 0) > 0) /* a page of a search may be empty */
+        return 0;
+    int rc = err_set(err, site_error_of(r->code, ERR_IO), "%s answered %d: %.*s", address, r->code,
+                     (int)r->remark.len, r->remark.p);
+    answer_release(r);
+    return rc;
+}
+
+int site_ask_address(struct site site, const char *address, struct remoting_out *q, struct str body,
+                     struct answer *answer, struct err *err)
+{
+    int rc = ask(site.asker, address, q, body.p, body.len, answer, err);
+    return rc != 0 ? rc : check(address, answer, err);
+}
+
+int site_reach_group(struct site site, const struct route_broker *b, struct remoting_out *q, struct str body,
+                     struct answer *answer, const char **address, struct err *err)
+{
+    int rc = err_set(err, ERR_NOT_FOUND, "broker %s has no address", b->name);
+    for (uint32_t i = 0; i < b->replica_count && rc != 0; i++) {
+        rc = ask(site.asker, b->replicas[i].address, q, body.p, body.len, answer, err);
+        if (address)
+            *address = b->replicas[i].address;
+    }
+    return ask_round_ended(rc, b->replica_count, err);
+}
+
+int site_ask_group(struct site site, const struct route_broker *b, struct remoting_out *q, struct str body,
+                   struct answer *answer, struct err *err)
+{
+    const char *address = "";
+    int rc = site_reach_group(site, b, q, body, answer, &address, err);
+    return rc != 0 ? rc : check(address, answer, err);
+}
+
+int site_ask_namesrv(struct site site, struct remoting_out *q, struct answer *answer, struct err *err)
+{
+    int rc = err_set(err, ERR_INVALID, NO_NAMESRV);
+    for (uint32_t i = 0; i < site.namesrv->count && rc != 0; i++)
+        rc = site_ask_address(site, site.namesrv->at[i], q, STR(""), answer, err);
+    return ask_round_ended(rc, site.namesrv->count, err);
+}
+
+int site_parse(struct answer *answer, struct json_doc **out, struct err *err)
+{
+    int rc = json_parse(answer_body(answer), SITE_NODES_MAX, out, err);
+    answer_release(answer);
+    return rc;
+}
+
+int site_group_json(struct site site, const struct route_broker *b, struct remoting_out *q,
+                    struct json_doc **out, struct err *err)
+{
+    struct answer r;
+    int rc = site_ask_group(site, b, q, STR(""), &r, err);
+    *out = NULL;
+    return rc != 0 ? rc : site_parse(&r, out, err);
+}
+
+int site_namesrv_json(struct site site, struct remoting_out *q, struct json_doc **out, struct err *err)
+{
+    struct answer r;
+    int rc = site_ask_namesrv(site, q, &r, err);
+    *out = NULL;
+    return rc != 0 ? rc : site_parse(&r, out, err);
+}
+
+int site_address_json(struct site site, const char *address, struct remoting_out *q, struct json_doc **out,
+                      struct err *err)
+{
+    struct answer r;
+    int rc = site_ask_address(site, address, q, STR(""), &r, err);
+    *out = NULL;
+    return rc != 0 ? rc : site_parse(&r, out, err);
+}
+
+const struct json *site_first(const struct json_doc *doc, const char *key)
+{
+    const struct json *list = doc ? json_get(json_root(doc), key) : NULL;
+    return list ? list->first : NULL;
+}
+
+int site_brokers(struct site site, struct route **out, struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_BROKER_CLUSTER_INFO, 0, false);
+    struct answer r;
+    int rc = site_ask_namesrv(site, &q, &r, err);
+    if (rc != 0)
+        return rc;
+    rc = route_parse(answer_body(&r), out, err);
+    answer_release(&r);
+    return rc;
+}
+
+int site_ask_offset(struct site site, const struct route_broker *b, struct remoting_out *q, int64_t *offset,
+                    struct err *err)
+{
+    struct answer r;
+    int rc = site_ask_group(site, b, q, STR(""), &r, err);
+    if (rc != 0)
+        return rc;
+    if (!str_to_i64(answer_str(&r, "offset"), offset))
+        rc = err_set(err, ERR_MALFORMED, "broker %s has answered without an offset", b->name);
+    answer_release(&r);
+    return rc;
+}

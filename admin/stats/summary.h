@@ -1,0 +1,58 @@
+/*
+ * summary.h - how a topic, a group, or one group on one topic is doing: the sums of a census, the diagnosis of
+ * common/protocol/diagnosis.h, its cause and its cures (docs/operate/consumer-lag.md). Worked out at each call; pure.
+ */
+#ifndef CLIENT_ADMIN_SUMMARY_H
+#define CLIENT_ADMIN_SUMMARY_H
+
+#include "admin/figure.h"
+#include "admin/stats/census.h"
+
+#define CURES_MAX 4u
+
+/* Doubles are figures (figure.h); rates are per second. */
+struct summary {
+    bool known;      /* false: no broker group has told anything that counts, and `verdict` means nothing */
+    const char *why; /* figures are unknown, or "partial"; NULL: all is there */
+    struct verdict verdict;
+    double as_of_ms; /* of the oldest part */
+    double lag, lag_ms, lost, in_rate, out_rate, consumed_ms;
+    uint32_t queues;                   /* of a topic, or of a reading */
+    uint32_t readings;                 /* groups of a topic; topics of a group without its retry topic */
+    double messages, bytes, newest_ms; /* of a topic; bytes are estimated */
+    /* Where to look; each may be NULL. */
+    const struct reading *worst;
+    const struct share *worst_share;
+    uint32_t worst_queue;
+};
+
+struct summary summary_of_reading(const struct reading *r);
+struct summary summary_of_topic(const struct census_topic *t); /* with the greatest lag of its groups */
+struct summary summary_of_group(const struct census_group *g); /* with the sum of its lags */
+
+const char *summary_state(const struct summary *s); /* lag_state_name, or "unknown" */
+/* Every group reads its retry topic. That is worth a row only while something waits there. */
+bool summary_is_shown(const struct summary *of_reading);
+/* Greater is worse: by state, then by lag. */
+double summary_rank(const struct summary *s);
+/* Unknown while the lag does not fall. */
+double summary_done_in_ms(const struct summary *s);
+/* Of the worst queue; zeroed when there is none. */
+struct bookmark summary_bookmark(const struct summary *s);
+
+/* Codes, as console/api/openapi.yaml lists them. The mildest cure comes first; NULL ends them. */
+struct advice {
+    const char *cause, *cures[CURES_MAX + 1];
+};
+struct advice summary_advice(const struct summary *of_reading);
+
+/* Why the numbers of a share do not count; NULL: they do. */
+const char *share_why(const struct share *share);
+/* The time, by its broker's clock, up to which they are known to be true. */
+uint64_t share_now_ms(const struct share *share);
+/* A rate that was told with the share, as it is now. */
+double share_rate(const struct share *share, float rate);
+/* How long ago that was; 0 for the time 0. */
+double share_age_ms(const struct share *share, uint64_t ms);
+
+#endif

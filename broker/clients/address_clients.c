@@ -1,0 +1,36 @@
+/* address_clients.c - sends and keeps the list of connections to the floating address; see address_clients.h. */
+#include "broker/clients/address_clients.h"
+
+#include "broker/clients/around.h"
+#include "common/protocol/codes.h"
+
+#define PUBLISH_TIMEOUT_MS 500u
+
+static bool go_on(void *ctx, const struct remoting_cmd *response)
+{
+    (void)ctx;
+    return response != NULL;
+}
+
+void address_clients_publish(const struct front *f, const struct address_client *list, uint32_t count)
+{
+    struct remoting_out out;
+    remoting_request(&out, REMOTING_JSON, ADDRESS_CLIENTS, 0, false);
+    around_ask(f, &out, (struct str){(const char *)list, count * sizeof *list}, PUBLISH_TIMEOUT_MS, go_on,
+               NULL);
+}
+
+void address_clients_receive(struct request *req)
+{
+    struct front *f = req->user;
+    struct str list = req->cmd->body;
+    buf_unref(f->address_clients);
+    bool fits = list.len > 0 && list.len <= ADDRESS_CLIENTS_MAX * sizeof(struct address_client);
+    f->address_clients = fits ? buf_copy(list.p, list.len) : NULL;
+    reply_ok(&req->reply);
+}
+
+uint32_t address_clients_known(const struct front *f)
+{
+    return f->address_clients ? (uint32_t)(f->address_clients->len / sizeof(struct address_client)) : 0;
+}

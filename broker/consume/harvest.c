@@ -1,0 +1,349 @@
+/*
+ * harvest.c - see harvest.h.
+ *
+ * The body begins with the messages that have passed. A round reads its candidates into the room behind them, and
+ * moves up those that pass.
+ */
+#include "broker/consume/harvest.h"
+
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/net/conn.h"
+
+#define NEAR_BYTES   65536u /* read at once */
+#define NEAR_GAP_MAX 8192u  /* copying so much takes as long as a call of the kernel */
+#define ROWS_AT_ONCE 64u
+
+#define SQL_ROUND_MIN    8u    /* candidates of a round, though fewer would fill the answer */
+#define SQL_PIECE_BUDGET 32768 /* see sql_judge: some tenths of a millisecond at worst */
+#define SQL_PIECES_MAX   256u  /* then the message that is being judged is the last one for this answer */
+#define SQL_READ_MAX     (4u << 20) /* bytes, after which no further round begins */
+
+struct candidate {
+    uint64_t offset, position;
+    uint32_t at, size; /* in the body */
+    int32_t tag_hash;
+};
+
+struct harvest {
+    const struct front *f;
+    struct harvest_order order;
+    struct crop crop;
+    bool last_round;
+    bool from_file; /* not from memory: check the bytes */
+
+    struct sql_machine *machine; /* NULL: the filter is no SQL */
+    struct piecework work;
+    uint32_t pieces;
+    uint64_t read_bytes;
+    bool halfway;           /* the machine has stopped within ... */
+    struct message message; /* ... this one, which is candidate number `judged` */
+
+    uint32_t count, judged; /* candidates of this round */
+    struct candidate candidates[];
+};
+
+static void begin_round(struct harvest *h);
+
+/* ---- the end ---- */
+
+/* Move the messages that have passed to a body of `size` bytes. */
+static void resize_body(struct harvest *h, size_t size)
+{
+    struct buf *old = h->crop.body, *body = buf_new(size);
+    if (old) {
+        memcpy(body->data, old->data, old->len);
+        body->len = old->len;
+    }
+    buf_unref(old);
+    h->crop.body = body;
+}
+
+/* Messages that have passed are given in spite of an error: the next pull will meet it again. */
+static void finish(struct harvest *h, int err)
+{
+    const struct buf *body = h->crop.body;
+    if (h->judged < h->count)
+        h->crop.next = h->candidates[h->judged].offset;
+    if (h->crop.count > 0 && body->len < body->cap / 4) /* a connection's limit counts only what is used */
+        resize_body(h, body->len);
+    h->crop.err = h->crop.count == 0 || err == ERR_CLOSED ? err : 0;
+    h->order.done(h->order.arg, &h->crop);
+    buf_unref(h->crop.body);
+    free(h->machine);
+    free(h);
+}
+
+static void fail(struct harvest *h, const char *what, int err)
+{
+    snprintf(h->crop.what, sizeof h->crop.what, "%s", what);
+    finish(h, err);
+}
+
+/* ---- judging ---- */
+
+/* Decodes it, and checks all that a filter looks at. A message without a seal has a checksum of its body only. With a
+ * damaged tag it would look like one that the consumer does not want, and nobody would ever get it: the index knows the
+ * tag as well. */
+static bool can_be_judged(struct harvest *h, const struct candidate *c)
+{
+    struct message *m = &h->message;
+    const uint8_t *data = h->crop.body->data + c->at;
+    if (message_decode(data, c->size, false, m) != 0 || m->total_size != c->size)
+        return false;
+    return !h->from_file || (message_seal_holds(data, m) &&
+                             message_tag_hash(message_property(m->properties, "TAGS")) == c->tag_hash);
+}
+
+/* The answer ends before it. Only when it is the round's first one, that is an error. */
+static int report_damage(struct harvest *h, const struct candidate *c)
+{
+    LOG_ERROR("message in the log is damaged", "topic=%s queue=%u offset=%llu position=%llu",
+              h->order.topic.p, h->order.queue_id, (unsigned long long)c->offset,
+              (unsigned long long)c->position);
+    dl_store_suspect(h->f->store, c->position);
+    snprintf(h->crop.what, sizeof h->crop.what, "message at position %llu is damaged on this replica",
+             (unsigned long long)c->position);
+    h->last_round = true;
+    return h->judged > 0 ? 0 : ERR_DAMAGED;
+}
+
+static void report_mismatch(const struct harvest *h, const struct candidate *c)
+{
+    metric_add(&h->f->counters->sql_mismatches, 1);
+    LOG_WARN_EVERY(10000, "an SQL filter drops a message whose property is of another type",
+                   "group=%s topic=%s queue=%u offset=%llu", h->order.group.p, h->order.topic.p,
+                   h->order.queue_id, (unsigned long long)c->offset);
+}
+
+static void keep(struct harvest *h, const struct candidate *c)
+{
+    struct buf *body = h->crop.body;
+    message_patch(body->data + c->at, c->offset, c->position);
+    memmove(body->data + body->len, body->data + c->at, c->size);
+    body->len += c->size;
+    h->crop.count++;
+}
+
+static enum sql_verdict verdict_on(struct harvest *h, int64_t *budget)
+{
+    if (h->machine)
+        return sql_judge(h->machine, h->message.properties, budget);
+    return filter_message(h->order.filter, &h->message) ? SQL_PASSES : SQL_FAILS;
+}
+
+/* 0: the round is over. ERR_AGAIN: this piece is. ERR_DAMAGED. */
+static int judge(struct harvest *h)
+{
+    int64_t budget = SQL_PIECE_BUDGET;
+    while (h->judged < h->count) {
+        const struct candidate *c = &h->candidates[h->judged];
+        if (!h->halfway && !can_be_judged(h, c))
+            return report_damage(h, c);
+        enum sql_verdict verdict = verdict_on(h, &budget);
+        h->halfway = verdict == SQL_UNFINISHED;
+        if (h->halfway)
+            return ERR_AGAIN;
+        if (verdict == SQL_PASSES && h->from_file && !message_body_is_intact(&h->message))
+            return report_damage(h, c);
+        if (verdict == SQL_PASSES)
+            keep(h, c);
+        else if (verdict == SQL_MISMATCH)
+            report_mismatch(h, c);
+        h->judged++;
+        if (h->crop.count == h->order.count_max || h->pieces >= SQL_PIECES_MAX) {
+            h->last_round = true;
+            break;
+        }
+    }
+    return 0;
+}
+
+/* Time has passed since the last round: the topic may have been deleted and made again, or the log cut at its front. */
+static bool may_go_on(const struct harvest *h)
+{
+    const struct harvest_order *o = &h->order;
+    if (h->last_round || h->read_bytes >= SQL_READ_MAX || h->crop.next == o->end)
+        return false;
+    const struct topic *t = state_topic(h->f->state, o->topic);
+    uint64_t min, max;
+    return t && t->uid == o->topic_uid &&
+           state_queue_bounds(h->f->state, o->topic, o->queue_id, &min, &max) == 0 && min <= h->crop.next &&
+           max >= o->end;
+}
+
+/* A long condition takes far more memory than a small message, and each pull may bring another one. */
+static size_t waiting_bytes(const struct harvest *h)
+{
+    return h->crop.body->cap + h->order.count_max * sizeof h->candidates[0] + h->order.pull_bytes;
+}
+
+static bool judge_piece(void *arg)
+{
+    struct harvest *h = arg;
+    bool gone = h->f->stopped || (h->order.conn_id != 0 && !conn_by_id(h->f->loop, h->order.conn_id));
+    h->pieces++;
+    int rc = gone ? ERR_CLOSED : judge(h);
+    if (rc == ERR_AGAIN)
+        return true;
+    h->f->counters->sql_waiting_bytes -= waiting_bytes(h);
+    if (rc == 0 && may_go_on(h))
+        begin_round(h);
+    else
+        finish(h, rc);
+    return false;
+}
+
+static void drop(void *arg)
+{
+    finish(arg, ERR_CLOSED);
+}
+
+static void on_bytes_read(void *arg, int err)
+{
+    struct harvest *h = arg;
+    if (err) {
+        fail(h, "the log cannot be read", err);
+    } else if (!h->machine) {
+        finish(h, judge(h));
+    } else if (h->f->counters->sql_waiting_bytes >= HARVEST_SQL_BYTES_MAX) {
+        fail(h, "too many messages wait for SQL filters", ERR_BUSY);
+    } else {
+        h->f->counters->sql_waiting_bytes += waiting_bytes(h);
+        pieces_start(h->f->pieces, &h->work);
+    }
+}
+
+/* ---- bytes ---- */
+
+/* How many messages from number `i` on lie so near to each other that it costs less to read all that is between them,
+ * too, than to ask the kernel for each. *len: from the first one's beginning to the last one's end. */
+static uint32_t count_near(const struct harvest *h, uint32_t i, uint32_t *len)
+{
+    const struct candidate *first = &h->candidates[i];
+    uint32_t n = 1;
+    *len = first->size;
+    for (; i + n < h->count; n++) {
+        const struct candidate *next = &h->candidates[i + n];
+        uint64_t gap = next->position - first->position - *len;
+        if (next->position < first->position + *len || gap > NEAR_GAP_MAX ||
+            *len + gap + next->size > NEAR_BYTES)
+            break;
+        *len += (uint32_t)gap + next->size;
+    }
+    return n;
+}
+
+/* True when messages i to i + n were in memory. */
+static bool read_near(struct harvest *h, uint32_t i, uint32_t n, uint32_t len)
+{
+    static uint8_t near[NEAR_BYTES]; /* the loop's thread is the only one here */
+    struct dl_store *store = h->f->store;
+    const struct candidate *m = &h->candidates[i];
+    dl_pos_t begin = m->position;
+    if (len == m[n - 1].at + m[n - 1].size - m->at) /* nothing lies between them, as in a batch */
+        return dl_store_read(store, begin, len, h->crop.body->data + m->at, &h->from_file) == 0;
+    if (dl_store_read(store, begin, len, near, &h->from_file) != 0)
+        return false;
+    for (; n > 0; n--, m++)
+        memcpy(h->crop.body->data + m->at, near + (m->position - begin), m->size);
+    return true;
+}
+
+/* Copy all messages. Those that are not in memory are read by the read worker, all together. */
+static void read_bytes(struct harvest *h)
+{
+    struct dl_range *cold = NULL;
+    uint32_t cold_count = 0, n, len;
+    for (uint32_t i = 0; i < h->count; i += n) {
+        n = count_near(h, i, &len);
+        if (read_near(h, i, n, len))
+            continue;
+        if (!cold)
+            cold = mem_new(h->count, sizeof *cold);
+        for (const struct candidate *m = &h->candidates[i]; m < &h->candidates[i + n]; m++)
+            cold[cold_count++] = (struct dl_range){m->position, m->size, h->crop.body->data + m->at};
+    }
+    if (cold_count == 0) {
+        on_bytes_read(h, 0);
+        return;
+    }
+    h->from_file = true;
+    h->last_round = true; /* an answer waits for the disk once */
+    if (dl_store_read_async(h->f->store, cold, cold_count, on_bytes_read, h) != 0)
+        on_bytes_read(h, ERR_BUSY);
+    free(cold);
+}
+
+/* ---- rows ---- */
+
+/* Make candidates of those that may pass, up to `wanted`. *bytes: the body's length with them. False: no more fit. */
+static bool take_rows(struct harvest *h, const struct index_row *rows, uint32_t n, uint32_t wanted,
+                      uint32_t *bytes)
+{
+    for (const struct index_row *r = rows; r < rows + n && h->count < wanted; r++) {
+        if (r->size > 0 && filter_row(h->order.filter, r)) { /* size 0: the log has forgotten the message */
+            if (*bytes > 0 && *bytes + r->size > h->f->settings->pull_bytes_max)
+                return false;
+            h->candidates[h->count++] =
+                (struct candidate){h->crop.next, r->position, *bytes, r->size, r->tag_hash};
+            *bytes += r->size;
+        }
+        h->crop.position = r->position;
+        h->crop.next++;
+    }
+    return h->count < wanted;
+}
+
+/* 0, or ERR_AGAIN: the block at crop.next has to be loaded first. */
+static int find_candidates(struct harvest *h, uint32_t *bytes)
+{
+    const struct harvest_order *o = &h->order;
+    uint32_t wanted = o->count_max - h->crop.count;
+    if (h->machine && wanted < SQL_ROUND_MIN)
+        wanted = SQL_ROUND_MIN;
+    for (bool room = true; room && h->crop.next < o->end;) {
+        struct index_row rows[ROWS_AT_ONCE];
+        uint32_t n = (uint32_t)MIN(o->end - h->crop.next, ROWS_AT_ONCE);
+        if (!o->filter || h->machine) /* each row is a candidate */
+            n = MIN(n, wanted - h->count);
+        int rc = state_rows(h->f->state, o->topic, o->queue_id, h->crop.next, n, rows, &n);
+        if (rc)
+            return rc == ERR_AGAIN ? rc : 0;
+        room = take_rows(h, rows, n, wanted, bytes);
+    }
+    return 0;
+}
+
+static void begin_round(struct harvest *h)
+{
+    const struct buf *body = h->crop.body;
+    uint32_t kept = body ? body->len : 0, bytes = kept;
+    h->count = h->judged = 0;
+    int rc = find_candidates(h, &bytes);
+    if (h->count == 0) {
+        finish(h, h->read_bytes > 0 ? 0 : rc); /* a pull that started over would have its limits anew */
+        return;
+    }
+    if (!body || body->cap < bytes)
+        resize_body(h, h->machine ? bytes + bytes / 4 : bytes); /* further rounds should fit, too */
+    h->read_bytes += bytes - kept;
+    read_bytes(h);
+}
+
+void harvest_start(const struct front *f, const struct harvest_order *order)
+{
+    const struct sql *sql = filter_sql(order->filter);
+    struct harvest *h =
+        mem_resize(NULL, 1, sizeof *h + MAX(order->count_max, SQL_ROUND_MIN) * sizeof h->candidates[0]);
+    *h = (struct harvest){.f = f,
+                          .order = *order,
+                          .crop.next = order->from,
+                          .machine = sql ? sql_machine_new(sql) : NULL,
+                          .work = {.next = judge_piece, .drop = drop, .arg = h, .client = order->client}};
+    h->order.end = MIN(order->end, order->from + HARVEST_ROWS_MAX);
+    begin_round(h);
+}

@@ -1,0 +1,57 @@
+/*
+ * hold.h - long polling: who waits for messages of a queue.
+ *
+ * A waiter is woken once: by a message, by its time, or because this replica leads no longer. Many may have to be woken
+ * at the same moment, so they are woken in pieces (common/runtime/pieces.h). What a waiter is, pull or otherwise, is not known
+ * here. Loop thread.
+ */
+#ifndef BROKER_FRONT_HOLD_H
+#define BROKER_FRONT_HOLD_H
+
+#include <sys/queue.h>
+
+#include "broker/state/state.h"
+#include "common/runtime/pieces.h"
+
+#define HOLD_MAX        200000u      /* so many may wait */
+#define HOLD_MAX_BYTES  (128u << 20) /* memory of all that wait */
+#define HOLD_LONGEST_MS 35000u       /* below the time for which a follower waits for the leader's answer */
+
+enum hold_end {
+    HOLD_NEWS,        /* messages have come, or this replica leads no longer: look again */
+    HOLD_TIME_IS_UP,  /* until_ms has passed */
+    HOLD_NOBODY_WAITS /* the client's connection has closed */
+};
+
+/* Somebody who waits; part of the waiter's own memory. */
+struct held {
+    void (*wake)(struct held *w, enum hold_end why); /* it is no longer held; may be held again */
+    uint64_t until_ms;                               /* loop time, at most HOLD_LONGEST_MS from now */
+    uint64_t conn_id;                                /* its client's connection to this replica; 0: none */
+    size_t bytes;                                    /* memory it takes */
+    /* private */
+    LIST_ENTRY(held) of_queue, of_conn, of_time;
+    struct held_queue *queue;
+    struct held_conn *conn;
+};
+
+struct hold *hold_new(struct loop *loop, struct pieces *pieces);
+/* Those who still wait are told that their time is up. */
+void hold_free(struct hold *h);
+
+/* ERR_BUSY: too many wait. ERR_CLOSED: the client's connection has closed meanwhile. ERR_TIMEOUT: this process ends,
+ * and it is a client of its own. Those of other replicas wait for the next leader. */
+int hold_add(struct hold *h, struct held *w, struct str topic, uint32_t queue_id) MUSTCHECK;
+uint64_t hold_count(const struct hold *h);
+
+/* Messages were applied to a queue. Called from within apply: nobody is woken yet. */
+void hold_on_arrival(struct hold *h, struct str topic, uint32_t queue_id);
+/* Once per turn in which entries were applied: wake those who wait for them. */
+void hold_run(struct hold *h);
+/* This replica leads no longer: wake everybody. */
+void hold_on_not_serving(struct hold *h);
+/* This process ends: tell everybody that the time is up. */
+void hold_end_all(struct hold *h);
+void hold_on_close(struct hold *h, uint64_t conn_id);
+
+#endif

@@ -1,0 +1,71 @@
+/* precedence.c - see precedence.h. */
+#include "broker/consume/precedence.h"
+
+#include <sys/param.h>
+
+#include "broker/clients/clients.h"
+#include "broker/consume/gather.h"
+#include "broker/state/tables/resizes.h"
+
+#define ROWS_AT_ONCE 128u /* and so at most in one answer, while a queue waits for another */
+#define NO_LIMIT     UINT64_MAX
+
+/* After a minute without a leader all locks have expired. Consumers pull before they have renewed them, and work on
+ * what they got afterwards: so an expired lock counts. */
+static bool consumes_in_order(const struct front *f, const struct offset_name *q)
+{
+    return !clients_broadcast(f->clients, q->group) &&
+           (state_was_locked(f->state, q->topic, q->queue_id, q->group) ||
+            state_locked(f->state, q->topic, q->group));
+}
+
+/* Lower *before to the position of the group's first unfinished message in an old queue, if that matters. */
+static int mind_queue(const struct front *f, const struct offset_name *q, uint32_t old, uint64_t fence,
+                      dl_pos_t *before, struct row_name *missing)
+{
+    uint64_t min, max, offset;
+    ENSURE(state_queue_bounds(f->state, q->topic, old, &min, &max) == 0);
+    if (gather_offset(f->gather, q->group, q->topic, old, &offset) != 0 || offset < min)
+        offset = min;
+    if (offset >= MIN(max, fence) || !consumes_in_order(f, q))
+        return 0;
+    struct index_row row;
+    uint32_t n;
+    *missing = (struct row_name){old, offset};
+    int rc = state_rows(f->state, q->topic, old, offset, 1, &row, &n);
+    if (rc == 0)
+        *before = MIN(*before, row.position);
+    return rc;
+}
+
+static int mind_old_queues(const struct front *f, const struct offset_name *q, const struct topic *t,
+                           dl_pos_t *before, struct row_name *missing)
+{
+    const struct resize *r = t->resize;
+    uint32_t step = MIN(r->from, r->to), readable = MIN(r->from, t->read_queues);
+    int rc = 0;
+    for (uint32_t old = q->queue_id % step; old < readable && rc == 0; old += step)
+        if (old != q->queue_id)
+            rc = mind_queue(f, q, old, r->fence[old], before, missing);
+    return rc;
+}
+
+int precedence_limit(const struct front *f, const struct offset_name *q, uint64_t from, uint64_t *end,
+                     struct row_name *missing)
+{
+    const struct topic *t = state_topic(f->state, q->topic);
+    if (!t->resize || !t->resize->fence || q->queue_id >= t->resize->to)
+        return 0;
+    dl_pos_t before = NO_LIMIT;
+    int rc = mind_old_queues(f, q, t, &before, missing);
+    if (rc != 0 || before == NO_LIMIT)
+        return rc;
+    struct index_row rows[ROWS_AT_ONCE];
+    uint32_t n, allowed = 0;
+    *missing = (struct row_name){q->queue_id, from};
+    rc = state_rows(f->state, q->topic, q->queue_id, from, ROWS_AT_ONCE, rows, &n);
+    while (allowed < n && rows[allowed].position < before)
+        allowed++;
+    *end = from + allowed;
+    return rc;
+}

@@ -1,0 +1,489 @@
+/*
+ * pull.c - see pull.h. Follows RocketMQ's PullMessageProcessor.
+ */
+#include "broker/consume/pull.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+#include "broker/clients/clients.h"
+#include "broker/consume/gather.h"
+#include "broker/consume/guard.h"
+#include "broker/consume/harvest.h"
+#include "broker/consume/hold.h"
+#include "broker/consume/precedence.h"
+#include "broker/consume/suggest.h"
+#include "broker/service/admission.h"
+#include "broker/state/tables/drains.h"
+#include "broker/stats/flows.h"
+#include "broker/stats/pulls.h"
+#include "broker/stats/recent.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+
+#define PRECEDENCE_WAIT_MS \
+    200u /* no commit wakes a pull that waits for another queue: its client asks again */
+
+struct bounds {
+    uint64_t min, max; /* offsets min..max-1 exist */
+};
+
+struct pull {
+    struct held held; /* first: hold.c gives it back */
+    const struct front *f;
+    struct pending *request;
+    struct filter *filter;
+    uint64_t edition;
+    int64_t offset;       /* moves on over what the filter drops */
+    dl_pos_t position;    /* of the last message looked at; 0: none yet */
+    struct bounds bounds; /* when the harvest began */
+    uint32_t queue_id, count_max;
+    uint32_t topic_uid; /* which topic of this name: it may be deleted and made again */
+    dl_index_t reset;   /* the last one under which guard.c has let it pass; 0: none */
+    bool may_wait, may_lack_offset;
+    bool placed; /* the group's place on the queue is in the log, or nobody needs it there */
+    struct str group, topic;
+    char names[];
+};
+
+static void run(struct pull *p);
+
+/* ---- for operators ---- */
+
+static struct group_queue queue_of(const struct pull *p)
+{
+    return (struct group_queue){p->group, p->topic_uid, p->queue_id};
+}
+
+static void note_pull(const struct pull *p)
+{
+    char client[CLIENT_ID_MAX + 1];
+    if (p->request->on_follower || p->offset < 0)
+        return;
+    clients_name(p->f->clients, p->request, client);
+    if (pulls_on_pull(p->f->pulls, queue_of(p), client, (uint64_t)p->offset, loop_now_ms(p->f->loop)))
+        flows_touch(p->f->flows, p->topic_uid);
+}
+
+/* A consumer that has finished all that it may have is not stuck: an operator would be advised to skip its message. */
+static void note_held_back(const struct pull *p)
+{
+    uint64_t committed;
+    if (gather_offset(p->f->gather, p->group, p->topic, p->queue_id, &committed) != 0 ||
+        committed != (uint64_t)p->offset)
+        return;
+    pulls_on_move(p->f->pulls, queue_of(p), loop_now_ms(p->f->loop));
+    flows_touch(p->f->flows, p->topic_uid);
+}
+
+/* Before p->offset moves on. */
+static void note_crop(const struct pull *p, const struct crop *crop)
+{
+    if (p->f->stopped || (crop->err != 0 && crop->err != ERR_AGAIN))
+        return;
+    char client[CLIENT_ID_MAX + 1];
+    clients_name(p->f->clients, p->request, client);
+    struct str given =
+        crop->count > 0 ? (struct str){(const char *)crop->body->data, crop->body->len} : STR("");
+    recent_on_pull(p->f->recent, queue_of(p), client, (uint64_t)p->offset, crop->next, given,
+                   clock_wall_ms());
+}
+
+/* ---- answers ---- */
+
+static void pull_free(struct pull *p)
+{
+    filter_free(p->filter);
+    free(p);
+}
+
+/* It has been answered, or nobody waits for it. */
+static void end(struct pull *p)
+{
+    gate_end(p->request);
+    pull_free(p);
+}
+
+/* This replica does not lead, or no longer: the leader answers, from the beginning. */
+static void give_back(struct pull *p)
+{
+    gate_again(p->request);
+    pull_free(p);
+}
+
+static struct offset_name name_of(const struct pull *p)
+{
+    return (struct offset_name){p->group, p->topic, p->queue_id};
+}
+
+static void answer(struct pull *p, int32_t code, const char *status, uint64_t next, struct bounds b,
+                   struct buf *body)
+{
+    struct offset_name q = name_of(p);
+    if (p->reset && code != RC_PULL_OFFSET_MOVED)
+        guard_on_given(p->f->guard, &q, p->reset, next);
+    if (p->may_lack_offset && !p->request->on_follower && code != RC_PULL_OFFSET_MOVED)
+        pulls_expect(p->f->pulls, queue_of(p), next);
+    /* A pull that a follower has handed to us would be handed on again. */
+    bool may_move = p->position > 0 && next < b.max && !p->request->relayed_here;
+    struct remoting_out out;
+    reply_begin(&p->request->reply, &out, code, str_of(status));
+    remoting_put_i64(&out, "suggestWhichBrokerId",
+                     may_move ? suggest_broker(p->f, p->group, p->position) : SUGGEST_LEADER);
+    remoting_put_i64(&out, "nextBeginOffset", (int64_t)next);
+    remoting_put_i64(&out, "minOffset", (int64_t)b.min);
+    remoting_put_i64(&out, "maxOffset", (int64_t)b.max);
+    reply_out(&p->request->reply, &out, body);
+    end(p);
+}
+
+static void fail(struct pull *p, const char *what, int err)
+{
+    if (p->request->on_follower) {
+        give_back(p);
+        return;
+    }
+    reply_code(&p->request->reply, err == ERR_BUSY ? RC_SYSTEM_BUSY : RC_SYSTEM_ERROR, "%s: %s", what,
+               err_text(err));
+    end(p);
+}
+
+/* ---- waiting ---- */
+
+/* The group subscribes otherwise by now. With the old filter we would pass over messages that it wants, so its client
+ * has to pull again. */
+static bool subscription_changed(const struct pull *p)
+{
+    if (p->edition == 0)
+        return false;
+    const struct client_group *g = clients_group(p->f->clients, CLIENT_CONSUMER, p->group);
+    const struct subscription *s = g ? clients_subscription(g, p->topic) : NULL;
+    return s && s->edition != p->edition;
+}
+
+static void on_wake(struct held *w, enum hold_end why)
+{
+    struct pull *p = (struct pull *)w;
+    if (why == HOLD_NOBODY_WAITS) {
+        end(p);
+        return;
+    }
+    struct bounds b;
+    if (subscription_changed(p) &&
+        state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) == 0) {
+        answer(p, RC_PULL_NOT_FOUND, "SUBSCRIPTION_CHANGED", (uint64_t)p->offset, b, NULL);
+        return;
+    }
+    p->may_wait = why == HOLD_NEWS;
+    run(p);
+}
+
+/* There is nothing to give: wait for messages, or say so with `code`. */
+static void nothing(struct pull *p, int32_t code, const char *status, struct bounds b)
+{
+    if (!p->may_wait || loop_now_ms(p->f->loop) >= p->held.until_ms) {
+        answer(p, code, status, (uint64_t)p->offset, b, NULL);
+        return;
+    }
+    int rc = hold_add(p->f->hold, &p->held, p->topic, p->queue_id);
+    if (rc == ERR_TIMEOUT) {
+        answer(p, code, status, (uint64_t)p->offset, b, NULL);
+    } else if (rc == ERR_CLOSED) {
+        end(p);
+    } else if (rc) {
+        /* Not "nothing new": on that, clients pull again at once. On an error they wait for 1 to 3 s. */
+        reply_code(&p->request->reply, RC_SYSTEM_BUSY,
+                   "too many pulls wait for messages here (%u pulls or %u bytes)", HOLD_MAX, HOLD_MAX_BYTES);
+        end(p);
+    }
+}
+
+/* ---- messages ---- */
+
+static bool is_same_topic(const struct pull *p)
+{
+    const struct topic *t = state_topic(p->f->state, p->topic);
+    return t && t->uid == p->topic_uid;
+}
+
+/* The filter has dropped all before p->offset. That may have taken some turns, in which the pull was not held and has
+ * missed what would have woken it: new messages, the end of its time, a new leader. */
+static void none_passed(struct pull *p)
+{
+    struct bounds b;
+    if (!is_same_topic(p) || state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) != 0)
+        run(p);
+    else if (p->offset < (int64_t)b.max)
+        answer(p, RC_PULL_RETRY_IMMEDIATELY, "NO_MATCHED_MESSAGE", (uint64_t)p->offset, b, NULL);
+    else if (p->request->on_follower || !gate_can_read(p->f->gate))
+        give_back(p);
+    else
+        nothing(p, RC_PULL_RETRY_IMMEDIATELY, "NO_MATCHED_MESSAGE", b);
+}
+
+static void on_rows_loaded(void *arg, int err)
+{
+    struct pull *p = arg;
+    if (err == 0)
+        run(p);
+    else
+        fail(p, "the index cannot be read", err);
+}
+
+static void give(struct pull *p, const struct crop *crop)
+{
+    if (!admission_allows_still(p->f->admission, p->request)) {
+        end(p);
+        return;
+    }
+    metric_add(&p->f->counters->pull_messages, crop->count);
+    metric_add(&p->f->counters->pull_bytes, crop->body->len);
+    flows_on_get(p->f->flows, p->topic_uid, p->group, (struct amount){crop->count, crop->body->len, 1});
+    pulls_on_answer(p->f->pulls, queue_of(p), crop->next);
+    answer(p, RC_SUCCESS, "FOUND", crop->next, p->bounds, buf_ref(crop->body));
+}
+
+static void on_harvested(void *arg, const struct crop *crop)
+{
+    struct pull *p = arg;
+    note_crop(p, crop);
+    p->position = crop->position;
+    if (crop->count == 0)
+        p->offset = (int64_t)crop->next;
+    if (p->f->stopped)
+        give_back(p);
+    else if (crop->err == ERR_CLOSED)
+        end(p);
+    else if (crop->count > 0)
+        give(p, crop);
+    else if (crop->err == 0)
+        none_passed(p);
+    else if (crop->err != ERR_AGAIN)
+        fail(p, crop->what, crop->err);
+    else if (state_load_rows(p->f->state, p->topic, p->queue_id, crop->next, on_rows_loaded, p) != 0)
+        on_rows_loaded(p, ERR_BUSY);
+}
+
+static void harvest(struct pull *p, struct bounds b, uint64_t until)
+{
+    p->bounds = b;
+    struct harvest_order order = {.group = p->group,
+                                  .topic = p->topic,
+                                  .filter = p->filter,
+                                  .topic_uid = p->topic_uid,
+                                  .queue_id = p->queue_id,
+                                  .from = (uint64_t)p->offset,
+                                  .end = until,
+                                  .count_max = p->count_max,
+                                  .conn_id = p->held.conn_id,
+                                  .client = pending_client(p->request),
+                                  .pull_bytes = p->held.bytes,
+                                  .done = on_harvested,
+                                  .arg = p};
+    harvest_start(p->f, &order);
+}
+
+static void look(struct pull *p, struct bounds b)
+{
+    struct offset_name q = name_of(p);
+    struct row_name row;
+    uint64_t until = b.max;
+    if (precedence_limit(p->f, &q, (uint64_t)p->offset, &until, &row) != 0) {
+        if (state_load_rows(p->f->state, p->topic, row.queue_id, row.offset, on_rows_loaded, p) != 0)
+            on_rows_loaded(p, ERR_BUSY);
+    } else if (until > (uint64_t)p->offset) {
+        harvest(p, b, until);
+    } else if (p->request->on_follower) {
+        give_back(p);
+    } else {
+        note_held_back(p);
+        p->held.until_ms = MIN(p->held.until_ms, loop_now_ms(p->f->loop) + PRECEDENCE_WAIT_MS);
+        nothing(p, RC_PULL_NOT_FOUND, "OLDER_QUEUE_FIRST", b);
+    }
+}
+
+/* ---- the group's place ---- */
+
+static void on_placed(void *arg, int err, const struct state_result *refused)
+{
+    struct pull *p = arg;
+    if (err == ERR_NOT_LEADER || err == ERR_LOST) {
+        give_back(p);
+    } else if (err) {
+        gate_reply_failed(&p->request->reply, err);
+        end(p);
+    } else if (refused) {
+        reply_code(&p->request->reply, refused->code, "%s", refused->remark);
+        end(p);
+    } else {
+        p->placed = true;
+        run(p);
+    }
+}
+
+/* Where a group begins to read a queue is in the log before it gets the first message. Otherwise: consumer A gets
+ * messages 5 to 9 and dies before it commits an offset. B takes the queue over and is told that the group has none, so
+ * B begins at the end of the queue, and nobody ever handles 5 to 9. */
+static void place(struct pull *p)
+{
+    uint64_t known;
+    p->placed = gather_offset(p->f->gather, p->group, p->topic, p->queue_id, &known) == 0;
+    if (p->placed)
+        run(p);
+    else if (gather_commit(p->f->gather, p->group, p->topic, p->queue_id, (uint64_t)p->offset, on_placed,
+                           p) != 0)
+        fail(p, "the group's place on this queue cannot be stored", ERR_BUSY);
+}
+
+/* ---- begin, and begin again ---- */
+
+/* The offset belongs to an earlier topic of this name. Go on where the group is known to be on the new one, or at its
+ * first message. RocketMQ says "at the end": nobody would handle what came before this consumer noticed. */
+static uint64_t new_offset(const struct pull *p, struct bounds b)
+{
+    uint64_t known;
+    bool is_known = gather_offset(p->f->gather, p->group, p->topic, p->queue_id, &known) == 0;
+    return is_known && known <= b.max ? known : b.min;
+}
+
+/* The log has forgotten what the consumer asks for: it goes on where the queue begins now. */
+static void too_late(struct pull *p, struct bounds b)
+{
+    metric_add(&p->f->counters->pulls_too_late, 1);
+    LOG_WARN_EVERY(10000, "a consumer skips forgotten messages",
+                   "group=%s topic=%s queue=%u from=%lld to=%llu", p->group.p, p->topic.p, p->queue_id,
+                   (long long)p->offset, (unsigned long long)b.min);
+    answer(p, RC_PULL_OFFSET_MOVED, "OFFSET_TOO_SMALL", b.min, b, NULL);
+}
+
+/* True: the pull was answered, because its consumer has not noticed that an operator has reset the offset. */
+static bool turned_away(struct pull *p, struct bounds b)
+{
+    struct offset_name q = name_of(p);
+    uint64_t offset = (uint64_t)p->offset;
+    enum guard_verdict verdict = guard_pull(p->f->guard, &q, b.min, &offset, &p->reset);
+    if (verdict == GUARD_MOVE) {
+        answer(p, RC_PULL_OFFSET_MOVED, "OFFSET_RESET", offset, b, NULL);
+    } else if (verdict == GUARD_WAIT) {
+        reply_code(&p->request->reply, RC_SYSTEM_BUSY, "the offset was reset to %llu",
+                   (unsigned long long)offset);
+        end(p);
+    }
+    return verdict != GUARD_PASS;
+}
+
+/* One that replays its log, after a repair for example, may be at an earlier topic of this name. The consumer would
+ * get that one's messages, and pass over as many of its own. */
+static bool follower_has_messages(const struct pull *p, struct bounds *b)
+{
+    uint64_t known;
+    struct dl_node_status status;
+    dl_node_status(p->f->node, &status);
+    struct offset_name q = name_of(p);
+    return !status.replaying && !guard_is_on(p->f->guard, &q) &&
+           state_queue_bounds(p->f->state, p->topic, p->queue_id, &b->min, &b->max) == 0 &&
+           p->offset >= (int64_t)b->min && p->offset < (int64_t)b->max &&
+           (p->placed || state_offset(p->f->state, p->group, p->topic, p->queue_id, &known) == 0);
+}
+
+static void run(struct pull *p)
+{
+    bool same = is_same_topic(p);
+    struct bounds b;
+    const struct drain *drain = state_drain_of(p->f->state, p->group, p->topic_uid);
+    if (p->request->on_follower && same && !drain && follower_has_messages(p, &b)) {
+        look(p, b);
+    } else if (p->request->on_follower || !gate_can_read(p->f->gate)) {
+        give_back(p);
+    } else if (state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) != 0) {
+        reply_code(&p->request->reply, RC_TOPIC_NOT_EXIST, "topic %s has gone", p->topic.p);
+        end(p);
+    } else if (drain) {
+        reply_code(&p->request->reply, RC_NO_PERMISSION, "topic %s is relayed into %s for group %s",
+                   p->topic.p, drain->target, p->group.p);
+        end(p);
+    } else if (b.max == 0 && p->offset != 0) {
+        answer(p, RC_PULL_OFFSET_MOVED, "NO_MESSAGE_IN_QUEUE", 0, b, NULL);
+    } else if (p->offset < 0 && new_offset(p, b) > b.min) {
+        /* An orderly Java 4 consumer whose offset query has timed out. It would commit whatever it is told. */
+        answer(p, RC_PULL_OFFSET_MOVED, "OFFSET_TOO_SMALL", new_offset(p, b), b, NULL);
+    } else if (p->offset < (int64_t)b.min) {
+        too_late(p, b);
+    } else if (!same && p->offset == 0) {
+        give_back(p); /* 0 is right for the new topic, too: as if the pull had just come */
+    } else if (!same || p->offset > (int64_t)b.max) {
+        answer(p, RC_PULL_OFFSET_MOVED, "OFFSET_OVERFLOW_BADLY", new_offset(p, b), b, NULL);
+    } else if (turned_away(p, b)) {
+        return;
+    } else if (!p->placed) {
+        place(p);
+    } else if (p->offset == (int64_t)b.max) {
+        nothing(p, RC_PULL_NOT_FOUND, "OFFSET_OVERFLOW_ONE", b);
+    } else {
+        look(p, b);
+    }
+}
+
+/* The C++ client and ali-ons take any failure of their offset query for "no offset", and then start at one end of the
+ * queue. The query may never have reached a broker, so the guess is corrected at the pull. Returns true if the consumer
+ * was sent to the group's committed offset. */
+static bool guess_was_corrected(struct pull *p)
+{
+    char client[CLIENT_ID_MAX + 1];
+    uint64_t committed;
+    struct bounds b;
+    if (gather_offset(p->f->gather, p->group, p->topic, p->queue_id, &committed) != 0 ||
+        state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) != 0)
+        return false;
+    uint64_t start = MAX(new_offset(p, b), b.min);
+    clients_name(p->f->clients, p->request, client);
+    if (p->offset == (int64_t)start ||
+        pulls_is_expected(p->f->pulls, queue_of(p), client, (uint64_t)p->offset))
+        return false;
+    LOG_WARN_EVERY(10000, "a consumer has missed its group's offset, and is sent there",
+                   "group=%s topic=%s queue=%u from=%lld to=%llu", p->group.p, p->topic.p, p->queue_id,
+                   (long long)p->offset, (unsigned long long)start);
+    answer(p, RC_PULL_OFFSET_MOVED, "OFFSET_RESET", start, b, NULL);
+    return true;
+}
+
+static struct str copy_name(char *to, struct str name)
+{
+    memcpy(to, name.p, name.len);
+    return (struct str){to, name.len}; /* a NUL follows: the memory was zeroed */
+}
+
+void pull_start(const struct request *req, const struct pull_order *o)
+{
+    const struct front *f = req->user;
+    uint32_t count_max = o->count_max < (uint32_t)f->settings->pull_count_max
+                             ? o->count_max
+                             : (uint32_t)f->settings->pull_count_max;
+    size_t size = sizeof(struct pull) + o->topic.len + o->group.len + 2;
+    struct pull *p = mem_new(1, size);
+    metric_add(&f->counters->pulls, 1);
+    p->f = f;
+    p->request = gate_keep(req);
+    p->request->repeated = true; /* its consumer's offset was committed: not again if it starts over */
+    p->filter = o->filter;
+    p->edition = o->edition;
+    p->offset = o->offset;
+    p->topic_uid = state_topic(f->state, o->topic)->uid;
+    p->queue_id = o->queue_id;
+    p->count_max = count_max < HARVEST_ROWS_MAX ? count_max : HARVEST_ROWS_MAX;
+    p->may_wait = o->hold_ms > 0;
+    p->may_lack_offset = o->may_lack_offset;
+    p->placed = !o->shared;
+    p->topic = copy_name(p->names, o->topic);
+    p->group = copy_name(p->names + o->topic.len + 1, o->group);
+    p->held = (struct held){.wake = on_wake,
+                            .until_ms = loop_now_ms(f->loop) + o->hold_ms,
+                            .conn_id = p->request->relayed_here ? 0 : p->request->reply.conn_id,
+                            .bytes = size + filter_size(p->filter) + p->request->frame_len};
+    if (o->lacks_offset && guess_was_corrected(p))
+        return;
+    note_pull(p);
+    run(p);
+}

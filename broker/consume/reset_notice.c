@@ -1,0 +1,258 @@
+/* reset_notice.c - follows a reset until its consumers have started at the new offsets; see reset_notice.h. */
+#include "broker/consume/reset_notice.h"
+
+#include "broker/clients/clients.h"
+#include "broker/clients/push.h"
+#include "broker/clients/remote_members.h"
+#include "broker/consume/guard.h"
+#include "broker/consume/hold.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/queue_key.h"
+
+#define CHECK_MS 500u
+/* Older Java clients give a redirected queue up after 10 s, as all do after request 220, and take it again only at
+ * their next rebalance. From then on they are asked to rebalance, until they pull or FOLLOW_MS have passed. */
+#define REBALANCE_FROM_MS 10000u
+#define FOLLOW_MS         40000u
+/* Limits the queues of all resets that are followed. Beyond it consumers get request 220 at once. */
+#define FOLLOWED_QUEUES_MAX RESET_QUEUES_MAX
+
+struct followed_reset {
+    struct reset reset; /* It owns its queues and remote members; its request has ended. */
+    dl_index_t entry;
+    uint64_t began_ms;
+    bool has_pushed; /* Request 220 has been sent for the queues that were not pulled. */
+    LIST_ENTRY(followed_reset) link;
+};
+
+struct reset_notices {
+    const struct front *f;
+    LIST_HEAD(, followed_reset) list;
+    uint32_t queue_count;
+    struct timer check;
+};
+
+static struct offset_name name_of(const struct reset *r, const struct reset_queue *q)
+{
+    return (struct offset_name){str_of(r->group), str_of(q->topic), q->queue_id};
+}
+
+/* Returns the group's members in this table if they are push consumers. No others act on request 220. */
+static const struct client_group *push_consumers(const struct reset *r, const struct clients *table)
+{
+    const struct client_group *members = clients_group(table, CLIENT_CONSUMER, str_of(r->group));
+    return members && strcmp(members->model.consume_type, "CONSUME_PASSIVELY") == 0 ? members : NULL;
+}
+
+static bool subscribes(const struct client_group *members, const struct reset_queue *q)
+{
+    return members && clients_subscription(members, str_of(q->topic));
+}
+
+/* ---- request 220 ---- */
+
+void reset_notice_write_table(const struct reset *r, uint32_t from, uint32_t to, bool as_list, struct jw *w)
+{
+    jw_object(w);
+    jw_key(w, "offsetTable");
+    (as_list ? jw_array : jw_object)(w);
+    for (uint32_t i = from; i < to; i++) {
+        const struct reset_queue *q = &r->queues[i];
+        if (q->after == OFFSET_NONE)
+            continue;
+        (as_list ? jw_object : jw_key_object)(w);
+        queue_key_members(w, str_of(q->topic), str_of(r->f->settings->broker_name), q->queue_id);
+        if (as_list) {
+            jw_key(w, "offset");
+            jw_i64(w, q->after);
+            jw_end_object(w);
+        } else {
+            jw_end_key_object(w);
+            jw_i64(w, q->after);
+        }
+    }
+    (as_list ? jw_end_array : jw_end_object)(w);
+    jw_end_object(w);
+}
+
+/* Request 220 about the queues from..to-1, which are of one topic, to the C++ members or to all others. */
+static void tell_members(const struct reset *r, struct clients *table, const struct client_group *members,
+                         uint32_t from, uint32_t to, bool cpp)
+{
+    const struct client_group *here = clients_group(r->f->clients, CLIENT_CONSUMER, str_of(r->group));
+    struct buf *body = NULL;
+    struct walk walk;
+    clients_walk_members(table, members, &walk);
+    for (const struct client *c; (c = walk_next(&walk));) {
+        bool came_meanwhile = table == r->remote && here && clients_member(here, str_of(c->id));
+        if ((c->language == LANG_CPP) != cpp || came_meanwhile)
+            continue;
+        if (!body) {
+            struct bld text = bld_of(FRONT_BODY_MAX);
+            struct jw w = jw_of(&text);
+            reset_notice_write_table(r, from, to, cpp, &w);
+            if (!(body = bld_take(&text)))
+                break;
+        }
+        struct remoting_out out;
+        remoting_request(&out, REMOTING_JSON, RESET_CONSUMER_CLIENT_OFFSET, 0, true);
+        remoting_put_str(&out, "topic", str_of(r->queues[from].topic));
+        remoting_put_str(&out, "group", str_of(r->group));
+        remoting_put_i64(&out, "timestamp", r->time_ms);
+        remoting_put_bool(&out, "isForce", !r->only_back);
+        struct str offsets = {(const char *)body->data, body->len};
+        if (table == r->remote)
+            remote_members_tell(r->f, str_of(r->group), c, &out, offsets);
+        else
+            push_oneway(r->f->pushes, c->conn_id, &out, offsets);
+    }
+    walk_end(&walk);
+    buf_unref(body);
+}
+
+static void push_to_table(const struct reset *r, struct clients *table)
+{
+    const struct client_group *members = push_consumers(r, table);
+    for (uint32_t from = 0, i = 0; i < r->count; i++) {
+        const struct reset_queue *q = &r->queues[i];
+        struct offset_name name = name_of(r, q);
+        if (subscribes(members, q))
+            guard_on_told(r->f->guard, &name);
+        if (i + 1 < r->count && q[1].topic_uid == q->topic_uid)
+            continue;
+        if (subscribes(members, q)) {
+            tell_members(r, table, members, from, i + 1, false);
+            tell_members(r, table, members, from, i + 1, true);
+        }
+        from = i + 1;
+    }
+}
+
+static void push_offsets(const struct reset *r)
+{
+    push_to_table(r, r->f->clients);
+    push_to_table(r, r->remote);
+}
+
+/* ---- redirected pulls ---- */
+
+static enum reset_progress progress_of(const struct followed_reset *n, uint32_t i)
+{
+    struct offset_name name = name_of(&n->reset, &n->reset.queues[i]);
+    return guard_progress(n->reset.f->guard, &name, n->entry);
+}
+
+static void push_unpulled(const struct followed_reset *n)
+{
+    struct reset rest = n->reset;
+    rest.queues = mem_new(n->reset.count, sizeof *rest.queues);
+    rest.count = 0;
+    for (uint32_t i = 0; i < n->reset.count; i++)
+        if (progress_of(n, i) == RESET_UNNOTICED)
+            rest.queues[rest.count++] = n->reset.queues[i];
+    push_offsets(&rest);
+    free(rest.queues);
+}
+
+/* Returns false when there is nothing more to do for this reset. */
+static bool follow(struct followed_reset *n)
+{
+    const struct front *f = n->reset.f;
+    uint64_t age_ms = loop_now_ms(f->loop) - n->began_ms;
+    uint32_t started = 0;
+    while (started < n->reset.count && progress_of(n, started) == RESET_STARTED)
+        started++;
+    if (started == n->reset.count)
+        return false;
+    if (!n->has_pushed && age_ms >= RESET_PULL_WAIT_MS) {
+        push_unpulled(n);
+        n->has_pushed = true;
+    }
+    const struct client_group *members = push_consumers(&n->reset, f->clients);
+    if (members && age_ms >= REBALANCE_FROM_MS)
+        clients_request_rebalance(f->clients, members);
+    return age_ms < FOLLOW_MS;
+}
+
+static void notice_free(struct reset_notices *notices, struct followed_reset *n)
+{
+    LIST_REMOVE(n, link);
+    notices->queue_count -= n->reset.count;
+    clients_free(n->reset.remote);
+    free(n->reset.queues);
+    free(n);
+}
+
+static void on_check(void *arg)
+{
+    struct reset_notices *notices = arg;
+    if (notices->f->stopped)
+        return;
+    for (struct followed_reset *n = LIST_FIRST(&notices->list), *next; n; n = next) {
+        next = LIST_NEXT(n, link);
+        if (!follow(n))
+            notice_free(notices, n);
+    }
+    if (!LIST_EMPTY(&notices->list))
+        timer_start(&notices->check, CHECK_MS);
+}
+
+/* The pulls of a broadcasting consumer are never redirected. */
+static bool can_be_redirected(struct clients *table, const struct client_group *members)
+{
+    if (!members)
+        return true;
+    bool all_java = true;
+    struct walk walk;
+    clients_walk_members(table, members, &walk);
+    for (const struct client *c; all_java && (c = walk_next(&walk));)
+        all_java = c->language == LANG_JAVA;
+    walk_end(&walk);
+    return all_java && !members->model.broadcasting;
+}
+
+void reset_notices_add(struct reset_notices *notices, struct reset *r, dl_index_t entry)
+{
+    const struct front *f = notices->f;
+    const struct client_group *here = push_consumers(r, f->clients), *remote = push_consumers(r, r->remote);
+    bool redirects = (here || remote) && notices->queue_count + r->count <= FOLLOWED_QUEUES_MAX &&
+                     can_be_redirected(f->clients, here) && can_be_redirected(r->remote, remote);
+    if (!redirects)
+        push_offsets(r);
+    for (uint32_t i = 0; i < r->count; i++) {
+        const struct reset_queue *q = &r->queues[i];
+        struct offset_name name = name_of(r, q);
+        if (redirects && (subscribes(here, q) || subscribes(remote, q)))
+            guard_redirect_next_pull(f->guard, &name);
+        hold_on_arrival(f->hold, name.topic, name.queue_id);
+    }
+    if (!redirects)
+        return;
+    struct followed_reset *n = mem_new(1, sizeof *n);
+    *n = (struct followed_reset){.reset = *r, .entry = entry, .began_ms = loop_now_ms(f->loop)};
+    r->queues = NULL;
+    r->remote = NULL;
+    if (LIST_EMPTY(&notices->list))
+        timer_start(&notices->check, CHECK_MS);
+    LIST_INSERT_HEAD(&notices->list, n, link);
+    notices->queue_count += n->reset.count;
+}
+
+struct reset_notices *reset_notices_new(const struct front *f)
+{
+    struct reset_notices *notices = mem_new(1, sizeof *notices);
+    notices->f = f;
+    timer_init(&notices->check, f->loop, on_check, notices);
+    return notices;
+}
+
+void reset_notices_free(struct reset_notices *notices)
+{
+    for (struct followed_reset *n = LIST_FIRST(&notices->list), *next; n; n = next) {
+        next = LIST_NEXT(n, link);
+        notice_free(notices, n);
+    }
+    timer_release(&notices->check);
+    free(notices);
+}

@@ -1,0 +1,26 @@
+/*
+ * reset_notice.h - makes running push consumers act on a reset of their offsets.
+ *
+ * There are two ways. Request 220 reaches every consumer, but Java's then pauses for 10 s for each broker group in
+ * turn. "Offset moved" in response to a pull costs no such pause, but does not reach a consumer that is stuck and has
+ * stopped pulling. So Java consumers are redirected at their next pull, and get request 220 only for the queues that
+ * they have not pulled within RESET_PULL_WAIT_MS. All other consumers get request 220 at once. Loop thread.
+ */
+#ifndef BROKER_FRONT_RESET_NOTICE_H
+#define BROKER_FRONT_RESET_NOTICE_H
+
+#include "broker/consume/reset_plan.h"
+
+#define RESET_PULL_WAIT_MS 3000u
+
+struct reset_notices *reset_notices_new(const struct front *f);
+void reset_notices_free(struct reset_notices *notices);
+/* Informs the consumers of a reset that log entry `entry` has applied. May take over r->queues and r->remote, and then
+ * leaves NULL there. */
+void reset_notices_add(struct reset_notices *notices, struct reset *r, dl_index_t entry);
+
+/* Writes the ResetOffsetBody of the queues from..to-1. With `as_list` it is ResetOffsetBodyForC, the only one that C++
+ * clients can read. */
+void reset_notice_write_table(const struct reset *r, uint32_t from, uint32_t to, bool as_list, struct jw *w);
+
+#endif

@@ -1,0 +1,363 @@
+/*
+ * health.c - see health.h.
+ */
+#include "broker/monitor/health.h"
+
+#include <stdio.h>
+#include <sys/queue.h>
+#include <unistd.h>
+
+#include "broker/clients/clients.h"
+#include "broker/config/exposed.h"
+#include "broker/consume/hold.h"
+#include "broker/monitor/group_metrics.h"
+#include "broker/monitor/ready.h"
+#include "broker/monitor/scrapes.h"
+#include "broker/remoting/admin/can_stop.h"
+#include "broker/retention/retention.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/http/http.h"
+#include "common/rpc/namesrv_alarm.h"
+#include "common/runtime/descriptors.h"
+
+#define GAUGES_MAX 56
+
+/* A request for /stopz that waits for the leader. */
+struct stop_probe {
+    struct http_answer answer;
+    bool is_answered; /* by health_close */
+    LIST_ENTRY(stop_probe) link;
+};
+
+struct health {
+    struct health_parts parts;
+    struct http *http;
+    struct scrapes scrapes;
+    LIST_HEAD(, stop_probe) stop_probes;
+    char labels[HEALTH_LABELS_MAX];
+    char not_ready[READY_TEXT_MAX];
+};
+
+void health_on_livez(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    (void)user;
+    (void)query;
+    bld_str(&answer->body, STR("ok\n"));
+}
+
+/* `why_not` is NULL when all is well. */
+static void answer_probe(struct http_answer *answer, const char *why_not)
+{
+    if (why_not)
+        answer->status = 503;
+    bld_fmt(&answer->body, "%s\n", why_not ? why_not : "ok");
+}
+
+static void on_groupz(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    const struct health *h = user;
+    (void)query;
+    answer_probe(answer, group_address_refusal(h->parts.group_address));
+}
+
+static void on_leaderz(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    const struct health *h = user;
+    (void)query;
+    answer_probe(answer, gate_role(h->parts.front->gate)->serving ? NULL : "this replica does not lead");
+}
+
+static void answer_stop_probe(struct stop_probe *probe, const char *why_not)
+{
+    answer_probe(&probe->answer, why_not);
+    http_finish(&probe->answer);
+    probe->is_answered = true;
+    LIST_REMOVE(probe, link);
+}
+
+static void on_can_stop(void *arg, const char *why_not)
+{
+    struct stop_probe *probe = arg;
+    if (!probe->is_answered)
+        answer_stop_probe(probe, why_not);
+    free(probe);
+}
+
+static void on_stopz(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    struct health *h = user;
+    (void)query;
+    struct stop_probe *probe = mem_new(1, sizeof *probe);
+    probe->answer = http_postpone(answer);
+    LIST_INSERT_HEAD(&h->stop_probes, probe, link);
+    can_stop_ask(h->parts.front, on_can_stop, probe);
+}
+
+static const char *why_not_ready(void *arg)
+{
+    struct health *h = arg;
+    return is_ready(h->parts.front, h->parts.registrar, h->not_ready)
+               ? group_address_trouble(h->parts.group_address)
+               : h->not_ready;
+}
+
+static void on_readyz(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    struct health *h = user;
+    (void)query;
+    answer_probe(answer, why_not_ready(h));
+    const char *damaged = damage_now(h->parts.front->damage);
+    if (damaged)
+        bld_fmt(&answer->body, "damaged: %s\n", damaged);
+    if (registrar_has_alarm(h->parts.registrar))
+        bld_str(&answer->body, STR("alarm: " NAMESRV_ALARM "\n"));
+    for (enum exposure how = 0; how < EXPOSURES; how++) {
+        const struct exposure_words *words = &exposure_words[how];
+        if (is_exposed(h->parts.front->settings, how))
+            bld_fmt(&answer->body, "%s: %s: %s\n", words->weight, words->name, words->meaning);
+    }
+}
+
+/* ---- /metrics ---- */
+
+/* Of this process. */
+static uint64_t resident_bytes(void)
+{
+    unsigned long long total, resident = 0;
+    FILE *file = fopen("/proc/self/statm", "r");
+    if (!file)
+        return 0;
+    if (fscanf(file, "%llu %llu", &total, &resident) != 2)
+        resident = 0;
+    fclose(file);
+    return resident * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+static uint32_t connections(const struct health_parts *parts)
+{
+    return listener_conns(parts->clients) + (parts->fast ? listener_conns(parts->fast) : 0) +
+           group_address_conns(parts->group_address);
+}
+
+/* A figure that is computed when asked for. */
+struct gauge {
+    const char *name, *help;
+    enum metric_kind kind;
+    uint64_t value;
+};
+
+static void print_gauges(struct health *h, struct bld *out)
+{
+    struct front *f = h->parts.front;
+    struct dl_node_status s;
+    struct dl_store_view v;
+    struct dl_space space;
+    dl_node_status(f->node, &s);
+    dl_store_view(f->store, &v);
+    dl_store_space(f->store, &space);
+    const struct gauge gauges[] = {
+        {"ledgermq_role", "0 follower, 1 precandidate, 2 candidate, 3 leader", METRIC_GAUGE, s.core.role},
+        {"ledgermq_serving", "1 when this replica leads and serves", METRIC_GAUGE, s.serving},
+        {"ledgermq_joined", "1 when this replica counts in majorities", METRIC_GAUGE, s.core.joined},
+        {"ledgermq_term", "current term", METRIC_GAUGE, s.core.term},
+        {"ledgermq_level", "the group's level; programs that do not know it cannot run here", METRIC_GAUGE,
+         state_level(f->state)},
+        {"ledgermq_log_begin_index", "first entry kept", METRIC_GAUGE, s.core.begin},
+        {"ledgermq_log_end_index", "last entry", METRIC_GAUGE, s.core.last},
+        {"ledgermq_log_persisted_index", "last entry on this disk", METRIC_GAUGE, v.persisted},
+        {"ledgermq_log_committed_index", "last entry on a majority of disks", METRIC_GAUGE, s.core.commit},
+        {"ledgermq_log_applied_index", "last entry in the state", METRIC_GAUGE, s.applied},
+        {"ledgermq_state_checkpointed_index", "last entry in the durable state", METRIC_GAUGE,
+         state_checkpointed(f->state)},
+        {"ledgermq_elections_total", "times this replica stood for election", METRIC_COUNTER,
+         s.core.elections},
+        {"ledgermq_leader_changes_total", "leaders that this replica has seen after the first",
+         METRIC_COUNTER, f->leaders.changes},
+        {"ledgermq_tails_in_doubt_total", "times it went on after a power cut of a majority with ASYNC_FLUSH",
+         METRIC_COUNTER, dl_node_counters(f->node)->tails_in_doubt},
+        {"ledgermq_proposals_waiting", "entries proposed and not applied", METRIC_GAUGE, s.proposals_waiting},
+        {"ledgermq_proposals_waiting_bytes", "their size", METRIC_GAUGE, s.waiting_bytes},
+        {"ledgermq_log_bytes", "size of the log", METRIC_GAUGE, v.end_pos - v.begin_pos},
+        {"ledgermq_log_disk_bytes", "size of its files", METRIC_GAUGE, v.disk_bytes},
+        {"ledgermq_disk_used_bytes", "used on the disk that holds the log, by anybody", METRIC_GAUGE,
+         space.used},
+        {"ledgermq_disk_free_bytes", "free there", METRIC_GAUGE, space.available},
+        {"ledgermq_disk_bytes", "used and free together", METRIC_GAUGE, space.used + space.available},
+        {"ledgermq_last_backup_timestamp_seconds",
+         "when the last completed backup of this replica began; 0: never", METRIC_GAUGE,
+         *f->last_backup_ms / 1000},
+        {"ledgermq_log_appended_bytes_total", "bytes appended", METRIC_COUNTER, v.appended_bytes},
+        {"ledgermq_fsyncs_total", "fdatasyncs of the log", METRIC_COUNTER, v.fsyncs},
+        {"ledgermq_group_address_active", "1 when connections to the group address may come to this replica",
+         METRIC_GAUGE, !group_address_refusal(h->parts.group_address)},
+        {"ledgermq_connections", "open connections of clients, on the fast port too", METRIC_GAUGE,
+         connections(&h->parts)},
+        {"ledgermq_clients", "members of producer and consumer groups", METRIC_GAUGE,
+         clients_count(f->clients)},
+        {"ledgermq_pulls_held", "pulls waiting for messages", METRIC_GAUGE, hold_count(f->hold)},
+        {"ledgermq_topics", "topics", METRIC_GAUGE, state_topic_count(f->state)},
+        {"ledgermq_trace_messages_dropped_total",
+         "messages with trace records of clients that were beyond their share", METRIC_COUNTER,
+         metric_get(&f->counters->traces_dropped)},
+        {"ledgermq_requests_total", "requests of clients", METRIC_COUNTER, f->dispatch.requests},
+        {"ledgermq_requests_unknown_total", "requests with a code that is not supported", METRIC_COUNTER,
+         f->dispatch.unknown},
+        {"ledgermq_requests_malformed_total", "frames that cost their connection", METRIC_COUNTER,
+         f->dispatch.malformed},
+        {"ledgermq_nameservers_registered", "nameservers that know this broker", METRIC_GAUGE,
+         registrar_registered(h->parts.registrar)},
+        {"ledgermq_nameservers_answering", "nameservers that answer this broker", METRIC_GAUGE,
+         registrar_answering(h->parts.registrar)},
+        {"ledgermq_nameservers_lost", "1 when nameservers are set and none answers: the alarm " NAMESRV_ALARM,
+         METRIC_GAUGE, registrar_has_alarm(h->parts.registrar)},
+        {"ledgermq_nameservers_list_stale", "1 when a file, name or URL in namesrvAddr cannot be read",
+         METRIC_GAUGE, registrar_list_trouble(h->parts.registrar, NULL) != 0},
+        {"ledgermq_open_access", "1 when strangers on the network are served: the alarm OpenAccess",
+         METRIC_GAUGE, is_exposed(f->settings, EXPOSURE_ACCESS)},
+        {"ledgermq_open_replica_port", "1 when they can pose as a replica: the alarm OpenReplicaPort",
+         METRIC_GAUGE, is_exposed(f->settings, EXPOSURE_REPLICA_PORT)},
+        {"ledgermq_clear_text", "1 when clients on the network may connect without TLS", METRIC_GAUGE,
+         is_exposed(f->settings, EXPOSURE_CLEAR_TEXT)},
+        {"process_resident_memory_bytes", "resident memory", METRIC_GAUGE, resident_bytes()},
+        {"process_start_time_seconds", "start, seconds since 1970", METRIC_GAUGE, f->started_ms / 1000},
+    };
+
+    metric_t values[GAUGES_MAX];
+    struct metric_row rows[GAUGES_MAX];
+    uint32_t count = sizeof gauges / sizeof gauges[0];
+    ENSURE(count <= GAUGES_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        metric_set(&values[i], gauges[i].value);
+        rows[i] = (struct metric_row){
+            .name = gauges[i].name, .help = gauges[i].help, .kind = gauges[i].kind, .value = &values[i]};
+    }
+    metrics_print(out, rows, count, h->labels);
+}
+
+/* With a fraction: most gaps are shorter than a second. */
+static void print_vacancy(const struct health *h, struct bld *out)
+{
+    static const char name[] = "ledgermq_without_leader_seconds_total";
+    uint64_t vacant_ms = leaders_vacant_ms(&h->parts.front->leaders, clock_wall_ms());
+    metrics_family(out, name, "time in which this replica knew no leader, since it knew the first",
+                   METRIC_COUNTER);
+    bld_fmt(out, "%s{%s} %.3f\n", name, h->labels, (double)vacant_ms / 1000);
+}
+
+#define COUNTER(n, h, v) {.name = (n), .help = (h), .kind = METRIC_COUNTER, .value = (v)}
+#define HIST(n, h, v)    {.name = (n), .help = (h), .kind = METRIC_HIST, .value = (v)}
+
+static void on_metrics(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    struct health *h = user;
+    struct front_counters *c = h->parts.front->counters;
+    struct gate_counters *gate = gate_counters(h->parts.front->gate);
+    struct dl_peers *peers = h->parts.peers;
+    struct dl_peers_counters none = {0}, *p = peers ? dl_peers_counters(peers) : &none;
+    const struct metric_row rows[] = {
+        COUNTER("ledgermq_messages_in_total", "messages stored", &c->sends),
+        COUNTER("ledgermq_bytes_in_total", "their stored bytes", &c->send_bytes),
+        COUNTER("ledgermq_acknowledged_strict_total",
+                "messages acknowledged when they were synced on a majority",
+                &c->acknowledged[DURABILITY_STRICT]),
+        COUNTER("ledgermq_acknowledged_majority_total",
+                "messages acknowledged when they were written on a majority",
+                &c->acknowledged[DURABILITY_MAJORITY]),
+        COUNTER("ledgermq_acknowledged_async_total",
+                "messages acknowledged when they were taken by the leader",
+                &c->acknowledged[DURABILITY_ASYNC]),
+        COUNTER("ledgermq_async_unconfirmed_total", "sends acknowledged as async and then not seen committed",
+                &gate->early_unconfirmed),
+        COUNTER("ledgermq_sends_refused_total", "sends refused", &c->send_refused),
+        COUNTER("ledgermq_access_unauthenticated_total",
+                "requests without a valid signature of an enabled user; with aclPermissive they pass",
+                &c->unauthenticated),
+        COUNTER("ledgermq_access_forbidden_total",
+                "requests that their user's rules do not allow; with aclPermissive they pass", &c->forbidden),
+        COUNTER("ledgermq_access_unjudged_total",
+                "requests sent away because no leader had confirmed the users and rules here", &c->unjudged),
+        COUNTER("ledgermq_access_connections_closed_total",
+                "connections closed because no user showed itself on them", &c->strangers_closed),
+        COUNTER("ledgermq_pulls_total", "pulls", &c->pulls),
+        COUNTER("ledgermq_pulls_too_late_total",
+                "pulls for forgotten messages: the consumer goes on where its queue begins now",
+                &c->pulls_too_late),
+        COUNTER("ledgermq_sql_mismatches_total",
+                "messages that an SQL filter dropped because a property was not of the type it asks for",
+                &c->sql_mismatches),
+        COUNTER("ledgermq_messages_out_total", "messages delivered", &c->pull_messages),
+        COUNTER("ledgermq_bytes_out_total", "their bytes", &c->pull_bytes),
+        COUNTER("ledgermq_parked_total", "requests that waited for a leader", &gate->waited),
+        COUNTER("ledgermq_relayed_total", "requests handed to the leader", &gate->relayed),
+        COUNTER("ledgermq_relayed_here_total", "requests other replicas handed to us", &gate->relayed_here),
+        COUNTER("ledgermq_offsets_committed_total", "consumer offsets stored", &c->offsets_committed),
+        HIST("ledgermq_send_seconds", "from request to commit", &c->send_latency),
+        HIST("ledgermq_fsync_seconds", "fdatasync of the log", &c->fsync_latency),
+        HIST("ledgermq_lateness_seconds",
+             "from the time for which a message had to wait until it was in its queue", &c->lateness),
+        COUNTER("ledgermq_replica_bytes_in_total", "bytes from other replicas", &p->bytes_in),
+        COUNTER("ledgermq_replica_bytes_out_total", "bytes to other replicas", &p->bytes_out),
+        COUNTER("ledgermq_replica_losses_total", "connections to replicas lost", &p->downs),
+    };
+
+    print_gauges(h, &answer->body);
+    print_vacancy(h, &answer->body);
+    descriptors_metrics(&answer->body, "ledgermq", h->labels);
+    audit_print_metrics(h->parts.front->audit, &answer->body, "ledgermq", h->labels);
+    metrics_print(&answer->body, rows, sizeof rows / sizeof rows[0], h->labels);
+    retention_print_metrics(h->parts.front->retention, h->labels, &answer->body);
+    damage_print_metrics(h->parts.front->damage, h->labels, &answer->body);
+    tls_metrics(&answer->body, h->labels);
+    group_metrics_print(h->parts.front, h->labels, &answer->body);
+    scrapes_begin(&h->scrapes, h->parts.front, INVENTORY_MAIN, query, answer);
+}
+
+static void on_topics(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    struct health *h = user;
+    scrapes_begin(&h->scrapes, h->parts.front, INVENTORY_TOPICS, query, answer);
+}
+
+static void on_queues(void *user, const struct http_query *query, struct http_answer *answer)
+{
+    struct health *h = user;
+    scrapes_begin(&h->scrapes, h->parts.front, INVENTORY_QUEUES, query, answer);
+}
+
+static const struct http_route routes[] = {
+    {"/livez", health_on_livez},    {"/readyz", on_readyz},         {"/metrics", on_metrics},
+    {"/metrics/topics", on_topics}, {"/metrics/queues", on_queues}, {"/groupz", on_groupz},
+    {"/leaderz", on_leaderz},       {"/stopz", on_stopz},
+};
+
+void health_labels(const struct settings *s, dl_peer_t self, char labels[HEALTH_LABELS_MAX])
+{
+    snprintf(labels, HEALTH_LABELS_MAX, "cluster=\"%s\",broker=\"%s\",replica=\"n%u\"", s->cluster_name,
+             s->broker_name, self - 1);
+}
+
+int health_open(const struct health_parts *parts, struct health **out, struct err *err)
+{
+    struct front *f = parts->front;
+    struct http_limits limits = HTTP_LIMITS_DEFAULT(&f->settings->tls);
+    struct health *h = *out = mem_new(1, sizeof *h);
+    h->parts = *parts;
+    health_labels(f->settings, f->self, h->labels);
+    f->why_not_ready = why_not_ready;
+    f->ready_arg = h;
+    if (f->settings->http_port == 0)
+        return 0;
+    return http_open(f->loop, f->settings->http_host, (uint16_t)f->settings->http_port, routes,
+                     sizeof routes / sizeof routes[0], h, &limits, &h->http, err);
+}
+
+void health_close(struct health *h)
+{
+    h->parts.front->why_not_ready = NULL;
+    while (!LIST_EMPTY(&h->stop_probes))
+        answer_stop_probe(LIST_FIRST(&h->stop_probes), "this replica is stopping");
+    scrapes_release(&h->scrapes, h->parts.front);
+    http_close(h->http);
+    free(h);
+}

@@ -1,0 +1,16 @@
+/*
+ * handle_backup.c - BACKUP and BACKUP_EXPORT, which `mqadmin backup` sends. They are not RocketMQ's requests. The front
+ * knows no disks, so broker/snapshot/backup_requests.c answers them.
+ */
+#include "broker/front/front.h"
+#include "broker/remoting/handlers.h"
+#include "common/protocol/codes.h"
+
+void handle_backup(struct request *req)
+{
+    const struct front *f = req->user;
+    if (f->backup)
+        f->backup(f->backup_arg, req);
+    else
+        reply_code(&req->reply, RC_NOT_SUPPORTED, "no backups here");
+}

@@ -1,0 +1,235 @@
+/*
+ * handle_broker.c - figures (28) and settings (26) of this broker, and an operator's wish to forget old messages now
+ * (306, 316, 329). Follows RocketMQ's AdminBrokerProcessor.
+ */
+#include "broker/clients/address_clients.h"
+#include "broker/config/exposed.h"
+#include "broker/front/front.h"
+#include "broker/remoting/handlers.h"
+#include "broker/retention/disk_space.h"
+#include "broker/retention/retention.h"
+#include "common/base/clock.h"
+#include "common/json/json_put.h"
+#include "common/protocol/codes.h"
+#include "common/vitals.h"
+
+/* ---- 28: a table of texts ---- */
+
+/* Means over 10 s, 1 min and 10 min. */
+static void kv_rates(struct jw *w, const char *key, const struct front_rate *rate)
+{
+    char text[96];
+    snprintf(text, sizeof text, "%.2f %.2f %.2f", front_rate_of(rate, 10), front_rate_of(rate, 60),
+             front_rate_of(rate, 600));
+    jw_put_cstr(w, key, text);
+}
+
+static void kv_runtime(struct jw *w, uint64_t ms)
+{
+    char text[128];
+    uint64_t s = ms / 1000;
+    snprintf(text, sizeof text, "[ %llu days, %llu hours, %llu minutes, %llu seconds ]",
+             (unsigned long long)(s / 86400), (unsigned long long)(s / 3600 % 24),
+             (unsigned long long)(s / 60 % 60), (unsigned long long)(s % 60));
+    jw_put_cstr(w, "runtime", text);
+}
+
+/* "1.5 GiB", as RocketMQ writes sizes. */
+static const char *size_text(uint64_t bytes, char text[32])
+{
+    static const char *const units[] = {"KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+    size_t unit = 0;
+    double value = (double)bytes / 1024;
+    for (; value >= 1024; unit++)
+        value /= 1024;
+    if (bytes < 1024)
+        snprintf(text, 32, "%u B", (unsigned)bytes);
+    else
+        snprintf(text, 32, "%.1f %s", value, units[unit]);
+    return text;
+}
+
+static void kv_disk(const struct front *f, struct jw *w)
+{
+    struct dl_space space;
+    char text[32];
+    dl_store_space(f->store, &space);
+    uint64_t all = space.used + space.available;
+    snprintf(text, sizeof text, "%.4f", all ? (double)space.used / (double)all : 0.0);
+    jw_put_cstr(w, "commitLogDiskRatio", text);
+    jw_put_cstr(w, "consumeQueueDiskRatio", text);
+    char capacity[96], available[32];
+    snprintf(capacity, sizeof capacity, "Total : %s, Free : %s.", size_text(all, text),
+             size_text(space.available, available));
+    jw_put_cstr(w, "commitLogDirCapacity", capacity);
+}
+
+static void kv_fraction(struct jw *w, const char *key, double value)
+{
+    char text[32];
+    snprintf(text, sizeof text, "%.2f", value);
+    jw_put_cstr(w, key, text);
+}
+
+/* Since the start. The times are in ms, and are upper bounds of the histogram's buckets. */
+static void kv_sends(const struct front *f, struct jw *w)
+{
+    uint64_t sends = metric_get(&f->counters->sends), bytes = metric_get(&f->counters->send_bytes);
+    struct metric_hist *latency = &f->counters->send_latency;
+    jw_put_u64_text(w, "msgPutTotalTodayNow", sends);
+    jw_put_u64_text(w, "putMessageTimesTotal", sends);
+    jw_put_u64_text(w, "putMessageSizeTotal", bytes);
+    kv_fraction(w, "putMessageAverageSize", sends ? (double)bytes / (double)sends : 0.0);
+    kv_fraction(w, "putLatency99", (double)metric_hist_quantile(latency, 0.99) / 1000);
+    kv_fraction(w, "putLatency999", (double)metric_hist_quantile(latency, 0.999) / 1000);
+    jw_put_u64_text(w, "putMessageEntireTimeMax", metric_hist_quantile(latency, 1.0) / 1000);
+    jw_put_cstr(w, "putMessageDistributeTime", "null"); /* RocketMQ's word for "not measured" */
+}
+
+/* For each delay level that has been used: how many of its messages were delivered, and how many it has had. */
+static void kv_delay_levels(const struct front *f, struct jw *w)
+{
+    for (uint32_t level = 1; level <= PARKING_LEVELS_MAX; level++) {
+        uint64_t delivered = front_delay_offset(f, level), all = delivered + state_waiting(f->state, level);
+        char key[48], text[48];
+        snprintf(key, sizeof key, "scheduleMessageOffset_%u", level);
+        snprintf(text, sizeof text, "%llu,%llu", (unsigned long long)delivered, (unsigned long long)all);
+        if (all > 0)
+            jw_put_cstr(w, key, text);
+    }
+}
+
+static void kv_security(struct jw *w, const struct front *f)
+{
+    vitals_put_tls(w);
+    jw_put_cstr(w, "auditFailing", audit_is_failing(f->audit) ? "true" : "false");
+}
+
+static void kv_vitals(struct jw *w, const struct front *f)
+{
+    const char *why = "";
+    vitals_put_process(w, (uint64_t)f->settings->conns_max);
+    jw_put_u64_text(w, "diskSpaceCleanForciblyRatio", (uint64_t)f->settings->disk_force_percent);
+    jw_put_cstr(w, "diskFull", disk_space_is_short(f->disk_space, &why) ? why : "");
+}
+
+/* RocketMQ's tools fail without these keys. What they count does not exist here, or is not measured. */
+static const char *const zero_keys[] = {
+    "sendThreadPoolQueueSize",
+    "pullThreadPoolQueueSize",
+    "sendThreadPoolQueueHeadWaitTimeMills",
+    "pullThreadPoolQueueHeadWaitTimeMills",
+    "pageCacheLockTimeMills",
+    "timerReadBehind",
+    "timerOffsetBehind",
+    "timerCongestNum",
+    "dispatchBehindBytes",
+    "remainTransientStoreBufferNumbs",
+    "sendThreadPoolQueueCapacity",
+    "pullThreadPoolQueueCapacity",
+    "queryThreadPoolQueueCapacity",
+    "queryThreadPoolQueueSize",
+    "queryThreadPoolQueueHeadWaitTimeMills",
+    "dispatchMaxBuffer",
+    "getMessageEntireTimeMax",
+    "startAcceptSendRequestTimeStamp",
+};
+static const char *const zero_rate_keys[] = {"timerEnqueueTps", "timerDequeueTps"};
+
+static void write_rates(const struct front *f, struct jw *w)
+{
+    kv_rates(w, "putTps", &f->rates.put);
+    kv_rates(w, "getTransferedTps", &f->rates.get); /* 4.9 spells it so */
+    kv_rates(w, "getTransferredTps", &f->rates.get);
+    kv_rates(w, "getTotalTps", &f->rates.pulls);
+    kv_rates(w, "getFoundTps", &f->rates.pulls);
+    jw_put_u64_text(w, "msgPutTotalYesterdayMorning", f->rates.put.yesterday);
+    jw_put_u64_text(w, "msgPutTotalTodayMorning", f->rates.put.today);
+    jw_put_u64_text(w, "msgGetTotalYesterdayMorning", f->rates.get.yesterday);
+    jw_put_u64_text(w, "msgGetTotalTodayMorning", f->rates.get.today);
+    jw_put_cstr(w, "remainHowManyDataToFlush", "0 B");
+    jw_put_cstr(w, "getMissTps", "0.0 0.0 0.0");
+    for (size_t i = 0; i < sizeof zero_keys / sizeof zero_keys[0]; i++)
+        jw_put_cstr(w, zero_keys[i], "0");
+    for (size_t i = 0; i < sizeof zero_rate_keys / sizeof zero_rate_keys[0]; i++)
+        jw_put_cstr(w, zero_rate_keys[i], "0.0");
+}
+
+void handle_runtime_info(struct request *req)
+{
+    const struct front *f = req->user;
+    struct dl_store_view log;
+    struct bld body = bld_of(FRONT_BODY_MAX);
+    struct jw w = jw_of(&body);
+    dl_store_view(f->store, &log);
+    jw_object(&w);
+    jw_key(&w, "table");
+    jw_object(&w);
+    jw_put_cstr(&w, "brokerVersionDesc", "V5_3_3");
+    jw_put_u64_text(&w, "groupAddressConnections", address_clients_known(f));
+    jw_put_cstr(&w, "ledgermqVersion", LEDGERMQ_VERSION);
+    jw_put_u64_text(&w, "brokerVersion", REMOTING_VERSION);
+    jw_put_cstr(&w, "brokerActive", gate_role(f->gate)->serving ? "true" : "false");
+    for (enum exposure how = 0; how < EXPOSURES; how++)
+        jw_put_cstr(&w, exposure_words[how].figure, is_exposed(f->settings, how) ? "true" : "false");
+    write_rates(f, &w);
+    kv_disk(f, &w);
+    retention_put_info(f->retention, &w);
+    kv_security(&w, f);
+    if (remoting_bool_or(req->cmd, VITALS_FIELD, false))
+        kv_vitals(&w, f);
+    uint64_t earliest_ms = state_earliest_ms(f->state);
+    jw_put_u64_text(&w, "earliestMessageTimeStamp", earliest_ms ? earliest_ms : clock_wall_ms());
+    jw_put_u64_text(&w, "bootTimestamp", f->started_ms);
+    jw_put_u64_text(&w, "lastBackupTime", f->last_backup_ms ? *f->last_backup_ms : 0);
+    kv_runtime(&w, clock_wall_ms() - f->started_ms);
+    kv_sends(f, &w);
+    kv_delay_levels(f, &w);
+    jw_put_u64_text(&w, "msgGetTotalTodayNow", metric_get(&f->counters->pull_messages));
+    jw_put_u64_text(&w, "commitLogMinOffset", log.begin_pos);
+    jw_put_u64_text(&w, "commitLogMaxOffset", log.end_pos);
+    jw_end_object(&w);
+    jw_end_object(&w);
+    reply_body(&req->reply, &body);
+}
+
+/* ---- 26 ---- */
+
+/* Settings that we do not have. RocketMQ's `mqadmin exportConfigs` ends with a NullPointerException without them. */
+static const char settings_of_rocketmq[] = "filterServerNums=0\nuseTLS=false\n";
+
+void handle_get_config(struct request *req)
+{
+    const struct front *f = req->user;
+    bool serving = gate_role(f->gate)->serving;
+    struct bld text = bld_of(FRONT_BODY_MAX), version = bld_of(256);
+    struct buf *properties = conf_properties(f->conf);
+    bld_bytes(&text, properties->data, properties->len);
+    bld_fmt(&text, "brokerId=%lld\nbrokerRole=%s\n", serving ? 0ll : (long long)f->self,
+            serving ? "SYNC_MASTER" : "SLAVE");
+    bld_bytes(&text, settings_of_rocketmq, sizeof settings_of_rocketmq - 1);
+    buf_unref(properties);
+    struct jw w = jw_of(&version);
+    front_data_version_json(&w, state_topics_version(f->state));
+    struct buf *version_text = bld_take(&version);
+    struct remoting_out out;
+    reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
+    remoting_put_str(&out, "version", (struct str){(const char *)version_text->data, version_text->len});
+    reply_out(&req->reply, &out, bld_take(&text));
+    buf_unref(version_text);
+}
+
+/* ---- 306, 316, 329 ---- */
+
+void handle_clean(struct request *req)
+{
+    reply_code(&req->reply, RC_SUCCESS,
+               "every replica removes the indexes of forgotten messages and deleted topics by itself");
+}
+
+void handle_delete_expired(struct request *req)
+{
+    const struct front *f = req->user;
+    retention_now(f->retention);
+    reply_ok(&req->reply);
+}

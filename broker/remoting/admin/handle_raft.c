@@ -1,0 +1,65 @@
+/*
+ * handle_raft.c - how the log looks from this replica (RAFT_STATUS), and handing the lead over (RAFT_TRANSFER).
+ * These are not RocketMQ's requests: `mqadmin raftStatus` and `mqadmin transferLeader` send them.
+ */
+#include "broker/remoting/admin/can_stop.h"
+#include "broker/remoting/admin/raft_status.h"
+#include "broker/remoting/handlers.h"
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
+#include "common/protocol/codes.h"
+
+struct status_answer {
+    struct reply_to reply;
+    struct bld body;
+    struct jw w;
+};
+
+static void finish(struct status_answer *a)
+{
+    jw_end_object(&a->w);
+    reply_body(&a->reply, &a->body);
+    free(a);
+}
+
+static void on_can_stop(void *arg, const char *why_not)
+{
+    struct status_answer *a = arg;
+    jw_put_bool(&a->w, "canStop", !why_not);
+    if (why_not)
+        jw_put_cstr(&a->w, "cannotStop", why_not);
+    finish(a);
+}
+
+void handle_raft_status(struct request *req)
+{
+    const struct front *f = req->user;
+    struct status_answer *a = mem_new(1, sizeof *a);
+    *a = (struct status_answer){.reply = req->reply, .body = bld_of(FRONT_BODY_MAX)};
+    a->w = jw_of(&a->body);
+    jw_object(&a->w);
+    raft_status_put(f, &a->w,
+                    (remoting_bool_or(req->cmd, "history", false) ? RAFT_STATUS_HISTORY : 0u) |
+                        (remoting_bool_or(req->cmd, "load", false) ? RAFT_STATUS_LOAD : 0u));
+    /* A forwarded request has to be answered before its handler returns. */
+    if (!req->origin && remoting_bool_or(req->cmd, "canStop", false))
+        can_stop_ask(f, on_can_stop, a);
+    else
+        finish(a);
+}
+
+/* `to` is the number in dLegerSelfId; -1 or nothing: whoever has the most of the log. */
+void handle_raft_transfer(struct request *req)
+{
+    const struct front *f = req->user;
+    int64_t to = remoting_i64_or(req->cmd, "to", -1);
+    int rc = to < -1 || to > 1000000 ? ERR_INVALID
+                                     : dl_node_transfer(f->node, to < 0 ? DL_NOBODY : (dl_peer_t)to + 1);
+    if (rc == ERR_INVALID)
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "n%lld is not another voter of this group",
+                   (long long)to);
+    else if (rc)
+        gate_reply_failed(&req->reply, rc);
+    else
+        reply_ok(&req->reply);
+}

@@ -1,0 +1,72 @@
+/*
+ * handle_settings.c - an operator changes settings of the group (25). The body is Java properties text; all of it
+ * holds, or nothing. Which settings can change, and for how long: live_settings.h.
+ */
+#include "broker/config/live_settings.h"
+#include "broker/front/front.h"
+#include "broker/remoting/handlers.h"
+#include "broker/service/level.h"
+#include "common/protocol/codes.h"
+#include "proto/command.pb-c.h"
+
+#define CHANGES_MAX    64u
+#define BODY_BYTES_MAX 65536u
+
+struct changes {
+    struct override items[CHANGES_MAX];
+    uint32_t count;
+    struct err err;
+};
+
+static int add_change(void *changes, uint32_t line, struct str key, struct str value)
+{
+    struct changes *c = changes;
+    if (c->count == CHANGES_MAX)
+        return err_set(&c->err, ERR_INVALID, "more than %u settings", CHANGES_MAX);
+    struct override *o = &c->items[c->count++];
+    if (!str_copy(key, o->key, sizeof o->key) || !str_copy(value, o->value, sizeof o->value) || !o->value[0])
+        return err_set(&c->err, ERR_INVALID, "line %u: name and value must have 1 to %u bytes", line,
+                       OVERRIDE_TEXT_MAX);
+    if (str_is(value, "default"))
+        o->value[0] = '\0';
+    return live_settings_check(str_of(o->key), str_of(o->value), &c->err);
+}
+
+static void propose_changes(const struct request *req, struct changes *c)
+{
+    Ledgermq__Command__Setting settings[CHANGES_MAX], *list[CHANGES_MAX];
+    for (uint32_t i = 0; i < c->count; i++) {
+        ledgermq__command__setting__init(&settings[i]);
+        settings[i].key = c->items[i].key;
+        settings[i].value = c->items[i].value;
+        list[i] = &settings[i];
+    }
+    Ledgermq__Command__SettingsPut put = LEDGERMQ__COMMAND__SETTINGS_PUT__INIT;
+    put.settings = list;
+    put.n_settings = c->count;
+    gate_propose_command(req, CMD_SETTINGS_PUT, &put.base);
+}
+
+/* A replica of the release before ignores retainUnreadMessages, and would delete unread messages when it leads. */
+static bool all_replicas_obey(const struct request *req, const struct changes *c)
+{
+    for (const struct override *o = c->items; o < c->items + c->count; o++)
+        if (strcmp(o->key, "retainUnreadMessages") == 0 && o->value[0] != '\0')
+            return level_require(req, LEVEL_LARGE, "retainUnreadMessages");
+    return level_require(req, LEVEL_SEARCH, "updateBrokerConfig");
+}
+
+void handle_update_config(struct request *req)
+{
+    struct changes c = {0};
+    int rc = req->cmd->body.len > BODY_BYTES_MAX
+                 ? err_set(&c.err, ERR_INVALID, "more than %u bytes of settings", BODY_BYTES_MAX)
+                 : conf_each_property(req->cmd->body, add_change, &c);
+    if (rc == 0 && c.count == 0)
+        rc = err_set(&c.err, ERR_INVALID, "no setting is named");
+    if (rc)
+        reply_code(&req->reply, rc == ERR_NO_PERMISSION ? RC_NO_PERMISSION : RC_INVALID_PARAMETER, "%s",
+                   c.err.text);
+    else if (all_replicas_obey(req, &c))
+        propose_changes(req, &c);
+}

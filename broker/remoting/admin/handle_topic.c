@@ -1,0 +1,326 @@
+/*
+ * handle_topic.c - topics: create and change (17, 18), delete (215, 5002), list (21, 305), one (351).
+ * Follows RocketMQ's AdminBrokerProcessor.
+ */
+#include "broker/config/attributes.h"
+#include "broker/remoting/admin/paging.h"
+#include "broker/remoting/handlers.h"
+#include "broker/request/joint.h"
+#include "broker/service/answer.h"
+#include "broker/state/tables/resizes.h"
+#include "common/json/json_fields.h"
+#include "common/protocol/codes.h"
+#include "proto/command.pb-c.h"
+
+#define LIST_NODES_MAX 400000u
+
+/* Tools read a topic's settings, change one and send all back. Masked by brokerPermission, as in routes, the topic
+ * would stay read-only when the broker takes sends again. */
+#define OWN_PERMISSION 7u
+
+/* ---- create, change, delete ---- */
+
+/* What 17 and 18 say about a topic. */
+struct topic_wish {
+    char name[TOPIC_NAME_MAX + 1], filter[16];
+    char attributes[ATTRIBUTES_JSON_SIZE]; /* JSON object, or "" */
+    char *attributes_before;               /* lent by the state */
+    int64_t read_queues, write_queues, perm, sys_flag;
+    bool order;
+};
+
+/* Why this wish is refused, or NULL. Apply checks the rest. */
+static const char *wish_fault(const struct front *f, const struct topic_wish *t)
+{
+    if (!topic_name_ok(str_of(t->name)))
+        return TOPIC_NAME_RULE;
+    if (front_is_system_topic(f, str_of(t->name)))
+        return "the topic conflicts with a system topic";
+    if (t->read_queues < 1 || t->read_queues > QUEUES_MAX || t->write_queues < 1 ||
+        t->write_queues > QUEUES_MAX)
+        return "queue numbers must be 1..65536";
+    if (t->perm < 0 || t->perm > 7)
+        return "perm must be 0..7";
+    if (t->sys_flag < 0 || t->sys_flag > INT32_MAX)
+        return "topicSysFlag must be 0..2147483647";
+    return NULL;
+}
+
+/* Check the wish, and work out its attributes (attributes.h). False: the request was answered. */
+static bool complete_wish(const struct request *req, struct topic_wish *t, struct str text,
+                          const struct json *map)
+{
+    const struct front *f = req->user;
+    const struct topic *old = state_topic(f->state, str_of(t->name));
+    const char *fault = wish_fault(f, t);
+    struct err err;
+    t->attributes_before = old && old->attributes ? old->attributes : "{}";
+    if (!fault && attributes_change(t->attributes_before, text, map, t->attributes, &err) != 0)
+        fault = err.text;
+    if (fault)
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "%s: %s", t->name, fault);
+    return !fault;
+}
+
+/* With the field graceMs the queues change in phases (broker/state/tables/resizes.h); without it at once, as in RocketMQ. */
+static void propose_put(const struct request *req, Ledgermq__Command__TopicPut *put)
+{
+    const struct front *f = req->user;
+    int64_t grace_ms = remoting_i64_or(req->cmd, "graceMs", -1);
+    Ledgermq__Command__TopicResize resize = LEDGERMQ__COMMAND__TOPIC_RESIZE__INIT;
+    resize.put = put;
+    resize.grace_ms = (uint32_t)grace_ms;
+    resize.keep_order = remoting_bool_or(req->cmd, "keepOrder", false);
+    struct resize_wish wish = {put->topic->read_queues, put->topic->write_queues, resize.keep_order};
+    struct resize_plan plan;
+    struct err err;
+    if (grace_ms > RESIZE_GRACE_MAX_MS)
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "graceMs must be 0..%u", RESIZE_GRACE_MAX_MS);
+    else if (grace_ms >= 0 && state_resize_plan(f->state, str_of(put->topic->name), wish, &plan, &err) != 0)
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "%s", err.text);
+    else if (grace_ms >= 0 && state_level(f->state) >= LEVEL_BACKLOG)
+        propose_command(f->proposals, CMD_TOPIC_RESIZE, &resize.base, front_on_topic_put, gate_keep(req));
+    else
+        propose_command(f->proposals, CMD_TOPIC_PUT, &put->base, front_on_topic_put, gate_keep(req));
+}
+
+/* One of several that `joint` answers for; NULL: the only one. */
+static void propose_wish(const struct request *req, struct topic_wish *t, struct joint *joint)
+{
+    const struct front *f = req->user;
+    Ledgermq__Command__TopicConfig config = LEDGERMQ__COMMAND__TOPIC_CONFIG__INIT;
+    config.name = t->name;
+    config.read_queues = (uint32_t)t->read_queues;
+    config.write_queues = (uint32_t)t->write_queues;
+    config.perm = (uint32_t)t->perm;
+    config.sys_flag = (uint32_t)t->sys_flag;
+    config.order = t->order;
+    config.filter_type = t->filter[0] ? t->filter : "SINGLE_TAG";
+    config.attributes = t->attributes;
+    Ledgermq__Command__TopicPut put = LEDGERMQ__COMMAND__TOPIC_PUT__INIT;
+    put.topic = &config;
+    if (state_level(f->state) >= LEVEL_SEARCH)
+        put.attributes_before = t->attributes_before;
+    if (joint)
+        propose_command(f->proposals, CMD_TOPIC_PUT, &put.base, joint_done, joint);
+    else
+        propose_put(req, &put);
+}
+
+void handle_topic_put(struct request *req)
+{
+    const struct remoting_cmd *cmd = req->cmd;
+    struct topic_wish t = {.read_queues = remoting_i64_or(cmd, "readQueueNums", 8),
+                           .write_queues = remoting_i64_or(cmd, "writeQueueNums", 8),
+                           .perm = remoting_i64_or(cmd, "perm", 6),
+                           .sys_flag = remoting_i64_or(cmd, "topicSysFlag", 0),
+                           .order = remoting_bool_or(cmd, "order", false)};
+    if (!str_copy(remoting_str(cmd, "topic"), t.name, sizeof t.name) ||
+        !str_copy(remoting_str(cmd, "topicFilterType"), t.filter, sizeof t.filter))
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "topic or topicFilterType is too long");
+    else if (complete_wish(req, &t, remoting_str(cmd, "attributes"), NULL))
+        propose_wish(req, &t, NULL);
+}
+
+/* False: the request was answered. */
+static bool read_wish(const struct request *req, const struct json *node, struct topic_wish *t)
+{
+    static const struct json_field fields[] = {
+        {"readQueueNums", JSON_NUMBER}, {"writeQueueNums", JSON_NUMBER},
+        {"perm", JSON_NUMBER},          {"topicSysFlag", JSON_NUMBER},
+        {"order", JSON_BOOL},           {0}};
+    struct err err;
+    if (json_fields_check(node, fields, &err) != 0) {
+        struct str name = json_get_str(node, "topicName");
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "topic %.*s: %s", (int)name.len, name.p ? name.p : "",
+                   err.text);
+        return false;
+    }
+    *t = (struct topic_wish){.read_queues = json_get_i64(node, "readQueueNums", 8),
+                             .write_queues = json_get_i64(node, "writeQueueNums", 8),
+                             .perm = json_get_i64(node, "perm", 6),
+                             .sys_flag = json_get_i64(node, "topicSysFlag", 0),
+                             .order = json_fields_bool(json_get(node, "order"), false)};
+    if (str_copy(json_get_str(node, "topicName"), t->name, sizeof t->name) &&
+        str_copy(json_get_str(node, "topicFilterType"), t->filter, sizeof t->filter))
+        return complete_wish(req, t, STR(""), json_get(node, "attributes"));
+    reply_code(&req->reply, RC_INVALID_PARAMETER, "topicName or topicFilterType is too long");
+    return false;
+}
+
+/* All or none: true when each can be proposed, else the request was answered. */
+static bool check_wishes(const struct request *req, const struct json *list)
+{
+    struct topic_wish t;
+    for (const struct json *n = list ? list->first : NULL; n; n = n->next)
+        if (!read_wish(req, n, &t))
+            return false;
+    return true;
+}
+
+void handle_topic_put_list(struct request *req)
+{
+    struct json_doc *doc;
+    struct err err;
+    if (json_parse(req->cmd->body, LIST_NODES_MAX, &doc, &err) != 0) {
+        reply_err(&req->reply, &err);
+        return;
+    }
+    const struct json *list = json_get(json_root(doc), "topicConfigList");
+    if (check_wishes(req, list)) {
+        if (json_count(list) == 0) {
+            reply_ok(&req->reply);
+        } else {
+            struct joint *joint = joint_new(req, json_count(list));
+            struct topic_wish t;
+            for (const struct json *n = list->first; n; n = n->next) {
+                ENSURE(read_wish(req, n, &t));
+                propose_wish(req, &t, joint);
+            }
+        }
+    }
+    json_free(doc);
+}
+
+/* Copies the name of a topic that may be deleted. False: the request was answered. */
+static bool read_deletable(const struct request *req, struct str topic, char name[TOPIC_NAME_MAX + 1])
+{
+    if (topic.len > 0 && str_copy(topic, name, TOPIC_NAME_MAX + 1) &&
+        !front_is_system_topic(req->user, topic))
+        return true;
+    reply_code(&req->reply, RC_INVALID_PARAMETER, "topic \"%.*s\" is a system topic or not a name",
+               (int)topic.len, topic.len > 0 ? topic.p : "");
+    return false;
+}
+
+void handle_topic_delete(struct request *req)
+{
+    char name[TOPIC_NAME_MAX + 1];
+    Ledgermq__Command__TopicDelete del = LEDGERMQ__COMMAND__TOPIC_DELETE__INIT;
+    del.name = name;
+    if (read_deletable(req, remoting_str(req->cmd, "topic"), name))
+        gate_propose_command(req, CMD_TOPIC_DELETE, &del.base);
+}
+
+/* One wrong name refuses the whole list. */
+static void delete_list(const struct request *req, const struct json *list)
+{
+    const struct front *f = req->user;
+    char name[TOPIC_NAME_MAX + 1];
+    for (const struct json *n = list->first; n; n = n->next)
+        if (!read_deletable(req, json_str(n), name))
+            return;
+    struct joint *joint = joint_new(req, json_count(list));
+    for (const struct json *n = list->first; n; n = n->next) {
+        Ledgermq__Command__TopicDelete del = LEDGERMQ__COMMAND__TOPIC_DELETE__INIT;
+        ENSURE(str_copy(json_str(n), name, sizeof name));
+        del.name = name;
+        propose_command(f->proposals, CMD_TOPIC_DELETE, &del.base, joint_done, joint);
+    }
+}
+
+void handle_topic_delete_list(struct request *req)
+{
+    struct json_doc *doc;
+    struct err err;
+    if (json_parse(req->cmd->body, LIST_NODES_MAX, &doc, &err) != 0) {
+        reply_err(&req->reply, &err);
+        return;
+    }
+    const struct json *list = json_get(json_root(doc), "topicList");
+    if (list && list->type == JSON_ARRAY && list->first)
+        delete_list(req, list);
+    else
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "topicList must be an array of at least one name");
+    json_free(doc);
+}
+
+/* ---- read ---- */
+
+static const struct topic *next_topic(struct answer *a)
+{
+    const struct topic *t = state_topic_after(a->f->state, str_of(a->last));
+    if (t)
+        memcpy(a->last, t->name, t->name_len + 1);
+    return t;
+}
+
+static bool write_topic(struct answer *a)
+{
+    const struct topic *t = next_topic(a);
+    if (t)
+        front_topic_table_row(&a->w, t, OWN_PERMISSION);
+    else
+        front_topic_table_end(&a->w);
+    return t != NULL;
+}
+
+static void begin_page(struct jw *w, const struct state *s, bool is_first_page)
+{
+    (void)is_first_page;
+    front_topic_table_begin(w, state_topics_version(s));
+}
+
+static void write_row(struct jw *w, const struct state *s, const char *name)
+{
+    front_topic_table_row(w, state_topic(s, str_of(name)), OWN_PERMISSION);
+}
+
+static const struct paged_list paged_topics = {
+    .seq_field = "topicSeq",
+    .max_field = "maxTopicNum",
+    .total_field = "totalTopicNum",
+    .count = state_topic_count,
+    .version = state_topics_version,
+    .name_at = state_topic_name_at,
+    .place_after = state_topic_place_after,
+    .write_begin = begin_page,
+    .write_row = write_row,
+    .write_end = front_topic_table_end,
+};
+
+void handle_topics_all(struct request *req)
+{
+    const struct front *f = req->user;
+    if (paging_answer(req, &paged_topics))
+        return;
+    struct answer *a = answer_new(req, sizeof *a, write_topic);
+    front_topic_table_begin(&a->w, state_topics_version(f->state));
+    answer_start(a);
+}
+
+static bool write_system_topic(struct answer *a)
+{
+    const struct topic *t = next_topic(a);
+    if (t && front_is_system_topic(a->f, str_of(t->name)))
+        jw_cstr(&a->w, t->name);
+    if (t)
+        return true;
+    jw_end_array(&a->w);
+    jw_end_object(&a->w);
+    return false;
+}
+
+void handle_system_topics(struct request *req)
+{
+    struct answer *a = answer_new(req, sizeof *a, write_system_topic);
+    jw_object(&a->w);
+    jw_key(&a->w, "topicList");
+    jw_array(&a->w);
+    answer_start(a);
+}
+
+void handle_topic_get(struct request *req)
+{
+    const struct front *f = req->user;
+    struct str name = remoting_str(req->cmd, "topic");
+    const struct topic *t = state_topic(f->state, name);
+    if (!t) {
+        reply_code(&req->reply, RC_TOPIC_NOT_EXIST, "topic %.*s does not exist", (int)name.len, name.p);
+        return;
+    }
+    struct bld body = bld_of(FRONT_BODY_MAX);
+    struct jw w = jw_of(&body);
+    front_topic_config_json(&w, t, OWN_PERMISSION);
+    reply_body(&req->reply, &body);
+}

@@ -1,0 +1,201 @@
+/* raft_status.c - writes the answer to RAFT_STATUS; see raft_status.h. */
+#include "broker/remoting/admin/raft_status.h"
+
+#include "broker/clients/clients.h"
+#include "broker/request/forming.h"
+#include "common/json/json_put.h"
+#include "common/net/addr.h"
+
+static void put_peer_id(struct jw *w, const char *key, dl_peer_t id)
+{
+    char text[16] = "";
+    if (id != DL_NOBODY)
+        snprintf(text, sizeof text, "n%u", id - 1);
+    jw_key(w, key);
+    jw_cstr(w, text);
+}
+
+static void put_peers(const struct front *f, struct jw *w)
+{
+    jw_key(w, "peers");
+    jw_array(w);
+    for (uint32_t i = 0; i < f->members->count; i++) {
+        struct dl_peer_view v;
+        dl_peer_t id = f->members->id[i];
+        if (id == f->self)
+            continue;
+        jw_object(w);
+        put_peer_id(w, "id", id);
+        jw_key(w, "connected");
+        jw_bool(w, f->transport->is_up(f->transport->impl, id));
+        if (dl_node_peer_view(f->node, id, &v)) {
+            jw_key(w, "joined");
+            jw_bool(w, v.joined);
+            jw_put_bool(w, "caughtUp", v.caught_up);
+            jw_put_u64(w, "match", v.match);
+            jw_put_u64(w, "next", v.next);
+            jw_put_u64(w, "inflightEntries", v.inflight_entries);
+            jw_put_u64(w, "inflightBytes", v.inflight_bytes);
+            jw_put_u64(w, "silentMs", v.last_ack_ms == 0 ? 0 : loop_now_ms(f->loop) - v.last_ack_ms);
+        }
+        jw_end_object(w);
+    }
+    jw_end_array(w);
+}
+
+static void put_members(const struct dl_members *members, struct jw *w)
+{
+    jw_key(w, "members");
+    jw_array(w);
+    for (uint32_t i = 0; i < members->count; i++) {
+        char address[DL_HOST_MAX + sizeof "[]:65535"];
+        addr_join(members->address[i].host, members->address[i].port, address, sizeof address);
+        jw_object(w);
+        put_peer_id(w, "id", members->id[i]);
+        jw_key(w, "address");
+        jw_cstr(w, address);
+        jw_key(w, "state");
+        jw_cstr(w, !members->voter[i] ? "learner" : members->id[i] == members->leaving ? "leaving" : "voter");
+        jw_end_object(w);
+    }
+    jw_end_array(w);
+}
+
+static void put_log(const struct front *f, struct jw *w, const struct dl_node_status *s)
+{
+    struct dl_store_view v;
+    dl_store_view(f->store, &v);
+    jw_put_u64(w, "ledgerBeginIndex", s->core.begin);
+    jw_put_u64(w, "ledgerEndIndex", s->core.last);
+    jw_put_u64(w, "persistedIndex", s->core.persisted);
+    jw_put_u64(w, "committedIndex", s->core.commit);
+    jw_put_u64(w, "appliedIndex", s->applied);
+    jw_put_u64(w, "checkpointedIndex", state_checkpointed(f->state));
+    jw_put_u64(w, "beginPosition", v.begin_pos);
+    jw_put_u64(w, "endPosition", v.end_pos);
+}
+
+static void put_damage(const struct damage *d, struct jw *w)
+{
+    if (damage_now(d)) {
+        jw_key(w, "damaged");
+        jw_cstr(w, damage_now(d));
+    }
+    if (d->last_repair[0]) {
+        jw_key(w, "repaired");
+        jw_cstr(w, d->last_repair);
+    }
+}
+
+static void put_disk(const struct front *f, struct jw *w)
+{
+    struct dl_space space;
+    struct dl_store_view log;
+    dl_store_space(f->store, &space);
+    dl_store_view(f->store, &log);
+    jw_key(w, "disk");
+    jw_object(w);
+    jw_put_u64(w, "logBytes", log.end_pos - log.begin_pos);
+    jw_put_u64(w, "usedBytes", space.used);
+    jw_put_u64(w, "freeBytes", space.available);
+    jw_end_object(w);
+}
+
+static void put_history(const struct leaders *h, struct jw *w)
+{
+    jw_key(w, "history");
+    jw_array(w);
+    for (const struct office *o = h->offices; o < h->offices + h->count; o++) {
+        jw_object(w);
+        jw_put_u64(w, "term", o->term);
+        put_peer_id(w, "id", o->leader);
+        jw_put_u64(w, "electedAt", o->elected_ms);
+        jw_put_u64(w, "parked", o->parked);
+        jw_put_u64(w, "refused", o->refused);
+        if (o->serving_ms)
+            jw_put_u64(w, "servingAt", o->serving_ms);
+        if (o->ended_ms) {
+            jw_put_u64(w, "endedAt", o->ended_ms);
+            jw_key(w, "why");
+            jw_cstr(w, o->why);
+        }
+        jw_end_object(w);
+    }
+    jw_end_array(w);
+}
+
+static void put_buckets(struct jw *w, const char *key, struct metric_hist *h)
+{
+    jw_key(w, key);
+    jw_array(w);
+    for (uint32_t i = 0; i < METRIC_BUCKETS; i++)
+        jw_i64(w, (int64_t)metric_get(&h->bucket[i]));
+    jw_end_array(w);
+}
+
+/* Totals since the start: whoever asks twice has rates and percentiles of the time between. */
+static void put_load(const struct front *f, struct jw *w)
+{
+    struct front_counters *c = f->counters;
+    jw_key(w, "load");
+    jw_object(w);
+    jw_put_u64(w, "clients", clients_count(f->clients));
+    jw_put_u64(w, "sendsRefused", metric_get(&gate_counters(f->gate)->sends_refused));
+    put_buckets(w, "sendBuckets", &c->send_latency);
+    put_buckets(w, "fsyncBuckets", &c->fsync_latency);
+    jw_end_object(w);
+}
+
+static void put_readiness(const struct front *f, struct jw *w)
+{
+    if (!f->why_not_ready)
+        return;
+    const char *why = f->why_not_ready(f->ready_arg);
+    jw_put_bool(w, "ready", !why);
+    if (why)
+        jw_put_cstr(w, "notReady", why);
+}
+
+void raft_status_put(const struct front *f, struct jw *w, unsigned parts)
+{
+    static const char *const role_names[] = {"follower", "precandidate", "candidate", "leader"};
+    struct dl_node_status s;
+    dl_node_status(f->node, &s);
+    jw_key(w, "group");
+    jw_cstr(w, f->settings->group ? f->settings->group : f->settings->broker_name);
+    put_peer_id(w, "self", f->self);
+    jw_key(w, "role");
+    jw_cstr(w, role_names[s.core.role]);
+    jw_key(w, "serving");
+    jw_bool(w, s.serving);
+    jw_put_u64(w, "term", s.core.term);
+    put_peer_id(w, "leader", s.core.leader);
+    put_peer_id(w, "vote", s.core.vote);
+    jw_key(w, "joined");
+    jw_bool(w, s.core.joined);
+    jw_put_bool(w, "caughtUp", s.caught_up);
+    put_readiness(f, w);
+    put_log(f, w, &s);
+    jw_put_i64(w, "heartbeatMs", f->settings->heartbeat_ms);
+    jw_put_u64(w, "level", state_level(f->state));
+    jw_put_u64(w, "elections", s.core.elections);
+    jw_put_u64(w, "proposalsWaiting", s.proposals_waiting);
+    char missing[FORMING_TEXT_MAX];
+    if (forming_waits_for(f->settings, f->node, f->transport, missing)) {
+        jw_key(w, "waitsFor");
+        jw_cstr(w, missing);
+    }
+    char why[FORMING_TEXT_MAX];
+    if (forming_is_stalled(f->node, why)) {
+        jw_key(w, "stalled");
+        jw_cstr(w, why);
+    }
+    put_members(f->members, w);
+    put_damage(f->damage, w);
+    put_peers(f, w);
+    put_disk(f, w);
+    if (parts & RAFT_STATUS_HISTORY)
+        put_history(&f->leaders, w);
+    if (parts & RAFT_STATUS_LOAD)
+        put_load(f, w);
+}

@@ -1,0 +1,253 @@
+/*
+ * handle_assignment.c - tells a consumer which queues of a topic are its own (QUERY_ASSIGNMENT).
+ *
+ * Java's push consumer asks this after setClientRebalance(false). It asks any one broker about the queues of all broker
+ * groups, so the result depends only on the route and the group's members, and is what the client-side strategy of the
+ * same name gives. Follows RocketMQ's QueryAssignmentProcessor.
+ */
+#include "broker/clients/clients.h"
+#include "broker/clients/remote_members.h"
+#include "broker/remoting/handlers.h"
+#include "broker/service/route_lookup.h"
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/queue_key.h"
+
+#define QUESTION_NODES_MAX 64u
+#define ROUTE_NODES_MAX    100000u
+#define PERM_READ          4
+
+enum strategy {
+    STRATEGY_ALL,    /* A broadcasting consumer reads every queue. */
+    STRATEGY_BLOCKS, /* AVG: each member gets neighboring queues. */
+    STRATEGY_CIRCLE, /* AVG_BY_CIRCLE: the queues are dealt out in turn. */
+};
+
+struct assignment {
+    struct pending *request;
+    char topic[TOPIC_NAME_MAX + 1], group[GROUP_NAME_MAX + 1], client_id[CLIENT_ID_MAX + 1];
+    enum strategy strategy;
+    struct clients *remote; /* These members are known to other replicas only. It may be NULL. */
+    uint64_t members, rank; /* rank counts the members whose id sorts before the asker's. */
+};
+
+/* The readable queues that one broker group has of the topic. */
+struct broker_queues {
+    struct str broker;
+    uint32_t count;
+};
+
+static int compare_text(struct str a, struct str b)
+{
+    int order = memcmp(a.p, b.p, a.len < b.len ? a.len : b.len);
+    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}
+
+static int compare_brokers(const void *a, const void *b)
+{
+    return compare_text(((const struct broker_queues *)a)->broker, ((const struct broker_queues *)b)->broker);
+}
+
+static const struct client_group *group_in(const struct clients *table, const struct assignment *a)
+{
+    return table ? clients_group(table, CLIENT_CONSUMER, str_of(a->group)) : NULL;
+}
+
+static const struct client *member_of(const struct client_group *g, const char *id)
+{
+    return g ? clients_member(g, str_of(id)) : NULL;
+}
+
+/* Counts the group's members in `table` that are not in `counted`, which may be NULL. */
+static void count_members(struct clients *table, const struct client_group *counted,
+                          const struct client *asker, struct assignment *a)
+{
+    const struct client_group *g = group_in(table, a);
+    if (!g)
+        return;
+    struct walk walk;
+    clients_walk_members(table, g, &walk);
+    for (const struct client *member; (member = walk_next(&walk));) {
+        if (member_of(counted, member->id))
+            continue;
+        a->members++;
+        a->rank += compare_text(member->full_id, asker->full_id) < 0;
+    }
+    walk_end(&walk);
+}
+
+/* Returns false if no replica knows the asker as a member of its group. */
+static bool find_rank(const struct front *f, struct assignment *a)
+{
+    const struct client_group *here = group_in(f->clients, a);
+    const struct client *asker = member_of(here, a->client_id);
+    if (!asker)
+        asker = member_of(group_in(a->remote, a), a->client_id);
+    if (!asker)
+        return false;
+    count_members(f->clients, NULL, asker, a);
+    count_members(a->remote, here, asker, a);
+    return true;
+}
+
+/* `index` is the queue's place among all `total` queues, sorted by broker name and queue id. */
+static bool is_assigned(const struct assignment *a, uint64_t index, uint64_t total)
+{
+    if (a->strategy == STRATEGY_ALL)
+        return true;
+    if (a->strategy == STRATEGY_CIRCLE)
+        return index % a->members == a->rank;
+    uint64_t each = total / a->members, extra = total % a->members;
+    uint64_t first = a->rank * each + (a->rank < extra ? a->rank : extra);
+    return index >= first && index < first + each + (a->rank < extra);
+}
+
+/* Returns the number of brokers that were written to `brokers`, sorted by name. */
+static uint32_t read_queues(const struct json *list, struct broker_queues *brokers)
+{
+    uint32_t count = 0;
+    for (const struct json *q = list ? list->first : NULL; q; q = q->next) {
+        struct str broker = json_get_str(q, "brokerName");
+        int64_t queues = json_get_i64(q, "readQueueNums", 0);
+        if (json_get_i64(q, "perm", 0) & PERM_READ && broker.len > 0 && queues > 0 && queues <= UINT16_MAX)
+            brokers[count++] = (struct broker_queues){broker, (uint32_t)queues};
+    }
+    qsort(brokers, count, sizeof *brokers, compare_brokers);
+    return count;
+}
+
+static void write_assignments(const struct assignment *a, const struct json *route, struct jw *w)
+{
+    const struct json *list = json_get(route, "queueDatas");
+    struct broker_queues *brokers = mem_new(json_count(list) + 1, sizeof *brokers);
+    uint32_t count = read_queues(list, brokers);
+    uint64_t total = 0, index = 0;
+    for (uint32_t i = 0; i < count; i++)
+        total += brokers[i].count;
+    jw_key(w, "messageQueueAssignments");
+    jw_array(w);
+    for (uint32_t i = 0; i < count && !w->out->full; i++) {
+        for (uint32_t id = 0; id < brokers[i].count; id++) {
+            if (!is_assigned(a, index++, total))
+                continue;
+            jw_object(w);
+            jw_key(w, "messageQueue");
+            jw_object(w);
+            queue_key_members(w, str_of(a->topic), brokers[i].broker, id);
+            jw_end_object(w);
+            jw_put_cstr(w, "mode", "PULL");
+            jw_end_object(w);
+        }
+    }
+    jw_end_array(w);
+    free(brokers);
+}
+
+/* `route` is NULL for a topic without one. Without a list in the response the client keeps the queues that it has. */
+static void respond(struct assignment *a, const struct json *route)
+{
+    struct bld body = bld_of(FRONT_BODY_MAX);
+    struct jw w = jw_of(&body);
+    jw_object(&w);
+    if (route && (a->strategy == STRATEGY_ALL || find_rank(a->request->user, a)))
+        write_assignments(a, route, &w);
+    jw_end_object(&w);
+    reply_body(&a->request->reply, &body);
+}
+
+static void assignment_free(struct assignment *a)
+{
+    if (a->remote)
+        clients_free(a->remote);
+    free(a);
+}
+
+static void on_route(void *arg, int err, const struct remoting_cmd *response)
+{
+    struct assignment *a = arg;
+    struct json_doc *doc = NULL;
+    struct err why;
+    if (err == 0 && response->code == RC_TOPIC_NOT_EXIST)
+        respond(a, NULL);
+    else if (err == 0 && response->code == RC_SUCCESS &&
+             json_parse(response->body, ROUTE_NODES_MAX, &doc, &why) == 0)
+        respond(a, json_root(doc));
+    else if (err == 0 && response->code == RC_NO_PERMISSION)
+        reply_code(
+            &a->request->reply, RC_SERVICE_NOT_AVAILABLE,
+            "this broker may not ask for the route of topic %s: it needs a nameserver, or the cluster's key "
+            "(innerClientAuthenticationCredentialsFile)",
+            a->topic);
+    else
+        reply_code(&a->request->reply, RC_SERVICE_NOT_AVAILABLE, "the route of topic %s cannot be had: %s",
+                   a->topic, err ? err_text(err) : "the nameserver has refused it");
+    json_free(doc);
+    gate_end(a->request);
+    assignment_free(a);
+}
+
+static void on_members(void *arg, struct clients *remote)
+{
+    struct assignment *a = arg;
+    const struct front *f = a->request->user;
+    a->remote = remote;
+    if (gate_role(f->gate)->serving) {
+        route_lookup_start(f->route_lookup, str_of(a->topic), on_route, a);
+    } else {
+        gate_again(a->request);
+        assignment_free(a);
+    }
+}
+
+static void start(const struct request *req, const struct assignment *question)
+{
+    const struct front *f = req->user;
+    struct assignment *a = mem_copy(question, sizeof *question);
+    a->request = gate_keep(req);
+    if (remote_members_are_likely(f, group_in(f->clients, a)))
+        remote_members_find(f, str_of(a->group), on_members, a);
+    else
+        on_members(a, NULL);
+}
+
+static int read_question(const struct json *body, struct assignment *a, struct err *err)
+{
+    struct str topic = json_get_str(body, "topic"), group = json_get_str(body, "consumerGroup");
+    struct str strategy = json_get_str(body, "strategyName");
+    if (!topic_name_ok(topic) || !str_copy(topic, a->topic, sizeof a->topic))
+        return err_set(err, ERR_INVALID, "topic: %s", TOPIC_NAME_RULE);
+    if (!group_name_ok(group) || !str_copy(group, a->group, sizeof a->group))
+        return err_set(err, ERR_INVALID, "consumerGroup: %s", GROUP_NAME_RULE);
+    if (!client_id_shorten(json_get_str(body, "clientId"), a->client_id))
+        return err_set(err, ERR_INVALID, "clientId is missing or over %u bytes", CLIENT_ID_FULL_MAX);
+    if (str_is(json_get_str(body, "messageModel"), "BROADCASTING"))
+        a->strategy = STRATEGY_ALL;
+    else if (str_is(strategy, "AVG"))
+        a->strategy = STRATEGY_BLOCKS;
+    else if (str_is(strategy, "AVG_BY_CIRCLE"))
+        a->strategy = STRATEGY_CIRCLE;
+    else
+        return err_set(err, ERR_INVALID,
+                       "a broker assigns queues by AVG or AVG_BY_CIRCLE; strategy \"%.*s\" needs "
+                       "setClientRebalance(true)",
+                       (int)strategy.len, strategy.p ? strategy.p : "");
+    return 0;
+}
+
+void handle_assignment(struct request *req)
+{
+    const struct front *f = req->user;
+    struct assignment a = {0};
+    struct json_doc *doc = NULL;
+    struct err err;
+    if (json_parse(req->cmd->body, QUESTION_NODES_MAX, &doc, &err) != 0 ||
+        read_question(json_root(doc), &a, &err) != 0) {
+        reply_err(&req->reply, &err);
+    } else if (gate_is_full(f->gate, req->frame.len)) {
+        gate_refuse_full(req->kept);
+    } else {
+        start(req, &a);
+    }
+    json_free(doc);
+}

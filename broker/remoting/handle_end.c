@@ -1,0 +1,166 @@
+/*
+ * handle_end.c - a producer says what became of its transaction (37). Follows RocketMQ's EndTransactionProcessor.
+ *
+ *   commit   --> half message read from the log --> one entry: half gone, message in its real queue
+ *   rollback --> one entry: half gone
+ *   unknown  --> nothing: the producer is asked again (transactions.h)
+ *
+ * RocketMQ's clients do not wait for an answer. Ours do: "ok" means that the decision is on the disks of a majority.
+ * The first decision counts; one that repeats it is answered like it, a contrary one is refused.
+ */
+#include "broker/front/front.h"
+#include "broker/message/fetch.h"
+#include "broker/message/parking.h"
+#include "broker/remoting/handlers.h"
+#include "broker/service/admission.h"
+#include "broker/transaction/questions.h"
+#include "broker/transaction/transactions.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+
+#define SYS_UNKNOWN 0
+
+/* Producers that do not wait for an answer read it here. */
+static void refuse(const struct reply_to *reply, int32_t code, const char *why)
+{
+    LOG_WARN_EVERY(1000, "decision about a transaction refused", "code=%d remark=\"%s\"", code, why);
+    reply_code(reply, code, "%s", why);
+}
+
+static void on_ended(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    if (err == 0 && r->code != 0)
+        refuse(&p->reply, r->code, r->remark);
+    else
+        gate_reply_result(p, err, e, r);
+}
+
+static void end(struct pending *p, const struct half *h, enum half_outcome outcome, const struct message *m,
+                uint64_t due_ms)
+{
+    gate_propose_kept(p, CMD_HALF_END, half_end_pack(p->user, h, outcome, m, due_ms), on_ended);
+}
+
+/* It is not undecided, or not what the sender thinks. */
+static void answer_decided(struct pending *p, uint64_t queue_offset, enum half_outcome outcome)
+{
+    const struct front *f = p->user;
+    const char *why;
+    int32_t code = state_decided(f->state, queue_offset, outcome, &why);
+    if (code != 0)
+        refuse(&p->reply, code, why);
+    else
+        reply_ok(&p->reply);
+    gate_end(p);
+}
+
+/* ---- decisions that need the half message ---- */
+
+/* A half message on its way out of the log. */
+struct decision {
+    struct pending *request;
+    uint64_t position, queue_offset;
+    enum half_outcome outcome;
+};
+
+static void deliver(struct pending *p, const struct half *h, const struct message *half)
+{
+    const struct front *f = p->user;
+    uint8_t properties[MESSAGE_PROPERTIES_MAX];
+    struct message m = *half;
+    struct delay delay;
+    bool good = unpark_message(&m);
+    const struct topic *t = state_topic(f->state, m.topic);
+    fit_queue(&m, t);
+    if (!t)
+        questions_note(f->questions, h->position, ANSWER_COMMIT);
+    /* De-duplication was done when the half message came. */
+    m.sys_flag = (m.sys_flag | SYS_COMMIT) & ~(MESSAGE_ONCE | MESSAGE_AGAIN);
+    m.prepared_offset = h->position;
+    m.store_ms = clock_wall_ms();
+    m.store = f->store_host;
+    /* The delay that its sender wants was checked when the half message came. It counts from the commit on. */
+    if (delay_read(f->delays, f->settings->timer_max_s, m.properties, m.store_ms, &delay, NULL) != 0)
+        delay.due_ms = 0;
+    if (delay.due_ms > 0)
+        park_message(&m, &delay, properties);
+    else
+        m.properties = properties_unparked(m.properties, properties);
+    if (good && m.properties.p) {
+        end(p, h, HALF_COMMITTED, &m, delay.due_ms);
+    } else {
+        reply_code(&p->reply, RC_MESSAGE_ILLEGAL,
+                   "the half message is damaged, or its properties are too long");
+        gate_end(p);
+    }
+}
+
+static void on_fetched(void *arg, int err, struct buf *bytes, const struct message *m)
+{
+    const struct decision *d = arg;
+    struct pending *p = d->request;
+    const struct front *f = p->user;
+    const struct half *h = state_half(f->state, d->position);
+    (void)bytes;
+    if (!gate_can_read(f->gate) || !gate_can_write(f->gate)) { /* not any more: the next leader does it */
+        gate_again(p);
+    } else if (!h) {
+        answer_decided(p, d->queue_offset, d->outcome);
+    } else if (err) {
+        reply_code(&p->reply, RC_SYSTEM_BUSY, "the half message cannot be read now: %s", err_text(err));
+        gate_end(p);
+    } else if (!admission_allows_message(f->admission, p, m)) {
+        gate_end(p);
+    } else if (d->outcome == HALF_COMMITTED) {
+        deliver(p, h, m);
+    } else {
+        end(p, h, d->outcome, NULL, 0);
+    }
+    free(arg);
+}
+
+static void fetch_half(struct pending *p, const struct half *h, enum half_outcome outcome)
+{
+    const struct front *f = p->user;
+    struct decision *d = mem_new(1, sizeof *d);
+    *d = (struct decision){p, h->position, h->queue_offset, outcome};
+    fetch_message(f->state, f->store, h->position, on_fetched, d);
+}
+
+/* ---- the request ---- */
+
+void handle_end_transaction(struct request *req)
+{
+    const struct front *f = req->user;
+    int64_t position, queue_offset, decision;
+    if (remoting_i64(req->cmd, "commitLogOffset", &position) != 0 ||
+        remoting_i64(req->cmd, "tranStateTableOffset", &queue_offset) != 0 ||
+        remoting_i64(req->cmd, "commitOrRollback", &decision) != 0 || position < 0 || queue_offset < 0 ||
+        (decision != SYS_UNKNOWN && decision != SYS_COMMIT && decision != SYS_ROLLBACK)) {
+        reply_code(
+            &req->reply, RC_INVALID_PARAMETER,
+            "commitLogOffset, tranStateTableOffset or commitOrRollback (0, 8, 12) is missing or wrong");
+        return;
+    }
+    if (str_is(remoting_str(req->cmd, "fromTransactionCheck"), "true"))
+        questions_answered(f->questions, (uint64_t)position, loop_now_ms(f->loop));
+    const struct half *h = state_half(f->state, (uint64_t)position);
+    struct str group = remoting_str(req->cmd, "producerGroup");
+    bool is_foreign = h && !str_is(group, h->group);
+    enum half_outcome outcome = decision == SYS_COMMIT ? HALF_COMMITTED : HALF_ROLLED_BACK;
+    if (decision == SYS_UNKNOWN) {
+        if (h && !is_foreign)
+            questions_note(f->questions, h->position, ANSWER_UNKNOWN);
+        reply_ok(&req->reply);
+    } else if (is_foreign) {
+        refuse(&req->reply, RC_SYSTEM_ERROR, "the transaction is one of another producer group");
+    } else if (!h || h->queue_offset != (uint64_t)queue_offset) {
+        answer_decided(gate_keep(req), (uint64_t)queue_offset, outcome);
+    } else if (decision == SYS_COMMIT || f->admission) { /* only the message says whose it is */
+        fetch_half(gate_keep(req), h, outcome);
+    } else {
+        end(gate_keep(req), h, HALF_ROLLED_BACK, NULL, 0);
+    }
+}

@@ -1,0 +1,264 @@
+/*
+ * handle_offset.c - how far consumer groups have read: one queue (14), committing (15), all (43). Where a group
+ * begins is decided here. Follows RocketMQ's ConsumerManageProcessor.
+ */
+#include <unistd.h>
+
+#include "broker/clients/clients.h"
+#include "broker/clients/remote_members.h"
+#include "broker/consume/finished.h"
+#include "broker/consume/gather.h"
+#include "broker/consume/guard.h"
+#include "broker/remoting/handlers.h"
+#include "broker/service/answer.h"
+#include "broker/service/offset_table.h"
+#include "broker/service/queue_ref.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+
+/* RocketMQ calls a message young while it is "still in memory": within 40 % of RAM of the log's end. */
+static bool is_young(const struct front *f, const struct index_row *row)
+{
+    uint64_t memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    struct dl_store_view log;
+    dl_store_view(f->store, &log);
+    return log.end_pos - row->position <= memory_bytes / 10 * 4 || clock_wall_ms() < row->store_ms + YOUNG_MS;
+}
+
+static bool is_retry_topic_of(struct str topic, struct str group)
+{
+    struct str prefix = STR(RETRY_PREFIX);
+    return topic.len == prefix.len + group.len && str_starts(topic, RETRY_PREFIX) &&
+           memcmp(topic.p + prefix.len, group.p, group.len) == 0;
+}
+
+/* Returns true if this client searches by its start time when it hears that the group has no offset. The C++ client
+ * does not search, and would never start. Go's takes its local time for UTC, and could start hours late. */
+static bool searches_by_time(const struct remoting_cmd *cmd)
+{
+    return cmd->language != LANG_CPP && cmd->language != LANG_GO;
+}
+
+static bool starts_at_a_time(const struct clients *table, struct str group)
+{
+    const struct client_group *members = clients_group(table, CLIENT_CONSUMER, group);
+    return members && strcmp(members->model.from_where, "CONSUME_FROM_TIMESTAMP") == 0;
+}
+
+/* Where a group begins that has no offset on the queue. Returns 0; ERR_AGAIN when row 0 has to be loaded first;
+ * or ERR_NOT_FOUND: the client decides, by its consumeFromWhere.
+ *
+ * A client that decides asks a second question, mostly for the end of the queue (30), and begins there. What was
+ * stored between its two questions is never delivered to the group. So the client may decide only where the
+ * group passes over old messages anyway; not when the queue is empty or not made yet, when its first message is
+ * young, or when all its messages are meant for this group. */
+static int first_offset(const struct front *f, const struct remoting_cmd *cmd, const struct queue_ref *q,
+                        struct str group, uint64_t *offset)
+{
+    if (!remoting_bool_or(cmd, "setZeroIfNotFound", true) || q->queue_id < 0)
+        return ERR_NOT_FOUND;
+    *offset = q->min;
+    if (is_retry_topic_of(q->topic, group))
+        return 0;
+    if (q->exists && searches_by_time(cmd) && starts_at_a_time(f->clients, group))
+        return ERR_NOT_FOUND;
+    if (q->min == q->max)
+        return 0;
+    if (q->min > 0)
+        return ERR_NOT_FOUND;
+    struct index_row first;
+    uint32_t n;
+    int rc = state_rows(f->state, q->topic, (uint32_t)q->queue_id, 0, 1, &first, &n);
+    if (rc != 0)
+        return rc;
+    return is_young(f, &first) ? 0 : ERR_NOT_FOUND;
+}
+
+static void reply_offset(const struct request *req, const struct offset_name *q, uint64_t offset)
+{
+    const struct front *f = req->user;
+    struct str finished = finished_get(f->finished, q, offset);
+    struct remoting_out out;
+    reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
+    remoting_put_i64(&out, "offset", (int64_t)offset);
+    if (finished.len > 0)
+        remoting_put_str(&out, FIELD_FINISHED, finished);
+    reply_out(&req->reply, &out, NULL);
+}
+
+/* An offset query that waits until the other replicas have said how its group starts. */
+struct start_query {
+    struct pending *request;
+    char group[GROUP_NAME_MAX + 1];
+};
+
+static void on_remote_members(void *arg, struct clients *remote)
+{
+    struct start_query *query = arg;
+    struct pending *p = query->request;
+    if (gate_can_read(p->gate) && starts_at_a_time(remote, str_of(query->group))) {
+        reply_code(&p->reply, RC_QUERY_NOT_FOUND, "group %s has no offset on this queue", query->group);
+        gate_end(p);
+    } else {
+        p->repeated = true; /* The others are asked only once. */
+        gate_again(p);
+    }
+    clients_free(remote);
+    free(query);
+}
+
+/* A new consumer's heartbeat may have reached only a follower so far. Returns true if the request was taken over. */
+static bool asks_other_replicas(const struct request *req, const struct queue_ref *q, struct str group)
+{
+    const struct front *f = req->user;
+    if (req->repeated || req->cmd->language != LANG_JAVA || f->members->count < 2 || q->min == q->max ||
+        !group_name_ok(group) || is_retry_topic_of(q->topic, group) ||
+        clients_group(f->clients, CLIENT_CONSUMER, group) || gate_is_full(f->gate, req->frame.len))
+        return false;
+    struct start_query *query = mem_new(1, sizeof *query);
+    ENSURE(str_copy(group, query->group, sizeof query->group));
+    query->request = gate_keep(req);
+    remote_members_find(f, group, on_remote_members, query);
+    return true;
+}
+
+void handle_offset_query(struct request *req)
+{
+    const struct front *f = req->user;
+    struct str group = remoting_str(req->cmd, "consumerGroup");
+    struct queue_ref q;
+    uint64_t offset;
+    if (!queue_ref_read(req, &q))
+        return;
+    int rc = q.queue_id < 0 ? ERR_NOT_FOUND
+                            : gather_offset(f->gather, group, q.topic, (uint32_t)q.queue_id, &offset);
+    if (rc) {
+        rc = first_offset(f, req->cmd, &q, group, &offset);
+        if (rc == 0 && asks_other_replicas(req, &q, group))
+            return;
+    }
+    if (rc == ERR_AGAIN)
+        queue_ref_load(req, &q, 0);
+    else if (rc == 0)
+        reply_offset(req, &(struct offset_name){group, q.topic, (uint32_t)q.queue_id}, offset);
+    else
+        reply_code(&req->reply, RC_QUERY_NOT_FOUND, "group %.*s has no offset on queue %d of %.*s",
+                   (int)group.len, group.p, q.queue_id, (int)q.topic.len, q.topic.p);
+}
+
+/* ---- commit ---- */
+
+static void on_committed(void *arg, int err, const struct state_result *refused)
+{
+    struct pending *p = arg;
+    if (err)
+        gate_reply_failed(&p->reply, err);
+    else if (refused)
+        reply_code(&p->reply, refused->code, "%s", refused->remark);
+    else
+        reply_ok(&p->reply);
+    gate_end(p);
+}
+
+/* Why gather.c did not take an offset. */
+static void refuse(const struct reply_to *to, const struct queue_ref *q, int64_t offset, int err)
+{
+    if (err == ERR_NOT_FOUND)
+        reply_code(to, RC_TOPIC_NOT_EXIST, "no queue %d of topic %.*s", q->queue_id, (int)q->topic.len,
+                   q->topic.p);
+    else if (err == ERR_INVALID)
+        reply_code(to, RC_INVALID_PARAMETER, "offset %lld is behind the end of the queue, %llu",
+                   (long long)offset, (unsigned long long)q->max);
+    else
+        reply_code(to, RC_SYSTEM_BUSY, "too many offsets are being committed");
+}
+
+/* `onlyForward`, a field of our own: the client never means to go back. A commit can be late, when the follower that
+ * relays it was stopped for a while; it must not take back a newer one. What is further already is committed once more,
+ * so that the answer comes when that is safe. RocketMQ's clients, who may set an offset back, do not send the field. */
+static int64_t only_forward(const struct front *f, const struct queue_ref *q, struct str group,
+                            int64_t offset)
+{
+    uint64_t known;
+    int rc = gather_offset(f->gather, group, q->topic, (uint32_t)q->queue_id, &known);
+    return rc == 0 && known > (uint64_t)offset ? (int64_t)known : offset;
+}
+
+/* Java's mqadmin 5 commits before it resets one queue (222), and gives up on an error. That commit is the only one of
+ * Java 5 that does not name the broker. */
+static bool precedes_reset(const struct remoting_cmd *cmd)
+{
+    return cmd->language == LANG_JAVA && cmd->version >= VERSION_5_0_0 && !remoting_has(cmd, "bname") &&
+           !remoting_has(cmd, "onlyForward");
+}
+
+/* The commit would undo a reset. Whoever waits for an answer gets an error, unless the offset is the group's anyway. */
+static void reply_guarded(const struct request *req, const struct queue_ref *q, struct str group,
+                          int64_t offset)
+{
+    const struct front *f = req->user;
+    uint64_t stored;
+    if (state_offset(f->state, group, q->topic, (uint32_t)q->queue_id, &stored) == 0 &&
+        stored == (uint64_t)offset)
+        reply_ok(&req->reply);
+    else
+        reply_code(&req->reply, precedes_reset(req->cmd) ? RC_SUCCESS : RC_PULL_OFFSET_MOVED,
+                   "not stored: an operator has reset the offset; only reading or another reset moves it");
+}
+
+void handle_offset_update(struct request *req)
+{
+    const struct front *f = req->user;
+    struct str group = remoting_str(req->cmd, "consumerGroup");
+    struct queue_ref q;
+    int64_t offset;
+    if (!queue_ref_read(req, &q))
+        return;
+    if (remoting_i64(req->cmd, "commitOffset", &offset) != 0) {
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "commitOffset is missing or no number");
+    } else if (!q.exists) {
+        refuse(&req->reply, &q, offset, ERR_NOT_FOUND);
+    } else if (!group_name_ok(group)) {
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "consumerGroup: %s", GROUP_NAME_RULE);
+    } else if (offset < 0) { /* ali-ons sends -1 for "do not know" */
+        reply_ok(&req->reply);
+    } else if (!guard_admits_commit(f->guard, &(struct offset_name){group, q.topic, (uint32_t)q.queue_id},
+                                    (uint64_t)offset)) {
+        reply_guarded(req, &q, group, offset);
+    } else {
+        finished_put(f->finished, &(struct offset_name){group, q.topic, (uint32_t)q.queue_id},
+                     (uint64_t)offset, remoting_str(req->cmd, FIELD_FINISHED));
+        if (remoting_bool_or(req->cmd, "onlyForward", false))
+            offset = only_forward(f, &q, group, offset);
+        bool waits = !req->reply.oneway;
+        struct pending *p = waits ? gate_keep(req) : NULL;
+        int rc = gather_commit(f->gather, group, q.topic, (uint32_t)q.queue_id, (uint64_t)offset,
+                               waits ? on_committed : NULL, p);
+        if (rc && waits) {
+            refuse(&p->reply, &q, offset, rc);
+            gate_end(p);
+        }
+    }
+}
+
+/* ---- all ---- */
+
+struct all_offsets {
+    struct answer answer; /* first */
+    struct offset_table table;
+};
+
+static bool write_progress(struct answer *answer)
+{
+    return offset_table_next(&((struct all_offsets *)answer)->table);
+}
+
+void handle_offsets_all(struct request *req)
+{
+    const struct front *f = req->user;
+    struct all_offsets *a = answer_new(req, sizeof *a, write_progress);
+    a->table = (struct offset_table){.w = &a->answer.w, .walk = &a->answer.walk};
+    offset_table_begin(&a->table, f->state);
+    answer_start(&a->answer);
+}

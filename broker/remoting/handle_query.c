@@ -1,0 +1,208 @@
+/*
+ * handle_query.c - the messages of a topic that have a key (12). Answers as RocketMQ's QueryMessageProcessor does: the
+ * newest ones, in the order in which they were stored.
+ *
+ *   next row of the key index --> its message --> has it the key? --> ... --> answer
+ *
+ * Each step is a piece of its own (pieces.h), and may wait for a disk. One answer is a page. When a limit ends it,
+ * it says so and has the field FIELD_BEFORE; the same request with that field gets the next page, from any leader.
+ */
+#include "broker/front/front.h"
+#include "broker/message/fetch.h"
+#include "broker/remoting/handlers.h"
+#include "broker/state/index/keys.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+
+#define QUERIES_MAX   32u                /* under way at once */
+#define PAGE_MESSAGES 256u               /* whatever maxNum says */
+#define PAGE_BYTES    (4u * 1024 * 1024) /* of messages read, whether they have the key or not; then one more */
+/* With that one more, a page still fits a frame. So does the largest message alone. */
+#define PAGE_MAX_BYTES (MESSAGE_BODY_MAX + (256u << 10))
+#define PAGE_BLOCKS    4096u /* of the index: enough for 170 million keys */
+/* RocketMQ's clients never ask for a second page, so the first one looks further for them. */
+#define ONLY_PAGE_BLOCKS 65536u
+
+struct query {
+    struct piecework work;
+    struct pending *request;
+    struct key_search search;
+    uint32_t wanted, blocks_max;
+    bool unique; /* the key is a UNIQ_KEY, and KEYS do not count */
+    int failed;
+    struct buf *found[PAGE_MESSAGES]; /* newest first */
+    uint32_t count, bytes_read;
+    char topic[TOPIC_NAME_MAX + 1];
+    struct buf *key;
+};
+
+static void query_free(struct query *q)
+{
+    for (uint32_t i = 0; i < q->count; i++)
+        buf_unref(q->found[i]);
+    buf_unref(q->key);
+    free(q);
+}
+
+/* `then`: gate_end or gate_again. */
+static void finish(struct query *q, void (*then)(struct pending *p))
+{
+    const struct front *f = q->request->user;
+    f->counters->queries--;
+    then(q->request);
+    query_free(q);
+}
+
+/* `before`: where the next page begins; 0: this is the last one. */
+static void answer(const struct query *q, dl_pos_t before)
+{
+    const struct front *f = q->request->user;
+    const char *remark = before > 0 ? "the search has reached its limit, older messages may match: ask again "
+                                      "with " FIELD_BEFORE ", or with an earlier endTimestamp"
+                         : q->count == 0 ? "no message has this key in this range of time"
+                                         : NULL;
+    struct bld body = bld_of(PAGE_MAX_BYTES);
+    for (uint32_t i = q->count; i-- > 0;)
+        bld_bytes(&body, q->found[i]->data, q->found[i]->len);
+    struct remoting_out out;
+    reply_begin(&q->request->reply, &out, q->count > 0 ? RC_SUCCESS : RC_QUERY_NOT_FOUND, str_of(remark));
+    remoting_put_i64(&out, "indexLastUpdateTimestamp", (int64_t)clock_wall_ms()); /* it is never behind */
+    remoting_put_i64(&out, "indexLastUpdatePhyoffset", (int64_t)state_place(f->state).end);
+    if (before > 0)
+        remoting_put_i64(&out, FIELD_BEFORE, (int64_t)before);
+    reply_out(&q->request->reply, &out, bld_take(&body));
+}
+
+static void go_on(void *arg, int err)
+{
+    struct query *q = arg;
+    const struct front *f = q->request->user;
+    q->failed = err;
+    pieces_start(f->pieces, &q->work);
+}
+
+static bool matches(const struct query *q, const struct message *m)
+{
+    struct message_labels labels = message_labels(m->properties);
+    struct str wanted = {(const char *)q->key->data, q->key->len}, key;
+    bool has_key = str_eq(labels.id, wanted);
+    while (!has_key && !q->unique && message_next_key(&labels.keys, &key))
+        has_key = str_eq(key, wanted);
+    return has_key && str_is(m->topic, q->topic);
+}
+
+/* ERR_NOT_FOUND: the log has just forgotten the message, or its topic is deleted. */
+static void on_fetched(void *arg, int err, struct buf *bytes, const struct message *m)
+{
+    struct query *q = arg;
+    if (err == 0 && matches(q, m))
+        q->found[q->count++] = buf_ref(bytes);
+    go_on(q, err == ERR_NOT_FOUND ? 0 : err);
+}
+
+/* A full page still looks for one more row, so that it does not announce a next page that is empty. */
+static void look(const struct front *f, struct query *q)
+{
+    struct index_row row;
+    int rc = state_key_next(f->state, &q->search, &row);
+    if (rc == 0 && q->count < q->wanted && q->bytes_read < PAGE_BYTES &&
+        q->bytes_read + row.size <= PAGE_MAX_BYTES) {
+        q->bytes_read += row.size;
+        fetch_row(f->state, f->store, &row, on_fetched, q);
+    } else if (rc == ERR_AGAIN && q->search.blocks_read < q->blocks_max) {
+        rc = state_key_load(f->state, &q->search, go_on, q);
+        if (rc)
+            go_on(q, rc);
+    } else {
+        answer(q, rc == 0 ? row.position + 1 : rc == ERR_AGAIN ? q->search.before : 0);
+        finish(q, gate_end);
+    }
+}
+
+/* Always the last piece: go_on starts the next one. */
+static bool step(void *arg)
+{
+    struct query *q = arg;
+    const struct front *f = q->request->user;
+    if (!gate_can_read(f->gate)) { /* not any more: the next leader knows */
+        finish(q, gate_again);
+    } else if (q->failed) {
+        reply_code(&q->request->reply, q->failed == ERR_BUSY ? RC_SYSTEM_BUSY : RC_SYSTEM_ERROR,
+                   "the key index or a message cannot be read: %s", err_text(q->failed));
+        finish(q, gate_end);
+    } else {
+        look(f, q);
+    }
+    return false;
+}
+
+static void drop(void *arg)
+{
+    finish(arg, gate_end);
+}
+
+/* What is wrong with the request; NULL: nothing, and q says what it asks for. */
+static const char *read_request(const struct remoting_cmd *cmd, struct query *q)
+{
+    struct str key = remoting_str(cmd, "key");
+    int64_t wanted, begin_ms, end_ms, before = INT64_MAX;
+    bool pages = remoting_has(cmd, FIELD_BEFORE);
+    if (!str_copy(remoting_str(cmd, "topic"), q->topic, sizeof q->topic) || !*q->topic)
+        return "topic is missing or too long";
+    if (key.len == 0 || key.len > MESSAGE_PROPERTIES_MAX)
+        return "key is missing, or longer than the properties of a message can be";
+    if (remoting_i64(cmd, "maxNum", &wanted) != 0 || wanted < 1)
+        return "maxNum is missing, or no number from 1 on";
+    if (remoting_i64(cmd, "beginTimestamp", &begin_ms) != 0 ||
+        remoting_i64(cmd, "endTimestamp", &end_ms) != 0)
+        return "beginTimestamp or endTimestamp is missing or no number";
+    if (end_ms < begin_ms || end_ms < 0)
+        return "endTimestamp is before beginTimestamp, or before 1970";
+    if (pages && (remoting_i64(cmd, FIELD_BEFORE, &before) != 0 || before < 0))
+        return FIELD_BEFORE " is no position in the log";
+    q->key = buf_copy(key.p, key.len);
+    q->unique = remoting_bool_or(cmd, FIELD_UNIQUE_KEY, false) || str_is(remoting_str(cmd, "indexType"), "U");
+    q->wanted = wanted < PAGE_MESSAGES ? (uint32_t)wanted : PAGE_MESSAGES;
+    q->blocks_max = pages ? PAGE_BLOCKS : ONLY_PAGE_BLOCKS;
+    q->search = (struct key_search){.begin_ms = begin_ms > 0 ? (uint64_t)begin_ms : 0,
+                                    .end_ms = (uint64_t)end_ms,
+                                    .before = (dl_pos_t)before};
+    return NULL;
+}
+
+/* The topic to search; NULL: the request is answered. */
+static const struct topic *admit(const struct request *req, struct query *q)
+{
+    const struct front *f = req->user;
+    const char *wrong = read_request(req->cmd, q);
+    const struct topic *t = wrong ? NULL : state_topic(f->state, str_of(q->topic));
+    if (wrong)
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "%s", wrong);
+    else if (state_level(f->state) < LEVEL_SEARCH)
+        reply_code(&req->reply, RC_NOT_SUPPORTED,
+                   "searching by key: not every broker of the group runs a version that knows it");
+    else if (!t)
+        reply_code(&req->reply, RC_QUERY_NOT_FOUND, "topic %s does not exist", q->topic);
+    else if (f->counters->queries >= QUERIES_MAX)
+        reply_code(&req->reply, RC_SYSTEM_BUSY, "%u searches by key are under way already", QUERIES_MAX);
+    else
+        return t;
+    return NULL;
+}
+
+void handle_query_message(struct request *req)
+{
+    const struct front *f = req->user;
+    struct query *q = mem_new(1, sizeof *q);
+    const struct topic *t = admit(req, q);
+    if (!t) {
+        query_free(q);
+        return;
+    }
+    f->counters->queries++;
+    q->request = gate_keep(req);
+    q->work = (struct piecework){.next = step, .drop = drop, .arg = q, .client = pending_client(q->request)};
+    state_key_begin(f->state, t, remoting_str(req->cmd, "key"), &q->search);
+    go_on(q, 0);
+}

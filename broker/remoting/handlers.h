@@ -1,0 +1,138 @@
+/*
+ * handlers.h - THE table, see handlers.c, and the handlers in it. req->user is the struct front. The file of each
+ * handler names the RocketMQ class whose behaviour it follows.
+ */
+#ifndef BROKER_FRONT_HANDLERS_H
+#define BROKER_FRONT_HANDLERS_H
+
+#include "common/rpc/dispatch.h"
+
+extern const struct dispatch_row handler_rows[];
+extern const uint32_t handler_row_count;
+
+/* handle_send.c */
+void handle_send(struct request *req);       /* 10, 310, 320 */
+void handle_send_reply(struct request *req); /* 324, 325 */
+/* handle_recall.c */
+void handle_recall(struct request *req); /* 370 */
+/* handle_back.c */
+void handle_send_back(struct request *req); /* 36 */
+/* handle_end.c */
+void handle_end_transaction(struct request *req); /* 37 */
+/* handle_resume.c */
+void handle_resume_check(struct request *req); /* 323 */
+/* handle_transactions.c: our own verbs for mqadmin */
+void handle_transaction_list(struct request *req);   /* TRANSACTION_LIST */
+void handle_transaction_status(struct request *req); /* TRANSACTION_STATUS */
+/* handle_topic.c */
+void handle_topic_put(struct request *req);      /* 17 */
+void handle_topic_put_list(struct request *req); /* 18 */
+void handle_topic_delete(struct request *req);   /* 215 */
+void handle_topic_delete_list(struct request *req);
+void handle_topics_all(struct request *req);    /* 21 */
+void handle_topic_get(struct request *req);     /* 351 */
+void handle_system_topics(struct request *req); /* 305 */
+/* handle_group.c */
+void handle_group_put(struct request *req);      /* 200 */
+void handle_group_put_list(struct request *req); /* 225 */
+void handle_group_delete(struct request *req);   /* 207 */
+void handle_group_delete_list(struct request *req);
+void handle_groups_all(struct request *req); /* 201 */
+void handle_group_get(struct request *req);  /* 352 */
+/* handle_pull.c */
+void handle_pull(struct request *req); /* 11, 361 */
+/* handle_view.c */
+void handle_view_message(struct request *req); /* 33 */
+/* handle_query.c */
+void handle_query_message(struct request *req); /* 12 */
+/* handle_reset.c */
+void handle_reset(struct request *req);        /* 222 */
+void handle_clone(struct request *req);        /* 314 */
+void handle_move_offsets(struct request *req); /* MOVE_OFFSETS */
+/* handle_status.c */
+void handle_consumer_status(struct request *req); /* 223 */
+/* handle_offset.c */
+void handle_offset_query(struct request *req);  /* 14 */
+void handle_offset_update(struct request *req); /* 15 */
+void handle_offsets_all(struct request *req);   /* 43 */
+/* handle_queue.c */
+void handle_offset_by_time(struct request *req); /* 29 */
+void handle_offset_max(struct request *req);     /* 30 */
+void handle_offset_min(struct request *req);     /* 31 */
+void handle_earliest_time(struct request *req);  /* 32 */
+void handle_delay_offsets(struct request *req);  /* 45 */
+/* handle_client.c */
+void handle_heartbeat(struct request *req);           /* 34 */
+void handle_unregister(struct request *req);          /* 35 */
+void handle_consumer_list(struct request *req);       /* 38 */
+void handle_check_client_config(struct request *req); /* 46 */
+void handle_watch_leader(struct request *req);        /* WATCH_LEADER */
+/* handle_assignment.c */
+void handle_assignment(struct request *req); /* 400 */
+/* handle_lock.c */
+void handle_lock(struct request *req);   /* 41 */
+void handle_unlock(struct request *req); /* 42 */
+/* handle_consumer.c */
+void handle_consumer_connections(struct request *req); /* 203 */
+void handle_producer_connections(struct request *req); /* 204 */
+void handle_all_producers(struct request *req);        /* 328 */
+void handle_subscription(struct request *req);         /* 345 */
+void handle_producer_members(struct request *req);     /* PRODUCER_MEMBERS, by way of elsewhere.c */
+/* handle_ask.c */
+void handle_running_info(struct request *req);     /* 307 */
+void handle_consume_directly(struct request *req); /* 309 */
+void handle_ask_for_leader(struct request *req);   /* both, by way of elsewhere.c */
+/* handle_flows.c */
+void handle_stats_data(struct request *req);    /* 315 */
+void handle_stats_changes(struct request *req); /* STATS_CHANGES */
+/* handle_broker.c */
+void handle_runtime_info(struct request *req);   /* 28 */
+void handle_get_config(struct request *req);     /* 26 */
+void handle_delete_expired(struct request *req); /* 329 */
+void handle_clean(struct request *req);          /* 306, 316 */
+/* handle_settings.c */
+void handle_update_config(struct request *req); /* 25 */
+/* handle_ha.c */
+void handle_ha_status(struct request *req); /* 907 */
+/* handle_rows.c */
+void handle_queue_rows(struct request *req); /* 321 */
+void handle_time_spans(struct request *req); /* 303 */
+/* handle_reading.c */
+void handle_group_forbidden(struct request *req); /* 353 */
+void handle_consume_mode(struct request *req);    /* 401 */
+/* handle_stats.c */
+void handle_topic_stats(struct request *req);          /* 202 */
+void handle_consume_stats(struct request *req);        /* 208 */
+void handle_broker_consume_stats(struct request *req); /* 317 */
+void handle_topic_groups(struct request *req);         /* 300 */
+void handle_topics_of_group(struct request *req);      /* 343 */
+/* handle_accounts.c */
+void handle_user_put(struct request *req);     /* 3001, 3002 */
+void handle_user_delete(struct request *req);  /* 3003 */
+void handle_user_get(struct request *req);     /* 3004 */
+void handle_user_list(struct request *req);    /* 3005 */
+void handle_rules_put(struct request *req);    /* 3006, 3007 */
+void handle_rules_delete(struct request *req); /* 3008 */
+void handle_rules_get(struct request *req);    /* 3009 */
+void handle_rules_list(struct request *req);   /* 3010 */
+/* handle_controller.c */
+void handle_controller_metadata(struct request *req); /* 1005 */
+void handle_sync_state(struct request *req);          /* 1006 */
+void handle_elect_master(struct request *req);        /* 1002 */
+
+/* handle_raft.c: our own verbs for mqadmin */
+void handle_raft_status(struct request *req);   /* RAFT_STATUS */
+void handle_raft_transfer(struct request *req); /* RAFT_TRANSFER */
+/* handle_members.c */
+void handle_raft_members(struct request *req); /* RAFT_MEMBERS */
+/* handle_backlog.c */
+void handle_drain_change(struct request *req);
+void handle_drain_list(struct request *req);
+void handle_resize_plan(struct request *req);
+/* handle_backup.c */
+void handle_backup(struct request *req); /* BACKUP, BACKUP_EXPORT */
+/* handle_life.c */
+void handle_message_facts(struct request *req);
+void handle_message_recent(struct request *req);
+
+#endif

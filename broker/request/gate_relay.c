@@ -1,0 +1,122 @@
+/* gate_relay.c - requests that go to the leader, which is another replica (docs/internals/design/replication.md). */
+#include "broker/request/gate_private.h"
+#include "common/protocol/codes.h"
+
+#define RELAY_SPARE_MS  3000u  /* longer than its client waits: for the leader's own answer */
+#define RELAY_LONG_MS   40000u /* pulls: longer than the leader holds one */
+#define LONG_RELAYS_MAX 6144u  /* of the 8192 the transport takes: the rest is for what is answered at once */
+/* In a frame whose header is binary: length 4, form 1, header length 3, code 2. */
+#define FORM_AT 4u
+#define CODE_AT 8u
+
+static bool can_relay(const struct gate *g, uint32_t flags)
+{
+    const struct dl_transport *t = g->opts.transport;
+    return g->role.leader != DL_NOBODY && g->role.leader != g->opts.self &&
+           t->is_up(t->impl, g->role.leader) && (!(flags & ROW_LONG) || g->long_relays < LONG_RELAYS_MAX);
+}
+
+/* Whether the leader has refused, in words of the client's. Clients that number their sends write binary headers. */
+static bool is_refusal(const uint8_t *frame, uint32_t len)
+{
+    bool binary = len >= CODE_AT + 4 && frame[FORM_AT] == REMOTING_BINARY;
+    uint32_t code = binary ? get_be32(frame + CODE_AT) >> 16 : RC_SUCCESS; /* two bytes */
+    return code == RC_SYSTEM_BUSY || code == RC_SERVICE_NOT_AVAILABLE;
+}
+
+/* Only responses to the few requests whose refusals can be withheld are decoded. */
+static bool is_withheld(const struct pending *p, const uint8_t *frame, uint32_t len)
+{
+    if (!refusal_is_withheld(p->reply.library, p->reply.code, RC_SERVICE_NOT_AVAILABLE))
+        return false;
+    struct remoting_cmd response = {0};
+    struct err err;
+    bool withheld = remoting_decode(frame, len, &response, &err) == 0 &&
+                    reply_is_withheld(&p->reply, response.code, response.remark);
+    remoting_release(&response);
+    return withheld;
+}
+
+static void on_relay_answer(void *arg, int err, const uint8_t *frame, uint32_t len)
+{
+    struct pending *p = arg;
+    struct gate *g = p->gate;
+    g->relays--;
+    if (p->flags & ROW_LONG) {
+        g->long_relays--;
+        TAILQ_REMOVE(&g->pulls, p, link);
+    }
+    if (err == 0) {
+        if (len > 0 && !p->reply.oneway && !is_withheld(p, frame, len) &&
+            (!(p->flags & ROW_LONG) || g->opts.may_pass_on(p)))
+            p->reply.send(p->reply.arg, p->reply.conn_id, buf_copy(frame, len), NULL);
+        if (is_refusal(frame, len))
+            gate_refused(p);
+        gate_end(p);
+    } else if (err == ERR_TOO_LARGE) {
+        reply_code(&p->reply, RC_SYSTEM_ERROR, "the answer is too large to be relayed by a follower");
+        gate_end(p);
+    } else if (err == ERR_NOT_LEADER || !(p->flags & ROW_WRITE)) {
+        gate_come_back(p);
+    } else if (err == ERR_TIMEOUT) {
+        gate_give_up(p, "the leader did not answer in time, the outcome is unknown");
+    } else {
+        gate_give_up(p, "the leader's answer was lost, the outcome is unknown");
+    }
+}
+
+void gate_end_pulls(struct gate *g)
+{
+    struct pending *p;
+    TAILQ_FOREACH(p, &g->pulls, link) {
+        reply_code(&p->reply, RC_SERVICE_NOT_AVAILABLE, "this broker ends");
+        p->reply.oneway = true; /* what the leader answers later goes nowhere */
+    }
+    g->ending = true;
+    gate_try_soon(g);
+}
+
+/* Send the frame to the leader. ERR_BUSY, ERR_CLOSED: not now. ERR_TOO_LARGE: never. */
+static int relay(struct pending *p)
+{
+    struct gate *g = p->gate;
+    struct dl_transport *t = g->opts.transport;
+    uint64_t now_ms = loop_now_ms(g->opts.loop);
+    struct dl_relay r = {
+        .term = g->role.term,
+        .client = p->client,
+        .connection = p->reply.conn_id,
+        .left_ms = p->deadline_ms > now_ms ? (uint32_t)(p->deadline_ms - now_ms) : 0,
+        .repeated = p->repeated,
+        .client_id =
+            str_of(p->flags & ROW_LONG ? g->opts.client_id(g->opts.clients, p->reply.conn_id) : NULL),
+        .frame = {(const char *)p->frame->data, p->frame->len},
+    };
+    uint32_t timeout_ms = p->flags & ROW_LONG ? RELAY_LONG_MS : r.left_ms + RELAY_SPARE_MS;
+    int rc = t->relay(t->impl, g->role.leader, &r, timeout_ms, on_relay_answer, p);
+    if (rc)
+        return rc;
+    gate_set_state(p, PENDING_RELAYED);
+    p->repeated = true;
+    if (p->connection)
+        turns_leave(&p->turn, g->way);
+    g->relays++;
+    if (p->flags & ROW_LONG) {
+        g->long_relays++;
+        TAILQ_INSERT_TAIL(&g->pulls, p, link);
+    }
+    metric_add(&g->counters.relayed, 1);
+    return 0;
+}
+
+bool gate_relayed(struct pending *p)
+{
+    if (p->relayed_here || !can_relay(p->gate, p->flags))
+        return false;
+    int rc = relay(p);
+    if (rc != ERR_TOO_LARGE)
+        return rc == 0;
+    reply_code(&p->reply, RC_MESSAGE_ILLEGAL, "the request is too large to be relayed to the leader");
+    gate_end(p);
+    return true;
+}

@@ -1,0 +1,40 @@
+/*
+ * joint.c - see joint.h.
+ */
+#include "broker/request/joint.h"
+
+#include "common/base/mem.h"
+
+struct joint {
+    struct pending *request;
+    uint32_t left;
+    bool answered;
+};
+
+struct joint *joint_new(const struct request *req, uint32_t count)
+{
+    ENSURE(count > 0);
+    struct joint *j = mem_new(1, sizeof *j);
+    j->request = gate_keep(req);
+    j->left = count;
+    return j;
+}
+
+void joint_done(void *joint, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    struct joint *j = joint;
+    (void)e;
+    if (!j->answered && (err || r->code != 0)) {
+        j->answered = true;
+        if (err)
+            gate_reply_failed(&j->request->reply, err);
+        else
+            reply_code(&j->request->reply, r->code, "%s", r->remark);
+    }
+    if (--j->left > 0)
+        return;
+    if (!j->answered)
+        reply_ok(&j->request->reply);
+    gate_end(j->request);
+    free(j);
+}

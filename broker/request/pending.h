@@ -1,0 +1,92 @@
+/*
+ * pending.h - one request that only the leader may answer, from its arrival until its answer: the only record of it.
+ *
+ *                 .--- surely not stored: the leader has changed, or refused it ---.
+ *                 v                                                                |
+ *   arrives --> WAITING ---- this replica leads ----> HANDLED --> PROPOSED --------+--> answered
+ *                 |  ^                                   |  '--> answered          |
+ *                 |  '--- gate_again ------ KEPT <-------'                         |
+ *                 |                          '--> answered                         |
+ *                 '--------- another leads ---------> RELAYED ---------------------'
+ *
+ *   WAITING    for a leader, or for its turn among the writes of its connection (turns.h)
+ *   HANDLED    its handler is running; a handler that only answers never sees this record
+ *   KEPT       its handler goes on with it later: a pull waits for messages, a topic is being made
+ *   PROPOSED   its entry is on the way into the log
+ *   RELAYED    the leader has its frame
+ *
+ * gate_state.c alone moves it from state to state. A request that starts over needs the client's frame again, so the
+ * frame is copied when its handler does not answer at once. The exception are messages on their way into the log, of
+ * which there may be tens of thousands: they are in memory as log entries already, and requests are made of those.
+ */
+#ifndef BROKER_FRONT_PENDING_H
+#define BROKER_FRONT_PENDING_H
+
+#include "broker/request/propose.h"
+#include "common/rpc/dispatch.h"
+#include "common/rpc/turns.h"
+
+struct gate;
+struct connection;
+struct pending;
+
+enum pending_state { PENDING_HANDLED, PENDING_WAITING, PENDING_KEPT, PENDING_PROPOSED, PENDING_RELAYED };
+
+/* Of a send: it is answered before its entry is committed (gate_async.c). */
+enum pending_early { EARLY_NO, EARLY_WANTED, EARLY_ANSWERED };
+
+/* What became of a request's entry: 0 with the entry and what apply says of it, both lent; or ERR_*, see propose.h.
+ * Answers the client. The request ends when this returns. */
+typedef void (*pending_fn)(struct pending *p, int err, const struct dl_entry *e,
+                           const struct state_result *r);
+/* A frame that asks for the same as the entry p->entry, which was not stored; one reference for the caller. */
+typedef struct buf *(*pending_remake_fn)(const struct pending *p);
+
+struct pending {
+    struct proposal proposal;  /* PROPOSED */
+    struct turn turn;          /* writes */
+    TAILQ_ENTRY(pending) link; /* WAITING; RELAYED, if the leader may hold it; PROPOSED, if EARLY_WANTED */
+    struct gate *gate;
+    void *user;            /* for its handler, as in struct request */
+    struct reply_to reply; /* for its handler: how to answer */
+    struct sockaddr_in client;
+    char *client_id;               /* of a pull that was relayed here, if its sender knows it */
+    struct connection *connection; /* of the client; writes only */
+    pending_fn done;               /* PROPOSED */
+    uint64_t began_us;             /* monotonic: when it arrived */
+    uint64_t deadline_ms;          /* loop time: no longer does its client wait */
+    dl_term_t term;                /* relayed_here: the term in which its sender knows us as the leader */
+    uint32_t flags;                /* of its row in handlers.c */
+    uint32_t chain;                /* of sends; 0: none, see gate_refused */
+    uint8_t state;                 /* enum pending_state */
+    uint8_t early;                 /* enum pending_early; its handler may want it */
+    bool on_follower;              /* handled here though we do not lead, see ROW_FOLLOWER */
+    bool relayed_here;             /* it came from another replica */
+    bool repeated;                 /* see struct request */
+    bool traced;                   /* of a send: its TRACE_ON */
+
+    uint32_t frame_len, body_len; /* the body is at the frame's end */
+    struct buf *frame;            /* the client's; may be NULL in HANDLED, and while there is `entry` */
+    struct buf *entry;            /* PROPOSED: the log entry ... */
+    uint32_t entry_kind;          /* ... its kind ... */
+    pending_remake_fn remake;     /* ... and who makes a frame of it */
+};
+
+struct pending *pending_new(struct gate *gate, const struct request *req, uint32_t flags);
+void pending_free(struct pending *p);
+/* The request's frame, lent to its handler, is about to go: copy it, unless `entry` stands for it. */
+void pending_keep_frame(struct pending *p, const struct request *req);
+/* The entry was not stored: have a frame again. */
+void pending_remake_frame(struct pending *p);
+/* A number for the client's connection, to whichever replica that goes: piecework.client. */
+static inline uint64_t pending_client(const struct pending *p)
+{
+    return (uint64_t)p->client.sin_addr.s_addr << 16 | p->client.sin_port;
+}
+/* Body of the kept frame. */
+static inline struct str pending_body(const struct pending *p)
+{
+    return (struct str){(const char *)p->frame->data + p->frame_len - p->body_len, p->body_len};
+}
+
+#endif

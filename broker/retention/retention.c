@@ -1,0 +1,382 @@
+/* retention.c - see retention.h. */
+#include "broker/retention/retention.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "broker/retention/disk_space.h"
+#include "broker/retention/forget.h"
+#include "broker/retention/laggards.h"
+#include "broker/retention/min_offsets.h"
+#include "broker/retention/move.h"
+#include "broker/retention/retention_report.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
+#include "common/protocol/codes.h"
+#include "proto/command.pb-c.h"
+
+#define LOOK_MS      1000u
+#define HOUR_MS      3600000u
+#define NEAR_PERCENT 2u /* of the disk */
+
+/* One deletion. All positions say that the log before them goes, or may go. */
+struct plan {
+    dl_pos_t begin;       /* It has gone already. */
+    dl_pos_t expired;     /* It is older than fileReservedTime. */
+    dl_pos_t by_age;      /* It goes for its age at this hour. */
+    dl_pos_t unforced;    /* It goes for its age or for logMaxBytes. */
+    dl_pos_t before;      /* It goes for any cause. */
+    dl_pos_t needed_from; /* No delayed message or transaction waits in it. */
+    bool retains;         /* retainUnreadMessages when the plan was made. */
+    enum retention_block block;
+    dl_peer_t laggard; /* For BLOCK_REPLICA. */
+};
+
+struct retention {
+    struct front *f;
+    struct timer timer;
+    struct piecework tidy;
+    uint64_t decided_ms;   /* loop time: when the leader thought about it last */
+    dl_pos_t end_pos;      /* of the log, then; 0: this replica did not lead */
+    bool busy;             /* `plan` is being surveyed or proposed. */
+    dl_pos_t restored_end; /* See retention_protect_restored. */
+    uint64_t restored_ms;
+    struct plan plan;
+    struct unread_survey *survey;
+    struct unread_result found; /* What the proposed deletion loses. */
+    struct laggards laggards;
+    struct min_offsets min_offsets;
+    struct retention_report report;
+};
+
+/* ---- the leader: how much? ---- */
+
+static uint64_t used_percent(const struct front *f)
+{
+    struct dl_space space;
+    dl_store_space(f->store, &space);
+    uint64_t all = space.used + space.available;
+    return all > 0 ? space.used * 100 / all : 0;
+}
+
+static dl_pos_t segment_start(const struct front *f, dl_pos_t position)
+{
+    return dl_store_segment_of(f->store, dl_store_first_at(f->store, position));
+}
+
+/* Returns the first boundary between segments at or behind a position of the log. */
+static dl_pos_t round_up_to_segment(const struct front *f, dl_pos_t position)
+{
+    dl_pos_t boundary = segment_start(f, position);
+    for (dl_pos_t probe = boundary; boundary < position;) {
+        probe += (uint64_t)f->settings->segment_bytes;
+        boundary = segment_start(f, probe);
+    }
+    return boundary;
+}
+
+/* Returns the position before which the log has to go for room on the disk, or 0. It is counted from the oldest file,
+ * so segments that are deleted and still wait for a checkpoint do not cause more deletions. */
+static dl_pos_t find_forced(const struct front *f, const struct dl_store_view *log, uint64_t written,
+                            enum retention_block *block)
+{
+    const struct settings *s = f->settings;
+    struct dl_space space;
+    dl_store_space(f->store, &space);
+    /* Links and disk use must come from the same measurement: a backup both makes links and fills the disk. */
+    uint64_t used = MIN(space.used, space.look.used);
+    uint64_t limit = (space.used + space.available) * (uint64_t)s->disk_force_percent / 100;
+    if (!s->clean_forcibly || used == 0 || used < limit)
+        return 0;
+    if (space.look.oldest_is_linked) {
+        *block = BLOCK_LINKED;
+        return 0;
+    }
+    dl_pos_t newest = dl_store_segment_of(f->store, log->last); /* The file that is being written stays. */
+    uint64_t deletable = newest - MIN(space.look.begin_pos, newest);
+    uint64_t excess = used - limit + 1;
+    if (excess > deletable) /* The ratio is out of reach. Deleting still helps if it lets sends go on. */
+        excess = disk_space_shortfall(f->disk_space, &space);
+    if (excess == 0 || excess > deletable) {
+        *block = BLOCK_OTHER_FILES;
+        return 0;
+    }
+    dl_pos_t goal = space.look.begin_pos + excess;
+    /* Unread messages go step by step, because whatever has filled the disk may go away again. */
+    if (!s->retain_unread)
+        goal = MIN(goal, MAX(state_log_begin(f->state), log->begin_pos) + written + 1);
+    return MIN(round_up_to_segment(f, goal), newest);
+}
+
+/* The disk is probably full because the store from before the restore is still on it. */
+static bool old_store_may_remain(const struct retention *r, const struct dl_store_view *log)
+{
+    struct dl_space space;
+    dl_store_space(r->f->store, &space);
+    uint64_t other_bytes = space.used - MIN(log->disk_bytes, space.used);
+    return other_bytes > (r->restored_end - state_log_begin(r->f->state)) / 2;
+}
+
+/* By the settings alone. Notes where the log ends, for the next time. */
+static struct plan make_plan(struct retention *r, uint32_t hours, uint64_t now_ms)
+{
+    const struct front *f = r->f;
+    const struct settings *s = f->settings;
+    struct dl_store_view log;
+    dl_store_view(f->store, &log);
+    uint64_t reserved_ms = (uint64_t)s->reserved_hours * HOUR_MS;
+    uint64_t written = r->end_pos > 0 && log.end_pos > r->end_pos ? log.end_pos - r->end_pos : 0;
+    r->end_pos = log.end_pos;
+    struct plan plan = {.begin = state_log_begin(f->state), .retains = s->retain_unread};
+    bool has_restored = plan.begin < r->restored_end && now_ms < r->restored_ms + reserved_ms;
+    if (!has_restored && now_ms > reserved_ms)
+        plan.expired = state_older_than(f->state, now_ms - reserved_ms, now_ms);
+    plan.by_age = plan.begin;
+    if (hours >> clock_hour() & 1 || used_percent(f) >= (uint64_t)s->disk_clean_percent)
+        plan.by_age = MAX(plan.begin, plan.expired);
+    plan.unforced = plan.by_age;
+    if (s->log_max_bytes > 0 && log.end_pos > (uint64_t)s->log_max_bytes)
+        plan.unforced = MAX(plan.by_age, log.end_pos - (uint64_t)s->log_max_bytes);
+    dl_pos_t forced = find_forced(f, &log, written, &plan.block);
+    if (forced > plan.unforced && has_restored && old_store_may_remain(r, &log)) {
+        LOG_WARN_EVERY(
+            60000,
+            "restored messages are kept although the disk is full: remove other files, such as the old store",
+            "dir=%s", s->store_dir);
+        plan.block = BLOCK_OTHER_FILES;
+        forced = 0;
+    }
+    plan.before = MAX(plan.unforced, forced);
+    return plan;
+}
+
+/* Sends are refused, or will be soon, unless the log shrinks. */
+static bool disk_is_tight(const struct front *f)
+{
+    const struct settings *s = f->settings;
+    const char *why;
+    return used_percent(f) + NEAR_PERCENT >= (uint64_t)MIN(s->disk_force_percent, s->disk_warning_percent) ||
+           disk_space_is_short(f->disk_space, &why);
+}
+
+/* ---- the leader: deleting ---- */
+
+static void on_proposed(void *ctx, int err, const struct dl_entry *e, const struct state_result *result)
+{
+    struct retention *r = ctx;
+    const struct plan *plan = &r->plan;
+    (void)e;
+    r->busy = false;
+    if (err == 0 && result->code != 0) {
+        LOG_ERROR("the log cannot forget its oldest part", "code=%d remark=\"%s\"", result->code,
+                  result->remark);
+        return;
+    }
+    /* After these two errors the entry may still commit under the next leader, which would not count it. */
+    if (err != 0 && err != ERR_TIMEOUT && err != ERR_CLOSED)
+        return;
+    report_count_losses(&r->report, &r->found, clock_wall_ms());
+    if (plan->before > plan->unforced) {
+        r->report.forced_count++;
+        r->report.forced_bytes += plan->before - plan->unforced;
+        r->report.forced_ms = clock_wall_ms();
+    }
+}
+
+static void propose_deletion(struct retention *r, const struct unread_result *found)
+{
+    const struct front *f = r->f;
+    const struct plan *plan = &r->plan;
+    const char *cause = plan->before > plan->by_age ? "logMaxBytes" : "fileReservedTime";
+    if (plan->before > plan->unforced) {
+        cause = "diskSpaceCleanForciblyRatio";
+        LOG_WARN("deleting the oldest messages for room on the disk, whatever their age",
+                 "used_percent=%" PRIu64 " bytes=%" PRIu64 " before=%" PRIu64, used_percent(f),
+                 plan->before - plan->unforced, plan->before);
+    }
+    report_log_losses(found, plan->retains ? "fileReservedTime" : cause);
+    r->found = *found;
+    Ledgermq__Command__LogForget forget = LEDGERMQ__COMMAND__LOG_FORGET__INIT;
+    forget.before = plan->before;
+    r->busy = true;
+    propose_command(f->proposals, CMD_LOG_FORGET, &forget.base, on_proposed, r);
+}
+
+static void note_block(struct retention *r)
+{
+    char replica[16] = "";
+    if (r->plan.block == BLOCK_REPLICA)
+        snprintf(replica, sizeof replica, "n%u", r->plan.laggard - 1);
+    report_block(&r->report, r->plan.block, replica);
+}
+
+static void on_surveyed(void *arg, const struct unread_result *found)
+{
+    struct retention *r = arg;
+    const struct front *f = r->f;
+    struct plan *plan = &r->plan;
+    r->busy = false;
+    if (!gate_can_write(f->gate) || plan->retains != f->settings->retain_unread)
+        return;
+    if (found->holder_count > 0) {
+        char holders[REPORT_TEXT_MAX];
+        report_name_holders(found, holders);
+        report_block(&r->report, BLOCK_UNREAD, holders);
+        /* To delete the read part of the holder's segment would free nothing. */
+        dl_pos_t hold = segment_start(f, found->holders[0].position);
+        plan->before = MIN(plan->before, MAX(hold, plan->expired));
+    } else {
+        note_block(r);
+    }
+    if (plan->before <= plan->begin)
+        return;
+    mover_start(f->mover, plan->before);
+    plan->before = MIN(plan->before, plan->needed_from);
+    if (plan->before > plan->begin) /* Otherwise its waiting messages have to be moved first. */
+        propose_deletion(r, found);
+}
+
+static void decide(struct retention *r, uint32_t hours)
+{
+    const struct front *f = r->f;
+    if (!gate_can_write(f->gate) || r->busy || state_level(f->state) < LEVEL_REPEATS)
+        return;
+    r->decided_ms = loop_now_ms(f->loop);
+    struct plan *plan = &r->plan;
+    *plan = make_plan(r, hours, clock_wall_ms());
+    dl_pos_t limit =
+        plan->before > plan->begin
+            ? laggards_limit(&r->laggards, f, plan->before, disk_is_tight(f), r->decided_ms, &plan->laggard)
+            : plan->before;
+    if (limit < plan->before && plan->block == BLOCK_NONE)
+        plan->block = BLOCK_REPLICA;
+    plan->before = limit;
+    if (plan->before <= plan->begin) {
+        note_block(r);
+        return;
+    }
+    plan->needed_from = state_needed_from(f->state);
+    struct unread_query query = {.expired = plan->expired,
+                                 .lost_before = MIN(plan->before, plan->needed_from)};
+    if (plan->retains) {
+        query.lost_before = MIN(query.lost_before, plan->expired);
+        query.hold_before = plan->before;
+    }
+    r->busy = true;
+    unread_start(r->survey, &query);
+}
+
+static void lead(struct retention *r)
+{
+    const struct front *f = r->f;
+    uint64_t now_ms = loop_now_ms(f->loop);
+    laggards_watch(&r->laggards, f, now_ms);
+    /* Sends must be refused before the disk is full, and resume soon after the consumers have read on. */
+    bool is_urgent = r->report.block == BLOCK_UNREAD || (f->settings->retain_unread && disk_is_tight(f));
+    if (!is_urgent && r->end_pos > 0 && now_ms < r->decided_ms + (uint64_t)f->settings->clean_interval_ms)
+        return;
+    uint32_t hours; /* deleteWhen was checked when it was set */
+    ENSURE(settings_parse_hours(str_of(f->settings->delete_when), &hours) == 0);
+    decide(r, hours);
+}
+
+static void follow(struct retention *r)
+{
+    r->end_pos = 0;
+    r->laggards = (struct laggards){0};
+    r->report.block = BLOCK_NONE;
+    r->report.blocked_by[0] = '\0';
+}
+
+/* ---- every replica ---- */
+
+static bool tidy_piece(void *arg)
+{
+    const struct retention *r = arg;
+    return state_tidy(r->f->state);
+}
+
+static void on_time(void *arg)
+{
+    struct retention *r = arg;
+    if (gate_role(r->f->gate)->serving)
+        lead(r);
+    else
+        follow(r);
+    min_offsets_refresh(&r->min_offsets);
+    forget_segments(r->f->node, r->f->store, r->f->state);
+    if (!r->tidy.waits)
+        pieces_start(r->f->pieces, &r->tidy);
+    timer_start(&r->timer, LOOK_MS);
+}
+
+void retention_now(struct retention *r)
+{
+    decide(r, UINT32_MAX);
+}
+
+void retention_protect_restored(struct retention *r, dl_pos_t end, uint64_t restored_ms)
+{
+    r->restored_end = end;
+    r->restored_ms = restored_ms;
+}
+
+bool retention_is_near_force(const struct retention *r)
+{
+    const struct settings *s = r->f->settings;
+    return s->clean_forcibly && used_percent(r->f) + NEAR_PERCENT >= (uint64_t)s->disk_force_percent;
+}
+
+const char *retention_holders(const struct retention *r, struct str topic)
+{
+    if (r->report.block != BLOCK_UNREAD || !r->f->settings->retain_unread ||
+        str_starts(topic, RETRY_PREFIX) || str_starts(topic, DLQ_PREFIX))
+        return NULL;
+    return r->report.blocked_by;
+}
+
+void retention_print_metrics(const struct retention *r, const char *labels, struct bld *out)
+{
+    static const char no_room[] = "ledgermq_catch_up_blocked";
+    report_print_metrics(&r->report, labels, out);
+    metrics_family(out, no_room, "1 when this replica needs a snapshot and has no room for it", METRIC_GAUGE);
+    metrics_value(out, no_room, labels, "", r->f->damage->no_room[0] != '\0');
+}
+
+void retention_put_info(const struct retention *r, struct jw *w)
+{
+    jw_put_cstr(w, "retainUnreadMessages", r->f->settings->retain_unread ? "true" : "false");
+    jw_put_cstr(w, "catchUpBlocked", r->f->damage->no_room);
+    report_put_info(&r->report, w);
+}
+
+/* ---- life ---- */
+
+struct retention *retention_new(struct front *f)
+{
+    struct retention *r = mem_new(1, sizeof *r);
+    r->f = f;
+    r->survey = unread_new(f, on_surveyed, r);
+    r->min_offsets.f = f;
+    r->tidy = (struct piecework){.next = tidy_piece, .arg = r};
+    timer_init(&r->timer, f->loop, on_time, r);
+    timer_start(&r->timer, LOOK_MS);
+    return r;
+}
+
+void retention_stop(struct retention *r)
+{
+    timer_stop(&r->timer);
+}
+
+void retention_free(struct retention *r)
+{
+    timer_release(&r->timer);
+    unread_free(r->survey);
+    free(r);
+}

@@ -1,0 +1,311 @@
+/*
+ * unread.c - see unread.h. Readers are found in three passes: offsets, subscriptions, and the remaining topics.
+ */
+#include "broker/retention/unread.h"
+
+#include <sys/param.h>
+
+#include "broker/clients/clients.h"
+#include "broker/state/tables/drains.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+
+#define STEPS_PER_PIECE 64u
+#define QUEUE_LOADS_MAX 8u /* A queue needs at most five blocks, unless the cache drops them meanwhile. */
+#define NOWHERE         UINT64_MAX
+
+enum pass { PASS_OFFSETS, PASS_SUBSCRIPTIONS, PASS_TOPICS, PASS_DONE };
+
+/* The reader whose queues are being looked at. Its topic may be deleted between two pieces. */
+struct reader {
+    struct reader_name name;
+    uint32_t topic_uid; /* 0: there is no reader at the moment. */
+    bool uses_offsets;
+    dl_pos_t lost_from; /* Losses before this position are not reported. */
+    uint64_t lost;
+    dl_pos_t hold;
+    uint32_t queue_id, loads;
+};
+
+struct unread_survey {
+    const struct front *f;
+    unread_fn done;
+    void *arg;
+    struct piecework work;
+    struct unread_query query;
+    enum pass pass;
+    struct walk outer, subscriptions;
+    char group[GROUP_NAME_MAX + 1]; /* The group whose subscriptions are walked. */
+    bool broadcasts;
+    uint32_t next_uid, last_uid;
+    uint8_t *has_reader; /* A bit for each topic uid up to last_uid. */
+    struct reader reader;
+    uint64_t cold_offset; /* The row that has to be loaded. */
+    struct unread_result result;
+};
+
+/* ---- the result ---- */
+
+static void add_loss(struct unread_result *r, const struct unread_loss *loss)
+{
+    if (r->loss_count < UNREAD_LOSSES_MAX) {
+        r->losses[r->loss_count++] = *loss;
+        return;
+    }
+    struct unread_loss *least = r->losses;
+    for (uint32_t i = 1; i < UNREAD_LOSSES_MAX; i++)
+        if (r->losses[i].messages < least->messages)
+            least = &r->losses[i];
+    r->unlisted_messages += MIN(least->messages, loss->messages);
+    if (least->messages < loss->messages)
+        *least = *loss;
+}
+
+static void add_holder(struct unread_result *r, const struct unread_holder *holder)
+{
+    uint32_t place = MIN(r->holder_count, UNREAD_HOLDERS_MAX);
+    for (; place > 0 && r->holders[place - 1].position > holder->position; place--)
+        if (place < UNREAD_HOLDERS_MAX)
+            r->holders[place] = r->holders[place - 1];
+    if (place < UNREAD_HOLDERS_MAX)
+        r->holders[place] = *holder;
+    r->holder_count++;
+}
+
+/* ---- one queue ---- */
+
+/* Returns true if the row at `offset` is to be loaded. Otherwise the caller assumes the worst. */
+static bool wants_load(struct unread_survey *s, uint64_t offset)
+{
+    s->cold_offset = offset;
+    return s->reader.loads < QUEUE_LOADS_MAX;
+}
+
+static uint64_t first_unread(const struct unread_survey *s, const struct topic *t)
+{
+    const struct reader *r = &s->reader;
+    struct str group = str_of(r->name.group);
+    uint64_t offset;
+    if (!r->uses_offsets)
+        return 0;
+    if (state_offset(s->f->state, group, str_of(t->name), r->queue_id, &offset) != 0)
+        offset = 0;
+    /* What a drain has copied for the group waits in the drain's target, which has readers of its own. */
+    const struct drain *drain = state_drain_of(s->f->state, group, t->uid);
+    return drain && r->queue_id < drain_queues(drain) ? MAX(offset, drain->next[r->queue_id]) : offset;
+}
+
+struct span {
+    uint64_t first, count;
+};
+
+/* Finds the messages from offset `unread` on that lie between two positions. Returns false if a row must be loaded. */
+static bool find_span(struct unread_survey *s, const struct topic *t, uint64_t unread, dl_pos_t from,
+                      dl_pos_t before, struct span *span)
+{
+    *span = (struct span){0};
+    if (from >= before)
+        return true;
+    struct offset_range end = state_offset_at(s->f->state, t, s->reader.queue_id, before);
+    if (unread >= end.high)
+        return true;
+    struct offset_range begin = state_offset_at(s->f->state, t, s->reader.queue_id, from);
+    if (end.low < end.high && wants_load(s, end.low))
+        return false;
+    if (MAX(unread, begin.low) < begin.high && wants_load(s, begin.low))
+        return false;
+    span->first = MAX(unread, begin.low);
+    span->count = end.high > span->first ? end.high - span->first : 0;
+    return true;
+}
+
+/* Returns false, and has added nothing, if a row must be loaded first. */
+static bool add_queue(struct unread_survey *s, const struct topic *t)
+{
+    struct reader *r = &s->reader;
+    const struct unread_query *q = &s->query;
+    uint64_t unread = first_unread(s, t);
+    struct span lost, held;
+    if (!find_span(s, t, unread, r->lost_from, q->lost_before, &lost) ||
+        !find_span(s, t, unread, q->expired, q->hold_before, &held))
+        return false;
+    if (held.count > 0) {
+        struct index_row row;
+        uint32_t count;
+        int rc = state_rows(s->f->state, str_of(t->name), r->queue_id, held.first, 1, &row, &count);
+        if (rc == ERR_AGAIN && wants_load(s, held.first))
+            return false;
+        r->hold = MIN(r->hold, rc == 0 ? row.position : q->expired);
+    }
+    r->lost += lost.count;
+    return true;
+}
+
+static void on_loaded(void *arg, int err)
+{
+    struct unread_survey *s = arg;
+    if (s->f->stopped)
+        return;
+    s->reader.loads = err == 0 ? s->reader.loads + 1 : QUEUE_LOADS_MAX;
+    pieces_start(s->f->pieces, &s->work);
+}
+
+/* Returns false while a row is being loaded. */
+static bool next_queue(struct unread_survey *s)
+{
+    struct reader *r = &s->reader;
+    const struct topic *t = state_topic_by_uid(s->f->state, r->topic_uid);
+    if (!t || r->queue_id >= t->queue_count) {
+        if (t && r->lost > 0)
+            add_loss(&s->result, &(struct unread_loss){r->name, r->lost});
+        if (t && r->hold != NOWHERE)
+            add_holder(&s->result, &(struct unread_holder){r->name, r->hold});
+        r->topic_uid = 0;
+    } else if (add_queue(s, t)) {
+        r->queue_id++;
+        r->loads = 0;
+    } else {
+        int rc = state_load_rows(s->f->state, str_of(t->name), r->queue_id, s->cold_offset, on_loaded, s);
+        if (rc == 0)
+            return false;
+        if (rc != ERR_BUSY) /* Other loads end soon, so a busy state is asked again. */
+            r->loads = QUEUE_LOADS_MAX;
+    }
+    return true;
+}
+
+/* ---- the readers ---- */
+
+/* Admin tools read a few messages and never return, so their offsets must not hold the log. */
+static bool is_tool(struct str group)
+{
+    return str_is(group, "TOOLS_CONSUMER");
+}
+
+static void begin_reader(struct unread_survey *s, const struct topic *t, struct str group, dl_pos_t lost_from)
+{
+    struct reader *r = &s->reader;
+    *r = (struct reader){.topic_uid = t->uid,
+                         .uses_offsets = s->pass == PASS_OFFSETS,
+                         .lost_from = lost_from,
+                         .hold = NOWHERE};
+    memcpy(r->name.topic, t->name, t->name_len);
+    ENSURE(str_copy(group, r->name.group, sizeof r->name.group));
+    if (t->uid <= s->last_uid)
+        s->has_reader[t->uid / 8] |= (uint8_t)(1u << t->uid % 8);
+}
+
+static void end_walk(struct walk *w)
+{
+    if (w->behind != 0)
+        walk_end(w);
+    *w = (struct walk){0};
+}
+
+static void next_with_offsets(struct unread_survey *s)
+{
+    const struct progress *p = walk_next(&s->outer);
+    if (!p) {
+        end_walk(&s->outer);
+        clients_walk_groups(s->f->clients, CLIENT_CONSUMER, &s->outer);
+        s->pass = PASS_SUBSCRIPTIONS;
+    } else if (!is_tool(p->group) && !clients_broadcast(s->f->clients, p->group)) {
+        begin_reader(s, p->topic, p->group, 0);
+    }
+}
+
+static void next_subscriber(struct unread_survey *s)
+{
+    const struct subscription *wish = walk_next(&s->subscriptions);
+    if (wish) {
+        const struct topic *t = state_topic(s->f->state, str_of(wish->topic));
+        if (t && (s->broadcasts || !state_has_offsets(s->f->state, str_of(s->group), t)))
+            begin_reader(s, t, str_of(s->group), s->broadcasts ? NOWHERE : 0);
+        return;
+    }
+    end_walk(&s->subscriptions);
+    const struct client_group *g = walk_next(&s->outer);
+    if (!g) {
+        end_walk(&s->outer);
+        s->pass = PASS_TOPICS;
+    } else if (!is_tool(str_of(g->name)) && str_copy(str_of(g->name), s->group, sizeof s->group)) {
+        s->broadcasts = g->model.broadcasting;
+        clients_walk_subscriptions(s->f->clients, g, &s->subscriptions);
+    }
+}
+
+static void next_without_group(struct unread_survey *s)
+{
+    if (s->next_uid > s->last_uid) {
+        s->pass = PASS_DONE;
+        return;
+    }
+    uint32_t uid = s->next_uid++;
+    const struct topic *t =
+        s->has_reader[uid / 8] >> uid % 8 & 1 ? NULL : state_topic_by_uid(s->f->state, uid);
+    if (!t)
+        return;
+    struct str name = str_of(t->name);
+    /* Transactions that were given up wait for an operator, as dead letters do. */
+    if (str_starts(name, DLQ_PREFIX) || str_is(name, TOPIC_GIVEN_UP))
+        begin_reader(s, t, STR(""), 0);
+    else if (!front_is_system_topic(s->f, name))
+        begin_reader(s, t, STR(""), s->query.expired);
+}
+
+static bool next_piece(void *arg)
+{
+    struct unread_survey *s = arg;
+    if (s->f->stopped)
+        return false;
+    for (uint32_t i = 0; i < STEPS_PER_PIECE; i++) {
+        if (s->reader.topic_uid != 0) {
+            if (!next_queue(s))
+                return false;
+        } else if (s->pass == PASS_OFFSETS) {
+            next_with_offsets(s);
+        } else if (s->pass == PASS_SUBSCRIPTIONS) {
+            next_subscriber(s);
+        } else if (s->pass == PASS_TOPICS) {
+            next_without_group(s);
+        } else {
+            s->done(s->arg, &s->result);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- life ---- */
+
+void unread_start(struct unread_survey *s, const struct unread_query *query)
+{
+    s->query = *query;
+    s->result.loss_count = s->result.holder_count = 0;
+    s->result.unlisted_messages = 0;
+    s->next_uid = 1;
+    s->last_uid = state_last_topic_uid(s->f->state);
+    free(s->has_reader);
+    s->has_reader = mem_new(s->last_uid / 8 + 1, 1);
+    s->pass = PASS_OFFSETS;
+    state_walk_progress(s->f->state, &s->outer);
+    pieces_start(s->f->pieces, &s->work);
+}
+
+struct unread_survey *unread_new(const struct front *f, unread_fn done, void *arg)
+{
+    struct unread_survey *s = mem_new(1, sizeof *s);
+    s->f = f;
+    s->done = done;
+    s->arg = arg;
+    s->work = (struct piecework){.next = next_piece, .arg = s};
+    return s;
+}
+
+void unread_free(struct unread_survey *s)
+{
+    end_walk(&s->outer);
+    end_walk(&s->subscriptions);
+    free(s->has_reader);
+    free(s);
+}

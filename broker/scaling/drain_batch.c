@@ -1,0 +1,174 @@
+/* drain_batch.c - see drain_batch.h. */
+#include "broker/scaling/drain_batch.h"
+
+#include <sys/param.h>
+
+#include "common/base/crc.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+
+#define GAP_MAX  1024u      /* bytes between two messages that are read together */
+#define FINISHED UINT64_MAX /* as the position of a queue's next message */
+
+void drain_batch_begin(struct drain_batch *b, const struct drain *d, const uint64_t *from)
+{
+    b->queues = drain_queues(d);
+    memcpy(b->from, from, sizeof b->from);
+    memcpy(b->to, from, sizeof b->to);
+    b->looked = b->count = b->range_count = b->bytes = 0;
+}
+
+void drain_batch_end(struct drain_batch *b)
+{
+    buf_unref(b->read);
+    b->read = NULL;
+}
+
+/* ---- which messages ---- */
+
+/* The next row of a queue, behind those that the index has forgotten. ERR_AGAIN. */
+static int peek(struct drain_batch *b, struct state *s, struct str source, uint32_t queue_id,
+                struct index_row *head)
+{
+    uint64_t min, max;
+    uint32_t n;
+    ENSURE(state_queue_bounds(s, source, queue_id, &min, &max) == 0);
+    b->to[queue_id] = MAX(b->to[queue_id], min);
+    head->position = FINISHED;
+    return b->to[queue_id] < max ? state_rows(s, source, queue_id, b->to[queue_id], 1, head, &n) : 0;
+}
+
+static uint32_t oldest(const struct index_row *heads, uint32_t count)
+{
+    uint32_t found = 0;
+    for (uint32_t i = 1; i < count; i++)
+        if (heads[i].position < heads[found].position)
+            found = i;
+    return found;
+}
+
+static void take(struct drain_batch *b, const struct index_row *row)
+{
+    struct dl_range *range = &b->ranges[b->range_count > 0 ? b->range_count - 1 : 0];
+    if (b->range_count == 0 || row->position - (range->pos + range->len) > GAP_MAX) {
+        range = &b->ranges[b->range_count++];
+        *range = (struct dl_range){.pos = row->position};
+    }
+    uint32_t more = (uint32_t)(row->position - range->pos) + row->size - range->len;
+    range->len += more;
+    b->bytes += more;
+    b->rows[b->count++] = (struct drain_row){row->position, b->bytes - row->size, row->size};
+}
+
+static void make_room(struct drain_batch *b)
+{
+    b->read = buf_new(b->bytes);
+    for (uint32_t i = 0, at = 0; i < b->range_count; at += b->ranges[i++].len)
+        b->ranges[i].dst = b->read->data + at;
+}
+
+int drain_batch_choose(struct drain_batch *b, struct state *s, const struct drain *d, uint32_t most,
+                       uint32_t *queue_id)
+{
+    struct str source = {d->source->name, d->source->name_len};
+    struct index_row heads[DRAIN_QUEUES_MAX] = {0};
+    for (*queue_id = 0; *queue_id < b->queues; ++*queue_id)
+        if (peek(b, s, source, *queue_id, &heads[*queue_id]) != 0)
+            return ERR_AGAIN;
+    while (b->looked < MIN(most, DRAIN_BATCH_ROWS) && b->bytes < DRAIN_BATCH_BYTES) {
+        *queue_id = oldest(heads, b->queues);
+        struct index_row *head = &heads[*queue_id];
+        if (head->position == FINISHED)
+            break;
+        if (head->size > 0)
+            take(b, head);
+        b->looked++;
+        b->to[*queue_id]++;
+        if (peek(b, s, source, *queue_id, head) != 0)
+            return ERR_AGAIN;
+    }
+    if (memcmp(b->from, b->to, sizeof b->to) == 0)
+        return ERR_NOT_FOUND;
+    make_room(b);
+    return 0;
+}
+
+/* ---- their copies ---- */
+
+static struct str key_of(const struct drain *d, const struct message *m)
+{
+    struct str key = message_property(m->properties, d->key[0] ? d->key : PROP_SHARDING_KEY);
+    if (key.len == 0 && !d->key[0]) {
+        struct str keys = message_property(m->properties, "KEYS");
+        (void)message_next_key(&keys, &key);
+    }
+    return key;
+}
+
+/* Not the hash of the clients: by that the keys were shared out among the broker groups, so that those of one group
+ * would fill only some of its queues. It must never change, or a leader with another version would move the keys. */
+static uint32_t queue_of_key(struct str key, uint32_t width)
+{
+    /* 2^32 / golden ratio: mixes into the high bits */
+    uint32_t hash = crc32c(0, key.p, key.len) * 0x9E3779B1u;
+    return (uint32_t)((uint64_t)hash * width >> 32);
+}
+
+/* `number`: counts the messages of the source. False: it has no key, though it should. */
+static bool choose_queue(const struct drain *d, struct message *m, uint64_t number)
+{
+    if (strcmp(d->key, "none") == 0) {
+        m->queue_id = (int32_t)(number % d->width);
+        return true;
+    }
+    struct str key = key_of(d, m);
+    m->queue_id = (int32_t)(key.len > 0 ? queue_of_key(key, d->width) : (uint32_t)m->queue_id % d->width);
+    return key.len > 0;
+}
+
+static struct buf *pack_copies(struct drain_batch *b, const struct topic *target, const struct drain *d,
+                               struct message *copies)
+{
+    Ledgermq__Command__DrainCopy cmd = LEDGERMQ__COMMAND__DRAIN_COPY__INIT;
+    cmd.target_uid = target->uid;
+    cmd.n_from = cmd.n_to = b->queues;
+    cmd.from = b->from;
+    cmd.to = b->to;
+    cmd.count = b->count;
+    uint64_t number = 0;
+    for (uint32_t i = 0; i < b->queues; i++)
+        number += b->from[i];
+    size_t bytes = 0;
+    for (struct message *m = copies; m < copies + b->count; m++) {
+        m->topic = (struct str){target->name, target->name_len};
+        m->sys_flag &= ~SYS_COUNTED; /* no producer has counted a send to this topic */
+        cmd.keyless += !choose_queue(d, m, number++);
+        bytes += message_size(m);
+    }
+    uint8_t *room;
+    struct buf *entry = command_pack_carrying(&cmd.base, DL_RECORD_HEAD, bytes, &room);
+    for (const struct message *m = copies; m < copies + b->count; room += message_size(m++))
+        message_encode(m, room);
+    return entry;
+}
+
+struct buf *drain_batch_pack(struct drain_batch *b, const struct state *s, const struct drain *d,
+                             const struct sockaddr_in *store_host, uint64_t now_ms, dl_pos_t *damaged)
+{
+    struct message *copies = mem_resize(NULL, b->count + 1, sizeof *copies);
+    for (uint32_t i = 0; i < b->count; i++) {
+        const struct drain_row *row = &b->rows[i];
+        struct message *m = &copies[i];
+        if (message_decode(b->read->data + row->at, row->size, true, m) != 0 || m->total_size != row->size) {
+            *damaged = row->position;
+            free(copies);
+            return NULL;
+        }
+        m->position = 0;
+        m->store_ms = now_ms;
+        m->store = *store_host;
+    }
+    struct buf *entry = pack_copies(b, state_topic(s, str_of(d->target)), d, copies);
+    free(copies);
+    return entry;
+}

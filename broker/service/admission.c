@@ -1,0 +1,454 @@
+/* admission.c - see admission.h. */
+#include "broker/service/admission.h"
+
+#include "broker/clients/clients.h"
+#include "broker/service/freshness.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/base/table.h"
+#include "common/protocol/codes.h"
+
+#define STRANGER_BYTES      (1u << 20) /* of refused requests, before a stranger's connection is closed ... */
+#define REFUSAL_MIN_BYTES   1024u      /* ... of which each counts so many at least */
+#define RETRY_MS            20u        /* for what no event announces: a leader, or a lease */
+#define TURN_MAX            256u       /* requests resumed, or strangers closed, in one turn of the loop */
+#define QUESTIONS_PER_STALE 5u         /* to the leader within aclStaleMs, so that some may fail */
+#define PRODUCERS_TRIED_MAX 64u
+
+/* A client's connection. */
+struct guest {
+    uint64_t conn_id;
+    char user[ACCOUNT_NAME_MAX + 1]; /* who has signed the last heartbeat that passed ... */
+    uint64_t edition;                /* ... and the edition of the accounts then */
+    struct {
+        bool is;
+        uint64_t until_ms, refused_bytes;
+        TAILQ_ENTRY(guest) link;
+    } stranger;
+    struct {
+        struct buf *frame; /* NULL: no request waits */
+        struct dispatch *dispatch;
+        struct reply_to reply;
+        uint64_t came_us, until_ms;
+        TAILQ_ENTRY(guest) link;
+    } waiting;
+    UT_hash_handle hh;
+};
+
+struct admission {
+    const struct front *f;
+    struct judge *judge;
+    bool enforces;
+    struct guest *guests;
+    TAILQ_HEAD(, guest) strangers, waiting; /* the oldest first */
+    uint64_t waiting_bytes;
+    const struct guest *resumed; /* its request has waited, and is being judged again */
+    struct timer retry, eviction;
+    uint64_t started_ms;
+    uint64_t edition, changed_us; /* of the accounts, and when we first saw it */
+    struct remoting_cmd scratch;
+};
+
+static struct guest *find_guest(const struct admission *a, uint64_t conn_id)
+{
+    struct guest *g;
+    HASH_FIND(hh, a->guests, &conn_id, sizeof conn_id, g);
+    return g;
+}
+
+/* ---- strangers ---- */
+
+static void end_strangeness(struct admission *a, struct guest *g)
+{
+    if (g->stranger.is)
+        TAILQ_REMOVE(&a->strangers, g, stranger.link);
+    g->stranger.is = false;
+}
+
+static void evict(struct admission *a, struct guest *g, const char *why)
+{
+    struct conn *conn = conn_by_id(a->f->loop, g->conn_id);
+    end_strangeness(a, g);
+    if (!conn)
+        return;
+    LOG_WARN_EVERY(1000, "connection without a user closed", "peer=%s cause=\"%s\"", conn_peer(conn), why);
+    metric_add(&a->f->counters->strangers_closed, 1);
+    conn_close_after_write(conn);
+}
+
+static void on_eviction(void *arg)
+{
+    struct admission *a = arg;
+    uint64_t now_ms = loop_now_ms(a->f->loop);
+    struct guest *g = TAILQ_FIRST(&a->strangers);
+    for (uint32_t n = 0; n < TURN_MAX && g && g->stranger.until_ms <= now_ms; n++) {
+        evict(a, g, "no valid signature in time");
+        g = TAILQ_FIRST(&a->strangers);
+    }
+    if (g)
+        timer_start(&a->eviction,
+                    g->stranger.until_ms > now_ms ? (uint32_t)(g->stranger.until_ms - now_ms) : 0);
+}
+
+static void charge_stranger(struct admission *a, struct guest *g, size_t frame_len)
+{
+    g->stranger.refused_bytes += frame_len > REFUSAL_MIN_BYTES ? frame_len : REFUSAL_MIN_BYTES;
+    if (g->stranger.is && g->stranger.refused_bytes >= STRANGER_BYTES)
+        evict(a, g, "too many requests without a valid signature");
+}
+
+void admission_on_open(struct admission *a, const struct conn *conn)
+{
+    if (!a)
+        return;
+    struct guest *g = mem_new(1, sizeof *g);
+    g->conn_id = conn_id(conn);
+    HASH_ADD(hh, a->guests, conn_id, sizeof g->conn_id, g);
+    if (!a->enforces)
+        return;
+    if (TAILQ_EMPTY(&a->strangers))
+        timer_start(&a->eviction, STRANGER_MS);
+    g->stranger.is = true;
+    g->stranger.until_ms = loop_now_ms(a->f->loop) + STRANGER_MS;
+    TAILQ_INSERT_TAIL(&a->strangers, g, stranger.link);
+}
+
+/* ---- requests that wait for a fresh table ---- */
+
+/* One reference for the caller. */
+static struct buf *end_waiting(struct admission *a, struct guest *g)
+{
+    struct buf *frame = g->waiting.frame;
+    if (frame) {
+        TAILQ_REMOVE(&a->waiting, g, waiting.link);
+        a->waiting_bytes -= frame->len;
+    }
+    g->waiting.frame = NULL;
+    return frame;
+}
+
+static void resume(struct admission *a, struct guest *g)
+{
+    struct buf *frame = end_waiting(a, g);
+    struct conn *conn = conn_by_id(a->f->loop, g->conn_id);
+    if (conn) {
+        conn_pause(conn, false);
+        a->resumed = g;
+        (void)dispatch_frame(g->waiting.dispatch, conn, &g->waiting.reply, frame->data, frame->len);
+        a->resumed = NULL;
+    }
+    buf_unref(frame);
+}
+
+static void on_retry(void *arg)
+{
+    struct admission *a = arg;
+    for (uint32_t n = 0; n < TURN_MAX; n++) {
+        struct guest *g = TAILQ_FIRST(&a->waiting);
+        if (!g)
+            return;
+        if (!freshness_covers(a->f->freshness, g->waiting.came_us) &&
+            loop_now_ms(a->f->loop) < g->waiting.until_ms) {
+            timer_start(&a->retry, RETRY_MS);
+            return;
+        }
+        resume(a, g);
+    }
+    timer_start(&a->retry, 0);
+}
+
+static void on_fresher(void *arg)
+{
+    struct admission *a = arg;
+    if (!TAILQ_EMPTY(&a->waiting))
+        timer_start(&a->retry, 0);
+}
+
+/* When the table has been too old for longer than a client waits, nothing waits any more. Else each request in the
+ * backlog of a connection would wait in its turn, and some would be served long after their senders gave up. */
+static uint64_t wait_until_ms(const struct admission *a)
+{
+    const struct settings *s = a->f->settings;
+    uint64_t now_ms = loop_now_ms(a->f->loop), sure_us = freshness_sure_us(a->f->freshness);
+    uint64_t stale_from_ms = sure_us > 0 ? sure_us / 1000 + (uint64_t)s->acl_stale_ms : a->started_ms;
+    return (now_ms < stale_from_ms ? now_ms : stale_from_ms) + (uint64_t)s->park_read_ms;
+}
+
+/* False: it has waited already, or there is no time or no room. */
+static bool begin_to_wait(struct admission *a, struct guest *g, struct dispatch *d, const struct request *req)
+{
+    uint64_t until_ms = wait_until_ms(a);
+    if (a->resumed || g->waiting.frame || a->f->stopped || until_ms <= loop_now_ms(a->f->loop) ||
+        a->waiting_bytes + req->frame.len > (uint64_t)a->f->settings->park_max_bytes)
+        return false;
+    g->waiting.frame = buf_copy(req->frame.p, req->frame.len);
+    g->waiting.dispatch = d;
+    g->waiting.reply = req->reply;
+    g->waiting.came_us = clock_mono_us();
+    g->waiting.until_ms = until_ms;
+    a->waiting_bytes += req->frame.len;
+    if (TAILQ_EMPTY(&a->waiting))
+        timer_start(&a->retry, 0);
+    TAILQ_INSERT_TAIL(&a->waiting, g, waiting.link);
+    conn_pause(req->conn, true);
+    return true;
+}
+
+/* The table is recent enough for this verdict: see admission.h. */
+static bool is_final(struct admission *a, const struct remoting_cmd *cmd, const struct access_verdict *v)
+{
+    struct freshness *fr = a->f->freshness;
+    if (!v->by_table || (a->resumed && freshness_covers(fr, a->resumed->waiting.came_us)))
+        return true;
+    if (v->finding != FOUND_ALLOWED)
+        return gate_can_read(a->f->gate);
+    uint64_t now_ms = loop_now_ms(a->f->loop), stale_ms = (uint64_t)a->f->settings->acl_stale_ms;
+    return freshness_covers(fr, now_ms > stale_ms ? (now_ms - stale_ms) * 1000 : 0) ||
+           needs_no_leader(cmd->code);
+}
+
+/* ---- verdicts ---- */
+
+static void note_changes(struct admission *a)
+{
+    uint64_t edition = judge_edition(a->judge);
+    if (edition != a->edition)
+        a->changed_us = clock_mono_us();
+    a->edition = edition;
+}
+
+static void tell_audit(const struct admission *a, struct request *req, const char *code_name,
+                       const struct access_verdict *v)
+{
+    bool allowed = v->finding == FOUND_ALLOWED;
+    audit_request(a->f->audit, req,
+                  &(struct audit_judgement){.verdict = allowed       ? AUDIT_ALLOWED
+                                                       : a->enforces ? AUDIT_REFUSED
+                                                                     : AUDIT_TOLERATED,
+                                            .request = code_name,
+                                            .user = v->user          ? account_name(v->user)
+                                                    : v->from_broker ? "the cluster"
+                                                                     : NULL,
+                                            .why = *v->why ? v->why : NULL});
+}
+
+/* Every final verdict comes through here. False: the request was refused. */
+static bool carry_out(struct admission *a, const struct request *req, const union addr *peer,
+                      const struct access_verdict *v)
+{
+    if (v->finding == FOUND_ALLOWED)
+        return true;
+    struct front_counters *c = a->f->counters;
+    metric_add(v->finding == FOUND_FORBIDDEN ? &c->forbidden : &c->unauthenticated, 1);
+    char from[ADDR_TEXT_MAX] = "unknown";
+    if (peer)
+        addr_text(peer, from);
+    LOG_WARN_EVERY(1000, "no permission", "code=%d peer=%s refused=%s cause=\"%s\"", req->cmd->code, from,
+                   a->enforces ? "true" : "false", v->why);
+    if (a->enforces)
+        reply_code(&req->reply, RC_NO_PERMISSION, "%s (request from %s)", v->why, from);
+    return !a->enforces;
+}
+
+static void turn_away(struct admission *a, const struct request *req, const struct dispatch_row *row)
+{
+    metric_add(&a->f->counters->unjudged, 1);
+    reply_code(&req->reply, RC_SERVICE_NOT_AVAILABLE,
+               "this replica cannot tell who may do what: no leader has confirmed its users and rules");
+    gate_refused_before(a->f->gate, req, row);
+}
+
+/* A member that has lost its rights must not keep its queues from the others until it is taken for dead. If no account
+ * has changed, the client has only asked for something new, and stays what it was. */
+static void note_heartbeat(struct admission *a, struct guest *g, const struct access_verdict *v, bool passes)
+{
+    if (passes) {
+        ENSURE(str_copy(str_of(v->user ? account_name(v->user) : ""), g->user, sizeof g->user));
+        g->edition = a->edition;
+    } else if (g->edition != a->edition) {
+        clients_on_close(a->f->clients, g->conn_id);
+    }
+}
+
+static bool admit(void *arg, struct dispatch *d, struct request *req, const struct dispatch_row *row)
+{
+    struct admission *a = arg;
+    struct guest *g = find_guest(a, conn_id(req->conn));
+    const union addr *peer = conn_peer_address(req->conn);
+    struct access_verdict v;
+    ENSURE(g); /* admission_on_open has made it */
+    note_changes(a);
+    judge_request(a->judge, req->cmd, peer, &v);
+    if (v.finding == FOUND_ALLOWED || v.finding == FOUND_FORBIDDEN)
+        end_strangeness(a, g);
+    bool passes = false;
+    if (!a->enforces || is_final(a, req->cmd, &v)) {
+        tell_audit(a, req, row->name, &v);
+        passes = carry_out(a, req, peer, &v);
+        if (req->cmd->code == HEART_BEAT)
+            note_heartbeat(a, g, &v, passes);
+    } else if (begin_to_wait(a, g, d, req)) {
+        return false;
+    } else {
+        turn_away(a, req, row);
+    }
+    if (!passes)
+        charge_stranger(a, g, req->frame.len);
+    return passes;
+}
+
+static bool admit_all(void *audit, struct dispatch *d, struct request *req, const struct dispatch_row *row)
+{
+    (void)d;
+    audit_request(audit, req, &(struct audit_judgement){.verdict = AUDIT_UNCHECKED, .request = row->name});
+    return true;
+}
+
+void admission_guard(const struct front *f, struct dispatch *d)
+{
+    d->admit = f->admission ? admit : admit_all;
+    d->admit_arg = f->admission ? (void *)f->admission : f->audit;
+}
+
+/* ---- later verdicts ---- */
+
+/* Its signature is checked again: the replica that relayed it may be one that lets everything pass. */
+static bool judge_kept(struct admission *a, struct pending *p, const struct message *m)
+{
+    struct request req = {.cmd = &a->scratch,
+                          .conn = p->relayed_here ? NULL : conn_by_id(a->f->loop, p->reply.conn_id),
+                          .client = p->client,
+                          .reply = p->reply};
+    /* Another replica tells us only an IPv4 address of its client; in the place of an IPv6 one stands 0.0.0.0. */
+    union addr told = {.v4 = p->client};
+    const union addr *peer = req.conn                       ? conn_peer_address(req.conn)
+                             : told.v4.sin_addr.s_addr != 0 ? &told
+                                                            : NULL;
+    struct access_verdict v;
+    struct err err;
+    ENSURE(remoting_decode(p->frame->data, p->frame->len, &a->scratch, &err) == 0); /* it was read before */
+    if (m)
+        judge_message(a->judge, req.cmd, peer, m, &v);
+    else
+        judge_request(a->judge, req.cmd, peer, &v);
+    if (v.finding != FOUND_ALLOWED)
+        tell_audit(a, &req, NULL, &v);
+    return carry_out(a, &req, peer, &v);
+}
+
+bool admission_allows_message(struct admission *a, struct pending *p, const struct message *m)
+{
+    return !a || judge_kept(a, p, m);
+}
+
+bool admission_allows_still(struct admission *a, struct pending *p)
+{
+    /* Without a frame it has only just come. The answer to a relayed one passes the client's replica, which looks. */
+    if (!a || !p->frame || p->relayed_here)
+        return true;
+    note_changes(a);
+    return a->changed_us < p->began_us || judge_kept(a, p, NULL);
+}
+
+static bool may_send_to(struct admission *a, const struct conn *conn, struct str topic)
+{
+    const struct guest *g = find_guest(a, conn_id(conn));
+    return g && judge_allows_user(a->judge, str_of(g->user), conn_peer_address(conn),
+                                  &(struct need){RESOURCE_TOPIC, topic, ACTION_PUB, true});
+}
+
+struct conn *admission_next_producer(const struct front *f, const struct client_group *g, struct str topic)
+{
+    struct admission *a = f->admission;
+    for (uint32_t n = 0; n < PRODUCERS_TRIED_MAX; n++) {
+        struct conn *conn = conn_by_id(f->loop, clients_next_member(g)->conn_id);
+        if (!a || !a->enforces || (conn && may_send_to(a, conn, topic)))
+            return conn;
+    }
+    return NULL;
+}
+
+const char *admission_user_of(const struct admission *a, uint64_t conn_id)
+{
+    if (!a || !a->enforces)
+        return NULL;
+    const struct guest *g = find_guest(a, conn_id);
+    return !g ? "" : g->user[0] != '\0' ? g->user : NULL;
+}
+
+bool admission_verdict(struct admission *a, const struct remoting_cmd *cmd, const union addr *peer,
+                       struct access_verdict *v)
+{
+    judge_request(a->judge, cmd, peer, v);
+    return is_final(a, cmd, v);
+}
+
+/* ---- life ---- */
+
+void admission_on_close(struct admission *a, uint64_t conn_id)
+{
+    struct guest *g = a ? find_guest(a, conn_id) : NULL;
+    if (!g)
+        return;
+    end_strangeness(a, g);
+    buf_unref(end_waiting(a, g));
+    HASH_DEL(a->guests, g);
+    free(g);
+}
+
+static struct judge *judge_of(const struct front *f)
+{
+    const struct settings *s = f->settings;
+    struct judge_opts opts = {.state = f->state,
+                              .cluster_key = f->cluster_key,
+                              .authorizes = settings_authorizes(s),
+                              .cluster = str_of(s->cluster_name),
+                              .trace_topic = str_of(s->trace_topic_name)};
+    if (f->more_accounts)
+        opts.second = *f->more_accounts;
+    /* settings_group has looked. */
+    ENSURE(code_list_read(s->authentication_whitelist, &opts.for_anybody, NULL) == 0);
+    ENSURE(code_list_read(s->authorization_whitelist, &opts.for_every_user, NULL) == 0);
+    return judge_new(&opts);
+}
+
+struct admission *admission_new(const struct front *f)
+{
+    if (!settings_authenticates(f->settings))
+        return NULL;
+    struct admission *a = mem_new(1, sizeof *a);
+    a->f = f;
+    a->judge = judge_of(f);
+    a->enforces = !f->settings->acl_permissive;
+    a->started_ms = loop_now_ms(f->loop);
+    TAILQ_INIT(&a->strangers);
+    TAILQ_INIT(&a->waiting);
+    timer_init(&a->retry, f->loop, on_retry, a);
+    timer_init(&a->eviction, f->loop, on_eviction, a);
+    if (a->enforces)
+        freshness_watch(f->freshness, (uint32_t)f->settings->acl_stale_ms / QUESTIONS_PER_STALE, on_fresher,
+                        a);
+    return a;
+}
+
+void admission_stop(struct admission *a)
+{
+    for (struct guest *g; a && (g = TAILQ_FIRST(&a->waiting));) {
+        reply_code(&g->waiting.reply, RC_SERVICE_NOT_AVAILABLE, "this broker ends");
+        buf_unref(end_waiting(a, g));
+    }
+}
+
+void admission_free(struct admission *a)
+{
+    if (!a)
+        return;
+    while (a->guests)
+        admission_on_close(a, a->guests->conn_id);
+    timer_release(&a->retry);
+    timer_release(&a->eviction);
+    remoting_release(&a->scratch);
+    judge_free(a->judge);
+    free(a);
+}

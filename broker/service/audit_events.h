@@ -1,0 +1,22 @@
+/*
+ * audit_events.h - the lines of the audit trail (common/audit/audit.h) for changes that no request names. Loop thread.
+ */
+#ifndef BROKER_FRONT_AUDIT_EVENTS_H
+#define BROKER_FRONT_AUDIT_EVENTS_H
+
+#include "broker/front/front.h"
+
+/* A topic or consumer group that comes into being by being used, or that the broker makes for itself. */
+struct creation {
+    bool is_group;
+    char name[TOPIC_NAME_MAX + 1];
+    uint32_t queues, perm; /* of a topic */
+};
+
+/* With the switches of access control: a restart may have opened the broker. */
+void audit_started(const struct front *f);
+void audit_leading(const struct front *f, dl_term_t term);
+/* `request` is the kept request that needed it, or NULL. */
+void audit_created(const struct front *f, const struct creation *c, const struct pending *request);
+
+#endif

@@ -1,0 +1,381 @@
+/*
+ * create.c - topics and groups that come into being by being used, and the ones the broker makes for itself.
+ *
+ * A client that sends to a topic which nobody has made yet names another one, the template (usually TBW102). If the
+ * template's permission has the inherit bit, the new topic gets its permission and at most as many queues. %RETRY%
+ * topics need no template. These are the rules of RocketMQ's TopicConfigManager and TopicValidator.
+ *
+ * To make a topic or group is a log entry like any other. The request that needs it is kept meanwhile, and starts over
+ * when the entry has been applied.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/front/front.h"
+#include "broker/message/parking.h"
+#include "broker/service/audit_events.h"
+#include "broker/state/tables/accounts.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+#include "proto/command.pb-c.h"
+
+#define PERM_INHERIT   1u /* the topic is a template */
+#define PERM_RW        6u
+#define GROUP_JSON_MAX (32u * 1024)
+#define TEMPLATE_TOPIC "TBW102"
+
+/* ---- system topics ---- */
+
+struct system_topic {
+    const char *name;
+    uint32_t queues;
+    uint32_t perm;
+    bool unsendable;    /* clients may not send to it (16) */
+    bool made_at_start; /* false: name reserved only */
+};
+
+static const struct system_topic system_topics[] = {
+    {"SELF_TEST_TOPIC", 1, PERM_RW, true, true},
+    {"OFFSET_MOVED_EVENT", 1, PERM_RW, true, true},
+    {TOPIC_DELAYED, PARKING_LEVELS_MAX, PERM_RW, true, true},
+    {TOPIC_TIMERS, 1, PERM_RW, true, true},
+    {TOPIC_HALVES, 1, PERM_RW, true, true},
+    {"RMQ_SYS_TRANS_OP_HALF_TOPIC", 1, PERM_RW, true, false},
+    {TOPIC_GIVEN_UP, 1, PERM_RW, true, true},
+};
+#define SYSTEM_TOPICS (sizeof system_topics / sizeof system_topics[0])
+
+bool front_is_unsendable_topic(struct str name)
+{
+    for (size_t i = 0; i < SYSTEM_TOPICS; i++)
+        if (str_is(name, system_topics[i].name))
+            return system_topics[i].unsendable;
+    return false;
+}
+
+/* Returns the topic to which replies are sent, written to `name`. It is empty if the cluster's name is too long. */
+static struct str reply_topic(const struct front *f, char name[TOPIC_PLAIN_MAX + 1])
+{
+    int len = snprintf(name, TOPIC_PLAIN_MAX + 1, "%s" REPLY_TOPIC_SUFFIX, f->settings->cluster_name);
+    return len <= TOPIC_PLAIN_MAX ? str_of(name) : STR("");
+}
+
+bool front_is_system_topic(const struct front *f, struct str name)
+{
+    char replies[TOPIC_PLAIN_MAX + 1];
+    if (name.len > 0 && str_eq(name, reply_topic(f, replies)))
+        return true;
+    for (size_t i = 0; i < SYSTEM_TOPICS; i++)
+        if (str_is(name, system_topics[i].name))
+            return true;
+    return str_is(name, TEMPLATE_TOPIC) || str_is(name, f->settings->cluster_name) ||
+           str_is(name, f->settings->broker_name) || str_is(name, f->settings->trace_topic_name) ||
+           str_starts(name, "rmq_sys_");
+}
+
+/* ---- proposing ---- */
+
+/* A topic or group on its way into the log. */
+struct wish {
+    const struct front *f;
+    struct pending *request; /* that needs it, and is kept meanwhile; NULL: nobody waits */
+    struct creation what;
+};
+
+/* The topic or group that a kept request needs has been made, or not. */
+static void go_on(struct pending *p, int err, const struct state_result *r)
+{
+    if (err == ERR_TIMEOUT || err == ERR_BUSY || err == ERR_TOO_LARGE) {
+        gate_reply_failed(&p->reply, err);
+        gate_refused(p);
+        gate_end(p);
+    } else if (err == 0 && r->code != 0) {
+        reply_code(&p->reply, r->code, "%s", r->remark);
+        gate_end(p);
+    } else {
+        gate_again(p); /* made; or another replica leads now, and will make it */
+    }
+}
+
+static void on_wish_done(void *wish, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    struct wish *w = wish;
+    (void)e;
+    if (err == 0 && r->code == 0 && !r->repeated)
+        audit_created(w->f, &w->what, w->request);
+    if (w->request)
+        go_on(w->request, err, r);
+    else if (err == 0 && r->code != 0)
+        LOG_WARN_EVERY(1000, "creation refused", "name=%s code=%d remark=\"%s\"", w->what.name, r->code,
+                       r->remark);
+    free(w);
+}
+
+static struct wish *wish_new(const struct front *f, struct str name, struct pending *request)
+{
+    struct wish *w = mem_new(1, sizeof *w);
+    w->f = f;
+    w->request = request;
+    ENSURE(str_copy(name, w->what.name, sizeof w->what.name));
+    return w;
+}
+
+static void propose_topic(const struct front *f, struct str name, uint32_t queues, uint32_t perm,
+                          struct pending *request)
+{
+    struct wish *w = wish_new(f, name, request);
+    w->what.queues = queues;
+    w->what.perm = perm;
+    Ledgermq__Command__TopicConfig topic = LEDGERMQ__COMMAND__TOPIC_CONFIG__INIT;
+    topic.name = w->what.name;
+    topic.read_queues = topic.write_queues = queues;
+    topic.perm = perm;
+    topic.filter_type = "SINGLE_TAG";
+    Ledgermq__Command__TopicPut put = LEDGERMQ__COMMAND__TOPIC_PUT__INIT;
+    put.topic = &topic;
+    put.create_only = true;
+    propose_command(f->proposals, CMD_TOPIC_PUT, &put.base, on_wish_done, w);
+}
+
+static void want_topic(const struct front *f, const char *name, uint32_t queues, uint32_t perm)
+{
+    if (!state_topic(f->state, str_of(name)))
+        propose_topic(f, str_of(name), queues, perm, NULL);
+}
+
+/* ---- templates ---- */
+
+/* Queues and permission of a template this broker makes for itself; false when `name` is none. */
+static bool own_template(const struct front *f, struct str name, uint32_t *queues, uint32_t *perm)
+{
+    const struct settings *s = f->settings;
+    const struct {
+        const char *name;
+        uint32_t queues, perm;
+        bool made;
+    } rows[] = {
+        {TEMPLATE_TOPIC, (uint32_t)s->default_queues, PERM_RW | PERM_INHERIT, s->auto_create_topic},
+        {s->cluster_name, 16, s->cluster_topic ? PERM_RW | PERM_INHERIT : PERM_INHERIT, true},
+        {s->broker_name, 1, s->broker_topic ? PERM_RW | PERM_INHERIT : PERM_INHERIT, true},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        /* A cluster or broker with a dot in its name has no topic of that name. */
+        if (rows[i].made && str_is(name, rows[i].name) && topic_name_ok(name)) {
+            *queues = rows[i].queues;
+            *perm = rows[i].perm;
+            return true;
+        }
+    }
+    return false;
+}
+
+void front_ensure_system_topics(const struct front *f)
+{
+    const struct settings *s = f->settings;
+    const char *const templates[] = {TEMPLATE_TOPIC, s->cluster_name, s->broker_name};
+    for (size_t i = 0; i < SYSTEM_TOPICS; i++)
+        if (system_topics[i].made_at_start)
+            want_topic(f, system_topics[i].name, system_topics[i].queues, system_topics[i].perm);
+    for (size_t i = 0; i < sizeof templates / sizeof templates[0]; i++) {
+        uint32_t queues, perm;
+        if (own_template(f, str_of(templates[i]), &queues, &perm))
+            want_topic(f, templates[i], queues, perm);
+    }
+    char replies[TOPIC_PLAIN_MAX + 1];
+    if (topic_name_ok(reply_topic(f, replies)))
+        want_topic(f, replies, 1, PERM_RW);
+    if (s->trace_topic)
+        want_topic(f, s->trace_topic_name, 1, PERM_RW);
+}
+
+bool front_has_templates(const struct front *f)
+{
+    const char *const templates[] = {TEMPLATE_TOPIC, f->settings->cluster_name, f->settings->broker_name};
+    uint32_t queues, perm;
+    for (size_t i = 0; i < sizeof templates / sizeof templates[0]; i++)
+        if (own_template(f, str_of(templates[i]), &queues, &perm) &&
+            !state_topic(f->state, str_of(templates[i])))
+            return false;
+    return true;
+}
+
+/* ---- topics made by a first use ---- */
+
+/* Make the topic that this request needs. The request starts over when it is there. */
+static void make_topic(struct request *req, struct str name, uint32_t queues, uint32_t perm)
+{
+    const struct front *f = req->user;
+    if (gate_is_full(f->gate, req->frame.len))
+        gate_refuse_full(req->kept);
+    else
+        propose_topic(f, name, queues, perm, gate_keep(req));
+}
+
+bool front_has_topic(const struct front *f, struct pending *p, const char *name)
+{
+    if (state_topic(f->state, str_of(name)))
+        return true;
+    propose_topic(f, str_of(name), 1, PERM_RW, p);
+    return false;
+}
+
+/* Why no topic can be made after this template, or NULL. */
+static const char *template_fault(const struct front *f, const struct topic *template, struct str name)
+{
+    if (str_is(name, TEMPLATE_TOPIC) && !f->settings->auto_create_topic)
+        return "autoCreateTopicEnable is false";
+    if (!template)
+        return "the template topic does not exist";
+    if (!(template->perm & PERM_INHERIT))
+        return "the template topic's permission has no inherit bit";
+    return NULL;
+}
+
+const struct topic *front_find_topic(const struct front *f, struct request *req, struct str name,
+                                     struct str template_name, int32_t queues)
+{
+    const struct topic *t = state_topic(f->state, name);
+    if (t)
+        return t;
+    if (!topic_name_ok(name)) {
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "topic \"%.*s\": %s", (int)name.len, name.p,
+                   TOPIC_NAME_RULE);
+        return NULL;
+    }
+    if (str_starts(name, RETRY_PREFIX) || str_starts(name, DLQ_PREFIX)) {
+        make_topic(req, name, 1, PERM_RW);
+        return NULL;
+    }
+    const struct topic *template = state_topic(f->state, template_name);
+    uint32_t count, perm;
+    if (!template && own_template(f, template_name, &count, &perm)) { /* the group has just begun */
+        make_topic(req, template_name, count, perm);
+        return NULL;
+    }
+    const char *fault = template_fault(f, template, template_name);
+    if (fault || queues <= 0) {
+        reply_code(&req->reply, RC_TOPIC_NOT_EXIST,
+                   "topic %.*s does not exist; not made from template \"%.*s\": %s", (int)name.len, name.p,
+                   (int)template_name.len, template_name.p, fault ? fault : "no queues were asked for");
+        return NULL;
+    }
+    count = (uint32_t)queues < template->write_queues ? (uint32_t)queues : template->write_queues;
+    make_topic(req, name, count, template->perm & PERM_RW);
+    return NULL;
+}
+
+/* ---- groups ---- */
+
+static void propose_group(const struct front *f, struct str name, struct pending *request)
+{
+    struct wish *w = wish_new(f, name, request);
+    w->what.is_group = true;
+    struct bld json = bld_of(GROUP_JSON_MAX);
+    bld_fmt(&json,
+            "{\"groupName\":\"%s\",\"consumeEnable\":true,\"consumeFromMinEnable\":true,"
+            "\"consumeBroadcastEnable\":true,"
+            "\"retryQueueNums\":1,\"retryMaxTimes\":16,\"brokerId\":0,\"whichBrokerWhenConsumeSlowly\":1,"
+            "\"notifyConsumerIdsChangedEnable\":true,\"groupSysFlag\":0,\"consumeTimeoutMinute\":15}",
+            w->what.name);
+    bld_bytes(&json, "", 1);
+    struct buf *body = bld_take(&json);
+    Ledgermq__Command__GroupPut put = LEDGERMQ__COMMAND__GROUP_PUT__INIT;
+    put.name = w->what.name;
+    put.config_json = (char *)body->data;
+    put.create_only = true;
+    propose_command(f->proposals, CMD_GROUP_PUT, &put.base, on_wish_done, w);
+    buf_unref(body);
+}
+
+/* RocketMQ has these groups from its start, whatever the settings say. Its tools read messages under their names. */
+static bool is_system_group(struct str name)
+{
+    static const char *const names[] = {"TOOLS_CONSUMER",     "FILTERSRV_CONSUMER", "SELF_TEST_C_GROUP",
+                                        "CID_ONS-HTTP-PROXY", "CID_ONSAPI_PULL",    "CID_ONSAPI_PERMISSION",
+                                        "CID_ONSAPI_OWNER"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (str_is(name, names[i]))
+            return true;
+    return str_starts(name, "CID_RMQ_SYS_");
+}
+
+bool front_may_use_group(const struct front *f, struct str name)
+{
+    return f->settings->auto_create_group || is_system_group(name) || state_group(f->state, name);
+}
+
+const struct group *front_find_group(const struct front *f, struct request *req, struct str name)
+{
+    const struct group *g = state_group(f->state, name);
+    if (g)
+        return g;
+    if (!group_name_ok(name)) {
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "group \"%.*s\": %s", (int)name.len, name.p,
+                   GROUP_NAME_RULE);
+        return NULL;
+    }
+    if (!front_may_use_group(f, name)) {
+        reply_code(&req->reply, RC_SUBSCRIPTION_GROUP_NOT_EXIST,
+                   "group %.*s does not exist and autoCreateSubscriptionGroup is false", (int)name.len,
+                   name.p);
+        return NULL;
+    }
+    propose_group(f, name, gate_keep(req));
+    return NULL;
+}
+
+void front_want_group(const struct front *f, struct str group, bool retry_topic)
+{
+    if (!gate_role(f->gate)->serving || !group_name_ok(group) || !front_may_use_group(f, group))
+        return;
+    if (!state_group(f->state, group))
+        propose_group(f, group, NULL);
+    if (!retry_topic)
+        return;
+    char topic[TOPIC_NAME_MAX + 1];
+    snprintf(topic, sizeof topic, "%s%.*s", RETRY_PREFIX, (int)group.len, group.p);
+    want_topic(f, topic, 1, PERM_RW);
+}
+
+/* ---- topics that an operator asks for ---- */
+
+static void on_told(void *request)
+{
+    struct pending *p = request;
+    reply_ok(&p->reply);
+    gate_end(p);
+}
+
+/* Programs that have made a topic look for its route at once, and RocketMQ's brokers register it before they answer. */
+void front_on_topic_put(void *request, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    struct pending *p = request;
+    const struct front *f = p->user;
+    (void)e;
+    bool overtaken = err == 0 && r->code == RC_SYSTEM_BUSY; /* by another change of its attributes */
+    if (err == ERR_NOT_LEADER || err == ERR_LOST || overtaken) {
+        gate_again(p);
+    } else if (err) {
+        gate_reply_failed(&p->reply, err);
+        gate_end(p);
+    } else if (r->code != 0) {
+        reply_code(&p->reply, r->code, "%s", r->remark);
+        gate_end(p);
+    } else {
+        f->when_registered(f->register_arg, on_told, p);
+    }
+}
+
+void front_propose_first_admin(const struct front *f, char *name, char *secret, bool generated,
+                               proposed_fn done, void *ctx)
+{
+    Ledgermq__Command__UserPut put = LEDGERMQ__COMMAND__USER_PUT__INIT;
+    put.mode = USER_FIRST;
+    put.name = name;
+    put.secret = (ProtobufCBinaryData){strlen(secret), (uint8_t *)secret};
+    put.super = put.enabled = SWITCH_ON;
+    put.generated = generated;
+    propose_command(f->proposals, CMD_USER_PUT, &put.base, done, ctx);
+}

@@ -1,0 +1,26 @@
+/*
+ * level.h - what the leader tells the whole group: the level (broker/state/base/levels.h), once the programs of all members
+ * know the next one, and how much all are to remember (deduplicationWindow, transactionOutcomesKept).
+ */
+#ifndef BROKER_FRONT_LEVEL_H
+#define BROKER_FRONT_LEVEL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct front;
+struct request;
+struct settings;
+
+/* The level that this replica names to the others: the newest that the program knows, or levelMax. So one replica with
+ * that setting holds the group back just as one with the older program does. */
+uint32_t level_offered(const struct settings *s);
+
+/* Propose what is new if this replica leads and the time has come. To be called every now and then: a proposal
+ * that was lost is made again, one that comes twice changes nothing. */
+void level_look(struct front *f);
+
+/* The group has reached the level. If not, the request was refused with the name of its `feature`. */
+bool level_require(const struct request *req, uint32_t level, const char *feature);
+
+#endif

@@ -1,0 +1,65 @@
+/* route_lookup.c - keeps one connection over which routes are asked for; see route_lookup.h. */
+#include "broker/service/route_lookup.h"
+
+#include "common/auth/cluster_key.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+
+#define LOOKUP_MS 2000u /* Clients wait 3 s for the request that needs the route. */
+
+struct route_lookup {
+    const struct front *f;
+    struct caller *caller; /* It is NULL until the first lookup. */
+};
+
+static void disconnect(struct route_lookup *lookup)
+{
+    struct caller *caller = lookup->caller;
+    lookup->caller = NULL;
+    if (caller)
+        caller_free(caller);
+}
+
+/* Returns false if there is no usable address. */
+static bool connect_to_source(struct route_lookup *lookup)
+{
+    const struct front *f = lookup->f;
+    const char *nameserver = f->nameserver ? f->nameserver(f->register_arg) : NULL;
+    const char *address = nameserver ? nameserver : f->address;
+    if (lookup->caller && strcmp(caller_address(lookup->caller), address) == 0)
+        return true;
+    char host[ADDR_HOST_MAX];
+    uint16_t port;
+    if (addr_split(str_of(address), host, sizeof host, &port) != 0)
+        return false;
+    disconnect(lookup);
+    lookup->caller = caller_new(f->loop, host, port, LOOKUP_MS, NULL, NULL);
+    return true;
+}
+
+void route_lookup_start(struct route_lookup *lookup, struct str topic, caller_fn done, void *arg)
+{
+    if (!connect_to_source(lookup)) {
+        done(arg, ERR_NOT_FOUND, NULL);
+        return;
+    }
+    struct remoting_out out;
+    remoting_request(&out, REMOTING_JSON, GET_ROUTEINFO_BY_TOPIC, 0, false);
+    remoting_put_str(&out, "topic", topic);
+    cluster_key_seal(lookup->f->cluster_key, &out, STR(""));
+    caller_send(lookup->caller, &out, NULL, 0, LOOKUP_MS, done, arg);
+}
+
+struct route_lookup *route_lookup_new(const struct front *f)
+{
+    struct route_lookup *lookup = mem_new(1, sizeof *lookup);
+    lookup->f = f;
+    return lookup;
+}
+
+void route_lookup_free(struct route_lookup *lookup)
+{
+    if (lookup)
+        disconnect(lookup);
+    free(lookup);
+}

@@ -1,0 +1,85 @@
+/*
+ * command.h - kinds of log entries of the broker and their bodies.
+ *
+ * What each does is in the table that it changes (tables.h). Numbers are on disk: never reused, never renumbered.
+ *
+ *   16    MESSAGES, one or more stored messages back to back (message.h)
+ *   17..  commands, a protobuf message of proto/command.proto each. Those that carry messages (struct command) have
+ *         its length before it, u32 little-endian, and stored messages behind it
+ */
+#ifndef BROKER_STATE_COMMAND_H
+#define BROKER_STATE_COMMAND_H
+
+#include <stddef.h>
+
+#include "common/base/buf.h"
+#include "dledger/core/types.h"
+
+enum cmd_kind {
+    CMD_MESSAGES = DL_KIND_FIRST_APP,
+    CMD_TOPIC_PUT = 17,
+    CMD_TOPIC_DELETE = 18,
+    CMD_GROUP_PUT = 19,
+    CMD_GROUP_DELETE = 20,
+    CMD_OFFSETS_COMMIT = 21,
+    CMD_QUEUES_LOCK = 22,
+    CMD_QUEUES_UNLOCK = 23,
+    CMD_LEVEL = 24,
+    CMD_MESSAGE_LATER = 25,
+    CMD_MESSAGES_DUE = 26,
+    CMD_MESSAGE_RECALL = 27,
+    CMD_HALF_PUT = 28,
+    CMD_HALVES_CHECK = 29,
+    CMD_HALF_END = 30,
+    CMD_HALF_RESUME = 31,
+    CMD_REPEATS_WINDOW = 32,
+    CMD_MESSAGES_MOVE = 33,
+    CMD_HALF_RESTORE = 34,
+    CMD_LOG_FORGET = 35,
+    CMD_OUTCOMES_KEPT = 36,
+    CMD_SETTINGS_PUT = 37,
+    CMD_BAN_PUT = 38,
+    CMD_OFFSETS_RESET = 39,
+    CMD_DRAIN_CHANGE = 40,
+    CMD_DRAIN_COPY = 41,
+    CMD_TOPIC_RESIZE = 42,
+    CMD_RESIZE_STEP = 43,
+    CMD_USER_PUT = 44,
+    CMD_USER_DELETE = 45,
+    CMD_RULES_PUT = 46,
+    CMD_RULES_DELETE = 47,
+    CMD_UNKNOWN, /* the first number that is free */
+    /* MESSAGES that a replica with ASYNC_FLUSH may acknowledge before it has synced them. From LEVEL_MEMBERS on. */
+    CMD_MESSAGES_LAZY = 256 + CMD_MESSAGES,
+};
+
+static inline bool command_is_messages(uint32_t kind)
+{
+    return kind == CMD_MESSAGES || kind == CMD_MESSAGES_LAZY;
+}
+
+/* What ASYNC_FLUSH syncs later. A consumer offset that is lost only makes messages come again. Topics, locks,
+ * transactions and timers are synced first in every group. */
+static inline bool command_is_lazy(uint32_t kind)
+{
+    return kind == CMD_MESSAGES_LAZY || kind == CMD_OFFSETS_COMMIT;
+}
+
+struct ProtobufCMessage;
+
+/* Before a command that carries messages: its length. */
+#define CARRYING_HEAD 4u
+
+/* A command as an entry's body, in a new buffer behind `head` free bytes. */
+struct buf *command_pack(const struct ProtobufCMessage *command, uint32_t head);
+/* The same for one that carries messages: *messages is the room for `len` bytes of them, behind it. */
+struct buf *command_pack_carrying(const struct ProtobufCMessage *command, uint32_t head, size_t len,
+                                  uint8_t **messages);
+/* Where the command carries its time, the field now_ms; NULL when it has none. Lent. */
+uint64_t *command_time(struct ProtobufCMessage *command);
+/* False when the command has a field that this program does not know: a newer one wrote it. */
+bool command_known(const struct ProtobufCMessage *command);
+/* The command as one line of text for the log; cut when it does not fit. */
+void command_text(const struct ProtobufCMessage *command, char *out, size_t out_size);
+
+#endif

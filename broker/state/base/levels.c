@@ -1,0 +1,27 @@
+/*
+ * levels.c - the limits of each level. See levels.h.
+ */
+#include "broker/state/base/levels.h"
+
+#include "common/base/ensure.h"
+
+#define LIMITS_1                                                                                   \
+    .topics = 200000, .queues = 1000000, .groups = 100000, .cursors = 1000000, .offsets = 4000000, \
+    .locks = 200000, .topic_attributes_bytes = 32768, .group_config_bytes = 65536
+
+#define LIMITS_2 LIMITS_1, .agenda = 10000000, .halves_of_group = 1000000
+
+#define SIZES_1 .body_bytes = 4u << 20, .record_bytes = 8u << 20
+#define SIZES_8 .body_bytes = 15u << 20, .record_bytes = 16u << 20
+
+static const struct limits limits[] = {
+    [1] = {LIMITS_1, SIZES_1}, [2] = {LIMITS_2, SIZES_1}, [3] = {LIMITS_2, SIZES_1},
+    [4] = {LIMITS_2, SIZES_1}, [5] = {LIMITS_2, SIZES_1}, [6] = {LIMITS_2, SIZES_1},
+    [7] = {LIMITS_2, SIZES_1}, [8] = {LIMITS_2, SIZES_8}};
+_Static_assert(sizeof limits / sizeof limits[0] == LEVEL_NEWEST + 1, "the newest level needs a row");
+
+const struct limits *level_limits(uint32_t level)
+{
+    ENSURE(level >= LEVEL_FIRST && level <= LEVEL_NEWEST);
+    return &limits[level];
+}

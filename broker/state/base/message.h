@@ -1,0 +1,94 @@
+/*
+ * message.h - a message as RocketMQ stores it, byte by byte (MessageDecoder.java, CommitLog.java).
+ *
+ * Big-endian, without padding. A host is an IPv4 address and its port, 8 bytes; 20 with IPv6.
+ *
+ *    0  totalSize                      48  bornHost
+ *    4  magic (V1, V2)                 56  storeTimestamp
+ *    8  CRC-32 of the body             64  storeHost
+ *   12  queueId                        72  reconsumeTimes
+ *   16  flag                           76  preparedTransactionOffset
+ *   20  queueOffset                    84  bodyLength, body
+ *   28  position (physicalOffset)          topicLength (1 byte, 2 in V2), topic
+ *   36  sysFlag                            propertiesLength (2 bytes), properties
+ *   40  bornTimestamp
+ *
+ * In the log queueOffset and position are 0: they are not known before the entry is applied. They are written into the
+ * copy that goes to a consumer (message_patch). From level 4 on, the log keeps a seal in the place of the position:
+ * four bytes 0xFF and the CRC32C of all but these two fields and the body. RocketMQ's own checksum covers the body
+ * only, and a pull reads the message without the record around it, so a key that has rotted would be served.
+ *
+ * Apply refuses messages of any other layout, so a new one needs a level of its own (levels.h).
+ *
+ * Pure functions; any thread.
+ */
+#ifndef BROKER_STATE_MESSAGE_H
+#define BROKER_STATE_MESSAGE_H
+
+#include <netinet/in.h>
+
+#include "common/base/bytes.h"
+#include "common/base/err.h"
+
+#define MESSAGE_MAGIC_V1        0xDAA320A7u
+#define MESSAGE_MAGIC_V2        0xDAA320ABu
+#define MESSAGE_BODY_MAX        (15u * 1024 * 1024) /* With its header it fits a frame of RocketMQ, 16 MiB. */
+#define MESSAGE_PROPERTIES_MAX  32767u
+#define MESSAGE_FIXED_BYTES     91u /* without body, topic, properties; V1, IPv4 */
+#define MESSAGE_QUEUE_OFFSET_AT 20u
+#define MESSAGE_POSITION_AT     28u
+#define MESSAGE_ID_CHARS        32u /* offsetMsgId of an IPv4 store host */
+
+/* Bits of sysFlag that are LedgerMQ's own; RocketMQ's clients and brokers pass over them (repeats.c). */
+#define MESSAGE_ONCE  0x10000 /* it may be sent twice, and is to be stored once */
+#define MESSAGE_AGAIN 0x20000 /* it may have been sent before */
+
+struct message {
+    uint32_t total_size;
+    uint32_t body_crc;
+    int32_t queue_id, flag, sys_flag, reconsume_times;
+    uint64_t queue_offset, position, prepared_offset;
+    uint64_t born_ms, store_ms;
+    struct sockaddr_in born, store;     /* IPv4; zeros when an IPv6 host was decoded */
+    struct str body, topic, properties; /* lent */
+};
+
+/* The bytes that message_encode needs; 0 when the topic is over 255 bytes, or properties or body are over their limit.
+ */
+size_t message_size(const struct message *m);
+/* Write it to dst, message_size bytes. total_size and body_crc are computed. */
+void message_encode(const struct message *m, uint8_t *dst);
+/* Seal messages that stand back to back. */
+void messages_seal(uint8_t *data, size_t len);
+/* Read the message at the beginning of data, which may be any bytes; total_size says how far it goes. With check_crc
+ * the checksum of its body and its seal are compared, too. ERR_MALFORMED. */
+int message_decode(const uint8_t *data, size_t len, bool check_crc, struct message *m) MUSTCHECK;
+/* The two comparisons of check_crc, for a message that was decoded from `data` without. */
+bool message_seal_holds(const uint8_t *data, const struct message *m);
+bool message_body_is_intact(const struct message *m);
+/* Put queue offset and position into an encoded message. */
+void message_patch(uint8_t *data, uint64_t queue_offset, uint64_t position);
+/* The value of one property; the text is: key 0x01 value 0x02, and so on. {NULL, 0} when there is none. */
+struct str message_property_named(struct str properties, struct str key);
+/* Inline, so that the compiler counts the letters of a constant key: a send asks for a dozen properties. */
+static inline struct str message_property(struct str properties, const char *key)
+{
+    return message_property_named(properties, str_of(key));
+}
+/* The properties by which a message is indexed, found in one pass. */
+struct message_labels {
+    struct str tag, keys, id; /* TAGS, KEYS, UNIQ_KEY */
+};
+struct message_labels message_labels(struct str properties);
+/* Take the next key out of KEYS, where blanks separate them. False: there is no more. */
+bool message_next_key(struct str *keys, struct str *key);
+/* What Java's String.hashCode gives for this UTF-8 text; consumers filter by it. */
+int32_t message_tag_hash(struct str tag);
+/* offsetMsgId: IP, port and position in upper-case hexadecimal. out has MESSAGE_ID_CHARS + 1 bytes. */
+void message_id_format(const struct sockaddr_in *store, uint64_t position, char *out);
+int message_id_parse(struct str id, struct sockaddr_in *store, uint64_t *position) MUSTCHECK;
+
+/* Take the next message out of the body of a batch (request 320): its flag, body and properties. ERR_MALFORMED. */
+int message_batch_next(struct rd *left, struct message *m) MUSTCHECK;
+
+#endif

@@ -1,0 +1,92 @@
+/*
+ * rules.h - one rule of access control as plain data, and its texts. The model and the texts are those of RocketMQ's
+ * ACL 2.0: "on Topic:orders*, Pub and Sub, from 10.0.0.0/8: Allow". What rules mean for a request is decided in
+ * broker/access. Pure functions; any thread.
+ *
+ * The parsers fail with ERR_INVALID and name the text. Words are compared without regard to case, names exactly.
+ * Apply refuses what resource_parse and rule_read refuse, so to accept more there takes a new level (levels.h).
+ */
+#ifndef BROKER_STATE_RULES_H
+#define BROKER_STATE_RULES_H
+
+#include "common/base/buf.h"
+#include "common/net/addr.h"
+
+#define RESOURCE_NAME_MAX  255u /* bytes */
+#define RESOURCE_TEXT_SIZE (sizeof "Namespace:*" + RESOURCE_NAME_MAX)
+#define SOURCE_TEXT_SIZE   (INET6_ADDRSTRLEN + sizeof "/128")
+#define RULE_SOURCES_MAX   32u
+
+enum resource_type { RESOURCE_ANY, RESOURCE_CLUSTER, RESOURCE_NAMESPACE, RESOURCE_TOPIC, RESOURCE_GROUP };
+/* From the least to the most specific. */
+enum resource_pattern { PATTERN_ANY, PATTERN_PREFIX, PATTERN_LITERAL };
+
+/* "*", "Topic:*", "Topic:abc*" or "Topic:abc". */
+struct resource {
+    enum resource_type type;
+    enum resource_pattern pattern;
+    uint32_t name_len;
+    char name[RESOURCE_NAME_MAX + 1]; /* without the star; "" with PATTERN_ANY */
+};
+
+/* Bits of a set. "All" is ACTIONS_ALL. */
+enum action {
+    ACTION_PUB = 1 << 0,
+    ACTION_SUB = 1 << 1,
+    ACTION_CREATE = 1 << 2,
+    ACTION_UPDATE = 1 << 3,
+    ACTION_DELETE = 1 << 4,
+    ACTION_GET = 1 << 5,
+    ACTION_LIST = 1 << 6,
+    ACTIONS_ALL = (1 << 7) - 1,
+};
+
+/* The addresses that begin with the same `bits` bits as `bytes`. IPv4 is kept as ::ffff:a.b.c.d, with 96 bits more. */
+struct source {
+    uint8_t bytes[16];
+    uint8_t bits; /* 0 to 128 */
+};
+
+/* Rules of POLICY_DEFAULT count only where none of POLICY_CUSTOM does. */
+enum policy_type { POLICY_CUSTOM, POLICY_DEFAULT };
+
+struct rule {
+    enum policy_type policy;
+    uint32_t actions; /* not 0 */
+    bool allows;
+    uint32_t source_count; /* 0: from everywhere */
+    struct resource resource;
+    struct source sources[RULE_SOURCES_MAX];
+};
+
+/* A star may stand at the end only. A name is printable ASCII without blanks and commas. */
+int resource_parse(struct str text, struct resource *out, struct err *err) MUSTCHECK;
+void resource_text(const struct resource *r, char text[RESOURCE_TEXT_SIZE]);
+bool resource_same(const struct resource *a, const struct resource *b);
+const char *resource_type_name(enum resource_type type); /* "Topic"; static */
+
+/* One word, such as "Pub" or "All": its bits are added to *actions. */
+int action_parse(struct str word, uint32_t *actions, struct err *err) MUSTCHECK;
+/* Takes one action out of the set, or all for "All", and returns the word (static). NULL: the set is empty. */
+const char *actions_next(uint32_t *actions);
+
+/* "10.1.2.3", "10.1.0.0/16", "2001:db8::1" or "2001:db8::/32". */
+int source_parse(struct str text, struct source *out, struct err *err) MUSTCHECK;
+void source_text(const struct source *s, char text[SOURCE_TEXT_SIZE]);
+/* An IPv4 peer is the same whether or not it comes as ::ffff:a.b.c.d. "::/0" therefore has all peers of both kinds. */
+bool source_has(const struct source *s, const union addr *peer);
+
+/* "Custom" or "Default"; the empty text is POLICY_CUSTOM. */
+int policy_parse(struct str word, enum policy_type *out, struct err *err) MUSTCHECK;
+const char *policy_name(enum policy_type policy);
+
+/* "Allow" or "Deny". */
+int decision_parse(struct str word, bool *allows, struct err *err) MUSTCHECK;
+const char *decision_name(bool allows);
+
+/* A rule as log entries and the checkpoint have it (docs/internals/formats/state.md). rule_read: false when it is none. */
+#define RULE_BYTES_MAX (6 + RESOURCE_TEXT_SIZE + RULE_SOURCES_MAX * sizeof(struct source))
+void rule_write(struct bld *to, const struct rule *r);
+bool rule_read(struct rd *from, struct rule *out);
+
+#endif

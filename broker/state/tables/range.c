@@ -1,0 +1,56 @@
+/*
+ * range.c - from where on the log is kept.
+ *
+ *   LOG_FORGET   what lies before this position is forgotten, on all replicas alike. Who proposes that, and when, and
+ *                how the files go: broker/retention/retention.c
+ */
+#include "broker/state/internal.h"
+
+static void apply_forget(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
+{
+    dl_pos_t before = ((const Ledgermq__Command__LogForget *)msg)->before;
+    if (before > e->body_pos || before > state_needed_from(s)) {
+        refuse(s, RC_ILLEGAL_OPERATION, "messages are needed there");
+        return;
+    }
+    if (before <= s->kept_from)
+        return; /* proposed twice */
+    s->kept_from = before;
+    age_forget(s, before);
+    state_trim(s, before);
+    uint8_t fields[8];
+    put_le64(fields, before);
+    struct key key = key_named(range_table.letter, STR(""));
+    delta_put(&s->delta, &key, fields, sizeof fields);
+}
+
+static int load(struct state *s, struct rd *key, struct rd *value)
+{
+    s->kept_from = rd_le64(value);
+    state_trim(s, s->kept_from);
+    return rd_left(key) > 0 || value->bad || rd_left(value) > 0 ? ERR_DAMAGED : 0;
+}
+
+static uint64_t digest(const struct state *s)
+{
+    return digest_u64(DIGEST_SEED, s->kept_from);
+}
+
+const struct table range_table = {
+    .letter = 'k',
+    .name = "range of the log",
+    .commands = {{CMD_LOG_FORGET, LEVEL_REPEATS, COMMAND(log_forget), false, apply_forget}},
+    .load = load,
+    .digest = digest,
+};
+
+void state_trim(struct state *s, dl_pos_t log_begin)
+{
+    if (s->log_begin < log_begin)
+        s->log_begin = log_begin;
+}
+
+dl_pos_t state_log_begin(const struct state *s)
+{
+    return s->kept_from;
+}

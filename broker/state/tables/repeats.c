@@ -1,0 +1,423 @@
+/*
+ * repeats.c - de-duplication: a message that its sender sent twice, because the answer to the first was lost with the
+ * leader, is stored once.
+ *
+ * Senders ask for it with MESSAGE_ONCE. Such a message has a row here: its name (UNIQ_KEY and topic, as a number of
+ * 96 bits), and where it was stored. The second one finds the row, is not stored, and is answered as the first one
+ * would have been. The last 2,000,000 rows are known, or as many as deduplicationWindow of the leader says.
+ *
+ * Where all may write everything, a quick hash makes the name. But a sender can find a key whose quick hash is that of
+ * somebody else's next message, which would then be acknowledged and not stored. So a group that has a Super user makes
+ * *safe* names, by SHA-256. It never goes back to quick ones, because the last Super user cannot be removed. Quick
+ * names from before are still looked for until their rows are forgotten.
+ *
+ * Nearly all messages are new, and must not pay for the few that are not. So the rows are searched only when one of the
+ * two messages says that it may be a repetition (MESSAGE_AGAIN). Mostly that is the second one to arrive. But a replica
+ * that hangs for a while may pass on the first attempt after the second was stored. Therefore a Bloom filter knows the
+ * names of all that came with MESSAGE_AGAIN.
+ *
+ * A client that replays its spool sends millions with MESSAGE_AGAIN, and nearly all of them are new as well. A second
+ * Bloom filter, of all names, spares them the search. Plain sends must not pay for it, so it lags behind the rows: each
+ * message with MESSAGE_AGAIN first adds up to CATCH_UP_ROWS of the missing names. While any is missing, the filter is
+ * not asked, and the rows are searched.
+ *
+ * Rows lie in blocks, in the order of the log. They are found by a hash table: `newest` has the newest row of each
+ * bucket, and each row knows the next older one of its bucket, by the last 32 bits of its number. Rows enter it when
+ * their block is full, so that the processor fetches the buckets of a whole block from memory together; the rows of the
+ * open block are searched one by one. Rows that are forgotten are not taken out of their buckets. Who follows a bucket
+ * stops at the first row that is too old, or that is not older than the one before: its place has been used again. The
+ * checkpoint has a record for each block, not for each row.
+ */
+#include "broker/state/internal.h"
+#include "common/auth/sha256.h"
+
+#define BUCKETS        (1u << 18) /* 1 MiB: more would push out of the processor's cache what all messages need */
+#define NAME_ROW_BYTES 28u
+#define BLOCK_ROWS     145u /* with key and checksum they fill one page of LMDB */
+#define BLOCKS_MAX     (REPEATS_WINDOW_MAX / BLOCK_ROWS + 2)
+#define FORGET_BLOCKS  2u                  /* at once, when there is a new one */
+#define QUEUE_SHIFT    48                  /* in `place`: above the queue offset and ... */
+#define PLACE_AGAIN    (UINT64_C(1) << 47) /* ... that it came with MESSAGE_AGAIN */
+#define PLACE_SAFE     (UINT64_C(1) << 46) /* ... and that its name is a safe one */
+#define PLACE_OFFSET   (PLACE_SAFE - 1)
+#define CATCH_UP_ROWS  256u /* one message adds at most so many to the filter of all names */
+#define BUCKET_ROWS    256u /* a search ends after so many: a sender may aim all names at one bucket */
+
+struct name {
+    uint32_t parts[3]; /* the first says which bucket */
+};
+
+struct repeat_row {
+    struct name name;
+    uint32_t older;    /* the row before it in the bucket */
+    uint64_t position; /* of the message in the log */
+    uint64_t place;    /* queue id << QUEUE_SHIFT | PLACE_AGAIN, or 0 | PLACE_SAFE, or 0 | queue offset */
+};
+
+static struct repeat_row *row_at(const struct repeats *r, uint64_t number)
+{
+    return &r->blocks[number / BLOCK_ROWS % BLOCKS_MAX][number % BLOCK_ROWS];
+}
+
+/* How many of the newest rows count. */
+static uint64_t known(const struct repeats *r)
+{
+    uint64_t there = r->end - (r->first > r->since ? r->first : r->since);
+    return there < r->window ? there : r->window;
+}
+
+/* The UNIQ_KEYs of the messages of an entry, one after the other. */
+struct unique_keys {
+    struct str rest; /* the messages that are still to come, `m` first */
+    struct message m;
+};
+
+/* False: there are no more, or a message has none; then `rest` is not empty. */
+static bool next_key(struct unique_keys *keys, struct str *key)
+{
+    if (keys->rest.len == 0)
+        return false;
+    *key = message_property(keys->m.properties, PROP_UNIQ_KEY);
+    if (key->len == 0)
+        return false;
+    keys->rest = (struct str){keys->rest.p + keys->m.total_size, keys->rest.len - keys->m.total_size};
+    if (keys->rest.len > 0) {
+        int rc = message_decode((const uint8_t *)keys->rest.p, keys->rest.len, false, &keys->m);
+        ENSURE(rc == 0);
+    }
+    return true;
+}
+
+static struct name quick_name(struct unique_keys *keys, uint64_t where)
+{
+    uint64_t a = digest_u64(DIGEST_SEED, where), b = digest_u64(~DIGEST_SEED, where);
+    for (struct str key; next_key(keys, &key);) {
+        a = digest_bytes(a, key.p, key.len);
+        b = digest_bytes(b, key.p, key.len);
+    }
+    return (struct name){{(uint32_t)a, (uint32_t)(a >> 32), (uint32_t)b}};
+}
+
+static struct name safe_name(struct unique_keys *keys, uint64_t where)
+{
+    struct sha256 sha;
+    uint8_t bytes[SHA256_BYTES];
+    sha256_begin(&sha);
+    put_le64(bytes, where);
+    sha256_add(&sha, bytes, 8);
+    for (struct str key; next_key(keys, &key);) {
+        put_le32(bytes, (uint32_t)key.len);
+        sha256_add(&sha, bytes, 4);
+        sha256_add(&sha, key.p, key.len);
+    }
+    sha256_end(&sha, bytes);
+    return (struct name){{get_le32(bytes), get_le32(bytes + 4), get_le32(bytes + 8)}};
+}
+
+/* One name for all messages of the entry together, so a batch repeats only the same batch: in another one the message
+ * may be among others that are new and must be stored. False: a message has no UNIQ_KEY. */
+static bool name_of(const struct entry *e, const struct message *first, uint64_t where, bool safe,
+                    struct name *name)
+{
+    struct unique_keys keys = {e->messages, *first};
+    *name = safe ? safe_name(&keys, where) : quick_name(&keys, where);
+    return keys.rest.len == 0;
+}
+
+static bool makes_safe_names(const struct state *s)
+{
+    return s->accounts.super_count > 0;
+}
+
+/* Names are safe now, but rows from before still count. */
+static bool has_quick_names_left(const struct state *s)
+{
+    const struct repeats *r = &s->repeats;
+    return makes_safe_names(s) && known(r) > 0 && !(row_at(r, r->end - known(r))->place & PLACE_SAFE);
+}
+
+/* One of the two must say that it may be a repetition. The Bloom filter alone must not decide that: its wrong answers
+ * depend on when a replica was started, so replicas would differ. */
+static bool is_first(const struct repeat_row *row, const struct name *name, bool again)
+{
+    return memcmp(&row->name, name, sizeof *name) == 0 && (again || row->place & PLACE_AGAIN);
+}
+
+static const struct repeat_row *find_linked(const struct repeats *r, const struct name *name, bool again)
+{
+    uint32_t age = 0, link = r->newest[name->parts[0] % BUCKETS];
+    for (uint32_t i = 0; i < BUCKET_ROWS; i++) {
+        uint32_t next = (uint32_t)r->end - link;
+        if (next <= age || next > known(r))
+            return NULL;
+        const struct repeat_row *row = row_at(r, r->end - next);
+        if (is_first(row, name, again))
+            return row;
+        age = next;
+        link = row->older;
+    }
+    return NULL;
+}
+
+static const struct repeat_row *find(const struct repeats *r, const struct name *name, bool again)
+{
+    if (!r->newest)
+        return NULL;
+    uint64_t open = r->end % BLOCK_ROWS;
+    for (uint64_t age = 1; age <= open && age <= known(r); age++) {
+        const struct repeat_row *row = row_at(r, r->end - age);
+        if (is_first(row, name, again))
+            return row;
+    }
+    return find_linked(r, name, again);
+}
+
+/* Add the oldest missing rows to the filter of all names. Rows that have left the window are skipped. */
+static void catch_up(struct repeats *r)
+{
+    if (r->all_end < r->end - known(r))
+        r->all_end = r->end - known(r);
+    for (uint32_t i = 0; i < CATCH_UP_ROWS && r->all_end < r->end; i++)
+        bloom_add(&r->all, row_at(r, r->all_end++)->name.parts[1], r->window);
+}
+
+/* Asks the Bloom filters. False is certain: `find` would find nothing, so the caller need not search. */
+static bool may_be_known(const struct repeats *r, const struct name *name, bool again)
+{
+    if (again)
+        return r->all_end < r->end || bloom_maybe(&r->all, name->parts[1]);
+    return bloom_maybe(&r->repeated, name->parts[1]);
+}
+
+static void block_put(struct state *s, uint64_t number, uint32_t rows)
+{
+    const struct repeats *r = &s->repeats;
+    uint8_t fields[8 + BLOCK_ROWS * NAME_ROW_BYTES], *p = fields + 8;
+    put_le64(fields, r->digest);
+    for (uint32_t i = 0; i < rows; i++, p += NAME_ROW_BYTES) {
+        const struct repeat_row *row = row_at(r, number * BLOCK_ROWS + i);
+        for (uint32_t part = 0; part < 3; part++)
+            put_le32(p + 4 * part, row->name.parts[part]);
+        put_le64(p + 12, row->position);
+        put_le64(p + 20, row->place);
+    }
+    struct key key = key_of_position(repeats_table.letter, number);
+    delta_put(&s->delta, &key, fields, (size_t)(p - fields));
+}
+
+/* Blocks of which no row counts any more. One stays: the checkpoint must say how many rows there ever were. */
+static void forget_blocks(struct state *s)
+{
+    struct repeats *r = &s->repeats;
+    uint32_t keep = r->window > 0 ? r->window : 1;
+    for (uint32_t i = 0; i < FORGET_BLOCKS && r->end - r->first >= keep + BLOCK_ROWS; i++) {
+        uint64_t number = r->first / BLOCK_ROWS;
+        struct key key = key_of_position(repeats_table.letter, number);
+        delta_delete(&s->delta, &key);
+        free(r->blocks[number % BLOCKS_MAX]);
+        r->blocks[number % BLOCKS_MAX] = NULL;
+        r->first = (number + 1) * BLOCK_ROWS;
+    }
+}
+
+/* The rows of the block that has just become full. */
+static void link_block(const struct repeats *r)
+{
+    struct repeat_row *rows = row_at(r, r->end - BLOCK_ROWS);
+    for (uint32_t i = 0; i < BLOCK_ROWS; i++)
+        __builtin_prefetch(&r->newest[rows[i].name.parts[0] % BUCKETS], 1);
+    for (uint32_t i = 0; i < BLOCK_ROWS; i++) {
+        uint32_t *newest = &r->newest[rows[i].name.parts[0] % BUCKETS];
+        rows[i].older = *newest;
+        *newest = (uint32_t)(r->end - BLOCK_ROWS + i);
+    }
+}
+
+static void append(struct repeats *r, const struct repeat_row *row)
+{
+    struct repeat_row **block = &r->blocks[r->end / BLOCK_ROWS % BLOCKS_MAX];
+    if (!*block)
+        *block = mem_new(BLOCK_ROWS, sizeof **block);
+    (*block)[r->end++ % BLOCK_ROWS] = *row;
+    if (row->place & PLACE_AGAIN)
+        bloom_add(&r->repeated, row->name.parts[1], r->window);
+    if (r->end % BLOCK_ROWS == 0)
+        link_block(r);
+}
+
+static void make_tables(struct repeats *r)
+{
+    if (r->newest)
+        return;
+    r->newest = mem_new(BUCKETS, sizeof *r->newest);
+    r->blocks = mem_new(BLOCKS_MAX, sizeof(struct repeat_row *));
+}
+
+static void add(struct state *s, const struct repeat_row *row)
+{
+    struct repeats *r = &s->repeats;
+    make_tables(r);
+    append(r, row);
+    r->digest =
+        digest_u64(r->digest, row->position ^ (uint64_t)row->name.parts[1] << 32 ^ row->name.parts[2]);
+    r->dirty = r->end % BLOCK_ROWS != 0;
+    if (!r->dirty) {
+        block_put(s, r->end / BLOCK_ROWS - 1, BLOCK_ROWS);
+        forget_blocks(s);
+    }
+}
+
+/* A transaction that came to nothing may be tried anew with the same message. */
+static bool is_over(const struct state *s, const struct repeat_row *half)
+{
+    enum half_outcome outcome = state_outcome(s, half->place & PLACE_OFFSET);
+    return outcome == HALF_ROLLED_BACK || outcome == HALF_GIVEN_UP;
+}
+
+bool repeat_found(struct state *s, const struct entry *e, const struct message *m, const struct topic_rec *t,
+                  bool half)
+{
+    struct state_result *result = &s->result;
+    struct name name, quick;
+    if (!(m->sys_flag & MESSAGE_ONCE) || s->level < LEVEL_REPEATS)
+        return false;
+    if (s->repeats.window == 0) {
+        forget_blocks(s); /* else nobody would, as no more rows come */
+        return false;
+    }
+    const struct repeats *r = &s->repeats;
+    uint64_t where = (uint64_t)half << 32 | t->t.uid;
+    bool again = m->sys_flag & MESSAGE_AGAIN, safe = makes_safe_names(s);
+    if (!name_of(e, m, where, safe, &name))
+        return false;
+    if (again)
+        catch_up(&s->repeats);
+    const struct repeat_row *row = may_be_known(r, &name, again) ? find(r, &name, again) : NULL;
+    if (!row && has_quick_names_left(s) && name_of(e, m, where, false, &quick) &&
+        may_be_known(r, &quick, again))
+        row = find(r, &quick, again);
+    if (row && !(half && is_over(s, row))) {
+        result->repeated = true;
+        total_add(s, TOTAL_REPEATS);
+        result->position = row->position;
+        result->queue_id = (uint32_t)(row->place >> QUEUE_SHIFT);
+        result->queue_offset = row->place & PLACE_OFFSET;
+        return true;
+    }
+    uint64_t place = (uint64_t)result->queue_id << QUEUE_SHIFT | (again ? PLACE_AGAIN : 0) |
+                     (safe ? PLACE_SAFE : 0) | result->queue_offset;
+    add(s, &(struct repeat_row){.name = name, .position = result->position, .place = place});
+    return false;
+}
+
+bool repeat_is_possible(const struct state *s, const struct entry *e, const struct message *m,
+                        const struct topic_rec *t)
+{
+    struct name name;
+    if (!(m->sys_flag & MESSAGE_ONCE) || !name_of(e, m, t->t.uid, makes_safe_names(s), &name))
+        return false;
+    /* The first attempt may be in an entry that is not applied yet. No filter knows it then. */
+    if (m->sys_flag & MESSAGE_AGAIN)
+        return true;
+    return may_be_known(&s->repeats, &name, false) ||
+           (has_quick_names_left(s) && name_of(e, m, t->t.uid, false, &name) &&
+            may_be_known(&s->repeats, &name, false));
+}
+
+/* ---- the table ---- */
+
+static void window_put(struct state *s)
+{
+    uint8_t fields[12];
+    put_le32(fields, s->repeats.window);
+    put_le64(fields + 4, s->repeats.since);
+    struct key key = key_named(repeats_table.letter, STR(""));
+    delta_put(&s->delta, &key, fields, sizeof fields);
+}
+
+static void apply_window(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
+{
+    const Ledgermq__Command__RepeatsWindow *cmd = (const Ledgermq__Command__RepeatsWindow *)msg;
+    (void)e;
+    s->repeats.since = s->repeats.end - known(&s->repeats);
+    s->repeats.window = cmd->names < REPEATS_WINDOW_MAX ? cmd->names : REPEATS_WINDOW_MAX;
+    window_put(s);
+}
+
+/* The newest block, as far as it is filled. */
+static void flush(struct state *s)
+{
+    const struct repeats *r = &s->repeats;
+    if (r->dirty)
+        block_put(s, r->end / BLOCK_ROWS, r->end % BLOCK_ROWS);
+    s->repeats.dirty = false;
+}
+
+static int load_block(struct repeats *r, uint64_t number, struct rd *value)
+{
+    r->digest = rd_le64(value);
+    if (!r->newest) {
+        make_tables(r);
+        r->first = r->end = number * BLOCK_ROWS;
+    }
+    size_t rows = rd_left(value) / NAME_ROW_BYTES;
+    if (r->end != number * BLOCK_ROWS || rows == 0 || rows > BLOCK_ROWS)
+        return ERR_DAMAGED;
+    for (size_t i = 0; i < rows; i++) {
+        struct repeat_row row;
+        for (uint32_t part = 0; part < 3; part++)
+            row.name.parts[part] = rd_le32(value);
+        row.position = rd_le64(value);
+        row.place = rd_le64(value);
+        append(r, &row);
+    }
+    return 0;
+}
+
+static void load_window(struct repeats *r, struct rd *value)
+{
+    r->window = rd_le32(value);
+    r->since = rd_le64(value);
+}
+
+static int load(struct state *s, struct rd *key, struct rd *value)
+{
+    int rc = 0;
+    if (rd_left(key) == 0)
+        load_window(&s->repeats, value);
+    else
+        rc = load_block(&s->repeats, rd_be64(key), value);
+    return key->bad || rd_left(key) > 0 || value->bad || rd_left(value) > 0 ? ERR_DAMAGED : rc;
+}
+
+static uint64_t digest(const struct state *s)
+{
+    const struct repeats *r = &s->repeats;
+    return digest_u64(digest_u64(digest_u64(r->digest, r->first), r->end), r->window);
+}
+
+static void release(struct state *s)
+{
+    struct repeats *r = &s->repeats;
+    for (uint64_t number = r->first / BLOCK_ROWS; number * BLOCK_ROWS < r->end; number++)
+        free(r->blocks[number % BLOCKS_MAX]);
+    free(r->blocks);
+    free(r->newest);
+    bloom_release(&r->repeated);
+    bloom_release(&r->all);
+}
+
+const struct table repeats_table = {
+    .letter = 'n',
+    .name = "names of messages",
+    .commands = {{CMD_REPEATS_WINDOW, LEVEL_REPEATS, COMMAND(repeats_window), false, apply_window}},
+    .load = load,
+    .digest = digest,
+    .flush = flush,
+    .release = release,
+};
+
+uint32_t state_repeats_window(const struct state *s)
+{
+    return s->repeats.window;
+}

@@ -1,0 +1,22 @@
+/*
+ * keys.h - which messages of a queue wait for an earlier one with the same sharding key. Those without a key count as
+ * one key.
+ *
+ * A message has its key from keys_enter to keys_leave; the first one may be given, the others wait behind it. All is
+ * guarded by the handout's mutex.
+ */
+#ifndef CLIENT_KEYS_H
+#define CLIENT_KEYS_H
+
+#include "client/message/item.h"
+
+/* True: nothing holds this message back. Else it is ITEM_BEHIND now. */
+bool keys_enter(struct key **keys, struct item *i);
+/* It is finished. Returns the next message of its key, IDLE; or NULL. */
+struct item *keys_leave(struct key **keys, struct item *i);
+/* What is behind becomes IDLE and has no key any more. */
+void keys_take_back(struct key *keys);
+/* Forget all keys. Messages that still have one must be freed and not be used again. */
+void keys_clear(struct key **keys);
+
+#endif

@@ -1,0 +1,86 @@
+/*
+ * queue.c - what all files about a queue need: its name, its requests, its rest after a failure, its messages. [loop]
+ */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/consumer/consuming.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/queue_key.h"
+
+#define REST_FAILED_MS 1000u
+
+uint64_t pq_now_ms(const struct process_queue *pq)
+{
+    return loop_now_ms(pq->consumer->client->loop);
+}
+
+void pq_rest(struct process_queue *pq, uint32_t ms)
+{
+    pq->rest_until_ms = pq_now_ms(pq) + ms;
+    consumer_tick_soon(pq->consumer);
+}
+
+void pq_complain(struct process_queue *pq, const struct call *call, const char *what, int err,
+                 const struct remoting_cmd *answer)
+{
+    char why[LMQ_ERROR_TEXT_MAX - 160];
+    call_explain(call, err, answer, why, sizeof why);
+    client_trouble(pq->consumer->client, client_status_of(err, answer),
+                   "%s of queue %u of %.60s at %.60s: %s", what, pq->id, pq->subscription->topic,
+                   pq->group->name, why);
+    pq_rest(pq, REST_FAILED_MS);
+}
+
+bool pq_is_giving(const struct process_queue *pq)
+{
+    return pq->state == PQ_PULLING && !pq->anew;
+}
+
+bool pq_is_retry(const struct process_queue *pq)
+{
+    return str_starts(str_of(pq->subscription->topic), RETRY_PREFIX);
+}
+
+void pq_name(const struct process_queue *pq, lmq_queue *out)
+{
+    snprintf(out->topic, sizeof out->topic, "%s", pq->subscription->topic);
+    snprintf(out->broker, sizeof out->broker, "%s", pq->group->name);
+    out->id = (int32_t)pq->id;
+}
+
+void pq_write_key(struct jw *w, const struct process_queue *pq)
+{
+    queue_key_write(w, str_of(pq->subscription->topic), str_of(pq->group->name), pq->id);
+}
+
+void pq_begin_request(const struct process_queue *pq, int32_t code, bool with_group, struct remoting_out *out)
+{
+    wire_about_queue(out, code, with_group ? pq->consumer->group : NULL, pq->subscription->topic, pq->id);
+}
+
+void pq_send(struct process_queue *pq, struct remoting_out *out, uint32_t timeout_ms, uint32_t answer_ms,
+             call_fn done)
+{
+    if (wire_request(out, NULL, 0, &pq->call.frame) != 0) {
+        pq_rest(pq, REST_FAILED_MS);
+        return;
+    }
+    pq->call.deadline_ms = pq_now_ms(pq) + timeout_ms;
+    pq->call.answer_ms = answer_ms;
+    pq->call.done = done;
+    pq->calling = true;
+    line_send_to(pq->group->line, &pq->call,
+                 group_follower(pq->group, pq->state == PQ_PULLING ? pq->suggested : 0));
+}
+
+void item_free(struct item *i)
+{
+    struct process_queue *pq = i->tray->queue;
+    ENSURE(i->state == ITEM_IDLE && !i->ticket);
+    TAILQ_REMOVE(&pq->pending, i, link);
+    pq->item_count--;
+    pq->item_bytes -= message_bytes(i->message);
+    lmq_message_free(i->message);
+    free(i);
+}

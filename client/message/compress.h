@@ -1,0 +1,15 @@
+/* compress.h - bodies in RocketMQ's three kinds of compression. Pure functions. */
+#ifndef CLIENT_COMPRESS_H
+#define CLIENT_COMPRESS_H
+
+#include "common/base/buf.h"
+#include "common/base/err.h"
+
+/* method: "ZLIB", "LZ4" or "ZSTD". *out: free. *sys_flag tells the receiver. */
+int body_deflate(const char *method, const void *data, size_t len, uint8_t **out, size_t *out_len,
+                 int32_t *sys_flag) MUSTCHECK;
+/* ERR_UNSUPPORTED: sys_flag names no method that is known. ERR_TOO_LARGE: it would be more than max_bytes. */
+int body_inflate(int32_t sys_flag, const void *data, size_t len, size_t max_bytes,
+                 struct buf **out) MUSTCHECK;
+
+#endif

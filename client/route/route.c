@@ -1,0 +1,269 @@
+/* route.c - see route.h. */
+#include "client/route/route.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
+#include "common/protocol/broker_ids.h"
+
+#define ROUTE_NODES_MAX 100000u
+
+static int compare_replicas(const void *a, const void *b)
+{
+    int64_t x = ((const struct route_replica *)a)->id, y = ((const struct route_replica *)b)->id;
+    return x < y ? -1 : x > y;
+}
+
+static int compare_brokers(const void *a, const void *b)
+{
+    return strcmp(((const struct route_broker *)a)->name, ((const struct route_broker *)b)->name);
+}
+
+/* See common/protocol/broker_ids.h. The leader, which is last, takes the place of the group address. */
+static void set_group_address_aside(struct route_broker *b)
+{
+    if (b->replica_count == 0 || b->replicas[b->replica_count - 1].id != BROKER_ID_LEADER)
+        return;
+    struct route_replica *last = &b->replicas[b->replica_count - 1];
+    bool has_master = b->replicas[0].id == 0;
+    last->id = 0;
+    if (has_master) {
+        memcpy(b->group_address, b->replicas[0].address, sizeof b->group_address);
+        b->replicas[0] = *last;
+        memset(last, 0, sizeof *last);
+        b->replica_count--;
+    }
+    qsort(b->replicas, b->replica_count, sizeof b->replicas[0], compare_replicas);
+}
+
+static void take_replicas(const struct json *addresses, struct route_broker *b)
+{
+    for (const struct json *a = addresses ? addresses->first : NULL; a; a = a->next) {
+        struct route_replica *r = &b->replicas[b->replica_count];
+        if (b->replica_count == ROUTE_REPLICAS_MAX)
+            break;
+        if (str_to_i64(a->key, &r->id) && json_str(a).len > 0 &&
+            str_copy(json_str(a), r->address, sizeof r->address))
+            b->replica_count++;
+    }
+    qsort(b->replicas, b->replica_count, sizeof b->replicas[0], compare_replicas);
+    set_group_address_aside(b);
+}
+
+static uint32_t queue_number(const struct json *q, const char *key)
+{
+    int64_t n = json_get_i64(q, key, 0);
+    return n < 0 ? 0 : n > ROUTE_QUEUES_MAX ? ROUTE_QUEUES_MAX : (uint32_t)n;
+}
+
+static void take_queues(const struct json *queue_datas, struct route *r)
+{
+    for (const struct json *q = queue_datas ? queue_datas->first : NULL; q; q = q->next) {
+        struct str name = json_get_str(q, "brokerName");
+        for (uint32_t i = 0; i < r->broker_count; i++) {
+            struct route_broker *b = &r->brokers[i];
+            if (!str_is(name, b->name))
+                continue;
+            b->read_queues = queue_number(q, "readQueueNums");
+            b->write_queues = queue_number(q, "writeQueueNums");
+            b->perm = (uint32_t)json_get_i64(q, "perm", 0) & 7u;
+        }
+    }
+}
+
+int route_parse(struct str body, struct route **out, struct err *err)
+{
+    struct json_doc *doc;
+    int rc = json_parse(body, ROUTE_NODES_MAX, &doc, err);
+    if (rc != 0)
+        return rc;
+    const struct json *brokers = json_get(json_root(doc), "brokerDatas");
+    if (!brokers)
+        brokers = json_get(json_root(doc), "brokerAddrTable");
+    uint32_t count = json_count(brokers);
+    if (count > ROUTE_BROKERS_MAX) {
+        json_free(doc);
+        return err_set(err, ERR_TOO_LARGE, "a route of %u brokers, limit %u", count, ROUTE_BROKERS_MAX);
+    }
+    struct route *r = calloc(1, sizeof *r + count * sizeof r->brokers[0]);
+    ENSURE(r);
+    for (const struct json *b = brokers ? brokers->first : NULL; b; b = b->next) {
+        struct route_broker *at = &r->brokers[r->broker_count];
+        memset(at, 0, sizeof *at);
+        if (!str_copy(json_get_str(b, "brokerName"), at->name, sizeof at->name) || at->name[0] == '\0')
+            continue;
+        (void)str_copy(json_get_str(b, "cluster"), at->cluster, sizeof at->cluster);
+        take_replicas(json_get(b, "brokerAddrs"), at);
+        r->broker_count += at->replica_count > 0;
+    }
+    qsort(r->brokers, r->broker_count, sizeof r->brokers[0], compare_brokers);
+    take_queues(json_get(json_root(doc), "queueDatas"), r);
+    json_free(doc);
+    *out = r;
+    return ERR_OK;
+}
+
+static void write_addresses(struct jw *w, const struct route_broker *b)
+{
+    jw_object(w);
+    jw_key(w, "brokerAddrs");
+    jw_object(w);
+    if (b->group_address[0]) {
+        jw_key_int(w, 0, true);
+        jw_cstr(w, b->group_address);
+    }
+    for (uint32_t i = 0; i < b->replica_count; i++) {
+        jw_key_int(w, b->group_address[0] && b->replicas[i].id == 0 ? BROKER_ID_LEADER : b->replicas[i].id,
+                   true);
+        jw_cstr(w, b->replicas[i].address);
+    }
+    jw_end_object(w);
+    jw_put_cstr(w, "brokerName", b->name);
+    jw_put_cstr(w, "cluster", b->cluster);
+    jw_end_object(w);
+}
+
+static void write_queues(struct jw *w, const struct route_broker *b)
+{
+    jw_object(w);
+    jw_put_cstr(w, "brokerName", b->name);
+    jw_put_u64(w, "perm", b->perm);
+    jw_put_u64(w, "readQueueNums", b->read_queues);
+    jw_put_u64(w, "writeQueueNums", b->write_queues);
+    jw_end_object(w);
+}
+
+void route_write(const struct route *r, struct bld *text)
+{
+    struct jw w = jw_of(text);
+    jw_object(&w);
+    jw_key(&w, "brokerDatas");
+    jw_array(&w);
+    for (uint32_t i = 0; i < r->broker_count; i++)
+        write_addresses(&w, &r->brokers[i]);
+    jw_end_array(&w);
+    jw_key(&w, "queueDatas");
+    jw_array(&w);
+    for (uint32_t i = 0; i < r->broker_count; i++)
+        write_queues(&w, &r->brokers[i]);
+    jw_end_array(&w);
+    jw_end_object(&w);
+}
+
+struct route *route_copy(const struct route *r)
+{
+    return mem_copy(r, sizeof *r + r->broker_count * sizeof r->brokers[0]);
+}
+
+struct route *route_join(struct route *a, struct route *b)
+{
+    if (!a)
+        return b;
+    struct route *r = calloc(1, sizeof *r + (a->broker_count + b->broker_count) * sizeof r->brokers[0]);
+    ENSURE(r);
+    memcpy(r->brokers, a->brokers, a->broker_count * sizeof r->brokers[0]);
+    r->broker_count = a->broker_count;
+    for (uint32_t i = 0; i < b->broker_count && r->broker_count < ROUTE_BROKERS_MAX; i++)
+        if (!route_find(a, b->brokers[i].name))
+            r->brokers[r->broker_count++] = b->brokers[i];
+    qsort(r->brokers, r->broker_count, sizeof r->brokers[0], compare_brokers);
+    free(a);
+    free(b);
+    return r;
+}
+
+bool route_same(const struct route *a, const struct route *b)
+{
+    if (!a || !b)
+        return a == b;
+    /* Comparable as bytes: unused parts are zero in both. */
+    return a->broker_count == b->broker_count &&
+           memcmp(a->brokers, b->brokers, a->broker_count * sizeof a->brokers[0]) == 0;
+}
+
+const struct route_broker *route_find(const struct route *r, const char *broker_name)
+{
+    for (uint32_t i = 0; r && i < r->broker_count; i++)
+        if (strcmp(r->brokers[i].name, broker_name) == 0)
+            return &r->brokers[i];
+    return NULL;
+}
+
+bool route_has_address(const struct route_broker *b, struct str address)
+{
+    for (uint32_t i = 0; i < b->replica_count; i++)
+        if (str_is(address, b->replicas[i].address))
+            return true;
+    return address.len > 0 && str_is(address, b->group_address);
+}
+
+int route_leader(const struct route_broker *b)
+{
+    return b->replica_count > 0 && b->replicas[0].id == 0 ? 0 : -1;
+}
+
+/* ---- queues ---- */
+
+uint32_t route_broker_write_queues(const struct route_broker *b)
+{
+    return (b->perm & PERM_WRITE) ? b->write_queues : 0;
+}
+
+uint32_t route_broker_read_queues(const struct route_broker *b)
+{
+    return (b->perm & PERM_READ) ? b->read_queues : 0;
+}
+
+static uint32_t total(const struct route *r, uint32_t (*number)(const struct route_broker *))
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < r->broker_count; i++)
+        n += number(&r->brokers[i]);
+    return n;
+}
+
+static struct queue_at nth(const struct route *r, uint32_t at,
+                           uint32_t (*number)(const struct route_broker *))
+{
+    for (uint32_t i = 0; i < r->broker_count; i++) {
+        uint32_t n = number(&r->brokers[i]);
+        if (at < n)
+            return (struct queue_at){&r->brokers[i], at};
+        at -= n;
+    }
+    ENSURE(!"queue beyond the route's count");
+    return (struct queue_at){NULL, 0};
+}
+
+uint32_t route_write_queues(const struct route *r)
+{
+    return total(r, route_broker_write_queues);
+}
+
+uint32_t route_read_queues(const struct route *r)
+{
+    return total(r, route_broker_read_queues);
+}
+
+struct queue_at route_write_queue(const struct route *r, uint32_t at)
+{
+    return nth(r, at, route_broker_write_queues);
+}
+
+struct queue_at route_read_queue(const struct route *r, uint32_t at)
+{
+    return nth(r, at, route_broker_read_queues);
+}
+
+void route_allocate(uint32_t queues, uint32_t members, uint32_t member, uint32_t *first, uint32_t *count)
+{
+    *first = *count = 0;
+    if (members == 0 || member >= members)
+        return;
+    uint32_t share = queues / members;
+    uint32_t rest = queues % members;
+    *count = share + (member < rest);
+    *first = member * share + (member < rest ? member : rest);
+}

@@ -1,0 +1,228 @@
+/*
+ * spooling.h - what the files of the local spool share. From the lowest:
+ *
+ *   spool/          the files
+ *   spool_rounds    slots and lanes as the client's thread sees them; a worker goes to the disk for them
+ *   spool_lookup    is the topic there, new, unknown, or is nobody there to say?
+ *   spool_layouts   the queues of each topic, which stay while broker groups come and go
+ *   spool_intake    which sends go into the spool, and which of them wait for it to drain
+ *   spool_routing   sends that have no queue yet
+ *   spool_replay    out of the spool
+ *   spooler         beginning and end, adopting slots, the program's calls
+ *
+ *   send without a route --> lane of its topic --queue chosen--+
+ *                                                              v
+ *   send that has failed, or must not overtake --------> lane of its broker group --> line --> broker
+ *                                                              +--refused for good--> set aside
+ *
+ * A slot is a folder that one client owns. A lane has the records of a slot that wait for one broker group, or for the
+ * route of one topic. A round is one job of the worker, with all that a slot has to write and read just then.
+ *
+ * Brokers recognize a repetition only within their group. So a record leaves only from the lane of a group, and never
+ * changes to another one. Everything is [loop], except where it says otherwise.
+ */
+#ifndef CLIENT_SPOOLING_H
+#define CLIENT_SPOOLING_H
+
+#include "client/spool/spooler.h"
+#include "client/spool/store/store.h"
+#include "common/runtime/worker.h"
+
+#define SPOOL_WINDOW 1024u /* records of one lane in flight */
+
+TAILQ_HEAD(sending_list, sending);
+
+/* Records on their way to the disk. Each piece is one write. */
+struct pile {
+    struct bld *pieces;
+    uint32_t count, cap;
+};
+
+/* A record that has been read, until it and all before it have left. */
+struct replayed {
+    struct call call; /* first */
+    struct lane *lane;
+    struct buf *run; /* of which the record is a part; NULL: junk, which is passed over */
+    struct spool_record record;
+    uint64_t segment;
+    uint32_t end;
+    enum { REPLAY_WAITS, REPLAY_FLIES, REPLAY_DONE } state;
+    TAILQ_ENTRY(replayed) link;
+};
+
+/* What one round does for a lane. */
+struct chores {
+    struct pile records;
+    uint64_t messages, bytes;    /* of those */
+    struct sending_list senders; /* who wait for them to be on the disk */
+    uint64_t done_segment;       /* 0: nothing more is done */
+    uint32_t done_offset;
+    bool handed_on;  /* some that are done were put into another lane or aside, in this same round */
+    uint32_t wanted; /* records to read */
+};
+
+struct lane {
+    struct slot *slot;
+    struct spool_lane *files; /* the worker's, but for name and `unrouted` */
+    uint64_t messages, bytes;
+    uint64_t oldest_ms; /* when its first record was spooled; 0: not known */
+    bool given_up;      /* localSpoolGiveUp names it */
+    bool halted;        /* the store is broken, and the next record would have to be written again */
+    TAILQ_ENTRY(lane) link;
+
+    /* spool_rounds.c */
+    struct chores next, now; /* `now` is the worker's while in_round */
+    bool in_round, unread;
+    struct {
+        int append_rc, read_rc;
+        bool unread;
+        struct spool_run run;
+        struct err err;
+    } outcome; /* the worker's while in_round */
+
+    /* spool_intake.c; only in lanes of the own slot */
+    struct sending_list held; /* newer sends that wait in memory for the lane to drain */
+    uint64_t moved_ms;        /* when a record has left it last; 0: the last attempt has failed */
+    uint64_t credit;          /* messages that have left, and for which none has come in */
+
+    /* spool_replay.c */
+    TAILQ_HEAD(, replayed) window;
+    struct replayed *unsent; /* all before it fly or are done */
+    uint32_t window_count, flying, errors;
+    uint64_t window_bytes, paused_until_ms, asked_ms;
+    bool proven; /* the last answer was good, or a refusal for good, so many may fly */
+    bool asking; /* for the route of its topic */
+};
+
+struct slot {
+    struct job job; /* first */
+    struct spooler *spooler;
+    struct spool_store *store; /* the worker's while `working`, but for its path */
+    TAILQ_HEAD(, lane) lanes;
+    uint32_t lane_count;
+    struct layout *layouts; /* by topic */
+    bool layouts_changed;   /* since they were last given to the store */
+    /* As the store was after the last round; but also broken while a round is overdue. */
+    struct err broken;
+    uint64_t kept_bytes, damages;
+    uint64_t free_bytes; /* of the disk after the last round, less the records that are not written yet */
+    /* spool_rounds.c */
+    struct slot_chores {
+        struct buf *note;
+        struct pile aside;
+        bool count_kept;
+        uint64_t bytes;      /* of the new records of all lanes */
+        uint64_t free_bytes; /* what the worker finds at the end */
+    } next, now;
+    struct lane **round; /* the lanes that are in it */
+    uint32_t round_count, round_cap;
+    bool working, wanted, lost; /* lost: a write of this round has failed */
+    bool repeat;                /* it has failed with ERR_AGAIN, and must be run again */
+    struct timer soon, overdue;
+    TAILQ_ENTRY(slot) link;
+};
+
+struct spooler {
+    struct lmq_client *client;
+    const struct spooler_ops *ops;
+    struct spool_disk *disk;
+    struct worker *worker;
+    TAILQ_HEAD(, slot) slots; /* from the newest records to the oldest */
+    struct slot *own; /* the first of them, which takes new messages; the others are adopted and only drain */
+    void (*on_run)(struct lane *l, const struct spool_run *run); /* a round has read it; lent */
+    void (*on_round)(struct slot *slot);                         /* a round is over */
+    struct sending_list out;                                     /* the sends that lines have, oldest first */
+    struct route_queue *route_queues;                            /* by topic */
+    lmq_spool_counters counters;                                 /* those that count since the start */
+    int64_t allowance; /* thousandths of messages that may be replayed */
+    uint64_t allowance_ms;
+    struct timer tick, look;
+    LIST_HEAD(, drain_wait) drain_waits;
+    struct adoption *adoption; /* under way, or NULL */
+    bool ticking, stopped;
+};
+
+static inline uint64_t spooler_now_ms(const struct spooler *sp)
+{
+    return loop_now_ms(sp->client->loop);
+}
+
+/* ---- spool_rounds.c ---- */
+
+/* Takes over the store and its lanes. The first slot becomes sp->own. */
+struct slot *slot_new(struct spooler *sp, struct spool_store *store);
+/* It has no lanes any more, and does not work. */
+void slot_free(struct slot *slot);
+/* There is something in `next` of the slot or of one of its lanes. */
+void slot_work_soon(struct slot *slot);
+/* The worker has ended: do what is left, on this thread. */
+void slot_finish(struct slot *slot);
+struct lane *lane_find(const struct slot *slot, struct str name, bool unrouted); /* NULL: none */
+/* Made if need be. A lane of an adopted slot has a twin in the own one, where newer messages wait for it. */
+struct lane *lane_get(struct slot *slot, struct str name, bool unrouted);
+void lane_free(struct lane *l);
+/* Every record has left it. */
+bool lane_is_empty(const struct lane *l);
+/* Put the record at the end of its lane with the next round. Returns the lane. */
+struct lane *slot_append(struct slot *slot, const struct spool_record *r);
+void slot_set_aside(struct slot *slot, const struct spool_record *r);
+/* Does localSpoolGiveUp name this broker group or topic? */
+bool spooler_has_given_up(const struct spooler *sp, struct str name);
+
+/* ---- spool_lookup.c ---- */
+
+enum lookup_outcome {
+    LOOKUP_FOUND,    /* `route` is the topic's */
+    LOOKUP_NEW,      /* `route` is the template's */
+    LOOKUP_NO_TOPIC, /* brokers are up, and none has the topic or would create it */
+    LOOKUP_NOBODY,   /* nobody answers, or no broker is up */
+};
+typedef void (*lookup_fn)(void *arg, enum lookup_outcome outcome, const struct route *route, const char *why);
+/* As directory_want. When the client is being closed, the outcome is LOOKUP_NOBODY. */
+void spool_lookup(struct lmq_client *c, const char *topic, uint64_t deadline_ms, lookup_fn fn, void *arg);
+
+/* ---- spool_layouts.c ---- */
+
+/* The queues among which sharding keys and selectors choose; NULL: not known. Lent until the next call here.
+ * *borrowed: some of its groups may still have to create the topic. */
+const struct route *layout_of(const struct slot *slot, const char *topic, bool *borrowed);
+/* This is the topic's route now, or, when `borrowed`, that of the template. */
+void layout_learn(struct slot *slot, const char *topic, const struct route *route, bool borrowed);
+/* A topic that only groups that are down have gets their queues from the route cache, and is not taken for new. */
+void layout_take_lookup(struct slot *slot, const char *topic, enum lookup_outcome outcome,
+                        const struct route *route);
+/* A slot that has none for the topic takes that of another slot, so that a key has the same queue in both. */
+void layout_inherit(struct slot *slot, const char *topic);
+/* An older slot has records for the same group or topic, or will have when it has chosen their queues. */
+bool lane_is_behind(const struct lane *l);
+/* The group itself says that it does not have the topic. */
+void layout_drop(struct slot *slot, const char *topic, const char *broker);
+/* Records wait whose order depends on it, so it does not change. */
+bool layout_is_in_use(const struct slot *slot, const char *topic);
+/* Call it with slot_append: the next owner of the slot needs the layouts that its records were written with. */
+void layouts_save(struct slot *slot);
+void layouts_load(struct slot *slot);
+void layouts_free(struct slot *slot);
+
+/* ---- spool_intake.c ---- */
+
+/* Answers after which the same request may succeed later. */
+bool spool_answer_passes(int32_t code);
+/* Into the lane of its topic, without a queue. `why` it has none. */
+void intake_unrouted(struct sending *s, const char *why);
+/* So many messages have left this lane, of whatever slot. 0: an attempt has failed. */
+void intake_note_moved(const struct lane *l, uint32_t messages);
+/* Let go the held sends whose turn or time has come. */
+void intake_review(struct lane *l);
+/* Its first record is older than localSpoolMaxAgeSeconds. */
+bool lane_is_too_old(const struct lane *l);
+
+/* ---- spool_replay.c ---- */
+
+void replay_take_run(struct lane *l, const struct spool_run *run);
+/* Do for the lane whatever can be done now. */
+void replay_advance(struct lane *l);
+/* Forget all that was read; none of it flies afterwards. */
+void replay_drop(struct lane *l);
+
+#endif

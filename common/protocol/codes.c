@@ -1,0 +1,42 @@
+/* codes.c - the names of response codes, which are those of their pages in docs/reference/errors. */
+#include "common/protocol/codes.h"
+
+#include <stddef.h>
+
+#define NAMED(name) \
+    case RC_##name: \
+        return #name
+
+/* The switch has no default, so that the compiler warns of a code without a name. */
+const char *response_code_name(int code)
+{
+    switch ((enum response_code)code) {
+        NAMED(SUCCESS);
+        NAMED(SYSTEM_ERROR);
+        NAMED(SYSTEM_BUSY);
+        NAMED(NOT_SUPPORTED);
+        NAMED(FLUSH_DISK_TIMEOUT);
+        NAMED(SLAVE_NOT_AVAILABLE);
+        NAMED(FLUSH_SLAVE_TIMEOUT);
+        NAMED(MESSAGE_ILLEGAL);
+        NAMED(SERVICE_NOT_AVAILABLE);
+        NAMED(NO_PERMISSION);
+        NAMED(TOPIC_NOT_EXIST);
+        NAMED(PULL_NOT_FOUND);
+        NAMED(PULL_RETRY_IMMEDIATELY);
+        NAMED(PULL_OFFSET_MOVED);
+        NAMED(QUERY_NOT_FOUND);
+        NAMED(SUBSCRIPTION_PARSE_FAILED);
+        NAMED(SUBSCRIPTION_NOT_EXIST);
+        NAMED(SUBSCRIPTION_NOT_LATEST);
+        NAMED(SUBSCRIPTION_GROUP_NOT_EXIST);
+        NAMED(INVALID_PARAMETER);
+        NAMED(NO_BUYER_ID);
+        NAMED(NOT_IN_CURRENT_UNIT);
+        NAMED(CONSUMER_NOT_ONLINE);
+        NAMED(CONSUME_MSG_TIMEOUT);
+        NAMED(FLOW_CONTROL);
+        NAMED(ILLEGAL_OPERATION);
+    }
+    return NULL;
+}

@@ -1,0 +1,101 @@
+/* unsupported.c - see unsupported.h. The numbers are those of RequestCode.java in 4.9.8 and 5.5.0. */
+#include "common/protocol/unsupported.h"
+
+#include <stddef.h>
+
+#include "common/base/cut.h"
+#include "common/protocol/codes.h"
+
+#define NO_POP     "this version has no POP consumption: consumers pull"
+#define NO_HANDLER "RocketMQ's brokers and nameservers do not answer it either"
+#define NO_MASTERS "it is for masters and slaves: the replicas of a group have their own protocol"
+
+static const struct {
+    int32_t first, last;
+    const char *reason;
+} reasons[] = {
+    {13, 13, NO_HANDLER},
+    {22, 23, NO_HANDLER},
+    {27, 27, NO_HANDLER},
+    {47, 47, NO_HANDLER},
+    {50, 54,
+     "brokers do not change plain_acl.yml: edit it, or use mqadmin createUser, createAcl and listAcl"},
+    {60, 61, NO_MASTERS},
+    {209, 214, NO_HANDLER},
+    {301, 302, "there are no filter servers: filter by tags or by SQL92"},
+    {308, 308, "there are no correction offsets: see mqadmin cloneGroupOffset and resetOffsetByTime"},
+    {354, 355, "there is no RocksDB: see mqadmin exportMetadata"},
+    {402, 402, NO_POP},
+    {513, 513, "there are no static topics: a group moves with its queues, see mqadmin replaceReplica"},
+    {902, 903, "there are no broker containers: a process is one replica, see mqadmin addReplica"},
+    {905, 906, NO_MASTERS},
+    {908, 908, "there is no flush offset to reset: a replica that lacks committed entries is never elected"},
+    {1001, 1018,
+     "there is no controller but each group itself: see mqadmin raftStatus --history, transferLeader and "
+     "getBrokerConfig"},
+    {2001, 2004, "cold reads have no settings: they have their own threads, see also slaveReadEnable"},
+    {5001, 5001, "there is one timer engine, in the replicated log"},
+    {200050, 200056, NO_POP},
+    {200070, 200079, UNSUPPORTED_LITE},
+    {200151, 200151, NO_POP},
+};
+
+const char *unsupported_reason(int32_t request_code)
+{
+    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++)
+        if (request_code >= reasons[i].first && request_code <= reasons[i].last)
+            return reasons[i].reason;
+    return NULL;
+}
+
+const char *unsupported_field(const struct remoting_cmd *cmd)
+{
+    switch (cmd->code) {
+    case PULL_MESSAGE:
+    case LITE_PULL_MESSAGE:
+    case SEARCH_OFFSET_BY_TIMESTAMP:
+        return remoting_str(cmd, "liteTopic").len > 0 ? "field liteTopic is not supported: " UNSUPPORTED_LITE
+                                                      : NULL;
+    case QUERY_MESSAGE: {
+        struct str index = remoting_str(cmd, "indexType");
+        if (index.len > 0 && !str_is(index, "K") && !str_is(index, "U"))
+            return "field indexType must be K or U: there is no index of tags";
+        return remoting_str(cmd, "lastKey").len > 0
+                   ? "field lastKey is not supported: it is a cursor in RocksDB"
+                   : NULL;
+    }
+    case GET_ROUTEINFO_BY_TOPIC:
+        if (remoting_bool_or(cmd, "__ZONE_MODE", false) && remoting_str(cmd, "__ZONE_NAME").len > 0)
+            return "field __ZONE_MODE is not supported: routes are not filtered by zone; unset "
+                   "rocketmq.zone.mode "
+                   "and ROCKETMQ_ZONE_MODE";
+        return NULL;
+    default:
+        return NULL;
+    }
+}
+
+#define REFUSED(name, why) {{name, sizeof(name) - 1}, "property " name " is not supported: " why}
+
+static const struct {
+    struct str name;
+    const char *reason;
+} refused_properties[] = {
+    REFUSED("INNER_MULTI_DISPATCH", "this version has no light message queues"),
+    REFUSED("INNER_NUM", "this version has no batch queues (BatchCQ)"),
+    REFUSED("TIMER_DEL_UNIQKEY", "cancel a timer with its recall handle"),
+    REFUSED("_SYS_MSG_PRIORITY_", UNSUPPORTED_PRIORITY),
+    REFUSED("__LITE_TOPIC", UNSUPPORTED_LITE),
+};
+
+const char *unsupported_property(struct str topic, struct str properties)
+{
+    while (properties.len > 0) {
+        struct str value = str_cut(&properties, 2);
+        struct str name = str_cut(&value, 1);
+        for (size_t i = 0; i < sizeof refused_properties / sizeof refused_properties[0]; i++)
+            if (str_eq(name, refused_properties[i].name) && value.len > 0 && !str_starts(topic, RETRY_PREFIX))
+                return refused_properties[i].reason;
+    }
+    return NULL;
+}

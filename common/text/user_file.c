@@ -1,0 +1,320 @@
+/* user_file.c - see user_file.h. Lines are found in the file's own code units, and then converted one at a time. */
+#include "common/text/user_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <iconv.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/mem.h"
+
+#define BLOCK_BYTES     65536u
+#define UNIT_MAX_BYTES  4u
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define DOS_END_OF_FILE '\x1a'
+
+struct encoding {
+    const char *name; /* for iconv; NULL: the bytes stay */
+    size_t unit_bytes;
+    bool big_endian;
+};
+
+/* Unlike realloc, it leaves no copy behind when it grows. */
+struct text {
+    char *p;
+    size_t len, cap;
+};
+
+struct user_lines {
+    int fd;            /* -1: nothing follows `unread` */
+    char *block;       /* for read(2) */
+    struct str unread; /* in the block, or in the caller's memory */
+    struct encoding encoding;
+    bool has_converter;
+    iconv_t converter;
+    struct text raw, converted;
+    size_t line_max_bytes;
+    uint64_t number;
+    bool after_cr, had_line_end;
+};
+
+static void text_release(struct text *t)
+{
+    if (t->p)
+        explicit_bzero(t->p, t->cap);
+    free(t->p);
+}
+
+/* Makes room for `more` bytes and a NUL. */
+static char *text_room(struct text *t, size_t more)
+{
+    if (!t->p || t->len + more >= t->cap) {
+        struct text old = *t;
+        t->cap = 2 * (t->len + more) + 64;
+        t->p = mem_resize(NULL, t->cap, 1);
+        if (old.p)
+            memcpy(t->p, old.p, old.len);
+        text_release(&old);
+    }
+    return t->p + t->len;
+}
+
+static void text_append(struct text *t, const char *p, size_t len)
+{
+    memcpy(text_room(t, len), p, len);
+    t->len += len;
+    t->p[t->len] = '\0';
+}
+
+/* ---- Line by line ---- */
+
+/* Reads until at least `bytes` are buffered, or the file ends. */
+static int fill(struct user_lines *l, size_t bytes, struct err *err)
+{
+    while (l->unread.len < bytes && l->fd >= 0) {
+        memmove(l->block, l->unread.p, l->unread.len);
+        l->unread.p = l->block;
+        ssize_t n = read(l->fd, l->block + l->unread.len, BLOCK_BYTES - l->unread.len);
+        if (n < 0 && errno != EINTR)
+            return err_set(err, ERR_IO, "%s", strerror(errno));
+        if (n == 0)
+            l->fd = -1;
+        if (n > 0)
+            l->unread.len += (size_t)n;
+    }
+    return 0;
+}
+
+/* All our formats begin with an ASCII character, so without a byte order mark the zero bytes tell the encoding. */
+static struct encoding detect_encoding(struct str start)
+{
+    const uint8_t *b = (const uint8_t *)start.p;
+    bool little = start.len >= 2 && ((b[0] == 0xff && b[1] == 0xfe) || (b[0] != 0 && b[1] == 0));
+    bool big = start.len >= 2 && ((b[0] == 0xfe && b[1] == 0xff) || (b[0] == 0 && b[1] != 0));
+    if (start.len >= 4 && little && b[2] == 0 && b[3] == 0)
+        return (struct encoding){"UTF-32LE", 4, false};
+    if (start.len >= 4 && b[0] == 0 && b[1] == 0 && b[3] != 0)
+        return (struct encoding){"UTF-32BE", 4, true};
+    if (little || big)
+        return (struct encoding){little ? "UTF-16LE" : "UTF-16BE", 2, big};
+    return (struct encoding){NULL, 1, false};
+}
+
+static int begin(struct user_lines *l, struct err *err)
+{
+    int rc = fill(l, UNIT_MAX_BYTES, err);
+    if (rc != 0)
+        return rc;
+    l->encoding = detect_encoding(l->unread);
+    if (!l->encoding.name)
+        return 0;
+    l->converter = iconv_open("UTF-8", l->encoding.name);
+    l->has_converter = (intptr_t)l->converter != -1;
+    return l->has_converter
+               ? 0
+               : err_set(err, ERR_MALFORMED,
+                         "it is in %s, which this machine's iconv lacks: save it as UTF-8", l->encoding.name);
+}
+
+static int refuse_encoding(const struct user_lines *l, struct err *err)
+{
+    return err_set(err, ERR_MALFORMED,
+                   "line %" PRIu64 " is not in %s, as the start of the file is: save all of it as UTF-8",
+                   l->number, l->encoding.name);
+}
+
+static uint32_t first_unit(const struct user_lines *l)
+{
+    uint32_t unit = 0;
+    for (size_t i = 0, n = l->encoding.unit_bytes; i < n; i++)
+        unit = unit << 8 | (uint8_t)l->unread.p[l->encoding.big_endian ? i : n - 1 - i];
+    return unit;
+}
+
+static int read_raw_line(struct user_lines *l, struct err *err)
+{
+    size_t unit_bytes = l->encoding.unit_bytes;
+    for (l->had_line_end = false; !l->had_line_end;) {
+        int rc = fill(l, unit_bytes, err);
+        if (rc != 0 || l->unread.len == 0)
+            return rc;
+        if (l->unread.len < unit_bytes)
+            return refuse_encoding(l, err);
+        uint32_t unit = first_unit(l);
+        if (unit == 0)
+            return err_set(err, ERR_MALFORMED,
+                           "line %" PRIu64 " has a NUL byte: the file is binary, damaged, or partly UTF-16",
+                           l->number);
+        if (unit != '\r' && unit != '\n')
+            text_append(&l->raw, l->unread.p, unit_bytes);
+        if (l->raw.len > l->line_max_bytes * unit_bytes)
+            return err_set(err, ERR_TOO_LARGE, "line %" PRIu64 " has more than %zu bytes", l->number,
+                           l->line_max_bytes);
+        l->had_line_end = unit == '\r' || (unit == '\n' && !l->after_cr);
+        l->after_cr = unit == '\r';
+        l->unread = (struct str){l->unread.p + unit_bytes, l->unread.len - unit_bytes};
+    }
+    return 0;
+}
+
+static int convert_line(struct user_lines *l, struct err *err)
+{
+    /* `echo x=1 >>file` appends single bytes, which pass for letters of other scripts. Its LF gives it away. */
+    if (!l->had_line_end && !l->encoding.big_endian && l->raw.len > 0 && l->raw.p[l->raw.len - 1] == '\n')
+        return refuse_encoding(l, err);
+    size_t in_left = l->raw.len, out_left = 2 * in_left;
+    l->converted.len = 0;
+    char *in = l->raw.p, *out = text_room(&l->converted, out_left);
+    if (iconv(l->converter, &in, &in_left, &out, &out_left) == (size_t)-1)
+        return refuse_encoding(l, err);
+    l->converted.len = (size_t)(out - l->converted.p);
+    return 0;
+}
+
+int user_lines_next(struct user_lines *l, struct str *line, struct err *err)
+{
+    *line = (struct str){0};
+    int rc = l->number++ == 0 ? begin(l, err) : 0;
+    l->raw.len = 0;
+    text_room(&l->raw, 0);
+    rc = rc != 0 ? rc : read_raw_line(l, err);
+    if (rc != 0 || (l->raw.len == 0 && !l->had_line_end))
+        return rc;
+    if (l->has_converter && (rc = convert_line(l, err)) != 0)
+        return rc;
+    struct text *t = l->has_converter ? &l->converted : &l->raw;
+    if (!l->had_line_end && t->len > 0 && t->p[t->len - 1] == DOS_END_OF_FILE)
+        t->len--;
+    t->p[t->len] = '\0';
+    *line = (struct str){t->p, t->len};
+    while (str_starts(*line, BYTE_ORDER_MARK))
+        *line = (struct str){line->p + strlen(BYTE_ORDER_MARK), line->len - strlen(BYTE_ORDER_MARK)};
+    return 0;
+}
+
+struct user_lines *user_lines_new(int fd, size_t line_max_bytes)
+{
+    struct user_lines *l = mem_new(1, sizeof *l);
+    l->fd = fd;
+    l->unread.p = l->block = fd >= 0 ? mem_resize(NULL, BLOCK_BYTES, 1) : NULL;
+    l->line_max_bytes = line_max_bytes;
+    return l;
+}
+
+void user_lines_free(struct user_lines *l)
+{
+    if (l->has_converter)
+        iconv_close(l->converter);
+    text_release(&l->raw);
+    text_release(&l->converted);
+    text_release(&(struct text){.p = l->block, .cap = BLOCK_BYTES});
+    free(l);
+}
+
+int user_input_line(char *dst, size_t size, struct err *err)
+{
+    struct user_lines *l = user_lines_new(STDIN_FILENO, size - 1);
+    struct str line;
+    int rc = user_lines_next(l, &line, err);
+    if (rc == 0 && !line.p)
+        rc = err_set(err, ERR_NOT_FOUND, "standard input has no line");
+    if (rc == 0 && !str_copy(line, dst, size))
+        rc = err_set(err, ERR_TOO_LARGE, "line 1 has more than %zu bytes", size - 1);
+    user_lines_free(l);
+    return rc;
+}
+
+/* ---- A whole file ---- */
+
+/* Frees `l`. */
+static int read_all_lines(struct user_lines *l, struct str *out, struct err *err)
+{
+    struct text all = {0};
+    struct str line;
+    int rc = 0;
+    text_append(&all, "", 0);
+    while (all.len <= l->line_max_bytes && (rc = user_lines_next(l, &line, err)) == 0 && line.p) {
+        text_append(&all, line.p, line.len);
+        text_append(&all, "\n", l->had_line_end);
+    }
+    if (all.len > l->line_max_bytes || rc == ERR_TOO_LARGE)
+        rc = err_set(err, ERR_TOO_LARGE, "it has more than %zu bytes", l->line_max_bytes);
+    user_lines_free(l);
+    if (rc == 0)
+        *out = (struct str){all.p, all.len};
+    else
+        text_release(&all);
+    return rc;
+}
+
+static int read_path(const char *path, bool may_wait, size_t max_bytes, struct str *out, struct err *err)
+{
+    *out = (struct str){0};
+    int fd = open(path, O_RDONLY | O_CLOEXEC | (may_wait ? 0 : O_NONBLOCK));
+    if (fd < 0)
+        return err_set(err, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s", strerror(errno));
+    struct stat st;
+    int rc = may_wait || (fstat(fd, &st) == 0 && S_ISREG(st.st_mode))
+                 ? read_all_lines(user_lines_new(fd, max_bytes), out, err)
+                 : err_set(err, ERR_INVALID, "it is not a regular file");
+    close(fd);
+    return rc;
+}
+
+int user_file_read(const char *path, size_t max_bytes, struct str *out, struct err *err)
+{
+    return read_path(path, false, max_bytes, out, err);
+}
+
+int user_file_read_once(const char *path, size_t max_bytes, struct str *out, struct err *err)
+{
+    return read_path(path, true, max_bytes, out, err);
+}
+
+int user_file_decode(struct str bytes, size_t max_bytes, struct str *out, struct err *err)
+{
+    *out = (struct str){0};
+    struct user_lines *l = user_lines_new(-1, max_bytes);
+    l->unread = bytes;
+    return read_all_lines(l, out, err);
+}
+
+void user_file_free(struct str text)
+{
+    text_release(&(struct text){.p = (char *)text.p, .cap = text.len});
+}
+
+/* ---- Blanks ---- */
+
+static const char *const blanks[] = {
+    " ", "\t", "\f", "\r", "\n", "\xc2\xa0", "\xe2\x80\xaf", "\xe2\x80\x8b", "\xe3\x80\x80", BYTE_ORDER_MARK};
+#define BLANKS (sizeof blanks / sizeof blanks[0])
+
+size_t user_blank_len(struct str text)
+{
+    for (size_t i = 0; i < BLANKS; i++)
+        if (str_starts(text, blanks[i]))
+            return strlen(blanks[i]);
+    return 0;
+}
+
+size_t user_last_blank_len(struct str text)
+{
+    for (size_t i = 0; i < BLANKS; i++) {
+        size_t len = strlen(blanks[i]);
+        if (text.len >= len && memcmp(text.p + text.len - len, blanks[i], len) == 0)
+            return len;
+    }
+    return 0;
+}
+
+struct str user_trim(struct str text)
+{
+    for (size_t len; (len = user_blank_len(text)) > 0;)
+        text = (struct str){text.p + len, text.len - len};
+    for (size_t len; (len = user_last_blank_len(text)) > 0;)
+        text.len -= len;
+    return text;
+}

@@ -1,0 +1,293 @@
+/* The checks of the doctor: a healthy cluster has no finding, and each fault added to it gives exactly its own. */
+#include <check.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "admin/doctor/doctor.h"
+#include "common/base/mem.h"
+
+/* In the JSON below, ' stands for ", and of two members with one name the last holds. NOW is 1000000000000. */
+#define NOW INT64_C(1000000000000)
+#define VITALS                                                                            \
+    "'serverTime':'1000000000000','descriptorLimit':'65536','clientDescriptors':'64512'," \
+    "'connectionsMax':'16384'"
+#define BROKER_VITALS \
+    VITALS ",'commitLogDiskRatio':'0.7499','diskSpaceCleanForciblyRatio':'85','lastBackupTime':'0'"
+#define GOOD_PEER "'connected':true,'joined':true,'caughtUp':true,'match':100"
+#define VOTERS    "{'id':'n0','state':'voter'},{'id':'n1','state':'voter'},{'id':'n2','state':'voter'}"
+
+static struct server_facts *nameservers;
+static struct group_facts *group;
+static struct doctor_facts facts;
+
+static void set_json(struct json_doc **doc, const char *format, ...) PRINTF_LIKE(2, 3);
+static void set_json(struct json_doc **doc, const char *format, ...)
+{
+    char text[2048];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    for (char *at = strchr(text, '\''); at; at = strchr(at, '\''))
+        *at = '"';
+    struct err err;
+    json_free(*doc);
+    ck_assert_msg(json_parse(str_of(text), 1000, doc, &err) == 0, "%s: %s", text, err.text);
+}
+
+static void set_info(uint32_t replica, const char *more)
+{
+    set_json(&group->replicas[replica].info, "{'table':{" BROKER_VITALS "%s}}", more);
+}
+
+static void set_leader(const char *more_of_n2, const char *more)
+{
+    set_json(&group->replicas[0].status,
+             "{'self':'n0','leader':'n0','serving':true,'term':2,'ledgerEndIndex':100,'committedIndex':100,"
+             "'members':[" VOTERS "],'peers':[{'id':'n1'," GOOD_PEER "},{'id':'n2'," GOOD_PEER "%s}]%s}",
+             more_of_n2, more);
+}
+
+static void fail_contact(struct server_facts *s, enum contact contact)
+{
+    json_free(s->status);
+    json_free(s->info);
+    free(s->known);
+    s->status = s->info = NULL;
+    s->known = NULL;
+    s->contact = contact;
+    err_set(&s->cause, ERR_CLOSED, "the cause");
+}
+
+static void begin(void)
+{
+    nameservers = mem_new(2, sizeof *nameservers);
+    group = mem_new(1, sizeof *group);
+    facts = (struct doctor_facts){
+        .now_ms = NOW, .nameserver_count = 2, .nameservers = nameservers, .group_count = 1, .groups = group};
+    group->route = (struct route_broker){.name = "b", .replica_count = 3, .group_address = "10.0.0.9:1"};
+    snprintf(group->group_address.address, ADDRESSES_TEXT_MAX, "%s", group->route.group_address);
+    for (uint32_t i = 0; i < 3; i++) {
+        struct server_facts *s = &group->replicas[i];
+        group->route.replicas[i].id = i == 0 ? 0 : i + 1;
+        snprintf(s->address, sizeof s->address, "10.0.0.%u:1", i);
+        s->asked_ms = NOW;
+        set_json(&s->status, "{'self':'n%u','leader':'n0'}", i);
+        set_info(i, i == 1 ? ",'lastBackupTime':'999827200000'" : ""); /* 48 hours ago */
+    }
+    set_leader("", "");
+    for (uint32_t i = 0; i < 2; i++) {
+        struct server_facts *s = &nameservers[i];
+        snprintf(s->address, sizeof s->address, "ns%u:9876", i);
+        s->asked_ms = NOW;
+        s->known = mem_new(1, sizeof *s->known + sizeof group->route);
+        s->known->broker_count = 1;
+        s->known->brokers[0] = group->route;
+        set_json(&s->info, "{'table':{" VITALS "}}");
+    }
+}
+
+static void end(void)
+{
+    doctor_facts_release(&facts);
+}
+
+/* `wanted` has "severity check replica values;" for each finding. */
+static void expect(const char *wanted)
+{
+    struct doctor_report report = doctor_examine(&facts, DOCTOR_BACKUP_HOURS);
+    struct bld found = bld_of(8192);
+    for (uint32_t i = 0; i < report.count; i++) {
+        const struct doctor_finding *f = &report.findings[i];
+        char seen[DOCTOR_TEXT_MAX], fix[DOCTOR_TEXT_MAX];
+        bld_fmt(&found, "%s %s%s%s", doctor_severity_name(f->severity), doctor_check_name(f->check),
+                f->place.replica[0] ? " " : "", f->place.replica);
+        doctor_seen(f, seen);
+        doctor_fix(f, fix);
+        for (uint32_t v = 0; v < f->value_count; v++) {
+            bld_fmt(&found, " %s", f->values[v].text);
+            ck_assert(strstr(seen, f->values[v].text) || strstr(fix, f->values[v].text));
+        }
+        bld_str(&found, STR(";"));
+    }
+    bld_bytes(&found, "", 1);
+    ck_assert_str_eq((const char *)found.b->data, wanted);
+    bld_drop(&found);
+    free(report.findings);
+}
+
+static const struct {
+    const char *more, *wanted;
+} figures[] = {
+    {"", ""},
+    {",'commitLogDiskRatio':'0.7500'", "warning diskHigh n2 75 85;"},
+    {",'commitLogDiskRatio':'0.8500'", "critical diskHigh n2 85 85;"},
+    {",'commitLogDiskRatio':'0.8400','diskSpaceCleanForciblyRatio':'95'", ""},
+    {",'commitLogDiskRatio':'0.9900','diskFull':'1 MiB free'", "critical diskFull n2 1 MiB free;"},
+    {",'serverTime':'1000000001000'", ""},
+    {",'serverTime':'999999998500'", "warning clockSkew n2 -1.5;"},
+    {",'clientDescriptors':'16384'", ""},
+    {",'descriptorLimit':'1024','clientDescriptors':'512'", "warning fewDescriptors n2 1024 512 17408;"},
+    {",'connectionsRefused':'7','connectionRefusedTime':'999996400001'", "warning connectionsRefused n2 7;"},
+    {",'connectionsRefused':'7','connectionRefusedTime':'999996400000'", ""},
+    {",'tlsExpiryTimestamp':'1001814400000'", ""},
+    {",'tlsExpiryTimestamp':'1001814399999'", "warning certificateExpires n2 21;"},
+    {",'tlsExpiryTimestamp':'1000604799999'", "critical certificateExpires n2 7;"},
+    {",'tlsExpiryTimestamp':'1000000000000'", "critical certificateExpired n2;"},
+    {",'tlsFilesRefused':'true','auditFailing':'true'",
+     "critical auditFailing n2;warning certificateNotReloaded n2;"},
+    {",'clearText':'true','openAccess':'true','openReplicaPort':'true'",
+     "critical openAccess;critical openReplicaPort;note clearText;"},
+    {",'unreadDeletedMessages':'12','unreadDeletedTime':'999999999000','unreadDeleted':'T,g,7,1;U,,5,1'",
+     "critical unreadDeleted n2 12 T/g 7, U 5;"},
+    {",'unreadDeletedMessages':'12','unreadDeletedTime':'999913600000'", ""},
+    {",'forcedDeletionTime':'999999999000'", "warning forcedDeletion n2;"},
+    {",'retentionBlocked':'unread','retentionBlockedBy':'group g'", "critical unreadHoldsLog n2 group g;"},
+    {",'retentionBlocked':'replica','retentionBlockedBy':'n1'", "warning replicaHoldsLog n2 n1;"},
+    {",'retentionBlocked':'linked'", "warning backupHoldsLog n2;"},
+    {",'retentionBlocked':'otherFiles'", "warning otherFilesFillDisk n2;"},
+    {",'catchUpBlocked':'needs 1 GiB'", "critical catchUpBlocked n2 needs 1 GiB;"},
+    {",'serverTime':'9223372036854775807','tlsExpiryTimestamp':'-1','commitLogDiskRatio':'1e300'", ""},
+};
+
+START_TEST(what_a_replica_says_of_itself)
+{
+    set_info(2, figures[_i].more);
+    expect(figures[_i].wanted);
+}
+END_TEST
+
+START_TEST(what_the_leader_says_of_its_followers)
+{
+    set_leader(",'connected':false", "");
+    expect("critical noQuorumMargin 2 3;warning replicaDown n2;");
+    set_leader(",'silentMs':1001", "");
+    expect("critical noQuorumMargin 2 3;warning replicaDown n2;");
+    set_leader(",'silentMs':1001", ",'heartbeatMs':1000");
+    expect("");
+    set_leader(",'joined':false", "");
+    expect("critical noQuorumMargin 2 3;warning replicaNotJoined n2;");
+    set_leader(",'caughtUp':false,'match':40", "");
+    expect("critical noQuorumMargin 2 3;warning replicaBehind n2 60;");
+    set_leader("", ",'members':[" VOTERS ",{'id':'n3','state':'learner'}]");
+    expect("warning replicaDown n3;");
+    set_leader("", ",'members':[{'id':'n0','state':'voter'},{'id':'n1','state':'voter'}]");
+    expect("warning fewVoters 2;");
+    set_leader("", ",'damaged':'a segment'");
+    expect("critical damaged n0 a segment;");
+}
+END_TEST
+
+START_TEST(an_address_that_only_we_cannot_reach)
+{
+    fail_contact(&group->replicas[2], CONTACT_UNREACHABLE);
+    expect("warning addressUnreachable n2 the cause;");
+    set_leader(",'connected':false", "");
+    expect("critical noQuorumMargin 2 3;warning replicaDown n2;");
+    fail_contact(&group->replicas[2], CONTACT_DENIED);
+    fail_contact(&group->replicas[0], CONTACT_UNREACHABLE);
+    expect("critical addressUnreachable the cause;warning denied n2 the cause;");
+    set_json(&group->replicas[1].status, "{'self':'n1','leader':''}");
+    expect("critical noLeader 1;critical addressUnreachable the cause;warning denied n2 the cause;");
+}
+END_TEST
+
+START_TEST(addresses_that_mislead_clients)
+{
+    set_json(&group->replicas[2].status, "{'self':'n1','leader':'n0'}");
+    expect("critical wrongReplica n2 n1;");
+    set_json(&group->replicas[2].status, "{'self':'n2','leader':'n0'}");
+    fail_contact(&group->group_address, CONTACT_UNREACHABLE);
+    expect("critical groupAddressUnreachable the cause;");
+    group->group_address.address[0] = '\0';
+    snprintf(group->replicas[1].address, ADDRESSES_TEXT_MAX, "[::1]:1");
+    expect("warning noGroupAddress;warning loopbackAddress;");
+    for (uint32_t i = 0; i < 2; i++)
+        snprintf(nameservers[i].address, ADDRESSES_TEXT_MAX, "localhost:%u", 9876 + i);
+    expect("warning noGroupAddress;note loopbackAddress;");
+}
+END_TEST
+
+START_TEST(the_newest_backup_of_a_group_counts)
+{
+    set_info(1, "");
+    expect("warning noBackup;");
+    set_info(0, ",'lastBackupTime':'999000000000'");
+    set_info(1, ",'lastBackupTime':'999827199999'");
+    expect("warning oldBackup 48;");
+}
+END_TEST
+
+START_TEST(any_replica_may_have_the_newest_backup)
+{
+    for (uint32_t newest = 0; newest < 3; newest++) {
+        for (uint32_t i = 0; i < 3; i++)
+            set_info(i,
+                     i == newest ? ",'lastBackupTime':'999999999000'" : ",'lastBackupTime':'999000000000'");
+        expect("");
+    }
+}
+END_TEST
+
+START_TEST(the_majority_of_clocks_is_right)
+{
+    for (uint32_t i = 0; i < 3; i++)
+        group->replicas[i].asked_ms += 5000;
+    nameservers[0].asked_ms += 5000;
+    expect("warning clockSkew +5.0;note ownClockSkew +5.0;");
+    nameservers[1].round_trip_ms = 2000;
+    expect("note ownClockSkew +5.0;");
+}
+END_TEST
+
+START_TEST(other_releases_give_a_finding_and_are_checked_as_far_as_possible)
+{
+    for (uint32_t i = 0; i < 3; i++)
+        set_json(&group->replicas[i].info, "{'table':{'commitLogDiskRatio':'0.%u'}}", i == 0 ? 9 : 1);
+    json_free(group->replicas[2].status);
+    group->replicas[2].status = NULL;
+    expect("critical diskHigh n0 90 85;warning oldRelease n0;warning oldRelease n1;note otherSoftware n2;");
+}
+END_TEST
+
+START_TEST(nameservers_and_what_they_know)
+{
+    nameservers[1].known->broker_count = 0;
+    expect("warning notRegistered;");
+    fail_contact(&nameservers[1], CONTACT_UNREACHABLE);
+    set_json(&nameservers[0].info, "{'table':{" VITALS ",'openAccess':'true'}}");
+    expect("critical openAccess;warning nameserverDown the cause;");
+    set_json(&nameservers[0].info, "{}");
+    facts.group_count = 0;
+    expect("critical noBrokers;warning nameserverDown the cause;note otherSoftware;");
+    set_json(&facts.absent, "[{'brokerName':'b'}]");
+    expect("critical groupDown;warning nameserverDown the cause;note otherSoftware;");
+    set_json(&facts.absent, "[]");
+    fail_contact(&nameservers[0], CONTACT_UNREACHABLE);
+    expect("critical nameserverDown the cause;critical nameserverDown the cause;");
+    facts.group_count = 1;
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("doctor");
+    TCase *t = tcase_create("doctor");
+    tcase_set_timeout(t, 60);
+    tcase_add_checked_fixture(t, begin, end);
+    tcase_add_loop_test(t, what_a_replica_says_of_itself, 0, (int)(sizeof figures / sizeof figures[0]));
+    tcase_add_test(t, what_the_leader_says_of_its_followers);
+    tcase_add_test(t, an_address_that_only_we_cannot_reach);
+    tcase_add_test(t, addresses_that_mislead_clients);
+    tcase_add_test(t, the_newest_backup_of_a_group_counts);
+    tcase_add_test(t, any_replica_may_have_the_newest_backup);
+    tcase_add_test(t, the_majority_of_clocks_is_right);
+    tcase_add_test(t, other_releases_give_a_finding_and_are_checked_as_far_as_possible);
+    tcase_add_test(t, nameservers_and_what_they_know);
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed ? EXIT_FAILURE : EXIT_SUCCESS;
+}

@@ -1,0 +1,203 @@
+/*
+ * rig.h - the front room on a real state, with a log in memory in the place of node and store: what is
+ * proposed waits until the test commits, loses or refuses it. Answers are kept by opaque. Included by one test
+ * program each; all static, and it defines the functions of dledger that the front calls.
+ */
+#ifndef TESTS_UNIT_FRONT_RIG_H
+#define TESTS_UNIT_FRONT_RIG_H
+
+#include "tests/unit/broker/front/rig_client.h"
+
+/* Turns of the loop, committing what is proposed, until nothing moves. */
+static inline void rig_settle(void)
+{
+    for (int quiet = 0; quiet < 3;) {
+        loop_turn(rig.f.loop, 0);
+        while (worker_run_one(rig.worker))
+            quiet = 0;
+        quiet = rig_commit() > 0 || rig_pieces_wait() ? 0 : quiet + 1;
+    }
+}
+
+/* Turns of the loop until cond holds; nothing is committed. */
+#define rig_until(cond)                                        \
+    do {                                                       \
+        for (int turns_ = 0; !(cond); turns_++) {              \
+            ck_assert_msg(turns_ < 20000, "never: %s", #cond); \
+            loop_turn(rig.f.loop, 1);                          \
+        }                                                      \
+    } while (0)
+
+/* The same by the clock, and what is proposed meanwhile is committed: for what has its time. */
+#define rig_settle_until(cond)                        \
+    do {                                              \
+        uint64_t until_ = clock_mono_ms() + 60000;    \
+        while (!(cond) && clock_mono_ms() < until_) { \
+            loop_turn(rig.f.loop, 5);                 \
+            rig_settle();                             \
+        }                                             \
+        ck_assert(cond);                              \
+    } while (0)
+
+/* The next offset of a queue; 0 when it is not there. */
+static inline uint64_t rig_end_of(const char *topic, uint32_t queue_id)
+{
+    uint64_t min, max;
+    return state_queue_bounds(rig.f.state, str_of(topic), queue_id, &min, &max) == 0 ? max : 0;
+}
+
+/* Nothing is left to do: the loop sleeps. Some timer may end one of its turns early, but not all. */
+static inline void rig_expect_sleep(void)
+{
+    uint64_t slept_ms = 0;
+    for (int turns = 0; turns < 20 && slept_ms < 4; turns++) {
+        uint64_t begun_ms = clock_mono_ms();
+        loop_turn(rig.f.loop, 5);
+        slept_ms = clock_mono_ms() - begun_ms;
+    }
+    ck_assert_msg(slept_ms >= 4, "the loop has always something to do");
+}
+
+static inline void rig_when_registered(void *arg, void (*done)(void *ctx), void *ctx)
+{
+    (void)arg;
+    if (rig.nameservers_wait) {
+        rig.told = done;
+        rig.told_ctx = ctx;
+    } else {
+        done(ctx);
+    }
+}
+
+static inline void rig_register_now(void *arg)
+{
+    (void)arg;
+    rig.registered++;
+}
+
+/* A replica with an empty state that knows no leader. */
+static inline void rig_open(void)
+{
+    struct state_opts opts = {.cache_blocks = 64};
+    struct front *f = &rig.f;
+    struct err err;
+    rig = (struct rig){.space = {.available = UINT64_C(1) << 40, .room = true}};
+    conf_init(&rig.conf, settings_rows, settings_row_count, &rig.settings);
+    ck_assert_int_eq(conf_set(&rig.conf, "rig", STR("brokerName"), STR("broker-a"), &err), 0);
+    rig.log = malloc(LOG_BYTES_MAX);
+    rig.memory = memory_checkpoint_new();
+    rig.checkpoint = memory_checkpoint_door(rig.memory);
+    rig.worker = worker_new_manual(NULL, NULL);
+    opts.checkpoint = &rig.checkpoint;
+    opts.worker = rig.worker;
+    rig.transport =
+        (struct dl_transport){.relay = rig_relay, .relay_reply = rig_relay_reply, .is_up = rig_is_up};
+    f->settings = &rig.settings;
+    f->conf = &rig.conf;
+    f->loop = loop_new();
+    f->transport = &rig.transport;
+    f->self = SELF;
+    f->register_now = rig_register_now;
+    f->when_registered = rig_when_registered;
+    f->store_host = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(10911)};
+    ck_assert_int_eq(state_open(&opts, &f->state, &err), 0);
+    f->seed = 1;
+    f->members = &rig.members;
+    f->damage = &rig.damage;
+    front_init(f);
+}
+
+/* A leader that serves, with its system topics. */
+static inline void rig_begin(void)
+{
+    rig_open();
+    rig_role(true, SELF);
+    rig_settle();
+}
+
+static inline void rig_end(void)
+{
+    front_stop(&rig.f);
+    rig.gone = true;
+    rig_lose(ERR_CLOSED);
+    while (rig.relay_count > 0)
+        rig_relay_ends(ERR_CLOSED, NULL, 0);
+    loop_turn(rig.f.loop, 0);
+    front_release(&rig.f);
+    state_close(rig.f.state);
+    while (worker_run_one(rig.worker))
+        ;
+    worker_free(rig.worker);
+    rig.checkpoint.close(rig.checkpoint.impl);
+    memory_checkpoint_free(rig.memory);
+    loop_free(rig.f.loop);
+    for (uint32_t i = 0; i < ANSWERS_MAX; i++)
+        buf_unref(rig.answers[i]);
+    for (uint32_t i = 0; i < RELAYS_SEEN; i++)
+        buf_unref(rig.ticket_answer[i]);
+    remoting_release(&rig.cmd);
+    conf_release(&rig.conf);
+    free(rig.log);
+}
+
+/* ---- requests tests share ---- */
+
+static inline void rig_stored(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    (void)ctx;
+    (void)e;
+    ck_assert(err == 0 && r->code == 0);
+}
+
+/* A message that was stored at some other time than now. */
+static inline void rig_store_body(const char *topic, int32_t queue_id, uint64_t store_ms, struct str body)
+{
+    struct message m = {.topic = str_of(topic), .queue_id = queue_id, .store_ms = store_ms, .body = body};
+    size_t size = message_size(&m);
+    struct buf *b = buf_new(DL_RECORD_HEAD + size);
+    message_encode(&m, b->data + DL_RECORD_HEAD);
+    b->len = (uint32_t)(DL_RECORD_HEAD + size);
+    struct proposal p;
+    propose(rig.f.proposals, &p, CMD_MESSAGES, b, rig_stored, NULL);
+    rig_settle();
+}
+
+static inline void rig_store_at(const char *topic, int32_t queue_id, uint64_t store_ms)
+{
+    rig_store_body(topic, queue_id, store_ms, STR("old"));
+}
+
+#define SEND_FIELDS_OF(group, topic, queue, properties)                                             \
+    "producerGroup", group, "topic", topic, "defaultTopic", "TBW102", "defaultTopicQueueNums", "4", \
+        "queueId", queue, "sysFlag", "0", "bornTimestamp", "1", "flag", "0", "properties", properties
+#define SEND_FIELDS(topic, queue, properties) SEND_FIELDS_OF("p", topic, queue, properties)
+#define PULL_FIELDS(topic, queue, offset, sys_flag, tags)                                              \
+    "consumerGroup", "g", "topic", topic, "queueId", queue, "queueOffset", offset, "maxMsgNums", "32", \
+        "sysFlag", sys_flag, "commitOffset", "0", "suspendTimeoutMillis", "20000", "subscription", tags
+
+/* A consumer of group g, as its heartbeat describes it. */
+static inline void rig_consumer(const char *model, const char *type, const char *tags, int version)
+{
+    char body[512];
+    snprintf(body, sizeof body,
+             "{\"clientID\":\"c\",\"consumerDataSet\":[{\"groupName\":\"g\",\"messageModel\":\"%s\","
+             "\"consumeType\":\"%s\",\"subscriptionDataSet\":[{\"topic\":\"T\",\"subString\":\"%s\","
+             "\"subVersion\":%d}]}]}",
+             model, type, tags, version);
+    rig_again(502);
+    rig_ask_body(502, HEART_BEAT, str_of(body), NULL);
+    rig_settle();
+    rig_expect(502, RC_SUCCESS);
+}
+
+static inline int rig_main(Suite *suite)
+{
+    SRunner *runner = srunner_create(suite);
+    int failed;
+    srunner_run_all(runner, CK_NORMAL);
+    failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+#endif

@@ -1,0 +1,185 @@
+/*
+ * Requests about very much: the loop must come back to its sockets meanwhile, and the answer must be whole.
+ */
+#include <time.h>
+
+#include "broker/service/answer.h"
+#include "common/json/json.h"
+#include "tests/lib/turns.h"
+#include "tests/unit/broker/front/rig.h"
+
+#define QUEUES 65536u
+#define TOPICS 1000
+
+static uint64_t cpu_us(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
+/* A topic of the most queues with a group that has read them all, and many small topics. */
+static void begin(void)
+{
+    char name[64];
+    rig_begin();
+    rig_ask(1, UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", "65536", "writeQueueNums", "65536");
+    rig_settle();
+    rig_expect(1, RC_SUCCESS);
+    for (uint32_t i = 0; i < QUEUES; i++)
+        ck_assert_int_eq(gather_commit(rig.f.gather, STR("g"), STR("T"), i, 0, NULL, NULL), 0);
+    for (int i = 0; i < TOPICS; i++) {
+        rig_again(1);
+        snprintf(name, sizeof name, "rmq_sys_%d", i);
+        rig_ask(1, SEND_MESSAGE, SEND_FIELDS(name, "0", "")); /* makes the topic */
+        for (rig_commit(); !rig_answered(1); rig_commit())
+            loop_turn(rig.f.loop, 1);
+        rig_expect(1, RC_SUCCESS);
+    }
+    uint64_t offset;
+    while (state_offset(rig.f.state, STR("g"), STR("T"), QUEUES - 1, &offset) != 0)
+        rig_settle();
+}
+
+struct long_row {
+    int32_t code;
+    const char *key, *value; /* field */
+    const char *list;        /* in the answer */
+    uint32_t count;
+};
+static const struct long_row long_rows[] = {
+    {GET_TOPIC_STATS_INFO, "topic", "T", "offsetTable", QUEUES},
+    {GET_CONSUME_STATS, "consumerGroup", "g", "offsetTable", QUEUES},
+    {GET_ALL_CONSUMER_OFFSET, "x", "", "offsetTable", QUEUES},
+    {GET_ALL_TOPIC_CONFIG, "x", "", "topicConfigTable", TOPICS + 11},
+    {GET_SYSTEM_TOPIC_LIST_FROM_BROKER, "x", "", "topicList", TOPICS + 10},
+};
+
+static uint64_t longest_turn_us, all_turns_us;
+
+static void timed(void (*step)(void))
+{
+    uint64_t begun_us = cpu_us();
+    step();
+    uint64_t us = cpu_us() - begun_us;
+    longest_turn_us = us > longest_turn_us ? us : longest_turn_us;
+    all_turns_us += us;
+}
+
+static const struct long_row *asked;
+
+static void ask(void)
+{
+    rig_ask(2, asked->code, asked->key, asked->value);
+}
+
+static void turn(void)
+{
+    loop_turn(rig.f.loop, 1000);
+}
+
+/* Ask, and see that no turn is long. A busy machine may make a piece slow once, but not five times. */
+static void ask_in_short_turns(void)
+{
+    for (int tries = 0;; tries++) {
+        longest_turn_us = all_turns_us = 0;
+        rig_again(2);
+        timed(ask);
+        while (!rig_answered(2))
+            timed(turn);
+        if (turn_is_short(longest_turn_us, all_turns_us))
+            return;
+        ck_assert_msg(tries < 5, "%d: a turn took %llu of %llu us of CPU time", asked->code,
+                      (unsigned long long)longest_turn_us, (unsigned long long)all_turns_us);
+    }
+}
+
+START_TEST(long_answers_are_written_in_short_turns)
+{
+    for (size_t i = 0; i < sizeof long_rows / sizeof long_rows[0]; i++) {
+        struct json_doc *doc;
+        struct err err;
+        asked = &long_rows[i];
+        ask_in_short_turns();
+        rig_expect(2, RC_SUCCESS);
+        ck_assert_int_eq(json_parse(rig_answer(2)->body, 1000000, &doc, &err), 0);
+        const struct json *list = json_get(json_root(doc), asked->list);
+        ck_assert_uint_eq(json_count(asked->code == GET_ALL_CONSUMER_OFFSET ? list->first : list),
+                          asked->count);
+        json_free(doc);
+    }
+}
+END_TEST
+
+START_TEST(unfinished_answers_share_a_limit)
+{
+    const uint64_t of_others = ANSWERS_BYTES_MAX - 100000;
+    rig_ask(1, UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", "4096", "writeQueueNums", "4096");
+    rig_settle();
+    rig.f.counters->answer_bytes = of_others;
+    rig_ask(2, GET_TOPIC_STATS_INFO, "topic", "T");
+    rig_until(rig_answered(2));
+    rig_expect(2, RC_SYSTEM_BUSY);
+    rig_ask(3, GET_ALL_TOPIC_CONFIG, "x", "");
+    rig_until(rig_answered(3));
+    rig_expect(3, RC_SUCCESS);
+    ck_assert_uint_eq(rig.f.counters->answer_bytes, of_others);
+}
+END_TEST
+
+/* The process ends while answers are being written, one of them about clients. */
+START_TEST(answers_are_dropped_with_the_process)
+{
+    for (int i = 0; i < 50000; i++) {
+        struct client who = {.conn_id = (uint64_t)i + 10};
+        snprintf(who.id, sizeof who.id, "c%d", i);
+        ck_assert_ptr_nonnull(clients_join(rig.f.clients, CLIENT_CONSUMER, STR("many"), &who));
+    }
+    asked = &long_rows[0];
+    ask();
+    rig_ask(3, GET_CONSUMER_CONNECTION_LIST, "consumerGroup", "many");
+    ck_assert(!rig_answered(2) && !rig_answered(3));
+}
+END_TEST
+
+/* While the offsets of a group are written, it tells one for a queue whose turn is over. The others move in memory, and
+ * yet each is written once. */
+START_TEST(offsets_may_come_while_they_are_listed)
+{
+    struct json_doc *doc;
+    rig_ask(1, UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", "65536", "writeQueueNums", "65536");
+    rig_settle();
+    for (uint32_t i = 1; i < QUEUES; i++)
+        ck_assert_int_eq(gather_commit(rig.f.gather, STR("g"), STR("T"), i, 0, NULL, NULL), 0);
+    uint64_t offset;
+    while (state_offset(rig.f.state, STR("g"), STR("T"), QUEUES - 1, &offset) != 0)
+        rig_settle();
+    ck_assert_int_eq(gather_commit(rig.f.gather, STR("g"), STR("T"), 0, 0, NULL, NULL), 0);
+    rig_until(rig.pending_count == 1);
+    rig_ask(2, GET_ALL_CONSUMER_OFFSET, "x", "");
+    ck_assert(!rig_answered(2));
+    rig_commit();
+    rig_until(rig_answered(2));
+    ck_assert_int_eq(json_parse(rig_answer(2)->body, 1000000, &doc, NULL), 0);
+    ck_assert_uint_eq(json_count(json_get(json_root(doc), "offsetTable")->first), QUEUES - 1);
+    json_free(doc);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("long");
+    TCase *t = tcase_create("long");
+    tcase_set_timeout(t, 120);
+    tcase_add_checked_fixture(t, begin, rig_end);
+    tcase_add_test(t, long_answers_are_written_in_short_turns);
+    tcase_add_test(t, answers_are_dropped_with_the_process);
+    suite_add_tcase(s, t);
+    t = tcase_create("changing");
+    tcase_set_timeout(t, 120);
+    tcase_add_checked_fixture(t, rig_begin, rig_end);
+    tcase_add_test(t, unfinished_answers_share_a_limit);
+    tcase_add_test(t, offsets_may_come_while_they_are_listed);
+    suite_add_tcase(s, t);
+    return rig_main(s);
+}

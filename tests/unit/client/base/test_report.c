@@ -1,0 +1,45 @@
+/* test_report.c - every error text ends with the name of its page in docs/reference/errors. */
+#include <check.h>
+
+#include "client/internal.h"
+#include "common/protocol/codes.h"
+
+START_TEST(test_a_text_names_status_and_answer)
+{
+    lmq_error e;
+    client_fail_err(&e, ERR_TIMEOUT, "late");
+    ck_assert_str_eq(e.text, "late [LMQ_TIMEOUT]");
+    client_fail_answer(&e, RC_NO_PERMISSION, "no");
+    ck_assert_str_eq(e.text, "no [LMQ_REFUSED NO_PERMISSION]");
+    client_fail_answer(&e, 4711, "a code of another broker");
+    ck_assert_str_eq(e.text, "a code of another broker [LMQ_REFUSED]");
+}
+END_TEST
+
+START_TEST(test_a_text_of_any_length_keeps_its_name_once)
+{
+    static const char name[] = " [LMQ_REFUSED SUBSCRIPTION_GROUP_NOT_EXIST]";
+    char words[2 * LMQ_ERROR_TEXT_MAX] = "";
+    for (size_t len = 0; len + 1 < sizeof words; words[len++] = 'x') {
+        lmq_error inner, outer;
+        client_fail(&inner, LMQ_IO, "%s", words);
+        client_fail_answer(&outer, RC_SUBSCRIPTION_GROUP_NOT_EXIST, inner.text);
+        ck_assert_str_eq(outer.text + strspn(outer.text, "x"), name);
+        ck_assert(strlen(outer.text) == len + strlen(name) || strlen(outer.text) == LMQ_ERROR_TEXT_MAX - 1);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("report");
+    TCase *tc = tcase_create("report");
+    tcase_add_test(tc, test_a_text_names_status_and_answer);
+    tcase_add_test(tc, test_a_text_of_any_length_keeps_its_name_once);
+    suite_add_tcase(s, tc);
+    SRunner *runner = srunner_create(s);
+    srunner_run_all(runner, CK_ENV);
+    int failures = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failures == 0 ? 0 : 1;
+}

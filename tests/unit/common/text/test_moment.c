@@ -1,0 +1,113 @@
+/* test_moment.c - a time is understood in every usual form and zone, or refused. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "common/base/rng.h"
+#include "common/text/moment.h"
+
+#define BERLIN "CET-1CEST,M3.5.0,M10.5.0/3" /* rules need no files of zones */
+
+static struct moment moment;
+static struct err err;
+
+static void use_zone(const char *zone)
+{
+    ck_assert_int_eq(setenv("TZ", zone, 1), 0);
+    tzset();
+}
+
+START_TEST(test_any_time_in_any_form_comes_back)
+{
+    static const char *const zones[] = {"UTC", "CST-8", "NPT-5:45", "HST10"};
+    for (unsigned seed = 0; seed < 400; seed++) {
+        struct rng rng;
+        rng_seed(&rng, seed);
+        use_zone(zones[seed % 4]);
+        time_t when = (time_t)rng_between(&rng, 1000000000, 1960000000);
+        struct tm tm;
+        localtime_r(&when, &tm);
+        char texts[11][64];
+        strftime(texts[0], sizeof texts[0], "%Y-%m-%d#%H:%M:%S:000", &tm);
+        strftime(texts[1], sizeof texts[0], "%Y-%m-%d %H:%M:%S", &tm);
+        strftime(texts[2], sizeof texts[0], "%Y-%m-%d %H:%M:%S,000", &tm);
+        strftime(texts[3], sizeof texts[0], "%Y/%m/%d %H:%M:%S %z", &tm);
+        strftime(texts[4], sizeof texts[0], "%Y%m%d%H%M%S", &tm);
+        strftime(texts[5], sizeof texts[0], "%Y%m%dT%H%M%S%z", &tm);
+        strftime(texts[6], sizeof texts[0], "%Y%m%d%H%M%S000", &tm);
+        strftime(texts[7], sizeof texts[0], "%Y-%m-%dT%H:%M:%S.000000Z", gmtime_r(&when, &tm));
+        snprintf(texts[8], sizeof texts[0], "%lld", (long long)when);
+        snprintf(texts[9], sizeof texts[0], "@%lld", (long long)when);
+        snprintf(texts[10], sizeof texts[0], "%lld000", (long long)when);
+        for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+            ck_assert_msg(moment_read(texts[i], &moment, &err) == 0 && moment.ms == when * 1000,
+                          "seed %u: %s: %s", seed, texts[i], err.text);
+    }
+}
+END_TEST
+
+START_TEST(test_the_zone_is_told)
+{
+    static const char *const cases[][2] = {
+        {"2026-07-01", "2026-07-01T00:00:00.000+02:00 (local time, TZ=" BERLIN ")"},
+        {"20261227", "2026-12-27T00:00:00.000+01:00 (local time, TZ=" BERLIN ")"},
+        {"2026-10-25 03:00", "2026-10-25T03:00:00.000+01:00 (local time, TZ=" BERLIN ")"},
+        {"2026-10-25T02:30:00.5-03:30", "2026-10-25T02:30:00.500-03:30"},
+        {"2026-1-2#3:4:5:6Z", "2026-01-02T03:04:05.006+00:00"},
+        {"1798329600", "2026-12-27T00:00:00.000+00:00"},
+        {"0", ""},
+        {"1798329600000", ""},
+        {"99999999999999", ""},
+        {"9223372036854775807", ""}};
+    use_zone(BERLIN);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        ck_assert_msg(moment_read(cases[i][0], &moment, &err) == 0, "%s: %s", cases[i][0], err.text);
+        ck_assert_str_eq(moment.understood, cases[i][1]);
+    }
+}
+END_TEST
+
+START_TEST(test_what_is_unclear_is_refused)
+{
+    static const char *const cases[][2] = {{"2026-03-29 02:30:00", "skips"},
+                                           {"2026-10-25 02:30:00", "twice"},
+                                           {"2026122700", "yyyyMMddHH"},
+                                           {"20261327000000", "no such day"},
+                                           {"2026-25-12", "no such day"},
+                                           {"2026-02-29 00:00", "no such day"},
+                                           {"1969-12-31", "before 1970"},
+                                           {"3600", "decades ago"},
+                                           {"1798329600000000000", "nanoseconds"},
+                                           {"01/02/2026", "wanted"},
+                                           {"2026-12-27 08:00 CST", "wanted"},
+                                           {"2026-12-27 8:00 PM", "wanted"},
+                                           {"-5", "wanted"},
+                                           {"", "wanted"},
+                                           {"@9223372036854775807", "wanted"}};
+    use_zone(BERLIN);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+        ck_assert_msg(moment_read(cases[i][0], &moment, &err) == ERR_INVALID && strstr(err.text, cases[i][1]),
+                      "%s: %s", cases[i][0], err.text);
+    use_zone("Asia/Beijing"); /* a frequent guess */
+    ck_assert(moment_read("2026-12-27 00:00", &moment, &err) == ERR_INVALID &&
+              strstr(err.text, "TZ=Asia/Beijing"));
+    ck_assert_int_eq(moment_read("2026-12-27 00:00+08:00", &moment, &err), 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("moment");
+    TCase *tc = tcase_create("moment");
+    tcase_set_timeout(tc, 60);
+    tcase_add_test(tc, test_any_time_in_any_form_comes_back);
+    tcase_add_test(tc, test_the_zone_is_told);
+    tcase_add_test(tc, test_what_is_unclear_is_refused);
+    suite_add_tcase(s, tc);
+    SRunner *runner = srunner_create(s);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

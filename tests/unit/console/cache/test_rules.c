@@ -1,0 +1,174 @@
+/* test_rules.c - problems that take minutes or a day to begin, on a mirror that is made up. */
+#include <check.h>
+
+#include "common/base/clock.h"
+#include "console/cache/rules.h"
+
+static struct node node;
+static struct broker broker;
+static struct nameserver nameserver;
+static struct fleet fleet = {
+    .nameserver_count = 1, .nameservers = {&nameserver}, .broker_count = 1, .brokers = {&broker}};
+static struct census census = {.max_bytes = 1 << 20};
+static struct history history = {.step_ms = 10000, .max_bytes = 1 << 20};
+
+static void begin(void)
+{
+    node = *node_unknown();
+    node.poll = (struct poll){.answered_ms = 1};
+    broker = (struct broker){.name = "b", .nodes = {&node}};
+}
+
+static bool has(const struct problems *all, const char *kind)
+{
+    for (const struct problem *p = all->table; p; p = p->hh.next)
+        if (strcmp(p->is.kind, kind) == 0)
+            return true;
+    return false;
+}
+
+/* It is reported, and would begin after its grace. */
+static bool is_found(const char *kind)
+{
+    struct problems all = {0};
+    rules_apply(&all, &fleet, &census, &history);
+    bool found = has(&all, kind);
+    problems_release(&all);
+    return found;
+}
+
+START_TEST(a_replica_that_no_nameserver_names)
+{
+    node.listed_ms = clock_mono_ms();
+    ck_assert(!is_found("notRegistered"));
+    node.listed_ms -= UNLISTED_MS + 1;
+    ck_assert(is_found("notRegistered"));
+    nameserver.poll.why = "unreachable";
+    ck_assert(is_found("noNameserver") && !is_found("notRegistered"));
+}
+END_TEST
+
+START_TEST(a_cluster_without_brokers_is_not_fine)
+{
+    nameserver.poll = (struct poll){.answered_ms = 1};
+    fleet.broker_count = 0;
+    ck_assert(is_found("noBrokers"));
+    fleet.broker_count = 1;
+    ck_assert(!is_found("noBrokers"));
+}
+END_TEST
+
+START_TEST(an_open_replica_opens_its_group_also_while_it_is_silent)
+{
+    ck_assert(!is_found("openAccess"));
+    node.is_exposed[EXPOSURE_ACCESS] = true;
+    ck_assert(is_found("openAccess") && !is_found("openReplicaPort") && !is_found("clearText"));
+    node.poll.why = "unreachable";
+    ck_assert(is_found("openAccess"));
+}
+END_TEST
+
+START_TEST(an_audit_trail_that_is_not_written)
+{
+    ck_assert(!is_found("auditFailing"));
+    node.audit_is_failing = true;
+    ck_assert(is_found("auditFailing"));
+}
+END_TEST
+
+START_TEST(deletions_are_problems_for_a_day)
+{
+    ck_assert(!is_found("unreadDeleted") && !is_found("forcedDeletion"));
+    node.unread_deleted_ms = (double)clock_wall_ms() - 23 * 3600e3;
+    node.forced_deletion_ms = (double)clock_wall_ms() - 25 * 3600e3;
+    ck_assert(is_found("unreadDeleted") && !is_found("forcedDeletion"));
+    node.unread_deleted_ms -= 2 * 3600e3;
+    node.forced_deletion_ms += 2 * 3600e3;
+    ck_assert(!is_found("unreadDeleted") && is_found("forcedDeletion"));
+}
+END_TEST
+
+START_TEST(a_certificate_that_is_not_taken)
+{
+    ck_assert(!is_found("certificateNotReloaded") && !is_found("certificateExpires"));
+    node.tls_files_are_refused = true;
+    ck_assert(is_found("certificateNotReloaded"));
+}
+END_TEST
+
+START_TEST(a_full_disk_is_not_over_when_its_broker_dies)
+{
+    struct problems all = {0};
+    node.disk_ratio = 0.99;
+    rules_apply(&all, &fleet, &census, &history);
+    node.poll.why = "unreachable";
+    rules_apply(&all, &fleet, &census, &history);
+    ck_assert(has(&all, "diskHigh") && has(&all, "brokerDown"));
+    ck_assert(!has(&all, "notRegistered")); /* it was in its grace, and nobody has seen it last */
+    node.poll.why = NULL;
+    node.disk_ratio = 0.5;
+    rules_apply(&all, &fleet, &census, &history);
+    ck_assert(!has(&all, "diskHigh") && !has(&all, "brokerDown"));
+    problems_release(&all);
+}
+END_TEST
+
+START_TEST(less_comes_in_than_yesterday)
+{
+    static const struct {
+        double yesterday, today;
+        bool dropped;
+    } cases[] = {
+        {100, 9, true}, {100, 10, false}, {10, 0, false}, {UNKNOWN, 0, false}, {100, UNKNOWN, false}};
+    for (uint64_t point = 1; point <= 8640 + 60; point++) {
+        ck_assert(history_begin_round(&history, point * history.step_ms));
+        history_note(&history, "in", point <= 99 ? cases[_i].yesterday : cases[_i].today, 1);
+        history_end_round(&history);
+    }
+    ck_assert_int_eq(is_found("intakeDropped"), cases[_i].dropped);
+    history_release(&history);
+}
+END_TEST
+
+START_TEST(a_backlog_that_shrinks_but_is_old)
+{
+    const uint64_t now_ms = 1000000;
+    struct source source = {.name = "b"};
+    struct census_page page = {.census = &census, .source = &source};
+    const struct change records[] = {
+        {CHANGE_BEGIN, .begin = {now_ms, 60000, 1, 120000, 600000, false}},
+        {CHANGE_TOPIC, STR("T"), .topic.queues = 1},
+        {CHANGE_QUEUE, .queue.max = 9},
+        {CHANGE_READER, .name = STR("g")},
+        {CHANGE_PLACE,
+         .place = {.end = 9, .known = 1, .oldest_ms = now_ms - 300000 - (uint64_t)_i, .still_ms = now_ms}},
+        {.kind = CHANGE_END},
+    };
+    for (size_t i = 0; i < sizeof records / sizeof records[0]; i++)
+        ck_assert_int_eq(census_add(&page, &records[i]), 0);
+    ck_assert_int_eq(is_found("backlogOld"), _i);
+    census_release(&census);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("rules");
+    TCase *tc = tcase_create("rules");
+    tcase_add_checked_fixture(tc, begin, NULL);
+    tcase_add_test(tc, a_replica_that_no_nameserver_names);
+    tcase_add_test(tc, a_cluster_without_brokers_is_not_fine);
+    tcase_add_test(tc, an_open_replica_opens_its_group_also_while_it_is_silent);
+    tcase_add_test(tc, a_certificate_that_is_not_taken);
+    tcase_add_test(tc, deletions_are_problems_for_a_day);
+    tcase_add_test(tc, an_audit_trail_that_is_not_written);
+    tcase_add_test(tc, a_full_disk_is_not_over_when_its_broker_dies);
+    tcase_add_loop_test(tc, less_comes_in_than_yesterday, 0, 5);
+    tcase_add_loop_test(tc, a_backlog_that_shrinks_but_is_old, 0, 2);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,71 @@
+/* files.c - see files.h. */
+#include "tools/mqadmin/cli/files.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "admin/plans/plan.h"
+#include "common/files/folders.h"
+#include "common/text/user_file.h"
+#include "tools/mqadmin/cli/ask.h"
+
+#define LIST_MAX_BYTES (15u << 20) /* it is sent in one frame */
+
+int files_parse(const char *path, uint32_t max_bytes, struct json_doc **out, struct err *err)
+{
+    struct str text;
+    int rc = user_file_read_once(path, max_bytes, &text, err);
+    if (rc == ERR_TOO_LARGE)
+        return err_set(err, rc, "more than %u MiB", max_bytes >> 20);
+    rc = rc != 0 ? rc : json_parse_file(text, PLAN_NODES_MAX, out, err);
+    user_file_free(text);
+    return rc;
+}
+
+int files_read_list(const struct admin *a, const char *key, struct jw *to, struct err *err)
+{
+    struct json_doc *doc = NULL;
+    int rc = files_parse(admin_value(a, 'f'), LIST_MAX_BYTES, &doc, err);
+    if (rc == 0 && json_root(doc)->type != JSON_ARRAY)
+        rc = err_set(err, ERR_INVALID, "a JSON array is wanted");
+    if (rc == 0) {
+        jw_object(to);
+        admin_put_node(to, key, json_root(doc));
+        jw_end_object(to);
+    }
+    json_free(doc);
+    return rc == 0 ? 0 : err_set(err, rc, "%s: %s", admin_value(a, 'f'), err->text);
+}
+
+/* Under a new name first: the default directory is in /tmp, where `path` may be somebody else's link. */
+static bool replace_file(const char *path, char *pattern, struct str json)
+{
+    int fd = mkstemp(pattern);
+    FILE *f = fd < 0 ? NULL : fdopen(fd, "w");
+    if (!f)
+        return false;
+    admin_print_pretty(json, f);
+    bool written = fflush(f) == 0 && !ferror(f) && fsync(fd) == 0;
+    if (fclose(f) == 0 && written && rename(pattern, path) == 0)
+        return true;
+    unlink(pattern);
+    return false;
+}
+
+int files_export(struct admin *a, const char *name, const struct admin_out *json, struct err *err)
+{
+    char path[PATH_MAX], pattern[PATH_MAX + sizeof ".XXXXXX"];
+    snprintf(path, sizeof path, "%s/%s", admin_has(a, 'f') ? admin_value(a, 'f') : EXPORT_DIR, name);
+    snprintf(pattern, sizeof pattern, "%s.XXXXXX", path);
+    if (json->text.full)
+        return err_set(err, ERR_TOO_LARGE, "%s would have more than %u MiB", path, ADMIN_OUT_MAX >> 20);
+    if (folders_make_with_mode(path, 0777, err) != 0)
+        return ERR_IO;
+    if (!replace_file(path, pattern, admin_out_text(json)))
+        return err_set(err, ERR_IO, "%s: %s", path, strerror(errno));
+    report_done(a, path, "export %s success", path);
+    return 0;
+}

@@ -1,0 +1,62 @@
+/* planning.c - see planning.h. */
+#include "tools/mqadmin/cli/planning.h"
+
+#include "common/base/escape.h"
+#include "common/json/json_put.h"
+#include "tools/mqadmin/cli/ask.h"
+
+/* As the console says them. */
+static const struct {
+    const char *code, *text;
+} warnings[] = {
+    {"outsideKept",
+     "An offset lies before the oldest message that is kept. Expired messages do not come again."},
+    {"queueByQueue", "These brokers move offsets queue by queue, not all at once."},
+    {"queuesUnread", "Some queues will not be read. Their messages reach no consumer."},
+    {"keysMove", "Keys move to other queues, so a new message may overtake an older one of its key."},
+    {"keepsOrder",
+     "Each key keeps its order: new messages wait until the groups have consumed the old ones."},
+    {"retires", "The queues that go stay readable until every group has consumed them."},
+    {"differsNow",
+     "Some values read back differently: consumers have gone on, or the change takes its time."},
+    {"notReadBack", "A broker did not answer when the values were read back."},
+};
+
+void planning_begin(struct admin_out *args)
+{
+    admin_out_begin(args);
+    jw_object(&args->w);
+}
+
+void planning_put(const struct admin *a, struct admin_out *args, const char *key, char letter)
+{
+    if (admin_has(a, letter))
+        jw_put_cstr(&args->w, key, admin_value(a, letter));
+}
+
+const char *planning_result(const struct step *s)
+{
+    return s->result == STEP_NOT_TRIED ? "not tried" : step_result_name(s->result);
+}
+
+int planning_run(struct admin *a, plan_preview *preview, struct admin_out *args,
+                 void (*report)(struct admin *a, const struct plan *p), struct err *err)
+{
+    jw_end_object(&args->w);
+    struct plan *p;
+    int rc = plan_make(&(struct plan_context){admin_site(a), PLANNING_STEPS_MAX}, preview,
+                       admin_out_text(args), &p, err);
+    bld_drop(&args->text);
+    if (rc != 0)
+        return rc;
+    if (!a->dry_run)
+        rc = plan_apply(p, err);
+    for (size_t i = 0; i < sizeof warnings / sizeof warnings[0]; i++)
+        if (plan_warns(p, warnings[i].code))
+            escape_fprintf(stderr, "mqadmin: %s\n", warnings[i].text);
+    report(a, p);
+    if (a->dry_run)
+        report_note(a, "dry run: nothing was changed\n");
+    plan_free(p);
+    return rc;
+}

@@ -1,0 +1,205 @@
+/* verb.c - see verb.h: the command line, and the values of options. */
+#include "tools/mqadmin/cli/verb.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "common/base/escape.h"
+#include "common/text/moment.h"
+#include "common/text/secret.h"
+
+#define WATCH_MAX_S 86400
+#define SECRET_SIZE 1024u
+
+static const struct admin_option namesrv = {'n', "namesrvAddr", OPT_VALUE,
+                                            "nameservers, host:port;host:port ($NAMESRV_ADDR)"};
+static const struct admin_option key_file = {0, "accessKeyFile", OPT_VALUE,
+                                             "sign with the key in this file ($LEDGERMQ_ACCESS_KEY_FILE)"};
+static const struct admin_option tls_file = {
+    0, "tlsConfigFile", OPT_VALUE, "speak TLS as this tls.properties says ($LEDGERMQ_TLS_CONFIG_FILE)"};
+static const struct admin_option json = {0, "json", OPT_FLAG, "print one JSON value"};
+static const struct admin_option watch = {0, "watch", OPT_INTERVAL, "print again every so many seconds (2)"};
+static const struct admin_option dry_run = {0, "dry-run", OPT_FLAG,
+                                            "say what would be done, and change nothing"};
+static const struct admin_option help = {'h', "help", OPT_FLAG, "list the options"};
+
+const struct admin_option *admin_option_at(const struct admin_verb *v, uint32_t at)
+{
+    const struct admin_option *shared[] = {
+        &namesrv, &key_file, &tls_file, &json, v->flags & VERB_CHANGES ? &dry_run : &watch, &help};
+    uint32_t own = 0;
+    while (v->options[own].name)
+        own++;
+    if (at < own)
+        return &v->options[at];
+    return at - own < sizeof shared / sizeof shared[0] ? shared[at - own] : NULL;
+}
+
+/* ---- the command line ---- */
+
+bool admin_same_name(struct str word, const char *name)
+{
+    return word.len == strlen(name) && strncasecmp(word.p, name, word.len) == 0;
+}
+
+/* "-t" or "--topic". */
+static const struct admin_option *find_option(const struct admin_verb *v, struct str word)
+{
+    if (str_is(word, "-bn")) /* RocketMQ's one short option of two letters that we have */
+        word = STR("--brokerName");
+    const struct admin_option *o;
+    for (uint32_t i = 0; (o = admin_option_at(v, i)); i++)
+        if ((word.len == 2 && word.p[0] == '-' && word.p[1] == o->letter) ||
+            (str_starts(word, "--") && admin_same_name((struct str){word.p + 2, word.len - 2}, o->name)))
+            break;
+    return o;
+}
+
+/* Overwrites the word of the command line, which every user of the machine can read, and returns a copy. */
+static const char *hide(const char *word)
+{
+    static char copy[SECRET_SIZE]; /* a verb has one such option */
+    secret_held();
+    str_copy(str_of(word), copy, sizeof copy); /* too long: empty, which verbs refuse */
+    memset((char *)(uintptr_t)word, '*', strlen(word));
+    return copy;
+}
+
+static int take_option(struct admin *a, const struct admin_option *o, const char *value, struct err *err)
+{
+    if (o == &namesrv)
+        a->namesrv_text = value;
+    else if (o == &key_file)
+        a->key_file = value;
+    else if (o == &tls_file)
+        a->tls_file = value;
+    else if (o == &json)
+        a->json = true;
+    else if (o == &dry_run)
+        a->dry_run = true;
+    else if (o->kind != OPT_INTERVAL)
+        a->values[o - a->verb->options] = o->kind == OPT_SECRET ? hide(value) : value;
+    else if (!str_to_i64(str_of(value), &a->watch_s) || a->watch_s < 1 || a->watch_s > WATCH_MAX_S)
+        return err_set(err, ERR_INVALID, "--%s %s: seconds from 1 to %d are wanted", o->name, value,
+                       WATCH_MAX_S);
+    return 0;
+}
+
+static int check_complete(struct admin *a, struct err *err)
+{
+    const struct admin_verb *v = a->verb;
+    for (const struct admin_option *o = v->options; o->name; o++)
+        if (o->kind == OPT_REQUIRED && !admin_has(a, o->letter))
+            return err_set(err, ERR_INVALID, "%s: -%c (%s) is missing", v->name, o->letter, o->name);
+    if (a->namesrv_text && a->namesrv_text[0] != '\0') {
+        int rc = namesrv_list_open(a->namesrv_text, &a->namesrv_list, err);
+        return rc == 0 ? 0 : err_set(err, rc, "-n (namesrvAddr, or NAMESRV_ADDR): %s", err->text);
+    }
+    if (v->flags & VERB_NAMESRV)
+        return err_set(err, ERR_INVALID, "no nameserver: give -n host:port or set NAMESRV_ADDR");
+    return 0;
+}
+
+int admin_read_options(struct admin *a, char **words, struct err *err)
+{
+    a->namesrv_text = getenv("NAMESRV_ADDR");
+    for (const char *word; (word = *words++);) {
+        size_t len = strcspn(word, "="); /* --topic=T */
+        const struct admin_option *o = find_option(a->verb, (struct str){word, len});
+        if (!o || (o->kind == OPT_FLAG && word[len]))
+            return err_set(err, ERR_INVALID, "%s has no option \"%s\"; mqadmin %s -h lists them",
+                           a->verb->name, word, a->verb->name);
+        if (o == &help) {
+            a->help = true;
+            return 0;
+        }
+        bool bare_watch =
+            o == &watch && (!*words || (**words == '-' && !isdigit((unsigned char)(*words)[1])));
+        bool bare_boolean = o->kind == OPT_BOOLEAN && (!*words || **words == '-');
+        const char *value = o->kind == OPT_FLAG ? ""
+                            : word[len]         ? word + len + 1
+                            : bare_watch        ? "2"
+                            : bare_boolean      ? "true"
+                                                : *words++;
+        /* `-v $EMPTY --dry-run` in a script must not become a real run with the value "--dry-run". */
+        if (!value || strcmp(value, "--dry-run") == 0)
+            return err_set(err, ERR_INVALID, "%s wants a value", word);
+        int rc = take_option(a, o, value, err);
+        if (rc != 0)
+            return rc;
+    }
+    return check_complete(a, err);
+}
+
+/* ---- values ---- */
+
+const char *admin_value(const struct admin *a, char letter)
+{
+    for (int i = 0; a->verb->options[i].letter != 0; i++)
+        if (a->verb->options[i].letter == letter)
+            return a->values[i];
+    return NULL;
+}
+
+bool admin_has(const struct admin *a, char letter)
+{
+    return admin_value(a, letter);
+}
+
+int admin_number(const struct admin *a, char letter, int64_t def, int64_t min, int64_t max, int64_t *out,
+                 struct err *err)
+{
+    const char *text = admin_value(a, letter);
+    *out = def;
+    if (!text)
+        return 0;
+    if (!str_to_i64(str_of(text), out) || *out < min || *out > max)
+        return err_set(err, ERR_INVALID, "-%c %s: a number from %lld to %lld is wanted", letter, text,
+                       (long long)min, (long long)max);
+    return 0;
+}
+
+int admin_moment(const struct admin *a, char letter, int64_t def, int64_t *out_ms, struct err *err)
+{
+    const char *text = admin_value(a, letter);
+    struct moment moment = {.ms = def};
+    if (text && moment_read(text, &moment, err) != 0)
+        return err_set(err, ERR_INVALID, "-%c %s is no time: %s", letter, text, err->text);
+    if (moment.understood[0] != '\0')
+        escape_fprintf(stderr, "mqadmin: -%c %s is %s\n", letter, text, moment.understood);
+    *out_ms = moment.ms;
+    return 0;
+}
+
+int admin_period(const struct admin *a, char begin_letter, int64_t *begin_ms, int64_t *end_ms,
+                 struct err *err)
+{
+    int rc = admin_moment(a, begin_letter, 0, begin_ms, err);
+    rc = rc != 0 ? rc : admin_moment(a, 'e', INT64_MAX, end_ms, err);
+    if (rc == 0 && *end_ms < *begin_ms)
+        return err_set(err, ERR_INVALID, "endTimestamp is before beginTimestamp");
+    return rc;
+}
+
+int admin_bool(const struct admin *a, char letter, bool def, bool *out, struct err *err)
+{
+    const char *text = admin_value(a, letter);
+    *out = text ? strcasecmp(text, "true") == 0 : def;
+    if (text && !*out && strcasecmp(text, "false") != 0)
+        return err_set(err, ERR_INVALID, "-%c %s: true or false is wanted", letter, text);
+    return 0;
+}
+
+bool admin_allows(const struct admin *a, char letter, const char *value)
+{
+    return !admin_has(a, letter) || strcmp(admin_value(a, letter), value) == 0;
+}
+
+bool admin_next_item(const char **list, const char *between, struct str *item)
+{
+    *list += strspn(*list, between);
+    *item = (struct str){*list, strcspn(*list, between)};
+    *list += item->len;
+    return item->len > 0;
+}

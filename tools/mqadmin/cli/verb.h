@@ -1,0 +1,97 @@
+/*
+ * verb.h - what a verb of mqadmin is: a row and a function. The command line, help, shell completion and the manual are
+ * all made from the rows. tools/README.md says how to add one.
+ */
+#ifndef TOOLS_MQADMIN_VERB_H
+#define TOOLS_MQADMIN_VERB_H
+
+#include <stdio.h>
+
+#include "admin/site.h"
+#include "common/rpc/namesrv_list.h"
+
+#define ADMIN_OPTIONS_MAX 16u /* of a verb, and the empty one that ends them */
+#define ADMIN_VERBS_MAX   16u /* of a subject, and the NULL that ends them */
+
+enum option_kind {
+    OPT_FLAG,     /* has no value */
+    OPT_VALUE,    /* has one, and may be left out */
+    OPT_BOOLEAN,  /* true or false, and may be left out; given without a value, it is true */
+    OPT_REQUIRED, /* has one, and must be given */
+    OPT_SECRET,   /* as OPT_VALUE, and its value is wiped from the process list */
+    OPT_INTERVAL, /* RocketMQ's name for --watch */
+};
+
+struct admin_option {
+    char letter; /* by which the verb asks for it; not n or h */
+    const char *name;
+    enum option_kind kind;
+    const char *meaning; /* with the default in parentheses */
+};
+
+enum verb_flags {
+    VERB_READS = 0,   /* has --watch, and cannot change the cluster: dry_run.h */
+    VERB_CHANGES = 1, /* has --dry-run, which prints the requests that it would make instead of its output */
+    VERB_PLANS = 2,   /* with VERB_CHANGES: in a dry run it says by itself what would happen */
+    VERB_NAMESRV = 4, /* is of no use without a nameserver */
+    /* It needs all broker groups, of the cluster -c if that is given, unless -b names one: whole.h. */
+    VERB_OF_CLUSTER = 8,
+    VERB_OF_TOPIC = 16, /* the same, but with -t only those that have this topic */
+};
+
+/* One call of a verb. */
+struct admin {
+    const struct admin_verb *verb;
+    const char *values[ADMIN_OPTIONS_MAX]; /* by position among the verb's options */
+    struct addresses namesrv;
+    const char *namesrv_text;
+    struct namesrv_list *namesrv_list; /* or NULL; first_ping.h takes `namesrv` from it */
+    uint32_t namesrv_edition;
+    const char *key_file, *tls_file; /* or NULL */
+    bool json, dry_run, help;
+    int64_t watch_s; /* 0: once */
+    int exit_status; /* set by a verb that succeeds and has bad news; 1 and 2 are for errors */
+    struct asker *asker;
+    struct report *report;  /* of report.c */
+    struct admin_out *held; /* of dry_run.c: an array of the requests held back */
+};
+
+struct admin_verb {
+    const char *name, *meaning;
+    int (*run)(struct admin *a, struct err *err); /* 0, or ERR_* with words */
+    unsigned flags;
+    struct admin_option options[ADMIN_OPTIONS_MAX];
+};
+
+/* The verbs of one file. */
+struct admin_subject {
+    const char *title;
+    const struct admin_verb *verbs[ADMIN_VERBS_MAX];
+};
+
+/* The options of a verb for `at` from 0 on, its own and then those that verbs share; NULL behind the last. */
+const struct admin_option *admin_option_at(const struct admin_verb *v, uint32_t at);
+/* Verbs and long options may be written in any case. */
+bool admin_same_name(struct str word, const char *name);
+/* Fill `a` from the words behind a->verb on the command line, which end with NULL. ERR_INVALID says what is wrong. */
+int admin_read_options(struct admin *a, char **words, struct err *err) MUSTCHECK;
+
+/* Value of an option or NULL. */
+const char *admin_value(const struct admin *a, char letter);
+bool admin_has(const struct admin *a, char letter);
+/* A whole number; absent: def. ERR_INVALID names the option. */
+int admin_number(const struct admin *a, char letter, int64_t def, int64_t min, int64_t max, int64_t *out,
+                 struct err *err) MUSTCHECK;
+/* A time in a form of common/text/moment.h; absent: def. How it was understood is printed on stderr. */
+int admin_moment(const struct admin *a, char letter, int64_t def, int64_t *out_ms, struct err *err) MUSTCHECK;
+/* The moments of -`begin_letter` (0) and -e (INT64_MAX). ERR_INVALID also when they run backwards. */
+int admin_period(const struct admin *a, char begin_letter, int64_t *begin_ms, int64_t *end_ms,
+                 struct err *err) MUSTCHECK;
+/* "true" or "false"; absent: def. */
+int admin_bool(const struct admin *a, char letter, bool def, bool *out, struct err *err) MUSTCHECK;
+/* An option that narrows something down is absent, or has this value. */
+bool admin_allows(const struct admin *a, char letter, const char *value);
+/* Take the next item from a list in which any of the characters `between` separate them. False: none is left. */
+bool admin_next_item(const char **list, const char *between, struct str *item);
+
+#endif

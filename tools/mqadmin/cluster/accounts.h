@@ -1,0 +1,40 @@
+/*
+ * accounts.h - what the verbs for users (users.c), for rules (acl.c) and for copying both (accounts_copy.c) share.
+ *
+ * Each broker group has a table of its own, so -c goes to all of them. Every change can be repeated, for example after
+ * a group was down. The requests are in docs/internals/formats/accounts.md.
+ */
+#ifndef TOOLS_MQADMIN_ACCOUNTS_H
+#define TOOLS_MQADMIN_ACCOUNTS_H
+
+#include "tools/mqadmin/cli/each.h"
+#include "tools/mqadmin/cli/report.h"
+
+#define ACCOUNTS_CHANGES (VERB_CHANGES | VERB_OF_CLUSTER)
+#define ACCOUNTS_READS   (VERB_READS | VERB_OF_CLUSTER)
+
+/* Begins *q with this field, unless its value is empty, and returns q. */
+struct remoting_out *accounts_request(struct remoting_out *q, int32_t code, const char *key,
+                                      struct str value);
+/* json_free(*doc), also after an error. It is NULL when the answer has no body, which means "there is none". */
+int accounts_load(struct admin *a, const struct route_broker *b, struct remoting_out *q,
+                  struct json_doc **doc, struct err *err) MUSTCHECK;
+/* The same for a user. It is an error that there is none, or that a password that is wanted does not come. */
+int accounts_load_user(struct admin *a, const struct route_broker *b, struct str name, bool with_password,
+                       struct json_doc **doc, struct err *err) MUSTCHECK;
+/* As each_tell, but the line also has the broker's remark, such as "there was no such user". */
+each_group_fn accounts_tell;
+
+/* ERR_INVALID when the option is given, but as an empty list. An unset variable in a script must not widen a rule to
+ * all addresses, or delete all rules. */
+int accounts_refuse_empty(const struct admin *a, char letter, struct err *err) MUSTCHECK;
+/* A member for the value of an option, a text or a list with commas; nothing for NULL. */
+void accounts_put_option(struct jw *w, const char *key, const char *value);
+void accounts_put_list_option(struct jw *w, const char *key, const char *list);
+
+const struct json *accounts_first(const struct json *list); /* NULL for NULL */
+/* People see "a,b"; JSON has the list. */
+void accounts_report_list(struct admin *a, const struct json *list, const char *if_empty);
+void accounts_report_broker(struct admin *a, const struct route_broker *b);
+
+#endif

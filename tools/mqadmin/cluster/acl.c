@@ -1,0 +1,182 @@
+/* acl.c - give rules to users and roles, delete and show them (docs/security/acl.md). */
+#include "common/json/json_put.h"
+#include "tools/mqadmin/cluster/accounts.h"
+
+/* ---- changing rules ---- */
+
+static int put_rules(struct admin *a, int32_t code, const char *done, struct err *err)
+{
+    if (accounts_refuse_empty(a, 'i', err) != 0)
+        return err->code;
+    struct admin_out body;
+    struct jw *w = &body.w;
+    admin_out_begin(&body);
+    jw_object(w);
+    accounts_put_option(w, "subject", admin_value(a, 's'));
+    jw_key(w, "policies");
+    jw_array(w);
+    jw_object(w);
+    accounts_put_option(w, "policyType", admin_value(a, 'p'));
+    jw_key(w, "entries");
+    jw_array(w);
+    const char *resources = admin_value(a, 'r');
+    for (struct str resource; admin_next_item(&resources, ", ", &resource);) {
+        jw_object(w);
+        jw_put_str(w, "resource", resource);
+        accounts_put_list_option(w, "actions", admin_value(a, 'a'));
+        accounts_put_list_option(w, "sourceIps", admin_value(a, 'i'));
+        accounts_put_option(w, "decision", admin_value(a, 'd'));
+        jw_end_object(w);
+    }
+    jw_end_array(w);
+    jw_end_object(w);
+    jw_end_array(w);
+    jw_end_object(w);
+    struct remoting_out q;
+    accounts_request(&q, code, "subject", str_of(admin_value(a, 's')));
+    int rc = each_target(a, accounts_tell, &(struct errand){&q, admin_out_text(&body), done, ""}, err);
+    bld_drop(&body.text);
+    return rc;
+}
+
+static int create_acl(struct admin *a, struct err *err)
+{
+    return put_rules(a, AUTH_CREATE_ACL, "create acl", err);
+}
+
+static int update_acl(struct admin *a, struct err *err)
+{
+    return put_rules(a, AUTH_UPDATE_ACL, "update acl", err);
+}
+
+/* A request names one resource, or none for all. */
+static int delete_rules(struct admin *a, const struct route_broker *b, void *arg, struct err *err)
+{
+    (void)arg;
+    const char *resources = admin_has(a, 'r') ? admin_value(a, 'r') : "";
+    struct str resource;
+    admin_next_item(&resources, ", ", &resource);
+    int rc;
+    do {
+        struct remoting_out q;
+        accounts_request(&q, AUTH_DELETE_ACL, "resource", resource);
+        remoting_put_str(&q, "subject", str_of(admin_value(a, 's')));
+        if (admin_has(a, 'p'))
+            remoting_put_str(&q, "policyType", str_of(admin_value(a, 'p')));
+        rc = accounts_tell(a, b, &(struct errand){.q = &q, .before = "delete acl"}, err);
+    } while (rc == 0 && admin_next_item(&resources, ", ", &resource));
+    return rc;
+}
+
+static int delete_acl(struct admin *a, struct err *err)
+{
+    if (admin_has(a, 'p') && !admin_has(a, 'r'))
+        return err_set(err, ERR_INVALID,
+                       "-p needs -r: without it the rules of both policy types are deleted");
+    int rc = accounts_refuse_empty(a, 'r', err);
+    return rc != 0 ? rc : each_target(a, delete_rules, NULL, err);
+}
+
+#define SUBJECT_OPTIONS                                                       \
+    TARGET_OPTIONS, {'s', "subject", OPT_REQUIRED, "User:NAME or Role:NAME"}, \
+        {'p', "policyType", OPT_VALUE,                                        \
+         "Custom, or Default for rules that count where no Custom one does (Custom)"}
+#define RULE_OPTIONS                                                                                        \
+    SUBJECT_OPTIONS,                                                                                        \
+        {'r', "resources", OPT_REQUIRED, "such as Topic:orders,Group:billing*,Cluster:*; a rule for each"}, \
+        {'a', "actions", OPT_REQUIRED, "some of Pub,Sub,Create,Update,Delete,Get,List; or All"},            \
+        {'i', "sourceIp", OPT_VALUE, "only from these addresses or ranges, such as 10.1.0.0/16,::1 (all)"}, \
+        {'d', "decision", OPT_REQUIRED, "Allow or Deny"}
+
+static const struct admin_verb create_acl_verb = {
+    "createAcl",
+    "Give rules to a user or a role; each replaces the one for the same resource",
+    create_acl,
+    ACCOUNTS_CHANGES,
+    {RULE_OPTIONS}};
+static const struct admin_verb update_acl_verb = {
+    "updateAcl", "The same as createAcl", update_acl, ACCOUNTS_CHANGES, {RULE_OPTIONS}};
+static const struct admin_verb delete_acl_verb = {
+    "deleteAcl",
+    "Delete rules of a user or a role; a role goes with its last rule",
+    delete_acl,
+    ACCOUNTS_CHANGES,
+    {SUBJECT_OPTIONS, {'r', "resources", OPT_VALUE, "only the rules for these (all)"}}};
+
+/* ---- showing rules ---- */
+
+static void report_acl(struct admin *a, const struct route_broker *b, const struct json *acl)
+{
+    for (const struct json *policy = accounts_first(json_get(acl, "policies")); policy;
+         policy = policy->next) {
+        for (const struct json *rule = accounts_first(json_get(policy, "entries")); rule; rule = rule->next) {
+            report_str(a, json_get_str(acl, "subject"));
+            report_str(a, json_get_str(policy, "policyType"));
+            report_str(a, json_get_str(rule, "resource"));
+            accounts_report_list(a, json_get(rule, "actions"), "-");
+            accounts_report_list(a, json_get(rule, "sourceIps"), "*");
+            report_str(a, json_get_str(rule, "decision"));
+            accounts_report_broker(a, b);
+        }
+    }
+}
+
+/* arg: the request, for one subject or for a list. */
+static int show_rules(struct admin *a, const struct route_broker *b, void *arg, struct err *err)
+{
+    struct json_doc *doc;
+    int rc = accounts_load(a, b, arg, &doc, err);
+    if (doc && json_root(doc)->type == JSON_OBJECT)
+        report_acl(a, b, json_root(doc));
+    else if (doc)
+        for (const struct json *acl = json_root(doc)->first; acl; acl = acl->next)
+            report_acl(a, b, acl);
+    json_free(doc);
+    return rc;
+}
+
+static int show_all_rules(struct admin *a, struct remoting_out *q, struct err *err)
+{
+    static const struct column columns[] = {
+        {"#Subject", "subject", -16},    {"#PolicyType", "policyType", -11},
+        {"#Resource", "resource", -22},  {"#Actions", "actions", -16},
+        {"#SourceIp", "sourceIps", -18}, {"#Decision", "decision", -9},
+        {"#Broker", "broker", 0},        {0}};
+    report_table(a, NULL, columns);
+    return each_target(a, show_rules, q, err);
+}
+
+static int get_acl(struct admin *a, struct err *err)
+{
+    struct remoting_out q;
+    accounts_request(&q, admin_has(a, 's') ? AUTH_GET_ACL : AUTH_LIST_ACL, "subject",
+                     str_of(admin_value(a, 's')));
+    return show_all_rules(a, &q, err);
+}
+
+static int list_acl(struct admin *a, struct err *err)
+{
+    struct remoting_out q;
+    accounts_request(&q, AUTH_LIST_ACL, "subjectFilter", str_of(admin_value(a, 's')));
+    if (admin_has(a, 'r'))
+        remoting_put_str(&q, "resourceFilter", str_of(admin_value(a, 'r')));
+    return show_all_rules(a, &q, err);
+}
+
+static const struct admin_verb get_acl_verb = {
+    "getAcl",
+    "Show the rules of a user or a role",
+    get_acl,
+    ACCOUNTS_READS,
+    {TARGET_OPTIONS, {'s', "subject", OPT_VALUE, "User:NAME or Role:NAME (all)"}}};
+static const struct admin_verb list_acl_verb = {
+    "listAcl",
+    "List the rules of all users and roles",
+    list_acl,
+    ACCOUNTS_READS,
+    {TARGET_OPTIONS,
+     {'s', "subject", OPT_VALUE, "only of subjects with this text, such as Role:"},
+     {'r', "resource", OPT_VALUE, "only for resources with this text"}}};
+
+const struct admin_subject acl_verbs = {
+    "Rules and roles", {&create_acl_verb, &update_acl_verb, &delete_acl_verb, &get_acl_verb, &list_acl_verb}};

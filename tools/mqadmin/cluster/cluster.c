@@ -1,0 +1,255 @@
+/* cluster.c - the figures of brokers (clusterList, brokerStatus), and the verbs that make them clean up. */
+#include <stdlib.h>
+
+#include "admin/absent.h"
+#include "common/auth/exposure.h"
+#include "common/base/clock.h"
+#include "tools/mqadmin/cli/each.h"
+#include "tools/mqadmin/cli/report.h"
+
+#define HOUR_MS   3600000.0
+#define KEY_WIDTH 32
+
+/* The member "table" has the figures, all as texts. */
+static int load_figures(struct admin *a, const char *address, struct json_doc **out, struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
+    return admin_address_json(a, address, &q, out, err);
+}
+
+/* ---- clusterList ---- */
+
+static const struct column rate_columns[] = {{"#Cluster Name", "cluster", -22},
+                                             {"#Broker Name", "brokerName", -22},
+                                             {"#BID", "brokerId", -4},
+                                             {"#Addr", "address", -21},
+                                             {NULL, "answers", 0},
+                                             {NULL, "runtime", 0},
+                                             {"#Version", NULL, -16},
+                                             {"#InTPS(LOAD)", NULL, 16},
+                                             {"#OutTPS(LOAD)", NULL, 16},
+                                             {"#Timer(Progress)", NULL, -22},
+                                             {"#PCWait(ms)", NULL, 11},
+                                             {"#Hour", NULL, -12},
+                                             {"#SPACE", NULL, -8},
+                                             {"#ACTIVATED", NULL, 10},
+                                             {0}};
+
+static void report_rates(struct admin *a, const struct json *t)
+{
+    double earliest_ms = admin_double(t, "earliestMessageTimeStamp");
+    report_str(a, t ? json_get_str(t, "brokerVersionDesc") : STR("NO_ANSWER"));
+    report_fmt(a, "%.2f(%.0f,%.0fms)", admin_double(t, "putTps"), admin_double(t, "sendThreadPoolQueueSize"),
+               admin_double(t, "sendThreadPoolQueueHeadWaitTimeMills"));
+    report_fmt(a, "%.2f(%.0f,%.0fms)", admin_double(t, "getTransferredTps"),
+               admin_double(t, "pullThreadPoolQueueSize"),
+               admin_double(t, "pullThreadPoolQueueHeadWaitTimeMills"));
+    report_fmt(a, "%.0f-%.0f(%.1fw, %.1f, %.1f)", admin_double(t, "timerReadBehind"),
+               admin_double(t, "timerOffsetBehind"), admin_double(t, "timerCongestNum") / 10000,
+               admin_double(t, "timerEnqueueTps"), admin_double(t, "timerDequeueTps"));
+    report_i64(a, json_get_i64(t, "pageCacheLockTimeMills", 0));
+    report_double(a, earliest_ms > 0 ? ((double)clock_wall_ms() - earliest_ms) / HOUR_MS : 0);
+    report_fmt(a, "%.4f", admin_double(t, "commitLogDiskRatio"));
+    report_bool(a, json_get_bool(t, "brokerActive", false));
+}
+
+static const struct column total_columns[] = {{"#Cluster Name", "cluster", -16},
+                                              {"#Broker Name", "brokerName", -32},
+                                              {NULL, "brokerId", 0},
+                                              {NULL, "address", 0},
+                                              {NULL, "answers", 0},
+                                              {NULL, "runtime", 0},
+                                              {"#InTotalYest", NULL, 14},
+                                              {"#OutTotalYest", NULL, 14},
+                                              {"#InTotalToday", NULL, 14},
+                                              {"#OutTotalToday", NULL, 14},
+                                              {0}};
+
+static void report_totals(struct admin *a, const struct json *t)
+{
+    double in = admin_double(t, "msgPutTotalTodayMorning"), out = admin_double(t, "msgGetTotalTodayMorning");
+    report_fmt(a, "%.0f", in - admin_double(t, "msgPutTotalYesterdayMorning"));
+    report_fmt(a, "%.0f", out - admin_double(t, "msgGetTotalYesterdayMorning"));
+    report_fmt(a, "%.0f", admin_double(t, "msgPutTotalTodayNow") - in);
+    report_fmt(a, "%.0f", admin_double(t, "msgGetTotalTodayNow") - out);
+}
+
+/* The replicas that are exposed in one way. */
+struct exposed {
+    uint32_t count;
+    const char *first; /* its address */
+};
+
+static void report_exposed(struct admin *a, const struct exposed exposed[EXPOSURES])
+{
+    for (enum exposure how = 0; how < EXPOSURES; how++) {
+        const struct exposure_words *words = &exposure_words[how];
+        if (exposed[how].count == 0)
+            continue;
+        report_note(a, "\n%s: %s at %s", words->weight, words->name, exposed[how].first);
+        if (exposed[how].count > 1)
+            report_note(a, " and %u more", exposed[how].count - 1);
+        report_note(a, ": %s;\n  %s\n", words->meaning, words->remedy);
+    }
+}
+
+/* A replica that answers but refuses, such as one that wants a key, leaves its reason in `refusal`. */
+static void list_replica(struct admin *a, const struct route_broker *b, const struct route_replica *r,
+                         struct exposed exposed[EXPOSURES], struct err *refusal)
+{
+    struct json_doc *doc;
+    struct err err;
+    int rc = load_figures(a, r->address, &doc, &err);
+    if (rc == ERR_IO)
+        *refusal = err;
+    const struct json *t = rc == 0 ? json_get(json_root(doc), "table") : NULL;
+    report_text(a, b->cluster);
+    report_text(a, b->name);
+    report_i64(a, r->id);
+    report_text(a, r->address);
+    report_bool(a, t);
+    report_node(a, t);
+    if (admin_has(a, 'm'))
+        report_totals(a, t);
+    else
+        report_rates(a, t);
+    for (enum exposure how = 0; how < EXPOSURES; how++)
+        if (json_get_bool(t, exposure_words[how].figure, false) && exposed[how].count++ == 0)
+            exposed[how].first = r->address;
+    json_free(doc);
+}
+
+static int by_cluster(const void *a, const void *b)
+{
+    const struct route_broker *x = a, *y = b;
+    int order = strcmp(x->cluster, y->cluster);
+    return order != 0 ? order : strcmp(x->name, y->name);
+}
+
+static int cluster_list(struct admin *a, struct err *err)
+{
+    struct route *c;
+    int rc = admin_cluster_named(a, admin_value(a, 'c'), &c, err);
+    if (rc != 0)
+        return rc;
+    qsort(c->brokers, c->broker_count, sizeof c->brokers[0], by_cluster);
+    report_table(a, NULL, admin_has(a, 'm') ? total_columns : rate_columns);
+    struct exposed exposed[EXPOSURES] = {0};
+    struct err refusal = {0};
+    for (const struct route_broker *b = c->brokers; b < c->brokers + c->broker_count; b++)
+        for (uint32_t i = 0; i < b->replica_count; i++)
+            list_replica(a, b, &b->replicas[i], exposed, &refusal);
+    if (refusal.text[0] != '\0')
+        report_note(a, "\n%s\n", refusal.text);
+    report_exposed(a, exposed);
+    free(c);
+    struct err which;
+    if (absent_check(admin_site(a), admin_value(a, 'c'), NULL, &which) != 0)
+        report_note(a, "\n%s\n", which.text);
+    return 0;
+}
+
+static const struct admin_verb cluster_list_verb = {
+    "clusterList",
+    "List all brokers of all clusters",
+    cluster_list,
+    VERB_READS | VERB_NAMESRV,
+    {{'m', "moreStats", OPT_FLAG, "totals of yesterday and today instead of rates"},
+     {'i', "interval", OPT_INTERVAL, "print again every so many seconds"},
+     {'c', "clusterName", OPT_VALUE, "this cluster only"}}};
+
+/* ---- brokerStatus ---- */
+
+static int show_figures(struct admin *a, const struct route_broker *b, const struct route_replica *r,
+                        struct err *err)
+{
+    static const struct column columns[] = {{NULL, "address", 0}, {NULL, "runtime", 0}, {0}};
+    struct json_doc *doc;
+    int rc = load_figures(a, r->address, &doc, err);
+    if (rc != 0)
+        return rc;
+    const struct json *figures = json_get(json_root(doc), "table");
+    char prefix[sizeof r->address + 1] = "";
+    if (b->name[0])
+        snprintf(prefix, sizeof prefix, "%-24s ", r->address);
+    report_table(a, NULL, columns);
+    report_text(a, r->address);
+    report_node(a, figures);
+    report_members(a, prefix, KEY_WIDTH, ": ", figures);
+    json_free(doc);
+    return 0;
+}
+
+static int broker_status(struct admin *a, struct err *err)
+{
+    return each_replica(a, show_figures, err);
+}
+
+static const struct admin_verb broker_status_verb = {"brokerStatus",
+                                                     "Show all figures of each replica",
+                                                     broker_status,
+                                                     VERB_READS | VERB_OF_CLUSTER,
+                                                     {TARGET_OPTIONS}};
+
+/* ---- cleaning up ---- */
+
+#define CLEAN_OPTIONS \
+    {'b', "brokerAddr", OPT_VALUE, "at this broker only"}, {'c', "cluster", OPT_VALUE, "in this cluster only"}
+
+static int clean(struct admin *a, int32_t code, struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, code, 0, false);
+    struct route *groups = NULL;
+    int rc = admin_has(a, 'b') ? admin_targets(a, &groups, err)
+                               : admin_cluster_named(a, admin_value(a, 'c'), &groups, err);
+    rc = rc != 0 ? rc : each_group(a, groups, each_tell, &(struct errand){.q = &q}, err);
+    if (rc == 0) {
+        report_field(a, "", "result");
+        report_text(a, "success");
+    }
+    free(groups);
+    return rc;
+}
+
+static int delete_expired_log(struct admin *a, struct err *err)
+{
+    return clean(a, DELETE_EXPIRED_COMMITLOG, err);
+}
+
+static const struct admin_verb delete_expired_commit_log_verb = {
+    "deleteExpiredCommitLog",
+    "Delete expired messages now, whatever the hour",
+    delete_expired_log,
+    VERB_CHANGES | VERB_OF_CLUSTER,
+    {CLEAN_OPTIONS}};
+
+static int clean_expired_cq(struct admin *a, struct err *err)
+{
+    return clean(a, CLEAN_EXPIRED_CONSUMEQUEUE, err);
+}
+
+static const struct admin_verb clean_expired_cq_verb = {
+    "cleanExpiredCQ",
+    "Drop the index of expired messages; our brokers do that by themselves",
+    clean_expired_cq,
+    VERB_CHANGES,
+    {CLEAN_OPTIONS}};
+
+static int clean_unused_topic(struct admin *a, struct err *err)
+{
+    return clean(a, CLEAN_UNUSED_TOPIC, err);
+}
+
+static const struct admin_verb clean_unused_topic_verb = {
+    "cleanUnusedTopic",
+    "Drop the index of deleted topics; our brokers do that by themselves",
+    clean_unused_topic,
+    VERB_CHANGES,
+    {CLEAN_OPTIONS}};
+
+const struct admin_subject cluster_verbs = {"Brokers",
+                                            {&cluster_list_verb, &broker_status_verb,
+                                             &delete_expired_commit_log_verb, &clean_expired_cq_verb,
+                                             &clean_unused_topic_verb}};

@@ -1,0 +1,160 @@
+/*
+ * members.c - addReplica, removeReplica, replaceReplica. The group makes the change; we only repeat the request
+ * until the answer is "done". That is harmless, and begins the change anew if a leader died before it was committed.
+ */
+#include "common/base/clock.h"
+#include "common/base/escape.h"
+#include "common/protocol/codes.h"
+#include "tools/mqadmin/cli/ask.h"
+#include "tools/mqadmin/cli/report.h"
+#include "tools/mqadmin/cluster/raft.h"
+
+#define POLL_MS      100u
+#define TELL_MS      2000u  /* a change that takes longer says what it waits for */
+#define REFUSED_MS   3000u  /* "busy" is tried again so long: a new leader has yet to hear from all */
+#define NO_ANSWER_MS 30000u /* we give up when no leader has answered for so long */
+#define WAIT_S       3600
+#define WAIT_MAX_S   (7 * 86400)
+
+struct progress {
+    bool done;
+    bool was_member; /* by any answer so far, the replica to be removed */
+    char waits_for[128];
+};
+
+static int read_progress(struct answer *r, struct progress *out, struct err *err)
+{
+    struct json_doc *doc;
+    int rc = site_parse(r, &doc, err);
+    if (rc != 0)
+        return rc;
+    out->done = json_get_bool(json_root(doc), "done", false);
+    out->was_member |= json_get_bool(json_root(doc), "wasMember", true);
+    if (!str_copy(json_get_str(json_root(doc), "waitsFor"), out->waits_for, sizeof out->waits_for))
+        out->waits_for[0] = '\0';
+    json_free(doc);
+    return 0;
+}
+
+/*
+ * ERR_INVALID: refused for good. ERR_BUSY: for now. ERR_NO_PERMISSION: not with our key.
+ * Other errors: no leader has answered.
+ */
+static int ask_change(struct admin *a, const char *address, struct progress *out, struct err *err)
+{
+    struct remoting_out q;
+    struct answer r;
+    remoting_request(&q, REMOTING_JSON, RAFT_MEMBERS, 0, false);
+    if (admin_has(a, 'a'))
+        remoting_put_str(&q, "add", str_of(admin_value(a, 'a')));
+    if (admin_has(a, 'r'))
+        remoting_put_str(&q, "remove", str_of(admin_value(a, 'r')));
+    int rc = ask(a->asker, address, &q, NULL, 0, &r, err);
+    if (rc != 0)
+        return rc;
+    if (r.code == RC_SUCCESS)
+        return read_progress(&r, out, err);
+    bool for_good = r.code == RC_INVALID_PARAMETER || r.code == RC_NOT_SUPPORTED;
+    rc = for_good ? ERR_INVALID : r.code == RC_SYSTEM_BUSY ? ERR_BUSY : ERR_AGAIN;
+    if (r.code == RC_NO_PERMISSION)
+        rc = ERR_NO_PERMISSION;
+    err_set(err, rc, "%s refuses: %.*s", address, (int)r.remark.len, r.remark.len > 0 ? r.remark.p : "");
+    answer_release(&r);
+    return rc;
+}
+
+/* The replicas are looked up each time: those that were there at first may have left. */
+static int ask_group(struct admin *a, struct progress *out, struct err *err)
+{
+    struct addresses replicas;
+    int rc = admin_find_replicas(a, &replicas, err);
+    if (rc != 0)
+        return rc;
+    for (uint32_t i = 0; i < replicas.count; i++) {
+        rc = ask_change(a, replicas.at[i], out, err);
+        if (rc == 0 || rc == ERR_INVALID || rc == ERR_BUSY)
+            break;
+    }
+    return rc;
+}
+
+static int ask_until_done(struct admin *a, uint64_t wait_ms, bool *was_member, struct err *err)
+{
+    struct progress now = {0}, told = {0};
+    uint64_t begun_ms = clock_mono_ms(), heard_ms = begun_ms;
+    for (bool first = true;; first = false) {
+        int rc = ask_group(a, &now, err);
+        *was_member = now.was_member;
+        uint64_t now_ms = clock_mono_ms();
+        if (rc == 0)
+            heard_ms = now_ms;
+        bool wrong = rc == ERR_INVALID || (first && rc != 0 && rc != ERR_BUSY && rc != ERR_AGAIN);
+        if (now.done || a->dry_run || wrong ||
+            now_ms > heard_ms + (rc == ERR_BUSY ? REFUSED_MS : NO_ANSWER_MS))
+            return rc;
+        if (rc == 0 && now_ms >= begun_ms + wait_ms)
+            return err_set(err, ERR_TIMEOUT, "not done yet: the group goes on with it, and waits for %s",
+                           now.waits_for);
+        if (now_ms > begun_ms + TELL_MS && strcmp(now.waits_for, told.waits_for) != 0) {
+            escape_fprintf(stderr, "waiting for %s\n", now.waits_for);
+            told = now;
+        }
+        while (clock_mono_ms() < now_ms + POLL_MS)
+            loop_turn(asker_loop(a->asker), POLL_MS);
+    }
+}
+
+static int change_replicas(struct admin *a, struct err *err)
+{
+    if (admin_has(a, 'b') && admin_has(a, 'r') &&
+        admin_is_replica(a, admin_value(a, 'b'), admin_value(a, 'r')))
+        return err_set(err, ERR_INVALID, "-b names the replica that leaves: name one that stays, or use -g");
+    int64_t wait_s;
+    bool was_member = false;
+    int rc = admin_number(a, 'w', WAIT_S, 0, WAIT_MAX_S, &wait_s, err);
+    rc = rc != 0 ? rc : ask_until_done(a, (uint64_t)wait_s * 1000, &was_member, err);
+    if (rc != 0)
+        return rc;
+    if (a->json)
+        printf("{\"done\":true}\n");
+    if (!a->json && admin_has(a, 'a'))
+        escape_printf("%s is a voter\n", admin_value(a, 'a'));
+    if (!a->json && admin_has(a, 'r'))
+        escape_printf("%s is %s\n", admin_value(a, 'r'),
+                      was_member ? "removed" : "not in this group: it has left before, or was never added");
+    return 0;
+}
+
+static const struct admin_verb add_replica_verb = {
+    "addReplica",
+    "Add a replica to a running group; it votes when it has caught up",
+    change_replicas,
+    VERB_CHANGES,
+    {{'b', "brokerAddr", OPT_VALUE, "address of a replica that stays in the group"},
+     {'g', "brokerName", OPT_VALUE, "name of the group, with -n"},
+     {'a', "add", OPT_REQUIRED, "n3-host:port: the new replica, as in its dLegerPeers"},
+     {'w', "wait", OPT_VALUE, "seconds to wait for the end of the change, which goes on without (3600)"}}};
+
+static const struct admin_verb remove_replica_verb = {
+    "removeReplica",
+    "Take a replica out of a running group",
+    change_replicas,
+    VERB_CHANGES,
+    {{'b', "brokerAddr", OPT_VALUE, "address of a replica that stays in the group"},
+     {'g', "brokerName", OPT_VALUE, "name of the group, with -n"},
+     {'r', "remove", OPT_REQUIRED, "n0, n1, ...: the replica that leaves"},
+     {'w', "wait", OPT_VALUE, "seconds to wait for the end of the change, which goes on without (3600)"}}};
+
+static const struct admin_verb replace_replica_verb = {
+    "replaceReplica",
+    "Add a replica and, when it has caught up, take another one out",
+    change_replicas,
+    VERB_CHANGES,
+    {{'b', "brokerAddr", OPT_VALUE, "address of a replica that stays in the group"},
+     {'g', "brokerName", OPT_VALUE, "name of the group, with -n"},
+     {'a', "add", OPT_REQUIRED, "n3-host:port: the new replica, as in its dLegerPeers"},
+     {'r', "remove", OPT_REQUIRED, "n0, n1, ...: the replica that leaves"},
+     {'w', "wait", OPT_VALUE, "seconds to wait for the end of the change, which goes on without (3600)"}}};
+
+const struct admin_subject members_verbs = {"Members of a group",
+                                            {&add_replica_verb, &remove_replica_verb, &replace_replica_verb}};

@@ -1,0 +1,248 @@
+/* namesrv.c - what nameservers keep by themselves: keys and values, the order of queues, who may be written to. */
+#include "tools/mqadmin/cluster/namesrv.h"
+
+#include "common/base/mem.h"
+#include "tools/mqadmin/cli/ask.h"
+#include "tools/mqadmin/cli/report.h"
+#include "tools/mqadmin/cluster/raft.h"
+
+#define ORDER_NAMESPACE "ORDER_TOPIC_CONFIG"
+
+/* ---- keys and values ---- */
+
+static void about_key(struct remoting_out *q, int32_t code, const char *namespace, const char *key)
+{
+    remoting_request(q, REMOTING_JSON, code, 0, false);
+    remoting_put_str(q, "namespace", str_of(namespace));
+    remoting_put_str(q, "key", str_of(key));
+}
+
+static int put_key(struct admin *a, const char *namespace, const char *key, struct str value, struct err *err)
+{
+    struct remoting_out q;
+    about_key(&q, PUT_KV_CONFIG, namespace, key);
+    remoting_put_str(&q, "value", value);
+    return admin_tell_namesrvs(a, &q, STR(""), err);
+}
+
+static int delete_key(struct admin *a, const char *namespace, const char *key, struct err *err)
+{
+    struct remoting_out q;
+    about_key(&q, DELETE_KV_CONFIG, namespace, key);
+    return admin_tell_namesrvs(a, &q, STR(""), err);
+}
+
+static int update_kv_config(struct admin *a, struct err *err)
+{
+    int rc = put_key(a, admin_value(a, 's'), admin_value(a, 'k'), str_of(admin_value(a, 'v')), err);
+    if (rc == 0)
+        report_done(a, a->namesrv_text, "create or update kv config to namespace success.");
+    return rc;
+}
+
+static const struct admin_verb update_kv_config_verb = {"updateKvConfig",
+                                                        "Store a value at all nameservers",
+                                                        update_kv_config,
+                                                        VERB_CHANGES | VERB_NAMESRV,
+                                                        {{'s', "namespace", OPT_REQUIRED, "namespace"},
+                                                         {'k', "key", OPT_REQUIRED, "key"},
+                                                         {'v', "value", OPT_REQUIRED, "value"}}};
+
+static int delete_kv_config(struct admin *a, struct err *err)
+{
+    int rc = delete_key(a, admin_value(a, 's'), admin_value(a, 'k'), err);
+    if (rc == 0)
+        report_done(a, a->namesrv_text, "delete kv config from namespace success.");
+    return rc;
+}
+
+static const struct admin_verb delete_kv_config_verb = {
+    "deleteKvConfig",
+    "Delete a value at all nameservers",
+    delete_kv_config,
+    VERB_CHANGES | VERB_NAMESRV,
+    {{'s', "namespace", OPT_REQUIRED, "namespace"}, {'k', "key", OPT_REQUIRED, "key"}}};
+
+/* ---- updateOrderConf ---- */
+
+int namesrv_get_order(struct admin *a, char **out, struct err *err)
+{
+    struct remoting_out q;
+    about_key(&q, GET_KV_CONFIG, ORDER_NAMESPACE, admin_value(a, 't'));
+    struct answer r;
+    int rc = admin_ask_namesrv(a, &q, &r, err);
+    if (rc != 0)
+        return rc;
+    struct str value = answer_str(&r, "value");
+    *out = mem_copy(value.p, value.len);
+    answer_release(&r);
+    return 0;
+}
+
+int namesrv_put_order(struct admin *a, struct str order, struct err *err)
+{
+    return put_key(a, ORDER_NAMESPACE, admin_value(a, 't'), order, err);
+}
+
+static int show_order(struct admin *a, struct err *err)
+{
+    char *order;
+    int rc = namesrv_get_order(a, &order, err);
+    if (rc != 0)
+        return rc;
+    report_note(a, "get orderConf success. topic=[%s], orderConf=[%s]\n", admin_value(a, 't'), order);
+    report_field(a, NULL, "orderConf");
+    report_text(a, order);
+    free(order);
+    return 0;
+}
+
+/* Java's producers can send nothing to a topic whose order they cannot read. */
+static bool is_order(const char *list)
+{
+    bool any = false;
+    for (struct str item; admin_next_item(&list, ";", &item); any = true) {
+        size_t name_len = strcspn(item.p, ":;");
+        if (name_len == 0 || name_len + 1 >= item.len ||
+            name_len + 1 + strspn(item.p + name_len + 1, "0123456789") != item.len)
+            return false;
+    }
+    return any;
+}
+
+static int set_order(struct admin *a, struct err *err)
+{
+    const char *order = admin_value(a, 'v');
+    if (!order || !is_order(order))
+        return err_set(err, ERR_INVALID, "-m put wants -v like broker-a:8;broker-b:8");
+    int rc = namesrv_put_order(a, str_of(order), err);
+    if (rc == 0)
+        report_done(a, a->namesrv_text, "update orderConf success. topic=[%s], orderConf=[%s]",
+                    admin_value(a, 't'), order);
+    return rc;
+}
+
+static int update_order_conf(struct admin *a, struct err *err)
+{
+    const char *method = admin_value(a, 'm');
+    if (strcmp(method, "get") == 0)
+        return show_order(a, err);
+    if (strcmp(method, "put") == 0)
+        return set_order(a, err);
+    if (strcmp(method, "delete") != 0)
+        return err_set(err, ERR_INVALID, "-m %s: get, put or delete is wanted", method);
+    int rc = delete_key(a, ORDER_NAMESPACE, admin_value(a, 't'), err);
+    if (rc == 0)
+        report_done(a, a->namesrv_text, "delete orderConf success. topic=[%s]", admin_value(a, 't'));
+    return rc;
+}
+
+static const struct admin_verb update_order_conf_verb = {
+    "updateOrderConf",
+    "Show, set or delete the order of an order topic's queues",
+    update_order_conf,
+    VERB_CHANGES | VERB_NAMESRV,
+    {{'t', "topic", OPT_REQUIRED, "topic name"},
+     {'m', "method", OPT_REQUIRED, "get, put or delete"},
+     {'v', "orderConf", OPT_VALUE, "with put: broker-a:8;broker-b:8"}}};
+
+/* ---- wipeWritePerm, addWritePerm ---- */
+
+static int change_write_perm(struct admin *a, int32_t code, const char *what, const char *count_field,
+                             struct err *err)
+{
+    const char *broker = admin_value(a, 'b');
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, code, 0, false);
+    remoting_put_str(&q, "brokerName", str_of(broker));
+    int rc = 0;
+    for (uint32_t i = 0; i < a->namesrv.count; i++) {
+        const char *address = a->namesrv.at[i];
+        struct answer r;
+        if (ask_ok(a->asker, address, &q, NULL, 0, &r, err) == 0)
+            report_done(a, address, "%s write perm of broker[%s] in name server[%s] OK, %lld", what, broker,
+                        address, (long long)answer_i64(&r, count_field, 0));
+        else
+            rc = err->code;
+        answer_release(&r);
+    }
+    return rc;
+}
+
+static int wipe_write_perm(struct admin *a, struct err *err)
+{
+    return change_write_perm(a, WIPE_WRITE_PERM_OF_BROKER, "wipe", "wipeTopicCount", err);
+}
+
+static const struct admin_verb wipe_write_perm_verb = {
+    "wipeWritePerm",
+    "Let routes say that a broker group cannot be written to",
+    wipe_write_perm,
+    VERB_CHANGES | VERB_NAMESRV,
+    {{'b', "brokerName", OPT_REQUIRED, "name of the group"}}};
+
+static int add_write_perm(struct admin *a, struct err *err)
+{
+    return change_write_perm(a, ADD_WRITE_PERM_OF_BROKER, "add", "addTopicCount", err);
+}
+
+static const struct admin_verb add_write_perm_verb = {
+    "addWritePerm",
+    "Let routes say that it can be written to again",
+    add_write_perm,
+    VERB_CHANGES | VERB_NAMESRV,
+    {{'b', "brokerName", OPT_REQUIRED, "name of the group"}}};
+
+/* Brokers remember each other, too. One that is told passes it on to the rest. */
+static void tell_brokers(struct admin *a, struct remoting_out *q)
+{
+    struct route *cluster;
+    struct err why;
+    if (admin_cluster_load(a, &cluster, &why) != 0)
+        return;
+    for (uint32_t i = 0; i < cluster->broker_count; i++)
+        if (admin_tell_group(a, &cluster->brokers[i], q, STR(""), &why) == 0)
+            break;
+    free(cluster);
+}
+
+/* A nameserver that has started since the group went down has nothing to forget. */
+static int clean_broker_metadata(struct admin *a, struct err *err)
+{
+    if (admin_has(a, 'b') || admin_has(a, 'l'))
+        return err_set(err, ERR_INVALID, "-b, -l: a single or living replica is taken out by removeReplica");
+    const char *broker = admin_value(a, 'g');
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, FORGET_BROKER, 0, false);
+    remoting_put_str(&q, "brokerName", str_of(broker));
+    int rc = err_set(err, ERR_NOT_FOUND, "no nameserver misses a broker named %s", broker);
+    for (uint32_t i = 0; i < a->namesrv.count; i++) {
+        const char *address = a->namesrv.at[i];
+        struct err why;
+        int failed = admin_tell(a, address, &q, STR(""), &why);
+        if (!failed) {
+            report_done(a, address, "clear broker %s metadata from %s success!", broker, address);
+            rc = rc == ERR_NOT_FOUND ? 0 : rc;
+        } else if (failed != ERR_NOT_FOUND) {
+            rc = err_set(err, failed, "%s", why.text);
+        }
+    }
+    tell_brokers(a, &q);
+    return rc;
+}
+
+static const struct admin_verb clean_broker_metadata_verb = {
+    "cleanBrokerMetadata",
+    "Say that a broker group that is down is gone for good",
+    clean_broker_metadata,
+    VERB_CHANGES | VERB_NAMESRV,
+    {{'g', "brokerName", OPT_REQUIRED, "name of the group; also -bn"},
+     {'c', "clusterName", OPT_VALUE, "changes nothing: no two groups have one name"},
+     {'b', "brokerControllerIdsToClean", OPT_VALUE, "refused: see removeReplica"},
+     {'l', "cleanLivingBroker", OPT_FLAG, "refused: see removeReplica"},
+     CONTROLLER_OPTION}};
+
+const struct admin_subject namesrv_verbs = {"Nameservers",
+                                            {&update_kv_config_verb, &delete_kv_config_verb,
+                                             &update_order_conf_verb, &wipe_write_perm_verb,
+                                             &add_write_perm_verb, &clean_broker_metadata_verb}};

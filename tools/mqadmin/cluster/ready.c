@@ -1,0 +1,193 @@
+/* ready.c - canStop and waitReady: the two questions of a rolling restart, for scripts. */
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/escape.h"
+#include "common/protocol/quorum.h"
+#include "tools/mqadmin/cli/ask.h"
+#include "tools/mqadmin/cli/report.h"
+
+#define EXIT_NO      3
+#define POLL_MS      100u
+#define DENIALS_MAX  10u /* in a row: a new group makes its first user a moment after its election */
+#define PROGRESS_MS  5000u
+#define WAIT_MAX_S   (7 * INT64_C(86400))
+#define READY_WAIT_S 600
+
+struct verdict {
+    bool yes;
+    char self[16], why[QUORUM_TEXT_MAX];
+};
+
+struct question {
+    const char *yes_key, *why_key; /* in the answer to RAFT_STATUS */
+    const char *yes_text, *no_text;
+    /* Decides from the leader's status, for a broker of an earlier release, whose answer lacks these keys. */
+    bool (*from_leader)(const struct json *leader, struct str id, char why[QUORUM_TEXT_MAX]);
+    int64_t wait_s;
+};
+
+static int ask_status(struct admin *a, const char *address, const char *key, struct json_doc **out,
+                      struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, RAFT_STATUS, 0, false);
+    if (key)
+        remoting_put_bool(&q, key, true);
+    return admin_address_json(a, address, &q, out, err);
+}
+
+/* ---- brokers of earlier releases ---- */
+
+static bool is_leader_of(const struct json *status, const struct json *own)
+{
+    return json_get_bool(status, "serving", false) &&
+           str_eq(json_get_str(status, "group"), json_get_str(own, "group")) &&
+           str_eq(json_get_str(status, "self"), json_get_str(own, "leader"));
+}
+
+/* A broker answers for the nameservers, so it can name the other replicas itself. NULL: no leader was found. */
+static struct json_doc *find_leader(struct admin *a, const struct addresses *broker, const struct json *own)
+{
+    struct route *cluster;
+    struct err err;
+    if (site_brokers((struct site){a->asker, broker}, &cluster, &err) != 0)
+        return NULL;
+    struct json_doc *found = NULL;
+    for (const struct route_broker *b = cluster->brokers; b < cluster->brokers + cluster->broker_count; b++) {
+        int leader = route_leader(b);
+        struct json_doc *doc;
+        if (found || leader < 0 || ask_status(a, b->replicas[leader].address, NULL, &doc, &err) != 0)
+            continue;
+        if (is_leader_of(json_root(doc), own))
+            found = doc;
+        else
+            json_free(doc);
+    }
+    free(cluster);
+    return found;
+}
+
+static void decide_from_leader(struct admin *a, const struct question *q, const struct addresses *broker,
+                               const struct json *own, struct verdict *v)
+{
+    char why[QUORUM_TEXT_MAX] = "no leader of the group can be reached";
+    bool leads = is_leader_of(own, own);
+    struct json_doc *doc = leads ? NULL : find_leader(a, broker, own);
+    v->yes = (leads || doc) && q->from_leader(leads ? own : json_root(doc), str_of(v->self), why);
+    snprintf(v->why, sizeof v->why, "%s", v->yes ? "" : why);
+    json_free(doc);
+}
+
+static bool is_healthy(const struct json *leader, struct str id, char why[QUORUM_TEXT_MAX])
+{
+    enum replica_health health = quorum_health(leader, id);
+    snprintf(why, QUORUM_TEXT_MAX, "it %s", quorum_health_text(health));
+    return health == REPLICA_HEALTHY;
+}
+
+/* ---- asking until the answer is yes ---- */
+
+static int ask_once(struct admin *a, const struct question *q, const struct addresses *broker,
+                    struct verdict *v, struct err *err)
+{
+    struct json_doc *doc;
+    int rc = ask_status(a, broker->at[0], q->yes_key, &doc, err);
+    if (rc != 0)
+        return rc;
+    const struct json *status = json_root(doc);
+    struct str why = json_get_str(status, q->why_key);
+    *v = (struct verdict){.yes = json_get_bool(status, q->yes_key, false)};
+    snprintf(v->why, sizeof v->why, "%.*s", (int)why.len, why.len > 0 ? why.p : "");
+    if (!str_copy(json_get_str(status, "self"), v->self, sizeof v->self) || v->self[0] == '\0')
+        rc = err_set(err, ERR_UNSUPPORTED, "%s is no replica of a Raft group", broker->at[0]);
+    else if (!json_get(status, q->yes_key))
+        decide_from_leader(a, q, broker, status, v);
+    json_free(doc);
+    return rc;
+}
+
+static void pause_until(struct admin *a, uint64_t end_ms)
+{
+    for (uint64_t now_ms = clock_mono_ms(); now_ms < end_ms; now_ms = clock_mono_ms())
+        loop_turn(asker_loop(a->asker), (uint32_t)(end_ms - now_ms));
+}
+
+static int ask_until(struct admin *a, const struct question *q, const struct addresses *broker,
+                     uint64_t end_ms, struct verdict *v, struct err *err)
+{
+    uint64_t progress_ms = clock_mono_ms() + PROGRESS_MS;
+    for (uint32_t denials = 0;;) {
+        int rc = ask_once(a, q, broker, v, err);
+        uint64_t now_ms = clock_mono_ms();
+        denials = rc != 0 && asker_was_denied(a->asker) ? denials + 1 : 0;
+        bool is_final = rc == 0 ? v->yes : rc == ERR_UNSUPPORTED || denials >= DENIALS_MAX;
+        if (is_final || now_ms >= end_ms)
+            return rc;
+        if (now_ms >= progress_ms) {
+            escape_fprintf(stderr, "mqadmin: %s: waiting: %s\n", a->verb->name, rc == 0 ? v->why : err->text);
+            progress_ms = now_ms + PROGRESS_MS;
+        }
+        pause_until(a, now_ms + POLL_MS);
+    }
+}
+
+static int run_question(struct admin *a, const struct question *q, struct err *err)
+{
+    struct addresses broker;
+    int64_t wait_s;
+    struct verdict v = {0};
+    int rc = admin_number(a, 'w', q->wait_s, 0, WAIT_MAX_S, &wait_s, err);
+    rc = rc != 0 ? rc : addresses_parse(admin_value(a, 'b'), &broker, err);
+    if (rc == 0 && broker.count != 1)
+        rc = err_set(err, ERR_INVALID, "-b: the address of one replica is wanted");
+    rc = rc != 0 ? rc : ask_until(a, q, &broker, clock_mono_ms() + (uint64_t)wait_s * 1000, &v, err);
+    if (rc != 0)
+        return rc;
+    char line[sizeof v.self + sizeof v.why + 64];
+    snprintf(line, sizeof line, "%s %s%s", v.self, v.yes ? q->yes_text : q->no_text, v.why);
+    report_note_str(a, "", str_of(line));
+    report_note(a, "\n");
+    report_field(a, NULL, "replica");
+    report_text(a, v.self);
+    report_field(a, NULL, q->yes_key);
+    report_bool(a, v.yes);
+    report_field(a, NULL, "reason");
+    report_text(a, v.why);
+    a->exit_status = v.yes ? EXIT_SUCCESS : EXIT_NO;
+    return 0;
+}
+
+/* ---- the verbs ---- */
+
+static int can_stop(struct admin *a, struct err *err)
+{
+    static const struct question q = {
+        "canStop", "cannotStop", "can be stopped", "cannot be stopped now: ", quorum_can_stop, 0};
+    return run_question(a, &q, err);
+}
+
+static const struct admin_verb can_stop_verb = {
+    "canStop",
+    "Say whether the group keeps its quorum if this replica stops now; exit status 3 if not",
+    can_stop,
+    VERB_READS,
+    {{'b', "brokerAddr", OPT_REQUIRED, "the replica's own address, not the group address"},
+     {'w', "wait", OPT_VALUE, "seconds to wait for a yes (0)"}}};
+
+static int wait_ready(struct admin *a, struct err *err)
+{
+    static const struct question q = {"ready",          "notReady", "is ready",
+                                      "is not ready: ", is_healthy, READY_WAIT_S};
+    return run_question(a, &q, err);
+}
+
+static const struct admin_verb wait_ready_verb = {
+    "waitReady",
+    "Wait until a replica has started, has caught up and votes; exit status 3 if it answers and is not ready",
+    wait_ready,
+    VERB_READS,
+    {{'b', "brokerAddr", OPT_REQUIRED, "the replica's own address, not the group address"},
+     {'w', "wait", OPT_VALUE, "seconds to wait at most (600)"}}};
+
+const struct admin_subject ready_verbs = {"Rolling restarts", {&can_stop_verb, &wait_ready_verb}};

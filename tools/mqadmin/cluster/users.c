@@ -1,0 +1,203 @@
+/* users.c - make, change, delete and show users (docs/security/acl.md). */
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/auth/key_make.h"
+#include "common/text/secret.h"
+#include "common/text/user_file.h"
+#include "tools/mqadmin/cluster/accounts.h"
+
+/* ---- a user's password ---- */
+
+static int read_password_line(struct access_key *key, struct err *err)
+{
+    return user_input_line(key->secret, sizeof key->secret, err) == 0
+               ? 0
+               : err_set(err, ERR_INVALID, "-f -: %s", err->text);
+}
+
+/* It is kept or shown before any broker gets it, so that it is not lost when only some of them obey. */
+static int make_password(struct admin *a, struct access_key *key, struct err *err)
+{
+    const char *path = admin_value(a, 'f');
+    if (path && access(path, F_OK) == 0)
+        return err_set(err, ERR_INVALID, "%s exists: leave out -g to use the password in it", path);
+    key_make_secret(key);
+    if (path)
+        return a->dry_run ? 0 : key_make_file(path, key, err);
+    report_done(a, "", "accessKey=%s", key->name);
+    report_done(a, "", "secretKey=%s", key->secret);
+    return 0;
+}
+
+/* key->secret stays empty when no option gives one. */
+static int find_password(struct admin *a, struct access_key *key, struct err *err)
+{
+    const char *name = admin_value(a, 'u'), *given = admin_value(a, 'p'), *path = admin_value(a, 'f');
+    bool from_input = path && strcmp(path, "-") == 0, generate = admin_has(a, 'g');
+    if (!str_copy(str_of(name), key->name, sizeof key->name))
+        return err_set(err, ERR_INVALID, "-u is too long");
+    if ((given && (path || generate)) || (generate && from_input))
+        return err_set(err, ERR_INVALID, "give one of -p, -f and -g, or -g with -f FILE");
+    if (!given && !path && !generate)
+        return 0;
+    secret_held();
+    int rc = 0;
+    if (given)
+        str_copy(str_of(given), key->secret, sizeof key->secret);
+    else
+        rc = generate     ? make_password(a, key, err)
+             : from_input ? read_password_line(key, err)
+                          : key_file_read(path, key, err);
+    if (rc == 0 && strcmp(key->name, name) != 0)
+        return err_set(err, ERR_INVALID, "%s has the key of %s, not of %s", path, key->name, name);
+    return rc == 0 && !key->secret[0] ? err_set(err, ERR_INVALID, "the password is empty or too long") : rc;
+}
+
+/* ---- changing users ---- */
+
+static int put_user(struct admin *a, int32_t code, const char *done, struct err *err)
+{
+    struct route *groups = NULL;
+    struct access_key key = {0};
+    int rc = admin_targets(a, &groups, err);
+    rc = rc != 0 ? rc : find_password(a, &key, err);
+    struct admin_out body;
+    admin_out_begin(&body);
+    jw_object(&body.w);
+    accounts_put_option(&body.w, "username", key.name);
+    accounts_put_option(&body.w, "password", key.secret[0] ? key.secret : NULL);
+    accounts_put_option(&body.w, "userType", admin_value(a, 't'));
+    accounts_put_option(&body.w, "userStatus", admin_value(a, 's'));
+    accounts_put_list_option(&body.w, "roles", admin_value(a, 'r'));
+    jw_end_object(&body.w);
+    struct remoting_out q;
+    struct errand errand = {accounts_request(&q, code, "username", str_of(key.name)), admin_out_text(&body),
+                            done, ""};
+    rc = rc != 0 ? rc : each_group(a, groups, accounts_tell, &errand, err);
+    bld_drop(&body.text);
+    explicit_bzero(&key, sizeof key);
+    free(groups);
+    return rc;
+}
+
+static bool has_any(const struct admin *a, const char *letters)
+{
+    while (*letters && !admin_has(a, *letters))
+        letters++;
+    return *letters;
+}
+
+static int create_user(struct admin *a, struct err *err)
+{
+    if (!has_any(a, "pfg"))
+        return err_set(err, ERR_INVALID, "a password is needed: -g makes one up, -f reads one, -p gives one");
+    return put_user(a, AUTH_CREATE_USER, "create user", err);
+}
+
+static int update_user(struct admin *a, struct err *err)
+{
+    if (!has_any(a, "pfgtsr"))
+        return err_set(err, ERR_INVALID, "what shall change? Give -p, -f, -g, -t, -s or -r");
+    return put_user(a, AUTH_UPDATE_USER, "update user", err);
+}
+
+static int delete_user(struct admin *a, struct err *err)
+{
+    struct remoting_out q;
+    accounts_request(&q, AUTH_DELETE_USER, "username", str_of(admin_value(a, 'u')));
+    return each_target(a, accounts_tell, &(struct errand){.q = &q, .before = "delete user"}, err);
+}
+
+#define NAME_OPTION {'u', "username", OPT_REQUIRED, "the user's name, which is its AccessKey"}
+#define USER_OPTIONS                                                                                        \
+    TARGET_OPTIONS, NAME_OPTION,                                                                            \
+        {'p', "password", OPT_SECRET, "its SecretKey; others can see it in the process list for a moment"}, \
+        {'f', "passwordFile", OPT_VALUE,                                                                    \
+         "take the password from this key file; -: from a line of standard input"},                         \
+        {'g', "generate", OPT_FLAG,                                                                         \
+         "make up a password and print it; with -f write it to that new key file instead"},                 \
+        {'t', "userType", OPT_VALUE, "Normal, or Super, who may do everything"},                            \
+        {'r', "roles", OPT_VALUE, "all roles that it has, with commas between; \"\": none"}
+
+static const struct admin_verb create_user_verb = {
+    "createUser", "Make a user", create_user, ACCOUNTS_CHANGES, {USER_OPTIONS}};
+static const struct admin_verb update_user_verb = {
+    "updateUser",
+    "Change a user's password, type, status or roles",
+    update_user,
+    ACCOUNTS_CHANGES,
+    {USER_OPTIONS, {'s', "userStatus", OPT_VALUE, "enable or disable"}}};
+static const struct admin_verb delete_user_verb = {"deleteUser",
+                                                   "Delete a user with its rules",
+                                                   delete_user,
+                                                   ACCOUNTS_CHANGES,
+                                                   {TARGET_OPTIONS, NAME_OPTION}};
+
+/* ---- showing users ---- */
+
+static const struct column user_columns[] = {{"#UserName", "username", -16},
+                                             {"#Password", "password", -10},
+                                             {"#UserType", "userType", -10},
+                                             {"#UserStatus", "userStatus", -12},
+                                             {"#Roles", "roles", -16},
+                                             {"#Broker", "broker", 0},
+                                             {0}};
+
+static void report_user(struct admin *a, const struct route_broker *b, const struct json *user)
+{
+    report_str(a, json_get_str(user, "username"));
+    report_str(a, admin_has(a, 'p') ? json_get_str(user, "password") : STR("******"));
+    report_str(a, json_get_str(user, "userType"));
+    report_str(a, json_get_str(user, "userStatus"));
+    accounts_report_list(a, json_get(user, "roles"), "-");
+    accounts_report_broker(a, b);
+}
+
+static int show_user(struct admin *a, const struct route_broker *b, void *arg, struct err *err)
+{
+    (void)arg;
+    struct json_doc *doc;
+    int rc = accounts_load_user(a, b, str_of(admin_value(a, 'u')), admin_has(a, 'p'), &doc, err);
+    if (rc == 0)
+        report_user(a, b, json_root(doc));
+    json_free(doc);
+    return rc;
+}
+
+static int show_users(struct admin *a, const struct route_broker *b, void *arg, struct err *err)
+{
+    (void)arg;
+    struct remoting_out q;
+    struct json_doc *doc;
+    int rc = accounts_load(a, b, accounts_request(&q, AUTH_LIST_USER, "filter", str_of(admin_value(a, 'f'))),
+                           &doc, err);
+    for (const struct json *user = doc ? json_root(doc)->first : NULL; user; user = user->next)
+        report_user(a, b, user);
+    json_free(doc);
+    return rc;
+}
+
+static int get_users(struct admin *a, struct err *err)
+{
+    report_table(a, NULL, user_columns);
+    return each_target(a, admin_has(a, 'u') ? show_user : show_users, NULL, err);
+}
+
+static const struct admin_verb get_user_verb = {
+    "getUser",
+    "Show a user",
+    get_users,
+    ACCOUNTS_READS,
+    {TARGET_OPTIONS,
+     {'u', "username", OPT_VALUE, "the user's name (all)"},
+     {'p', "showPassword", OPT_FLAG, "with -u: its password, too; takes the key of a Super user"}}};
+static const struct admin_verb list_user_verb = {
+    "listUser",
+    "List the users",
+    get_users,
+    ACCOUNTS_READS,
+    {TARGET_OPTIONS, {'f', "filter", OPT_VALUE, "only those with this text in their name"}}};
+
+const struct admin_subject users_verbs = {
+    "Users", {&create_user_verb, &update_user_verb, &delete_user_verb, &get_user_verb, &list_user_verb}};

@@ -1,0 +1,240 @@
+/* transfer.c - exportMessages, importMessages: between a topic and a file of JSON lines (admin/messages/jsonl.h). */
+#include "tools/mqadmin/messages/transfer.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "admin/messages/jsonl.h"
+#include "admin/messages/resend.h"
+#include "common/base/escape.h"
+#include "common/base/jsonstr.h"
+#include "common/text/user_file.h"
+#include "tools/mqadmin/cli/ask.h"
+#include "tools/mqadmin/cli/library.h"
+#include "tools/mqadmin/cli/report.h"
+
+struct file {
+    const char *path;
+    FILE *stream;
+    int64_t messages;
+};
+
+static int file_failed(const struct file *f, struct err *err)
+{
+    return err_set(err, ERR_IO, "%s: %s", f->path, strerror(errno));
+}
+
+static void report_count(struct admin *a, const struct file *f, const char *things, const char *done)
+{
+    report_note(a, "%" PRId64 " %s %s\n", f->messages, things, done);
+    report_field(a, NULL, done);
+    report_i64(a, f->messages);
+}
+
+/* ---- exportMessages ---- */
+
+int transfer_filter(const struct admin *a, const char *topic, struct scan_filter *out, struct err *err)
+{
+    *out = scan_everything(topic);
+    out->tags = admin_value(a, 's');
+    int rc = admin_period(a, 'b', &out->begin_ms, &out->end_ms, err);
+    if (rc == 0 && admin_has(a, 'e'))
+        out->end_ms--;
+    return rc;
+}
+
+static int export_message(void *arg, const struct scan_queue *q, const struct stored *m, struct err *err)
+{
+    struct file *f = arg;
+    struct admin_out out;
+    admin_out_begin(&out);
+    jsonl_write(&out.w, q->broker->name, m);
+    bld_str(&out.text, STR("\n"));
+    struct str line = admin_out_text(&out);
+    int rc = fwrite(line.p, line.len, 1, f->stream) == 1 ? 0 : file_failed(f, err);
+    bld_drop(&out.text);
+    f->messages++;
+    return rc;
+}
+
+int transfer_export(struct admin *a, struct scan *scan, const char *things, struct err *err)
+{
+    struct file f = {.path = admin_value(a, 'o')};
+    if (!(f.stream = fopen(f.path, "w")))
+        return file_failed(&f, err);
+    int rc = scan_all(scan, export_message, &f, err);
+    if (fclose(f.stream) != 0 && rc == 0)
+        rc = file_failed(&f, err);
+    if (rc == 0)
+        report_count(a, &f, things, "exported");
+    return rc;
+}
+
+static int export_messages(struct admin *a, struct err *err)
+{
+    struct scan_filter filter;
+    struct scan scan = {0};
+    int rc = transfer_filter(a, admin_value(a, 't'), &filter, err);
+    filter.key = admin_value(a, 'k');
+    rc = rc != 0 ? rc : scan_open(&scan, admin_site(a), &filter, err);
+    rc = rc != 0 ? rc : transfer_export(a, &scan, "messages", err);
+    scan_close(&scan);
+    return rc;
+}
+
+static const struct admin_verb export_messages_verb = {
+    "exportMessages",
+    "Write the messages of a topic to a file, one JSON object a line",
+    export_messages,
+    VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
+    {{'t', "topic", OPT_REQUIRED, "topic name"},
+     {'o', "outputFile", OPT_REQUIRED, "path of the file"},
+     {'k', "msgKey", OPT_VALUE, "with this key only"},
+     FILTER_OPTIONS("stored")}};
+
+/* ---- importMessages ---- */
+
+struct import {
+    struct admin *a;
+    struct file file;
+    int64_t first_line;
+    struct route *route;
+    lmq_producer *producer; /* NULL while the file is only checked */
+};
+
+/* The queue of the same name if there is one. In any case, what shared a queue does so again, in the same order. */
+static struct queue_at choose_queue(const struct route *route, const struct jsonl *l)
+{
+    uint32_t id = (uint32_t)l->m.queue_id;
+    for (const struct route_broker *b = route->brokers; b < route->brokers + route->broker_count; b++)
+        if (str_is(l->broker, b->name) && id < route_broker_write_queues(b))
+            return (struct queue_at){b, id};
+    uint32_t spread = l->broker.len > 0 ? (uint32_t)java_hash(l->broker) : 0;
+    return route_write_queue(route, (spread + id) % route_write_queues(route));
+}
+
+static int send_line(struct import *im, const struct jsonl *l, struct err *err)
+{
+    struct queue_at q = choose_queue(im->route, l);
+    lmq_message *m;
+    int rc = resend_copy(&l->m, q.broker->name, admin_value(im->a, 't'), STR(""), &m, err);
+    if (rc != 0)
+        return rc;
+    (void)lmq_message_set_queue(m, q.broker->name, (int32_t)q.id);
+    lmq_send_result sent;
+    lmq_error e;
+    if (admin_send(im->a, im->producer, m, &sent, &e) != LMQ_OK)
+        rc = admin_failed(&e, err);
+    lmq_message_free(m);
+    return rc;
+}
+
+/* A spool has messages of many topics: refunds must not arrive as payments. */
+static int check_topic(const struct import *im, const struct jsonl *l, struct err *err)
+{
+    const char *topic = admin_value(im->a, 't');
+    if (l->spooled_for.len == 0 || str_is(l->spooled_for, topic))
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "it was spooled for topic %.*s, not %s: export each topic by itself, with -t",
+                   (int)l->spooled_for.len, l->spooled_for.p, topic);
+}
+
+static int take_line(struct import *im, struct str text, struct err *err)
+{
+    struct jsonl line;
+    int rc = jsonl_read(text, &line, err);
+    rc = rc != 0 ? rc : check_topic(im, &line, err);
+    if (rc == 0 && im->producer)
+        rc = send_line(im, &line, err);
+    jsonl_release(&line);
+    return rc;
+}
+
+static bool is_blank_or_comment(struct str text)
+{
+    text = user_trim(text);
+    return text.len == 0 || str_starts(text, "#") || str_starts(text, "//");
+}
+
+static int read_lines(struct import *im, struct user_lines *lines, struct err *err)
+{
+    const char *outcome =
+        im->producer ? "it may be stored, those before it are; -l goes on" : "nothing was sent";
+    bool warns = !im->producer;
+    for (int64_t number = 1;; number++) {
+        struct str text;
+        if (user_lines_next(lines, &text, err) != 0)
+            return err_set(err, err->code, "%s (%s): %s", im->file.path, outcome, err->text);
+        if (!text.p)
+            return 0;
+        if (number < im->first_line || is_blank_or_comment(text))
+            continue;
+        if (warns && !jsonstr_is_utf8(text)) {
+            escape_fprintf(stderr,
+                           "mqadmin: %s, line %" PRId64 " is not UTF-8: such bytes are sent as they are\n",
+                           im->file.path, number);
+            warns = false;
+        }
+        if (take_line(im, text, err) != 0)
+            return err_set(err, err->code, "%s, line %" PRId64 " (%s): %s", im->file.path, number, outcome,
+                           err->text);
+        im->file.messages++;
+    }
+}
+
+static int read_file(struct import *im, struct err *err)
+{
+    struct file *f = &im->file;
+    if (lseek(fileno(f->stream), 0, SEEK_SET) != 0)
+        return file_failed(f, err);
+    f->messages = 0;
+    struct user_lines *lines = user_lines_new(fileno(f->stream), JSONL_MAX_BYTES);
+    int rc = read_lines(im, lines, err);
+    user_lines_free(lines);
+    return rc;
+}
+
+static int send_file(struct import *im, struct err *err)
+{
+    lmq_client *client = NULL;
+    int rc = admin_start_producer(im->a, &client, &im->producer, err);
+    rc = rc != 0 ? rc : read_file(im, err);
+    lmq_producer_free(im->producer);
+    lmq_client_free(client);
+    return rc;
+}
+
+/* The file is read twice, so that one wrong line does not leave half of it sent. */
+static int import_messages(struct admin *a, struct err *err)
+{
+    struct import im = {.a = a, .file.path = admin_value(a, 'f')};
+    if (!(im.file.stream = fopen(im.file.path, "r")))
+        return file_failed(&im.file, err);
+    int rc = admin_number(a, 'l', 1, 1, INT64_MAX, &im.first_line, err);
+    rc = rc != 0 ? rc : ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &im.route, err);
+    if (rc == 0 && route_write_queues(im.route) == 0)
+        rc = err_set(err, ERR_NO_PERMISSION, "topic %s has no queue to write to", admin_value(a, 't'));
+    rc = rc != 0 ? rc : read_file(&im, err);
+    if (rc == 0 && !a->dry_run)
+        rc = send_file(&im, err);
+    if (rc == 0)
+        report_count(a, &im.file, "messages", a->dry_run ? "importable" : "imported");
+    fclose(im.file.stream);
+    free(im.route);
+    return rc;
+}
+
+static const struct admin_verb import_messages_verb = {
+    "importMessages",
+    "Send the messages of such a file, with new ids, in the order of each queue",
+    import_messages,
+    VERB_CHANGES | VERB_PLANS | VERB_NAMESRV,
+    {{'t', "topic", OPT_REQUIRED, "topic name"},
+     {'f', "inputFile", OPT_REQUIRED, "path of the file"},
+     {'l', "firstLine", OPT_VALUE, "begin with this line (1)"}}};
+
+const struct admin_subject transfer_verbs = {"Messages in files",
+                                             {&export_messages_verb, &import_messages_verb}};

@@ -1,0 +1,233 @@
+/* backlog.c - which groups are behind, why, and what helps: the console's diagnosis (admin/stats/summary.h). */
+#include "admin/messages/jsonl.h"
+#include "admin/stats/summary.h"
+#include "client/message/wire.h"
+#include "common/base/mem.h"
+#include "tools/mqadmin/cli/ask.h"
+#include "tools/mqadmin/cli/report.h"
+#include "tools/mqadmin/topics/cures.h"
+#include "tools/mqadmin/topics/survey.h"
+
+#define CENSUS_MAX_BYTES (1u << 30)
+#define LOOKUPS_MAX      20u /* rows whose oldest message is fetched, one request each */
+
+static const struct column columns[] = {{"#Group", "group", -24},
+                                        {"#Topic", "topic", -24},
+                                        {"#State", "state", -14},
+                                        {"#Lag", "lag", 10},
+                                        {"#LagTime", "lagMillis", 8},
+                                        {"#In/s", "inRate", 9},
+                                        {"#Out/s", "outRate", 9},
+                                        {"#DoneIn", "doneInMillis", 7},
+                                        {"#Clients", "clients", 8},
+                                        {"#Queues", "queues", 7},
+                                        {"#Cause", "cause", 0},
+                                        {NULL, "since", 0},
+                                        {NULL, "brokerName", 0},
+                                        {NULL, "queueId", 0},
+                                        {NULL, "consumerOffset", 0},
+                                        {NULL, "client", 0},
+                                        {NULL, "msgId", 0},
+                                        {NULL, "keys", 0},
+                                        {NULL, "cures", 0},
+                                        {NULL, "help", 0},
+                                        {0}};
+
+/* ---- the oldest message that waits ---- */
+
+struct oldest {
+    struct answer answer; /* holds the bytes of id and keys */
+    struct str id, keys;  /* empty: not known */
+    char offset_id[OFFSET_ID_MAX + 1];
+    bool asked;
+};
+
+static bool has_oldest(const struct summary *s)
+{
+    struct place p = summary_bookmark(s).place;
+    return lag_is_fault(s->verdict.state) && s->verdict.state != LAG_LOST && place_lag(&p) > 0;
+}
+
+/* False: the broker group does not answer. If the message was deleted meanwhile: true, and id and keys stay empty. */
+static bool find_oldest(struct admin *a, const struct summary *s, const struct route_broker *b,
+                        struct oldest *out)
+{
+    struct place p = summary_bookmark(s).place;
+    struct remoting_out q;
+    wire_pull(&q,
+              &(struct pull_fields){TOOLS_GROUP, s->worst->topic->name, "*", .queue_id = s->worst_queue,
+                                    .offset = (int64_t)(p.offset > p.begin ? p.offset : p.begin), .max = 1});
+    struct err err;
+    out->asked = true;
+    if (site_reach_group(admin_site(a), b, &q, STR(""), &out->answer, NULL, &err) != 0)
+        return false;
+    struct rd left = rd_of(answer_body(&out->answer).p, answer_body(&out->answer).len);
+    struct stored m;
+    if (stored_next(&left, &m, &err) != 0)
+        return true;
+    stored_offset_id(&m, out->offset_id);
+    struct str id = props_get(m.properties, PROP_UNIQ_KEY);
+    out->id = id.len > 0 ? id : str_of(out->offset_id);
+    out->keys = props_get(m.properties, "KEYS");
+    return true;
+}
+
+/* ---- rows ---- */
+
+static void report_figure(struct admin *a, double figure)
+{
+    if (is_known(figure))
+        report_i64(a, (int64_t)figure);
+    else if (a->json)
+        report_node(a, NULL);
+    else
+        report_text(a, "-");
+}
+
+static void report_span(struct admin *a, double ms)
+{
+    if (a->json || !is_known(ms))
+        report_figure(a, ms);
+    else if (ms < 120e3)
+        report_fmt(a, "%.0fs", ms / 1e3);
+    else if (ms < 7200e3)
+        report_fmt(a, "%.0fm", ms / 60e3);
+    else
+        report_fmt(a, "%.0fh", ms / 3600e3);
+}
+
+static void report_cures(struct admin *a, const struct advice *advice)
+{
+    char text[CURES_MAX * 32] = "";
+    for (size_t i = 0, len = 0; advice->cures[i]; i++)
+        len += (size_t)snprintf(text + len, sizeof text - len, "%s%s", i > 0 ? "," : "", advice->cures[i]);
+    report_text(a, text);
+}
+
+static void report_reading(struct admin *a, const struct summary *s, const struct route_broker *b,
+                           const struct oldest *oldest)
+{
+    struct advice advice = summary_advice(s);
+    struct bookmark bookmark = summary_bookmark(s);
+    const char *broker = s->worst_share ? s->worst_share->source->name : "";
+    report_text(a, s->worst->group->name);
+    report_text(a, s->worst->topic->name);
+    report_text(a, summary_state(s));
+    report_figure(a, s->lag);
+    report_span(a, s->lag_ms);
+    report_double(a, figure_max(s->in_rate, 0));
+    report_double(a, figure_max(s->out_rate, 0));
+    report_span(a, summary_done_in_ms(s));
+    report_i64(a, s->worst->group->members);
+    report_i64(a, s->queues);
+    report_text(a, advice.cause);
+    report_figure(a, figure_time(s->verdict.since_ms));
+    report_text(a, broker);
+    report_figure(a, figure_if(s->worst_share != NULL, s->worst_queue));
+    report_figure(a, figure_if(bookmark.place.known, bookmark.place.offset));
+    report_str(a, str_of(bookmark.client));
+    report_str(a, oldest->id);
+    report_str(a, oldest->keys);
+    report_cures(a, &advice);
+    cures_report(a, s, b);
+}
+
+static void note_evidence(struct admin *a, const struct summary *s, const struct oldest *oldest)
+{
+    struct bookmark bookmark = summary_bookmark(s);
+    if (!bookmark.place.known)
+        return;
+    report_note(a, "    at offset %llu of queue %u", (unsigned long long)bookmark.place.offset,
+                s->worst_queue);
+    report_note_str(a, " on ", str_of(s->worst_share->source->name));
+    report_note_str(a, ", last pulled by ", str_of(bookmark.client ? bookmark.client : "nobody"));
+    if (oldest->id.len > 0)
+        report_note_str(a, "\n    oldest message ", oldest->id);
+    else if (oldest->asked)
+        report_note(a, "\n    the broker did not give the oldest message");
+    else if (has_oldest(s))
+        report_note(a, "\n    oldest message not read; ask for this row alone with -g and -t");
+    if (oldest->keys.len > 0)
+        report_note_str(a, ", keys ", oldest->keys);
+    report_note(a, "\n");
+}
+
+static void report_rows(struct admin *a, const struct route *cluster, const struct summary *rows,
+                        uint32_t count)
+{
+    report_table(a, NULL, columns);
+    uint32_t lookups_left = LOOKUPS_MAX;
+    for (const struct summary *s = rows; s < rows + count; s++) {
+        const struct route_broker *b =
+            s->worst_share ? route_find(cluster, s->worst_share->source->name) : NULL;
+        struct oldest oldest = {0};
+        /* After one lookup has failed we try no other: each might take a whole timeout. */
+        if (lookups_left > 0 && has_oldest(s))
+            lookups_left = find_oldest(a, s, b, &oldest) ? lookups_left - 1 : 0;
+        report_reading(a, s, b, &oldest);
+        if (lag_is_fault(s->verdict.state)) {
+            note_evidence(a, s, &oldest);
+            cures_note(a, s, b);
+        }
+        answer_release(&oldest.answer);
+    }
+}
+
+static int worst_first(const void *a, const void *b)
+{
+    const struct summary *x = a, *y = b;
+    if (summary_rank(x) != summary_rank(y))
+        return summary_rank(x) < summary_rank(y) ? 1 : -1;
+    int order = strcmp(x->worst->group->name, y->worst->group->name);
+    return order != 0 ? order : strcmp(x->worst->topic->name, y->worst->topic->name);
+}
+
+static void report_census(struct admin *a, const struct route *cluster, const struct census *c)
+{
+    struct summary *rows = mem_new(HASH_COUNT(c->readings), sizeof *rows);
+    uint32_t count = 0;
+    for (const struct reading *r = c->readings; r; r = r->hh.next) {
+        rows[count] = summary_of_reading(r);
+        count += summary_is_shown(&rows[count]) && admin_allows(a, 'g', r->group->name) &&
+                 admin_allows(a, 't', r->topic->name);
+    }
+    qsort(rows, count, sizeof *rows, worst_first);
+    report_rows(a, cluster, rows, count);
+    free(rows);
+}
+
+static int backlog(struct admin *a, struct err *err)
+{
+    struct route *r;
+    int rc = admin_cluster_named(a, admin_value(a, 'c'), &r, err);
+    if (rc != 0)
+        return rc;
+    struct census census = {.max_bytes = CENSUS_MAX_BYTES};
+    struct source *sources = mem_new(r->broker_count, sizeof *sources);
+    for (uint32_t i = 0; i < r->broker_count; i++) {
+        sources[i].name = r->brokers[i].name;
+        struct census_page page = {.census = &census, .source = &sources[i]};
+        struct err why;
+        int failed = survey_broker(a, &r->brokers[i], census_add, &page, &why);
+        if (!failed && sources[i].incomplete)
+            failed = err_set(&why, ERR_TOO_LARGE, "too many topics and groups");
+        if (failed)
+            rc = err_set(err, failed, "the numbers lack broker %s: %s", r->brokers[i].name, why.text);
+    }
+    report_census(a, r, &census);
+    census_release(&census);
+    free(sources);
+    free(r);
+    return rc;
+}
+
+static const struct admin_verb backlog_verb = {
+    "backlog",
+    "Show which groups are behind, the worst first, with cause and cures",
+    backlog,
+    VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
+    {{'g', "groupName", OPT_VALUE, "this group only"},
+     {'t', "topic", OPT_VALUE, "this topic only"},
+     {'c', "cluster", OPT_VALUE, "brokers of this cluster only"}}};
+
+const struct admin_subject backlog_verbs = {"Diagnosis", {&backlog_verb}};

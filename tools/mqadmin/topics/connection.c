@@ -1,0 +1,150 @@
+/* connection.c - which consumers and producers are connected. */
+#include <stdlib.h>
+
+#include "common/protocol/release.h"
+#include "tools/mqadmin/cli/ask.h"
+#include "tools/mqadmin/cli/report.h"
+
+#define CLIENT_COLUMNS(id, address, language, version) \
+    {id, "clientId", -35}, {address, "clientAddr", -21}, {language, "language", -9}, {version, "version", 0}
+
+/* Clients are connected to all brokers of their topics: the first one that knows the group speaks for all. */
+static int ask_any(struct admin *a, const struct route *groups, struct remoting_out *q, struct json_doc **out,
+                   struct err *err)
+{
+    int rc = err_set(err, ERR_NOT_FOUND, "no nameserver knows a broker");
+    for (uint32_t i = 0; i < groups->broker_count && rc != 0; i++)
+        rc = admin_group_json(a, &groups->brokers[i], q, out, err);
+    return rc;
+}
+
+static void report_client(struct admin *a, const struct json *client)
+{
+    char version[RELEASE_NAME_SIZE];
+    report_str(a, json_get_str(client, "clientId"));
+    report_str(a, json_get_str(client, "clientAddr"));
+    report_str(a, json_get_str(client, "language"));
+    report_text(a, release_name(json_get_i64(client, "version", 0), version));
+}
+
+/* ---- consumerConnection ---- */
+
+static void report_consumers(struct admin *a, const struct json_doc *doc)
+{
+    static const struct column clients[] = {
+        CLIENT_COLUMNS("#ClientId", "#ClientAddr", "#Language", "#Version"), {0}};
+    static const struct column topics[] = {
+        {"#Topic", "topic", -19}, {"#SubExpression", "subString", 0}, {NULL, "expressionType", 0}, {0}};
+    static const struct column facts[] = {{"\nConsumeType: ", "consumeType", 0},
+                                          {"MessageModel: ", "messageModel", 0},
+                                          {"ConsumeFromWhere: ", "consumeFromWhere", 0},
+                                          {0}};
+    report_table(a, "connections", clients);
+    for (const struct json *c = site_first(doc, "connectionSet"); c; c = c->next)
+        report_client(a, c);
+    report_note(a, "\nBelow is subscription:\n");
+    report_table(a, "subscriptions", topics);
+    for (const struct json *s = site_first(doc, "subscriptionTable"); s; s = s->next)
+        report_row(a, s);
+    for (const struct column *f = facts; f->key; f++) {
+        report_field(a, f->title, f->key);
+        report_node(a, json_get(json_root(doc), f->key));
+    }
+}
+
+/* All brokers are candidates, not only those of the retry topic: a group that broadcasts may have none. */
+static int consumer_connection(struct admin *a, struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_CONSUMER_CONNECTION_LIST, 0, false);
+    remoting_put_str(&q, "consumerGroup", str_of(admin_value(a, 'g')));
+    struct route *groups = NULL;
+    struct json_doc *doc = NULL;
+    int rc = admin_has(a, 'b') ? admin_targets(a, &groups, err) : admin_cluster_load(a, &groups, err);
+    rc = rc != 0 ? rc : ask_any(a, groups, &q, &doc, err);
+    if (rc == 0)
+        report_consumers(a, doc);
+    json_free(doc);
+    free(groups);
+    return rc;
+}
+
+static const struct admin_verb consumer_connection_verb = {
+    "consumerConnection",
+    "List the members of a consumer group, and its subscriptions",
+    consumer_connection,
+    VERB_READS,
+    {{'g', "consumerGroup", OPT_REQUIRED, "consumer group"},
+     {'b', "brokerAddr", OPT_VALUE, "as this broker sees them"}}};
+
+/* ---- producerConnection ---- */
+
+static int producer_connection(struct admin *a, struct err *err)
+{
+    static const struct column columns[] = {{"", NULL, 0}, CLIENT_COLUMNS("", "", "", ""), {0}};
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_PRODUCER_CONNECTION_LIST, 0, false);
+    remoting_put_str(&q, "producerGroup", str_of(admin_value(a, 'g')));
+    struct route *groups = NULL;
+    struct json_doc *doc = NULL;
+    int rc = ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &groups, err);
+    rc = rc != 0 ? rc : ask_any(a, groups, &q, &doc, err);
+    report_table(a, NULL, columns);
+    unsigned number = 0;
+    for (const struct json *c = site_first(doc, "connectionSet"); c; c = c->next) {
+        report_fmt(a, "%04u", ++number);
+        report_client(a, c);
+    }
+    json_free(doc);
+    free(groups);
+    return rc;
+}
+
+static const struct admin_verb producer_connection_verb = {
+    "producerConnection",
+    "List the members of a producer group",
+    producer_connection,
+    VERB_READS | VERB_NAMESRV,
+    {{'g', "producerGroup", OPT_REQUIRED, "producer group"},
+     {'t', "topic", OPT_REQUIRED, "a topic to which it sends"}}};
+
+/* ---- producer ---- */
+
+static void report_producer(struct admin *a, struct str group, const struct json *p)
+{
+    struct str id = json_get_str(p, "clientId"), address = json_get_str(p, "remoteIP"),
+               language = json_get_str(p, "language");
+    report_str(a, group);
+    report_node(a, p);
+    report_fmt(a,
+               "producer group (%.*s) instance : clientId=%.*s,remoteIP=%.*s, language=%.*s, version=%lld, "
+               "lastUpdateTimestamp=%lld",
+               (int)group.len, group.p, (int)id.len, id.p, (int)address.len, address.p, (int)language.len,
+               language.p, (long long)json_get_i64(p, "version", 0),
+               (long long)json_get_i64(p, "lastUpdateTimestamp", 0));
+}
+
+static int producer(struct admin *a, struct err *err)
+{
+    static const struct column columns[] = {
+        {NULL, "producerGroup", 0}, {NULL, "instance", 0}, {"", NULL, 0}, {0}};
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_ALL_PRODUCER_INFO, 0, false);
+    struct json_doc *doc;
+    int rc = admin_address_json(a, admin_value(a, 'b'), &q, &doc, err);
+    report_table(a, NULL, columns);
+    for (const struct json *group = site_first(doc, "data"); group; group = group->next)
+        for (const struct json *p = group->first; p; p = p->next)
+            report_producer(a, group->key, p);
+    json_free(doc);
+    return rc;
+}
+
+static const struct admin_verb producer_verb = {"producer",
+                                                "List all producers of a broker",
+                                                producer,
+                                                VERB_READS,
+                                                {{'b', "broker", OPT_REQUIRED, "address of the broker"}}};
+
+const struct admin_subject connection_verbs = {
+    "Connections", {&consumer_connection_verb, &producer_connection_verb, &producer_verb}};

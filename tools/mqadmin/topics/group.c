@@ -1,0 +1,263 @@
+/* group.c - consumer groups: make, change, show and delete them. */
+#include <stdlib.h>
+
+#include "common/json/json_put.h"
+#include "tools/mqadmin/cli/each.h"
+#include "tools/mqadmin/cli/files.h"
+#include "tools/mqadmin/topics/topic_change.h"
+
+#define GROUP_NAME_SIZE  256
+#define POLICY_NODES_MAX 1000u
+#define KEY_WIDTH        40
+
+/* ---- updateSubGroup ---- */
+
+/* Members of RocketMQ's SubscriptionGroupConfig, with the defaults of its mqadmin. */
+static const struct member {
+    char letter;
+    const char *key;
+    enum json_type type;
+    int64_t def;
+} members[] = {
+    {'s', "consumeEnable", JSON_BOOL, true},
+    {'m', "consumeFromMinEnable", JSON_BOOL, false},
+    {'d', "consumeBroadcastEnable", JSON_BOOL, false},
+    {'o', "consumeMessageOrderly", JSON_BOOL, false},
+    {'q', "retryQueueNums", JSON_NUMBER, 1},
+    {'r', "retryMaxTimes", JSON_NUMBER, 16},
+    {'i', "brokerId", JSON_NUMBER, 0},
+    {'w', "whichBrokerWhenConsumeSlowly", JSON_NUMBER, 1},
+    {'a', "notifyConsumerIdsChangedEnable", JSON_BOOL, true},
+};
+
+static int put_member(const struct admin *a, const struct member *m, struct jw *w, struct err *err)
+{
+    jw_key(w, m->key);
+    if (m->type == JSON_BOOL) {
+        bool yes;
+        int rc = admin_bool(a, m->letter, m->def, &yes, err);
+        jw_bool(w, yes);
+        return rc;
+    }
+    int64_t number;
+    int rc = admin_number(a, m->letter, m->def, 0, INT32_MAX, &number, err);
+    jw_i64(w, number);
+    return rc;
+}
+
+static int put_policy(const char *text, struct jw *w, struct err *err)
+{
+    struct json_doc *doc;
+    int rc = json_parse(str_of(text), POLICY_NODES_MAX, &doc, err);
+    if (rc == 0 && json_root(doc)->type == JSON_OBJECT)
+        admin_put_node(w, "groupRetryPolicy", json_root(doc));
+    else
+        rc = err_set(err, ERR_INVALID, "-p %s: a JSON object is wanted", text);
+    json_free(doc);
+    return rc;
+}
+
+/* "+a=b,-c" is sent as {"+a":"b","-c":""}. */
+static int put_attributes(const char *list, struct jw *w, struct err *err)
+{
+    jw_key(w, "attributes");
+    jw_object(w);
+    for (struct str item; admin_next_item(&list, ",", &item);) {
+        size_t len = strcspn(item.p, "=,");
+        bool has_value = len < item.len;
+        if (len < 2 || item.p[0] != (has_value ? '+' : '-'))
+            return err_set(err, ERR_INVALID, "attribute %.*s: +key=value or -key is wanted", (int)item.len,
+                           item.p);
+        jw_key_str(w, (struct str){item.p, len});
+        jw_str(w, has_value ? (struct str){item.p + len + 1, item.len - len - 1} : STR(""));
+    }
+    jw_end_object(w);
+    return 0;
+}
+
+static int put_config(const struct admin *a, struct jw *w, struct err *err)
+{
+    int rc = 0;
+    jw_object(w);
+    jw_put_cstr(w, "groupName", admin_value(a, 'g'));
+    for (size_t i = 0; rc == 0 && i < sizeof members / sizeof members[0]; i++)
+        rc = put_member(a, &members[i], w, err);
+    if (rc == 0 && admin_has(a, 'p'))
+        rc = put_policy(admin_value(a, 'p'), w, err);
+    if (rc == 0 && admin_has(a, 'A'))
+        rc = put_attributes(admin_value(a, 'A'), w, err);
+    jw_end_object(w);
+    return rc;
+}
+
+static int update_sub_group(struct admin *a, struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, 0, false);
+    struct admin_out body;
+    admin_out_begin(&body);
+    int rc = put_config(a, &body.w, err);
+    struct errand errand = {&q, admin_out_text(&body), "create subscription group to ", " success."};
+    rc = rc != 0 ? rc : each_target(a, each_tell, &errand, err);
+    if (rc == 0)
+        report_note(a, "SubscriptionGroupConfig%.*s\n", (int)errand.body.len, errand.body.p);
+    bld_drop(&body.text);
+    return rc;
+}
+
+static const struct admin_verb update_sub_group_verb = {
+    "updateSubGroup",
+    "Make or change a consumer group; what is not given gets its default",
+    update_sub_group,
+    VERB_CHANGES | VERB_OF_CLUSTER,
+    {TARGET_OPTIONS,
+     {'g', "groupName", OPT_REQUIRED, "consumer group"},
+     {'s', "consumeEnable", OPT_VALUE, "false: it gets no messages (true)"},
+     {'m', "consumeFromMinEnable", OPT_VALUE, "kept for RocketMQ's tools (false)"},
+     {'d', "consumeBroadcastEnable", OPT_VALUE, "true: it may consume by broadcast (false)"},
+     {'o', "consumeMessageOrderly", OPT_VALUE, "true: it consumes in order (false)"},
+     {'q', "retryQueueNums", OPT_VALUE, "queues of its retry topic (1)"},
+     {'r', "retryMaxTimes", OPT_VALUE, "retries before a message is dead, unless the consumer says (16)"},
+     {'p', "groupRetryPolicy", OPT_VALUE, "RocketMQ's GroupRetryPolicy, as JSON"},
+     {'i', "brokerId", OPT_VALUE, "replica to read from (0, the leader)"},
+     {'w', "whichBrokerWhenConsumeSlowly", OPT_VALUE, "replica to read from when it is far behind (1)"},
+     {'a', "notifyConsumerIdsChanged", OPT_VALUE, "tell members when one comes or goes (true)"},
+     {'A', "attributes", OPT_VALUE, "+key=value,-key"}}};
+
+/* ---- updateSubGroupList ---- */
+
+static int update_sub_group_list(struct admin *a, struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, 0, false);
+    struct admin_out body;
+    admin_out_begin(&body);
+    int rc = files_read_list(a, "groupConfigList", &body.w, err);
+    struct errand errand = {&q, admin_out_text(&body), "submit batch of group config to ", " success."};
+    rc = rc != 0 ? rc : each_target(a, each_tell, &errand, err);
+    bld_drop(&body.text);
+    return rc;
+}
+
+static const struct admin_verb update_sub_group_list_verb = {
+    "updateSubGroupList",
+    "Make or change many consumer groups",
+    update_sub_group_list,
+    VERB_CHANGES | VERB_OF_CLUSTER,
+    {TARGET_OPTIONS,
+     {'f', "filename", OPT_REQUIRED, "JSON array of objects with the names that getConsumerConfig shows"}}};
+
+/* ---- getConsumerConfig ---- */
+
+static int show_config(struct admin *a, const struct route_broker *b, void *q, struct err *err)
+{
+    static const struct column columns[] = {
+        {NULL, "cluster", 0}, {NULL, "brokerName", 0}, {NULL, "config", 0}, {0}};
+    struct json_doc *doc;
+    int rc = admin_group_json(a, b, q, &doc, err);
+    if (rc != 0)
+        return rc;
+    report_table(a, NULL, columns);
+    report_text(a, b->cluster);
+    report_text(a, b->name);
+    report_node(a, json_root(doc));
+    report_note(a, "=============================%s:%s=============================\n", b->cluster, b->name);
+    report_members(a, "", KEY_WIDTH, "=  ", json_root(doc));
+    json_free(doc);
+    return 0;
+}
+
+static int get_consumer_config(struct admin *a, struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_SUBSCRIPTIONGROUP_CONFIG, 0, false);
+    remoting_put_str(&q, "group", str_of(admin_value(a, 'g')));
+    struct route *all = NULL;
+    int rc = admin_cluster_load(a, &all, err);
+    rc = rc != 0 ? rc : each_group(a, all, show_config, &q, err);
+    free(all);
+    return rc;
+}
+
+static const struct admin_verb get_consumer_config_verb = {
+    "getConsumerConfig",
+    "Show the configuration of a consumer group at each broker",
+    get_consumer_config,
+    VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
+    {{'g', "groupName", OPT_REQUIRED, "consumer group"}}};
+
+/* ---- setConsumeMode ---- */
+
+static int set_consume_mode(struct admin *a, struct err *err)
+{
+    const char *mode = admin_value(a, 'm');
+    if (strcmp(mode, "PULL") != 0 && strcmp(mode, "POP") != 0)
+        return err_set(err, ERR_INVALID, "-m %s: PULL or POP is wanted", mode);
+    int64_t shared;
+    int rc = admin_number(a, 'q', 0, 0, INT32_MAX, &shared, err);
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, SET_MESSAGE_REQUEST_MODE, 0, false);
+    struct admin_out body;
+    admin_out_begin(&body);
+    jw_object(&body.w);
+    jw_put_cstr(&body.w, "topic", admin_value(a, 't'));
+    jw_put_cstr(&body.w, "consumerGroup", admin_value(a, 'g'));
+    jw_put_cstr(&body.w, "mode", mode);
+    jw_put_i64(&body.w, "popShareQueueNum", shared);
+    jw_end_object(&body.w);
+    struct errand errand = {&q, admin_out_text(&body), "set consume mode to ", " success."};
+    rc = rc != 0 ? rc : each_target(a, each_tell, &errand, err);
+    bld_drop(&body.text);
+    return rc;
+}
+
+static const struct admin_verb set_consume_mode_verb = {
+    "setConsumeMode",
+    "Say how a group consumes a topic",
+    set_consume_mode,
+    VERB_CHANGES,
+    {TARGET_OPTIONS,
+     {'t', "topicName", OPT_REQUIRED, "topic name"},
+     {'g', "groupName", OPT_REQUIRED, "consumer group"},
+     {'m', "mode", OPT_REQUIRED, "PULL; or POP, which brokers of this version refuse"},
+     {'q', "popShareQueueNum", OPT_VALUE, "with POP: queues that consumers share (0)"}}};
+
+/* ---- deleteSubGroup ---- */
+
+static int delete_own_topic(struct admin *a, const char *prefix, struct err *err)
+{
+    char topic[sizeof RETRY_PREFIX + GROUP_NAME_SIZE];
+    snprintf(topic, sizeof topic, "%s%s", prefix, admin_value(a, 'g'));
+    return admin_delete_topic(a, topic, err);
+}
+
+static int delete_sub_group(struct admin *a, struct err *err)
+{
+    bool offsets;
+    int rc = admin_bool(a, 'r', false, &offsets, err);
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, DELETE_SUBSCRIPTIONGROUP, 0, false);
+    remoting_put_str(&q, "groupName", str_of(admin_value(a, 'g')));
+    remoting_put_bool(&q, "cleanOffset", offsets);
+    char done[GROUP_NAME_SIZE + 64];
+    snprintf(done, sizeof done, "delete subscription group [%s] from broker [", admin_value(a, 'g'));
+    rc = rc != 0 ? rc : each_target(a, each_tell, &(struct errand){&q, STR(""), done, "] success."}, err);
+    if (rc != 0 || admin_has(a, 'b'))
+        return rc;
+    rc = delete_own_topic(a, RETRY_PREFIX, err);
+    return rc != 0 ? rc : delete_own_topic(a, DLQ_PREFIX, err);
+}
+
+static const struct admin_verb delete_sub_group_verb = {
+    "deleteSubGroup",
+    "Delete a consumer group; with -c its retries and dead letters as well",
+    delete_sub_group,
+    VERB_CHANGES | VERB_OF_CLUSTER,
+    {TARGET_OPTIONS,
+     {'g', "groupName", OPT_REQUIRED, "consumer group"},
+     {'r', "removeOffset", OPT_VALUE, "true: forget its offsets (false)"}}};
+
+const struct admin_subject group_verbs = {"Consumer groups",
+                                          {&update_sub_group_verb, &update_sub_group_list_verb,
+                                           &get_consumer_config_verb, &set_consume_mode_verb,
+                                           &delete_sub_group_verb}};

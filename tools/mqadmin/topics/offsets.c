@@ -1,0 +1,245 @@
+/* offsets.c - verbs that move the offsets of a consumer group, and getConsumerStatus. */
+#include "admin/plans/offsets.h"
+
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
+#include "common/protocol/queue_key.h"
+#include "tools/mqadmin/cli/ask.h"
+#include "tools/mqadmin/cli/planning.h"
+
+#define GROUP_OPTION   {'g', "group", OPT_REQUIRED, "the consumer group"}
+#define TOPIC_OPTION   {'t', "topic", OPT_REQUIRED, "the topic"}
+#define FORCE_OPTION   {'f', "force", OPT_VALUE, "false: no offset moves forward (true)"}
+#define CLUSTER_OPTION {'c', "cluster", OPT_VALUE, "brokers of this cluster only"}
+#define MOVES          (PLANNING_FLAGS | VERB_OF_TOPIC)
+
+/* ---- reporting ---- */
+
+/* Negative: there is none, or it is unknown. */
+static void report_number(struct admin *a, int64_t value)
+{
+    if (value >= 0)
+        report_i64(a, value);
+    else if (a->json)
+        report_node(a, NULL);
+    else
+        report_text(a, "-");
+}
+
+static void report_queues(struct admin *a, const struct plan *p)
+{
+    static const struct column columns[] = {
+        {"#brokerName", "brokerName", -32}, {"#queueId", "queueId", -8},
+        {"#offset", "offset", -12},         {"#before", "before", -12},
+        {"#skipped", "skipped", -12},       {"#repeated", "repeated", -12},
+        {"#result", "result", 0},           {0}};
+    report_table(a, "queues", columns);
+    for (uint32_t at = 0; at < p->count; at++) {
+        const struct step *s = &p->steps[at];
+        const int64_t numbers[] = {s->queue_id, value_number(s->after), value_number(s->before), s->skipped,
+                                   s->repeated};
+        report_text(a, s->broker);
+        for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
+            report_number(a, numbers[i]);
+        report_text(a, planning_result(s));
+    }
+    struct plan_sums sums = plan_sums(p);
+    report_field(a, "\nMessages skipped: ", "skipped");
+    report_i64(a, sums.skipped);
+    report_field(a, "Messages repeated: ", "repeated");
+    report_i64(a, sums.repeated);
+    report_field(a, sums.uncounted > 0 ? "Queues without a committed offset, not counted: " : NULL,
+                 "uncounted");
+    report_i64(a, sums.uncounted);
+}
+
+/* For setOffsets. */
+static void list_old_offsets(struct bld *list, const struct plan *p)
+{
+    const char *broker = "";
+    for (uint32_t i = 0; i < p->count; i++) {
+        const struct step *s = &p->steps[i];
+        if (s->result != STEP_DONE && s->result != STEP_UNCHANGED && s->result != STEP_UNKNOWN)
+            continue;
+        if (strcmp(s->broker, broker) == 0)
+            bld_str(list, STR(","));
+        else
+            bld_fmt(list, "%s%s:", list->b ? ";" : "", s->broker);
+        bld_fmt(list, "%lld=%lld", (long long)s->queue_id, (long long)value_number(s->before));
+        broker = s->broker;
+    }
+}
+
+static void report_move(struct admin *a, const struct plan *p)
+{
+    report_queues(a, p);
+    report_field(a, "Consumers online: ", "online");
+    report_bool(a, plan_warns(p, "clientsOnline"));
+    struct bld undo = bld_of(ADMIN_BODY_MAX);
+    list_old_offsets(&undo, p);
+    struct str list = value_text(&undo);
+    if (list.len > 0) {
+        report_field(a, NULL, "undo");
+        report_str(a, list);
+        report_note(a, "To undo: mqadmin setOffsets -n '%s' -g '%s' -t '%s' -o '%.*s'\n", a->namesrv_text,
+                    p->steps->group, p->steps->topic, (int)list.len, list.p);
+    }
+    bld_drop(&undo);
+}
+
+/* ---- verbs that move ---- */
+
+static void begin_move(const struct admin *a, struct admin_out *args, char group_letter)
+{
+    planning_begin(args);
+    planning_put(a, args, "group", group_letter);
+    planning_put(a, args, "topic", 't');
+}
+
+/* Without -s and -o: to the end. */
+static int move(struct admin *a, struct err *err)
+{
+    int64_t time_ms = -1;
+    bool force, to_end = admin_allows(a, 's', "now") || admin_allows(a, 's', "-1");
+    int rc = to_end ? 0 : admin_moment(a, 's', 0, &time_ms, err);
+    rc = rc != 0 ? rc : admin_bool(a, 'f', true, &force, err);
+    if (rc != 0)
+        return rc;
+    struct admin_out args;
+    begin_move(a, &args, 'g');
+    planning_put(a, &args, "cluster", 'c');
+    planning_put(a, &args, "broker", 'b');
+    planning_put(a, &args, "queueId", 'q');
+    planning_put(a, &args, "offset", 'o');
+    jw_put_i64(&args.w, "time", time_ms);
+    jw_put_bool(&args.w, "onlyBack", !force);
+    return planning_run(a, admin_has(a, 'o') ? preview_set_offset : preview_reset_offset, &args, report_move,
+                        err);
+}
+
+static int reset(struct admin *a, struct err *err)
+{
+    if (!admin_has(a, 's') && !admin_has(a, 'o'))
+        return err_set(err, ERR_INVALID, "-s or -o is wanted");
+    if ((admin_has(a, 'o') && !admin_has(a, 'q')) || (admin_has(a, 'q') && !admin_has(a, 'b')))
+        return err_set(err, ERR_INVALID, "-o needs -q, and -q needs -b");
+    return move(a, err);
+}
+
+#define SKIP_OPTIONS {GROUP_OPTION, TOPIC_OPTION, FORCE_OPTION, CLUSTER_OPTION}
+#define RESET_OPTIONS                                                                          \
+    {GROUP_OPTION,                                                                             \
+     TOPIC_OPTION,                                                                             \
+     {'s', "timestamp", OPT_VALUE, "now, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"}, \
+     FORCE_OPTION,                                                                             \
+     CLUSTER_OPTION,                                                                           \
+     {'b', "broker", OPT_VALUE, "this broker only, by name or address"},                       \
+     {'q', "queue", OPT_VALUE, "with -b: this queue only"},                                    \
+     {'o', "offset", OPT_VALUE, "with -q: this offset instead of a time"}}
+
+static const struct admin_verb reset_by_time_verb = {
+    "resetOffsetByTime", "Let a group go on at a time, or one of its queues at an offset", reset, MOVES,
+    RESET_OPTIONS};
+static const struct admin_verb reset_verb = {"resetOffset", "The console's name for resetOffsetByTime", reset,
+                                             MOVES, RESET_OPTIONS};
+static const struct admin_verb skip_verb = {"skipAccumulatedMessage",
+                                            "Let a group pass over all that it has not consumed", move, MOVES,
+                                            SKIP_OPTIONS};
+static const struct admin_verb skip_backlog_verb = {
+    "skipBacklog", "The console's name for skipAccumulatedMessage", move, MOVES, SKIP_OPTIONS};
+
+static int clone_offsets(struct admin *a, struct err *err)
+{
+    struct admin_out args;
+    begin_move(a, &args, 'd');
+    planning_put(a, &args, "from", 's');
+    return planning_run(a, preview_copy_offsets, &args, report_move, err);
+}
+
+static const struct admin_verb clone_verb = {
+    "cloneGroupOffset",
+    "Give a group the offsets of another one",
+    clone_offsets,
+    MOVES,
+    {{'s', "srcGroup", OPT_REQUIRED, "the group that has them"},
+     {'d', "destGroup", OPT_REQUIRED, "the group that gets them"},
+     TOPIC_OPTION,
+     {'o', "offline", OPT_VALUE, "changes nothing: both groups may be online or not"}}};
+
+static int set_offsets(struct admin *a, struct err *err)
+{
+    struct admin_out args;
+    begin_move(a, &args, 'g');
+    planning_put(a, &args, "offsets", 'o');
+    return planning_run(a, preview_set_offsets, &args, report_move, err);
+}
+
+static const struct admin_verb set_offsets_verb = {
+    "setOffsets",
+    "Set offsets of a group from a list; undoes a reset, skip or clone",
+    set_offsets,
+    MOVES,
+    {GROUP_OPTION,
+     TOPIC_OPTION,
+     {'o', "offsets", OPT_REQUIRED,
+      "broker-a:0=17,1=4;broker-b:0=9 with queues ascending; -1 is no offset"}}};
+
+/* ---- getConsumerStatus ---- */
+
+static void report_client(struct admin *a, const struct json *client)
+{
+    for (const struct json *row = client->first; row; row = row->next) {
+        struct queue_key q;
+        if (!queue_key_read(row, &q))
+            continue;
+        report_str(a, client->key);
+        report_text(a, q.broker);
+        report_i64(a, q.id);
+        report_number(a, json_i64(row, -1));
+    }
+    if (!client->first) { /* it has no queue, or has not answered */
+        report_str(a, client->key);
+        for (int column = 0; column < 3; column++)
+            report_number(a, -1);
+    }
+}
+
+static int consumer_status(struct admin *a, struct err *err)
+{
+    static const struct column columns[] = {{"#clientId", "clientId", -50},
+                                            {"#brokerName", "brokerName", -15},
+                                            {"#queueId", "queueId", -15},
+                                            {"#offset", "offset", 0},
+                                            {0}};
+    struct route *r;
+    int rc = ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &r, err);
+    if (rc != 0)
+        return rc;
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, INVOKE_BROKER_TO_GET_CONSUMER_STATUS, 0, false);
+    remoting_put_str(&q, "group", str_of(admin_value(a, 'g')));
+    remoting_put_str(&q, "topic", str_of(admin_value(a, 't')));
+    if (admin_has(a, 'i'))
+        remoting_put_str(&q, "clientAddr", str_of(admin_value(a, 'i')));
+    struct json_doc *doc = NULL;
+    for (uint32_t i = 0; i < r->broker_count && !doc; i++) /* clients tell any broker of all their queues */
+        rc = admin_group_json(a, &r->brokers[i], &q, &doc, err);
+    if (rc == 0)
+        report_table(a, NULL, columns);
+    for (const struct json *client = site_first(doc, "consumerTable"); client; client = client->next)
+        report_client(a, client);
+    json_free(doc);
+    free(r);
+    return rc;
+}
+
+static const struct admin_verb consumer_status_verb = {
+    "getConsumerStatus",
+    "Ask the members of a group where they are",
+    consumer_status,
+    VERB_READS | VERB_NAMESRV,
+    {GROUP_OPTION, TOPIC_OPTION, {'i', "originClientId", OPT_VALUE, "this member only"}}};
+
+const struct admin_subject offset_verbs = {"Offsets of consumers",
+                                           {&reset_by_time_verb, &reset_verb, &skip_verb, &skip_backlog_verb,
+                                            &clone_verb, &set_offsets_verb, &consumer_status_verb}};

@@ -1,0 +1,365 @@
+/* topic_change.c - verbs that make, change and delete topics. */
+#include "tools/mqadmin/topics/topic_change.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "admin/resize.h"
+#include "tools/mqadmin/cli/each.h"
+#include "tools/mqadmin/cli/files.h"
+#include "tools/mqadmin/cluster/namesrv.h"
+
+#define QUEUES_DEFAULT    8
+#define GRACE_MAX_S       3600
+#define PERM_INHERIT      1u
+#define PERM_ALL          (PERM_READ | PERM_WRITE | PERM_INHERIT)
+#define UNIT_SYS_FLAG     1
+#define UNIT_SUB_SYS_FLAG 2
+
+struct topic_config {
+    int64_t read_queues, write_queues, perm, sys_flag;
+    bool order;
+};
+
+static void make_request(struct remoting_out *q, const char *topic, const struct topic_config *t)
+{
+    remoting_request(q, REMOTING_JSON, UPDATE_AND_CREATE_TOPIC, 0, false);
+    remoting_put_str(q, "topic", str_of(topic));
+    remoting_put_str(q, "defaultTopic", STR("TBW102"));
+    remoting_put_i64(q, "readQueueNums", t->read_queues);
+    remoting_put_i64(q, "writeQueueNums", t->write_queues);
+    remoting_put_i64(q, "perm", t->perm);
+    remoting_put_str(q, "topicFilterType", STR("SINGLE_TAG"));
+    remoting_put_i64(q, "topicSysFlag", t->sys_flag);
+    remoting_put_bool(q, "order", t->order);
+}
+
+/* ---- updateTopic ---- */
+
+static int read_config(const struct admin *a, struct topic_config *t, struct err *err)
+{
+    bool unit = false, unit_sub = false;
+    int rc = admin_number(a, 'r', QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX, &t->read_queues, err);
+    rc = rc != 0 ? rc : admin_number(a, 'w', QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX, &t->write_queues, err);
+    rc = rc != 0 ? rc : admin_number(a, 'p', PERM_READ | PERM_WRITE, 0, PERM_ALL, &t->perm, err);
+    rc = rc != 0 ? rc : admin_bool(a, 'o', false, &t->order, err);
+    rc = rc != 0 ? rc : admin_bool(a, 'u', false, &unit, err);
+    rc = rc != 0 ? rc : admin_bool(a, 's', false, &unit_sub, err);
+    t->sys_flag = (unit ? UNIT_SYS_FLAG : 0) | (unit_sub ? UNIT_SUB_SYS_FLAG : 0);
+    return rc;
+}
+
+static const char *name_at(const struct route *groups, const char *address)
+{
+    for (const struct route_broker *b = groups->brokers; b < groups->brokers + groups->broker_count; b++)
+        if (route_has_address(b, str_of(address)))
+            return b->name;
+    return NULL;
+}
+
+/* The order of the queues, "a:8;b:8;", with a new number for the broker -b. The others keep their places: producers
+ * choose a queue by its place. */
+static int change_order(struct admin *a, const struct route *groups, int64_t queues, struct bld *order,
+                        struct err *err)
+{
+    const char *name = name_at(groups, admin_value(a, 'b'));
+    if (!name)
+        return err_set(err, ERR_NOT_FOUND, "no nameserver knows a broker at %s", admin_value(a, 'b'));
+    char *old = NULL;
+    int rc = namesrv_get_order(a, &old, err);
+    bool listed = false;
+    struct str item;
+    for (const char *list = old ? old : ""; admin_next_item(&list, ";", &item);) {
+        bool is_it = str_is((struct str){item.p, strcspn(item.p, ":;")}, name);
+        if (is_it)
+            bld_fmt(order, "%s:%" PRId64 ";", name, queues);
+        else
+            bld_fmt(order, "%.*s;", (int)item.len, item.p);
+        listed |= is_it;
+    }
+    if (!listed)
+        bld_fmt(order, "%s:%" PRId64 ";", name, queues);
+    free(old);
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+static int put_order(struct admin *a, int64_t queues, struct err *err)
+{
+    struct route *groups;
+    int rc = admin_cluster_named(a, admin_value(a, 'c'), &groups, err);
+    if (rc != 0)
+        return rc;
+    struct admin_out o;
+    admin_out_begin(&o);
+    if (admin_has(a, 'b'))
+        rc = change_order(a, groups, queues, &o.text, err);
+    else
+        for (uint32_t i = 0; i < groups->broker_count; i++)
+            bld_fmt(&o.text, "%s:%" PRId64 ";", groups->brokers[i].name, queues);
+    struct str order = admin_out_text(&o);
+    order.len -= order.len > 0; /* the last semicolon */
+    rc = rc != 0 ? rc : namesrv_put_order(a, order, err);
+    if (rc == 0)
+        report_done(a, a->namesrv_text, "set %s orderConf. isOrder=true, orderConf=[%.*s]",
+                    admin_has(a, 'b') ? "broker" : "cluster", (int)order.len, order.p);
+    bld_drop(&o.text);
+    free(groups);
+    return rc;
+}
+
+static void report_config(struct admin *a, const struct topic_config *t)
+{
+    report_note(a, "TopicConfig [topicName=%s, readQueueNums=%" PRId64 ", writeQueueNums=%" PRId64,
+                admin_value(a, 't'), t->read_queues, t->write_queues);
+    report_note(a, ", perm=%c%c%c", t->perm & PERM_READ ? 'R' : '-', t->perm & PERM_WRITE ? 'W' : '-',
+                t->perm & PERM_INHERIT ? 'X' : '-');
+    report_note(a, ", topicFilterType=SINGLE_TAG, topicSysFlag=%" PRId64 ", order=%s, attributes={%s}]\n",
+                t->sys_flag, t->order ? "true" : "false", admin_has(a, 'a') ? admin_value(a, 'a') : "");
+}
+
+struct resizing {
+    struct resize_order order;
+    bool ordered, retires; /* at some broker */
+};
+
+static int check_broker(struct admin *a, const struct route_broker *b, void *arg, struct err *err)
+{
+    struct resizing *r = arg;
+    struct resize_view view;
+    struct err why;
+    int rc = resize_check(admin_site(a), b, &r->order, &view, &why);
+    r->ordered |= view.ordered;
+    r->retires |= view.retires;
+    if (rc == ERR_INVALID)
+        return err_set(err, rc, "%s; --force does it anyway", why.text);
+    /* A broker that is down does not keep a new topic from the others. It fails again when it is told. */
+    return rc != 0 && (r->order.broker_count > 0 || r->order.keep_order) ? err_set(err, rc, "%s", why.text)
+                                                                         : 0;
+}
+
+/* Before any broker is changed, all say whether the new numbers would do harm. */
+static int check_queues(struct admin *a, struct resizing *r, struct err *err)
+{
+    int64_t grace_s;
+    int rc = admin_number(a, 'G', RESIZE_GRACE_MS / 1000, 0, GRACE_MAX_S, &grace_s, err);
+    if (rc != 0)
+        return rc;
+    r->order.grace_ms = grace_s * 1000;
+    r->order.keep_order = admin_has(a, 'K');
+    struct route *route;
+    if (a->namesrv.count > 0 && ask_route(a->asker, &a->namesrv, r->order.topic, &route, err) == 0) {
+        r->order.broker_count = route->broker_count;
+        free(route);
+    }
+    rc = each_target(a, check_broker, r, err);
+    if (rc == 0 && r->ordered && r->order.broker_count == 0)
+        return err_set(err, ERR_INVALID,
+                       "keeping the order of keys wants -n, to see which brokers have the topic");
+    return rc;
+}
+
+static void report_resizing(struct admin *a, const struct resizing *r)
+{
+    if (r->ordered)
+        report_note(
+            a,
+            "Keys keep their order if producers choose hash %% queues and know the route within %" PRId64
+            " s; see resizeStatus.\n",
+            r->order.grace_ms / 1000);
+    if (r->retires)
+        report_note(a, "The other read queues go when all groups have consumed them; see resizeStatus.\n");
+}
+
+static int update_topic(struct admin *a, struct err *err)
+{
+    struct topic_config t;
+    int rc = read_config(a, &t, err);
+    if (rc != 0)
+        return rc;
+    if (t.order && a->namesrv.count == 0)
+        return err_set(err, ERR_INVALID, "-o true wants -n: nameservers keep the order of the queues");
+    struct remoting_out q;
+    make_request(&q, admin_value(a, 't'), &t);
+    if (admin_has(a, 'a'))
+        remoting_put_str(&q, "attributes", str_of(admin_value(a, 'a')));
+    struct resizing r = {.order = {.topic = admin_value(a, 't'),
+                                   .read_queues = t.read_queues,
+                                   .write_queues = t.write_queues}};
+    if (!admin_has(a, 'F')) {
+        rc = check_queues(a, &r, err);
+        if (rc != 0)
+            return rc;
+        resize_put_fields(&q, &r.order);
+    }
+    rc = each_target(a, each_tell, &(struct errand){&q, STR(""), "create topic to ", " success."}, err);
+    if (rc == 0 && t.order)
+        rc = put_order(a, t.write_queues, err);
+    if (rc == 0) {
+        report_config(a, &t);
+        report_resizing(a, &r);
+    }
+    return rc;
+}
+
+static const struct admin_verb update_topic_verb = {
+    "updateTopic",
+    "Make or change a topic; numbers that are not given get their defaults",
+    update_topic,
+    VERB_CHANGES | VERB_OF_CLUSTER,
+    {TARGET_OPTIONS,
+     {'t', "topic", OPT_REQUIRED, "topic name"},
+     {'r', "readQueueNums", OPT_VALUE, "queues to read (8)"},
+     {'w', "writeQueueNums", OPT_VALUE, "queues to write (8)"},
+     {'p', "perm", OPT_VALUE, "2 write, 4 read, 6 both (6)"},
+     {'o', "order", OPT_VALUE, "true: an order topic (false)"},
+     {'u', "unit", OPT_VALUE, "true: a unit topic (false)"},
+     {'s', "hasUnitSub", OPT_VALUE, "true: has unit subscriptions (false)"},
+     {'a', "attributes", OPT_VALUE, "+key=value,-key"},
+     {'K', "keepOrder", OPT_FLAG, "keep the order of keys, though no orderly consumer is there just now"},
+     {'G', "grace", OPT_VALUE, "seconds within which all producers learn a new route (45)"},
+     {'F', "force", OPT_FLAG, "set the numbers at once, even if that hides messages or mixes up keys"}}};
+
+/* ---- resizeStatus ---- */
+
+static int report_resize(struct admin *a, const struct route_broker *b, void *order, struct err *err)
+{
+    struct resize_view view;
+    int rc = resize_check(admin_site(a), b, order, &view, err);
+    if (rc != 0)
+        return rc;
+    report_text(a, b->name);
+    report_i64(a, view.read_queues > 0 ? view.read_queues : b->read_queues);
+    report_i64(a, view.write_queues > 0 ? view.write_queues : b->write_queues);
+    report_text(a, view.phase);
+    report_text(a, view.waits_for);
+    return 0;
+}
+
+static int resize_status(struct admin *a, struct err *err)
+{
+    static const struct column columns[] = {
+        {"#Broker Name", "brokerName", -16}, {"#Read", "readQueueNums", -6},
+        {"#Write", "writeQueueNums", -6},    {"#Phase", "phase", -10},
+        {"#Waits For", "waitsFor", 0},       {0}};
+    struct resize_order order = {.topic = admin_value(a, 't')};
+    struct route *route;
+    int rc = ask_route(a->asker, &a->namesrv, order.topic, &route, err);
+    if (rc != 0)
+        return rc;
+    report_table(a, NULL, columns);
+    rc = each_group(a, route, report_resize, &order, err);
+    free(route);
+    return rc;
+}
+
+static const struct admin_verb resize_status_verb = {
+    "resizeStatus",
+    "How far a topic is with changing its queues, and for which group it waits",
+    resize_status,
+    VERB_READS | VERB_NAMESRV,
+    {{'t', "topic", OPT_REQUIRED, "topic name"}}};
+
+/* ---- updateTopicList ---- */
+
+static int update_topic_list(struct admin *a, struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_TOPIC_LIST, 0, false);
+    struct admin_out body;
+    admin_out_begin(&body);
+    int rc = files_read_list(a, "topicConfigList", &body.w, err);
+    struct errand errand = {&q, admin_out_text(&body), "submit batch of topic config to ", " success."};
+    rc = rc != 0 ? rc : each_target(a, each_tell, &errand, err);
+    bld_drop(&body.text);
+    return rc;
+}
+
+static const struct admin_verb update_topic_list_verb = {
+    "updateTopicList",
+    "Make or change many topics",
+    update_topic_list,
+    VERB_CHANGES | VERB_OF_CLUSTER,
+    {TARGET_OPTIONS,
+     {'f', "filename", OPT_REQUIRED,
+      "JSON array of objects with topicName, readQueueNums, writeQueueNums, perm"}}};
+
+/* ---- updateTopicPerm ---- */
+
+/* Each broker keeps the queues that it has, and one that lacks the topic does not get it. */
+static int change_perm(struct admin *a, const struct route_broker *b, void *perm, struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_TOPIC_CONFIG, 0, false);
+    remoting_put_str(&q, "topic", str_of(admin_value(a, 't')));
+    struct json_doc *doc;
+    int rc = admin_group_json(a, b, &q, &doc, err);
+    if (rc != 0)
+        return rc;
+    const struct json *old = json_root(doc);
+    struct topic_config t = {.read_queues = json_get_i64(old, "readQueueNums", -1),
+                             .write_queues = json_get_i64(old, "writeQueueNums", -1),
+                             .perm = *(int64_t *)perm,
+                             .sys_flag = json_get_i64(old, "topicSysFlag", 0),
+                             .order = json_get_bool(old, "order", false)};
+    char done[96];
+    snprintf(done, sizeof done, "update topic perm from %" PRId64 " to %" PRId64 " in ",
+             json_get_i64(old, "perm", 0), t.perm);
+    json_free(doc);
+    make_request(&q, admin_value(a, 't'), &t);
+    return each_tell(a, b, &(struct errand){&q, STR(""), done, " success."}, err);
+}
+
+static int update_topic_perm(struct admin *a, struct err *err)
+{
+    int64_t perm;
+    int rc = admin_number(a, 'p', 0, 0, PERM_ALL, &perm, err);
+    return rc != 0 ? rc : each_target(a, change_perm, &perm, err);
+}
+
+static const struct admin_verb update_topic_perm_verb = {
+    "updateTopicPerm",
+    "Allow or forbid writing and reading of a topic, and change nothing else",
+    update_topic_perm,
+    VERB_CHANGES | VERB_OF_TOPIC,
+    {TARGET_OPTIONS,
+     {'t', "topic", OPT_REQUIRED, "topic name"},
+     {'p', "perm", OPT_REQUIRED, "2 write, 4 read, 6 both"}}};
+
+/* ---- deleteTopic ---- */
+
+int admin_delete_topic(struct admin *a, const char *topic, struct err *err)
+{
+    const char *cluster = admin_value(a, 'c');
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, DELETE_TOPIC_IN_BROKER, 0, false);
+    remoting_put_str(&q, "topic", str_of(topic));
+    int rc = each_target(a, each_tell, &(struct errand){.q = &q}, err);
+    if (rc != 0)
+        return rc;
+    report_done(a, cluster, "delete topic [%s] from cluster [%s] success.", topic, cluster);
+    remoting_request(&q, REMOTING_JSON, DELETE_TOPIC_IN_NAMESRV, 0, false);
+    remoting_put_str(&q, "topic", str_of(topic));
+    remoting_put_str(&q, "clusterName", str_of(cluster));
+    rc = admin_tell_namesrvs(a, &q, STR(""), err);
+    if (rc == 0)
+        report_done(a, a->namesrv_text, "delete topic [%s] from NameServer success.", topic);
+    return rc;
+}
+
+static int delete_topic(struct admin *a, struct err *err)
+{
+    return admin_delete_topic(a, admin_value(a, 't'), err);
+}
+
+static const struct admin_verb delete_topic_verb = {
+    "deleteTopic",
+    "Delete a topic with its messages",
+    delete_topic,
+    VERB_CHANGES | VERB_NAMESRV | VERB_OF_TOPIC,
+    {{'t', "topic", OPT_REQUIRED, "topic name"},
+     {'c', "clusterName", OPT_REQUIRED, "from all brokers of this cluster"}}};
+
+const struct admin_subject topic_change_verbs = {"Changing topics",
+                                                 {&update_topic_verb, &resize_status_verb,
+                                                  &update_topic_list_verb, &update_topic_perm_verb,
+                                                  &delete_topic_verb}};
