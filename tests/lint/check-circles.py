@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""No two files of a room know each other, directly or round a corner: dependencies between files point one way, too.
+"""No two files know each other, directly or round a corner, and no file calls into a higher layer of rooms.txt.
 
 A .c and its own .h count as one file. It knows another one when it calls a function (or uses a variable) which that one
 defines, and when it includes its header. A header that speaks for several files, such as nameserver.h, says nothing about
@@ -13,15 +13,8 @@ import os
 import re
 import subprocess
 
+import layers
 import tree
-
-# Files through which circles still run. The list only gets shorter: one that is no longer needed is a complaint, too.
-EXCUSED = {
-    "dledger/core/core",
-    "dledger/core/vote",
-    "dledger/net/peers",
-    "dledger/node",
-}
 
 OBJECTS = os.path.join(os.environ.get("B", "build/release"), "obj")
 NM = os.environ.get("NM", "nm")
@@ -45,19 +38,27 @@ def symbols(units):
 
 
 def arrows(units):
-    """{unit: {unit it knows: why}} within one folder."""
+    """{unit: {unit it knows: why}}"""
     defines, uses = symbols(units)
-    home = {name: u for u in units for name in defines[u]}
+    homes = collections.defaultdict(list)
+    for u in units:
+        for name in defines[u]:
+            homes[name].append(u)
+
+    def home(name, user):
+        """Several programs may define one name; the definition nearest to its user is meant."""
+        return max(homes.get(name) or [user], key=lambda u: len(os.path.commonprefix([u, user])))
+
     knows = {u: {} for u in units}
     for u in units:
         for name in sorted(uses[u]):
-            if name in home:
-                knows[u].setdefault(home[name], f"uses {name}")
+            if name in homes:
+                knows[u].setdefault(home(name, u), f"uses {name}")
     own_headers = set()
     for u in units:
         if os.path.isfile(os.path.join(tree.ROOT, u + ".h")):
             text = COMMENT.sub("", "\n".join(line for _, line in tree.lines(u + ".h")))
-            if all(home.get(name, u) == u for name in re.findall(r"\b(\w+)\(", text)):
+            if all(home(name, u) == u for name in re.findall(r"\b(\w+)\(", text)):
                 own_headers.add(u + ".h")
     for u in units:
         for name in (u + ".c", u + ".h"):
@@ -68,7 +69,7 @@ def arrows(units):
     return knows
 
 
-def way_back(knows, start, without):
+def way_back(knows, start):
     """The shortest way from `start` to itself, as a list of units; None when there is none."""
     before, queue = {}, collections.deque([start])
     while queue:
@@ -79,7 +80,7 @@ def way_back(knows, start, without):
                 while way[-1] != start:
                     way.append(before[way[-1]])
                 return way[::-1]
-            if v not in before and v not in without:
+            if v not in before:
                 before[v] = u
                 queue.append(v)
     return None
@@ -90,29 +91,18 @@ def shown(knows, way):
                      else f"{os.path.basename(a)} includes {os.path.basename(b)}.h" for a, b in zip(way, way[1:]))
 
 
-folders = collections.defaultdict(list)
-for source in tree.files(".c"):
-    folder = os.path.dirname(source)
-    if os.path.isfile(os.path.join(tree.ROOT, folder, "room.mk")):
-        folders[folder].append(source[:-2])
-
-complaints = []
-for folder, members in sorted(folders.items()):
-    missing = [u for u in members if not os.path.isfile(os.path.join(tree.ROOT, OBJECTS, u + ".o"))]
-    if missing:
-        complaints.append(f"{missing[0]}.c: not built; run `make`")
-        continue
-    known = arrows(members)
-    told = set()
-    for member in members:
-        others = EXCUSED - {member}
-        circle = way_back(known, member, others)
-        if member in EXCUSED:
-            if circle is None:
-                complaints.append(f"{member}.c: no circle needs it any more; take it off the list in tests/lint/check-circles.py")
-        elif circle and frozenset(circle) not in told:
-            told.add(frozenset(circle))
-            complaints.append(f"{member}.c: a circle of {len(circle) - 1} files: {shown(known, circle)}")
-complaints += [f"{u}.c: there is no such file; take it off the list in tests/lint/check-circles.py"
-               for u in sorted(EXCUSED) if not os.path.isfile(os.path.join(tree.ROOT, u + ".c"))]
+# A file in no layer is reported by check-includes.py.
+layer = {source[:-2]: layers.LAYERS[os.path.dirname(source)] for source in tree.files(".c") if os.path.dirname(source) in layers.LAYERS}
+missing = [u for u in layer if not os.path.isfile(os.path.join(tree.ROOT, OBJECTS, u + ".o"))]
+if missing:
+    tree.verdict([f"{missing[0]}.c: not built; run `make`"])
+known = arrows(list(layer))
+complaints = [f"{u}.c: {why} of {v}.c, which is in a higher layer"
+              for u in layer for v, why in known[u].items() if why.startswith("uses") and layer[v].height > layer[u].height]
+told = set()
+for member in layer:
+    circle = way_back(known, member)
+    if circle and frozenset(circle) not in told:
+        told.add(frozenset(circle))
+        complaints.append(f"{member}.c: a circle of {len(circle) - 1} files: {shown(known, circle)}")
 tree.verdict(complaints)
