@@ -1,9 +1,9 @@
 /* hooks.c - see hooks.h. */
 #include "broker/hooks.h"
 
+#include "broker/remoting/peer_requests.h"
 #include "broker/service/admission.h"
 #include "broker/state/prefetch.h"
-#include "broker/transaction/elsewhere.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 
@@ -126,7 +126,7 @@ static void on_relay(void *arg, dl_peer_t from, uint64_t ticket, const struct dl
     if (relay->term != 0)
         gate_on_relay(b->front.gate, from, ticket, relay);
     else if (!routing_on_relay(b->routing, ticket, relay))
-        elsewhere_on_relay(b->front.elsewhere, from, ticket, relay);
+        peer_request_serve(&b->front, from, ticket, relay);
 }
 
 /* ---- time ---- */

@@ -1,14 +1,8 @@
 /* elsewhere.c - see elsewhere.h. */
 #include "broker/transaction/elsewhere.h"
 
-#include "broker/clients/address_clients.h"
-#include "broker/clients/around.h"
 #include "broker/clients/clients.h"
-#include "broker/clients/remote_members.h"
-#include "broker/produce/reply_push.h"
-#include "broker/remoting/handlers.h"
 #include "broker/service/admission.h"
-#include "broker/service/freshness.h"
 #include "broker/state/base/names.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
@@ -157,59 +151,15 @@ static void pass_on(const struct front *f, const struct remoting_cmd *cmd, struc
         conn_write_buf(conn, buf_copy(frame.p, frame.len));
 }
 
-/* Who answers a question of around.h or freshness.h; NULL: it is none. */
-static request_fn handler_of(int32_t code)
+bool elsewhere_take(struct elsewhere *e, dl_peer_t from, const struct remoting_cmd *cmd, struct str frame)
 {
-    switch (code) {
-    case GET_CONSUMER_RUNNING_INFO:
-    case CONSUME_MESSAGE_DIRECTLY:
-    case RESET_CONSUMER_CLIENT_OFFSET:
-    case GET_CONSUMER_STATUS_FROM_CLIENT:
-        return handle_ask_for_leader;
-    case PUSH_REPLY_MESSAGE_TO_CLIENT:
-        return reply_push_for_leader;
-    case PRODUCER_MEMBERS:
-        return handle_producer_members;
-    case CONSUMERS_THERE:
-        return remote_members_answer;
-    case ADDRESS_CLIENTS:
-        return address_clients_receive;
-    case ACCOUNTS_CHANGED_AT:
-        return freshness_answer;
-    default:
-        return NULL;
-    }
-}
-
-void elsewhere_on_relay(struct elsewhere *e, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)
-{
-    struct dl_transport *t = e->f->transport;
-    struct remoting_cmd cmd = {0};
-    struct remoting_out out;
-    struct buf *answer = NULL;
-    struct err err;
-    int rc = remoting_decode((const uint8_t *)relay->frame.p, relay->frame.len, &cmd, &err);
-    if (rc == 0 && handler_of(cmd.code)) {
-        struct request req = {.cmd = &cmd,
-                              .frame = relay->frame,
-                              .reply = around_reply_to(e->f, ticket),
-                              .user = (void *)(uintptr_t)e->f};
-        handler_of(cmd.code)(&req);
-        remoting_release(&cmd);
-        return;
-    }
-    if (rc == 0 && cmd.code == PRODUCERS_HERE)
-        note_all(e, from, cmd.body);
-    else if (rc == 0 && cmd.code == CHECK_TRANSACTION_STATE)
-        pass_on(e->f, &cmd, relay->frame);
+    if (cmd->code == PRODUCERS_HERE)
+        note_all(e, from, cmd->body);
+    else if (cmd->code == CHECK_TRANSACTION_STATE)
+        pass_on(e->f, cmd, frame);
     else
-        rc = ERR_MALFORMED;
-    if (rc == 0) {
-        remoting_response(&out, &cmd, RC_SUCCESS, (struct str){NULL, 0});
-        rc = remoting_encode(&out, NULL, 0, &answer);
-    }
-    t->relay_reply(t->impl, ticket, rc, answer, NULL);
-    remoting_release(&cmd);
+        return false;
+    return true;
 }
 
 struct elsewhere *elsewhere_new(const struct front *f, void (*on_come)(struct hasten *h))

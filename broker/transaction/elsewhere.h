@@ -32,7 +32,7 @@ void elsewhere_ask(struct elsewhere *e, uint64_t id, struct str group, struct re
                    struct str body);
 bool elsewhere_is_id(uint64_t id);
 
-/* For broker.c: a relay of term 0 has come. */
-void elsewhere_on_relay(struct elsewhere *e, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay);
+/* Handles one of the two requests above from another replica. Returns false for any other request. */
+bool elsewhere_take(struct elsewhere *e, dl_peer_t from, const struct remoting_cmd *cmd, struct str frame);
 
 #endif

@@ -4,6 +4,7 @@
  */
 #include "broker/clients/push.h"
 #include "broker/message/parking.h"
+#include "broker/remoting/peer_requests.h"
 #include "broker/service/level.h"
 #include "broker/transaction/elsewhere.h"
 #include "broker/transaction/hasten.h"
@@ -574,7 +575,7 @@ static void replica_sends(dl_peer_t from, int32_t code, const char *group, struc
     ck_assert_int_eq(remoting_encode(&out, body.p, body.len, &frame), 0);
     const struct dl_relay r = {.frame = {(const char *)frame->data, frame->len}};
     uint32_t replies = rig.ticket_replies[7];
-    elsewhere_on_relay(rig.f.elsewhere, from, 7, &r);
+    peer_request_serve(&rig.f, from, 7, &r);
     ck_assert_uint_eq(rig.ticket_replies[7], replies + 1);
     ck_assert_int_eq(rig.ticket_err[7], 0);
     buf_unref(frame);

@@ -1,0 +1,62 @@
+/* peer_requests.c - passes a request from another replica to its handler. */
+#include "broker/remoting/peer_requests.h"
+
+#include "broker/clients/address_clients.h"
+#include "broker/clients/around.h"
+#include "broker/clients/remote_members.h"
+#include "broker/produce/reply_push.h"
+#include "broker/remoting/handlers.h"
+#include "broker/service/freshness.h"
+#include "broker/transaction/elsewhere.h"
+#include "common/protocol/codes.h"
+
+/* Returns the handler for a request of around.h or freshness.h, or NULL. */
+static request_fn handler_of(int32_t code)
+{
+    switch (code) {
+    case GET_CONSUMER_RUNNING_INFO:
+    case CONSUME_MESSAGE_DIRECTLY:
+    case RESET_CONSUMER_CLIENT_OFFSET:
+    case GET_CONSUMER_STATUS_FROM_CLIENT:
+        return handle_ask_for_leader;
+    case PUSH_REPLY_MESSAGE_TO_CLIENT:
+        return reply_push_for_leader;
+    case PRODUCER_MEMBERS:
+        return handle_producer_members;
+    case CONSUMERS_THERE:
+        return remote_members_answer;
+    case ADDRESS_CLIENTS:
+        return address_clients_receive;
+    case ACCOUNTS_CHANGED_AT:
+        return freshness_answer;
+    default:
+        return NULL;
+    }
+}
+
+void peer_request_serve(const struct front *f, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)
+{
+    struct dl_transport *t = f->transport;
+    struct remoting_cmd cmd = {0};
+    struct remoting_out out;
+    struct buf *answer = NULL;
+    struct err err;
+    int rc = remoting_decode((const uint8_t *)relay->frame.p, relay->frame.len, &cmd, &err);
+    if (rc == 0 && handler_of(cmd.code)) {
+        struct request req = {.cmd = &cmd,
+                              .frame = relay->frame,
+                              .reply = around_reply_to(f, ticket),
+                              .user = (void *)(uintptr_t)f};
+        handler_of(cmd.code)(&req);
+        remoting_release(&cmd);
+        return;
+    }
+    if (rc != 0 || !elsewhere_take(f->elsewhere, from, &cmd, relay->frame))
+        rc = ERR_MALFORMED;
+    if (rc == 0) {
+        remoting_response(&out, &cmd, RC_SUCCESS, (struct str){NULL, 0});
+        rc = remoting_encode(&out, NULL, 0, &answer);
+    }
+    t->relay_reply(t->impl, ticket, rc, answer, NULL);
+    remoting_release(&cmd);
+}
