@@ -370,6 +370,8 @@ def held_pull_of_who_lost_the_right(replica, leader, admin, name):
     add_user(admin, name, *rules)
     add_user(admin, name + "-stays", *rules)
     loser, stayer = connect(replica.port, name), connect(replica.port, name + "-stays")
+    # A follower refuses only when it has the leader's accounts, so none changes between the next two heartbeats.
+    assert code_of(heartbeat, loser, "loser", **{name: "salaries"}) == NO_PERMISSION
     heartbeat(loser, "loser", **{name: "orders"})
     assert code_of(heartbeat, loser, "loser", **{name: "salaries"}) == NO_PERMISSION
     assert replica.metrics()["ledgermq_clients"] == 1
