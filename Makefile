@@ -336,7 +336,7 @@ COUNT           ?= 1
 FUZZ_SECONDS    ?= 60
 CHAOS_SECONDS   ?= 60
 # Those with a number; .ci/run runs the others. SYSTEM_SHARE=2/5 takes the second of every five.
-SYSTEM_TESTS    := $(sort $(wildcard tests/system/[0-9]*.sh tests/system/[0-9]*.py))
+SYSTEM_TESTS    := $(sort $(wildcard tests/system/*/[0-9]*.sh tests/system/*/[0-9]*.py))
 ifdef SYSTEM_SHARE
 SYSTEM_TESTS    := $(shell printf '%s\n' $(SYSTEM_TESTS) | sed -n '$(subst /,~,$(SYSTEM_SHARE))p')
 endif
@@ -437,25 +437,25 @@ bench: all packages $(BENCHES) ## measure, with the raw disk figure of the same 
 	bench/run.sh
 
 demo: all ## cluster up, leader killed under load, verdict; with KEEP=1 cluster and console stay up
-	deploy/demo.sh
+	demo/demo.sh
 
 demo-backlog: all $(B)/bin/shop ## a shop with a slow, a stuck and an abandoned group, to look at in the console
-	deploy/demo-backlog.sh
+	demo/demo-backlog.sh
 
 demo-orders: all packages $(B)/bin/order_payment ## orders and payments in transactions, while database and leader are gone
-	deploy/demo-orders.sh
+	demo/demo-orders.sh
 
 demo-scores: all packages $(B)/bin/score ## 100,000 users' points in order, while leaders are killed
-	deploy/demo-scores.sh
+	demo/demo-scores.sh
 
 demo-nameservers: all packages $(B)/bin/till ## clients go on, and new ones start, while no nameserver is there
-	deploy/demo-nameservers.sh
+	demo/demo-nameservers.sh
 
 demo-outage: all packages $(B)/bin/till ## 1,000,000 payments while all brokers are dead; the sender is killed in its replay
-	deploy/demo-outage.sh
+	demo/demo-outage.sh
 
 demo-secure: all ## a cluster is closed under load, with TLS and keys; then attempts to get in are refused
-	deploy/secure.sh
+	demo/secure.sh
 
 ifeq ($(FLAVOUR),fuzz)
 fuzz: $(FUZZ_TARGETS)

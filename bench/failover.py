@@ -16,7 +16,7 @@ from failover_case import ALL_CLIENTS, CASES
 from failover_groups import RocketMQ
 from measure import OUT, report
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "deploy"))
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests/chaos"))
 import foreign_load
 from chaos_machines import own_network
 

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "deploy"))
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests/chaos"))
 from chaos_machines import BRIDGE_HOST, FLOATING_HOST, HOSTS, NODES, Net
 from foreign_load import BUILT, QUEUES, SMALL_JVM, TOP, copy_jars
 from replicas import Cluster, programs

@@ -8,7 +8,7 @@ static const struct {
     const char *words;
     int err;
 } denials[] = {
-    /* LedgerMQ; tests/system/97_keys.py holds the servers to these words */
+    /* LedgerMQ; tests/system/security/97_keys.py holds the servers to these words */
     {RC_NO_PERMISSION, "this port takes TLS only", ERR_TLS},
     {RC_NO_PERMISSION, "the request is not signed", ERR_NO_PERMISSION},
     {RC_NO_PERMISSION, "User:", ERR_NO_PERMISSION},

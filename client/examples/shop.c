@@ -3,7 +3,7 @@
  *
  *     shop NAMESERVER
  *
- * It runs until it is killed; deploy/demo-backlog.sh makes its topics. Each service has a client of its own, as if it
+ * It runs until it is killed; demo/demo-backlog.sh makes its topics. Each service has a client of its own, as if it
  * ran on a machine of its own. If you want to find out with the console what is wrong, do not read on.
  */
 #include <ledgermq.h>

@@ -7,10 +7,10 @@
 #   deploy/compose/demo.sh nameservers   no nameserver, as `make demo-nameservers`
 #   deploy/compose/demo.sh outage        no broker, as `make demo-outage`
 #
-# Environment: BASE (see README.md), and that of the demo's script in the directory above.
+# Environment: BASE (see README.md), and that of the demo's script in demo/.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/../.." && pwd)
-demo=$top/deploy/demo${1:+-$1}.sh
+demo=$top/demo/demo${1:+-$1}.sh
 [ -x "$demo" ] || { echo "demo.sh: there is no demo \"$1\"" >&2; exit 2; }
 export RUN_DIR=${RUN_DIR:-$top/build/run/compose} CLUSTER=$top/deploy/compose/cluster.sh
 export BIN=$RUN_DIR/bin

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# `make chaos`: first kills, partitions and damage (deploy/chaos.sh), then power cuts and operating procedures (power/main.py).
+# `make chaos`: first kills, partitions and damage (tests/chaos/chaos.sh), then power cuts and operating procedures (power/main.py).
 # The closing line counts both. With LOAD=java only the first runs, because the second has a load of its own.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
-[ -z "${LOAD:-}" ] || exec deploy/chaos.sh
+[ -z "${LOAD:-}" ] || exec tests/chaos/chaos.sh
 
 work=$(mktemp -d)
 trap 'rm -r "$work"' EXIT
@@ -11,7 +11,7 @@ mkfifo "$work/output"
 status=0 stopped='' part=''
 trap 'stopped=yes; [ -z "$part" ] || kill "$part"' TERM INT
 
-for program in deploy/chaos.sh tests/chaos/power/main.py; do
+for program in tests/chaos/chaos.sh tests/chaos/power/main.py; do
     [ -z "$stopped" ] || break
     tee -i -a "$work/log" <"$work/output" &
     "$program" >"$work/output" &

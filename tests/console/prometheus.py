@@ -2,7 +2,7 @@
 """A real Prometheus, configured as deploy/prometheus says, scrapes real brokers. Each alert fires at a real fault and clears
 when that is mended, and each query of the boards and each recording rule has data.
 
-The rules are made with short times and small numbers; tests/system/75_rules.py has the real ones. The stories run side by
+The rules are made with short times and small numbers; tests/system/operations/75_rules.py has the real ones. The stories run side by
 side, each on brokers of its own. A fault lasts, or is repeated, until its alert was seen, so a slow machine only takes longer."""
 
 import dataclasses

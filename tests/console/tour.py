@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The console on deploy/demo-backlog.sh, in a browser: every page in every look, and the way of docs/operate/console.md."""
+"""The console on demo/demo-backlog.sh, in a browser: every page in every look, and the way of docs/operate/console.md."""
 
 import re
 import sys

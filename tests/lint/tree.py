@@ -34,7 +34,7 @@ def files(*suffixes):
         with open(os.path.join(ROOT, ".gitignore"), encoding="utf-8") as f:
             patterns = ["/.git/", *f.read().split()]
         names = set(names) - set(ignored(names, patterns))
-    names = sorted(n for n in names if os.path.isfile(os.path.join(ROOT, n)))
+    names = sorted(n for n in names if os.path.isfile(os.path.join(ROOT, n)) and not os.path.islink(os.path.join(ROOT, n)))
     return [n for n in names if n.endswith(suffixes)] if suffixes else names
 
 

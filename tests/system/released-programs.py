@@ -117,7 +117,7 @@ def record_is_complete(root):
     """Deleting a line of the record does not end a promise."""
     for release in releases.commits():
         missing = record.unrecorded(declared.released(release), root)
-        assert not missing, f"{record.listing(missing)}are not recorded; run: tests/system/02_interface.py --record {release[:8]}"
+        assert not missing, f"{record.listing(missing)}are not recorded; run: tests/system/interface/02_interface.py --record {release[:8]}"
 
 
 if __name__ == "__main__":

@@ -200,7 +200,7 @@ def other_members(root):
 
 def as_written(root):
     """The commands of docs/operate/runbook.md."""
-    test = os.path.join(TOP, "tests", "system", "55_operations.py")
+    test = os.path.join(TOP, "tests", "system", "operations", "55_operations.py")
     subprocess.run([test, "Upgrade, and going back"], env=os.environ | {"OLD_MQBROKER": previous()}, check=True)
 
 

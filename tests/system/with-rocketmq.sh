@@ -38,7 +38,7 @@ booted rocketmq
 [ $# -gt 0 ] || set -- docs/clients/c/*.md
 passed=0 failed=0
 for page in "$@"; do
-    if B=$build BIN=$build/bin PAGES_NAMESRV=$NAMESRV_ADDR tests/system/32_client_pages.py "$page"; then
+    if B=$build BIN=$build/bin PAGES_NAMESRV=$NAMESRV_ADDR tests/system/client/32_client_pages.py "$page"; then
         passed=$((passed + 1))
     else
         failed=$((failed + 1))

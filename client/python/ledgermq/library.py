@@ -1,6 +1,6 @@
 """Finds and loads libledgermq, and says with which arguments its functions are called.
 
-What is declared here is a copy of ledgermq.h: tests/system/33_python.py compares the two. Nothing outside of this
+What is declared here is a copy of ledgermq.h: tests/system/client/33_python.py compares the two. Nothing outside of this
 package uses it.
 """
 

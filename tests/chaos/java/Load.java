@@ -19,7 +19,7 @@ import org.apache.rocketmq.common.message.MessageExt;
 
 /**
  * Load from RocketMQ's client with its default settings. It judges nothing: it prints the history that
- * deploy/history.py describes.
+ * tests/chaos/history.py describes.
  *
  * <p>Load NAMESRV NAME PAUSE_MS PADDING_BYTES: the first byte on standard input ends the sends, and its end the program.
  */

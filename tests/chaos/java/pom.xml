@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Copies the jars of RocketMQ's client, version -Drocketmq.version, to -Dbuild.dir/lib. deploy/foreign_load.py runs this. -->
+<!-- Copies the jars of RocketMQ's client, version -Drocketmq.version, to -Dbuild.dir/lib. tests/chaos/foreign_load.py runs this. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0"
          xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">

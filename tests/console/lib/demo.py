@@ -1,4 +1,4 @@
-"""deploy/demo-backlog.sh as a subject of tests and pictures, and the addresses of all pages in it."""
+"""demo/demo-backlog.sh as a subject of tests and pictures, and the addresses of all pages in it."""
 
 import contextlib
 import os
@@ -19,7 +19,7 @@ def running(root):
     demo = types.SimpleNamespace(port=8082 + PORT_BASE, url=f"http://127.0.0.1:{8082 + PORT_BASE}")
     env = os.environ | {"RUN_DIR": f"{root}/run", "PORT_BASE": str(PORT_BASE), "CONSOLE_PASSWORD": console.PASSWORD}
     with open(f"{root}/demo.log", "w") as log:
-        script = subprocess.Popen([f"{brokers.TOP}/deploy/demo-backlog.sh"], env=env, stdout=log, stderr=log)
+        script = subprocess.Popen([f"{brokers.TOP}/demo/demo-backlog.sh"], env=env, stdout=log, stderr=log)
 
     def ready():
         with open(log.name) as f:

@@ -1,5 +1,5 @@
 /*
- * spooling.c - a producer with the local spool, for tests/system/85_spool.py and for measuring.
+ * spooling.c - a producer with the local spool, for tests/system/client/85_spool.py and for measuring.
  *
  *   spooling setting=value ...
  *

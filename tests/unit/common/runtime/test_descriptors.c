@@ -1,4 +1,4 @@
-/* How the limit of open files is shared out. tests/system/13_descriptors.py tries it on the servers. */
+/* How the limit of open files is shared out. tests/system/network/13_descriptors.py tries it on the servers. */
 #include <check.h>
 #include <fcntl.h>
 #include <netinet/in.h>

@@ -1,0 +1,85 @@
+"""Builds and runs the loads that come from RocketMQ's own clients: tests/chaos/java and bench/go_load.
+
+    foreign_load.py CLIENT...     build them; that needs the package registries, so it comes before any namespace
+"""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+from history import STREAMS, History
+
+TOP = Path(__file__).resolve().parents[2]
+BUILT = TOP / "build" / "loads"
+JAVA_VERSIONS = {"java5": "5.5.0", "java49": "4.9.8"}
+SMALL_JVM = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+QUEUES = 4
+
+
+def copy_jars(pom: Path, directory: Path, *options: str) -> None:
+    """Into directory/lib, unless the same pom and options have put them there already."""
+    stamp, wanted = directory / "built-from", pom.read_text() + " ".join(options)
+    if stamp.exists() and stamp.read_text() == wanted:
+        return
+    for jar in directory.glob("lib/*.jar"):
+        jar.unlink()
+    subprocess.run(["mvn", "-q", "-B", "-f", pom, f"-Dbuild.dir={directory}", *options, "process-classes"], check=True)
+    stamp.write_text(wanted)
+
+
+def build(client: str) -> None:
+    directory = BUILT / client
+    if client == "go":
+        subprocess.run(["go", "build", "-buildvcs=false", "-o", directory / "load", "."], cwd=TOP / "bench/go_load", check=True)
+        return
+    source = TOP / "tests/chaos/java"
+    copy_jars(source / "pom.xml", directory, f"-Drocketmq.version={JAVA_VERSIONS[client]}")
+    subprocess.run(["javac", "-proc:none", "-cp", f"{directory}/lib/*", "-d", directory, source / "Load.java"], check=True)
+
+
+def topics(client: str) -> list[str]:
+    """They must exist before the load starts."""
+    return [f"{client}_{stream}" for stream in STREAMS]
+
+
+class ForeignLoad:
+    """Its history is kept in run_dir/CLIENT.history, and the client's own log below run_dir/CLIENT."""
+
+    def __init__(self, client: str, namesrv: str, run_dir: str, pause_ms: int, padding_bytes: int = 0) -> None:
+        directory, home = BUILT / client, os.path.join(run_dir, client)
+        java = ["java", *SMALL_JVM, f"-Duser.home={home}", "-cp", f"{directory}:{directory}/lib/*", "Load"]
+        command = [str(directory / "load")] if client == "go" else java
+        self.path = Path(home + ".history")
+        self.known = History()
+        self.read_bytes = 0
+        with self.path.open("w") as out:
+            self.process = subprocess.Popen([*command, namesrv, client, str(pause_ms), str(padding_bytes)],
+                                            stdin=subprocess.PIPE, stdout=out, stderr=subprocess.STDOUT)
+
+    def history(self) -> History:
+        """Up to now."""
+        if self.process.poll() is not None:
+            raise RuntimeError(f"the load has ended with {self.process.returncode}, see {self.path}")
+        with self.path.open("rb") as file:
+            file.seek(self.read_bytes)
+            news = file.read()
+        news = news[: news.rfind(b"\n") + 1]
+        self.read_bytes += len(news)
+        for line in news.decode(errors="replace").splitlines():
+            self.known.add(line)
+        return self.known
+
+    def stop_sending(self) -> None:
+        assert self.process.stdin
+        self.process.stdin.write(b"\n")
+        self.process.stdin.flush()
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+
+if __name__ == "__main__":
+    for name in sys.argv[1:]:
+        build(name)

@@ -1,8 +1,0 @@
-#!/usr/bin/env bash
-# The short form of `make demo-orders`.
-set -euo pipefail
-top=$(cd "$(dirname "$0")/../.." && pwd)
-scratch=$(mktemp -d "${TMPDIR:-/tmp}/demo-orders.XXXXXX")
-export PORT_BASE=${PORT_BASE:-1000} RUN_DIR=$scratch/run ORDERS=200 PAY_SECONDS=5 AWAY_SECONDS=3
-"$top/deploy/demo-orders.sh"
-rm -rf "$scratch"

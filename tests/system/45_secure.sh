@@ -1,8 +1,0 @@
-#!/usr/bin/env bash
-# `make demo-secure`.
-set -euo pipefail
-top=$(cd "$(dirname "$0")/../.." && pwd)
-scratch=$(mktemp -d "${TMPDIR:-/tmp}/secure.XXXXXX")
-export PORT_BASE=${PORT_BASE:-1000} RUN_DIR=$scratch/run
-"$top/deploy/secure.sh"
-rm -rf "$scratch"

@@ -1,0 +1,268 @@
+#!/usr/bin/env python3
+"""Messages and dead letters through the console's API, and messages in files. All checks share one cluster."""
+
+import base64
+import concurrent.futures
+import json
+import os
+import random
+import signal
+import socket
+import sys
+import zlib
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import console  # noqa: E402
+import post  # noqa: E402
+from brokers import run, until  # noqa: E402
+from mqadmin import admin, value  # noqa: E402
+from post import HOSTILE, SCRIPT, Post, routed  # noqa: E402
+
+BODY_MAX, COMPRESSED = 4 << 20, 1
+SECRET = "card 4111"
+TOPICS = {"Orders": 3, "Odd": 1, "Large": 1, "Copy": 1, "Pay": 1, "Sent": 1}
+
+
+def pages(api, **query):
+    found = [api.get("/messages", **query)]
+    while found[-1]["next"]:
+        assert not found[-1]["complete"] and "why" not in found[-1] and len(found) < 500
+        found.append(api.get("/messages", **query, next=found[-1]["next"]))
+    assert found[-1]["complete"], found[-1]["missing"]
+    return found
+
+
+def rows(api, **query):
+    return [row for page in pages(api, **query) for row in page["rows"]]
+
+
+def ids(found):
+    return sorted(row["offsetMsgId"] for row in found)
+
+
+def bytes_of(row, name):
+    return row[name].encode() if name in row else base64.urlsafe_b64decode(row[name + "Base64"] + "==")
+
+
+def plan(api, action, want=200, **args):
+    return api.post("/plans", {"action": action, "args": args}, want)
+
+
+def apply(api, made, want=200):
+    return api.post(f"/plans/{made['id']}/apply", want=want)
+
+
+def check_paging(api, a, b):
+    dice = random.Random(1)
+    sent = [dice.choice((a, b)).mail("Orders", b"%d" % i, dice.randrange(3), TAGS="rare" if i < 2 else "usual", KEYS=f"all k{i}")
+            for i in range(90)]
+    for limit in 1, 7, 89, 90, 91:
+        found = rows(api, topic="Orders", limit=limit)
+        times = [row["storeTimestamp"] for row in found]
+        assert ids(found) == sorted(sent) and times == sorted(times, reverse=True), limit
+        assert ids(rows(api, key="all", limit=limit)) == sorted(sent), limit
+    slow = pages(api, topic="Orders", tag="rare", budget=1)
+    assert slow[0]["rows"] == [] and slow[0]["covered"] + slow[0]["left"] == sum(page["covered"] for page in slow) == 90
+    assert ids(row for page in slow for row in page["rows"]) == ids(rows(api, key="all", tag="rare", budget=1)) == sorted(sent[:2])
+    span = {"from": times[60], "to": times[20]}
+    assert ids(rows(api, topic="Orders", limit=9, **span)) == ids(r for r in found if times[60] <= r["storeTimestamp"] <= times[20])
+    assert ids(rows(api, topic="Orders", broker="broker-b", queueId=2)) == ids(
+        r for r in found if (r["brokerName"], r["queueId"]) == ("broker-b", 2))
+    for name in sent[5], sent[5].lower(), "k5", api.get(f"/messages/{sent[5]}")["msgId"]:
+        assert ids(rows(api, key=name)) == [sent[5]] and api.get(f"/messages/{name}")["part"] == "5"
+
+    head = slow[0]["head"]
+    assert api.get("/messages", topic="Orders", since=head)["scanned"] == 0
+    assert [b.mail("Orders", b"new")] == ids(rows(api, topic="Orders", since=head))
+    as_many_as_rocketmq_gives = [a.mail("Orders", b"x", KEYS="all 64") for _ in range(64)]
+    assert ids(rows(api, key="64", limit=64)) == as_many_as_rocketmq_gives
+
+
+def check_wrong_questions(api):
+    assert api.get("/messages", topic="Nowhere")["why"] == "noSuchTopic" and rows(api, key="nothing") == []
+    for wrong in {"topic": ""}, {"limit": 501}, {"from": 9, "to": 8}, {"next": "x"}, {"next": "broker-a:x"}, {"key": "k", "next": "x"}:
+        api.get("/messages", want=400, **{"topic": "Orders"} | wrong)
+    api.get("/dead-letters/" + "g" * 500, want=400)
+    with socket.create_server(("127.0.0.1", 0)) as bait:
+        for end in "", "/body", "/life":
+            api.get(f"/messages/7F000001{bait.getsockname()[1]:08X}{0:016X}{end}", want=404)
+        socket.create_connection(bait.getsockname()).sendall(b"first")
+        assert bait.accept()[0].recv(5) == b"first", "the console has called the address in an id"
+
+
+def check_odd_bytes(api, a, root):
+    name = a.mail("Odd", HOSTILE, TAGS=HOSTILE, KEYS=HOSTILE + b" odd", **{SCRIPT.decode(): HOSTILE})
+    shown, told = SCRIPT.decode() + "\ufffd" * 3, api.get(f"/messages/{name}")
+    assert told["tags"] == told["properties"][SCRIPT.decode()] == shown and bytes_of(told, "part") == HOSTILE
+    assert ids(rows(api, key=HOSTILE)) == ids(rows(api, topic="Odd", tag=HOSTILE)) == [name]
+    assert api.get(f"/messages/{name}/life")["events"][0]["tags"] == shown
+    _, headers, body = api.fetch("GET", f"/api/v1/messages/{name}/body")
+    assert body == HOSTILE and "attachment" in headers["Content-Disposition"] and headers["X-Content-Type-Options"] == "nosniff"
+    text = "x" + "付" * 30000
+    packed = a.mail("Odd", zlib.compress(text.encode()), sys_flag=COMPRESSED)
+    first = api.get(f"/messages/{packed}", partFrom=1)["part"]  # its end would be inside a character
+    assert "x" + first + api.get(f"/messages/{packed}", partFrom=1 + len(first.encode()))["part"] == text
+
+    file = os.path.join(root, "lines")
+    assert value("exportMessages", "-t", "Odd", "-o", file) == {"exported": 2}
+    with open(file, "r+") as lines:
+        assert [json.loads(line) for line in lines] == rows(api, topic="Odd", whole="true")[::-1]
+        assert value("importMessages", "-t", "Copy", "-f", file, "--dry-run") == {"importable": 2}
+        assert value("importMessages", "-t", "Copy", "-f", file) == {"imported": 2}
+        assert value("importMessages", "-t", "Copy", "-f", file, "-l", "2") == {"imported": 1}
+        lines.write('{"bodyBase64": "?"}\n')
+    assert "line 3 (nothing was sent)" in admin("importMessages", "-t", "Copy", "-f", file, want=1)
+    copies = rows(api, topic="Copy", whole="true")[::-1]
+    assert [bytes_of(row, "body") for row in copies] == [HOSTILE, text.encode(), text.encode()]
+    assert base64.urlsafe_b64decode(copies[0]["propertiesBase64"] + "==").count(HOSTILE) == 3
+
+
+def check_large_bodies(api, a):
+    noise = random.randbytes(65536) + b"\x80" + random.randbytes(BODY_MAX - 65537)  # a part ends as if inside a character
+    sent = [a.mail("Large", body, sys_flag=flag, KEYS="large") for body, flag in (
+        (b"small", 0), (noise, 0), (zlib.compress(bytes(BODY_MAX)), COMPRESSED), (zlib.compress(bytes((15 << 20) + 1)), COMPRESSED),
+        (b"not zlib", COMPRESSED))]
+    found = rows(api, topic="Large")[::-1]
+    assert [row.get("flaw", row["size"]) for row in found] == [5, BODY_MAX, BODY_MAX, "tooLarge", "damaged"]
+    assert len(json.dumps(found)) < 10000 and api.get(f"/messages/{sent[1]}/body") == noise
+    for at in 0, BODY_MAX - 1, BODY_MAX + 1:
+        assert bytes_of(api.get(f"/messages/{sent[1]}", partFrom=at), "part") == noise[at:at + 65536]
+    for how in {}, {"key": "large"}:  # a page never holds two of the large ones
+        assert [len(page["rows"]) for page in pages(api, topic="Large", whole="true", **how)] == [3, 1, 1]
+
+
+def check_dead_letters(api, a):
+    sent = [a.mail("Pay", f"{SECRET} {i}".encode(), TAGS="ab"[i % 2], UNIQ_KEY=f"P{i}") for i in range(4)]
+    a.trace_attempt("P2", "billing", post.now())
+    a.commit("audit", "Pay", 0)
+    for offset in range(3):
+        a.fail("billing", "Pay", offset)
+    routed("%DLQ%billing")
+    letters = api.get("/dead-letters/billing/messages")["rows"][::-1]
+    assert ids(letters) == ids(value("dlqList", "-g", "billing"))
+    assert [row["lastError"] and row["lastError"]["result"] for row in letters] == [None, None, "exception"]
+    sums = api.get("/dead-letters/billing")
+    assert (sums["count"], sums["firstAt"], sums["lastAt"]) == (3, letters[0]["storeTimestamp"], letters[2]["storeTimestamp"])
+    assert (sums["counts"][0], sums["counts"][-1]) == (0, 3) and api.get("/dead-letters/audit")["count"] == 0
+    until(lambda: [row.items() <= sums.items() for row in api.get("/dead-letters")["rows"]] == [True], "the list says the same")
+    life = api.get(f"/messages/{sent[2]}/life")
+    assert life == value("messageLife", "-i", sent[2])
+    assert [(g["group"], g["state"], g["ahead"]) for g in life["groups"]] == [("audit", "waiting", 2), ("billing", "dead", 0)]
+
+    def resend(want=200, **args):
+        return plan(api, "resendDeadLetters", want, group="billing", **args)
+
+    assert apply(api, resend(ids=[letters[1]["offsetMsgId"]] * 2))["messages"] == 1
+    assert apply(api, resend(tag="a"))["messages"] == 2
+    assert resend(ids=[])["steps"] == []
+    resend(400, ids=[sent[0]])
+    resend(400, tag=["a"])  # and not: all
+    plan(api, "sendAgain", 400, id=letters[0]["offsetMsgId"])
+    mine, yours = resend(), resend()
+    a.fail("billing", "Pay", 3)  # after the previews
+    done = apply(api, mine)
+    assert (done["result"], done["messages"], done["undoable"]) == ("done", 3, False)
+    assert apply(api, yours, want=409)["plan"]["messages"] == api.get("/dead-letters/billing")["unsent"] == 1
+    assert [row["resent"] for row in api.get("/dead-letters/billing/messages")["rows"]] == [False, True, True, True]
+    routed("%RETRY%billing")
+    assert len(value("dlqResend", "-g", "billing", "-i", "all")) == 1
+    assert [row["msgId"] for row in rows(api, topic="%RETRY%billing")[::-1]] == "P1 P0 P2 P0 P1 P2 P3".split()
+    assert ids(rows(api, topic="Pay")) == sorted(sent)
+
+
+def check_resend_at_once(api, a):
+    """Two operators press the button in the same moment."""
+    for offset in range(4):
+        a.fail("twins", "Pay", offset)
+    routed("%DLQ%twins")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(lambda made: apply(api, made, None), [plan(api, "resendDeadLetters", group="twins") for _ in range(2)]))
+    assert len(a.read_all("%RETRY%twins")) == 4
+
+
+def check_sending(api, replica):
+    name = api.post("/messages", {"topic": "Sent", "body": SECRET, "tag": "t", "keys": "k"})["steps"][0]["after"]
+    api.post("/messages", {"topic": "Sent", "body": "x", "tag": "a\x02DELAY\x011"}, want=400)
+    api.post("/messages", {"topic": "Sent", "body": "x", "queueId": 1}, want=400)
+    apply(api, plan(api, "sendAgain", id=name))
+    copy, original = rows(api, topic="Sent")
+    assert (copy["preview"], copy["tags"], copy["keys"]) == (SECRET, "t", "k") and copy["msgId"] != original["msgId"]
+    till = Post(replica.port)
+    assert "held back" in plan(api, "sendAgain", 400, id=till.mail("Sent", b"later", DELAY=18))["detail"]
+    till.greet("till-7", "tills", "Sent")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        got = pool.submit(till.consume_directly, "CR_THROW_EXCEPTION", SECRET)
+        done = apply(api, plan(api, "deliverMessage", id=name, group="tills", client="till-7"))
+    assert SECRET.encode() in got.result() and "notConsumed" in done["warnings"] and SECRET not in str(done)
+    assert apply(api, plan(api, "deliverMessage", id=name, group="tills", client="gone"))["result"] == "refused"
+    assert [row["action"] for row in api.get("/changes")["rows"][2:4]] == ["sendAgain", "sendMessage"]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        done = pool.submit(apply, api, plan(api, "deliverMessage", id=name, group="tills", client="till-7"))
+        next(body for _, body in iter(till.receive, None) if SECRET.encode() in body)
+        till.close()  # dies with the message in its hands
+    assert done.result()["result"] == "unknown"
+
+
+def check_viewers(server, root):
+    viewer = server.login("viewer")
+    name = ids(rows(viewer, topic="Sent"))[0]
+    lists = ["/messages?topic=Sent", "/messages?key=k", f"/messages?key={name}", "/dead-letters/billing/messages?limit=9"]
+    with_bodies = [*lists, *(path + "&whole=true" for path in lists), f"/messages/{name}", f"/messages/{name}/body"]
+    changes = [f"/changes/{row['id']}" for row in viewer.get("/changes")["rows"]]
+    for path in *with_bodies, *changes, "/changes", "/plans", f"/messages/{name}/life", "/topics/Sent/clients":
+        assert SECRET not in str(viewer.get(path, want=None)), path
+    stream = viewer.live(*with_bodies[-4:])
+    for see in range(4):
+        stream.until(bool, "an answer", see)
+    stream.close()
+    assert SECRET not in str(stream.values)
+    viewer.post("/messages", {"topic": "Sent", "body": "x"}, want=403)
+
+    lenient = console.Console(root, console.PORT + 1, viewerSeesBodies="true", readOnly="true", requestTimeoutMs=post.PATIENT_MS).start()
+    viewer = lenient.login("viewer")
+    assert all(SECRET in str(viewer.get(path)) for path in with_bodies)
+    lenient.login().post("/messages", {"topic": "Sent", "body": "x"}, want=403)
+    lenient.stop()
+
+
+def check_dead_broker(api, replica, root):
+    there, gone = (ids(rows(api, topic="Orders", broker=name)) for name in ("broker-a", "broker-b"))
+
+    def is_partial(asked, **query):
+        page = asked.get("/messages", want=None, limit=500, **query)
+        return ids(page.get("rows", [])) == there and not page["complete"] and [m["broker"] for m in page["missing"]] == ["broker-b"]
+
+    hasty = console.Console(root, console.PORT + 1, requestTimeoutMs=4000).start().login()
+    replica.process.send_signal(signal.SIGSTOP)
+    until(lambda: is_partial(hasty, topic="Orders"), "all but the frozen group")
+    replica.kill()
+    routed("Orders", 1)
+    assert is_partial(api, topic="Orders") and is_partial(api, key="all")
+    assert "broker-b" in api.get(f"/messages/{gone[0]}", want=502)["detail"]
+    assert "copies" in api.get(f"/messages/{there[0]}/life")["unknownCodes"]
+
+
+def messages_and_dead_letters(root):
+    replicas = post.start(root)
+    a, b = (Post(replica.port) for replica in replicas)
+    b.make("Orders", 3)
+    for topic, queues in TOPICS.items():
+        a.make(topic, queues)
+    for topic in TOPICS:
+        routed(topic, 2 if topic == "Orders" else 1)
+    server = console.Console(root, requestTimeoutMs=post.PATIENT_MS).start()
+    api = server.login("operator")
+    check_paging(api, a, b)
+    check_wrong_questions(api)
+    check_odd_bytes(api, a, root)
+    check_large_bodies(api, a)
+    check_dead_letters(api, a)
+    check_resend_at_once(api, a)
+    check_sending(api, replicas[0])
+    check_viewers(server, root)
+    check_dead_broker(api, replicas[1], root)
+    server.stop()
+
+
+if __name__ == "__main__":
+    sys.exit(run([("messages_and_dead_letters", messages_and_dead_letters)]))

@@ -1,0 +1,95 @@
+#!/usr/bin/env python3
+"""tests/run.sh and .ci/run count failures and skips, and CI leaves no step out. Both run in a small tree of stub programs."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from brokers import TOP, run
+
+SCRIPTS = ["with-rocketmq.sh", "with-previous.py", "from-releases.py", "../chaos/power/migration.py", "released-programs.py",
+           "packages.py", "bare-debian.sh", "containers.sh"]
+EVERY_RUN = {"check", "lint", "conformance", "rocketmq", "previous", "chaos", "chaos-java", "asan-unit", "asan-corpus",
+             "asan-sim", "asan-system", "tsan-unit", "old-stores", "migration", "old-programs"}
+
+
+def stub(path, text):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(f"#!/bin/sh\n{text}\n")
+    path.chmod(0o755)
+
+
+def small_tree(root):
+    for name in (".ci/run", "tests/run.sh", "tests/clients/run.sh"):
+        Path(root, name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(Path(TOP, name), Path(root, name))
+    Path(root, ".ci/allowed-skips.txt").write_text("# other | a comment\nknown: | a reason\nno reason: |\n")
+    for name in ("deploy/install-deps.sh", *(f"tests/system/{script}" for script in SCRIPTS)):
+        stub(Path(root, name), "")
+    stub(Path(root, "bin/make"), 'echo "make $*"; case "$*" in *"${GOAL:-none}") eval "$DOES" ;; esac')
+
+
+def shell(root, command, **env):
+    """Returns the status, the last line and the whole output."""
+    env = {"PATH": f"{root}/bin:{os.environ['PATH']}", "B": "build", "RESULTS": f"{root}/results", **env}
+    done = subprocess.run(command, shell=True, cwd=root, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    return done.returncode, done.stdout.splitlines()[-1], done.stdout
+
+
+def runner_counts(root):
+    small_tree(root)
+    report = 'echo "==1==ERROR: AddressSanitizer: planted" >"${ASAN_OPTIONS##*log_path=}.1"'
+    for text, env, expected in [
+        ("", {}, (0, "2 passed, 0 failed, 0 skipped")),
+        ("exit 3", {}, (1, "1 passed, 1 failed, 0 skipped")),
+        ("echo SKIP other: why", {}, (0, "1 passed, 0 failed, 1 skipped")),
+        ("echo SKIP other: why; echo PASS the rest", {}, (0, "2 passed, 0 failed, 1 skipped")),
+        ("echo SKIP other: why", {"CI": "true"}, (1, "1 passed, 1 failed, 1 skipped")),
+        ("echo SKIP no reason: why", {"CI": "true"}, (1, "1 passed, 1 failed, 1 skipped")),
+        ("echo SKIP known: why", {"CI": "true"}, (0, "1 passed, 0 failed, 1 skipped")),
+        (report, {"FLAVOUR": "asan"}, (1, "1 passed, 1 failed, 0 skipped")),
+    ]:
+        stub(Path(root, "test"), text)
+        result = shell(root, "rm -f results; tests/run.sh unit true -- empty -- system ./test; tests/run.sh --total", **env)
+        assert result[:2] == expected, (text, env, result)
+
+
+def ci_counts(root):
+    small_tree(root)
+    for does, expected in [  # the step deps is one more test that passes
+        ("echo 5 passed, 0 failed", (0, "6 passed, 0 failed, 0 skipped")),
+        ("echo 5 passed, 2 failed, 0 skipped; exit 1", (1, "6 passed, 2 failed, 0 skipped")),
+        ("echo 5 passed, 0 failed, 0 skipped; exit 1", (1, "6 passed, 1 failed, 0 skipped")),
+        ("echo 5 passed, 0 failed, 1 skipped", (1, "6 passed, 1 failed, 1 skipped")),
+        ("echo SKIP other: why", (1, "2 passed, 1 failed, 1 skipped")),
+        ("echo SKIP known: why", (0, "2 passed, 0 failed, 1 skipped")),
+    ]:
+        result = shell(root, ".ci/run chaos", GOAL="chaos", DOES=does)
+        assert result[:2] == expected, (does, result)
+    for goal, step in [("check-conformance", "conformance"), ("check-corpus", "asan-corpus"), ("lint", "lint")]:
+        status, _, output = shell(root, ".ci/run", GOAL=goal, DOES="exit 1")
+        assert status == 1 and f"steps that failed: {step}\n" in output, output
+
+
+def turns_cover_everything(root):
+    small_tree(root)
+
+    def steps(command, **env):
+        status, _, output = shell(root, command, **env)
+        names = re.findall(r"^---- (\S+): status 0", output, re.MULTILINE)
+        assert status == 0 and len(names) == len(set(names)), output
+        assert set(names) >= EVERY_RUN and {"clients", "clients-all"} & set(names), names
+        assert "clients" not in names or re.search(r"SUITES=.*java49 java5", output), output
+        return set(names), re.search(r"SYSTEM_SHARE=(\S+)", output)[1]
+
+    turns = [steps(".ci/run", CI_TURN=str(turn)) for turn in range(5)]
+    assert [share for _, share in turns] == ["1/5", "2/5", "3/5", "4/5", "5/5"]
+    assert steps(".ci/run --all") == (set.union(*(names for names, _ in turns)) - {"clients"}, "1/1")
+    assert shell(root, ".ci/run", CI_TURN="5")[0] == shell(root, ".ci/run nonsense")[0] == 2
+
+
+sys.exit(run([(test.__name__, test) for test in (runner_counts, ci_counts, turns_cover_everything)]))

@@ -1,0 +1,118 @@
+#!/usr/bin/env python3
+"""The rules and boards in deploy/ are what their scripts make. And, by `promtool test rules` where it is installed: each
+alert is silent at its real threshold, fires beyond it after its real time and not before, and clears."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from brokers import TOP, run  # noqa: E402
+
+sys.path += [f"{TOP}/deploy/prometheus", f"{TOP}/deploy/grafana"]
+import make_boards  # noqa: E402
+import make_rules  # noqa: E402
+
+LAG, LAG_TIME = "rocketmq_consumer_lag_messages", "rocketmq_consumer_lag_latency_milliseconds"
+
+
+def fault(good, bad):
+    """A value a minute, in promtool's notation: bad from minute 20 to minute 39."""
+    return " ".join(map(str, [good] * 20 + [bad] * 20 + [good] * 10))
+
+
+def state(name):
+    return {f'ledgermq_group_state{{state="{name}"}}': "_x20 1+0x19 stale", 'ledgermq_group_state{state="fine"}': "1+0x19 stale _x19 1+0x9"}
+
+
+def slow(name, limit):
+    """All take up to `limit` seconds; from minute 20 to 39 half of them take up to a tenth more."""
+    everything = "0+100x60"
+    return {f'{name}_bucket{{le="{limit}"}}': "0+100x19 1950+50x19 3000+100x20", f'{name}_bucket{{le="{limit * 1.1}"}}': everything,
+            f'{name}_bucket{{le="+Inf"}}': everything}
+
+
+def disk(limit):
+    return {"ledgermq_disk_used_bytes": fault(limit, limit + 1), "ledgermq_disk_bytes": "100+0x50"}
+
+
+# Alert: the series, the minute in which it begins to fire, and one in which it is over.
+CASES = {
+    "GroupWithoutLeader": ({'ledgermq_serving{replica="n0"}': fault(1, "stale"), 'ledgermq_serving{replica="n1"}': "0+0x20 stale"}, 21, 40),
+    "NoMajorityToSpare": ({"ledgermq_replicas": "3+0x50", "ledgermq_replicas_answering": fault(3, 2)}, 25, 40),
+    "ReplicaBehind": ({"ledgermq_replica_behind_entries": "100000+0x19 100001+9x19 100100-1x9"}, 25, 42),
+    "LeaderFlaps": ({"ledgermq_leader_changes_total": "0+0x14 1 2 3 3 3 4+0x30"}, 20, 31),
+    "NotRegistered": ({"ledgermq_nameservers_registered": fault(2, 0), "ledgermq_nameservers_answering": "2+0x50"}, 21, 40),
+    "NameserverListStale": ({"ledgermq_nameservers_list_stale": fault(0, 1)}, 25, 40),
+    "NoNameserver": ({"ledgermq_nameservers_lost": fault(0, 1)}, 20, 40),
+    "OpenAccess": ({'ledgermq_open_access{replica="n0"}': fault(0, 1), 'ledgermq_open_access{replica="n1"}': "0+0x50"}, 25, 40),
+    "OpenReplicaPort": ({"ledgermq_open_replica_port": fault(0, 1)}, 25, 40),
+    "ClearText": ({"ledgermq_clear_text": fault(0, 1)}, 25, 40),
+    "ReplicaDown": ({'up{job="ledgermq"}': fault(1, 0), 'up{job="other"}': "0+0x50"}, 21, 40),
+    "ConsumerStuck": (state("stuck"), 25, 40),
+    "ConsumerGone": (state("nobody"), 22, 40),
+    "BacklogGrows": ({'ledgermq_group_state{state="tooSlow"}': "1+0x39 stale", LAG_TIME: "300000+0x19 300001+0x30"}, 30, 40),
+    "BacklogOld": ({'ledgermq_group_state{state="stuck"}': "_x40 1+0x9", LAG_TIME: "300000+0x19 300001+0x30"}, 30, 40),
+    "BacklogLarge": ({LAG + '{broker="a"}': fault(50_000, 50_001), LAG + '{broker="b"}': "50000+0x50"}, 25, 40),
+    "BacklogHuge": ({LAG: fault(1_000_000, 1_000_001)}, 25, 40),
+    "DeadLetters": ({"ledgermq_dead_letter_age_seconds": "_x20 0+60x20"}, 20, 30),
+    # One byte less a minute: from minute 21 on there is less than the 4,320 of three days.
+    "DiskFullSoon": ({"ledgermq_disk_free_bytes": "4340.5-1x89 99999+0x9"}, 81, 95),
+    "DiskHigh": (disk(75), 25, 40),
+    "DiskCritical": (disk(85), 21, 40),
+    "DiskSlow": (slow("ledgermq_fsync_seconds", 0.1), 25, 46),
+    "UnreadDeleted": ({"ledgermq_unread_deleted_age_seconds": "_x20 0+60x70"}, 20, 80),
+    "ForcedDeletion": ({"ledgermq_forced_deletions_total": "0+0x19 1+0x30"}, 20, 36),
+    "UnreadHoldsLog": ({'ledgermq_retention_blocked{cause="unread"}': fault(0, 1), 'ledgermq_retention_blocked{cause="linked"}': "1+0x50"}, 21, 40),
+    "RetentionBlocked": ({'ledgermq_retention_blocked{cause="linked"}': fault(0, 1), 'ledgermq_retention_blocked{cause="unread"}': "1+0x50"}, 25, 40),
+    "CatchUpBlocked": ({"ledgermq_catch_up_blocked": fault(0, 1)}, 21, 40),
+    "SendsRefused": ({"ledgermq_sends_refused_total": "0+0x9 1+0x9 2+1x19 21+0x9"}, 22, 42),
+    "SendSlow": (slow("ledgermq_send_seconds", 0.5), 25, 46),
+    # The clock of the test begins at 0: from minute 20 on less than 21 days are left, and in minute 40 it is renewed.
+    "CertificateExpires": ({"ledgermq_tls_certificate_expiry_timestamp_seconds": "1815570+0x39 9999999+0x9",
+                            "ledgermq_tls_authority_expiry_timestamp_seconds": "8888888+0x50"}, 25, 40),
+    "CertificateNotReloaded": ({"ledgermq_tls_files_refused": fault(0, 1)}, 25, 40),
+    "AuditFailing": ({"ledgermq_audit_failing": fault(0, 1)}, 21, 40),
+    # 11 a second; a day later a tenth of that and a little more, then nothing.
+    "IntakeDropped": ({"ledgermq_messages_in_total": "0+660x60 _x1379 50000+67x19 51273+0x19 52000+660x9"}, 1470, 1482),
+}
+
+
+def promtool_test(root, alert):
+    """The name of a file that tests this alert."""
+    series, fires, over = CASES[alert.name]
+    firing = 'ALERTS{alertstate="firing"}'
+    looks = ((fires - 1, f"count_over_time({firing}[2d])", 0), (fires, firing, 1), (over, firing, 0))
+    test = {"interval": "1m", "input_series": [{"series": name, "values": values} for name, values in series.items()],
+            "promql_expr_test": [{"expr": f"count({expr}) or vector(0)", "eval_time": f"{minute}m", "exp_samples": [{"labels": "{}", "value": n}]}
+                                 for minute, expr, n in looks]}
+    Path(root, f"{alert.name}.yml").write_text(make_rules.alerts_file([alert]), encoding="utf-8")
+    Path(root, f"{alert.name}.test").write_text(json.dumps({"rule_files": [f"{alert.name}.yml"], "tests": [test]}))
+    return f"{alert.name}.test"
+
+
+def up_to_date(_):
+    for script in (make_rules, make_boards):
+        for name, text in script.files().items():
+            assert Path(script.__file__).with_name(name).read_text(encoding="utf-8") == text, f"{name} is stale: run {script.__file__}"
+    page = Path(TOP, "docs/operate/monitoring.md").read_text(encoding="utf-8")
+    assert not [name for name in [*(a.name for a in make_rules.alerts()), *make_rules.exporter_names()] if f"`{name}`" not in page]
+
+
+def thresholds(root):
+    tests = [promtool_test(root, alert) for alert in make_rules.alerts()]
+    for args in (["check", "config", f"{TOP}/deploy/prometheus/prometheus.yml"], ["test", "rules", *tests]):
+        done = subprocess.run(["promtool", *args], cwd=root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        assert done.returncode == 0, done.stdout
+
+
+if __name__ == "__main__":
+    tests = [("up_to_date", up_to_date)]
+    if shutil.which("promtool"):
+        tests.append(("thresholds", thresholds))
+    else:
+        print("SKIP alert thresholds: promtool is not installed (deploy/install-deps.sh promtool)")
+    sys.exit(run(tests))
