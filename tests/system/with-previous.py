@@ -201,7 +201,7 @@ def other_members(root):
 def as_written(root):
     """The commands of docs/operate/runbook.md."""
     test = os.path.join(TOP, "tests", "system", "operations", "55_operations.py")
-    subprocess.run([test, "Upgrade, and going back"], env=os.environ | {"OLD_MQBROKER": previous()}, check=True)
+    subprocess.run([test, "Rolling upgrade and rollback"], env=os.environ | {"OLD_MQBROKER": previous()}, check=True)
 
 
 sys.exit(run([(f.__name__, f) for f in (upgrade, newcomer, snapshots, unsynced, other_members, as_written)]))

@@ -174,21 +174,21 @@ def back_up_and_go_on(site):
 
 
 BEFORE = {
-    "Is all well?": Site.start,
+    "Check the cluster": Site.start,
     "The disk is full": Site.start,  # 23_full_disk.py has disks that really are
-    "A machine is lost": lambda site: lose(site, THREE[2:]),
+    "Replace a dead machine": lambda site: lose(site, THREE[2:]),
     "Two machines are lost": lambda site: lose(site, THREE[1:]),
     "No leader after a power cut": cut_power,
-    "A machine is replaced": Site.start,
-    "A file is damaged": rot,
-    "A replica begins anew": Site.start,
-    "Upgrade, and going back": run_old_version,
+    "Move a replica to a new address": Site.start,
+    "Repair disk corruption": rot,
+    "Rebuild a replica": Site.start,
+    "Rolling upgrade and rollback": run_old_version,
     "Finish an upgrade": hold_level,
     "Backup": Site.start,
     "Restore": back_up_and_go_on,
 }
 # Where a section ends by sending the reader to another one: that one, and the machines.
-THEN = {"No leader after a power cut": ("A replica begins anew", THREE[1:])}
+THEN = {"No leader after a power cut": ("Rebuild a replica", THREE[1:])}
 
 
 def check_form(text):
