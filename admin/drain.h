@@ -1,6 +1,7 @@
 /*
  * drain.h - a *drain* copies a topic's backlog, and all that follows, into a new and wider topic inside the brokers
- * (`mqadmin relayTopic`, docs/operate/consumer-lag.md). It is known by its target. Each broker group drains its own queues.
+ * (`mqadmin relayTopic`, docs/operate/consumer-lag.md). It is known by its target. Each broker group drains its own
+ * queues.
  *
  *   start --> running <--> paused --fold--> folding --the readers have finished the target--> folded
  *

@@ -1,7 +1,8 @@
 /*
  * resize.h - changing the number of a topic's queues without hiding messages or mixing up those of a key
- * (docs/operate/consumer-lag.md). Call resize_check for each broker group; then send UPDATE_AND_CREATE_TOPIC with resize_put_fields.
- * Without these fields a broker sets the numbers at once, as RocketMQ does: that is `mqadmin updateTopic --force`.
+ * (docs/operate/consumer-lag.md). Call resize_check for each broker group; then send UPDATE_AND_CREATE_TOPIC with
+ * resize_put_fields. Without these fields a broker sets the numbers at once, as RocketMQ does: that is `mqadmin
+ * updateTopic --force`.
  */
 #ifndef CLIENT_ADMIN_RESIZE_H
 #define CLIENT_ADMIN_RESIZE_H

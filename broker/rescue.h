@@ -1,5 +1,6 @@
 /*
- * rescue.h - a replica whose store is too damaged to start with asks the others for help (docs/internals/design/recovery.md).
+ * rescue.h - a replica whose store is too damaged to start with asks the others for help
+ * (docs/internals/design/recovery.md).
  *
  * It takes no part in the group meanwhile and serves no client; /readyz and /metrics say why. Damaged records are
  * mended with the copy of any replica that runs. Where that is not enough, the log is set aside, so that the next start

@@ -19,10 +19,10 @@
  *
  * Conventions. Handles are opaque; what a function is given it copies, unless its comment says otherwise.
  * Functions return LMQ_OK or a negative lmq_status and, when `error` is not NULL, words that name address, attempts
- * and cause, and end with the name of their page in docs/reference/errors: "[LMQ_TIMEOUT]". All functions may be called from
- * any thread at the same time; a handle must not be used while, or after, it is freed. A client has one thread of
- * its own for all sockets. Callbacks marked [client] run on that thread: they must not wait, and functions that
- * wait refuse to be called there (LMQ_INVALID). Message listeners run on a consumer's own threads and may do
+ * and cause, and end with the name of their page in docs/reference/errors: "[LMQ_TIMEOUT]". All functions may be
+ * called from any thread at the same time; a handle must not be used while, or after, it is freed. A client has one
+ * thread of its own for all sockets. Callbacks marked [client] run on that thread: they must not wait, and functions
+ * that wait refuse to be called there (LMQ_INVALID). Message listeners run on a consumer's own threads and may do
  * anything but free that consumer. The library's threads take no signals, and it changes no handler of the program.
  * When memory runs out the process ends.
  *

@@ -3,8 +3,8 @@
  * may send it.
  *
  * A nameserver has no users. It knows brokers by the cluster's key, and lets a registered broker judge what operators
- * send (JUDGE_REQUEST, docs/internals/formats/remoting.md). So RocketMQ's mqadmin needs only the keys that it has for brokers.
- * When no broker gives a verdict, the request is refused. Loop thread.
+ * send (JUDGE_REQUEST, docs/internals/formats/remoting.md). So RocketMQ's mqadmin needs only the keys that it has for
+ * brokers. When no broker gives a verdict, the request is refused. Loop thread.
  */
 #ifndef NAMESERVER_GUARD_H
 #define NAMESERVER_GUARD_H

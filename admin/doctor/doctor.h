@@ -1,4 +1,5 @@
-/* doctor.h - the checks of `mqadmin doctor` and of the console's page Doctor. docs/operate/doctor.md lists them. Pure. */
+/* doctor.h - the checks of `mqadmin doctor` and of the console's page Doctor. docs/operate/doctor.md lists them.
+ * Pure. */
 #ifndef CLIENT_ADMIN_DOCTOR_H
 #define CLIENT_ADMIN_DOCTOR_H
 

@@ -1,4 +1,5 @@
-/* facts.h - what MESSAGE_FACTS would answer (docs/internals/formats/trace.md), put together from RocketMQ's own requests. */
+/* facts.h - what MESSAGE_FACTS would answer (docs/internals/formats/trace.md), put together from RocketMQ's own
+ * requests. */
 #ifndef CLIENT_ADMIN_FACTS_H
 #define CLIENT_ADMIN_FACTS_H
 

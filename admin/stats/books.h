@@ -1,6 +1,7 @@
 /*
  * books.h - the counts of an audit, by topic and by the minute in which messages were born: what clients have reported
- * (client/telemetry/tally_record.h), and what lies in the log. reconcile.h fills the books, verdict.h compares the two sides.
+ * (client/telemetry/tally_record.h), and what lies in the log. reconcile.h fills the books, verdict.h compares the
+ * two sides.
  *
  *   topic --- minute --- bin      the sends of some producers, and the stored copies of these messages
  *     |
@@ -112,7 +113,8 @@ struct books_group *books_group(struct books *b, struct books_topic *t, struct s
 
 /* Reports come first: they name the topics, and the tags of groups. Other topics and minutes are ignored. */
 void books_add_report(struct books *b, const struct stored *m);
-/* A message of one of the topics in which messages wait (common/protocol/codes.h). `undecided`: it is such a half message. */
+/* A message of one of the topics in which messages wait (common/protocol/codes.h). `undecided`: it is such a half
+ * message. */
 void books_add_waiting(struct books *b, const struct stored *m, bool undecided);
 void books_add_queued(struct books *b, struct books_topic *t, const struct stored *m);
 /* A message of the group's retry topic, which it has `passed` or not; one of its dead letters. */

@@ -1,6 +1,6 @@
 /*
- * plain_acl.h - the accounts and white lists of RocketMQ's ACL 1.0, from texts like plain_acl.yml. docs/security/acl.md has
- * the format; the meaning is that of PlainPermissionManager in RocketMQ 4.9.8.
+ * plain_acl.h - the accounts and white lists of RocketMQ's ACL 1.0, from texts like plain_acl.yml.
+ * docs/security/acl.md has the format; the meaning is that of PlainPermissionManager in RocketMQ 4.9.8.
  *
  * Permissions become rules of a `struct account`, so the judge treats these users like those of the table:
  *

@@ -1,8 +1,8 @@
 /*
  * live_settings.h - settings that `mqadmin updateBrokerConfig` may change while the group runs.
  *
- * A change is a log entry (broker/state/tables/overrides.c). Every replica lays it over its own broker.conf, until the value
- * "default" takes it back (docs/internals/design/storage.md). Loop thread.
+ * A change is a log entry (broker/state/tables/overrides.c). Every replica lays it over its own broker.conf, until
+ * the value "default" takes it back (docs/internals/design/storage.md). Loop thread.
  */
 #ifndef BROKER_FRONT_LIVE_SETTINGS_H
 #define BROKER_FRONT_LIVE_SETTINGS_H

@@ -139,8 +139,8 @@ int settings_group(const struct settings *s, struct settings_peer *peers, uint32
                    dl_peer_t *preferred, struct err *err) MUSTCHECK;
 /* After settings_group: a group of one without brokerName is called like its host, as in RocketMQ. */
 int settings_name_broker(struct conf *conf, struct err *err) MUSTCHECK;
-/* namesrvAddr with RocketMQ's switches for DNS and the address server spelt out, for common/rpc/namesrv_list.h. A text with
- * its NUL; one reference for the caller. */
+/* namesrvAddr with RocketMQ's switches for DNS and the address server spelt out, for common/rpc/namesrv_list.h. A
+ * text with its NUL; one reference for the caller. */
 struct buf *settings_nameservers(const struct settings *s);
 
 #endif

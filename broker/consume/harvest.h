@@ -6,8 +6,8 @@
  *     '------ SQL: too few have passed ---'
  *
  * Tags are mostly decided by the index, so one round fills the answer. An SQL condition needs the message itself and
- * may be slow: it is judged in pieces (common/runtime/pieces.h), and in further rounds until the answer is full or a limit is
- * reached. Follows RocketMQ's DefaultMessageStore.getMessage.
+ * may be slow: it is judged in pieces (common/runtime/pieces.h), and in further rounds until the answer is full or a
+ * limit is reached. Follows RocketMQ's DefaultMessageStore.getMessage.
  */
 #ifndef BROKER_FRONT_HARVEST_H
 #define BROKER_FRONT_HARVEST_H

@@ -2,8 +2,8 @@
  * hold.h - long polling: who waits for messages of a queue.
  *
  * A waiter is woken once: by a message, by its time, or because this replica leads no longer. Many may have to be woken
- * at the same moment, so they are woken in pieces (common/runtime/pieces.h). What a waiter is, pull or otherwise, is not known
- * here. Loop thread.
+ * at the same moment, so they are woken in pieces (common/runtime/pieces.h). What a waiter is, pull or otherwise, is
+ * not known here. Loop thread.
  */
 #ifndef BROKER_FRONT_HOLD_H
 #define BROKER_FRONT_HOLD_H

@@ -1,7 +1,7 @@
 /*
- * precedence.h - after a topic has got another number of queues (broker/state/tables/resizes.h), a key has its older messages
- * in one queue and its newer ones in another. A group that consumes in order is given a message only when it has
- * committed all that lies before it in the log in the queues from which its key may have come:
+ * precedence.h - after a topic has got another number of queues (broker/state/tables/resizes.h), a key has its older
+ * messages in one queue and its newer ones in another. A group that consumes in order is given a message only when it
+ * has committed all that lies before it in the log in the queues from which its key may have come:
  *
  *   4 -> 16   queues 5, 9 and 13 wait for queue 1           16 -> 4   queue 1 waits for 5, 9 and 13
  *

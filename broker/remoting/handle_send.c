@@ -5,8 +5,8 @@
  *   header -> checks -> topic (made first if need be) -> queue -> the stored message, in one buffer -> proposed
  *   -> applied -> queue offset and message id to the client
  *
- * The answer leaves when the entry is on the disks of a majority, and applied (docs/internals/design/replication.md), unless
- * message, topic or group ask for less: durability.h.
+ * The answer leaves when the entry is on the disks of a majority, and applied (docs/internals/design/replication.md),
+ * unless message, topic or group ask for less: durability.h.
  */
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /*
  * handlers.c - THE table: one row per request code that mqbroker answers. A code without a row is answered with 3
- * (not supported), and with its reason from common/protocol/unsupported.c. What is usually asked of a nameserver has a table of
- * its own, in broker/routing/routing.c.
+ * (not supported), and with its reason from common/protocol/unsupported.c. What is usually asked of a nameserver has
+ * a table of its own, in broker/routing/routing.c.
  *
  * A new code needs rows in other tables too: see "A new request code" in docs/internals/architecture.md.
  *

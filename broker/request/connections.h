@@ -1,8 +1,8 @@
 /*
  * connections.h - the writes of each client connection: their order, and what follows a refused send.
  *
- * Why, and what a chain is: docs/internals/design/producing.md. A connection is here or at the replica that relays for it. Its
- * record lives as long as it has something to remember. For gate.c and its parts only.
+ * Why, and what a chain is: docs/internals/design/producing.md. A connection is here or at the replica that relays
+ * for it. Its record lives as long as it has something to remember. For gate.c and its parts only.
  */
 #ifndef BROKER_FRONT_CONNECTIONS_H
 #define BROKER_FRONT_CONNECTIONS_H

@@ -1,11 +1,11 @@
 /*
  * stamp.h - the time that commands carry into the log.
  *
- * It is this replica's wall clock, as long as that is ahead of the state's clock (broker/state/tables/meta.c), which is the
- * greatest time any leader has given, and never goes back. If the clock of some leader was ahead, now or earlier, the
- * state's clock is ahead of ours. Our own time would not move it then, and the lock of a consumer that has died would
- * be held until our clock has caught up: for a year, if the other one was a year ahead. So the state's clock goes on
- * from where it is, at half speed, until it is right again.
+ * It is this replica's wall clock, as long as that is ahead of the state's clock (broker/state/tables/meta.c), which
+ * is the greatest time any leader has given, and never goes back. If the clock of some leader was ahead, now or
+ * earlier, the state's clock is ahead of ours. Our own time would not move it then, and the lock of a consumer that
+ * has died would be held until our clock has caught up: for a year, if the other one was a year ahead. So the state's
+ * clock goes on from where it is, at half speed, until it is right again.
  *
  * What a leader whose clock jumps ahead by J can do, at worst:
  *   at the jump     everything that ends by time ends J too early. Queue locks end at once: two consumers of a group

@@ -1,4 +1,5 @@
-/* card.h - who a replica is and where clients reach it, and the JSON of that (docs/internals/formats/routing.md). Pure. */
+/* card.h - who a replica is and where clients reach it, and the JSON of that (docs/internals/formats/routing.md).
+ * Pure. */
 #ifndef BROKER_ROUTING_CARD_H
 #define BROKER_ROUTING_CARD_H
 

@@ -1,4 +1,5 @@
-/* resizer.h - the leader takes topics whose queues change from phase to phase (broker/state/tables/resizes.h). Loop thread. */
+/* resizer.h - the leader takes topics whose queues change from phase to phase (broker/state/tables/resizes.h). Loop
+ * thread. */
 #ifndef BROKER_FRONT_RESIZER_H
 #define BROKER_FRONT_RESIZER_H
 

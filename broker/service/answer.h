@@ -1,5 +1,6 @@
 /*
- * answer.h - a JSON answer that may be too long for one turn of the loop: it is written in pieces (common/runtime/pieces.h).
+ * answer.h - a JSON answer that may be too long for one turn of the loop: it is written in pieces
+ * (common/runtime/pieces.h).
  *
  * A handler gives its own struct, with a struct answer first, and a function that writes the next piece:
  *

@@ -1,6 +1,6 @@
 /*
- * level.h - what the leader tells the whole group: the level (broker/state/base/levels.h), once the programs of all members
- * know the next one, and how much all are to remember (deduplicationWindow, transactionOutcomesKept).
+ * level.h - what the leader tells the whole group: the level (broker/state/base/levels.h), once the programs of all
+ * members know the next one, and how much all are to remember (deduplicationWindow, transactionOutcomesKept).
  */
 #ifndef BROKER_FRONT_LEVEL_H
 #define BROKER_FRONT_LEVEL_H

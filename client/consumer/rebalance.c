@@ -4,9 +4,9 @@
  *   route of the topic -> members of the group, asked of a broker (38) -> our share -> take and give up queues
  *
  * The question says which queues we have. If all members are sticky, a LedgerMQ broker answers with our share
- * (docs/internals/design/consuming.md). Else each member works it out by average: queues are sorted by broker name and id,
- * members by client id, so that all come to the same result. A broadcasting consumer takes all queues, without asking;
- * one whose program has assigned queues takes those.
+ * (docs/internals/design/consuming.md). Else each member works it out by average: queues are sorted by broker name
+ * and id, members by client id, so that all come to the same result. A broadcasting consumer takes all queues,
+ * without asking; one whose program has assigned queues takes those.
  *
  * Any broker of the route can be asked, because all clients send their heartbeats to all brokers. But all members must
  * obey the same one. So each round begins with the first, and goes to the next only after a failure.

@@ -95,7 +95,8 @@ void batch_put(struct bld *body, int32_t flag, struct str properties, struct str
 /* Take one off again; false at the end. */
 bool batch_next(struct rd *left, struct str *properties, struct str *message_body);
 
-/* A message as brokers store and deliver it (docs/internals/formats/state.md names the fields). Views into the bytes. */
+/* A message as brokers store and deliver it (docs/internals/formats/state.md names the fields). Views into the
+ * bytes. */
 struct stored {
     struct str topic, properties, body; /* body as stored, maybe compressed */
     int32_t queue_id, flag, sys_flag, reconsume_times;

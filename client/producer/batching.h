@@ -2,8 +2,9 @@
  * batching.h - with batchMaxDelayMs, messages for one queue wait for each other and leave as one request.
  *
  * Order: a queue has one open batch at most, and whatever cannot join it makes it leave first.
- * De-duplication: a broker knows a batch by the ids of all its messages together (docs/internals/design/producing.md). So a
- * batch that has left is never changed or taken apart: it is a `struct sending` of its own, and is repeated as it is.
+ * De-duplication: a broker knows a batch by the ids of all its messages together
+ * (docs/internals/design/producing.md). So a batch that has left is never changed or taken apart: it is a `struct
+ * sending` of its own, and is repeated as it is.
  *
  * Called by sending.c and producer.c, on the client's thread.
  */

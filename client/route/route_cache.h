@@ -2,8 +2,9 @@
  * route_cache.h - the last known routes in a file, for a client that starts while nobody answers (routeCacheDir).
  *
  * One file for each installation, which any number of processes may share: each adds what it has learned. The bytes are
- * in docs/internals/formats/route-cache.md. A file that is damaged, or belongs to another installation, is ignored with a warning
- * and replaced by the next write. Nothing here fails: without the file a client is only as it would be without a cache.
+ * in docs/internals/formats/route-cache.md. A file that is damaged, or belongs to another installation, is ignored
+ * with a warning and replaced by the next write. Nothing here fails: without the file a client is only as it would be
+ * without a cache.
  *
  * route_cache_open and route_cache_close wait for the disk and run while the loop does not. All others are for the
  * loop's thread and never wait: a thread of its own writes. A NULL cache is allowed everywhere, and is empty.

@@ -21,8 +21,8 @@
  * Messages keep their order (CALL_IN_ORDER) whatever replicas do: after a refusal or a change of replica none leaves
  * before all that are in flight have come back (common/rpc/turns.h, docs/internals/design/producing.md).
  *
- * TLS and signatures are those of the loop's credentials (common/auth/credentials.h); each attempt is signed anew. A replica
- * at which TLS fails is left alone for a second. When it has failed at all of them, calls end with ERR_TLS.
+ * TLS and signatures are those of the loop's credentials (common/auth/credentials.h); each attempt is signed anew. A
+ * replica at which TLS fails is left alone for a second. When it has failed at all of them, calls end with ERR_TLS.
  *
  * Invariant: a call is in exactly one list, a link's `in_flight` or `writing` (one-way) or the line's
  * `waiting` or `queued`, from line_send to its `done`. Frames are encoded once, in the binary form, whose opaque has a

@@ -1,6 +1,6 @@
 /*
- * tally_record.h - a client's report of what it has counted, as JSON (docs/internals/formats/reconcile.md). libledgermq writes
- * it, admin reads it. No I/O; any thread.
+ * tally_record.h - a client's report of what it has counted, as JSON (docs/internals/formats/reconcile.md).
+ * libledgermq writes it, admin reads it. No I/O; any thread.
  *
  * A report has a head and rows. The counts of a row only grow, and a row is named by the client's life and its own
  * number. So a reader keeps the greatest value that it has seen, and reports may come twice or in any order.

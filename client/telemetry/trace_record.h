@@ -2,7 +2,8 @@
  * trace_record.h - what a client says about a message, in the form of RocketMQ's TraceDataEncoder.
  *
  * The body of a trace message is a list of records. Byte 2 ends a record, byte 1 separates its fields, and the first
- * field names its kind. Clients of different ages write more or fewer fields; docs/internals/formats/trace.md lists them.
+ * field names its kind. Clients of different ages write more or fewer fields; docs/internals/formats/trace.md lists
+ * them.
  *
  * Pure functions; any thread.
  */

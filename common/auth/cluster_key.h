@@ -3,9 +3,9 @@
  * requests. It comes from their configuration, not from the table of users, so it works before a group has a leader.
  *
  * Our programs put a seal on a request: an HMAC-SHA256 of its code, a time, the names and values of its fields, and its
- * body (docs/internals/formats/remoting.md). They never sign with this key as RocketMQ does, since that signature covers neither
- * code nor names nor time: whoever answered at a broker's old address could turn it into another request. A seal is
- * good for an exact copy of its request only, and for CLUSTER_KEY_SKEW_MS. TLS prevents such copies.
+ * body (docs/internals/formats/remoting.md). They never sign with this key as RocketMQ does, since that signature
+ * covers neither code nor names nor time: whoever answered at a broker's old address could turn it into another
+ * request. A seal is good for an exact copy of its request only, and for CLUSTER_KEY_SKEW_MS. TLS prevents such copies.
  *
  * Java brokers have the same setting and know only RocketMQ's signature. It is accepted for RocketMQ's request codes.
  *

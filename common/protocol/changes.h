@@ -1,5 +1,6 @@
 /*
- * changes.h - the records of an answer to STATS_CHANGES <-> bytes (docs/internals/formats/stats.md). No I/O; any thread.
+ * changes.h - the records of an answer to STATS_CHANGES <-> bytes (docs/internals/formats/stats.md). No I/O; any
+ * thread.
  *
  *     BEGIN  { GONE | SETUP }...  { TOPIC  QUEUE...  { READER  { PLACE [LOCK] }... }... }...
  *            SETUP...  { GROUP  WISH... }...  END

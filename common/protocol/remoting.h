@@ -18,7 +18,8 @@
 #define REMOTING_VERSION         479 /* V5_3_3: what we say about ourselves */
 #define REMOTING_FLAG_RESPONSE   1
 #define REMOTING_FLAG_ONEWAY     2
-/* Bits 8 to 23 of a send's flag: the chain it belongs to, or 0. Known to LedgerMQ only (docs/internals/formats/remoting.md). */
+/* Bits 8 to 23 of a send's flag: the chain it belongs to, or 0. Known to LedgerMQ only
+ * (docs/internals/formats/remoting.md). */
 #define REMOTING_CHAIN_SHIFT 8
 #define REMOTING_CHAIN_MAX   0xFFFFu
 /* Bit 24: the sender has sent this before, and does not know what became of it. */

@@ -13,7 +13,8 @@
  * leader at once, it would be stored before 2.
  *
  * Used on both sides: by a broker for the writes of each client connection (broker/request/connections.c), and by the
- * client for its messages to each broker group (client/rpc/line.c). A pure data structure: no clock, no socket. One thread.
+ * client for its messages to each broker group (client/rpc/line.c). A pure data structure: no clock, no socket. One
+ * thread.
  */
 #ifndef COMMON_TURNS_H
 #define COMMON_TURNS_H

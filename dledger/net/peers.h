@@ -9,7 +9,8 @@
  * our connections.
  *
  * We call the replicas of our list of members. One that calls us and is not in it may have been added while we were
- * away: it is a guest, and called back for as long as it stays. Format and rules: docs/internals/formats/replica-rpc.md.
+ * away: it is a guest, and called back for as long as it stays. Format and rules:
+ * docs/internals/formats/replica-rpc.md.
  *
  * On a TLS connection, the certificate of the other side must have the name URI:ledgermq://replica/GROUP/ID of the
  * replica that we have called, or that its Hello claims to be. That the authority has signed it is not enough: it signs

@@ -8,7 +8,8 @@
  *   meta    term and vote, so that a vote never stands behind data in a queue
  *   read    what is no longer in memory; files for the next segments
  *
- * With workers that have no thread (common/runtime/worker.h) and another disk (disk.h) the same code runs in the simulator.
+ * With workers that have no thread (common/runtime/worker.h) and another disk (disk.h) the same code runs in the
+ * simulator.
  *
  * A position is a byte in the endless log: the first record has position 0, each next one begins where the last
  * ended, whatever files hold them. So positions are the same on all replicas. A record is stored, and sent to

@@ -1,6 +1,6 @@
 /*
- * load.h - what the programs load_*.c share. Each gives a cluster one kind of work while tests/chaos/chaos.py disturbs it,
- * waits until everything that must come of it has come, and says in one line of JSON what did not.
+ * load.h - what the programs load_*.c share. Each gives a cluster one kind of work while tests/chaos/chaos.py
+ * disturbs it, waits until everything that must come of it has come, and says in one line of JSON what did not.
  *
  *   load_<name> NAMESRV SEED SECONDS
  *

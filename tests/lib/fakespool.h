@@ -1,4 +1,5 @@
-/* fakespool.h - a fakedisk behind the door of the local spool (client/spool/store/disk.h). One slot is locked at a time. */
+/* fakespool.h - a fakedisk behind the door of the local spool (client/spool/store/disk.h). One slot is locked at a
+ * time. */
 #ifndef TESTS_LIB_FAKESPOOL_H
 #define TESTS_LIB_FAKESPOOL_H
 

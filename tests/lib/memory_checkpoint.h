@@ -1,5 +1,6 @@
 /*
- * memory_checkpoint.h - a checkpoint (broker/state/checkpoint/checkpoint.h) in memory, for the simulator and unit tests.
+ * memory_checkpoint.h - a checkpoint (broker/state/checkpoint/checkpoint.h) in memory, for the simulator and unit
+ * tests.
  *
  * Its contents stand for what is on disk: a write is atomic and durable when the call returns, so a crash is
  * closing the state and opening it again on the same store. One thread at a time.

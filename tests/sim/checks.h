@@ -1,6 +1,7 @@
 /*
- * checks.h - what must hold of replicas, whatever goes wrong. The rules' numbers are those of docs/internals/testing.md; what
- * clients were promised is in history.h. A majority is one of the voters of the list in the leader's log (roster.h).
+ * checks.h - what must hold of replicas, whatever goes wrong. The rules' numbers are those of
+ * docs/internals/testing.md; what clients were promised is in history.h. A majority is one of the voters of the list
+ * in the leader's log (roster.h).
  *
  * After every event:
  *   R1  one leader per term                     R2  a leader only appends to its log

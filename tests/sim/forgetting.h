@@ -1,7 +1,7 @@
 /*
- * forgetting.h - the log forgets its oldest part. Here is what the leader does for that in broker/retention/retention.c:
- * it proposes CMD_LOG_FORGET, more often than that, and up to the last thing allowed. What every replica then does with
- * its files is in replica.c. The rules (docs/internals/testing.md):
+ * forgetting.h - the log forgets its oldest part. Here is what the leader does for that in
+ * broker/retention/retention.c: it proposes CMD_LOG_FORGET, more often than that, and up to the last thing allowed.
+ * What every replica then does with its files is in replica.c. The rules (docs/internals/testing.md):
  *
  *   R11 replicas that have applied the same keep the log from the same position on, also after a restart
  *   B15 the log is not forgotten beyond what a replica has on its disk, unless that one is away or has lost its disk

@@ -10,13 +10,13 @@
 #include "tests/sim/state_file.h"
 
 #define QUARTERS 4u
-/* The outcome of a transaction takes two bits, and a little for its block of 1,024 (broker/state/tables/outcomes.c). A block
- * goes after transactionOutcomesKept (1,000,000) further decisions, but one with a transaction that was given up stays
- * until 16 million more have begun. Here every block has such a one, so a smaller setting would not help. No simulated
- * run has 16 million, so outcomes grow all the time; that much is allowed. */
+/* The outcome of a transaction takes two bits, and a little for its block of 1,024 (broker/state/tables/outcomes.c).
+ * A block goes after transactionOutcomesKept (1,000,000) further decisions, but one with a transaction that was given
+ * up stays until 16 million more have begun. Here every block has such a one, so a smaller setting would not help. No
+ * simulated run has 16 million, so outcomes grow all the time; that much is allowed. */
 #define OUTCOME_BYTES 0.3
-/* A process makes its second Bloom filter when it has seen a window's worth of repetitions (broker/state/base/bloom.h). That
- * happens once, here after a day or so. */
+/* A process makes its second Bloom filter when it has seen a window's worth of repetitions
+ * (broker/state/base/bloom.h). That happens once, here after a day or so. */
 #define BLOOM_BYTES (4u << 20)
 
 enum { MEMORY, CHECKPOINT, DISK, START, FIGURES };

@@ -1,6 +1,6 @@
 /*
- * process.h - the loop and the threads of one simulated process. It stands in for the timers of common/runtime/loop.h and for
- * worker_new, so the product's code gets its time and its workers as it does anywhere.
+ * process.h - the loop and the threads of one simulated process. It stands in for the timers of common/runtime/loop.h
+ * and for worker_new, so the product's code gets its time and its workers as it does anywhere.
  *
  * Each worker is one without a thread. A submitted job runs when the simulated disk has taken its time, and some time
  * later its loop hears so, unless the process died before the one or the other; the worker goes on meanwhile. A paused

@@ -4,8 +4,8 @@
  *
  *   B18  what was confirmed as spooled is stored once, in the order of its key; nothing is stored that was not given
  *
- * The spool's files are the product's (client/spool/store/store.h), on a simulated disk. The loop that drives them stands in
- * for client/spool_*.c, which needs threads and sockets.
+ * The spool's files are the product's (client/spool/store/store.h), on a simulated disk. The loop that drives them
+ * stands in for client/spool_*.c, which needs threads and sockets.
  */
 #ifndef TESTS_SIM_SPOOLING_H
 #define TESTS_SIM_SPOOLING_H

@@ -3,9 +3,9 @@
  * cluster and back.
  *
  * A broker knows a client by its connection: that is where it sends its own requests, and the client has left when it
- * closes. So each connection of an application has a line of its own (client/rpc/line.h) to the replicas of its group, or
- * to the nameservers if it came to listenPort. The line goes on to the next replica when one fails, and follows the
- * leader.
+ * closes. So each connection of an application has a line of its own (client/rpc/line.h) to the replicas of its
+ * group, or to the nameservers if it came to listenPort. The line goes on to the next replica when one fails, and
+ * follows the leader.
  *
  * Every request is answered before its client gives up. Java's would close the whole connection then, and with it fail
  * the sends that share it.

@@ -2,9 +2,9 @@
  * handle_reset.c - which offsets an operator wants to move, and where to: to a time, to the end or to an offset (222),
  * to those of another group (314). reset.c does the rest.
  *
- * MOVE_OFFSETS (docs/internals/formats/remoting.md) does all of that, takes a list of offsets as well, has a dry run, and answers
- * with the offsets before and after. It has a code of its own because RocketMQ would take a 222 with an unknown field
- * "dryRun" for a real one.
+ * MOVE_OFFSETS (docs/internals/formats/remoting.md) does all of that, takes a list of offsets as well, has a dry run,
+ * and answers with the offsets before and after. It has a code of its own because RocketMQ would take a 222 with an
+ * unknown field "dryRun" for a real one.
  */
 #include "broker/clients/clients.h"
 #include "broker/consume/gather.h"

@@ -84,7 +84,8 @@ const char *policy_name(enum policy_type policy);
 int decision_parse(struct str word, bool *allows, struct err *err) MUSTCHECK;
 const char *decision_name(bool allows);
 
-/* A rule as log entries and the checkpoint have it (docs/internals/formats/state.md). rule_read: false when it is none. */
+/* A rule as log entries and the checkpoint have it (docs/internals/formats/state.md). rule_read: false when it is
+ * none. */
 #define RULE_BYTES_MAX (6 + RESOURCE_TEXT_SIZE + RULE_SOURCES_MAX * sizeof(struct source))
 void rule_write(struct bld *to, const struct rule *r);
 bool rule_read(struct rd *from, struct rule *out);

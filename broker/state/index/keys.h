@@ -3,7 +3,8 @@
  *
  * It is a hash table of KEY_BUCKETS buckets, and each bucket is a queue (qindex.h) that belongs to no topic. Apply
  * appends a row for each key of a message, with 32 more bits of the key's hash in the place of the tag's. So the key
- * index is written, copied, checked, mended and forgotten as the index of any queue is (docs/internals/design/storage.md).
+ * index is written, copied, checked, mended and forgotten as the index of any queue is
+ * (docs/internals/design/storage.md).
  *
  * A search reads one bucket backwards. Hashes collide: the caller compares each message with the key.
  * Messages that were applied below LEVEL_SEARCH have no rows. Loop thread.

@@ -1,5 +1,6 @@
 /*
- * drains.h - the table of drains. A *drain* copies the messages of one topic into a new, wider one (docs/operate/consumer-lag.md).
+ * drains.h - the table of drains. A *drain* copies the messages of one topic into a new, wider one
+ * (docs/operate/consumer-lag.md).
  *
  *   START --> running <-- PAUSE, RESUME --> paused -- FOLD --> folding -- FINISH --> folded        CANCEL: the row goes
  *

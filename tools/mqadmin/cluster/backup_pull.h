@@ -1,4 +1,5 @@
-/* backup_pull.h - has a broker export a backup, and copies it over one connection (docs/internals/formats/snapshot.md). */
+/* backup_pull.h - has a broker export a backup, and copies it over one connection
+ * (docs/internals/formats/snapshot.md). */
 #ifndef TOOLS_MQADMIN_BACKUP_PULL_H
 #define TOOLS_MQADMIN_BACKUP_PULL_H
 

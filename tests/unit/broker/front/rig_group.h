@@ -210,7 +210,8 @@ int dl_store_read_async(struct dl_store *s, const struct dl_range *ranges, uint3
     return 0;
 }
 
-/* A turn has 2 ms of real time for pieces (common/runtime/pieces.h): on a busy machine even short work needs further turns. */
+/* A turn has 2 ms of real time for pieces (common/runtime/pieces.h): on a busy machine even short work needs further
+ * turns. */
 static inline bool rig_pieces_wait(void)
 {
     return rig.f.pieces && !rig.f.pieces->running && !TAILQ_EMPTY(&rig.f.pieces->waiting);

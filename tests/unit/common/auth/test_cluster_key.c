@@ -154,7 +154,8 @@ START_TEST(a_large_body_is_changed_anywhere)
 }
 END_TEST
 
-/* The seal is made here as docs/internals/formats/remoting.md says, so this also holds the format and the 15 minutes. */
+/* The seal is made here as docs/internals/formats/remoting.md says, so this also holds the format and the 15
+ * minutes. */
 START_TEST(a_captured_request_is_replayed_later)
 {
     static const int64_t off_minutes[] = {-16, -14, 14, 16};

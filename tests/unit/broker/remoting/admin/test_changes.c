@@ -1,4 +1,5 @@
-/* What operators change by request: attributes of topics, settings, bans. Restarts: tests/system/broker/66_requests.py. */
+/* What operators change by request: attributes of topics, settings, bans. Restarts:
+ * tests/system/broker/66_requests.py. */
 #include "broker/config/live_settings.h"
 #include "broker/service/level.h"
 #include "proto/command.pb-c.h"
