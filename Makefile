@@ -327,8 +327,8 @@ RESULTS := $(B)/results
 BIN     := $(abspath $(B)/bin)
 export B BIN FLAVOUR NM RESULTS
 
-# Simulated seeds and seconds within `make check`.
-SIM_CHECK_COUNT ?= 1000
+# Simulated seeds and seconds. `make check` runs the first 150 seeds, and .ci/run always adds the rest of the 1,000.
+SIM_CHECK_COUNT ?= $(if $(filter check,$(MAKECMDGOALS)),150,1000)
 SIM_SECONDS     ?= 60
 SIM_HOURS       ?= 72
 SEED            ?= 1
@@ -349,7 +349,7 @@ RUN       := tests/run.sh
 unit       = unit $(if $(ROOM),$(UNIT_TESTS_$(ROOM)),$(UNIT_TESTS))
 scenario   = scenario $(SCENARIOS)
 lint       = lint $(LINTS)
-sim        = sim $(if $(SIM),'$(SIM) --seed 1 --count $(SIM_CHECK_COUNT) --seconds $(SIM_SECONDS)')
+sim        = sim $(if $(SIM),'$(SIM) --seed $(SEED) --count $(SIM_CHECK_COUNT) --seconds $(SIM_SECONDS)')
 system     = system $(SYSTEM_TESTS)
 corpus     = corpus $(foreach t,$(FUZZ_TARGETS),'$t $(wildcard tests/fuzz/corpus/$(notdir $t)/*)')
 begin      = @rm -f $(RESULTS)
@@ -391,7 +391,7 @@ lint: export LINT_CFLAGS = -std=c11 $(ALL_CPPFLAGS) -Iclient
 lint: packages $(PROTO_HEADERS) ## clang-tidy, ruff, shellcheck, eslint, mypy and tsc on new files, all or FILES=
 	@$(if $(FILES),,tests/lint/linters/test_run.py && )tests/lint/linters/run.py $(FILES)
 
-check-sim: $(SIM) ## SIM_CHECK_COUNT=1000 seeds of SIM_SECONDS=60 simulated seconds
+check-sim: $(SIM) ## SIM_CHECK_COUNT=1000 seeds from SEED=1 on, of SIM_SECONDS=60 simulated seconds each
 	$(begin)
 	@$(RUN) $(sim); $(total)
 

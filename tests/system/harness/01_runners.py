@@ -13,7 +13,7 @@ from brokers import TOP, run
 
 SCRIPTS = ["with-rocketmq.sh", "with-previous.py", "from-releases.py", "../chaos/power/migration.py", "released-programs.py",
            "packages.py", "bare-debian.sh", "containers.sh"]
-EVERY_RUN = {"check", "lint", "conformance", "rocketmq", "previous", "chaos", "chaos-java", "asan-unit", "asan-corpus",
+EVERY_RUN = {"sim", "check", "lint", "conformance", "rocketmq", "previous", "chaos", "chaos-java", "asan-unit", "asan-corpus",
              "asan-sim", "asan-system", "tsan-unit", "old-stores", "migration", "old-programs"}
 
 
