@@ -20,6 +20,7 @@
 #include "broker/alone.h"
 #include "broker/config/exposed.h"
 #include "broker/first_admin.h"
+#include "broker/front/front.h"
 #include "broker/hooks.h"
 #include "broker/monitor/mirrors.h"
 #include "broker/recovery_notes.h"
@@ -34,6 +35,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/base/rng.h"
 #include "common/net/net_threads.h"
 
 #define CLIENT_FRAME_MIN 8u

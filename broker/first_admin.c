@@ -9,11 +9,12 @@
 #include <unistd.h>
 
 #include "broker/repair/repair.h"
+#include "broker/request/gate.h"
+#include "broker/service/create.h"
 #include "broker/state/tables/accounts.h"
 #include "common/auth/key_make.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
-#include "common/files/whole_file.h"
 #include "common/text/secret.h"
 #include "common/text/user_file.h"
 #include "dledger/snapshot/files.h"

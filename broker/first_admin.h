@@ -14,7 +14,8 @@
 #ifndef BROKER_FIRST_ADMIN_H
 #define BROKER_FIRST_ADMIN_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "common/runtime/worker.h"
 
 struct first_admin;
 

@@ -1,7 +1,10 @@
 /* hooks.c - see hooks.h. */
 #include "broker/hooks.h"
 
+#include "broker/context/counters.h"
+#include "broker/front/front.h"
 #include "broker/remoting/peer_requests.h"
+#include "broker/request/gate.h"
 #include "broker/service/admission.h"
 #include "broker/state/prefetch.h"
 #include "common/base/clock.h"

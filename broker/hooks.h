@@ -6,7 +6,7 @@
 #define BROKER_HOOKS_H
 
 #include "broker/async_flush.h"
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 #include "broker/identity.h"
 #include "broker/monitor/health.h"
 #include "broker/registration/register.h"

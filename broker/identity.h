@@ -5,7 +5,7 @@
 #ifndef BROKER_IDENTITY_H
 #define BROKER_IDENTITY_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 struct identity {
     struct dl_members first;   /* as dLegerPeers says; the log may have a later list */

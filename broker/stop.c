@@ -4,6 +4,7 @@
 #include "broker/stop.h"
 
 #include "broker/consume/hold.h"
+#include "broker/request/gate.h"
 #include "common/base/log.h"
 
 #define STEP_MS        10u

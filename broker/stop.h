@@ -11,7 +11,7 @@
 #define BROKER_STOP_H
 
 #include "broker/address/group_address.h"
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 #include "broker/registration/register.h"
 
 struct stop_parts {

@@ -7,6 +7,7 @@
 #include "broker/address/shared_port.h"
 #include "broker/clients/address_clients.h"
 #include "broker/clients/clients.h"
+#include "broker/request/gate.h"
 #include "common/base/crc.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"

@@ -12,7 +12,7 @@
 #ifndef BROKER_GROUP_ADDRESS_H
 #define BROKER_GROUP_ADDRESS_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 #include "common/net/conn.h"
 
 #define VIP_PORT_DISTANCE 2 /* clients with VIP channels call a port that is so much lower */

@@ -5,7 +5,7 @@
 #ifndef BROKER_FRONT_ADDRESS_CLIENTS_H
 #define BROKER_FRONT_ADDRESS_CLIENTS_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 #define ADDRESS_CLIENTS_MAX \
     16384u /* This limits the list. Further clients notice the move when they write. */

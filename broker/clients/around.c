@@ -1,6 +1,7 @@
 /* around.c - see around.h. */
 #include "broker/clients/around.h"
 
+#include "broker/request/gate.h"
 #include "common/base/mem.h"
 
 struct round {

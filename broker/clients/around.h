@@ -7,7 +7,7 @@
 #ifndef BROKER_FRONT_AROUND_H
 #define BROKER_FRONT_AROUND_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 /* Called with each answer (lent) until it returns false; or, at last, with NULL: nobody is left. */
 typedef bool (*around_fn)(void *ctx, const struct remoting_cmd *answer);

@@ -13,7 +13,7 @@
 
 #include "broker/clients/claims.h"
 #include "broker/clients/push.h"
-#include "broker/front/front.h"
+#include "broker/request/pending.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"

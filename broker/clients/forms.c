@@ -2,9 +2,10 @@
  * forms.c - pieces of JSON that several answers and the registration with nameservers share: RocketMQ's TopicConfig,
  * DataVersion, SubscriptionData and TopicConfigSerializeWrapper.
  */
+#include "broker/clients/forms.h"
+
 #include "broker/clients/clients.h"
 #include "broker/filter/filter.h"
-#include "broker/front/front.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 

@@ -5,7 +5,7 @@
 #ifndef BROKER_FRONT_PUSH_H
 #define BROKER_FRONT_PUSH_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 struct pushes *pushes_new(const struct front *f);
 /* Calls without an answer end with ERR_CLOSED. */

@@ -1,6 +1,7 @@
 /* remote_members.c - see remote_members.h. */
 #include "broker/clients/remote_members.h"
 
+#include "broker/clients/forms.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"

@@ -2,6 +2,7 @@
 #include "broker/clients/remote_subscriptions.h"
 
 #include "broker/clients/remote_members.h"
+#include "broker/request/gate.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
 

@@ -7,7 +7,7 @@
 #define BROKER_FRONT_REMOTE_SUBSCRIPTIONS_H
 
 #include "broker/clients/clients.h"
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 /* No subscription that a heartbeat has told has this edition: a pull that waits is made anew when one has come. */
 #define REMOTE_EDITION UINT64_MAX

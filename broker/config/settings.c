@@ -6,11 +6,8 @@
 #include <unistd.h>
 
 #include "broker/access/judge.h"
-#include "broker/front/front.h"
 #include "broker/message/parking.h"
-#include "common/base/log.h"
 #include "common/net/addr.h"
-#include "common/net/conn.h"
 #include "common/net/net_threads.h"
 #include "common/protocol/codes.h"
 

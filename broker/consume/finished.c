@@ -1,6 +1,7 @@
 /* finished.c - see finished.h. */
 #include "broker/consume/finished.h"
 
+#include "broker/request/gate.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
 #include "common/protocol/codes.h"

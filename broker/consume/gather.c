@@ -14,6 +14,8 @@
 
 #include <string.h>
 
+#include "broker/context/counters.h"
+#include "broker/request/gate.h"
 #include "broker/stats/pulls.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"

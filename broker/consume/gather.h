@@ -9,7 +9,12 @@
 #ifndef BROKER_FRONT_GATHER_H
 #define BROKER_FRONT_GATHER_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/state/state.h"
+
+/* A group without an offset reads a queue from its beginning while the first message is no older than this. Clients
+ * learn of new topics and queues every 30 s, and later when no nameserver answers. */
+#define YOUNG_MS 600000u
 
 struct gather *gather_new(const struct front *f);
 void gather_free(struct gather *g);

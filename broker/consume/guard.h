@@ -16,7 +16,7 @@
 #ifndef BROKER_FRONT_GUARD_H
 #define BROKER_FRONT_GUARD_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 struct offset_name {
     struct str group, topic;

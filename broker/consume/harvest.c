@@ -9,9 +9,13 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "broker/config/settings.h"
+#include "broker/context/counters.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/net/conn.h"
+#include "common/runtime/pieces.h"
+#include "dledger/node.h"
 
 #define NEAR_BYTES   65536u /* read at once */
 #define NEAR_GAP_MAX 8192u  /* copying so much takes as long as a call of the kernel */

@@ -12,8 +12,8 @@
 #ifndef BROKER_FRONT_HARVEST_H
 #define BROKER_FRONT_HARVEST_H
 
+#include "broker/context/context.h"
 #include "broker/filter/filter.h"
-#include "broker/front/front.h"
 
 #define HARVEST_ROWS_MAX      4096u /* looked at for one answer; then its client is told to go on from there */
 #define HARVEST_SQL_BYTES_MAX (128u << 20) /* of all messages that wait to be judged, and their pulls */

@@ -5,7 +5,8 @@
 #ifndef BROKER_FRONT_LAG_H
 #define BROKER_FRONT_LAG_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/state/state.h"
 #include "common/protocol/diagnosis.h"
 
 #define LAG_QUEUES_AT_ONCE 64u /* so many are looked at in one piece of a long work */

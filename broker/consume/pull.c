@@ -13,6 +13,8 @@
 #include "broker/consume/hold.h"
 #include "broker/consume/precedence.h"
 #include "broker/consume/suggest.h"
+#include "broker/context/counters.h"
+#include "broker/request/gate.h"
 #include "broker/service/admission.h"
 #include "broker/state/tables/drains.h"
 #include "broker/stats/flows.h"

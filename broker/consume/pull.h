@@ -17,8 +17,8 @@
 #ifndef BROKER_FRONT_PULL_H
 #define BROKER_FRONT_PULL_H
 
+#include "broker/context/context.h"
 #include "broker/filter/filter.h"
-#include "broker/front/front.h"
 
 /* What a consumer asks for. Names are copied. */
 struct pull_order {

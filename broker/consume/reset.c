@@ -2,9 +2,11 @@
 #include "broker/consume/reset.h"
 
 #include "broker/clients/clients.h"
+#include "broker/clients/forms.h"
 #include "broker/clients/remote_members.h"
 #include "broker/consume/gather.h"
 #include "broker/consume/reset_notice.h"
+#include "broker/request/gate.h"
 #include "broker/state/tables/drains.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"

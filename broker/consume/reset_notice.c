@@ -2,6 +2,7 @@
 #include "broker/consume/reset_notice.h"
 
 #include "broker/clients/clients.h"
+#include "broker/clients/forms.h"
 #include "broker/clients/push.h"
 #include "broker/clients/remote_members.h"
 #include "broker/consume/guard.h"

@@ -2,7 +2,10 @@
 #ifndef BROKER_FRONT_RESET_PLAN_H
 #define BROKER_FRONT_RESET_PLAN_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/request/pending.h"
+#include "common/json/json.h"
+#include "common/runtime/pieces.h"
 
 #define OFFSET_NONE    (-1) /* never committed */
 #define OFFSET_BY_TIME (-2) /* to be found by reset.time_ms */

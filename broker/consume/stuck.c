@@ -3,8 +3,10 @@
 
 #include "broker/clients/clients.h"
 #include "broker/consume/lag.h"
+#include "broker/request/gate.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/runtime/pieces.h"
 
 #define ROUNDS       6u /* in queueStuckMs */
 #define LOG_EVERY_MS 60000u

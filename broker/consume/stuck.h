@@ -7,7 +7,7 @@
 #ifndef BROKER_FRONT_STUCK_H
 #define BROKER_FRONT_STUCK_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 struct stuck *stuck_new(const struct front *f);
 void stuck_free(struct stuck *s); /* after pieces_release */

@@ -1,6 +1,8 @@
 /* suggest.c - see suggest.h. */
 #include "broker/consume/suggest.h"
 
+#include "broker/request/gate.h"
+
 #define LAG_ENTRIES_MAX 16384u /* a follower that lacks more is catching up, and gets no readers */
 
 /* Only a follower that answers and is up to date: RocketMQ's clients stay with a dead one until the nameserver drops

@@ -9,7 +9,7 @@
 #ifndef BROKER_FRONT_SUGGEST_H
 #define BROKER_FRONT_SUGGEST_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 #define SUGGEST_LEADER 0u
 

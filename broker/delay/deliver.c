@@ -19,10 +19,13 @@
 
 #include <stdlib.h>
 
+#include "broker/context/context.h"
+#include "broker/context/counters.h"
 #include "broker/delay/clock_step.h"
-#include "broker/front/front.h"
 #include "broker/message/fetch.h"
 #include "broker/message/parking.h"
+#include "broker/request/gate.h"
+#include "broker/service/damage.h"
 #include "broker/transaction/transactions.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"

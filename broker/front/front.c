@@ -15,9 +15,12 @@
 #include "broker/consume/hold.h"
 #include "broker/consume/reset_notice.h"
 #include "broker/consume/stuck.h"
+#include "broker/context/counters.h"
 #include "broker/delay/deliver.h"
 #include "broker/filter/filters.h"
 #include "broker/message/parking.h"
+#include "broker/message/unique.h"
+#include "broker/produce/trace_share.h"
 #include "broker/remoting/handlers.h"
 #include "broker/request/forming.h"
 #include "broker/retention/disk_space.h"
@@ -27,12 +30,15 @@
 #include "broker/scaling/resizer.h"
 #include "broker/service/admission.h"
 #include "broker/service/audit_events.h"
+#include "broker/service/create.h"
 #include "broker/service/freshness.h"
+#include "broker/service/leaders.h"
 #include "broker/service/level.h"
 #include "broker/service/route_lookup.h"
 #include "broker/service/watchers.h"
 #include "broker/stats/flows.h"
 #include "broker/stats/pulls.h"
+#include "broker/stats/rate.h"
 #include "broker/stats/recent.h"
 #include "broker/transaction/elsewhere.h"
 #include "broker/transaction/hasten.h"
@@ -41,7 +47,14 @@
 #include "common/base/crc.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/base/rng.h"
 #include "common/protocol/unsupported.h"
+
+/* A new leader creates the groups of the connected consumers, a piece at a time. */
+struct wanting {
+    struct piecework work;
+    struct walk groups;
+};
 
 static void run(struct request *req, const struct dispatch_row *row)
 {
@@ -73,15 +86,15 @@ static void on_subscribers_changed(void *arg, struct str topic)
 
 static void sample_rates(struct front *f)
 {
-    front_rate_sample(&f->rates.put, metric_get(&f->counters->sends));
-    front_rate_sample(&f->rates.get, metric_get(&f->counters->pull_messages));
-    front_rate_sample(&f->rates.pulls, metric_get(&f->counters->pulls));
+    front_rate_sample(&f->rates->put, metric_get(&f->counters->sends));
+    front_rate_sample(&f->rates->get, metric_get(&f->counters->pull_messages));
+    front_rate_sample(&f->rates->pulls, metric_get(&f->counters->pulls));
     uint32_t hour = clock_hour();
-    if (f->rates.hour > hour + 12) { /* midnight, not a clock that was set back a little */
-        front_rate_new_day(&f->rates.put);
-        front_rate_new_day(&f->rates.get);
+    if (f->rates->hour > hour + 12) { /* midnight, not a clock that was set back a little */
+        front_rate_new_day(&f->rates->put);
+        front_rate_new_day(&f->rates->get);
     }
-    f->rates.hour = hour;
+    f->rates->hour = hour;
 }
 
 static void on_second(void *arg)
@@ -94,16 +107,16 @@ static void on_second(void *arg)
     bool waits = forming_waits_for(f->settings, f->node, f->transport, missing);
     gate_set_missing(f->gate, waits ? missing : "");
     /* Not in the first second: nobody has been called yet. */
-    if (waits && f->rates.put.count > 1)
+    if (waits && f->rates->put.count > 1)
         LOG_WARN_EVERY(10000, "no leader, and the store is new or fenced: waits for others",
                        "self=n%u for=\"%s\"", f->self - 1, missing);
     char why[FORMING_TEXT_MAX];
-    if (f->rates.put.count > 1 && forming_is_stalled(f->node, why))
+    if (f->rates->put.count > 1 && forming_is_stalled(f->node, why))
         LOG_WARN_EVERY(10000, "stalled", "self=n%u why=\"%s\"", f->self - 1, why);
     level_look(f);
     resizer_look(f);
     elsewhere_tell(f->elsewhere);
-    timer_start(&f->rates.second, 1000);
+    timer_start(&f->second, 1000);
 }
 
 void front_init(struct front *f)
@@ -115,6 +128,9 @@ void front_init(struct front *f)
     f->dispatch.on_response = pushes_on_response;
     f->live_settings = live_settings_new(f->conf, f->state);
     f->counters = mem_new(1, sizeof *f->counters);
+    f->rates = mem_new(1, sizeof *f->rates);
+    f->leaders = mem_new(1, sizeof *f->leaders);
+    f->wanting = mem_new(1, sizeof *f->wanting);
     f->pieces = mem_new(1, sizeof *f->pieces);
     pieces_init(f->pieces, f->loop);
     f->rng = mem_new(1, sizeof *f->rng);
@@ -171,8 +187,8 @@ void front_init(struct front *f)
         ENSURE(delay_levels_read(f->settings->check_levels, f->check_pauses, NULL) == 0);
     f->disk_space = disk_space_new(f->loop, f->settings, f->store, f->node);
     state_on_arrival(f->state, on_arrival, f);
-    timer_init(&f->rates.second, f->loop, on_second, f);
-    timer_start(&f->rates.second, 0);
+    timer_init(&f->second, f->loop, on_second, f);
+    timer_start(&f->second, 0);
 }
 
 void front_stop(struct front *f)
@@ -183,7 +199,7 @@ void front_stop(struct front *f)
     f->route_lookup = NULL;
     admission_stop(f->admission);
     gate_stop(f->gate);
-    timer_stop(&f->rates.second);
+    timer_stop(&f->second);
     disk_space_stop(f->disk_space);
     retention_stop(f->retention);
     hold_on_not_serving(f->hold);
@@ -192,7 +208,7 @@ void front_stop(struct front *f)
 
 void front_release(struct front *f)
 {
-    timer_release(&f->rates.second);
+    timer_release(&f->second);
     pieces_release(f->pieces); /* before the tables that works go through */
     disk_space_free(f->disk_space);
     proposals_free(f->proposals);
@@ -229,43 +245,46 @@ void front_release(struct front *f)
     recent_free(f->recent);
     free(f->rng);
     free(f->counters);
+    free(f->rates);
+    free(f->leaders);
+    free(f->wanting);
 }
 
 /* A group of connected consumers whose configuration or retry topic no leader has made yet? One piece of wanting. */
 static bool want_group(void *arg)
 {
     struct front *f = arg;
-    const struct client_group *g = gate_role(f->gate)->serving ? walk_next(&f->wanting.groups) : NULL;
+    const struct client_group *g = gate_role(f->gate)->serving ? walk_next(&f->wanting->groups) : NULL;
     if (g)
         front_want_group(f, str_of(g->name), !g->model.broadcasting);
     else
-        walk_end(&f->wanting.groups);
+        walk_end(&f->wanting->groups);
     return g != NULL;
 }
 
 static void want_groups(struct front *f)
 {
-    if (f->wanting.work.waits) { /* from the last time it led, and not done yet */
-        pieces_stop(f->pieces, &f->wanting.work);
-        walk_end(&f->wanting.groups);
+    if (f->wanting->work.waits) { /* from the last time it led, and not done yet */
+        pieces_stop(f->pieces, &f->wanting->work);
+        walk_end(&f->wanting->groups);
     }
-    f->wanting.work = (struct piecework){.next = want_group, .arg = f};
-    clients_walk_groups(f->clients, CLIENT_CONSUMER, &f->wanting.groups);
-    pieces_start(f->pieces, &f->wanting.work);
+    f->wanting->work = (struct piecework){.next = want_group, .arg = f};
+    clients_walk_groups(f->clients, CLIENT_CONSUMER, &f->wanting->groups);
+    pieces_start(f->pieces, &f->wanting->work);
 }
 
 static void note_leader(struct front *f, dl_peer_t last, const struct gate_role *is)
 {
     bool is_down = last != DL_NOBODY && last != f->self && !f->transport->is_up(f->transport->impl, last);
     struct gate_counters *gate = gate_counters(f->gate);
-    leaders_note(&f->leaders, &(struct leaders_news){.term = is->term,
-                                                     .self = f->self,
-                                                     .leader = is->leader,
-                                                     .serving = is->serving,
-                                                     .last_is_down = is_down,
-                                                     .parked = metric_get(&gate->waited),
-                                                     .refused = metric_get(&gate->sends_refused),
-                                                     .now_ms = clock_wall_ms()});
+    leaders_note(f->leaders, &(struct leaders_news){.term = is->term,
+                                                    .self = f->self,
+                                                    .leader = is->leader,
+                                                    .serving = is->serving,
+                                                    .last_is_down = is_down,
+                                                    .parked = metric_get(&gate->waited),
+                                                    .refused = metric_get(&gate->sends_refused),
+                                                    .now_ms = clock_wall_ms()});
 }
 
 void front_on_changed(struct front *f, const struct dl_node_status *status)

@@ -8,6 +8,7 @@
 
 #include "broker/consume/stuck.h"
 #include "broker/message/parking.h"
+#include "broker/request/gate.h"
 #include "common/base/clock.h"
 
 #define OWN_LABEL_MAX (TOPIC_NAME_MAX + 32u)

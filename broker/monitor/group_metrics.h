@@ -6,7 +6,7 @@
 #ifndef BROKER_GROUP_METRICS_H
 #define BROKER_GROUP_METRICS_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 #define PRODUCER_GROUPS_SHOWN 20u /* those with the most undecided transactions; the others are added up */
 #define GROUP_LABELS_MAX      640u

@@ -10,11 +10,15 @@
 #include "broker/clients/clients.h"
 #include "broker/config/exposed.h"
 #include "broker/consume/hold.h"
+#include "broker/context/counters.h"
 #include "broker/monitor/group_metrics.h"
 #include "broker/monitor/ready.h"
 #include "broker/monitor/scrapes.h"
 #include "broker/remoting/admin/can_stop.h"
+#include "broker/request/gate.h"
 #include "broker/retention/retention.h"
+#include "broker/service/damage.h"
+#include "broker/service/leaders.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/http/http.h"
@@ -173,7 +177,7 @@ static void print_gauges(struct health *h, struct bld *out)
         {"ledgermq_elections_total", "times this replica stood for election", METRIC_COUNTER,
          s.core.elections},
         {"ledgermq_leader_changes_total", "leaders that this replica has seen after the first",
-         METRIC_COUNTER, f->leaders.changes},
+         METRIC_COUNTER, f->leaders->changes},
         {"ledgermq_tails_in_doubt_total", "times it went on after a power cut of a majority with ASYNC_FLUSH",
          METRIC_COUNTER, dl_node_counters(f->node)->tails_in_doubt},
         {"ledgermq_proposals_waiting", "entries proposed and not applied", METRIC_GAUGE, s.proposals_waiting},
@@ -239,7 +243,7 @@ static void print_gauges(struct health *h, struct bld *out)
 static void print_vacancy(const struct health *h, struct bld *out)
 {
     static const char name[] = "ledgermq_without_leader_seconds_total";
-    uint64_t vacant_ms = leaders_vacant_ms(&h->parts.front->leaders, clock_wall_ms());
+    uint64_t vacant_ms = leaders_vacant_ms(h->parts.front->leaders, clock_wall_ms());
     metrics_family(out, name, "time in which this replica knew no leader, since it knew the first",
                    METRIC_COUNTER);
     bld_fmt(out, "%s{%s} %.3f\n", name, h->labels, (double)vacant_ms / 1000);

@@ -7,7 +7,7 @@
 #define BROKER_HEALTH_H
 
 #include "broker/address/group_address.h"
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 #include "broker/registration/register.h"
 #include "common/http/http.h"
 #include "common/net/conn.h"

@@ -9,6 +9,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "broker/service/create.h"
 #include "broker/stats/flows.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/release.h"

@@ -6,7 +6,7 @@
 #define BROKER_INVENTORY_ROWS_H
 
 #include "broker/clients/clients.h"
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 #include "broker/monitor/series.h"
 #include "common/protocol/diagnosis.h"
 

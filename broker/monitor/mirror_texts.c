@@ -2,10 +2,10 @@
 #include "broker/monitor/mirror_texts.h"
 
 #include "broker/clients/clients.h"
+#include "broker/clients/forms.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
 #include "common/json/json_put.h"
-#include "common/protocol/codes.h"
 
 /* {"name":{ */
 static void begin_table(struct jw *w, const char *name)

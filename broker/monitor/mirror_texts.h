@@ -5,7 +5,7 @@
 #ifndef BROKER_MIRROR_TEXTS_H
 #define BROKER_MIRROR_TEXTS_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 #include "broker/service/offset_table.h"
 
 /* A text that is being written. Zero but for `f` and `w` at its beginning. */

@@ -11,12 +11,14 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "broker/clients/forms.h"
 #include "broker/monitor/mirror_texts.h"
 #include "broker/retention/disk_space.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/files/folders.h"
+#include "common/runtime/pieces.h"
 #include "dledger/snapshot/files.h"
 
 #define CHUNK_BYTES (64u << 10)

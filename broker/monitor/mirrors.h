@@ -5,7 +5,8 @@
 #ifndef BROKER_MIRRORS_H
 #define BROKER_MIRRORS_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "common/runtime/worker.h"
 
 /* `worker` does the writing; it gets one job at a time. */
 struct mirrors *mirrors_new(const struct front *f, struct worker *worker);

@@ -2,6 +2,10 @@
 
 #include <stdio.h>
 
+#include "broker/request/gate.h"
+#include "broker/service/create.h"
+#include "broker/service/damage.h"
+
 /* There is no leader. Why? */
 static void without_leader(const struct front *f, bool joined, char why[READY_TEXT_MAX])
 {

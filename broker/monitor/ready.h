@@ -11,7 +11,7 @@
 #ifndef BROKER_READY_H
 #define BROKER_READY_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 #include "broker/registration/register.h"
 #include "broker/request/forming.h"
 

@@ -1,6 +1,8 @@
 /* scrapes.c - see scrapes.h. */
 #include "broker/monitor/scrapes.h"
 
+#include "broker/request/gate.h"
+
 static void finish(struct scrape *scrape)
 {
     inventory_free(scrape->inventory);

@@ -7,6 +7,7 @@
 
 #include "broker/monitor/inventory.h"
 #include "common/http/http.h"
+#include "common/runtime/pieces.h"
 
 #define SCRAPES_MAX 8u /* at a time; one more gets status 503 */
 

@@ -1,6 +1,7 @@
 /* durability.c - see durability.h. */
 #include "broker/produce/durability.h"
 
+#include "broker/config/settings.h"
 #include "common/protocol/codes.h"
 
 enum durability durability_asked(const struct front *f, const struct topic *t, struct str properties)

@@ -12,7 +12,8 @@
 #ifndef BROKER_FRONT_DURABILITY_H
 #define BROKER_FRONT_DURABILITY_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/request/pending.h"
 
 /* The class that the message's properties name; if none, its topic's; if none, the group's. DURABILITY_UNSET: the
  * message names an unknown class. */

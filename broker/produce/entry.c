@@ -1,7 +1,7 @@
 /* entry.c - see entry.h. */
 #include "broker/produce/entry.h"
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 #include "broker/transaction/transactions.h"
 #include "common/base/clock.h"
 #include "proto/command.pb-c.h"

@@ -10,7 +10,7 @@
 #define BROKER_FRONT_REPLY_ADDRESS_H
 
 #include "broker/clients/clients.h"
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 /* Returns the properties of a message that `send` brings. If they name a requester that is not bound to a user yet,
  * the result is a copy with the binding, in `text`, which has MESSAGE_PROPERTIES_MAX bytes. */

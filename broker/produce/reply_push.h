@@ -7,7 +7,8 @@
 #ifndef BROKER_FRONT_REPLY_PUSH_H
 #define BROKER_FRONT_REPLY_PUSH_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/state/state.h"
 
 /* Pushes a reply that `producer_group` has sent and that was stored as `stored` says. Responds to `responder`, now or
  * later, with success only if the requester has confirmed it. All arguments are lent for the call. */

@@ -2,6 +2,8 @@
 #include "broker/registration/introducer.h"
 
 #include "broker/consume/gather.h"
+#include "broker/request/gate.h"
+#include "broker/service/create.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"

@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/clients/forms.h"
 #include "broker/registration/register_private.h"
+#include "broker/service/create.h"
 #include "common/base/crc.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"

@@ -27,7 +27,7 @@
 #ifndef BROKER_REGISTER_H
 #define BROKER_REGISTER_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 #define REGISTER_RETRY_MS      250u
 #define REGISTER_CHECK_MS      400u

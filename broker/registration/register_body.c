@@ -17,9 +17,12 @@
 #include <string.h>
 #include <zlib.h>
 
+#include "broker/clients/forms.h"
+#include "broker/config/settings.h"
 #include "common/base/crc.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/runtime/pieces.h"
 
 #define PACK_LEVEL     1 /* fast before small: it costs the loop's time */
 #define PACK_AT_ONCE   (32u * 1024)

@@ -10,7 +10,8 @@
 #ifndef BROKER_REGISTER_BODY_H
 #define BROKER_REGISTER_BODY_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/state/state.h"
 
 #define REGISTER_PLAIN_MAX_TOPICS 10000u
 #define REGISTER_TEXT_MAX_BYTES   (32u * 1024 * 1024 - 1) /* what our nameserver unpacks */

@@ -6,6 +6,7 @@
 
 #include "broker/registration/register.h"
 #include "broker/registration/register_body.h"
+#include "broker/request/gate.h"
 #include "common/rpc/caller.h"
 #include "common/rpc/namesrv_list.h"
 

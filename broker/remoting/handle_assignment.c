@@ -6,8 +6,10 @@
  * same name gives. Follows RocketMQ's QueryAssignmentProcessor.
  */
 #include "broker/clients/clients.h"
+#include "broker/clients/forms.h"
 #include "broker/clients/remote_members.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/service/route_lookup.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"

@@ -10,11 +10,12 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "broker/front/front.h"
 #include "broker/message/fetch.h"
 #include "broker/produce/entry.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/service/admission.h"
+#include "broker/service/create.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"

@@ -4,8 +4,8 @@
  */
 #include "broker/clients/clients.h"
 #include "broker/filter/filters.h"
-#include "broker/front/front.h"
 #include "broker/remoting/handlers.h"
+#include "broker/service/create.h"
 #include "broker/service/watchers.h"
 #include "broker/transaction/hasten.h"
 #include "common/base/crc.h"

@@ -8,10 +8,10 @@
  * RocketMQ's clients do not wait for an answer. Ours do: "ok" means that the decision is on the disks of a majority.
  * The first decision counts; one that repeats it is answered like it, a contrary one is refused.
  */
-#include "broker/front/front.h"
 #include "broker/message/fetch.h"
 #include "broker/message/parking.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/service/admission.h"
 #include "broker/transaction/questions.h"
 #include "broker/transaction/transactions.h"

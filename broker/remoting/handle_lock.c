@@ -9,10 +9,10 @@
  * read from the request's body a second time, so that nothing but the request waits for the commit.
  */
 #include "broker/clients/client_id.h"
-#include "broker/front/front.h"
+#include "broker/clients/forms.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "common/base/mem.h"
-#include "common/protocol/codes.h"
 #include "common/protocol/queue_key.h"
 #include "proto/command.pb-c.h"
 

@@ -10,6 +10,7 @@
 #include "broker/consume/gather.h"
 #include "broker/consume/guard.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/service/answer.h"
 #include "broker/service/offset_table.h"
 #include "broker/service/queue_ref.h"

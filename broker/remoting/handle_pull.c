@@ -10,6 +10,8 @@
 #include "broker/consume/pull.h"
 #include "broker/filter/filters.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
+#include "broker/service/create.h"
 #include "common/protocol/codes.h"
 
 /* Bits of sysFlag. */

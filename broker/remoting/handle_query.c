@@ -7,13 +7,16 @@
  * Each step is a piece of its own (pieces.h), and may wait for a disk. One answer is a page. When a limit ends it,
  * it says so and has the field FIELD_BEFORE; the same request with that field gets the next page, from any leader.
  */
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/context/counters.h"
 #include "broker/message/fetch.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/state/index/keys.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
+#include "common/runtime/pieces.h"
 
 #define QUERIES_MAX   32u                /* under way at once */
 #define PAGE_MESSAGES 256u               /* whatever maxNum says */

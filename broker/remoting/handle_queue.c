@@ -2,6 +2,7 @@
  * handle_queue.c - where a queue begins and ends (31, 30), and what it has at a given time (29, 32).
  * Also how far the queues of the delay levels are delivered (45). Follows RocketMQ's AdminBrokerProcessor.
  */
+#include "broker/clients/forms.h"
 #include "broker/remoting/handlers.h"
 #include "broker/service/queue_ref.h"
 #include "common/protocol/codes.h"

@@ -3,9 +3,9 @@
  * until the message is really delivered, and a request that is repeated is answered like the first.
  */
 #include "broker/delay/recall.h"
-#include "broker/front/front.h"
 #include "broker/message/fetch.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/service/admission.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"

@@ -13,21 +13,28 @@
 #include <string.h>
 
 #include "broker/clients/client_id.h"
+#include "broker/context/counters.h"
 #include "broker/delay/recall.h"
-#include "broker/front/front.h"
+#include "broker/message/unique.h"
 #include "broker/produce/durability.h"
 #include "broker/produce/entry.h"
 #include "broker/produce/reply_address.h"
 #include "broker/produce/reply_push.h"
+#include "broker/produce/trace_share.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/retention/disk_space.h"
 #include "broker/retention/retention.h"
+#include "broker/service/create.h"
 #include "broker/state/tables/resizes.h"
 #include "broker/transaction/transactions.h"
 #include "common/base/clock.h"
+#include "common/base/rng.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/send_header.h"
 #include "common/protocol/unsupported.h"
+
+#define DEFAULT_TRIES 16 /* of a message, when neither client nor group say how many */
 
 /* Programs fill a batch up to 1 MiB, as RocketMQ's documents tell them: that are tens of thousands of small messages.
  * The answer names each, and its header must stay under 1 MiB (common/protocol/remoting.c). */

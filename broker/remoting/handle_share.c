@@ -14,10 +14,11 @@
  * RocketMQ's brokers, and older ones of ours, overlook what is added. Without "share" the member takes its average.
  */
 #include "broker/clients/clients.h"
+#include "broker/clients/forms.h"
 #include "broker/clients/remote_members.h"
 #include "broker/clients/sharing.h"
-#include "broker/front/front.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "common/base/crc.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"

@@ -1,9 +1,9 @@
 /*
  * handle_view.c - one message by its position (33). Follows RocketMQ's QueryMessageProcessor.viewMessageById.
  */
-#include "broker/front/front.h"
 #include "broker/message/fetch.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/service/admission.h"
 #include "common/protocol/codes.h"
 

@@ -16,6 +16,7 @@ void handle_send_reply(struct request *req); /* 324, 325 */
 /* handle_recall.c */
 void handle_recall(struct request *req); /* 370 */
 /* handle_back.c */
+#define SENDS_TRIES_MAX 121 /* from this version on (3.4.9) clients say how many tries they want */
 void handle_send_back(struct request *req); /* 36 */
 /* handle_end.c */
 void handle_end_transaction(struct request *req); /* 37 */

@@ -6,7 +6,8 @@
 #ifndef BROKER_REMOTING_PEER_REQUESTS_H
 #define BROKER_REMOTING_PEER_REQUESTS_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "dledger/node.h"
 
 /* Serves the request in `relay` and answers it under `ticket`. An unknown code is answered with ERR_MALFORMED. */
 void peer_request_serve(const struct front *f, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay);

@@ -1,8 +1,11 @@
 /* aid.c - see aid.h. */
 #include "broker/repair/aid.h"
 
+#include "broker/config/settings.h"
+#include "broker/service/damage.h"
 #include "broker/state/scrub.h"
 #include "common/base/mem.h"
+#include "dledger/node.h"
 #include "dledger/store/scrub.h"
 
 #define READS_MAX       8u

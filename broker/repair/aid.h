@@ -5,7 +5,8 @@
 #ifndef BROKER_AID_H
 #define BROKER_AID_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "dledger/net/transport.h"
 
 #define AID_ANSWER_MS 3000u /* time-out of the replica that asks */
 

@@ -8,6 +8,7 @@
 #include "broker/repair/mender.h"
 
 #include "broker/repair/aid.h"
+#include "broker/service/damage.h"
 #include "broker/state/scrub.h"
 #include "common/base/mem.h"
 #include "dledger/store/scrub.h"

@@ -9,7 +9,8 @@
 #ifndef BROKER_MENDER_H
 #define BROKER_MENDER_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/state/state.h"
 
 struct mender;
 

@@ -1,7 +1,9 @@
 /* repair.c - see repair.h. */
 #include "broker/repair/repair.h"
 
+#include "broker/config/settings.h"
 #include "common/base/log.h"
+#include "dledger/node.h"
 #include "dledger/snapshot/files.h"
 
 #define LOOK_MS          250u

@@ -10,6 +10,7 @@
 
 #include "broker/repair/aid.h"
 #include "broker/repair/scrubber.h"
+#include "broker/service/damage.h"
 
 struct repair_parts {
     const struct front *front;

@@ -1,6 +1,8 @@
 /* scrubber.c - see scrubber.h. */
 #include "broker/repair/scrubber.h"
 
+#include "broker/config/settings.h"
+#include "broker/service/damage.h"
 #include "broker/state/scrub.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"

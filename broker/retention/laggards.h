@@ -8,7 +8,7 @@
 #ifndef BROKER_FRONT_LAGGARDS_H
 #define BROKER_FRONT_LAGGARDS_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 #define LAGGARD_STALLED_MS 30000u
 

@@ -1,6 +1,8 @@
 /* min_offsets.c - makes the minimum offset of every queue exact; see min_offsets.h. */
 #include "broker/retention/min_offsets.h"
 
+#include "broker/state/state.h"
+
 #define QUEUES_PER_PIECE 200u
 
 static void on_loaded(void *arg, int err)

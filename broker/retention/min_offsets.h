@@ -7,7 +7,8 @@
 #ifndef BROKER_FRONT_MIN_OFFSETS_H
 #define BROKER_FRONT_MIN_OFFSETS_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "common/runtime/pieces.h"
 
 /* Zero it and set `f`. It must stay in place until the front is released. */
 struct min_offsets {

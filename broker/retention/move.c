@@ -14,11 +14,13 @@
 
 #include <stdlib.h>
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 #include "broker/message/fetch.h"
+#include "broker/request/gate.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/runtime/pieces.h"
 #include "proto/command.pb-c.h"
 
 #define ROWS_IN_PIECE 256u             /* of the agenda: looked at without a pause */

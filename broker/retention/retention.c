@@ -7,12 +7,14 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "broker/request/gate.h"
 #include "broker/retention/disk_space.h"
 #include "broker/retention/forget.h"
 #include "broker/retention/laggards.h"
 #include "broker/retention/min_offsets.h"
 #include "broker/retention/move.h"
 #include "broker/retention/retention_report.h"
+#include "broker/service/damage.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"

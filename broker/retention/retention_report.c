@@ -11,6 +11,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/json/json_put.h"
+#include "common/runtime/metrics.h"
 
 #define DAY_MS           86400000u
 #define INFO_READERS_MAX 10u

@@ -8,6 +8,7 @@
 #define BROKER_FRONT_RETENTION_REPORT_H
 
 #include "broker/retention/unread.h"
+#include "common/json/json.h"
 
 #define REPORT_READERS_MAX 256u /* Readers with series of their own. The rest share one, named "*". */
 #define REPORT_TEXT_MAX    1536u

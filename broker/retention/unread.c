@@ -6,9 +6,11 @@
 #include <sys/param.h>
 
 #include "broker/clients/clients.h"
+#include "broker/service/create.h"
 #include "broker/state/tables/drains.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
+#include "common/runtime/pieces.h"
 
 #define STEPS_PER_PIECE 64u
 #define QUEUE_LOADS_MAX 8u /* A queue needs at most five blocks, unless the cache drops them meanwhile. */

@@ -16,7 +16,8 @@
 #ifndef BROKER_FRONT_UNREAD_H
 #define BROKER_FRONT_UNREAD_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/state/base/names.h"
 
 #define UNREAD_LOSSES_MAX  256u /* Readers that one survey lists; the smaller losses are only added up. */
 #define UNREAD_HOLDERS_MAX 3u

@@ -1,6 +1,8 @@
 /* contacts.c - see contacts.h. */
 #include "broker/routing/contacts.h"
 
+#include "broker/config/settings.h"
+#include "broker/request/gate.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"

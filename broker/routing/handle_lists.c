@@ -5,6 +5,7 @@
  * REPORT_NAMES_MAX names in ascending order. The lowest REPORT_NAMES_MAX of all these are then the next ones of the
  * installation.
  */
+#include "broker/clients/forms.h"
 #include "broker/routing/handlers.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"

@@ -2,6 +2,8 @@
  * handle_routes.c - where a topic lives (105), which brokers there are (106, 304), and which are missing
  * (ABSENT_BROKERS). Each request waits for a view, and is answered with a nameserver's JSON of it.
  */
+#include "broker/clients/forms.h"
+#include "broker/config/settings.h"
 #include "broker/routing/handlers.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"

@@ -4,6 +4,8 @@
 #ifndef BROKER_ROUTING_HANDLERS_H
 #define BROKER_ROUTING_HANDLERS_H
 
+#include <sys/queue.h>
+
 #include "broker/routing/batches.h"
 #include "broker/routing/reply.h"
 #include "common/net/addr.h"

@@ -1,6 +1,8 @@
 /* report.c - see report.h. */
 #include "broker/routing/report.h"
 
+#include "broker/clients/forms.h"
+#include "broker/request/gate.h"
 #include "common/json/json_put.h"
 
 void question_write(struct jw *w, const struct question *q)

@@ -6,7 +6,7 @@
 #ifndef BROKER_ROUTING_REPORT_H
 #define BROKER_ROUTING_REPORT_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 #include "broker/routing/roster.h"
 
 #define REPORT_NAMES_MAX 512u /* topic names in one report */

@@ -1,6 +1,7 @@
 /* routing.c - the table of the requests that this room answers, and its wiring. See routing.h. */
 #include "broker/routing/routing.h"
 
+#include "broker/config/settings.h"
 #include "broker/routing/greeter.h"
 #include "broker/routing/handlers.h"
 #include "broker/service/admission.h"

@@ -6,7 +6,8 @@
 #ifndef BROKER_ROUTING_ROUTING_H
 #define BROKER_ROUTING_ROUTING_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/request/gate.h"
 #include "common/runtime/worker.h"
 
 struct routing;

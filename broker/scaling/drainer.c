@@ -3,7 +3,8 @@
 
 #include <sys/param.h>
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/request/gate.h"
 #include "broker/retention/disk_space.h"
 #include "broker/retention/retention.h"
 #include "broker/scaling/drain_batch.h"

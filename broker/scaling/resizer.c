@@ -3,7 +3,9 @@
 
 #include <sys/param.h>
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/request/gate.h"
+#include "broker/service/leaders.h"
 #include "broker/state/tables/resizes.h"
 #include "common/base/clock.h"
 #include "proto/command.pb-c.h"
@@ -15,7 +17,7 @@ static bool phase_is_over(const struct front *f, const struct topic *t)
     if (r->phase == RESIZE_FENCED)
         return !state_resize_waits(f->state, t, &group);
     /* Each leader grants the whole grace: while there was none, producers could not learn the route. */
-    uint64_t until_ms = MAX(r->since_ms, f->leaders.offices[f->leaders.count - 1].serving_ms) + r->grace_ms;
+    uint64_t until_ms = MAX(r->since_ms, f->leaders->offices[f->leaders->count - 1].serving_ms) + r->grace_ms;
     /* The state's clock is ahead of ours if that of an earlier leader was. */
     return clock_wall_ms() >= until_ms || state_clock_ms(f->state) >= until_ms;
 }

@@ -2,6 +2,8 @@
 #include "broker/service/admission.h"
 
 #include "broker/clients/clients.h"
+#include "broker/context/counters.h"
+#include "broker/request/gate.h"
 #include "broker/service/freshness.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"

@@ -16,7 +16,8 @@
 #define BROKER_FRONT_ADMISSION_H
 
 #include "broker/access/judge.h"
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/request/pending.h"
 
 #define STRANGER_MS 10000u
 

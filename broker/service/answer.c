@@ -1,5 +1,8 @@
 #include "broker/service/answer.h"
 
+#include "broker/clients/forms.h"
+#include "broker/context/counters.h"
+#include "broker/request/gate.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 

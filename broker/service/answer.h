@@ -15,7 +15,10 @@
 #ifndef BROKER_FRONT_ANSWER_H
 #define BROKER_FRONT_ANSWER_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/request/pending.h"
+#include "common/json/json.h"
+#include "common/runtime/pieces.h"
 
 /* Of all unfinished answers together. They grow side by side, so a client that asks a thousand times for a long one
  * would have a thousand in memory. An answer that grows beyond this is refused as busy. */

@@ -1,6 +1,7 @@
 /* audit_events.c - see audit_events.h. */
 #include "broker/service/audit_events.h"
 
+#include "broker/config/settings.h"
 #include "common/audit/audit_values.h"
 #include "common/auth/signature.h"
 #include "common/json/json_put.h"

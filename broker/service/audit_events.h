@@ -4,7 +4,8 @@
 #ifndef BROKER_FRONT_AUDIT_EVENTS_H
 #define BROKER_FRONT_AUDIT_EVENTS_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/request/pending.h"
 
 /* A topic or consumer group that comes into being by being used, or that the broker makes for itself. */
 struct creation {

@@ -8,12 +8,13 @@
  * To make a topic or group is a log entry like any other. The request that needs it is kept meanwhile, and starts over
  * when the entry has been applied.
  */
+#include "broker/service/create.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/front/front.h"
-#include "broker/message/parking.h"
+#include "broker/request/gate.h"
 #include "broker/service/audit_events.h"
 #include "broker/state/tables/accounts.h"
 #include "common/base/log.h"

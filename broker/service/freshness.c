@@ -1,6 +1,7 @@
 /* freshness.c - see freshness.h. */
 #include "broker/service/freshness.h"
 
+#include "broker/request/gate.h"
 #include "broker/state/tables/accounts.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"

@@ -10,7 +10,7 @@
 #ifndef BROKER_FRONT_FRESHNESS_H
 #define BROKER_FRONT_FRESHNESS_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 /* Every replica has one: a leader without access control must still answer followers that have it. It asks nobody
  * before freshness_watch. */

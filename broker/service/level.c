@@ -6,7 +6,8 @@
  */
 #include "broker/service/level.h"
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/request/gate.h"
 #include "common/base/log.h"
 #include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"

@@ -1,5 +1,6 @@
 #include "broker/service/queue_ref.h"
 
+#include "broker/request/gate.h"
 #include "common/protocol/codes.h"
 
 bool queue_ref_read(const struct request *req, struct queue_ref *q)

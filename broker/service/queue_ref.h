@@ -4,7 +4,7 @@
 #ifndef BROKER_FRONT_QUEUE_REF_H
 #define BROKER_FRONT_QUEUE_REF_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 struct queue_ref {
     struct str topic; /* lent by the request */

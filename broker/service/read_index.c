@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "broker/request/gate.h"
 #include "broker/service/freshness.h"
 #include "common/protocol/codes.h"
 

@@ -8,7 +8,7 @@
 #ifndef BROKER_FRONT_READ_INDEX_H
 #define BROKER_FRONT_READ_INDEX_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 /* All zero at first. It must stay where it is until the transport has called back for the last time. */
 struct read_index {

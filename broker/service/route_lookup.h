@@ -7,7 +7,7 @@
 #ifndef BROKER_FRONT_ROUTE_LOOKUP_H
 #define BROKER_FRONT_ROUTE_LOOKUP_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 #include "common/rpc/caller.h"
 
 struct route_lookup *route_lookup_new(const struct front *f);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/config/settings.h"
 #include "common/base/clock.h"
 #include "common/base/crc.h"
 #include "common/base/log.h"

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "broker/clients/forms.h"
+#include "broker/config/settings.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"

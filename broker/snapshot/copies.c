@@ -1,5 +1,6 @@
 /* copies.c - see copies.h. */
 #include "broker/snapshot/copies.h"
+#include "broker/config/settings.h"
 
 #define THREADS 2u /* one may be making a snapshot while the other reads pieces */
 

@@ -3,6 +3,7 @@
 
 #include "common/base/mem.h"
 #include "common/base/table_sparse.h"
+#include "common/runtime/pieces.h"
 
 #define KEY_MAX (4u + GROUP_NAME_MAX)
 #define MARKS   65536u /* topics whose uids differ by so many share one */

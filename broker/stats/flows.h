@@ -8,7 +8,8 @@
 #ifndef BROKER_FRONT_FLOWS_H
 #define BROKER_FRONT_FLOWS_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/state/state.h"
 #include "broker/stats/meter.h"
 
 #define FLOWS_MAX        100000u  /* of about 700 bytes each */

@@ -15,6 +15,11 @@ struct front_rate {
     uint64_t today, yesterday; /* the counter when these days began */
 };
 
+struct front_rates {
+    struct front_rate put, get, pulls;
+    uint32_t hour; /* of the day, at the last sample */
+};
+
 /* Once a second: the counter's value now. */
 void front_rate_sample(struct front_rate *r, uint64_t value);
 /* The last sample was the first of a day. */

@@ -2,6 +2,7 @@
 #include "broker/transaction/elsewhere.h"
 
 #include "broker/clients/clients.h"
+#include "broker/request/gate.h"
 #include "broker/service/admission.h"
 #include "broker/state/base/names.h"
 #include "common/base/mem.h"

@@ -14,7 +14,7 @@
 #ifndef BROKER_FRONT_ELSEWHERE_H
 #define BROKER_FRONT_ELSEWHERE_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 /* `on_come` is called when a group has come of which nobody was connected to any replica. */
 struct elsewhere *elsewhere_new(const struct front *f, void (*on_come)(struct hasten *h));

@@ -9,10 +9,11 @@
 
 #include <stdlib.h>
 
-#include "broker/front/front.h"
+#include "broker/request/gate.h"
 #include "broker/transaction/elsewhere.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/runtime/pieces.h"
 #include "proto/command.pb-c.h"
 
 #define SOON_MS  5000u

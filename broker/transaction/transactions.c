@@ -3,14 +3,12 @@
 
 #include "broker/clients/clients.h"
 #include "broker/clients/push.h"
-#include "broker/front/front.h"
 #include "broker/message/parking.h"
 #include "broker/service/admission.h"
 #include "broker/transaction/elsewhere.h"
 #include "broker/transaction/questions.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"
 

@@ -1,7 +1,9 @@
 /* can_stop.c - asks whether the quorum holds without this replica; see can_stop.h. */
 #include "broker/remoting/admin/can_stop.h"
 
+#include "broker/clients/forms.h"
 #include "broker/remoting/admin/raft_status.h"
+#include "broker/request/gate.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/quorum.h"

@@ -6,7 +6,7 @@
 #ifndef BROKER_FRONT_CAN_STOP_H
 #define BROKER_FRONT_CAN_STOP_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 
 /* `why_not` is lent, and NULL for yes. */
 typedef void can_stop_fn(void *arg, const char *why_not);

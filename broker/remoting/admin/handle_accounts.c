@@ -9,7 +9,9 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "broker/clients/forms.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/service/answer.h"
 #include "broker/service/level.h"
 #include "broker/state/tables/accounts.h"

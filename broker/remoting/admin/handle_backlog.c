@@ -5,9 +5,12 @@
 #include <sys/param.h>
 
 #include "broker/clients/clients.h"
+#include "broker/clients/forms.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/scaling/drainer.h"
 #include "broker/service/answer.h"
+#include "broker/service/create.h"
 #include "broker/service/level.h"
 #include "broker/state/tables/drains.h"
 #include "broker/state/tables/resizes.h"

@@ -2,7 +2,7 @@
  * handle_backup.c - BACKUP and BACKUP_EXPORT, which `mqadmin backup` sends. They are not RocketMQ's requests. The front
  * knows no disks, so broker/snapshot/backup_requests.c answers them.
  */
-#include "broker/front/front.h"
+#include "broker/context/context.h"
 #include "broker/remoting/handlers.h"
 #include "common/protocol/codes.h"
 

@@ -3,11 +3,14 @@
  * (306, 316, 329). Follows RocketMQ's AdminBrokerProcessor.
  */
 #include "broker/clients/address_clients.h"
+#include "broker/clients/forms.h"
 #include "broker/config/exposed.h"
-#include "broker/front/front.h"
+#include "broker/context/counters.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/retention/disk_space.h"
 #include "broker/retention/retention.h"
+#include "broker/stats/rate.h"
 #include "common/base/clock.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
@@ -138,15 +141,15 @@ static const char *const zero_rate_keys[] = {"timerEnqueueTps", "timerDequeueTps
 
 static void write_rates(const struct front *f, struct jw *w)
 {
-    kv_rates(w, "putTps", &f->rates.put);
-    kv_rates(w, "getTransferedTps", &f->rates.get); /* 4.9 spells it so */
-    kv_rates(w, "getTransferredTps", &f->rates.get);
-    kv_rates(w, "getTotalTps", &f->rates.pulls);
-    kv_rates(w, "getFoundTps", &f->rates.pulls);
-    jw_put_u64_text(w, "msgPutTotalYesterdayMorning", f->rates.put.yesterday);
-    jw_put_u64_text(w, "msgPutTotalTodayMorning", f->rates.put.today);
-    jw_put_u64_text(w, "msgGetTotalYesterdayMorning", f->rates.get.yesterday);
-    jw_put_u64_text(w, "msgGetTotalTodayMorning", f->rates.get.today);
+    kv_rates(w, "putTps", &f->rates->put);
+    kv_rates(w, "getTransferedTps", &f->rates->get); /* 4.9 spells it so */
+    kv_rates(w, "getTransferredTps", &f->rates->get);
+    kv_rates(w, "getTotalTps", &f->rates->pulls);
+    kv_rates(w, "getFoundTps", &f->rates->pulls);
+    jw_put_u64_text(w, "msgPutTotalYesterdayMorning", f->rates->put.yesterday);
+    jw_put_u64_text(w, "msgPutTotalTodayMorning", f->rates->put.today);
+    jw_put_u64_text(w, "msgGetTotalYesterdayMorning", f->rates->get.yesterday);
+    jw_put_u64_text(w, "msgGetTotalTodayMorning", f->rates->get.today);
     jw_put_cstr(w, "remainHowManyDataToFlush", "0 B");
     jw_put_cstr(w, "getMissTps", "0.0 0.0 0.0");
     for (size_t i = 0; i < sizeof zero_keys / sizeof zero_keys[0]; i++)

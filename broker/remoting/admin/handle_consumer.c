@@ -6,6 +6,7 @@
 
 #include "broker/clients/around.h"
 #include "broker/clients/clients.h"
+#include "broker/clients/forms.h"
 #include "broker/remoting/handlers.h"
 #include "broker/service/answer.h"
 #include "common/base/clock.h"

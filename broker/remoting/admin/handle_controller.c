@@ -3,8 +3,10 @@
  * replicas keep up (1006), let this one lead (1002). Here each group is its own controller, and its leader answers. An
  * epoch is a term, and the broker id of n0 is 1.
  */
+#include "broker/clients/forms.h"
 #include "broker/consume/suggest.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "common/json/json_put.h"
 #include "common/net/addr.h"
 #include "common/protocol/codes.h"

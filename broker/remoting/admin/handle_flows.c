@@ -5,9 +5,12 @@
 #include <inttypes.h>
 
 #include "broker/clients/clients.h"
+#include "broker/clients/forms.h"
 #include "broker/consume/lag.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/service/answer.h"
+#include "broker/service/create.h"
 #include "broker/stats/flows.h"
 #include "common/base/clock.h"
 #include "common/protocol/codes.h"

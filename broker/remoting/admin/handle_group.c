@@ -5,6 +5,7 @@
  * A group's configuration is kept as the JSON that came. So a newer tool that reads it, changes one field and sends it
  * back does not lose the fields that this program does not know.
  */
+#include "broker/clients/forms.h"
 #include "broker/config/group_attributes.h"
 #include "broker/remoting/admin/paging.h"
 #include "broker/remoting/handlers.h"

@@ -3,8 +3,10 @@
  * HARuntimeInfo. Offsets are positions in the log, addresses those between replicas. Transfer speeds and a follower's
  * times of reading and writing are not measured, and left out. RAFT_STATUS (handle_raft.c) tells more.
  */
+#include "broker/clients/forms.h"
 #include "broker/consume/suggest.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "common/net/addr.h"
 
 /* Where the entry begins. For one that has left the memory: where its segment does. */

@@ -9,10 +9,12 @@
 #include <stdio.h>
 
 #include "broker/clients/clients.h"
+#include "broker/clients/forms.h"
+#include "broker/context/counters.h"
 #include "broker/filter/filters.h"
-#include "broker/front/front.h"
 #include "broker/message/fetch.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/service/admission.h"
 #include "broker/stats/recent.h"
 #include "common/base/mem.h"

@@ -5,10 +5,11 @@
  *   request   add "n3-host:port", remove "n0"; one or both
  *   answer    {"done": false, "waitsFor": "n3 to answer at its address", "wasMember": true}; the last is about `remove`
  */
-#include "broker/front/front.h"
+#include "broker/clients/forms.h"
+#include "broker/config/settings.h"
 #include "broker/remoting/handlers.h"
 #include "broker/state/base/levels.h"
-#include "common/protocol/codes.h"
+#include "dledger/node.h"
 
 #define SHOWN_MAX 80u /* bytes of a bad field that its refusal repeats */
 

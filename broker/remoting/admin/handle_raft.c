@@ -2,9 +2,11 @@
  * handle_raft.c - how the log looks from this replica (RAFT_STATUS), and handing the lead over (RAFT_TRANSFER).
  * These are not RocketMQ's requests: `mqadmin raftStatus` and `mqadmin transferLeader` send them.
  */
+#include "broker/clients/forms.h"
 #include "broker/remoting/admin/can_stop.h"
 #include "broker/remoting/admin/raft_status.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"

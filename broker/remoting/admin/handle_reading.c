@@ -2,8 +2,9 @@
  * handle_reading.c - an operator says whether a group may read a topic (353), and how (401). Follows RocketMQ's
  * AdminBrokerProcessor and QueryAssignmentProcessor.
  */
-#include "broker/front/front.h"
+#include "broker/clients/forms.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/service/level.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"

@@ -5,10 +5,10 @@
  * a transaction can be committed twice. Here the old half message becomes undecided again, under its old id. Its
  * producers are asked at once, and a second request is refused.
  */
-#include "broker/front/front.h"
 #include "broker/message/fetch.h"
 #include "broker/message/parking.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/service/admission.h"
 #include "broker/transaction/questions.h"
 #include "broker/transaction/transactions.h"

@@ -3,6 +3,7 @@
  * group is in time (303). No message is read. Follows RocketMQ's AdminBrokerProcessor.
  */
 #include "broker/clients/clients.h"
+#include "broker/clients/forms.h"
 #include "broker/consume/gather.h"
 #include "broker/remoting/handlers.h"
 #include "broker/service/answer.h"

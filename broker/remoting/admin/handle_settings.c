@@ -3,8 +3,8 @@
  * holds, or nothing. Which settings can change, and for how long: live_settings.h.
  */
 #include "broker/config/live_settings.h"
-#include "broker/front/front.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "broker/service/level.h"
 #include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"

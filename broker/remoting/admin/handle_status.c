@@ -3,9 +3,11 @@
  * of them at once (221). One that does not answer has an empty table: C++ clients never do.
  */
 #include "broker/clients/clients.h"
+#include "broker/clients/forms.h"
 #include "broker/clients/push.h"
 #include "broker/clients/remote_members.h"
 #include "broker/remoting/handlers.h"
+#include "broker/request/gate.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/queue_key.h"

@@ -2,11 +2,13 @@
  * handle_topic.c - topics: create and change (17, 18), delete (215, 5002), list (21, 305), one (351).
  * Follows RocketMQ's AdminBrokerProcessor.
  */
+#include "broker/clients/forms.h"
 #include "broker/config/attributes.h"
 #include "broker/remoting/admin/paging.h"
 #include "broker/remoting/handlers.h"
 #include "broker/request/joint.h"
 #include "broker/service/answer.h"
+#include "broker/service/create.h"
 #include "broker/state/tables/resizes.h"
 #include "common/json/json_fields.h"
 #include "common/protocol/codes.h"

@@ -7,6 +7,7 @@
  */
 #include <string.h>
 
+#include "broker/clients/forms.h"
 #include "broker/remoting/handlers.h"
 #include "broker/service/answer.h"
 #include "common/json/json_put.h"

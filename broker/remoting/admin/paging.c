@@ -1,6 +1,7 @@
 /* paging.c - answers one page of the list of topics or groups; see paging.h. */
 #include "broker/remoting/admin/paging.h"
 
+#include "broker/clients/forms.h"
 #include "common/protocol/codes.h"
 
 #define PAGE_ROWS         2000       /* RocketMQ's splitMetadataSize */

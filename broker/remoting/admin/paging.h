@@ -12,7 +12,9 @@
 #ifndef BROKER_FRONT_PAGING_H
 #define BROKER_FRONT_PAGING_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "broker/state/state.h"
+#include "common/json/json.h"
 
 struct paged_list {
     const char *seq_field, *max_field, *total_field;

@@ -2,7 +2,11 @@
 #include "broker/remoting/admin/raft_status.h"
 
 #include "broker/clients/clients.h"
+#include "broker/context/counters.h"
 #include "broker/request/forming.h"
+#include "broker/request/gate.h"
+#include "broker/service/damage.h"
+#include "broker/service/leaders.h"
 #include "common/json/json_put.h"
 #include "common/net/addr.h"
 
@@ -195,7 +199,7 @@ void raft_status_put(const struct front *f, struct jw *w, unsigned parts)
     put_peers(f, w);
     put_disk(f, w);
     if (parts & RAFT_STATUS_HISTORY)
-        put_history(&f->leaders, w);
+        put_history(f->leaders, w);
     if (parts & RAFT_STATUS_LOAD)
         put_load(f, w);
 }

@@ -2,7 +2,8 @@
 #ifndef BROKER_FRONT_RAFT_STATUS_H
 #define BROKER_FRONT_RAFT_STATUS_H
 
-#include "broker/front/front.h"
+#include "broker/context/context.h"
+#include "common/json/json.h"
 
 enum raft_status_part { RAFT_STATUS_HISTORY = 1u << 0, RAFT_STATUS_LOAD = 1u << 1 };
 

@@ -2,6 +2,7 @@
  * Who is connected: joining and leaving over real connections on loopback, and who is told (40).
  */
 #include "broker/clients/push.h"
+#include "broker/context/counters.h"
 #include "tests/unit/broker/front/rig.h"
 
 #define CLIENTS 3

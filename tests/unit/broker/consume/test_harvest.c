@@ -1,5 +1,6 @@
 /* Pulls with an SQL condition: rounds, pieces, and what may happen between two of them. */
 #include "broker/consume/harvest.h"
+#include "broker/context/counters.h"
 #include "tests/unit/broker/front/rig.h"
 
 #define SUSPENDED "6" /* suspend | subscription */

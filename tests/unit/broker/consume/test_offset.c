@@ -2,6 +2,7 @@
  * Consumer offsets: gathered, one proposal at a time, read back before they are applied; and where a
  * new group begins.
  */
+#include "broker/context/counters.h"
 #include "tests/unit/broker/front/rig.h"
 
 static uint64_t now_offset(void)

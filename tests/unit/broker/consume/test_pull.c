@@ -1,6 +1,7 @@
 /*
  * Pulls: what each offset is answered with, filters, long polling, bytes from the disk.
  */
+#include "broker/context/counters.h"
 #include "tests/unit/broker/front/rig.h"
 
 #define SUSPENDED "6" /* suspend | subscription */

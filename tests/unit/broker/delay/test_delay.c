@@ -2,6 +2,7 @@
  * test_delay.c - messages that are delivered later: what asks for that, how they wait, that the leader delivers them,
  * and messages that a consumer gives back.
  */
+#include "broker/context/counters.h"
 #include "broker/delay/recall.h"
 #include "broker/message/parking.h"
 #include "broker/produce/entry.h"

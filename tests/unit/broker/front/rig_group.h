@@ -2,6 +2,7 @@
 #ifndef TESTS_UNIT_FRONT_RIG_GROUP_H
 #define TESTS_UNIT_FRONT_RIG_GROUP_H
 
+#include "broker/request/gate.h"
 #include "tests/unit/broker/front/rig_state.h"
 
 /* ---- node and store ---- */

@@ -12,6 +12,7 @@
 #include "broker/consume/hold.h"
 #include "broker/front/front.h"
 #include "broker/remoting/handlers.h"
+#include "broker/service/damage.h"
 #include "common/base/clock.h"
 #include "common/protocol/codes.h"
 #include "dledger/locate.h"

@@ -3,6 +3,7 @@
 
 #include "broker/monitor/group_metrics.h"
 #include "broker/monitor/inventory.h"
+#include "broker/service/leaders.h"
 #include "broker/service/level.h"
 #include "proto/command.pb-c.h"
 #include "tests/unit/broker/front/rig.h"

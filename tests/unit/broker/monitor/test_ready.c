@@ -3,6 +3,7 @@
  * know.
  */
 #include "broker/monitor/ready.h"
+#include "broker/service/create.h"
 #include "common/net/conn.h"
 #include "tests/unit/broker/front/rig.h"
 

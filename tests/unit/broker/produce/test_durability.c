@@ -1,4 +1,5 @@
 /* test_durability.c - which class a send gets, and that an offset told before the commit comes true. */
+#include "broker/context/counters.h"
 #include "broker/service/level.h"
 #include "tests/unit/broker/front/rig.h"
 

@@ -1,6 +1,7 @@
 /*
  * Sends: creation of topics by use, batches, limits to the byte, what is refused and with which code.
  */
+#include "broker/context/counters.h"
 #include "broker/service/level.h"
 #include "tests/unit/broker/front/rig.h"
 

@@ -6,9 +6,11 @@
 
 #include "broker/registration/register.h"
 #include "broker/registration/register_body.h"
+#include "broker/request/gate.h"
 #include "common/net/conn.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/remoting.h"
+#include "common/runtime/pieces.h"
 #include "tests/lib/turns.h"
 #include "tests/unit/broker/state/fixture.h"
 

@@ -2,6 +2,7 @@
  * What operators and clients are told is used: an offset is pulled at, a time is searched for, a name is asked for
  * again.
  */
+#include "broker/service/create.h"
 #include "common/json/json.h"
 #include "tests/unit/broker/front/rig.h"
 

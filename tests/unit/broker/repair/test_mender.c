@@ -2,13 +2,16 @@
  * test_mender.c - checking and mending the real files of a state, when the page cache hides the damage and when other
  * replicas are of no help at first. The other replicas are this file's.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include "broker/repair/mender.h"
+#include "broker/service/damage.h"
 #include "broker/state/index/qindex.h"
 #include "broker/state/scrub.h"
+#include "dledger/net/transport.h"
 #include "dledger/snapshot/files.h"
 #include "tests/lib/scratch.h"
 #include "tests/unit/broker/state/fixture.h"

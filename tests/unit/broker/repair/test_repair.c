@@ -4,7 +4,9 @@
  */
 #include <check.h>
 
+#include "broker/config/settings.h"
 #include "broker/repair/repair.h"
+#include "dledger/node.h"
 #include "tests/lib/memory_checkpoint.h"
 
 #define SELF  1u

@@ -4,6 +4,7 @@
  */
 #include <time.h>
 
+#include "broker/clients/forms.h"
 #include "broker/retention/laggards.h"
 #include "broker/retention/retention.h"
 #include "broker/service/level.h"

@@ -1,8 +1,10 @@
 /* Topic T gets more or fewer queues while group g consumes it in order. */
 #include "broker/scaling/resizer.h"
+#include "broker/service/leaders.h"
 #include "broker/state/tables/drains.h"
 #include "broker/state/tables/resizes.h"
 #include "broker/stats/pulls.h"
+#include "common/base/rng.h"
 #include "proto/command.pb-c.h"
 #include "tests/unit/broker/front/backlog_rig.h"
 
@@ -254,7 +256,7 @@ START_TEST(a_new_leader_grants_the_whole_grace)
     send_number(0, 0, "");
     lock();
     succeeds(resize(2, 2));
-    rig.f.leaders.offices[rig.f.leaders.count - 1].serving_ms += GRACE_MS;
+    rig.f.leaders->offices[rig.f.leaders->count - 1].serving_ms += GRACE_MS;
     let_grace_pass();
     ck_assert_uint_eq(send_number(1, 1, ""), 0);
     let_grace_pass();

@@ -3,6 +3,7 @@
  */
 #include <time.h>
 
+#include "broker/context/counters.h"
 #include "broker/service/answer.h"
 #include "common/json/json.h"
 #include "tests/lib/turns.h"

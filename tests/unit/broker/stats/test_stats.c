@@ -1,10 +1,12 @@
 /* test_stats.c - lag, rates, stuck queues, the changes of all topics, and the history of leaders. */
 #include "broker/consume/lag.h"
 #include "broker/consume/stuck.h"
+#include "broker/service/leaders.h"
 #include "broker/service/level.h"
 #include "broker/state/index/qindex.h"
 #include "broker/stats/meter.h"
 #include "broker/stats/pulls.h"
+#include "broker/stats/rate.h"
 #include "common/protocol/changes.h"
 #include "proto/command.pb-c.h"
 #include "tests/unit/broker/front/rig.h"
@@ -220,11 +222,11 @@ END_TEST
 
 START_TEST(totals_of_days_and_the_earliest_message)
 {
-    front_rate_sample(&rig.f.rates.put, 1);
-    front_rate_new_day(&rig.f.rates.put);
-    rig.f.rates.hour = 48; /* any hour is behind midnight */
-    timer_start(&rig.f.rates.second, 0);
-    rig_until(rig.f.rates.hour < 24);
+    front_rate_sample(&rig.f.rates->put, 1);
+    front_rate_new_day(&rig.f.rates->put);
+    rig.f.rates->hour = 48; /* any hour is behind midnight */
+    timer_start(&rig.f.second, 0);
+    rig_until(rig.f.rates->hour < 24);
     ask(GET_BROKER_RUNTIME_INFO, "x", "");
     const struct json *t = json_get(body(), "table");
     ck_assert_int_eq(json_get_i64(t, "msgPutTotalYesterdayMorning", -1), 1);
@@ -379,10 +381,10 @@ END_TEST
 
 START_TEST(the_newest_leaders_are_known_with_their_ends)
 {
-    const struct office *o = rig.f.leaders.offices;
+    const struct office *o = rig.f.leaders->offices;
     rig_role(false, OTHER);
     rig_role(false, DL_NOBODY);
-    ck_assert_uint_eq(rig.f.leaders.count, 2);
+    ck_assert_uint_eq(rig.f.leaders->count, 2);
     ck_assert(o[0].serving_ms && !o[1].serving_ms);
     ck_assert_str_eq(o[0].why, "replaced");
     ck_assert_str_eq(o[1].why, "unreachable");

@@ -1,0 +1,23 @@
+/* forms.h - JSON that several handlers and register.c share. `_members` write into an object begun before. */
+#ifndef BROKER_CLIENTS_FORMS_H
+#define BROKER_CLIENTS_FORMS_H
+
+#include "broker/context/context.h"
+#include "broker/state/state.h"
+#include "common/json/json.h"
+
+void front_topic_config_json(struct jw *w, const struct topic *t, uint32_t permission_mask);
+void front_data_version_json(struct jw *w, struct data_version v);
+struct subscription;
+void front_subscription_json(struct jw *w, const struct subscription *s);
+void front_bans_json(struct jw *w, const struct state *s); /* forbiddenTable: {group: {topic: permission}} */
+/* How many messages of a delay level wait no more; and that for each level that has had some. */
+uint64_t front_delay_offset(const struct front *f, uint32_t level);
+void front_delay_offset_members(struct jw *w, const struct front *f);
+/* TopicConfigSerializeWrapper: its beginning, a row for each topic, its end. */
+void front_topic_table_begin(struct jw *w, struct data_version version);
+void front_topic_table_row(struct jw *w, const struct topic *t, uint32_t permission_mask);
+void front_topic_table_end(struct jw *w);
+#define FRONT_BODY_MAX (15u * 1024 * 1024) /* largest JSON answer */
+
+#endif
