@@ -19,7 +19,7 @@
 #include "dledger/node_private.h"
 #include "dledger/store/members_record.h"
 
-struct dl_event node_event(struct dl_node *n, enum dl_event_type type)
+static struct dl_event node_event(struct dl_node *n, enum dl_event_type type)
 {
     return (struct dl_event){.type = type, .now_ms = n->now_ms(n->clock_arg)};
 }
@@ -125,21 +125,6 @@ static void carry_messages(struct dl_node *n, const struct dl_update *u)
         else
             hold(n, &u->msgs[i]);
     }
-}
-
-void node_look_serving(struct dl_node *n, bool role_changed)
-{
-    struct dl_core_view view;
-    dl_core_view(n->core, &view);
-    bool serving = view.role == DL_LEADER && view.term_start != 0 && n->applied >= view.term_start;
-    if (serving == n->serving && !role_changed)
-        return;
-    n->serving = serving;
-    if (!n->hooks.changed)
-        return;
-    struct dl_node_status status;
-    dl_node_status(n, &status);
-    n->hooks.changed(n->hooks.arg, &status);
 }
 
 /* Ask the owner for the next tick. If it will tick earlier than that anyway, we ask again then: a follower's deadline
@@ -252,7 +237,7 @@ static void enqueue(struct dl_node *n, const struct dl_event *event, const struc
     n->queue_end = &q->next;
 }
 
-void node_step(struct dl_node *n, const struct dl_event *event, const struct incoming *in)
+static void node_step(struct dl_node *n, const struct dl_event *event, const struct incoming *in)
 {
     if (n->busy) {
         enqueue(n, event, in);
@@ -267,18 +252,40 @@ void node_step(struct dl_node *n, const struct dl_event *event, const struct inc
 
 /* ---- inputs ---- */
 
+static void step_tick(struct dl_node *n)
+{
+    struct dl_event event = node_event(n, DL_EV_TICK);
+    node_step(n, &event, NULL);
+}
+
 void dl_node_tick(struct dl_node *n)
 {
     n->asked_ms = UINT64_MAX; /* this was the tick that we asked for */
-    struct dl_event event = node_event(n, DL_EV_TICK);
-    node_step(n, &event, NULL);
+    step_tick(n);
 }
 
 void dl_node_turn_end(struct dl_node *n)
 {
     n->apply_entries_left = NODE_APPLY_ENTRIES_MAX;
     n->apply_bytes_left = NODE_APPLY_BYTES_MAX;
-    node_propose_turn_end(n);
+    ENSURE(!n->busy);
+    if (n->gathering.count == 0)
+        return;
+    /* What is proposed by hooks from here on belongs to the next turn. */
+    struct gathering taken = n->gathering;
+    n->gathering = n->submitting;
+    n->submitting = taken;
+    n->gathered_bytes = 0;
+    n->counters.submits++;
+    struct dl_event event = node_event(n, DL_EV_SUBMIT);
+    event.count = n->submitting.count;
+    node_step(n, &event, NULL);
+    ENSURE(n->submitting.count == 0);
+    /* Hooks have proposed entries meanwhile. Nothing else may happen for long, so ask for a turn that takes them. */
+    if (n->gathering.count > 0) {
+        n->asked_ms = event.now_ms;
+        n->wake_at(n->clock_arg, event.now_ms);
+    }
 }
 
 /* Who stands for election says nothing until its new term is on disk, not even to its old leader. If that write hangs
@@ -392,6 +399,38 @@ int dl_node_transfer(struct dl_node *n, dl_peer_t peer)
     return 0;
 }
 
+int dl_node_change_members(struct dl_node *n, const struct dl_change *change, bool *done, struct err *err)
+{
+    static const struct {
+        int rc;
+        const char *why;
+    } refusals[] = {
+        [DL_CHANGE_NOT_LEADER] = {ERR_NOT_LEADER, "this replica does not lead"},
+        [DL_CHANGE_NOT_NOW] = {ERR_AGAIN, "the leader waits for a commit, or is handing over"},
+        [DL_CHANGE_ANOTHER] = {ERR_BUSY, "another change is under way: wait for it, or give it up by "
+                                         "removing its learner or adding again who is leaving"},
+        [DL_CHANGE_NO_MAJORITY] = {ERR_BUSY,
+                                   "of the replicas that would be left, no majority is up and has the log"},
+        [DL_CHANGE_UNKNOWN] = {ERR_INVALID,
+                               "the replica to be removed is not in this group, or is the one to be added"},
+        [DL_CHANGE_ADDRESS_USED] = {ERR_INVALID, "another replica of the group has this address"},
+        [DL_CHANGE_FULL] = {ERR_INVALID, "the group has as many replicas as it can have"},
+    };
+    struct dl_event event = node_event(n, DL_EV_CHANGE);
+    event.change = change;
+    enum dl_verdict verdict = DL_CHANGE_NOT_NOW;
+    if (!n->busy) { /* from inside a hook the event would be queued, and its verdict come too late */
+        node_step(n, &event, NULL);
+        verdict = n->verdict;
+    }
+    *done = verdict == DL_CHANGE_DONE;
+    if (verdict == DL_CHANGE_ID_USED)
+        return err_set(err, ERR_INVALID,
+                       "a new replica needs a number above all that the group has ever had: n%u is the next",
+                       members_highest(&n->members));
+    return refusals[verdict].rc == 0 ? 0 : err_set(err, refusals[verdict].rc, "%s", refusals[verdict].why);
+}
+
 void dl_node_trim(struct dl_node *n, dl_index_t index)
 {
     ENSURE(index <= n->applied + 1);
@@ -434,6 +473,7 @@ int dl_node_new(const struct dl_node_opts *opts, struct dl_node **out, struct er
     n->wake_at = opts->wake_at;
     n->waiting_max_bytes = opts->waiting_max_bytes;
     n->catch_up_bytes_per_s = opts->catch_up_bytes_per_s;
+    n->resume = step_tick;
     n->queue_end = &n->queue;
     n->hard_wanted = n->hard_durable = start.hard;
     n->applied = n->commit = opts->applied;
@@ -468,48 +508,4 @@ void dl_node_free(struct dl_node *n)
     dl_core_free(n->core);
     free(n->group);
     free(n);
-}
-
-/* ---- facts ---- */
-
-bool dl_node_can_read(struct dl_node *n)
-{
-    return n->serving && dl_core_lease_valid(n->core, n->now_ms(n->clock_arg));
-}
-
-void dl_node_status(const struct dl_node *n, struct dl_node_status *status)
-{
-    *status = (struct dl_node_status){
-        .applied = n->applied,
-        .serving = n->serving,
-        .replaying = n->first_told_commit == 0 || n->applied < n->first_told_commit,
-        .proposals_waiting = n->waiter_count,
-        .waiting_bytes = node_propose_waiting_bytes(n),
-        .messages_held = n->held_count,
-    };
-    dl_core_view(n->core, &status->core);
-    status->caught_up = node_lag_is_caught_up(n, &status->core);
-}
-
-bool dl_node_peer_view(const struct dl_node *n, dl_peer_t peer, struct dl_peer_view *view)
-{
-    if (!dl_core_peer_view(n->core, peer, view))
-        return false;
-    view->caught_up = node_lag_peer_is_caught_up(n, view);
-    return true;
-}
-
-uint32_t dl_node_members_level(const struct dl_node *n)
-{
-    uint32_t lowest = UINT32_MAX;
-    for (uint32_t i = 0; i < n->members.count; i++) {
-        uint32_t level = n->transport->level(n->transport->impl, n->members.id[i]);
-        lowest = level < lowest ? level : lowest;
-    }
-    return lowest;
-}
-
-const struct dl_node_counters *dl_node_counters(const struct dl_node *n)
-{
-    return &n->counters;
 }

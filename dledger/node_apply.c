@@ -16,8 +16,7 @@ static void on_loaded(struct dl_node *n, uint32_t peer, int err, struct cold col
         return;
     }
     n->apply_cold = cold;
-    struct dl_event event = node_event(n, DL_EV_TICK);
-    node_step(n, &event, NULL);
+    n->resume(n);
 }
 
 /* The next entry, with a reference for the caller. False: it is being read from the disk, and applying goes on when

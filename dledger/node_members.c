@@ -1,6 +1,6 @@
 /*
  * node_members.c - the store knows which list of members is the newest in the log; core, push loop and transport are
- * told from here. Requests for a change enter here too, and the core's refusals get their error texts.
+ * told from here.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -59,38 +59,6 @@ void node_members_tell(struct dl_node *n)
     n->told_committed = committed->index;
     if (n->transport->set_members)
         n->transport->set_members(n->transport->impl, &n->members, committed);
-}
-
-int dl_node_change_members(struct dl_node *n, const struct dl_change *change, bool *done, struct err *err)
-{
-    static const struct {
-        int rc;
-        const char *why;
-    } refusals[] = {
-        [DL_CHANGE_NOT_LEADER] = {ERR_NOT_LEADER, "this replica does not lead"},
-        [DL_CHANGE_NOT_NOW] = {ERR_AGAIN, "the leader waits for a commit, or is handing over"},
-        [DL_CHANGE_ANOTHER] = {ERR_BUSY, "another change is under way: wait for it, or give it up by "
-                                         "removing its learner or adding again who is leaving"},
-        [DL_CHANGE_NO_MAJORITY] = {ERR_BUSY,
-                                   "of the replicas that would be left, no majority is up and has the log"},
-        [DL_CHANGE_UNKNOWN] = {ERR_INVALID,
-                               "the replica to be removed is not in this group, or is the one to be added"},
-        [DL_CHANGE_ADDRESS_USED] = {ERR_INVALID, "another replica of the group has this address"},
-        [DL_CHANGE_FULL] = {ERR_INVALID, "the group has as many replicas as it can have"},
-    };
-    struct dl_event event = node_event(n, DL_EV_CHANGE);
-    event.change = change;
-    enum dl_verdict verdict = DL_CHANGE_NOT_NOW;
-    if (!n->busy) { /* from inside a hook the event would be queued, and its verdict come too late */
-        node_step(n, &event, NULL);
-        verdict = n->verdict;
-    }
-    *done = verdict == DL_CHANGE_DONE;
-    if (verdict == DL_CHANGE_ID_USED)
-        return err_set(err, ERR_INVALID,
-                       "a new replica needs a number above all that the group has ever had: n%u is the next",
-                       members_highest(&n->members));
-    return refusals[verdict].rc == 0 ? 0 : err_set(err, refusals[verdict].rc, "%s", refusals[verdict].why);
 }
 
 const struct dl_members *dl_node_members(const struct dl_node *n)

@@ -1,9 +1,10 @@
 /*
  * node_private.h - the node's parts and which file does what. Private to dledger/.
  *
- *   node.c          start, inputs, carrying out in the fixed order, the hard-state gate, facts
+ *   node.c          start, inputs, carrying out in the fixed order, the hard-state gate
+ *   node_status.c   facts for the owner
  *   node_propose.c  gathering proposals, waiters
- *   node_members.c  who is told when the list of members changes; asking for a change
+ *   node_members.c  who is told when the list of members changes
  *   node_apply.c    committed entries in order to the owner
  *   node_lag.c      whether this replica, or a follower of it, has caught up
  *   node_push.c     the push loop, and cold loads for it and for apply
@@ -107,6 +108,7 @@ struct dl_node {
     void *clock_arg;
     uint64_t waiting_max_bytes, catch_up_bytes_per_s;
 
+    void (*resume)(struct dl_node *n); /* steps the node when a cold load, which a step began, has ended */
     bool busy;
     struct queued *queue, **queue_end;
 
@@ -162,13 +164,11 @@ struct dl_node {
     struct dl_node_counters counters;
 };
 
-/* node.c */
-void node_step(struct dl_node *n, const struct dl_event *event, const struct incoming *in);
 static inline bool node_gate_open(const struct dl_node *n)
 {
     return dl_hard_equal(n->hard_wanted, n->hard_durable);
 }
-struct dl_event node_event(struct dl_node *n, enum dl_event_type type);
+/* node_status.c */
 /* Note a change of `serving`; calls hooks.changed when it or the role changed. */
 void node_look_serving(struct dl_node *n, bool role_changed);
 
@@ -177,7 +177,6 @@ void node_look_serving(struct dl_node *n, bool role_changed);
 void node_propose_append(struct dl_node *n, dl_index_t first, dl_index_t last, dl_term_t term);
 /* The core did not take what is being submitted. */
 void node_propose_refused(struct dl_node *n);
-void node_propose_turn_end(struct dl_node *n);
 /* Entry e was applied with this result: settle its waiters. */
 void node_propose_settle(struct dl_node *n, const struct dl_entry *e, const void *result);
 uint64_t node_propose_waiting_bytes(const struct dl_node *n);

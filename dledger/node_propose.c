@@ -163,28 +163,6 @@ void node_propose_refused(struct dl_node *n)
     submitted(n);
 }
 
-void node_propose_turn_end(struct dl_node *n)
-{
-    ENSURE(!n->busy);
-    if (n->gathering.count == 0)
-        return;
-    /* What is proposed by hooks from here on belongs to the next turn. */
-    struct gathering taken = n->gathering;
-    n->gathering = n->submitting;
-    n->submitting = taken;
-    n->gathered_bytes = 0;
-    n->counters.submits++;
-    struct dl_event event = node_event(n, DL_EV_SUBMIT);
-    event.count = n->submitting.count;
-    node_step(n, &event, NULL);
-    ENSURE(n->submitting.count == 0);
-    /* Hooks have proposed entries meanwhile. Nothing else may happen for long, so ask for a turn that takes them. */
-    if (n->gathering.count > 0) {
-        n->asked_ms = event.now_ms;
-        n->wake_at(n->clock_arg, event.now_ms);
-    }
-}
-
 /* ---- settling ---- */
 
 static bool is_settled_by(const struct dl_waiter *w, const struct dl_entry *e)

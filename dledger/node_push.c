@@ -192,8 +192,7 @@ static void on_peer_load(struct dl_node *n, uint32_t i, int err, struct cold col
     node_cold_drop(&n->peers[i].cold);
     n->peers[i].cold = cold;
     n->peers[i].allowance.bytes -= cold.buf->len;
-    struct dl_event event = node_event(n, DL_EV_TICK);
-    node_step(n, &event, NULL);
+    n->resume(n);
 }
 
 /* The next entry for a peer is not in memory. `why` is what the store said: ERR_AGAIN, it is on the disk and must be

@@ -9,81 +9,6 @@
 #include "common/base/mem.h"
 #include "dledger/core/internal.h"
 
-/* splitmix64 (Steele, Lea, Flood 2014): any seed is good. */
-static uint64_t next_random(struct dl_core *core)
-{
-    uint64_t z = core->random += UINT64_C(0x9e3779b97f4a7c15);
-    z = (z ^ (z >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
-    z = (z ^ (z >> 27)) * UINT64_C(0x94d049bb133111eb);
-    return z ^ (z >> 31);
-}
-
-/* Random, so that two replicas seldom stand at the same moment and split the votes (paper 5.2). */
-uint64_t core_election_due(struct dl_core *core)
-{
-    uint64_t spread_ms = core->opts.election_max_ms - core->opts.election_min_ms;
-    return core->now_ms + core->opts.election_min_ms + next_random(core) % (spread_ms + 1);
-}
-
-/* ---- Changes of role ---- */
-
-void core_become_follower(struct dl_core *core, dl_term_t term, dl_peer_t leader)
-{
-    ENSURE(term >= core->hard.term);
-    /* While it led it waited for no leader. Its successor gets a whole election time-out to show itself. */
-    if (core->role == DL_LEADER)
-        core->election_due_ms = core_election_due(core);
-    /* Each replica has one vote in each term (paper 5.2), so a new term gives it back. */
-    if (term != core->hard.term) {
-        core->hard.term = term;
-        core->hard.vote = DL_NOBODY;
-        core->heard_ms = 0;
-    }
-    core->role = DL_FOLLOWER;
-    core->leader = leader;
-    core->term_start = 0;
-    core->handover.target = DL_NOBODY;
-    /* What is committed is in every later leader's log (leader completeness, paper 5.4). */
-    core->verified = core->commit;
-    core->forgotten = 0;
-    core->acked = 0;
-    core->echo_ms = 0;
-    core->conflict_waits = false;
-}
-
-/* The first entry of a term is the leader's own, without content. Only when it is committed does the leader
- * know that everything of earlier terms before it is committed as well (paper 5.4.2 and 8). */
-void core_become_leader(struct dl_core *core)
-{
-    core->role = DL_LEADER;
-    core->leader = core->opts.self;
-    push_start(core);
-    transfer_reset(core);
-    core->term_start = core->trail.last + 1;
-    core_append_own(core, 1);
-    core->out->append_noop = true;
-}
-
-void core_append_own(struct dl_core *core, uint64_t count)
-{
-    core->out->append_first = core->trail.last + 1;
-    trail_append(&core->trail, core->hard.term, count);
-    core->out->append_last = core->trail.last;
-    core->out->append_term = core->hard.term;
-}
-
-struct dl_msg *core_say(struct dl_core *core, enum dl_msg_type type, dl_peer_t to)
-{
-    ENSURE(core->out->msg_count < DL_UPDATE_MSGS_MAX);
-    struct dl_msg *msg = &core->out->msgs[core->out->msg_count++];
-    memset(msg, 0, sizeof *msg);
-    msg->type = type;
-    msg->from = core->opts.self;
-    msg->to = to;
-    msg->term = core->hard.term;
-    return msg;
-}
-
 /* ---- Time ---- */
 
 /* A learner, or a replica that has not joined, does not stand for election. It only no longer claims to know
@@ -154,12 +79,9 @@ static bool is_heard(const struct dl_core *core, const struct dl_msg *msg)
 static void on_message(struct dl_core *core, const struct dl_event *event)
 {
     static void (*const handlers[])(struct dl_core *, const struct dl_event *) = {
-        [DL_MSG_VOTE_REQ] = vote_on_request,
-        [DL_MSG_VOTE_RSP] = vote_on_reply,
-        [DL_MSG_PUSH_REQ] = follow_on_push,
-        [DL_MSG_PUSH_RSP] = push_on_reply,
-        [DL_MSG_TIMEOUT_NOW] = transfer_on_timeout_now,
-        [DL_MSG_HAVE_REQ] = join_on_question,
+        [DL_MSG_VOTE_REQ] = vote_on_request,        [DL_MSG_VOTE_RSP] = vote_on_reply,
+        [DL_MSG_PUSH_REQ] = follow_on_push,         [DL_MSG_PUSH_RSP] = push_on_reply,
+        [DL_MSG_TIMEOUT_NOW] = vote_on_timeout_now, [DL_MSG_HAVE_REQ] = join_on_question,
         [DL_MSG_HAVE_RSP] = join_on_answer,
     };
     const struct dl_msg *msg = event->msg;
@@ -396,7 +318,7 @@ int dl_core_new(const struct dl_core_opts *opts, const struct dl_core_start *sta
         core->hard.joined = true;
     set_first_times(core, start);
     if (!core->hard.joined)
-        core->blank.life = next_random(core);
+        core->blank.life = core_random(core);
     *out = core;
     return 0;
 }

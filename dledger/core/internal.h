@@ -2,7 +2,7 @@
  * internal.h - the core's state and what its files ask of each other. Nobody outside dledger/core includes
  * it.
  *
- *   core.c      the door: events in, timers, update out; changes of role
+ *   core.c      the door: events in, timers, update out
  *   vote.c      pre-votes and votes, asking and answering
  *   push.c      the leader's side of replication: compare, push, acknowledgements, commit, heartbeats,
  *               check-quorum, lease
@@ -13,6 +13,7 @@
  *   change.c    adding and removing replicas
  *   fenced.c    replicas that may have lost the end of their log in a power cut (ASYNC_FLUSH)
  *   check.c     the invariants, looked at after each step
+ *   state.c     what all of them do: stepping down, appending, adding a message
  *   trail, members, progress   small tables with no idea of Raft
  */
 #ifndef DLEDGER_CORE_INTERNAL_H
@@ -126,14 +127,12 @@ struct dl_core {
     } told;
 };
 
-/* ---- core.c ---- */
-
+/* ---- state.c ---- */
+uint64_t core_random(struct dl_core *core);
 /* A random election time-out from now. */
 uint64_t core_election_due(struct dl_core *core);
 /* Follow `leader` (DL_NOBODY: wait for one) in `term` >= the current one. Gives up leadership or candidacy. */
 void core_become_follower(struct dl_core *core, dl_term_t term, dl_peer_t leader);
-/* Won: start the term with a NOOP and compare with everybody. */
-void core_become_leader(struct dl_core *core);
 /* Add a message of `type` to `to` in our term; the caller fills in the rest. */
 struct dl_msg *core_say(struct dl_core *core, enum dl_msg_type type, dl_peer_t to);
 /* Append `count` entries of our term as leader. */
@@ -145,9 +144,7 @@ static inline dl_peer_t core_peer(const struct dl_core *core, uint32_t slot)
 
 /* ---- vote.c ---- */
 void vote_stand(struct dl_core *core); /* begin a pre-vote round */
-/* Raise the term and ask for real. With `transfer`: the leader asked us to, and its hand-over ends then by
- * its clock. */
-void vote_campaign(struct dl_core *core, bool transfer, uint64_t handover_ends_ms);
+void vote_on_timeout_now(struct dl_core *core, const struct dl_event *event);
 void vote_on_request(struct dl_core *core, const struct dl_event *event);
 void vote_on_reply(struct dl_core *core, const struct dl_event *event);
 void vote_on_hard_persisted(struct dl_core *core);
@@ -171,13 +168,9 @@ void follow_on_persisted(struct dl_core *core);
 /* ---- transfer.c ---- */
 void transfer_reset(struct dl_core *core); /* we begin to lead: forget the hand-overs of an earlier term */
 void transfer_on_request(struct dl_core *core, dl_peer_t peer);
-void transfer_on_timeout_now(struct dl_core *core, const struct dl_event *event);
 /* At the end of a leader's step: begin a hand-over if another would lead better, ask a target that is ready to
  * stand, end an attempt that took too long. */
 void transfer_advance(struct dl_core *core);
-/* True when we have heard our leader say something that it sent later than this moment of its clock: it still
- * leads, so the hand-over has failed. */
-bool transfer_is_over(const struct dl_core *core, uint64_t handover_ends_ms);
 
 /* ---- silence.c ---- */
 /* In heartbeats: a follower asks to be called at least so often. A call that comes later shows that this process was

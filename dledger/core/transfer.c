@@ -199,19 +199,3 @@ void transfer_advance(struct dl_core *core)
     handover->asked = true;
     handover->void_until_ms = handover->deadline_ms;
 }
-
-bool transfer_is_over(const struct dl_core *core, uint64_t handover_ends_ms)
-{
-    return core->echo_ms > handover_ends_ms;
-}
-
-/* Our leader wants us to lead: stand at once, without asking first whether we could win (dissertation 3.10). Not when
- * the message is so late that its hand-over has ended meanwhile. */
-void transfer_on_timeout_now(struct dl_core *core, const struct dl_event *event)
-{
-    const struct dl_msg *msg = event->msg;
-    uint64_t ends_ms = msg->timeout_now.handover_ends_ms;
-    if (join_has_vote(core) && core->role == DL_FOLLOWER && core->leader == msg->from &&
-        core->hard.term == msg->term && core->hard.term < CORE_TERM_MAX && !transfer_is_over(core, ends_ms))
-        vote_campaign(core, true, ends_ms);
-}

@@ -54,6 +54,37 @@ static bool is_elected(const struct dl_core *core)
     return members_majority(&core->members, core->granted);
 }
 
+/* The first entry of a term is the leader's own, without content. Only when it is committed does the leader
+ * know that everything of earlier terms before it is committed as well (paper 5.4.2 and 8). */
+static void become_leader(struct dl_core *core)
+{
+    core->role = DL_LEADER;
+    core->leader = core->opts.self;
+    push_start(core);
+    transfer_reset(core);
+    core->term_start = core->trail.last + 1;
+    core_append_own(core, 1);
+    core->out->append_noop = true;
+}
+
+/* Begin a new term, vote for ourselves in it, and ask all others for their vote (paper 5.2). Our own vote
+ * counts when it is on disk. With `transfer`: the leader asked us to, and its hand-over ends then by its clock. */
+static void vote_campaign(struct dl_core *core, bool transfer, uint64_t handover_ends_ms)
+{
+    dl_peer_t peer;
+    core_become_follower(core, core->hard.term + 1, DL_NOBODY);
+    core->role = DL_CANDIDATE;
+    core->hard.vote = core->opts.self;
+    core->election_due_ms = core_election_due(core);
+    core->elections++;
+    memset(core->granted, 0, sizeof core->granted);
+    for (uint32_t slot = 0; next_voter(core, &slot, &peer);) {
+        struct dl_vote_req *req = &ask(core, peer)->vote_req;
+        req->transfer = transfer;
+        req->handover_ends_ms = handover_ends_ms;
+    }
+}
+
 void vote_stand(struct dl_core *core)
 {
     dl_peer_t peer;
@@ -72,22 +103,22 @@ void vote_stand(struct dl_core *core)
             ask_before(core, peer);
 }
 
-/* Begin a new term, vote for ourselves in it, and ask all others for their vote (paper 5.2). Our own vote
- * counts when it is on disk. */
-void vote_campaign(struct dl_core *core, bool transfer, uint64_t handover_ends_ms)
+/* True when we have heard our leader say something that it sent later than this moment of its clock: it still
+ * leads, so the hand-over has failed. */
+static bool transfer_is_over(const struct dl_core *core, uint64_t handover_ends_ms)
 {
-    dl_peer_t peer;
-    core_become_follower(core, core->hard.term + 1, DL_NOBODY);
-    core->role = DL_CANDIDATE;
-    core->hard.vote = core->opts.self;
-    core->election_due_ms = core_election_due(core);
-    core->elections++;
-    memset(core->granted, 0, sizeof core->granted);
-    for (uint32_t slot = 0; next_voter(core, &slot, &peer);) {
-        struct dl_vote_req *req = &ask(core, peer)->vote_req;
-        req->transfer = transfer;
-        req->handover_ends_ms = handover_ends_ms;
-    }
+    return core->echo_ms > handover_ends_ms;
+}
+
+/* Our leader wants us to lead: stand at once, without asking first whether we could win (dissertation 3.10). Not when
+ * the message is so late that its hand-over has ended meanwhile. */
+void vote_on_timeout_now(struct dl_core *core, const struct dl_event *event)
+{
+    const struct dl_msg *msg = event->msg;
+    uint64_t ends_ms = msg->timeout_now.handover_ends_ms;
+    if (join_has_vote(core) && core->role == DL_FOLLOWER && core->leader == msg->from &&
+        core->hard.term == msg->term && core->hard.term < CORE_TERM_MAX && !transfer_is_over(core, ends_ms))
+        vote_campaign(core, true, ends_ms);
 }
 
 /* Our vote for ourselves counts from now on; before, a crash could have made us forget it and vote for another in the
@@ -99,7 +130,7 @@ void vote_on_hard_persisted(struct dl_core *core)
         return;
     core->granted[core->self_slot] = true;
     if (is_elected(core))
-        core_become_leader(core);
+        become_leader(core);
 }
 
 /* ---- Answering ---- */
@@ -216,5 +247,5 @@ void vote_on_reply(struct dl_core *core, const struct dl_event *event)
     if (pre)
         vote_campaign(core, false, 0);
     else if (core->granted[core->self_slot])
-        core_become_leader(core);
+        become_leader(core);
 }

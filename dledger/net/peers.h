@@ -36,7 +36,6 @@
 /* When so many bytes wait, no more clients' requests are relayed (ERR_BUSY). So they never cost the group a
  * connection. */
 #define DL_PEERS_OUT_RELAYS_MAX (DL_PEERS_OUT_MAX / 2)
-#define DL_PEERS_RELAYS_MAX     8192u /* relayed frames without an answer, per peer; beyond: ERR_BUSY */
 
 struct dl_peers;
 struct tls;

@@ -2,9 +2,10 @@
  * peers_private.h - the pieces of the real transport. A link is one connection. A peer is another replica, with up to
  * four links: we ask on the two that we made (`out`), and answer on the two that it made (`in`).
  *
- *   peers.c    opening and closing; connecting, losing a peer, trying again, pings
+ *   peers.c    opening and closing, pings, the events of the links
  *   service.c  what comes in: requests on `in` links, answers on `out` links -> the owner's hooks
  *   asking.c   what goes out: struct dl_transport, by the stubs that protobuf-c has generated
+ *   session.c  the table of peers; connecting, losing a peer, trying again
  *
  * Invariants:
  *   - A link is in at most one slot (in or out) of one peer, and link->peer is that peer. A link that was given up has
@@ -69,7 +70,8 @@ struct dl_peers {
     struct asking asking;
     struct loop *loop;
     struct listener *listener;
-    struct tls *client_tls; /* NULL: we call in plain */
+    const struct conn_ops *link_ops; /* of all links, accepted or made */
+    struct tls *client_tls;          /* NULL: we call in plain */
     char group[WIRE_GROUP_MAX + 1];
     dl_peer_t self;
     uint32_t level;
@@ -90,7 +92,12 @@ struct dl_peers {
     struct err bad_err;
 };
 
-/* peers.c */
+/* session.c */
+struct link *peers_link_new(struct dl_peers *p, struct conn *conn, bool outgoing);
+void session_lost(struct peer *peer, bool reset, const char *why);
+void session_connect_failed(struct peer *peer, const char *why);
+void peers_call_members(struct dl_peers *p);
+void peers_set_members(void *impl, const struct dl_members *newest, const struct dl_members *committed);
 struct peer *peers_find(struct dl_peers *p, dl_peer_t id);
 /* Begin to call a replica. NULL when all slots are taken. */
 struct peer *peers_add(struct dl_peers *p, dl_peer_t id, const struct dl_address *address);

@@ -8,10 +8,13 @@
 #ifndef DLEDGER_NET_RELAYS_H
 #define DLEDGER_NET_RELAYS_H
 
+#include "common/base/err.h"
 #include "common/runtime/loop.h"
-#include "dledger/net/peers.h"
+#include "common/runtime/metrics.h"
+#include "dledger/net/transport.h"
 
-#define RELAYS_SWEEP_MS 20u /* how exact the deadlines are */
+#define DL_PEERS_RELAYS_MAX 8192u /* relayed frames without an answer, per peer; beyond: ERR_BUSY */
+#define RELAYS_SWEEP_MS     20u   /* how exact the deadlines are */
 
 struct relay_wait {
     uint32_t call; /* 0: slot is free */

@@ -158,7 +158,9 @@ static inline void few_submit(struct few *f, dl_peer_t id)
 
 static inline void few_init(struct few *f, uint32_t count, uint64_t seed)
 {
-    *f = (struct few){.preferred = f->preferred};
+    dl_peer_t preferred = f->preferred;
+    memset(f, 0, sizeof *f); /* without optimization a compound literal of this size overflows the stack */
+    f->preferred = preferred;
     f->count = count;
     f->seed = seed;
     f->now_ms = 10000;

@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/net/conn.h"
 #include "dledger/net/peers.h"
+#include "dledger/net/relays.h"
 #include "dledger/net/wire.h"
 
 #define WAIT_MS  60000u
