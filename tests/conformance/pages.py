@@ -18,19 +18,26 @@ TITLES = {
     "setting": "Configuration of topics and groups",
     "field": "Header fields",
 }
+OVERVIEW_SECTIONS = "Sending", "Consuming", "Delayed messages", "Transactions"  # what applications notice
 REFERENCE_HEAD = """# Compatibility reference
 
 <!-- Generated from tests/conformance by tests/conformance/pages.py. -->
 
-What LedgerMQ does with each request, header field, system property and attribute that the jars of RocketMQ 4.9 and 5.x define.
-[Compatibility](compatibility.md) has the overview, and [the conformance suite](../tests/conformance/README.md) checks this page.
+This page says what LedgerMQ does with each request, header field, system property and attribute of RocketMQ 4.9 and 5.x.
+[Compatibility](compatibility.md) has the overview, and [the conformance suite](../tests/conformance/README.md) checks both pages.
 
-| status | means |
-|---|---|
-| honoured | it works as in RocketMQ, apart from the listed differences |
-| honoured without a case | the same, but the suite cannot compare it |
-| refused | the remark names it. The code is 3 for a request or field, 13 for a property, 29 for an attribute |
-| no effect | it is accepted, or left out of an answer. A property is stored and delivered as it came |
+- **honoured**: it works as in RocketMQ, apart from the listed differences. "Without a case" means that the suite cannot compare it.
+- **refused**: the error names it, with code 3 for a request or field, 13 for a property and 29 for an attribute.
+- **no effect**: it is accepted, or left out of a response. A property is stored and delivered unchanged.
+"""
+FIELDS_HEAD = """The header fields of all requests that are not refused are honoured, except as noted here.
+[The catalog](../tests/conformance/catalog.txt) names every field.
+
+"""
+DIFFERENCES_HEAD = """
+## Further differences
+
+These add to [the main differences](compatibility.md#deliberate-differences). The suite does not compare those marked \u2020.
 """
 
 
@@ -55,7 +62,7 @@ def difference_tables(rows):
         return [row["when"] + (" \u2020" if "not_compared" in row else ""), row["rocketmq"], row["ledgermq"]]
 
     sections = groupby(rows, lambda row: row["section"])
-    return "".join(f"\n### {name}\n\n" + table(["", "RocketMQ", "LedgerMQ"], map(cells, part)) for name, part in sections)
+    return "".join(f"\n### {name}\n\n" + table(["Case", "RocketMQ", "LedgerMQ"], map(cells, part)) for name, part in sections)
 
 
 def catalog_table(entries):
@@ -63,18 +70,25 @@ def catalog_table(entries):
     for (owner, codes, status, note), part in groupby(entries, lambda e: (e.owner, e.codes, e.status, e.note)):
         names = ", ".join("`{}` {}".format(*e.name.split("=")) if "=" in e.name else f"`{e.name}`" for e in part)
         lines.append([" ".join([f"`{owner}`", *codes])] * has_owners + [names, status, note])
-    return table(["class, request codes"] * has_owners + ["names", "status", "note"], lines)
+    return table(["Class, request codes"] * has_owners + ["Names", "Status", "Note"], lines)
+
+
+def is_listed(entry):
+    """FIELDS_HEAD speaks for the header fields about which there is nothing more to say."""
+    plain = entry.status == "honoured without a case" or (entry.status == "honoured" and not entry.note)
+    return entry.status != "refused with its request" and not (entry.kind == "field" and plain)
 
 
 def wanted(entries, rows):
     """{path: text}"""
-    overview = OVERVIEW.read_text().partition(MARK)[0] + MARK + difference_tables(r for r in rows if not r.get("minor"))
+    main = [r for r in rows if r["section"] in OVERVIEW_SECTIONS and not r.get("minor")]
+    overview = OVERVIEW.read_text().partition(MARK)[0] + MARK + difference_tables(main)
     reference = REFERENCE_HEAD
     for kind, title in TITLES.items():
-        shown = [e for e in entries if e.kind == kind and e.status != "refused with its request"]
-        reference += f"\n## {title}\n\n{catalog_table(shown)}"
-    reference += "\nThe fields of refused requests are left out.\n\n## Minor differences\n"
-    return {OVERVIEW: overview, REFERENCE: reference + difference_tables(r for r in rows if r.get("minor"))}
+        shown = [e for e in entries if e.kind == kind and is_listed(e)]
+        reference += f"\n## {title}\n\n{FIELDS_HEAD if kind == 'field' else ''}{catalog_table(shown)}"
+    reference += DIFFERENCES_HEAD + difference_tables(r for r in rows if r not in main)
+    return {OVERVIEW: overview, REFERENCE: reference}
 
 
 def outdated(entries, rows):
