@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Every folder says what it is for, and every relative link in a document leads somewhere."""
+"""Every folder says what it is for, every relative link leads somewhere, and translations have their originals' commands."""
 
+import itertools
 import os
 import re
 import urllib.parse
@@ -9,6 +10,12 @@ import tree
 
 LINK = re.compile(r"\[[^\]]*\]\(\s*<?([^)\s>]+)>?(?:\s+\"[^\"]*\")?\s*\)")
 SCHEME = re.compile(r"[a-z][a-z0-9+.-]*:")
+ORIGINALS = {
+    "README.zh-CN.md": "README.md",
+    "docs/zh-CN/concepts.md": "docs/concepts.md",
+    "docs/zh-CN/install.md": "docs/operate/install.md",
+    "docs/zh-CN/runbook.md": "docs/operate/runbook.md",
+}
 
 
 def anchors(name):
@@ -43,6 +50,29 @@ def broken_links(name):
                 yield f"{name}:{number}: link to {target}: {full} has no such heading"
 
 
+def code_lines(name):
+    """(number, line) of all fenced code blocks, with their fences."""
+    fenced = False
+    for number, line in tree.lines(name):
+        is_fence = line.lstrip().startswith("```")
+        if fenced or is_fence:
+            yield number, line
+        fenced ^= is_fence
+
+
+def translation_errors(name):
+    """Tests run the commands of the English pages only, so a translation must have the same code blocks."""
+    original = ORIGINALS.get(name)
+    if not original:
+        yield f"{name}: a translation needs a line in ORIGINALS of tests/lint/check-docs.py"
+        return
+    pairs = itertools.zip_longest(code_lines(name), code_lines(original), fillvalue=("end", None))
+    for (number, line), (original_number, original_line) in pairs:
+        if line != original_line:
+            yield f"{name}:{number}: the code blocks differ from the original's at {original}:{original_number}"
+            return
+
+
 everything = tree.files()
 # Top-level folders, and all that hold C or a schema. The folders of tests/unit mirror rooms and need no words.
 folders = {n.split("/")[0] for n in everything if "/" in n}
@@ -53,4 +83,6 @@ complaints = [f"{f}/: no README.md saying what lives here" for f in sorted(folde
 for document in everything:
     if document.endswith(".md"):
         complaints += broken_links(document)
+        if "zh-CN" in document:
+            complaints += translation_errors(document)
 tree.verdict(complaints)
