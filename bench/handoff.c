@@ -108,7 +108,7 @@ static void on_send(struct request *req)
 
 static void on_request(struct conn *conn, const uint8_t *frame, size_t len)
 {
-    ENSURE(dispatch_frame(conn_user(conn), conn, NULL, frame, len) == 0);
+    ENSURE(dispatch_frame(conn_user(conn), conn, frame, len) == 0);
 }
 
 static uint16_t serve(struct loop *loop, struct dispatch *d, bool on_threads)

@@ -177,13 +177,14 @@ static void on_checkpoint_time(void *arg)
 static void on_client_open(struct conn *conn)
 {
     struct front *f = conn_user(conn);
-    admission_on_open(f->admission, conn);
+    admission_on_open(f->admission, client_handle_of_conn(conn_loop(conn), conn_id(conn)),
+                      conn_peer_address(conn));
 }
 
 static void on_client_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
     struct front *f = conn_user(conn);
-    (void)dispatch_frame(&f->dispatch, conn, NULL, frame, len); /* a bad frame has closed conn */
+    (void)dispatch_frame(&f->dispatch, conn, frame, len); /* a bad frame has closed conn */
 }
 
 static void on_client_close(struct conn *conn, int why)

@@ -131,8 +131,8 @@ static int ask_brokers(struct guard *g, const struct request *req, const struct 
                        "no broker is registered that could say whether this is allowed");
     struct waiting *w = mem_new(1, sizeof *w + req->frame.len);
     *w = (struct waiting){.g = g, .row = row, .broker_count = count};
-    w->req = (struct request){
-        .frame = {w->frame, req->frame.len}, .client = req->client, .reply = req->reply, .user = req->user};
+    w->req = *req;
+    w->req.frame.p = w->frame;
     memcpy(w->frame, req->frame.p, req->frame.len);
     snprintf(w->peer, sizeof w->peer, "%s", conn_peer(req->conn));
     for (uint32_t i = 0; i < count; i++)

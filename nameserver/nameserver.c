@@ -36,7 +36,7 @@ static void run(struct request *req, const struct dispatch_row *row)
 static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
     struct nameserver *ns = ((const struct door *)conn_user(conn))->ns;
-    (void)dispatch_frame(&ns->dispatch, conn, NULL, frame, len); /* a bad frame has closed conn */
+    (void)dispatch_frame(&ns->dispatch, conn, frame, len); /* a bad frame has closed conn */
 }
 
 static void on_close(struct conn *conn, int why)

@@ -7,7 +7,6 @@
  */
 #include "broker/clients/clients.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -34,7 +33,7 @@ struct online_group;
 struct link {
     struct member *member;
     struct session *session; /* NULL: not in use */
-    struct sockaddr_in addr;
+    union addr addr;
     LIST_ENTRY(link) of_session;
 };
 
@@ -50,7 +49,7 @@ struct member {
 
 /* What joined over one connection, so that its end looks at nothing else. */
 struct session {
-    uint64_t conn_id;
+    struct client_handle handle;
     LIST_HEAD(, link) links;
     UT_hash_handle hh;
 };
@@ -125,10 +124,10 @@ static struct wish *wish_find(const struct online_group *g, struct str topic)
 
 /* ---- connections ---- */
 
-static struct session *session_find(const struct clients *c, uint64_t conn_id)
+static struct session *session_find(const struct clients *c, uint64_t handle_id)
 {
     struct session *s;
-    HASH_FIND(hh, c->sessions, &conn_id, sizeof conn_id, s);
+    HASH_FIND(hh, c->sessions, &handle_id, sizeof handle_id, s);
     return s;
 }
 
@@ -146,10 +145,10 @@ static void session_leave(struct clients *c, struct link *k)
 }
 
 /* NULL: the member has sent no heartbeat over this connection, or a newer one has replaced it. */
-static struct link *link_find(struct member *m, uint64_t conn_id)
+static struct link *link_find(struct member *m, uint64_t handle_id)
 {
     for (struct link *k = m->links; k < m->links + 2; k++)
-        if (k->session && k->session->conn_id == conn_id)
+        if (k->session && k->session->handle.id == handle_id)
             return k;
     return NULL;
 }
@@ -162,14 +161,14 @@ static struct link *other_link(struct link *k)
 /* With a group address the connection of the member's last heartbeat stays; else the new one replaces it. */
 static void session_join(struct clients *c, struct member *m, const struct client *who)
 {
-    struct link *last = link_find(m, m->c.conn_id);
+    struct link *last = link_find(m, m->c.handle.id);
     struct link *k = last && c->settings->group_address ? other_link(last) : m->links;
     session_leave(c, k);
-    struct session *s = session_find(c, who->conn_id);
+    struct session *s = session_find(c, who->handle.id);
     if (!s) {
         s = mem_new(1, sizeof *s);
-        s->conn_id = who->conn_id;
-        HASH_ADD(hh, c->sessions, conn_id, sizeof s->conn_id, s);
+        s->handle = who->handle;
+        HASH_ADD(hh, c->sessions, handle.id, sizeof s->handle.id, s);
     }
     *k = (struct link){.member = m, .session = s, .addr = who->addr};
     LIST_INSERT_HEAD(&s->links, k, of_session);
@@ -177,12 +176,12 @@ static void session_join(struct clients *c, struct member *m, const struct clien
 
 /* ---- telling members ---- */
 
-void clients_tell_one(struct clients *c, const struct client_group *g, uint64_t conn_id)
+void clients_tell_one(struct clients *c, const struct client_group *g, const struct client_handle *to)
 {
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, NOTIFY_CONSUMER_IDS_CHANGED, 0, true);
     remoting_put_str(&out, "consumerGroup", str_of(g->name));
-    push_oneway(c->pushes, conn_id, &out, (struct str){NULL, 0});
+    push_oneway(c->pushes, to, &out, (struct str){NULL, 0});
 }
 
 static void tell(struct clients *c, const struct online_group *g)
@@ -192,7 +191,7 @@ static void tell(struct clients *c, const struct online_group *g)
         (config && !config->notify_ids_changed))
         return;
     for (const struct member *m = g->members; m; m = m->hh.next)
-        clients_tell_one(c, &g->g, m->c.conn_id);
+        clients_tell_one(c, &g->g, &m->c.handle);
 }
 
 void clients_tell_consumers(struct clients *c)
@@ -202,7 +201,7 @@ void clients_tell_consumers(struct clients *c)
         while (k && k->member->group->g.kind != CLIENT_CONSUMER)
             k = LIST_NEXT(k, of_session);
         if (k)
-            clients_tell_one(c, &k->member->group->g, s->conn_id);
+            clients_tell_one(c, &k->member->group->g, &s->handle);
     }
 }
 
@@ -323,11 +322,11 @@ struct client_group *clients_join(struct clients *c, enum client_kind kind, stru
         g = g ? g : group_new(c, kind, group);
         m = member_new(c, g, who);
     }
-    if (!link_find(m, who->conn_id)) {
+    if (!link_find(m, who->handle.id)) {
         session_join(c, m, who);
         mark_changed(c, g);
     }
-    m->c.conn_id = who->conn_id;
+    m->c.handle = who->handle;
     m->c.language = who->language;
     m->c.version = who->version;
     m->c.addr = who->addr;
@@ -474,15 +473,15 @@ static void link_close(struct clients *c, struct link *k)
         member_leave(c, k->member);
         return;
     }
-    k->member->c.conn_id = other->session->conn_id;
+    k->member->c.handle = other->session->handle;
     k->member->c.addr = other->addr;
     session_leave(c, k);
 }
 
-void clients_on_close(struct clients *c, uint64_t conn_id)
+void clients_on_close(struct clients *c, uint64_t handle_id)
 {
     struct session *s;
-    while ((s = session_find(c, conn_id))) /* it goes with its last member */
+    while ((s = session_find(c, handle_id))) /* it goes with its last member */
         link_close(c, LIST_FIRST(&s->links));
     clients_settle(c);
 }
@@ -577,20 +576,17 @@ const struct subscription *clients_subscription(const struct client_group *g, st
     return w ? &w->s : NULL;
 }
 
-const char *clients_id_of(const struct clients *c, uint64_t conn_id)
+const char *clients_id_of(const struct clients *c, uint64_t handle_id)
 {
-    const struct session *s = session_find(c, conn_id);
+    const struct session *s = session_find(c, handle_id);
     return s ? LIST_FIRST(&s->links)->member->c.id : NULL;
 }
 
 void clients_name(const struct clients *c, const struct pending *pull, char name[CLIENT_ID_MAX + 1])
 {
-    const char *id = pull->relayed_here ? pull->client_id : clients_id_of(c, pull->reply.conn_id);
-    if (id && str_copy(str_of(id), name, CLIENT_ID_MAX + 1))
-        return;
-    char ip[INET_ADDRSTRLEN];
-    inet_ntop(AF_INET, &pull->client.sin_addr, ip, sizeof ip);
-    snprintf(name, CLIENT_ID_MAX + 1, "%s:%u", ip, ntohs(pull->client.sin_port));
+    const char *id = pull->relayed_here ? pull->client_id : clients_id_of(c, pull->handle.id);
+    if (!id || !str_copy(str_of(id), name, CLIENT_ID_MAX + 1))
+        addr_text(&pull->client, name);
 }
 
 uint64_t clients_filters_edition(const struct clients *c)

@@ -17,12 +17,12 @@
 #ifndef BROKER_FRONT_CLIENTS_H
 #define BROKER_FRONT_CLIENTS_H
 
-#include <netinet/in.h>
-
 #include "broker/clients/client_id.h"
 #include "broker/config/settings.h"
 #include "broker/state/state.h"
 #include "common/base/walk.h"
+#include "common/net/addr.h"
+#include "common/rpc/client_handle.h"
 
 /* Limits the name of a producer group, as RocketMQ 4 does. Only transactions need one of GROUP_NAME_MAX bytes. */
 #define PRODUCER_GROUP_MAX 255
@@ -39,9 +39,10 @@ enum client_kind { CLIENT_PRODUCER, CLIENT_CONSUMER };
 struct client {
     char id[CLIENT_ID_MAX + 1]; /* The short form (client_id.h). */
     struct str full_id;         /* The id as the client knows it. */
-    uint64_t conn_id, seen_ms;  /* seen_ms: loop time of the heartbeat */
-    int32_t language, version;  /* as in the header of its requests */
-    struct sockaddr_in addr;
+    struct client_handle handle;
+    uint64_t seen_ms;          /* loop time of the heartbeat */
+    int32_t language, version; /* as in the header of its requests */
+    union addr addr;
     /* What this one consumer subscribes to; its group follows whichever member has spoken last. */
     char *wishes;           /* a JSON object of topics and expressions; NULL: not known, or too long */
     uint32_t wishes_digest; /* equal for equal subscriptions; 0: not known */
@@ -101,7 +102,7 @@ bool clients_has_offsets(const struct clients *c, const struct client_group *g);
 /* NULL: the group does not subscribe to this topic. */
 const struct subscription *clients_subscription(const struct client_group *g, struct str topic);
 /* What heartbeats on this connection call the client. NULL: none has come. */
-const char *clients_id_of(const struct clients *c, uint64_t conn_id);
+const char *clients_id_of(const struct clients *c, uint64_t handle_id);
 /* Who has sent a pull, also through another replica: the client's id, or "ip:port" when no heartbeat has told it. */
 void clients_name(const struct clients *c, const struct pending *pull, char name[CLIENT_ID_MAX + 1]);
 /* Another number whenever a subscription by SQL92 has come, changed or gone. */
@@ -137,7 +138,7 @@ void clients_set_wishes(struct clients *c, struct client_group *g, struct str cl
 void clients_set_sticky(struct clients *c, struct client_group *g, struct str client_id,
                         const struct json *topics);
 /* Tell the member on this connection to look at its share now (40). */
-void clients_tell_one(struct clients *c, const struct client_group *g, uint64_t conn_id);
+void clients_tell_one(struct clients *c, const struct client_group *g, const struct client_handle *to);
 /* The same once on every connection that has a consumer. */
 void clients_tell_consumers(struct clients *c);
 /* Asks all members of a consumer group to rebalance now (request 40). */
@@ -146,6 +147,6 @@ void clients_request_rebalance(struct clients *c, const struct client_group *g);
 void clients_settle(struct clients *c);
 
 void clients_leave(struct clients *c, enum client_kind kind, struct str group, struct str client_id);
-void clients_on_close(struct clients *c, uint64_t conn_id);
+void clients_on_close(struct clients *c, uint64_t handle_id);
 
 #endif

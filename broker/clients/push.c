@@ -11,7 +11,7 @@
 
 struct call {
     int32_t opaque; /* key */
-    uint64_t conn_id, deadline_ms;
+    uint64_t handle_id, deadline_ms;
     push_fn fn;
     void *ctx;
     UT_hash_handle hh;
@@ -25,21 +25,21 @@ struct pushes {
 };
 
 /* False: the client has gone, or the request cannot be encoded. */
-static bool send_request(struct pushes *p, uint64_t conn_id, struct remoting_out *out, struct str body)
+static bool send_request(struct pushes *p, const struct client_handle *to, struct remoting_out *out,
+                         struct str body)
 {
-    struct conn *conn = conn_by_id(p->f->loop, conn_id);
     struct buf *frame;
     out->opaque = (int32_t)p->next_opaque++;
-    if (!conn || remoting_encode(out, body.p, body.len, &frame) != 0)
+    if (!client_handle_is_open(to) || remoting_encode(out, body.p, body.len, &frame) != 0)
         return false;
-    conn_write_buf(conn, frame);
+    client_handle_notify(to, frame);
     return true;
 }
 
-void push_oneway(struct pushes *p, uint64_t conn_id, struct remoting_out *out, struct str body)
+void push_oneway(struct pushes *p, const struct client_handle *to, struct remoting_out *out, struct str body)
 {
     out->flag = REMOTING_FLAG_ONEWAY;
-    (void)send_request(p, conn_id, out, body);
+    (void)send_request(p, to, out, body);
 }
 
 static void finish(struct pushes *p, struct call *c, int err, const struct remoting_cmd *answer)
@@ -62,20 +62,20 @@ static void on_check(void *arg)
         timer_start(&p->check, CHECK_MS);
 }
 
-void push_call(struct pushes *p, uint64_t conn_id, struct remoting_out *out, struct str body,
+void push_call(struct pushes *p, const struct client_handle *to, struct remoting_out *out, struct str body,
                uint32_t timeout_ms, push_fn fn, void *ctx)
 {
     if (HASH_COUNT(p->calls) >= CALLS_MAX) {
         fn(p->f, ctx, ERR_BUSY, NULL);
         return;
     }
-    if (!send_request(p, conn_id, out, body)) {
+    if (!send_request(p, to, out, body)) {
         fn(p->f, ctx, ERR_CLOSED, NULL);
         return;
     }
     struct call *c = mem_new(1, sizeof *c);
     *c = (struct call){.opaque = out->opaque,
-                       .conn_id = conn_id,
+                       .handle_id = to->id,
                        .deadline_ms = loop_now_ms(p->f->loop) + timeout_ms,
                        .fn = fn,
                        .ctx = ctx};
@@ -84,20 +84,21 @@ void push_call(struct pushes *p, uint64_t conn_id, struct remoting_out *out, str
     HASH_ADD(hh, p->calls, opaque, sizeof c->opaque, c);
 }
 
-void pushes_on_response(void *front, struct conn *conn, const struct remoting_cmd *cmd)
+void pushes_on_response(const struct request *response)
 {
-    const struct front *f = front;
+    const struct front *f = response->user;
+    const struct remoting_cmd *cmd = response->cmd;
     struct call *c;
     HASH_FIND(hh, f->pushes->calls, &cmd->opaque, sizeof cmd->opaque, c);
-    if (c && c->conn_id == conn_id(conn)) /* another client must not answer for this one */
+    if (c && c->handle_id == response->handle.id) /* another client must not answer for this one */
         finish(f->pushes, c, 0, cmd);
 }
 
-void pushes_on_close(struct pushes *p, uint64_t conn_id)
+void pushes_on_close(struct pushes *p, uint64_t handle_id)
 {
     struct call *c, *next;
     HASH_ITER(hh, p->calls, c, next) {
-        if (c->conn_id == conn_id)
+        if (c->handle_id == handle_id)
             finish(p, c, ERR_CLOSED, NULL);
     }
 }

@@ -13,19 +13,19 @@ void pushes_free(struct pushes *p);
 
 /* `out` as remoting_request has begun it; opaque and flags are filled in. `body` is copied. A client that has gone
  * is not told, and nobody hears of it. */
-void push_oneway(struct pushes *p, uint64_t conn_id, struct remoting_out *out, struct str body);
+void push_oneway(struct pushes *p, const struct client_handle *to, struct remoting_out *out, struct str body);
 
 /* The client's answer, lent; or ERR_TIMEOUT, ERR_CLOSED (it has gone), ERR_BUSY (too many wait for answers), and
  * NULL. */
 typedef void (*push_fn)(const struct front *f, void *ctx, int err, const struct remoting_cmd *answer);
 /* The same with an answer. `fn` is called once; before this returns when the client cannot be asked. */
-void push_call(struct pushes *p, uint64_t conn_id, struct remoting_out *out, struct str body,
+void push_call(struct pushes *p, const struct client_handle *to, struct remoting_out *out, struct str body,
                uint32_t timeout_ms, push_fn fn, void *ctx);
 
 /* ---- for front.c ---- */
 
 /* The on_response hook of struct dispatch. */
-void pushes_on_response(void *front, struct conn *conn, const struct remoting_cmd *cmd);
-void pushes_on_close(struct pushes *p, uint64_t conn_id);
+void pushes_on_response(const struct request *response);
+void pushes_on_close(struct pushes *p, uint64_t handle_id);
 
 #endif

@@ -10,7 +10,7 @@
 #define ASK_REPLICA_MS   400u         /* a frozen replica delays an operator's request by so much */
 #define ANSWER_MAX_BYTES (256u << 10) /* some thousand members; of a larger group nothing is told */
 #define ANSWER_NODES_MAX 100000u
-#define NO_CONNECTION    (UINT64_C(1) << 63) /* a member's conn_id is this plus its replica */
+#define NO_CONNECTION    (UINT64_C(1) << 63) /* a member's handle.id is this plus its replica */
 /* By then a replica that has started knows all consumers: they get routes, and send heartbeats, every 30 s. */
 #define UNKNOWN_TO_CLIENTS_MS 65000u
 
@@ -73,7 +73,7 @@ static struct client_group *take_members(struct finding *n, const struct json *t
     struct client_group *g = NULL;
     for (const struct json *m = members ? members->first : NULL; m; m = m->next) {
         struct client c = {.full_id = m->key,
-                           .conn_id = NO_CONNECTION + (dl_peer_t)json_get_i64(told, "replica", 0),
+                           .handle.id = NO_CONNECTION + (dl_peer_t)json_get_i64(told, "replica", 0),
                            .language = (int32_t)json_i64(m, 0)};
         if (client_id_shorten(m->key, c.id) && !(here && clients_member(here, m->key)))
             g = clients_join(n->remote, CLIENT_CONSUMER, str_of(n->group), &c);
@@ -136,7 +136,7 @@ void remote_members_ask(const struct front *f, struct str group, const struct cl
 {
     remoting_put_str(out, "consumerGroup", group);
     remoting_put_str(out, "clientId", str_of(member->id));
-    around_ask_one(f, (dl_peer_t)(member->conn_id - NO_CONNECTION), out, body, timeout_ms, fn, ctx);
+    around_ask_one(f, (dl_peer_t)(member->handle.id - NO_CONNECTION), out, body, timeout_ms, fn, ctx);
 }
 
 static bool on_told(void *ctx, const struct remoting_cmd *answer)

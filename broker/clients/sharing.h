@@ -18,6 +18,7 @@
 #define BROKER_FRONT_SHARING_H
 
 #include "broker/clients/claims.h"
+#include "common/rpc/client_handle.h"
 
 #define SHARING_FRESH_MS  5000u
 #define SHARING_SILENT_MS 3000u
@@ -33,7 +34,7 @@ struct sharing_broker {
 /* A member that wants a share of the topic. */
 struct sharing_seat {
     const char *id;
-    uint64_t conn_id;
+    const struct client_handle *handle;
     struct claims *claims;
     struct claim *claim;
     bool to_call; /* result */

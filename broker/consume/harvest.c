@@ -188,7 +188,7 @@ static size_t waiting_bytes(const struct harvest *h)
 static bool judge_piece(void *arg)
 {
     struct harvest *h = arg;
-    bool gone = h->f->stopped || (h->order.conn_id != 0 && !conn_by_id(h->f->loop, h->order.conn_id));
+    bool gone = h->f->stopped || (h->order.handle.id != 0 && !client_handle_is_open(&h->order.handle));
     h->pieces++;
     int rc = gone ? ERR_CLOSED : judge(h);
     if (rc == ERR_AGAIN)

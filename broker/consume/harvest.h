@@ -34,11 +34,11 @@ struct harvest_order {
     struct str group, topic;     /* with a NUL behind them; lent until `done` */
     const struct filter *filter; /* lent as well */
     uint32_t topic_uid, queue_id;
-    uint64_t from, end; /* offsets from..end-1 exist */
-    uint32_t count_max; /* 1 to HARVEST_ROWS_MAX */
-    uint64_t conn_id;   /* the client's connection to this replica; 0: none */
-    uint64_t client;    /* pending_client */
-    size_t pull_bytes;  /* memory that the pull takes, with its request and its filter */
+    uint64_t from, end;          /* offsets from..end-1 exist */
+    uint32_t count_max;          /* 1 to HARVEST_ROWS_MAX */
+    struct client_handle handle; /* of the client, if it is connected to this replica */
+    uint64_t client;             /* pending_client */
+    size_t pull_bytes;           /* memory that the pull takes, with its request and its filter */
     void (*done)(void *arg, const struct crop *crop);
     void *arg;
 };

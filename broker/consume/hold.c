@@ -14,7 +14,6 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
-#include "common/net/conn.h"
 
 #define TICK_MS 100u
 #define SLOTS   512u
@@ -106,10 +105,10 @@ static void queue_wake(struct held_queue *q)
 static void conn_join(struct hold *h, struct held *w)
 {
     struct held_conn *c;
-    HASH_FIND(hh, h->conns, &w->conn_id, sizeof w->conn_id, c);
+    HASH_FIND(hh, h->conns, &w->handle.id, sizeof w->handle.id, c);
     if (!c) {
         c = mem_new(1, sizeof *c);
-        c->id = w->conn_id;
+        c->id = w->handle.id;
         HASH_ADD(hh, h->conns, id, sizeof c->id, c);
     }
     LIST_INSERT_HEAD(&c->list, w, of_conn);
@@ -138,9 +137,9 @@ static uint64_t tick_now(const struct hold *h)
 
 int hold_add(struct hold *h, struct held *w, struct str topic, uint32_t queue_id)
 {
-    if (h->ending && w->conn_id != 0)
+    if (h->ending && w->handle.id != 0)
         return ERR_TIMEOUT;
-    if (w->conn_id != 0 && !conn_by_id(h->loop, w->conn_id))
+    if (w->handle.id != 0 && !client_handle_is_open(&w->handle))
         return ERR_CLOSED;
     if (h->count >= HOLD_MAX || h->bytes >= HOLD_MAX_BYTES) {
         LOG_WARN_EVERY(10000, "too many pulls to hold", "pulls=%llu bytes=%llu", (unsigned long long)h->count,
@@ -155,7 +154,7 @@ int hold_add(struct hold *h, struct held *w, struct str topic, uint32_t queue_id
     w->queue = queue_get(h, topic, queue_id);
     LIST_INSERT_HEAD(&w->queue->waiting, w, of_queue);
     LIST_INSERT_HEAD(&h->slots[(w->until_ms / TICK_MS + 1) % SLOTS], w, of_time);
-    if (w->conn_id != 0)
+    if (w->handle.id != 0)
         conn_join(h, w);
     return 0;
 }
@@ -289,11 +288,11 @@ void hold_end_all(struct hold *h)
     hold_on_not_serving(h);
 }
 
-void hold_on_close(struct hold *h, uint64_t conn_id)
+void hold_on_close(struct hold *h, uint64_t handle_id)
 {
     struct held_conn *c;
     for (;;) {
-        HASH_FIND(hh, h->conns, &conn_id, sizeof conn_id, c);
+        HASH_FIND(hh, h->conns, &handle_id, sizeof handle_id, c);
         if (!c)
             return;
         wake(h, LIST_FIRST(&c->list), HOLD_NOBODY_WAITS);

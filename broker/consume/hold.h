@@ -11,6 +11,7 @@
 #include <sys/queue.h>
 
 #include "broker/state/state.h"
+#include "common/rpc/client_handle.h"
 #include "common/runtime/pieces.h"
 
 #define HOLD_MAX        200000u      /* so many may wait */
@@ -27,7 +28,7 @@ enum hold_end {
 struct held {
     void (*wake)(struct held *w, enum hold_end why); /* it is no longer held; may be held again */
     uint64_t until_ms;                               /* loop time, at most HOLD_LONGEST_MS from now */
-    uint64_t conn_id;                                /* its client's connection to this replica; 0: none */
+    struct client_handle handle;                     /* of its client, if that is connected to this replica */
     size_t bytes;                                    /* memory it takes */
     /* private */
     LIST_ENTRY(held) of_queue, of_conn, of_time;
@@ -52,6 +53,6 @@ void hold_run(struct hold *h);
 void hold_on_not_serving(struct hold *h);
 /* This process ends: tell everybody that the time is up. */
 void hold_end_all(struct hold *h);
-void hold_on_close(struct hold *h, uint64_t conn_id);
+void hold_on_close(struct hold *h, uint64_t handle_id);
 
 #endif

@@ -279,7 +279,7 @@ static void harvest(struct pull *p, struct bounds b, uint64_t until)
                                   .from = (uint64_t)p->offset,
                                   .end = until,
                                   .count_max = p->count_max,
-                                  .conn_id = p->held.conn_id,
+                                  .handle = p->held.handle,
                                   .client = pending_client(p->request),
                                   .pull_bytes = p->held.bytes,
                                   .done = on_harvested,
@@ -482,7 +482,7 @@ void pull_start(const struct request *req, const struct pull_order *o)
     p->group = copy_name(p->names + o->topic.len + 1, o->group);
     p->held = (struct held){.wake = on_wake,
                             .until_ms = loop_now_ms(f->loop) + o->hold_ms,
-                            .conn_id = p->request->relayed_here ? 0 : p->request->reply.conn_id,
+                            .handle = p->request->handle,
                             .bytes = size + filter_size(p->filter) + p->request->frame_len};
     if (o->lacks_offset && guess_was_corrected(p))
         return;

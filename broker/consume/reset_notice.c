@@ -106,7 +106,7 @@ static void tell_members(const struct reset *r, struct clients *table, const str
         if (table == r->remote)
             remote_members_tell(r->f, str_of(r->group), c, &out, offsets);
         else
-            push_oneway(r->f->pushes, c->conn_id, &out, offsets);
+            push_oneway(r->f->pushes, &c->handle, &out, offsets);
     }
     walk_end(&walk);
     buf_unref(body);

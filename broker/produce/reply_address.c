@@ -62,7 +62,7 @@ const struct client *reply_address_find(const struct front *f, struct str proper
 {
     const struct client *client = clients_producer(f->clients, reply_address_client(properties));
     struct str wanted = binding_of(message_property(properties, PROP_REPLY_TO_CLIENT));
-    const char *user = client && wanted.len > 0 ? admission_user_of(f->admission, client->conn_id) : NULL;
+    const char *user = client && wanted.len > 0 ? admission_user_of(f->admission, client->handle.id) : NULL;
     char binding[BINDING_CHARS + 1];
     return !user || str_eq(wanted, binding_for(str_of(user), binding)) ? client : NULL;
 }

@@ -123,7 +123,7 @@ void reply_push(const struct front *f, const struct reply_to *responder, struct 
     write_header(&out, producer_group, reply, &texts);
     const struct client *requester = reply_address_find(f, reply->properties);
     if (requester)
-        push_call(f->pushes, requester->conn_id, &out, reply->body, CONFIRM_MS, on_confirmation, d);
+        push_call(f->pushes, &requester->handle, &out, reply->body, CONFIRM_MS, on_confirmation, d);
     else
         around_ask(f, &out, reply->body, REPLICA_MS, on_replica_response, d);
 }
@@ -154,6 +154,6 @@ void reply_push_for_leader(struct request *req)
     remoting_request(&out, REMOTING_JSON, PUSH_REPLY_MESSAGE_TO_CLIENT, 0, false);
     out.field_count = cmd->field_count;
     memcpy(out.fields, cmd->fields, cmd->field_count * sizeof cmd->fields[0]);
-    push_call(f->pushes, requester->conn_id, &out, cmd->body, CONFIRM_MS, tell_leader,
+    push_call(f->pushes, &requester->handle, &out, cmd->body, CONFIRM_MS, tell_leader,
               mem_copy(&req->reply, sizeof req->reply));
 }

@@ -17,7 +17,7 @@
 static bool read_client(struct request *req, struct str id, struct client *who)
 {
     *who = (struct client){.full_id = id,
-                           .conn_id = req->reply.conn_id,
+                           .handle = req->handle,
                            .language = req->cmd->language,
                            .version = req->cmd->version,
                            .addr = req->client};
@@ -180,7 +180,7 @@ void handle_heartbeat(struct request *req)
 void handle_watch_leader(struct request *req)
 {
     const struct front *f = req->user;
-    watchers_add(f->watchers, &req->reply, f->settings->broker_name);
+    watchers_add(f->watchers, req, f->settings->broker_name);
 }
 
 void handle_unregister(struct request *req)

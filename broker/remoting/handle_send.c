@@ -328,7 +328,7 @@ static bool begin(struct request *req, struct send_header *h, struct message *m)
                           .reconsume_times = h->reconsume_times,
                           .born_ms = (uint64_t)h->born_ms,
                           .store_ms = clock_wall_ms(),
-                          .born = req->client,
+                          .born = addr_v4(&req->client),
                           .store = f->store_host,
                           .topic = h->topic};
     return true;

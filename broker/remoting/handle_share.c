@@ -124,7 +124,7 @@ static bool find_seats(const struct request *req, const struct client_group *g, 
             continue;
         claimed += claim->held_count;
         q->seats = mem_grow(q->seats, q->seat_count, &cap, sizeof *q->seats);
-        q->seats[q->seat_count++] = (struct sharing_seat){member->id, member->conn_id, claims, claim, false};
+        q->seats[q->seat_count++] = (struct sharing_seat){member->id, &member->handle, claims, claim, false};
     }
     walk_end(&walk);
     if (!asker || !all_sticky || claimed > CLAIMED_QUEUES_MAX || q->seat_count == 0)
@@ -222,7 +222,7 @@ static int share_out(const struct request *req, const struct client_group *g, st
     }
     for (uint32_t i = 0; i < q.seat_count; i++)
         if (q.seats[i].to_call)
-            clients_tell_one(f->clients, g, q.seats[i].conn_id);
+            clients_tell_one(f->clients, g, q.seats[i].handle);
     free(q.seats);
     free(q.holds);
     json_free(doc);

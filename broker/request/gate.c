@@ -58,6 +58,8 @@ static void handle_again(struct pending *p)
     /* The request may end, and it with it, while its handler reads it. */
     struct buf *frame = buf_ref(p->frame);
     struct request req = {.frame = {(const char *)frame->data, frame->len},
+                          .handle = p->handle,
+                          .identity = p->identity,
                           .client = p->client,
                           .reply = p->reply,
                           .repeated = p->repeated,
@@ -185,7 +187,7 @@ static struct pending *arrive(struct gate *g, const struct request *req, uint32_
     p->deadline_ms = loop_now_ms(g->opts.loop) + (uint64_t)left_ms;
     if (flags & ROW_WRITE)
         connection_join(&g->connections, p, via ? via->from : DL_NOBODY,
-                        via ? via->relay->connection : req->reply.conn_id);
+                        via ? via->relay->connection : req->handle.id);
     if (flags & ROW_SEND && !p->reply.oneway)
         connection_begin_chain(&g->connections, p,
                                (uint32_t)req->cmd->flag >> REMOTING_CHAIN_SHIFT & REMOTING_CHAIN_MAX);
@@ -194,6 +196,7 @@ static struct pending *arrive(struct gate *g, const struct request *req, uint32_
 
 void gate_run(struct gate *g, struct request *req, const struct dispatch_row *row)
 {
+    ENSURE(req->identity.admitted);
     if (req->kept) {
         handle(req->kept, req, row);
         return;
@@ -234,7 +237,9 @@ static void send_by_relay(void *arg, uint64_t ticket, struct buf *head, struct b
 void gate_on_relay(struct gate *g, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)
 {
     struct arrival via = {from, relay};
+    /* A replica forwards only what it has admitted. */
     struct request req = {.frame = relay->frame,
+                          .identity = {.admitted = true, .user = relay->user},
                           .client = relay->client,
                           .reply = {.send = send_by_relay, .arg = g, .conn_id = ticket, .forwarded = true},
                           .repeated = relay->repeated,
@@ -253,9 +258,9 @@ void gate_set_missing(struct gate *g, const char *text)
     snprintf(g->missing, sizeof g->missing, "%s", text);
 }
 
-void gate_on_close(struct gate *g, uint64_t conn_id)
+void gate_on_close(struct gate *g, uint64_t handle_id)
 {
-    connections_close(&g->connections, conn_id);
+    connections_close(&g->connections, handle_id);
 }
 
 void gate_on_changed(struct gate *g, const struct gate_role *role)

@@ -51,7 +51,7 @@ struct gate_opts {
     struct dispatch *dispatch; /* its `run` hook calls gate_run */
     struct proposals *proposals;
     const struct clients *clients;
-    const char *(*client_id)(const struct clients *c, uint64_t conn_id); /* clients_id_of */
+    const char *(*client_id)(const struct clients *c, uint64_t handle_id); /* clients_id_of */
     /* The leader has answered a pull that we relayed. False: the client was answered otherwise. */
     bool (*may_pass_on)(struct pending *p);
     dl_peer_t self;
@@ -132,6 +132,6 @@ void gate_on_applied(struct gate *g);
 /* After dl_node_turn_end: what was proposed in this turn is in the log. */
 void gate_on_turn_end(struct gate *g);
 /* A client's connection has closed. */
-void gate_on_close(struct gate *g, uint64_t conn_id);
+void gate_on_close(struct gate *g, uint64_t handle_id);
 
 #endif

@@ -85,11 +85,11 @@ static int relay(struct pending *p)
     struct dl_relay r = {
         .term = g->role.term,
         .client = p->client,
-        .connection = p->reply.conn_id,
+        .user = p->identity.user,
+        .connection = p->handle.id,
         .left_ms = p->deadline_ms > now_ms ? (uint32_t)(p->deadline_ms - now_ms) : 0,
         .repeated = p->repeated,
-        .client_id =
-            str_of(p->flags & ROW_LONG ? g->opts.client_id(g->opts.clients, p->reply.conn_id) : NULL),
+        .client_id = str_of(p->flags & ROW_LONG ? g->opts.client_id(g->opts.clients, p->handle.id) : NULL),
         .frame = {(const char *)p->frame->data, p->frame->len},
     };
     uint32_t timeout_ms = p->flags & ROW_LONG ? RELAY_LONG_MS : r.left_ms + RELAY_SPARE_MS;

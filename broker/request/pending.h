@@ -47,9 +47,11 @@ struct pending {
     struct turn turn;          /* writes */
     TAILQ_ENTRY(pending) link; /* WAITING; RELAYED, if the leader may hold it; PROPOSED, if EARLY_WANTED */
     struct gate *gate;
-    void *user;            /* for its handler, as in struct request */
-    struct reply_to reply; /* for its handler: how to answer */
-    struct sockaddr_in client;
+    void *user;                  /* for its handler, as in struct request */
+    struct reply_to reply;       /* for its handler: how to answer */
+    struct client_handle handle; /* These three are as in struct request. */
+    struct request_identity identity;
+    union addr client;
     char *client_id;               /* of a pull that was relayed here, if its sender knows it */
     struct connection *connection; /* of the client; writes only */
     pending_fn done;               /* PROPOSED */
@@ -79,10 +81,7 @@ void pending_keep_frame(struct pending *p, const struct request *req);
 /* The entry was not stored: have a frame again. */
 void pending_remake_frame(struct pending *p);
 /* A number for the client's connection, to whichever replica that goes: piecework.client. */
-static inline uint64_t pending_client(const struct pending *p)
-{
-    return (uint64_t)p->client.sin_addr.s_addr << 16 | p->client.sin_port;
-}
+uint64_t pending_client(const struct pending *p);
 /* Body of the kept frame. */
 static inline struct str pending_body(const struct pending *p)
 {

@@ -49,13 +49,14 @@ struct routing {
 static void on_door_open(struct conn *conn)
 {
     const struct door *door = conn_user(conn);
-    admission_on_open(door->admission, conn);
+    admission_on_open(door->admission, client_handle_of_conn(conn_loop(conn), conn_id(conn)),
+                      conn_peer_address(conn));
 }
 
 static void on_door_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
     const struct door *door = conn_user(conn);
-    (void)dispatch_frame(door->dispatch, conn, NULL, frame, len); /* a bad frame has closed conn */
+    (void)dispatch_frame(door->dispatch, conn, frame, len); /* a bad frame has closed conn */
 }
 
 static void on_door_close(struct conn *conn, int why)

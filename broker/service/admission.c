@@ -18,9 +18,10 @@
 #define QUESTIONS_PER_STALE 5u         /* to the leader within aclStaleMs, so that some may fail */
 #define PRODUCERS_TRIED_MAX 64u
 
-/* A client's connection. */
+/* A client that a listener has reported. */
 struct guest {
-    uint64_t conn_id;
+    struct client_handle handle;
+    union addr peer;
     char user[ACCOUNT_NAME_MAX + 1]; /* who has signed the last heartbeat that passed ... */
     uint64_t edition;                /* ... and the edition of the accounts then */
     struct {
@@ -31,7 +32,7 @@ struct guest {
     struct {
         struct buf *frame; /* NULL: no request waits */
         struct dispatch *dispatch;
-        struct reply_to reply;
+        struct request request;
         uint64_t came_us, until_ms;
         TAILQ_ENTRY(guest) link;
     } waiting;
@@ -52,10 +53,10 @@ struct admission {
     struct remoting_cmd scratch;
 };
 
-static struct guest *find_guest(const struct admission *a, uint64_t conn_id)
+static struct guest *find_guest(const struct admission *a, uint64_t handle_id)
 {
     struct guest *g;
-    HASH_FIND(hh, a->guests, &conn_id, sizeof conn_id, g);
+    HASH_FIND(hh, a->guests, &handle_id, sizeof handle_id, g);
     return g;
 }
 
@@ -70,13 +71,14 @@ static void end_strangeness(struct admission *a, struct guest *g)
 
 static void evict(struct admission *a, struct guest *g, const char *why)
 {
-    struct conn *conn = conn_by_id(a->f->loop, g->conn_id);
     end_strangeness(a, g);
-    if (!conn)
+    if (!client_handle_is_open(&g->handle))
         return;
-    LOG_WARN_EVERY(1000, "connection without a user closed", "peer=%s cause=\"%s\"", conn_peer(conn), why);
+    char peer[ADDR_TEXT_MAX];
+    addr_text(&g->peer, peer);
+    LOG_WARN_EVERY(1000, "connection without a user closed", "peer=%s cause=\"%s\"", peer, why);
     metric_add(&a->f->counters->strangers_closed, 1);
-    conn_close_after_write(conn);
+    client_handle_close(&g->handle);
 }
 
 static void on_eviction(void *arg)
@@ -100,13 +102,14 @@ static void charge_stranger(struct admission *a, struct guest *g, size_t frame_l
         evict(a, g, "too many requests without a valid signature");
 }
 
-void admission_on_open(struct admission *a, const struct conn *conn)
+void admission_on_open(struct admission *a, struct client_handle handle, const union addr *peer)
 {
     if (!a)
         return;
     struct guest *g = mem_new(1, sizeof *g);
-    g->conn_id = conn_id(conn);
-    HASH_ADD(hh, a->guests, conn_id, sizeof g->conn_id, g);
+    g->handle = handle;
+    g->peer = *peer;
+    HASH_ADD(hh, a->guests, handle.id, sizeof g->handle.id, g);
     if (!a->enforces)
         return;
     if (TAILQ_EMPTY(&a->strangers))
@@ -133,11 +136,13 @@ static struct buf *end_waiting(struct admission *a, struct guest *g)
 static void resume(struct admission *a, struct guest *g)
 {
     struct buf *frame = end_waiting(a, g);
-    struct conn *conn = conn_by_id(a->f->loop, g->conn_id);
-    if (conn) {
-        conn_pause(conn, false);
+    if (client_handle_is_open(&g->handle)) {
+        struct request req = g->waiting.request;
+        req.frame.p = (const char *)frame->data;
+        client_handle_pause(&g->handle, false);
         a->resumed = g;
-        (void)dispatch_frame(g->waiting.dispatch, conn, &g->waiting.reply, frame->data, frame->len);
+        int rc = dispatch_request(g->waiting.dispatch, &req);
+        ENSURE(rc == 0); /* it was read before */
         a->resumed = NULL;
     }
     buf_unref(frame);
@@ -186,14 +191,14 @@ static bool begin_to_wait(struct admission *a, struct guest *g, struct dispatch 
         return false;
     g->waiting.frame = buf_copy(req->frame.p, req->frame.len);
     g->waiting.dispatch = d;
-    g->waiting.reply = req->reply;
+    g->waiting.request = *req;
     g->waiting.came_us = clock_mono_us();
     g->waiting.until_ms = until_ms;
     a->waiting_bytes += req->frame.len;
     if (TAILQ_EMPTY(&a->waiting))
         timer_start(&a->retry, 0);
     TAILQ_INSERT_TAIL(&a->waiting, g, waiting.link);
-    conn_pause(req->conn, true);
+    client_handle_pause(&g->handle, true);
     return true;
 }
 
@@ -263,23 +268,26 @@ static void turn_away(struct admission *a, const struct request *req, const stru
 
 /* A member that has lost its rights must not keep its queues from the others until it is taken for dead. If no account
  * has changed, the client has only asked for something new, and stays what it was. */
-static void note_heartbeat(struct admission *a, struct guest *g, const struct access_verdict *v, bool passes)
+static void note_heartbeat(struct admission *a, struct guest *g, struct str user, bool passes)
 {
     if (passes) {
-        ENSURE(str_copy(str_of(v->user ? account_name(v->user) : ""), g->user, sizeof g->user));
+        ENSURE(str_copy(user, g->user, sizeof g->user));
         g->edition = a->edition;
     } else if (g->edition != a->edition) {
-        clients_on_close(a->f->clients, g->conn_id);
+        clients_on_close(a->f->clients, g->handle.id);
     }
 }
 
 static bool admit(void *arg, struct dispatch *d, struct request *req, const struct dispatch_row *row)
 {
     struct admission *a = arg;
-    struct guest *g = find_guest(a, conn_id(req->conn));
-    const union addr *peer = conn_peer_address(req->conn);
+    struct guest *g = find_guest(a, req->handle.id);
+    if (!g) {
+        reply_code(&req->reply, RC_NO_PERMISSION, "the request comes from no client that this broker knows");
+        return false;
+    }
+    const union addr *peer = &g->peer;
     struct access_verdict v;
-    ENSURE(g); /* admission_on_open has made it */
     note_changes(a);
     judge_request(a->judge, req->cmd, peer, &v);
     if (v.finding == FOUND_ALLOWED || v.finding == FOUND_FORBIDDEN)
@@ -288,8 +296,9 @@ static bool admit(void *arg, struct dispatch *d, struct request *req, const stru
     if (!a->enforces || is_final(a, req->cmd, &v)) {
         tell_audit(a, req, row->name, &v);
         passes = carry_out(a, req, peer, &v);
+        req->identity.user = str_of(v.user ? account_name(v.user) : "");
         if (req->cmd->code == HEART_BEAT)
-            note_heartbeat(a, g, &v, passes);
+            note_heartbeat(a, g, req->identity.user, passes);
     } else if (begin_to_wait(a, g, d, req)) {
         return false;
     } else {
@@ -318,15 +327,10 @@ void admission_guard(const struct front *f, struct dispatch *d)
 /* Its signature is checked again: the replica that relayed it may be one that lets everything pass. */
 static bool judge_kept(struct admission *a, struct pending *p, const struct message *m)
 {
-    struct request req = {.cmd = &a->scratch,
-                          .conn = p->relayed_here ? NULL : conn_by_id(a->f->loop, p->reply.conn_id),
-                          .client = p->client,
-                          .reply = p->reply};
-    /* Another replica tells us only an IPv4 address of its client; in the place of an IPv6 one stands 0.0.0.0. */
-    union addr told = {.v4 = p->client};
-    const union addr *peer = req.conn                       ? conn_peer_address(req.conn)
-                             : told.v4.sin_addr.s_addr != 0 ? &told
-                                                            : NULL;
+    struct request req = {.cmd = &a->scratch, .handle = p->handle, .client = p->client, .reply = p->reply};
+    /* A replica of an older release forwards 0.0.0.0 in the place of an IPv6 address. */
+    bool is_known = p->client.any.sa_family == AF_INET6 || p->client.v4.sin_addr.s_addr != 0;
+    const union addr *peer = is_known ? &p->client : NULL;
     struct access_verdict v;
     struct err err;
     ENSURE(remoting_decode(p->frame->data, p->frame->len, &a->scratch, &err) == 0); /* it was read before */
@@ -353,29 +357,31 @@ bool admission_allows_still(struct admission *a, struct pending *p)
     return a->changed_us < p->began_us || judge_kept(a, p, NULL);
 }
 
-static bool may_send_to(struct admission *a, const struct conn *conn, struct str topic)
+static bool may_send_to(struct admission *a, const struct client_handle *member, struct str topic)
 {
-    const struct guest *g = find_guest(a, conn_id(conn));
-    return g && judge_allows_user(a->judge, str_of(g->user), conn_peer_address(conn),
+    const struct guest *g = find_guest(a, member->id);
+    return g && judge_allows_user(a->judge, str_of(g->user), &g->peer,
                                   &(struct need){RESOURCE_TOPIC, topic, ACTION_PUB, true});
 }
 
-struct conn *admission_next_producer(const struct front *f, const struct client_group *g, struct str topic)
+const struct client_handle *admission_next_producer(const struct front *f, const struct client_group *g,
+                                                    struct str topic)
 {
     struct admission *a = f->admission;
     for (uint32_t n = 0; n < PRODUCERS_TRIED_MAX; n++) {
-        struct conn *conn = conn_by_id(f->loop, clients_next_member(g)->conn_id);
-        if (!a || !a->enforces || (conn && may_send_to(a, conn, topic)))
-            return conn;
+        const struct client_handle *member = &clients_next_member(g)->handle;
+        bool is_open = client_handle_is_open(member);
+        if (!a || !a->enforces || (is_open && may_send_to(a, member, topic)))
+            return is_open ? member : NULL;
     }
     return NULL;
 }
 
-const char *admission_user_of(const struct admission *a, uint64_t conn_id)
+const char *admission_user_of(const struct admission *a, uint64_t handle_id)
 {
     if (!a || !a->enforces)
         return NULL;
-    const struct guest *g = find_guest(a, conn_id);
+    const struct guest *g = find_guest(a, handle_id);
     return !g ? "" : g->user[0] != '\0' ? g->user : NULL;
 }
 
@@ -388,9 +394,9 @@ bool admission_verdict(struct admission *a, const struct remoting_cmd *cmd, cons
 
 /* ---- life ---- */
 
-void admission_on_close(struct admission *a, uint64_t conn_id)
+void admission_on_close(struct admission *a, uint64_t handle_id)
 {
-    struct guest *g = a ? find_guest(a, conn_id) : NULL;
+    struct guest *g = a ? find_guest(a, handle_id) : NULL;
     if (!g)
         return;
     end_strangeness(a, g);
@@ -437,7 +443,7 @@ struct admission *admission_new(const struct front *f)
 void admission_stop(struct admission *a)
 {
     for (struct guest *g; a && (g = TAILQ_FIRST(&a->waiting));) {
-        reply_code(&g->waiting.reply, RC_SERVICE_NOT_AVAILABLE, "this broker ends");
+        reply_code(&g->waiting.request.reply, RC_SERVICE_NOT_AVAILABLE, "this broker ends");
         buf_unref(end_waiting(a, g));
     }
 }
@@ -447,7 +453,7 @@ void admission_free(struct admission *a)
     if (!a)
         return;
     while (a->guests)
-        admission_on_close(a, a->guests->conn_id);
+        admission_on_close(a, a->guests->handle.id);
     timer_release(&a->retry);
     timer_release(&a->eviction);
     remoting_release(&a->scratch);

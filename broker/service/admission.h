@@ -29,11 +29,11 @@ struct admission *admission_new(const struct front *f);
 void admission_stop(struct admission *a);
 void admission_free(struct admission *a);
 
-/* Judge all requests that come to this table over connections, whose opening and closing must be told, too.
- * An open broker only tells the audit trail of them. */
+/* Judge all requests that come to this table and are not admitted yet. Every listener must report its clients' opening
+ * and closing: a request without such a client is refused. An open broker only tells the audit trail of them. */
 void admission_guard(const struct front *f, struct dispatch *d);
-void admission_on_open(struct admission *a, const struct conn *conn);
-void admission_on_close(struct admission *a, uint64_t conn_id);
+void admission_on_open(struct admission *a, struct client_handle handle, const union addr *peer);
+void admission_on_close(struct admission *a, uint64_t handle_id);
 
 /* ---- what cannot be judged when the request comes ---- */
 
@@ -42,12 +42,13 @@ void admission_on_close(struct admission *a, uint64_t conn_id);
 bool admission_allows_message(struct admission *a, struct pending *p, const struct message *m);
 /* The pull is about to be given messages, and its user may have lost the right while it was held. False as above. */
 bool admission_allows_still(struct admission *a, struct pending *p);
-/* The connection of the producer to be asked next about a transaction of `topic`, or NULL. The question holds the
+/* The handle of the producer to be asked next about a transaction of `topic`, or NULL. The question holds the
  * message, and any user can join any producer group, so only members are chosen that may send to the topic. */
-struct conn *admission_next_producer(const struct front *f, const struct client_group *g, struct str topic);
+const struct client_handle *admission_next_producer(const struct front *f, const struct client_group *g,
+                                                    struct str topic);
 /* Returns the user who has signed the last heartbeat on this connection, or "" if it has closed. Returns NULL if the
  * connection needs no user, because rules are not enforced or its address is trusted. */
-const char *admission_user_of(const struct admission *a, uint64_t conn_id);
+const char *admission_user_of(const struct admission *a, uint64_t handle_id);
 
 /* The verdict on a request that has come to a nameserver, which enforces and records it. `a` is not NULL. False: the
  * table may be too old for this verdict. */

@@ -30,7 +30,7 @@ void audit_leading(const struct front *f, dl_term_t term)
 static void put_cause(struct jw *w, const struct pending *request)
 {
     char from[ADDR_TEXT_MAX];
-    addr_text(&(union addr){.v4 = request->client}, from);
+    addr_text(&request->client, from);
     jw_put_i64(w, "code", request->reply.code);
     jw_put_cstr(w, "from", from);
     struct remoting_cmd cmd = {0};

@@ -6,13 +6,12 @@
 #include "common/protocol/codes.h"
 
 struct watcher {
-    uint64_t conn_id;        /* key */
-    enum remoting_form form; /* in which it has asked */
+    struct client_handle handle; /* Its id is the key. */
+    enum remoting_form form;     /* in which it has asked */
     UT_hash_handle hh;
 };
 
 struct watchers {
-    struct loop *loop;
     dl_peer_t self;
     dl_term_t term; /* of the leader; 0: none is known */
     bool leads;
@@ -32,10 +31,9 @@ static void tell_one(const struct watchers *w, const struct watcher *one)
     struct remoting_out out;
     remoting_request(&out, one->form, LEADER_CHANGED, 0, true);
     put_news(w, &out);
-    struct conn *conn = conn_by_id(w->loop, one->conn_id);
     struct buf *frame;
-    if (conn && remoting_encode(&out, NULL, 0, &frame) == 0)
-        conn_write_buf(conn, frame);
+    if (remoting_encode(&out, NULL, 0, &frame) == 0)
+        client_handle_notify(&one->handle, frame);
 }
 
 static void tell_some(void *arg)
@@ -58,20 +56,21 @@ void watchers_on_changed(struct watchers *w, const struct gate_role *role)
     timer_start(&w->tell, 0);
 }
 
-static struct watcher *find(const struct watchers *w, uint64_t conn_id)
+static struct watcher *find(const struct watchers *w, uint64_t handle_id)
 {
     struct watcher *one;
-    HASH_FIND(hh, w->all, &conn_id, sizeof conn_id, one);
+    HASH_FIND(hh, w->all, &handle_id, sizeof handle_id, one);
     return one;
 }
 
-void watchers_add(struct watchers *w, const struct reply_to *asker, const char *broker_name)
+void watchers_add(struct watchers *w, const struct request *req, const char *broker_name)
 {
-    if (!find(w, asker->conn_id)) {
+    const struct reply_to *asker = &req->reply;
+    if (!find(w, req->handle.id)) {
         struct watcher *one = mem_new(1, sizeof *one);
-        one->conn_id = asker->conn_id;
+        one->handle = req->handle;
         one->form = asker->form;
-        HASH_ADD(hh, w->all, conn_id, sizeof one->conn_id, one);
+        HASH_ADD(hh, w->all, handle.id, sizeof one->handle.id, one);
     }
     struct remoting_out out;
     reply_begin(asker, &out, RC_SUCCESS, (struct str){NULL, 0});
@@ -80,9 +79,9 @@ void watchers_add(struct watchers *w, const struct reply_to *asker, const char *
     reply_out(asker, &out, NULL);
 }
 
-void watchers_on_close(struct watchers *w, uint64_t conn_id)
+void watchers_on_close(struct watchers *w, uint64_t handle_id)
 {
-    struct watcher *one = find(w, conn_id);
+    struct watcher *one = find(w, handle_id);
     if (!one)
         return;
     if (w->next == one)
@@ -94,7 +93,6 @@ void watchers_on_close(struct watchers *w, uint64_t conn_id)
 struct watchers *watchers_new(struct loop *loop, dl_peer_t self)
 {
     struct watchers *w = mem_new(1, sizeof *w);
-    w->loop = loop;
     w->self = self;
     timer_init(&w->tell, loop, tell_some, w);
     return w;
@@ -103,7 +101,7 @@ struct watchers *watchers_new(struct loop *loop, dl_peer_t self)
 void watchers_free(struct watchers *w)
 {
     while (w->all)
-        watchers_on_close(w, w->all->conn_id);
+        watchers_on_close(w, w->all->handle.id);
     timer_release(&w->tell);
     free(w);
 }

@@ -172,7 +172,7 @@ static void on_stage_done(struct job *job)
         enter(b, BACKUP_WAITING);
     } else if (b->stage == BACKUP_EXPORTED) {
         complete(b);
-        b->export.conn_id = 0;
+        b->export.client = (struct client_handle){0};
         reply_ok(&b->export.done_reply);
     } else if (b->is_export) {
         b->export.view.ready = true;
@@ -194,7 +194,7 @@ static void submit(struct backup *b, void (*run)(struct job *job), void (*done)(
 
 static bool client_is_gone(const struct backup *b, struct err *err)
 {
-    if (!b->is_export || (conn_by_id(b->opts.loop, b->export.conn_id) &&
+    if (!b->is_export || (client_handle_is_open(&b->export.client) &&
                           loop_now_ms(b->opts.loop) < b->export.used_ms + SILENT_MS))
         return false;
     err_set(err, ERR_CLOSED, "the client has gone, or has asked for nothing in %u s", SILENT_MS / 1000);
@@ -310,13 +310,13 @@ int backup_begin_named(struct backup *b, const struct front *f, struct str name,
     return 0;
 }
 
-int backup_begin_export(struct backup *b, const struct front *f, uint64_t conn_id, uint32_t wait_ms,
-                        uint64_t bytes_per_s, struct err *err)
+int backup_begin_export(struct backup *b, const struct front *f, const struct client_handle *client,
+                        uint32_t wait_ms, uint64_t bytes_per_s, struct err *err)
 {
     int rc = begin(b, f, true, wait_ms, bytes_per_s, err);
     if (rc != 0)
         return rc;
-    b->export.conn_id = conn_id;
+    b->export.client = *client;
     b->export.used_ms = loop_now_ms(b->opts.loop);
     return 0;
 }

@@ -54,8 +54,8 @@ struct backup {
         struct backup_view view;
     } named;
     struct {
-        uint64_t conn_id; /* of the newest; 0: none */
-        uint64_t used_ms; /* when its client last asked, by the loop's clock */
+        struct client_handle client; /* of the newest; all zeros: none */
+        uint64_t used_ms;            /* when its client last asked, by the loop's clock */
         char dir[FILES_PATH_MAX];
         struct backup_view view;
         struct buf *manifest; /* both while BACKUP_EXPORTING */
@@ -88,8 +88,8 @@ void backup_release(struct backup *b);
 /* Both: the backup fails unless this replica is up to date within wait_ms. ERR_BUSY: another one is under way. */
 int backup_begin_named(struct backup *b, const struct front *f, struct str name, uint32_t wait_ms,
                        struct err *err) MUSTCHECK;
-int backup_begin_export(struct backup *b, const struct front *f, uint64_t conn_id, uint32_t wait_ms,
-                        uint64_t bytes_per_s, struct err *err) MUSTCHECK;
+int backup_begin_export(struct backup *b, const struct front *f, const struct client_handle *client,
+                        uint32_t wait_ms, uint64_t bytes_per_s, struct err *err) MUSTCHECK;
 /* In BACKUP_EXPORTING: the client has stored it. It is answered when that is recorded and the export is removed. */
 void backup_end_export(struct backup *b, const struct reply_to *reply);
 

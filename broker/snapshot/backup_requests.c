@@ -154,12 +154,12 @@ static int answer_export(struct backup *b, struct request *req, struct err *err)
         uint32_t wait_ms = 0;
         int rc = read_wait(req->cmd, &wait_ms, err);
         if (rc == 0)
-            rc = backup_begin_export(b, req->user, req->reply.conn_id, wait_ms, export_rate(req->user), err);
+            rc = backup_begin_export(b, req->user, &req->handle, wait_ms, export_rate(req->user), err);
         if (rc != 0)
             return rc;
     }
     /* Only the request that begins an export is audited, so only its connection may read the export. */
-    if (b->export.conn_id != req->reply.conn_id || b->stopped)
+    if (b->export.client.id != req->handle.id || b->stopped)
         return err_set(err, ERR_NOT_FOUND, "this connection has no backup under way");
     b->export.used_ms = loop_now_ms(b->opts.loop);
     if (str_is(step, "begin") || str_is(step, "status"))

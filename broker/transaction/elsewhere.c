@@ -146,10 +146,10 @@ static void note_all(struct elsewhere *e, dl_peer_t replica, struct str names)
 static void pass_on(const struct front *f, const struct remoting_cmd *cmd, struct str frame)
 {
     const struct client_group *g = clients_group(f->clients, CLIENT_PRODUCER, remoting_str(cmd, PRODUCER));
-    struct conn *conn = g ? admission_next_producer(f, g, remoting_str(cmd, "topic")) : NULL;
+    const struct client_handle *member = g ? admission_next_producer(f, g, remoting_str(cmd, "topic")) : NULL;
     /* Who does not read must not be cut off for questions. */
-    if (conn && conn_waiting_bytes(conn) <= (uint64_t)f->settings->conn_out_max_bytes / 2)
-        conn_write_buf(conn, buf_copy(frame.p, frame.len));
+    if (member && client_handle_backlog(member) <= (uint64_t)f->settings->conn_out_max_bytes / 2)
+        client_handle_notify(member, buf_copy(frame.p, frame.len));
 }
 
 bool elsewhere_take(struct elsewhere *e, dl_peer_t from, const struct remoting_cmd *cmd, struct str frame)

@@ -22,7 +22,7 @@ struct question {
 };
 
 struct asked {
-    uint64_t conn_id;
+    uint64_t handle_id;
     LIST_HEAD(, question) unanswered;
     uint32_t unanswered_count;
     uint64_t heard_ms;   /* it was asked for the first time, or has answered */
@@ -43,10 +43,10 @@ struct questions {
     struct last *answers; /* the oldest first */
 };
 
-static struct asked *find(const struct questions *q, uint64_t conn_id)
+static struct asked *find(const struct questions *q, uint64_t handle_id)
 {
     struct asked *a;
-    HASH_FIND(hh, q->producers, &conn_id, sizeof conn_id, a);
+    HASH_FIND(hh, q->producers, &handle_id, sizeof handle_id, a);
     return a;
 }
 
@@ -64,13 +64,13 @@ static void forget_all(struct questions *q, struct asked *a)
         forget(q, LIST_FIRST(&a->unanswered));
 }
 
-bool questions_ask(struct questions *q, uint64_t conn_id, uint64_t position, uint64_t now_ms)
+bool questions_ask(struct questions *q, uint64_t handle_id, uint64_t position, uint64_t now_ms)
 {
-    struct asked *a = find(q, conn_id);
+    struct asked *a = find(q, handle_id);
     if (!a) {
         a = mem_new(1, sizeof *a);
-        a->conn_id = conn_id;
-        HASH_ADD(hh, q->producers, conn_id, sizeof a->conn_id, a);
+        a->handle_id = handle_id;
+        HASH_ADD(hh, q->producers, handle_id, sizeof a->handle_id, a);
     }
     if (now_ms > a->heard_ms + QUESTIONS_LOST_MS)
         forget_all(q, a);
@@ -86,9 +86,9 @@ bool questions_ask(struct questions *q, uint64_t conn_id, uint64_t position, uin
     return true;
 }
 
-uint64_t questions_put_off(struct questions *q, uint64_t conn_id, uint64_t now_ms)
+uint64_t questions_put_off(struct questions *q, uint64_t handle_id, uint64_t now_ms)
 {
-    struct asked *a = find(q, conn_id);
+    struct asked *a = find(q, handle_id);
     uint64_t soonest_us = (now_ms + PUT_OFF_MS) * 1000;
     if (!a)
         return PUT_OFF_MS;
@@ -112,9 +112,9 @@ void questions_answered(struct questions *q, uint64_t position, uint64_t now_ms)
     forget(q, one);
 }
 
-void questions_on_close(struct questions *q, uint64_t conn_id)
+void questions_on_close(struct questions *q, uint64_t handle_id)
 {
-    struct asked *a = find(q, conn_id);
+    struct asked *a = find(q, handle_id);
     if (a) {
         forget_all(q, a);
         HASH_DEL(q->producers, a);
@@ -164,7 +164,7 @@ struct questions *questions_new(void)
 void questions_free(struct questions *q)
 {
     while (q->producers)
-        questions_on_close(q, q->producers->conn_id);
+        questions_on_close(q, q->producers->handle_id);
     while (q->answers)
         forget_last(q, q->answers);
     free(q);

@@ -26,14 +26,14 @@ void questions_free(struct questions *q);
 
 /* now_ms: loop time. May the producer behind this connection be asked about one more half message, the one at this
  * position? Then that is noted. */
-bool questions_ask(struct questions *q, uint64_t conn_id, uint64_t position, uint64_t now_ms);
+bool questions_ask(struct questions *q, uint64_t handle_id, uint64_t position, uint64_t now_ms);
 /* It may not: after how many ms to try again. The next one is told a little more, so that 100,000 do not come back at
  * once. */
-uint64_t questions_put_off(struct questions *q, uint64_t conn_id, uint64_t now_ms);
+uint64_t questions_put_off(struct questions *q, uint64_t handle_id, uint64_t now_ms);
 /* A producer has answered, whatever it said. The position tells which one it was: after a change of leader clients
  * answer over their connection to the old one. */
 void questions_answered(struct questions *q, uint64_t position, uint64_t now_ms);
-void questions_on_close(struct questions *q, uint64_t conn_id);
+void questions_on_close(struct questions *q, uint64_t handle_id);
 
 /* What producers say that leaves a transaction undecided. */
 enum last_answer {

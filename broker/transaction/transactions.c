@@ -95,37 +95,36 @@ static uint64_t absent_ms(const struct checks *c, const struct half *h, uint64_t
 }
 
 /* A new leader may have much to ask at once. Who does not read it so fast must not be cut off for that. */
-static bool is_busy(const struct front *f, uint64_t whom, const struct half *h)
+static bool is_busy(const struct front *f, const struct client_handle *whom, const struct half *h)
 {
-    const struct conn *conn = conn_by_id(f->loop, whom);
-    return (conn && conn_waiting_bytes(conn) > (uint64_t)f->settings->conn_out_max_bytes / 2) ||
-           !questions_ask(f->questions, whom, h->position, loop_now_ms(f->loop));
+    return client_handle_backlog(whom) > (uint64_t)f->settings->conn_out_max_bytes / 2 ||
+           !questions_ask(f->questions, whom->id, h->position, loop_now_ms(f->loop));
 }
 
-/* The connection of a member, or else the replica to which one is connected; 0: nobody is there. */
-static uint64_t whom_to_ask(const struct front *f, const struct half *h, const uint8_t *bytes)
+/* The handle of a member, or else the id of the replica to which one is connected; id 0: nobody is there. */
+static struct client_handle whom_to_ask(const struct front *f, const struct half *h, const uint8_t *bytes)
 {
     struct str group = str_of(h->group);
     struct message m = {0};
     if (f->admission && message_decode(bytes, h->size, false, &m) == 0)
         (void)unpark_message(&m);
     const struct client_group *g = clients_group(f->clients, CLIENT_PRODUCER, group);
-    const struct conn *conn = g ? admission_next_producer(f, g, m.topic) : NULL;
-    return conn ? conn_id(conn) : elsewhere_find(f->elsewhere, group);
+    const struct client_handle *member = g ? admission_next_producer(f, g, m.topic) : NULL;
+    return member ? *member : (struct client_handle){.id = elsewhere_find(f->elsewhere, group)};
 }
 
 void checks_add(struct checks *c, const struct half *h, const uint8_t *bytes, uint64_t now_ms)
 {
     const struct front *f = c->f;
-    uint64_t whom = bytes ? whom_to_ask(f, h, bytes) : 0;
-    bool busy = whom && is_busy(f, whom, h);
-    uint64_t wait_ms = busy   ? questions_put_off(f->questions, whom, loop_now_ms(f->loop))
-                       : whom ? pause_ms(f, h->checks)
-                              : absent_ms(c, h, now_ms);
+    struct client_handle nobody = {0}, whom = bytes ? whom_to_ask(f, h, bytes) : nobody;
+    bool busy = whom.id && is_busy(f, &whom, h);
+    uint64_t wait_ms = busy      ? questions_put_off(f->questions, whom.id, loop_now_ms(f->loop))
+                       : whom.id ? pause_ms(f, h->checks)
+                                 : absent_ms(c, h, now_ms);
     c->items[c->count++] = (struct check){.position = h->position,
                                           .queue_offset = h->queue_offset,
                                           .next_ms = now_ms + wait_ms,
-                                          .whom = busy ? 0 : whom,
+                                          .whom = busy ? nobody : whom,
                                           .bytes = bytes,
                                           .size = h->size,
                                           .busy = busy};
@@ -139,7 +138,7 @@ void checks_propose(struct checks *c, struct proposals *proposals, proposed_fn d
         ledgermq__command__half_check__init(&rows[i]);
         rows[i].position = c->items[i].position;
         rows[i].next_ms = c->items[i].next_ms;
-        rows[i].asked = c->items[i].whom != 0;
+        rows[i].asked = c->items[i].whom.id != 0;
         rows[i].busy = c->items[i].busy;
         list[i] = &rows[i];
     }
@@ -186,10 +185,10 @@ static void ask(const struct front *f, const struct half *h, const struct check 
     remoting_put_str(&out, "offsetMsgId", str_of(id));
     remoting_put_str(&out, "bname", str_of(f->settings->broker_name));
     struct str bytes = {(const char *)body->data, body->len};
-    if (elsewhere_is_id(c->whom))
-        elsewhere_ask(f->elsewhere, c->whom, str_of(h->group), &out, bytes);
+    if (elsewhere_is_id(c->whom.id))
+        elsewhere_ask(f->elsewhere, c->whom.id, str_of(h->group), &out, bytes);
     else
-        push_oneway(f->pushes, c->whom, &out, bytes);
+        push_oneway(f->pushes, &c->whom, &out, bytes);
     buf_unref(body);
 }
 
@@ -197,7 +196,7 @@ void checks_ask(const struct checks *c)
 {
     for (uint32_t i = 0; i < c->count; i++) {
         const struct half *h = state_half(c->f->state, c->items[i].position);
-        if (c->items[i].whom != 0 && h)
+        if (c->items[i].whom.id != 0 && h)
             ask(c->f, h, &c->items[i]);
     }
 }

@@ -15,6 +15,7 @@
 #define BROKER_FRONT_TRANSACTIONS_H
 
 #include "broker/request/propose.h"
+#include "common/rpc/client_handle.h"
 
 #define CHECKS_AT_ONCE 512u /* as many as deliver.c looks at */
 
@@ -35,8 +36,8 @@ struct checks {
     uint32_t count;
     struct check {
         uint64_t position, queue_offset, next_ms;
-        uint64_t whom;        /* a connection or a replica (elsewhere.h); 0: nobody is asked */
-        const uint8_t *bytes; /* the half message, lent until it was asked */
+        struct client_handle whom; /* a client, or the id of a replica (elsewhere.h); id 0: nobody is asked */
+        const uint8_t *bytes;      /* the half message, lent until it was asked */
         uint32_t size;
         bool busy; /* somebody is there, but has too much to answer */
     } items[CHECKS_AT_ONCE];

@@ -176,15 +176,6 @@ static void report_dropped(struct audit *a, enum audit_file file)
     forget(&n);
 }
 
-/* "ip:port" of the client, also of one that is connected to another replica. */
-static const char *peer_of(const struct request *req, char room[ADDR_TEXT_MAX])
-{
-    if (req->conn)
-        return conn_peer(req->conn);
-    addr_text(&(union addr){.v4 = req->client}, room);
-    return room;
-}
-
 static struct note note_request(struct audit *a, const struct request *req, const struct audit_judgement *j,
                                 bool is_change)
 {
@@ -198,12 +189,14 @@ static struct note note_request(struct audit *a, const struct request *req, cons
         audit_put_text(w, "user", str_of(j->user));
     else if (claimed.len > 0)
         audit_put_text(w, "claimedUser", claimed);
-    char room[ADDR_TEXT_MAX];
-    jw_put_cstr(w, "from", peer_of(req, room));
-    if (req->conn)
-        jw_put_bool(w, "tls", conn_is_tls(req->conn));
-    if (req->conn && *conn_peer_names(req->conn))
-        audit_put_text(w, "certified", str_of(conn_peer_names(req->conn)));
+    char from[ADDR_TEXT_MAX];
+    addr_text(&req->client, from);
+    jw_put_cstr(w, "from", from);
+    const char *certified = client_handle_tls_names(&req->handle);
+    if (client_handle_is_open(&req->handle))
+        jw_put_bool(w, "tls", certified != NULL);
+    if (certified && *certified)
+        audit_put_text(w, "certified", str_of(certified));
     jw_put_cstr(w, "verdict", verdicts[j->verdict]);
     if (j->why)
         audit_put_text(w, "why", str_of(j->why));
@@ -290,13 +283,6 @@ static void record_change(struct audit *a, struct request *req, const struct aud
 
 /* ---- refusals ---- */
 
-static void address_of(const struct request *req, char address[ADDR_TEXT_MAX])
-{
-    char room[ADDR_TEXT_MAX];
-    const char *peer = peer_of(req, room), *port = strrchr(peer, ':');
-    snprintf(address, ADDR_TEXT_MAX, "%.*s", port ? (int)(port - peer) : 0, peer);
-}
-
 static uint32_t hash_refusal(const struct remoting_cmd *cmd, const struct audit_judgement *j)
 {
     struct str user = remoting_str(cmd, "AccessKey"), why = str_of(j->why);
@@ -308,7 +294,8 @@ static uint32_t hash_refusal(const struct remoting_cmd *cmd, const struct audit_
 static void record_refusal(struct audit *a, const struct request *req, const struct audit_judgement *j)
 {
     struct kind fresh = {.hash = hash_refusal(req->cmd, j)};
-    address_of(req, fresh.address);
+    addr_text(&req->client, fresh.address);
+    *strrchr(fresh.address, ':') = '\0'; /* The port does not count. */
     keep_ticking(a);
     uint32_t of_address = 0;
     for (struct kind *k = a->kinds; k < a->kinds + a->kind_count; k++) {

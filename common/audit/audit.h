@@ -61,8 +61,8 @@ struct audit *audit_new(struct loop *loop, const struct audit_settings *s, const
 /* Writes what is left, and waits for that. Only when no request can be answered any more. */
 void audit_free(struct audit *a);
 
-/* For a request that has just come over req->conn, before its handler runs. If it asks for a change, req->reply is
- * redirected so that the line can tell the answer. A refusal may also come later, and then req->conn may be NULL. */
+/* For a request that has just come from its client, before its handler runs. If it asks for a change, req->reply is
+ * redirected so that the line can tell the answer. A refusal may also come later, when the client may have gone. */
 void audit_request(struct audit *a, struct request *req, const struct audit_judgement *j);
 
 /* A change that no request names, such as an election: begin its line, add members, and end it. The writer is lent

@@ -15,6 +15,13 @@ bool addr_numeric(const char *host, uint16_t port, union addr *out)
     return inet_pton(AF_INET6, host, &out->v6.sin6_addr) == 1;
 }
 
+union addr addr_of_v6(const void *ip, uint16_t port)
+{
+    union addr a = {.v6 = {.sin6_family = AF_INET6, .sin6_port = htons(port)}};
+    memcpy(&a.v6.sin6_addr, ip, sizeof a.v6.sin6_addr);
+    return a;
+}
+
 static bool is_v6(const union addr *a)
 {
     return a->any.sa_family == AF_INET6;
@@ -66,7 +73,7 @@ void addr_text(const union addr *a, char text[ADDR_TEXT_MAX])
 {
     char host[INET6_ADDRSTRLEN];
     const void *ip = is_v6(a) ? (const void *)&a->v6.sin6_addr : &a->v4.sin_addr;
-    ENSURE(inet_ntop(a->any.sa_family, ip, host, sizeof host));
+    ENSURE(inet_ntop(is_v6(a) ? AF_INET6 : AF_INET, ip, host, sizeof host));
     addr_join(host, addr_port(a), text, ADDR_TEXT_MAX);
 }
 

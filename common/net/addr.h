@@ -23,6 +23,7 @@ union addr {
 
 /* From a numeric host, without brackets; NULL: all addresses of IPv4. False when `host` is a name. */
 bool addr_numeric(const char *host, uint16_t port, union addr *out);
+union addr addr_of_v6(const void *ip, uint16_t port); /* From the 16 bytes of an IPv6 address. */
 socklen_t addr_len(const union addr *a);
 uint16_t addr_port(const union addr *a);
 bool addr_same(const union addr *a, const union addr *b);

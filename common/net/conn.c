@@ -167,7 +167,6 @@ void conn_handshake_over(struct conn *conn)
 void conn_set_peer(struct conn *conn, const union addr *peer)
 {
     conn->peer = *peer;
-    conn->peer_v4 = addr_v4(peer);
     addr_text(peer, conn->peer_text);
 }
 
@@ -350,11 +349,6 @@ const union addr *conn_peer_address(const struct conn *conn)
 bool conn_tls_failed(const struct conn *conn)
 {
     return conn->tls_failed;
-}
-
-const struct sockaddr_in *conn_peer_addr(const struct conn *conn)
-{
-    return &conn->peer_v4;
 }
 
 const struct sockaddr_in *conn_local_addr(const struct conn *conn)

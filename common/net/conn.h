@@ -133,13 +133,11 @@ const char *conn_peer(const struct conn *conn); /* "ip:port", "[ip]:port" */
 /* In on_close, for people: the system's own words where there are some ("Connection refused"), those of TLS
  * ("certificate has expired"), or err_text(why). A static text. */
 const char *conn_why_text(const struct conn *conn);
-/* Whole, also of IPv6. Whatever is decided by address must use this, and not conn_peer_addr. */
 const union addr *conn_peer_address(const struct conn *conn);
 /* In on_close: one side has refused the other's certificate or protocol, so a retry will fail too. False for a
  * connection that was merely cut. */
 bool conn_tls_failed(const struct conn *conn);
 /* An IPv6 address is told as 0.0.0.0, with its port. */
-const struct sockaddr_in *conn_peer_addr(const struct conn *conn);
 const struct sockaddr_in *conn_local_addr(const struct conn *conn);
 uint64_t conn_last_read_ms(const struct conn *conn); /* as loop_now_ms */
 bool conn_is_open(const struct conn *conn);          /* it stands and nobody has begun to close it */

@@ -81,6 +81,11 @@ static void handle(struct dispatch *d, struct request *req)
     const struct remoting_cmd *cmd = &d->scratch;
     req->cmd = cmd;
     req->user = d->user;
+    if (cmd->flag & REMOTING_FLAG_RESPONSE) {
+        if (d->on_response)
+            d->on_response(req);
+        return;
+    }
     req->reply.opaque = cmd->opaque;
     req->reply.code = cmd->code;
     req->reply.form = cmd->form;
@@ -104,8 +109,9 @@ static void handle(struct dispatch *d, struct request *req)
     }
     if (is_next)
         req->user = d->next->user;
-    if (d->admit && req->conn && !d->admit(d->admit_arg, d, req, row))
+    if (d->admit && !req->identity.admitted && !d->admit(d->admit_arg, d, req, row))
         return;
+    req->identity.admitted = true;
     if (d->run && !is_next)
         d->run(req, row);
     else
@@ -123,8 +129,7 @@ static int decode(struct dispatch *d, const char *peer, const uint8_t *frame, si
     return ERR_MALFORMED;
 }
 
-int dispatch_frame(struct dispatch *d, struct conn *conn, const struct reply_to *via, const uint8_t *frame,
-                   size_t len)
+int dispatch_frame(struct dispatch *d, struct conn *conn, const uint8_t *frame, size_t len)
 {
     const void *note = conn_note(conn);
     if (note) { /* a network thread has decoded it */
@@ -133,17 +138,12 @@ int dispatch_frame(struct dispatch *d, struct conn *conn, const struct reply_to 
         conn_close(conn);
         return ERR_MALFORMED;
     }
-    if (d->scratch.flag & REMOTING_FLAG_RESPONSE) {
-        if (d->on_response)
-            d->on_response(d->user, conn, &d->scratch);
-        return 0;
-    }
-    struct request req = {.frame = {(const char *)frame, len}, .conn = conn, .client = *conn_peer_addr(conn)};
-    if (via)
-        req.reply = *via;
-    else
-        req.reply =
-            (struct reply_to){.send = reply_send_to_conn, .arg = conn_loop(conn), .conn_id = conn_id(conn)};
+    struct request req = {
+        .frame = {(const char *)frame, len},
+        .conn = conn,
+        .handle = client_handle_of_conn(conn_loop(conn), conn_id(conn)),
+        .client = *conn_peer_address(conn),
+        .reply = {.send = reply_send_to_conn, .arg = conn_loop(conn), .conn_id = conn_id(conn)}};
     handle(d, &req);
     return 0;
 }
@@ -151,7 +151,7 @@ int dispatch_frame(struct dispatch *d, struct conn *conn, const struct reply_to 
 int dispatch_request(struct dispatch *d, struct request *req)
 {
     if (decode(d, "another process", (const uint8_t *)req->frame.p, req->frame.len) != 0 ||
-        d->scratch.flag & REMOTING_FLAG_RESPONSE)
+        (d->scratch.flag & REMOTING_FLAG_RESPONSE && !req->handle.ops))
         return ERR_MALFORMED;
     handle(d, req);
     return 0;

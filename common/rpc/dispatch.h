@@ -12,6 +12,7 @@
 #include "common/net/conn.h"
 #include "common/protocol/refusal.h"
 #include "common/protocol/remoting.h"
+#include "common/rpc/client_handle.h"
 
 /* Where and how to answer one request. May be copied and kept. */
 struct reply_to {
@@ -19,27 +20,37 @@ struct reply_to {
      * has a function of its own here. Takes over both references; body may be NULL. */
     void (*send)(void *arg, uint64_t conn_id, struct buf *frame_head, struct buf *body);
     void *arg;
-    uint64_t conn_id;
-    int32_t opaque; /* the client's number for this request */
-    int32_t code;   /* of the request */
+    uint64_t conn_id; /* It is only for `send`. The client is named by request.handle. */
+    int32_t opaque;   /* the client's number for this request */
+    int32_t code;     /* of the request */
     enum remoting_form form;
     struct client_library library;
     bool oneway;    /* the client wants no answer: none is ever sent */
     bool forwarded; /* The response goes to another server, which decides whether its client gets it. */
 };
 
+/* What access control has established about a request. With all zeros, the request has yet to be admitted. */
+struct request_identity {
+    /* Dispatch sets this. Whoever hands in a request sets it only if that request has been admitted before. */
+    bool admitted;
+    struct str user; /* The authenticated user, lent; empty if none is known. */
+};
+
 struct request {
     const struct remoting_cmd *cmd; /* lent for the handler call */
     struct str frame;               /* the whole frame, lent for the handler call */
-    struct conn *conn;              /* NULL when it was handed in by dispatch_request */
-    struct sockaddr_in client;      /* address of the client, also when another process passed its frame on */
+    struct conn *conn;           /* For code that serves only the remoting protocol; else it may be NULL. */
+    struct client_handle handle; /* It is all zeros if the client is connected to another process. */
+    struct request_identity identity;
+    union addr client; /* address of the client, also when another process passed its frame on */
     struct reply_to reply;
     /* It starts over, and what must happen only once has happened before, here or in another process. Example: the
      * consumer offset that rides on a pull was committed; by now the client may have committed a newer one. */
     bool repeated;
-    const void *origin; /* for the `run` hook: how it came, as dispatch_request was told; NULL: over `conn` */
-    void *kept;         /* the program's own record of this request, if its `run` hook made one */
-    void *user;         /* the program's context */
+    const void
+        *origin; /* for the `run` hook: how it came, as dispatch_request was told; NULL: from a client */
+    void *kept;  /* the program's own record of this request, if its `run` hook made one */
+    void *user;  /* the program's context */
 };
 
 typedef void (*request_fn)(struct request *req);
@@ -56,14 +67,14 @@ struct dispatch {
     const struct dispatch_row *rows; /* in any order */
     uint32_t count;
     void *user;
-    /* Asked first, for each request that has a row and has come over a connection. False: the hook has answered it, or
-     * will hand it in again. NULL: all are admitted. */
+    /* Asked first, for each request that has a row and is not admitted yet. It may set identity.user. False: the hook
+     * has answered it, or will hand it in again. NULL: all are admitted. */
     bool (*admit)(void *arg, struct dispatch *d, struct request *req, const struct dispatch_row *row);
     void *admit_arg;
     /* Calls row->fn(req), now or later, or sends the request elsewhere. NULL: row->fn is called at once. */
     void (*run)(struct request *req, const struct dispatch_row *row);
     /* Answers of clients to requests that we sent them, for example for their running state. NULL: dropped. */
-    void (*on_response)(void *user, struct conn *conn, const struct remoting_cmd *cmd);
+    void (*on_response)(const struct request *response);
     const struct dispatch_row *otherwise; /* for every code without a row; NULL: those are refused */
     /* Words for the refusal of a code without a row. It may be NULL, and may return NULL. */
     const char *(*why_not)(int32_t code);
@@ -76,13 +87,12 @@ struct dispatch {
 
 void dispatch_init(struct dispatch *d, const struct dispatch_row *rows, uint32_t count, void *user);
 void dispatch_release(struct dispatch *d);
-/* Handle one frame of `conn`, from inside on_frame. `via` NULL: answers go back to conn. Returns 0, or
- * ERR_MALFORMED, and then the connection is closed already. */
-int dispatch_frame(struct dispatch *d, struct conn *conn, const struct reply_to *via, const uint8_t *frame,
-                   size_t len);
-/* Handle a request that did not just come over a connection of ours: another process passed it on, or it waited.
- * The caller fills in frame, client, reply (send, arg, conn_id), repeated, origin and kept; the rest is read from
- * the frame. Returns 0, or ERR_MALFORMED when nothing was called. Not from inside a handler. */
+/* Handle one frame of `conn`, from inside on_frame. Returns 0, or ERR_MALFORMED, and then the connection is closed
+ * already. */
+int dispatch_frame(struct dispatch *d, struct conn *conn, const uint8_t *frame, size_t len);
+/* Handle a frame that did not just come over a remoting connection: another listener or process passed it on, or it
+ * waited. The caller fills in frame, handle, client, identity, reply (send, arg, conn_id), repeated, origin and kept; the
+ * rest is read from the frame. Returns 0, or ERR_MALFORMED when nothing was called. Not from inside a handler. */
 int dispatch_request(struct dispatch *d, struct request *req) MUSTCHECK;
 
 /* The usual reply_to.send: to the connection the request came from, if it is still there. */

@@ -182,8 +182,12 @@ static int transport_relay(void *impl, dl_peer_t id, const struct dl_relay *rela
     metric_add(&p->counters.relays_out, 1);
     wire_relay_req req = LEDGERMQ__DLEDGER__RELAY_REQUEST__INIT;
     req.term = relay->term;
-    req.client_ip = ntohl(relay->client.sin_addr.s_addr);
-    req.client_port = ntohs(relay->client.sin_port);
+    struct in6_addr ip6 = relay->client.v6.sin6_addr;
+    if (relay->client.any.sa_family == AF_INET6)
+        req.client_ip6 = (ProtobufCBinaryData){sizeof ip6, ip6.s6_addr};
+    req.client_ip = ntohl(addr_v4(&relay->client).sin_addr.s_addr);
+    req.client_port = addr_port(&relay->client);
+    req.user = (ProtobufCBinaryData){relay->user.len, (uint8_t *)(uintptr_t)relay->user.p};
     req.connection = relay->connection;
     req.left_ms = relay->left_ms;
     req.repeated = relay->repeated;

@@ -183,9 +183,10 @@ static void serve_relay(service_t *s, const wire_relay_req *in,
 {
     struct dl_peers *p = peers_of(s);
     const struct wire_frame *f = p->frame;
-    if (f->attached_len == 0 || in->client_port > UINT16_MAX) {
-        p->bad = err_set(&p->bad_err, ERR_MALFORMED, "relay of %u bytes, port %u", f->attached_len,
-                         in->client_port);
+    if (f->attached_len == 0 || in->client_port > UINT16_MAX ||
+        (in->client_ip6.len != 0 && in->client_ip6.len != sizeof(struct in6_addr))) {
+        p->bad = err_set(&p->bad_err, ERR_MALFORMED, "relay of %u bytes, port %u, IPv6 address of %zu bytes",
+                         f->attached_len, in->client_port, in->client_ip6.len);
         return;
     }
     metric_add(&p->counters.relays_in, 1);
@@ -195,10 +196,13 @@ static void serve_relay(service_t *s, const wire_relay_req *in,
         closure(&rsp, closure_data);
         return;
     }
-    struct sockaddr_in client = {.sin_family = AF_INET, .sin_port = htons((uint16_t)in->client_port)};
-    client.sin_addr.s_addr = htonl(in->client_ip);
+    union addr client = {.v4 = {.sin_family = AF_INET, .sin_port = htons((uint16_t)in->client_port)}};
+    client.v4.sin_addr.s_addr = htonl(in->client_ip);
+    if (in->client_ip6.len > 0)
+        client = addr_of_v6(in->client_ip6.data, (uint16_t)in->client_port);
     struct dl_relay relay = {.term = in->term,
                              .client = client,
+                             .user = {(const char *)in->user.data, in->user.len},
                              .connection = in->connection,
                              .left_ms = in->left_ms,
                              .repeated = in->repeated,

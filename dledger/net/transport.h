@@ -9,10 +9,9 @@
 #ifndef DLEDGER_NET_TRANSPORT_H
 #define DLEDGER_NET_TRANSPORT_H
 
-#include <netinet/in.h>
-
 #include "common/base/buf.h"
 #include "common/base/bytes.h"
+#include "common/net/addr.h"
 #include "dledger/core/types.h"
 
 /* A part of a ref-counted buffer. */
@@ -30,11 +29,11 @@ struct dl_relay {
     /* The sender takes the receiver for the leader of this term. 0: not a client's, but the sender's own request to
      * the receiver, whoever leads (broker/transaction/elsewhere.h). */
     dl_term_t term;
-    struct sockaddr_in client;
-    uint64_t connection; /* a number of the client's connection there: its writes keep their order */
-    uint32_t left_ms;    /* for so long the client still waits; a write must not be stored later */
-    bool
-        repeated; /* another leader may have handled it in part, see struct request in common/rpc/dispatch.h */
+    union addr client;
+    struct str user;      /* The user whom the sender has authenticated; it may be empty. */
+    uint64_t connection;  /* a number of the client's connection there: its writes keep their order */
+    uint32_t left_ms;     /* for so long the client still waits; a write must not be stored later */
+    bool repeated;        /* another leader may have handled it in part, see struct request in dispatch.h */
     struct str client_id; /* of pulls: what its heartbeats call the client; may be empty */
     struct str frame;     /* as the client sent it */
 };

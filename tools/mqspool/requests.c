@@ -49,12 +49,11 @@ static void run(struct request *req, const struct dispatch_row *row)
         passage_take(g, req, row->flags);
 }
 
-static void on_response(void *user, struct conn *conn, const struct remoting_cmd *cmd)
+static void on_response(const struct request *response)
 {
-    (void)user;
-    const struct guest *g = conn_data(conn);
+    const struct guest *g = conn_data(response->conn);
     if (g->passage)
-        passage_take_answer(g->passage, cmd);
+        passage_take_answer(g->passage, response->cmd);
 }
 
 static void on_open(struct conn *conn)
@@ -68,7 +67,7 @@ static void on_open(struct conn *conn)
 static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
     const struct guest *g = conn_data(conn);
-    (void)dispatch_frame(&g->m->dispatch, conn, NULL, frame, len); /* a bad frame has closed conn */
+    (void)dispatch_frame(&g->m->dispatch, conn, frame, len); /* a bad frame has closed conn */
 }
 
 static void on_close(struct conn *conn, int why)

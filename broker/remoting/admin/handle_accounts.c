@@ -30,7 +30,9 @@
 static bool is_served(const struct request *req)
 {
     const struct front *f = req->user;
-    const struct account *user = state_user(f->state, signature_access_key(req->cmd));
+    /* A follower of an older release forwards no user. */
+    struct str name = req->identity.user.len > 0 ? req->identity.user : signature_access_key(req->cmd);
+    const struct account *user = state_user(f->state, name);
     if (user && !user->super && settings_authenticates(f->settings) && !f->settings->acl_permissive) {
         reply_code(&req->reply, RC_NO_PERMISSION, "%s has no permission: users and rules are for Super users",
                    user->subject);

@@ -120,7 +120,7 @@ static void ask(struct asking *a, struct str body)
     } else if (!c) {
         say_offline(a, RC_CONSUMER_NOT_ONLINE);
     } else if (!a->request && a->cmd.code == RESET_CONSUMER_CLIENT_OFFSET) {
-        push_oneway(a->f->pushes, c->conn_id, &out, body);
+        push_oneway(a->f->pushes, &c->handle, &out, body);
         reply_ok(&a->reply);
         end(a);
     } else if (c->version < OLDEST_ASKABLE_VERSION) {
@@ -128,7 +128,7 @@ static void ask(struct asking *a, struct str body)
                    c->version);
         end(a);
     } else {
-        push_call(a->f->pushes, c->conn_id, &out, body, ASK_CLIENT_MS, on_client_answer, a);
+        push_call(a->f->pushes, &c->handle, &out, body, ASK_CLIENT_MS, on_client_answer, a);
     }
 }
 

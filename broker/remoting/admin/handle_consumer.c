@@ -2,7 +2,6 @@
  * handle_consumer.c - what operators ask about connected clients: connections (203, 204, 328), and what a group
  * subscribes to (345). Follows RocketMQ's AdminBrokerProcessor.
  */
-#include <arpa/inet.h>
 
 #include "broker/clients/around.h"
 #include "broker/clients/clients.h"
@@ -21,9 +20,8 @@
 /* The members of a Connection (203, 204) or ProducerInfo (328) that both have. */
 static void write_client(struct jw *w, const char *address_key, const struct client *c)
 {
-    char ip[INET_ADDRSTRLEN], address[INET_ADDRSTRLEN + 8];
-    inet_ntop(AF_INET, &c->addr.sin_addr, ip, sizeof ip);
-    snprintf(address, sizeof address, "%s:%u", ip, ntohs(c->addr.sin_port));
+    char address[ADDR_TEXT_MAX];
+    addr_text(&c->addr, address);
     jw_key(w, address_key);
     jw_cstr(w, address);
     jw_key(w, "clientId");
@@ -128,29 +126,37 @@ void handle_consumer_connections(struct request *req)
  *
  * Consumers send heartbeats to every replica, producers only to the one they take for the leader. So the leader asks
  * the others (PRODUCER_MEMBERS), and each answers with rows: group and client id, each behind a byte with its length;
- * then address u32, port u16, language u32, version u32, big-endian. */
+ * then address u32, port u16, language u32, version u32, big-endian. If request and answer have FIELD_IPV6, which
+ * older releases do not know, an address of 0 is followed by the 16 bytes of an IPv6 address. */
+#define FIELD_IPV6 "ipv6"
 
-static void write_member(struct bld *out, const char *group, const struct client *c)
+static void write_member(struct bld *out, const char *group, const struct client *c, bool ipv6)
 {
-    uint8_t row[PRODUCER_GROUP_MAX + CLIENT_ID_MAX + 16];
+    uint8_t row[PRODUCER_GROUP_MAX + CLIENT_ID_MAX + 32];
     struct wr w = wr_of(row, sizeof row);
     wr_u8(&w, (uint8_t)strlen(group));
     wr_bytes(&w, group, strlen(group));
     wr_u8(&w, (uint8_t)strlen(c->id));
     wr_bytes(&w, c->id, strlen(c->id));
-    wr_be32(&w, ntohl(c->addr.sin_addr.s_addr));
-    wr_be16(&w, ntohs(c->addr.sin_port));
+    uint32_t ip = ntohl(addr_v4(&c->addr).sin_addr.s_addr);
+    wr_be32(&w, ip);
+    if (ipv6 && ip == 0)
+        wr_bytes(&w, &c->addr.v6.sin6_addr, sizeof(struct in6_addr));
+    wr_be16(&w, addr_port(&c->addr));
     wr_be32(&w, (uint32_t)c->language);
     wr_be32(&w, (uint32_t)c->version);
     bld_bytes(out, row, (size_t)(w.p - row));
 }
 
-static bool read_member(struct rd *r, struct str *group, struct client *c)
+static bool read_member(struct rd *r, struct str *group, struct client *c, bool ipv6)
 {
     *group = rd_str(r, rd_u8(r));
     struct str id = rd_str(r, rd_u8(r));
-    c->addr.sin_addr.s_addr = htonl(rd_be32(r));
-    c->addr.sin_port = htons(rd_be16(r));
+    uint32_t ip = rd_be32(r);
+    struct str ip6 = rd_str(r, ipv6 && ip == 0 ? sizeof(struct in6_addr) : 0);
+    uint16_t port = rd_be16(r);
+    c->addr =
+        ip6.len > 0 ? addr_of_v6(ip6.p, port) : (union addr){.v4 = {AF_INET, htons(port), {htonl(ip)}, {0}}};
     c->language = (int32_t)rd_be32(r);
     c->version = (int32_t)rd_be32(r);
     return !r->bad && id.len > 0 && str_copy(id, c->id, sizeof c->id);
@@ -160,6 +166,7 @@ void handle_producer_members(struct request *req)
 {
     const struct front *f = req->user;
     struct str only = remoting_str(req->cmd, "producerGroup");
+    bool ipv6 = remoting_bool_or(req->cmd, FIELD_IPV6, false);
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct walk groups, members;
     clients_walk_groups(f->clients, CLIENT_PRODUCER, &groups);
@@ -168,11 +175,14 @@ void handle_producer_members(struct request *req)
     for (uint32_t told = 0; g && told < MEMBERS_TOLD_MAX; g = only.len ? NULL : walk_next(&groups)) {
         clients_walk_members(f->clients, g, &members);
         for (; walk_peek(&members) && told < MEMBERS_TOLD_MAX; told++)
-            write_member(&body, g->name, walk_next(&members));
+            write_member(&body, g->name, walk_next(&members), ipv6);
         walk_end(&members);
     }
     walk_end(&groups);
-    reply_body(&req->reply, &body);
+    struct remoting_out out;
+    reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
+    remoting_put_bool(&out, FIELD_IPV6, ipv6);
+    reply_out(&req->reply, &out, bld_take(&body)); /* MEMBERS_TOLD_MAX rows always fit. */
 }
 
 struct producers {
@@ -198,7 +208,8 @@ static bool on_members(void *ctx, const struct remoting_cmd *answer)
     struct rd rows = rd_of(answer->body.p, answer->body.len);
     struct client c = {0};
     struct str group;
-    for (uint32_t i = 0; i < MEMBERS_TOLD_MAX && read_member(&rows, &group, &c); i++) {
+    bool ipv6 = remoting_bool_or(answer, FIELD_IPV6, false);
+    for (uint32_t i = 0; i < MEMBERS_TOLD_MAX && read_member(&rows, &group, &c, ipv6); i++) {
         const struct client_group *here = clients_group(p->answer.f->clients, CLIENT_PRODUCER, group);
         if (!here || !clients_member(here, str_of(c.id)))
             (void)clients_join(p->others, CLIENT_PRODUCER, group, &c);
@@ -218,6 +229,7 @@ static void find_producers(const struct request *req, struct str group, void (*b
     (void)str_copy(group, p->group, sizeof p->group); /* too long: nobody has this name */
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, PRODUCER_MEMBERS, 0, false);
+    remoting_put_bool(&out, FIELD_IPV6, true);
     remoting_put_str(&out, "producerGroup", str_of(p->group));
     around_ask(f, &out, (struct str){NULL, 0}, ASK_REPLICA_MS, on_members, p);
 }

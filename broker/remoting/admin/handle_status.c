@@ -88,7 +88,7 @@ static void ask(struct survey *s, const struct client *c, bool is_here)
     remoting_put_str(&out, "topic", str_of(s->topic));
     remoting_put_str(&out, "group", str_of(s->group));
     if (is_here)
-        push_call(s->f->pushes, c->conn_id, &out, STR(""), ASK_MS, on_answer, q);
+        push_call(s->f->pushes, &c->handle, &out, STR(""), ASK_MS, on_answer, q);
     else
         remote_members_ask(s->f, str_of(s->group), c, &out, STR(""), ASK_MS, on_remote_answer, q);
 }

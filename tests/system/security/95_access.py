@@ -6,6 +6,7 @@ import base64
 import contextlib
 import json
 import os
+import pathlib
 import re
 import signal
 import socket
@@ -21,7 +22,7 @@ OK, BUSY, UNAVAILABLE, NO_PERMISSION = 0, 2, 14, 16
 QUERY, PUT_TOPIC, VIEW, SEND_BACK, END, CHECK, LOCK, ROUTE = 12, 17, 33, 36, 37, 39, 41, 105
 DELETE_TOPIC, RUNNING_INFO, CONSUME_DIRECTLY, RESUME, RECALL, FACTS = 215, 307, 309, 323, 370, 30013
 CREATE_USER, UPDATE_USER, GET_USER, CREATE_ACL, DELETE_ACL = 3001, 3002, 3004, 3006, 3008
-REPLY, PUSH_REPLY = 325, 326
+REPLY, PUSH_REPLY, PRODUCER_CONNECTIONS = 325, 326, 204
 COMMIT, ROLLBACK = 8, 12
 CHAIN = 7 << 8
 SECRET = os.urandom(12).hex()
@@ -115,6 +116,30 @@ def lock(client, group, topic):
 
 def make_topic(client, topic):
     client.call(PUT_TOPIC, {"topic": topic, "readQueueNums": 1, "writeQueueNums": 1, "perm": 6})
+
+
+def ipv6_clients(root):
+    """The leader learns the address of an IPv6 client of a follower, for rules, connection lists and the audit trail."""
+    group, leader, admin = closed(root, 3, listenHost="::")
+    follower = followers(group, leader)[0]
+    add_user(admin, "near", rule("*", "All", sources=["::1"]))
+    add_user(admin, "far", rule("*", "All", sources=["2001:db8::/32"]))
+    message = {"offset": position_of(admin.call(SEND, send_fields("orders"), b"x")[0])}
+    near, far = (Client(follower.port, host="::1", key=key(user)) for user in ("near", "far"))
+    assert near.call(VIEW, message)[1]  # Only the leader knows the message's topic, so it applies the rule.
+    far_address = f"[::1]:{far.sock.getsockname()[1]}"
+    refused = refusal(far.call, VIEW, message)
+    assert refused.code == NO_PERMISSION and far_address in str(refused), refused
+    trail = pathlib.Path(leader.dir, "audit")
+    until(lambda: any(far_address in f.read_text() for f in trail.iterdir()), "the leader records the refusal")
+
+    near.put("orders", b"over IPv6")
+    ipv4 = connect(follower.port, "admin")
+    heartbeat(near, "six", producers=["p"])
+    heartbeat(ipv4, "four", producers=["p"])
+    listed = json.loads(admin.call(PRODUCER_CONNECTIONS, {"producerGroup": "p"})[1])["connectionSet"]
+    expected = {"six": f"[::1]:{near.sock.getsockname()[1]}", "four": f"127.0.0.1:{ipv4.sock.getsockname()[1]}"}
+    assert {c["clientId"]: c["clientAddr"] for c in listed} == expected, listed
 
 
 # ---- who may do what ----
@@ -517,7 +542,7 @@ def main():
         strangers = Strangers(root)
         brokers.PROCESSES.remove(strangers.broker.process)  # else it would end with the first case
         try:
-            cases = [(f.__name__, f) for f in (matrix, signatures, foreign_messages, changes, switches)]
+            cases = [(f.__name__, f) for f in (matrix, signatures, foreign_messages, changes, switches, ipv6_clients)]
             attacks = strangers.flood_without_a_key, strangers.holding_connections_without_a_key
             return brokers.run(cases + [("strangers", lambda _: [attack() for attack in attacks])])
         finally:

@@ -14,7 +14,7 @@ static int32_t question; /* opaque of the last one a client was asked; -1: none 
 
 static void on_server_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
-    (void)!dispatch_frame(&rig.f.dispatch, conn, NULL, frame, len);
+    (void)!dispatch_frame(&rig.f.dispatch, conn, frame, len);
 }
 
 static void on_server_close(struct conn *conn, int why)
@@ -146,20 +146,20 @@ END_TEST
 START_TEST(members_take_turns)
 {
     const struct client_group *g = NULL;
-    struct client who = {.conn_id = 0};
+    struct client who = {.handle.id = 0};
     for (uint64_t i = 1; i <= 3; i++) {
         snprintf(who.id, sizeof who.id, "c%d", (int)i);
-        who.conn_id = i;
+        who.handle.id = i;
         g = clients_join(rig.f.clients, CLIENT_PRODUCER, STR("p"), &who);
     }
     for (uint64_t i = 0; i < 6; i++)
-        ck_assert_uint_eq(clients_next_member(g)->conn_id, 1 + i % 3);
-    ck_assert_uint_eq(clients_next_member(g)->conn_id, 1);
+        ck_assert_uint_eq(clients_next_member(g)->handle.id, 1 + i % 3);
+    ck_assert_uint_eq(clients_next_member(g)->handle.id, 1);
     clients_on_close(rig.f.clients, 2); /* its turn was next */
-    ck_assert_uint_eq(clients_next_member(g)->conn_id, 3);
+    ck_assert_uint_eq(clients_next_member(g)->handle.id, 3);
     clients_on_close(rig.f.clients, 1);
-    ck_assert_uint_eq(clients_next_member(g)->conn_id, 3);
-    ck_assert_uint_eq(clients_next_member(g)->conn_id, 3);
+    ck_assert_uint_eq(clients_next_member(g)->handle.id, 3);
+    ck_assert_uint_eq(clients_next_member(g)->handle.id, 3);
 }
 END_TEST
 
@@ -203,7 +203,7 @@ START_TEST(the_newest_subscription_counts)
 {
     static char long_one[40000];
     struct clients *all = rig.f.clients;
-    const struct client who = {.id = "x", .conn_id = 1};
+    const struct client who = {.id = "x", .handle.id = 1};
     struct client_group *g = clients_join(all, CLIENT_CONSUMER, STR("g"), &who);
     memset(long_one, 'l', sizeof long_one);
     const struct {
@@ -407,13 +407,15 @@ START_TEST(a_question_waits_for_its_time)
 {
     int outcome[2] = {1, 1};
     heartbeat(0, "c0", "CLUSTERING", "T");
-    uint64_t id = clients_member(clients_group(rig.f.clients, CLIENT_CONSUMER, STR("g")), STR("c0"))->conn_id;
+    struct client_handle to =
+        clients_member(clients_group(rig.f.clients, CLIENT_CONSUMER, STR("g")), STR("c0"))->handle;
     uint64_t begun_ms = loop_now_ms(rig.f.loop);
     for (int i = 0; i < 2; i++) {
         struct remoting_out out;
         remoting_request(&out, REMOTING_JSON, GET_CONSUMER_RUNNING_INFO, 0, false);
         remoting_put_str(&out, "clientId", STR("c0"));
-        push_call(rig.f.pushes, id, &out, (struct str){NULL, 0}, i == 0 ? 600000 : 600, on_late, &outcome[i]);
+        push_call(rig.f.pushes, &to, &out, (struct str){NULL, 0}, i == 0 ? 600000 : 600, on_late,
+                  &outcome[i]);
     }
     rig_until(outcome[1] != 1);
     ck_assert_int_eq(outcome[1], ERR_TIMEOUT);
@@ -425,7 +427,7 @@ START_TEST(a_question_waits_for_its_time)
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, GET_CONSUMER_RUNNING_INFO, 0, false);
     outcome[0] = 1; /* and once more, now that it has gone */
-    push_call(rig.f.pushes, id, &out, (struct str){NULL, 0}, 600, on_late, &outcome[0]);
+    push_call(rig.f.pushes, &to, &out, (struct str){NULL, 0}, 600, on_late, &outcome[0]);
     ck_assert_int_eq(outcome[0], ERR_CLOSED);
 }
 END_TEST
@@ -446,11 +448,12 @@ START_TEST(too_many_questions_are_refused)
 {
     static int outcome = 1; /* told again when the process ends */
     heartbeat(0, "c0", "CLUSTERING", "T");
-    uint64_t id = clients_member(clients_group(rig.f.clients, CLIENT_CONSUMER, STR("g")), STR("c0"))->conn_id;
+    struct client_handle to =
+        clients_member(clients_group(rig.f.clients, CLIENT_CONSUMER, STR("g")), STR("c0"))->handle;
     for (int i = 0; i < 100000 && outcome == 1; i++) {
         struct remoting_out out;
         remoting_request(&out, REMOTING_JSON, GET_CONSUMER_RUNNING_INFO, 0, false);
-        push_call(rig.f.pushes, id, &out, (struct str){NULL, 0}, 600000, on_late, &outcome);
+        push_call(rig.f.pushes, &to, &out, (struct str){NULL, 0}, 600000, on_late, &outcome);
     }
     ck_assert_int_eq(outcome, ERR_BUSY);
 }
@@ -505,8 +508,8 @@ END_TEST
 START_TEST(who_leaves_is_not_listed)
 {
     struct clients *all = rig.f.clients;
-    const struct client x = {.id = "x", .conn_id = 1}, y = {.id = "y", .conn_id = 2},
-                        z = {.id = "z", .conn_id = 3};
+    const struct client x = {.id = "x", .handle.id = 1}, y = {.id = "y", .handle.id = 2},
+                        z = {.id = "z", .handle.id = 3};
     struct client_group *g = clients_join(all, CLIENT_CONSUMER, STR("g"), &x);
     clients_join(all, CLIENT_CONSUMER, STR("g"), &y);
     clients_join(all, CLIENT_CONSUMER, STR("g"), &z);
@@ -526,7 +529,7 @@ START_TEST(who_leaves_is_not_listed)
         clients_walk_subscriptions(all, g, &w);
     const void *first = walk_next(&w);
     if (_i < 2) {
-        clients_on_close(all, y.conn_id);
+        clients_on_close(all, y.handle.id);
     } else {
         clients_subscribe(all, g, STR("T"), STR("TAG"), STR("*"), 2);
         clients_subscribe(all, g, STR("V"), STR("TAG"), STR("*"), 2);

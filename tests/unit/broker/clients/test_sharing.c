@@ -76,6 +76,7 @@ static void obey(struct member *m, const uint8_t *share)
 
 static int ask_in_round(struct member *asker, int64_t round)
 {
+    static const struct client_handle handles[MEMBERS_MAX];
     struct sharing_seat seats[MEMBERS_MAX];
     uint8_t holds[QUEUES];
     struct sharing_question q = {.seats = seats,
@@ -88,8 +89,8 @@ static int ask_in_round(struct member *asker, int64_t round)
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
         q.asker = &members[i] == asker ? q.seat_count : q.asker;
         if (members[i].present)
-            seats[q.seat_count++] =
-                (struct sharing_seat){members[i].id, i, &members[i].claims, &members[i].claim, false};
+            seats[q.seat_count++] = (struct sharing_seat){members[i].id, &handles[i], &members[i].claims,
+                                                          &members[i].claim, false};
     }
     struct err err;
     int rc = sharing_answer(&q, &err);
@@ -98,7 +99,7 @@ static int ask_in_round(struct member *asker, int64_t round)
     asker->to_ask = false;
     asker->waits = q.waits;
     for (uint32_t i = 0; i < q.seat_count; i++)
-        members[seats[i].conn_id].to_ask |= seats[i].to_call;
+        members[seats[i].handle - handles].to_ask |= seats[i].to_call;
     obey(asker, holds);
     return 0;
 }

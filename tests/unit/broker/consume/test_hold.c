@@ -191,7 +191,8 @@ START_TEST(all_leave_in_pieces)
     ck_assert_uint_eq(hold_count(hold), 0);
     for (int i = 0; i < MANY; i++)
         ck_assert_uint_eq(waiters[i].woken[_i == 0 ? HOLD_NEWS : HOLD_TIME_IS_UP], 1);
-    waiters[0].held.conn_id = 77; /* while this process ends its own clients wait no more */
+    /* while this process ends its own clients wait no more */
+    waiters[0].held.handle = client_handle_of_conn(loop, 77);
     if (_i == 1)
         ck_assert_int_eq(hold_add(hold, &waiters[0].held, STR("T"), 0), ERR_TIMEOUT);
     if (_i == 0) { /* it leads again: that is over */
@@ -214,7 +215,8 @@ START_TEST(too_many_are_refused)
     hold_run(hold);
     until_woken(1);
     wait_for(1, "T", 0, 30000); /* there is room again */
-    waiters[2].held = (struct held){.wake = on_wake, .until_ms = loop_now_ms(loop) + 30000, .conn_id = 77};
+    waiters[2].held = (struct held){
+        .wake = on_wake, .until_ms = loop_now_ms(loop) + 30000, .handle = client_handle_of_conn(loop, 77)};
     ck_assert_int_eq(hold_add(hold, &waiters[2].held, STR("T"), 0), ERR_CLOSED);
 }
 END_TEST

@@ -132,7 +132,7 @@ END_TEST
 START_TEST(answers_are_dropped_with_the_process)
 {
     for (int i = 0; i < 50000; i++) {
-        struct client who = {.conn_id = (uint64_t)i + 10};
+        struct client who = {.handle.id = (uint64_t)i + 10};
         snprintf(who.id, sizeof who.id, "c%d", i);
         ck_assert_ptr_nonnull(clients_join(rig.f.clients, CLIENT_CONSUMER, STR("many"), &who));
     }

@@ -6,7 +6,7 @@
 
 static struct client a_client(int i)
 {
-    struct client c = {.conn_id = (uint64_t)i + 10, .version = 400};
+    struct client c = {.handle.id = (uint64_t)i + 10, .version = 400};
     snprintf(c.id, sizeof c.id, "c%d", i);
     return c;
 }

@@ -780,7 +780,7 @@ static uint64_t next_after(struct checks *c, uint32_t checks, bool asked)
     const struct half h = {.group = asked ? "p" : "nobody", .checks = checks, .missed_ms = missed_ms};
     c->count = 0;
     checks_add(c, &h, (const uint8_t *)"", 1000000);
-    ck_assert_int_eq(c->items[0].whom != 0, asked);
+    ck_assert_int_eq(c->items[0].whom.id != 0, asked);
     return c->items[0].next_ms - 1000000;
 }
 
@@ -820,7 +820,7 @@ static uint64_t put_off(struct checks *c)
 {
     c->count = 0;
     checks_add(c, &(struct half){.group = "p"}, (const uint8_t *)"", 1000000);
-    ck_assert_uint_eq(c->items[0].whom, 0);
+    ck_assert_uint_eq(c->items[0].whom.id, 0);
     return c->items[0].next_ms - 1000000;
 }
 
@@ -835,7 +835,8 @@ START_TEST(a_slow_producer_is_spared)
     rig.settings.conn_out_max_bytes = 1000;
     ck_assert_uint_eq(next_after(&c, 0, true), 3600000);
     remoting_request(&out, REMOTING_JSON, CHECK_TRANSACTION_STATE, 0, true);
-    push_oneway(rig.f.pushes, rig.conn_id, &out, (struct str){body, sizeof body});
+    struct client_handle to = client_handle_of_conn(rig.f.loop, rig.conn_id);
+    push_oneway(rig.f.pushes, &to, &out, (struct str){body, sizeof body});
     ck_assert_uint_le(put_off(&c), 250);
     rig_until(questions == 1);
     ck_assert_uint_eq(next_after(&c, 0, true), 3600000);

@@ -163,7 +163,10 @@ static int64_t metric(const char *name)
 
 static struct reply_to record(const struct remoting_cmd *cmd, const struct audit_judgement *j)
 {
-    struct request req = {.cmd = cmd, .conn = newest, .reply = reply_to_conn(newest, cmd)};
+    struct request req = {.cmd = cmd,
+                          .handle = client_handle_of_conn(conn_loop(newest), conn_id(newest)),
+                          .client = *conn_peer_address(newest),
+                          .reply = reply_to_conn(newest, cmd)};
     audit_request(audit, &req, j);
     return req.reply;
 }

@@ -255,7 +255,7 @@ START_TEST(test_tls_is_carried_or_comes_to_the_loop)
     BOTH_UNTIL(client.frames == 3);
     ck_assert(conn_is_tls(server.conn));
     ck_assert_str_eq(conn_peer_names(server.conn), "DNS:till");
-    ck_assert_uint_eq(conn_peer_addr(server.conn)->sin_port, conn_local_addr(conn)->sin_port);
+    ck_assert_uint_eq(htons(addr_port(conn_peer_address(server.conn))), conn_local_addr(conn)->sin_port);
     ck_assert_uint_eq(conn_local_addr(server.conn)->sin_port, htons(listener_port(listener)));
     ck_assert((server.conn->fd < 0) == (carriers > 0));
     write_frames(conn, 3, 2, 3u << 20);

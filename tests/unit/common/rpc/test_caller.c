@@ -116,9 +116,9 @@ static const struct dispatch_row rows[] = {
     {CODE_HOLD, "HOLD", handle_hold, 0},
 };
 
-static void on_push_answer(void *user, struct conn *conn, const struct remoting_cmd *cmd)
+static void on_push_answer(const struct request *response)
 {
-    (void)user, (void)conn;
+    const struct remoting_cmd *cmd = response->cmd;
     ck_assert_int_eq(cmd->opaque, 777);
     ck_assert(str_is(cmd->body, "thanks"));
     push_answers++;
@@ -132,7 +132,7 @@ static void server_open(struct conn *conn)
 
 static void server_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
-    (void)!dispatch_frame(&dispatch, conn, NULL, frame, len);
+    (void)!dispatch_frame(&dispatch, conn, frame, len);
 }
 
 static void server_close(struct conn *conn, int why)

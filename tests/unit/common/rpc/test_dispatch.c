@@ -117,11 +117,11 @@ static void run(struct request *req, const struct dispatch_row *row)
         row->fn(req);
 }
 
-static void on_response(void *user, struct conn *conn, const struct remoting_cmd *cmd)
+static void on_response(const struct request *response)
 {
-    ck_assert_ptr_eq(user, &loop);
-    ck_assert_ptr_eq(conn, server_conn);
-    ck_assert_int_eq(cmd->opaque, 4711);
+    ck_assert_ptr_eq(response->user, &loop);
+    ck_assert_uint_eq(response->handle.id, conn_id(server_conn));
+    ck_assert_int_eq(response->cmd->opaque, 4711);
     responses++;
 }
 
@@ -132,7 +132,7 @@ static void server_open(struct conn *conn)
 
 static void server_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
-    (void)!dispatch_frame(&dispatch, conn, NULL, frame, len);
+    (void)!dispatch_frame(&dispatch, conn, frame, len);
 }
 
 static void server_close(struct conn *conn, int why)
@@ -386,7 +386,7 @@ static void relay_send(void *arg, uint64_t conn_id, struct buf *head, struct buf
 
 START_TEST(test_relayed_frame_is_answered_through_its_sender)
 {
-    struct sockaddr_in from = {.sin_family = AF_INET, .sin_port = 99};
+    union addr from = {.v4 = {.sin_family = AF_INET, .sin_port = 99}};
     struct reply_to to = {.send = relay_send, .arg = &relayed_to, .conn_id = 314};
     struct buf *frame = NULL;
     struct request req;

@@ -490,7 +490,7 @@ static int relay(int from, dl_peer_t to, const void *frame, uint32_t len, uint32
 {
     struct dl_relay relay = {
         .term = 9,
-        .client = {.sin_family = AF_INET, .sin_port = htons(4711), .sin_addr.s_addr = htonl(0x0a010203)},
+        .client.v4 = {.sin_family = AF_INET, .sin_port = htons(4711), .sin_addr.s_addr = htonl(0x0a010203)},
         .connection = UINT64_C(1) << 40,
         .left_ms = 1234,
         .repeated = true,
@@ -514,8 +514,8 @@ START_TEST(relay_round_trip)
     TURN_UNTIL(t.calls == 1);
     ck_assert_int_eq(t.err, 0);
     ck_assert_str_eq(t.frame, "re:ping");
-    ck_assert_uint_eq(ntohl(ends[1].relay.client.sin_addr.s_addr), 0x0a010203);
-    ck_assert_uint_eq(ntohs(ends[1].relay.client.sin_port), 4711);
+    ck_assert_uint_eq(ntohl(ends[1].relay.client.v4.sin_addr.s_addr), 0x0a010203);
+    ck_assert_uint_eq(ntohs(ends[1].relay.client.v4.sin_port), 4711);
     ck_assert_uint_eq(ends[1].relay.term, 9);
     ck_assert_uint_eq(ends[1].relay.connection, UINT64_C(1) << 40);
     ck_assert_uint_eq(ends[1].relay.left_ms, 1234);

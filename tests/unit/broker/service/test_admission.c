@@ -1,0 +1,247 @@
+/* test_admission.c - clients of a listener without sockets: they are notified, and cannot pass by access control. */
+#include "broker/clients/push.h"
+#include "broker/service/admission.h"
+#include "broker/service/create.h"
+#include "common/auth/signature.h"
+#include "tests/unit/broker/front/rig.h"
+
+#define CLIENTS 2
+
+struct test_client {
+    bool open, paused, closing;
+    uint32_t notifications;
+    int32_t last_code, last_opaque;
+};
+
+static struct test_client test_clients[CLIENTS + 1]; /* The index is the handle's id. */
+
+static void *find(void *listener, uint64_t id)
+{
+    struct test_client *all = listener;
+    return all[id].open ? &all[id] : NULL;
+}
+
+static void notify(void *client, struct buf *frame)
+{
+    struct test_client *c = client;
+    struct err err;
+    ck_assert_int_eq(remoting_decode(frame->data, frame->len, &rig.cmd, &err), 0);
+    c->notifications++;
+    c->last_code = rig.cmd.code;
+    c->last_opaque = rig.cmd.opaque;
+    buf_unref(frame);
+}
+
+static void pause_client(void *client, bool paused)
+{
+    ((struct test_client *)client)->paused = paused;
+}
+
+static void close_client(void *client)
+{
+    ((struct test_client *)client)->closing = true;
+}
+
+static struct client_handle handle_of(uint64_t id)
+{
+    static const struct client_ops ops = {
+        .find = find, .notify = notify, .pause = pause_client, .close = close_client};
+    return id ? (struct client_handle){&ops, test_clients, id} : (struct client_handle){0};
+}
+
+static union addr address_of(uint64_t id)
+{
+    union addr address;
+    ck_assert(addr_numeric("2001:db8::7", (uint16_t)id, &address));
+    return address;
+}
+
+static void begin(bool closed)
+{
+    rig_open();
+    rig.members_level = LEVEL_NEWEST;
+    rig_role(true, SELF);
+    rig_settle();
+    if (closed) {
+        rig.settings.authentication = true;
+        rig.f.admission = admission_new(&rig.f);
+        admission_guard(&rig.f, &rig.f.dispatch);
+        front_propose_first_admin(&rig.f, (char[]){"admin"}, (char[]){"a long secret"}, false, rig_stored,
+                                  NULL);
+        rig_settle();
+    }
+    for (uint64_t id = 1; id <= CLIENTS; id++) {
+        union addr address = address_of(id);
+        test_clients[id] = (struct test_client){.open = true};
+        admission_on_open(rig.f.admission, handle_of(id), &address);
+    }
+}
+
+/* Client 0 has neither a handle nor an address. */
+static void deliver(uint64_t id, const struct remoting_out *out, struct str body, bool signs)
+{
+    struct signer signer = {.access_key = STR("admin")};
+    struct buf *frame;
+    signature_key_init(&signer.key, STR("a long secret"));
+    ck_assert_int_eq(signs ? signature_encode(&signer, out, body, &frame)
+                           : remoting_encode(out, body.p, body.len, &frame),
+                     0);
+    struct request req = {.frame = {(const char *)frame->data, frame->len},
+                          .handle = handle_of(id),
+                          .reply = {.send = rig_capture}};
+    if (id != 0)
+        req.client = address_of(id);
+    ck_assert_int_eq(dispatch_request(&rig.f.dispatch, &req), 0);
+    buf_unref(frame);
+}
+
+static void ask(uint64_t id, int32_t code, const char *body, bool signs)
+{
+    struct remoting_out out;
+    remoting_request(&out, REMOTING_JSON, code, 1, false);
+    remoting_put_str(&out, "consumerGroup", STR("g"));
+    rig_again(1);
+    deliver(id, &out, str_of(body), signs);
+    rig_settle();
+}
+
+static void heartbeat(uint64_t id, bool signs)
+{
+    char body[128];
+    snprintf(body, sizeof body, "{\"clientID\":\"c%d\",\"consumerDataSet\":[{\"groupName\":\"g\"}]}",
+             (int)id);
+    ask(id, HEART_BEAT, body, signs);
+}
+
+START_TEST(a_request_without_a_client_is_refused)
+{
+    begin(true);
+    heartbeat(0, _i == 1);
+    rig_expect(1, RC_NO_PERMISSION);
+    ck_assert_uint_eq(clients_count(rig.f.clients), 0);
+}
+END_TEST
+
+START_TEST(a_client_without_a_socket_must_authenticate)
+{
+    begin(true);
+    heartbeat(1, false);
+    rig_expect(1, RC_NO_PERMISSION);
+    ck_assert_uint_eq(clients_count(rig.f.clients), 0);
+    heartbeat(1, true);
+    rig_expect(1, RC_SUCCESS);
+    ck_assert_str_eq(admission_user_of(rig.f.admission, 1), "admin");
+    for (int i = 0; i < 2000 && !test_clients[2].closing; i++)
+        heartbeat(2, false);
+    ck_assert(test_clients[2].closing && !test_clients[1].closing);
+}
+END_TEST
+
+START_TEST(a_client_is_paused_until_the_accounts_are_current)
+{
+    begin(true);
+    rig.settings.park_read_ms = 3600000;
+    rig.lease = false;
+    heartbeat(1, false);
+    ck_assert(!test_clients[1].paused); /* No account could allow an unsigned request. */
+    struct remoting_out out;
+    remoting_request(&out, REMOTING_JSON, GET_ALL_TOPIC_CONFIG, 2, false);
+    remoting_put_str(&out, "AccessKey", STR("not-here-yet"));
+    deliver(1, &out, STR(""), false);
+    ck_assert(test_clients[1].paused && !rig_answered(2));
+    rig.lease = true;
+    rig_until(rig_answered(2));
+    rig_expect(2, RC_NO_PERMISSION);
+    ck_assert(!test_clients[1].paused);
+}
+END_TEST
+
+static struct dl_relay forwarded;
+static char forwarded_user[ACCOUNT_NAME_MAX + 1];
+
+static int note_relay(void *impl, dl_peer_t peer, const struct dl_relay *relay, uint32_t timeout_ms,
+                      dl_relay_fn fn, void *arg)
+{
+    forwarded = *relay;
+    ck_assert(str_copy(relay->user, forwarded_user, sizeof forwarded_user));
+    return rig_relay(impl, peer, relay, timeout_ms, fn, arg);
+}
+
+/* The request is admitted once. Its client has gone when it starts over, so a second admission would refuse it. */
+START_TEST(the_identity_is_forwarded_and_outlasts_a_wait)
+{
+    begin(true);
+    rig.settings.acl_stale_ms = rig.settings.park_read_ms = 3600000;
+    heartbeat(1, true);
+    rig.transport.relay = note_relay;
+    rig.other_up = true;
+    rig_role(false, OTHER);
+    ask(1, GET_ALL_TOPIC_CONFIG, "", true);
+    union addr address = address_of(1);
+    ck_assert_str_eq(forwarded_user, "admin");
+    ck_assert(addr_same(&forwarded.client, &address));
+    front_on_conn_closed(&rig.f, 1);
+    rig_role(true, SELF);
+    while (rig.relay_count > 0)
+        rig_relay_ends(ERR_NOT_LEADER, NULL, 0);
+    rig_until(rig_answered(1));
+    rig_expect(1, RC_SUCCESS);
+}
+END_TEST
+
+START_TEST(members_are_notified_through_their_handles)
+{
+    begin(_i == 1);
+    heartbeat(1, true);
+    uint32_t before = test_clients[1].notifications;
+    heartbeat(2, true);
+    ck_assert_uint_eq(test_clients[1].notifications, before + 1);
+    ck_assert_int_eq(test_clients[1].last_code, NOTIFY_CONSUMER_IDS_CHANGED);
+    ask(1, GET_CONSUMER_CONNECTION_LIST, "", true);
+    struct str list = rig_answer(1)->body;
+    ck_assert(memmem(list.p, list.len, "\"[2001:db8::7]:2\"", strlen("\"[2001:db8::7]:2\"")));
+    test_clients[2].open = false;
+    front_on_conn_closed(&rig.f, 2);
+    ck_assert_uint_eq(test_clients[1].notifications, before + 2);
+    ck_assert_uint_eq(clients_count(rig.f.clients), 1);
+}
+END_TEST
+
+static void on_response(const struct front *f, void *outcome, int err, const struct remoting_cmd *response)
+{
+    (void)f, (void)response;
+    *(int *)outcome = err;
+}
+
+START_TEST(only_the_client_that_was_asked_can_respond)
+{
+    begin(false);
+    int outcome = 1;
+    struct remoting_out out;
+    struct client_handle asked = handle_of(1);
+    remoting_request(&out, REMOTING_JSON, GET_CONSUMER_RUNNING_INFO, 0, false);
+    push_call(rig.f.pushes, &asked, &out, STR(""), 600000, on_response, &outcome);
+    remoting_request(&out, REMOTING_JSON, RC_SUCCESS, test_clients[1].last_opaque, false);
+    out.flag = REMOTING_FLAG_RESPONSE;
+    deliver(2, &out, STR(""), false);
+    ck_assert_int_eq(outcome, 1);
+    deliver(1, &out, STR(""), false);
+    ck_assert_int_eq(outcome, 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("admission");
+    TCase *tc = tcase_create("admission");
+    tcase_set_timeout(tc, 120);
+    tcase_add_checked_fixture(tc, NULL, rig_end);
+    tcase_add_loop_test(tc, a_request_without_a_client_is_refused, 0, 2);
+    tcase_add_test(tc, a_client_without_a_socket_must_authenticate);
+    tcase_add_test(tc, a_client_is_paused_until_the_accounts_are_current);
+    tcase_add_test(tc, the_identity_is_forwarded_and_outlasts_a_wait);
+    tcase_add_loop_test(tc, members_are_notified_through_their_handles, 0, 2);
+    tcase_add_test(tc, only_the_client_that_was_asked_can_respond);
+    suite_add_tcase(suite, tc);
+    return rig_main(suite);
+}
