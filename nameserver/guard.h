@@ -1,6 +1,6 @@
 /*
- * guard.h - with authenticationEnabled, decides whether a request reaches its handler. Its row in handlers.c says who
- * may send it.
+ * guard.h - with authenticationEnabled, decides whether a request reaches its handler. Its row in requests.def says
+ * who may send it.
  *
  * A nameserver has no users. It knows brokers by the cluster's key, and lets a registered broker judge what operators
  * send (JUDGE_REQUEST, docs/internals/formats/remoting.md). So RocketMQ's mqadmin needs only the keys that it has for

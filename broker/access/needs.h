@@ -1,7 +1,7 @@
 /*
  * needs.h - what a request asks to do, in the terms of rules: "Sub on Topic:orders, and Sub on Group:billing".
  *
- * needs.c has THE table, a row for each request code. A code without a row is for Super users only. Pure functions;
+ * common/protocol/requests.def says it for each request code. An unknown code is for Super users only. Pure functions;
  * any thread.
  */
 #ifndef BROKER_ACCESS_NEEDS_H
@@ -22,8 +22,8 @@ struct need {
 typedef bool (*need_fn)(void *arg, const struct need *need);
 
 /* Call `fn` with each need of the request; there may be none. 0: `fn` took them all. ERR_NO_PERMISSION: it ended the
- * walk. Else it cannot be said what the request needs, and `err` says why: the code has no row, the body is malformed,
- * a name is missing or invalid. Allocates only for a request with names in its body. */
+ * walk. Else it cannot be said what the request needs, and `err` says why: the code is SUPER_ONLY, the body is
+ * malformed, a name is missing or invalid. Allocates only for a request with names in its body. */
 int needs_each(const struct remoting_cmd *cmd, need_fn fn, void *arg, struct err *err) MUSTCHECK;
 
 /* Some requests name a message by its position in the log, so its topic is known only when the message has been read.
@@ -35,7 +35,7 @@ bool needs_is_waiting_topic(struct str topic);
 /* The code asks for routes or for the state of a replica, which clients and operators need most when the group has no
  * leader. So it is allowed even by a table of accounts that may be outdated. */
 bool needs_no_leader(int32_t code);
-/* With authenticationEnabled alone a Normal user may send every code but these: those without a row, and those that
+/* With authenticationEnabled alone a Normal user may send every code but these: those without NEEDS, and those that
  * change the cluster. */
 bool needs_super_without_rules(int32_t code);
 

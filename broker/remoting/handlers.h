@@ -1,5 +1,5 @@
 /*
- * handlers.h - THE table, see handlers.c, and the handlers in it. req->user is the struct front. The file of each
+ * handlers.h - the BROKER handlers of requests.def, and their table. req->user is the struct front. The file of each
  * handler names the RocketMQ class whose behaviour it follows.
  */
 #ifndef BROKER_FRONT_HANDLERS_H

@@ -10,28 +10,21 @@
 #include "broker/transaction/elsewhere.h"
 #include "common/protocol/codes.h"
 
+#define BROKER(handler, routing)
+#define ROUTING(handler)
+#define PEER(handler) return handler;
+#define NO_BROKER
+
 /* Returns the handler for a request of around.h or freshness.h, or NULL. */
 static request_fn handler_of(int32_t code)
 {
     switch (code) {
-    case GET_CONSUMER_RUNNING_INFO:
-    case CONSUME_MESSAGE_DIRECTLY:
-    case RESET_CONSUMER_CLIENT_OFFSET:
-    case GET_CONSUMER_STATUS_FROM_CLIENT:
-        return handle_ask_for_leader;
-    case PUSH_REPLY_MESSAGE_TO_CLIENT:
-        return reply_push_for_leader;
-    case PRODUCER_MEMBERS:
-        return handle_producer_members;
-    case CONSUMERS_THERE:
-        return remote_members_answer;
-    case ADDRESS_CLIENTS:
-        return address_clients_receive;
-    case ACCOUNTS_CHANGED_AT:
-        return freshness_answer;
-    default:
-        return NULL;
+#define REQUEST(name, number, broker, ...) \
+    case name:                             \
+        broker break;
+#include "common/protocol/requests.def"
     }
+    return NULL;
 }
 
 void peer_request_serve(const struct front *f, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)

@@ -18,7 +18,7 @@
 #include "common/runtime/metrics.h"
 #include "dledger/node.h"
 
-/* Row flags of handlers.c. */
+/* Routing flags of requests.def. */
 enum {
     ROW_LOCAL = 0,        /* any replica answers from what it has (heartbeats, statistics) */
     ROW_LEADER = 1u << 0, /* the leader answers: others send it there, or let it wait while there is none */

@@ -1,5 +1,5 @@
 /*
- * handlers.h - the functions in the table of routing.c, and what they are given as req->user. For this room only.
+ * handlers.h - the ROUTING handlers of requests.def, and what they are given as req->user. For this room only.
  */
 #ifndef BROKER_ROUTING_HANDLERS_H
 #define BROKER_ROUTING_HANDLERS_H

@@ -8,33 +8,14 @@
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 
+#define BROKER(handler, routing)
+#define ROUTING(handler) .fn = handler
+#define PEER(handler)
+#define NO_BROKER
+
 static const struct dispatch_row rows[] = {
-    /* clients and operators */
-    ROW(GET_ROUTEINFO_BY_TOPIC, routing_handle_route, 0),
-    ROW(GET_BROKER_CLUSTER_INFO, routing_handle_cluster, 0),
-    ROW(GET_ALL_TOPIC_LIST_FROM_NAMESERVER, routing_handle_topic_list, 0),
-    ROW(GET_TOPICS_BY_CLUSTER, routing_handle_topic_list, 0),
-    ROW(GET_SYSTEM_TOPIC_LIST_FROM_NS, routing_handle_system_topics, 0),
-    ROW(ABSENT_BROKERS, routing_handle_absent, 0),
-    ROW(FORGET_BROKER, routing_handle_forget, 0),
-    ROW(DELETE_TOPIC_IN_NAMESRV, routing_handle_nothing, 0),
-    /* other brokers */
-    ROW(REPLICA_REPORT, routing_handle_report, 0),
-    ROW(REGISTER_BROKER, routing_handle_register, 0),
-    ROW(QUERY_DATA_VERSION, routing_handle_register, 0),
-    ROW(UNREGISTER_BROKER, routing_handle_nothing, 0),
-    /* nameservers */
-    ROW(JUDGE_REQUEST, routing_handle_verdict, 0),
-    /* what only a nameserver has */
-    ROW(PUT_KV_CONFIG, routing_handle_refused, 0),
-    ROW(GET_KV_CONFIG, routing_handle_refused, 0),
-    ROW(DELETE_KV_CONFIG, routing_handle_refused, 0),
-    ROW(GET_KVLIST_BY_NAMESPACE, routing_handle_refused, 0),
-    ROW(WIPE_WRITE_PERM_OF_BROKER, routing_handle_refused, 0),
-    ROW(ADD_WRITE_PERM_OF_BROKER, routing_handle_refused, 0),
-    ROW(REGISTER_TOPIC_IN_NAMESRV, routing_handle_refused, 0),
-    ROW(UPDATE_NAMESRV_CONFIG, routing_handle_refused, 0),
-    ROW(GET_NAMESRV_CONFIG, routing_handle_refused, 0),
+#define REQUEST(code_name, number, broker, ...) {.code = code_name, .name = #code_name, broker},
+#include "common/protocol/requests.def"
 };
 
 struct routing {

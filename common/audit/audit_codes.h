@@ -1,6 +1,6 @@
 /*
- * audit_codes.h - which requests the audit trail records when they are allowed, by their code. Brokers and nameservers
- * share this list. Refusals are recorded whatever their code is. Pure.
+ * audit_codes.h - which requests the audit trail records when they are allowed, by their code. The list is a column of
+ * requests.def. Refusals are recorded whatever their code is. Pure.
  */
 #ifndef COMMON_AUDIT_CODES_H
 #define COMMON_AUDIT_CODES_H

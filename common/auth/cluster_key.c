@@ -25,7 +25,7 @@
 #define FIELD_SEAL     "ClusterSeal"
 #define MAC_BYTES      32u
 #define SEAL_CHARS     44u   /* MAC_BYTES in Base64 */
-#define OWN_CODES_MIN  30000 /* where our own request codes begin, see codes.h */
+#define OWN_CODES_MIN  30000 /* where our own request codes begin, see requests.def */
 
 struct secret {
     EVP_MAC_CTX *mac; /* has its key, and is copied for each request */

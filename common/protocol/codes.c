@@ -1,7 +1,37 @@
-/* codes.c - the names of response codes, which are those of their pages in docs/reference/errors. */
+/* codes.c - the names of codes, and the effect of requests. Response codes name the pages of docs/reference/errors. */
 #include "common/protocol/codes.h"
 
 #include <stddef.h>
+
+/* Other users of the table read only some columns, so this is what refuses a row with a missing or empty one. */
+#define GIVEN(column) (sizeof #column > 1)
+#define REQUEST(name, number, broker, nameserver, effect, audit, resend, permissions)                      \
+    _Static_assert(GIVEN(broker) && GIVEN(nameserver) && GIVEN(effect) && GIVEN(audit) && GIVEN(resend) && \
+                       GIVEN(permissions),                                                                 \
+                   #name " has an empty column");
+#include "common/protocol/requests.def"
+
+const char *request_code_name(int code)
+{
+    switch (code) {
+#define REQUEST(name, ...) \
+    case name:             \
+        return #name;
+#include "common/protocol/requests.def"
+    }
+    return NULL;
+}
+
+enum request_effect request_code_effect(int code)
+{
+    switch (code) {
+#define REQUEST(name, number, broker, nameserver, effect, ...) \
+    case name:                                                 \
+        return EFFECT_##effect;
+#include "common/protocol/requests.def"
+    }
+    return EFFECT_CHANGES;
+}
 
 #define NAMED(name) \
     case RC_##name: \

@@ -1,149 +1,22 @@
 /*
  * codes.h - the one place for numbers and names of RocketMQ's protocol: request and response codes (RequestCode.java,
  * ResponseCode.java), properties, topics and flags that mean something to its clients and brokers, and our own
- * additions to them.
+ * additions to them. The request codes come from requests.def.
  */
 #ifndef COMMON_CODES_H
 #define COMMON_CODES_H
 
 enum request_code {
-    SEND_MESSAGE = 10,
-    PULL_MESSAGE = 11,
-    QUERY_MESSAGE = 12,
-    QUERY_CONSUMER_OFFSET = 14,
-    UPDATE_CONSUMER_OFFSET = 15,
-    UPDATE_AND_CREATE_TOPIC = 17,
-    UPDATE_AND_CREATE_TOPIC_LIST = 18,
-    GET_ALL_TOPIC_CONFIG = 21,
-    UPDATE_BROKER_CONFIG = 25,
-    GET_BROKER_CONFIG = 26,
-    GET_BROKER_RUNTIME_INFO = 28,
-    SEARCH_OFFSET_BY_TIMESTAMP = 29,
-    GET_MAX_OFFSET = 30,
-    GET_MIN_OFFSET = 31,
-    GET_EARLIEST_MSG_STORETIME = 32,
-    VIEW_MESSAGE_BY_ID = 33,
-    HEART_BEAT = 34,
-    UNREGISTER_CLIENT = 35,
-    CONSUMER_SEND_MSG_BACK = 36,
-    END_TRANSACTION = 37,
-    GET_CONSUMER_LIST_BY_GROUP = 38,
-    CHECK_TRANSACTION_STATE = 39,
-    NOTIFY_CONSUMER_IDS_CHANGED = 40,
-    LOCK_BATCH_MQ = 41,
-    UNLOCK_BATCH_MQ = 42,
-    GET_ALL_CONSUMER_OFFSET = 43,
-    GET_ALL_DELAY_OFFSET = 45,
-    CHECK_CLIENT_CONFIG = 46,
-    PUT_KV_CONFIG = 100,
-    GET_KV_CONFIG = 101,
-    DELETE_KV_CONFIG = 102,
-    REGISTER_BROKER = 103,
-    UNREGISTER_BROKER = 104,
-    GET_ROUTEINFO_BY_TOPIC = 105,
-    GET_BROKER_CLUSTER_INFO = 106,
-    UPDATE_AND_CREATE_SUBSCRIPTIONGROUP = 200,
-    GET_ALL_SUBSCRIPTIONGROUP_CONFIG = 201,
-    GET_TOPIC_STATS_INFO = 202,
-    GET_CONSUMER_CONNECTION_LIST = 203,
-    GET_PRODUCER_CONNECTION_LIST = 204,
-    WIPE_WRITE_PERM_OF_BROKER = 205,
-    GET_ALL_TOPIC_LIST_FROM_NAMESERVER = 206,
-    DELETE_SUBSCRIPTIONGROUP = 207,
-    GET_CONSUME_STATS = 208,
-    DELETE_TOPIC_IN_BROKER = 215,
-    DELETE_TOPIC_IN_NAMESRV = 216,
-    REGISTER_TOPIC_IN_NAMESRV = 217,
-    GET_KVLIST_BY_NAMESPACE = 219,
-    RESET_CONSUMER_CLIENT_OFFSET = 220,
-    GET_CONSUMER_STATUS_FROM_CLIENT = 221,
-    INVOKE_BROKER_TO_RESET_OFFSET = 222,
-    INVOKE_BROKER_TO_GET_CONSUMER_STATUS = 223,
-    GET_TOPICS_BY_CLUSTER = 224,
-    UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST = 225,
-    QUERY_TOPIC_CONSUME_BY_WHO = 300,
-    QUERY_CONSUME_TIME_SPAN = 303,
-    GET_SYSTEM_TOPIC_LIST_FROM_NS = 304,
-    GET_SYSTEM_TOPIC_LIST_FROM_BROKER = 305,
-    CLEAN_EXPIRED_CONSUMEQUEUE = 306,
-    GET_CONSUMER_RUNNING_INFO = 307,
-    CONSUME_MESSAGE_DIRECTLY = 309,
-    SEND_MESSAGE_V2 = 310,
-    GET_UNIT_TOPIC_LIST = 311,
-    GET_HAS_UNIT_SUB_TOPIC_LIST = 312,
-    GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST = 313,
-    CLONE_GROUP_OFFSET = 314,
-    VIEW_BROKER_STATS_DATA = 315,
-    CLEAN_UNUSED_TOPIC = 316,
-    GET_BROKER_CONSUME_STATS = 317,
-    UPDATE_NAMESRV_CONFIG = 318,
-    GET_NAMESRV_CONFIG = 319,
-    SEND_BATCH_MESSAGE = 320,
-    QUERY_CONSUME_QUEUE = 321,
-    RESUME_CHECK_HALF_MESSAGE = 323,
-    QUERY_DATA_VERSION = 322,
-    SEND_REPLY_MESSAGE = 324,
-    SEND_REPLY_MESSAGE_V2 = 325,
-    PUSH_REPLY_MESSAGE_TO_CLIENT = 326,
-    ADD_WRITE_PERM_OF_BROKER = 327,
-    GET_ALL_PRODUCER_INFO = 328,
-    DELETE_EXPIRED_COMMITLOG = 329,
-    QUERY_TOPICS_BY_CONSUMER = 343,
-    QUERY_SUBSCRIPTION_BY_CONSUMER = 345,
-    GET_TOPIC_CONFIG = 351,
-    GET_SUBSCRIPTIONGROUP_CONFIG = 352,
-    UPDATE_AND_GET_GROUP_FORBIDDEN = 353,
-    LITE_PULL_MESSAGE = 361,
-    RECALL_MESSAGE = 370,
-    QUERY_ASSIGNMENT = 400,
-    SET_MESSAGE_REQUEST_MODE = 401,
-    GET_BROKER_MEMBER_GROUP = 901,
-    BROKER_HEARTBEAT = 904,
-    GET_BROKER_HA_STATUS = 907,
-    CONTROLLER_ELECT_MASTER = 1002,
-    CONTROLLER_GET_METADATA_INFO = 1005,
-    CONTROLLER_GET_SYNC_STATE_DATA = 1006,
-    AUTH_CREATE_USER = 3001,
-    AUTH_UPDATE_USER = 3002,
-    AUTH_DELETE_USER = 3003,
-    AUTH_GET_USER = 3004,
-    AUTH_LIST_USER = 3005,
-    AUTH_CREATE_ACL = 3006,
-    AUTH_UPDATE_ACL = 3007,
-    AUTH_DELETE_ACL = 3008,
-    AUTH_GET_ACL = 3009,
-    AUTH_LIST_ACL = 3010,
-    DELETE_TOPIC_IN_BROKER_LIST = 5002,
-    DELETE_SUBSCRIPTION_GROUP_LIST = 5003,
-    /* Ours, outside RocketMQ's ranges and below 32768 so that both header forms carry them. */
-    RAFT_STATUS = 30001,
-    RAFT_TRANSFER = 30002,
-    TRANSACTION_LIST = 30003,
-    TRANSACTION_STATUS = 30004,
-    BACKUP = 30005,
-    PRODUCERS_HERE = 30006, /* between replicas only: broker/transaction/elsewhere.h */
-    RAFT_MEMBERS = 30010,
-    MESSAGE_FACTS = 30013,
-    MESSAGE_RECENT = 30014,
-    STATS_CHANGES = 30011,
-    PRODUCER_MEMBERS = 30012, /* between replicas only: broker/remoting/admin/handle_consumer.c */
-    MOVE_OFFSETS = 30015,
-    ABSENT_BROKERS = 30016, /* to a nameserver, as the next */
-    FORGET_BROKER = 30017,
-    CONSUMERS_THERE = 30018, /* between replicas only: broker/clients/remote_members.h */
-    DRAIN_CHANGE = 30020,
-    DRAIN_LIST = 30021,
-    RESIZE_PLAN = 30022,
-    REPLICA_REPORT = 30023, /* between brokers only: broker/routing/report.h */
-    WATCH_LEADER = 30026,
-    LEADER_CHANGED = 30027,      /* from a broker to its clients: broker/service/watchers.h */
-    ACCOUNTS_CHANGED_AT = 30036, /* between replicas only: broker/service/freshness.h */
-    BACKUP_EXPORT = 30037,
-    ADDRESS_CLIENTS = 30050, /* between replicas only: broker/clients/address_clients.h */
-    JUDGE_REQUEST = 30031,   /* from a nameserver to a broker: nameserver/guard.h */
-    /* RocketMQ's POP codes do not fit 16 bits. */
-    POP_MESSAGE = 200050,
+#define REQUEST(name, number, ...) name = (number),
+#include "common/protocol/requests.def"
 };
+
+/* What a request does to the cluster. A send is a change that carries a producer's message. */
+enum request_effect { EFFECT_CHANGES, EFFECT_SENDS, EFFECT_READS };
+/* Returns the effect in requests.def. An unknown code counts as a change. */
+enum request_effect request_code_effect(int code);
+/* Returns the name in requests.def, such as "SEND_MESSAGE", or NULL. */
+const char *request_code_name(int code);
 
 enum response_code {
     RC_SUCCESS = 0,

@@ -15,16 +15,12 @@ static bool is_transient(int32_t code)
     return code == RC_SYSTEM_BUSY || code == RC_SERVICE_NOT_AVAILABLE;
 }
 
-static bool is_send(int32_t request)
-{
-    return request == SEND_MESSAGE || request == SEND_MESSAGE_V2 || request == SEND_BATCH_MESSAGE ||
-           request == SEND_REPLY_MESSAGE || request == SEND_REPLY_MESSAGE_V2;
-}
-
 /* Go, ali-ons and all but the newest Java clients give a send up after "busy". All of them retry "not available". */
 int32_t refusal_code(struct client_library client, int32_t request, int32_t code)
 {
-    return code == RC_SYSTEM_BUSY && is_send(request) && !is_ours(client) ? RC_SERVICE_NOT_AVAILABLE : code;
+    return code == RC_SYSTEM_BUSY && request_code_effect(request) == EFFECT_SENDS && !is_ours(client)
+               ? RC_SERVICE_NOT_AVAILABLE
+               : code;
 }
 
 /* These clients are known to tell an error from QUERY_NOT_FOUND. They get the lasting ones, whose cause their users

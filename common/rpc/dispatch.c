@@ -28,7 +28,7 @@ void dispatch_init(struct dispatch *d, const struct dispatch_row *rows, uint32_t
     for (int32_t code = 0; code < DISPATCH_INDEX; code++)
         d->index[code] = DISPATCH_NO_ROW;
     for (uint32_t i = 0; i < count; i++) {
-        if (rows[i].code < 0 || rows[i].code >= DISPATCH_INDEX)
+        if (!rows[i].fn || rows[i].code < 0 || rows[i].code >= DISPATCH_INDEX)
             continue;
         ENSURE(d->index[rows[i].code] == DISPATCH_NO_ROW); /* two rows for one code */
         d->index[rows[i].code] = (int16_t)i;
@@ -45,7 +45,7 @@ static const struct dispatch_row *row_of(const struct dispatch *d, int32_t code)
     if (code >= 0 && code < DISPATCH_INDEX)
         return d->index[code] == DISPATCH_NO_ROW ? d->otherwise : &d->rows[d->index[code]];
     for (uint32_t i = 0; i < d->count; i++)
-        if (d->rows[i].code == code)
+        if (d->rows[i].code == code && d->rows[i].fn)
             return &d->rows[i];
     return d->otherwise;
 }

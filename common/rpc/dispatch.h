@@ -64,7 +64,7 @@ struct dispatch_row {
 #define ROW(code, fn, flags) {code, #code, fn, flags}
 
 struct dispatch {
-    const struct dispatch_row *rows; /* in any order */
+    const struct dispatch_row *rows; /* in any order; one without a function counts as absent */
     uint32_t count;
     void *user;
     /* Asked first, for each request that has a row and is not admitted yet. It may set identity.user. False: the hook
@@ -91,8 +91,8 @@ void dispatch_release(struct dispatch *d);
  * already. */
 int dispatch_frame(struct dispatch *d, struct conn *conn, const uint8_t *frame, size_t len);
 /* Handle a frame that did not just come over a remoting connection: another listener or process passed it on, or it
- * waited. The caller fills in frame, handle, client, identity, reply (send, arg, conn_id), repeated, origin and kept; the
- * rest is read from the frame. Returns 0, or ERR_MALFORMED when nothing was called. Not from inside a handler. */
+ * waited. The caller fills in frame, handle, client, identity, reply (send, arg, conn_id), repeated, origin and kept;
+ * the rest is read from the frame. Returns 0, or ERR_MALFORMED when nothing was called. Not from inside a handler. */
 int dispatch_request(struct dispatch *d, struct request *req) MUSTCHECK;
 
 /* The usual reply_to.send: to the connection the request came from, if it is still there. */

@@ -26,6 +26,6 @@ if done.returncode != 0:
     named = sorted({line.split(":")[0] for line in done.stderr.splitlines() if ": error:" in line})
     complaints = [f"{n}: not formatted as {CLANG_FORMAT} does it; run `make format`" for n in named] or [done.stderr[:2000]]
 if not write:
-    complaints += [f"{name}:{number}: wider than {WIDTH_MAX} columns" for name in sources
+    complaints += [f"{name}:{number}: wider than {WIDTH_MAX} columns" for name in sources + tree.files(".def")
                    for number, line in tree.lines(name) if len(line) > WIDTH_MAX]
 tree.verdict(complaints)

@@ -1,4 +1,4 @@
-/* requests.c - see requests.h. A code without a row passes through, and is never sent a second time. */
+/* requests.c - see requests.h. A code without a row here passes through, as its resend column in requests.def says. */
 #include "tools/mqspool/requests.h"
 
 #include "common/base/mem.h"
@@ -8,45 +8,41 @@
 #include "tools/mqspool/routes.h"
 #include "tools/mqspool/sends.h"
 
-/* A row without a function passes through, with its flags of passage.h. */
-#define PASS(code, flags) ROW(code, NULL, PASS_REPEATABLE | (flags))
-
 static const struct dispatch_row rows[] = {
     ROW(GET_ROUTEINFO_BY_TOPIC, routes_answer, 0),
     ROW(SEND_MESSAGE, sends_take, 0),
     ROW(SEND_MESSAGE_V2, sends_take, 0),
     ROW(SEND_BATCH_MESSAGE, sends_take, 0),
-    PASS(HEART_BEAT, PASS_TO_ALL),
-    PASS(UNREGISTER_CLIENT, PASS_TO_ALL),
-    PASS(PULL_MESSAGE, PASS_HELD),
-    PASS(LITE_PULL_MESSAGE, PASS_HELD),
-    PASS(LOCK_BATCH_MQ, PASS_HURRIED),
-    PASS(UNLOCK_BATCH_MQ, PASS_HURRIED),
-    PASS(END_TRANSACTION, 0),
-    PASS(GET_CONSUMER_LIST_BY_GROUP, 0),
-    PASS(QUERY_ASSIGNMENT, 0),
-    PASS(CHECK_CLIENT_CONFIG, 0),
-    PASS(QUERY_CONSUMER_OFFSET, 0),
-    PASS(UPDATE_CONSUMER_OFFSET, 0),
-    PASS(SEARCH_OFFSET_BY_TIMESTAMP, 0),
-    PASS(GET_MAX_OFFSET, 0),
-    PASS(GET_MIN_OFFSET, 0),
-    PASS(GET_EARLIEST_MSG_STORETIME, 0),
-    PASS(QUERY_MESSAGE, 0),
-    PASS(GET_BROKER_CLUSTER_INFO, 0),
-    PASS(GET_ALL_TOPIC_LIST_FROM_NAMESERVER, 0),
 };
 static const struct dispatch_row otherwise = {.name = "any other"};
+
+#define NO_RESEND      0
+#define RESEND         PASS_REPEATABLE
+#define RESEND_HELD    (RESEND | PASS_HELD)
+#define RESEND_HURRIED (RESEND | PASS_HURRIED)
+#define RESEND_TO_ALL  (RESEND | PASS_TO_ALL)
+
+static uint32_t passage_flags_of(int32_t code)
+{
+    switch (code) {
+#define REQUEST(name, number, broker, nameserver, effect, audit, resend, ...) \
+    case name:                                                                \
+        return resend;
+#include "common/protocol/requests.def"
+    }
+    return NO_RESEND;
+}
 
 static void run(struct request *req, const struct dispatch_row *row)
 {
     struct guest *g = conn_data(req->conn);
+    uint32_t flags = passage_flags_of(req->cmd->code);
     if (row->fn)
         row->fn(req);
-    else if (!g->broker && row->flags & PASS_TO_ALL)
+    else if (!g->broker && flags & PASS_TO_ALL)
         reply_ok(&req->reply); /* clients greet STAND_IN_BROKER as any other */
     else
-        passage_take(g, req, row->flags);
+        passage_take(g, req, flags);
 }
 
 static void on_response(const struct request *response)

@@ -195,6 +195,8 @@ START_TEST(a_stranger_tries_every_code)
 {
     add_broker(1, ALLOWS);
     for (const struct dispatch_row *row = handler_rows; row < handler_rows + handler_row_count; row++) {
+        if (!row->fn)
+            continue;
         bool only_reads = strncmp(row->name, "GET_", 4) == 0 || row->code == ABSENT_BROKERS;
         bool is_open = only_reads && !strstr(row->name, "KV") && !strstr(row->name, "CONFIG");
         struct remoting_out out;

@@ -10,112 +10,6 @@
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 
-#define READS(code)   {#code, code, true}
-#define CHANGES(code) {#code, code, false}
-
-static const struct request {
-    const char *name;
-    int32_t code;
-    bool reads;
-} requests[] = {
-    READS(ABSENT_BROKERS),
-    READS(AUTH_GET_ACL),
-    READS(AUTH_GET_USER),
-    READS(AUTH_LIST_ACL),
-    READS(AUTH_LIST_USER),
-    READS(DRAIN_LIST),
-    READS(CONTROLLER_GET_METADATA_INFO),
-    READS(GET_ALL_CONSUMER_OFFSET),
-    READS(GET_ALL_PRODUCER_INFO),
-    READS(GET_ALL_SUBSCRIPTIONGROUP_CONFIG),
-    READS(GET_ALL_TOPIC_CONFIG),
-    READS(GET_ALL_TOPIC_LIST_FROM_NAMESERVER),
-    READS(GET_BROKER_CLUSTER_INFO),
-    READS(GET_BROKER_CONFIG),
-    READS(GET_BROKER_CONSUME_STATS),
-    READS(GET_BROKER_HA_STATUS),
-    READS(GET_BROKER_RUNTIME_INFO),
-    READS(GET_CONSUMER_CONNECTION_LIST),
-    READS(GET_CONSUMER_LIST_BY_GROUP),
-    READS(GET_CONSUMER_RUNNING_INFO),
-    READS(GET_CONSUME_STATS),
-    READS(GET_EARLIEST_MSG_STORETIME),
-    READS(GET_KV_CONFIG),
-    READS(GET_MAX_OFFSET),
-    READS(GET_MIN_OFFSET),
-    READS(GET_NAMESRV_CONFIG),
-    READS(GET_PRODUCER_CONNECTION_LIST),
-    READS(GET_ROUTEINFO_BY_TOPIC),
-    READS(GET_SUBSCRIPTIONGROUP_CONFIG),
-    READS(GET_SYSTEM_TOPIC_LIST_FROM_BROKER),
-    READS(GET_SYSTEM_TOPIC_LIST_FROM_NS),
-    READS(GET_TOPICS_BY_CLUSTER),
-    READS(GET_TOPIC_CONFIG),
-    READS(GET_TOPIC_STATS_INFO),
-    READS(INVOKE_BROKER_TO_GET_CONSUMER_STATUS),
-    READS(MESSAGE_FACTS),
-    READS(MESSAGE_RECENT),
-    READS(PULL_MESSAGE),
-    READS(QUERY_CONSUMER_OFFSET),
-    READS(QUERY_CONSUME_QUEUE),
-    READS(QUERY_CONSUME_TIME_SPAN),
-    READS(QUERY_MESSAGE),
-    READS(QUERY_SUBSCRIPTION_BY_CONSUMER),
-    READS(QUERY_TOPICS_BY_CONSUMER),
-    READS(QUERY_TOPIC_CONSUME_BY_WHO),
-    READS(RAFT_STATUS),
-    READS(RESIZE_PLAN),
-    READS(SEARCH_OFFSET_BY_TIMESTAMP),
-    READS(STATS_CHANGES),
-    READS(TRANSACTION_LIST),
-    READS(TRANSACTION_STATUS),
-    READS(VIEW_BROKER_STATS_DATA),
-    READS(VIEW_MESSAGE_BY_ID),
-    CHANGES(ADD_WRITE_PERM_OF_BROKER),
-    CHANGES(AUTH_CREATE_ACL),
-    CHANGES(AUTH_CREATE_USER),
-    CHANGES(AUTH_DELETE_ACL),
-    CHANGES(AUTH_DELETE_USER),
-    CHANGES(AUTH_UPDATE_ACL),
-    CHANGES(AUTH_UPDATE_USER),
-    CHANGES(BACKUP),
-    CHANGES(BACKUP_EXPORT),
-    CHANGES(CLEAN_EXPIRED_CONSUMEQUEUE),
-    CHANGES(CLEAN_UNUSED_TOPIC),
-    CHANGES(CONSUME_MESSAGE_DIRECTLY),
-    CHANGES(DELETE_EXPIRED_COMMITLOG),
-    CHANGES(DELETE_KV_CONFIG),
-    CHANGES(DELETE_SUBSCRIPTIONGROUP),
-    CHANGES(DELETE_TOPIC_IN_BROKER),
-    CHANGES(DELETE_TOPIC_IN_NAMESRV),
-    CHANGES(DRAIN_CHANGE),
-    CHANGES(INVOKE_BROKER_TO_RESET_OFFSET),
-    CHANGES(FORGET_BROKER),
-    CHANGES(MOVE_OFFSETS),
-    CHANGES(PUT_KV_CONFIG),
-    CHANGES(RAFT_MEMBERS),
-    CHANGES(RAFT_TRANSFER),
-    CHANGES(RESUME_CHECK_HALF_MESSAGE),
-    CHANGES(SEND_MESSAGE),
-    CHANGES(SET_MESSAGE_REQUEST_MODE),
-    CHANGES(UPDATE_AND_CREATE_SUBSCRIPTIONGROUP),
-    CHANGES(UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST),
-    CHANGES(UPDATE_AND_CREATE_TOPIC),
-    CHANGES(UPDATE_AND_CREATE_TOPIC_LIST),
-    CHANGES(UPDATE_BROKER_CONFIG),
-    CHANGES(UPDATE_CONSUMER_OFFSET),
-    CHANGES(UPDATE_NAMESRV_CONFIG),
-    CHANGES(WIPE_WRITE_PERM_OF_BROKER),
-};
-
-static const struct request *find_request(int32_t code)
-{
-    for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++)
-        if (requests[i].code == code)
-            return &requests[i];
-    fatal("request %d has no row in " __FILE__, code);
-}
-
 /* Only our own codes can be trusted with this field: a RocketMQ broker would ignore it and make the change. */
 static bool asks_for_plan(const struct remoting_out *q)
 {
@@ -129,7 +23,7 @@ static void hold(struct jw *w, const char *address, const struct remoting_out *q
 {
     jw_object(w);
     jw_put_cstr(w, "to", address);
-    jw_put_cstr(w, "request", find_request(q->code)->name);
+    jw_put_cstr(w, "request", request_code_name(q->code));
     jw_key(w, "fields");
     jw_object(w);
     for (uint32_t i = 0; i < q->field_count; i++) {
@@ -145,7 +39,7 @@ static void hold(struct jw *w, const char *address, const struct remoting_out *q
 
 bool dry_run_passes(struct admin *a, const char *address, const struct remoting_out *q, struct str body)
 {
-    if (find_request(q->code)->reads || asks_for_plan(q))
+    if (request_code_effect(q->code) == EFFECT_READS || asks_for_plan(q))
         return true;
     ENSURE(a->verb->flags & VERB_CHANGES);
     if (a->held)

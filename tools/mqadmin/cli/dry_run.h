@@ -1,5 +1,5 @@
 /*
- * dry_run.h - --dry-run, in one place. Every request of every verb comes by here, and a table in dry_run.c says
+ * dry_run.h - --dry-run, in one place. Every request of every verb comes by here, and requests.def says
  * whether it only reads. In a dry run changes are held back and listed, and the verb is told that they succeeded.
  * A verb that attempts a change without VERB_CHANGES ends the program, so none can be written that lacks a dry run.
  */

@@ -1,6 +1,6 @@
 /*
  * test_rights.c - the rights that docs/security/acl.md names for each request, against those that the judge demands.
- * A row of needs.c that is too lax breaks nothing that a user would report, so the table stands here a second time.
+ * A lax row of requests.def breaks nothing that a user would report, so the table stands here a second time.
  */
 #include "common/audit/audit_codes.h"
 #include "tests/unit/broker/access/court.h"
@@ -132,7 +132,7 @@ START_TEST(no_rule_allows_another_code)
     allow(ACTIONS_ALL, "*");
     for (int32_t code = 0; code < CODES_END; code++)
         if (!rights_of(code) && may_ask(code))
-            ck_abort_msg("code %d has a row in needs.c, and none here", code);
+            ck_abort_msg("code %d has NEEDS in requests.def, and no row here", code);
 }
 END_TEST
 

@@ -1,6 +1,6 @@
 /*
  * The real table of request codes, every row: what the leader answers, what a follower does with it, and what
- * becomes of it while there is no leader. A new row in broker/remoting/handlers.c needs one here.
+ * becomes of it while there is no leader. A new BROKER handler in requests.def needs a row here.
  */
 #include "broker/service/level.h"
 #include "common/audit/audit_codes.h"
@@ -244,13 +244,17 @@ static void expect_nobody_waits(void)
 
 START_TEST(every_row_is_here)
 {
+    int handlers = 0;
     for (uint32_t i = 0; i < handler_row_count; i++) {
         int found = 0;
+        if (!handler_rows[i].fn)
+            continue;
+        handlers++;
         for (int j = 0; j < CODE_ROWS; j++)
             found += code_rows[j].code == handler_rows[i].code;
         ck_assert_msg(found == 1, "%s stands %d times in code_rows", handler_rows[i].name, found);
     }
-    ck_assert_int_eq(CODE_ROWS, (int)handler_row_count);
+    ck_assert_int_eq(CODE_ROWS, handlers);
 }
 END_TEST
 
@@ -385,7 +389,7 @@ START_TEST(the_audit_trail_knows_every_write)
     for (const struct dispatch_row *row = handler_rows; row < handler_rows + handler_row_count; row++)
         ck_assert_msg(!(row->flags & ROW_WRITE) ||
                           audit_kind_of(&(struct remoting_cmd){.code = row->code}) != AUDIT_NOTHING,
-                      "%s needs a line in common/audit/audit_codes.c", row->name);
+                      "%s needs an audit class in requests.def", row->name);
 }
 END_TEST
 

@@ -1,5 +1,5 @@
 /*
- * test_needs.c - every row of a broker's two tables of request codes has a row in broker/access/needs.c, or is meant to
+ * test_needs.c - every row of a broker's two tables of request codes has NEEDS in requests.def, or is meant to
  * be beyond all rules. A forgotten code would be safe, but useless to all except Super users.
  */
 #include "broker/access/needs.h"
@@ -27,7 +27,7 @@ static void walk(const struct dispatch *table)
     for (const struct dispatch_row *row = table->rows; row < table->rows + table->count; row++) {
         bool has_row =
             needs_each(&(struct remoting_cmd){.code = row->code}, take, NULL, NULL) != ERR_UNSUPPORTED;
-        ck_assert_msg(has_row != is_beyond_rules(row), "%s", row->name);
+        ck_assert_msg(!row->fn || has_row != is_beyond_rules(row), "%s", row->name);
     }
 }
 
