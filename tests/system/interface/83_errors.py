@@ -106,14 +106,20 @@ def test_unreachable_for_a_broker(root):
 # ---- the pages ----
 
 
+def entry(name):
+    """Returns the number and the example of an error's entry."""
+    with open(os.path.join(brokers.TOP, "docs/reference/errors", "library.md" if name.startswith("LMQ_") else "responses.md")) as f:
+        found = re.search(rf"^## {name} \((-?\d+)\)\n[^#]*?```text\n(.*)\n```", f.read(), re.MULTILINE)
+    return int(found[1]), found[2]
+
+
 def shows(page, text):
-    """The page's example is this text, but for addresses, numbers, the broker's name, and what stands for "..."."""
+    """The entry's example is this text, but for addresses, numbers, the broker's name, and what stands for "..."."""
 
     def plain(words):
         return re.sub(r"\d+", "0", words).replace("broker-s", "broker-a").replace("attempts", "attempt")
 
-    with open(os.path.join(brokers.TOP, "docs/reference/errors", page + ".md")) as f:
-        example = re.search(r"```text\n(.*)\n```", f.read())[1]
+    _, example = entry(page)
     assert re.fullmatch(".*".join(map(re.escape, plain(example).split("..."))), plain(text)), (page, example, text)
 
 
@@ -150,8 +156,7 @@ def test_answers(root):
             raise AssertionError(f"no {page}")
         except brokers.Refused as answer:
             shows(page, answer.remark)
-            with open(os.path.join(brokers.TOP, "docs/reference/errors", page + ".md")) as f:
-                assert f.readline() == f"# {page} ({answer.code})\n", answer
+            assert entry(page)[0] == answer.code, answer
 
     client.put("Orders", b"x")
     refused("NOT_SUPPORTED", client.call, 9999)
