@@ -19,7 +19,7 @@
  *
  * Conventions. Handles are opaque; what a function is given it copies, unless its comment says otherwise.
  * Functions return LMQ_OK or a negative lmq_status and, when `error` is not NULL, words that name address, attempts
- * and cause, and end with the name of their page in docs/reference/errors: "[LMQ_TIMEOUT]". All functions may be
+ * and cause, and end with the name of their entry in docs/reference/errors: "[LMQ_TIMEOUT]". All functions may be
  * called from any thread at the same time; a handle must not be used while, or after, it is freed. A client has one
  * thread of its own for all sockets. Callbacks marked [client] run on that thread: they must not wait, and functions
  * that wait refuse to be called there (LMQ_INVALID). Message listeners run on a consumer's own threads and may do
@@ -106,7 +106,7 @@ typedef struct lmq_client lmq_client;
 /* Starts the client's thread; connects when there is something to do. Wants namesrvAddr or brokerAddr, else
  * NAMESRV_ADDR in the environment. When that names a file, DNS or HTTP, waits up to 2 s for the first list; a source
  * that fails is no error here, and is read again and again. Keys and TLS come from the options or the environment
- * (docs/clients/c/secure.md); LMQ_INVALID names a file of theirs that cannot be used. */
+ * (docs/clients/c/settings.md); LMQ_INVALID names a file of theirs that cannot be used. */
 lmq_status lmq_client_new(const lmq_options *options, lmq_client **out, lmq_error *error);
 /* Producers, pullers and consumers must have been freed. In a callback it does nothing but write a line to the log.
  * NULL is allowed. */
@@ -130,7 +130,7 @@ void lmq_client_count_traces(const lmq_client *client, lmq_trace_counters *out);
 
 /* With the option enableLocalSpool a send that fails for a reason that passes is written to localSpoolDir, and ends
  * with LMQ_SEND_SPOOLED. The client sends it when brokers are back, or the next client that opens the directory does:
- * docs/clients/c/spool.md. lmq_client_new reads the directory through; lmq_client_free does not wait for the replay. */
+ * docs/clients/c/. lmq_client_new reads the directory through; lmq_client_free does not wait for the replay. */
 typedef struct lmq_spool_counters {
     uint64_t waiting, waiting_bytes; /* messages in the spool now */
     uint64_t oldest_age_ms;          /* how long the first of them has been there; 0: none is */
@@ -326,8 +326,8 @@ typedef lmq_decision (*lmq_transaction)(void *arg, const char *message_id);
 lmq_status lmq_producer_send_in_transaction(lmq_producer *producer, const lmq_message *message,
                                             lmq_transaction transaction, void *arg, lmq_error *error);
 
-/* Request-reply (docs/clients/c/request.md). Sends the message and waits until a consumer of its topic has replied, at
- * most timeout_ms (at least 1) in all. *reply: the first reply, for lmq_message_free; NULL after an error. Later
+/* Request-reply (docs/clients/c/producing.md). Sends the message and waits until a consumer of its topic has replied,
+ * at most timeout_ms (at least 1) in all. *reply: the first reply, for lmq_message_free; NULL after an error. Later
  * replies are dropped. LMQ_TIMEOUT: the request may still be consumed. LMQ_BUSY: maxInFlightMessages requests of this
  * producer wait already. Other errors are those of lmq_producer_send. A request is neither spooled nor batched. */
 lmq_status lmq_producer_request(lmq_producer *producer, const lmq_message *message, uint32_t timeout_ms,
@@ -382,12 +382,12 @@ lmq_status lmq_consumer_subscribe_sql(lmq_consumer *consumer, const char *topic,
  * for all messages without one: different keys are consumed at the same time, and a message that fails holds back its
  * own key only. */
 lmq_status lmq_consumer_set_orderly(lmq_consumer *consumer);
-/* Give the program one message for each key, though several come (docs/clients/c/once.md); before the start. The key is
- * the message's topic and the value of this property: LMQ_ONCE_BY_ID, LMQ_ONCE_BY_KEYS, or a name of your own. Keys of
- * consumed messages are kept for idempotenceExpirySeconds in a table below idempotenceDir, on this machine only. A
- * message whose key is there is finished by the library, also after a seek. A crash just after the handler, before its
- * key is on disk, still brings the message again. The start fails with LMQ_IO when the table is damaged or cannot be
- * opened. A broadcasting consumer needs an instanceName (LMQ_INVALID). */
+/* Give the program one message for each key, though several come (docs/clients/c/reliability.md); before the start. The
+ * key is the message's topic and the value of this property: LMQ_ONCE_BY_ID, LMQ_ONCE_BY_KEYS, or a name of your own.
+ * Keys of consumed messages are kept for idempotenceExpirySeconds in a table below idempotenceDir, on this machine
+ * only. A message whose key is there is finished by the library, also after a seek. A crash just after the handler,
+ * before its key is on disk, still brings the message again. The start fails with LMQ_IO when the table is damaged or
+ * cannot be opened. A broadcasting consumer needs an instanceName (LMQ_INVALID). */
 #define LMQ_ONCE_BY_ID   "UNIQ_KEY" /* lmq_message_id, which a retry and a dead letter keep */
 #define LMQ_ONCE_BY_KEYS "KEYS"     /* lmq_message_keys, as one text */
 lmq_status lmq_consumer_set_once(lmq_consumer *consumer, const char *property, lmq_error *error);

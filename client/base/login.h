@@ -1,6 +1,6 @@
 /*
  * login.h - from a client's options about keys and TLS, and from the environment, to its credentials.
- * docs/clients/c/secure.md is the reference. For the library and for the tools. Any thread; it waits for the disk.
+ * docs/clients/c/settings.md is the reference. For the library and for the tools. Any thread; it waits for the disk.
  */
 #ifndef CLIENT_LOGIN_H
 #define CLIENT_LOGIN_H

@@ -33,7 +33,7 @@ DEPENDENCIES = (
 def sources(top: Path) -> list[Path]:
     """Returns the C files and headers of the library."""
     found = (path for folder in FOLDERS for path in sorted((top / folder).rglob("*")))
-    return [path for path in found if path.suffix in (".c", ".h", ".def") and path.parent.name != "examples"]
+    return [path for path in found if path.suffix in (".c", ".h", ".def") and not path.is_relative_to(top / "client/examples")]
 
 
 def words(variable: str, default: str = "") -> list[str]:

@@ -3,7 +3,7 @@
 # the pages say. Then compressed bodies go to Java's client and back, and the console looks at the broker and moves offsets.
 # At the end the library signs for a broker that wants keys.
 #
-#   tests/system/with-rocketmq.sh [PAGE...]     all docs/clients/c/*.md, or only those named
+#   tests/system/with-rocketmq.sh [PAGE...]     all docs/clients/c/*.md and client/examples/*/README.md, or only those named
 #
 # `.ci/run` runs this, `make check` does not: it needs Java and Maven. `make` comes first. Ports: 19580, 19581, and 19588 to 19591.
 set -euo pipefail
@@ -30,12 +30,12 @@ trap 'server_stop "${!server_pid[@]}"' EXIT
 java_nameserver namesrv java5 19580
 booted namesrv
 # Timers are off in servers.sh, recalls and SQL in RocketMQ. It looks for undecided transactions each second, not each 30 s.
-# By default it refuses a send that has waited for 200 ms, as the thousand of send.md do on a busy machine.
+# By default it refuses a send that has waited for 200 ms, as the thousand of send.c do on a busy machine.
 java_broker rocketmq java5 19590 RocketMQ timerWheelEnable=true recallMessageEnable=true transactionCheckInterval=1000 \
     enablePropertyFilter=true brokerFastFailureEnable=false
 booted rocketmq
 
-[ $# -gt 0 ] || set -- docs/clients/c/*.md
+[ $# -gt 0 ] || set -- docs/clients/c/*.md client/examples/*/README.md
 passed=0 failed=0
 for page in "$@"; do
     if B=$build BIN=$build/bin PAGES_NAMESRV=$NAMESRV_ADDR tests/system/client/32_client_pages.py "$page"; then

@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
-"""What the pages about the C client show is compiled, run, and prints what they say. Of each page, from top to bottom:
+"""The programs of the C guide and of client/examples/*/ are compiled, run, and print what their pages say. Of each page, from
+top to bottom:
 
-  ```sh    typed in a shell
-  ```c     a piece of a program: one that begins with #include begins a new one, the next ones belong to it
-  ```text  what that program prints, in whatever order; "..." stands for anything
+  ```c             a program
+  ## [x.c](x.c)    a program in a file beside the page; every such file must have its heading
+  ```sh            typed in a shell
+  ```text          what that program prints, in whatever order; "..." stands for anything
 
 A program that has printed all this is stopped by Ctrl-C, if it does not end by itself. The pages' commands find the
 programs and the library where `make install` puts them.
 
-All pages share one cluster, as they do at a reader's. So a page that consumes needs topics that no other page uses.
+All pages share one cluster, as they do at a reader's. So a program that consumes needs topics that no other uses.
 
 PAGES_NAMESRV names the nameserver of a cluster that is there already: with-rocketmq.sh has started one of RocketMQ's."""
 
@@ -25,12 +27,13 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import brokers  # noqa: E402
 
-PAGES = sys.argv[1:] or sorted(glob.glob("docs/clients/c/*.md", root_dir=brokers.TOP))
+PATTERNS = ["docs/clients/c/*.md", "client/examples/*/README.md"]
+PAGES = sys.argv[1:] or [page for pattern in PATTERNS for page in sorted(glob.glob(pattern, root_dir=brokers.TOP))]
 NAMESRV_PORT, PORT = 19470, 19475
 NAMESRV = os.environ.get("PAGES_NAMESRV", f"127.0.0.1:{NAMESRV_PORT}")
 WAIT_S = 60
 SANITIZERS = {"asan": "-fsanitize=address,undefined", "tsan": "-fsanitize=thread"}
-BLOCK = re.compile(r"^```(sh|c|text)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+BLOCK = re.compile(r"^```(sh|c|text)\n(.*?)^```$|^## \[(\w+\.c)\]", re.MULTILINE | re.DOTALL)
 
 
 def install_checked(prefix, sanitizers):
@@ -103,21 +106,29 @@ def run_program(source, wanted, where, env):
         assert status == 0 and missing(wanted, printed) == ([], []), (status, wanted, printed, stderr.read())
 
 
+def read(*path):
+    with open(os.path.join(brokers.TOP, *path)) as f:
+        return f.read().replace("127.0.0.1:9876", NAMESRV)
+
+
 def run_page(page, root, env):
     where = os.path.join(root, page.replace("/", "-"))
     os.mkdir(where)
-    with open(os.path.join(brokers.TOP, page)) as f:
-        text = f.read().replace("127.0.0.1:9876", NAMESRV)
+    folder = os.path.dirname(page)
+    blocks = BLOCK.findall(read(page))
+    files = glob.glob("*.c", root_dir=os.path.join(brokers.TOP, folder))
+    assert sorted(files) == sorted(file for _, _, file in blocks if file), f"{page} needs one heading for each of {files}"
     source = ""
-    for kind, block in BLOCK.findall(text):
+    for kind, block, file in blocks:
         if kind == "sh":
             shell(block, where, env)
         elif kind == "text":
+            assert source, f"{page} has output without a program:\n{block}"
             run_program(source, block.splitlines(), where, env)
             source = ""
         else:
-            assert not source or not block.startswith("#include"), f"{page} does not say what a program prints:\n{source}"
-            source += block + "\n"
+            assert not source, f"{page} does not say what a program prints:\n{source}"
+            source = read(folder, file) if file else block
             with open(os.path.join(where, "hello.c"), "w") as f:
                 f.write(source)
     assert not source, f"{page} does not say what a program prints:\n{source}"

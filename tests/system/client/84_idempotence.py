@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Consumers with an idempotence table (C-10), as processes: copies are sent on purpose, offsets are reset, a consumer is
-killed under load. The handler runs once for each key, but for what docs/clients/c/once.md admits."""
+killed under load. The handler runs once for each key, but for what docs/clients/c/reliability.md admits."""
 
 import collections
 import os

@@ -1,6 +1,6 @@
 """For with-rocketmq.sh: the console and `mqadmin backlog` against a broker without bulk statistics and without Raft.
 
-The programs of docs/clients/c have used that broker before: the topics and groups here must have other names than theirs."""
+The programs of the C guide have used that broker before: the topics and groups here must have other names than theirs."""
 
 import json
 import os
