@@ -10,10 +10,9 @@
 const struct conf_row settings_rows[] = {
     CONF_INT_ROW("listenPort", listen_port, "9876", 1, 65535, NULL, "port for clients and brokers"),
     CONF_WORDS_ROW("listenHost", listen_host, NULL, "address to listen on; unset: all"),
-    CONF_WORDS_ROW(
-        "listeners", listeners, NULL,
-        "more ports for clients, name-host:port;name-host:port; who comes by one of them is told the "
-        "brokers' addresses of that name (their advertisedListeners)"),
+    CONF_WORDS_ROW("listeners", listeners, NULL,
+                   "extra ports, name-host:port;name-host:port; their clients get the brokers' "
+                   "advertisedListeners of that name"),
     CONF_INT_ROW("httpPort", http_port, "0", 0, 65535, NULL, "port of /livez /metrics; 0: none"),
     CONF_WORDS_ROW("httpHost", http_host, NULL, "address of the HTTP port; unset: all"),
     CONF_STRING_ROW("kvConfigPath", kv_path, NULL,
@@ -21,9 +20,9 @@ const struct conf_row settings_rows[] = {
     CONF_WORDS_ROW("configBlackList", blacklist, "configBlackList;configStorePath;kvConfigPath;rocketmqHome",
                    "settings that cannot be changed by request, key;key"),
     AUDIT_CONF_ROWS("audit beside the file of kvConfigPath"),
-    CONF_BOOL_ROW("authenticationEnabled", authentication, "false",
-                  "brokers need the cluster's key, and a broker judges what operators change; see "
-                  "docs/security/acl.md"),
+    CONF_BOOL_ROW(
+        "authenticationEnabled", authentication, "false",
+        "brokers need the cluster key, and a broker authorizes operators' changes; see docs/security/acl.md"),
     CONF_BOOL_ROW("aclPermissive", acl_permissive, "false",
                   "what authenticationEnabled would refuse is only counted and logged"),
     CLUSTER_KEY_ROWS(cluster_key),
@@ -35,20 +34,18 @@ const struct conf_row settings_rows[] = {
     CONF_BOOL_ROW("enableTopicList", topic_list, "true",
                   "lists of a cluster's topics, system topics and unit topics may be asked for"),
     CONF_BOOL_ROW("deleteTopicWithBrokerRegistration", delete_missing_topics, "false",
-                  "forget a broker's topics that are missing from its changed registration"),
+                  "delete a broker's topics that are missing from its changed registration"),
     CONF_INT_ROW("scanNotActiveBrokerInterval", scan_ms, "500", 100, 600000, "ms",
-                 "search for silent brokers"),
+                 "interval of the check for inactive brokers"),
     CONF_INT_ROW("connectionsMax", conns_max, "16384", 1, 1000000, "connections", "connections at a time"),
     CONF_SIZE_ROW("connectionOutMaxBytes", conn_out_max_bytes, "64m", 1 * MIB, 1024 * MIB,
-                  "unread answers of one connection before it is cut off"),
-    CONF_SIZE_ROW(
-        "connectionsMaxBytes", conns_max_bytes, "256m", 1 * MIB, 1024 * 1024 * MIB,
-        "parts of requests and unread answers of all connections; beyond it those are cut off that hold more "
-        "than their share"),
+                  "unread responses at which a connection is closed"),
+    CONF_SIZE_ROW("connectionsMaxBytes", conns_max_bytes, "256m", 1 * MIB, 1024 * 1024 * MIB,
+                  "buffers of all connections of a port; beyond it, those above their share are closed"),
     CONF_INT_ROW("serverChannelMaxIdleTimeSeconds", conn_idle_s, "120", 10, 86400, "s",
                  "silent connections are closed"),
     CONF_INT_ROW("serverSelectorThreads", net_threads, "0", 0, NET_THREADS_MAX, "threads",
-                 "with TLS: so many shake hands, and as many encrypt; 0: by the number of cores"),
+                 "TLS handshake threads, and as many encryption threads; 0: by the number of cores"),
     TLS_SETTINGS_ROWS(tls),
 
     CONF_IGNORED_ROW("rocketmqHome", "nothing is read from there"),

@@ -18,32 +18,28 @@
 const struct conf_row settings_rows[] = {
     CONF_WORDS_ROW("brokerClusterName", cluster_name, "DefaultCluster", "cluster this group belongs to"),
     CONF_WORDS_ROW("brokerName", broker_name, NULL,
-                   "name clients see for the group; the same on all its replicas, and no other group has it; "
-                   "unset: the host's name, for a group of one only"),
+                   "name of the broker group, the same on all its replicas and unique; unset: the host name, "
+                   "for a single replica only"),
     CONF_WORDS_ROW(
         "brokerIP1", broker_ip1, NULL,
         "IPv4 address, IPv6 address or host name that nameservers give to clients; unset: listenHost, "
         "or else the first address that is neither loopback nor on a container bridge"),
-    CONF_WORDS_ROW(
-        "advertisedListeners", advertised, NULL,
-        "more addresses of this broker, name-host:port;name-host:port; clients that ask a nameserver by "
-        "its listener of that name are told this one, all others brokerIP1:listenPort"),
+    CONF_WORDS_ROW("advertisedListeners", advertised, NULL,
+                   "addresses for other networks, name-host:port;name-host:port; given to clients that use "
+                   "the nameserver listener of that name"),
     CONF_WORDS_ROW("routeListeners", route_listeners, NULL,
-                   "more ports, name-host:port;name-host:port, that answer route requests only; like a "
-                   "nameserver's listeners, they tell clients the advertisedListeners of that name"),
+                   "extra ports for route requests only, name-host:port;name-host:port; they return the "
+                   "advertisedListeners of that name"),
     CONF_INT_ROW("listenPort", listen_port, "10911", 1, 65535, NULL, "port for clients"),
     CONF_WORDS_ROW("listenHost", listen_host, NULL, "address to listen on; unset: all"),
-    CONF_BOOL_ROW("fastPortEnable", fast_port, "true",
-                  "also listen on listenPort - 2, where clients with VIP channels call"),
+    CONF_BOOL_ROW("fastPortEnable", fast_port, "true", "also listen on listenPort - 2, the VIP channel"),
     CONF_WORDS_ROW(
         "groupAddress", group_address, NULL,
         "host:port that outlives the leader and is registered as the group's master; the same on all "
         "replicas; unset: the leader's own address. See docs/operate/group-address.md"),
     {"groupAddressMode", CONF_ENUM, CONF_AT(group_address_mode), "none", 0, 0,
      "none|shared|floating|external", NULL,
-     "what keeps groupAddress alive: the replicas of one machine share its port; the leader adds the IP "
-     "address to "
-     "its machine; or a load balancer does"},
+     "how groupAddress is served: a port shared on one machine, a floating IP address, or a load balancer"},
     CONF_WORDS_ROW("groupAddressInterface", group_interface, NULL,
                    "network interface of a floating groupAddress; unset: the one in whose subnet it is"),
     CONF_WORDS_ROW("groupAdvertisedListeners", group_advertised, NULL,
@@ -65,27 +61,25 @@ const struct conf_row settings_rows[] = {
                  "port of /livez /readyz /stopz /groupz /leaderz /metrics; 0: none"),
     CONF_WORDS_ROW("httpHost", http_host, NULL, "address of the HTTP port; unset: all"),
     CONF_INT_ROW("metricsSeriesMax", metrics_series_max, "10000", 0, 100000, NULL,
-                 "series of topics, groups and queues on one page of metrics; the least active are left out"),
+                 "topic, group and queue series per metrics response; the least active are omitted"),
     CONF_STRING_ROW("storePathRootDir", store_dir, "./store", "directory of log and state; one per replica"),
     CONF_STRING_ROW(
         "storePathBackup", backup_dir, NULL,
         "directory for what `mqadmin backup -d` makes; unset: backup in storePathRootDir. On the same "
         "file system a backup takes little room at first"),
     CONF_SIZE_ROW("scrubBytesPerSecond", scrub_bytes_per_s, "8m", 0, 1024 * 1024 * MIB,
-                  "how fast log and state are read again from the disk, to find what has rotted; 0: never"),
+                  "rate at which log and state are scanned for corruption; 0: never"),
     CONF_INT_ROW("scrubPauseMs", scrub_pause_ms, "21600000", 10, 2000000000, "ms",
-                 "between two such passes; the first begins at most a minute after the start"),
+                 "pause between corruption scans; the first begins within a minute of the start"),
     CONF_SIZE_ROW("snapshotBytesPerSecond", snapshot_bytes_per_s, "128m", 64 * KIB, 1024 * 1024 * MIB,
-                  "how fast log and state are read for a backup or another replica, and fetched from one; "
-                  "also how fast a replica that follows the log from far behind gains on a busy group. "
-                  "`mqadmin backup -o` is limited only if this is set"),
+                  "rate limit for snapshots, backups and a far-behind replica's catch-up; `mqadmin backup "
+                  "-o` is limited only if this is set"),
 
     CONF_WORDS_ROW("dLegerGroup", group, NULL,
                    "name of the Raft group; unset: brokerName, or broker-a when that is unset too"),
-    CONF_WORDS_ROW(
-        "dLegerPeers", peers, NULL,
-        "the replicas with which the group begins, n0-host:port;n1-host:port;n2-host:port; once mqadmin has "
-        "changed them, only this replica's port is taken from here; unset: a group of one"),
+    CONF_WORDS_ROW("dLegerPeers", peers, NULL,
+                   "initial Raft members, n0-host:port;n1-host:port;n2-host:port; after a membership change "
+                   "only this replica's port is used; unset: a single replica"),
     CONF_BOOL_ROW("enableDLegerCommitLog", several, "false",
                   "true: dLegerPeers must be set (the log is always replicated, without dLegerPeers by a "
                   "group of one)"),
@@ -94,68 +88,58 @@ const struct conf_row settings_rows[] = {
      NULL,
      "mutual TLS between replicas, changed one step at a time; auto follows tls.server.mode and tls.enable"},
     CONF_BOOL_ROW("dLegerJoin", join, "false",
-                  "the group exists: with an empty store this replica waits for its leader (mqadmin "
-                  "addReplica) and never begins a group"),
-    CONF_BOOL_ROW(
-        "trustEmptyStore", trust_empty_store, "false",
-        "a replica whose store is new counts in majorities at once, although the others are not all there to "
-        "say that the group is new; for a first start with a machine missing. After a majority of lost disks "
-        "prefer mqrecover force-quorum; read docs/internals/design/recovery.md first"),
-    CONF_BOOL_ROW(
-        "acceptLostSegments", accept_lost_segments, "false",
-        "start although the oldest segments have vanished with their index files, and let consumers "
-        "skip those messages; for one start, when no replica has them"),
+                  "with an empty store, join an existing group and never start a new one"),
+    CONF_BOOL_ROW("trustEmptyStore", trust_empty_store, "false",
+                  "an empty replica counts toward the quorum at once, for a first start with a machine "
+                  "missing; can lose data, see docs/operate/recovery.md"),
+    CONF_BOOL_ROW("acceptLostSegments", accept_lost_segments, "false",
+                  "start although the oldest segments and their index files are lost, and skip those "
+                  "messages; for one start, when no replica has them"),
     CONF_INT_ROW("levelMax", level_max, "0", 0, 1000000, NULL,
-                 "the group is not raised beyond this level, so that an upgrade can be taken back; 0: no "
-                 "limit; see docs/operate/runbook.md"),
+                 "highest feature level of the group, which keeps a rollback possible; 0: no limit; see "
+                 "docs/operate/runbook.md"),
     CONF_WORDS_ROW("preferredLeaderId", preferred, NULL, "replica that leads when its log is complete"),
     CONF_INT_ROW("dLegerHeartbeatMs", heartbeat_ms, "50", 5, 10000, "ms", "leader's heartbeat"),
     CONF_INT_ROW(
         "dLegerElectionMinMs", election_min_ms, "300", 20, 60000, "ms",
-        "shortest silence before an election; the same on all replicas of a group, since a leader relies on "
-        "the others to wait so long"),
-    CONF_INT_ROW("dLegerElectionMaxMs", election_max_ms, "600", 30, 120000, "ms",
-                 "longest silence before an election"),
+        "shortest election timeout; must be equal on all replicas, since the leader's lease relies on it"),
+    CONF_INT_ROW("dLegerElectionMaxMs", election_max_ms, "600", 30, 120000, "ms", "longest election timeout"),
     {"flushDiskType", CONF_ENUM, CONF_AT(flush_disk_type), "SYNC_FLUSH", 0, 0, "SYNC_FLUSH|ASYNC_FLUSH", NULL,
      "when a replica acknowledges a message: after fdatasync; or, unless it is sent as strict, when it is in "
      "the page cache"},
     CONF_INT_ROW("flushIntervalCommitLog", flush_interval_ms, "100", 1, 60000, "ms",
-                 "with ASYNC_FLUSH the log is synced so often; more than 500 counts as 500"),
+                 "sync interval with ASYNC_FLUSH; more than 500 counts as 500"),
     CONF_SIZE_ROW("mappedFileSizeCommitLog", segment_bytes, "64m", 1 * MIB, 1024 * MIB,
                   "size of one log segment"),
-    CONF_INT_ROW(
-        "diskSpaceWarningLevelRatio", disk_warning_percent, "90", 1, 99, "percent",
-        "a leader whose disk is used further takes no more messages, if there is also less free than "
-        "diskSpaceWarningFreeBytes"),
-    CONF_SIZE_ROW(
-        "diskSpaceWarningFreeBytes", disk_warning_free_bytes, "10g", 0, 1024 * 1024 * MIB,
-        "with so much free messages are taken whatever diskSpaceWarningLevelRatio says; there must always "
-        "be room for two log segments"),
+    CONF_INT_ROW("diskSpaceWarningLevelRatio", disk_warning_percent, "90", 1, 99, "percent",
+                 "disk use above which sends are refused, if less than diskSpaceWarningFreeBytes is free"),
+    CONF_SIZE_ROW("diskSpaceWarningFreeBytes", disk_warning_free_bytes, "10g", 0, 1024 * 1024 * MIB,
+                  "free space that overrides diskSpaceWarningLevelRatio; two log segments must always fit"),
     CONF_INT_ROW("fileReservedTime", reserved_hours, "72", 1, 1000000, "hours",
-                 "older messages are forgotten, a segment at a time; but a broker group that has gone quiet "
-                 "keeps its last ones"),
-    CONF_WORDS_ROW("deleteWhen", delete_when, "04", "in these hours of the day, by local time: 04;16"),
+                 "retention time; older segments are deleted, but an idle group keeps its last messages"),
+    CONF_WORDS_ROW("deleteWhen", delete_when, "04",
+                   "local hours in which expired messages are deleted, such as 04;16"),
     CONF_INT_ROW("diskMaxUsedSpaceRatio", disk_clean_percent, "75", 10, 100, "percent",
-                 "a leader whose disk is used further does so at any hour"),
+                 "disk use above which expired messages are deleted at any hour"),
     CONF_INT_ROW("diskSpaceCleanForciblyRatio", disk_force_percent, "85", 30, 100, "percent",
-                 "and beyond this it deletes the oldest segments, whatever their age, if that frees room"),
+                 "disk use above which the oldest segments are deleted at any age, if that frees space"),
     CONF_BOOL_ROW("cleanFileForciblyEnable", clean_forcibly, "true",
-                  "false: it does not, and takes no more messages when the disk is full"),
+                  "false: no forced deletion; a full disk refuses sends"),
     CONF_BOOL_ROW("retainUnreadMessages", retain_unread, "false",
                   "true: refuse sends rather than delete unread messages younger than fileReservedTime"),
     CONF_SIZE_ROW("logMaxBytes", log_max_bytes, "0", 0, 1024ll * 1024 * 1024 * MIB,
-                  "so long at most is the log, whatever the messages' age; 0: no limit"),
+                  "retention limit on the log's size; 0: no limit"),
     CONF_INT_ROW("cleanResourceInterval", clean_interval_ms, "10000", 100, 3600000, "ms",
-                 "how often the leader looks for what can be forgotten"),
+                 "interval of the leader's retention check"),
     CONF_SIZE_ROW("logCacheBytes", cache_bytes, "8m", 1 * MIB, 4096 * MIB,
                   "newest part of the log kept in memory"),
     CONF_SIZE_ROW("proposalsMaxBytes", waiting_max_bytes, "64m", 1 * MIB, 4096 * MIB,
-                  "messages taken and not yet committed; beyond it sends wait (parkSendMs)"),
+                  "limit on uncommitted messages; beyond it sends wait (parkSendMs)"),
 
     CONF_BOOL_ROW("authenticationEnabled", authentication, "false",
                   "every request must be signed by a known user; see docs/security/acl.md"),
     CONF_BOOL_ROW("authorizationEnabled", authorization, "false",
-                  "and that user's rules must allow it; includes authenticationEnabled"),
+                  "the user's ACL rules must allow each request; implies authenticationEnabled"),
     CONF_BOOL_ROW("aclEnable", acl_enable, "false",
                   "ACL 1.0's switch: includes authorizationEnabled, and reads plain_acl.yml"),
     CONF_STRING_ROW(
@@ -163,23 +147,23 @@ const struct conf_row settings_rows[] = {
         "with aclEnable, accounts are read from its conf/acl too; unset: ROCKETMQ_HOME in the environment"),
     CONF_STRING_ROW("rocketmq.acl.plain.file", acl_file, "conf/plain_acl.yml",
                     "the main file of ACL 1.0, absolute or in rocketmqHome"),
-    CONF_BOOL_ROW("aclPermissive", acl_permissive, "false",
-                  "requests are judged, counted and audited, but none is refused; for the way from an open "
-                  "cluster to a closed one"),
+    CONF_BOOL_ROW(
+        "aclPermissive", acl_permissive, "false",
+        "check, count and audit requests, but refuse none; for enabling authentication on a running cluster"),
     CONF_SECRET_ROW(
         "initAuthenticationUser", first_admin,
         "{\"username\":\"..\",\"password\":\"..\"}: the Super user to make while there is none; unset: "
         "admin with a random secret, see admin.key in the store"),
     CONF_STRING_ROW("initAuthenticationUserFile", first_admin_path, NULL,
-                    "a file with that text, or with the lines accessKey=.. and secretKey=.."),
+                    "a file with that user, as JSON or as the lines accessKey=.. and secretKey=.."),
     CLUSTER_KEY_ROWS(cluster_key),
     CONF_WORDS_ROW("authenticationWhitelist", authentication_whitelist, NULL,
                    "request codes, separated by commas, that anybody may send without a signature"),
     CONF_WORDS_ROW("authorizationWhitelist", authorization_whitelist, NULL,
                    "request codes, separated by commas, that every user may send whatever the rules say"),
     CONF_INT_ROW("aclStaleMs", acl_stale_ms, "5000", 100, 3600000, "ms",
-                 "a replica allows nothing when it has not been up to date with a leader for so long: a user "
-                 "may have lost a right meanwhile"),
+                 "a replica out of sync with its leader for this long refuses requests, since permissions "
+                 "may have changed"),
     AUDIT_CONF_ROWS("audit in storePathRootDir"),
     CONF_BOOL_ROW("auditSends", audit.sends, "false",
                   "also record each send, end of a transaction and recall"),
@@ -214,10 +198,11 @@ const struct conf_row settings_rows[] = {
                   "consumers that are far behind are sent to a follower, which reads for them; the same on "
                   "all replicas"),
     CONF_SIZE_ROW("slaveReadBehindBytes", far_behind_bytes, "64m", 0, 1024 * 1024 * MIB,
-                  "a consumer is far behind with so much of the log after its place"),
-    CONF_BOOL_ROW("longPollingEnable", long_polling, "true", "hold pulls that find nothing"),
+                  "distance from the log's end at which a consumer reads from a follower"),
+    CONF_BOOL_ROW("longPollingEnable", long_polling, "true",
+                  "long polling: hold pulls until a message arrives"),
     CONF_INT_ROW("shortPollingTimeMills", short_polling_ms, "1000", 1, 60000, "ms",
-                 "hold when longPollingEnable is false"),
+                 "how long pulls are held without long polling"),
     CONF_INT_ROW("maxTransferCountOnMessageInMemory", pull_count_max, "256", 1, 4096, "messages",
                  "most messages in one pull"),
     CONF_SIZE_ROW("maxTransferBytesOnMessageInMemory", pull_bytes_max, "262144", 1 * KIB, 8 * MIB,
@@ -227,59 +212,56 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("parkReadMs", park_read_ms, "2500", 0, 60000, "ms",
                  "how long other requests wait for a leader"),
     CONF_SIZE_ROW("parkMaxBytes", park_max_bytes, "33554432", 64 * KIB, 4096 * MIB,
-                  "requests that wait for a leader or for room, together"),
+                  "total size of requests waiting for a leader or for room"),
     CONF_INT_ROW("offsetsGatherMs", offsets_gather_ms, "100", 1, 5000, "ms",
-                 "consumer offsets are gathered for one log entry"),
-    CONF_INT_ROW(
-        "flushConsumerOffsetInterval", mirrors_ms, "5000", 0, 3600000, "ms",
-        "the files in config/ that mirror topics, groups and offsets are renewed so often; 0: never"),
+                 "consumer offsets are batched for this long into one log entry"),
+    CONF_INT_ROW("flushConsumerOffsetInterval", mirrors_ms, "5000", 0, 3600000, "ms",
+                 "interval at which topics, groups and offsets are exported to config/; 0: never"),
     CONF_INT_ROW("checkpointMs", checkpoint_ms, "1000", 10, 600000, "ms",
-                 "state goes to LMDB at least so often"),
+                 "longest interval between checkpoints of the state"),
     CONF_SIZE_ROW("checkpointBytes", checkpoint_bytes, "4m", 64 * KIB, 1024 * MIB,
-                  "state goes to LMDB when so much has changed"),
+                  "amount of changed state that triggers a checkpoint"),
     CONF_INT_ROW("registerNameServerPeriod", register_period_ms, "30000", 1000, 60000, "ms",
                  "registration with nameservers"),
     CONF_INT_ROW("channelExpiredTimeout", channel_expired_ms, "120000", 1000, 3600000, "ms",
-                 "clients silent for so long are forgotten"),
+                 "clients without a heartbeat for this long are unregistered"),
     CONF_INT_ROW("queueStuckMs", stuck_after_ms, "60000", 100, 86400000, "ms",
-                 "a queue is reported as stuck when its consumers are online and do not get past a message "
-                 "for so long"),
+                 "time without progress after which an online group's queue is reported as stuck"),
     CONF_INT_ROW("queueNobodyMs", nobody_after_ms, "120000", 100, 86400000, "ms",
-                 "a queue is reported as being without consumers when a message has waited for so long "
-                 "and nobody has pulled"),
+                 "time that a message waits without a pull before its queue is reported as unconsumed"),
     CONF_INT_ROW("queueSlowMs", slow_after_ms, "600000", 100, 86400000, "ms",
-                 "a group is reported as too slow when its lag on a queue has not fallen for so long"),
+                 "time without falling lag after which a group is reported as too slow"),
     CONF_WORDS_ROW("messageDelayLevel", delay_levels,
                    "1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h",
                    "what DELAY=1, DELAY=2, ... of a message mean, and the pauses between retries"),
     CONF_INT_ROW("timerMaxDelaySec", timer_max_s, "3456000", 1, 3153600000ll, "s",
-                 "how far a timer message may be away"),
+                 "longest delay of a timer message"),
     CONF_INT_ROW("transactionTimeOut", check_first_ms, "6000", 1, 86400000, "ms",
-                 "when the sender of an undecided transaction message is asked for the first time"),
-    CONF_INT_ROW("transactionCheckInterval", check_interval_ms, "30000", 1, 86400000, "ms", "and then again"),
+                 "delay before the first check of an undecided transaction"),
+    CONF_INT_ROW("transactionCheckInterval", check_interval_ms, "30000", 1, 86400000, "ms",
+                 "interval between further transaction checks"),
     CONF_WORDS_ROW("transactionCheckLevels", check_levels, "",
-                   "pauses between these questions, as in messageDelayLevel, instead of the interval"),
-    CONF_INT_ROW("transactionCheckMax", check_max, "15", 1, 1000000, "questions",
-                 "after so many the message goes to TRANS_CHECK_MAX_TIME_TOPIC"),
+                   "pauses between checks, as in messageDelayLevel, instead of the interval"),
+    CONF_INT_ROW("transactionCheckMax", check_max, "15", 1, 1000000, "checks",
+                 "checks before the message goes to TRANS_CHECK_MAX_TIME_TOPIC"),
     CONF_INT_ROW("transactionOutcomesKept", outcomes_kept, "1000000", 1, OUTCOMES_KEPT_MAX, "transactions",
-                 "of so many a repeated decision gets the answer of the first; the leader's counts"),
-    CONF_INT_ROW("deduplicationWindow", repeats_window, "2000000", 0, REPEATS_WINDOW_MAX, "messages",
-                 "so many are known by name, to store one that is sent twice once; the leader's counts"),
+                 "outcomes kept to answer repeated decisions; the leader's value applies"),
+    CONF_INT_ROW(
+        "deduplicationWindow", repeats_window, "2000000", 0, REPEATS_WINDOW_MAX, "messages",
+        "recent messages among which a repeated send is stored only once; the leader's value applies"),
     CONF_BOOL_ROW("recallMessageEnable", recall, "true",
                   "senders may take back a message that is not delivered yet"),
     CONF_INT_ROW("lockLiveTimeMs", lock_expire_ms, "60000", 1000, 600000, "ms",
                  "queue lock of an orderly consumer"),
     CONF_INT_ROW("connectionsMax", conns_max, "16384", 1, 1000000, "connections", "client connections"),
     CONF_SIZE_ROW("connectionOutMaxBytes", conn_out_max_bytes, "64m", 1 * MIB, 1024 * MIB,
-                  "unread answers of one client before it is cut off"),
+                  "unread responses at which a connection is closed"),
     CONF_SIZE_ROW("connectionsMaxBytes", conns_max_bytes, "1g", 1 * MIB, 1024 * 1024 * MIB,
-                  "parts of requests and unread answers of all clients of a port; beyond it those are cut "
-                  "off that hold "
-                  "more than their share"),
+                  "buffers of all connections of a port; beyond it, those above their share are closed"),
     CONF_INT_ROW("serverChannelMaxIdleTimeSeconds", conn_idle_s, "120", 10, 86400, "s",
                  "silent connections are closed"),
     CONF_INT_ROW("serverSelectorThreads", net_threads, "0", 0, NET_THREADS_MAX, "threads",
-                 "with TLS: so many shake hands, and as many encrypt; 0: by the number of cores"),
+                 "TLS handshake threads, and as many encryption threads; 0: by the number of cores"),
     TLS_SETTINGS_ROWS(tls),
     CONF_INT_ROW("shutdownHandoverMs", shutdown_handover_ms, "2000", 0, 60000, "ms",
                  "on SIGTERM: wait for a new leader"),
@@ -290,8 +272,8 @@ const struct conf_row settings_rows[] = {
                   "false: a removed replica closes ports and store, and waits for SIGTERM. For containers "
                   "that are restarted whenever they end"),
     CONF_INT_ROW("removalLingerMs", linger_ms, "35000", 0, 600000, "ms",
-                 "a running replica is removed only when the leader has led for so long: RocketMQ's clients "
-                 "ask for routes every 30 s"),
+                 "a running replica is removed only after the leader has led this long, since RocketMQ's "
+                 "clients refresh routes every 30 s"),
 
     CONF_IGNORED_ROW("brokerId",
                      "role and id follow the election: 0 for the leader. Above 0 it needs dLegerPeers"),

@@ -34,7 +34,7 @@ static void print_one(const struct printing *p, const char *name, const char *he
 static void print_waiting(const struct printing *p)
 {
     static const char name[] = "rocketmq_timing_messages";
-    metrics_family(p->out, name, "messages that wait for their time, by delay level", METRIC_GAUGE);
+    metrics_family(p->out, name, "pending delayed messages, by delay level", METRIC_GAUGE);
     metrics_value(p->out, name, p->rocketmq, "delay_level=\"timer\"", state_waiting(p->state, 0));
     for (uint32_t level = 1; level <= PARKING_LEVELS_MAX; level++) {
         char own[OWN_LABEL_MAX];
@@ -51,7 +51,7 @@ static void print_late(const struct printing *p, uint64_t now_ms)
     struct due first = {.due_ms = now_ms};
     (void)state_agenda(p->state, &first, 1);
     print_one(p, "rocketmq_timer_dequeue_latency_milliseconds",
-              "how late the first message is that waits for its time", METRIC_GAUGE,
+              "how overdue the first pending delayed message is", METRIC_GAUGE,
               first.due_ms < now_ms ? now_ms - first.due_ms : 0);
 }
 
@@ -93,9 +93,9 @@ static void print_totals(const struct printing *p)
         {TOTAL_COMMITTED, "rocketmq_commit_messages_total", "transactions committed"},
         {TOTAL_ROLLED_BACK, "rocketmq_rollback_messages_total", "transactions rolled back"},
         {TOTAL_GIVEN_UP, "ledgermq_halves_given_up_total", "transactions nobody decided in time"},
-        {TOTAL_CHECKS, "ledgermq_half_checks_total", "questions to producers about their transactions"},
+        {TOTAL_CHECKS, "ledgermq_half_checks_total", "transaction checks sent to producers"},
         {TOTAL_REFUSED, "ledgermq_halves_refused_total", "half messages refused: too many are undecided"},
-        {TOTAL_REPEATS, "ledgermq_sends_repeated_total", "sends that were stored before, and not again"},
+        {TOTAL_REPEATS, "ledgermq_sends_repeated_total", "repeated sends that were deduplicated"},
     };
     _Static_assert(sizeof rows / sizeof rows[0] == TOTALS, "each total has a row");
     for (size_t i = 0; i < TOTALS; i++)

@@ -89,7 +89,7 @@ static void offer_content(const struct sheet *s, const struct topic *t, const st
 {
     static const struct family families[] = {
         GAUGE("ledgermq_topic_messages", "messages that are kept"),
-        GAUGE("ledgermq_topic_end_offset", "the ends of all queues together: messages ever stored"),
+        GAUGE("ledgermq_topic_end_offset", "sum of the queues' end offsets: messages ever stored"),
         {0},
     };
     offer_topic(s, families, t, last_hour(s, t, FLOWS_IN) + (sums->kept > 0),
@@ -270,8 +270,8 @@ void inventory_row_of_queue(const struct sheet *s, const struct topic *t, uint32
                             uint64_t max)
 {
     static const struct family families[] = {
-        GAUGE("ledgermq_queue_begin_offset", "of the oldest message that is kept"),
-        GAUGE("ledgermq_queue_end_offset", "that the next message gets"),
+        GAUGE("ledgermq_queue_begin_offset", "offset of the oldest retained message"),
+        GAUGE("ledgermq_queue_end_offset", "offset of the next message"),
         {0},
     };
     if (s->page == INVENTORY_QUEUES)

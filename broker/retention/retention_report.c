@@ -166,7 +166,7 @@ void report_print_metrics(const struct retention_report *r, const char *labels, 
     print_counter(out, "ledgermq_forced_deletions_total",
                   "deletions for diskSpaceCleanForciblyRatio while this replica led", labels,
                   r->forced_count);
-    print_counter(out, "ledgermq_forced_deleted_bytes_total", "bytes of the log that they deleted", labels,
+    print_counter(out, "ledgermq_forced_deleted_bytes_total", "bytes removed by forced deletions", labels,
                   r->forced_bytes);
     metrics_family(out, blocked, "1 when this leader cannot delete what it should, for this cause",
                    METRIC_GAUGE);

@@ -68,13 +68,12 @@ static void print_one(struct bld *out, const char *labels, const char *name, con
 
 void damage_print_metrics(const struct damage *d, const char *labels, struct bld *out)
 {
-    print_one(out, labels, "ledgermq_damaged", "1 while damage on this disk waits for its repair",
-              METRIC_GAUGE, damage_now(d) != NULL);
-    print_kinds(out, labels, "ledgermq_damage_found_total", "times that damage was found, by kind of file",
-                d->found);
-    print_kinds(out, labels, "ledgermq_damage_repaired_total", "times that it was repaired", d->repaired);
+    print_one(out, labels, "ledgermq_damaged", "1 while corruption on this disk awaits repair", METRIC_GAUGE,
+              damage_now(d) != NULL);
+    print_kinds(out, labels, "ledgermq_damage_found_total", "corruptions found, by kind of file", d->found);
+    print_kinds(out, labels, "ledgermq_damage_repaired_total", "corruptions repaired", d->repaired);
     print_one(out, labels, "ledgermq_scrubbed_bytes_total", "bytes that the scrubber has checked",
               METRIC_COUNTER, d->scrubbed_bytes);
-    print_one(out, labels, "ledgermq_scrub_passes_total", "times that it has been through all files",
-              METRIC_COUNTER, d->scrub_passes);
+    print_one(out, labels, "ledgermq_scrub_passes_total", "completed passes of the scrubber", METRIC_COUNTER,
+              d->scrub_passes);
 }

@@ -408,10 +408,10 @@ void audit_print_metrics(struct audit *a, struct bld *out, const char *prefix, c
         uint64_t value;
     } rows[] = {
         {"lines_total", "lines that the audit trail has taken", METRIC_COUNTER, a->lines},
-        {"changes_dropped_total", "lines of changes that found its buffer full", METRIC_COUNTER,
+        {"changes_dropped_total", "audit lines about changes dropped by a full buffer", METRIC_COUNTER,
          a->dropped[AUDIT_CHANGES]},
-        {"others_dropped_total", "lines of refusals and traffic that found its buffer full", METRIC_COUNTER,
-         a->dropped[AUDIT_REFUSALS] + a->dropped[AUDIT_TRAFFIC]},
+        {"others_dropped_total", "audit lines about refusals and traffic dropped by a full buffer",
+         METRIC_COUNTER, a->dropped[AUDIT_REFUSALS] + a->dropped[AUDIT_TRAFFIC]},
         {"failing", "1 while a file of the audit trail cannot be written", METRIC_GAUGE, audit_is_failing(a)},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {

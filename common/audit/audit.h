@@ -35,7 +35,7 @@ struct audit_settings {
         CONF_SIZE_ROW("auditFileMaxBytes", audit.file_max_bytes, "16m", 4096, 1ll << 40,       \
                       "size at which a file of the audit trail is rotated"),                   \
         CONF_INT_ROW("auditFilesMax", audit.files_max, "8", 2, 1000, "files",                  \
-                     "how many are kept, each of changes, refusals and traffic")
+                     "audit files kept, each for changes, refusals and traffic")
 
 enum audit_verdict {
     AUDIT_UNCHECKED, /* access control is off */

@@ -38,12 +38,11 @@ struct tls_settings {
     {"tls.server.mode", CONF_ENUM, CONF_AT(at.mode), "permissive", 0, 0, "disabled|permissive|enforcing", NULL, \
      "permissive serves TLS and plain connections on one port; without a certificate it means disabled"}, \
     {"tls.http.mode", CONF_ENUM, CONF_AT(at.http_mode), "auto", 0, 0, "auto|disabled|permissive|enforcing", NULL, \
-     "the same for the HTTP port; auto follows tls.server.mode, but answers /livez, /readyz and " \
-     "a broker's /stopz, /groupz and /leaderz without TLS too"}, \
+     "TLS mode of the HTTP port; auto follows tls.server.mode, but also answers health probes without TLS"}, \
     CONF_STRING_ROW("tls.server.certPath", at.server.cert_path, NULL, \
                     "this server's certificate, then the intermediate ones (PEM)"), \
     CONF_STRING_ROW("tls.server.keyPath", at.server.key_path, NULL, "its private key (PEM)"), \
-    CONF_SECRET_ROW("tls.server.keyPassword", at.server.key_password, "of that key, if it is encrypted"), \
+    CONF_SECRET_ROW("tls.server.keyPassword", at.server.key_password, "password of an encrypted key"), \
     {"tls.server.need.client.auth", CONF_ENUM, CONF_AT(at.client_auth), "none", 0, 0, "none|optional|require", \
      NULL, "whether clients are asked for a certificate"}, \
     CONF_STRING_ROW("tls.server.trustCertPath", at.server.trust_path, NULL, \
@@ -56,13 +55,13 @@ struct tls_settings {
     CONF_STRING_ROW("tls.client.certPath", at.client.cert_path, NULL, \
                     "the certificate that this process shows when it calls (PEM)"), \
     CONF_STRING_ROW("tls.client.keyPath", at.client.key_path, NULL, "its private key (PEM)"), \
-    CONF_SECRET_ROW("tls.client.keyPassword", at.client.key_password, "of that key, if it is encrypted"), \
+    CONF_SECRET_ROW("tls.client.keyPassword", at.client.key_password, "password of an encrypted key"), \
     CONF_BOOL_ROW("tls.client.authServer", at.auth_server, "true", \
                   "verify the certificates of servers; with false, anybody on the way can pose as one"), \
     CONF_BOOL_ROW("tls.client.verifyHostname", at.verify_hostname, "true", \
                   "a server's certificate must name the host or address that was called"), \
     CONF_WORDS_ROW("tls.client.serverName", at.server_name, NULL, \
-                    "the name that it must have instead, for servers behind a tunnel or a load balancer"), \
+                    "the name to verify instead, for servers behind a tunnel or a load balancer"), \
     CONF_WORDS_ROW("tls.protocols", at.protocols, NULL, "TLSv1.2 or TLSv1.3; unset: both"), \
     CONF_WORDS_ROW("tls.ciphers", at.ciphers, NULL, \
                     "some of the cipher suites in docs/security/tls.md, with commas between them; unset: all"), \

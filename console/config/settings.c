@@ -27,35 +27,34 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("requestTimeoutMs", request_timeout_ms, "15000", 100, 600000, "ms",
                  "for all questions to the cluster that one request makes"),
 
-    CONF_SIZE_ROW(
-        "mirrorMaxBytes", mirror_max_bytes, "64m", 65536, INT64_MAX,
-        "memory for topics, groups and offsets; what does not fit is left out, and that is a problem"),
+    CONF_SIZE_ROW("mirrorMaxBytes", mirror_max_bytes, "64m", 65536, INT64_MAX,
+                  "cache size for topics, groups and offsets; an overflow is omitted and reported"),
     CONF_SIZE_ROW("historyMaxBytes", history_max_bytes, "16m", 65536, INT64_MAX,
-                  "memory for curves, of 7 KiB each: brokers first, then groups with lag, then by activity"),
+                  "memory for charts, 7 KiB each: brokers first, then groups with lag, then by activity"),
     CONF_INT_ROW("historyStepMs", history_step_ms, "10000", 200, 600000, "ms",
-                 "between the points of a curve; 360 are kept, and 1440 means of six"),
+                 "interval between chart points; 360 are kept, and 1440 averages of six"),
     CONF_WORDS_ROW("prometheusUrl", prometheus_url, NULL,
-                   "http://host:port[/path] of a Prometheus that scrapes the brokers, for longer curves"),
+                   "http://host:port[/path] of a Prometheus that scrapes the brokers, for longer charts"),
     CONF_INT_ROW("staleMs", stale_ms, "10000", 100, 600000, "ms",
                  "the numbers of a broker group that does not answer are unknown after this"),
     CONF_INT_ROW("brokerForgetMs", broker_forget_ms, "86400000", 100, 2592000000, "ms",
-                 "the address of a dead broker is asked for so long"),
+                 "how long a dead broker's address is still polled"),
 
     CONF_STRING_ROW("notifyCommand", notify_command, NULL,
                     "shell command that is told of problems, as JSON on its standard input"),
     CONF_WORDS_ROW("notifyUrl", notify_url, "http://127.0.0.1:8082",
-                   "this console, for the links in what it is told"),
+                   "this console's URL, for links in notifications"),
     CONF_INT_ROW("notifyGatherMs", notify_gather_ms, "30000", 100, 3600000, "ms",
-                 "the news of so long make one run of it"),
+                 "events are batched for this long into one run of notifyCommand"),
     CONF_INT_ROW("notifyRepeatMs", notify_repeat_ms, "14400000", 100, 2592000000, "ms",
-                 "a problem that lasts is told again after this"),
+                 "interval at which a lasting problem is reported again"),
     CONF_INT_ROW("notifyTimeoutMs", notify_timeout_ms, "30000", 100, 3600000, "ms",
-                 "a run that takes longer is killed"),
+                 "timeout of notifyCommand"),
 
     CONF_INT_ROW("planLifeMs", plan_life_ms, "300000", 1, 3600000, "ms",
-                 "a plan can be applied for so long after its preview"),
+                 "how long a plan can be applied after its preview"),
     CONF_SIZE_ROW("auditMaxBytes", audit_max_bytes, "64m", 4096, INT64_MAX,
-                  "the two files of the audit log in dataDir; then the older half goes"),
+                  "size of the audit log in dataDir; beyond it the older half is deleted"),
 
     CONF_STRING_ROW("usersFile", users_file, NULL,
                     "lines of name:role:hash, read again when they change; unset: users in dataDir"),
@@ -63,9 +62,9 @@ const struct conf_row settings_rows[] = {
                   "plans can be made, but nothing in the cluster can be changed"),
     CONF_BOOL_ROW("viewerSeesBodies", viewer_sees_bodies, "false",
                   "the role viewer may read the bodies of messages"),
-    CONF_INT_ROW("sessionMs", session_ms, "43200000", 100, 2592000000, "ms", "a login holds so long"),
+    CONF_INT_ROW("sessionMs", session_ms, "43200000", 100, 2592000000, "ms", "lifetime of a login"),
     CONF_INT_ROW("lockoutMs", lockout_ms, "60000", 100, 86400000, "ms",
-                 "an address waits so long after five failed logins"),
+                 "lockout of an address after five failed logins"),
     CONF_WORDS_ROW("allowedHosts", allowed_hosts, NULL,
                    "names by which browsers reach the console, name;name, or *; localhost and numeric "
                    "addresses are always allowed"),
@@ -78,9 +77,9 @@ const struct conf_row settings_rows[] = {
     {"proxyRole", CONF_ENUM, CONF_AT(proxy_role), "viewer", 0, 0, "none|viewer|operator|admin", NULL,
      "role of a proxy's user who has no line in usersFile"},
 
-    CONF_STRING_ROW("accessKeyFile", key_file, NULL,
-                    "file with the accessKey and secretKey that the console shows to a closed cluster; read "
-                    "again when it changes"),
+    CONF_STRING_ROW(
+        "accessKeyFile", key_file, NULL,
+        "file with the console's accessKey and secretKey for the cluster; reloaded when it changes"),
     TLS_SETTINGS_ROWS(tls),
 };
 const uint32_t settings_row_count = sizeof settings_rows / sizeof settings_rows[0];

@@ -81,6 +81,8 @@ def mqadmin_options(build):
         for section in manual.split("\n### ")[1:]
         for name in re.findall(r"^- .*?`(--[\w-]+).*\(required\)", section, re.M)
     }
+    for alias, original in re.findall(r"^### (\w+)\n\n.*Takes the options of `(\w+)`", manual, re.M):
+        required |= {(alias, name) for verb, name in required if verb == original}
     for verb, options in re.findall(r"^(\w+)\) _arguments(.*?) ;;$", output(mqadmin, "help", "zsh"), re.M | re.S):
         for name, letter, rest in re.findall(r"^ +[{'](--[\w-]+)(?:,(-\w))?(.*)", options, re.M):
             arity = "value" if ":value:" in rest else "flag"

@@ -1,33 +1,30 @@
 /* help.c - see help.h. */
 #include "tools/mqadmin/help.h"
 
+#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/refused.h"
 
-#define PURPOSE "look at and change a LedgerMQ cluster"
+#define PURPOSE    "administer a LedgerMQ cluster"
+#define TIME_FORMS "A time is yyyy-MM-dd HH:mm:ss[+08:00], or seconds or milliseconds since 1970."
 
 static const char *const description[] = {
-    "Verbs, options and columns are those of RocketMQ's mqadmin where it has the verb. Defaults stand in "
-    "parentheses. Every verb takes `-h`, `--json`, and the nameservers as `-n host:port;host:port` or from "
-    "`NAMESRV_ADDR`; `file:/path`, `dns:name:port` and `http://host/path` may stand for addresses.",
-    "For a closed cluster every verb takes `--accessKeyFile FILE`, with the lines `accessKey=` and "
-    "`secretKey=` or "
-    "as RocketMQ's tools.yml, and `--tlsConfigFile FILE`, a tls.properties. Without them it reads the "
-    "variables of "
-    "libledgermq: `LEDGERMQ_ACCESS_KEY_FILE`, `LEDGERMQ_TLS_CONFIG_FILE`, `LEDGERMQ_TLS_TRUST_CERT_PATH` and "
-    "others.",
-    "A verb that only reads takes `--watch SECONDS`. It prints again and again, also while the cluster does "
-    "not answer; with `--json` one value a line.",
-    "A verb that changes something takes `--dry-run`. It reads what it needs, and prints its plan or the "
-    "requests that it would send. That is no promise that the servers would accept them.",
-    "A change at several broker groups or nameservers is made at each by itself. When one fails, the output "
-    "says where it was made.",
-    "The exit status is 0 for success, 1 for a failure, 2 for an unknown verb or an unknown or missing "
-    "option. Some verbs succeed with bad news: `reconcile` and `doctor` have 3 and 4 as well; `spoolReplay`, "
-    "`canStop` and "
-    "`waitReady` have 3.",
-    "A verb may be written as two words: `spool list` is `spoolList`.",
-    "`mqadmin help bash` and `mqadmin help zsh` print shell completion, `mqadmin help man` and `mqadmin help "
-    "markdown` this manual.",
+    "Subcommands that RocketMQ's mqadmin also has use the same options and columns. A name may be two words: "
+    "`spool list` is `spoolList`. Defaults are in parentheses. " TIME_FORMS,
+    "Every subcommand takes `-h`, `--json`, and the nameservers as `-n host:port;host:port` or "
+    "`NAMESRV_ADDR`; `file:/path`, `dns:name:port` and `http://host/path` may replace addresses.",
+    "For authentication, pass `--accessKeyFile FILE`, with the lines `accessKey=` and `secretKey=` or "
+    "RocketMQ's tools.yml. For TLS, pass `--tlsConfigFile FILE`, a tls.properties. The defaults are "
+    "libledgermq's variables, such as `LEDGERMQ_ACCESS_KEY_FILE`, `LEDGERMQ_TLS_CONFIG_FILE` and "
+    "`LEDGERMQ_TLS_TRUST_CERT_PATH`.",
+    "Subcommands that only read take `--watch SECONDS`, which repeats them, even while the cluster does not "
+    "answer; `--json` then prints one value per line.",
+    "Subcommands that change something take `--dry-run`, which prints the plan or the requests. Servers may "
+    "still refuse them. A change is not atomic across broker groups or nameservers; after a failure, the "
+    "output says where it was made.",
+    "The exit status is 0 for success, 1 for failure, and 2 for a usage error. `reconcile` and `doctor` "
+    "report findings with 3 and 4; `spoolReplay`, `canStop`, `waitReady` and `verifyBackup` with 3.",
+    "`mqadmin help bash` and `help zsh` print shell completion, and `help man` and `help markdown` this "
+    "manual.",
     NULL};
 
 static const char *required(const struct admin_option *o)
@@ -49,8 +46,8 @@ static const char *effect(const struct admin_verb *v)
 
 void help_verbs(const struct admin_subject *const *subjects)
 {
-    printf("usage: mqadmin <verb> [options]\n"
-           "       mqadmin help <verb>|man|markdown|bash|zsh\n");
+    printf("usage: mqadmin <subcommand> [options]\n"
+           "       mqadmin help <subcommand>|man|markdown|bash|zsh\n");
     for (; *subjects; subjects++) {
         printf("\n%s\n", (*subjects)->title);
         for (const struct admin_verb *const *v = (*subjects)->verbs; *v; v++)
@@ -62,10 +59,14 @@ void help_options(const struct admin_verb *v)
 {
     printf("usage: mqadmin %s [options]: %s\n", v->name, v->meaning);
     const struct admin_option *o;
+    bool takes_time = false;
     for (uint32_t i = 0; (o = admin_option_at(v, i)); i++) {
+        takes_time |= strstr(o->name, "imestamp") || strstr(o->meaning, "this time");
         printf(o->letter ? " -%c," : "    ", o->letter);
         printf("--%-24s %s%s\n", o->name, o->meaning, required(o));
     }
+    if (takes_time)
+        puts(TIME_FORMS);
 }
 
 /* ---- the man page ---- */
@@ -99,7 +100,7 @@ void help_man(const struct admin_subject *const *subjects)
 {
     printf(".TH MQADMIN 1 \"\" LedgerMQ\n.nh\n.ds AD l\n.ad l\n"
            ".SH NAME\nmqadmin \\- " PURPOSE "\n"
-           ".SH SYNOPSIS\n\\fBmqadmin\\fR \\fIverb\\fR [\\fIoptions\\fR]\n"
+           ".SH SYNOPSIS\n\\fBmqadmin\\fR \\fIsubcommand\\fR [\\fIoptions\\fR]\n"
            ".SH DESCRIPTION");
     for (const char *const *paragraph = description; *paragraph; paragraph++) {
         printf("\n.PP\n");
@@ -110,7 +111,7 @@ void help_man(const struct admin_subject *const *subjects)
         for (const struct admin_verb *const *v = (*subjects)->verbs; *v; v++)
             man_verb(*v);
     }
-    printf("\n.SH Verbs of RocketMQ that are refused");
+    printf("\n.SH Unsupported RocketMQ subcommands");
     const char *verbs, *why;
     for (uint32_t i = 0; (verbs = refused_at(i, &why)); i++) {
         printf("\n.TP\n\\fB%s\\fR\n", verbs);
@@ -121,10 +122,35 @@ void help_man(const struct admin_subject *const *subjects)
 
 /* ---- docs/reference/mqadmin.md ---- */
 
-static void markdown_verb(const struct admin_verb *v)
+static bool same_option(const struct admin_option *a, const struct admin_option *b)
 {
-    printf("\n### %s\n\n%s.%s\n%s", v->name, v->meaning, effect(v), v->options[0].name ? "\n" : "");
-    for (const struct admin_option *o = v->options; o->name; o++)
+    return a->name && b->name && a->letter == b->letter && a->kind == b->kind && !strcmp(a->name, b->name) &&
+           !strcmp(a->meaning, b->meaning);
+}
+
+static bool is_alias(const struct admin_verb *v, const struct admin_verb *of)
+{
+    size_t i = 0;
+    while (same_option(&v->options[i], &of->options[i]))
+        i++;
+    return v->run == of->run && i > 0 && !v->options[i].name && !of->options[i].name;
+}
+
+static const struct admin_option target_options[] = {TARGET_OPTIONS};
+
+/* Prints one subcommand. `previous` is the one before it in its subject, or NULL. */
+static void markdown_verb(const struct admin_verb *v, const struct admin_verb *previous)
+{
+    printf("\n### %s\n\n%s.%s", v->name, v->meaning, effect(v));
+    if (previous && is_alias(v, previous)) {
+        printf(" Takes the options of `%s`.\n", previous->name);
+        return;
+    }
+    const struct admin_option *o = v->options;
+    bool targets = same_option(&o[0], &target_options[0]) && same_option(&o[1], &target_options[1]);
+    o += targets ? 2 : 0;
+    printf("%s\n%s", targets ? " Takes a [target](#targets)." : "", o->name ? "\n" : "");
+    for (; o->name; o++)
         printf("- `-%c`, `--%s%s`%s: %s\n", o->letter, o->name, argument(o), required(o), o->meaning);
 }
 
@@ -133,12 +159,14 @@ void help_markdown(const struct admin_subject *const *subjects)
     printf("# mqadmin: " PURPOSE "\n");
     for (const char *const *paragraph = description; *paragraph; paragraph++)
         printf("\n%s\n", *paragraph);
+    printf("\n## Targets\n\nA target is one broker (`-b`, `--brokerAddr VALUE`), or all brokers of a cluster "
+           "(`-c`, `--clusterName VALUE`).\n");
     for (; *subjects; subjects++) {
         printf("\n## %s\n", (*subjects)->title);
         for (const struct admin_verb *const *v = (*subjects)->verbs; *v; v++)
-            markdown_verb(*v);
+            markdown_verb(*v, v == (*subjects)->verbs ? NULL : v[-1]);
     }
-    printf("\n## Verbs of RocketMQ that are refused\n\n| verbs | why |\n|---|---|\n");
+    printf("\n## Unsupported RocketMQ subcommands\n\n| Subcommands | Reason |\n|---|---|\n");
     const char *verbs, *why;
     for (uint32_t i = 0; (verbs = refused_at(i, &why)); i++)
         printf("| %s | %s |\n", verbs, why);

@@ -130,7 +130,7 @@ static int no_such_verb(const char *name)
         escape_fprintf(stderr, "mqadmin: %s: %s\n", name, why);
         return EXIT_FAILURE;
     }
-    escape_fprintf(stderr, "mqadmin: no verb \"%s\"; mqadmin -h lists them\n", name);
+    escape_fprintf(stderr, "mqadmin: no subcommand \"%s\"; mqadmin -h lists them\n", name);
     for (const struct admin_subject *const *s = subjects; *s; s++)
         for (const struct admin_verb *const *v = (*s)->verbs; *v; v++)
             if (name[0] != '\0' && str_starts(str_of((*v)->name), name))

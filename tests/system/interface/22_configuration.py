@@ -17,29 +17,25 @@ SETTING = re.compile(
 IGNORED = re.compile(r"^# (?P<key>[\w.]+) is accepted without effect: (?P<meaning>.*)$")
 HEAD = """# Configuration
 
-The names are those of RocketMQ's `broker.conf` and `namesrv.conf`, and such files are accepted as they are:
-`mqbroker -c broker.conf`. A setting can also be given on the command line. When it is given twice, the first of these counts:
+Settings have RocketMQ's names, and its `broker.conf` and `namesrv.conf` are accepted as they are: `mqbroker -c broker.conf`.
+[File syntax](../operate/files.md) covers comments, encodings and units such as `8m`. The first of these sources wins:
 
-1. `-D key=value`
-2. `-n host:port;host:port`, for `namesrvAddr` only
-3. the file of [`tls.config.file`](../security/tls.md), then the file given with `-c`
-4. the environment variable `NAMESRV_ADDR`, for `namesrvAddr` only
+1. `mqadmin updateBrokerConfig`
+2. `-D key=value`
+3. `-n`, for `namesrvAddr`
+4. the file named by `tls.config.file`, then the file given with `-c`
+5. the environment variable `NAMESRV_ADDR`
 
-[`mqadmin updateBrokerConfig`](../internals/design/storage.md) changes some settings for a whole running group, and counts before all of these.
-`mqadmin getBrokerConfig` shows what is in force.
+`updateBrokerConfig` changes the broker settings marked † on all replicas of a running group. The value is replicated and survives restarts,
+until `-v default` removes it. Other settings need a rolling restart. `mqadmin getBrokerConfig` shows the values in force.
 
-A wrong value ends the start, with a message that names file, line and setting and says what is allowed. An unknown setting is a
-warning that names the nearest known one. [Files and options](../operate/files.md) has the syntax: comments, units, encodings.
+A wrong value stops the start with an error, and an unknown setting causes a warning. `-p` prints the effective settings without secrets.
+Given any setting, it also validates them and their certificates, keys and ACL files, but not the store, addresses or ports.
 
-With `-p` each program prints the settings that a start would use, as a valid file of settings without the secrets. Given any setting, it
-also checks them as a start does, reads the certificates, keys and ACL files that they name, and exits with a status other than 0 if the
-start would fail. It changes nothing. It does not look at the store, or at whether an address is this machine's and a port is free.
+Brokers replicate only as Raft groups, so a slave or controller configuration without `dLegerPeers` is refused. To convert a master and
+its slaves, give them the same `brokerName` and `dLegerPeers`, and each its own `dLegerSelfId`, as in [`deploy/conf`](../../deploy/conf).
 
-Brokers replicate as Raft groups only. RocketMQ's file for a slave (`brokerRole=SLAVE`, `brokerId` above 0) or for controller mode is
-refused unless it has `dLegerPeers`: it would start a second, empty master. To turn a master and its slaves into a group, give all
-the same `brokerName` and `dLegerPeers`, and each its own `dLegerSelfId`, as [`deploy/conf`](../deploy/conf) does. Three replicas survive the loss of one.
-
-This page is made from the tables in the programs, by `tests/system/interface/22_configuration.py --write`, and `make check` compares the two.
+Settings without listed values are booleans or text. `22_configuration.py --write` generates this page from the programs.
 """
 
 
@@ -63,28 +59,56 @@ def check_options(program):
 
 
 def describe(program):
+    """Its settings as (key, default, allowed, meaning), and {reason: keys} of those that have no effect."""
     done = call(program, "-p")
     assert done.returncode == 0, done.stderr
-    settings, ignored = [], []
+    settings, ignored = [], {}
     for line in re.findall(r"(?:# default .*\n)?.+", done.stdout):
         setting, without = SETTING.match(line), IGNORED.match(line)
         assert setting or without, f"{program} -p: {line}"
         if setting:
-            allowed = setting["allowed"].partition(" up to ")[0]
-            row = f"`{setting['key']}`", setting["default"], allowed, setting["meaning"]
-            settings.append("| " + " | ".join(cell(x) for x in row) + " |")
+            allowed = setting["allowed"].partition(" up to ")[0].removesuffix(", k m g allowed")
+            settings.append((setting["key"], setting["default"], "" if allowed in ("text", "true|false") else allowed, setting["meaning"]))
         else:
-            ignored.append(f"| `{without['key']}` | {cell(without['meaning'])} |")
-    page = f"\n## {program}\n\n| setting | default | allowed | meaning |\n|---|---|---|---|\n" + "\n".join(settings) + "\n"
-    if ignored:
-        page += "\nAccepted without effect, so that RocketMQ's files can be used as they are:\n\n| setting | why |\n|---|---|\n"
-        page += "\n".join(ignored) + "\n"
-    return page
+            ignored.setdefault(without["meaning"], []).append(f"`{without['key']}`")
+    return settings, ignored
+
+
+def live_keys():
+    with open(os.path.join(ROOT, "broker", "config", "live_settings.c"), encoding="utf-8") as f:
+        return set(re.findall(r'"(\w+)"', re.search(r"live_keys\[\] = \{(.*?)\};", f.read(), re.S)[1]))
+
+
+def table(settings, live=()):
+    rows = (f"| `{key}`{'†' * (key in live)} | " + " | ".join(map(cell, rest)) + " |\n" for key, *rest in settings)
+    return "\n| Setting | Default | Values | Meaning |\n|---|---|---|---|\n" + "".join(rows)
+
+
+def make_page():
+    """A setting that reads the same in the broker and in another program is described only for the broker."""
+    programs = {program: describe(program) for program in PROGRAMS}
+    broker, live = programs["mqbroker"][0], live_keys()
+    assert live and live <= {key for key, *_ in broker}, live
+    tls = [row for row in broker if row[0].startswith("tls.")]
+    page = HEAD
+    for program, (settings, ignored) in programs.items():
+        has_tls = set(tls) <= set(settings)
+        own = [row for row in settings if not (has_tls and row in tls)]
+        shared = [row for row in own if program != "mqbroker" and row in broker]
+        page += f"\n## {program}\n" + table([row for row in own if row not in shared], live if program == "mqbroker" else ())
+        if shared:
+            page += "\nThese are the same as in [mqbroker](#mqbroker): " + ", ".join(f"`{key}`" for key, *_ in shared) + ".\n"
+        if has_tls:
+            page += "\nIt also takes the [TLS settings](#tls).\n"
+        if ignored:
+            page += "\nThese RocketMQ settings are accepted without effect:\n\n| Settings | Reason |\n|---|---|\n"
+            page += "".join(f"| {', '.join(keys)} | {cell(reason)} |\n" for reason, keys in ignored.items())
+    return page + "\n## TLS\n\nSee [TLS](../security/tls.md) for the setup.\n" + table(tls)
 
 
 for p in PROGRAMS:
     check_options(p)
-page = HEAD + "".join(describe(p) for p in PROGRAMS)
+page = make_page()
 if "--write" in sys.argv:
     with open(PAGE, "w", encoding="utf-8") as f:
         f.write(page)

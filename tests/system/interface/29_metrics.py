@@ -13,32 +13,30 @@ from certificates import Authority  # noqa: E402
 PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "docs", "reference", "metrics.md")
 HEAD = """# Metrics
 
-What a broker says on `httpPort`, for Prometheus; [monitoring](../operate/monitoring.md) has the boards and alerts. Every series has the labels
-`cluster` and `broker`. What RocketMQ 5 measures, too, has its name, unit and labels. These, and all about topics and groups, have its
-`node_type` and `node_id` (the `brokerName`); the others have `replica`. No client and no message is ever a label.
-
-This page is made from the programs' own words, by `tests/system/interface/29_metrics.py --write`, and `make check` compares the two.
+Brokers serve these Prometheus metrics on `httpPort`; [monitoring](../operate/monitoring.md) has the dashboards and alerts. Every series has the labels
+`cluster` and `broker`. RocketMQ's metrics, and all about topics and groups, also have `node_type` and `node_id` (the `brokerName`); the others have
+`replica`. Further labels are shown in braces. `29_metrics.py --write` generates this page from a running broker.
 """
 EACH = """
 ## `/metrics` of each replica
 
-Counters and histograms begin with the process. `ledgermq_tls_*` are there only with [TLS](../security/tls.md), and then at nameservers too.
+Counters and histograms start with the process. `ledgermq_tls_*` exist only with [TLS](../security/tls.md), and then on nameservers too.
 """
 LEADER = """
 ## `/metrics` of the leader
 
-A new leader, and one that was restarted, goes on with the totals of transactions and dead letters. Messages in and out begin with the
-process, and anew after a day without any. Lag and state are here for groups that have members or lag.
+Totals of transactions and dead letters survive failovers and restarts. Throughput counters start with the process, and reset after
+an idle day. Lag and state appear here for groups that have members or lag.
 """
 TOPICS = """
 ## `/metrics/topics` of the leader
 
-Lag and state of the other groups, and:
+This endpoint has the lag and state of all other groups, and these metrics:
 """
 QUEUES = """
 ## `/metrics/queues` of the leader
 
-`?topic=T&group=G` narrows it down, as it does the other two.
+`?topic=T&group=G` filters any of the three endpoints.
 """
 # Not in the replicated state, or changing as time goes by.
 FLEETING = re.compile("_seconds|_millis|_latency|_storage_|_(in|out)_total|_connections|_inflight|_ready")
@@ -61,8 +59,9 @@ def families(text):
 
 
 def table(found):
-    rows = (f"| `{n}` | {kind} | {', '.join(f'`{x}`' for x in sorted(own))} | {words} |" for n, (kind, words, own) in found.items())
-    return "\n| name | kind | label | meaning |\n|---|---|---|---|\n" + "\n".join(rows) + "\n"
+    labels = {name: "{" + ",".join(sorted(own)) + "}" if own else "" for name, (_, _, own) in found.items()}
+    rows = (f"| `{name}{labels[name]}` | {kind} | {words} |" for name, (kind, words, _) in found.items())
+    return "\n| Name | Type | Meaning |\n|---|---|---|\n" + "\n".join(rows) + "\n"
 
 
 def group_rows(replica):

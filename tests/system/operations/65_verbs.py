@@ -233,9 +233,13 @@ def test_manual_and_completion(root):
     verbs = re.findall(r"^   (\w+) ", admin("help", namesrv=False), re.M)
     assert len(set(verbs)) == len(verbs) > 50
     assert re.findall(r"^\.SS (\w+)", page["man"], re.M) == re.findall(r"^(\w+)\) _arguments", page["zsh"], re.M) == verbs
-    for section in page["markdown"].split("### ")[1:]:
-        letters = re.findall(r"^- `-(.)`", section, re.M) + ["n", "h"]
-        assert len(set(letters)) == len(letters), section
+    sections = {section.split()[0]: section for section in page["markdown"].split("### ")[1:]}
+    for verb, man in zip(verbs, page["man"].split("\n.SS ")[1:], strict=True):
+        letters = re.findall(r"^\\fB\\-(.)\\fR, ", man, re.M)
+        assert len({*letters, "n", "h"}) == len(letters) + 2, man
+        alias = re.search(r"Takes the options of `(\w+)`", sections[verb])
+        section = sections[alias[1] if alias else verb]
+        assert ["b", "c"] * ("(#targets)" in section) + re.findall(r"^- `-(.)`", section, re.M) == letters, section
 
     def complete(*words):
         script = page["bash"] + 'COMP_WORDS=(mqadmin "$@"); COMP_CWORD=$#; _mqadmin; echo "${COMPREPLY[@]}"'

@@ -19,7 +19,8 @@ static const struct admin_option key_file = {0, "accessKeyFile", OPT_VALUE,
 static const struct admin_option tls_file = {
     0, "tlsConfigFile", OPT_VALUE, "speak TLS as this tls.properties says ($LEDGERMQ_TLS_CONFIG_FILE)"};
 static const struct admin_option json = {0, "json", OPT_FLAG, "print one JSON value"};
-static const struct admin_option watch = {0, "watch", OPT_INTERVAL, "print again every so many seconds (2)"};
+static const struct admin_option watch = {0, "watch", OPT_INTERVAL,
+                                          "repeat at this interval, in seconds (2)"};
 static const struct admin_option dry_run = {0, "dry-run", OPT_FLAG,
                                             "say what would be done, and change nothing"};
 static const struct admin_option help = {'h', "help", OPT_FLAG, "list the options"};

@@ -156,7 +156,7 @@ static const struct admin_verb cluster_list_verb = {
     cluster_list,
     VERB_READS | VERB_NAMESRV,
     {{'m', "moreStats", OPT_FLAG, "totals of yesterday and today instead of rates"},
-     {'i', "interval", OPT_INTERVAL, "print again every so many seconds"},
+     {'i', "interval", OPT_INTERVAL, "repeat at this interval, in seconds"},
      {'c', "clusterName", OPT_VALUE, "this cluster only"}}};
 
 /* ---- brokerStatus ---- */

@@ -76,7 +76,7 @@ static int import_definitions(struct admin *a, struct err *err)
 
 static const struct admin_verb import_definitions_verb = {
     "importDefinitions",
-    "Make and change the topics and consumer groups of such a file; nothing is deleted",
+    "Create and update the topics and groups of an exported file; nothing is deleted",
     import_definitions,
     PLANNING_FLAGS | VERB_OF_CLUSTER,
     {{'f', "filename", OPT_REQUIRED, "the file"}, CLUSTER_OPTION}};

@@ -9,7 +9,7 @@
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cluster/raft.h"
 
-#define INTERVAL_OPTION {'i', "interval", OPT_INTERVAL, "print again every so many seconds"}
+#define INTERVAL_OPTION {'i', "interval", OPT_INTERVAL, "repeat at this interval, in seconds"}
 
 static int load_ha(struct admin *a, const char *address, struct json_doc **out, struct err *err)
 {

@@ -133,7 +133,7 @@ static const struct admin_verb add_replica_verb = {
     {{'b', "brokerAddr", OPT_VALUE, "address of a replica that stays in the group"},
      {'g', "brokerName", OPT_VALUE, "name of the group, with -n"},
      {'a', "add", OPT_REQUIRED, "n3-host:port: the new replica, as in its dLegerPeers"},
-     {'w', "wait", OPT_VALUE, "seconds to wait for the end of the change, which goes on without (3600)"}}};
+     {'w', "wait", OPT_VALUE, "seconds to wait; the change continues regardless (3600)"}}};
 
 static const struct admin_verb remove_replica_verb = {
     "removeReplica",
@@ -143,7 +143,7 @@ static const struct admin_verb remove_replica_verb = {
     {{'b', "brokerAddr", OPT_VALUE, "address of a replica that stays in the group"},
      {'g', "brokerName", OPT_VALUE, "name of the group, with -n"},
      {'r', "remove", OPT_REQUIRED, "n0, n1, ...: the replica that leaves"},
-     {'w', "wait", OPT_VALUE, "seconds to wait for the end of the change, which goes on without (3600)"}}};
+     {'w', "wait", OPT_VALUE, "seconds to wait; the change continues regardless (3600)"}}};
 
 static const struct admin_verb replace_replica_verb = {
     "replaceReplica",
@@ -154,7 +154,7 @@ static const struct admin_verb replace_replica_verb = {
      {'g', "brokerName", OPT_VALUE, "name of the group, with -n"},
      {'a', "add", OPT_REQUIRED, "n3-host:port: the new replica, as in its dLegerPeers"},
      {'r', "remove", OPT_REQUIRED, "n0, n1, ...: the replica that leaves"},
-     {'w', "wait", OPT_VALUE, "seconds to wait for the end of the change, which goes on without (3600)"}}};
+     {'w', "wait", OPT_VALUE, "seconds to wait; the change continues regardless (3600)"}}};
 
 const struct admin_subject members_verbs = {"Members of a group",
                                             {&add_replica_verb, &remove_replica_verb, &replace_replica_verb}};

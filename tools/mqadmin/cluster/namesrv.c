@@ -176,7 +176,7 @@ static int wipe_write_perm(struct admin *a, struct err *err)
 
 static const struct admin_verb wipe_write_perm_verb = {
     "wipeWritePerm",
-    "Let routes say that a broker group cannot be written to",
+    "Mark a broker group as not writable in routes",
     wipe_write_perm,
     VERB_CHANGES | VERB_NAMESRV,
     {{'b', "brokerName", OPT_REQUIRED, "name of the group"}}};
@@ -188,7 +188,7 @@ static int add_write_perm(struct admin *a, struct err *err)
 
 static const struct admin_verb add_write_perm_verb = {
     "addWritePerm",
-    "Let routes say that it can be written to again",
+    "Mark a broker group as writable in routes again",
     add_write_perm,
     VERB_CHANGES | VERB_NAMESRV,
     {{'b', "brokerName", OPT_REQUIRED, "name of the group"}}};
@@ -233,7 +233,7 @@ static int clean_broker_metadata(struct admin *a, struct err *err)
 
 static const struct admin_verb clean_broker_metadata_verb = {
     "cleanBrokerMetadata",
-    "Say that a broker group that is down is gone for good",
+    "Remove a dead broker group from the nameservers",
     clean_broker_metadata,
     VERB_CHANGES | VERB_NAMESRV,
     {{'g', "brokerName", OPT_REQUIRED, "name of the group; also -bn"},

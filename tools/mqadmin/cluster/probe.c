@@ -118,8 +118,8 @@ static const struct admin_verb check_msg_send_rt_verb = {
     check_msg_send_rt,
     VERB_CHANGES | VERB_NAMESRV,
     {{'t', "topic", OPT_REQUIRED, "topic name"},
-     {'a', "amount", OPT_VALUE, "so many messages (100)"},
-     {'s', "size", OPT_VALUE, "of so many bytes (128)"}}};
+     {'a', "amount", OPT_VALUE, "number of messages (100)"},
+     {'s', "size", OPT_VALUE, "body size in bytes (128)"}}};
 
 static int send_msg_status(struct admin *a, struct err *err)
 {
@@ -132,8 +132,8 @@ static const struct admin_verb send_msg_status_verb = {
     send_msg_status,
     VERB_CHANGES | VERB_NAMESRV,
     {{'b', "brokerName", OPT_REQUIRED, "name of the group"},
-     {'c', "count", OPT_VALUE, "so many messages (50)"},
-     {'s', "messageSize", OPT_VALUE, "of so many bytes (128)"}}};
+     {'c', "count", OPT_VALUE, "number of messages (50)"},
+     {'s', "messageSize", OPT_VALUE, "body size in bytes (128)"}}};
 
 /* ---- clusterRT ---- */
 
@@ -182,11 +182,11 @@ static const struct admin_verb cluster_rt_verb = {
     cluster_rt,
     VERB_CHANGES | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'c', "cluster", OPT_VALUE, "this cluster only"},
-     {'a', "amount", OPT_VALUE, "so many messages each (100)"},
-     {'s', "size", OPT_VALUE, "of so many bytes (128)"},
+     {'a', "amount", OPT_VALUE, "messages per group (100)"},
+     {'s', "size", OPT_VALUE, "body size in bytes (128)"},
      {'p', "printLog", OPT_VALUE, "true: lines of time, room, cluster, group and ms (false)"},
      {'m', "machineRoom", OPT_VALUE, "with -p: name of the room (noname)"},
-     {'i', "interval", OPT_INTERVAL, "again every so many seconds (once)"}}};
+     {'i', "interval", OPT_INTERVAL, "repeat at this interval, in seconds (once)"}}};
 
 const struct admin_subject probe_verbs = {"Timing sends",
                                           {&check_msg_send_rt_verb, &send_msg_status_verb, &cluster_rt_verb}};

@@ -321,7 +321,7 @@ static int transfer_leader(struct admin *a, struct err *err)
 
 static const struct admin_verb transfer_leader_verb = {
     "transferLeader",
-    "Let another replica lead",
+    "Transfer leadership to another replica",
     transfer_leader,
     VERB_CHANGES,
     {{'b', "brokerAddr", OPT_VALUE, "address of any replica of the group"},
@@ -339,7 +339,7 @@ static int elect_master(struct admin *a, struct err *err)
 
 static const struct admin_verb elect_master_verb = {
     "electMaster",
-    "Let another replica lead: transferLeader with RocketMQ's options",
+    "The same as transferLeader, with RocketMQ's options",
     elect_master,
     VERB_CHANGES | VERB_NAMESRV,
     {{'b', "brokerId", OPT_REQUIRED, "the new leader as in clusterList: 1 for n0, 2 for n1, ..."},

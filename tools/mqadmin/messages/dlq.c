@@ -82,12 +82,12 @@ static int dlq_list(struct admin *a, struct err *err)
 }
 
 static const struct admin_verb dlq_list_verb = {"dlqList",
-                                                "List messages that a consumer group could not handle",
+                                                "List a consumer group's dead letters",
                                                 dlq_list,
                                                 VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
                                                 {{'g', "consumerGroup", OPT_REQUIRED, "consumer group"},
                                                  FILTER_OPTIONS("dead"),
-                                                 {'c', "messageNumber", OPT_VALUE, "at most so many (100)"}}};
+                                                 {'c', "messageNumber", OPT_VALUE, "maximum number (100)"}}};
 
 static int dlq_export(struct admin *a, struct err *err)
 {
@@ -99,7 +99,7 @@ static int dlq_export(struct admin *a, struct err *err)
 }
 
 static const struct admin_verb dlq_export_verb = {"dlqExport",
-                                                  "Write such messages to a file, one JSON object a line",
+                                                  "Write dead letters to a file, one JSON object a line",
                                                   dlq_export,
                                                   VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
                                                   {{'g', "consumerGroup", OPT_REQUIRED, "consumer group"},
@@ -252,12 +252,12 @@ static int dlq_resend(struct admin *a, struct err *err)
 
 static const struct admin_verb dlq_resend_verb = {
     "dlqResend",
-    "Give such messages to their consumer group again",
+    "Redeliver dead letters to their consumer group",
     dlq_resend,
     VERB_CHANGES | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'g', "consumerGroup", OPT_REQUIRED, "consumer group"},
      {'i', "msgId", OPT_REQUIRED,
-      "offset message ids with commas; or all, behind those that \"all\" without a filter sent before"},
+      "offset message ids with commas; or all, except those that an unfiltered \"all\" has resent"},
      FILTER_OPTIONS("dead"),
      {'t', "topic", OPT_VALUE, "to a topic instead, for all groups that read it"},
      {'f', "bodyFile", OPT_VALUE, "with one id: a file that has another body"}}};

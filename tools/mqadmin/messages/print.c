@@ -249,20 +249,17 @@ static const struct admin_verb consume_message_verb = {
      {'i', "queueId", OPT_VALUE, "with -b: queue"},
      {'o', "offset", OPT_VALUE, "with -i: first offset"},
      {'g', "consumerGroup", OPT_VALUE, "consumer group (TOOLS_CONSUMER)"},
-     {'s', "beginTimestamp", OPT_VALUE,
-      "stored from here on, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"},
-     {'e', "endTimestamp", OPT_VALUE, "stored before, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"},
-     {'c', "messageNumber", OPT_VALUE, "at most so many (128)"}}};
+     {'s', "beginTimestamp", OPT_VALUE, "stored at or after this time"},
+     {'e', "endTimestamp", OPT_VALUE, "stored before this time"},
+     {'c', "messageNumber", OPT_VALUE, "maximum number (128)"}}};
 
 /* ---- printMsg, printMsgByQueue ---- */
 
-#define PRINT_OPTIONS                                                                   \
-    {'s', "subExpression", OPT_VALUE, "tags, as \"a || b\" (*)"},                       \
-        {'b', "beginTimestamp", OPT_VALUE,                                              \
-         "stored then or later, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"},   \
-        {'e', "endTimestamp", OPT_VALUE,                                                \
-         "stored then or earlier, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"}, \
-        {'c', "charsetName", OPT_VALUE,                                                 \
+#define PRINT_OPTIONS                                                       \
+    {'s', "subExpression", OPT_VALUE, "tags, as \"a || b\" (*)"},           \
+        {'b', "beginTimestamp", OPT_VALUE, "stored at or after this time"}, \
+        {'e', "endTimestamp", OPT_VALUE, "stored at or before this time"},  \
+        {'c', "charsetName", OPT_VALUE,                                     \
          "has no effect: bodies are printed as UTF-8, with control characters escaped"}
 
 static int print_msg(struct admin *a, struct err *err)

@@ -261,10 +261,8 @@ static const struct admin_verb query_msg_by_unique_key_verb = {
     {{'t', "topic", OPT_REQUIRED, "topic name"},
      {'i', "msgId", OPT_REQUIRED, "the sender's message id; several with commas"},
      {'a', "showAll", OPT_FLAG, "all that have this id, not only the first"},
-     {'s', "startTime", OPT_VALUE,
-      "stored then or later, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"},
-     {'e', "endTime", OPT_VALUE,
-      "stored then or earlier, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"},
+     {'s', "startTime", OPT_VALUE, "stored at or after this time"},
+     {'e', "endTime", OPT_VALUE, "stored at or before this time"},
      DIRECT_OPTIONS,
      BODY_OPTION,
      CLUSTER_OPTION}};
@@ -427,11 +425,9 @@ static const struct admin_verb query_msg_by_key_verb = {
     VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'t', "topic", OPT_REQUIRED, "topic name"},
      {'k', "msgKey", OPT_REQUIRED, "one of the message's keys"},
-     {'b', "beginTimestamp", OPT_VALUE,
-      "stored then or later, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"},
-     {'e', "endTimestamp", OPT_VALUE,
-      "stored then or earlier, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"},
-     {'m', "maxNum", OPT_VALUE, "at most so many (64)"},
+     {'b', "beginTimestamp", OPT_VALUE, "stored at or after this time"},
+     {'e', "endTimestamp", OPT_VALUE, "stored at or before this time"},
+     {'m', "maxNum", OPT_VALUE, "maximum number (64)"},
      {'p', "keyType", OPT_VALUE, "K: a key; U: the sender's message id (K)"},
      CLUSTER_OPTION}};
 

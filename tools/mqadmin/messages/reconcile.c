@@ -230,9 +230,7 @@ static const struct admin_verb reconcile_verb = {
     VERB_READS | VERB_NAMESRV,
     {{'t', "topic", OPT_VALUE, "this topic (all that clients report about)"},
      {'g', "consumerGroup", OPT_VALUE, "this consumer group (all that read the topic)"},
-     {'b', "beginTimestamp", OPT_VALUE,
-      "messages born from this minute on, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970 (an hour before "
-      "the end)"},
-     {'e', "endTimestamp", OPT_VALUE, "and up to the end of this minute (two minutes ago)"}}};
+     {'b', "beginTimestamp", OPT_VALUE, "first minute to check, by born time (an hour before the end)"},
+     {'e', "endTimestamp", OPT_VALUE, "last minute to check (two minutes ago)"}}};
 
-const struct admin_subject reconcile_verbs = {"The audit", {&reconcile_verb}};
+const struct admin_subject reconcile_verbs = {"Reconciliation", {&reconcile_verb}};

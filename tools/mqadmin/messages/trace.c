@@ -72,10 +72,9 @@ static const struct admin_verb query_trace_verb = {
     VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'i', "msgId", OPT_REQUIRED, "the id that its sender gave it"},
      {'t', "traceTopic", OPT_VALUE, "topic of the records (" TOPIC_TRACE ")"},
-     {'b', "beginTimestamp", OPT_VALUE,
-      "records stored from here on, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"},
-     {'e', "endTimestamp", OPT_VALUE, "and up to here"},
-     {'c', "maxNum", OPT_VALUE, "read at most so many trace messages (64)"}}};
+     {'b', "beginTimestamp", OPT_VALUE, "records stored from this time"},
+     {'e', "endTimestamp", OPT_VALUE, "records stored until this time"},
+     {'c', "maxNum", OPT_VALUE, "maximum number of trace messages (64)"}}};
 
 /* ---- messageLife ---- */
 
@@ -140,7 +139,7 @@ static int message_life(struct admin *a, struct err *err)
 
 static const struct admin_verb message_life_verb = {
     "messageLife",
-    "Tell what has happened to a message, also when no client traces",
+    "Show a message's history, even without client traces",
     message_life,
     VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'i', "msgId", OPT_REQUIRED, "the id that its sender or a broker gave it"},
@@ -148,4 +147,4 @@ static const struct admin_verb message_life_verb = {
      {'r', "traceTopic", OPT_VALUE, "topic of the clients' trace records (" TOPIC_TRACE ")"},
      {'o', "otlp", OPT_FLAG, "print OpenTelemetry spans, as OTLP/JSON"}}};
 
-const struct admin_subject trace_verbs = {"The life of a message", {&query_trace_verb, &message_life_verb}};
+const struct admin_subject trace_verbs = {"Tracing", {&query_trace_verb, &message_life_verb}};

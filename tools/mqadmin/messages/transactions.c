@@ -205,7 +205,7 @@ static const struct admin_verb tx_list_verb = {
     tx_list,
     VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'g', "producerGroup", OPT_VALUE, "of this producer group only"},
-     {'c', "messageNumber", OPT_VALUE, "at most so many (100)"}}};
+     {'c', "messageNumber", OPT_VALUE, "maximum number (100)"}}};
 
 /* ---- txStatus ---- */
 
@@ -411,7 +411,7 @@ static const struct admin_verb tx_status_verb = {
     tx_status,
     VERB_READS,
     {{'i', "msgId", OPT_REQUIRED,
-      "id that its sender got or made, or offset message id of what came of it"}}};
+      "the sender's msgId or offsetMsgId, or the offset id of the resulting message"}}};
 
 /* ---- resumeTransCheck ---- */
 
@@ -441,7 +441,7 @@ static int resume_trans_check(struct admin *a, struct err *err)
 
 static const struct admin_verb resume_trans_check_verb = {
     "resumeTransCheck",
-    "Ask again for a transaction that was given up",
+    "Resume checks of an abandoned transaction",
     resume_trans_check,
     VERB_CHANGES,
     {{'i', "msgId", OPT_REQUIRED,

@@ -229,7 +229,7 @@ static int import_messages(struct admin *a, struct err *err)
 
 static const struct admin_verb import_messages_verb = {
     "importMessages",
-    "Send the messages of such a file, with new ids, in the order of each queue",
+    "Send the messages of an exported file, with new ids, in queue order",
     import_messages,
     VERB_CHANGES | VERB_PLANS | VERB_NAMESRV,
     {{'t', "topic", OPT_REQUIRED, "topic name"},

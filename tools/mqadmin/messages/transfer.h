@@ -6,12 +6,10 @@
 #include "tools/mqadmin/cli/verb.h"
 
 /* The options for transfer_filter; `stored` is the word for what happened at that time. */
-#define FILTER_OPTIONS(stored)                                                        \
-    {'s', "subExpression", OPT_VALUE, "with these tags only: \"a || b\""},            \
-        {'b', "beginTimestamp", OPT_VALUE,                                            \
-         stored " from here on, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"}, \
-        {'e', "endTimestamp", OPT_VALUE,                                              \
-         stored " before, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"}
+#define FILTER_OPTIONS(stored)                                               \
+    {'s', "subExpression", OPT_VALUE, "with these tags only: \"a || b\""},   \
+        {'b', "beginTimestamp", OPT_VALUE, stored " at or after this time"}, \
+        {'e', "endTimestamp", OPT_VALUE, stored " before this time"}
 
 int transfer_filter(const struct admin *a, const char *topic, struct scan_filter *out,
                     struct err *err) MUSTCHECK;

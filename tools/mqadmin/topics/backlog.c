@@ -223,7 +223,7 @@ static int backlog(struct admin *a, struct err *err)
 
 static const struct admin_verb backlog_verb = {
     "backlog",
-    "Show which groups are behind, the worst first, with cause and cures",
+    "List lagging groups, the worst first, with causes and remedies",
     backlog,
     VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'g', "groupName", OPT_VALUE, "this group only"},

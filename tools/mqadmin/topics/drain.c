@@ -150,8 +150,8 @@ static int relay_topic(struct admin *a, struct err *err)
     {'r', "rate", OPT_VALUE, "with -s or --resume: messages a second on each broker (0: no limit)"}, \
     {'P', "pause", OPT_FLAG, "stop copying; with -s: do not begin yet"}, \
     {'R', "resume", OPT_FLAG, "go on"}, \
-    {'F', "fold", OPT_FLAG, "stop; when the target is consumed, the group goes on behind what was copied"}, \
-    {'C', "cancel", OPT_FLAG, "stop; the group goes on at the point of switch at once"}
+    {'F', "fold", OPT_FLAG, "stop; once the target is consumed, the group resumes after the copied messages"}, \
+    {'C', "cancel", OPT_FLAG, "stop; the group resumes at the point of switch at once"}
 /* clang-format on */
 
 static const struct admin_verb relay_topic_verb = {
@@ -186,7 +186,7 @@ static int relay_status(struct admin *a, struct err *err)
 
 static const struct admin_verb relay_status_verb = {
     "relayStatus",
-    "How far relays into wider topics are",
+    "Show the progress of relays into wider topics",
     relay_status,
     VERB_READS | VERB_NAMESRV,
     {{'t', "topic", OPT_VALUE, "only from or into this topic, with each queue's point of switch"}}};

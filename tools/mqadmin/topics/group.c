@@ -255,7 +255,7 @@ static const struct admin_verb delete_sub_group_verb = {
     VERB_CHANGES | VERB_OF_CLUSTER,
     {TARGET_OPTIONS,
      {'g', "groupName", OPT_REQUIRED, "consumer group"},
-     {'r', "removeOffset", OPT_VALUE, "true: forget its offsets (false)"}}};
+     {'r', "removeOffset", OPT_VALUE, "true: delete its offsets (false)"}}};
 
 const struct admin_subject group_verbs = {"Consumer groups",
                                           {&update_sub_group_verb, &update_sub_group_list_verb,

@@ -127,23 +127,22 @@ static int reset(struct admin *a, struct err *err)
 }
 
 #define SKIP_OPTIONS {GROUP_OPTION, TOPIC_OPTION, FORCE_OPTION, CLUSTER_OPTION}
-#define RESET_OPTIONS                                                                          \
-    {GROUP_OPTION,                                                                             \
-     TOPIC_OPTION,                                                                             \
-     {'s', "timestamp", OPT_VALUE, "now, yyyy-MM-dd HH:mm:ss[+08:00], or s or ms since 1970"}, \
-     FORCE_OPTION,                                                                             \
-     CLUSTER_OPTION,                                                                           \
-     {'b', "broker", OPT_VALUE, "this broker only, by name or address"},                       \
-     {'q', "queue", OPT_VALUE, "with -b: this queue only"},                                    \
+#define RESET_OPTIONS                                                    \
+    {GROUP_OPTION,                                                       \
+     TOPIC_OPTION,                                                       \
+     {'s', "timestamp", OPT_VALUE, "a time, or now"},                    \
+     FORCE_OPTION,                                                       \
+     CLUSTER_OPTION,                                                     \
+     {'b', "broker", OPT_VALUE, "this broker only, by name or address"}, \
+     {'q', "queue", OPT_VALUE, "with -b: this queue only"},              \
      {'o', "offset", OPT_VALUE, "with -q: this offset instead of a time"}}
 
 static const struct admin_verb reset_by_time_verb = {
-    "resetOffsetByTime", "Let a group go on at a time, or one of its queues at an offset", reset, MOVES,
+    "resetOffsetByTime", "Reset a group's offsets to a time, or one queue to an offset", reset, MOVES,
     RESET_OPTIONS};
 static const struct admin_verb reset_verb = {"resetOffset", "The console's name for resetOffsetByTime", reset,
                                              MOVES, RESET_OPTIONS};
-static const struct admin_verb skip_verb = {"skipAccumulatedMessage",
-                                            "Let a group pass over all that it has not consumed", move, MOVES,
+static const struct admin_verb skip_verb = {"skipAccumulatedMessage", "Skip a group's backlog", move, MOVES,
                                             SKIP_OPTIONS};
 static const struct admin_verb skip_backlog_verb = {
     "skipBacklog", "The console's name for skipAccumulatedMessage", move, MOVES, SKIP_OPTIONS};
@@ -235,7 +234,7 @@ static int consumer_status(struct admin *a, struct err *err)
 
 static const struct admin_verb consumer_status_verb = {
     "getConsumerStatus",
-    "Ask the members of a group where they are",
+    "Show the offsets that a group's members report",
     consumer_status,
     VERB_READS | VERB_NAMESRV,
     {GROUP_OPTION, TOPIC_OPTION, {'i', "originClientId", OPT_VALUE, "this member only"}}};

@@ -191,7 +191,7 @@ static int consumer_progress(struct admin *a, struct err *err)
 
 static const struct admin_verb consumer_progress_verb = {
     "consumerProgress",
-    "Show how far consumer groups are",
+    "Show the offsets and lag of consumer groups",
     consumer_progress,
     VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'g', "groupName", OPT_VALUE, "queues of this group"},
@@ -262,7 +262,7 @@ static int stats_all(struct admin *a, struct err *err)
 
 static const struct admin_verb stats_all_verb = {
     "statsAll",
-    "Show what goes into each topic, and out to each of its groups",
+    "Show the throughput of each topic and its consumer groups",
     stats_all,
     VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'a', "activeTopic", OPT_FLAG, "only topics with messages in the last 24 hours"},
@@ -328,7 +328,7 @@ static int broker_consume_stats(struct admin *a, struct err *err)
 
 static const struct admin_verb broker_consume_stats_verb = {
     "brokerConsumeStats",
-    "Show how far all groups are on the queues of one broker",
+    "Show all groups' lag on the queues of one broker",
     broker_consume_stats,
     VERB_READS,
     {{'b', "brokerAddr", OPT_REQUIRED, "address of the broker"},

@@ -137,7 +137,7 @@ static const struct admin_verb query_cq_verb = {
     {{'t', "topic", OPT_REQUIRED, "topic name"},
      {'q', "queue", OPT_REQUIRED, "queue id"},
      {'i', "index", OPT_REQUIRED, "first offset"},
-     {'c', "count", OPT_VALUE, "so many (10)"},
+     {'c', "count", OPT_VALUE, "number of entries (10)"},
      {'b', "broker", OPT_VALUE, "address of the broker (the topic's first one)"},
      {'g', "consumer", OPT_VALUE, "with the subscription of this consumer group"}}};
 

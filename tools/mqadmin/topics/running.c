@@ -237,5 +237,4 @@ static const struct admin_verb stuck_queues_verb = {
     {{'g', "groupName", OPT_VALUE, "of this group only"},
      {'c', "cluster", OPT_VALUE, "brokers of this cluster only"}}};
 
-const struct admin_subject running_verbs = {"What consumers are doing",
-                                            {&consumer_status_verb, &stuck_queues_verb}};
+const struct admin_subject running_verbs = {"Consumer status", {&consumer_status_verb, &stuck_queues_verb}};

@@ -188,7 +188,7 @@ static int topic_route(struct admin *a, struct err *err)
 
 static const struct admin_verb topic_route_verb = {
     "topicRoute",
-    "Show where a topic is",
+    "Show a topic's route",
     topic_route,
     VERB_READS | VERB_NAMESRV,
     {{'t', "topic", OPT_REQUIRED, "topic name"}, {'l', "list", OPT_FLAG, "as a table"}}};

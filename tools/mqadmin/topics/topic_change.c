@@ -215,7 +215,7 @@ static const struct admin_verb update_topic_verb = {
      {'u', "unit", OPT_VALUE, "true: a unit topic (false)"},
      {'s', "hasUnitSub", OPT_VALUE, "true: has unit subscriptions (false)"},
      {'a', "attributes", OPT_VALUE, "+key=value,-key"},
-     {'K', "keepOrder", OPT_FLAG, "keep the order of keys, though no orderly consumer is there just now"},
+     {'K', "keepOrder", OPT_FLAG, "preserve key order even if no orderly consumer is online"},
      {'G', "grace", OPT_VALUE, "seconds within which all producers learn a new route (45)"},
      {'F', "force", OPT_FLAG, "set the numbers at once, even if that hides messages or mixes up keys"}}};
 
@@ -254,7 +254,7 @@ static int resize_status(struct admin *a, struct err *err)
 
 static const struct admin_verb resize_status_verb = {
     "resizeStatus",
-    "How far a topic is with changing its queues, and for which group it waits",
+    "Show the progress of a queue resize, and the group it waits for",
     resize_status,
     VERB_READS | VERB_NAMESRV,
     {{'t', "topic", OPT_REQUIRED, "topic name"}}};
