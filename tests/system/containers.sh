@@ -229,7 +229,7 @@ mqadmin sendMessage -n 127.0.0.1:9876 -t Hello -p 'hello, ledger'
 for package in ledgermq ledgermq-tools libledgermq0 libledgermq-dev; do grep -q 'Apache License' /usr/share/doc/$package/copyright; done
 test -s /usr/share/doc/ledgermq/docs/operate/runbook.md
 for program in $(dpkg -L ledgermq ledgermq-tools | sed -n 's|^/usr/bin/||p'); do test -s /usr/share/man/man1/$program.1.gz; done
-sed -n '/^```c$/,/^```$/{/^```/!p}' /usr/share/doc/libledgermq-dev/README.md | sed 's/"Hello"/"Linked"/' >/tmp/hello.c
+sed -n '/^```c$/,/^```$/{/^```/!p}' /usr/share/doc/libledgermq-dev/docs/clients/c/README.md | sed 's/"Hello"/"Linked"/' >/tmp/hello.c
 for kind in "" --static; do
     cc $kind -o /tmp/hello /tmp/hello.c $(pkg-config $kind --cflags --libs ledgermq)
     test "$(/tmp/hello)" = 'hello, ledger'
