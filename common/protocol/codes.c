@@ -1,4 +1,4 @@
-/* codes.c - the names of codes, and the effect of requests. Response codes name the pages of docs/reference/errors. */
+/* codes.c - the names of codes, and the effect of requests. Response codes name entries of docs/reference/errors. */
 #include "common/protocol/codes.h"
 
 #include <stddef.h>
