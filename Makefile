@@ -263,8 +263,8 @@ $(foreach t,$(SCENARIOS:$(B)/%=%),$(eval $(call program,$t,\
   $(patsubst %.c,$(B)/obj/%.o,$t.c $(filter-out tests/scenario/test_%,$(wildcard tests/scenario/*.c))),\
   fixtures $(BROKER_ROOMS))))
 
-SIM_SRCS := $(wildcard tests/sim/*.c)
-# See tests/sim/stand_in.h.
+SIM_SRCS := $(wildcard tests/sim/*.c tests/sim/*/*.c)
+# See tests/sim/world/stand_in.h.
 SIM_WRAPS = $(shell sed -n 's/^STAND_IN(\(.*\));/-Wl,--wrap=\1/p' $(SIM_SRCS))
 SIM := $(if $(wildcard tests/sim/main.c tests/sim/sim.c),$(B)/tests/sim/sim)
 $(if $(SIM),$(eval $(call program,tests/sim/sim,$(patsubst %.c,$(B)/obj/%.o,$(SIM_SRCS) $(wildcard client/spool/store/*.c)),\

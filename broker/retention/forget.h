@@ -1,7 +1,6 @@
 /*
  * forget.h - what must stay in the log, whatever the settings say: what some replica does not have on its disk, and
- * what a restart of this one would need. For retention.c; and for the simulator (tests/sim), which has no front. Loop
- * thread.
+ * what a restart of this one would need. Loop thread.
  */
 #ifndef BROKER_FRONT_FORGET_H
 #define BROKER_FRONT_FORGET_H

@@ -22,25 +22,28 @@
 
 #include "common/base/ensure.h"
 #include "common/base/log.h"
-#include "tests/sim/accounts.h"
-#include "tests/sim/checks.h"
-#include "tests/sim/clients.h"
-#include "tests/sim/draining.h"
-#include "tests/sim/faults.h"
-#include "tests/sim/forgetting.h"
-#include "tests/sim/growth.h"
-#include "tests/sim/history.h"
-#include "tests/sim/later_clients.h"
-#include "tests/sim/later_history.h"
-#include "tests/sim/later_leader.h"
-#include "tests/sim/network.h"
-#include "tests/sim/operator.h"
-#include "tests/sim/readers.h"
-#include "tests/sim/replica.h"
-#include "tests/sim/resets.h"
-#include "tests/sim/roster.h"
-#include "tests/sim/rot.h"
-#include "tests/sim/spooling.h"
+#include "tests/sim/checks/checks.h"
+#include "tests/sim/checks/forgetting.h"
+#include "tests/sim/checks/growth.h"
+#include "tests/sim/checks/history.h"
+#include "tests/sim/checks/later_history.h"
+#include "tests/sim/checks/readers.h"
+#include "tests/sim/checks/roster.h"
+#include "tests/sim/clients/accounts.h"
+#include "tests/sim/clients/channel.h"
+#include "tests/sim/clients/clients.h"
+#include "tests/sim/clients/consumers.h"
+#include "tests/sim/clients/draining.h"
+#include "tests/sim/clients/later_clients.h"
+#include "tests/sim/clients/resets.h"
+#include "tests/sim/clients/spooling.h"
+#include "tests/sim/faults/faults.h"
+#include "tests/sim/faults/operator.h"
+#include "tests/sim/faults/rot.h"
+#include "tests/sim/replica/replica.h"
+#include "tests/sim/world/forwarding.h"
+#include "tests/sim/world/network.h"
+#include "tests/sim/world/sockets.h"
 
 #define HEAL_ELECTIONS 10u            /* election time outs within which there must be progress */
 #define SETTLE_US      (300 * SECOND) /* for snapshots, repairs and timers */
@@ -125,7 +128,7 @@ static void demand_convergence(struct world *w)
         run_until(w, w->now_us + 500 * MS);
         w->now_us = w->end_us;
         if (checks_converged(w->checks) && later_is_settled(w->later) && spooling_is_settled(w->spooling) &&
-            !rotten_members(w))
+            consumers_are_settled(w->consumers) && !rotten_members(w))
             break;
     }
     if (!world_failed(w) && rotten_members(w))
@@ -138,6 +141,8 @@ static void demand_convergence(struct world *w)
         world_fail(w, "B11: something still waits for its time long after everything was healed");
     if (!world_failed(w) && !spooling_is_settled(w->spooling))
         world_fail(w, "B18: the spool has not drained long after everything was healed");
+    if (!world_failed(w) && !consumers_are_settled(w->consumers))
+        world_fail(w, "L1: a consumer has not read its queue long after everything was healed");
     if (!world_failed(w)) {
         checks_at_end(w->checks);
         history_at_end(w->history);
@@ -213,29 +218,27 @@ static bool run_seed(const struct options *o, uint64_t seed, struct totals *tota
     w.verbose = o->verbose;
     show_tunables(&w);
     w.network = network_new(&w);
+    w.forwarding = forwarding_new(&w);
+    w.sockets = sockets_new(&w);
     w.checks = checks_new(&w);
     w.roster = roster_new(&w);
     w.rot = rot_new(&w);
     w.history = history_new(&w);
-    w.clients = clients_make(&w);
+    w.clients = clients_start(&w);
+    w.consumers = consumers_start(&w);
+    w.resets = resets_start(&w);
     w.later = later_history_new(&w);
-    w.later_clients = later_clients_new(&w);
+    struct later_clients *later_clients = later_clients_start(&w);
     w.forgetting = forgetting_new(&w);
     w.draining = draining_start(&w, o->hours == 0 && seed % 4 == 3);
     w.spooling = spooling_start(&w, o->hours == 0 && seed % 4 == 1);
     struct readers *readers = readers_new(&w);
-    struct later_leader *later_leader = later_leader_new(&w);
     for (uint32_t i = 0; i < w.tune.replicas; i++)
         (void)replica_add(&w);
     for (uint32_t i = 0; i < w.replicas; i++)
         replica_start(w.replica[i]);
-    clients_start(w.clients);
     readers_start(readers);
-    later_clients_start(w.later_clients);
-    later_leader_start(later_leader);
-    forgetting_start(w.forgetting);
     operator_start(&w);
-    resets_start(&w);
     accounts_start(&w);
     faults_start(&w);
     if (o->hours > 0)
@@ -250,13 +253,17 @@ static bool run_seed(const struct options *o, uint64_t seed, struct totals *tota
     for (uint32_t i = 0; i < w.replicas; i++)
         replica_free(w.replica[i]);
     network_free(w.network);
-    clients_drop(w.clients);
+    forwarding_free(w.forwarding);
+    free(w.clients);
+    free(w.consumers);
+    free(w.resets);
     readers_free(readers);
-    later_leader_free(later_leader);
-    later_clients_free(w.later_clients);
+    later_clients_free(later_clients);
     forgetting_free(w.forgetting);
     draining_free(w.draining);
     spooling_free(w.spooling);
+    channels_free(&w);
+    sockets_free(w.sockets);
     later_history_free(w.later);
     free(w.rot);
     roster_free(w.roster);
@@ -399,6 +406,7 @@ int main(int argc, char **argv)
     if (rc != 0)
         return rc;
     log_set_sink(quiet, &o.verbose);
+    log_set_level(o.verbose ? LOG_LEVEL_INFO : LOG_LEVEL_ERROR);
     totals = mmap(NULL, sizeof *totals, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     ENSURE(totals != MAP_FAILED);
     for (uint32_t job = 0; job < o.jobs; job++)

@@ -1,0 +1,163 @@
+/* forgetting.c - see forgetting.h. */
+#include "tests/sim/checks/forgetting.h"
+
+#include "broker/retention/forget.h"
+#include "broker/retention/laggards.h"
+#include "common/base/mem.h"
+#include "proto/command.pb-c.h"
+#include "tests/sim/checks/checks.h"
+#include "tests/sim/checks/later_history.h"
+#include "tests/sim/replica/parts.h"
+#include "tests/sim/world/network.h"
+#include "tests/sim/world/process.h"
+#include "tests/sim/world/ring.h"
+#include "tests/sim/world/stand_in.h"
+
+/* From this entry on the log is kept from `begin` on. */
+struct step {
+    dl_index_t index;
+    dl_pos_t begin;
+};
+
+struct forgetting {
+    struct world *w;
+    /* A leader that need not wait for this replica has proposed so much. */
+    dl_pos_t excused[SIM_REPLICAS_MAX];
+    struct ring steps; /* struct step, as first applied by anyone */
+};
+
+/* ---- watching the product ---- */
+
+/* The leader has found that this follower's log ends before its own begins, or that it has long stored nothing. */
+static bool is_left_behind(struct replica *leader, const struct laggards *l, dl_peer_t id)
+{
+    struct dl_store_view log;
+    struct dl_peer_view v;
+    dl_store_view(leader->store, &log);
+    for (uint32_t i = 0; i < DL_PEERS_MAX; i++)
+        if (l->of[i].id == id && replica_now_ms(leader) >= l->of[i].moved_ms + LAGGARD_STALLED_MS)
+            return true;
+    return dl_node_peer_view(leader->node, id, &v) && v.match + 1 < log.begin && v.next <= log.begin;
+}
+
+static void excuse(struct replica *leader, const struct laggards *l, dl_pos_t before, bool disk_is_tight)
+{
+    struct world *w = leader->w;
+    struct forgetting *f = w->forgetting;
+    set_t members = checks_list_of(w->checks, leader).members, blank = checks_who_is_blank(w->checks);
+    for (dl_peer_t id = 1; id <= SIM_REPLICAS_MAX; id++) {
+        bool member = members & set_of(id), follows = member && id != leader->id;
+        bool away = follows && !network_is_up(w->network, leader->id, id), is_blank = blank & set_of(id);
+        bool given_up = follows && ((disk_is_tight && w->tune.disk_full) || is_left_behind(leader, l, id));
+        if (f->excused[id - 1] >= before || (member && !away && !is_blank && !given_up))
+            continue;
+        f->excused[id - 1] = before;
+        w->count.forgotten_past_absent += away;
+        w->count.forgotten_past_blank += member && !away && is_blank;
+    }
+}
+
+/* The replica whose process is to last for a whole long run must never need a snapshot. */
+STAND_IN(laggards_limit);
+dl_pos_t __wrap_laggards_limit(const struct laggards *l, const struct front *f, dl_pos_t wanted,
+                               bool disk_is_tight, uint64_t now_ms, dl_peer_t *who)
+{
+    struct replica *leader = process_owner(f->loop);
+    const struct dl_members spared = {.count = 1, .id = {leader->w->tune.spared}};
+    dl_pos_t limit = __real_laggards_limit(l, f, wanted, disk_is_tight, now_ms, who);
+    dl_pos_t needed = spared.id[0] ? forget_limit(f->node, f->store, &spared, f->self, who) : limit;
+    limit = needed < limit ? needed : limit;
+    if (limit > state_log_begin(f->state))
+        excuse(leader, l, limit, disk_is_tight);
+    return limit;
+}
+
+/* Often CMD_LOG_FORGET is in no checkpoint yet when the files go. A start then finds a state that does not know of it. */
+STAND_IN(forget_segments);
+void __wrap_forget_segments(struct dl_node *n, const struct dl_store *log, const struct state *s)
+{
+    struct replica *r = process_owner(process_running());
+    struct dl_store_view before, after;
+    struct dl_place place;
+    dl_store_view(log, &before);
+    __real_forget_segments(n, log, s);
+    dl_store_view(log, &after);
+    r->w->count.trimmed += after.begin > before.begin;
+    int rc = r->checkpoint.place(r->checkpoint.impl, &place);
+    ENSURE(rc == 0);
+    if (place.index + 1 < after.begin)
+        world_fail(r->w, "R11: n%u's log begins at %llu now, and its checkpoint goes up to %llu only",
+                   r->id - 1, (unsigned long long)after.begin, (unsigned long long)place.index);
+    if (replica_serves(r))
+        later_check_waiting(r->w->later, r);
+}
+
+/* ---- the rules ---- */
+
+/* The newest that is not behind this entry. */
+static struct step step_at(const struct forgetting *f, dl_index_t index)
+{
+    for (uint64_t i = index > 0 ? f->steps.count : 0; i-- > 0;) {
+        const struct step *step = ring_at(&f->steps, i);
+        if (step->index <= index)
+            return *step;
+    }
+    return (struct step){0};
+}
+
+dl_pos_t forgetting_begin(const struct forgetting *f)
+{
+    return step_at(f, UINT64_MAX).begin;
+}
+
+void forgetting_look(struct forgetting *f, struct replica *r)
+{
+    const struct state *s = replica_state(r);
+    dl_pos_t expected = step_at(f, state_applied(s)).begin;
+    if (state_log_begin(s) != expected)
+        world_fail(f->w, "R11: n%u has applied %llu and keeps the log from %llu on; it is to be %llu",
+                   replica_id(r) - 1, (unsigned long long)state_applied(s),
+                   (unsigned long long)state_log_begin(s), (unsigned long long)expected);
+}
+
+static void add_step(struct forgetting *f, const struct dl_entry *e)
+{
+    Ledgermq__Command__LogForget *forget =
+        ledgermq__command__log_forget__unpack(NULL, dl_entry_body_len(e), dl_entry_body(e));
+    ENSURE(forget);
+    if (forget->before > step_at(f, e->index).begin) {
+        ring_add(&f->steps, &(struct step){e->index, forget->before}, sizeof(struct step));
+        f->w->count.forgotten++;
+        for (uint32_t i = 0; i < f->w->replicas; i++)
+            if (forget->before > f->excused[i])
+                checks_on_forgotten(f->w->checks, f->w->replica[i], forget->before);
+    }
+    ledgermq__command__log_forget__free_unpacked(forget, NULL);
+}
+
+dl_pos_t forgetting_on_apply(struct forgetting *f, struct replica *r, const struct dl_entry *e,
+                             const struct state_result *result)
+{
+    if (result->code != 0)
+        world_fail(f->w, "apply refuses to forget what nobody needs: code %d %s", result->code,
+                   result->remark);
+    else if (step_at(f, UINT64_MAX).index < e->index)
+        add_step(f, e);
+    forgetting_look(f, r);
+    return step_at(f, e->index).begin;
+}
+
+/* ---- life ---- */
+
+struct forgetting *forgetting_new(struct world *w)
+{
+    struct forgetting *f = mem_new(1, sizeof *f);
+    f->w = w;
+    return f;
+}
+
+void forgetting_free(struct forgetting *f)
+{
+    ring_release(&f->steps);
+    free(f);
+}

@@ -1,0 +1,26 @@
+/*
+ * rot.h - disks that give back other bytes than they took: records, heads and index files of segments, the file with
+ * term and vote, index blocks, the checkpoint, and snapshots on their way. Often only the medium is wrong while the
+ * page cache still has the right bytes. The rule (docs/internals/testing.md):
+ *
+ *   D1  healed, every rotten byte that a member still keeps has been put right, without anybody's help
+ *
+ * For that the bytes themselves are looked at; the product is not asked what it has repaired.
+ */
+#ifndef TESTS_SIM_ROT_H
+#define TESTS_SIM_ROT_H
+
+#include "tests/sim/checks/roster.h"
+
+struct rot *rot_new(struct world *w); /* given back with free() */
+
+/* Damage something that this replica, which runs, keeps; or a snapshot that it is fetching, or has made. */
+void rot_store(struct rot *rot, struct replica *r);
+void rot_snapshot(struct rot *rot, struct replica *r);
+
+/* Replicas with damage: until they run, and it is gone. */
+set_t rot_who(struct rot *rot);
+/* The same for one, as of the newest call of rot_who; costs nothing. */
+bool rot_may_have(const struct rot *rot, const struct replica *r);
+
+#endif
