@@ -1,7 +1,7 @@
 /*
  * remote_subscriptions.h - a short-lived cache of what other replicas say that a consumer group subscribes to
  * (remote_members.h). A new leader filters pulls with it until the group's next heartbeat arrives.
- * Called by handle_pull.c; loop thread.
+ * Called by pull_check.c; loop thread.
  */
 #ifndef BROKER_FRONT_REMOTE_SUBSCRIPTIONS_H
 #define BROKER_FRONT_REMOTE_SUBSCRIPTIONS_H

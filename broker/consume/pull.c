@@ -36,6 +36,7 @@ struct pull {
     struct held held; /* first: hold.c gives it back */
     const struct front *f;
     struct pending *request;
+    void (*done)(struct pending *p, const struct pull_result *result);
     struct filter *filter;
     uint64_t edition;
     int64_t offset;       /* moves on over what the filter drops */
@@ -120,24 +121,18 @@ static struct offset_name name_of(const struct pull *p)
     return (struct offset_name){p->group, p->topic, p->queue_id};
 }
 
-static void answer(struct pull *p, int32_t code, const char *status, uint64_t next, struct bounds b,
-                   struct buf *body)
+static void answer(struct pull *p, enum pull_status status, const char *reason, uint64_t next,
+                   struct bounds b, struct buf *body)
 {
     struct offset_name q = name_of(p);
-    if (p->reset && code != RC_PULL_OFFSET_MOVED)
+    if (p->reset && status != PULL_OFFSET_MOVED)
         guard_on_given(p->f->guard, &q, p->reset, next);
-    if (p->may_lack_offset && !p->request->on_follower && code != RC_PULL_OFFSET_MOVED)
+    if (p->may_lack_offset && !p->request->on_follower && status != PULL_OFFSET_MOVED)
         pulls_expect(p->f->pulls, queue_of(p), next);
     /* A pull that a follower has handed to us would be handed on again. */
     bool may_move = p->position > 0 && next < b.max && !p->request->relayed_here;
-    struct remoting_out out;
-    reply_begin(&p->request->reply, &out, code, str_of(status));
-    remoting_put_i64(&out, "suggestWhichBrokerId",
-                     may_move ? suggest_broker(p->f, p->group, p->position) : SUGGEST_LEADER);
-    remoting_put_i64(&out, "nextBeginOffset", (int64_t)next);
-    remoting_put_i64(&out, "minOffset", (int64_t)b.min);
-    remoting_put_i64(&out, "maxOffset", (int64_t)b.max);
-    reply_out(&p->request->reply, &out, body);
+    uint32_t broker = may_move ? suggest_broker(p->f, p->group, p->position) : SUGGEST_LEADER;
+    p->done(p->request, &(struct pull_result){status, reason, next, b.min, b.max, broker, body});
     end(p);
 }
 
@@ -175,23 +170,23 @@ static void on_wake(struct held *w, enum hold_end why)
     struct bounds b;
     if (subscription_changed(p) &&
         state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) == 0) {
-        answer(p, RC_PULL_NOT_FOUND, "SUBSCRIPTION_CHANGED", (uint64_t)p->offset, b, NULL);
+        answer(p, PULL_NOTHING_NEW, "SUBSCRIPTION_CHANGED", (uint64_t)p->offset, b, NULL);
         return;
     }
     p->may_wait = why == HOLD_NEWS;
     run(p);
 }
 
-/* There is nothing to give: wait for messages, or say so with `code`. */
-static void nothing(struct pull *p, int32_t code, const char *status, struct bounds b)
+/* There is nothing to give: wait for messages, or say so with `status`. */
+static void nothing(struct pull *p, enum pull_status status, const char *reason, struct bounds b)
 {
     if (!p->may_wait || loop_now_ms(p->f->loop) >= p->held.until_ms) {
-        answer(p, code, status, (uint64_t)p->offset, b, NULL);
+        answer(p, status, reason, (uint64_t)p->offset, b, NULL);
         return;
     }
     int rc = hold_add(p->f->hold, &p->held, p->topic, p->queue_id);
     if (rc == ERR_TIMEOUT) {
-        answer(p, code, status, (uint64_t)p->offset, b, NULL);
+        answer(p, status, reason, (uint64_t)p->offset, b, NULL);
     } else if (rc == ERR_CLOSED) {
         end(p);
     } else if (rc) {
@@ -218,11 +213,11 @@ static void none_passed(struct pull *p)
     if (!is_same_topic(p) || state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) != 0)
         run(p);
     else if (p->offset < (int64_t)b.max)
-        answer(p, RC_PULL_RETRY_IMMEDIATELY, "NO_MATCHED_MESSAGE", (uint64_t)p->offset, b, NULL);
+        answer(p, PULL_NO_MATCH, "NO_MATCHED_MESSAGE", (uint64_t)p->offset, b, NULL);
     else if (p->request->on_follower || !gate_can_read(p->f->gate))
         give_back(p);
     else
-        nothing(p, RC_PULL_RETRY_IMMEDIATELY, "NO_MATCHED_MESSAGE", b);
+        nothing(p, PULL_NO_MATCH, "NO_MATCHED_MESSAGE", b);
 }
 
 static void on_rows_loaded(void *arg, int err)
@@ -244,7 +239,7 @@ static void give(struct pull *p, const struct crop *crop)
     metric_add(&p->f->counters->pull_bytes, crop->body->len);
     flows_on_get(p->f->flows, p->topic_uid, p->group, (struct amount){crop->count, crop->body->len, 1});
     pulls_on_answer(p->f->pulls, queue_of(p), crop->next);
-    answer(p, RC_SUCCESS, "FOUND", crop->next, p->bounds, buf_ref(crop->body));
+    answer(p, PULL_FOUND, "FOUND", crop->next, p->bounds, buf_ref(crop->body));
 }
 
 static void on_harvested(void *arg, const struct crop *crop)
@@ -302,7 +297,7 @@ static void look(struct pull *p, struct bounds b)
     } else {
         note_held_back(p);
         p->held.until_ms = MIN(p->held.until_ms, loop_now_ms(p->f->loop) + PRECEDENCE_WAIT_MS);
-        nothing(p, RC_PULL_NOT_FOUND, "OLDER_QUEUE_FIRST", b);
+        nothing(p, PULL_NOTHING_NEW, "OLDER_QUEUE_FIRST", b);
     }
 }
 
@@ -313,11 +308,7 @@ static void on_placed(void *arg, int err, const struct state_result *refused)
     struct pull *p = arg;
     if (err == ERR_NOT_LEADER || err == ERR_LOST) {
         give_back(p);
-    } else if (err) {
-        gate_reply_failed(&p->request->reply, err);
-        end(p);
-    } else if (refused) {
-        reply_code(&p->request->reply, refused->code, "%s", refused->remark);
+    } else if (gate_reply_if_failed(&p->request->reply, err, refused)) {
         end(p);
     } else {
         p->placed = true;
@@ -357,7 +348,7 @@ static void too_late(struct pull *p, struct bounds b)
     LOG_WARN_EVERY(10000, "a consumer skips forgotten messages",
                    "group=%s topic=%s queue=%u from=%lld to=%llu", p->group.p, p->topic.p, p->queue_id,
                    (long long)p->offset, (unsigned long long)b.min);
-    answer(p, RC_PULL_OFFSET_MOVED, "OFFSET_TOO_SMALL", b.min, b, NULL);
+    answer(p, PULL_OFFSET_MOVED, "OFFSET_TOO_SMALL", b.min, b, NULL);
 }
 
 /* True: the pull was answered, because its consumer has not noticed that an operator has reset the offset. */
@@ -367,7 +358,7 @@ static bool turned_away(struct pull *p, struct bounds b)
     uint64_t offset = (uint64_t)p->offset;
     enum guard_verdict verdict = guard_pull(p->f->guard, &q, b.min, &offset, &p->reset);
     if (verdict == GUARD_MOVE) {
-        answer(p, RC_PULL_OFFSET_MOVED, "OFFSET_RESET", offset, b, NULL);
+        answer(p, PULL_OFFSET_MOVED, "OFFSET_RESET", offset, b, NULL);
     } else if (verdict == GUARD_WAIT) {
         reply_code(&p->request->reply, RC_SYSTEM_BUSY, "the offset was reset to %llu",
                    (unsigned long long)offset);
@@ -407,22 +398,22 @@ static void run(struct pull *p)
                    p->topic.p, drain->target, p->group.p);
         end(p);
     } else if (b.max == 0 && p->offset != 0) {
-        answer(p, RC_PULL_OFFSET_MOVED, "NO_MESSAGE_IN_QUEUE", 0, b, NULL);
+        answer(p, PULL_OFFSET_MOVED, "NO_MESSAGE_IN_QUEUE", 0, b, NULL);
     } else if (p->offset < 0 && new_offset(p, b) > b.min) {
         /* An orderly Java 4 consumer whose offset query has timed out. It would commit whatever it is told. */
-        answer(p, RC_PULL_OFFSET_MOVED, "OFFSET_TOO_SMALL", new_offset(p, b), b, NULL);
+        answer(p, PULL_OFFSET_MOVED, "OFFSET_TOO_SMALL", new_offset(p, b), b, NULL);
     } else if (p->offset < (int64_t)b.min) {
         too_late(p, b);
     } else if (!same && p->offset == 0) {
         give_back(p); /* 0 is right for the new topic, too: as if the pull had just come */
     } else if (!same || p->offset > (int64_t)b.max) {
-        answer(p, RC_PULL_OFFSET_MOVED, "OFFSET_OVERFLOW_BADLY", new_offset(p, b), b, NULL);
+        answer(p, PULL_OFFSET_MOVED, "OFFSET_OVERFLOW_BADLY", new_offset(p, b), b, NULL);
     } else if (turned_away(p, b)) {
         return;
     } else if (!p->placed) {
         place(p);
     } else if (p->offset == (int64_t)b.max) {
-        nothing(p, RC_PULL_NOT_FOUND, "OFFSET_OVERFLOW_ONE", b);
+        nothing(p, PULL_NOTHING_NEW, "OFFSET_OVERFLOW_ONE", b);
     } else {
         look(p, b);
     }
@@ -447,7 +438,7 @@ static bool guess_was_corrected(struct pull *p)
     LOG_WARN_EVERY(10000, "a consumer has missed its group's offset, and is sent there",
                    "group=%s topic=%s queue=%u from=%lld to=%llu", p->group.p, p->topic.p, p->queue_id,
                    (long long)p->offset, (unsigned long long)start);
-    answer(p, RC_PULL_OFFSET_MOVED, "OFFSET_RESET", start, b, NULL);
+    answer(p, PULL_OFFSET_MOVED, "OFFSET_RESET", start, b, NULL);
     return true;
 }
 
@@ -457,31 +448,37 @@ static struct str copy_name(char *to, struct str name)
     return (struct str){to, name.len}; /* a NUL follows: the memory was zeroed */
 }
 
-void pull_start(const struct request *req, const struct pull_order *o)
+static uint32_t hold_ms(const struct settings *s, int64_t asked_ms)
+{
+    int64_t ms = s->long_polling ? asked_ms : MIN(asked_ms, s->short_polling_ms);
+    return ms <= 0 ? 0 : (uint32_t)MIN(ms, HOLD_LONGEST_MS);
+}
+
+void pull_serve(const struct request *req, const struct pull_order *o, const struct pull_subscription *sub)
 {
     const struct front *f = req->user;
-    uint32_t count_max = o->count_max < (uint32_t)f->settings->pull_count_max
-                             ? o->count_max
-                             : (uint32_t)f->settings->pull_count_max;
+    uint32_t count_max = MIN(o->count_max, (uint32_t)f->settings->pull_count_max);
+    uint32_t wait_ms = hold_ms(f->settings, o->hold_ms);
     size_t size = sizeof(struct pull) + o->topic.len + o->group.len + 2;
     struct pull *p = mem_new(1, size);
     metric_add(&f->counters->pulls, 1);
     p->f = f;
     p->request = gate_keep(req);
     p->request->repeated = true; /* its consumer's offset was committed: not again if it starts over */
-    p->filter = o->filter;
-    p->edition = o->edition;
+    p->done = o->done;
+    p->filter = sub->filter;
+    p->edition = sub->edition;
     p->offset = o->offset;
     p->topic_uid = state_topic(f->state, o->topic)->uid;
-    p->queue_id = o->queue_id;
-    p->count_max = count_max < HARVEST_ROWS_MAX ? count_max : HARVEST_ROWS_MAX;
-    p->may_wait = o->hold_ms > 0;
+    p->queue_id = (uint32_t)o->queue_id;
+    p->count_max = MIN(count_max, HARVEST_ROWS_MAX);
+    p->may_wait = wait_ms > 0;
     p->may_lack_offset = o->may_lack_offset;
-    p->placed = !o->shared;
+    p->placed = !sub->shared;
     p->topic = copy_name(p->names, o->topic);
     p->group = copy_name(p->names + o->topic.len + 1, o->group);
     p->held = (struct held){.wake = on_wake,
-                            .until_ms = loop_now_ms(f->loop) + o->hold_ms,
+                            .until_ms = loop_now_ms(f->loop) + wait_ms,
                             .handle = p->request->handle,
                             .bytes = size + filter_size(p->filter) + p->request->frame_len};
     if (o->lacks_offset && guess_was_corrected(p))

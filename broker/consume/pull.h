@@ -1,5 +1,6 @@
 /*
- * pull.h - a pull from the moment at which it is known to be allowed until its answer.
+ * pull.h - the pull operation, which the handlers of every protocol call. pull_check.c decides whether a pull is
+ * allowed and which filter it has; pull.c does the rest:
  *
  *   index rows --> filter --> bytes --> filter --> answer
  *     ^    |         '--------- nothing -----------'
@@ -17,29 +18,58 @@
 #ifndef BROKER_FRONT_PULL_H
 #define BROKER_FRONT_PULL_H
 
-#include "broker/context/context.h"
 #include "broker/filter/filter.h"
+#include "broker/request/pending.h"
 
-/* What a consumer asks for. Names are copied. */
+enum pull_status { PULL_FOUND, PULL_NOTHING_NEW, PULL_NO_MATCH, PULL_OFFSET_MOVED };
+
+struct pull_result {
+    enum pull_status status;
+    const char *reason; /* a name for the exact case, such as OFFSET_TOO_SMALL */
+    uint64_t next_offset, min_offset, max_offset;
+    uint32_t suggested_broker; /* which replica to ask next (suggest.h) */
+    struct buf
+        *messages; /* The stored messages are handed over. It is NULL unless the status is PULL_FOUND. */
+};
+
+/* What a consumer asks for. Its strings are lent for the call. */
 struct pull_order {
     struct str group, topic;
-    uint32_t queue_id;
-    int64_t offset;        /* any: the answer to one outside the queue says where to go on */
-    uint32_t count_max;    /* messages, 1 or more */
-    uint32_t hold_ms;      /* 0: answer at once, also when there is nothing */
+    int32_t queue_id;
+    int64_t offset;     /* any: the answer to one outside the queue says where to go on */
+    uint32_t count_max; /* messages, 1 or more */
+    int64_t hold_ms;    /* 0 or less: answer at once, also when there is nothing */
+    /* With has_expression the pull brings its own filter. Otherwise the group's subscription applies, which must have
+     * at least this version. */
+    struct str expression_type, expression;
+    int64_t subscription_version;
+    int64_t commit_offset; /* With `commits` it is committed, unless it is negative. */
+    bool has_expression, commits;
+    bool rebalances;    /* The consumer shares the queues with its group, although it pulls actively. */
+    bool compares_tags; /* The client compares tags again, so it may be given unfiltered messages. */
+    /* The consumer has not learned the group's offset, and may have guessed where to start. */
+    bool lacks_offset;
+    /* It lacks the offset, or its next pull may seem to: ali-ons turns an offset of 0 into "none". */
+    bool may_lack_offset;
+    void (*done)(struct pending *p, const struct pull_result *result);
+};
+
+/* Serves a pull that the gate has given to its handler. Unless the client goes away, one of three things follows:
+ * `done` is called; req->reply gets a refusal (reply_to.refuse); or the request starts over, here or at the leader. */
+void pull_start(struct request *req, const struct pull_order *order);
+
+/* ---- for pull_check.c ---- */
+
+struct pull_subscription {
     struct filter *filter; /* handed over */
     /* Of the subscription that `filter` comes from (clients.h); 0: the filter came with the request. */
     uint64_t edition;
     /* The group's members share the queues. When one takes a queue over from another, it begins at the offset that the
      * broker knows. */
     bool shared;
-    /* The consumer has not learned the group's offset, and may have guessed where to start. */
-    bool lacks_offset;
-    /* It lacks the offset, or its next pull may seem to: ali-ons turns an offset of 0 into "none". */
-    bool may_lack_offset;
 };
-
-/* Answer the request, now or later. */
-void pull_start(const struct request *req, const struct pull_order *order);
+/* Serves a pull that has passed the checks. */
+void pull_serve(const struct request *req, const struct pull_order *order,
+                const struct pull_subscription *sub);
 
 #endif

@@ -7,7 +7,7 @@
  *   async       CMD_MESSAGES, answered early     CMD_MESSAGES_LAZY, answered early (gate_async.c)
  *
  * RocketMQ's property WAIT is not looked at: client libraries write it by themselves, and nobody must get less than
- * strict without having asked for it. For handle_send.c.
+ * strict without having asked for it. For send.c.
  */
 #ifndef BROKER_FRONT_DURABILITY_H
 #define BROKER_FRONT_DURABILITY_H

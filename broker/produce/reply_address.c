@@ -32,16 +32,12 @@ static struct str binding_of(struct str address)
     return str_starts(end, BINDING_PREFIX) ? end : STR("");
 }
 
-struct str reply_address_bind(const struct front *f, const struct remoting_cmd *send, struct str properties,
-                              uint8_t *text)
+struct str reply_address_bind(const struct front *f, struct str user, struct str properties, uint8_t *text)
 {
-    if (!f->admission)
+    if (!f->admission || user.len == 0)
         return properties;
     struct str address = message_property(properties, PROP_REPLY_TO_CLIENT);
     if (address.len == 0 || address.len > CLIENT_ID_FULL_MAX || binding_of(address).len > 0)
-        return properties;
-    struct str user = remoting_str(send, "AccessKey");
-    if (user.len == 0)
         return properties;
     char binding[BINDING_CHARS + 1];
     char property[sizeof PROP_REPLY_TO_CLIENT + CLIENT_ID_FULL_MAX + BINDING_CHARS + 2];

@@ -12,10 +12,9 @@
 #include "broker/clients/clients.h"
 #include "broker/context/context.h"
 
-/* Returns the properties of a message that `send` brings. If they name a requester that is not bound to a user yet,
+/* Returns the properties of a message that `user` sends. If they name a requester that is not bound to a user yet,
  * the result is a copy with the binding, in `text`, which has MESSAGE_PROPERTIES_MAX bytes. */
-struct str reply_address_bind(const struct front *f, const struct remoting_cmd *send, struct str properties,
-                              uint8_t *text);
+struct str reply_address_bind(const struct front *f, struct str user, struct str properties, uint8_t *text);
 /* Returns the client id that the properties of a reply name, without the binding. */
 struct str reply_address_client(struct str properties);
 /* Returns the client of this replica that may receive a reply with these properties, or NULL. */

@@ -22,7 +22,7 @@
 struct delivery {
     const struct front *f;
     struct reply_to responder;
-    struct state_result stored;
+    struct send_result stored; /* Only its numbers stay valid. */
     char requester[CLIENT_ID_MAX + 1];
 };
 
@@ -113,8 +113,9 @@ static void write_header(struct remoting_out *out, struct str producer_group, co
 }
 
 void reply_push(const struct front *f, const struct reply_to *responder, struct str producer_group,
-                const struct message *reply, const struct state_result *stored)
+                const struct send_result *stored)
 {
+    const struct message *reply = &stored->first;
     struct delivery *d = mem_new(1, sizeof *d);
     *d = (struct delivery){.f = f, .responder = *responder, .stored = *stored};
     (void)client_id_shorten(reply_address_client(reply->properties), d->requester);

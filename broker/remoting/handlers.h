@@ -11,7 +11,8 @@ extern const struct dispatch_row handler_rows[];
 extern const uint32_t handler_row_count;
 
 /* handle_send.c */
-void handle_send(struct request *req);       /* 10, 310, 320 */
+void handle_send(struct request *req); /* 10, 310, 320 */
+/* handle_reply.c */
 void handle_send_reply(struct request *req); /* 324, 325 */
 /* handle_recall.c */
 void handle_recall(struct request *req); /* 370 */

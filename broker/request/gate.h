@@ -101,6 +101,8 @@ void gate_propose_command(const struct request *req, uint32_t kind, ProtobufCMes
 void gate_reply_result(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r);
 /* Answer for an entry that came to nothing: ERR_* as a code of RocketMQ with a remark that says what is known. */
 void gate_reply_failed(const struct reply_to *to, int err);
+/* Returns true, and answers with the cause, if an entry came to nothing or apply has refused it. `r` may be NULL. */
+bool gate_reply_if_failed(const struct reply_to *to, int err, const struct state_result *r);
 
 const struct gate_role *gate_role(const struct gate *g);
 /* We lead and no other replica can have been elected: what is applied here is the truth. */

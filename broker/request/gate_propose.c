@@ -111,14 +111,19 @@ void gate_reply_failed(const struct reply_to *to, int err)
     }
 }
 
+bool gate_reply_if_failed(const struct reply_to *to, int err, const struct state_result *r)
+{
+    if (err)
+        gate_reply_failed(to, err);
+    else if (r && r->code != 0)
+        reply_code(to, r->code, "%s", r->remark);
+    return err != 0 || (r && r->code != 0);
+}
+
 void gate_reply_result(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r)
 {
     (void)e;
-    if (err)
-        gate_reply_failed(&p->reply, err);
-    else if (r->code != 0)
-        reply_code(&p->reply, r->code, "%s", r->remark);
-    else
+    if (!gate_reply_if_failed(&p->reply, err, r))
         reply_ok(&p->reply);
 }
 

@@ -29,6 +29,7 @@
 struct gate;
 struct connection;
 struct pending;
+struct send_result;
 
 enum pending_state { PENDING_HANDLED, PENDING_WAITING, PENDING_KEPT, PENDING_PROPOSED, PENDING_RELAYED };
 
@@ -72,6 +73,8 @@ struct pending {
     struct buf *entry;            /* PROPOSED: the log entry ... */
     uint32_t entry_kind;          /* ... its kind ... */
     pending_remake_fn remake;     /* ... and who makes a frame of it */
+
+    void (*sent)(struct pending *p, const struct send_result *r); /* of a send: send_request.done */
 };
 
 struct pending *pending_new(struct gate *gate, const struct request *req, uint32_t flags);

@@ -237,10 +237,12 @@ static void reply_text(const struct reply_to *to, int32_t code, struct str remar
     struct remoting_out out;
     if (to->oneway) {
         buf_unref(body);
-        return;
+    } else if (to->refuse && code != RC_SUCCESS) {
+        to->refuse(to, code, remark);
+    } else {
+        reply_begin(to, &out, code, remark);
+        reply_out(to, &out, body);
     }
-    reply_begin(to, &out, code, remark);
-    reply_out(to, &out, body);
 }
 
 void reply_ok(const struct reply_to *to)

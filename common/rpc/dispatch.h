@@ -19,6 +19,8 @@ struct reply_to {
     /* Sends an answer: usually to the connection the request came from. A request that another process passed on
      * has a function of its own here. Takes over both references; body may be NULL. */
     void (*send)(void *arg, uint64_t conn_id, struct buf *frame_head, struct buf *body);
+    /* If it is set, it gets each refusal (reply_code, reply_err) as a code and a lent text, in place of a frame. */
+    void (*refuse)(const struct reply_to *to, int32_t code, struct str text);
     void *arg;
     uint64_t conn_id; /* It is only for `send`. The client is named by request.handle. */
     int32_t opaque;   /* the client's number for this request */

@@ -1,0 +1,155 @@
+/* pull_check.c - decides whether a consumer may pull, and with which filter; see pull.h. */
+#include "broker/clients/remote_subscriptions.h"
+#include "broker/consume/gather.h"
+#include "broker/consume/guard.h"
+#include "broker/consume/pull.h"
+#include "broker/filter/filters.h"
+#include "broker/request/gate.h"
+#include "broker/service/create.h"
+#include "common/protocol/codes.h"
+
+/* The checks of one pull. Each returns false if the request was refused, or starts over later. */
+struct check {
+    const struct request *req;
+    const struct front *f;
+    const struct pull_order *o;
+    const struct group *group;
+    const struct client_group *members; /* NULL if no heartbeat of the group has come here */
+    struct pull_subscription found;
+};
+
+/* The members share the queues of a topic among them, and hand them over. Old pull consumers (DefaultMQPullConsumer) do
+ * not: they read what they like and keep their own account. */
+static bool shares_queues(const struct client_group *members, const struct pull_order *o)
+{
+    return members && !members->model.broadcasting &&
+           (o->rebalances || strcmp(members->model.consume_type, "CONSUME_PASSIVELY") == 0);
+}
+
+static bool find_filter(struct check *c, struct str type, struct str expression)
+{
+    struct err err;
+    int32_t code = filters_get(c->f->filters, type, expression, &c->found.filter, &err);
+    if (code != 0)
+        reply_code(&c->req->reply, code, "%s", err.text);
+    return code == 0;
+}
+
+/* No heartbeat has told this replica of the subscription yet: it has just started, or lost the connection, and
+ * heartbeats are 30 s apart. With errors until then the consumer would stand still, so the leader asks the others. */
+static bool unknown_subscription(struct check *c)
+{
+    if (c->group->consume_broadcast_enable && c->o->compares_tags &&
+        filters_is_by_tags(c->o->expression_type))
+        return true; /* No client evaluates an SQL condition again. */
+    const struct pending *p = c->req->kept;
+    const struct client_group *remote = NULL;
+    if (!p->on_follower &&
+        remote_subscriptions_find(c->f->remote_subscriptions, c->req, c->group, &remote) == ERR_AGAIN)
+        return false;
+    const struct subscription *s = remote ? clients_subscription(remote, c->o->topic) : NULL;
+    if (s && s->version >= c->o->subscription_version &&
+        (c->group->consume_broadcast_enable || !remote->model.broadcasting)) {
+        c->found.edition = REMOTE_EDITION;
+        c->found.shared = shares_queues(remote, c->o);
+        return find_filter(c, str_of(s->type), str_of(s->expression));
+    }
+    reply_code(&c->req->reply, RC_SUBSCRIPTION_NOT_EXIST,
+               "the subscription of group %s is not known here yet", c->group->name);
+    return false;
+}
+
+/* The subscription is the pull's own, or the one that the group's heartbeats have registered. */
+static bool find_subscription(struct check *c)
+{
+    const struct pull_order *o = c->o;
+    c->found.shared = shares_queues(c->members, o);
+    if (o->has_expression)
+        return find_filter(c, o->expression_type, o->expression);
+    if (!c->members || !clients_subscribes(c->members))
+        return unknown_subscription(c);
+    const struct subscription *s = clients_subscription(c->members, o->topic);
+    if (!s) {
+        reply_code(&c->req->reply, RC_SUBSCRIPTION_NOT_EXIST, "group %s has no subscription to %.*s here",
+                   c->group->name, (int)o->topic.len, o->topic.p);
+        return false;
+    }
+    if (c->members->model.broadcasting && !c->group->consume_broadcast_enable) {
+        reply_code(&c->req->reply, RC_NO_PERMISSION, "group %s may not consume broadcasts", c->group->name);
+        return false;
+    }
+    if (o->subscription_version > s->version) /* That is another member's; this one's is on its way. */
+        return unknown_subscription(c);
+    c->found.edition = s->edition;
+    return find_filter(c, str_of(s->type), str_of(s->expression));
+}
+
+static bool is_allowed(const struct check *c)
+{
+    const struct pull_order *o = c->o;
+    const struct reply_to *to = &c->req->reply;
+    const struct topic *t = state_topic(c->f->state, o->topic);
+    if (!c->group->consume_enable)
+        reply_code(to, RC_NO_PERMISSION, "group %s may not consume (consumeEnable)", c->group->name);
+    else if (c->f->settings->reject_pull_consumer && c->members &&
+             strcmp(c->members->model.consume_type, "CONSUME_ACTIVELY") == 0)
+        reply_code(to, RC_SUBSCRIPTION_NOT_EXIST, "group %s pulls actively (rejectPullConsumerEnable)",
+                   c->group->name);
+    else if (!t)
+        reply_code(to, RC_TOPIC_NOT_EXIST, "topic %.*s does not exist", (int)o->topic.len, o->topic.p);
+    else if (!((uint32_t)c->f->settings->broker_permission & t->perm & 4u))
+        reply_code(to, RC_NO_PERMISSION, "topic %s is not readable", t->name);
+    else if (state_banned(c->f->state, o->group, t))
+        reply_code(to, RC_NO_PERMISSION, "group %s is forbidden to read topic %s", c->group->name, t->name);
+    else if (o->queue_id < 0 || (uint32_t)o->queue_id >= t->read_queues)
+        reply_code(to, RC_INVALID_PARAMETER, "queue %d of topic %s does not exist (%u queues)", o->queue_id,
+                   t->name, t->read_queues);
+    else
+        return true;
+    return false;
+}
+
+/* Commits the consumer's offset that rides on a pull. Only a changed offset goes into the log. */
+static void commit_offset(const struct front *f, const struct pull_order *o)
+{
+    uint32_t queue_id = (uint32_t)o->queue_id;
+    uint64_t offset = (uint64_t)o->commit_offset, known;
+    if (gather_offset(f->gather, o->group, o->topic, queue_id, &known) == 0 && known == offset)
+        return;
+    /* When too many wait, the consumer's next commit has to do. */
+    if (guard_admits_commit(f->guard, &(struct offset_name){o->group, o->topic, queue_id}, offset))
+        (void)gather_commit(f->gather, o->group, o->topic, queue_id, offset, NULL, NULL);
+}
+
+/* A follower refuses nothing, since it may be behind: the leader is asked instead. So it is for a consumer whose
+ * heartbeat has not come here yet, and for an offset that rides on the pull (clients send none to a broker that they
+ * know for a follower). */
+static void pull_as_follower(const struct request *req, struct check c)
+{
+    struct request silent = *req;
+    silent.reply.oneway = true;
+    c.req = &silent;
+    c.group = state_group(c.f->state, c.o->group);
+    if (c.group && (c.o->has_expression || c.members) && !c.o->commits && !c.o->lacks_offset &&
+        is_allowed(&c) && find_subscription(&c))
+        pull_serve(req, c.o, &c.found);
+    else
+        gate_again(gate_keep(req));
+}
+
+void pull_start(struct request *req, const struct pull_order *o)
+{
+    const struct front *f = req->user;
+    const struct pending *p = req->kept;
+    struct check c = {req, f, o, .members = clients_group(f->clients, CLIENT_CONSUMER, o->group)};
+    if (p->on_follower) {
+        pull_as_follower(req, c);
+        return;
+    }
+    c.group = front_find_group(f, req, o->group);
+    if (!c.group || !is_allowed(&c) || !find_subscription(&c))
+        return;
+    if (o->commits && o->commit_offset >= 0 && !req->repeated)
+        commit_offset(f, o);
+    pull_serve(req, o, &c.found);
+}

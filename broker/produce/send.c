@@ -1,0 +1,549 @@
+/* send.c - checks a send, builds its log entry, proposes it, and reports the result; see send.h. */
+#include "broker/produce/send.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "broker/clients/client_id.h"
+#include "broker/context/counters.h"
+#include "broker/delay/recall.h"
+#include "broker/message/unique.h"
+#include "broker/produce/durability.h"
+#include "broker/produce/entry.h"
+#include "broker/produce/reply_address.h"
+#include "broker/produce/trace_share.h"
+#include "broker/request/gate.h"
+#include "broker/retention/disk_space.h"
+#include "broker/retention/retention.h"
+#include "broker/service/create.h"
+#include "broker/state/tables/resizes.h"
+#include "broker/transaction/transactions.h"
+#include "common/base/clock.h"
+#include "common/base/rng.h"
+#include "common/protocol/send_header.h"
+#include "common/protocol/unsupported.h"
+
+#define DEFAULT_TRIES 16 /* of a message, when neither client nor group say how many */
+/* Programs fill a batch up to 1 MiB, as RocketMQ's documents tell them: that are tens of thousands of small messages.
+ * The answer names each, and its header must stay under 1 MiB (common/protocol/remoting.c). */
+#define BATCH_MESSAGES_MAX 30000u
+/* The properties that complete_properties adds take at most this much. */
+#define BROKER_PROPERTIES_BYTES 288u
+
+/* Room for a message's properties after each step that rewrites them. */
+struct texts {
+    uint8_t bound[MESSAGE_PROPERTIES_MAX], complete[MESSAGE_PROPERTIES_MAX], buried[MESSAGE_PROPERTIES_MAX];
+};
+
+/* One call of send_start. */
+struct send {
+    struct request *req;
+    const struct front *f;
+    struct send_request in;
+    struct texts *texts;
+    const struct topic *topic; /* It and `m` are set by begin(). */
+    struct message m;
+    enum durability durability; /* the strongest class that one of the messages asks for */
+    bool is_dead_letter;
+    char dlq_topic[TOPIC_NAME_MAX + 1]; /* Then in.topic is this. */
+};
+
+/* Returns false, as do all checks below when they have refused the request. */
+PRINTF_LIKE(3, 4) static bool refuse(const struct send *s, int32_t code, const char *fmt, ...)
+{
+    char text[ERR_TEXT_MAX];
+    va_list args;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    reply_code(&s->req->reply, code, "%s", text);
+    if (code == RC_SERVICE_NOT_AVAILABLE)
+        gate_refused(s->req->kept);
+    metric_add(&s->f->counters->send_refused, 1);
+    return false;
+}
+
+static bool is_within_limits(struct send *s)
+{
+    size_t body_len = s->in.body.len;
+    const char *why = retention_holders(s->f->retention, s->in.topic);
+    if (why)
+        return refuse(s, RC_SERVICE_NOT_AVAILABLE,
+                      "service not available now: the log is full of unread messages, held by %s", why);
+    if (disk_space_is_short(s->f->disk_space, &why))
+        return refuse(s, RC_SERVICE_NOT_AVAILABLE, "service not available now: the broker's disk is full: %s",
+                      why);
+    if (front_is_unsendable_topic(s->in.topic))
+        return refuse(s, RC_NO_PERMISSION, "topic %.*s is for the broker's own use", (int)s->in.topic.len,
+                      s->in.topic.p);
+    if (body_len == 0) /* RocketMQ's clients refuse it, and its broker fails in the middle */
+        return refuse(s, RC_MESSAGE_ILLEGAL, "the message body length is zero");
+    /* A retry was accepted once, and must still pass after the setting was lowered. */
+    if (body_len > (size_t)s->f->settings->max_message_bytes && !str_starts(s->in.topic, RETRY_PREFIX))
+        return refuse(s, RC_MESSAGE_ILLEGAL, "body of %zu bytes is over maxMessageSize (%lld)", body_len,
+                      (long long)s->f->settings->max_message_bytes);
+    if (body_len > MESSAGE_BODY_MAX)
+        return refuse(s, RC_MESSAGE_ILLEGAL, "body of %zu bytes is over %u", body_len, MESSAGE_BODY_MAX);
+    if (body_len > level_limits(state_level(s->f->state))->body_bytes)
+        return refuse(
+            s, RC_SERVICE_NOT_AVAILABLE,
+            "a body of %zu bytes needs level %u: not every broker of the group runs a version that knows it",
+            body_len, LEVEL_LARGE);
+    return true;
+}
+
+/* True when the request has trace records beyond their share, and was answered. */
+static bool dropped_as_trace(struct send *s)
+{
+    if (!trace_share_applies(s->f->settings, s->in.topic, s->in.group))
+        return false;
+    struct dl_node_status node;
+    dl_node_status(s->f->node, &node);
+    const char *why = trace_share_take(s->f->trace_share, s->f->settings, s->req->frame.len,
+                                       node.waiting_bytes, loop_now_ms(s->f->loop));
+    if (!why)
+        return false;
+    reply_code(&s->req->reply, RC_FLOW_CONTROL, "trace records are dropped: %s", why);
+    metric_add(&s->f->counters->traces_dropped, 1);
+    return true;
+}
+
+/* Whether clients shall write trace records about the next message of this topic. */
+static bool is_traced(const struct front *f, const struct topic *t)
+{
+    return t->trace_percent < 0 ? f->settings->trace_on : (int32_t)rng_below(f->rng, 100) < t->trace_percent;
+}
+
+static bool choose_queue(struct send *s, uint32_t *queue)
+{
+    const struct topic *t = s->topic;
+    int32_t asked = s->is_dead_letter ? 0 : s->in.queue_id;
+    if (asked < 0 && t->write_queues > 0)
+        *queue = (uint32_t)rng_below(s->f->rng, t->write_queues);
+    else if (asked >= 0 && (uint32_t)asked < topic_queues(t))
+        *queue = resize_redirect(t, (uint32_t)asked);
+    else
+        return refuse(s, RC_INVALID_PARAMETER, "queue %d of topic %s does not exist (%u queues)", asked,
+                      t->name, topic_queues(t));
+    return true;
+}
+
+/* ---- the stored message ---- */
+
+static void put_property(struct wr *w, const char *key, struct str value)
+{
+    wr_bytes(w, key, strlen(key));
+    wr_u8(w, 1);
+    wr_bytes(w, value.p, value.len);
+    wr_u8(w, 2);
+}
+
+/* The sender's properties and what the broker adds to them (SendMessageProcessor), written to `text`, which has
+ * MESSAGE_PROPERTIES_MAX bytes; {NULL,0} when they are too long. */
+static struct str complete_properties(const struct pending *p, struct str properties, uint8_t *text)
+{
+    const struct front *f = p->user;
+    struct wr w = wr_of(text, MESSAGE_PROPERTIES_MAX);
+    const struct {
+        const char *key;
+        struct str value;
+    } rows[] = {
+        {PROP_REGION, str_of(f->settings->region_id)},
+        {PROP_TRACE_ON, p->traced ? STR("true") : STR("false")},
+        {PROP_CLUSTER, str_of(f->settings->cluster_name)},
+    };
+    wr_bytes(&w, properties.p, properties.len);
+    if (properties.len > 0 && properties.p[properties.len - 1] != 2)
+        wr_u8(&w, 2); /* 4.9 clients leave the last separator out */
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        if (message_property(properties, rows[i].key).len == 0)
+            put_property(&w, rows[i].key, rows[i].value);
+    }
+    if (message_property(properties, PROP_UNIQ_KEY).len == 0) {
+        char name[UNIQUE_CHARS + 1];
+        unique_next(f->unique, name);
+        put_property(&w, PROP_UNIQ_KEY, str_of(name));
+    }
+    return w.full ? (struct str){NULL, 0} : (struct str){(const char *)text, (size_t)(w.p - text)};
+}
+
+/* Returns the topic that a retry was first sent to, written to `name` if need be. Clients cut their namespace off
+ * RETRY_TOPIC; the group's name still begins with it. */
+static struct str retried_topic(const struct front *f, struct str properties, struct str group,
+                                char name[TOPIC_NAME_MAX + 1])
+{
+    struct str topic = message_property(properties, PROP_RETRY_TOPIC);
+    const char *separator = memchr(group.p, '%', group.len);
+    size_t prefix_len = separator ? (size_t)(separator - group.p) + 1 : 0;
+    if (prefix_len == 0 || topic.len == 0 || prefix_len + topic.len > TOPIC_NAME_MAX)
+        return topic;
+    memcpy(name, group.p, prefix_len);
+    memcpy(name + prefix_len, topic.p, topic.len);
+    struct str full = {name, prefix_len + topic.len};
+    return state_topic(f->state, full) ? full : topic;
+}
+
+/* A consumer that cannot give a message back by request 36 sends it to its retry topic. If it has been tried often
+ * enough, it goes to the dead letters instead.
+ *
+ * An orderly consumer sends only messages that it has given up. They go to the dead letters whatever number of tries
+ * they carry: clients of 4.9 count one less, and would get such a message again for ever. Who holds a lock on the
+ * first topic's queues is an orderly consumer. An operator who gives the group a dead letter again (mqadmin dlqResend)
+ * is none, and does not say how often it may be tried, as consumers do.
+ *
+ * False: the request was refused; or the topic of the dead letters is being made, and it starts over after that. */
+static bool find_dead_letters(struct send *s)
+{
+    struct str group = {s->in.topic.p + strlen(RETRY_PREFIX), s->in.topic.len - strlen(RETRY_PREFIX)};
+    const struct group *g = state_group(s->f->state, group);
+    if (!g && !front_may_use_group(s->f, group))
+        return refuse(s, RC_SUBSCRIPTION_GROUP_NOT_EXIST,
+                      "group %.*s does not exist and autoCreateSubscriptionGroup is false", (int)group.len,
+                      group.p);
+    int64_t tries = s->in.has_max_tries ? s->in.max_tries : g ? g->retry_max_times : DEFAULT_TRIES;
+    char name[TOPIC_NAME_MAX + 1];
+    if (s->in.reconsume_times <= tries &&
+        (!s->in.from_consumer ||
+         !state_locked(s->f->state, retried_topic(s->f, s->in.properties, group, name), group)))
+        return true;
+    snprintf(s->dlq_topic, sizeof s->dlq_topic, "%s%.*s", DLQ_PREFIX, (int)group.len, group.p);
+    s->in.topic = str_of(s->dlq_topic);
+    s->is_dead_letter = true;
+    return front_find_topic(s->f, s->req, s->in.topic, (struct str){NULL, 0}, 1) != NULL;
+}
+
+/* Is the message to be stored once, though it may come twice? Not what a consumer sends to its retry topic: each retry
+ * has the message id of the first delivery, and would be taken for a repetition. */
+static int32_t sys_flag_of(struct send *s)
+{
+    int32_t flag = s->in.sys_flag & ~SYS_TRANSACTION;
+    if (s->topic->once) /* its senders do not say whether they repeat */
+        flag |= MESSAGE_ONCE | MESSAGE_AGAIN;
+    if (s->req->repeated || s->in.again)
+        flag |= MESSAGE_AGAIN;
+    bool from_consumer = s->in.reconsume_times > 0 || str_starts(s->in.topic, RETRY_PREFIX);
+    return from_consumer || !(flag & MESSAGE_ONCE) ? flag & ~(MESSAGE_ONCE | MESSAGE_AGAIN) : flag;
+}
+
+/* Does everything up to the choice of the queue. Returns false if the request was refused or starts over. */
+static bool begin(struct send *s)
+{
+    const struct front *f = s->f;
+    const struct send_request *in = &s->in;
+    if (!is_within_limits(s) || dropped_as_trace(s))
+        return false;
+    if (str_starts(in->topic, RETRY_PREFIX) && topic_name_ok(in->topic) && !find_dead_letters(s))
+        return false;
+    const struct topic *t = s->topic = front_find_topic(f, s->req, in->topic, in->template_topic, in->queues);
+    if (!t)
+        return false;
+    if (!((uint32_t)f->settings->broker_permission & t->perm & 2u))
+        return refuse(s, RC_NO_PERMISSION, "topic %s is not writable on broker %s%s", t->name,
+                      f->settings->broker_name, f->settings->broker_permission & 2 ? "" : REMARK_READ_ONLY);
+    uint32_t queue = 0;
+    if (!choose_queue(s, &queue))
+        return false;
+    struct pending *p = s->req->kept;
+    p->traced = is_traced(f, t);
+    p->sent = in->done;
+    s->m = (struct message){.queue_id = (int32_t)queue,
+                            .flag = in->flag,
+                            .sys_flag = sys_flag_of(s),
+                            .reconsume_times = in->reconsume_times,
+                            .born_ms = (uint64_t)in->born_ms,
+                            .store_ms = clock_wall_ms(),
+                            .born = addr_v4(&s->req->client),
+                            .store = f->store_host,
+                            .topic = in->topic,
+                            .body = in->body};
+    return true;
+}
+
+static void refuse_size(const struct send *s)
+{
+    refuse(s, RC_MESSAGE_ILLEGAL, "topic (%u), properties (%u) or body (%lld bytes) over their limits",
+           TOPIC_NAME_MAX, MESSAGE_PROPERTIES_MAX, (long long)s->f->settings->max_message_bytes);
+}
+
+/* Makes s->durability as strong as one more message wants it. */
+static bool find_durability(struct send *s, struct str properties)
+{
+    enum durability own = durability_asked(s->f, s->topic, properties);
+    if (own == DURABILITY_UNSET)
+        return refuse(s, RC_MESSAGE_ILLEGAL, "property " PROP_DURABILITY " " DURABILITY_RULE);
+    if (own < s->durability)
+        s->durability = own;
+    return true;
+}
+
+/* False: the request was refused, because a retry of this message could not be stored. */
+static bool leaves_room_for_retries(struct send *s, struct str properties)
+{
+    if (properties.len <= NEW_PROPERTIES_MAX || s->is_dead_letter || str_starts(s->in.topic, RETRY_PREFIX))
+        return true;
+    /* A send that starts over after a change of leader already has what the broker adds. */
+    if (properties.len <= NEW_PROPERTIES_MAX + BROKER_PROPERTIES_BYTES &&
+        message_property(properties, PROP_CLUSTER).len > 0)
+        return true;
+    return refuse(s, RC_MESSAGE_ILLEGAL, "properties of %zu bytes are over %u, which leaves room for retries",
+                  properties.len, NEW_PROPERTIES_MAX);
+}
+
+/* False: a property asks for a feature that we lack, and the request was answered. */
+static bool is_supported(struct send *s, struct str properties)
+{
+    const char *why = s->is_dead_letter ? NULL : unsupported_property(s->in.topic, properties);
+    return !why || refuse(s, RC_MESSAGE_ILLEGAL, "%s", why);
+}
+
+/* ---- the result ---- */
+
+/* Returns the ids of all messages, separated by commas. */
+static struct buf *batch_ids(const struct front *f, struct str messages, dl_pos_t position)
+{
+    struct bld out = bld_of(BATCH_MESSAGES_MAX * (MESSAGE_ID_CHARS + 1));
+    for (uint32_t at = 0; at < messages.len; at += get_be32((const uint8_t *)messages.p + at)) {
+        char id[MESSAGE_ID_CHARS + 1];
+        message_id_format(&f->store_host, position + at, id);
+        if (at > 0)
+            bld_bytes(&out, ",", 1);
+        bld_bytes(&out, id, MESSAGE_ID_CHARS);
+    }
+    return bld_take(&out);
+}
+
+static void report(struct pending *p, const struct dl_entry *e, const struct state_result *r)
+{
+    const struct front *f = p->user;
+    struct str messages = entry_messages(e->kind, dl_entry_body(e), dl_entry_body_len(e));
+    char one_id[MESSAGE_ID_CHARS + 1], handle[RECALL_HANDLE_MAX];
+    struct send_result out = {.queue_id = (int32_t)r->queue_id,
+                              .queue_offset = r->queue_offset,
+                              .position = r->position,
+                              .durability = durability_reached(p, e->kind),
+                              .repeated = r->repeated,
+                              .traced = p->traced};
+    ENSURE(message_decode((const uint8_t *)messages.p, messages.len, false, &out.first) == 0);
+    out.is_single = out.first.total_size == messages.len;
+    struct buf *ids = out.is_single ? NULL : batch_ids(f, messages, r->position);
+    if (!ids)
+        message_id_format(&f->store_host, r->position, one_id);
+    out.ids = ids ? (struct str){(const char *)ids->data, ids->len} : (struct str){one_id, MESSAGE_ID_CHARS};
+    if (!command_is_messages(e->kind) && unpark_message(&out.first))
+        out.queue_id = out.first.queue_id;              /* Clients want the queue that they asked for. */
+    if (e->kind == CMD_MESSAGE_LATER && !r->repeated) { /* when the first one is due is not known here */
+        struct recall_handle h = {
+            .topic = out.first.topic,
+            .broker = str_of(f->settings->broker_name),
+            .id = message_property(out.first.properties, PROP_UNIQ_KEY),
+            .row = {.due_ms = entry_due_ms(dl_entry_body(e)), .position = r->position},
+        };
+        recall_handle_write(&h, handle);
+        out.recall_handle = str_of(handle);
+    }
+    p->sent(p, &out);
+    buf_unref(ids);
+}
+
+static void on_applied(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    const struct front *f = p->user;
+    if (gate_reply_if_failed(&p->reply, err, r)) {
+        metric_add(&f->counters->send_refused, 1);
+        return;
+    }
+    metric_add(&f->counters->sends, r->message_count);
+    metric_add(&f->counters->acknowledged[durability_reached(p, e->kind)], r->message_count);
+    metric_add(&f->counters->send_bytes, dl_entry_body_len(e));
+    metric_hist_add(&f->counters->send_latency, clock_mono_us() - p->began_us);
+    report(p, e, r);
+}
+
+/* ---- one message ---- */
+
+struct send_request send_request_of_entry(const struct pending *p, uint8_t *text)
+{
+    struct str messages =
+        entry_messages(p->entry_kind, p->entry->data + DL_RECORD_HEAD, p->entry->len - DL_RECORD_HEAD);
+    struct message m;
+    ENSURE(message_decode((const uint8_t *)messages.p, messages.len, false, &m) == 0);
+    if (!command_is_messages(p->entry_kind))
+        (void)unpark_message(&m);           /* it is parked anew, by the properties it came with */
+    if (p->entry_kind == CMD_MESSAGE_LATER) /* else it would pass for a timer that was delivered */
+        m.properties = properties_with(m.properties, (const char *[]){PROP_TIMER_OUT, NULL}, STR(""), text);
+    return (struct send_request){.group = message_property(m.properties, PROP_PRODUCER_GROUP),
+                                 .topic = m.topic,
+                                 .properties = m.properties,
+                                 .body = m.body,
+                                 .queue_id = m.queue_id,
+                                 .sys_flag = m.sys_flag,
+                                 .flag = m.flag,
+                                 .reconsume_times = m.reconsume_times,
+                                 .born_ms = (int64_t)m.born_ms};
+}
+
+/* It goes to the dead letters at once. Its consumer wanted it back after a pause; whoever sends the dead letter again,
+ * with all its properties, does not. RocketMQ writes -1, too. */
+static struct str properties_buried(struct str properties, uint8_t *text)
+{
+    static const char *const drop[] = {PROP_DELAY, NULL};
+    return properties.p ? properties_with(properties, drop, STR(PROP_DELAY "\1-1\2"), text) : properties;
+}
+
+/* Finds out when the message is to be delivered. */
+static bool find_delay(struct send *s, struct delay *delay)
+{
+    struct err err;
+    if (delay_read(s->f->delays, s->f->settings->timer_max_s, s->in.properties, clock_wall_ms(), delay, &err))
+        return refuse(s, RC_MESSAGE_ILLEGAL, "%s", err.text);
+    bool half = is_half(s->in.properties, s->in.reconsume_times);
+    if (half && s->in.group.len > GROUP_NAME_MAX)
+        return refuse(s, RC_MESSAGE_ILLEGAL, "the producer group of a transaction: %s", GROUP_NAME_RULE);
+    /* All members must know such messages. The first programs of level 2 know no transactions. */
+    if (state_level(s->f->state) < (half ? LEVEL_REPEATS : delay->due_ms > 0 ? LEVEL_AGENDA : LEVEL_FIRST))
+        return refuse(
+            s, RC_SERVICE_NOT_AVAILABLE,
+            "delayed and transaction messages: not every broker of the group runs a version that knows "
+            "them, or one has not been heard yet");
+    return true;
+}
+
+static void send_one(struct send *s)
+{
+    struct send_request *in = &s->in;
+    struct message *m = &s->m;
+    struct delay delay;
+    struct str user = s->req->identity.user.len > 0 ? s->req->identity.user : in->claimed_user;
+    in->properties = reply_address_bind(s->f, user, in->properties, s->texts->bound);
+    if (!is_supported(s, in->properties) || !leaves_room_for_retries(s, in->properties) ||
+        !find_delay(s, &delay) || !find_durability(s, in->properties))
+        return;
+    m->properties = complete_properties(s->req->kept, in->properties, s->texts->complete);
+    if (s->is_dead_letter)
+        m->properties = properties_buried(m->properties, s->texts->buried);
+    uint32_t kind = s->is_dead_letter || !m->properties.p          ? CMD_MESSAGES
+                    : is_half(in->properties, in->reconsume_times) ? CMD_HALF_PUT
+                    : delay.due_ms > 0                             ? CMD_MESSAGE_LATER
+                                                                   : CMD_MESSAGES;
+    struct buf *b = kind == CMD_HALF_PUT        ? entry_of_half(s->f, m, in->group)
+                    : kind == CMD_MESSAGE_LATER ? entry_of_delayed(s->f, m, &delay)
+                                                : entry_of_message(m);
+    /* The entry does not say how often it may be tried; send_request_of_entry would need that. */
+    bool is_retry = s->is_dead_letter || str_starts(in->topic, RETRY_PREFIX);
+    if (kind == CMD_MESSAGES && !is_retry) /* all others are strict */
+        kind = durability_prepare(s->req->kept, s->durability);
+    if (!b)
+        refuse_size(s);
+    else if (is_retry || !in->remake)
+        gate_propose(s->req, kind, b, on_applied);
+    else
+        gate_propose_message(s->req, kind, b, on_applied, in->remake);
+}
+
+/* ---- a batch: one entry, all messages in one queue, consecutive offsets ---- */
+
+/* Look at all elements; false when the request was answered: the body is malformed, or one asks for what cannot be. */
+static bool batch_is_good(struct send *s)
+{
+    struct rd left = rd_of(s->in.body.p, s->in.body.len);
+    for (uint32_t count = 1; rd_left(&left) > 0; count++) {
+        struct message part = {0};
+        if (s->in.batch_next(&left, &part) || count > BATCH_MESSAGES_MAX)
+            return refuse(s, RC_MESSAGE_ILLEGAL,
+                          "batch body is malformed or has over %u messages (at message %u)",
+                          BATCH_MESSAGES_MAX, count);
+        struct delay delay;
+        if (delay_read(s->f->delays, s->f->settings->timer_max_s, part.properties, clock_wall_ms(), &delay,
+                       NULL) != 0 ||
+            delay.due_ms > 0 || is_half(part.properties, 0))
+            return refuse(s, RC_MESSAGE_ILLEGAL,
+                          "delayed and transaction messages cannot be sent in a batch");
+        if (!is_supported(s, part.properties) || !leaves_room_for_retries(s, part.properties) ||
+            !find_durability(s, part.properties))
+            return false;
+        if (part.body.len == 0)
+            return refuse(s, RC_MESSAGE_ILLEGAL, "the message body length is zero (message %u of the batch)",
+                          count);
+    }
+    return true;
+}
+
+/* Append the batch's messages to `out`; false when one is over a limit. s->m has what they share. */
+static bool encode_batch(struct send *s, struct bld *out)
+{
+    struct rd left = rd_of(s->in.body.p, s->in.body.len);
+    while (rd_left(&left) > 0) {
+        struct message part = {0};
+        ENSURE(s->in.batch_next(&left, &part) == 0);
+        s->m.flag = part.flag;
+        s->m.body = part.body;
+        s->m.properties = complete_properties(s->req->kept, part.properties, s->texts->complete);
+        size_t size = s->m.properties.p ? message_size(&s->m) : 0;
+        uint8_t *room = size > 0 ? bld_room(out, size) : NULL;
+        if (!room)
+            return false;
+        message_encode(&s->m, room);
+    }
+    return true;
+}
+
+static void send_batch(struct send *s)
+{
+    if (str_starts(s->in.topic, RETRY_PREFIX)) {
+        refuse(s, RC_MESSAGE_ILLEGAL, "a batch to a retry topic is not allowed");
+        return;
+    }
+    if (!batch_is_good(s))
+        return;
+    struct bld out = bld_of(level_limits(state_level(s->f->state))->record_bytes);
+    memset(bld_room(&out, DL_RECORD_HEAD), 0, DL_RECORD_HEAD);
+    if (encode_batch(s, &out)) {
+        gate_propose(s->req, durability_prepare(s->req->kept, s->durability), bld_take(&out), on_applied);
+    } else {
+        refuse_size(s);
+        bld_drop(&out);
+    }
+}
+
+/* ---- the reply of request-reply ---- */
+
+static bool is_deliverable_reply(struct send *s)
+{
+    char requester[CLIENT_ID_MAX + 1];
+    struct delay delay;
+    if (!leaves_room_for_retries(s, s->in.properties) || !find_delay(s, &delay))
+        return false;
+    if (!client_id_shorten(reply_address_client(s->in.properties), requester))
+        return refuse(s, RC_SYSTEM_ERROR, "a reply needs a client id in the property " PROP_REPLY_TO_CLIENT);
+    if (s->in.batch_next || delay.due_ms > 0 || is_half(s->in.properties, 0) || s->is_dead_letter ||
+        str_starts(s->in.topic, RETRY_PREFIX))
+        return refuse(s, RC_MESSAGE_ILLEGAL,
+                      "a reply cannot be a batch, a retry, delayed or part of a transaction");
+    return true;
+}
+
+static void send_reply(struct send *s)
+{
+    if (!is_deliverable_reply(s))
+        return;
+    s->m.properties = complete_properties(s->req->kept, s->in.properties, s->texts->complete);
+    struct buf *entry = entry_of_message(&s->m);
+    if (entry)
+        gate_propose(s->req, CMD_MESSAGES, entry, on_applied);
+    else
+        refuse_size(s);
+}
+
+void send_start(struct request *req, const struct send_request *in)
+{
+    struct texts texts;
+    struct send s = {.req = req, .f = req->user, .in = *in, .texts = &texts, .durability = DURABILITY_ASYNC};
+    if (!begin(&s))
+        return;
+    if (in->is_reply)
+        send_reply(&s);
+    else if (in->batch_next)
+        send_batch(&s);
+    else
+        send_one(&s);
+}

@@ -1,0 +1,54 @@
+/*
+ * send.h - the send operation, which the handlers of every protocol call. Follows RocketMQ's SendMessageProcessor.
+ *
+ *   checks -> topic (created first if need be) -> queue -> the stored message, in one buffer -> proposed -> applied
+ *
+ * The result comes when the entry is on the disks of a quorum, and applied (docs/internals/design/replication.md),
+ * unless message, topic or group ask for less: durability.h. Loop thread.
+ */
+#ifndef BROKER_PRODUCE_SEND_H
+#define BROKER_PRODUCE_SEND_H
+
+#include "broker/request/pending.h"
+
+/* Everything in it is lent for the call of `done`. */
+struct send_result {
+    struct str ids;             /* the ids of all stored messages, separated by commas */
+    struct message first;       /* the first of them */
+    bool is_single;             /* There is no other. */
+    int32_t queue_id;           /* for a delayed or half message, the queue that it will go to */
+    uint64_t queue_offset;      /* of the first message; the others follow it */
+    dl_pos_t position;          /* of the first message in the log */
+    struct str recall_handle;   /* empty unless the message can be recalled */
+    enum durability durability; /* the class that was reached */
+    bool repeated;              /* An earlier send has stored the message. */
+    bool traced;                /* The client shall write trace records. */
+};
+
+/* Its strings are lent for the call of send_start. */
+struct send_request {
+    struct str group, topic, properties, body;
+    struct str template_topic; /* A missing topic is created after this one, with at most `queues` queues. */
+    struct str claimed_user;   /* It stands in if an older replica has forwarded no identity. */
+    int32_t queues, queue_id;  /* With a negative queue_id the broker chooses. */
+    int32_t sys_flag, flag, reconsume_times;
+    int64_t born_ms;
+    int64_t max_tries; /* It replaces the group's limit for a retry if has_max_tries is set. */
+    bool has_max_tries, from_consumer; /* Operators send to retry topics too, and are no consumers. */
+    bool again;                        /* The client has sent this message before. */
+    bool is_reply;                     /* It is the reply of request-reply. */
+    /* If it is set, `body` is a batch, from which this takes the flag, body and properties of the next message. */
+    int (*batch_next)(struct rd *left, struct message *m);
+    /* It rebuilds the request with send_request_of_entry. If it is NULL, the gate keeps a copy until the commit. */
+    pending_remake_fn remake;
+    void (*done)(struct pending *p, const struct send_result *result);
+};
+
+/* Stores the messages of a request that the gate has given to its handler. Exactly one of three things follows: `done`
+ * is called; req->reply gets a refusal (reply_to.refuse); or the request starts over, here or at another leader. */
+void send_start(struct request *req, const struct send_request *in);
+/* Returns the request for the message in p->entry, which was not stored. Its strings point into the entry or into
+ * `text`, which has MESSAGE_PROPERTIES_MAX bytes. It names no template, so a topic deleted since is not created. */
+struct send_request send_request_of_entry(const struct pending *p, uint8_t *text);
+
+#endif

@@ -1,0 +1,23 @@
+/* handle_reply.c - stores the reply of request-reply (324, 325), and then pushes it to the requester. */
+#include "broker/produce/reply_push.h"
+#include "broker/remoting/handle_send.h"
+#include "broker/remoting/handlers.h"
+
+static void on_stored(struct pending *p, const struct send_result *r)
+{
+    struct remoting_cmd cmd = {0};
+    struct err why;
+    ENSURE(remoting_decode(p->frame->data, p->frame->len, &cmd, &why) == 0);
+    reply_push(p->user, &p->reply, send_decode_group(&cmd), r);
+    remoting_release(&cmd);
+}
+
+void handle_send_reply(struct request *req)
+{
+    struct send_request in;
+    if (!send_decode(req, &in))
+        return;
+    in.is_reply = true;
+    in.done = on_stored;
+    send_start(req, &in);
+}
