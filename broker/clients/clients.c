@@ -7,7 +7,6 @@
  */
 #include "broker/clients/clients.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "broker/clients/claims.h"

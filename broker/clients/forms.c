@@ -89,8 +89,7 @@ void front_topic_table_begin(struct jw *w, struct data_version version)
     front_data_version_json(w, version);
     jw_key(w, "mappingDataVersion");
     front_data_version_json(w, version);
-    jw_key(w, "topicConfigTable");
-    jw_object(w);
+    jw_put_object(w, "topicConfigTable");
 }
 
 void front_topic_table_row(struct jw *w, const struct topic *t, uint32_t permission_mask)
@@ -102,11 +101,9 @@ void front_topic_table_row(struct jw *w, const struct topic *t, uint32_t permiss
 void front_topic_table_end(struct jw *w)
 {
     jw_end_object(w);
-    jw_key(w, "topicQueueMappingDetailMap");
-    jw_object(w);
+    jw_put_object(w, "topicQueueMappingDetailMap");
     jw_end_object(w);
-    jw_key(w, "topicQueueMappingInfoMap");
-    jw_object(w);
+    jw_put_object(w, "topicQueueMappingInfoMap");
     jw_end_object(w);
     jw_end_object(w);
 }

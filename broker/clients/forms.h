@@ -4,7 +4,7 @@
 
 #include "broker/context/context.h"
 #include "broker/state/state.h"
-#include "common/json/json.h"
+#include "common/json/json_put.h"
 
 void front_topic_config_json(struct jw *w, const struct topic *t, uint32_t permission_mask);
 void front_data_version_json(struct jw *w, struct data_version v);

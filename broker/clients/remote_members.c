@@ -22,8 +22,7 @@ static void write_group(const struct front *f, const struct client_group *g, str
     jw_put_bool(w, "broadcasting", g->model.broadcasting);
     jw_put_cstr(w, "consumeType", g->model.consume_type);
     jw_put_cstr(w, "consumeFromWhere", g->model.from_where);
-    jw_key(w, "members");
-    jw_object(w);
+    jw_put_object(w, "members");
     struct walk walk;
     clients_walk_members(f->clients, g, &walk);
     for (const struct client *c; !w->out->full && (c = walk_next(&walk));) {
@@ -32,8 +31,7 @@ static void write_group(const struct front *f, const struct client_group *g, str
     }
     walk_end(&walk);
     jw_end_object(w);
-    jw_key(w, "subscriptions");
-    jw_array(w);
+    jw_put_array(w, "subscriptions");
     clients_walk_subscriptions(f->clients, g, &walk);
     for (const struct subscription *s; !w->out->full && (s = walk_next(&walk));)
         front_subscription_json(w, s);

@@ -3,6 +3,7 @@
 
 #include "broker/state/state.h"
 #include "common/base/cut.h"
+#include "common/json/json_put.h"
 #include "common/protocol/unsupported.h"
 
 #define NODES_MAX 10000u
@@ -129,8 +130,7 @@ static int write_json(const struct values *v, char out[ATTRIBUTES_JSON_SIZE], st
     jw_object(&w);
     for (size_t i = 0; i < KEYS; i++) {
         if (v->of[i].len > 0) {
-            jw_key(&w, keys[i].name);
-            jw_str(&w, v->of[i]);
+            jw_put_str(&w, keys[i].name, v->of[i]);
         }
     }
     jw_end_object(&w);

@@ -65,8 +65,7 @@ void reset_notice_write_table(const struct reset *r, uint32_t from, uint32_t to,
         (as_list ? jw_object : jw_key_object)(w);
         queue_key_members(w, str_of(q->topic), str_of(r->f->settings->broker_name), q->queue_id);
         if (as_list) {
-            jw_key(w, "offset");
-            jw_i64(w, q->after);
+            jw_put_i64(w, "offset", q->after);
             jw_end_object(w);
         } else {
             jw_end_key_object(w);

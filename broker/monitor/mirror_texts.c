@@ -11,8 +11,7 @@
 static void begin_table(struct jw *w, const char *name)
 {
     jw_object(w);
-    jw_key(w, name);
-    jw_object(w);
+    jw_put_object(w, name);
 }
 
 static void end_table(struct jw *w)
@@ -59,8 +58,7 @@ static void groups_begin(struct mirror_text *t)
     front_data_version_json(&t->w, state_groups_version(t->f->state));
     jw_key(&t->w, "forbiddenTable");
     front_bans_json(&t->w, t->f->state);
-    jw_key(&t->w, "subscriptionGroupTable");
-    jw_object(&t->w);
+    jw_put_object(&t->w, "subscriptionGroupTable");
 }
 
 static bool groups_next(struct mirror_text *t)
@@ -163,8 +161,7 @@ static void write_filter(struct mirror_text *t, const char *topic, const char *g
     const struct subscription *s = g ? clients_subscription(g, str_of(topic)) : NULL;
     if (!s)
         return;
-    jw_key(&t->w, group);
-    jw_object(&t->w);
+    jw_put_object(&t->w, group);
     jw_put_cstr(&t->w, "consumerGroup", group);
     jw_put_cstr(&t->w, "expression", s->expression);
     jw_put_cstr(&t->w, "expressionType", s->type);

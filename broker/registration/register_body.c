@@ -60,8 +60,7 @@ static void plain_begin(struct body_maker *m)
     m->out = bld_of(FRONT_BODY_MAX);
     m->w = jw_of(&m->out);
     jw_object(&m->w);
-    jw_key(&m->w, "filterServerList");
-    jw_array(&m->w);
+    jw_put_array(&m->w, "filterServerList");
     jw_end_array(&m->w);
     jw_key(&m->w, "topicConfigSerializeWrapper");
     front_topic_table_begin(&m->w, m->version);

@@ -127,15 +127,13 @@ static void write_assignments(const struct assignment *a, const struct json *rou
     uint64_t total = 0, index = 0;
     for (uint32_t i = 0; i < count; i++)
         total += brokers[i].count;
-    jw_key(w, "messageQueueAssignments");
-    jw_array(w);
+    jw_put_array(w, "messageQueueAssignments");
     for (uint32_t i = 0; i < count && !w->out->full; i++) {
         for (uint32_t id = 0; id < brokers[i].count; id++) {
             if (!is_assigned(a, index++, total))
                 continue;
             jw_object(w);
-            jw_key(w, "messageQueue");
-            jw_object(w);
+            jw_put_object(w, "messageQueue");
             queue_key_members(w, str_of(a->topic), brokers[i].broker, id);
             jw_end_object(w);
             jw_put_cstr(w, "mode", "PULL");

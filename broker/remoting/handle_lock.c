@@ -105,8 +105,7 @@ static void answer_locked(struct pending *p, const struct state_result *r)
     struct wish wish;
     ENSURE(wish_read(&wish, pending_body(p), f->settings->broker_name, NULL) == 0); /* it was read before */
     jw_object(&w);
-    jw_key(&w, "lockOKMQSet");
-    jw_array(&w);
+    jw_put_array(&w, "lockOKMQSet");
     for (uint32_t i = 0; i < wish.count; i++) {
         if (!(r->mask[i / 64] >> (i % 64) & 1))
             continue;
@@ -124,11 +123,7 @@ static void answer_locked(struct pending *p, const struct state_result *r)
 static void on_locked(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r)
 {
     (void)e;
-    if (err)
-        gate_reply_failed(&p->reply, err);
-    else if (r->code != 0)
-        reply_code(&p->reply, r->code, "%s", r->remark);
-    else
+    if (!gate_reply_if_failed(&p->reply, err, r))
         answer_locked(p, r);
 }
 

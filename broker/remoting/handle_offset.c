@@ -153,11 +153,7 @@ void handle_offset_query(struct request *req)
 static void on_committed(void *arg, int err, const struct state_result *refused)
 {
     struct pending *p = arg;
-    if (err)
-        gate_reply_failed(&p->reply, err);
-    else if (refused)
-        reply_code(&p->reply, refused->code, "%s", refused->remark);
-    else
+    if (!gate_reply_if_failed(&p->reply, err, refused))
         reply_ok(&p->reply);
     gate_end(p);
 }

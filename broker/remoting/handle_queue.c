@@ -69,8 +69,7 @@ void handle_delay_offsets(struct request *req)
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    jw_key(&w, "offsetTable");
-    jw_object(&w);
+    jw_put_object(&w, "offsetTable");
     front_delay_offset_members(&w, req->user);
     jw_end_object(&w);
     jw_end_object(&w);

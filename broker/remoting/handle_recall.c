@@ -13,11 +13,7 @@
 
 static void on_recalled(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r)
 {
-    if (err) {
-        gate_reply_failed(&p->reply, err);
-    } else if (r->code != 0) {
-        reply_code(&p->reply, r->code, "%s", r->remark);
-    } else {
+    if (!gate_reply_if_failed(&p->reply, err, r)) {
         const struct front *f = p->user;
         struct remoting_out out;
         Ledgermq__Command__MessageRecall *recall =

@@ -69,8 +69,7 @@ static void reply_all_members(const struct listing *l, struct clients *remote)
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    jw_key(&w, "consumerIdList");
-    jw_array(&w);
+    jw_put_array(&w, "consumerIdList");
     write_ids(f->clients, group, NULL, &w);
     write_ids(remote, group, here, &w); /* a heartbeat may have come here while the others were asked */
     jw_end_array(&w);
@@ -176,8 +175,7 @@ static void read_holds(const struct json *root, struct sharing_question *q)
 static void write_share(const struct json *root, const struct sharing_question *q, struct jw *w)
 {
     const struct sharing_broker *broker = q->brokers;
-    jw_key(w, "share");
-    jw_object(w);
+    jw_put_object(w, "share");
     for (const struct json *b = root->first; b; b = b->next, broker++) {
         jw_key_str(w, b->key);
         jw_array(w);
@@ -247,8 +245,7 @@ void handle_consumer_list(struct request *req)
     struct jw w = jw_of(&body);
     struct err err;
     jw_object(&w);
-    jw_key(&w, "consumerIdList");
-    jw_array(&w);
+    jw_put_array(&w, "consumerIdList");
     write_ids(f->clients, name, NULL, &w);
     jw_end_array(&w);
     if (share_out(req, g, &w, &err) != 0) {

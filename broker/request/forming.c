@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 bool forming_waits_for(const struct settings *settings, struct dl_node *node, struct dl_transport *transport,
                        char text[FORMING_TEXT_MAX])

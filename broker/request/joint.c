@@ -24,13 +24,8 @@ void joint_done(void *joint, int err, const struct dl_entry *e, const struct sta
 {
     struct joint *j = joint;
     (void)e;
-    if (!j->answered && (err || r->code != 0)) {
-        j->answered = true;
-        if (err)
-            gate_reply_failed(&j->request->reply, err);
-        else
-            reply_code(&j->request->reply, r->code, "%s", r->remark);
-    }
+    if (!j->answered)
+        j->answered = gate_reply_if_failed(&j->request->reply, err, r);
     if (--j->left > 0)
         return;
     if (!j->answered)

@@ -109,8 +109,7 @@ void routing_handle_topic_list(struct request *req)
     timer_init(&l->next, desk->contacts.lines.loop, ask_for_page, l);
     l->w = jw_of(&l->body);
     jw_object(&l->w);
-    jw_key(&l->w, "topicList");
-    jw_array(&l->w);
+    jw_put_array(&l->w, "topicList");
     ask_for_page(l);
 }
 

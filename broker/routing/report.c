@@ -39,8 +39,7 @@ static void write_role(struct jw *w, const struct front *f)
     jw_put_bool(w, "current", role->serving || follows);
     if (!gate_can_read(f->gate))
         return;
-    jw_key(w, "members");
-    jw_array(w);
+    jw_put_array(w, "members");
     for (uint32_t i = 0; i < f->members->count; i++)
         jw_i64(w, f->members->id[i]);
     jw_end_array(w);
@@ -50,8 +49,7 @@ static void write_names(struct jw *w, const struct state *state, struct str afte
 {
     const struct topic *topics[REPORT_NAMES_MAX];
     uint32_t count = state_topics_after(state, after, topics, REPORT_NAMES_MAX);
-    jw_key(w, "names");
-    jw_array(w);
+    jw_put_array(w, "names");
     for (uint32_t i = 0; i < count; i++)
         jw_cstr(w, topics[i]->name);
     jw_end_array(w);

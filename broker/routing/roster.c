@@ -239,8 +239,7 @@ void roster_save(const struct roster *r, struct bld *out)
     jw_put_u64(&w, FORMAT_VERSION_KEY, FILE_FORMAT);
     jw_key(&w, "self");
     card_write(&w, &r->self);
-    jw_key(&w, "others");
-    jw_array(&w);
+    jw_put_array(&w, "others");
     for (uint32_t i = 0; i < r->count; i++) {
         if (roster_is_own(r, &r->at[i]->card))
             continue;

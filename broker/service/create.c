@@ -358,11 +358,7 @@ void front_on_topic_put(void *request, int err, const struct dl_entry *e, const 
     bool overtaken = err == 0 && r->code == RC_SYSTEM_BUSY; /* by another change of its attributes */
     if (err == ERR_NOT_LEADER || err == ERR_LOST || overtaken) {
         gate_again(p);
-    } else if (err) {
-        gate_reply_failed(&p->reply, err);
-        gate_end(p);
-    } else if (r->code != 0) {
-        reply_code(&p->reply, r->code, "%s", r->remark);
+    } else if (gate_reply_if_failed(&p->reply, err, r)) {
         gate_end(p);
     } else {
         f->when_registered(f->register_arg, on_told, p);

@@ -1,5 +1,6 @@
 /* offset_table.c - see offset_table.h. */
 #include "broker/service/offset_table.h"
+#include "common/json/json_put.h"
 
 #include <stdio.h>
 
@@ -9,8 +10,7 @@ void offset_table_begin(struct offset_table *t, struct state *s)
 {
     state_walk_progress(s, t->walk);
     jw_object(t->w);
-    jw_key(t->w, "offsetTable");
-    jw_object(t->w);
+    jw_put_object(t->w, "offsetTable");
 }
 
 static void write_offsets(struct offset_table *t, const struct progress *p)

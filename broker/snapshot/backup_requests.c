@@ -1,8 +1,6 @@
 /* backup_requests.c - answers the requests BACKUP and BACKUP_EXPORT; see backup_requests.h. */
 #include "broker/snapshot/backup_requests.h"
 
-#include <string.h>
-
 #include "broker/clients/forms.h"
 #include "broker/config/settings.h"
 #include "common/base/mem.h"
@@ -26,8 +24,7 @@ static int read_wait(const struct remoting_cmd *cmd, uint32_t *wait_ms, struct e
 
 static void put_view(struct jw *w, const struct backup_view *view)
 {
-    jw_key(w, "ready");
-    jw_bool(w, view->ready);
+    jw_put_bool(w, "ready", view->ready);
     jw_put_cstr(w, "error", view->failed ? view->why.text : "");
     if (!view->failed && view->why.code != 0)
         jw_put_cstr(w, "waitsFor", view->why.text);

@@ -2,7 +2,6 @@
 #include "broker/snapshot/snapshot_send.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "common/base/log.h"
 #include "common/base/mem.h"

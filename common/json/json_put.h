@@ -46,4 +46,18 @@ static inline void jw_put_bool(struct jw *w, const char *key, bool value)
     jw_bool(w, value);
 }
 
+/* Begins a member that is an object. */
+static inline void jw_put_object(struct jw *w, const char *key)
+{
+    jw_key(w, key);
+    jw_object(w);
+}
+
+/* Begins a member that is an array. */
+static inline void jw_put_array(struct jw *w, const char *key)
+{
+    jw_key(w, key);
+    jw_array(w);
+}
+
 #endif

@@ -278,8 +278,7 @@ static void write_user(struct jw *w, const struct account *user, bool with_secre
         jw_put_cstr(w, "password", user->secret);
     jw_put_cstr(w, "userType", user->super ? "Super" : "Normal");
     jw_put_cstr(w, "userStatus", user->enabled ? "enable" : "disable");
-    jw_key(w, "roles");
-    jw_array(w);
+    jw_put_array(w, "roles");
     for (uint32_t i = 0; i < user->role_count; i++)
         jw_cstr(w, account_name(user->roles[i]));
     jw_end_array(w);
@@ -292,13 +291,11 @@ static void write_rule(struct jw *w, const struct rule *r)
     resource_text(&r->resource, resource);
     jw_object(w);
     jw_put_cstr(w, "resource", resource);
-    jw_key(w, "actions");
-    jw_array(w);
+    jw_put_array(w, "actions");
     for (uint32_t left = r->actions; left;)
         jw_cstr(w, actions_next(&left));
     jw_end_array(w);
-    jw_key(w, "sourceIps");
-    jw_array(w);
+    jw_put_array(w, "sourceIps");
     for (uint32_t i = 0; i < r->source_count; i++) {
         source_text(&r->sources[i], source);
         jw_cstr(w, source);
@@ -327,8 +324,7 @@ static void write_policy(struct jw *w, const struct account *a, enum policy_type
         return;
     jw_object(w);
     jw_put_cstr(w, "policyType", policy_name(policy));
-    jw_key(w, "entries");
-    jw_array(w);
+    jw_put_array(w, "entries");
     for (; i < a->rule_count; i = next_rule(a, i + 1, policy, filter))
         write_rule(w, &a->rules[i]);
     jw_end_array(w);
@@ -343,8 +339,7 @@ static void write_acl(struct jw *w, const struct account *a, const char *filter)
         return;
     jw_object(w);
     jw_put_cstr(w, "subject", a->subject);
-    jw_key(w, "policies");
-    jw_array(w);
+    jw_put_array(w, "policies");
     write_policy(w, a, POLICY_CUSTOM, filter);
     write_policy(w, a, POLICY_DEFAULT, filter);
     jw_end_array(w);

@@ -22,14 +22,12 @@ static const char *const resize_phases[] = {"announced", "switched", "fenced", "
 
 static void put_text(struct jw *w, const char *key, const char *text)
 {
-    jw_key(w, key);
-    jw_cstr(w, text);
+    jw_put_cstr(w, key, text);
 }
 
 static void put_number(struct jw *w, const char *key, uint64_t number)
 {
-    jw_key(w, key);
-    jw_i64(w, (int64_t)number);
+    jw_put_i64(w, key, (int64_t)number);
 }
 
 /* ---- a drain as JSON ---- */
@@ -51,8 +49,7 @@ static uint32_t count_clients(const struct front *f, const char *group)
 static void write_queues(struct jw *w, const struct state *s, const struct drain *d)
 {
     uint64_t left = 0, min, max;
-    jw_key(w, "queues");
-    jw_array(w);
+    jw_put_array(w, "queues");
     for (uint32_t i = 0; i < drain_queues(d); i++) {
         ENSURE(state_queue_bounds(s, str_of(d->source->name), i, &min, &max) == 0);
         left += max - MAX(d->next[i], min);

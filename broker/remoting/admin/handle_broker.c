@@ -166,8 +166,7 @@ void handle_runtime_info(struct request *req)
     struct jw w = jw_of(&body);
     dl_store_view(f->store, &log);
     jw_object(&w);
-    jw_key(&w, "table");
-    jw_object(&w);
+    jw_put_object(&w, "table");
     jw_put_cstr(&w, "brokerVersionDesc", "V5_3_3");
     jw_put_u64_text(&w, "groupAddressConnections", address_clients_known(f));
     jw_put_cstr(&w, "ledgermqVersion", LEDGERMQ_VERSION);

@@ -22,14 +22,10 @@ static void write_client(struct jw *w, const char *address_key, const struct cli
 {
     char address[ADDR_TEXT_MAX];
     addr_text(&c->addr, address);
-    jw_key(w, address_key);
-    jw_cstr(w, address);
-    jw_key(w, "clientId");
-    jw_cstr(w, c->id);
-    jw_key(w, "language");
-    jw_cstr(w, release_language(c->language));
-    jw_key(w, "version");
-    jw_i64(w, c->version);
+    jw_put_cstr(w, address_key, address);
+    jw_put_cstr(w, "clientId", c->id);
+    jw_put_cstr(w, "language", release_language(c->language));
+    jw_put_i64(w, "version", c->version);
 }
 
 /* ---- 203: the members of a consumer group ---- */
@@ -45,14 +41,10 @@ static void write_consumer_group(const struct front *f, struct jw *w, struct str
     static const struct client_model none;
     const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, group);
     const struct client_model *model = g ? &g->model : &none;
-    jw_key(w, "consumeFromWhere");
-    jw_cstr(w, model->from_where);
-    jw_key(w, "consumeType");
-    jw_cstr(w, model->consume_type);
-    jw_key(w, "messageModel");
-    jw_cstr(w, model->broadcasting ? "BROADCASTING" : "CLUSTERING");
-    jw_key(w, "subscriptionTable");
-    jw_object(w);
+    jw_put_cstr(w, "consumeFromWhere", model->from_where);
+    jw_put_cstr(w, "consumeType", model->consume_type);
+    jw_put_cstr(w, "messageModel", model->broadcasting ? "BROADCASTING" : "CLUSTERING");
+    jw_put_object(w, "subscriptionTable");
     if (g) {
         const struct subscription *s;
         struct walk walk;
@@ -69,8 +61,7 @@ static void write_consumer_group(const struct front *f, struct jw *w, struct str
 static void begin_connections(struct answer *a)
 {
     jw_object(&a->w);
-    jw_key(&a->w, "connectionSet");
-    jw_array(&a->w);
+    jw_put_array(&a->w, "connectionSet");
     answer_start(a);
 }
 
@@ -285,8 +276,8 @@ static void write_producer_infos(struct answer *a, struct clients *table, const 
     for (const struct client *c; (c = walk_next(&members));) {
         jw_object(&a->w);
         write_client(&a->w, "remoteIP", c);
-        jw_key(&a->w, "lastUpdateTimestamp");
-        jw_i64(&a->w, (int64_t)(clock_wall_ms() - (loop_now_ms(a->f->loop) - c->seen_ms)));
+        jw_put_i64(&a->w, "lastUpdateTimestamp",
+                   (int64_t)(clock_wall_ms() - (loop_now_ms(a->f->loop) - c->seen_ms)));
         jw_end_object(&a->w);
     }
     walk_end(&members);
@@ -305,8 +296,7 @@ static bool write_producer_group(struct answer *a)
         p->at_others = true;
         clients_walk_groups(p->others, CLIENT_PRODUCER, answer_new_walk(a));
     } else if (!p->at_others || !clients_group(a->f->clients, CLIENT_PRODUCER, str_of(g->name))) {
-        jw_key(&a->w, g->name);
-        jw_array(&a->w);
+        jw_put_array(&a->w, g->name);
         write_producer_infos(a, a->f->clients, g->name);
         write_producer_infos(a, p->others, g->name);
         jw_end_array(&a->w);
@@ -320,8 +310,7 @@ static void begin_all_groups(struct producers *p)
     a->next = write_producer_group;
     clients_walk_groups(a->f->clients, CLIENT_PRODUCER, &a->walk);
     jw_object(&a->w);
-    jw_key(&a->w, "data");
-    jw_object(&a->w);
+    jw_put_object(&a->w, "data");
     answer_start(a);
 }
 
@@ -341,14 +330,12 @@ void handle_subscription(struct request *req)
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    jw_key(&w, "group");
-    jw_str(&w, group);
+    jw_put_str(&w, "group", group);
     if (s) {
         jw_key(&w, "subscriptionData");
         front_subscription_json(&w, s);
     }
-    jw_key(&w, "topic");
-    jw_str(&w, topic);
+    jw_put_str(&w, "topic", topic);
     jw_end_object(&w);
     reply_body(&req->reply, &body);
 }

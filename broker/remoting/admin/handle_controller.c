@@ -52,8 +52,7 @@ void handle_controller_metadata(struct request *req)
 
 static void write_replicas(const struct front *f, struct jw *w, bool in_sync)
 {
-    jw_key(w, in_sync ? "inSyncReplicas" : "notInSyncReplicas");
-    jw_array(w);
+    jw_put_array(w, in_sync ? "inSyncReplicas" : "notInSyncReplicas");
     for (uint32_t i = 0; i < f->members->count; i++) {
         dl_peer_t id = f->members->id[i];
         if ((id == f->self || suggest_is_fit(f, id)) != in_sync)
@@ -89,10 +88,8 @@ void handle_sync_state(struct request *req)
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    jw_key(&w, "replicasInfoTable");
-    jw_object(&w);
-    jw_key(&w, f->settings->broker_name);
-    jw_object(&w);
+    jw_put_object(&w, "replicasInfoTable");
+    jw_put_object(&w, f->settings->broker_name);
     jw_put_i64(&w, "masterBrokerId", f->self);
     jw_put_cstr(&w, "masterAddress", f->address);
     jw_put_u64(&w, "masterEpoch", gate_role(f->gate)->term);

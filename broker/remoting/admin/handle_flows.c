@@ -66,12 +66,10 @@ static void answer_statistic(const struct request *req, const struct statistic *
     for (enum meter_span span = 0; span < METER_SPANS; span++) {
         struct reading r = flows_read(f->flows, topic_uid, group, span);
         uint64_t sum = s->in_bytes ? r.sum.bytes : r.sum.messages;
-        jw_key(&w, keys[span]);
-        jw_object(&w);
+        jw_put_object(&w, keys[span]);
         jw_key(&w, "avgpt");
         jw_double(&w, r.sum.times ? (double)sum / (double)r.sum.times : 0);
-        jw_key(&w, "sum");
-        jw_i64(&w, (int64_t)sum);
+        jw_put_i64(&w, "sum", (int64_t)sum);
         jw_key(&w, "tps");
         jw_double(&w, (double)sum / r.seconds);
         jw_end_object(&w);

@@ -168,8 +168,7 @@ static void begin_table(struct jw *w, const struct state *s, bool is_first_page)
         front_bans_json(w, s);
     else
         jw_raw(w, STR("{}"));
-    jw_key(w, "subscriptionGroupTable");
-    jw_object(w);
+    jw_put_object(w, "subscriptionGroupTable");
 }
 
 static void write_row(struct jw *w, const struct state *s, const char *name)

@@ -31,8 +31,7 @@ static void write_address(const struct dl_members *members, struct jw *w, dl_pee
 static void write_as_leader(const struct front *f, struct jw *w, int64_t end)
 {
     uint32_t in_sync = 0;
-    jw_key(w, "haConnectionInfo");
-    jw_array(w);
+    jw_put_array(w, "haConnectionInfo");
     for (uint32_t i = 0; i < f->members->count; i++) {
         struct dl_peer_view view;
         dl_peer_t id = f->members->id[i];
@@ -44,31 +43,23 @@ static void write_as_leader(const struct front *f, struct jw *w, int64_t end)
         jw_object(w);
         jw_key(w, "addr");
         write_address(f->members, w, id);
-        jw_key(w, "slaveAckOffset");
-        jw_i64(w, acknowledged);
-        jw_key(w, "diff");
-        jw_i64(w, end - acknowledged);
-        jw_key(w, "inSync");
-        jw_bool(w, fit);
-        jw_key(w, "transferFromWhere");
-        jw_i64(w, position_of(f, view.next));
+        jw_put_i64(w, "slaveAckOffset", acknowledged);
+        jw_put_i64(w, "diff", end - acknowledged);
+        jw_put_bool(w, "inSync", fit);
+        jw_put_i64(w, "transferFromWhere", position_of(f, view.next));
         jw_end_object(w);
     }
     jw_end_array(w);
-    jw_key(w, "inSyncSlaveNums");
-    jw_i64(w, in_sync);
-    jw_key(w, "masterCommitLogMaxOffset");
-    jw_i64(w, end);
+    jw_put_i64(w, "inSyncSlaveNums", in_sync);
+    jw_put_i64(w, "masterCommitLogMaxOffset", end);
 }
 
 static void write_as_follower(const struct front *f, struct jw *w, int64_t end)
 {
-    jw_key(w, "haClientRuntimeInfo");
-    jw_object(w);
+    jw_put_object(w, "haClientRuntimeInfo");
     jw_key(w, "masterAddr");
     write_address(f->members, w, gate_role(f->gate)->leader);
-    jw_key(w, "maxOffset");
-    jw_i64(w, end);
+    jw_put_i64(w, "maxOffset", end);
     jw_key(w, "masterFlushOffset"); /* as far as this replica has applied, the log is committed */
     jw_i64(w, (int64_t)state_place(f->state).end);
     jw_end_object(w);
@@ -83,8 +74,7 @@ void handle_ha_status(struct request *req)
     struct dl_store_view log;
     dl_store_view(f->store, &log);
     jw_object(&w);
-    jw_key(&w, "master");
-    jw_bool(&w, leads);
+    jw_put_bool(&w, "master", leads);
     if (leads)
         write_as_leader(f, &w, (int64_t)log.end_pos);
     else

@@ -37,8 +37,7 @@ static void put_text(struct jw *w, const char *key, struct str value)
 {
     if (value.len == 0)
         return;
-    jw_key(w, key);
-    jw_str(w, value);
+    jw_put_str(w, key, value);
 }
 
 static void put_host(struct jw *w, const char *key, const struct sockaddr_in *host)
@@ -135,8 +134,7 @@ static void put_groups(const struct front *f, struct jw *w, const struct message
 {
     struct walk walk;
     state_walk_progress_on_topic(f->state, m->topic, &walk);
-    jw_key(w, "groups");
-    jw_array(w);
+    jw_put_array(w, "groups");
     for (uint32_t n = 0; n < GROUPS_MAX && walk_peek(&walk); n++) {
         const struct progress *p = walk_next(&walk);
         uint64_t offset;
@@ -228,8 +226,7 @@ static void put_pulls(const struct front *f, struct jw *w, const struct topic *t
     struct recent_pull pulls[LISTED_MAX + 1];
     uint32_t count = t ? recent_pulls(f->recent, t->uid, queue_id, offset, pulls, LISTED_MAX + 1) : 0;
     jw_put_u64(w, "since", count > LISTED_MAX ? pulls[--count].time_ms : recent_since_ms(f->recent));
-    jw_key(w, "pulls");
-    jw_array(w);
+    jw_put_array(w, "pulls");
     while (count-- > 0) {
         jw_object(w);
         put_text(w, "group", str_of(pulls[count].group));

@@ -86,12 +86,9 @@ void handle_raft_members(struct request *req)
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    jw_key(&w, "done");
-    jw_bool(&w, done);
-    jw_key(&w, "waitsFor");
-    jw_cstr(&w, next);
-    jw_key(&w, "wasMember");
-    jw_bool(&w, was_member);
+    jw_put_bool(&w, "done", done);
+    jw_put_cstr(&w, "waitsFor", next);
+    jw_put_bool(&w, "wasMember", was_member);
     jw_end_object(&w);
     reply_body(&req->reply, &body);
 }

@@ -193,8 +193,7 @@ static void write_plan(const struct reset *r, struct jw *w)
     jw_key(w, "online");
     jw_bool(w,
             clients_group(r->f->clients, CLIENT_CONSUMER, str_of(r->group)) || clients_count(r->remote) > 0);
-    jw_key(w, "queues");
-    jw_array(w);
+    jw_put_array(w, "queues");
     for (uint32_t i = 0; i < r->count; i++) {
         const struct reset_queue *q = &r->queues[i];
         jw_object(w);

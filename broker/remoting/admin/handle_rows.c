@@ -38,12 +38,9 @@ static bool write_row(struct answer *a)
     if (rc)
         return rc == ERR_AGAIN || end_list(a);
     jw_object(&a->w);
-    jw_key(&a->w, "physicOffset");
-    jw_i64(&a->w, (int64_t)row.position);
-    jw_key(&a->w, "physicSize");
-    jw_i64(&a->w, row.size);
-    jw_key(&a->w, "tagsCode");
-    jw_i64(&a->w, row.tag_hash);
+    jw_put_i64(&a->w, "physicOffset", (int64_t)row.position);
+    jw_put_i64(&a->w, "physicSize", row.size);
+    jw_put_i64(&a->w, "tagsCode", row.tag_hash);
     jw_end_object(&a->w);
     r->next++;
     return true;
@@ -85,12 +82,9 @@ void handle_queue_rows(struct request *req)
     jw_object(w);
     if (group.len > 0)
         write_subscription(&r->answer, group, q.topic);
-    jw_key(w, "minQueueIndex");
-    jw_i64(w, (int64_t)q.min);
-    jw_key(w, "maxQueueIndex");
-    jw_i64(w, (int64_t)q.max);
-    jw_key(w, "queueData");
-    jw_array(w);
+    jw_put_i64(w, "minQueueIndex", (int64_t)q.min);
+    jw_put_i64(w, "maxQueueIndex", (int64_t)q.max);
+    jw_put_array(w, "queueData");
     answer_start(&r->answer);
 }
 
@@ -125,18 +119,13 @@ static bool write_span(struct answer *a)
         !read_time(s, next > min ? next - 1 : min, &consumed_ms) || !read_time(s, next, &next_ms))
         return true;
     jw_object(&a->w);
-    jw_key(&a->w, "messageQueue");
-    jw_object(&a->w);
+    jw_put_object(&a->w, "messageQueue");
     queue_key_members(&a->w, topic, str_of(a->f->settings->broker_name), s->queue_id++);
     jw_end_object(&a->w);
-    jw_key(&a->w, "minTimeStamp");
-    jw_i64(&a->w, first_ms);
-    jw_key(&a->w, "maxTimeStamp");
-    jw_i64(&a->w, last_ms);
-    jw_key(&a->w, "consumeTimeStamp");
-    jw_i64(&a->w, consumed_ms);
-    jw_key(&a->w, "delayTime");
-    jw_i64(&a->w, next_ms >= 0 && next_ms < now_ms ? now_ms - next_ms : 0);
+    jw_put_i64(&a->w, "minTimeStamp", first_ms);
+    jw_put_i64(&a->w, "maxTimeStamp", last_ms);
+    jw_put_i64(&a->w, "consumeTimeStamp", consumed_ms);
+    jw_put_i64(&a->w, "delayTime", next_ms >= 0 && next_ms < now_ms ? now_ms - next_ms : 0);
     jw_end_object(&a->w);
     return true;
 }
@@ -158,7 +147,6 @@ void handle_time_spans(struct request *req)
     ENSURE(str_copy(name, s->topic, sizeof s->topic) && str_copy(group, s->group, sizeof s->group));
     s->queue_count = t->read_queues;
     jw_object(&s->answer.w);
-    jw_key(&s->answer.w, "consumeTimeSpanSet");
-    jw_array(&s->answer.w);
+    jw_put_array(&s->answer.w, "consumeTimeSpanSet");
     answer_start(&s->answer);
 }

@@ -41,12 +41,10 @@ static void write_topic_queue(const struct front *f, struct jw *w, struct str to
     (void)!state_queue_bounds(f->state, topic, queue_id, &min, &max);
     write_queue_key(f, w, topic, queue_id);
     jw_object(w);
-    jw_key(w, "lastUpdateTimestamp");
-    jw_i64(w, max > min ? (int64_t)state_store_time(f->state, topic, queue_id, max - 1) : 0);
-    jw_key(w, "maxOffset");
-    jw_i64(w, (int64_t)max);
-    jw_key(w, "minOffset");
-    jw_i64(w, (int64_t)min);
+    jw_put_i64(w, "lastUpdateTimestamp",
+               max > min ? (int64_t)state_store_time(f->state, topic, queue_id, max - 1) : 0);
+    jw_put_i64(w, "maxOffset", (int64_t)max);
+    jw_put_i64(w, "minOffset", (int64_t)min);
     jw_end_object(w);
 }
 
@@ -78,8 +76,7 @@ void handle_topic_stats(struct request *req)
     s->count = topic_queues(t);
     s->tps = reading_tps(flows_read(f->flows, t->uid, FLOWS_IN, METER_MINUTE));
     jw_object(&s->answer.w);
-    jw_key(&s->answer.w, "offsetTable");
-    jw_object(&s->answer.w);
+    jw_put_object(&s->answer.w, "offsetTable");
     answer_start(&s->answer);
 }
 
@@ -156,8 +153,7 @@ static bool write_name(struct answer *a)
 static void begin_names(struct names_answer *n, const char *key)
 {
     jw_object(&n->answer.w);
-    jw_key(&n->answer.w, key);
-    jw_array(&n->answer.w);
+    jw_put_array(&n->answer.w, key);
     answer_start(&n->answer);
 }
 
@@ -264,12 +260,10 @@ static void write_lag(const struct front *f, struct jw *w, const struct lag *lag
     jw_put_u64(w, "lastTimestamp", lag->place.consumed_ms);
     jw_put_u64(w, "pullOffset", p->offset + p->in_flight);
     if (!p->known) {
-        jw_key(w, "neverCommitted");
-        jw_bool(w, true);
+        jw_put_bool(w, "neverCommitted", true);
     }
     if (lag->client) {
-        jw_key(w, "clientId");
-        jw_cstr(w, lag->client);
+        jw_put_cstr(w, "clientId", lag->client);
         jw_put_u64(w, "lastPullTimestamp", p->pulled_ms);
     }
     put_age(w, "lagMillis", p->oldest_ms);
@@ -303,8 +297,7 @@ static void begin_consume_stats(struct names_answer *n)
 {
     n->tps = 0;
     jw_object(&n->answer.w);
-    jw_key(&n->answer.w, "offsetTable");
-    jw_object(&n->answer.w);
+    jw_put_object(&n->answer.w, "offsetTable");
 }
 
 static bool write_consume_stats(struct answer *a)
@@ -370,8 +363,7 @@ static bool next_group(struct answer *a)
     }
     ENSURE(str_copy(str_of(g->name), n->about, sizeof n->about));
     jw_object(&a->w);
-    jw_key(&a->w, g->name);
-    jw_array(&a->w);
+    jw_put_array(&a->w, g->name);
     begin_consume_stats(n);
     state_walk_progress_of_group(a->f->state, str_of(g->name), answer_new_walk(a));
     a->next = find_topic;
@@ -394,9 +386,7 @@ void handle_broker_consume_stats(struct request *req)
     struct names_answer *n = names_answer_new(req, STR(""), next_group, write_group);
     n->only_ordered = remoting_bool_or(req->cmd, "isOrder", false);
     jw_object(&n->answer.w);
-    jw_key(&n->answer.w, "brokerAddr");
-    jw_cstr(&n->answer.w, f->address);
-    jw_key(&n->answer.w, "consumeStatsList");
-    jw_array(&n->answer.w);
+    jw_put_cstr(&n->answer.w, "brokerAddr", f->address);
+    jw_put_array(&n->answer.w, "consumeStatsList");
     answer_start(&n->answer);
 }

@@ -58,8 +58,7 @@ static void on_answer(const struct front *f, void *ctx, int failed, const struct
     struct json_doc *doc;
     struct err err;
     (void)f;
-    jw_key(w, q->client_id);
-    jw_object(w);
+    jw_put_object(w, q->client_id);
     if (!failed && answer->code == RC_SUCCESS && json_parse(answer->body, NODES_MAX, &doc, &err) == 0) {
         const struct json *table = json_get(json_root(doc), "messageQueueTable");
         for (const struct json *row = table ? table->first : NULL; row; row = row->next)
@@ -117,8 +116,7 @@ static void on_members(void *ctx, struct clients *remote)
     struct survey *s = ctx;
     s->w = jw_of(&s->body);
     jw_object(&s->w);
-    jw_key(&s->w, "consumerTable");
-    jw_object(&s->w);
+    jw_put_object(&s->w, "consumerTable");
     uint32_t asked = ask_members(s, s->f->clients) + ask_members(s, remote);
     clients_free(remote);
     if (asked > 0) {

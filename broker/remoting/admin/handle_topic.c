@@ -308,8 +308,7 @@ void handle_system_topics(struct request *req)
 {
     struct answer *a = answer_new(req, sizeof *a, write_system_topic);
     jw_object(&a->w);
-    jw_key(&a->w, "topicList");
-    jw_array(&a->w);
+    jw_put_array(&a->w, "topicList");
     answer_start(a);
 }
 

@@ -19,12 +19,10 @@ static void put_half(const struct front *f, struct jw *w, const struct half *h)
 {
     char id[MESSAGE_ID_CHARS + 1];
     message_id_format(&f->store_host, h->position, id);
-    jw_key(w, "offsetMsgId");
-    jw_cstr(w, id);
+    jw_put_cstr(w, "offsetMsgId", id);
     jw_put_u64(w, "commitLogOffset", h->position);
     jw_put_u64(w, "tranStateTableOffset", h->queue_offset);
-    jw_key(w, "producerGroup");
-    jw_cstr(w, h->group);
+    jw_put_cstr(w, "producerGroup", h->group);
     jw_put_u64(w, "checks", h->checks);
     jw_put_u64(w, "nextCheckTimestamp", h->due_ms);
 }
@@ -86,8 +84,7 @@ void handle_transaction_list(struct request *req)
     list->left = (uint32_t)max;
     jw_object(&list->answer.w);
     jw_put_u64(&list->answer.w, "undecided", state_half_count(f->state));
-    jw_key(&list->answer.w, "transactions");
-    jw_array(&list->answer.w);
+    jw_put_array(&list->answer.w, "transactions");
     answer_start(&list->answer);
 }
 

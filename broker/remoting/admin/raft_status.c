@@ -15,14 +15,12 @@ static void put_peer_id(struct jw *w, const char *key, dl_peer_t id)
     char text[16] = "";
     if (id != DL_NOBODY)
         snprintf(text, sizeof text, "n%u", id - 1);
-    jw_key(w, key);
-    jw_cstr(w, text);
+    jw_put_cstr(w, key, text);
 }
 
 static void put_peers(const struct front *f, struct jw *w)
 {
-    jw_key(w, "peers");
-    jw_array(w);
+    jw_put_array(w, "peers");
     for (uint32_t i = 0; i < f->members->count; i++) {
         struct dl_peer_view v;
         dl_peer_t id = f->members->id[i];
@@ -30,11 +28,9 @@ static void put_peers(const struct front *f, struct jw *w)
             continue;
         jw_object(w);
         put_peer_id(w, "id", id);
-        jw_key(w, "connected");
-        jw_bool(w, f->transport->is_up(f->transport->impl, id));
+        jw_put_bool(w, "connected", f->transport->is_up(f->transport->impl, id));
         if (dl_node_peer_view(f->node, id, &v)) {
-            jw_key(w, "joined");
-            jw_bool(w, v.joined);
+            jw_put_bool(w, "joined", v.joined);
             jw_put_bool(w, "caughtUp", v.caught_up);
             jw_put_u64(w, "match", v.match);
             jw_put_u64(w, "next", v.next);
@@ -49,17 +45,17 @@ static void put_peers(const struct front *f, struct jw *w)
 
 static void put_members(const struct dl_members *members, struct jw *w)
 {
-    jw_key(w, "members");
-    jw_array(w);
+    jw_put_array(w, "members");
     for (uint32_t i = 0; i < members->count; i++) {
         char address[DL_HOST_MAX + sizeof "[]:65535"];
         addr_join(members->address[i].host, members->address[i].port, address, sizeof address);
         jw_object(w);
         put_peer_id(w, "id", members->id[i]);
-        jw_key(w, "address");
-        jw_cstr(w, address);
-        jw_key(w, "state");
-        jw_cstr(w, !members->voter[i] ? "learner" : members->id[i] == members->leaving ? "leaving" : "voter");
+        jw_put_cstr(w, "address", address);
+        jw_put_cstr(w, "state",
+                    !members->voter[i]                   ? "learner"
+                    : members->id[i] == members->leaving ? "leaving"
+                                                         : "voter");
         jw_end_object(w);
     }
     jw_end_array(w);
@@ -82,12 +78,10 @@ static void put_log(const struct front *f, struct jw *w, const struct dl_node_st
 static void put_damage(const struct damage *d, struct jw *w)
 {
     if (damage_now(d)) {
-        jw_key(w, "damaged");
-        jw_cstr(w, damage_now(d));
+        jw_put_cstr(w, "damaged", damage_now(d));
     }
     if (d->last_repair[0]) {
-        jw_key(w, "repaired");
-        jw_cstr(w, d->last_repair);
+        jw_put_cstr(w, "repaired", d->last_repair);
     }
 }
 
@@ -97,8 +91,7 @@ static void put_disk(const struct front *f, struct jw *w)
     struct dl_store_view log;
     dl_store_space(f->store, &space);
     dl_store_view(f->store, &log);
-    jw_key(w, "disk");
-    jw_object(w);
+    jw_put_object(w, "disk");
     jw_put_u64(w, "logBytes", log.end_pos - log.begin_pos);
     jw_put_u64(w, "usedBytes", space.used);
     jw_put_u64(w, "freeBytes", space.available);
@@ -107,8 +100,7 @@ static void put_disk(const struct front *f, struct jw *w)
 
 static void put_history(const struct leaders *h, struct jw *w)
 {
-    jw_key(w, "history");
-    jw_array(w);
+    jw_put_array(w, "history");
     for (const struct office *o = h->offices; o < h->offices + h->count; o++) {
         jw_object(w);
         jw_put_u64(w, "term", o->term);
@@ -120,8 +112,7 @@ static void put_history(const struct leaders *h, struct jw *w)
             jw_put_u64(w, "servingAt", o->serving_ms);
         if (o->ended_ms) {
             jw_put_u64(w, "endedAt", o->ended_ms);
-            jw_key(w, "why");
-            jw_cstr(w, o->why);
+            jw_put_cstr(w, "why", o->why);
         }
         jw_end_object(w);
     }
@@ -130,8 +121,7 @@ static void put_history(const struct leaders *h, struct jw *w)
 
 static void put_buckets(struct jw *w, const char *key, struct metric_hist *h)
 {
-    jw_key(w, key);
-    jw_array(w);
+    jw_put_array(w, key);
     for (uint32_t i = 0; i < METRIC_BUCKETS; i++)
         jw_i64(w, (int64_t)metric_get(&h->bucket[i]));
     jw_end_array(w);
@@ -141,8 +131,7 @@ static void put_buckets(struct jw *w, const char *key, struct metric_hist *h)
 static void put_load(const struct front *f, struct jw *w)
 {
     struct front_counters *c = f->counters;
-    jw_key(w, "load");
-    jw_object(w);
+    jw_put_object(w, "load");
     jw_put_u64(w, "clients", clients_count(f->clients));
     jw_put_u64(w, "sendsRefused", metric_get(&gate_counters(f->gate)->sends_refused));
     put_buckets(w, "sendBuckets", &c->send_latency);
@@ -165,18 +154,14 @@ void raft_status_put(const struct front *f, struct jw *w, unsigned parts)
     static const char *const role_names[] = {"follower", "precandidate", "candidate", "leader"};
     struct dl_node_status s;
     dl_node_status(f->node, &s);
-    jw_key(w, "group");
-    jw_cstr(w, f->settings->group ? f->settings->group : f->settings->broker_name);
+    jw_put_cstr(w, "group", f->settings->group ? f->settings->group : f->settings->broker_name);
     put_peer_id(w, "self", f->self);
-    jw_key(w, "role");
-    jw_cstr(w, role_names[s.core.role]);
-    jw_key(w, "serving");
-    jw_bool(w, s.serving);
+    jw_put_cstr(w, "role", role_names[s.core.role]);
+    jw_put_bool(w, "serving", s.serving);
     jw_put_u64(w, "term", s.core.term);
     put_peer_id(w, "leader", s.core.leader);
     put_peer_id(w, "vote", s.core.vote);
-    jw_key(w, "joined");
-    jw_bool(w, s.core.joined);
+    jw_put_bool(w, "joined", s.core.joined);
     jw_put_bool(w, "caughtUp", s.caught_up);
     put_readiness(f, w);
     put_log(f, w, &s);
@@ -186,13 +171,11 @@ void raft_status_put(const struct front *f, struct jw *w, unsigned parts)
     jw_put_u64(w, "proposalsWaiting", s.proposals_waiting);
     char missing[FORMING_TEXT_MAX];
     if (forming_waits_for(f->settings, f->node, f->transport, missing)) {
-        jw_key(w, "waitsFor");
-        jw_cstr(w, missing);
+        jw_put_cstr(w, "waitsFor", missing);
     }
     char why[FORMING_TEXT_MAX];
     if (forming_is_stalled(f->node, why)) {
-        jw_key(w, "stalled");
-        jw_cstr(w, why);
+        jw_put_cstr(w, "stalled", why);
     }
     put_members(f->members, w);
     put_damage(f->damage, w);
