@@ -8,7 +8,7 @@
  *     |                             v  v
  *     '--- a message comes ------- held (hold.h) --- time is up --> "nothing new"
  *
- * The upper line is harvest.h.
+ * harvest.h implements the upper line.
  *
  * Only applied entries have index rows, and applied is committed: no replica can show what might vanish.
  *
@@ -43,18 +43,18 @@ struct pull_order {
      * at least this version. */
     struct str expression_type, expression;
     int64_t subscription_version;
-    int64_t commit_offset; /* With `commits` it is committed, unless it is negative. */
+    int64_t commit_offset; /* This is committed if `commits` is set and it is not negative. */
     bool has_expression, commits;
-    bool rebalances;    /* The consumer shares the queues with its group, although it pulls actively. */
+    bool rebalances;    /* The consumer rebalances with its group, although it is no push consumer. */
     bool compares_tags; /* The client compares tags again, so it may be given unfiltered messages. */
     /* The consumer has not learned the group's offset, and may have guessed where to start. */
     bool lacks_offset;
-    /* It lacks the offset, or its next pull may seem to: ali-ons turns an offset of 0 into "none". */
+    /* lacks_offset is set, or the next pull may set it wrongly: ali-ons turns an offset of 0 into "none". */
     bool may_lack_offset;
     void (*done)(struct pending *p, const struct pull_result *result);
 };
 
-/* Serves a pull that the gate has given to its handler. Unless the client goes away, one of three things follows:
+/* Serves a pull. Call it from the request's handler. Unless the client goes away, one of three things follows:
  * `done` is called; req->reply gets a refusal (reply_to.refuse); or the request starts over, here or at the leader. */
 void pull_start(struct request *req, const struct pull_order *order);
 

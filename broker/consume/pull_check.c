@@ -78,7 +78,7 @@ static bool find_subscription(struct check *c)
         reply_code(&c->req->reply, RC_NO_PERMISSION, "group %s may not consume broadcasts", c->group->name);
         return false;
     }
-    if (o->subscription_version > s->version) /* That is another member's; this one's is on its way. */
+    if (o->subscription_version > s->version) /* This member's heartbeat has not arrived yet. */
         return unknown_subscription(c);
     c->found.edition = s->edition;
     return find_filter(c, str_of(s->type), str_of(s->expression));
@@ -109,21 +109,21 @@ static bool is_allowed(const struct check *c)
     return false;
 }
 
-/* Commits the consumer's offset that rides on a pull. Only a changed offset goes into the log. */
+/* Commits the consumer offset that a pull carries. Only a changed offset goes into the log. */
 static void commit_offset(const struct front *f, const struct pull_order *o)
 {
     uint32_t queue_id = (uint32_t)o->queue_id;
     uint64_t offset = (uint64_t)o->commit_offset, known;
     if (gather_offset(f->gather, o->group, o->topic, queue_id, &known) == 0 && known == offset)
         return;
-    /* When too many wait, the consumer's next commit has to do. */
+    /* If too many commits are queued, this one is dropped; the consumer's next commit replaces it. */
     if (guard_admits_commit(f->guard, &(struct offset_name){o->group, o->topic, queue_id}, offset))
         (void)gather_commit(f->gather, o->group, o->topic, queue_id, offset, NULL, NULL);
 }
 
-/* A follower refuses nothing, since it may be behind: the leader is asked instead. So it is for a consumer whose
- * heartbeat has not come here yet, and for an offset that rides on the pull (clients send none to a broker that they
- * know for a follower). */
+/* A follower refuses nothing, since it may be behind: it forwards the pull to the leader. It also forwards if the
+ * consumer's heartbeat has not arrived here, or if the pull commits an offset (clients send no commit to a broker that
+ * they know to be a follower). */
 static void pull_as_follower(const struct request *req, struct check c)
 {
     struct request silent = *req;

@@ -41,11 +41,11 @@ struct send {
     const struct front *f;
     struct send_request in;
     struct texts *texts;
-    const struct topic *topic; /* It and `m` are set by begin(). */
+    const struct topic *topic; /* begin() sets this and `m`. */
     struct message m;
     enum durability durability; /* the strongest class that one of the messages asks for */
     bool is_dead_letter;
-    char dlq_topic[TOPIC_NAME_MAX + 1]; /* Then in.topic is this. */
+    char dlq_topic[TOPIC_NAME_MAX + 1]; /* in.topic points here for a dead letter. */
 };
 
 /* Returns false, as do all checks below when they have refused the request. */
@@ -265,7 +265,7 @@ static void refuse_size(const struct send *s)
            TOPIC_NAME_MAX, MESSAGE_PROPERTIES_MAX, (long long)s->f->settings->max_message_bytes);
 }
 
-/* Makes s->durability as strong as one more message wants it. */
+/* Raises s->durability to the class that this message asks for. */
 static bool find_durability(struct send *s, struct str properties)
 {
     enum durability own = durability_asked(s->f, s->topic, properties);

@@ -11,11 +11,11 @@
 
 #include "broker/request/pending.h"
 
-/* Everything in it is lent for the call of `done`. */
+/* The result and its strings are valid only during the call of `done`. */
 struct send_result {
     struct str ids;             /* the ids of all stored messages, separated by commas */
     struct message first;       /* the first of them */
-    bool is_single;             /* There is no other. */
+    bool is_single;             /* The send had one message. */
     int32_t queue_id;           /* for a delayed or half message, the queue that it will go to */
     uint64_t queue_offset;      /* of the first message; the others follow it */
     dl_pos_t position;          /* of the first message in the log */
@@ -25,26 +25,26 @@ struct send_result {
     bool traced;                /* The client shall write trace records. */
 };
 
-/* Its strings are lent for the call of send_start. */
+/* A decoded send. Its strings need to be valid only during send_start. */
 struct send_request {
     struct str group, topic, properties, body;
-    struct str template_topic; /* A missing topic is created after this one, with at most `queues` queues. */
-    struct str claimed_user;   /* It stands in if an older replica has forwarded no identity. */
+    struct str template_topic; /* A missing topic is created from it, with at most `queues` queues. */
+    struct str claimed_user;   /* The sender's user, if an older replica forwarded no identity. */
     int32_t queues, queue_id;  /* With a negative queue_id the broker chooses. */
     int32_t sys_flag, flag, reconsume_times;
     int64_t born_ms;
-    int64_t max_tries; /* It replaces the group's limit for a retry if has_max_tries is set. */
-    bool has_max_tries, from_consumer; /* Operators send to retry topics too, and are no consumers. */
+    int64_t max_tries;                 /* With has_max_tries, this replaces the group's retry limit. */
+    bool has_max_tries, from_consumer; /* from_consumer tells a consumer's retry from an operator's resend. */
     bool again;                        /* The client has sent this message before. */
-    bool is_reply;                     /* It is the reply of request-reply. */
-    /* If it is set, `body` is a batch, from which this takes the flag, body and properties of the next message. */
+    bool is_reply;                     /* The message is the reply of request-reply. */
+    /* NULL unless `body` is a batch. Decodes the flag, body and properties of the batch's next message. */
     int (*batch_next)(struct rd *left, struct message *m);
-    /* It rebuilds the request with send_request_of_entry. If it is NULL, the gate keeps a copy until the commit. */
+    /* Rebuilds the frame from the log entry after a leader change. If NULL, the frame is copied until the commit. */
     pending_remake_fn remake;
     void (*done)(struct pending *p, const struct send_result *result);
 };
 
-/* Stores the messages of a request that the gate has given to its handler. Exactly one of three things follows: `done`
+/* Stores the messages of a send. Call it from the request's handler. Exactly one of three things follows: `done`
  * is called; req->reply gets a refusal (reply_to.refuse); or the request starts over, here or at another leader. */
 void send_start(struct request *req, const struct send_request *in);
 /* Returns the request for the message in p->entry, which was not stored. Its strings point into the entry or into
