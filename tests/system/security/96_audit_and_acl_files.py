@@ -3,6 +3,7 @@
 
 import json
 import os
+import re
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -13,6 +14,7 @@ from brokers import RAFT_TRANSFER, Client, Replica, code_of, until
 
 OK, NO_PERMISSION = 0, 16
 PUT_TOPIC, UPDATE_CONFIG, PUT_KV, DELETE_TOPIC, RESET, CREATE_USER = 17, 25, 100, 215, 222, 3001
+REPLY, PUSH_REPLY = 325, 326
 SECRET = os.urandom(12).hex()
 ADMIN, SENDER = ("the-admin", SECRET + "a"), ("the-sender", SECRET + "s")
 ACCOUNTS = f"""accounts:
@@ -181,6 +183,13 @@ def test_acl_files_are_watched(root):
     assert_no_secret(r)
 
 
+def client_from(source, r, key):
+    client = Client.__new__(Client)
+    client.sock = brokers.socket.create_connection(("127.0.0.1", r.port), brokers.WAIT_S, (source, 0))
+    client.opaque, client.key = 0, key
+    return client
+
+
 def test_white_lists_and_the_table_wins(root):
     r = with_files(root)
     more = "    whiteRemoteAddress: 127.0.0.1-9\nglobalWhiteRemoteAddresses: ['127.0.1.*']\n"
@@ -188,9 +197,7 @@ def test_white_lists_and_the_table_wins(root):
     started(r)
 
     def delete_from(source, name):
-        client = Client.__new__(Client)
-        client.sock = brokers.socket.create_connection(("127.0.0.1", r.port), brokers.WAIT_S, (source, 0))
-        client.opaque, client.key = 0, name and (name, "no signature is needed")
+        client = client_from(source, r, name and (name, "no signature is needed"))
         return code_of(client.call, DELETE_TOPIC, {"topic": source.replace(".", "-")})
 
     assert delete_from("127.0.0.9", SENDER[0]) == delete_from("127.0.1.1", None) == OK
@@ -200,6 +207,24 @@ def test_white_lists_and_the_table_wins(root):
 
     create_user(r.client(key=ADMIN), (SENDER[0], SECRET + "table"))
     assert delete_from("127.0.0.9", SENDER[0]) == code_of(r.client(key=SENDER).put, "orders", b"x") == NO_PERMISSION
+
+
+def test_replies_reach_whitelisted_requesters(root):
+    """A request and its client's heartbeat must count as the same user, whichever key a whitelisted client names."""
+    r = with_files(root)
+    write(f"{root}/conf/plain_acl.yml", ACCOUNTS + "globalWhiteRemoteAddresses: ['127.0.1.*']\n")
+    responder = started(r).client(key=ADMIN)
+    for name, key in (("unsigned", None), ("signed", SENDER)):
+        requester = client_from("127.0.1.1", r, key)
+        heartbeat = {"clientID": name, "producerDataSet": [{"groupName": "requesters"}]}
+        requester.call(brokers.HEARTBEAT, None, json.dumps(heartbeat).encode())
+        offset = requester.put("orders", b"ping", properties=f"REPLY_TO_CLIENT\1{name}\2")
+        address = re.search(b"REPLY_TO_CLIENT\1[^\2]*\2", responder.pull("orders", 0, offset, 1)[1])[0].decode()
+        responder.send(REPLY, {"a": "p", "b": "DefaultCluster_REPLY_TOPIC", "e": 0, "i": address}, b"pong")
+        push, body = requester.receive()
+        assert (push["code"], body) == (PUSH_REPLY, b"pong"), name
+        requester.sock.sendall(brokers.frame({"code": OK, "opaque": push["opaque"], "flag": 1}))
+        assert responder.receive()[0]["code"] == OK
 
 
 if __name__ == "__main__":
