@@ -16,8 +16,8 @@
 #   DELAY_LEVELS     the cluster's messageDelayLevel, in seconds: "1s 1s 2s". When not set the Delays jobs are left out and
 #                    said so. The first five should be short, or DeadLetter takes long
 #   FAR_BEHIND_BYTES from when on the cluster sends a consumer to a follower. When not set FollowerReads is left out and said so
-#   LEDGERMQ_BIN     where our programs mqadmin and traced are. When not set Trace, Frozen, Widening and AllVerbs are left out and said so.
-#                    Frozen needs a cluster with a short queueStuckMs, Widening one with a single broker group
+#   LEDGERMQ_BIN     where our programs mqadmin and traced are. When not set Trace, Frozen, Widening, AllVerbs and FirstProgram
+#                    are left out and said so. Frozen needs a cluster with a short queueStuckMs, Widening one with a single broker group
 #   EXPECT_BROKERS   how many rows mqadmin clusterList must show. When not set that is not checked, and
 #                    RequestReplyReplicas, which needs three replicas, is left out and said so
 #   JAVA_PORT        first of 24 free ports for the Java servers of the interop suite. The cluster's brokers must register
@@ -46,6 +46,7 @@ export RUN_ID
 source "$here/servers/servers.sh"
 
 readonly suite_limit_s=600
+readonly first_program_limit_s=120 first_message="hello, ledger"
 readonly all_suites=(java49 java5 go node mqadmin spool closed interop quorum production spring)
 readonly java_jobs=(NoNameserver ResetOffsets Frozen Widening OrderlyPush ConcurrentPushClustering NewGroup SyncAsyncOnewaySend AutoCreateTopic Broadcasting Trace
     LitePull SqlFilter TagFilter Offsets ViewMessageById QueryMessage Delays DeadLetter OrderlySuspend FollowerReads
@@ -64,7 +65,7 @@ readonly java_broker_jobs=(SyncAsyncOnewaySend ConcurrentPushClustering clusterL
 # What a job cannot do without.
 readonly -A setting_of=([LeaderKill]=KILL_LEADER_CMD [Transactions]=KILL_LEADER_CMD [Delays]=DELAY_LEVELS
     [NoNameserver]=SPARE_CLUSTER_CMD [FollowerReads]=FAR_BEHIND_BYTES [Trace]=LEDGERMQ_BIN [Frozen]=LEDGERMQ_BIN [Widening]=LEDGERMQ_BIN [AllVerbs]=LEDGERMQ_BIN
-    [RequestReplyWithC]=REPLY_PEER_CMD [RequestReplyReplicas]=EXPECT_BROKERS)
+    [FirstProgram]=LEDGERMQ_BIN [RequestReplyWithC]=REPLY_PEER_CMD [RequestReplyReplicas]=EXPECT_BROKERS)
 # The same for a suite.
 readonly -A setting_of_suite=([interop]=JAVA_PORT [spool]=SPOOL_ADDR [closed]=CLOSED_NAMESRV_ADDR
     [quorum]=SIDE_CLUSTER_CMD [production]=SIDE_CLUSTER_CMD [spring]=SIDE_CLUSTER_CMD)
@@ -171,10 +172,49 @@ java_run() { # name of the build, then the arguments of the runner
         -cp "$B/$profile/classes:$B/$profile/lib/*" "$main" "$@"
 }
 
+# Prints the first code block of a language in a page of docs/clients, with this run's nameserver, topic and groups.
+page_block() { # page, language, suffix for the names
+    awk -v start='```'"$2" '$0 == start { inside = 1; next } inside && $0 == "```" { exit } inside' "$here/../../docs/clients/$1" |
+        sed -E "s/127\.0\.0\.1:9876/${NAMESRV_ADDR%%;*}/; s/([\"']|-t )Hello/&-$3/; s/hello-(producers|consumers)/&-$3/"
+}
+
+# Runs the program with which a client's page begins. Java's and Go's must end by themselves; Node's is ended.
+first_program() { # client, directory for the program
+    local suffix=$1-$RUN_ID limit=(timeout -k 5 "$first_program_limit_s") node_pid
+    case $1 in
+    java*)
+        page_block java.md java "$suffix" >"$2/Hello.java" &&
+            "${limit[@]}" java -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "-Duser.home=$B/home" -cp "$B/$1/lib/*" "$2/Hello.java"
+        ;;
+    go)
+        page_block go.md go "$suffix" >"$2/hello.go" && (cd "$here/go" && go build -o "$2/hello" "$2/hello.go") &&
+            HOME=$B/home "${limit[@]}" "$2/hello"
+        ;;
+    node)
+        page_block nodejs.md sh "$suffix" | PATH=$LEDGERMQ_BIN:$PATH bash -e || return
+        page_block nodejs.md js "$suffix" >"$2/hello.js"
+        exec 3< <(HOME=$B/home NODE_PATH=$B/node/node_modules exec "${limit[@]}" node "$2/hello.js")
+        node_pid=$!
+        sed "/^$first_message\$/q" <&3
+        kill "$node_pid"
+        ;;
+    esac
+}
+
+first_program_job() { # suite, log directory
+    local log=$2/FirstProgram.log
+    if first_program "${1#manual-}" "$2" >"$log" 2>&1 && grep -qxF "$first_message" "$log"; then
+        echo "PASS $1 FirstProgram prints the message that it has sent"
+    else
+        echo "FAIL $1 FirstProgram fails, or does not print '$first_message'"
+    fi
+}
+
 run_jobs() { # suite, log directory, jobs: runs them; the runner's lines come out as they are printed
     local suite=$1 logs=$2
     shift 2
     case $suite in
+    manual-*) first_program_job "$suite" "$logs" ;;
     java49 | mqadmin49 | *-java49) java_run java49 "$suite" "$logs" "$@" ;;
     java5 | mqadmin5 | *-java5 | interop-*) java_run java5 "$suite" "$logs" "$@" ;;
     spring) java_run spring "$suite" "$logs" "$@" ;;
@@ -309,6 +349,9 @@ run_production() {
 }
 
 run_named() { # suite
+    case $1 in
+    java49 | java5 | go | node) run_suite "manual-$1" FirstProgram ;;
+    esac
     case $1 in
     java49) run_suite java49 "${java_jobs[@]}" ;;
     java5) run_suite java5 "${java5_jobs[@]}" ;;
