@@ -152,7 +152,7 @@ def the_page(root):
         fill(client, topic, range(1000))
     client.put("Clicks", b"x", queue=9)
     with open(os.path.join(TOP, "docs/operate/consumer-lag.md")) as page:
-        commands = re.findall(r"^mqadmin ([^#\n]*)", page.read(), re.M)
+        commands = re.findall(r"^mqadmin ([^#\n]*)", page.read().replace("RaftCluster", CLUSTER[1]), re.M)
     for command in commands:
         admin(*command.split())
         if "--fold" in command:
