@@ -48,7 +48,7 @@ static int put_groups(struct site site, const struct route_broker *b, const stru
 static void put_message(const struct route_broker *b, const struct stored *m, struct jw *w)
 {
     char id[OFFSET_ID_MAX + 1], host[HOST_TEXT_MAX];
-    struct str name = props_get(m->properties, PROP_UNIQ_KEY);
+    struct str name = message_property(m->properties, PROP_UNIQ_KEY);
     stored_offset_id(m, id);
     stored_host(m->born_ip, m->born_ip_len, m->born_port, host);
     jw_put_str(w, "msgId", name.len > 0 ? name : str_of(id));
@@ -61,8 +61,8 @@ static void put_message(const struct route_broker *b, const struct stored *m, st
     jw_put_i64(w, "reconsumeTimes", m->reconsume_times);
     jw_put_cstr(w, "bornHost", host);
     jw_put_i64(w, "storeTime", m->store_ms);
-    jw_put_str(w, "realTopic", props_get(m->properties, PROP_REAL_TOPIC));
-    jw_put_str(w, "retryTopic", props_get(m->properties, PROP_RETRY_TOPIC));
+    jw_put_str(w, "realTopic", message_property(m->properties, PROP_REAL_TOPIC));
+    jw_put_str(w, "retryTopic", message_property(m->properties, PROP_RETRY_TOPIC));
 }
 
 int facts_gather(struct site site, const struct route_broker *b, int64_t position, struct json_doc **out,

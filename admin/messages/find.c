@@ -158,7 +158,7 @@ int find_by_key(struct site site, const struct route_broker *b, struct search *s
 static bool is_wanted(const struct stored *m, const struct wanted_copy *want)
 {
     return m->physical_offset > want->after &&
-           (!want->real_topic || str_is(props_get(m->properties, PROP_REAL_TOPIC), want->real_topic));
+           (!want->real_topic || str_is(message_property(m->properties, PROP_REAL_TOPIC), want->real_topic));
 }
 
 static void take_copy(const struct stored *m, struct found_copy *out)

@@ -58,7 +58,7 @@ void stored_host(const uint8_t *ip, uint32_t ip_len, uint32_t port, char text[HO
 struct str stored_first_topic(const struct stored *m)
 {
     bool is_copy = str_starts(m->topic, RETRY_PREFIX) || str_starts(m->topic, DLQ_PREFIX);
-    struct str topic = is_copy ? props_get(m->properties, PROP_RETRY_TOPIC) : m->topic;
+    struct str topic = is_copy ? message_property(m->properties, PROP_RETRY_TOPIC) : m->topic;
     return topic.p ? topic : STR("");
 }
 
@@ -73,7 +73,7 @@ void jsonl_begin(struct jw *w)
 void jsonl_put_head(struct jw *w, const char *broker, const struct stored *m)
 {
     char id[OFFSET_ID_MAX + 1], host[HOST_TEXT_MAX];
-    struct str name = props_get(m->properties, PROP_UNIQ_KEY);
+    struct str name = message_property(m->properties, PROP_UNIQ_KEY);
     stored_offset_id(m, id);
     jw_put_cstr(w, "offsetMsgId", id);
     jw_put_str(w, "msgId", name.len > 0 ? name : str_of(id));

@@ -21,7 +21,7 @@ bool scan_matches(const struct scan_filter *f, const struct stored *m)
 {
     return m->store_ms >= f->begin_ms && m->store_ms <= f->end_ms &&
            (f->queue_id < 0 || f->queue_id == m->queue_id) &&
-           (!f->tags || tags_match(f->tags, props_get(m->properties, "TAGS"))) &&
+           (!f->tags || tags_match(f->tags, message_property(m->properties, "TAGS"))) &&
            (!f->key || search_has_key(m, f->key, false));
 }
 

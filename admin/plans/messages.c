@@ -41,7 +41,7 @@ static void give_id(lmq_message *m)
 static int send_once(struct plan *p, const char *broker, int64_t queue_id, lmq_message *m, char **offset_id,
                      struct err *err)
 {
-    if (props_get(m->props, PROP_UNIQ_KEY).len == 0)
+    if (message_property(m->props, PROP_UNIQ_KEY).len == 0)
         give_id(m);
     struct remoting_out request;
     wire_send_head(&request, &(struct send_fields){.group = STR(PRODUCER_GROUP),

@@ -264,13 +264,13 @@ static struct books_bin *bin_of(struct books *b, struct books_topic *t, const st
 {
     bool counted = m->sys_flag & SYS_COUNTED && m->reconsume_times == 0;
     return bin_at(b, t, minute_of(m),
-                  counted ? tally_bin(props_get(m->properties, PROP_UNIQ_KEY)) : BOOKS_UNCOUNTED);
+                  counted ? tally_bin(message_property(m->properties, PROP_UNIQ_KEY)) : BOOKS_UNCOUNTED);
 }
 
 /* Where a retry or a dead letter counts: under its first topic. */
 static struct books_group_minute *origin_of(struct books *b, struct str group, const struct stored *m)
 {
-    struct books_topic *t = find_topic(b, props_get(m->properties, PROP_RETRY_TOPIC));
+    struct books_topic *t = find_topic(b, message_property(m->properties, PROP_RETRY_TOPIC));
     return t ? group_at(b, books_group(b, t, group), minute_of(m)) : NULL;
 }
 
@@ -281,14 +281,14 @@ static bool is_committed(const struct stored *m)
 
 static bool was_parked(const struct stored *m)
 {
-    return str_eq(props_get(m->properties, PROP_REAL_TOPIC), m->topic);
+    return str_eq(message_property(m->properties, PROP_REAL_TOPIC), m->topic);
 }
 
 static void add_parked(const struct books *b, struct books_bin *bin, const struct stored *m)
 {
     int64_t due_ms = INT64_MAX;
     if (str_is(m->topic, TOPIC_TIMERS))
-        (void)str_to_i64(props_get(m->properties, PROP_TIMER_OUT), &due_ms);
+        (void)str_to_i64(message_property(m->properties, PROP_TIMER_OUT), &due_ms);
     bin->copies[COPY_PARKED]++;
     bin->copies[COPY_NOT_DUE] += due_ms > b->now_ms - TIMER_LATE_MS;
     bin->copies[COPY_COMMITTED] += is_committed(m);
@@ -297,7 +297,7 @@ static void add_parked(const struct books *b, struct books_bin *bin, const struc
 
 void books_add_waiting(struct books *b, const struct stored *m, bool undecided)
 {
-    struct str topic = props_get(m->properties, PROP_REAL_TOPIC);
+    struct str topic = message_property(m->properties, PROP_REAL_TOPIC);
     if (str_starts(topic, RETRY_PREFIX)) {
         struct str group = {topic.p + strlen(RETRY_PREFIX), topic.len - strlen(RETRY_PREFIX)};
         struct books_group_minute *minute = origin_of(b, group, m);
@@ -324,7 +324,7 @@ void books_add_queued(struct books *b, struct books_topic *t, const struct store
     if (!bin)
         return;
     bin->copies[was_parked(m) ? COPY_RELEASED : is_committed(m) ? COPY_COMMITTED : COPY_DIRECT]++;
-    struct str tag = props_get(m->properties, "TAGS");
+    struct str tag = message_property(m->properties, "TAGS");
     for (struct books_group *g = t->groups; g; g = g->hh.next) {
         struct books_group_minute *minute = group_at(b, g, minute_of(m));
         if (!minute || (g->tags[0] != '\0' && !tags_match(g->tags, tag)))

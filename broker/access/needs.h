@@ -7,8 +7,8 @@
 #ifndef BROKER_ACCESS_NEEDS_H
 #define BROKER_ACCESS_NEEDS_H
 
-#include "broker/state/base/message.h"
 #include "broker/state/base/rules.h"
+#include "common/protocol/message.h"
 #include "common/protocol/remoting.h"
 
 struct need {

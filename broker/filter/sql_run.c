@@ -1,7 +1,7 @@
 /* sql_run.c - the stack machine that judges a message by a compiled condition. See sql.h and sql_steps.h. */
 #include "broker/filter/sql_steps.h"
-#include "broker/state/base/message.h"
 #include "common/base/mem.h"
+#include "common/protocol/message.h"
 
 #define STEP_COST 8 /* besides the bytes that it looks at */
 

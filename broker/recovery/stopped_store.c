@@ -11,7 +11,7 @@
 #include "broker/recovery/owner.h"
 #include "broker/recovery_notes.h"
 #include "broker/state/base/command.h"
-#include "broker/state/base/message.h"
+#include "common/protocol/message.h"
 #include "dledger/core/members.h"
 #include "dledger/store/segment.h"
 #include "dledger/store/unsynced.h"

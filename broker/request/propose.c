@@ -8,9 +8,9 @@
 
 #include "broker/request/stamp.h"
 #include "broker/state/base/levels.h"
-#include "broker/state/base/message.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/protocol/message.h"
 #include "common/runtime/loop.h"
 
 #define PROPOSALS_CHECK_MS 200u

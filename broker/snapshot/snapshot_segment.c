@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "broker/state/base/command.h"
-#include "broker/state/base/message.h"
 #include "common/base/crc.h"
+#include "common/protocol/message.h"
 #include "dledger/store/segment.h"
 
 #define PACE_STEP_BYTES (UINT64_C(256) * 1024)

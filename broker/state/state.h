@@ -23,12 +23,12 @@
 
 #include "broker/state/base/command.h"
 #include "broker/state/base/levels.h"
-#include "broker/state/base/message.h"
 #include "broker/state/base/names.h"
 #include "common/base/buf.h"
 #include "common/base/err.h"
 #include "common/base/walk.h"
 #include "common/protocol/durability.h"
+#include "common/protocol/message.h"
 #include "common/runtime/worker.h"
 
 #define QUEUES_MAX         65536u /* queues in one topic */

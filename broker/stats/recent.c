@@ -1,10 +1,10 @@
 /* recent.c - see recent.h. Row number n of a ring lies at n modulo its size. A question looks at all rows. */
 #include "broker/stats/recent.h"
 
-#include "broker/state/base/message.h"
 #include "broker/state/base/names.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
+#include "common/protocol/message.h"
 
 /* A client of a group. Its names are kept once for all its rows. */
 struct reader {

@@ -94,7 +94,8 @@ static const char *first_topic(const lmq_message *m)
 /* The sender's id stays with a message. Without one it is known by the place where it was stored first. */
 static struct str first_id(const lmq_message *m)
 {
-    struct str id = props_get(m->props, PROP_UNIQ_KEY), origin = props_get(m->props, PROP_ORIGIN_ID);
+    struct str id = message_property(m->props, PROP_UNIQ_KEY),
+               origin = message_property(m->props, PROP_ORIGIN_ID);
     return id.len > 0 ? id : origin.len > 0 ? origin : str_of(lmq_message_offset_id(m));
 }
 
@@ -113,7 +114,7 @@ static size_t key_of(struct once *o, const lmq_message *m, char *key)
 {
     const char *name = o->consumer->once_by;
     bool by_id = strcmp(name, PROP_UNIQ_KEY) == 0;
-    size_t len = write_key(key, first_topic(m), name, by_id ? first_id(m) : props_get(m->props, name));
+    size_t len = write_key(key, first_topic(m), name, by_id ? first_id(m) : message_property(m->props, name));
     o->counters.without_key += len == 0;
     return len > 0 ? len : write_key(key, first_topic(m), PROP_UNIQ_KEY, first_id(m));
 }

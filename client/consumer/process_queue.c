@@ -79,7 +79,7 @@ static bool take_messages(struct process_queue *pq, struct str body)
             continue;
         /* The broker compares hashes of tags only. */
         if (pq->subscription->all ||
-            tags_match(pq->subscription->expression, props_get(s.properties, "TAGS")))
+            tags_match(pq->subscription->expression, message_property(s.properties, "TAGS")))
             add_item(pq, message_from_stored(bytes, &s, pq->group->name), &fresh);
     }
     if (rc != 0)

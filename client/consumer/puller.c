@@ -239,7 +239,7 @@ static lmq_status take_messages(struct lmq_pulled *d, struct buf *bytes, const l
     while (rd_left(&left) > 0) {
         if (stored_next(&left, &m, &err) != 0)
             return client_fail(error, LMQ_IO, "%s", err.text);
-        if (!tags_match(tags, props_get(m.properties, "TAGS")))
+        if (!tags_match(tags, message_property(m.properties, "TAGS")))
             continue; /* the broker compares hashes only */
         d->messages = mem_grow(d->messages, d->count, &cap, sizeof d->messages[0]);
         d->messages[d->count++] = message_from_stored(bytes, &m, q->broker);

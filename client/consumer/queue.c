@@ -62,7 +62,7 @@ void pq_begin_request(const struct process_queue *pq, int32_t code, bool with_gr
 void pq_send(struct process_queue *pq, struct remoting_out *out, uint32_t timeout_ms, uint32_t answer_ms,
              call_fn done)
 {
-    if (wire_request(out, NULL, 0, &pq->call.frame) != 0) {
+    if (remoting_encode(out, NULL, 0, &pq->call.frame) != 0) {
         pq_rest(pq, REST_FAILED_MS);
         return;
     }

@@ -96,7 +96,7 @@ void pq_lock(struct process_queue *pq)
     struct buf *body = lock_body(pq);
     struct remoting_out out;
     remoting_request(&out, REMOTING_BINARY, LOCK_BATCH_MQ, 0, false);
-    if (!pq->locking && body && wire_request(&out, body->data, body->len, &pq->lock_call.frame) == 0) {
+    if (!pq->locking && body && remoting_encode(&out, body->data, body->len, &pq->lock_call.frame) == 0) {
         pq->asked_ms = pq_now_ms(pq);
         pq->lock_call.deadline_ms = pq->asked_ms + LOCK_TIMEOUT_MS;
         pq->lock_call.answer_ms = pq->consumer->client->options.answer_ms;
@@ -119,7 +119,7 @@ void pq_unlock(struct process_queue *pq)
     struct remoting_out out;
     remoting_request(&out, REMOTING_BINARY, UNLOCK_BATCH_MQ, 0, true);
     struct buf *frame;
-    if (body && wire_request(&out, body->data, body->len, &frame) == 0)
+    if (body && remoting_encode(&out, body->data, body->len, &frame) == 0)
         line_oneway(pq->group->line, frame);
     buf_unref(body);
 }

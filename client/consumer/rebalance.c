@@ -161,7 +161,7 @@ static int write_question(struct subscription *s, const struct route *r)
         /* The round is a time, because a counter would begin anew when a program restarts with the same id. */
         remoting_put_i64(&out, "round", (int64_t)loop_now_ms(c->client->loop));
     }
-    int rc = wire_request(&out, body ? body->data : NULL, body ? body->len : 0, &s->asked.frame);
+    int rc = remoting_encode(&out, body ? body->data : NULL, body ? body->len : 0, &s->asked.frame);
     buf_unref(body);
     return rc;
 }

@@ -111,7 +111,7 @@ static void send_back(struct item *i)
     remoting_put_str(&out, "originTopic", str_of(lmq_message_topic(i->message)));
     remoting_put_bool(&out, "unitMode", false);
     remoting_put_i64(&out, "maxReconsumeTimes", retries_max(i));
-    if (wire_request(&out, NULL, 0, &b->call.frame) != 0) {
+    if (remoting_encode(&out, NULL, 0, &b->call.frame) != 0) {
         free(b);
         keep_here(i, usual_delay_ms(i));
         return;

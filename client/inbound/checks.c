@@ -102,7 +102,7 @@ static void on_checked(struct job *job)
     atomic_load(&k->producer->checker)->waiting--;
     trace_decided(k->producer, &h, k->decision, true);
     decision_write(&out, k->producer, &h, k->decision, true);
-    if (wire_request(&out, NULL, 0, &frame) == 0) {
+    if (remoting_encode(&out, NULL, 0, &frame) == 0) {
         if (k->decision == LMQ_UNDECIDED)
             line_oneway(k->group->line, frame);
         else

@@ -115,7 +115,8 @@ void replies_take(struct group *g, const struct remoting_cmd *cmd)
 {
     struct reply_to broker = line_reply_to(g->line);
     reply_ok(&broker);
-    struct str properties = remoting_str(cmd, "properties"), id = props_get(properties, PROP_CORRELATION_ID);
+    struct str properties = remoting_str(cmd, "properties"),
+               id = message_property(properties, PROP_CORRELATION_ID);
     struct pending_request *r = NULL;
     if (id.len == CORRELATION_ID_CHARS)
         HASH_FIND(hh, g->client->requests, id.p, id.len, r);

@@ -154,7 +154,7 @@ static const char *const delays[] = {PROP_DELAY, "TIMER_DELAY_SEC", "TIMER_DELAY
 bool message_is_delayed(const struct lmq_message *m)
 {
     for (size_t i = 0; i < DELAYS; i++)
-        if (props_get(m->props, delays[i]).len > 0)
+        if (message_property(m->props, delays[i]).len > 0)
             return true;
     return false;
 }

@@ -135,7 +135,7 @@ const void *lmq_message_body(const lmq_message *m, size_t *size)
 
 const char *lmq_message_property(const lmq_message *m, const char *name)
 {
-    struct str value = name ? props_get(m->props, name) : (struct str){NULL, 0};
+    struct str value = name ? message_property(m->props, name) : (struct str){NULL, 0};
     return value.len > 0 ? m->texts + (value.p - m->props.p) : "";
 }
 

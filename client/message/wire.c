@@ -10,33 +10,11 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
-#include "common/base/crc.h"
 #include "common/net/addr.h"
 #include "common/protocol/codes.h"
 
-#define MAGIC_V1        0xDAA320A7u
-#define MAGIC_V2        0xDAA320ABu
 #define PULL_SUSPEND    2 /* bits of a pull's sysFlag: hold it when there are no messages */
 #define PULL_SUBSCRIBED 4 /* it says itself which tags it wants */
-#define SYS_BORN_IPV6   0x10
-#define SYS_STORE_IPV6  0x20
-
-static void put_hex(char *out, uint64_t v, uint32_t digits)
-{
-    for (uint32_t i = digits; i-- > 0; v >>= 4)
-        out[i] = "0123456789ABCDEF"[v & 15];
-}
-
-static int hex_value(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'A' && c <= 'F')
-        return c - 'A' + 10;
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    return -1;
-}
 
 /* ---- ids ---- */
 
@@ -60,9 +38,9 @@ static uint32_t own_address(void)
 
 void uniq_init(struct uniq *u, uint64_t seed)
 {
-    put_hex(u->head, own_address(), 8);
-    put_hex(u->head + 8, (uint64_t)getpid(), 4);
-    put_hex(u->head + 12, seed * 0x9E3779B97F4A7C15u >> 32, 8);
+    hex_put(u->head, own_address(), 8);
+    hex_put(u->head + 8, (uint64_t)getpid(), 4);
+    hex_put(u->head + 12, seed * 0x9E3779B97F4A7C15u >> 32, 8);
     u->month_ms = u->next_month_ms = 0;
     u->counter = 0;
 }
@@ -74,22 +52,16 @@ void uniq_make(struct uniq *u, uint64_t wall_ms, char *out)
         u->next_month_ms = clock_month_start_ms(wall_ms, 1, false);
     }
     memcpy(out, u->head, sizeof u->head);
-    put_hex(out + 20, wall_ms - u->month_ms, 8);
-    put_hex(out + 28, u->counter++ & 0xffff, 4);
+    hex_put(out + 20, wall_ms - u->month_ms, 8);
+    hex_put(out + 28, u->counter++ & 0xffff, 4);
 }
 
 int offset_id_parse(struct str text, char *address, size_t address_size, uint64_t *offset)
 {
     uint8_t bytes[OFFSET_ID_MAX / 2];
     uint32_t ip_len = text.len == OFFSET_ID_MAX ? 16 : 4;
-    if (text.len != OFFSET_ID_MAX && text.len != OFFSET_ID_CHARS)
+    if ((text.len != OFFSET_ID_MAX && text.len != MESSAGE_ID_CHARS) || !message_id_bytes(text, bytes))
         return ERR_INVALID;
-    for (size_t i = 0; i < text.len / 2; i++) {
-        int high = hex_value(text.p[2 * i]), low = hex_value(text.p[2 * i + 1]);
-        if (high < 0 || low < 0)
-            return ERR_INVALID;
-        bytes[i] = (uint8_t)(high << 4 | low);
-    }
     struct rd r = rd_of(bytes + ip_len, text.len / 2 - ip_len);
     uint32_t port = rd_be32(&r);
     *offset = rd_be64(&r);
@@ -101,76 +73,7 @@ int offset_id_parse(struct str text, char *address, size_t address_size, uint64_
     return ERR_OK;
 }
 
-void offset_id_format(const uint8_t *ip, uint32_t ip_len, uint32_t port, uint64_t offset,
-                      char out[OFFSET_ID_MAX + 1])
-{
-    for (uint32_t i = 0; i < ip_len; i += 4, out += 8)
-        put_hex(out, get_be32(ip + i), 8);
-    put_hex(out, port, 8);
-    put_hex(out + 8, offset, 16);
-    out[24] = '\0';
-}
-
-/* ---- properties ---- */
-
-static bool has_separator(struct str s)
-{
-    return memchr(s.p, 1, s.len) || memchr(s.p, 2, s.len);
-}
-
-int props_put(struct wr *w, struct str key, struct str value)
-{
-    if (key.len == 0 || value.len == 0 || has_separator(key) || has_separator(value))
-        return ERR_INVALID;
-    wr_bytes(w, key.p, key.len);
-    wr_u8(w, 1);
-    wr_bytes(w, value.p, value.len);
-    wr_u8(w, 2);
-    return w->full ? ERR_TOO_LARGE : ERR_OK;
-}
-
-bool props_next(struct str *left, struct str *key, struct str *value)
-{
-    while (left->len > 0) {
-        const char *end = memchr(left->p, 2, left->len);
-        size_t len = end ? (size_t)(end - left->p) : left->len;
-        const char *middle = memchr(left->p, 1, len);
-        if (middle) {
-            *key = (struct str){left->p, (size_t)(middle - left->p)};
-            *value = (struct str){middle + 1, len - key->len - 1};
-        }
-        len += end ? 1 : 0;
-        left->p += len;
-        left->len -= len;
-        if (middle && key->len > 0 && value->len > 0)
-            return true;
-    }
-    return false;
-}
-
-/* Looks at the name's place first, instead of taking each property apart: consumers ask for several of each message. */
-struct str props_get(struct str left, const char *name)
-{
-    size_t name_len = strlen(name);
-    while (left.len > name_len) {
-        const char *end = memchr(left.p, 2, left.len);
-        size_t len = end ? (size_t)(end - left.p) : left.len;
-        if (len > name_len + 1 && left.p[name_len] == 1 && memcmp(left.p, name, name_len) == 0 &&
-            name_len > 0)
-            return (struct str){left.p + name_len + 1, len - name_len - 1};
-        len += end ? 1 : 0;
-        left.p += len;
-        left.len -= len;
-    }
-    return (struct str){NULL, 0};
-}
-
 /* ---- requests ---- */
-
-int wire_request(struct remoting_out *out, const void *body, size_t body_len, struct buf **frame)
-{
-    return remoting_encode(out, body, body_len, frame);
-}
 
 /* Field names are those of SendMessageRequestHeaderV2. */
 void wire_send_head(struct remoting_out *out, const struct send_fields *f)
@@ -235,77 +138,7 @@ bool wire_is_pulled(int32_t code)
            code == RC_PULL_OFFSET_MOVED;
 }
 
-bool batch_next(struct rd *left, struct str *properties, struct str *message_body)
-{
-    (void)rd_take(left, 16); /* size, magic, checksum, flag */
-    *message_body = rd_str(left, rd_be32(left));
-    *properties = rd_str(left, rd_be16(left));
-    return !left->bad;
-}
-
-void batch_write(struct wr *w, int32_t flag, struct str properties, struct str message_body)
-{
-    wr_be32(w, (uint32_t)(BATCH_PART_BYTES + properties.len + message_body.len));
-    wr_be32(w, 0);
-    wr_be32(w, 0);
-    wr_be32(w, (uint32_t)flag);
-    wr_be32(w, (uint32_t)message_body.len);
-    wr_bytes(w, message_body.p, message_body.len);
-    wr_be16(w, (uint16_t)properties.len);
-    wr_bytes(w, properties.p, properties.len);
-}
-
-void batch_put(struct bld *body, int32_t flag, struct str properties, struct str message_body)
-{
-    size_t size = BATCH_PART_BYTES + properties.len + message_body.len;
-    uint8_t *room = bld_room(body, size);
-    if (!room)
-        return;
-    struct wr w = wr_of(room, size);
-    batch_write(&w, flag, properties, message_body);
-}
-
-/* ---- stored messages ---- */
-
-static void read_host(struct rd *r, bool ipv6, const uint8_t **ip, uint32_t *len, uint32_t *port)
-{
-    *len = ipv6 ? 16 : 4;
-    *ip = rd_take(r, *len);
-    *port = rd_be32(r);
-}
-
-int stored_next(struct rd *left, struct stored *m, struct err *err)
-{
-    uint32_t size = rd_left(left) >= 4 ? get_be32(left->p) : 0;
-    if (size < 8 || size > rd_left(left))
-        return err_set(err, ERR_MALFORMED, "message of %u bytes where %zu are left", size, rd_left(left));
-    struct rd r = rd_of(rd_take(left, size), size);
-    m->size = rd_be32(&r);
-    uint32_t magic = rd_be32(&r);
-    if (magic != MAGIC_V1 && magic != MAGIC_V2)
-        return err_set(err, ERR_MALFORMED, "message with unknown magic 0x%08x", magic);
-    m->body_crc = rd_be32(&r);
-    m->queue_id = (int32_t)rd_be32(&r);
-    m->flag = (int32_t)rd_be32(&r);
-    m->queue_offset = (int64_t)rd_be64(&r);
-    m->physical_offset = (int64_t)rd_be64(&r);
-    m->sys_flag = (int32_t)rd_be32(&r);
-    m->born_ms = (int64_t)rd_be64(&r);
-    read_host(&r, m->sys_flag & SYS_BORN_IPV6, &m->born_ip, &m->born_ip_len, &m->born_port);
-    m->store_ms = (int64_t)rd_be64(&r);
-    read_host(&r, m->sys_flag & SYS_STORE_IPV6, &m->store_ip, &m->store_ip_len, &m->store_port);
-    m->reconsume_times = (int32_t)rd_be32(&r);
-    m->prepared_offset = (int64_t)rd_be64(&r);
-    m->body = rd_str(&r, rd_be32(&r));
-    m->topic = rd_str(&r, magic == MAGIC_V2 ? rd_be16(&r) : rd_u8(&r));
-    m->properties = rd_str(&r, rd_be16(&r));
-    if (r.bad || rd_left(&r) > 0)
-        return err_set(err, ERR_MALFORMED, "message of %u bytes whose parts do not fit it", size);
-    if (m->queue_offset < 0 || m->queue_offset == INT64_MAX)
-        return err_set(err, ERR_MALFORMED, "message at offset %lld of its queue", (long long)m->queue_offset);
-    m->damaged = m->body_crc != 0 && (crc32_zlib(m->body.p, m->body.len) & 0x7FFFFFFF) != m->body_crc;
-    return ERR_OK;
-}
+/* ---- hashes ---- */
 
 /* One code point of UTF-8, or U+FFFD and one byte. */
 static uint32_t next_code_point(const char **p, const char *end)

@@ -46,8 +46,8 @@ static bool fits(const struct open_batch *b, const struct sending *s)
     return may_wait(s) && b->count < BATCH_MAX && b->bytes + bytes_of(s) <= bytes_max(s) &&
            sending_takes_any_queue(s) == sending_takes_any_queue(first) &&
            s->timeout_ms == first->timeout_ms &&
-           str_eq(props_get(s->fields.properties, PROP_DURABILITY),
-                  props_get(first->fields.properties, PROP_DURABILITY));
+           str_eq(message_property(s->fields.properties, PROP_DURABILITY),
+                  message_property(first->fields.properties, PROP_DURABILITY));
 }
 
 static struct open_batch *batch_of_queue(const struct sending *s)

@@ -11,7 +11,7 @@
 #ifndef CLIENT_BATCHING_H
 #define CLIENT_BATCHING_H
 
-#include "client/message/outgoing.h"
+#include "client/state/outgoing.h"
 
 /* A message that may go to any queue joins an open batch of its topic, if there is one. Choosing queues in turn would
  * spread few messages over many small batches. */

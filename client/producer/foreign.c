@@ -40,11 +40,11 @@ void foreign_send(struct lmq_producer *p, const struct send_fields *f, struct st
     wr_u8(&w, '\0');
     s->fields.group = put_copy(&w, f->group);
     s->fields.properties = put_copy(&w, f->properties);
-    if (!f->batch && props_get(f->properties, PROP_UNIQ_KEY).len == 0)
+    if (!f->batch && message_property(f->properties, PROP_UNIQ_KEY).len == 0)
         put_key(p->client, &w, &s->fields.properties);
     s->body = put_copy(&w, body);
     ENSURE(!w.full);
-    (void)str_copy(props_get(s->fields.properties, PROP_UNIQ_KEY), s->id, sizeof s->id);
+    (void)str_copy(message_property(s->fields.properties, PROP_UNIQ_KEY), s->id, sizeof s->id);
     s->timeout_ms = p->client->options.send_timeout_ms;
     s->deadline_ms = clock_mono_ms() + s->timeout_ms;
     s->pinned = s->foreign = broker;

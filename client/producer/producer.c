@@ -100,12 +100,12 @@ static struct sending *sending_new(struct lmq_producer *p, const lmq_message *m,
         memcpy((char *)(uintptr_t)s->fields.properties.p + properties.len + sizeof(PROP_UNIQ_KEY), s->id,
                UNIQ_CHARS);
     } else { /* the program has its own */
-        (void)str_copy(props_get(properties, PROP_UNIQ_KEY), s->id, sizeof s->id);
+        (void)str_copy(message_property(properties, PROP_UNIQ_KEY), s->id, sizeof s->id);
     }
     s->fields.flag = m->flag;
     s->fields.reply = m->is_reply;
     s->fields.born_ms = clock_wall_ms();
-    s->fields.sys_flag = SYS_ONCE;
+    s->fields.sys_flag = MESSAGE_ONCE;
     s->timeout_ms = m->timeout_ms > 0 ? m->timeout_ms : p->client->options.send_timeout_ms;
     s->deadline_ms = clock_mono_ms() + s->timeout_ms;
     s->bytes = room;
@@ -128,9 +128,10 @@ static struct sending *sending_new(struct lmq_producer *p, const lmq_message *m,
  * broker would not see in a batch. */
 static bool is_batchable(const lmq_message *m, int32_t sys_flag)
 {
-    return sys_flag == SYS_ONCE && !m->is_reply && !str_starts(str_of(m->topic), RETRY_PREFIX) &&
+    return sys_flag == MESSAGE_ONCE && !m->is_reply && !str_starts(str_of(m->topic), RETRY_PREFIX) &&
            !message_is_delayed(m) && m->props.len <= PROPERTIES_MAX / 2 &&
-           props_get(m->props, PROP_UNIQ_KEY).len == 0 && props_get(m->props, PROP_HALF).len == 0;
+           message_property(m->props, PROP_UNIQ_KEY).len == 0 &&
+           message_property(m->props, PROP_HALF).len == 0;
 }
 
 static lmq_status prepare_own(struct lmq_producer *p, const lmq_message *m, struct sending **out,
@@ -158,7 +159,7 @@ static lmq_status prepare_own(struct lmq_producer *p, const lmq_message *m, stru
         body = (struct str){(const char *)small, small_len};
         sys_flag = method;
     }
-    *out = sending_new(p, m, m->props, props_get(m->props, PROP_UNIQ_KEY).len == 0, body);
+    *out = sending_new(p, m, m->props, message_property(m->props, PROP_UNIQ_KEY).len == 0, body);
     (*out)->fields.sys_flag |= m->sys_flag | sys_flag;
     (*out)->batchable = o->batch_delay_ms > 0 && is_batchable(m, (*out)->fields.sys_flag);
     free(small);

@@ -256,7 +256,7 @@ static void send_now(struct sending *s)
         return;
     }
     if (s->attempts > 0) /* perhaps by this very group */
-        s->fields.sys_flag |= SYS_AGAIN;
+        s->fields.sys_flag |= MESSAGE_AGAIN;
     if (wire_send(&s->fields, s->body.p, s->body.len, &s->call.frame) != 0) {
         fail_send(s, ERR_TOO_LARGE, 0, "message does not fit a frame");
         return;

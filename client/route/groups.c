@@ -322,7 +322,7 @@ void heartbeat_now(struct lmq_client *c)
         struct remoting_out out;
         remoting_request(&out, REMOTING_BINARY, HEART_BEAT, 0, false);
         struct buf *frame;
-        if (wire_request(&out, body->data, body->len, &frame) == 0)
+        if (remoting_encode(&out, body->data, body->len, &frame) == 0)
             line_broadcast(c->groups[i]->line, frame);
     }
     buf_unref(body);
@@ -345,7 +345,7 @@ void unregister(struct lmq_client *c, const char *producer_group, const char *co
         if (consumer_group)
             remoting_put_str(&out, "consumerGroup", str_of(consumer_group));
         struct buf *frame;
-        if (wire_request(&out, NULL, 0, &frame) == 0)
+        if (remoting_encode(&out, NULL, 0, &frame) == 0)
             line_broadcast(c->groups[i]->line, frame);
     }
 }

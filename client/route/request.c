@@ -161,7 +161,7 @@ lmq_status client_ask(struct lmq_client *c, const char *broker, struct remoting_
     struct question q = {.client = c, .to = broker, .timeout_ms = timeout_ms};
     q.call.answer_ms = answer_ms;
     q.call.done = on_answer;
-    int rc = wire_request(request, body.p, body.len, &q.call.frame);
+    int rc = remoting_encode(request, body.p, body.len, &q.call.frame);
     if (rc != 0)
         return client_fail_err(error, rc, "the request does not fit a frame");
     return wait_for(&q, ask_group, out, error);

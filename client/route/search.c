@@ -40,8 +40,8 @@ static bool has_word(struct str words, const char *word)
 
 bool search_has_key(const struct stored *m, const char *key, bool unique)
 {
-    return str_is(props_get(m->properties, PROP_UNIQ_KEY), key) ||
-           (!unique && has_word(props_get(m->properties, "KEYS"), key));
+    return str_is(message_property(m->properties, PROP_UNIQ_KEY), key) ||
+           (!unique && has_word(message_property(m->properties, "KEYS"), key));
 }
 
 /* RocketMQ's brokers compare only hashes, and times only by the second. */

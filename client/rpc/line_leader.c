@@ -62,7 +62,7 @@ void line_ask_replica(struct link *k)
     struct remoting_out out;
     remoting_request(&out, REMOTING_BINARY, WATCH_LEADER, 0, false);
     struct buf *frame;
-    ENSURE(wire_request(&out, NULL, 0, &frame) == 0);
+    ENSURE(remoting_encode(&out, NULL, 0, &frame) == 0);
     k->question = call_table_skip(&k->line->calls, frame);
     line_write(k, frame);
     k->asked = true;

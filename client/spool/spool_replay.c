@@ -160,10 +160,10 @@ static void set_aside(struct replayed *p, const char *why)
 /* The time in the spool counts towards a delay. `out` has PROPERTIES_MAX bytes. */
 static struct str with_rest_of_delay(const struct spool_record *r, char *out)
 {
-    struct str delay = props_get(r->properties, "TIMER_DELAY_MS");
+    struct str delay = message_property(r->properties, "TIMER_DELAY_MS");
     int64_t unit_ms = delay.len > 0 ? 1 : 1000, units;
     if (delay.len == 0)
-        delay = props_get(r->properties, "TIMER_DELAY_SEC");
+        delay = message_property(r->properties, "TIMER_DELAY_SEC");
     if (!str_to_i64(delay, &units) || units <= 0 || r->properties.len > PROPERTIES_MAX)
         return r->properties;
     uint64_t now_ms = clock_wall_ms();
@@ -185,7 +185,7 @@ static int encode(const struct spool_record *r, struct buf **frame)
         .topic = r->topic,
         .properties = with_rest_of_delay(r, properties),
         .queue_id = r->queue_id,
-        .sys_flag = r->sys_flag | SYS_AGAIN,
+        .sys_flag = r->sys_flag | MESSAGE_AGAIN,
         .flag = r->flag,
         .reconsume_times = r->reconsume_times,
         .born_ms = r->born_ms,

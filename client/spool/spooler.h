@@ -7,7 +7,7 @@
 #ifndef CLIENT_SPOOLER_H
 #define CLIENT_SPOOLER_H
 
-#include "client/message/outgoing.h"
+#include "client/state/outgoing.h"
 #include "client/spool/store/disk.h"
 
 /* [loop] */

@@ -12,7 +12,7 @@ static bool has_ids(const struct send_fields *f, struct str body)
 {
     struct str properties, member;
     for (struct rd left = rd_of(body.p, body.len); f->batch && batch_next(&left, &properties, &member);)
-        if (props_get(properties, PROP_UNIQ_KEY).len == 0)
+        if (message_property(properties, PROP_UNIQ_KEY).len == 0)
             return false;
     return true;
 }
@@ -29,7 +29,7 @@ static void add_sent(const struct lmq_client *c, const struct send_fields *f, st
 {
     struct tally_subject about = {.topic = f->topic,
                                   .minute = (int64_t)(f->born_ms / TALLY_MINUTE_MS),
-                                  .bin = tally_bin(props_get(properties, PROP_UNIQ_KEY))};
+                                  .bin = tally_bin(message_property(properties, PROP_UNIQ_KEY))};
     tally_table_add(c->tallies, &about, what);
 }
 

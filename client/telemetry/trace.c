@@ -28,9 +28,9 @@ static void add(const struct lmq_client *c, struct trace_record *r)
 static void add_sent(const struct lmq_client *c, struct trace_record *r, struct str properties,
                      struct str body)
 {
-    r->id = props_get(properties, PROP_UNIQ_KEY);
-    r->tags = props_get(properties, "TAGS");
-    r->keys = props_get(properties, "KEYS");
+    r->id = message_property(properties, PROP_UNIQ_KEY);
+    r->tags = message_property(properties, "TAGS");
+    r->keys = message_property(properties, "KEYS");
     r->body_bytes = (int64_t)body.len;
     add(c, r);
 }
@@ -104,17 +104,17 @@ void trace_recalled(const struct lmq_producer *p, const char *topic, const char 
 void trace_delivered(const struct lmq_consumer *c, const struct item *i, uint64_t out_ms)
 {
     const struct lmq_message *m = i->message;
-    if (!c->client->traces || str_is(props_get(m->props, PROP_TRACE_ON), "false"))
+    if (!c->client->traces || str_is(message_property(m->props, PROP_TRACE_ON), "false"))
         return;
     char request_id[33];
     snprintf(request_id, sizeof request_id, "%016" PRIX64 "%016" PRIX64, c->trace_mark, m->token);
     struct trace_record r = {
         .kind = TRACE_SUB_BEFORE,
-        .region = props_get(m->props, PROP_REGION),
+        .region = message_property(m->props, PROP_REGION),
         .group = str_of(c->group),
         .topic = str_of(m->topic),
         .id = str_of(lmq_message_id(m)),
-        .keys = props_get(m->props, "KEYS"),
+        .keys = message_property(m->props, "KEYS"),
         .request_id = str_of(request_id),
         .retries = m->reconsume_times,
     };

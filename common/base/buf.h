@@ -26,6 +26,11 @@ struct buf *buf_new(size_t cap_bytes);
 struct buf *buf_copy(const void *data, size_t len);
 struct buf *buf_ref(struct buf *b);
 void buf_unref(struct buf *b); /* NULL is allowed */
+/* Its bytes, lent. NULL is empty. */
+static inline struct str buf_str(const struct buf *b)
+{
+    return b ? (struct str){(const char *)b->data, b->len} : STR("");
+}
 
 /* A builder: appends grow it up to max_bytes; beyond that it turns `full` and drops everything appended. */
 struct bld {

@@ -559,6 +559,12 @@ bool json_bool(const struct json *node, bool def)
     return node->type == JSON_STRING && str_is(node->text, "false") ? false : def;
 }
 
+const struct json *json_first(const struct json *object, const char *key)
+{
+    const struct json *list = json_get(object, key);
+    return list ? list->first : NULL;
+}
+
 struct str json_get_str(const struct json *object, const char *key)
 {
     return json_str(json_get(object, key));

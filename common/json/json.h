@@ -44,6 +44,8 @@ struct str json_str(const struct json *node); /* STRING or NUMBER text, else {NU
 int64_t json_i64(const struct json *node, int64_t def);
 /* BOOL, or STRING "true"/"false". */
 bool json_bool(const struct json *node, bool def);
+/* The first element or member of the array or object `key`. NULL: it is empty or absent. */
+const struct json *json_first(const struct json *object, const char *key);
 struct str json_get_str(const struct json *object, const char *key);
 int64_t json_get_i64(const struct json *object, const char *key, int64_t def);
 bool json_get_bool(const struct json *object, const char *key, bool def);

@@ -227,7 +227,7 @@ static const struct trace_record *last_failure(const struct traces *t, const cha
 static void put_last_error(struct listing *l, struct jw *w, const struct stored *m)
 {
     char id[SITE_TOPIC_MAX];
-    struct str name = props_get(m->properties, PROP_UNIQ_KEY);
+    struct str name = message_property(m->properties, PROP_UNIQ_KEY);
     struct search s = {.topic = l->trace_topic, .key = id, .end_ms = INT64_MAX, .max = TRACES_READ};
     struct traces traces = {0};
     struct err err;

@@ -52,8 +52,8 @@ static void put_summary(struct jw *w, const char *broker, const struct stored *m
                         const struct plain_body *body)
 {
     jsonl_put_head(w, broker, m);
-    jw_put_str(w, "tags", beginning(props_get(m->properties, "TAGS"), LABEL_BYTES));
-    jw_put_str(w, "keys", beginning(props_get(m->properties, "KEYS"), LABEL_BYTES));
+    jw_put_str(w, "tags", beginning(message_property(m->properties, "TAGS"), LABEL_BYTES));
+    jw_put_str(w, "keys", beginning(message_property(m->properties, "KEYS"), LABEL_BYTES));
     jw_put_u64(w, "size", body->bytes.len);
     jw_put_u64(w, "storedSize", m->body.len);
     jw_put_bool(w, "compressed", m->sys_flag & SYS_COMPRESSED);

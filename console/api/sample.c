@@ -156,13 +156,13 @@ static void write_message(struct jw *w, const struct stored *m)
 {
     char offset_id[OFFSET_ID_MAX + 1];
     offset_id_format(m->store_ip, m->store_ip_len, m->store_port, (uint64_t)m->physical_offset, offset_id);
-    struct str id = props_get(m->properties, "UNIQ_KEY");
+    struct str id = message_property(m->properties, "UNIQ_KEY");
     jw_object(w);
     jw_put_str(w, "id", id.len > 0 ? id : str_of(offset_id));
     jw_put_cstr(w, "offsetId", offset_id);
     jw_put_i64(w, "offset", m->queue_offset);
-    jw_put_str(w, "tags", props_get(m->properties, "TAGS"));
-    jw_put_str(w, "keys", props_get(m->properties, "KEYS"));
+    jw_put_str(w, "tags", message_property(m->properties, "TAGS"));
+    jw_put_str(w, "keys", message_property(m->properties, "KEYS"));
     jw_put_i64(w, "storedAt", m->store_ms);
     jw_end_object(w);
 }
@@ -173,8 +173,8 @@ static void write_sample(struct jw *w, struct sample *s, struct rd messages)
     struct err err;
     uint32_t seen = 0;
     for (; seen < MESSAGES_MAX && stored_next(&messages, &m, &err) == 0; seen++) {
-        struct str key = props_get(m.properties, "__SHARDINGKEY");
-        count(s, key.len > 0 ? key : props_get(m.properties, "KEYS"), &m);
+        struct str key = message_property(m.properties, "__SHARDINGKEY");
+        count(s, key.len > 0 ? key : message_property(m.properties, "KEYS"), &m);
         first = seen == 0 ? m : first;
     }
     jw_object(w);

@@ -9,10 +9,10 @@
  */
 #include <stdlib.h>
 
-#include "broker/state/base/message.h"
 #include "broker/state/state.h"
 #include "broker/state/tables.h"
 #include "common/base/log.h"
+#include "common/protocol/message.h"
 #include "tests/lib/memory_checkpoint.h"
 
 #define ENTRIES_MAX  64

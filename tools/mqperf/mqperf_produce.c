@@ -126,7 +126,7 @@ static void send_next(struct slot *s)
     struct lane *lane = s->lane;
     struct run *r = lane->run;
     uint64_t wall_ms = clock_wall_ms();
-    struct send_fields fields = {.group = STR(GROUP), .sys_flag = SYS_ONCE, .born_ms = wall_ms};
+    struct send_fields fields = {.group = STR(GROUP), .sys_flag = MESSAGE_ONCE, .born_ms = wall_ms};
     if (is_early(r)) {
         STAILQ_INSERT_TAIL(&r->early, s, link);
         return;
@@ -180,7 +180,7 @@ static void on_half(struct call *call, int err, const struct remoting_cmd *answe
     remoting_put_i64(&out, "commitLogOffset", (int64_t)position);
     remoting_put_i64(&out, "tranStateTableOffset", remoting_i64_or(answer, "queueOffset", -1));
     remoting_put_i64(&out, "commitOrRollback", COMMIT);
-    if (wire_request(&out, NULL, 0, &call->frame) != 0)
+    if (remoting_encode(&out, NULL, 0, &call->frame) != 0)
         fatal("a commit does not fit a frame");
     call->deadline_ms = loop_now_ms(r->place->loop) + r->o->timeout_ms;
     call->flags = 0;

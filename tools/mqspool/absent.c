@@ -38,7 +38,7 @@ static void ask(struct absent *a, struct group *g, const char *topic)
     struct remoting_out out;
     remoting_request(&out, REMOTING_BINARY, GET_TOPIC_CONFIG, 0, false);
     remoting_put_str(&out, "topic", str_of(topic));
-    ENSURE(wire_request(&out, NULL, 0, &q->call.frame) == 0);
+    ENSURE(remoting_encode(&out, NULL, 0, &q->call.frame) == 0);
     q->call.deadline_ms = loop_now_ms(a->client->loop) + ANSWER_MS;
     q->call.flags = CALL_ONCE;
     q->call.done = on_answer;

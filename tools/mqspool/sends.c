@@ -73,9 +73,9 @@ static int read_fields(const struct remoting_cmd *cmd, struct send_fields *f, st
 
 static bool is_never_spooled(const struct send_fields *f)
 {
-    return str_is(props_get(f->properties, PROP_HALF), "true") || str_starts(f->topic, RETRY_PREFIX) ||
+    return str_is(message_property(f->properties, PROP_HALF), "true") || str_starts(f->topic, RETRY_PREFIX) ||
            str_starts(f->topic, DLQ_PREFIX) || str_starts(f->group, TRACE_PRODUCERS) ||
-           props_get(f->properties, PROP_REPLY_TO_CLIENT).len > 0;
+           message_property(f->properties, PROP_REPLY_TO_CLIENT).len > 0;
 }
 
 static int check_message(struct str topic, struct str properties, struct str body, struct err *err)
@@ -137,7 +137,7 @@ static bool digest_keys(const struct send_fields *f, struct str body, uint64_t *
         struct str properties = f->properties, part;
         if (f->batch)
             ENSURE(batch_next(&left, &properties, &part));
-        struct str key = props_get(properties, PROP_UNIQ_KEY);
+        struct str key = message_property(properties, PROP_UNIQ_KEY);
         if (key.len == 0)
             return false;
         *digest = seen_digest(*digest, key);
@@ -150,7 +150,7 @@ static bool was_stored_before(const struct send_fields *f, struct str body)
 {
     struct str properties = f->properties, part;
     struct rd left = rd_of(body.p, f->batch ? body.len : 0);
-    while (props_get(properties, PROP_CLUSTER).len == 0)
+    while (message_property(properties, PROP_CLUSTER).len == 0)
         if (rd_left(&left) == 0 || !batch_next(&left, &properties, &part))
             return false;
     return true;
@@ -160,21 +160,21 @@ static bool was_stored_before(const struct send_fields *f, struct str body)
 static int32_t ask_for_once(struct taken *t, const struct request *req, const struct send_fields *f)
 {
     struct mqspool *m = t->guest->m;
-    if (f->sys_flag & SYS_ONCE) /* libledgermq, which knows best */
-        return req->cmd->flag & REMOTING_AGAIN ? SYS_AGAIN : 0;
+    if (f->sys_flag & MESSAGE_ONCE) /* libledgermq, which knows best */
+        return req->cmd->flag & REMOTING_AGAIN ? MESSAGE_AGAIN : 0;
     if (was_stored_before(f, req->cmd->body)) {
         m->counters.repeated++;
         return 0;
     }
     t->keyed = digest_keys(f, req->cmd->body, &t->digest);
     if (!t->keyed)
-        return SYS_ONCE; /* the library gives it a key, unless it is a batch */
+        return MESSAGE_ONCE; /* the library gives it a key, unless it is a batch */
     t->first = seen_add(m->seen, t->digest);
     if (!t->first) {
         m->counters.repeated++;
         return 0;
     }
-    return SYS_ONCE | (loop_now_ms(m->client->loop) - m->started_ms < AFTERMATH_MS ? SYS_AGAIN : 0);
+    return MESSAGE_ONCE | (loop_now_ms(m->client->loop) - m->started_ms < AFTERMATH_MS ? MESSAGE_AGAIN : 0);
 }
 
 /* ---- the answer ---- */

@@ -46,7 +46,7 @@ static void report_letter(struct admin *a, const struct stored *m)
     report_i64(a, m->reconsume_times);
     report_time(a, m->store_ms);
     report_i64(a, (int64_t)body.bytes.len);
-    report_str(a, props_get(m->properties, "KEYS"));
+    report_str(a, message_property(m->properties, "KEYS"));
     buf_unref(body.owned);
 }
 

@@ -22,7 +22,7 @@
 
 static const char *property(const struct stored *m, const char *key, char text[1024])
 {
-    if (!str_copy(props_get(m->properties, key), text, 1024))
+    if (!str_copy(message_property(m->properties, key), text, 1024))
         text[0] = '\0';
     return text[0] != '\0' ? text : "null";
 }
@@ -385,7 +385,7 @@ static void report_hits(struct admin *a, const struct search *s)
         const struct stored *m = &s->hits[i].m;
         char id[OFFSET_ID_MAX + 1];
         stored_offset_id(m, id);
-        report_str(a, props_get(m->properties, PROP_UNIQ_KEY));
+        report_str(a, message_property(m->properties, PROP_UNIQ_KEY));
         report_i64(a, m->queue_id);
         report_i64(a, m->queue_offset);
         report_text(a, s->hits[i].broker);

@@ -117,7 +117,7 @@ static void write_line(struct export *x, const struct spool_pile *pile, const st
                        const struct stored *m)
 {
     struct plain_body body = stored_body(m);
-    struct str id = props_get(m->properties, PROP_UNIQ_KEY);
+    struct str id = message_property(m->properties, PROP_UNIQ_KEY);
     struct admin_out out;
     struct jw *w = &out.w;
     admin_out_begin(&out);

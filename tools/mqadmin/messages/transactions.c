@@ -31,15 +31,15 @@ struct half {
 static void read_half(const struct stored *m, struct half *h)
 {
     int64_t queue_id = -1;
-    (void)str_to_i64(props_get(m->properties, PROP_REAL_QUEUE), &queue_id);
+    (void)str_to_i64(message_property(m->properties, PROP_REAL_QUEUE), &queue_id);
     *h = (struct half){.position = (uint64_t)m->physical_offset,
                        .queue_offset = (uint64_t)m->queue_offset,
                        .queue_id = queue_id,
                        .store_ms = m->store_ms};
     offset_id_format(m->store_ip, m->store_ip_len, m->store_port, h->position, h->id);
-    (void)str_copy(props_get(m->properties, PROP_REAL_TOPIC), h->topic, sizeof h->topic);
-    (void)str_copy(props_get(m->properties, PROP_PRODUCER_GROUP), h->group, sizeof h->group);
-    (void)str_copy(props_get(m->properties, PROP_UNIQ_KEY), h->name, sizeof h->name);
+    (void)str_copy(message_property(m->properties, PROP_REAL_TOPIC), h->topic, sizeof h->topic);
+    (void)str_copy(message_property(m->properties, PROP_PRODUCER_GROUP), h->group, sizeof h->group);
+    (void)str_copy(message_property(m->properties, PROP_UNIQ_KEY), h->name, sizeof h->name);
 }
 
 static int load_half(struct admin *a, const struct route_broker *b, uint64_t position, struct half *h,

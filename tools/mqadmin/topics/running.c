@@ -138,7 +138,7 @@ static void find_id(struct admin *a, const struct route_broker *b, int64_t posit
     id[0] = '\0';
     if (position <= 0 || find_at(admin_site(a), b, (uint64_t)position, &answer, &m, &err) != 0)
         return;
-    if (!str_copy(props_get(m.properties, PROP_UNIQ_KEY), id, MESSAGE_ID_SIZE) || !id[0])
+    if (!str_copy(message_property(m.properties, PROP_UNIQ_KEY), id, MESSAGE_ID_SIZE) || !id[0])
         offset_id_format(m.store_ip, m.store_ip_len, m.store_port, (uint64_t)position, id);
     answer_release(&answer);
 }

@@ -2,8 +2,8 @@
 #include <check.h>
 
 #include "broker/produce/trace_share.h"
-#include "broker/state/base/message.h"
 #include "broker/stats/recent.h"
+#include "common/protocol/message.h"
 
 #define QUEUE ((struct group_queue){STR("g"), 7, 1})
 

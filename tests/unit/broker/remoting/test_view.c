@@ -5,7 +5,7 @@
 
 static uint64_t positions[BATCH]; /* of the batch, from the answer to its sender */
 
-/* One element of a batch body (broker/state/base/message.h). */
+/* One element of a batch body (common/protocol/message.h). */
 static void put_element(struct bld *batch, const char *text, const char *properties)
 {
     struct str body = str_of(text), props = str_of(properties);

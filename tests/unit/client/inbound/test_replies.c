@@ -156,7 +156,7 @@ static lmq_status request_async(uint32_t timeout_ms, lmq_reply_callback callback
 
 static void assert_property(const char *name, const char *value)
 {
-    ck_assert_msg(str_is(props_get(str_of(properties), name), value), "%s is not %s", name, value);
+    ck_assert_msg(str_is(message_property(str_of(properties), name), value), "%s is not %s", name, value);
 }
 
 static void push_from_first(void)

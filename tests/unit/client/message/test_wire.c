@@ -57,11 +57,11 @@ START_TEST(test_properties)
     ck_assert_int_eq(props_put(&w, STR("x"), STR("")), ERR_INVALID);
     ck_assert_int_eq(props_put(&w, STR("x"), STR("1\0012")), ERR_INVALID);
     p = (struct str){(const char *)text, (size_t)(w.p - text)};
-    ck_assert(str_is(props_get(p, "KEYS"), "b c"));
+    ck_assert(str_is(message_property(p, "KEYS"), "b c"));
     p.len--; /* 4.9 clients leave the last separator out */
-    ck_assert(str_is(props_get(p, "KEYS"), "b c"));
-    ck_assert(props_get(p, "AGS").p == NULL);
-    ck_assert(props_get(STR("no separators"), "no").p == NULL);
+    ck_assert(str_is(message_property(p, "KEYS"), "b c"));
+    ck_assert(message_property(p, "AGS").p == NULL);
+    ck_assert(message_property(STR("no separators"), "no").p == NULL);
     ck_assert_int_eq(
         props_put(&w, STR("LONG"), STR("0123456789012345678901234567890123456789012345678901234567890123")),
         ERR_TOO_LARGE);

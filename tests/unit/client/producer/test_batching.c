@@ -30,7 +30,7 @@ static int32_t answer_send(struct mock *m, struct remoting_out *out, struct buf 
     if (m->cmd.code == SEND_MESSAGE_V2) {
         *end++ = remoting_i64_or(&m->cmd, "f", 0) & SYS_COMPRESSED ? 'Z' : left.p[0];
     } else if (m->cmd.code == SEND_BATCH_MESSAGE) {
-        ck_assert(remoting_i64_or(&m->cmd, "f", 0) & SYS_ONCE);
+        ck_assert(remoting_i64_or(&m->cmd, "f", 0) & MESSAGE_ONCE);
         for (size_t at = 0; at < left.len; at += get_be32(left.p + at)) {
             *end++ = *id++ = left.p[at + 20];
             *id++ = ',';

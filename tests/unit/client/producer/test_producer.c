@@ -232,7 +232,7 @@ static int32_t note_repetition(struct mock *m, struct remoting_out *out, struct 
     (void)out, (void)body;
     if (m->cmd.code != SEND_MESSAGE_V2)
         return 0;
-    if (remoting_i64_or(&m->cmd, "f", 0) & SYS_AGAIN)
+    if (remoting_i64_or(&m->cmd, "f", 0) & MESSAGE_AGAIN)
         repetitions++;
     else
         firsts++;
@@ -293,7 +293,7 @@ static int32_t store_the_first_badly(struct mock *m, struct remoting_out *out, s
     (void)out, (void)body;
     if (m->cmd.code != SEND_MESSAGE_V2)
         return 0;
-    return remoting_i64_or(&m->cmd, "f", 0) & SYS_AGAIN ? second_answer : RC_FLUSH_SLAVE_TIMEOUT;
+    return remoting_i64_or(&m->cmd, "f", 0) & MESSAGE_AGAIN ? second_answer : RC_FLUSH_SLAVE_TIMEOUT;
 }
 
 static void all_store_badly(void)

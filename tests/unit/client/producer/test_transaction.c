@@ -154,7 +154,7 @@ START_TEST(test_the_broker_gets_the_decision)
     static const char *const decisions[] = {"", "8", "12"};
     ck_assert_int_eq(send_and_decide((lmq_decision)_i), LMQ_OK);
     ck_assert_int_eq(atomic_load(&runs), 1);
-    ck_assert_int_eq(atoi(sys_flag), 4 | SYS_ONCE);
+    ck_assert_int_eq(atoi(sys_flag), 4 | MESSAGE_ONCE);
     ck_assert_str_eq(body_seen, "hello");
     ck_assert_ptr_nonnull(strstr(properties, "TAGS\1paid\2"));
     ck_assert_ptr_nonnull(strstr(properties, "TRAN_MSG\1true\2"));

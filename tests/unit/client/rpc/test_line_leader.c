@@ -113,7 +113,7 @@ static void connect_to_all(void)
     struct remoting_out out;
     remoting_request(&out, REMOTING_BINARY, HEART_BEAT, 0, false);
     struct buf *frame;
-    ck_assert_int_eq(wire_request(&out, NULL, 0, &frame), 0);
+    ck_assert_int_eq(remoting_encode(&out, NULL, 0, &frame), 0);
     line_broadcast(line, frame);
     TURN_UNTIL(replicas[1].questions > 0 && replicas[2].questions > 0);
 }

@@ -19,7 +19,7 @@ START_TEST(one_failed_send_takes_all_of_its_group_with_it)
     ck_assert_int_eq(lmq_client_drain_spool(client, 0), LMQ_TIMEOUT);
     drain();
     ck_assert(has(0, "-xyz!"));
-    ck_assert_int_eq(last_sys_flag, SYS_ONCE | SYS_AGAIN);
+    ck_assert_int_eq(last_sys_flag, MESSAGE_ONCE | MESSAGE_AGAIN);
     ck_assert(!last_may_create);
     ck_assert_ptr_nonnull(strstr(last_properties, result.message_id));
     ck_assert_int_eq(send_letter('-', "0", 0), LMQ_SEND_OK);
@@ -460,7 +460,7 @@ START_TEST(age_refuses_new_messages_and_counts_towards_a_delay)
     ck_assert_ptr_nonnull(strstr(error.text, "localSpoolMaxAgeSeconds"));
     ck_assert_int_eq(counters().refused, 1);
     drain();
-    ck_assert(has(0, "x") && str_is(props_get(str_of(last_properties), "TIMER_DELAY_MS"), "1"));
+    ck_assert(has(0, "x") && str_is(message_property(str_of(last_properties), "TIMER_DELAY_MS"), "1"));
 }
 END_TEST
 

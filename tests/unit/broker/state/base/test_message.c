@@ -3,9 +3,9 @@
  */
 #include <arpa/inet.h>
 
-#include "broker/state/base/message.h"
 #include "common/base/crc.h"
 #include "common/base/rng.h"
+#include "common/protocol/message.h"
 #include "tests/unit/broker/state/fixture.h"
 
 static struct message sample(void)

@@ -4,7 +4,7 @@
  * Everything decoded here may come from a client or from a damaged file: each length is checked against the
  * bytes that are there before it is used, and a message must fill its totalSize exactly.
  */
-#include "broker/state/base/message.h"
+#include "common/protocol/message.h"
 
 #include "common/base/crc.h"
 #include "common/base/cut.h"
@@ -13,17 +13,19 @@
 #define SYSFLAG_BORN_V6  0x10
 #define SYSFLAG_STORE_V6 0x20
 #define SYSFLAG_V6       (SYSFLAG_BORN_V6 | SYSFLAG_STORE_V6)
-#define HOST_V4_BYTES    8u
-#define HOST_V6_BYTES    20u
 #define TOPIC_MAX        255u
 #define TOPIC_V1_MAX     127u
 #define PORT_MAX         65535u
 #define CRC_MASK         0x7FFFFFFFu
 
+static bool is_within_limits(struct str topic, struct str properties, struct str body)
+{
+    return topic.len <= TOPIC_MAX && properties.len <= MESSAGE_PROPERTIES_MAX && body.len <= MESSAGE_BODY_MAX;
+}
+
 size_t message_size(const struct message *m)
 {
-    if (m->topic.len > TOPIC_MAX || m->properties.len > MESSAGE_PROPERTIES_MAX ||
-        m->body.len > MESSAGE_BODY_MAX)
+    if (!is_within_limits(m->topic, m->properties, m->body))
         return 0;
     size_t v2 = m->topic.len > TOPIC_V1_MAX ? 1 : 0;
     return MESSAGE_FIXED_BYTES + v2 + m->body.len + m->topic.len + m->properties.len;
@@ -69,15 +71,41 @@ void message_encode(const struct message *m, uint8_t *dst)
     ENSURE(w.p == w.end);
 }
 
-static void host_read(struct rd *r, bool v6, struct sockaddr_in *host)
+static inline void host_read(struct rd *r, bool v6, const uint8_t **ip, uint32_t *len, uint32_t *port)
 {
-    *host = (struct sockaddr_in){0};
-    const uint8_t *p = rd_take(r, v6 ? HOST_V6_BYTES : HOST_V4_BYTES);
-    if (!p || v6)
-        return;
-    host->sin_family = AF_INET;
-    memcpy(&host->sin_addr, p, 4);
-    host->sin_port = htons((uint16_t)get_be32(p + 4));
+    *len = v6 ? 16 : 4;
+    *ip = rd_take(r, *len);
+    *port = rd_be32(r);
+}
+
+/* Reads all that follows the magic. False: the parts do not fill `r` exactly. It is inlined so that apply, which wants
+ * a struct message, pays for no second struct. */
+__attribute__((always_inline)) static inline bool fields_read(struct rd r, uint32_t magic, struct stored *m)
+{
+    m->body_crc = rd_be32(&r);
+    m->queue_id = (int32_t)rd_be32(&r);
+    m->flag = (int32_t)rd_be32(&r);
+    m->queue_offset = (int64_t)rd_be64(&r);
+    m->physical_offset = (int64_t)rd_be64(&r);
+    m->sys_flag = (int32_t)rd_be32(&r);
+    m->born_ms = (int64_t)rd_be64(&r);
+    host_read(&r, m->sys_flag & SYSFLAG_BORN_V6, &m->born_ip, &m->born_ip_len, &m->born_port);
+    m->store_ms = (int64_t)rd_be64(&r);
+    host_read(&r, m->sys_flag & SYSFLAG_STORE_V6, &m->store_ip, &m->store_ip_len, &m->store_port);
+    m->reconsume_times = (int32_t)rd_be32(&r);
+    m->prepared_offset = (int64_t)rd_be64(&r);
+    m->body = rd_str(&r, rd_be32(&r));
+    m->topic = rd_str(&r, magic == MESSAGE_MAGIC_V2 ? rd_be16(&r) : rd_u8(&r));
+    m->properties = rd_str(&r, rd_be16(&r));
+    return !r.bad && rd_left(&r) == 0;
+}
+
+static inline struct sockaddr_in host_v4(const uint8_t *ip, uint32_t ip_len, uint32_t port)
+{
+    if (ip_len != 4)
+        return (struct sockaddr_in){0};
+    return (struct sockaddr_in){
+        .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr = {htonl(get_be32(ip))}};
 }
 
 static uint64_t seal_of(const uint8_t *data, const struct message *m)
@@ -110,35 +138,45 @@ int message_decode(const uint8_t *data, size_t len, bool check_crc, struct messa
         return ERR_MALFORMED;
     if (magic != MESSAGE_MAGIC_V1 && magic != MESSAGE_MAGIC_V2)
         return ERR_MALFORMED;
-
-    struct rd r = rd_of(data + 8, m->total_size - 8);
-    m->body_crc = rd_be32(&r);
-    m->queue_id = (int32_t)rd_be32(&r);
-    m->flag = (int32_t)rd_be32(&r);
-    m->queue_offset = rd_be64(&r);
-    m->position = rd_be64(&r);
-    m->sys_flag = (int32_t)rd_be32(&r);
-    m->born_ms = rd_be64(&r);
-    host_read(&r, m->sys_flag & SYSFLAG_BORN_V6, &m->born);
-    m->store_ms = rd_be64(&r);
-    host_read(&r, m->sys_flag & SYSFLAG_STORE_V6, &m->store);
-    m->reconsume_times = (int32_t)rd_be32(&r);
-    m->prepared_offset = rd_be64(&r);
-    uint32_t body_len = rd_be32(&r);
-    if (body_len > MESSAGE_BODY_MAX)
+    struct stored s;
+    if (!fields_read(rd_of(data + 8, m->total_size - 8), magic, &s) ||
+        !is_within_limits(s.topic, s.properties, s.body))
         return ERR_MALFORMED;
-    m->body = rd_str(&r, body_len);
-    size_t topic_len = magic == MESSAGE_MAGIC_V2 ? rd_be16(&r) : rd_u8(&r);
-    if (topic_len > TOPIC_MAX)
-        return ERR_MALFORMED;
-    m->topic = rd_str(&r, topic_len);
-    size_t properties_len = rd_be16(&r);
-    if (properties_len > MESSAGE_PROPERTIES_MAX)
-        return ERR_MALFORMED;
-    m->properties = rd_str(&r, properties_len);
-    if (r.bad || rd_left(&r) != 0)
-        return ERR_MALFORMED;
+    *m = (struct message){.total_size = m->total_size,
+                          .body_crc = s.body_crc,
+                          .queue_id = s.queue_id,
+                          .flag = s.flag,
+                          .sys_flag = s.sys_flag,
+                          .reconsume_times = s.reconsume_times,
+                          .queue_offset = (uint64_t)s.queue_offset,
+                          .position = (uint64_t)s.physical_offset,
+                          .prepared_offset = (uint64_t)s.prepared_offset,
+                          .born_ms = (uint64_t)s.born_ms,
+                          .store_ms = (uint64_t)s.store_ms,
+                          .born = host_v4(s.born_ip, s.born_ip_len, s.born_port),
+                          .store = host_v4(s.store_ip, s.store_ip_len, s.store_port),
+                          .body = s.body,
+                          .topic = s.topic,
+                          .properties = s.properties};
     return !check_crc || (message_body_is_intact(m) && message_seal_holds(data, m)) ? 0 : ERR_MALFORMED;
+}
+
+int stored_next(struct rd *left, struct stored *m, struct err *err)
+{
+    uint32_t size = rd_left(left) >= 4 ? get_be32(left->p) : 0;
+    if (size < 8 || size > rd_left(left))
+        return err_set(err, ERR_MALFORMED, "message of %u bytes where %zu are left", size, rd_left(left));
+    struct rd r = rd_of(rd_take(left, size), size);
+    m->size = rd_be32(&r);
+    uint32_t magic = rd_be32(&r);
+    if (magic != MESSAGE_MAGIC_V1 && magic != MESSAGE_MAGIC_V2)
+        return err_set(err, ERR_MALFORMED, "message with unknown magic 0x%08x", magic);
+    if (!fields_read(r, magic, m))
+        return err_set(err, ERR_MALFORMED, "message of %u bytes whose parts do not fit it", size);
+    if (m->queue_offset < 0 || m->queue_offset == INT64_MAX)
+        return err_set(err, ERR_MALFORMED, "message at offset %lld of its queue", (long long)m->queue_offset);
+    m->damaged = m->body_crc != 0 && (crc32_zlib(m->body.p, m->body.len) & CRC_MASK) != m->body_crc;
+    return ERR_OK;
 }
 
 void messages_seal(uint8_t *data, size_t len)
@@ -164,7 +202,7 @@ static inline void take_value(struct str entry, struct str key, struct str *valu
 struct str message_property_named(struct str properties, struct str key)
 {
     struct str value = {NULL, 0};
-    while (properties.len > 0 && !value.p)
+    while (properties.len > key.len && key.len > 0 && !value.p)
         take_value(str_cut(&properties, 2), key, &value);
     return value;
 }
@@ -179,6 +217,33 @@ struct message_labels message_labels(struct str properties)
         take_value(entry, STR(PROP_UNIQ_KEY), &labels.id);
     }
     return labels;
+}
+
+static bool has_separator(struct str s)
+{
+    return memchr(s.p, 1, s.len) || memchr(s.p, 2, s.len);
+}
+
+int props_put(struct wr *w, struct str key, struct str value)
+{
+    if (key.len == 0 || value.len == 0 || has_separator(key) || has_separator(value))
+        return ERR_INVALID;
+    wr_bytes(w, key.p, key.len);
+    wr_u8(w, 1);
+    wr_bytes(w, value.p, value.len);
+    wr_u8(w, 2);
+    return w->full ? ERR_TOO_LARGE : ERR_OK;
+}
+
+bool props_next(struct str *left, struct str *key, struct str *value)
+{
+    while (left->len > 0) {
+        *value = str_cut(left, 2);
+        *key = str_cut(value, 1);
+        if (key->len > 0 && value->len > 0)
+            return true;
+    }
+    return false;
 }
 
 bool message_next_key(struct str *keys, struct str *key)
@@ -245,18 +310,18 @@ int32_t message_tag_hash(struct str tag)
     return (int32_t)hash;
 }
 
+void offset_id_format(const uint8_t *ip, uint32_t ip_len, uint32_t port, uint64_t offset, char *out)
+{
+    for (uint32_t i = 0; i < ip_len; i += 4, out += 8)
+        hex_put(out, get_be32(ip + i), 8);
+    hex_put(out, port, 8);
+    hex_put(out + 8, offset, 16);
+    out[24] = '\0';
+}
+
 void message_id_format(const struct sockaddr_in *store, uint64_t position, char *out)
 {
-    static const char digits[] = "0123456789ABCDEF";
-    uint8_t raw[MESSAGE_ID_CHARS / 2];
-    memcpy(raw, &store->sin_addr, 4);
-    put_be32(raw + 4, ntohs(store->sin_port));
-    put_be64(raw + 8, position);
-    for (size_t i = 0; i < sizeof raw; i++) {
-        out[2 * i] = digits[raw[i] >> 4];
-        out[2 * i + 1] = digits[raw[i] & 15];
-    }
-    out[MESSAGE_ID_CHARS] = '\0';
+    offset_id_format((const uint8_t *)&store->sin_addr, 4, ntohs(store->sin_port), position, out);
 }
 
 static int hex_value(char c)
@@ -270,44 +335,65 @@ static int hex_value(char c)
     return -1;
 }
 
+bool message_id_bytes(struct str id, uint8_t *bytes)
+{
+    for (size_t i = 0; i < id.len / 2; i++) {
+        int high = hex_value(id.p[2 * i]), low = hex_value(id.p[2 * i + 1]);
+        if (high < 0 || low < 0)
+            return false;
+        bytes[i] = (uint8_t)(high << 4 | low);
+    }
+    return true;
+}
+
 int message_id_parse(struct str id, struct sockaddr_in *store, uint64_t *position)
 {
     uint8_t raw[MESSAGE_ID_CHARS / 2];
-    if (id.len != MESSAGE_ID_CHARS)
+    if (id.len != MESSAGE_ID_CHARS || !message_id_bytes(id, raw) || get_be32(raw + 4) > PORT_MAX)
         return ERR_MALFORMED;
-    for (size_t i = 0; i < sizeof raw; i++) {
-        int high = hex_value(id.p[2 * i]);
-        int low = hex_value(id.p[2 * i + 1]);
-        if (high < 0 || low < 0)
-            return ERR_MALFORMED;
-        raw[i] = (uint8_t)(high << 4 | low);
-    }
-    if (get_be32(raw + 4) > PORT_MAX)
-        return ERR_MALFORMED;
-    *store = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons((uint16_t)get_be32(raw + 4))};
-    memcpy(&store->sin_addr, raw, 4);
+    *store = host_v4(raw, 4, get_be32(raw + 4));
     *position = get_be64(raw + 8);
     return 0;
 }
 
+bool batch_next(struct rd *left, struct str *properties, struct str *message_body)
+{
+    (void)rd_take(left, 16); /* size, magic, checksum, flag */
+    *message_body = rd_str(left, rd_be32(left));
+    *properties = rd_str(left, rd_be16(left));
+    return !left->bad;
+}
+
+void batch_write(struct wr *w, int32_t flag, struct str properties, struct str message_body)
+{
+    wr_be32(w, (uint32_t)(BATCH_PART_BYTES + properties.len + message_body.len));
+    wr_be32(w, 0);
+    wr_be32(w, 0);
+    wr_be32(w, (uint32_t)flag);
+    wr_be32(w, (uint32_t)message_body.len);
+    wr_bytes(w, message_body.p, message_body.len);
+    wr_be16(w, (uint16_t)properties.len);
+    wr_bytes(w, properties.p, properties.len);
+}
+
+void batch_put(struct bld *body, int32_t flag, struct str properties, struct str message_body)
+{
+    size_t size = BATCH_PART_BYTES + properties.len + message_body.len;
+    uint8_t *room = bld_room(body, size);
+    if (!room)
+        return;
+    struct wr w = wr_of(room, size);
+    batch_write(&w, flag, properties, message_body);
+}
+
 int message_batch_next(struct rd *left, struct message *m)
 {
-    *m = (struct message){0};
-    m->total_size = rd_be32(left);
-    if (left->bad || m->total_size < 4 || m->total_size - 4 > rd_left(left))
+    *m = (struct message){.total_size = rd_left(left) >= 4 ? get_be32(left->p) : 0};
+    if (m->total_size < BATCH_PART_BYTES || m->total_size > rd_left(left))
         return ERR_MALFORMED;
-    size_t size = m->total_size - 4;
-    struct rd r = rd_of(rd_take(left, size), size);
-    rd_be32(&r); /* magic and CRC: written 0 by clients, ignored by brokers */
-    rd_be32(&r);
-    m->flag = (int32_t)rd_be32(&r);
-    uint32_t body_len = rd_be32(&r);
-    if (body_len > MESSAGE_BODY_MAX)
-        return ERR_MALFORMED;
-    m->body = rd_str(&r, body_len);
-    size_t properties_len = rd_be16(&r);
-    if (properties_len > MESSAGE_PROPERTIES_MAX)
-        return ERR_MALFORMED;
-    m->properties = rd_str(&r, properties_len);
-    return r.bad || rd_left(&r) != 0 ? ERR_MALFORMED : 0;
+    struct rd r = rd_of(rd_take(left, m->total_size), m->total_size);
+    m->flag =
+        (int32_t)get_be32(r.p + 12); /* behind magic and CRC: written 0 by clients, ignored by brokers */
+    bool good = batch_next(&r, &m->properties, &m->body) && rd_left(&r) == 0;
+    return good && is_within_limits(m->topic, m->properties, m->body) ? 0 : ERR_MALFORMED;
 }

@@ -22,12 +22,12 @@
  *
  * Pure functions; any thread.
  */
-#ifndef BROKER_STATE_MESSAGE_H
-#define BROKER_STATE_MESSAGE_H
+#ifndef COMMON_MESSAGE_H
+#define COMMON_MESSAGE_H
 
 #include <netinet/in.h>
 
-#include "common/base/bytes.h"
+#include "common/base/buf.h"
 #include "common/base/err.h"
 
 #define MESSAGE_MAGIC_V1        0xDAA320A7u
@@ -38,6 +38,7 @@
 #define MESSAGE_QUEUE_OFFSET_AT 20u
 #define MESSAGE_POSITION_AT     28u
 #define MESSAGE_ID_CHARS        32u /* offsetMsgId of an IPv4 store host */
+#define OFFSET_ID_MAX           56u /* of an IPv6 one */
 
 /* Bits of sysFlag that are LedgerMQ's own; RocketMQ's clients and brokers pass over them (repeats.c). */
 #define MESSAGE_ONCE  0x10000 /* it may be sent twice, and is to be stored once */
@@ -80,6 +81,10 @@ struct message_labels {
     struct str tag, keys, id; /* TAGS, KEYS, UNIQ_KEY */
 };
 struct message_labels message_labels(struct str properties);
+/* Append one property; empty keys and values, and those with separators in them, give ERR_INVALID. */
+int props_put(struct wr *w, struct str key, struct str value) MUSTCHECK;
+/* Step through; false at the end. */
+bool props_next(struct str *left, struct str *key, struct str *value);
 /* Take the next key out of KEYS, where blanks separate them. False: there is no more. */
 bool message_next_key(struct str *keys, struct str *key);
 /* What Java's String.hashCode gives for this UTF-8 text; consumers filter by it. */
@@ -87,8 +92,39 @@ int32_t message_tag_hash(struct str tag);
 /* offsetMsgId: IP, port and position in upper-case hexadecimal. out has MESSAGE_ID_CHARS + 1 bytes. */
 void message_id_format(const struct sockaddr_in *store, uint64_t position, char *out);
 int message_id_parse(struct str id, struct sockaddr_in *store, uint64_t *position) MUSTCHECK;
+/* The same for an `ip` of 4 or 16 bytes. out has OFFSET_ID_MAX + 1 bytes. */
+void offset_id_format(const uint8_t *ip, uint32_t ip_len, uint32_t port, uint64_t offset, char *out);
+/* The bytes that the digits of an id stand for, id.len / 2 of them. False: it has another character. */
+bool message_id_bytes(struct str id, uint8_t *bytes);
+/* Writes the lowest `digits` hexadecimal digits of v, in upper case and without a NUL. */
+static inline void hex_put(char *out, uint64_t v, uint32_t digits)
+{
+    for (uint32_t i = digits; i-- > 0; v >>= 4)
+        out[i] = "0123456789ABCDEF"[v & 15];
+}
 
+/* Append one message to the body of a batch. */
+#define BATCH_PART_BYTES 22u /* besides its properties and body */
+void batch_write(struct wr *w, int32_t flag, struct str properties, struct str message_body);
+void batch_put(struct bld *body, int32_t flag, struct str properties, struct str message_body);
+/* Take one off again, without looking at its size field; false at the end. */
+bool batch_next(struct rd *left, struct str *properties, struct str *message_body);
 /* Take the next message out of the body of a batch (request 320): its flag, body and properties. ERR_MALFORMED. */
 int message_batch_next(struct rd *left, struct message *m) MUSTCHECK;
+
+/* A message as brokers store and deliver it (docs/internals/formats/state.md names the fields). Views into the
+ * bytes. */
+struct stored {
+    struct str topic, properties, body; /* body as stored, maybe compressed */
+    int32_t queue_id, flag, sys_flag, reconsume_times;
+    int64_t queue_offset, physical_offset;
+    int64_t born_ms, store_ms, prepared_offset;
+    const uint8_t *born_ip, *store_ip; /* 4 or 16 bytes */
+    uint32_t born_ip_len, store_ip_len, born_port, store_port;
+    uint32_t body_crc, size;
+    bool damaged; /* the body does not fit its CRC; all else is good */
+};
+/* The next message in `left`, which moves on. ERR_MALFORMED: there is none. */
+int stored_next(struct rd *left, struct stored *m, struct err *err) MUSTCHECK;
 
 #endif
