@@ -3,9 +3,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "client/internal.h"
+#include "client/base/handover.h"
 #include "client/producer/sending.h"
+#include "client/route/directory.h"
+#include "client/route/groups.h"
 #include "client/route/route_cache.h"
+#include "client/route/sources.h"
+#include "client/rpc/contacts.h"
 #include "client/telemetry/tally.h"
 #include "client/telemetry/trace.h"
 #include "common/base/clock.h"

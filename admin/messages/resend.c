@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "admin/messages/jsonl.h"
-#include "client/internal.h"
+#include "client/message/message.h"
 
 /* ---- one message ---- */
 

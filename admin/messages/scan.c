@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#include "client/internal.h"
+#include "client/message/message.h"
 #include "client/route/search.h"
 #include "common/base/mem.h"
 #include "common/protocol/queue_key.h"

@@ -7,7 +7,7 @@
 #include "admin/messages/find.h"
 #include "admin/messages/jsonl.h"
 #include "admin/messages/resend.h"
-#include "client/internal.h"
+#include "client/message/message.h"
 #include "common/base/clock.h"
 
 #define PRODUCER_GROUP "mqconsole_producer"

@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 #include "admin/messages/jsonl.h"
-#include "client/internal.h"
+#include "client/message/message.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 

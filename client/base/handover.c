@@ -1,5 +1,5 @@
 /* handover.c - work for the client's thread, and other threads that wait until it is done. */
-#include "client/internal.h"
+#include "client/base/handover.h"
 
 bool client_on_loop(const struct lmq_client *c)
 {

@@ -3,7 +3,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "client/internal.h"
+#include "client/base/options.h"
+#include "client/base/report.h"
 #include "common/protocol/codes.h"
 
 enum setting_kind { SETTING_TEXT, SETTING_WORD, SETTING_NUMBER };

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "client/base/denial.h"
-#include "client/internal.h"
+#include "client/base/handover.h"
 #include "common/base/log.h"
 #include "common/protocol/codes.h"
 

@@ -8,8 +8,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/base/handover.h"
 #include "client/consumer/consuming.h"
 #include "client/consumer/once.h"
+#include "client/consumer/puller.h"
+#include "client/route/groups.h"
+#include "client/state/soon.h"
 #include "client/telemetry/tally.h"
 #include "client/telemetry/trace.h"
 #include "common/base/clock.h"
@@ -313,7 +317,8 @@ static void on_delivery(void *consumer, const struct item *i, uint64_t out_ms)
 {
     trace_delivered(consumer, i, out_ms);
     enum tally_count end = i->outcome == LMQ_CONSUMED ? TALLY_FINISHED : TALLY_GIVEN_BACK;
-    tally_received(consumer, i, i->state == ITEM_FINISHED ? end : TALLY_DELIVERED);
+    if (i->tray->queue) /* A message that an operator has consumed directly moves no offset at a broker. */
+        tally_received(consumer, i, i->state == ITEM_FINISHED ? end : TALLY_DELIVERED);
 }
 
 /* `call` NULL: the program polls. */

@@ -6,9 +6,11 @@
  */
 #include <stdio.h>
 
+#include "client/base/handover.h"
 #include "client/base/sized.h"
 #include "client/consumer/consuming.h"
 #include "client/consumer/once.h"
+#include "client/state/group.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"

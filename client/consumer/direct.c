@@ -5,6 +5,8 @@
  * and a program that polls gets it too. The outcome goes to the operator only: no offset moves, and nothing is retried.
  */
 #include "client/consumer/consuming.h"
+#include "client/message/message.h"
+#include "client/state/soon.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 

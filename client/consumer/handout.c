@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "client/consumer/keys.h"
-#include "client/internal.h"
+#include "client/message/message.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/base/thread.h"

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/consumer/consuming.h"
+#include "client/message/message.h"
 #include "common/base/mem.h"
 #include "common/base/thread.h"
 

@@ -3,6 +3,7 @@
  * what are you doing (307), consume this (309). [loop]
  */
 #include "client/consumer/consuming.h"
+#include "client/state/group.h"
 #include "common/json/json.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/queue_key.h"

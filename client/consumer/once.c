@@ -4,8 +4,11 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "client/base/handover.h"
 #include "client/base/sized.h"
 #include "client/consumer/once_table.h"
+#include "client/message/message.h"
+#include "client/state/soon.h"
 #include "client/telemetry/tally.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"

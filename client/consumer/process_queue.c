@@ -16,6 +16,8 @@
 
 #include "client/consumer/consuming.h"
 #include "client/consumer/once.h"
+#include "client/message/message.h"
+#include "client/state/soon.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 

@@ -2,7 +2,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/internal.h"
+#include "client/base/handover.h"
+#include "client/consumer/puller.h"
+#include "client/message/message.h"
+#include "client/route/directory.h"
+#include "client/route/request.h"
 #include "client/route/search.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"

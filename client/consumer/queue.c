@@ -5,6 +5,9 @@
 #include <stdlib.h>
 
 #include "client/consumer/consuming.h"
+#include "client/message/message.h"
+#include "client/route/groups.h"
+#include "client/state/soon.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/queue_key.h"
 

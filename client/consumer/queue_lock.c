@@ -6,6 +6,7 @@
  * anew then: at what the group has committed, but not before what was consumed here. [loop]
  */
 #include "client/consumer/consuming.h"
+#include "client/state/group.h"
 #include "common/json/json.h"
 #include "common/protocol/codes.h"
 

@@ -6,6 +6,7 @@
  * [loop]
  */
 #include "client/consumer/consuming.h"
+#include "client/state/group.h"
 #include "common/protocol/codes.h"
 
 #define QUERY_TIMEOUT_MS 3000u

@@ -21,6 +21,8 @@
 
 #include "client/base/denial.h"
 #include "client/consumer/consuming.h"
+#include "client/route/directory.h"
+#include "client/route/groups.h"
 #include "common/json/json.h"
 #include "common/protocol/codes.h"
 

@@ -14,6 +14,9 @@
 
 #include "client/consumer/consuming.h"
 #include "client/consumer/once.h"
+#include "client/message/message.h"
+#include "client/route/directory.h"
+#include "client/state/soon.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 

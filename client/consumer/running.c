@@ -7,6 +7,8 @@
 #include <stdio.h>
 
 #include "client/consumer/consuming.h"
+#include "client/message/message.h"
+#include "client/route/groups.h"
 #include "common/base/clock.h"
 #include "common/json/json_put.h"
 

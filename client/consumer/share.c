@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "client/consumer/consuming.h"
+#include "client/route/groups.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"

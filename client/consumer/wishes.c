@@ -6,6 +6,7 @@
 
 #include <pthread.h>
 
+#include "client/base/handover.h"
 #include "common/base/ensure.h"
 #include "common/base/thread.h"
 

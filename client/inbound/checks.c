@@ -8,7 +8,9 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "client/internal.h"
+#include "client/base/handover.h"
+#include "client/inbound/checks.h"
+#include "client/message/message.h"
 #include "client/telemetry/trace.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"

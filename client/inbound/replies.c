@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "client/message/message.h"
 #include "common/base/log.h"
 #include "common/protocol/codes.h"
 

@@ -10,7 +10,8 @@
 #ifndef CLIENT_REPLIES_H
 #define CLIENT_REPLIES_H
 
-#include "client/internal.h"
+#include "client/state/group.h"
+#include "client/state/producer.h"
 #include "common/base/table.h"
 
 #define CORRELATION_ID_CHARS 32u

@@ -8,7 +8,8 @@
 #include <zlib.h>
 #include <zstd.h>
 
-#include "client/internal.h"
+#include "client/message/compress.h"
+#include "client/message/wire.h"
 #include "common/base/mem.h"
 
 #define COMPRESS_LEVEL 5 /* of zlib and Zstandard, as RocketMQ's producers have it */

@@ -8,7 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/internal.h"
+#include "client/message/limits.h"
+#include "client/message/message.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/durability.h"

@@ -15,7 +15,8 @@
  */
 #include <stdlib.h>
 
-#include "client/internal.h"
+#include "client/message/compress.h"
+#include "client/message/message.h"
 #include "common/protocol/codes.h"
 
 #define INFLATED_MAX (16u * BODY_MAX)

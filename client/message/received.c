@@ -11,7 +11,7 @@
  */
 #include <stdlib.h>
 
-#include "client/internal.h"
+#include "client/message/message.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 

@@ -5,7 +5,7 @@
 #ifndef CLIENT_FOREIGN_H
 #define CLIENT_FOREIGN_H
 
-#include "client/internal.h"
+#include "client/state/producer.h"
 
 /* Everything is copied. A single message without a UNIQ_KEY gets one. The topic has at most 255 bytes and no NUL.
  * `broker`: the group that has f->queue_id. NULL: the library chooses, and the same f->queue_id always gives the same

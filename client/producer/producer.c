@@ -9,10 +9,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/base/handover.h"
 #include "client/base/sized.h"
+#include "client/inbound/checks.h"
 #include "client/inbound/replies.h"
+#include "client/message/compress.h"
+#include "client/message/message.h"
 #include "client/producer/batching.h"
 #include "client/producer/sending.h"
+#include "client/route/groups.h"
+#include "client/state/soon.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"

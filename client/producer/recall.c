@@ -3,7 +3,7 @@
  *
  * The handle is RocketMQ's: base64 of "v1 TOPIC BROKER DUE ID", and what the broker adds.
  */
-#include "client/internal.h"
+#include "client/route/route.h"
 #include "client/telemetry/trace.h"
 #include "common/protocol/codes.h"
 #include "common/text/base64.h"

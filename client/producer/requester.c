@@ -12,7 +12,9 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "client/base/handover.h"
 #include "client/inbound/replies.h"
+#include "client/message/message.h"
 #include "client/producer/sending.h"
 #include "common/base/mem.h"
 #include "common/base/rng.h"

@@ -20,6 +20,8 @@
 
 #include "client/base/denial.h"
 #include "client/producer/batching.h"
+#include "client/route/directory.h"
+#include "client/route/groups.h"
 #include "client/telemetry/tally.h"
 #include "client/telemetry/trace.h"
 #include "common/base/cut.h"

@@ -7,7 +7,9 @@
  * RocketMQ's clients send the decision one-way, and a lost one costs the time until the broker asks (checks.c). Its
  * brokers answer who wants to know, as ours do, so here the program learns whether its decision has arrived.
  */
-#include "client/internal.h"
+#include "client/inbound/checks.h"
+#include "client/message/message.h"
+#include "client/route/request.h"
 #include "client/telemetry/trace.h"
 #include "common/protocol/codes.h"
 

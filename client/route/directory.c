@@ -16,9 +16,13 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "client/consumer/consuming.h"
+#include "client/route/directory.h"
+#include "client/route/groups.h"
 #include "client/route/inquiry.h"
 #include "client/route/route_cache.h"
+#include "client/route/sources.h"
+#include "client/state/consumer.h"
+#include "client/state/soon.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"

@@ -11,8 +11,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/consumer/consuming.h"
+#include "client/inbound/checks.h"
 #include "client/inbound/replies.h"
+#include "client/route/groups.h"
+#include "client/rpc/scout.h"
+#include "client/state/consumer.h"
+#include "client/state/soon.h"
 #include "common/json/json.h"
 #include "common/protocol/codes.h"
 

@@ -5,7 +5,9 @@
 #include <sys/param.h>
 
 #include "client/base/denial.h"
+#include "client/route/groups.h"
 #include "client/route/roll_call.h"
+#include "client/route/sources.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 

@@ -15,7 +15,8 @@
 #ifndef CLIENT_INQUIRY_H
 #define CLIENT_INQUIRY_H
 
-#include "client/internal.h"
+#include "client/base/context.h"
+#include "client/route/route.h"
 
 struct findings {
     struct route *route; /* or NULL; belongs to whoever is told */

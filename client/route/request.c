@@ -9,7 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/internal.h"
+#include "client/base/handover.h"
+#include "client/message/message.h"
+#include "client/route/groups.h"
+#include "client/route/request.h"
+#include "client/route/sources.h"
+#include "client/rpc/contacts.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 

@@ -2,6 +2,7 @@
 #include "client/route/roll_call.h"
 
 #include "client/route/route_cache.h"
+#include "client/route/sources.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 

@@ -12,7 +12,8 @@
 #ifndef CLIENT_ROLL_CALL_H
 #define CLIENT_ROLL_CALL_H
 
-#include "client/internal.h"
+#include "client/base/context.h"
+#include "client/route/route.h"
 
 struct roll_call;
 /* `told`: the whole cluster's route, or NULL for "no such topic". It and `topic` are lent until roll_call_free.

@@ -5,9 +5,9 @@
 #ifndef CLIENT_ROUTE_H
 #define CLIENT_ROUTE_H
 
+#include "client/message/limits.h"
 #include "common/json/json.h"
 
-#define ROUTE_NAME_MAX     128u /* broker and cluster names with NUL; longer ones are not taken */
 #define ROUTE_BROKERS_MAX  256u
 #define ROUTE_REPLICAS_MAX 16u
 #define ROUTE_QUEUES_MAX   65536u /* of one broker */

@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-#include "client/internal.h"
+#include "client/rpc/contacts.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/rpc/namesrv_alarm.h"

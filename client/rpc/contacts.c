@@ -1,7 +1,9 @@
 /* contacts.c - the connections over which lmq_client_request asks single addresses, kept for the next request. */
 #include <stdio.h>
 
-#include "client/internal.h"
+#include "client/rpc/contacts.h"
+#include "client/rpc/line.h"
+#include "common/rpc/caller.h"
 
 struct contact *contact_for(struct lmq_client *c, const char *address)
 {

@@ -31,13 +31,13 @@
 #ifndef CLIENT_LINE_H
 #define CLIENT_LINE_H
 
+#include "client/message/limits.h"
 #include "client/rpc/call.h"
 #include "common/rpc/dispatch.h"
 
 #define LINE_REPLICAS_MAX 16u
 #define LINE_CALLS_MAX    65536u /* in flight and waiting together */
 #define LINE_PAUSE_MS     20u    /* between rounds when every replica has just failed */
-#define ADDRESS_MAX       280u   /* "host:port" with NUL */
 
 struct line_ops {
     /* A replica failed, so our routes may be old. Called often. NULL: not told. */

@@ -11,6 +11,8 @@
 #include <sys/param.h>
 
 #include "client/base/denial.h"
+#include "client/route/directory.h"
+#include "client/route/groups.h"
 #include "client/spool/spooling.h"
 #include "common/base/clock.h"
 #include "common/protocol/codes.h"

@@ -12,6 +12,7 @@
  */
 #include <stdio.h>
 
+#include "client/route/directory.h"
 #include "client/spool/spooling.h"
 #include "common/base/mem.h"
 

@@ -16,6 +16,8 @@
 #include <sys/param.h>
 
 #include "client/base/denial.h"
+#include "client/route/directory.h"
+#include "client/route/groups.h"
 #include "client/spool/spooling.h"
 #include "client/telemetry/tally.h"
 #include "common/base/clock.h"

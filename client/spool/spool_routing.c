@@ -7,6 +7,7 @@
  */
 #include <stdio.h>
 
+#include "client/route/directory.h"
 #include "client/spool/spooling.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"

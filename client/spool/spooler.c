@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "client/base/handover.h"
 #include "client/base/sized.h"
 #include "client/spool/spooling.h"
 #include "common/base/clock.h"

@@ -7,8 +7,8 @@
 #ifndef CLIENT_SPOOLER_H
 #define CLIENT_SPOOLER_H
 
-#include "client/state/outgoing.h"
 #include "client/spool/store/disk.h"
+#include "client/state/outgoing.h"
 
 /* [loop] */
 struct spooler_ops {

@@ -1,7 +1,8 @@
 /* tally.c - finds the row in which a send or a delivery counts. See tally.h. */
 #include "client/telemetry/tally.h"
 
-#include "client/consumer/consuming.h"
+#include "client/message/message.h"
+#include "client/state/consumer.h"
 #include "client/telemetry/tally_table.h"
 #include "common/protocol/codes.h"
 
@@ -59,10 +60,10 @@ static struct str tags_of(const struct lmq_consumer *c, const char *topic)
     return STR("");
 }
 
-/* Left out is what moves no offset at a broker: broadcasts, and a message that an operator has consumed directly. */
+/* Broadcasts are left out, because they move no offset at a broker. */
 void tally_received(const struct lmq_consumer *c, const struct item *i, enum tally_count what)
 {
-    if (!c->client->tallies || c->model == LMQ_BROADCASTING || !i->tray->queue)
+    if (!c->client->tallies || c->model == LMQ_BROADCASTING)
         return;
     const struct lmq_message *m = i->message; /* of a retry: with its first topic and born time */
     struct tally_subject about = {.topic = str_of(m->topic),

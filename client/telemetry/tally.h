@@ -10,8 +10,8 @@
 #ifndef CLIENT_TALLY_H
 #define CLIENT_TALLY_H
 
-#include "client/internal.h"
 #include "client/message/item.h"
+#include "client/state/consumer.h"
 #include "client/telemetry/tally_record.h"
 
 /* ---- tally.c: any thread; they do nothing without enableReconciliation ---- */

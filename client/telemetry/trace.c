@@ -4,7 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "client/consumer/consuming.h"
+#include "client/message/message.h"
+#include "client/state/consumer.h"
 #include "client/telemetry/trace_queue.h"
 #include "common/base/clock.h"
 #include "common/base/crc.h"

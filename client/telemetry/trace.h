@@ -9,8 +9,9 @@
 #ifndef CLIENT_TRACE_H
 #define CLIENT_TRACE_H
 
-#include "client/internal.h"
 #include "client/message/item.h"
+#include "client/state/consumer.h"
+#include "client/state/producer.h"
 
 /* ---- trace.c: any thread; they never wait, and do nothing without enableMsgTrace ---- */
 

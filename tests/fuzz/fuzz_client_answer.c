@@ -7,7 +7,8 @@
  */
 #include <stdlib.h>
 
-#include "client/internal.h"
+#include "client/message/message.h"
+#include "client/route/route.h"
 #include "common/protocol/codes.h"
 #include "tests/unit/client/stored.h"
 

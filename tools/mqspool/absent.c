@@ -1,6 +1,7 @@
 /* absent.c - see absent.h. */
 #include "tools/mqspool/absent.h"
 
+#include "client/route/groups.h"
 #include "client/route/route_cache.h"
 #include "client/spool/spooling.h"
 #include "common/base/mem.h"

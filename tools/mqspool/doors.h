@@ -8,6 +8,7 @@
 #ifndef TOOLS_MQSPOOL_DOORS_H
 #define TOOLS_MQSPOOL_DOORS_H
 
+#include "client/route/route.h"
 #include "tools/mqspool/mqspool.h"
 
 /* The conn_user of all connections to one port. */

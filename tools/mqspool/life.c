@@ -6,6 +6,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "client/base/handover.h"
 #include "common/base/mem.h"
 #include "common/files/folders.h"
 #include "common/http/http.h"

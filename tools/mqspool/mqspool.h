@@ -8,7 +8,8 @@
 #ifndef TOOLS_MQSPOOL_MQSPOOL_H
 #define TOOLS_MQSPOOL_MQSPOOL_H
 
-#include "client/internal.h"
+#include "client/state/producer.h"
+#include "common/rpc/dispatch.h"
 #include "common/runtime/worker.h"
 #include "tools/mqspool/settings.h"
 

@@ -1,6 +1,10 @@
 /* passage.c - see passage.h. */
 #include "tools/mqspool/passage.h"
 
+#include "client/route/groups.h"
+#include "client/route/sources.h"
+#include "client/rpc/scout.h"
+#include "client/state/soon.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 

@@ -6,6 +6,7 @@
  */
 #include "tools/mqspool/routes.h"
 
+#include "client/route/directory.h"
 #include "client/spool/spooling.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"

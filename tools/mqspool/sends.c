@@ -8,6 +8,7 @@
 #include "tools/mqspool/sends.h"
 
 #include "client/producer/foreign.h"
+#include "client/route/route.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/send_header.h"

@@ -4,7 +4,7 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "client/internal.h"
+#include "client/base/handover.h"
 #include "common/base/log.h"
 
 static lmq_client *client;

@@ -1,7 +1,7 @@
 /* test_report.c - every error text ends with the name of its page in docs/reference/errors. */
 #include <check.h>
 
-#include "client/internal.h"
+#include "client/base/report.h"
 #include "common/protocol/codes.h"
 
 START_TEST(test_a_text_names_status_and_answer)

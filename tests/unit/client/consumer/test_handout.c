@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "client/consumer/handout.h"
-#include "client/internal.h"
+#include "client/message/message.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "tests/unit/client/stored.h"

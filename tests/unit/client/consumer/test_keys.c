@@ -2,7 +2,7 @@
 #include <check.h>
 
 #include "client/consumer/handout.h"
-#include "client/internal.h"
+#include "client/message/message.h"
 #include "common/base/rng.h"
 #include "tests/unit/client/stored.h"
 

@@ -1,4 +1,5 @@
 /* test_obey.c - an operator resets the offset of a consumer that has message 0 in its hands; queues chosen by hand. */
+#include "client/base/handover.h"
 #include "client/consumer/consuming.h"
 #include "common/base/clock.h"
 #include "tests/unit/client/two_brokers.h"

@@ -3,7 +3,8 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "client/internal.h"
+#include "client/message/compress.h"
+#include "client/message/message.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "tests/unit/client/stored.h"

@@ -2,7 +2,7 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "client/internal.h"
+#include "client/message/message.h"
 #include "common/protocol/codes.h"
 #include "tests/unit/client/stored.h"
 

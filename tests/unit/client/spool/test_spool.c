@@ -1,4 +1,5 @@
 /* test_spool.c - which sends go into the local spool, and how they come out. */
+#include "client/base/handover.h"
 #include "client/spool/spooling.h"
 #include "tests/unit/client/spool_fixture.h"
 

@@ -1,6 +1,8 @@
 /* test_spool_troubles.c - the local spool in troubles that pass, and after which all must be as before. */
 #include <sys/resource.h>
 
+#include "client/base/handover.h"
+#include "client/route/directory.h"
 #include "client/route/route_cache.h"
 #include "tests/unit/client/spool_fixture.h"
 

@@ -2,7 +2,8 @@
  * soon.c - asking for something to be done soon: each function sets a timer, and the file that owns the timer does
  * the work. So files that notice something need not know who acts on it. [loop]
  */
-#include "client/consumer/consuming.h"
+#include "client/state/soon.h"
+#include "client/state/consumer.h"
 
 #define REBALANCE_MS     5u
 #define TICK_MS          20u

@@ -5,7 +5,8 @@
 #ifndef CLIENT_OUTGOING_H
 #define CLIENT_OUTGOING_H
 
-#include "client/internal.h"
+#include "client/state/group.h"
+#include "client/state/producer.h"
 
 struct sending {
     struct call call; /* first */
