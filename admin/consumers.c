@@ -1,12 +1,12 @@
 /* consumers.c - see consumers.h. */
 #include "admin/consumers.h"
+#include "admin/operations.h"
 
 int consumers_lags(struct site site, const struct route_broker *b, const char *group, const char *topic,
                    struct lags *l, struct err *err)
 {
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_CONSUME_STATS, 0, false);
-    remoting_put_str(&q, "consumerGroup", str_of(group));
+    request_about_group(&q, GET_CONSUME_STATS, str_of(group));
     if (topic)
         remoting_put_str(&q, "topic", str_of(topic));
     struct json_doc *doc;
@@ -21,8 +21,7 @@ int consumers_members(struct site site, const struct route_broker *b, const char
                       struct json_doc **out, struct err *err)
 {
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_CONSUMER_CONNECTION_LIST, 0, false);
-    remoting_put_str(&q, "consumerGroup", str_of(group));
+    request_about_group(&q, GET_CONSUMER_CONNECTION_LIST, str_of(group));
     return site_group_json(site, b, &q, out, err);
 }
 
@@ -30,8 +29,7 @@ int consumers_running(struct site site, const struct route_broker *b, const char
                       bool stacks, struct json_doc **out, struct err *err)
 {
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_CONSUMER_RUNNING_INFO, 0, false);
-    remoting_put_str(&q, "consumerGroup", str_of(group));
+    request_about_group(&q, GET_CONSUMER_RUNNING_INFO, str_of(group));
     remoting_put_str(&q, "clientId", client);
     remoting_put_bool(&q, "jstackEnable", stacks);
     asker_wait_for(site.asker, CONSUMER_ANSWER_MS);

@@ -64,3 +64,47 @@ int replicas_connect(struct loop *loop, const struct settings *settings, const s
     tls_unref(opts.client_tls);
     return rc;
 }
+
+static void replace_peer(struct observer *o, dl_peer_t from, dl_peer_t to)
+{
+    uint32_t i = 0;
+    while (i < DL_PEERS_MAX && o->up[i] != from)
+        i++;
+    if (i < DL_PEERS_MAX)
+        o->up[i] = to;
+}
+
+static void on_up(void *arg, dl_peer_t peer)
+{
+    replace_peer(arg, DL_NOBODY, peer);
+}
+
+static void on_down(void *arg, dl_peer_t peer, bool reset)
+{
+    (void)reset;
+    replace_peer(arg, peer, DL_NOBODY);
+}
+
+static void ignore_message(void *arg, const struct dl_msg *msg, struct buf *records, uint32_t offset,
+                           uint32_t len)
+{
+    (void)arg, (void)msg, (void)records, (void)offset, (void)len;
+}
+
+static void on_relay(void *arg, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)
+{
+    const struct observer *o = arg;
+    (void)from, (void)relay;
+    o->transport.relay_reply(o->transport.impl, ticket, ERR_NOT_LEADER, NULL, NULL);
+}
+
+int replicas_observe(struct observer *o, struct loop *loop, const struct settings *settings,
+                     const struct dl_store_opts *store, struct dl_transport_hooks hooks, struct err *err)
+{
+    hooks.on_message = hooks.on_message ? hooks.on_message : ignore_message;
+    hooks.on_up = on_up;
+    hooks.on_down = on_down;
+    hooks.on_relay = on_relay;
+    hooks.arg = o;
+    return replicas_connect(loop, settings, store, &hooks, &o->peers, &o->transport, err);
+}

@@ -14,8 +14,7 @@
 
 struct rescue {
     const struct rescue_opts *opts;
-    struct dl_transport transport;
-    dl_peer_t up[DL_PEERS_MAX]; /* the others that can be reached; DL_NOBODY: a free place */
+    struct observer net;
     uint32_t turn;
     struct timer next;
     uint64_t until_ms;
@@ -59,7 +58,8 @@ static void end(struct rescue *r)
 static void ask(struct rescue *r, enum dl_fetch_what what, dl_relay_fn on_answer)
 {
     struct dl_fetch fetch = {.what = what, .entry = r->opts->bad_record.index};
-    if (r->transport.fetch(r->transport.impl, r->up[r->turn], &fetch, AID_ANSWER_MS, on_answer, r) != 0)
+    if (r->net.transport.fetch(r->net.transport.impl, r->net.up[r->turn], &fetch, AID_ANSWER_MS, on_answer,
+                               r) != 0)
         timer_start(&r->next, ASK_MS);
 }
 
@@ -109,7 +109,7 @@ static void on_next(void *arg)
     uint32_t left = DL_PEERS_MAX;
     do
         r->turn = (r->turn + 1) % DL_PEERS_MAX;
-    while (r->up[r->turn] == DL_NOBODY && --left > 0);
+    while (r->net.up[r->turn] == DL_NOBODY && --left > 0);
     if (loop_now_ms(r->opts->loop) >= r->until_ms)
         end(r);
     else if (left == 0)
@@ -118,41 +118,6 @@ static void on_next(void *arg)
         ask(r, DL_FETCH_RECORDS, on_records);
     else
         ask(r, DL_FETCH_MAY_DROP_LOG, on_permission);
-}
-
-/* ---- the other replicas ---- */
-
-static void replace_peer(struct rescue *r, dl_peer_t old, dl_peer_t new)
-{
-    uint32_t i = 0;
-    while (i < DL_PEERS_MAX && r->up[i] != old)
-        i++;
-    if (i < DL_PEERS_MAX)
-        r->up[i] = new;
-}
-
-static void on_up(void *arg, dl_peer_t peer)
-{
-    replace_peer(arg, DL_NOBODY, peer);
-}
-
-static void on_down(void *arg, dl_peer_t peer, bool reset)
-{
-    (void)reset;
-    replace_peer(arg, peer, DL_NOBODY);
-}
-
-static void on_message(void *arg, const struct dl_msg *msg, struct buf *records, uint32_t offset,
-                       uint32_t len)
-{
-    (void)arg, (void)msg, (void)records, (void)offset, (void)len; /* no vote, no acknowledgement */
-}
-
-static void on_relay(void *arg, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)
-{
-    const struct rescue *r = arg;
-    (void)from, (void)relay;
-    r->transport.relay_reply(r->transport.impl, ticket, ERR_NOT_LEADER, NULL, NULL);
 }
 
 /* ---- HTTP ---- */
@@ -198,13 +163,10 @@ int rescue_run(const struct rescue_opts *opts, struct err *err)
     }
     struct loop *loop = opts->loop;
     struct rescue r = {.opts = opts, .err = err, .until_ms = loop_now_ms(loop) + WAIT_MS};
-    struct dl_transport_hooks hooks = {
-        .on_message = on_message, .on_up = on_up, .on_down = on_down, .on_relay = on_relay, .arg = &r};
-    struct dl_peers *peers = NULL;
     struct http *http = NULL;
     timer_init(&r.next, loop, on_next, &r);
     timer_start(&r.next, ASK_MS);
-    r.rc = replicas_connect(loop, opts->settings, opts->store, &hooks, &peers, &r.transport, err);
+    r.rc = replicas_observe(&r.net, loop, opts->settings, opts->store, (struct dl_transport_hooks){0}, err);
     r.rc = r.rc != 0 ? r.rc : open_http(&r, &http);
     if (r.rc == 0)
         loop_run(loop);
@@ -214,7 +176,7 @@ int rescue_run(const struct rescue_opts *opts, struct err *err)
     r.ended = true;
     timer_release(&r.next);
     http_close(http);
-    dl_peers_close(peers);
+    dl_peers_close(r.net.peers);
     loop_turn(loop, 0); /* let go of the connections */
     return r.rc;
 }

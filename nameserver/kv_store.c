@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/files/folders.h"
+#include "common/files/whole_file.h"
 #include "common/text/user_file.h"
 
 struct change {
@@ -77,62 +78,15 @@ static int take_lock(struct kv_store *s, struct err *err)
     return s->lock_fd >= 0 ? 0 : err->code;
 }
 
-static int write_all(int fd, const uint8_t *data, size_t len)
-{
-    while (len > 0) {
-        ssize_t n = write(fd, data, len);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return errno;
-        data += n;
-        len -= (size_t)n;
-    }
-    return 0;
-}
-
-/* Write a whole new file and sync it. 0 or an errno. */
-static int write_file(const char *name, const struct buf *text)
-{
-    int fd = open(name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
-    if (fd < 0)
-        return errno;
-    int rc = write_all(fd, text->data, text->len);
-    if (rc == 0 && fsync(fd) != 0)
-        rc = errno;
-    if (close(fd) != 0 && rc == 0)
-        rc = errno;
-    return rc;
-}
-
-static int sync_directory_of(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    char *dir = slash ? mem_copy(path, (size_t)(slash - path) + 1) : mem_copy(".", 1);
-    int rc = 0;
-    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0 || fsync(fd) != 0)
-        rc = errno;
-    if (fd >= 0)
-        close(fd);
-    free(dir);
-    return rc;
-}
-
-/* A power cut must leave the old file or the new one, whole. So: write the new one beside the old, sync it, rename
- * it over the old one, sync the directory. */
 static int replace_file(const char *path, const struct buf *text, struct err *err)
 {
-    char *temporary = with_suffix(path, ".tmp");
-    int rc = write_file(temporary, text);
-    if (rc == 0 && rename(temporary, path) != 0)
-        rc = errno;
-    free(temporary);
+    if (whole_file_swap(path, text, 0666, err) != 0)
+        return err_set(err, ERR_IO, "%s: %s", path, err->text);
     /* The old file has gone, and whether the new one would survive a power cut is unknown:
      * there is no true answer to give. */
-    if (rc == 0 && (rc = sync_directory_of(path)) != 0)
-        fatal("%s was replaced but its directory cannot be synced: %s", path, strerror(rc));
-    return rc == 0 ? 0 : err_set(err, rc == ENOSPC ? ERR_NO_SPACE : ERR_IO, "%s: %s", path, strerror(rc));
+    if (whole_file_sync_name(path, err) != 0)
+        fatal("%s was replaced but its directory cannot be synced: %s", path, err->text);
+    return 0;
 }
 
 static void run_write(struct job *job)

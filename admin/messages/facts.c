@@ -3,6 +3,7 @@
 
 #include "admin/messages/find.h"
 #include "admin/messages/jsonl.h"
+#include "admin/operations.h"
 #include "common/json/json_put.h"
 
 #define GROUPS_MAX      200u /* each is one more question */
@@ -12,8 +13,7 @@ static void put_group(struct site site, const struct route_broker *b, const stru
                       struct str group, struct jw *w)
 {
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, QUERY_CONSUMER_OFFSET, 0, false);
-    remoting_put_str(&q, "consumerGroup", group);
+    request_about_group(&q, QUERY_CONSUMER_OFFSET, group);
     remoting_put_str(&q, "topic", m->topic);
     remoting_put_i64(&q, "queueId", m->queue_id);
     remoting_put_bool(&q, "setZeroIfNotFound", false);
@@ -31,8 +31,7 @@ static int put_groups(struct site site, const struct route_broker *b, const stru
 {
     struct remoting_out q;
     struct json_doc *doc;
-    remoting_request(&q, REMOTING_JSON, QUERY_TOPIC_CONSUME_BY_WHO, 0, false);
-    remoting_put_str(&q, "topic", m->topic);
+    request_about_topic(&q, QUERY_TOPIC_CONSUME_BY_WHO, m->topic);
     int rc = site_group_json(site, b, &q, &doc, err);
     const struct json *group = site_first(doc, "groupList");
     jw_key(w, "groups");

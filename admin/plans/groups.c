@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "admin/operations.h"
 #include "admin/plans/member_index.h"
 #include "admin/plans/named.h"
 #include "admin/plans/offsets.h"
@@ -32,11 +33,11 @@ static int write_group(struct plan *p, struct step *s, uint32_t count, struct er
     if (count > 1)
         return ERR_UNSUPPORTED;
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON,
-                     s->after ? UPDATE_AND_CREATE_SUBSCRIPTIONGROUP : DELETE_SUBSCRIPTIONGROUP, 0, false);
-    remoting_put_str(&q, "groupName", str_of(s->group));
-    remoting_put_bool(&q, "cleanOffset", p->drops_offsets);
-    remoting_put_bool(&q, "removeOffset", p->drops_offsets); /* its name in 4.9 */
+    if (s->after)
+        remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, 0, false);
+    else /* removeOffset is the name of cleanOffset in 4.9 */
+        remoting_put_bool(request_delete_group(&q, s->group, p->drops_offsets), "removeOffset",
+                          p->drops_offsets);
     return plan_tell(p, s->broker, &q, str_of(s->after), NULL, err);
 }
 

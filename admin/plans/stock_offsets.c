@@ -1,12 +1,12 @@
 /* stock_offsets.c - see stock_offsets.h. */
 #include "admin/plans/stock_offsets.h"
 
+#include "admin/operations.h"
 #include "admin/plans/brokers.h"
 
 static struct remoting_out *about_queue(struct remoting_out *q, int32_t code, const struct step *s)
 {
-    remoting_request(q, REMOTING_JSON, code, 0, false);
-    remoting_put_str(q, "topic", str_of(s->topic));
+    request_about_topic(q, code, str_of(s->topic));
     remoting_put_i64(q, "queueId", s->queue_id);
     return q;
 }
@@ -78,8 +78,7 @@ int stock_offsets_plan(struct plan *p, const struct move *m, struct step *s, str
 int stock_offsets_check(struct plan *p, const struct step *s, bool *online, struct err *err)
 {
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_CONSUMER_CONNECTION_LIST, 0, false);
-    remoting_put_str(&q, "consumerGroup", str_of(s->group));
+    request_about_group(&q, GET_CONSUMER_CONNECTION_LIST, str_of(s->group));
     int rc = plan_ask(p, s->broker, &q, STR(""), NULL, err);
     *online = rc == 0;
     if (rc != 0)

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "admin/operations.h"
 #include "admin/plans/member_index.h"
 #include "admin/plans/named.h"
 #include "admin/resize.h"
@@ -15,19 +16,13 @@
 static const struct number {
     const char *key;
     int64_t def, min, max;
-} numbers[] = {{"perm", PERM_READ | PERM_WRITE, 0, 7},
-               {"readQueueNums", 8, 1, ROUTE_QUEUES_MAX},
+} numbers[] = {{"perm", TOPIC_PERM_DEFAULT, 0, TOPIC_PERM_ALL},
+               {"readQueueNums", TOPIC_QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX},
                {"topicSysFlag", 0, 0, INT32_MAX},
-               {"writeQueueNums", 8, 1, ROUTE_QUEUES_MAX},
+               {"writeQueueNums", TOPIC_QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX},
                {0}};
 
 /* ---- values ---- */
-
-static const struct json *first_attribute(const struct json *settings)
-{
-    const struct json *attributes = json_get(settings, "attributes");
-    return attributes ? attributes->first : NULL;
-}
 
 static void put_plain_settings(struct jw *w, const struct json *settings)
 {
@@ -90,13 +85,6 @@ int topics_change(struct step *s, const struct json *settings, struct err *err)
 
 /* ---- reading ---- */
 
-static struct remoting_out *about_topic(struct remoting_out *q, int32_t code, const struct step *s)
-{
-    remoting_request(q, REMOTING_JSON, code, 0, false);
-    remoting_put_str(q, "topic", str_of(s->topic));
-    return q;
-}
-
 /* RocketMQ 4 cannot be asked for one topic, and early versions of 5 call a missing one a system error. */
 static int read_from_list(struct plan *p, struct step *run, uint32_t count, struct err *err)
 {
@@ -118,7 +106,8 @@ static int read_topics(struct plan *p, struct step *run, uint32_t count, struct 
     for (struct step *s = run; s < run + count; s++) {
         struct remoting_out q;
         struct json_doc *doc;
-        int rc = plan_ask_json(p, s->broker, about_topic(&q, GET_TOPIC_CONFIG, s), STR(""), &doc, err);
+        int rc = plan_ask_json(p, s->broker, request_about_topic(&q, GET_TOPIC_CONFIG, str_of(s->topic)),
+                               STR(""), &doc, err);
         if (rc == ERR_UNSUPPORTED || rc == ERR_INVALID)
             return read_from_list(p, run, count, err);
         if (rc == 0)
@@ -134,7 +123,8 @@ static int count_messages(struct plan *p, struct step *s, struct err *err)
 {
     struct remoting_out q;
     struct json_doc *doc;
-    int rc = plan_ask_json(p, s->broker, about_topic(&q, GET_TOPIC_STATS_INFO, s), STR(""), &doc, err);
+    int rc = plan_ask_json(p, s->broker, request_about_topic(&q, GET_TOPIC_STATS_INFO, str_of(s->topic)),
+                           STR(""), &doc, err);
     const struct json *queues = rc == 0 ? json_get(json_root(doc), "offsetTable") : NULL;
     uint64_t sum = 0;
     for (const struct json *queue = queues ? queues->first : NULL; queue; queue = queue->next)
@@ -219,7 +209,7 @@ int topics_examine(struct plan *p, struct err *err)
 
 static struct str attribute_in(const struct json *settings, struct str key)
 {
-    const struct json *a = first_attribute(settings);
+    const struct json *a = json_first(settings, "attributes");
     while (a && !str_eq(a->key, key))
         a = a->next;
     return json_str(a);
@@ -228,11 +218,11 @@ static struct str attribute_in(const struct json *settings, struct str key)
 /* "+key=value,-key", of what differs only: RocketMQ has attributes that may be set but once. */
 static void list_attribute_changes(struct bld *list, const struct json *before, const struct json *after)
 {
-    for (const struct json *a = first_attribute(after); a; a = a->next)
+    for (const struct json *a = json_first(after, "attributes"); a; a = a->next)
         if (!str_eq(attribute_in(before, a->key), json_str(a)))
             bld_fmt(list, "%s+%.*s=%.*s", list->b ? "," : "", (int)a->key.len, a->key.p, (int)a->text.len,
                     a->text.p);
-    for (const struct json *a = first_attribute(before); a; a = a->next)
+    for (const struct json *a = json_first(before, "attributes"); a; a = a->next)
         if (!attribute_in(after, a->key).p)
             bld_fmt(list, "%s-%.*s", list->b ? "," : "", (int)a->key.len, a->key.p);
 }
@@ -241,11 +231,8 @@ static int put_topic(struct plan *p, const struct step *s, struct err *err)
 {
     struct json_doc *before = value_parse(s->before), *after = value_parse(s->after);
     struct remoting_out q;
-    remoting_put_str(about_topic(&q, UPDATE_AND_CREATE_TOPIC, s), "defaultTopic", STR("TBW102"));
-    remoting_put_str(&q, "topicFilterType", STR("SINGLE_TAG"));
-    remoting_put_bool(&q, "order", json_get_bool(json_root(after), "order", false));
-    for (const struct number *n = numbers; n->key; n++)
-        remoting_put_i64(&q, n->key, json_get_i64(json_root(after), n->key, n->def));
+    struct topic_config config = topic_config_of(json_root(after), TOPIC_QUEUES_DEFAULT);
+    request_put_topic(&q, s->topic, &config);
     struct resize_order queues = queues_in(p, s, s->after);
     /* Only if the numbers change: asking for the present ones would end a resize that is under way. */
     if (s->before && !same_queues(queues_in(p, s, s->before), queues))
@@ -269,7 +256,7 @@ static void write_new_config(struct jw *w, const struct step *s)
     put_plain_settings(w, json_root(after));
     jw_key(w, "attributes");
     jw_object(w);
-    for (const struct json *a = first_attribute(json_root(after)); a; a = a->next) {
+    for (const struct json *a = json_first(json_root(after), "attributes"); a; a = a->next) {
         char key[PLAN_NAME_MAX] = "+";
         str_copy(a->key, key + 1, sizeof key - 1);
         jw_key(w, key);
@@ -319,10 +306,11 @@ static bool may_be_elsewhere(struct plan *p, const struct step *s)
 static int delete_topic(struct plan *p, const struct step *s, struct err *err)
 {
     struct remoting_out q;
-    int rc = plan_tell(p, s->broker, about_topic(&q, DELETE_TOPIC_IN_BROKER, s), STR(""), NULL, err);
+    int rc = plan_tell(p, s->broker, request_about_topic(&q, DELETE_TOPIC_IN_BROKER, str_of(s->topic)),
+                       STR(""), NULL, err);
     if (rc != 0 || may_be_elsewhere(p, s))
         return rc;
-    about_topic(&q, DELETE_TOPIC_IN_NAMESRV, s);
+    request_about_topic(&q, DELETE_TOPIC_IN_NAMESRV, str_of(s->topic));
     for (uint32_t i = 0; i < p->context.site.namesrv->count; i++) {
         struct answer answer;
         if (ask_ok(p->context.site.asker, p->context.site.namesrv->at[i], &q, NULL, 0, &answer, err) != 0)

@@ -2,7 +2,6 @@
 #include "broker/recovery/stopped_store.h"
 
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,9 +14,6 @@
 #include "dledger/core/members.h"
 #include "dledger/store/segment.h"
 #include "dledger/store/unsynced.h"
-
-#define TREE_FDS_MAX     16
-#define STAT_BLOCK_BYTES 512u
 
 /* `hard` goes first, so that even a program that knows no note of ours never votes with a part of the log. */
 static const char *const erased_names[] = {META_PATH,  UNSYNCED_PATH,   SEGMENT_DIR,     DL_STORE_ASIDE,
@@ -195,16 +191,6 @@ uint32_t stopped_store_origin(const struct stopped_store *t)
 
 /* ---- Erasing ---- */
 
-static uint64_t counted_bytes; /* nftw passes no argument to its callback. */
-
-static int count_one(const char *path, const struct stat *st, int type, struct FTW *where)
-{
-    (void)path, (void)where;
-    if (type == FTW_F && st->st_nlink == 1)
-        counted_bytes += (uint64_t)st->st_blocks * STAT_BLOCK_BYTES;
-    return 0;
-}
-
 /* The erased names, and after them the staging directory. */
 static void doomed_path(const struct stopped_store *t, size_t i, char path[FILES_PATH_MAX])
 {
@@ -213,15 +199,15 @@ static void doomed_path(const struct stopped_store *t, size_t i, char path[FILES
 
 uint64_t stopped_store_erasable_bytes(const struct stopped_store *t)
 {
-    counted_bytes = 0;
+    uint64_t bytes = 0;
     owner_suspend();
     for (size_t i = 0; i <= ERASED_NAMES; i++) {
         char path[FILES_PATH_MAX];
         doomed_path(t, i, path);
-        (void)nftw(path, count_one, TREE_FDS_MAX, FTW_PHYS);
+        bytes += dir_freeable_bytes(path);
     }
     owner_resume();
-    return counted_bytes;
+    return bytes;
 }
 
 bool stopped_store_would_erase(const struct stopped_store *t, const char *path)

@@ -15,13 +15,11 @@
 #define HEARTBEATS_HELD 3u /* After the last answer, a leader has this long to make itself heard. */
 
 struct asking {
+    struct observer net; /* first, because it is the argument of the hooks */
     struct survey *survey;
     const struct stopped_store *target;
-    struct dl_peers *peers;
-    struct dl_transport transport;
-    dl_peer_t up[DL_PEERS_MAX]; /* DL_NOBODY: a free place */
-    bool awaits_consent;        /* A question to the leader is under way. */
-    uint64_t answered_ms;       /* when the last new replica answered */
+    bool awaits_consent;  /* A question to the leader is under way. */
+    uint64_t answered_ms; /* when the last new replica answered */
 };
 
 const struct survey_answer *survey_find(const struct survey *s, dl_peer_t peer)
@@ -38,27 +36,6 @@ bool survey_is_foreign(const struct stopped_store *t, uint32_t origin)
     return own != 0 && origin != 0 && origin != own;
 }
 
-static void replace_peer(struct asking *a, dl_peer_t from, dl_peer_t to)
-{
-    for (uint32_t i = 0; i < DL_PEERS_MAX; i++) {
-        if (a->up[i] == from) {
-            a->up[i] = to;
-            return;
-        }
-    }
-}
-
-static void on_up(void *arg, dl_peer_t peer)
-{
-    replace_peer(arg, DL_NOBODY, peer);
-}
-
-static void on_down(void *arg, dl_peer_t peer, bool reset)
-{
-    (void)reset;
-    replace_peer(arg, peer, DL_NOBODY);
-}
-
 static void on_message(void *arg, const struct dl_msg *msg, struct buf *records, uint32_t offset,
                        uint32_t len)
 {
@@ -67,20 +44,13 @@ static void on_message(void *arg, const struct dl_msg *msg, struct buf *records,
     (void)records, (void)offset, (void)len;
     if (msg->type == DL_MSG_PUSH_REQ) {
         s->leader = msg->from;
-        s->leader_origin = dl_peers_origin(a->peers, msg->from);
+        s->leader_origin = dl_peers_origin(a->net.peers, msg->from);
     }
     if (msg->type == DL_MSG_HAVE_RSP && !survey_find(s, msg->from) && s->count < DL_PEERS_MAX) {
         s->answers[s->count++] =
             (struct survey_answer){.peer = msg->from, .term = msg->term, .log = msg->have_rsp};
         a->answered_ms = clock_mono_ms();
     }
-}
-
-static void on_relay(void *arg, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)
-{
-    const struct asking *a = arg;
-    (void)from, (void)relay;
-    a->transport.relay_reply(a->transport.impl, ticket, ERR_NOT_LEADER, NULL, NULL);
 }
 
 static void on_removed(void *arg, dl_peer_t says)
@@ -100,11 +70,13 @@ static void on_consent(void *arg, int err, const uint8_t *data, uint32_t len)
 
 static void ask(struct asking *a, bool ask_to_drop_log)
 {
-    const struct dl_transport *t = &a->transport;
+    const struct dl_transport *t = &a->net.transport;
     for (uint32_t i = 0; i < DL_PEERS_MAX; i++) {
         /* A replica that waits to join answers only those that have entries. */
-        struct dl_msg msg = {
-            .type = DL_MSG_HAVE_REQ, .from = a->target->self, .to = a->up[i], .have_req.has_entries = true};
+        struct dl_msg msg = {.type = DL_MSG_HAVE_REQ,
+                             .from = a->target->self,
+                             .to = a->net.up[i],
+                             .have_req.has_entries = true};
         if (msg.to != DL_NOBODY && !survey_find(a->survey, msg.to))
             t->send(t->impl, &msg, NULL, 0);
     }
@@ -156,13 +128,8 @@ static int connect_replicas(struct asking *a, struct loop *loop, const struct dl
         identity.members = t->first;
     else
         identity.members.address[slot] = t->first.address[members_slot(&t->first, t->self)];
-    struct dl_transport_hooks hooks = {.on_message = on_message,
-                                       .on_up = on_up,
-                                       .on_down = on_down,
-                                       .on_relay = on_relay,
-                                       .on_removed = on_removed,
-                                       .arg = a};
-    return replicas_connect(loop, t->settings, &identity, &hooks, &a->peers, &a->transport, err);
+    struct dl_transport_hooks hooks = {.on_message = on_message, .on_removed = on_removed};
+    return replicas_observe(&a->net, loop, t->settings, &identity, hooks, err);
 }
 
 static void collect(struct asking *a, struct loop *loop, const struct dl_members *members, uint32_t wait_ms,
@@ -181,7 +148,7 @@ static void collect(struct asking *a, struct loop *loop, const struct dl_members
         loop_turn(loop, ASK_MS);
     }
     for (struct survey_answer *answer = s->answers; answer < s->answers + s->count; answer++)
-        answer->is_foreign = survey_is_foreign(a->target, dl_peers_origin(a->peers, answer->peer));
+        answer->is_foreign = survey_is_foreign(a->target, dl_peers_origin(a->net.peers, answer->peer));
 }
 
 int survey_run(const struct stopped_store *t, const struct dl_members *members, uint32_t wait_ms,
@@ -196,7 +163,7 @@ int survey_run(const struct stopped_store *t, const struct dl_members *members, 
     int rc = connect_replicas(&a, loop, members, err);
     if (rc == 0)
         collect(&a, loop, members, wait_ms, ask_to_drop_log);
-    dl_peers_close(a.peers);
+    dl_peers_close(a.net.peers);
     loop_turn(loop, 0);
     loop_free(loop);
     owner_resume();

@@ -2,11 +2,9 @@
 #include "broker/snapshot/snapshot_room.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "dledger/snapshot/files.h"
@@ -16,51 +14,29 @@
 #define RESERVE_PERCENT   2u
 #define RESERVE_MAX_BYTES (256u << 20)
 #define EMPTY_LOG_FILES   2u /* An empty log holds room for its first segment and for the next. */
-#define STAT_BLOCK_BYTES  512u
 #define MIB               (1u << 20)
 
-static DIR *open_dir(const char *store_dir, const char *name, int *fd)
+/* `name` ends with "/.", so that a symbolic link counts as the directory that it names. */
+static uint64_t freeable_bytes(const char *store_dir, const char *name)
 {
     char path[FILES_PATH_MAX];
     path_join(path, store_dir, name);
-    *fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (*fd < 0)
-        return NULL;
-    DIR *dir = fdopendir(*fd);
-    if (!dir)
-        close(*fd);
-    return dir;
-}
-
-/* Returns what removing the directory's files would free. Those that a backup has linked free nothing. */
-static uint64_t freeable_bytes(const char *store_dir, const char *name)
-{
-    uint64_t bytes = 0;
-    int fd;
-    DIR *dir = open_dir(store_dir, name, &fd);
-    if (!dir)
-        return 0;
-    struct stat st;
-    for (const struct dirent *e; (e = readdir(dir));)
-        if (fstatat(fd, e->d_name, &st, 0) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 1)
-            bytes += (uint64_t)st.st_blocks * STAT_BLOCK_BYTES;
-    closedir(dir);
-    return bytes;
+    return dir_freeable_bytes(path);
 }
 
 /* The log's directory stays, because it says that this replica must not begin a new group (repair.h). */
 static int remove_set_aside(const char *store_dir, struct err *err)
 {
-    int fd;
-    DIR *dir = open_dir(store_dir, DL_STORE_ASIDE, &fd);
+    char path[FILES_PATH_MAX];
+    path_join(path, store_dir, DL_STORE_ASIDE);
+    DIR *dir = opendir(path);
     if (dir) {
         for (const struct dirent *e; (e = readdir(dir));)
-            (void)unlinkat(fd, e->d_name, 0);
+            (void)unlinkat(dirfd(dir), e->d_name, 0);
         closedir(dir);
     }
-    char state[FILES_PATH_MAX];
-    path_join(state, store_dir, "state.damaged");
-    return dir_remove(state, err);
+    path_join(path, store_dir, "state.damaged");
+    return dir_remove(path, err);
 }
 
 static int measure(const char *store_dir, struct disk_space *space, struct err *err)
@@ -82,10 +58,9 @@ int snapshot_room_check(const char *store_dir, uint64_t bytes, uint64_t segment_
     uint64_t needs = bytes + MIN((space.used + space.available) / 100 * RESERVE_PERCENT, RESERVE_MAX_BYTES);
     if (space.available >= needs)
         return 0;
-    uint64_t own = freeable_bytes(store_dir, "log") + freeable_bytes(store_dir, "state") +
-                   freeable_bytes(store_dir, "state/index");
-    uint64_t aside = freeable_bytes(store_dir, DL_STORE_ASIDE) + freeable_bytes(store_dir, "state.damaged") +
-                     freeable_bytes(store_dir, "state.damaged/index");
+    uint64_t own = freeable_bytes(store_dir, "log/.") + freeable_bytes(store_dir, "state/.");
+    uint64_t aside =
+        freeable_bytes(store_dir, DL_STORE_ASIDE "/.") + freeable_bytes(store_dir, "state.damaged/.");
     *fits_without_log = space.available + aside + own >= needs + EMPTY_LOG_FILES * segment_bytes;
     if (aside > 0 && (*fits_without_log || space.available + aside >= needs)) {
         rc = remove_set_aside(store_dir, err);

@@ -54,17 +54,19 @@ static int write_and_sync(int fd, const struct buf *bytes, struct err *err)
 {
     for (size_t done = 0; done < bytes->len;) {
         ssize_t n = write(fd, bytes->data + done, bytes->len - done);
-        if (n < 0)
+        if (n < 0 && errno != EINTR)
             return failed(err);
-        done += (size_t)n;
+        done += n > 0 ? (size_t)n : 0;
     }
     return fsync(fd) == 0 ? 0 : failed(err);
 }
 
-/* dirname(3) changes `path`. EINVAL: this file system cannot sync directories. */
-static int sync_directory_of(char *path, struct err *err)
+/* EINVAL: this file system cannot sync directories. */
+int whole_file_sync_name(const char *path, struct err *err)
 {
-    int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    char copy[PATH_MAX]; /* dirname(3) changes it */
+    snprintf(copy, sizeof copy, "%s", path);
+    int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return failed(err);
     int rc = fsync(fd) == 0 || errno == EINVAL ? 0 : failed(err);
@@ -72,7 +74,7 @@ static int sync_directory_of(char *path, struct err *err)
     return rc;
 }
 
-int whole_file_replace(const char *path, const struct buf *bytes, mode_t mode, struct err *err)
+int whole_file_swap(const char *path, const struct buf *bytes, mode_t mode, struct err *err)
 {
     char beside[PATH_MAX];
     if (snprintf(beside, sizeof beside, "%s.new", path) >= (int)sizeof beside)
@@ -88,9 +90,13 @@ int whole_file_replace(const char *path, const struct buf *bytes, mode_t mode, s
     close(fd);
     if (rc == 0 && rename(beside, path) != 0)
         rc = failed(err);
-    if (rc != 0) {
+    if (rc != 0)
         (void)unlink(beside);
-        return rc;
-    }
-    return sync_directory_of(beside, err);
+    return rc;
+}
+
+int whole_file_replace(const char *path, const struct buf *bytes, mode_t mode, struct err *err)
+{
+    int rc = whole_file_swap(path, bytes, mode, err);
+    return rc != 0 ? rc : whole_file_sync_name(path, err);
 }

@@ -1,13 +1,9 @@
 /* prometheus.c - see prometheus.h. */
 #include "console/cache/prometheus.h"
 
-#include <errno.h>
-#include <netdb.h>
-#include <stdio.h>
-#include <unistd.h>
-
 #include "admin/lags.h"
 #include "common/base/clock.h"
+#include "common/http/http_get.h"
 #include "common/net/addr.h"
 #include "console/cache/history.h"
 #include "console/cache/put.h"
@@ -15,6 +11,7 @@
 #define REQUEST_MAX_BYTES 16384u
 #define ANSWER_MAX_BYTES  (256u * 1024)
 #define NODES_MAX         10000u
+#define NOT_PROMETHEUS    "what answers at prometheusUrl is not Prometheus"
 
 /* ---- queries ---- */
 
@@ -79,69 +76,34 @@ static bool write_query(struct bld *out, struct str series)
     return false;
 }
 
-/* ---- HTTP/1.0: the answer ends with its connection ---- */
-
-/* False: the time is over. */
-static bool limit_time(int fd, uint64_t deadline_ms)
-{
-    int64_t left_ms = (int64_t)(deadline_ms - clock_mono_ms());
-    struct timeval left = {left_ms / 1000, left_ms % 1000 * 1000};
-    errno = ETIMEDOUT;
-    return left_ms > 0 && setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &left, sizeof left) == 0 &&
-           setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &left, sizeof left) == 0;
-}
-
-/* False: errno says why. */
-static bool exchange(int fd, const struct addrinfo *to, const struct buf *request, struct buf *answer,
-                     uint64_t deadline_ms)
-{
-    if (!limit_time(fd, deadline_ms) || connect(fd, to->ai_addr, to->ai_addrlen) != 0 ||
-        send(fd, request->data, request->len, MSG_NOSIGNAL) != (ssize_t)request->len)
-        return false;
-    for (answer->len = 0; limit_time(fd, deadline_ms);) {
-        ssize_t got = read(fd, answer->data + answer->len, answer->cap - answer->len);
-        if (got <= 0)
-            return got == 0;
-        answer->len += (uint32_t)got;
-    }
-    return false;
-}
-
-static int fetch(struct str server, const struct buf *request, struct buf *answer, uint64_t deadline_ms,
+static int fetch(struct str server, struct str target, uint64_t deadline_ms, struct buf **body,
                  struct err *err)
 {
-    char host[256], service[8];
-    uint16_t port;
-    if (addr_split(server, host, sizeof host, &port) != 0)
+    char host[ADDR_HOST_MAX];
+    uint64_t now_ms = clock_mono_ms();
+    struct http_get get = {.host = host,
+                           .authority = server,
+                           .target = target,
+                           .timeout_ms = deadline_ms > now_ms ? (uint32_t)(deadline_ms - now_ms) : 0,
+                           .max_bytes = ANSWER_MAX_BYTES,
+                           .any_status = true};
+    if (addr_split(server, host, sizeof host, &get.port) != 0)
         return err_set(err, ERR_IO, "prometheusUrl has no host:port");
-    snprintf(service, sizeof service, "%u", port);
-    struct addrinfo *found;
-    int unknown = getaddrinfo(host, service, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
-    if (unknown)
-        return err_set(err, ERR_IO, "cannot find Prometheus at %s: %s", host, gai_strerror(unknown));
-    int rc = ERR_IO;
-    for (const struct addrinfo *to = found; to && rc != 0; to = to->ai_next) {
-        int fd = socket(to->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        rc =
-            exchange(fd, to, request, answer, deadline_ms)
-                ? 0
-                : err_set(err, ERR_IO, "no answer from Prometheus at %s:%u: %s", host, port, strerror(errno));
-        if (fd >= 0)
-            close(fd);
-    }
-    freeaddrinfo(found);
-    return rc;
+    int rc = http_get(&get, body, err);
+    if (rc == ERR_MALFORMED)
+        return err_set(err, ERR_IO, NOT_PROMETHEUS);
+    return rc == 0
+               ? 0
+               : err_set(err, ERR_IO, "no answer from Prometheus at %s:%u: %s", host, get.port, err->text);
 }
 
 /* ---- answers ---- */
 
 static int read_values(const struct buf *answer, struct time_axis axis, double *values, struct err *err)
 {
-    const char *end = (const char *)answer->data + answer->len,
-               *body = memmem(answer->data, answer->len, "\r\n\r\n", 4);
     struct json_doc *doc;
-    if (!body || json_parse((struct str){body, (size_t)(end - body)}, NODES_MAX, &doc, err) != 0)
-        return err_set(err, ERR_IO, "what answers at prometheusUrl is not Prometheus");
+    if (json_parse(buf_str(answer), NODES_MAX, &doc, err) != 0)
+        return err_set(err, ERR_IO, NOT_PROMETHEUS);
     const struct json *result = json_get(json_get(json_root(doc), "data"), "result");
     const struct json *pairs = result ? json_get(result->first, "values") : NULL;
     for (const struct json *p = pairs ? pairs->first : NULL; p && p->first; p = p->next) {
@@ -163,13 +125,13 @@ int prometheus_fill(const char *url, struct str series, struct time_axis axis, d
     struct str server = {url, strcspn(url, "/")};
     double first_s = (double)axis.first_ms / 1000, step_s = (double)axis.step_ms / 1000;
     struct bld request = bld_of(REQUEST_MAX_BYTES);
-    bld_fmt(&request, "GET %s%sapi/v1/query_range?start=%.3f&end=%.3f&step=%.3f&query=", url + server.len,
+    bld_fmt(&request, "%s%sapi/v1/query_range?start=%.3f&end=%.3f&step=%.3f&query=", url + server.len,
             strchr(url, '\0')[-1] == '/' ? "" : "/", first_s, first_s + (axis.points - 1) * step_s, step_s);
     bool has_query = write_query(&request, series);
-    bld_fmt(&request, " HTTP/1.0\r\nHost: %.*s\r\n\r\n", (int)server.len, server.p);
-    struct buf *answer = buf_new(ANSWER_MAX_BYTES);
+    struct buf *answer = NULL;
     int rc = 0;
-    if (has_query && !request.full && (rc = fetch(server, request.b, answer, deadline_ms, err)) == 0)
+    if (has_query && !request.full &&
+        (rc = fetch(server, buf_str(request.b), deadline_ms, &answer, err)) == 0)
         rc = read_values(answer, axis, values, err);
     buf_unref(answer);
     bld_drop(&request);

@@ -1,21 +1,20 @@
 /* silence_file.c - see silence_file.h. */
 #include "console/cache/silence_file.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "common/base/mem.h"
 #include "common/files/format_version.h"
+#include "common/files/whole_file.h"
 
 #define SILENCES_FORMAT 1u
 #define LINE_MAX_BYTES  (PROBLEM_ID_MAX + 128u)
 
 struct silence_file {
-    char path[PATH_MAX], next_path[PATH_MAX];
+    char path[PATH_MAX];
     uint64_t drafts;      /* so far; loop thread */
     pthread_mutex_t lock; /* of the files and of `written` */
     uint64_t written;     /* the number of the draft that is in the file */
@@ -52,7 +51,6 @@ struct silence_file *silence_file_open(const char *dir, struct problems *into)
 {
     struct silence_file *f = mem_new(1, sizeof *f);
     snprintf(f->path, sizeof f->path, "%s/silences", dir);
-    snprintf(f->next_path, sizeof f->next_path, "%s/silences.next", dir);
     pthread_mutex_init(&f->lock, NULL);
     FILE *in = fopen(f->path, "re");
     if (!in)
@@ -83,16 +81,13 @@ struct silence_draft *silence_file_draft(struct silence_file *f, const struct pr
 
 static int replace(struct silence_file *f, const struct silence_draft *d, struct err *err)
 {
-    int rc = 0;
-    FILE *out = fopen(f->next_path, "we");
-    if (out && fputs(d->text, out) >= 0 && fflush(out) == 0 && fsync(fileno(out)) == 0 &&
-        rename(f->next_path, f->path) == 0)
-        f->written = d->number;
-    else
-        rc = err_set(err, ERR_IO, "cannot write %s: %s", f->path, strerror(errno));
-    if (out)
-        fclose(out);
-    return rc;
+    struct buf *text = buf_copy(d->text, strlen(d->text));
+    int rc = whole_file_replace(f->path, text, 0666, err);
+    buf_unref(text);
+    if (rc != 0)
+        return err_set(err, ERR_IO, "cannot write %s: %s", f->path, err->text);
+    f->written = d->number;
+    return 0;
 }
 
 int silence_file_write(const struct silence_draft *d, struct err *err)

@@ -222,3 +222,20 @@ int dir_remove(const char *path, struct err *err)
         return file_failed(path, "remove", err);
     return 0;
 }
+
+static _Thread_local uint64_t counted_bytes; /* nftw passes no argument to its callback. */
+
+static int count_one(const char *path, const struct stat *st, int type, struct FTW *where)
+{
+    (void)path, (void)where;
+    if (type == FTW_F && st->st_nlink == 1)
+        counted_bytes += (uint64_t)st->st_blocks * S_BLKSIZE;
+    return 0;
+}
+
+uint64_t dir_freeable_bytes(const char *path)
+{
+    counted_bytes = 0;
+    (void)nftw(path, count_one, TREE_FDS_MAX, FTW_PHYS);
+    return counted_bytes;
+}

@@ -51,5 +51,7 @@ int dir_make(const char *path, struct err *err) MUSTCHECK; /* durably; 0 when it
 int dir_sync(const char *path, struct err *err) MUSTCHECK;
 /* A directory with all that is in it; 0 when there is none. */
 int dir_remove(const char *path, struct err *err) MUSTCHECK;
+/* What dir_remove would free. Files that have a second name, as in a backup, free nothing. */
+uint64_t dir_freeable_bytes(const char *path);
 
 #endif

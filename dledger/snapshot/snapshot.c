@@ -11,6 +11,7 @@
 
 #include "common/base/crc.h"
 #include "common/base/mem.h"
+#include "common/files/whole_file.h"
 #include "dledger/store/members_record.h"
 
 #define HEAD           "ledgermq-snapshot "
@@ -125,30 +126,18 @@ static struct buf *encode(struct snapshot *s)
     return text.full ? NULL : bld_take(&text);
 }
 
-static int write_file(const char *path, const struct buf *text, struct err *err)
-{
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-    bool good = fd >= 0 && write(fd, text->data, text->len) == (ssize_t)text->len && fsync(fd) == 0;
-    int rc = good ? 0 : err_set(err, ERR_IO, "%s: cannot be written: %s", path, strerror(errno));
-    if (fd >= 0)
-        close(fd);
-    return rc;
-}
-
 int snapshot_save(struct snapshot *s, const char *dir, struct err *err)
 {
-    char path[FILES_PATH_MAX], part[FILES_PATH_MAX];
+    char path[FILES_PATH_MAX];
     struct buf *text = encode(s);
     if (!text)
         return err_set(err, ERR_TOO_LARGE, "%s: too many files for a snapshot", dir);
     path_join(path, dir, SNAPSHOT_MANIFEST);
-    path_join(part, dir, SNAPSHOT_PART);
     int rc = snapshot_sync_names(dir, err);
-    rc = rc != 0 ? rc : write_file(part, text, err);
+    if (rc == 0 && whole_file_replace(path, text, 0644, err) != 0)
+        rc = err_set(err, ERR_IO, "%s: cannot be written: %s", path, err->text);
     buf_unref(text);
-    if (rc == 0 && rename(part, path) != 0)
-        rc = err_set(err, ERR_IO, "%s: rename: %s", part, strerror(errno));
-    return rc != 0 ? rc : dir_sync(dir, err);
+    return rc;
 }
 
 /* ---- reading ---- */

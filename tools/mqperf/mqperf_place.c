@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "admin/operations.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
@@ -132,15 +133,8 @@ static int create_at(struct place *p, const struct place_group *g, const char *t
                      struct err *err)
 {
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_TOPIC, 0, false);
-    remoting_put_str(&q, "topic", str_of(topic));
-    remoting_put_str(&q, "defaultTopic", STR("TBW102"));
-    remoting_put_i64(&q, "readQueueNums", queues);
-    remoting_put_i64(&q, "writeQueueNums", queues);
-    remoting_put_i64(&q, "perm", 6);
-    remoting_put_str(&q, "topicFilterType", STR("SINGLE_TAG"));
-    remoting_put_i64(&q, "topicSysFlag", 0);
-    remoting_put_bool(&q, "order", false);
+    struct topic_config config = {.read_queues = queues, .write_queues = queues, .perm = TOPIC_PERM_DEFAULT};
+    request_put_topic(&q, topic, &config);
     return tell_group(p, g, &q, NULL, 0, err);
 }
 
@@ -294,8 +288,7 @@ static void on_watch(void *arg)
         p->watched = caller_new(p->loop, host, port, ASK_TIMEOUT_MS, NULL, NULL);
     }
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_ROUTEINFO_BY_TOPIC, 0, false);
-    remoting_put_str(&q, "topic", str_of(p->topic));
+    request_about_topic(&q, GET_ROUTEINFO_BY_TOPIC, str_of(p->topic));
     caller_send(p->watched, &q, NULL, 0, ASK_TIMEOUT_MS, on_route, p);
 }
 
@@ -352,8 +345,7 @@ static int ask_offset(struct place *p, const struct place_queue *q, const char *
     for (uint32_t i = 0; i < g->replica_count && rc != 0; i++) {
         uint32_t at = (i + (g->leader > 0 ? (uint32_t)g->leader : 0)) % g->replica_count;
         struct remoting_out m;
-        remoting_request(&m, REMOTING_JSON, min ? GET_MIN_OFFSET : GET_MAX_OFFSET, 0, false);
-        remoting_put_str(&m, "topic", str_of(topic));
+        request_about_topic(&m, min ? GET_MIN_OFFSET : GET_MAX_OFFSET, str_of(topic));
         remoting_put_i64(&m, "queueId", q->id);
         struct answer a;
         rc = ask_ok(p->asker, g->replicas[at], &m, NULL, 0, &a, err);

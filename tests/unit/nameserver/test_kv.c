@@ -267,7 +267,7 @@ START_TEST(a_failed_write_changes_nothing)
     change("a", STR("1"));
     wait_for(1);
     char blocker[160];
-    snprintf(blocker, sizeof blocker, "%s.tmp", path);
+    snprintf(blocker, sizeof blocker, "%s.new", path);
     ck_assert_int_eq(mkdir(blocker, 0777), 0);
     change("a", STR("2"));
     wait_for(2);
@@ -376,7 +376,7 @@ START_TEST(a_change_is_on_disk_before_it_is_answered)
     change("a", STR("2"));
     wait_for(2);
     noting = false;
-    ck_assert_str_eq(steps, "sync kvConfig.json.tmp; rename kvConfig.json.tmp; sync down; ");
+    ck_assert_str_eq(steps, "sync kvConfig.json.new; rename kvConfig.json.new; sync down; ");
 }
 END_TEST
 

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "admin/messages/find.h"
+#include "admin/operations.h"
 #include "client/message/wire.h"
 #include "common/base/clock.h"
 #include "common/base/escape.h"
@@ -273,8 +274,7 @@ static int show_groups(struct admin *a, const struct route_broker *b, const stru
     struct remoting_out q;
     struct answer r;
     struct json_doc *doc;
-    remoting_request(&q, REMOTING_JSON, QUERY_TOPIC_CONSUME_BY_WHO, 0, false);
-    remoting_put_str(&q, "topic", str_of(h->topic));
+    request_about_topic(&q, QUERY_TOPIC_CONSUME_BY_WHO, str_of(h->topic));
     int rc = admin_ask_group(a, b, &q, &r, err);
     rc = rc != 0 ? rc : site_parse(&r, &doc, err);
     if (rc != 0)
@@ -426,8 +426,7 @@ static int resume_trans_check(struct admin *a, struct err *err)
         return rc;
     struct remoting_out q;
     struct answer r;
-    remoting_request(&q, REMOTING_JSON, RESUME_CHECK_HALF_MESSAGE, 0, false);
-    remoting_put_str(&q, "topic", STR(TOPIC_GIVEN_UP));
+    request_about_topic(&q, RESUME_CHECK_HALF_MESSAGE, STR(TOPIC_GIVEN_UP));
     remoting_put_str(&q, "msgId", str_of(id));
     rc = admin_ask_group(a, &b, &q, &r, err);
     if (rc != 0)

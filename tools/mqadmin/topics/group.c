@@ -1,9 +1,10 @@
 /* group.c - consumer groups: make, change, show and delete them. */
 #include <stdlib.h>
 
+#include "admin/operations.h"
 #include "common/json/json_put.h"
 #include "tools/mqadmin/cli/each.h"
-#include "tools/mqadmin/cli/files.h"
+#include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/topics/topic_change.h"
 
 #define GROUP_NAME_SIZE  256
@@ -128,15 +129,8 @@ static const struct admin_verb update_sub_group_verb = {
 
 static int update_sub_group_list(struct admin *a, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, 0, false);
-    struct admin_out body;
-    admin_out_begin(&body);
-    int rc = files_read_list(a, "groupConfigList", &body.w, err);
-    struct errand errand = {&q, admin_out_text(&body), "submit batch of group config to ", " success."};
-    rc = rc != 0 ? rc : each_target(a, each_tell, &errand, err);
-    bld_drop(&body.text);
-    return rc;
+    return admin_submit_list(a, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, "groupConfigList",
+                             "submit batch of group config to ", err);
 }
 
 static const struct admin_verb update_sub_group_list_verb = {
@@ -236,9 +230,7 @@ static int delete_sub_group(struct admin *a, struct err *err)
     bool offsets;
     int rc = admin_bool(a, 'r', false, &offsets, err);
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, DELETE_SUBSCRIPTIONGROUP, 0, false);
-    remoting_put_str(&q, "groupName", str_of(admin_value(a, 'g')));
-    remoting_put_bool(&q, "cleanOffset", offsets);
+    request_delete_group(&q, admin_value(a, 'g'), offsets);
     char done[GROUP_NAME_SIZE + 64];
     snprintf(done, sizeof done, "delete subscription group [%s] from broker [", admin_value(a, 'g'));
     rc = rc != 0 ? rc : each_target(a, each_tell, &(struct errand){&q, STR(""), done, "] success."}, err);

@@ -1,6 +1,7 @@
 /* topic.c - topicList, topicRoute, topicStatus, topicClusterList: what topics there are, and where. */
 #include <stdlib.h>
 
+#include "admin/operations.h"
 #include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
@@ -34,8 +35,7 @@ static int load_topics(struct admin *a, struct json_doc **doc, struct err *err)
 static struct json_doc *groups_of(struct admin *a, const char *topic, const struct route *r)
 {
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, QUERY_TOPIC_CONSUME_BY_WHO, 0, false);
-    remoting_put_str(&q, "topic", str_of(topic));
+    request_about_topic(&q, QUERY_TOPIC_CONSUME_BY_WHO, str_of(topic));
     struct answer answer;
     struct json_doc *doc;
     struct err err;
@@ -163,8 +163,7 @@ static void report_route(struct admin *a, const struct route *r)
 static int topic_route(struct admin *a, struct err *err)
 {
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_ROUTEINFO_BY_TOPIC, 0, false);
-    remoting_put_str(&q, "topic", str_of(admin_value(a, 't')));
+    request_about_topic(&q, GET_ROUTEINFO_BY_TOPIC, str_of(admin_value(a, 't')));
     remoting_put_bool(&q, "acceptStandardJsonOnly", true);
     struct answer r;
     int rc = admin_ask_namesrv(a, &q, &r, err);
@@ -230,8 +229,7 @@ static int load_rows(struct admin *a, const struct route_broker *b, const char *
                      struct queue_rows *rows, double *tps, struct err *err)
 {
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_TOPIC_STATS_INFO, 0, false);
-    remoting_put_str(&q, "topic", str_of(topic));
+    request_about_topic(&q, GET_TOPIC_STATS_INFO, str_of(topic));
     struct answer r;
     int rc = admin_ask_group(a, b, &q, &r, err);
     struct json_doc *doc;

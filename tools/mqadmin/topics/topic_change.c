@@ -4,44 +4,25 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "admin/operations.h"
 #include "admin/resize.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/files.h"
 #include "tools/mqadmin/cluster/namesrv.h"
 
-#define QUEUES_DEFAULT    8
 #define GRACE_MAX_S       3600
-#define PERM_INHERIT      1u
-#define PERM_ALL          (PERM_READ | PERM_WRITE | PERM_INHERIT)
 #define UNIT_SYS_FLAG     1
 #define UNIT_SUB_SYS_FLAG 2
-
-struct topic_config {
-    int64_t read_queues, write_queues, perm, sys_flag;
-    bool order;
-};
-
-static void make_request(struct remoting_out *q, const char *topic, const struct topic_config *t)
-{
-    remoting_request(q, REMOTING_JSON, UPDATE_AND_CREATE_TOPIC, 0, false);
-    remoting_put_str(q, "topic", str_of(topic));
-    remoting_put_str(q, "defaultTopic", STR("TBW102"));
-    remoting_put_i64(q, "readQueueNums", t->read_queues);
-    remoting_put_i64(q, "writeQueueNums", t->write_queues);
-    remoting_put_i64(q, "perm", t->perm);
-    remoting_put_str(q, "topicFilterType", STR("SINGLE_TAG"));
-    remoting_put_i64(q, "topicSysFlag", t->sys_flag);
-    remoting_put_bool(q, "order", t->order);
-}
 
 /* ---- updateTopic ---- */
 
 static int read_config(const struct admin *a, struct topic_config *t, struct err *err)
 {
     bool unit = false, unit_sub = false;
-    int rc = admin_number(a, 'r', QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX, &t->read_queues, err);
-    rc = rc != 0 ? rc : admin_number(a, 'w', QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX, &t->write_queues, err);
-    rc = rc != 0 ? rc : admin_number(a, 'p', PERM_READ | PERM_WRITE, 0, PERM_ALL, &t->perm, err);
+    int rc = admin_number(a, 'r', TOPIC_QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX, &t->read_queues, err);
+    rc =
+        rc != 0 ? rc : admin_number(a, 'w', TOPIC_QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX, &t->write_queues, err);
+    rc = rc != 0 ? rc : admin_number(a, 'p', TOPIC_PERM_DEFAULT, 0, TOPIC_PERM_ALL, &t->perm, err);
     rc = rc != 0 ? rc : admin_bool(a, 'o', false, &t->order, err);
     rc = rc != 0 ? rc : admin_bool(a, 'u', false, &unit, err);
     rc = rc != 0 ? rc : admin_bool(a, 's', false, &unit_sub, err);
@@ -112,7 +93,7 @@ static void report_config(struct admin *a, const struct topic_config *t)
     report_note(a, "TopicConfig [topicName=%s, readQueueNums=%" PRId64 ", writeQueueNums=%" PRId64,
                 admin_value(a, 't'), t->read_queues, t->write_queues);
     report_note(a, ", perm=%c%c%c", t->perm & PERM_READ ? 'R' : '-', t->perm & PERM_WRITE ? 'W' : '-',
-                t->perm & PERM_INHERIT ? 'X' : '-');
+                t->perm & TOPIC_PERM_INHERIT ? 'X' : '-');
     report_note(a, ", topicFilterType=SINGLE_TAG, topicSysFlag=%" PRId64 ", order=%s, attributes={%s}]\n",
                 t->sys_flag, t->order ? "true" : "false", admin_has(a, 'a') ? admin_value(a, 'a') : "");
 }
@@ -179,7 +160,7 @@ static int update_topic(struct admin *a, struct err *err)
     if (t.order && a->namesrv.count == 0)
         return err_set(err, ERR_INVALID, "-o true wants -n: nameservers keep the order of the queues");
     struct remoting_out q;
-    make_request(&q, admin_value(a, 't'), &t);
+    request_put_topic(&q, admin_value(a, 't'), &t);
     if (admin_has(a, 'a'))
         remoting_put_str(&q, "attributes", str_of(admin_value(a, 'a')));
     struct resizing r = {.order = {.topic = admin_value(a, 't'),
@@ -261,17 +242,23 @@ static const struct admin_verb resize_status_verb = {
 
 /* ---- updateTopicList ---- */
 
-static int update_topic_list(struct admin *a, struct err *err)
+int admin_submit_list(struct admin *a, int32_t code, const char *key, const char *done, struct err *err)
 {
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_TOPIC_LIST, 0, false);
+    remoting_request(&q, REMOTING_JSON, code, 0, false);
     struct admin_out body;
     admin_out_begin(&body);
-    int rc = files_read_list(a, "topicConfigList", &body.w, err);
-    struct errand errand = {&q, admin_out_text(&body), "submit batch of topic config to ", " success."};
+    int rc = files_read_list(a, key, &body.w, err);
+    struct errand errand = {&q, admin_out_text(&body), done, " success."};
     rc = rc != 0 ? rc : each_target(a, each_tell, &errand, err);
     bld_drop(&body.text);
     return rc;
+}
+
+static int update_topic_list(struct admin *a, struct err *err)
+{
+    return admin_submit_list(a, UPDATE_AND_CREATE_TOPIC_LIST, "topicConfigList",
+                             "submit batch of topic config to ", err);
 }
 
 static const struct admin_verb update_topic_list_verb = {
@@ -289,30 +276,26 @@ static const struct admin_verb update_topic_list_verb = {
 static int change_perm(struct admin *a, const struct route_broker *b, void *perm, struct err *err)
 {
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_TOPIC_CONFIG, 0, false);
-    remoting_put_str(&q, "topic", str_of(admin_value(a, 't')));
+    request_about_topic(&q, GET_TOPIC_CONFIG, str_of(admin_value(a, 't')));
     struct json_doc *doc;
     int rc = admin_group_json(a, b, &q, &doc, err);
     if (rc != 0)
         return rc;
     const struct json *old = json_root(doc);
-    struct topic_config t = {.read_queues = json_get_i64(old, "readQueueNums", -1),
-                             .write_queues = json_get_i64(old, "writeQueueNums", -1),
-                             .perm = *(int64_t *)perm,
-                             .sys_flag = json_get_i64(old, "topicSysFlag", 0),
-                             .order = json_get_bool(old, "order", false)};
+    struct topic_config t = topic_config_of(old, -1);
+    t.perm = *(int64_t *)perm;
     char done[96];
     snprintf(done, sizeof done, "update topic perm from %" PRId64 " to %" PRId64 " in ",
              json_get_i64(old, "perm", 0), t.perm);
     json_free(doc);
-    make_request(&q, admin_value(a, 't'), &t);
+    request_put_topic(&q, admin_value(a, 't'), &t);
     return each_tell(a, b, &(struct errand){&q, STR(""), done, " success."}, err);
 }
 
 static int update_topic_perm(struct admin *a, struct err *err)
 {
     int64_t perm;
-    int rc = admin_number(a, 'p', 0, 0, PERM_ALL, &perm, err);
+    int rc = admin_number(a, 'p', 0, 0, TOPIC_PERM_ALL, &perm, err);
     return rc != 0 ? rc : each_target(a, change_perm, &perm, err);
 }
 
@@ -331,14 +314,12 @@ int admin_delete_topic(struct admin *a, const char *topic, struct err *err)
 {
     const char *cluster = admin_value(a, 'c');
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, DELETE_TOPIC_IN_BROKER, 0, false);
-    remoting_put_str(&q, "topic", str_of(topic));
+    request_about_topic(&q, DELETE_TOPIC_IN_BROKER, str_of(topic));
     int rc = each_target(a, each_tell, &(struct errand){.q = &q}, err);
     if (rc != 0)
         return rc;
     report_done(a, cluster, "delete topic [%s] from cluster [%s] success.", topic, cluster);
-    remoting_request(&q, REMOTING_JSON, DELETE_TOPIC_IN_NAMESRV, 0, false);
-    remoting_put_str(&q, "topic", str_of(topic));
+    request_about_topic(&q, DELETE_TOPIC_IN_NAMESRV, str_of(topic));
     remoting_put_str(&q, "clusterName", str_of(cluster));
     rc = admin_tell_namesrvs(a, &q, STR(""), err);
     if (rc == 0)

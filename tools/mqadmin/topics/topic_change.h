@@ -1,4 +1,4 @@
-/* topic_change.h - for deleteSubGroup, which deletes the topics of a group. */
+/* topic_change.h - what the subcommands for consumer groups share with those for topics. */
 #ifndef TOOLS_MQADMIN_TOPIC_CHANGE_H
 #define TOOLS_MQADMIN_TOPIC_CHANGE_H
 
@@ -6,5 +6,8 @@
 
 /* From the brokers of the cluster -c, then from the nameservers. */
 int admin_delete_topic(struct admin *a, const char *topic, struct err *err) MUSTCHECK;
+/* Sends the array in the file -f, as the member `key`, to the brokers -b or -c. `done` begins the line for each. */
+int admin_submit_list(struct admin *a, int32_t code, const char *key, const char *done,
+                      struct err *err) MUSTCHECK;
 
 #endif

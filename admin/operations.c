@@ -1,0 +1,47 @@
+/* operations.c - builds the requests about topics and consumer groups; see operations.h. */
+#include "admin/operations.h"
+
+struct topic_config topic_config_of(const struct json *config, int64_t queues)
+{
+    return (struct topic_config){.read_queues = json_get_i64(config, "readQueueNums", queues),
+                                 .write_queues = json_get_i64(config, "writeQueueNums", queues),
+                                 .perm = json_get_i64(config, "perm", TOPIC_PERM_DEFAULT),
+                                 .sys_flag = json_get_i64(config, "topicSysFlag", 0),
+                                 .order = json_get_bool(config, "order", false)};
+}
+
+struct remoting_out *request_about_topic(struct remoting_out *q, int32_t code, struct str topic)
+{
+    remoting_request(q, REMOTING_JSON, code, 0, false);
+    remoting_put_str(q, "topic", topic);
+    return q;
+}
+
+struct remoting_out *request_about_group(struct remoting_out *q, int32_t code, struct str group)
+{
+    remoting_request(q, REMOTING_JSON, code, 0, false);
+    remoting_put_str(q, "consumerGroup", group);
+    return q;
+}
+
+struct remoting_out *request_put_topic(struct remoting_out *q, const char *topic,
+                                       const struct topic_config *t)
+{
+    request_about_topic(q, UPDATE_AND_CREATE_TOPIC, str_of(topic));
+    remoting_put_str(q, "defaultTopic", STR("TBW102"));
+    remoting_put_i64(q, "readQueueNums", t->read_queues);
+    remoting_put_i64(q, "writeQueueNums", t->write_queues);
+    remoting_put_i64(q, "perm", t->perm);
+    remoting_put_str(q, "topicFilterType", STR("SINGLE_TAG"));
+    remoting_put_i64(q, "topicSysFlag", t->sys_flag);
+    remoting_put_bool(q, "order", t->order);
+    return q;
+}
+
+struct remoting_out *request_delete_group(struct remoting_out *q, const char *group, bool with_offsets)
+{
+    remoting_request(q, REMOTING_JSON, DELETE_SUBSCRIPTIONGROUP, 0, false);
+    remoting_put_str(q, "groupName", str_of(group));
+    remoting_put_bool(q, "cleanOffset", with_offsets);
+    return q;
+}

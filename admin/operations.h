@@ -1,0 +1,30 @@
+/*
+ * operations.h - the requests that read, change and delete topics and consumer groups, for mqadmin, mqperf and the
+ * console's plans. No I/O. Each function begins `q` and returns it; texts are lent until it is encoded.
+ */
+#ifndef ADMIN_OPERATIONS_H
+#define ADMIN_OPERATIONS_H
+
+#include "admin/site.h"
+
+#define TOPIC_QUEUES_DEFAULT 8
+#define TOPIC_PERM_DEFAULT   (PERM_READ | PERM_WRITE)
+#define TOPIC_PERM_INHERIT   1u
+#define TOPIC_PERM_ALL       (PERM_READ | PERM_WRITE | TOPIC_PERM_INHERIT)
+
+struct topic_config {
+    int64_t read_queues, write_queues, perm, sys_flag;
+    bool order;
+};
+/* From RocketMQ's TopicConfig. What it lacks gets its default, but a number of queues gets `queues`. */
+struct topic_config topic_config_of(const struct json *config, int64_t queues);
+
+/* Any request whose first field is "topic", or "consumerGroup". */
+struct remoting_out *request_about_topic(struct remoting_out *q, int32_t code, struct str topic);
+struct remoting_out *request_about_group(struct remoting_out *q, int32_t code, struct str group);
+/* Makes or changes a topic. admin/resize.h adds the fields for a safe change of its queues. */
+struct remoting_out *request_put_topic(struct remoting_out *q, const char *topic,
+                                       const struct topic_config *t);
+struct remoting_out *request_delete_group(struct remoting_out *q, const char *group, bool with_offsets);
+
+#endif
