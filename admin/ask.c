@@ -155,7 +155,7 @@ int64_t answer_i64(const struct answer *r, const char *key, int64_t def)
 
 struct str answer_body(const struct answer *r)
 {
-    return r->body ? (struct str){(const char *)r->body->data, r->body->len} : (struct str){NULL, 0};
+    return r->body ? buf_str(r->body) : (struct str){NULL, 0};
 }
 
 /* ---- asking ---- */

@@ -46,8 +46,7 @@ static void add_row(struct lags *l, const struct json *member)
 
 void lags_add(struct lags *l, const struct json *stats)
 {
-    const struct json *table = json_get(stats, "offsetTable");
-    for (const struct json *member = table ? table->first : NULL; member; member = member->next)
+    for (const struct json *member = json_first(stats, "offsetTable"); member; member = member->next)
         add_row(l, member);
     l->tps += lags_fraction(json_get(stats, "consumeTps"));
 }

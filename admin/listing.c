@@ -1,5 +1,6 @@
 /* listing.c - reads a broker's list of topics or groups page by page; see listing.h. */
 #include "admin/listing.h"
+#include "common/json/json_put.h"
 
 #define LISTING_MAX_BYTES (1u << 30)
 #define LISTING_NODES_MAX 32000000u
@@ -30,8 +31,7 @@ int listing_load(listing_ask *ask_page, void *arg, int32_t code, struct json_doc
     struct bld text = bld_of(LISTING_MAX_BYTES);
     struct jw w = jw_of(&text);
     jw_object(&w);
-    jw_key(&w, table);
-    jw_object(&w);
+    jw_put_object(&w, table);
     int rc;
     do {
         struct remoting_out q;
@@ -45,7 +45,7 @@ int listing_load(listing_ask *ask_page, void *arg, int32_t code, struct json_doc
     jw_end_object(&w);
     *out = NULL;
     if (rc == 0)
-        rc = json_parse((struct str){(const char *)text.b->data, text.b->len}, LISTING_NODES_MAX, out, err);
+        rc = json_parse(buf_str(text.b), LISTING_NODES_MAX, out, err);
     bld_drop(&text);
     return rc;
 }

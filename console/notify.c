@@ -123,7 +123,7 @@ static void write_notice(const struct notify *n, const struct notice *notice, st
     if (notice->problem)
         problems_write(n->problems, notice->problem, w);
     else
-        jw_raw(w, (struct str){(const char *)notice->last->data, notice->last->len});
+        jw_raw(w, buf_str(notice->last));
     jw_end_object(w);
 }
 
@@ -135,8 +135,7 @@ static struct buf *write_news(const struct notify *n, uint32_t count)
     jw_object(&w);
     jw_put_cstr(&w, "console", n->settings->notify_url ? n->settings->notify_url : "");
     jw_put_u64(&w, "time", clock_wall_ms());
-    jw_key(&w, "events");
-    jw_array(&w);
+    jw_put_array(&w, "events");
     for (uint32_t rank = 2 * BEGAN; rank <= 2 * OVER; rank++) {
         for (const struct notice *notice = n->notices; notice && named < NAMED_MAX;
              notice = notice->hh.next) {
@@ -165,7 +164,7 @@ static void on_gathered(void *arg)
     }
     if (count > 0) {
         struct buf *json = write_news(n, count);
-        child_run(&n->child, n->settings->notify_command, (struct str){(const char *)json->data, json->len},
+        child_run(&n->child, n->settings->notify_command, buf_str(json),
                   (uint64_t)n->settings->notify_timeout_ms);
         buf_unref(json);
     } else if (n->notices) {

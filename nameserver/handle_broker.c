@@ -8,7 +8,7 @@
 
 #include "common/base/crc.h"
 #include "common/base/log.h"
-#include "common/json/json.h"
+#include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 #include "nameserver/handlers.h"
 #include "nameserver/nameserver.h"
@@ -130,12 +130,9 @@ static void version_json(struct bld *out, const struct routes_version *version)
 {
     struct jw w = jw_of(out);
     jw_object(&w);
-    jw_key(&w, "counter");
-    jw_i64(&w, version->counter);
-    jw_key(&w, "stateVersion");
-    jw_i64(&w, version->state);
-    jw_key(&w, "timestamp");
-    jw_i64(&w, version->timestamp);
+    jw_put_i64(&w, "counter", version->counter);
+    jw_put_i64(&w, "stateVersion", version->state);
+    jw_put_i64(&w, "timestamp", version->timestamp);
     jw_end_object(&w);
 }
 

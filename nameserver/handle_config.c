@@ -60,8 +60,7 @@ static void reply_vitals(const struct request *req, const struct settings *s)
     struct bld body = bld_of(VITALS_MAX_BYTES);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    jw_key(&w, "table");
-    jw_object(&w);
+    jw_put_object(&w, "table");
     vitals_put_process(&w, (uint64_t)s->conns_max);
     vitals_put_tls(&w);
     jw_put_cstr(&w, "openAccess", is_open && !demands_certificates(s) ? "true" : "false");

@@ -5,7 +5,7 @@
 
 #include "common/base/mem.h"
 #include "common/files/format_version.h"
-#include "common/json/json.h"
+#include "common/json/json_put.h"
 
 #define KV_FORMAT    1u
 #define KV_NODES_MAX (2 * KV_ENTRIES_MAX + 16)
@@ -184,10 +184,8 @@ void kv_json(const struct kv *kv, struct bld *out)
 {
     struct jw w = jw_of(out);
     jw_object(&w);
-    jw_key(&w, FORMAT_VERSION_KEY);
-    jw_i64(&w, KV_FORMAT);
-    jw_key(&w, "configTable");
-    jw_object(&w);
+    jw_put_i64(&w, FORMAT_VERSION_KEY, KV_FORMAT);
+    jw_put_object(&w, "configTable");
     for (uint32_t at = 0; at < kv->count;) {
         jw_key_str(&w, kv->entries[at].ns);
         at = namespace_object(kv, at, kv->entries[at].ns, &w);

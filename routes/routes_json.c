@@ -6,7 +6,7 @@
  */
 #include "routes/routes_internal.h"
 
-#include "common/json/json.h"
+#include "common/json/json_put.h"
 #include "common/net/addr.h"
 #include "common/protocol/broker_ids.h"
 
@@ -43,8 +43,7 @@ static int64_t stand_in_json(struct jw *w, const struct broker *b, struct str li
 static void addrs_json(struct jw *w, const struct broker *b, struct str listener, bool standard,
                        bool for_topic)
 {
-    jw_key(w, "brokerAddrs");
-    jw_object(w);
+    jw_put_object(w, "brokerAddrs");
     for (uint32_t i = 0; i < b->count; i++) {
         int64_t id =
             for_topic && stands_in(b, i) ? stand_in_json(w, b, listener, standard) : b->members[i].id;
@@ -60,12 +59,9 @@ static void broker_json(struct jw *w, const struct broker *b, struct str listene
 {
     jw_object(w);
     addrs_json(w, b, listener, standard, for_topic);
-    jw_key(w, "brokerName");
-    jw_cstr(w, b->name);
-    jw_key(w, "cluster");
-    jw_cstr(w, b->cluster);
-    jw_key(w, "enableActingMaster");
-    jw_bool(w, false);
+    jw_put_cstr(w, "brokerName", b->name);
+    jw_put_cstr(w, "cluster", b->cluster);
+    jw_put_bool(w, "enableActingMaster", false);
     jw_end_object(w);
 }
 
@@ -73,16 +69,11 @@ static void broker_json(struct jw *w, const struct broker *b, struct str listene
 static void queues_json(struct jw *w, const struct queues *q)
 {
     jw_object(w);
-    jw_key(w, "brokerName");
-    jw_cstr(w, q->broker->name);
-    jw_key(w, "perm");
-    jw_i64(w, q->perm);
-    jw_key(w, "readQueueNums");
-    jw_i64(w, q->read);
-    jw_key(w, "topicSysFlag");
-    jw_i64(w, q->sys_flag);
-    jw_key(w, "writeQueueNums");
-    jw_i64(w, q->write);
+    jw_put_cstr(w, "brokerName", q->broker->name);
+    jw_put_i64(w, "perm", q->perm);
+    jw_put_i64(w, "readQueueNums", q->read);
+    jw_put_i64(w, "topicSysFlag", q->sys_flag);
+    jw_put_i64(w, "writeQueueNums", q->write);
     jw_end_object(w);
 }
 
@@ -95,20 +86,15 @@ bool routes_topic_json(const struct routes *r, struct str topic, struct str orde
         return false;
     w.ascii = standard;
     jw_object(&w);
-    jw_key(&w, "brokerDatas");
-    jw_array(&w);
+    jw_put_array(&w, "brokerDatas");
     for (uint32_t i = 0; i < t->count; i++)
         broker_json(&w, t->queues[i].broker, listener, standard, true);
     jw_end_array(&w);
-    jw_key(&w, "filterServerTable");
-    jw_object(&w);
+    jw_put_object(&w, "filterServerTable");
     jw_end_object(&w);
-    if (order_conf.p) {
-        jw_key(&w, "orderTopicConf");
-        jw_str(&w, order_conf);
-    }
-    jw_key(&w, "queueDatas");
-    jw_array(&w);
+    if (order_conf.p)
+        jw_put_str(&w, "orderTopicConf", order_conf);
+    jw_put_array(&w, "queueDatas");
     for (uint32_t i = 0; i < t->count; i++)
         queues_json(&w, &t->queues[i]);
     jw_end_array(&w);
@@ -138,20 +124,17 @@ void routes_cluster_json(const struct routes *r, struct str listener, struct bld
 {
     struct jw w = jw_of(out);
     jw_object(&w);
-    jw_key(&w, "brokerAddrTable");
-    jw_object(&w);
+    jw_put_object(&w, "brokerAddrTable");
     for (const struct broker *b = r->brokers; b; b = b->hh.next) {
         jw_key(&w, b->name);
         broker_json(&w, b, listener, false, false);
     }
     jw_end_object(&w);
-    jw_key(&w, "clusterAddrTable");
-    jw_object(&w);
+    jw_put_object(&w, "clusterAddrTable");
     for (const struct broker *b = r->brokers; b; b = b->hh.next) {
         if (!first_of_cluster(r, b))
             continue;
-        jw_key(&w, b->cluster);
-        jw_array(&w);
+        jw_put_array(&w, b->cluster);
         cluster_names(&w, b);
         jw_end_array(&w);
     }
@@ -165,19 +148,15 @@ void routes_members_json(const struct routes *r, struct str cluster, struct str 
     const struct broker *b = routes_find_broker(r, broker);
     struct jw w = jw_of(out);
     jw_object(&w);
-    jw_key(&w, "brokerMemberGroup");
-    jw_object(&w);
+    jw_put_object(&w, "brokerMemberGroup");
     if (b) {
         addrs_json(&w, b, listener, false, false);
     } else {
-        jw_key(&w, "brokerAddrs");
-        jw_object(&w);
+        jw_put_object(&w, "brokerAddrs");
         jw_end_object(&w);
     }
-    jw_key(&w, "brokerName");
-    jw_str(&w, broker);
-    jw_key(&w, "cluster");
-    jw_str(&w, cluster);
+    jw_put_str(&w, "brokerName", broker);
+    jw_put_str(&w, "cluster", cluster);
     jw_end_object(&w);
     jw_end_object(&w);
 }
@@ -187,8 +166,7 @@ void routes_members_json(const struct routes *r, struct str cluster, struct str 
 static void list_begin(struct jw *w)
 {
     jw_object(w);
-    jw_key(w, "topicList");
-    jw_array(w);
+    jw_put_array(w, "topicList");
 }
 
 static bool listed(const struct topic *t, enum routes_list which)
@@ -254,9 +232,7 @@ void routes_system_topics_json(const struct routes *r, struct str listener, stru
         cluster_names(&w, b);
     }
     jw_end_array(&w);
-    if (any) {
-        jw_key(&w, "brokerAddr");
-        jw_str(&w, addr_for(any, listener));
-    }
+    if (any)
+        jw_put_str(&w, "brokerAddr", addr_for(any, listener));
     jw_end_object(&w);
 }

@@ -57,7 +57,7 @@ static void print_json_text(const char *text)
 {
     struct bld quoted = bld_of(SIZE_MAX);
     jsonstr_quote(&quoted, str_of(text), false);
-    escape_write(stdout, (struct str){(const char *)quoted.b->data, quoted.b->len});
+    escape_write(stdout, buf_str(quoted.b));
     bld_drop(&quoted);
 }
 

@@ -340,7 +340,7 @@ static void check_replica(const struct exam *e, const struct group_facts *g, uin
 
 static int64_t entries_behind(const struct json *leader, struct str id)
 {
-    const struct json *peers = json_get(leader, "peers"), *peer = peers ? peers->first : NULL;
+    const struct json *peer = json_first(leader, "peers");
     while (peer && !str_eq(json_get_str(peer, "id"), id))
         peer = peer->next;
     /* Until the logs are found to agree, the leader has no match. It knows only that the follower lacks `next`. */
@@ -351,8 +351,7 @@ static int64_t entries_behind(const struct json *leader, struct str id)
 
 static void check_members(const struct exam *e, const struct group_facts *g, const struct json *leader)
 {
-    const struct json *members = json_get(leader, "members");
-    for (const struct json *m = members ? members->first : NULL; m; m = m->next) {
+    for (const struct json *m = json_first(leader, "members"); m; m = m->next) {
         struct str id = json_get_str(m, "id");
         struct doctor_place at = place_of(str_of(g->route.name), id, "");
         enum replica_health health = quorum_health(leader, id);

@@ -261,8 +261,7 @@ static void write_finding(const struct doctor_finding *f, struct jw *w)
     put_or_null(w, "address", f->place.address);
     jw_put_cstr(w, "seen", doctor_seen(f, text));
     jw_put_cstr(w, "fix", doctor_fix(f, text));
-    jw_key(w, "values");
-    jw_object(w);
+    jw_put_object(w, "values");
     for (uint32_t i = 0; i < f->value_count; i++)
         jw_put_cstr(w, f->values[i].name, f->values[i].text);
     jw_end_object(w);
@@ -277,8 +276,7 @@ void doctor_report_write(const struct doctor_report *r, struct jw *w)
     jw_put_u64(w, "nameservers", r->nameservers);
     jw_put_u64(w, "groups", r->groups);
     jw_put_u64(w, "replicas", r->replicas);
-    jw_key(w, "findings");
-    jw_array(w);
+    jw_put_array(w, "findings");
     for (uint32_t i = 0; i < r->count; i++)
         write_finding(&r->findings[i], w);
     jw_end_array(w);

@@ -34,8 +34,7 @@ static int put_groups(struct site site, const struct route_broker *b, const stru
     request_about_topic(&q, QUERY_TOPIC_CONSUME_BY_WHO, m->topic);
     int rc = site_group_json(site, b, &q, &doc, err);
     const struct json *group = site_first(doc, "groupList");
-    jw_key(w, "groups");
-    jw_array(w);
+    jw_put_array(w, "groups");
     for (uint32_t n = 0; group && n < GROUPS_MAX; group = group->next, n++)
         put_group(site, b, m, json_str(group), w);
     jw_end_array(w);

@@ -26,7 +26,7 @@ struct plain_body stored_body(const struct stored *m)
         return body;
     int rc = body_inflate(m->sys_flag, m->body.p, m->body.len, LARGE_BODY_MAX, &body.owned);
     if (rc == 0)
-        body.bytes = (struct str){(const char *)body.owned->data, body.owned->len};
+        body.bytes = buf_str(body.owned);
     else
         body.flaw = rc == ERR_TOO_LARGE     ? "tooLarge"
                     : rc == ERR_UNSUPPORTED ? "unknownCompression"
@@ -108,8 +108,7 @@ void jsonl_put_bytes(struct jw *w, const char *key, struct str bytes)
 
 void jsonl_put_properties(struct jw *w, const struct stored *m)
 {
-    jw_key(w, "properties");
-    jw_object(w);
+    jw_put_object(w, "properties");
     for (struct str left = m->properties, name, value; props_next(&left, &name, &value);) {
         jw_key_str(w, name);
         jw_str(w, value);

@@ -74,12 +74,6 @@ static int64_t number_of(const struct json *object, const char *key)
     return n >= 0 && n <= TRACE_NUMBER_MAX ? n : -1;
 }
 
-static const struct json *first_of(const struct json *object, const char *key)
-{
-    const struct json *list = json_get(object, key);
-    return list ? list->first : NULL;
-}
-
 void life_add_gap(struct life *l, const char *code, const char *fmt, ...)
 {
     char text[2 * ERR_TEXT_MAX];
@@ -213,7 +207,7 @@ static void decide(struct life *l, struct life_group *g, const struct copy *c, e
 static bool was_pulled(const struct copy *c, struct str group, bool given)
 {
     for (uint32_t i = 0; i < c->recent_count; i++)
-        for (const struct json *p = first_of(c->recent[i], "pulls"); p; p = p->next)
+        for (const struct json *p = json_first(c->recent[i], "pulls"); p; p = p->next)
             if (str_eq(json_get_str(p, "group"), group) && json_get_bool(p, "given", false) == given)
                 return true;
     return false;
@@ -276,7 +270,7 @@ static void add_pulls(struct life *l, const struct copy *c, const struct json *r
         life_add_gap(l, "forgotten",
                      "deliveries by %.*s: its memory does not reach back to when the message was stored",
                      (int)replica.len, replica.p);
-    for (const struct json *p = first_of(recent, "pulls"); p; p = p->next) {
+    for (const struct json *p = json_first(recent, "pulls"); p; p = p->next) {
         if (is_of_tools(p))
             continue;
         struct life_event *e =
@@ -307,7 +301,7 @@ void life_add_copy(struct life *l, const struct json *facts, const struct json *
         decide(l, find_group(l, group, c.retries), &c, GIVEN_BACK, 0);
     for (uint32_t i = 0; i < count; i++)
         add_pulls(l, &c, recent[i]);
-    for (const struct json *row = first_of(facts, "groups"); row; row = row->next)
+    for (const struct json *row = json_first(facts, "groups"); row; row = row->next)
         if (!is_of_tools(row))
             judge(l, &c, row);
     if (str_starts(destination(facts), DLQ_PREFIX))

@@ -13,16 +13,9 @@ enum { SPAN_INTERNAL = 1, SPAN_PRODUCER = 4, SPAN_CONSUMER = 5 };
 #define TRACE_ID_CHARS 32u
 #define ROOT_SPAN_ID   "0000000000000001"
 
-static void begin_array(struct jw *w, const char *key)
-{
-    jw_key(w, key);
-    jw_array(w);
-}
-
 static void begin_object(struct jw *w, const char *key)
 {
-    jw_key(w, key);
-    jw_object(w);
+    jw_put_object(w, key);
 }
 
 /* ---- our own form ---- */
@@ -48,11 +41,11 @@ void life_write_json(const struct life *l, struct jw *w)
     jw_object(w);
     jw_put_cstr(w, "msgId", l->id);
     jw_put_cstr(w, "topic", l->topic);
-    begin_array(w, "events");
+    jw_put_array(w, "events");
     for (uint32_t i = 0; i < l->event_count; i++)
         write_event(&l->events[i], w);
     jw_end_array(w);
-    begin_array(w, "groups");
+    jw_put_array(w, "groups");
     for (uint32_t i = 0; i < l->group_count; i++) {
         jw_object(w);
         jw_put_cstr(w, "group", l->groups[i].name);
@@ -64,11 +57,11 @@ void life_write_json(const struct life *l, struct jw *w)
         jw_end_object(w);
     }
     jw_end_array(w);
-    begin_array(w, "unknown");
+    jw_put_array(w, "unknown");
     for (uint32_t i = 0; i < l->gap_count; i++)
         jw_cstr(w, l->gaps[i].text);
     jw_end_array(w);
-    begin_array(w, "unknownCodes");
+    jw_put_array(w, "unknownCodes");
     for (uint32_t i = 0; i < l->gap_count; i++)
         jw_cstr(w, l->gaps[i].code);
     jw_end_array(w);
@@ -146,7 +139,7 @@ static void put_span(const struct life *l, const struct life_event *e, struct jw
     if (e->failed)
         jw_put_i64(w, "code", STATUS_ERROR);
     jw_end_object(w);
-    begin_array(w, "attributes");
+    jw_put_array(w, "attributes");
     put_string(w, "messaging.", "system", "rocketmq");
     put_string(w, "messaging.", "destination.name", l->topic);
     put_string(w, "messaging.", "message.id", l->id);
@@ -188,16 +181,16 @@ static void write_event_spans(const struct life *l, struct jw *w)
 void life_write_otlp(const struct life *l, struct jw *w)
 {
     jw_object(w);
-    begin_array(w, "resourceSpans");
+    jw_put_array(w, "resourceSpans");
     jw_object(w);
     begin_object(w, "resource");
-    begin_array(w, "attributes");
+    jw_put_array(w, "attributes");
     put_string(w, "service.", "name", "ledgermq");
     jw_end_array(w);
     jw_end_object(w);
-    begin_array(w, "scopeSpans");
+    jw_put_array(w, "scopeSpans");
     jw_object(w);
-    begin_array(w, "spans");
+    jw_put_array(w, "spans");
     write_root_span(l, w);
     write_event_spans(l, w);
     for (int depth = 0; depth < 3; depth++) { /* spans, scopeSpans, resourceSpans */

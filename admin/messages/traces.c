@@ -37,7 +37,7 @@ void traces_add(struct traces *t, const struct stored *m, struct str id)
     }
     char sender[INET6_ADDRSTRLEN];
     inet_ntop(m->born_ip_len == 4 ? AF_INET : AF_INET6, m->born_ip, sender, sizeof sender);
-    struct str left = inflated ? (struct str){(const char *)inflated->data, inflated->len} : m->body;
+    struct str left = inflated ? buf_str(inflated) : m->body;
     while (left.len > 0) {
         struct trace_record r;
         if (trace_record_read(&left, &r) != 0) {

@@ -78,7 +78,7 @@ static int64_t fitness(const struct json *status, const struct json *member)
 {
     if (!str_is(json_get_str(member, "state"), "voter"))
         return -1;
-    const struct json *peers = json_get(status, "peers"), *peer = peers ? peers->first : NULL;
+    const struct json *peer = json_first(status, "peers");
     while (peer && !str_eq(json_get_str(peer, "id"), json_get_str(member, "id")))
         peer = peer->next;
     bool is_there = json_get_bool(peer, "connected", true) && json_get_bool(peer, "joined", true);

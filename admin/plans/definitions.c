@@ -18,15 +18,9 @@ static const struct section {
     int (*change)(struct step *s, const struct json *settings, struct err *err);
 } sections[] = {{"topics", &topic_kind, topics_change}, {"groups", &group_kind, groups_change}, {0}};
 
-static const struct json *first_of(const struct json *object, const char *key)
-{
-    const struct json *list = json_get(object, key);
-    return list ? list->first : NULL;
-}
-
 static bool lists(const struct json *object, const char *key, struct str name)
 {
-    for (const struct json *item = first_of(object, key); item; item = item->next)
+    for (const struct json *item = json_first(object, key); item; item = item->next)
         if (str_eq(json_str(item), name))
             return true;
     return false;
@@ -125,8 +119,7 @@ static void write_entry(struct jw *w, const struct step *same, uint32_t count, b
     jw_put_cstr(w, "name", named_name(same));
     value_put(w, "settings", same->before);
     if (!is_everywhere) {
-        jw_key(w, "brokers");
-        jw_array(w);
+        jw_put_array(w, "brokers");
         for (uint32_t i = 0; i < count; i++)
             jw_cstr(w, same[i].broker);
         jw_end_array(w);
@@ -142,8 +135,7 @@ static void write_sections(struct jw *w, struct plan *p)
     jw_object(w);
     jw_put_u64(w, FORMAT_VERSION_KEY, DEFINITIONS_FORMAT);
     for (const struct section *section = sections; section->key; section++) {
-        jw_key(w, section->key);
-        jw_array(w);
+        jw_put_array(w, section->key);
         for (uint32_t first = 0, end = 0; first < p->count; first = end) {
             while (end < p->count && compare_entries(&p->steps[first], &p->steps[end]) == 0)
                 end++;
@@ -189,7 +181,7 @@ static int check_entry(const struct plan *p, const struct json *entry, struct er
             return err_set(err, ERR_INVALID, "%s: \"%.*s\" is not name, settings, or the array brokers", name,
                            (int)m->key.len, m->key.p);
     }
-    for (const struct json *b = first_of(entry, "brokers"); b; b = b->next)
+    for (const struct json *b = json_first(entry, "brokers"); b; b = b->next)
         if (!str_copy(json_str(b), broker, sizeof broker) || !route_find(p->cluster, broker))
             return err_set(err, ERR_INVALID, "%s: no nameserver knows a broker named %s", name, broker);
     return 0;
@@ -231,7 +223,7 @@ int preview_import_definitions(struct plan *p, struct err *err)
                        "definitions: an object with the arrays topics and groups is wanted");
     int rc = need_brokers(p, err);
     for (const struct section *section = sections; section->key; section++) {
-        const struct json *entries = first_of(definitions, section->key);
+        const struct json *entries = json_first(definitions, section->key);
         for (const struct json *e = entries; e && rc == 0; e = e->next)
             rc = check_entry(p, e, err);
         for (uint32_t i = 0; i < p->cluster->broker_count && rc == 0; i++) {

@@ -139,8 +139,7 @@ static int count_messages(struct plan *p, struct step *s, struct err *err)
 /* The arguments of an undo are the change that it undoes. If that has kept the order, so does the way back. */
 static bool keeps_order(const struct json *args)
 {
-    const struct json *warnings = json_get(args, "warnings");
-    for (const struct json *w = warnings ? warnings->first : NULL; w; w = w->next)
+    for (const struct json *w = json_first(args, "warnings"); w; w = w->next)
         if (str_is(json_str(w), "keepsOrder"))
             return true;
     return json_get_bool(args, "keepOrder", false);
@@ -254,8 +253,7 @@ static void write_new_config(struct jw *w, const struct step *s)
     jw_object(w);
     jw_put_cstr(w, "topicName", s->topic);
     put_plain_settings(w, json_root(after));
-    jw_key(w, "attributes");
-    jw_object(w);
+    jw_put_object(w, "attributes");
     for (const struct json *a = json_first(json_root(after), "attributes"); a; a = a->next) {
         char key[PLAN_NAME_MAX] = "+";
         str_copy(a->key, key + 1, sizeof key - 1);
@@ -276,8 +274,7 @@ static int create_together(struct plan *p, struct step *run, uint32_t count, str
     struct bld body = bld_of(PLAN_TEXT_MAX_BYTES);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    jw_key(&w, "topicConfigList");
-    jw_array(&w);
+    jw_put_array(&w, "topicConfigList");
     for (const struct step *s = run; s < run + count; s++)
         if (s->result == STEP_PLANNED)
             write_new_config(&w, s);

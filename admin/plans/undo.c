@@ -59,8 +59,7 @@ static void write_step(struct jw *w, const struct step *s)
 
 void undo_put_steps(struct jw *w, const struct plan *p)
 {
-    jw_key(w, "steps");
-    jw_array(w);
+    jw_put_array(w, "steps");
     for (uint32_t i = 0; i < p->count; i++)
         write_step(w, &p->steps[i]);
     jw_end_array(w);

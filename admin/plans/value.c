@@ -128,5 +128,5 @@ void value_put(struct jw *w, const char *key, const char *value)
 
 struct str value_text(const struct bld *b)
 {
-    return b->b ? (struct str){(const char *)b->b->data, b->b->len} : STR("");
+    return buf_str(b->b);
 }

@@ -15,7 +15,7 @@
 #include "common/files/folders.h"
 #include "common/files/format_version.h"
 #include "common/files/whole_file.h"
-#include "common/json/json.h"
+#include "common/json/json_put.h"
 
 #define OFFSETS_FORMAT   1u
 #define OFFSETS_FILE_MAX (16u << 20)
@@ -68,7 +68,7 @@ static int load(struct local_offsets *o, struct err *err)
     if (rc != 0)
         return rc == ERR_NOT_FOUND ? 0 : err_set(err, rc, "cannot read %.200s: %s", o->path, err->text);
     struct json_doc *doc;
-    rc = json_parse((struct str){(const char *)b->data, b->len}, 2 * OFFSETS_MAX, &doc, err);
+    rc = json_parse(buf_str(b), 2 * OFFSETS_MAX, &doc, err);
     if (rc == 0) {
         rc = format_version_check_json(json_root(doc), OFFSETS_FORMAT, err);
         const struct json *rows = rc == 0 ? json_get(json_root(doc), "offsetTable") : NULL;
@@ -128,14 +128,10 @@ struct offsets_file *local_offsets_file(const struct local_offsets *o)
     struct bld text = bld_of(OFFSETS_FILE_MAX);
     struct jw w = jw_of(&text);
     jw_object(&w);
-    jw_key(&w, FORMAT_VERSION_KEY);
-    jw_i64(&w, OFFSETS_FORMAT);
-    jw_key(&w, "offsetTable");
-    jw_object(&w);
-    for (uint32_t i = 0; i < o->count; i++) {
-        jw_key(&w, o->rows[i].key);
-        jw_i64(&w, o->rows[i].offset);
-    }
+    jw_put_i64(&w, FORMAT_VERSION_KEY, OFFSETS_FORMAT);
+    jw_put_object(&w, "offsetTable");
+    for (uint32_t i = 0; i < o->count; i++)
+        jw_put_i64(&w, o->rows[i].key, o->rows[i].offset);
     jw_end_object(&w);
     jw_end_object(&w);
     memcpy(f->path, o->path, sizeof f->path);

@@ -4,7 +4,7 @@
  */
 #include "client/consumer/consuming.h"
 #include "client/state/group.h"
-#include "common/json/json.h"
+#include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/queue_key.h"
 
@@ -51,8 +51,7 @@ static void answer_status(const struct lmq_consumer *c, const struct reply_to *r
     struct bld text = bld_of(STATUS_MAX_BYTES);
     struct jw w = jw_of(&text);
     jw_object(&w);
-    jw_key(&w, "messageQueueTable");
-    jw_object(&w);
+    jw_put_object(&w, "messageQueueTable");
     const struct process_queue *pq;
     TAILQ_FOREACH(pq, &c->queues, link)
         if (str_is(remoting_str(cmd, "topic"), pq->subscription->topic) && pq_committable(pq) >= 0)

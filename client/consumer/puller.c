@@ -10,7 +10,7 @@
 #include "client/route/search.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "common/json/json.h"
+#include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 
 #define ASK_TIMEOUT_MS   5000u
@@ -193,18 +193,12 @@ static struct buf *check_body(const struct lmq_client *c, const char *group, con
     struct bld body = bld_of(BODY_MAX);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    jw_key(&w, "clientId");
-    jw_cstr(&w, c->id);
-    jw_key(&w, "group");
-    jw_cstr(&w, group);
-    jw_key(&w, "subscriptionData");
-    jw_object(&w);
-    jw_key(&w, "topic");
-    jw_cstr(&w, topic);
-    jw_key(&w, "expressionType");
-    jw_cstr(&w, "SQL92");
-    jw_key(&w, "subString");
-    jw_cstr(&w, condition);
+    jw_put_cstr(&w, "clientId", c->id);
+    jw_put_cstr(&w, "group", group);
+    jw_put_object(&w, "subscriptionData");
+    jw_put_cstr(&w, "topic", topic);
+    jw_put_cstr(&w, "expressionType", "SQL92");
+    jw_put_cstr(&w, "subString", condition);
     jw_end_object(&w);
     jw_end_object(&w);
     return bld_take(&body);
@@ -221,8 +215,8 @@ lmq_status client_check_sql(struct lmq_client *c, const char *group, const char 
     struct remoting_out out;
     remoting_request(&out, REMOTING_BINARY, CHECK_CLIENT_CONFIG, 0, false);
     if (find_queues(c, topic, &queues, &count, NULL) == LMQ_OK && count > 0 &&
-        client_ask(c, queues->broker, &out, (struct str){(const char *)body->data, body->len}, ASK_TIMEOUT_MS,
-                   c->options.answer_ms, &answer, NULL) == LMQ_OK &&
+        client_ask(c, queues->broker, &out, buf_str(body), ASK_TIMEOUT_MS, c->options.answer_ms, &answer,
+                   NULL) == LMQ_OK &&
         lmq_answer_code(answer) != RC_SUCCESS)
         s = refused(queues, answer, error);
     lmq_answer_free(answer);

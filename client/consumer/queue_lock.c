@@ -7,7 +7,7 @@
  */
 #include "client/consumer/consuming.h"
 #include "client/state/group.h"
-#include "common/json/json.h"
+#include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 
 #define LOCK_TIMEOUT_MS 3000u
@@ -32,23 +32,16 @@ static struct buf *lock_body(const struct process_queue *pq)
     struct bld text = bld_of(LOCK_BODY_MAX);
     struct jw w = jw_of(&text);
     jw_object(&w);
-    jw_key(&w, "clientId");
-    jw_cstr(&w, pq->consumer->client->id);
-    jw_key(&w, "consumerGroup");
-    jw_cstr(&w, pq->consumer->group);
-    jw_key(&w, "mqSet");
-    jw_array(&w);
+    jw_put_cstr(&w, "clientId", pq->consumer->client->id);
+    jw_put_cstr(&w, "consumerGroup", pq->consumer->group);
+    jw_put_array(&w, "mqSet");
     jw_object(&w);
-    jw_key(&w, "brokerName");
-    jw_cstr(&w, pq->group->name);
-    jw_key(&w, "queueId");
-    jw_i64(&w, pq->id);
-    jw_key(&w, "topic");
-    jw_cstr(&w, pq->subscription->topic);
+    jw_put_cstr(&w, "brokerName", pq->group->name);
+    jw_put_i64(&w, "queueId", pq->id);
+    jw_put_cstr(&w, "topic", pq->subscription->topic);
     jw_end_object(&w);
     jw_end_array(&w);
-    jw_key(&w, "onlyThisBroker");
-    jw_bool(&w, false);
+    jw_put_bool(&w, "onlyThisBroker", false);
     jw_end_object(&w);
     return bld_take(&text);
 }
@@ -60,8 +53,7 @@ static bool says_locked(const struct process_queue *pq, const struct remoting_cm
     struct err err;
     if (answer->code != RC_SUCCESS || json_parse(answer->body, LOCK_NODES_MAX, &doc, &err) != 0)
         return false;
-    const struct json *set = json_get(json_root(doc), "lockOKMQSet");
-    for (const struct json *q = set ? set->first : NULL; q; q = q->next)
+    for (const struct json *q = json_first(json_root(doc), "lockOKMQSet"); q; q = q->next)
         locked = locked || (json_get_i64(q, "queueId", -1) == pq->id &&
                             str_is(json_get_str(q, "topic"), pq->subscription->topic));
     json_free(doc);

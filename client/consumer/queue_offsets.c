@@ -154,7 +154,7 @@ bool pq_commit(struct process_queue *pq, bool always)
     remoting_put_bool(&out, "onlyForward", !pq_turns_back(pq));
     struct buf *note = pq->state == PQ_LEAVING ? pq_write_finished(pq, offset) : NULL;
     if (note)
-        remoting_put_str(&out, FIELD_FINISHED, (struct str){(const char *)note->data, note->len});
+        remoting_put_str(&out, FIELD_FINISHED, buf_str(note));
     int rc = remoting_encode(&out, NULL, 0, &pq->commit_call.frame);
     buf_unref(note);
     if (rc != 0)

@@ -19,14 +19,12 @@
 static void put_property(struct jw *w, const char *key, uint64_t number)
 {
     char text[I64_TEXT_MAX];
-    jw_key(w, key);
-    jw_str(w, (struct str){text, i64_text((int64_t)number, text)});
+    jw_put_str(w, key, (struct str){text, i64_text((int64_t)number, text)});
 }
 
 static void write_properties(struct jw *w, const struct lmq_consumer *c, const struct handout_counts *counts)
 {
-    jw_key(w, "properties");
-    jw_object(w);
+    jw_put_object(w, "properties");
     jw_put_cstr(w, "PROP_CLIENT_VERSION", "libledgermq");
     jw_put_cstr(w, "PROP_CONSUMEORDERLY", c->orderly ? "true" : "false");
     put_property(w, "PROP_CONSUMER_START_TIMESTAMP", c->made_ms);
@@ -58,8 +56,7 @@ static void write_queue(struct jw *w, const struct process_queue *pq)
     jw_put_i64(w, "lastPullTimestamp", wall_ms(pq, pq->pulled_ms));
     jw_put_i64(w, "lastConsumeTimestamp", wall_ms(pq, pq->consumed_ms));
     jw_put_i64(w, "lastLockTimestamp", wall_ms(pq, pq->locked_ms));
-    jw_key(w, "locked");
-    jw_bool(w, pq->locked_ms != 0);
+    jw_put_bool(w, "locked", pq->locked_ms != 0);
     jw_end_object(w);
 }
 
@@ -78,8 +75,7 @@ static void write_threads(struct jw *w, const struct lmq_consumer *c)
     struct bld text = bld_of(THREADS_MAX_BYTES);
     handout_visit_out(c->handout, MESSAGES_NAMED_MAX, name_thread, &text);
     struct buf *b = bld_take(&text);
-    jw_key(w, "jstack");
-    jw_str(w, (struct str){(const char *)b->data, b->len});
+    jw_put_str(w, "jstack", buf_str(b));
     buf_unref(b);
 }
 
@@ -91,8 +87,7 @@ void running_write(struct jw *w, const struct lmq_consumer *c, bool threads)
     write_properties(w, c, &counts);
     jw_key(w, "subscriptionSet");
     subscriptions_write(w, c);
-    jw_key(w, "mqTable");
-    jw_object(w);
+    jw_put_object(w, "mqTable");
     const struct process_queue *pq;
     TAILQ_FOREACH(pq, &c->queues, link)
         write_queue(w, pq);

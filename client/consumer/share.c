@@ -76,8 +76,7 @@ static void write_ids(struct jw *w, const char *key, const struct queue_list *li
                       const struct subscription *s, const struct route_broker *b)
 {
     const struct process_queue *pq;
-    jw_key(w, key);
-    jw_array(w);
+    jw_put_array(w, key);
     TAILQ_FOREACH(pq, list, link)
         if (pq->subscription == s && strcmp(pq->group->name, b->name) == 0 &&
             (pq->state != PQ_LEAVING || pq_is_awaited(pq)))
@@ -91,8 +90,7 @@ struct buf *share_write_holdings(const struct subscription *s, const struct rout
     struct jw w = jw_of(&text);
     jw_object(&w);
     for (const struct route_broker *b = r->brokers; b < r->brokers + r->broker_count; b++) {
-        jw_key(&w, b->name);
-        jw_object(&w);
+        jw_put_object(&w, b->name);
         jw_put_i64(&w, "queues", route_broker_read_queues(b));
         write_ids(&w, "keeps", &s->consumer->queues, s, b);
         write_ids(&w, "leaves", &s->consumer->leaving, s, b);

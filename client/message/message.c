@@ -63,7 +63,7 @@ static struct str inflated_body(struct lmq_message *m)
         buf_unref(b);
         b = before;
     }
-    return (struct str){(const char *)b->data, b->len};
+    return buf_str(b);
 }
 
 struct str message_body(const struct lmq_message *m)
@@ -75,7 +75,7 @@ struct str message_body(const struct lmq_message *m)
     if (!(m->sys_flag & SYS_COMPRESSED) || atomic_load(&memory->raw))
         return m->stored_body;
     const struct buf *b = atomic_load(&memory->inflated);
-    return b ? (struct str){(const char *)b->data, b->len} : inflated_body(memory);
+    return b ? buf_str(b) : inflated_body(memory);
 }
 
 bool lmq_message_is_raw(const lmq_message *m)

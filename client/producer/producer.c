@@ -232,8 +232,7 @@ static lmq_status prepare_batch(struct lmq_producer *p, const lmq_message *const
                            "batch is over maxMessageSize (%u bytes), or a message's properties over %u",
                            p->client->options.max_message_bytes, properties_max(p));
     }
-    *out = sending_new(p, messages[0], (struct str){NULL, 0}, false,
-                       (struct str){(const char *)b->data, b->len});
+    *out = sending_new(p, messages[0], (struct str){NULL, 0}, false, buf_str(b));
     memcpy((*out)->id, first_id, sizeof first_id);
     (*out)->fields.batch = true;
     buf_unref(b);

@@ -17,7 +17,7 @@
 #include "client/rpc/scout.h"
 #include "client/state/consumer.h"
 #include "client/state/soon.h"
-#include "common/json/json.h"
+#include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 
 #define HEARTBEAT_MAX_BYTES (1u << 20)
@@ -228,20 +228,15 @@ static void put_tags(struct jw *w, const struct subscription *s, bool hashes)
 static void put_subscription(struct jw *w, const struct subscription *s)
 {
     jw_object(w);
-    jw_key(w, "classFilterMode");
-    jw_bool(w, false);
+    jw_put_bool(w, "classFilterMode", false);
     jw_key(w, "codeSet");
     put_tags(w, s, true);
-    jw_key(w, "expressionType");
-    jw_cstr(w, s->sql ? "SQL92" : "TAG");
-    jw_key(w, "subString");
-    jw_cstr(w, s->expression);
-    jw_key(w, "subVersion");
-    jw_i64(w, s->version);
+    jw_put_cstr(w, "expressionType", s->sql ? "SQL92" : "TAG");
+    jw_put_cstr(w, "subString", s->expression);
+    jw_put_i64(w, "subVersion", s->version);
     jw_key(w, "tagsSet");
     put_tags(w, s, false);
-    jw_key(w, "topic");
-    jw_cstr(w, s->topic);
+    jw_put_cstr(w, "topic", s->topic);
     jw_end_object(w);
 }
 
@@ -257,8 +252,7 @@ void subscriptions_write(struct jw *w, const struct lmq_consumer *c)
 /* A member of our own in ConsumerData, which RocketMQ's brokers overlook. */
 static void put_sticky_topics(struct jw *w, const struct lmq_consumer *c)
 {
-    jw_key(w, "stickyTopics");
-    jw_array(w);
+    jw_put_array(w, "stickyTopics");
     const struct subscription *s;
     TAILQ_FOREACH(s, &c->subscriptions, link)
         if (!subscription_is_by_hand(s))
@@ -269,20 +263,15 @@ static void put_sticky_topics(struct jw *w, const struct lmq_consumer *c)
 static void put_consumer(struct jw *w, const struct lmq_consumer *c)
 {
     jw_object(w);
-    jw_key(w, "consumeFromWhere");
-    jw_cstr(w, c->client->options.from_where);
-    jw_key(w, "consumeType");
-    jw_cstr(w, "CONSUME_PASSIVELY");
-    jw_key(w, "groupName");
-    jw_cstr(w, c->group);
-    jw_key(w, "messageModel");
-    jw_cstr(w, c->model == LMQ_CLUSTERING ? "CLUSTERING" : "BROADCASTING");
+    jw_put_cstr(w, "consumeFromWhere", c->client->options.from_where);
+    jw_put_cstr(w, "consumeType", "CONSUME_PASSIVELY");
+    jw_put_cstr(w, "groupName", c->group);
+    jw_put_cstr(w, "messageModel", c->model == LMQ_CLUSTERING ? "CLUSTERING" : "BROADCASTING");
     if (consumer_is_sticky(c))
         put_sticky_topics(w, c);
     jw_key(w, "subscriptionDataSet");
     subscriptions_write(w, c);
-    jw_key(w, "unitMode");
-    jw_bool(w, false);
+    jw_put_bool(w, "unitMode", false);
     jw_end_object(w);
 }
 
@@ -292,21 +281,17 @@ static struct buf *heartbeat_body(const struct lmq_client *c)
     struct bld text = bld_of(HEARTBEAT_MAX_BYTES);
     struct jw w = jw_of(&text);
     jw_object(&w);
-    jw_key(&w, "clientID");
-    jw_cstr(&w, c->id);
-    jw_key(&w, "consumerDataSet");
-    jw_array(&w);
+    jw_put_cstr(&w, "clientID", c->id);
+    jw_put_array(&w, "consumerDataSet");
     const struct lmq_consumer *k;
     TAILQ_FOREACH(k, &c->consumers, link)
         put_consumer(&w, k);
     jw_end_array(&w);
-    jw_key(&w, "producerDataSet");
-    jw_array(&w);
+    jw_put_array(&w, "producerDataSet");
     const struct lmq_producer *p;
     TAILQ_FOREACH(p, &c->producers, link) {
         jw_object(&w);
-        jw_key(&w, "groupName");
-        jw_cstr(&w, p->group);
+        jw_put_cstr(&w, "groupName", p->group);
         jw_end_object(&w);
     }
     jw_end_array(&w);

@@ -108,8 +108,7 @@ int route_parse(struct str body, struct route **out, struct err *err)
 static void write_addresses(struct jw *w, const struct route_broker *b)
 {
     jw_object(w);
-    jw_key(w, "brokerAddrs");
-    jw_object(w);
+    jw_put_object(w, "brokerAddrs");
     if (b->group_address[0]) {
         jw_key_int(w, 0, true);
         jw_cstr(w, b->group_address);
@@ -139,13 +138,11 @@ void route_write(const struct route *r, struct bld *text)
 {
     struct jw w = jw_of(text);
     jw_object(&w);
-    jw_key(&w, "brokerDatas");
-    jw_array(&w);
+    jw_put_array(&w, "brokerDatas");
     for (uint32_t i = 0; i < r->broker_count; i++)
         write_addresses(&w, &r->brokers[i]);
     jw_end_array(&w);
-    jw_key(&w, "queueDatas");
-    jw_array(&w);
+    jw_put_array(&w, "queueDatas");
     for (uint32_t i = 0; i < r->broker_count; i++)
         write_queues(&w, &r->brokers[i]);
     jw_end_array(&w);

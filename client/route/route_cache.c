@@ -121,7 +121,7 @@ static int read_file(const struct route_cache *c, struct entry **table, struct e
     int rc = whole_file_read(c->path, ROUTE_CACHE_MAX_BYTES, &text, err);
     if (rc != 0)
         return rc == ERR_NOT_FOUND ? 0 : rc;
-    rc = take_lines(c, (struct str){(const char *)text->data, text->len}, table, err);
+    rc = take_lines(c, buf_str(text), table, err);
     buf_unref(text);
     return rc;
 }
@@ -291,7 +291,7 @@ void route_cache_put(struct route_cache *c, const char *topic, const struct rout
     if (route)
         route_write(route, &text);
     struct buf *json = route ? bld_take(&text) : NULL;
-    note(c, str_of(topic), json ? (struct str){(const char *)json->data, json->len} : STR(""));
+    note(c, str_of(topic), buf_str(json));
     buf_unref(json);
     write_soon(c);
 }

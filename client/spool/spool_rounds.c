@@ -144,7 +144,7 @@ static void write_all(struct slot *slot)
     struct spool_store *store = slot->store;
     const struct buf *note = slot->now.note;
     bool handed_on = false;
-    slot->lost = note && spool_write_note(store, (struct str){(const char *)note->data, note->len}) != 0;
+    slot->lost = note && spool_write_note(store, buf_str(note)) != 0;
     slot->lost |= write_pile(store, NULL, &slot->now.aside) != 0;
     for (uint32_t i = 0; i < slot->round_count; i++) {
         struct lane *l = slot->round[i];

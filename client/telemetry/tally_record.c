@@ -40,8 +40,7 @@ void tally_record_begin(struct jw *w, const struct tally_head *head)
     jw_put_i64(w, "uncounted", head->uncounted);
     jw_put_i64(w, "previous", head->previous);
     jw_put_i64(w, "previousMillis", head->previous_ms);
-    jw_key(w, "rows");
-    jw_array(w);
+    jw_put_array(w, "rows");
 }
 
 void tally_record_put(struct jw *w, const struct tally_row *row)
@@ -86,8 +85,7 @@ static bool read_name(const struct json *object, const char *key, struct str *ou
 
 bool tally_record_read_head(const struct json *report, struct tally_head *out, const struct json **first_row)
 {
-    const struct json *rows = json_get(report, "rows");
-    *first_row = rows ? rows->first : NULL;
+    *first_row = json_first(report, "rows");
     return json_get_i64(report, "version", 0) == VERSION && read_name(report, "client", &out->client) &&
            read_number(report, "life", &out->life) && read_number(report, "sequence", &out->sequence) &&
            read_number(report, "nextMillis", &out->next_ms) &&

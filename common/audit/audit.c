@@ -138,7 +138,7 @@ static bool try_line(struct audit *a, enum audit_file file, const struct note *n
         jw_put_u64(&w, "repeats", more.repeats);
     jw_end_object(&w);
     bld_str(&line, STR("\n"));
-    bool added = audit_files_add(a->files, file, (struct str){(const char *)line.b->data, line.b->len});
+    bool added = audit_files_add(a->files, file, buf_str(line.b));
     bld_drop(&line);
     a->lines += added;
     return added;

@@ -106,8 +106,7 @@ static void put_some_fields(struct values *v, const struct remoting_cmd *cmd, bo
 
 static void put_fields(struct values *v, const struct remoting_cmd *cmd)
 {
-    jw_key(v->w, "fields");
-    jw_object(v->w);
+    jw_put_object(v->w, "fields");
     put_some_fields(v, cmd, true);
     put_some_fields(v, cmd, false);
     jw_end_object(v->w);
@@ -150,8 +149,7 @@ static void put_body(struct values *v, const struct remoting_cmd *cmd)
     struct err ignored;
     bool is_short = cmd->body.len <= BODY_MAX_BYTES;
     if (is_short && (cmd->code == UPDATE_BROKER_CONFIG || cmd->code == UPDATE_NAMESRV_CONFIG)) {
-        jw_key(v->w, "body");
-        jw_object(v->w);
+        jw_put_object(v->w, "body");
         (void)conf_each_property(cmd->body, put_setting, v);
         jw_end_object(v->w);
     } else if (is_short && json_parse(cmd->body, BODY_NODES_MAX, &doc, &ignored) == 0) {

@@ -8,12 +8,6 @@
 /* For a leader of an earlier release, which does not say who has caught up. */
 #define BEHIND_ENTRIES 4096
 
-static const struct json *first_of(const struct json *leader, const char *key)
-{
-    const struct json *list = json_get(leader, key);
-    return list ? list->first : NULL;
-}
-
 static bool has_caught_up(const struct json *leader, const struct json *peer)
 {
     int64_t match = json_get_i64(peer, "match", 0), commit = json_get_i64(leader, "committedIndex", 0);
@@ -26,7 +20,7 @@ enum replica_health quorum_health(const struct json *leader, struct str id)
 {
     if (str_eq(json_get_str(leader, "self"), id))
         return REPLICA_HEALTHY;
-    const struct json *peer = first_of(leader, "peers");
+    const struct json *peer = json_first(leader, "peers");
     while (peer && !str_eq(json_get_str(peer, "id"), id))
         peer = peer->next;
     /* A follower of an idle group answers once per heartbeat. */
@@ -56,7 +50,7 @@ bool quorum_is_voter(const struct json *member)
 struct quorum quorum_count(const struct json *leader, struct str without)
 {
     struct quorum q = {0};
-    for (const struct json *m = first_of(leader, "members"); m; m = m->next) {
+    for (const struct json *m = json_first(leader, "members"); m; m = m->next) {
         struct str id = json_get_str(m, "id");
         if (!quorum_is_voter(m))
             continue;
@@ -74,7 +68,7 @@ bool quorum_can_stop(const struct json *leader, struct str id, char why[QUORUM_T
         return true;
     snprintf(why, QUORUM_TEXT_MAX, "the quorum is %u of %u voters, and %u would be left without %.*s",
              q.needed, q.voters, q.healthy, (int)id.len, id.p);
-    for (const struct json *m = first_of(leader, "members"); m; m = m->next) {
+    for (const struct json *m = json_first(leader, "members"); m; m = m->next) {
         struct str other = json_get_str(m, "id");
         enum replica_health health = quorum_health(leader, other);
         size_t len = strlen(why);

@@ -24,7 +24,7 @@ static void write_capability(struct jw *w, const struct capability *c, const str
     jw_object(w);
     put_text(w, "name", c->name);
     put_whole(w, "sinceLevel", c->level);
-    put_array(w, "lacking");
+    jw_put_array(w, "lacking");
     for (uint32_t i = 0; i < f->broker_count; i++) {
         const struct node *leader = broker_leader(f->brokers[i]);
         if (leader && leader->log.level >= c->level) {
@@ -44,7 +44,7 @@ static void write_long_history(struct jw *w, const struct settings *s)
     jw_object(w);
     put_text(w, "name", "longHistory");
     put_whole(w, "sinceLevel", UNKNOWN);
-    put_array(w, "lacking");
+    jw_put_array(w, "lacking");
     jw_end_array(w);
     put_text(w, "state", s->prometheus_url ? "yes" : "no");
     jw_end_object(w);
@@ -66,7 +66,7 @@ static void write_poll(struct jw *w, const struct poll *p, const char *what)
 
 static void put_polls(struct jw *w, const struct fleet *f)
 {
-    put_array(w, "polls");
+    jw_put_array(w, "polls");
     for (uint32_t i = 0; i < f->nameserver_count; i++)
         write_poll(w, &f->nameservers[i]->poll, "brokers");
     for (uint32_t i = 0; i < f->broker_count; i++) {
@@ -83,7 +83,7 @@ static void write_about(struct api_request *rq, struct jw *w)
     const struct mirror *m = known_mirror(rq);
     uint64_t resident_bytes = health_resident_bytes();
     jw_object(w);
-    put_array(w, "capabilities");
+    jw_put_array(w, "capabilities");
     for (size_t i = 0; i < sizeof capabilities / sizeof capabilities[0]; i++)
         write_capability(w, &capabilities[i], &m->fleet);
     write_long_history(w, rq->settings);

@@ -36,7 +36,7 @@ void changes_read(struct api_request *rq)
     struct buf *line;
     struct err err;
     if (audit_read(*audit, rq->part[0], &line, &err) == 0)
-        jw_raw(reply_json(rq), (struct str){(const char *)line->data, line->len});
+        jw_raw(reply_json(rq), buf_str(line));
     else
         reply_error(rq, &err);
     buf_unref(line);
@@ -45,8 +45,7 @@ void changes_read(struct api_request *rq)
 static void write_users(struct jw *w, const struct users *users)
 {
     jw_object(w);
-    jw_key(w, "rows");
-    jw_array(w);
+    jw_put_array(w, "rows");
     for (uint32_t i = 0; i < users->count; i++) {
         jw_object(w);
         jw_put_cstr(w, "name", users->at[i].name);

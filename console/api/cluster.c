@@ -79,7 +79,7 @@ static void write_broker(struct jw *w, const struct broker *b)
     put_whole(w, "diskFreeBytes", h.disk_free);
     put_whole(w, "fullInMillis", h.full_in_ms);
     put_whole(w, "clients", leader->log.clients);
-    put_array(w, "replicas");
+    jw_put_array(w, "replicas");
     for (uint32_t i = 0; i < h.count; i++)
         write_replica(w, &h.replicas[i]);
     jw_end_array(w);
@@ -101,11 +101,11 @@ void cluster_write(struct api_request *rq, struct jw *w)
 {
     const struct fleet *f = &known_mirror(rq)->fleet;
     jw_object(w);
-    put_array(w, "brokers");
+    jw_put_array(w, "brokers");
     for (uint32_t i = 0; i < f->broker_count; i++)
         write_broker(w, f->brokers[i]);
     jw_end_array(w);
-    put_array(w, "nameservers");
+    jw_put_array(w, "nameservers");
     for (uint32_t i = 0; i < f->nameserver_count; i++)
         write_nameserver(w, f->nameservers[i]);
     jw_end_array(w);
@@ -172,7 +172,7 @@ void cluster_put_terms(struct api_request *rq, struct jw *w, const char *key, st
                 rows[count++] = (struct term_of){f->brokers[i], t};
     }
     qsort(rows, count, sizeof *rows, newest_first);
-    put_array(w, key);
+    jw_put_array(w, key);
     for (uint32_t i = 0; i < count && i < which.max; i++)
         write_term(w, rows[i].broker, rows[i].term);
     jw_end_array(w);

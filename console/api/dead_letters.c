@@ -125,7 +125,7 @@ void dead_letters_list(struct api_request *rq)
     jw_object(w);
     jw_put_i64(w, "total", c->total);
     messages_put_missing(w, &c->missing);
-    put_array(w, "rows");
+    jw_put_array(w, "rows");
     for (struct tally *t = c->rows; t < c->rows + c->count; t++) {
         struct letters l = {0};
         struct err err;
@@ -179,11 +179,11 @@ static void put_curve(struct jw *w, const struct scan *s, const struct tally *t)
         step_ms *= 2;
     int64_t begin_ms = (first_ms / step_ms - 1) * step_ms;
     int64_t points = t->count > 0 ? (end_ms - begin_ms) / step_ms + 2 : 0;
-    put_array(w, "times");
+    jw_put_array(w, "times");
     for (int64_t i = 0; i < points; i++)
         jw_i64(w, begin_ms + i * step_ms);
     jw_end_array(w);
-    put_array(w, "counts");
+    jw_put_array(w, "counts");
     for (int64_t i = 0; i < points; i++)
         put_whole(w, NULL, count_before(s, begin_ms + i * step_ms));
     jw_end_array(w);

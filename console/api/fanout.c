@@ -51,7 +51,7 @@ void fanout_ask(struct fanout *f, const struct api_request *rq, struct remoting_
 void fanout_end_rows(struct jw *w, const struct fanout *f)
 {
     jw_end_array(w);
-    put_array(w, "missing");
+    jw_put_array(w, "missing");
     for (uint32_t i = 0; i < f->count; i++)
         known_write_missing(w, f->targets[i].broker.name, f->targets[i].why, 0);
     jw_end_array(w);

@@ -71,7 +71,7 @@ void known_write_missing(struct jw *w, const char *broker, const char *why, uint
 
 void known_put_missing(struct jw *w, const struct mirror *m)
 {
-    put_array(w, "missing");
+    jw_put_array(w, "missing");
     for (uint32_t i = 0; i < m->fleet.broker_count; i++) {
         const struct feed *f = &m->fleet.brokers[i]->feed;
         known_write_missing(w, f->source.name,
@@ -105,7 +105,7 @@ void known_begin_rows(struct jw *w, struct window window, int64_t total)
     jw_object(w);
     jw_put_i64(w, "total", total);
     jw_put_i64(w, "after", window.after);
-    put_array(w, "rows");
+    jw_put_array(w, "rows");
 }
 
 void known_end_rows(struct jw *w, const struct mirror *m)

@@ -42,7 +42,7 @@ static void put_trend(struct jw *w, const struct history *h, const char *kind, c
     char name[SERIES_NAME_MAX];
     snprintf(name, sizeof name, "%s:%s:lag", kind, of);
     const struct series *s = history_find(h, str_of(name));
-    put_array(w, "trend");
+    jw_put_array(w, "trend");
     for (uint32_t i = 1; s && i <= TREND_POINTS; i++)
         put_whole(w, NULL, series_mean(s, h->point - TREND_POINTS + i, 1));
     jw_end_array(w);

@@ -80,7 +80,7 @@ static void put_subscriptions(struct jw *w, const struct json *connection)
 {
     const struct json *own = json_get(connection, "subscriptions");
     const struct json *table = own ? own : json_get(connection->parent->parent, "subscriptionTable");
-    put_array(w, "subscriptions");
+    jw_put_array(w, "subscriptions");
     for (const struct json *s = table ? table->first : NULL; s && !w->out->full; s = s->next) {
         if (str_starts(s->key, RETRY_PREFIX))
             continue;
@@ -103,7 +103,7 @@ void members_list(struct api_request *rq)
         count_queues(all, count, r);
     struct jw *w = reply_json(rq);
     jw_object(w);
-    put_array(w, "rows");
+    jw_put_array(w, "rows");
     for (uint32_t i = 0; i < count; i++) {
         jw_object(w);
         fanout_put_client(w, all[i].connection, json_get_str(all[i].connection, "clientAddr"));
@@ -137,8 +137,7 @@ static void reply_stack(struct api_request *rq, const struct json_doc *info)
     jw_put_cstr(w, "client", rq->part[1]);
     jw_put_cstr(w, "threads", threads);
     jw_put_str(w, "stack", stack);
-    jw_key(w, "properties");
-    jw_object(w);
+    jw_put_object(w, "properties");
     for (const struct json *p = site_first(info, "properties"); p; p = p->next) {
         jw_key_str(w, p->key);
         jw_str(w, json_str(p));

@@ -174,24 +174,18 @@ static int search(struct page *page, bool scans, struct err *err)
     return rc;
 }
 
-static struct str bytes_of(const struct buf *b)
-{
-    return (struct str){(const char *)b->data, b->len};
-}
-
 static void put_cursor(struct jw *w, const char *key, const struct buf *cursor)
 {
     jw_key(w, key);
     if (cursor)
-        jw_str(w, bytes_of(cursor));
+        jw_str(w, buf_str(cursor));
     else
         jw_raw(w, STR("null"));
 }
 
 void messages_put_missing(struct jw *w, const struct missing *missing)
 {
-    jw_key(w, "missing");
-    jw_array(w);
+    jw_put_array(w, "missing");
     for (uint32_t i = 0; i < missing->count; i++) {
         jw_object(w);
         jw_put_cstr(w, "broker", missing->at[i].broker);
@@ -216,10 +210,9 @@ static void write_page(const struct page *page, bool topic_exists, struct jw *w)
     put_cursor(w, "next", b->next);
     put_cursor(w, "head", b->head);
     messages_put_missing(w, &b->missing);
-    jw_key(w, "rows");
-    jw_array(w);
+    jw_put_array(w, "rows");
     for (uint32_t i = 0; i < b->count; i++)
-        jw_raw(w, bytes_of(b->rows[i].json));
+        jw_raw(w, buf_str(b->rows[i].json));
     jw_end_array(w);
     jw_end_object(w);
 }
@@ -274,7 +267,7 @@ void messages_get(struct api_request *rq)
 {
     struct page page = {.rq = rq};
     if (request_number(rq, "partFrom", 0, INT32_MAX, &page.body_from) && find_one(&page, describe_in_detail))
-        jw_raw(reply_json(rq), bytes_of(page.browse.rows[0].json));
+        jw_raw(reply_json(rq), buf_str(page.browse.rows[0].json));
     browse_release(&page.browse);
 }
 
@@ -282,7 +275,7 @@ void messages_body(struct api_request *rq)
 {
     struct page page = {.rq = rq};
     if (needs_bodies(rq) && find_one(&page, describe_by_body))
-        bld_str(reply_bytes(rq, "application/octet-stream", "body.bin"), bytes_of(page.browse.rows[0].json));
+        bld_str(reply_bytes(rq, "application/octet-stream", "body.bin"), buf_str(page.browse.rows[0].json));
     browse_release(&page.browse);
 }
 

@@ -57,7 +57,7 @@ void names_search(struct api_request *rq)
     struct hits hits = {.wanted = request_text(rq, "q", "")};
     struct jw *w = reply_json(rq);
     jw_object(w);
-    put_array(w, "rows");
+    jw_put_array(w, "rows");
     for (const struct census_topic *t = m->census.topics; t; t = t->hh.next)
         if (t->name[0] != '%' ||
             hits.wanted[0] == '%') /* else a group's retry topic would come before the group */

@@ -21,7 +21,7 @@ static struct problem_counts put_problems(struct jw *w, const char *key, const s
 {
     struct problem_counts counts = {0};
     const struct problem **rows = problems_sorted(all, &counts.all);
-    put_array(w, key);
+    jw_put_array(w, key);
     for (uint32_t i = 0; i < counts.all; i++) {
         counts.loud += !problems_is_silenced(all, rows[i]);
         if (window_has(window, i))

@@ -74,8 +74,7 @@ void plans_actions(struct api_request *rq)
 {
     struct jw *w = reply_json(rq);
     jw_object(w);
-    jw_key(w, "rows");
-    jw_array(w);
+    jw_put_array(w, "rows");
     for (const struct action *a = actions; a->name; a++) {
         jw_object(w);
         jw_put_cstr(w, "name", a->name);
@@ -91,8 +90,7 @@ void plans_list(struct api_request *rq)
     const struct plan_store *plans = store_of(rq);
     struct jw *w = reply_json(rq);
     jw_object(w);
-    jw_key(w, "rows");
-    jw_array(w);
+    jw_put_array(w, "rows");
     for (uint32_t i = plans->count; i-- > 0;)
         if (strcmp(plans->at[i].proposal->wish.user, rq->user) == 0)
             proposal_write_summary(w, plans->at[i].proposal);

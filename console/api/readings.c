@@ -61,11 +61,10 @@ void readings_put_diagnosis(struct jw *w, const struct reading *r)
     struct summary s = r ? summary_of_reading(r) : (struct summary){.known = true};
     struct advice advice = summary_advice(&s);
     uint32_t clients = r ? r->group->members : 0;
-    jw_key(w, "diagnosis");
-    jw_object(w);
+    jw_put_object(w, "diagnosis");
     put_progress(w, &s);
     put_text(w, "cause", advice.cause);
-    put_array(w, "cures");
+    jw_put_array(w, "cures");
     for (uint32_t i = 0; advice.cures[i]; i++)
         jw_cstr(w, advice.cures[i]);
     jw_end_array(w);
@@ -96,7 +95,7 @@ static void put_queues(struct jw *w, const struct summary *s, struct paging *pag
     struct window page = {position - position % paging->size, paging->size};
     jw_put_i64(w, "queuesAfter", page.after);
     put_whole(w, "worstQueueAt", worst_position(s));
-    put_array(w, "queues");
+    jw_put_array(w, "queues");
     for (const struct share *share = s->worst->topic->shares; share; share = share->next)
         for (uint32_t id = 0; id < share->queue_count && paging->room > 0; id++)
             if (window_has(page, row++)) {

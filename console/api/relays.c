@@ -32,8 +32,7 @@ static bool put_relays(struct api_request *rq, const struct route *route, struct
     struct drain_views views = {0};
     struct err err;
     bool complete = drain_list(request_site(rq), route, rq->part[0], &views, &err) == 0;
-    jw_key(w, "relays");
-    jw_array(w);
+    jw_put_array(w, "relays");
     for (uint32_t i = 0; i < views.count; i++)
         write_relay(w, &views.at[i]);
     jw_end_array(w);
@@ -44,8 +43,7 @@ static bool put_relays(struct api_request *rq, const struct route *route, struct
 static bool put_resizes(struct api_request *rq, const struct route *route, struct jw *w)
 {
     bool complete = true;
-    jw_key(w, "resizes");
-    jw_array(w);
+    jw_put_array(w, "resizes");
     for (const struct route_broker *b = route->brokers; b < route->brokers + route->broker_count; b++) {
         struct resize_view v;
         struct err err;

@@ -249,7 +249,7 @@ void sample_senders(struct api_request *rq)
     jw_object(w);
     jw_key(w, "senders");
     write_tallies(w, s, "address", "messages", "lastMessageAt");
-    put_array(w, "rows");
+    jw_put_array(w, "rows");
     uint32_t room = PRODUCERS_MAX;
     for (int sending = 1; sending >= 0; sending--)
         for (uint32_t i = 0; i < s->fanout->count; i++)

@@ -59,15 +59,15 @@ static void reply_chart(struct api_request *rq, const struct chart *c, const cha
     jw_object(w);
     jw_put_i64(w, "step", c->axis.step_ms);
     put_text(w, "source", source);
-    put_array(w, "times");
+    jw_put_array(w, "times");
     for (uint32_t k = 0; k < c->axis.points; k++)
         jw_i64(w, c->axis.first_ms + k * c->axis.step_ms);
     jw_end_array(w);
-    put_array(w, "series");
+    jw_put_array(w, "series");
     for (uint32_t i = 0; i < c->count; i++) {
         jw_object(w);
         jw_put_str(w, "name", c->names[i]);
-        put_array(w, "values");
+        jw_put_array(w, "values");
         for (uint32_t k = 0; k < c->axis.points; k++)
             put_fraction(w, NULL, c->values[i][k]);
         jw_end_array(w);

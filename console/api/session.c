@@ -15,10 +15,8 @@ static void write_other_consoles(struct jw *w, const struct settings *s)
     for (struct str list = str_of(s->other_consoles);
          settings_next(&list, &item) && settings_link(item, &name, &url);) {
         jw_object(w);
-        jw_key(w, "name");
-        jw_str(w, name);
-        jw_key(w, "url");
-        jw_str(w, url);
+        jw_put_str(w, "name", name);
+        jw_put_str(w, "url", url);
         jw_end_object(w);
     }
 }
@@ -37,8 +35,7 @@ void session_get(struct api_request *rq)
     jw_put_bool(w, "readOnly", rq->settings->read_only);
     jw_put_bool(w, "seesBodies", request_sees_bodies(rq));
     jw_put_cstr(w, "version", LEDGERMQ_VERSION);
-    jw_key(w, "otherConsoles");
-    jw_array(w);
+    jw_put_array(w, "otherConsoles");
     write_other_consoles(w, rq->settings);
     jw_end_array(w);
     jw_end_object(w);

@@ -20,7 +20,7 @@ static struct jw *begin_rows(struct api_request *rq)
 {
     struct jw *w = reply_json(rq);
     jw_object(w);
-    put_array(w, "rows");
+    jw_put_array(w, "rows");
     return w;
 }
 
@@ -33,7 +33,7 @@ static void write_route_broker(struct jw *w, const struct route_broker *b)
     jw_put_i64(w, "readQueueNums", b->read_queues);
     jw_put_i64(w, "writeQueueNums", b->write_queues);
     jw_put_i64(w, "perm", b->perm);
-    put_array(w, "addresses");
+    jw_put_array(w, "addresses");
     for (uint32_t i = 0; i < b->replica_count; i++) {
         jw_object(w);
         jw_put_i64(w, "brokerId", b->replicas[i].id);

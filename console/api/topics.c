@@ -46,7 +46,7 @@ static void on_write(const struct api_request *rq, struct jw *w, const struct li
         put_text(w, "type", row->type);
     if (!listing_shows(rq, "brokers"))
         return;
-    put_array(w, "brokers");
+    jw_put_array(w, "brokers");
     for (const struct share *share = t->shares; share; share = share->next)
         jw_cstr(w, share->source->name);
     jw_end_array(w);
@@ -74,7 +74,7 @@ void topics_one(struct api_request *rq)
 
 static void put_locks(struct jw *w, const struct census_topic *t, const struct share *share, uint32_t id)
 {
-    put_array(w, "locks");
+    jw_put_array(w, "locks");
     for (const struct reading *r = LIST_FIRST(&t->readings); r && !share_why(share);
          r = LIST_NEXT(r, of_topic)) {
         const char *holder = census_bookmark(share, census_reader(r, share), id).lock_holder;

@@ -90,7 +90,7 @@ static void end_round(struct job *job)
                       : r->failed == ERR_TIMEOUT ? "silent"
                                                  : "unreachable";
     if (!r->failed)
-        why = take_page(f, (struct str){(const char *)r->page.b->data, r->page.b->len});
+        why = take_page(f, buf_str(r->page.b));
     if (!why && r->lists)
         r->listed_ms = r->begun_ms;
     poll_count(&f->poll, clock_mono_ms() - r->begun_ms, why);

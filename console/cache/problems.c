@@ -204,8 +204,7 @@ static void put_link(struct jw *w, const struct finding *f)
                           : strcmp(f->kind, "deadLetters") == 0 ? "/dead-letters?group="
                                                                 : "/groups/"));
     put_percent_encoded(&link, str_of(f->group));
-    jw_key(w, "link");
-    jw_str(w, (struct str){(const char *)link.b->data, link.b->len});
+    jw_put_str(w, "link", buf_str(link.b));
     bld_drop(&link);
 }
 

@@ -42,12 +42,6 @@ static inline void put_truth(struct jw *w, const char *key, double figure)
         jw_bool(w, figure != 0);
 }
 
-static inline void put_array(struct jw *w, const char *key)
-{
-    jw_key(w, key);
-    jw_array(w);
-}
-
 /* For a part of a URL. */
 static inline void put_percent_encoded(struct bld *out, struct str text)
 {

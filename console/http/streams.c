@@ -46,11 +46,6 @@ struct streams {
     size_t kept_bytes;
 };
 
-static struct str text_of(const struct buf *b)
-{
-    return b ? (struct str){(const char *)b->data, b->len} : STR("");
-}
-
 /* ---- events ---- */
 
 static void write_text(struct stream *s, struct str text)
@@ -74,11 +69,11 @@ static bool send_rows(struct view *v, struct str answer)
     struct bld event = bld_of(answer.len);
     struct jw w = begin_event(&event, "rows", v);
     jw_key(&w, "changes");
-    bool comparable = difference_write(&w, text_of(v->sent), answer);
+    bool comparable = difference_write(&w, buf_str(v->sent), answer);
     bld_str(&event, STR("}\n\n"));
     bool worth_it = comparable && !event.full;
     if (worth_it)
-        write_text(v->stream, text_of(event.b));
+        write_text(v->stream, buf_str(event.b));
     bld_drop(&event);
     return worth_it;
 }
@@ -91,7 +86,7 @@ static void send_state(struct view *v, int status, struct str answer)
     jw_key(&w, "value");
     jw_raw(&w, answer);
     bld_str(&event, STR("}\n\n"));
-    write_text(v->stream, text_of(event.b));
+    write_text(v->stream, buf_str(event.b));
     bld_drop(&event);
 }
 
@@ -99,7 +94,7 @@ static void send_state(struct view *v, int status, struct str answer)
 
 static void keep(struct view *v, int status, struct buf *answer)
 {
-    v->stream->all->kept_bytes += text_of(answer).len - text_of(v->sent).len;
+    v->stream->all->kept_bytes += buf_str(answer).len - buf_str(v->sent).len;
     buf_unref(v->sent);
     v->sent = answer;
     v->sent_status = status;
@@ -107,13 +102,13 @@ static void keep(struct view *v, int status, struct buf *answer)
 
 static struct buf *take_answer(const struct view *v, struct api_request *rq)
 {
-    size_t len = text_of(rq->out.b).len;
+    size_t len = buf_str(rq->out.b).len;
     if (rq->status < 400 && (rq->file_name || strcmp(rq->type, JSON_TYPE) != 0))
         reply_problem(rq, 400, "invalid", "a download cannot be live");
     else if (len > ANSWER_MAX_BYTES)
         reply_problem(rq, 413, "tooLarge", "an answer of more than %u bytes cannot be live",
                       ANSWER_MAX_BYTES);
-    else if (v->stream->all->kept_bytes - text_of(v->sent).len + len > KEPT_MAX_BYTES)
+    else if (v->stream->all->kept_bytes - buf_str(v->sent).len + len > KEPT_MAX_BYTES)
         reply_problem(rq, 503, "busy", "the event streams have used up their %u bytes", KEPT_MAX_BYTES);
     struct buf *answer = request_take_reply(rq);
     /* JSON that a broker wrote may have line ends between its values. Here they would end the event. */
@@ -132,10 +127,10 @@ static void on_answer(struct api_request *rq, void *arg)
     if (!v->stream->exchange)
         return;
     struct buf *answer = take_answer(v, rq);
-    bool same = rq->status == v->sent_status && str_eq(text_of(answer), text_of(v->sent));
+    bool same = rq->status == v->sent_status && str_eq(buf_str(answer), buf_str(v->sent));
     bool both_good = rq->status == 200 && v->sent_status == 200;
-    if (!same && !(both_good && send_rows(v, text_of(answer))))
-        send_state(v, rq->status, text_of(answer));
+    if (!same && !(both_good && send_rows(v, buf_str(answer))))
+        send_state(v, rq->status, buf_str(answer));
     keep(v, rq->status, answer);
 }
 

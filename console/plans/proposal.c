@@ -10,11 +10,6 @@
 #include "common/base/rng.h"
 #include "common/json/json_put.h"
 
-static struct str text_of(const struct buf *b)
-{
-    return (struct str){(const char *)b->data, b->len};
-}
-
 /* ---- how dangerous ---- */
 
 /* A group's offsets and its retry topic count as the group. */
@@ -81,7 +76,7 @@ int proposal_make(struct site site, const struct wish *wish, struct proposal **o
     struct plan *plan;
     *out = NULL;
     int rc = plan_make(&(struct plan_context){site, PROPOSAL_STEPS_MAX}, wish->action->preview,
-                       text_of(wish->input), &plan, err);
+                       buf_str(wish->input), &plan, err);
     if (rc != 0)
         return rc;
     struct proposal *p = *out = mem_new(1, sizeof *p);
@@ -157,8 +152,7 @@ static void put_summary(struct jw *w, const struct proposal *p)
     jw_put_i64(w, "messages", sums.messages);
     jw_put_bool(w, "undoable", undo_is_possible(p->plan));
     put_if_any(w, "undoes", p->wish.undoes);
-    jw_key(w, "warnings");
-    jw_array(w);
+    jw_put_array(w, "warnings");
     for (uint32_t i = 0; i < p->plan->warning_count; i++)
         jw_cstr(w, p->plan->warnings[i]);
     jw_end_array(w);
@@ -176,7 +170,7 @@ void proposal_write(struct jw *w, const struct proposal *p)
     jw_object(w);
     put_summary(w, p);
     jw_key(w, "args");
-    jw_raw(w, p->wish.args->len <= PROPOSAL_ARGS_KEPT_BYTES ? text_of(p->wish.args) : STR("{}"));
+    jw_raw(w, p->wish.args->len <= PROPOSAL_ARGS_KEPT_BYTES ? buf_str(p->wish.args) : STR("{}"));
     undo_put_steps(w, p->plan);
     jw_end_object(w);
 }

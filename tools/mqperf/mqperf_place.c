@@ -165,8 +165,7 @@ static int create_some(struct place *p, uint32_t from, uint32_t end, struct err 
     struct bld list = bld_of(TOPICS_AT_ONCE * (6 * sizeof *p->topics + 128));
     struct jw w = jw_of(&list);
     jw_object(&w);
-    jw_key(&w, "topicConfigList");
-    jw_array(&w);
+    jw_put_array(&w, "topicConfigList");
     for (uint32_t t = from; t < end; t++) {
         jw_object(&w);
         jw_put_cstr(&w, "topicName", p->topics[t]);

@@ -104,7 +104,7 @@ static struct str make_body(struct run *r, const struct slot *s, uint64_t wall_m
         put_unique(r, p.producer, wall_ms, properties, &unique);
         batch_put(&r->batch, 0, unique, (struct str){(const char *)r->body, r->o->size_bytes});
     }
-    return (struct str){(const char *)r->batch.b->data, r->batch.b->len};
+    return buf_str(r->batch.b);
 }
 
 /* With o->rate: message number `sent` has its time, counted from the start of the run. */

@@ -1,7 +1,7 @@
 /* mqperf_report.c - rates, latencies and gaps, for people and as JSON. */
 #include <inttypes.h>
 
-#include "common/json/json.h"
+#include "common/json/json_put.h"
 #include "tools/mqperf/mqperf.h"
 
 #define REPORT_MAX_BYTES (1u << 20)
@@ -37,8 +37,7 @@ static void print_json(const struct figures *f, FILE *to)
     struct bld text = bld_of(REPORT_MAX_BYTES);
     struct jw w = jw_of(&text);
     jw_object(&w);
-    jw_key(&w, "what");
-    jw_cstr(&w, f->what);
+    jw_put_cstr(&w, "what", f->what);
     const struct {
         const char *key;
         double value;
@@ -60,15 +59,13 @@ static void print_json(const struct figures *f, FILE *to)
         jw_key(&w, durability_name(d));
         jw_double(&w, (double)f->reached[d]);
     }
-    jw_key(&w, "latencyMs");
-    jw_object(&w);
+    jw_put_object(&w, "latencyMs");
     for (size_t i = 0; i < QUANTILES; i++) {
         jw_key(&w, quantiles[i].name);
         jw_double(&w, (double)hist_quantile(&f->latency_us, quantiles[i].q) / 1e3);
     }
     jw_end_object(&w);
-    jw_key(&w, "gapsMs");
-    jw_array(&w);
+    jw_put_array(&w, "gapsMs");
     for (uint32_t i = 0; i < f->gap_count; i++) {
         jw_object(&w);
         jw_key(&w, "at");
@@ -78,10 +75,8 @@ static void print_json(const struct figures *f, FILE *to)
         jw_end_object(&w);
     }
     jw_end_array(&w);
-    if (f->first_failure[0] != '\0') {
-        jw_key(&w, "firstFailure");
-        jw_cstr(&w, f->first_failure);
-    }
+    if (f->first_failure[0] != '\0')
+        jw_put_cstr(&w, "firstFailure", f->first_failure);
     jw_end_object(&w);
     struct buf *b = bld_take(&text);
     if (b)

@@ -16,7 +16,7 @@
 #include <stdlib.h>
 
 #include "common/base/mem.h"
-#include "common/json/json.h"
+#include "common/json/json_put.h"
 #include "tools/mqperf/mqperf.h"
 
 #define VERDICT_MAX_BYTES 4096u
@@ -237,17 +237,12 @@ static void print_json(const struct verdict *v, FILE *to)
     };
 
     jw_object(&w);
-    jw_key(&w, "what");
-    jw_cstr(&w, "verify");
-    jw_key(&w, "good");
-    jw_bool(&w, v->first[0] == '\0');
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        jw_key(&w, rows[i].key);
-        jw_i64(&w, (int64_t)rows[i].value);
-    }
+    jw_put_cstr(&w, "what", "verify");
+    jw_put_bool(&w, "good", v->first[0] == '\0');
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
+        jw_put_i64(&w, rows[i].key, (int64_t)rows[i].value);
     if (v->first[0] != '\0') {
-        jw_key(&w, "first");
-        jw_cstr(&w, v->first);
+        jw_put_cstr(&w, "first", v->first);
     }
     jw_end_object(&w);
     struct buf *b = bld_take(&text);

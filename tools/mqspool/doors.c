@@ -77,7 +77,7 @@ static int read_file(struct doors *d, struct err *err)
     int rc = whole_file_read(d->path, FILE_MAX_BYTES, &text, err);
     if (rc != 0)
         return rc == ERR_NOT_FOUND ? 0 : rc;
-    rc = open_listed(d, (struct str){(const char *)text->data, text->len}, err);
+    rc = open_listed(d, buf_str(text), err);
     buf_unref(text);
     return rc;
 }

@@ -45,8 +45,7 @@ static void put_broker(struct jw *w, const struct asking *a, const struct shown 
     char address[ADDRESS_MAX];
     addr_join(a->m->settings->listen_host, s->port, address, sizeof address);
     jw_object(w);
-    jw_key(w, "brokerAddrs");
-    jw_object(w);
+    jw_put_object(w, "brokerAddrs");
     jw_key_int(w, 0, a->standard); /* always a leader: Java leaves out the queues of a broker without one */
     jw_cstr(w, address);
     jw_end_object(w);
@@ -71,16 +70,13 @@ static void reply_route(const struct asking *a, const struct shown *shown, uint3
     struct bld body = bld_of(BODY_MAX_BYTES);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    jw_key(&w, "brokerDatas");
-    jw_array(&w);
+    jw_put_array(&w, "brokerDatas");
     for (uint32_t i = 0; i < count; i++)
         put_broker(&w, a, &shown[i]);
     jw_end_array(&w);
-    jw_key(&w, "filterServerTable");
-    jw_object(&w);
+    jw_put_object(&w, "filterServerTable");
     jw_end_object(&w);
-    jw_key(&w, "queueDatas");
-    jw_array(&w);
+    jw_put_array(&w, "queueDatas");
     for (uint32_t i = 0; i < count; i++)
         put_queues(&w, shown[i].broker);
     jw_end_array(&w);

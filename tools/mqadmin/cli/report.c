@@ -286,14 +286,14 @@ void admin_out_print(struct admin_out *o)
 {
     struct buf *b = bld_take(&o->text);
     if (b)
-        admin_print_json((struct str){(const char *)b->data, b->len});
+        admin_print_json(buf_str(b));
     buf_unref(b);
 }
 
 struct str admin_out_text(const struct admin_out *o)
 {
     const struct buf *b = o->text.b;
-    return b && !o->text.full ? (struct str){(const char *)b->data, b->len} : STR("");
+    return b && !o->text.full ? buf_str(b) : STR("");
 }
 
 void admin_print_pretty(struct str json, FILE *to)

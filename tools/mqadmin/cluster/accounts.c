@@ -62,8 +62,7 @@ void accounts_put_list_option(struct jw *w, const char *key, const char *list)
 {
     if (!list)
         return;
-    jw_key(w, key);
-    jw_array(w);
+    jw_put_array(w, key);
     for (struct str item; admin_next_item(&list, ", ", &item);)
         jw_str(w, item);
     jw_end_array(w);

@@ -13,12 +13,10 @@ static int put_rules(struct admin *a, int32_t code, const char *done, struct err
     admin_out_begin(&body);
     jw_object(w);
     accounts_put_option(w, "subject", admin_value(a, 's'));
-    jw_key(w, "policies");
-    jw_array(w);
+    jw_put_array(w, "policies");
     jw_object(w);
     accounts_put_option(w, "policyType", admin_value(a, 'p'));
-    jw_key(w, "entries");
-    jw_array(w);
+    jw_put_array(w, "entries");
     const char *resources = admin_value(a, 'r');
     for (struct str resource; admin_next_item(&resources, ", ", &resource);) {
         jw_object(w);

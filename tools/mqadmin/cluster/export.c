@@ -94,8 +94,7 @@ static void put_configs(struct jw *w, const char *key, struct configs *c)
 {
     if (c->count > 0)
         qsort(c->at, c->count, sizeof c->at[0], admin_by_key);
-    jw_key(w, key);
-    jw_object(w);
+    jw_put_object(w, key);
     for (uint32_t first = 0, end = 0; first < c->count; first = end) {
         while (end < c->count && str_eq(c->at[end]->key, c->at[first]->key))
             end++;
@@ -158,8 +157,7 @@ struct metrics {
 static void put_flows(struct jw *w, const char *key, const char *const keys[FLOWS],
                       const double values[FLOWS])
 {
-    jw_key(w, key);
-    jw_object(w);
+    jw_put_object(w, key);
     for (int i = 0; i < FLOWS; i++) {
         jw_key(w, keys[i]);
         jw_double(w, values[i]);
@@ -236,12 +234,9 @@ static void put_broker(struct admin *a, const struct route_broker *b, const stru
                        const struct metadata *made, struct metrics *m)
 {
     struct jw *w = &m->file.w;
-    jw_key(w, b->name);
-    jw_object(w);
-    jw_key(w, "runtimeQuota");
-    jw_object(w);
-    jw_key(w, "diskRatio");
-    jw_object(w);
+    jw_put_object(w, b->name);
+    jw_put_object(w, "runtimeQuota");
+    jw_put_object(w, "diskRatio");
     admin_put_node(w, "commitLogDiskRatio", json_get(figures, "commitLogDiskRatio"));
     admin_put_node(w, "consumeQueueDiskRatio", json_get(figures, "consumeQueueDiskRatio"));
     jw_end_object(w);
@@ -250,11 +245,9 @@ static void put_broker(struct admin *a, const struct route_broker *b, const stru
     jw_put_i64(w, "topicSize", made->topics.count);
     jw_put_i64(w, "groupSize", made->groups.count);
     jw_end_object(w);
-    jw_key(w, "runtimeVersion");
-    jw_object(w);
+    jw_put_object(w, "runtimeVersion");
     admin_put_node(w, "rocketmqVersion", json_get(figures, "brokerVersionDesc"));
-    jw_key(w, "clientInfo");
-    jw_array(w);
+    jw_put_array(w, "clientInfo");
     put_client_kinds(a, b, &made->groups, w);
     jw_end_array(w);
     jw_end_object(w);
@@ -281,12 +274,10 @@ static int export_metrics(struct admin *a, struct err *err)
     struct jw *w = &m.file.w;
     admin_out_begin(&m.file);
     jw_object(w);
-    jw_key(w, "evaluateReport");
-    jw_object(w);
+    jw_put_object(w, "evaluateReport");
     int rc = each_target(a, add_metrics, &m, err);
     jw_end_object(w);
-    jw_key(w, "totalData");
-    jw_object(w);
+    jw_put_object(w, "totalData");
     put_flows(w, "totalTps", total_rate_keys, m.total.per_second);
     put_flows(w, "totalOneDayNum", day_keys, m.total.per_day);
     jw_end_object(w);

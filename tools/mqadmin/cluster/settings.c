@@ -180,12 +180,10 @@ static int export_configs(struct admin *a, struct err *err)
     struct jw *w = &c.file.w;
     admin_out_begin(&c.file);
     jw_object(w);
-    jw_key(w, "brokerConfigs");
-    jw_object(w);
+    jw_put_object(w, "brokerConfigs");
     int rc = each_target(a, add_group, &c, err);
     jw_end_object(w);
-    jw_key(w, "clusterScale");
-    jw_object(w);
+    jw_put_object(w, "clusterScale");
     jw_put_i64(w, "namesrvSize", a->namesrv.count);
     jw_put_i64(w, "masterBrokerSize", c.groups);
     jw_put_i64(w, "slaveBrokerSize", c.replicas - c.groups);

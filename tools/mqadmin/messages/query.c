@@ -74,8 +74,7 @@ static void put_stored(struct jw *w, const char *id, const struct stored *m)
     struct str left = m->properties, key, value;
     jw_object(w);
     jw_put_cstr(w, "offsetMsgId", id);
-    jw_key(w, "topic");
-    jw_str(w, m->topic);
+    jw_put_str(w, "topic", m->topic);
     jw_put_i64(w, "queueId", m->queue_id);
     jw_put_i64(w, "queueOffset", m->queue_offset);
     jw_put_i64(w, "commitLogOffset", m->physical_offset);
@@ -88,15 +87,13 @@ static void put_stored(struct jw *w, const char *id, const struct stored *m)
     stored_host(m->store_ip, m->store_ip_len, m->store_port, host);
     jw_put_cstr(w, "storeHost", host);
     jw_put_i64(w, "sysFlag", m->sys_flag);
-    jw_key(w, "properties");
-    jw_object(w);
+    jw_put_object(w, "properties");
     while (props_next(&left, &key, &value)) {
         jw_key_str(w, key);
         jw_str(w, value);
     }
     jw_end_object(w);
-    jw_key(w, "body");
-    jw_str(w, m->body);
+    jw_put_str(w, "body", m->body);
     jw_end_object(w);
 }
 
@@ -181,7 +178,7 @@ static int show(struct admin *a, struct stored m, bool again, struct admin_out *
     struct buf *plain = NULL;
     if (m.sys_flag & SYS_COMPRESSED &&
         body_inflate(m.sys_flag, m.body.p, m.body.len, ADMIN_BODY_MAX, &plain) == 0)
-        m.body = (struct str){(const char *)plain->data, plain->len};
+        m.body = buf_str(plain);
     if (a->json)
         put_stored(&json->w, id, &m);
     else

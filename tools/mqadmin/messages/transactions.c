@@ -171,8 +171,7 @@ static int list_broker(struct listing *l, const struct route_broker *b, struct e
         rc = rc != 0 ? rc : site_parse(&r, &doc, err);
         if (rc != 0)
             return rc;
-        const struct json *rows = json_get(json_root(doc), "transactions");
-        for (const struct json *row = rows ? rows->first : NULL; row && l->left > 0;
+        for (const struct json *row = json_first(json_root(doc), "transactions"); row && l->left > 0;
              row = row->next, l->left--)
             print_row(l, b, row);
         l->undecided += first ? json_get_i64(json_root(doc), "undecided", 0) : 0;
@@ -321,8 +320,7 @@ static void show_half(const struct admin *a, const struct half *h, const struct 
     char time[32];
     if (a->json) {
         put_half(&json->w, h);
-        jw_key(&json->w, "outcome");
-        jw_str(&json->w, outcome);
+        jw_put_str(&json->w, "outcome", outcome);
         if (checks >= 0) {
             jw_put_i64(&json->w, "checks", checks);
             jw_put_i64(&json->w, "nextCheckTimestamp", next_ms);
@@ -354,14 +352,12 @@ static int show_message(struct admin *a, const struct route_broker *b, const str
                       m.id);
         return show_groups(a, b, h, &m, json, err);
     }
-    jw_key(&json->w, "message");
-    jw_object(&json->w);
+    jw_put_object(&json->w, "message");
     jw_put_i64(&json->w, "queueId", m.queue_id);
     jw_put_i64(&json->w, "queueOffset", m.queue_offset);
     jw_put_cstr(&json->w, "offsetMsgId", m.id);
     jw_end_object(&json->w);
-    jw_key(&json->w, "consumerGroups");
-    jw_array(&json->w);
+    jw_put_array(&json->w, "consumerGroups");
     rc = show_groups(a, b, h, &m, json, err);
     jw_end_array(&json->w);
     return rc;

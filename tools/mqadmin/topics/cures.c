@@ -178,7 +178,7 @@ void cures_report(struct admin *a, const struct summary *s, const struct route_b
         jw_put_cstr(&o.w, "text", explain(a, *code, s, b, &command));
         jw_key(&o.w, "command");
         if (command)
-            jw_str(&o.w, (struct str){(const char *)command->data, command->len});
+            jw_str(&o.w, buf_str(command));
         else
             jw_raw(&o.w, STR("null"));
         jw_end_object(&o.w);

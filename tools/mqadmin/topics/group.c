@@ -61,8 +61,7 @@ static int put_policy(const char *text, struct jw *w, struct err *err)
 /* "+a=b,-c" is sent as {"+a":"b","-c":""}. */
 static int put_attributes(const char *list, struct jw *w, struct err *err)
 {
-    jw_key(w, "attributes");
-    jw_object(w);
+    jw_put_object(w, "attributes");
     for (struct str item; admin_next_item(&list, ",", &item);) {
         size_t len = strcspn(item.p, "=,");
         bool has_value = len < item.len;

@@ -40,8 +40,7 @@ static int allocate_mq(struct admin *a, struct err *err)
     struct admin_out o;
     admin_out_begin(&o);
     jw_object(&o.w);
-    jw_key(&o.w, "result");
-    jw_object(&o.w);
+    jw_put_object(&o.w, "result");
     for (const char *list = admin_value(a, 'i'); admin_next_item(&list, ", ", &name);) {
         jw_key_str(&o.w, name);
         put_share(&o.w, admin_value(a, 't'), r, members, member++);

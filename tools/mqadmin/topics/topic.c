@@ -62,8 +62,7 @@ static void show_topic(struct admin *a, const char *topic, struct admin_out *jso
         jw_object(&json->w);
         jw_put_cstr(&json->w, "cluster", cluster);
         jw_put_cstr(&json->w, "topic", topic);
-        jw_key(&json->w, "groups");
-        jw_array(&json->w);
+        jw_put_array(&json->w, "groups");
         for (const struct json *g = groups ? groups->first : NULL; g; g = g->next)
             jw_str(&json->w, json_str(g));
         jw_end_array(&json->w);
@@ -237,8 +236,7 @@ static int load_rows(struct admin *a, const struct route_broker *b, const char *
         rc = site_parse(&r, &doc, err);
     if (rc != 0)
         return rc;
-    const struct json *table = json_get(json_root(doc), "offsetTable");
-    for (const struct json *e = table ? table->first : NULL; e; e = e->next)
+    for (const struct json *e = json_first(json_root(doc), "offsetTable"); e; e = e->next)
         take_row(e, rows);
     *tps += admin_double(json_root(doc), "topicPutTps");
     json_free(doc);
