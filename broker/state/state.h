@@ -106,8 +106,7 @@ bool state_command_carries(uint32_t kind);
 
 /* What became of an entry, for who proposed it. */
 struct state_result {
-    int32_t
-        code; /* 0, or why it was refused: one of RocketMQ's response codes (common/protocol/codes.h) ... */
+    int32_t code;       /* 0, or why it was refused: one of RocketMQ's response codes (codes.h) ... */
     const char *remark; /* ... and the reason in words. With code 0: why there was nothing to do, or "" */
     /* CMD_MESSAGES. All messages of an entry go to one queue, and have offsets one after the other. */
     uint32_t queue_id;

@@ -392,8 +392,8 @@ int message_batch_next(struct rd *left, struct message *m)
     if (m->total_size < BATCH_PART_BYTES || m->total_size > rd_left(left))
         return ERR_MALFORMED;
     struct rd r = rd_of(rd_take(left, m->total_size), m->total_size);
-    m->flag =
-        (int32_t)get_be32(r.p + 12); /* behind magic and CRC: written 0 by clients, ignored by brokers */
+    /* Magic and CRC come before the flag. Clients write them as 0, and brokers ignore them. */
+    m->flag = (int32_t)get_be32(r.p + 12);
     bool good = batch_next(&r, &m->properties, &m->body) && rd_left(&r) == 0;
     return good && is_within_limits(m->topic, m->properties, m->body) ? 0 : ERR_MALFORMED;
 }
