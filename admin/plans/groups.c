@@ -33,11 +33,13 @@ static int write_group(struct plan *p, struct step *s, uint32_t count, struct er
     if (count > 1)
         return ERR_UNSUPPORTED;
     struct remoting_out q;
-    if (s->after)
+    if (s->after) {
         remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, 0, false);
-    else /* removeOffset is the name of cleanOffset in 4.9 */
-        remoting_put_bool(request_delete_group(&q, s->group, p->drops_offsets), "removeOffset",
-                          p->drops_offsets);
+        remoting_put_str(&q, "groupName", str_of(s->group)); /* Only the audit trail reads it. */
+    } else {
+        request_delete_group(&q, s->group, p->drops_offsets);
+        remoting_put_bool(&q, "removeOffset", p->drops_offsets); /* the name of cleanOffset in 4.9 */
+    }
     return plan_tell(p, s->broker, &q, str_of(s->after), NULL, err);
 }
 

@@ -4,6 +4,7 @@
 import concurrent.futures
 import json
 import os
+import pathlib
 import re
 import socketserver
 import sys
@@ -150,11 +151,20 @@ def check_bad_arguments(api):
     plan(api, "setOffset", 400, **Q0, offset=12)
 
 
+def audited(root, request):
+    """The header fields of each such request in the audit trails of the replicas."""
+    texts = [path.read_text() for path in pathlib.Path(root).glob("n[0-9]/audit/changes.jsonl")]
+    lines = [json.loads(line) for text in texts for line in text.split("\n")[:-1]]
+    return [line["fields"] for line in lines if line.get("request") == request and "fields" in line]
+
+
 def check_definitions(api, root):
     strict = {"attributes": {"durability": "strict"}, "readQueueNums": 3, "writeQueueNums": 3}
     groups = [{"name": "g", "settings": {"retryMaxTimes": 3, "groupName": "another"}}]
     definitions = {"topics": [{"name": "A", "settings": strict}, {"name": "B"}], "groups": groups}
     assert do(api, "importDefinitions", definitions=definitions)["confirm"] == "3"
+    recorded = until(lambda: audited(root, "UPDATE_AND_CREATE_SUBSCRIPTIONGROUP"), "the group's change is audited")
+    assert recorded[-1].get("groupName") == "g", recorded
     exported = api.get("/definitions")
     assert exported["topics"][0]["settings"].items() >= strict.items() and "another" not in json.dumps(exported)
     assert plan(api, "importDefinitions", definitions=exported)["steps"] == []
