@@ -1,14 +1,18 @@
 #!/usr/bin/env python3
 """A real mqspool between a client that knows only its address, and real brokers that come and go."""
 
+import collections
 import json
 import os
+import re
 import shutil
 import signal
 import socket
+import socketserver
 import struct
 import subprocess
 import sys
+import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from brokers import HEARTBEAT, ONEWAY, PULL, SEND, STEADY, Client, Group, Refused, Replica  # noqa: E402
@@ -373,6 +377,55 @@ def a_cluster_that_hangs_is_away_too(root):
     assert stored(cluster.direct()) == ["before", "one", "two"]
 
 
+def only_harmless_requests_are_resent(root):
+    """The server drops the connection of each request, so nobody knows whether it was carried out."""
+    harmless = """END_TRANSACTION PULL_MESSAGE LITE_PULL_MESSAGE QUERY_MESSAGE QUERY_CONSUMER_OFFSET UPDATE_CONSUMER_OFFSET
+        SEARCH_OFFSET_BY_TIMESTAMP GET_MAX_OFFSET GET_MIN_OFFSET GET_EARLIEST_MSG_STORETIME GET_CONSUMER_LIST_BY_GROUP
+        QUERY_ASSIGNMENT CHECK_CLIENT_CONFIG LOCK_BATCH_MQ UNLOCK_BATCH_MQ GET_BROKER_CLUSTER_INFO
+        GET_ALL_TOPIC_LIST_FROM_NAMESERVER""".split()
+    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../common/protocol/requests.def")) as f:
+        codes = {name: int(code) for name, code in re.findall(r"^REQUEST\((\w+), (\d+),", f.read(), re.MULTILINE)}
+    served_by_mqspool = ROUTE, SEND_V1, SEND, BATCH, HEARTBEAT, UNREGISTER
+    # It forwards with binary headers, whose codes have 16 bits.
+    left = {name: code for name, code in codes.items() if code not in served_by_mqspool and code < 2**15}
+    left["without a row"] = 31999
+    assert set(harmless) < set(left)
+    seen = collections.Counter()
+
+    class Dropper(socketserver.StreamRequestHandler):
+        def handle(self):
+            while len(size := self.rfile.read(4)) == 4:
+                if probe := re.search(rb"probe-[0-9a-f]{16}", self.rfile.read(int.from_bytes(size, "big"))):
+                    seen[probe[0].decode()] += 1
+                    return
+
+    class Server(socketserver.ThreadingTCPServer):
+        allow_reuse_address = daemon_threads = True
+        request_queue_size = 512
+
+    def try_the_rest():
+        """On a busy machine a request may run out of time before it is sent, or sent again."""
+        attempts = [(name, "probe-" + os.urandom(8).hex(), spool.client()) for name in left]
+        for name, probe, client in attempts:
+            client.language = "OTHER"  # Java's clients do not get a refusal that they would misread.
+            client.send(left[name], {"id": probe})
+        for name, probe, client in attempts:
+            assert client.receive()[0]["code"] != 0, name
+            client.close()
+            assert name in harmless or seen[probe] <= 1, f"{name} was sent again"
+            if seen[probe] >= (2 if name in harmless else 1):
+                del left[name]
+        return not left
+
+    with Server(("127.0.0.1", NAMESRV), Dropper) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            spool = Spool(root).start()
+            until(try_the_rest, left)  # It names those that never arrive, or only once though they are harmless.
+        finally:
+            server.shutdown()
+
+
 def a_received_message_may_be_sent_again(root):
     """A consumer puts a message back into its topic. It has the key of the first, which another producer has sent."""
     cluster, spool = Cluster(root), Spool(root).start()
@@ -503,5 +556,6 @@ if __name__ == "__main__":
              killed_in_the_middle_of_replay, repetitions_that_are_meant_are_stored, a_received_message_may_be_sent_again,
              a_full_spool_says_so, a_group_that_does_not_answer_has_not_denied_the_topic,
              repetitions_that_are_not_meant_are_stored_once, the_last_keys_outlive_a_restart,
-             a_cluster_that_hangs_is_away_too, clients_keep_their_identity, bad_input_is_refused)
+             a_cluster_that_hangs_is_away_too, only_harmless_requests_are_resent, clients_keep_their_identity,
+             bad_input_is_refused)
     sys.exit(run([(f.__name__, f) for f in CASES]))

@@ -634,6 +634,30 @@ START_TEST(sent_back_by_the_client_and_lost)
 }
 END_TEST
 
+/* The number of tries of a client before 3.4.9 (version 121) means nothing, so the group's counts. */
+START_TEST(old_clients_do_not_choose_the_number_of_tries)
+{
+    char position[24];
+    struct message m;
+    send_with(1, "");
+    newest("T", 2, position, &m);
+    for (int32_t version = 120; version <= 121; version++) {
+        struct remoting_out out;
+        remoting_request(&out, REMOTING_JSON, _i ? SEND_MESSAGE : CONSUMER_SEND_MSG_BACK, version, false);
+        out.version = version;
+        remoting_put_str(&out, _i ? "topic" : "group", _i ? STR("%RETRY%g") : STR("g"));
+        remoting_put_str(&out, _i ? "reconsumeTimes" : "offset", str_of(_i ? "1" : position));
+        remoting_put_i64(&out, "delayLevel", 0);
+        remoting_put_i64(&out, "maxReconsumeTimes", 0);
+        rig_send(rig_client(), &out, STR("body"));
+        rig_settle();
+        rig_expect(version, RC_SUCCESS);
+        ck_assert_int_eq(state_topic(rig.f.state, STR("%DLQ%g")) && rig_end_of("%DLQ%g", 0) == 1,
+                         version == 121);
+    }
+}
+END_TEST
+
 /* The group in that name is looked for among the locks of T, whose keys have no room for it. */
 START_TEST(sent_to_a_retry_topic_that_is_too_long)
 {
@@ -727,6 +751,7 @@ int main(void)
     tcase_add_test(t, sent_back_by_the_client);
     tcase_add_test(t, resent_to_orderly_consumers);
     tcase_add_test(t, sent_back_by_the_client_and_lost);
+    tcase_add_loop_test(t, old_clients_do_not_choose_the_number_of_tries, 0, 2);
     tcase_add_test(t, what_cannot_be_given_back);
     tcase_add_loop_test(t, removed_before_it_is_given_back, 0, 2);
     suite_add_tcase(s, t);
