@@ -77,6 +77,25 @@ START_TEST(test_the_bytes_are_synced_before_the_rename_and_the_directory_after_i
 }
 END_TEST
 
+/* A crash has left a longer file.new that everybody may read. Neither its end nor, for a secret, its mode may stay. */
+START_TEST(test_nothing_stays_of_an_interrupted_replacement)
+{
+    char beside[PATH_MAX + sizeof ".new"];
+    snprintf(beside, sizeof beside, "%s.new", path);
+    FILE *left = fopen(beside, "w");
+    ck_assert(left && fputs("a longer text", left) >= 0 && fclose(left) == 0);
+    ck_assert_int_eq(chmod(beside, 0644), 0);
+    mode_t mode = _i == 0 ? 0644 : 0600;
+    struct buf *b = buf_copy("short", 5);
+    ck_assert_int_eq(whole_file_replace(path, b, mode, NULL), 0);
+    buf_unref(b);
+    assert_holds("short");
+    struct stat st;
+    ck_assert_int_eq(stat(path, &st), 0);
+    ck_assert_uint_eq(st.st_mode & 0777 & ~mode, 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("whole_file");
@@ -85,6 +104,7 @@ int main(void)
     tcase_add_test(tc, test_a_file_is_read_up_to_the_limit);
     tcase_add_test(tc, test_what_is_no_file_is_refused_at_once);
     tcase_add_loop_test(tc, test_the_bytes_are_synced_before_the_rename_and_the_directory_after_it, 0, 2);
+    tcase_add_loop_test(tc, test_nothing_stays_of_an_interrupted_replacement, 0, 2);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);

@@ -126,6 +126,27 @@ START_TEST(ipv6_hosts_are_skipped_and_never_written)
 }
 END_TEST
 
+/* A RocketMQ broker with an IPv4 address has stored it for an IPv6 producer (_i is 0), or the other way round. */
+START_TEST(each_host_has_its_own_address_family)
+{
+    struct message m = sample();
+    uint8_t b[256], mixed[256] = {0};
+    size_t size = message_size(&m), ip_end = _i == 0 ? 52 : 68;
+    message_encode(&m, b);
+    memcpy(mixed, b, ip_end);
+    memcpy(mixed + ip_end + 12, b + ip_end, size - ip_end);
+    put_be32(mixed, (uint32_t)size + 12);
+    put_be32(mixed + 36, _i == 0 ? 0x10 : 0x20);
+    struct rd left = rd_of(mixed, size + 12);
+    struct stored s;
+    ck_assert_int_eq(stored_next(&left, &s, NULL), 0);
+    ck_assert_uint_eq(s.born_ip_len, _i == 0 ? 16 : 4);
+    ck_assert_uint_eq(s.store_ip_len, _i == 0 ? 4 : 16);
+    ck_assert(s.born_port == ntohs(m.born.sin_port) && s.store_port == ntohs(m.store.sin_port));
+    ck_assert(str_eq(s.topic, m.topic) && str_eq(s.body, m.body));
+}
+END_TEST
+
 START_TEST(every_cut_and_every_wrong_length_is_refused)
 {
     struct message m = sample(), d;
@@ -317,6 +338,7 @@ int main(void)
     tcase_add_test(tc, long_topics_take_the_second_version);
     tcase_add_test(tc, limits_of_size);
     tcase_add_test(tc, ipv6_hosts_are_skipped_and_never_written);
+    tcase_add_loop_test(tc, each_host_has_its_own_address_family, 0, 2);
     tcase_add_test(tc, every_cut_and_every_wrong_length_is_refused);
     tcase_add_test(tc, properties_are_found_with_or_without_the_last_separator);
     tcase_add_test(tc, tags_hash_as_in_Java);
