@@ -1,6 +1,7 @@
 /* test_handout.c - messages between the client's thread and the program. The test is both, one after the other. */
 #include <check.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdlib.h>
 
 #include "client/consumer/handout.h"
