@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Every folder says what it is for, every relative link leads somewhere, and translations have their originals' commands."""
+"""Every folder says what it is for, every relative link leads somewhere, translations have their originals' commands,
+and the manual stays short."""
 
 import itertools
 import os
@@ -10,6 +11,9 @@ import tree
 
 LINK = re.compile(r"\[[^\]]*\]\(\s*<?([^)\s>]+)>?(?:\s+\"[^\"]*\")?\s*\)")
 SCHEME = re.compile(r"[a-z][a-z0-9+.-]*:")
+MANUAL_WORDS_MAX = 75000  # the English pages in docs/, and MANUAL_TOP
+MANUAL_TOP = "README.md", "CONTRIBUTING.md", "SECURITY.md"
+ARCHITECTURE, ARCHITECTURE_WORDS_MAX = "docs/internals/architecture.md", 2000
 ORIGINALS = {
     "README.zh-CN.md": "README.md",
     "docs/zh-CN/concepts.md": "docs/concepts.md",
@@ -73,6 +77,13 @@ def translation_errors(name):
             return
 
 
+def too_long(what, names, limit):
+    """Words are counted as `wc -w` counts them."""
+    words = sum(len(line.split()) for name in names for _, line in tree.lines(name))
+    if words > limit:
+        yield f"{what}: {words} words, and the limit is {limit}"
+
+
 everything = tree.files()
 # Top-level folders, and all that hold C or a schema. The folders of tests/unit mirror rooms and need no words.
 folders = {n.split("/")[0] for n in everything if "/" in n}
@@ -85,4 +96,7 @@ for document in everything:
         complaints += broken_links(document)
         if "zh-CN" in document:
             complaints += translation_errors(document)
+english = [n for n in everything if n.startswith("docs/") and n.endswith(".md") and n not in ORIGINALS]
+complaints += too_long("the manual", [*MANUAL_TOP, *english], MANUAL_WORDS_MAX)
+complaints += too_long(ARCHITECTURE, [ARCHITECTURE], ARCHITECTURE_WORDS_MAX)
 tree.verdict(complaints)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Includes point the way rooms.txt allows, and start from the root of the tree."""
+"""Includes point the way rooms.txt allows, and start from the root of the tree. No folder is crowded."""
 
+import collections
 import fnmatch
 import os
 import re
@@ -10,6 +11,7 @@ import tree
 
 INCLUDE = re.compile(r'\s*#\s*include\s*([<"])([^>"]+)[>"]')
 GENERATED = re.compile(r"proto/\w+\.pb-c\.h$")
+FOLDER_FILES_MAX = 25
 
 
 def wrong_system(layer, header):
@@ -41,4 +43,7 @@ for name in tree.files(".c", ".h", ".def"):
             wrong = judge(own_layer, found[2])
             if wrong:
                 complaints.append(f"{name}:{number}: {wrong}")
+sizes = collections.Counter(os.path.dirname(name) for name in tree.files(".c"))
+complaints += [f"{folder}/: {count} .c files; split it by subject into folders of at most {FOLDER_FILES_MAX}"
+               for folder, count in sizes.items() if count > FOLDER_FILES_MAX]
 tree.verdict(complaints)
