@@ -160,8 +160,7 @@ typedef struct lmq_message lmq_message;
 /* Body and topic are copied; NULL when the topic is empty or body_size over 15 MiB. */
 lmq_message *lmq_message_new(const char *topic, const void *body, size_t body_size);
 /* A new message with the topic, body, flag and properties of another one, to be changed and sent; what the sending
- * client, the broker or a retry added to a received one (ids, queue, ...) is left out. NULL when the body is over 4
- * MiB. */
+ * client, the broker or a retry added to a received one (ids, queue, ...) is left out. NULL for a body over 15 MiB. */
 lmq_message *lmq_message_copy(const lmq_message *message);
 /* One more owner of the same message, which nobody can change any more: lmq_message_free once more. A received message
  * keeps the memory of all that came in the same answer: copy what is needed for long. */

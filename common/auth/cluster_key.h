@@ -31,7 +31,8 @@ struct cluster_key_settings {
 /* clang-format off */
 #define CLUSTER_KEY_ROWS(at) \
     CONF_SECRET_ROW("innerClientAuthenticationCredentials", at.text, \
-                    "the cluster key, which authenticates brokers and nameservers to each other: {\"accessKey\":\"..\",\"secretKey\":\"..\"}"), \
+                    "the cluster key, which authenticates brokers and nameservers to each other: " \
+                    "{\"accessKey\":\"..\",\"secretKey\":\"..\"}"), \
     CONF_STRING_ROW("innerClientAuthenticationCredentialsFile", at.path, NULL, \
                     "a file with the cluster key, such as cluster-key.json of mqtls; read at the start")
 /* clang-format on */

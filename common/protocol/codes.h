@@ -47,7 +47,7 @@ enum response_code {
     RC_FLOW_CONTROL = 215,
     RC_ILLEGAL_OPERATION = 604,
 };
-/* "TOPIC_NOT_EXIST"; NULL: none of these. Each has a page in docs/reference/errors. */
+/* "TOPIC_NOT_EXIST"; NULL: none of these. Each has an entry in docs/reference/errors. */
 const char *response_code_name(int code);
 
 /* Versions of clients, as their requests carry them (MQVersion.java). */

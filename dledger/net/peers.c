@@ -1,5 +1,6 @@
 /*
- * peers.c - opens and closes the transport, pings the peers and takes the events of the links; see peers.h and peers_private.h.
+ * peers.c - opens and closes the transport, pings the peers and takes the events of the links; see peers.h
+ * and peers_private.h.
  */
 #include "dledger/net/peers.h"
 
