@@ -12,7 +12,6 @@
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/runtime/worker.h"
-#include "common/text/secret.h"
 #include "common/text/user_file.h"
 
 #define DIR_DEPTH_MAX 4u

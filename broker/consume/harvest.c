@@ -13,7 +13,6 @@
 #include "broker/context/counters.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
-#include "common/net/conn.h"
 #include "common/runtime/pieces.h"
 #include "dledger/node.h"
 

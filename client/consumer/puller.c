@@ -8,7 +8,6 @@
 #include "client/route/directory.h"
 #include "client/route/request.h"
 #include "client/route/search.h"
-#include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"

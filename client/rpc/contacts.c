@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "client/rpc/contacts.h"
-#include "client/rpc/line.h"
 #include "common/rpc/caller.h"
 
 struct contact *contact_for(struct lmq_client *c, const char *address)

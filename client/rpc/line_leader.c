@@ -11,7 +11,6 @@
  *
  * RocketMQ's brokers and older ones of ours do not know the request. For them there is scout.h.
  */
-#include "client/message/wire.h"
 #include "client/rpc/line_private.h"
 #include "common/base/log.h"
 #include "common/protocol/codes.h"

@@ -292,7 +292,6 @@ struct conn *conn_new_like(const struct conn *model, struct listener *l)
     l->conns++;
     conn->state = CONN_OPEN;
     conn_set_peer(conn, &model->peer);
-    conn->local_v4 = model->local_v4;
     conn->is_tls = model->is_tls;
     if (model->peer_names)
         conn->peer_names = mem_copy(model->peer_names, strlen(model->peer_names));
@@ -349,11 +348,6 @@ const union addr *conn_peer_address(const struct conn *conn)
 bool conn_tls_failed(const struct conn *conn)
 {
     return conn->tls_failed;
-}
-
-const struct sockaddr_in *conn_local_addr(const struct conn *conn)
-{
-    return &conn->local_v4;
 }
 
 uint64_t conn_last_read_ms(const struct conn *conn)

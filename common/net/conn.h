@@ -137,8 +137,6 @@ const union addr *conn_peer_address(const struct conn *conn);
 /* In on_close: one side has refused the other's certificate or protocol, so a retry will fail too. False for a
  * connection that was merely cut. */
 bool conn_tls_failed(const struct conn *conn);
-/* An IPv6 address is told as 0.0.0.0, with its port. */
-const struct sockaddr_in *conn_local_addr(const struct conn *conn);
 uint64_t conn_last_read_ms(const struct conn *conn); /* as loop_now_ms */
 bool conn_is_open(const struct conn *conn);          /* it stands and nobody has begun to close it */
 struct loop *conn_loop(const struct conn *conn);

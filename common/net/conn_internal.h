@@ -110,7 +110,6 @@ struct conn {
     struct event ev_read, ev_write, ev_timer;
     TAILQ_ENTRY(conn) dirty_link, closed_link, unreported_link;
     union addr peer;
-    struct sockaddr_in local_v4; /* see addr_v4 */
     char peer_text[CONN_PEER_TEXT_MAX];
 };
 

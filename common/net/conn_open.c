@@ -58,14 +58,6 @@ static void bind_socket(struct conn *conn, int fd)
 /* Frames may flow. */
 static void open_now(struct conn *conn)
 {
-    union addr local;
-    socklen_t len = sizeof local;
-    if (getsockname(conn->fd, &local.any, &len) != 0) {
-        conn_fail(conn, errno);
-        return;
-    }
-    addr_unmap(&local);
-    conn->local_v4 = addr_v4(&local);
     conn->state = CONN_OPEN;
     conn->last_read_ms = conn->last_write_ms = loop_now_ms(conn->net->loop);
     if (!conn->paused && !conn->draining)

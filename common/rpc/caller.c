@@ -428,23 +428,6 @@ void caller_send(struct caller *c, struct remoting_out *out, const void *body, s
         set_timer(c);
 }
 
-void caller_reply(struct caller *c, const struct remoting_cmd *request, int32_t code, struct str remark,
-                  const void *body, size_t body_len)
-{
-    struct remoting_out out;
-    struct buf *frame;
-    if (!c->conn || (request->flag & REMOTING_FLAG_ONEWAY))
-        return;
-    remoting_response(&out, request, code, remark);
-    int rc = remoting_encode(&out, body, body_len, &frame);
-    if (rc != 0) {
-        LOG_WARN_EVERY(CALLER_LOG_EVERY_MS, "answer not encoded", "peer=%s code=%d cause=\"%s\"", c->address,
-                       request->code, err_text(rc));
-        return;
-    }
-    conn_write_buf(c->conn, frame);
-}
-
 bool caller_is_up(const struct caller *c)
 {
     return c->up;

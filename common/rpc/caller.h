@@ -24,7 +24,7 @@ struct caller;
 typedef void (*caller_fn)(void *arg, int err, const struct remoting_cmd *cmd);
 
 struct caller_ops {
-    /* A request from the other side, lent for the call; answer it with caller_reply. NULL: ignored. */
+    /* A request from the other side, lent for the call. NULL: ignored. */
     void (*on_request)(void *user, struct caller *caller, const struct remoting_cmd *cmd);
     /* The connection stands, or it has ended and `why` is the reason (ERR_*, see conn.h). NULL: not told. */
     void (*on_state)(void *user, struct caller *caller, bool up, int why);
@@ -43,9 +43,6 @@ void caller_free(struct caller *c);
  * ERR_INVALID are told inside this call. */
 void caller_send(struct caller *c, struct remoting_out *out, const void *body, size_t body_len,
                  uint32_t timeout_ms, caller_fn fn, void *arg);
-/* Answer a request that came through on_request. */
-void caller_reply(struct caller *c, const struct remoting_cmd *request, int32_t code, struct str remark,
-                  const void *body, size_t body_len);
 bool caller_is_up(const struct caller *c);
 const char *caller_address(const struct caller *c); /* "host:port" */
 /* Why the last connection ended, for people ("Connection refused"). A static text. */

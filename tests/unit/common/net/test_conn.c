@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "tests/unit/common/conn_rig.h"
+#include "tests/unit/common/net/local_port.h"
 
 START_TEST(test_echo)
 {
@@ -16,7 +17,7 @@ START_TEST(test_echo)
     snprintf(expected, sizeof expected, "127.0.0.1:%u", listener_port(listener));
     ck_assert_str_eq(conn_peer(conn), expected);
     ck_assert_uint_eq(addr_port(conn_peer_address(conn)), listener_port(listener));
-    ck_assert_uint_eq(conn_local_addr(conn)->sin_port, htons(addr_port(conn_peer_address(server.conn))));
+    ck_assert_uint_eq(local_port(conn), htons(addr_port(conn_peer_address(server.conn))));
     ck_assert_uint_eq(listener_conns(listener), 1);
     conn_close(conn);
     ck_assert_int_eq(client.closes, 0);
@@ -294,7 +295,7 @@ START_TEST(test_ipv6)
     ck_assert_int_eq(strncmp(conn_peer(server.conn), rows[_i].listener_peer, strlen(rows[_i].listener_peer)),
                      0);
     ck_assert_int_eq(strncmp(conn_peer(conn), rows[_i].client_peer, strlen(rows[_i].client_peer)), 0);
-    ck_assert_uint_eq(htons(addr_port(conn_peer_address(server.conn))), conn_local_addr(conn)->sin_port);
+    ck_assert_uint_eq(htons(addr_port(conn_peer_address(server.conn))), local_port(conn));
     ck_assert_uint_eq(addr_v4(conn_peer_address(server.conn)).sin_addr.s_addr,
                       _i == 2 ? htonl(INADDR_LOOPBACK) : 0);
 }

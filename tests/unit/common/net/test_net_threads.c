@@ -19,6 +19,7 @@
 #include "tests/lib/certs.h"
 #include "tests/lib/descriptors.h"
 #include "tests/lib/scratch.h"
+#include "tests/unit/common/net/local_port.h"
 
 #define DEADLINE_MS 60000u
 #define FRAME_MIN   8u
@@ -255,8 +256,7 @@ START_TEST(test_tls_is_carried_or_comes_to_the_loop)
     BOTH_UNTIL(client.frames == 3);
     ck_assert(conn_is_tls(server.conn));
     ck_assert_str_eq(conn_peer_names(server.conn), "DNS:till");
-    ck_assert_uint_eq(htons(addr_port(conn_peer_address(server.conn))), conn_local_addr(conn)->sin_port);
-    ck_assert_uint_eq(conn_local_addr(server.conn)->sin_port, htons(listener_port(listener)));
+    ck_assert_uint_eq(htons(addr_port(conn_peer_address(server.conn))), local_port(conn));
     ck_assert((server.conn->fd < 0) == (carriers > 0));
     write_frames(conn, 3, 2, 3u << 20);
     BOTH_UNTIL(client.frames == 5 && conn_waiting_bytes(server.conn) == 0);

@@ -29,7 +29,7 @@ static struct listener *listener;
 static struct dispatch dispatch;
 static struct caller *caller;
 static struct conn *server_conn;
-static int server_opens, push_answers;
+static int server_opens;
 static struct reply_to held[64]; /* REVERSE, HOLD */
 static uint32_t held_count;
 
@@ -116,14 +116,6 @@ static const struct dispatch_row rows[] = {
     {CODE_HOLD, "HOLD", handle_hold, 0},
 };
 
-static void on_push_answer(const struct request *response)
-{
-    const struct remoting_cmd *cmd = response->cmd;
-    ck_assert_int_eq(cmd->opaque, 777);
-    ck_assert(str_is(cmd->body, "thanks"));
-    push_answers++;
-}
-
 static void server_open(struct conn *conn)
 {
     server_conn = conn;
@@ -151,7 +143,7 @@ static void on_request(void *user, struct caller *c, const struct remoting_cmd *
     ck_assert_int_eq(cmd->code, 40);
     ck_assert(str_is(cmd->body, "news"));
     pushes++;
-    caller_reply(c, cmd, 0, STR(""), "thanks", 6);
+    ck_assert(caller_is_up(c));
 }
 
 static void on_state(void *user, struct caller *c, bool up, int why)
@@ -193,12 +185,11 @@ static void setup(void)
 {
     descriptors = descriptors_open();
     log_set_sink(drop_line, NULL);
-    server_opens = push_answers = ups = downs = last_why = pushes = 0;
+    server_opens = ups = downs = last_why = pushes = 0;
     held_count = 0;
     end_count = 0;
     loop = loop_new();
     dispatch_init(&dispatch, rows, sizeof rows / sizeof rows[0], NULL);
-    dispatch.on_response = on_push_answer;
     struct err err;
     ck_assert_int_eq(listener_open(loop, "127.0.0.1", 0, &server_ops, &limits, NULL, &listener, &err), 0);
     caller = caller_new(loop, "127.0.0.1", listener_port(listener), 3000, &ops, &loop);
@@ -435,11 +426,11 @@ START_TEST(test_malformed_answer_ends_the_connection)
 }
 END_TEST
 
-START_TEST(test_pushed_request_is_answered)
+START_TEST(test_pushed_request_arrives)
 {
     struct end a = {0};
     ask(CODE_PUSH, "", LONG_MS, on_end, &a);
-    TURN_UNTIL(push_answers == 1 && a.calls == 1);
+    TURN_UNTIL(pushes == 1 && a.calls == 1);
     ck_assert_int_eq(pushes, 1);
 }
 END_TEST
@@ -605,7 +596,7 @@ int main(void)
     tcase_add_test(tc, test_silence_behind_an_answer_is_noticed);
     tcase_add_test(tc, test_nobody_listens);
     tcase_add_test(tc, test_malformed_answer_ends_the_connection);
-    tcase_add_test(tc, test_pushed_request_is_answered);
+    tcase_add_test(tc, test_pushed_request_arrives);
     tcase_add_test(tc, test_oneway);
     tcase_add_test(tc, test_too_many_pending_are_busy);
     tcase_add_test(tc, test_too_large_a_request_is_told);
