@@ -47,6 +47,7 @@
 
 #define HEAL_ELECTIONS 10u            /* election time outs within which there must be progress */
 #define SETTLE_US      (300 * SECOND) /* for snapshots, repairs and timers */
+#define RECOVER_US     (12 * SECOND)  /* after the faults: all processes are back, and no disk hangs */
 #define USUAL_SECONDS  60u
 #define BATCH_SEEDS    100u /* in so many, everything that is counted happens */
 #define HOUR           (3600 * SECOND)
@@ -94,13 +95,17 @@ static uint64_t catch_up_us(struct world *w)
  * in small segments take 30 s on a slow network. So the wait is repeated while pieces are sent, up to SETTLE_US. */
 static void demand_progress(struct world *w)
 {
-    uint64_t wait_us = 10 * SECOND + HEAL_ELECTIONS * w->tune.election_max_ms * MS + 2 * SECOND;
+    uint64_t wait_us = RECOVER_US + HEAL_ELECTIONS * w->tune.election_max_ms * MS;
     uint64_t limit_us = w->now_us + wait_us, last_us = limit_us + SETTLE_US;
     uint64_t more_us = catch_up_us(w), pieces = w->count.snapshot_pieces;
     faults_heal(w);
-    (void)clients_least_acks(w->clients);
-    run_until(w, limit_us);
+    clients_forget_acks(w->clients);
+    run_until(w, w->now_us + RECOVER_US);
     bool served = clients_least_acks(w->clients) > 0;
+    if (!served) {
+        run_until(w, limit_us);
+        served = clients_least_acks(w->clients) > 0;
+    }
     while (!served && w->count.snapshot_pieces > pieces && limit_us < last_us) {
         pieces = w->count.snapshot_pieces;
         limit_us += wait_us;

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/crc.h"
 #include "tests/sim/checks/checks_private.h"
@@ -182,15 +183,28 @@ static void check_has_committed(struct checks *c, struct replica *r, const struc
     buf_unref(e.buf);
 }
 
+/* Returns the index up to which these two need not be compared again, since committed entries do not change. */
+static dl_index_t note_compared(struct checks *c, struct replica *a, struct replica *b)
+{
+    struct compared *last = &row_of(c, a)->compared[replica_id(b) - 1];
+    struct compared now = {MIN(row_of(c, a)->commit, row_of(c, b)->commit),
+                           replica_incarnation(a) + replica_incarnation(b)};
+    dl_index_t done = last->incarnations == now.incarnations ? last->commit : 0;
+    *last = row_of(c, b)->compared[replica_id(a) - 1] = now;
+    return done;
+}
+
 /* Below the highest index where two logs have the same term they are the same (a window of it). */
 static void check_matching(struct checks *c, struct replica *a, struct replica *b)
 {
     struct dl_store_view va, vb;
     struct dl_entry ea, eb;
     bool agreed = false;
+    dl_index_t done = note_compared(c, a, b);
     dl_store_view(replica_store(a), &va);
     dl_store_view(replica_store(b), &vb);
-    for (dl_index_t i = va.last < vb.last ? va.last : vb.last, n = 0; i > 0 && n < MATCH_WINDOW; i--, n++) {
+    for (dl_index_t i = va.last < vb.last ? va.last : vb.last, n = 0; i > done && n < MATCH_WINDOW;
+         i--, n++) {
         if (dl_store_entry(replica_store(a), i, &ea) != 0)
             return;
         if (dl_store_entry(replica_store(b), i, &eb) != 0) {

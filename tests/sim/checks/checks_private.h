@@ -35,6 +35,11 @@ struct replica_row {
     dl_term_t votes_term; /* the newest in which anybody has voted for it, and who has: */
     set_t votes;
     uint64_t turns;
+    /* By the id of another replica, less 1: up to here both had committed when their logs were last compared. */
+    struct compared {
+        dl_index_t commit;
+        uint64_t incarnations; /* The sum for both: a start reads the log anew. */
+    } compared[SIM_REPLICAS_MAX];
 };
 
 struct checks {

@@ -15,7 +15,7 @@
 #include "tests/sim/replica/replica.h"
 #include "tests/sim/world/ring.h"
 
-#define CALM_US (10 * SECOND) /* after the faults: no disk hangs any more, and all processes are back */
+#define CALM_US (7 * SECOND) /* after the faults: no disk hangs any more */
 
 enum fate { SENT, ACKED, REFUSED };
 

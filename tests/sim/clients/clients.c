@@ -126,15 +126,20 @@ static void next(void *arg, uint64_t number, uint64_t unused)
     send_message(w, c, number);
 }
 
-uint64_t clients_least_acks(struct clients *all)
+uint64_t clients_least_acks(const struct clients *all)
 {
     uint64_t least = UINT64_MAX;
     for (uint32_t i = 0; i < all->count; i++) {
         if (all->client[i].acks < least)
             least = all->client[i].acks;
-        all->client[i].acks = 0;
     }
     return least;
+}
+
+void clients_forget_acks(struct clients *all)
+{
+    for (uint32_t i = 0; i < all->count; i++)
+        all->client[i].acks = 0;
 }
 
 /* ---- the operator ------------------------------------------------------------------------------------- */

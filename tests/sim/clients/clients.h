@@ -14,7 +14,8 @@
 
 /* Given back with free(). */
 struct clients *clients_start(struct world *w);
-/* Acknowledged sends of each producer since the last call, the smallest. */
-uint64_t clients_least_acks(struct clients *c);
+/* Acknowledged sends of each producer since clients_forget_acks, the smallest. */
+uint64_t clients_least_acks(const struct clients *c);
+void clients_forget_acks(struct clients *c);
 
 #endif
