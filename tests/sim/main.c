@@ -12,6 +12,7 @@
  * grow (growth.h).
  */
 #include <getopt.h>
+#include <malloc.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,15 +46,17 @@
 #include "tests/sim/world/network.h"
 #include "tests/sim/world/sockets.h"
 
-#define HEAL_ELECTIONS 10u            /* election time outs within which there must be progress */
-#define SETTLE_US      (300 * SECOND) /* for snapshots, repairs and timers */
-#define RECOVER_US     (12 * SECOND)  /* after the faults: all processes are back, and no disk hangs */
-#define USUAL_SECONDS  60u
-#define BATCH_SEEDS    100u /* in so many, everything that is counted happens */
-#define HOUR           (3600 * SECOND)
-#define JOBS_MAX       64
-#define PROGRESS_SEEDS 50   /* that many more have begun: say so */
-#define ROUND_LIMIT_S  300u /* of real time; one takes a tenth of a second, some more under a sanitizer */
+#define HEAL_ELECTIONS   10u            /* election time outs within which there must be progress */
+#define SETTLE_US        (300 * SECOND) /* for snapshots, repairs and timers */
+#define RECOVER_US       (12 * SECOND)  /* after the faults: all processes are back, and no disk hangs */
+#define USUAL_SECONDS    60u
+#define BATCH_SEEDS      100u /* in so many, everything that is counted happens */
+#define HOUR             (3600 * SECOND)
+#define HEAP_KEPT_BYTES  (512 << 20) /* The next seed would have to get its pages from the kernel again. */
+#define HEAP_BLOCK_BYTES (16 << 20)
+#define JOBS_MAX         64
+#define PROGRESS_SEEDS   50   /* that many more have begun: say so */
+#define ROUND_LIMIT_S    300u /* of real time; one takes a tenth of a second, some more under a sanitizer */
 
 struct options {
     uint64_t seed, count, seconds, hours;
@@ -410,6 +413,8 @@ int main(int argc, char **argv)
     int rc = read_options(argc, argv, &o);
     if (rc != 0)
         return rc;
+    (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_BYTES);
+    (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_BYTES);
     log_set_sink(quiet, &o.verbose);
     log_set_level(o.verbose ? LOG_LEVEL_INFO : LOG_LEVEL_ERROR);
     totals = mmap(NULL, sizeof *totals, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);

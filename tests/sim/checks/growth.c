@@ -6,6 +6,7 @@
 
 #include "common/base/mem.h"
 #include "tests/sim/replica/replica.h"
+#include "tests/sim/world/memory.h"
 #include "tests/sim/world/ring.h"
 #include "tests/sim/world/state_file.h"
 
@@ -46,6 +47,7 @@ struct growth {
 /* All that is allocated, so also what was leaked; but for the two things of the simulator that are known to grow. */
 static uint64_t heap_bytes(const struct world *w)
 {
+    memory_release_spare();
     struct mallinfo2 heap = mallinfo2();
     uint64_t own = ring_bytes();
     for (dl_peer_t id = 1; id <= w->replicas; id++) {

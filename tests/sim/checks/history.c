@@ -24,6 +24,7 @@ struct message_row {
     uint32_t producer, queue, len;
     uint64_t connection;
     uint64_t sent_us, stored_us, acked_us;
+    uint64_t follows; /* the number of the one before it in its chain, plus 1; or 0 */
     bool undecided;
     bool again;  /* sent more than once: others may have come before it */
     bool keyed;  /* stored at a level that has the key index */
@@ -70,6 +71,11 @@ uint64_t history_sent(struct history *h, uint32_t producer, uint64_t connection,
                               .connection = connection,
                               .sent_us = h->w->now_us};
     return ring_add(&h->messages, &row, sizeof row);
+}
+
+void history_chained(struct history *h, uint64_t id, uint64_t before)
+{
+    message_at(h, id)->follows = before + 1;
 }
 
 void history_undecided(struct history *h, uint64_t id)
@@ -131,6 +137,9 @@ void history_stored(struct history *h, struct replica *r, const struct message *
     if (*newest > id && !may_come_behind(row, message_at(h, *newest - 1)))
         world_fail(h->w, "B6: producer %u: message %llu is stored behind %llu", row->producer,
                    (unsigned long long)id, (unsigned long long)*newest - 1);
+    if (row->follows && !row->again && !message_at(h, row->follows - 1)->stored)
+        world_fail(h->w, "B6: message %llu is stored without %llu, which came before it in its chain",
+                   (unsigned long long)id, (unsigned long long)row->follows - 1);
     if (*newest <= id)
         *newest = id + 1;
     row->stored = true;
@@ -226,6 +235,15 @@ static uint64_t first_owed(const struct history *h, uint32_t queue, uint64_t fro
             return from;
     }
     return end;
+}
+
+uint64_t history_offset_before(const struct history *h, uint32_t queue, dl_pos_t position)
+{
+    const struct queue_row *q = &h->queues[queue];
+    uint64_t offset = q->ids.count;
+    while (offset > 0 && message_at(h, id_at(q, --offset))->position >= position)
+        continue;
+    return offset;
 }
 
 bool history_is_read(const struct history *h, uint32_t queue, uint64_t offset, bool filters)

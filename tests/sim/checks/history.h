@@ -6,7 +6,8 @@
  *   B3  content is intact                       B4  queue offsets are dense; the message at an offset never changes
  *   B5  a message that was acknowledged before another one was sent has the smaller offset
  *   B6  the messages of one producer lie in the order in which it sent them, also those that waited together;
- *       only one whose fate it did not learn may come behind those that it then sent over another connection
+ *       only one whose fate it did not learn may come behind those that it then sent over another connection.
+ *       None of a chain is stored without those before it
  *   B7  a message is where its acknowledgement says
  *   B8  consumer offsets that were acknowledged are there
  *   B9  a leader with a lease shows everything that was acknowledged, and so does any answer to a later question
@@ -30,6 +31,8 @@ void history_free(struct history *h);
 #define SIM_BODY_MIN 16u
 uint64_t history_sent(struct history *h, uint32_t producer, uint64_t connection, uint32_t queue,
                       uint32_t body_len);
+/* It follows `before` in a chain, and must not be stored without it. */
+void history_chained(struct history *h, uint64_t id, uint64_t before);
 /* Its sender does not know whether it is stored; and sends it again. */
 void history_undecided(struct history *h, uint64_t id);
 void history_sent_again(struct history *h, uint64_t id);
@@ -75,6 +78,8 @@ struct pull_answer {
 
 void history_pulls(const struct history *h, struct pull_question *q);
 void history_pulled(struct history *h, const struct pull_question *q, const struct pull_answer *a);
+/* Returns the offset of the last message that begins before this position, or the first offset. */
+uint64_t history_offset_before(const struct history *h, uint32_t queue, dl_pos_t position);
 /* Returns true if the queue has nothing for such a consumer from this offset on. */
 bool history_is_read(const struct history *h, uint32_t queue, uint64_t offset, bool filters);
 

@@ -19,9 +19,18 @@
 #define NAMED        0.7 /* Deduplication would hide a message that the brokers themselves store twice. */
 #define SEND_AGAIN   0.8 /* chance that one whose fate is unknown is not given up */
 
-struct client {
+/* Some producers wait longer than a leader waits for a commit, and so hear that it has timed out. */
+#define PATIENCE_US (3 * SECOND)
+
+struct producer {
     struct channel *channel;
-    uint32_t producer;
+    uint32_t number;
+    bool chains;               /* What it sends over one connection is one chain. */
+    uint64_t connection, last; /* of its newest send, and that message */
+};
+
+struct client {
+    struct producer *producer;
     uint64_t id; /* message under way */
     uint32_t queue, len;
     bool named;     /* ... may be sent twice, and is to be stored once */
@@ -32,6 +41,7 @@ struct client {
 struct clients {
     struct world *w;
     struct channel *operator;
+    struct producer producers[SIM_PRODUCERS_MAX];
     struct client client[CLIENTS_MAX];
     uint32_t count;
 };
@@ -92,7 +102,9 @@ static void choose_message(struct world *w, struct client *c, uint64_t connectio
     }
     c->len = (uint32_t)rng_between(&w->rng, SIM_BODY_MIN, w->tune.body_max);
     c->queue = choose_queue(w);
-    c->id = history_sent(w->history, c->producer, connection, c->queue, c->len);
+    c->id = history_sent(w->history, c->producer->number, connection, c->queue, c->len);
+    if (c->producer->chains && c->producer->connection == connection)
+        history_chained(w->history, c->id, c->producer->last);
     c->named = w->level >= LEVEL_REPEATS && rng_chance(&w->rng, NAMED);
 }
 
@@ -107,8 +119,10 @@ static void send_message(struct world *w, const struct client *c, uint64_t numbe
              (unsigned long long)c->id, strict ? PROP_DURABILITY "\1strict\2" : "");
     request_begin_send(&out, STR(SIM_TOPIC), c->queue, c->named ? MESSAGE_ONCE : 0, str_of(properties));
     out.flag |= c->undecided ? REMOTING_AGAIN : 0;
+    if (c->producer->chains)
+        out.flag |= (int32_t)(1 + c->producer->connection % REMOTING_CHAIN_MAX) << REMOTING_CHAIN_SHIFT;
     w->count.sends++;
-    channel_send(c->channel, &out, (struct str){(const char *)body, c->len}, on_answer, number);
+    channel_send(c->producer->channel, &out, (struct str){(const char *)body, c->len}, on_answer, number);
 }
 
 static void next(void *arg, uint64_t number, uint64_t unused)
@@ -116,13 +130,15 @@ static void next(void *arg, uint64_t number, uint64_t unused)
     struct clients *all = arg;
     struct client *c = &all->client[number];
     struct world *w = all->w;
-    uint64_t connection = w->well_us > 0 ? 0 : channel_connect(c->channel);
+    uint64_t connection = w->well_us > 0 ? 0 : channel_connect(c->producer->channel);
     (void)unused;
     if (connection == 0) {
         world_after(w, w->well_us > 0 ? SECOND : LOOK_US, next, all, number, 0);
         return;
     }
     choose_message(w, c, connection);
+    c->producer->connection = connection;
+    c->producer->last = c->id;
     send_message(w, c, number);
 }
 
@@ -200,13 +216,15 @@ static void create(void *arg, uint64_t topic, uint64_t unused)
 struct clients *clients_start(struct world *w)
 {
     struct clients *all = mem_new(1, sizeof *all);
-    const struct channel_opts opts = {.arg = all};
     all->w = w;
-    all->operator= channel_new(w, &opts);
-    for (uint32_t producer = 0; producer < w->tune.producers; producer++) {
-        struct channel *channel = channel_new(w, &opts);
+    all->operator= channel_new(w, &(struct channel_opts){.arg = all});
+    for (uint32_t number = 0; number < w->tune.producers; number++) {
+        struct producer *p = &all->producers[number];
+        p->number = number;
+        p->chains = rng_chance(&w->rng, 0.5);
+        p->channel = channel_new(w, &(struct channel_opts){.held_us = number % 2 * PATIENCE_US, .arg = all});
         for (uint32_t i = 0; i < w->tune.send_window; i++)
-            all->client[all->count++] = (struct client){.channel = channel, .producer = producer};
+            all->client[all->count++].producer = p;
     }
     world_after(w, 0, create, all, LATER_TOPIC, 0);
     return all;

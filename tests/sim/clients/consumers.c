@@ -8,8 +8,10 @@
 #include "tests/sim/replica/replica.h"
 
 #define THINK_US          (100 * MS) /* mean pause between pulls, for each queue that there is */
-#define COMMIT_US         (150 * MS)
-#define OBSERVE_US        (200 * MS)
+#define COMMIT_US         (300 * MS)
+#define COMMITTERS        2u /* One of them may wait at a leader that was deposed. */
+#define OBSERVE_US        (400 * MS)
+#define PRESS_US          (30 * MS) /* between questions while two replicas think that they lead */
 #define RETRY_US          (50 * MS)
 #define PULL_SUSPEND      2 /* bits of sysFlag */
 #define PULL_SUBSCRIPTION 4
@@ -22,22 +24,34 @@ struct consumer {
     struct channel *channel;
     struct pull_question pull; /* The newest one. */
     uint64_t offset;           /* All before it was consumed. */
+    uint64_t back;             /* The next pull begins so much earlier. */
 };
 
-struct observer {
-    struct channel *channel;
-    bool waits, asks_for_end;
+/* A commit or a question for an offset, as it travels in a tag. */
+struct note {
     uint32_t queue;
-    uint64_t known; /* What the answer must show, since it was acknowledged before. */
+    uint32_t
+        kind; /* of a commit: which committer, if it is one; of a question: 1 if it is for the end of the queue */
+    uint64_t offset; /* What is committed; or what the answer must show, since it was acknowledged before. */
 };
 
 struct consumers {
     struct world *w;
     struct consumer of_queue[SIM_QUEUES_MAX];
-    struct observer of_replica[SIM_REPLICAS_MAX];
-    struct channel *committer;
-    uint64_t committing; /* The offset under way. */
+    struct channel *observers[SIM_REPLICAS_MAX], *committers[COMMITTERS];
+    dl_peer_t elected; /* most recently */
+    bool presses;
 };
+
+static uint64_t tag_of(struct note n)
+{
+    return (n.offset * 2 + n.kind) * SIM_QUEUES_MAX + n.queue;
+}
+
+static struct note note_of(uint64_t tag)
+{
+    return (struct note){tag % SIM_QUEUES_MAX, tag / SIM_QUEUES_MAX % 2, tag / SIM_QUEUES_MAX / 2};
+}
 
 /* ---- pulls ---- */
 
@@ -82,7 +96,9 @@ static void pull(void *arg, uint64_t queue, uint64_t unused)
         world_after(w, RETRY_US, pull, all, queue, 0);
         return;
     }
-    uint64_t back = rng_chance(&w->rng, SEEK_BACK) ? rng_below(&w->rng, SEEK_BACK_MAX) : 0;
+    uint64_t back =
+        c->back == 0 && rng_chance(&w->rng, SEEK_BACK) ? rng_below(&w->rng, SEEK_BACK_MAX) : c->back;
+    c->back = 0;
     c->pull = (struct pull_question){.queue = (uint32_t)queue,
                                      .offset = c->offset > back ? c->offset - back : 0,
                                      .count_max = (uint32_t)rng_between(&w->rng, 1, PULL_COUNT_MAX),
@@ -107,6 +123,15 @@ static const char *heartbeat(void *arg)
            "[{\"topic\":\"" SIM_TOPIC "\",\"subString\":\"*\",\"subVersion\":1}]}]}";
 }
 
+void consumers_read_again(struct consumers *all, dl_pos_t position)
+{
+    for (uint32_t queue = 0; queue < all->w->tune.queues; queue++) {
+        struct consumer *c = &all->of_queue[queue];
+        uint64_t offset = history_offset_before(all->w->history, queue, position);
+        c->back = c->offset > offset ? c->offset - offset : 0;
+    }
+}
+
 bool consumers_are_settled(const struct consumers *all)
 {
     for (uint32_t queue = 0; queue < all->w->tune.queues; queue++)
@@ -117,13 +142,13 @@ bool consumers_are_settled(const struct consumers *all)
 
 /* ---- commits ---- */
 
-static void commit(void *arg, uint64_t unused, uint64_t unused_too);
+static void commit(void *arg, uint64_t committer, uint64_t unused);
 
-static void on_committed(void *arg, uint64_t queue, const struct remoting_cmd *answer)
+static void on_offset_stored(void *arg, uint64_t tag, const struct remoting_cmd *answer)
 {
     struct consumers *all = arg;
     struct world *w = all->w;
-    world_after(w, COMMIT_US, commit, all, 0, 0);
+    struct note n = note_of(tag);
     if (answer_is_failure(answer))
         return;
     if (answer->code != RC_SUCCESS) {
@@ -131,70 +156,110 @@ static void on_committed(void *arg, uint64_t queue, const struct remoting_cmd *a
         return;
     }
     w->count.offset_commits++;
-    history_offset_acked(w->history, (uint32_t)queue, all->committing);
+    history_offset_acked(w->history, n.queue, n.offset);
+}
+
+static void on_committed(void *arg, uint64_t tag, const struct remoting_cmd *answer)
+{
+    struct consumers *all = arg;
+    world_after(all->w, COMMIT_US, commit, all, note_of(tag).kind, 0);
+    on_offset_stored(all, tag, answer);
 }
 
 /* With onlyForward, as our own clients do. Otherwise a commit that is late may take back a newer one. */
-static void commit(void *arg, uint64_t unused, uint64_t unused_too)
+static void send_commit(struct consumers *all, struct channel *channel, uint32_t committer, answer_fn fn)
+{
+    uint32_t queue = (uint32_t)rng_below(&all->w->rng, all->w->tune.queues);
+    struct note n = {queue, committer, all->of_queue[queue].offset};
+    struct remoting_out out;
+    request_begin_queue(&out, UPDATE_CONSUMER_OFFSET, SIM_GROUP, queue);
+    remoting_put_i64(&out, "commitOffset", (int64_t)n.offset);
+    remoting_put_bool(&out, "onlyForward", true);
+    channel_send(channel, &out, STR(""), fn, tag_of(n));
+}
+
+static void commit(void *arg, uint64_t committer, uint64_t unused)
 {
     struct consumers *all = arg;
     struct world *w = all->w;
-    (void)unused, (void)unused_too;
-    if (!w->has_topics || w->well_us > 0 || !channel_connect(all->committer)) {
-        world_after(w, COMMIT_US, commit, all, 0, 0);
-        return;
-    }
-    uint32_t queue = (uint32_t)rng_below(&w->rng, w->tune.queues);
-    struct remoting_out out;
-    all->committing = all->of_queue[queue].offset;
-    request_begin_queue(&out, UPDATE_CONSUMER_OFFSET, SIM_GROUP, queue);
-    remoting_put_i64(&out, "commitOffset", (int64_t)all->committing);
-    remoting_put_bool(&out, "onlyForward", true);
-    channel_send(all->committer, &out, STR(""), on_committed, queue);
+    (void)unused;
+    if (w->has_topics && w->well_us == 0 && channel_connect(all->committers[committer]))
+        send_commit(all, all->committers[committer], (uint32_t)committer, on_committed);
+    else
+        world_after(w, COMMIT_US, commit, all, committer, 0);
 }
 
 /* ---- observers ---- */
 
-static void on_observed(void *arg, uint64_t index, const struct remoting_cmd *answer)
+static void on_observed(void *arg, uint64_t tag, const struct remoting_cmd *answer)
 {
     struct consumers *all = arg;
-    struct observer *o = &all->of_replica[index];
     struct world *w = all->w;
-    o->waits = false;
+    struct note n = note_of(tag);
     if (answer_is_failure(answer))
         return;
     w->count.offset_queries++;
-    if (o->asks_for_end && answer->code == RC_SUCCESS)
-        history_end_told(w->history, o->queue, o->known, answer_number(w, answer, "offset"));
+    if (n.kind == 1 && answer->code == RC_SUCCESS)
+        history_end_told(w->history, n.queue, n.offset, answer_number(w, answer, "offset"));
     else if (answer->code == RC_SUCCESS)
-        history_offset_told(w->history, o->queue, o->known, answer_number(w, answer, "offset") + 1,
-                            all->of_queue[o->queue].offset);
-    else if (!o->asks_for_end && answer->code == RC_QUERY_NOT_FOUND)
-        history_offset_told(w->history, o->queue, o->known, 0, 0);
+        history_offset_told(w->history, n.queue, n.offset, answer_number(w, answer, "offset") + 1,
+                            all->of_queue[n.queue].offset);
+    else if (n.kind == 0 && answer->code == RC_QUERY_NOT_FOUND)
+        history_offset_told(w->history, n.queue, n.offset, 0, 0);
     else
         answer_unexpected(w, "a question for an offset", answer);
 }
 
-static void observe_at(struct consumers *all, uint32_t index)
+static bool connect_observer(struct consumers *all, uint32_t index)
 {
-    struct observer *o = &all->of_replica[index];
-    struct world *w = all->w;
-    if (!o->channel)
-        o->channel = channel_new(w, &(struct channel_opts){.only = index + 1, .arg = all});
-    if (o->waits || !channel_connect(o->channel))
-        return;
-    o->waits = true;
-    o->asks_for_end = rng_chance(&w->rng, 0.3);
-    o->queue = (uint32_t)rng_below(&w->rng, w->tune.queues);
-    o->known = o->asks_for_end ? history_end_acked(w->history, o->queue)
-                               : history_offset_known(w->history, o->queue);
-    struct remoting_out out;
-    request_begin_queue(&out, o->asks_for_end ? GET_MAX_OFFSET : QUERY_CONSUMER_OFFSET, SIM_GROUP, o->queue);
-    remoting_put_bool(&out, "setZeroIfNotFound", false);
-    channel_send(o->channel, &out, STR(""), on_observed, index);
+    if (!all->observers[index])
+        all->observers[index] = channel_new(all->w, &(struct channel_opts){.only = index + 1, .arg = all});
+    return channel_connect(all->observers[index]) != 0;
 }
 
-/* Most of all those who think that they lead: one of them may have been deposed. */
+static void observe_at(struct consumers *all, uint32_t index)
+{
+    struct world *w = all->w;
+    if (!connect_observer(all, index))
+        return;
+    struct note n = {.kind = rng_chance(&w->rng, 0.3)};
+    n.queue = (uint32_t)rng_below(&w->rng, w->tune.queues);
+    n.offset = n.kind ? history_end_acked(w->history, n.queue) : history_offset_known(w->history, n.queue);
+    struct remoting_out out;
+    request_begin_queue(&out, n.kind ? GET_MAX_OFFSET : QUERY_CONSUMER_OFFSET, SIM_GROUP, n.queue);
+    remoting_put_bool(&out, "setZeroIfNotFound", false);
+    channel_send(all->observers[index], &out, STR(""), on_observed, tag_of(n));
+}
+
+/* The other clients still wait for the old leader. So an offset is committed at the new one, and asked of the old. */
+static void press(void *arg, uint64_t unused, uint64_t unused_too)
+{
+    struct consumers *all = arg;
+    struct world *w = all->w;
+    uint32_t leaders = 0;
+    (void)unused, (void)unused_too;
+    for (uint32_t i = 0; i < w->replicas; i++)
+        leaders += replica_leads(w->replica[i]);
+    all->presses = leaders > 1 && w->has_topics;
+    if (!all->presses)
+        return;
+    w->count.deposed_asked++;
+    for (uint32_t i = 0; i < w->replicas; i++)
+        if (replica_leads(w->replica[i]) && i + 1 != all->elected)
+            observe_at(all, i);
+    if (w->well_us == 0 && connect_observer(all, all->elected - 1))
+        send_commit(all, all->observers[all->elected - 1], 0, on_offset_stored);
+    world_after(w, PRESS_US, press, all, 0, 0);
+}
+
+void consumers_on_elected(struct consumers *all, dl_peer_t leader)
+{
+    all->elected = leader;
+    if (!all->presses)
+        world_after(all->w, 0, press, all, 0, 0);
+    all->presses = true;
+}
+
 static void observe(void *arg, uint64_t unused, uint64_t unused_too)
 {
     struct consumers *all = arg;
@@ -210,13 +275,15 @@ struct consumers *consumers_start(struct world *w)
 {
     struct consumers *all = mem_new(1, sizeof *all);
     all->w = w;
-    all->committer = channel_new(w, &(struct channel_opts){.arg = all});
+    for (uint32_t i = 0; i < COMMITTERS; i++) {
+        all->committers[i] = channel_new(w, &(struct channel_opts){.arg = all});
+        world_after(w, 0, commit, all, i, 0);
+    }
     for (uint32_t queue = 0; queue < w->tune.queues; queue++) {
         all->of_queue[queue].channel = channel_new(
             w, &(struct channel_opts){.held_us = SIM_HOLD_US, .heartbeat = heartbeat, .arg = all});
         world_after(w, 0, pull, all, queue, 0);
     }
-    world_after(w, 0, commit, all, 0, 0);
     world_after(w, 0, observe, all, 0, 0);
     return all;
 }

@@ -9,6 +9,10 @@
 
 /* Given back with free(). */
 struct consumers *consumers_start(struct world *w);
+/* The next pull of each goes back to the last message that begins before this position of the log. */
+void consumers_read_again(struct consumers *all, dl_pos_t position);
+/* A replica was elected: another one may still think that it leads. */
+void consumers_on_elected(struct consumers *all, dl_peer_t leader);
 /* Returns true if each has read its queue to the end. */
 bool consumers_are_settled(const struct consumers *all);
 

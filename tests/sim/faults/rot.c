@@ -6,6 +6,7 @@
 #include "common/base/mem.h"
 #include "dledger/store/meta.h"
 #include "dledger/store/segment.h"
+#include "tests/sim/clients/consumers.h"
 #include "tests/sim/replica/replica.h"
 #include "tests/sim/world/state_file.h"
 
@@ -137,6 +138,17 @@ static bool read_hard(struct replica *r, struct meta_slot *slot)
     return good;
 }
 
+/* Consumers ask for it before the scrubber comes by. A segment is named after its position in the log. */
+static void rot_record(struct rot *rot, struct replica *r, const struct dl_segment_file *file)
+{
+    const struct spots *spots = &rot->spots[replica_id(r) - 1];
+    if (!spoil(rot, r, "", file->path, SEGMENT_HEAD_BYTES, file->bytes))
+        return;
+    dl_pos_t begin = strtoull(strrchr(file->path, '/') + 1, NULL, 10);
+    rot->w->count.rot_in_records++;
+    consumers_read_again(rot->w->consumers, begin + spots->at[spots->count - 1].offset - SEGMENT_HEAD_BYTES);
+}
+
 /* Up to the commit point that the disk knows of: behind it, nobody can tell rot from a torn write. */
 static void rot_segment(struct rot *rot, struct replica *r, const struct meta_slot *hard)
 {
@@ -153,7 +165,7 @@ static void rot_segment(struct rot *rot, struct replica *r, const struct meta_sl
     else if (file->complete && rng_chance(&w->rng, 0.4))
         w->count.rot_in_index_files += spoil(rot, r, "", file->index_path, 0, size_of(r, file->index_path));
     else
-        w->count.rot_in_records += spoil(rot, r, "", file->path, SEGMENT_HEAD_BYTES, file->bytes);
+        rot_record(rot, r, file);
     free(files);
 }
 

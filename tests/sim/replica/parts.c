@@ -13,6 +13,7 @@
 #include "tests/sim/checks/checks.h"
 #include "tests/sim/checks/forgetting.h"
 #include "tests/sim/checks/later_history.h"
+#include "tests/sim/clients/consumers.h"
 #include "tests/sim/faults/operator.h"
 #include "tests/sim/faults/rot.h"
 #include "tests/sim/world/forwarding.h"
@@ -98,8 +99,10 @@ static void on_changed(void *arg, const struct dl_node_status *status)
 {
     struct replica *r = arg;
     checks_on_changed(r->w->checks, r, status);
-    if (status->core.role == DL_LEADER && !status->serving)
+    if (status->core.role == DL_LEADER && !status->serving) {
         operator_on_elected(r->w, r);
+        consumers_on_elected(r->w->consumers, r->id);
+    }
     world_note(r->w, "n%u role=%d term=%llu leader=%d serving=%d last=%llu commit=%llu", r->id - 1,
                status->core.role, (unsigned long long)status->core.term, (int)status->core.leader - 1,
                status->serving, (unsigned long long)status->core.last,

@@ -106,7 +106,8 @@ static void on_timer(void *arg, uint64_t event, uint64_t unused)
     if (s->due_us == NEVER)
         return;
     if (s->due_us > p->w->now_us || process_paused_us(p) > 0) {
-        schedule(s, s->due_us > p->w->now_us ? s->due_us : p->paused_until_us);
+        /* After a pause, what has come over the network may be served before the timers. */
+        schedule(s, s->due_us > p->w->now_us ? s->due_us : p->paused_until_us + rng_below(&p->w->rng, 2));
         return;
     }
     s->due_us = NEVER;

@@ -9,7 +9,8 @@
 #include "tests/sim/clients/clients.h"
 
 #define HEAP_MAX          4000000u
-#define ASYNC_FLUSH_EVERY 3u /* seeds */
+#define SAME_TIME_MAX     1000000u /* events */
+#define ASYNC_FLUSH_EVERY 3u       /* seeds */
 /* Only a leader that has led for a minute puts off its questions for so long that a producer's return hastens them. */
 #define PRODUCERS_AWAY_EVERY 24u
 #define PRODUCERS_AWAY_US    (70 * SECOND)
@@ -63,6 +64,9 @@ bool world_step(struct world *w)
     if (w->heap_count == 0 || world_failed(w) || w->heap[0].at_us > w->end_us)
         return false;
     e = pop(w);
+    w->same_time = e.at_us == w->now_us ? w->same_time + 1 : 0;
+    if (w->same_time > SAME_TIME_MAX)
+        world_fail(w, "L1: a loop is busy without waiting for anything");
     w->now_us = e.at_us;
     w->count.events++;
     e.fn(e.arg, e.a, e.b);

@@ -80,7 +80,7 @@ struct tunables {
     X(disk_slow) X(disk_hangs) X(disks_full) X(disks_lost) \
     X(requests) X(forwarded) X(forwards_returned) X(forwards_lost) \
     X(sends) X(acks) X(refused) X(replaced) X(undecided) X(repeats) X(applied) X(reads) \
-    X(pulls) X(pulls_held) X(pulls_too_late) X(pulled) X(offset_commits) X(offset_queries) \
+    X(pulls) X(pulls_held) X(pulls_too_late) X(pulled) X(offset_commits) X(offset_queries) X(deposed_asked) \
     X(timers) X(recalled) X(transactions) X(decisions) X(asked) X(hastened) X(moved) X(offset_resets) X(drained) \
     X(spooled) X(spool_replayed) X(spool_outages) X(spool_adopted) X(spool_replays_cut) \
     X(spool_power_cuts) X(spool_cut_in_write) X(spool_broken) \
@@ -107,6 +107,7 @@ struct world {
     struct event *heap;
     uint32_t heap_count, heap_cap;
     uint64_t next_order;
+    uint64_t same_time; /* events since time has last moved */
     bool verbose;
     bool healing;       /* the faults are over: progress is demanded */
     uint64_t healed_us; /* since then */
