@@ -34,6 +34,7 @@ struct channel {
 static void answer(struct channel *c, struct question *q, const struct remoting_cmd *cmd)
 {
     TAILQ_REMOVE(&c->waiting, q, link);
+    ENSURE(TAILQ_FIRST(&c->waiting) != q); /* for the static analyzer */
     q->fn(c->opts.arg, q->tag, cmd);
     free(q);
 }

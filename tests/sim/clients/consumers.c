@@ -30,8 +30,7 @@ struct consumer {
 /* A commit or a question for an offset, as it travels in a tag. */
 struct note {
     uint32_t queue;
-    uint32_t
-        kind; /* of a commit: which committer, if it is one; of a question: 1 if it is for the end of the queue */
+    uint32_t kind;   /* which committer; or 1 if the question is for the end of the queue */
     uint64_t offset; /* What is committed; or what the answer must show, since it was acknowledged before. */
 };
 

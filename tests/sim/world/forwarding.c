@@ -55,6 +55,7 @@ static uint64_t delay_us(struct world *w)
 static void finish(struct route *r, struct forwarded *f, int err, const struct buf *frame)
 {
     TAILQ_REMOVE(&r->waiting, f, link);
+    ENSURE(TAILQ_FIRST(&r->waiting) != f); /* for the static analyzer */
     f->fn(f->arg, err, frame ? frame->data : NULL, frame ? frame->len : 0);
     free(f);
 }
