@@ -31,21 +31,18 @@ struct channel {
     struct remoting_cmd scratch;
 };
 
-static void answer(struct channel *c, struct question *q, const struct remoting_cmd *cmd)
-{
-    TAILQ_REMOVE(&c->waiting, q, link);
-    ENSURE(TAILQ_FIRST(&c->waiting) != q); /* for the static analyzer */
-    q->fn(c->opts.arg, q->tag, cmd);
-    free(q);
-}
-
 void channel_close(struct channel *c)
 {
     if (c->conn)
         socket_close(c->conn);
     c->conn = NULL;
-    while (!TAILQ_EMPTY(&c->waiting))
-        answer(c, TAILQ_FIRST(&c->waiting), NULL);
+    struct question *q = TAILQ_FIRST(&c->waiting);
+    TAILQ_INIT(&c->waiting);
+    for (struct question *next; q; q = next) {
+        next = TAILQ_NEXT(q, link);
+        q->fn(c->opts.arg, q->tag, NULL);
+        free(q);
+    }
 }
 
 static void on_answer(struct channel *c, const struct remoting_cmd *cmd)
@@ -61,7 +58,9 @@ static void on_answer(struct channel *c, const struct remoting_cmd *cmd)
         world_note(c->w, "a client hears %d: %.*s", cmd->code, (int)cmd->remark.len, cmd->remark.p);
         c->leave_us = 0;
     }
-    answer(c, q, cmd);
+    TAILQ_REMOVE(&c->waiting, q, link);
+    q->fn(c->opts.arg, q->tag, cmd);
+    free(q);
 }
 
 static void on_frame(void *arg, const struct buf *frame)
