@@ -60,8 +60,9 @@ struct deliver {
     uint64_t damaged_until_ms;     /* until then, */
     uint64_t repairs;              /* or until segments were repaired more often than this */
     struct clock_steps steps;
-    struct clock_step *step; /* The rows are due by this old clock; NULL: by the wall clock. */
-    bool failed;             /* The rows must be examined again. */
+    struct clock_step *step;       /* The rows are due by this old clock; NULL: by the wall clock. */
+    bool failed;                   /* The rows must be examined again. */
+    struct dl_core_view timed_out; /* The log when an entry last timed out: it may still be committed. */
 };
 
 static bool is_damaged(const struct deliver *d, uint64_t position)
@@ -119,6 +120,11 @@ static void on_stored(void *ctx, int err, const struct dl_entry *e, const struct
     bool refused = err == 0 && r->code != 0 && r->code != RC_ILLEGAL_OPERATION; /* decided just before */
     if (refused)
         LOG_ERROR("what is due was refused", "code=%d remark=\"%s\"", r->code, r->remark);
+    if (err == ERR_TIMEOUT) {
+        struct dl_node_status node;
+        dl_node_status(d->f->node, &node);
+        d->timed_out = node.core;
+    }
     d->failed |= err || refused;
     end(d, err || refused ? AGAIN_MS : 0);
 }
@@ -350,6 +356,8 @@ void deliver_look(struct deliver *d)
     checks_follow_term(&d->checks, gate_role(d->f->gate)->term, now_ms);
     if (d->under_way > 0 || !gate_can_write(d->f->gate))
         return;
+    if (d->timed_out.term == gate_role(d->f->gate)->term && state_applied(d->f->state) < d->timed_out.last)
+        return; /* A transaction's check would be counted twice. */
     observe_clock(d, now_ms);
     if (state_agenda(d->f->state, &head, 1) == 0) {
         d->steps.count = 0;

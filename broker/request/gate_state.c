@@ -166,6 +166,8 @@ void gate_come_back(struct pending *p)
         turns_return(&p->turn);
     p->on_follower = false;
     pending_remake_frame(p);
-    gate_set_state(p, PENDING_WAITING);
-    gate_try_soon(g);
+    bool hands_over = g->role.serving && !gate_can_write(g);
+    gate_wait(p);
+    if (!hands_over) /* Else a pull that must create its group would be refused again at once, in every turn. */
+        gate_try_soon(g);
 }

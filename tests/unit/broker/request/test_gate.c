@@ -847,6 +847,25 @@ START_TEST(nothing_asks_for_the_node_after_the_stop)
 }
 END_TEST
 
+/* The leader may still read, but the group that the pull needs cannot be created. */
+START_TEST(a_pull_does_not_spin_during_a_hand_over)
+{
+    rig_ask(1, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));
+    rig_settle();
+    rig.transferring = true;
+    rig_ask(2, PULL_MESSAGE, "consumerGroup", "fresh", "topic", "T", "queueId", "0", "queueOffset", "0",
+            "maxMsgNums", "1", "sysFlag", "4", "subscription", "*");
+    uint64_t turns = 0;
+    for (uint64_t until_ms = clock_mono_ms() + 50; clock_mono_ms() < until_ms; turns++)
+        loop_turn(rig.f.loop, 5);
+    ck_assert_uint_lt(turns, 100); /* A busy machine only makes them fewer. */
+    ck_assert(!rig_answered(2));
+    rig.transferring = false;
+    rig_settle_until(rig_answered(2));
+    rig_expect(2, RC_SUCCESS);
+}
+END_TEST
+
 /* Only our own client numbers its sends, and gets every refusal as it is (common/protocol/refusal.h). */
 static void begin(void)
 {
@@ -859,6 +878,7 @@ int main(void)
     Suite *s = suite_create("gate");
     TCase *t = tcase_create("gate");
     tcase_add_checked_fixture(t, begin, rig_end);
+    tcase_add_test(t, a_pull_does_not_spin_during_a_hand_over);
     tcase_add_test(t, serves_and_answers_after_commit);
     tcase_add_test(t, unknown_code_is_3);
     tcase_add_test(t, parks_without_a_leader_and_goes_on_with_one);

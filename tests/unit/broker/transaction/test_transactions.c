@@ -3,6 +3,7 @@
  * what becomes of a message that nobody decides.
  */
 #include "broker/clients/push.h"
+#include "broker/delay/deliver.h"
 #include "broker/message/parking.h"
 #include "broker/remoting/peer_requests.h"
 #include "broker/service/level.h"
@@ -284,6 +285,22 @@ START_TEST(the_decision_is_lost_on_the_way)
     rig_settle();
     rig_expect(2, RC_SUCCESS);
     ck_assert_uint_eq(rig_end_of("T", 2), 1);
+}
+END_TEST
+
+/* The entry stays in the log. A second one would count the check again, although nobody was asked. */
+START_TEST(a_check_that_has_timed_out_is_waited_for)
+{
+    rig.settings.check_first_ms = rig.settings.check_interval_ms = 20;
+    (void)send_half(1, "");
+    rig_until(rig.pending_count > 0);
+    rig_node.term = gate_role(rig.f.gate)->term;
+    rig_node.last = state_applied(rig.f.state) + 1;
+    rig_lose(ERR_TIMEOUT);
+    deliver_look(rig.f.deliver);
+    ck_assert_uint_eq(rig.pending_count, 0);
+    rig_store_at("T", 0, clock_wall_ms());
+    rig_until(rig.pending_count > 0);
 }
 END_TEST
 
@@ -871,6 +888,7 @@ int main(void)
     tcase_add_test(t, much_happens_while_it_is_read);
     tcase_add_loop_test(t, no_room_for_the_decision, 0, 3);
     tcase_add_test(t, the_decision_is_lost_on_the_way);
+    tcase_add_test(t, a_check_that_has_timed_out_is_waited_for);
     tcase_add_loop_test(t, decisions_do_not_wait_for_each_other, 0, 2);
     tcase_add_loop_test(t, the_next_leader_gets_them_in_order, 0, 2);
     tcase_add_test(t, a_decision_that_was_being_read_does_not_overtake);
