@@ -72,7 +72,8 @@ dl_pos_t __wrap_laggards_limit(const struct laggards *l, const struct front *f, 
     return limit;
 }
 
-/* Often CMD_LOG_FORGET is in no checkpoint yet when the files go. A start then finds a state that does not know of it. */
+/* Often CMD_LOG_FORGET is in no checkpoint yet when the files go. A start then finds a state that does not know of
+ * it. */
 STAND_IN(forget_segments);
 void __wrap_forget_segments(struct dl_node *n, const struct dl_store *log, const struct state *s)
 {

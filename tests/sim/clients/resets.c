@@ -1,6 +1,6 @@
 /*
- * resets.c - see resets.h. A commit is older than a reset unless the consumer has pulled since. So until a pull can have
- * been served, the offset must stay where the reset has put it, or pass only what the log has forgotten.
+ * resets.c - see resets.h. A commit is older than a reset unless the consumer has pulled since. So until a pull can
+ * have been served, the offset must stay where the reset has put it, or pass only what the log has forgotten.
  */
 #include "tests/sim/clients/resets.h"
 
