@@ -55,19 +55,6 @@ uint64_t rng_below(struct rng *r, uint64_t n)
     }
 }
 
-uint64_t rng_between(struct rng *r, uint64_t lo, uint64_t hi)
-{
-    ENSURE(lo <= hi);
-    if (hi - lo == UINT64_MAX)
-        return rng_next(r);
-    return lo + rng_below(r, hi - lo + 1);
-}
-
-int rng_chance(struct rng *r, double p)
-{
-    return (double)(rng_next(r) >> 11) * 0x1p-53 < p;
-}
-
 uint64_t rng_entropy(void)
 {
     uint64_t seed;

@@ -18,6 +18,7 @@
 #include "common/protocol/codes.h"
 #include "tests/chaos/load.h"
 #include "tests/chaos/topic.h"
+#include "tests/lib/chance.h"
 #include "tools/common_hist.h"
 
 #define TOPIC        "chaos_timers"

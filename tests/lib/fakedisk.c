@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 
 #define NAME_MAX_BYTES 48u
 #define HANDLES_MAX    512u

@@ -9,6 +9,7 @@
 
 #include "common/base/mem.h"
 #include "dledger/store/segment.h"
+#include "tests/lib/chance.h"
 
 static void on_persisted(void *arg, dl_index_t index, dl_term_t term)
 {

@@ -5,6 +5,7 @@
 #include "tests/sim/checks/readers.h"
 
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/replica/replica.h"
 

@@ -3,6 +3,7 @@
 
 #include "broker/state/tables/accounts.h"
 #include "proto/command.pb-c.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/replica/replica.h"
 
 #define PAUSE_US     SECOND

@@ -4,6 +4,7 @@
 #include <sys/queue.h>
 
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/checks/roster.h"
 #include "tests/sim/replica/replica.h"
 #include "tests/sim/world/sockets.h"

@@ -2,6 +2,7 @@
 #include "tests/sim/clients/consumers.h"
 
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/clients/channel.h"
 #include "tests/sim/clients/clients.h"

@@ -2,6 +2,7 @@
 #include "tests/sim/clients/draining.h"
 
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/clients/channel.h"
 #include "tests/sim/world/ring.h"
 

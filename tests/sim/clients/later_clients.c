@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/checks/later_history.h"
 #include "tests/sim/clients/channel.h"

@@ -13,6 +13,7 @@
 
 #include "client/spool/store/store.h"
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 #include "tests/lib/fakespool.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/clients/channel.h"

@@ -3,6 +3,7 @@
 #include <stddef.h>
 
 #include "dledger/store/meta.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/checks/checks.h"
 #include "tests/sim/faults/rot.h"
 #include "tests/sim/replica/replica.h"

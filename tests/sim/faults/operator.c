@@ -1,6 +1,7 @@
 /* operator.c - see operator.h. */
 #include "tests/sim/faults/operator.h"
 
+#include "tests/lib/chance.h"
 #include "tests/sim/checks/checks.h"
 #include "tests/sim/checks/roster.h"
 #include "tests/sim/faults/faults.h"

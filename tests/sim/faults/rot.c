@@ -6,6 +6,7 @@
 #include "common/base/mem.h"
 #include "dledger/store/meta.h"
 #include "dledger/store/segment.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/clients/consumers.h"
 #include "tests/sim/replica/replica.h"
 #include "tests/sim/world/state_file.h"

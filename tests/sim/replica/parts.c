@@ -10,6 +10,7 @@
 #include "broker/snapshot/install.h"
 #include "broker/start_state.h"
 #include "common/base/clock.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/checks/checks.h"
 #include "tests/sim/checks/forgetting.h"
 #include "tests/sim/checks/later_history.h"

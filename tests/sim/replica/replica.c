@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/checks/checks.h"
 #include "tests/sim/checks/forgetting.h"
 #include "tests/sim/faults/faults.h"

@@ -2,6 +2,7 @@
 #include "tests/sim/world/forwarding.h"
 
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/replica/replica.h"
 #include "tests/sim/world/network.h"
 #include "tests/sim/world/pipe.h"

@@ -13,6 +13,7 @@
 
 #include "broker/state/base/levels.h"
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/checks/checks.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/replica/replica.h"

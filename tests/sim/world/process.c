@@ -3,6 +3,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/world/stand_in.h"
 
 #define WORKERS_MAX 8u

@@ -6,6 +6,7 @@
 
 #include "broker/hooks.h"
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/replica/parts.h"
 #include "tests/sim/world/pipe.h"
 #include "tests/sim/world/process.h"

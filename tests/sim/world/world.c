@@ -6,6 +6,7 @@
 
 #include "broker/state/state.h"
 #include "common/base/ensure.h"
+#include "tests/lib/chance.h"
 #include "tests/sim/clients/clients.h"
 
 #define HEAP_MAX          4000000u

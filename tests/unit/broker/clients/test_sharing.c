@@ -9,6 +9,7 @@
 #include "broker/clients/sharing.h"
 #include "common/base/mem.h"
 #include "common/base/rng.h"
+#include "tests/lib/chance.h"
 
 #define MEMBERS_MAX 12u
 #define QUEUES      48u /* at most */

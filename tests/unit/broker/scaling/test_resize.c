@@ -6,6 +6,7 @@
 #include "broker/stats/pulls.h"
 #include "common/base/rng.h"
 #include "proto/command.pb-c.h"
+#include "tests/lib/chance.h"
 #include "tests/unit/broker/front/backlog_rig.h"
 
 #define KEYS     48u

@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/rng.h"
 #include "common/runtime/loop.h"
+#include "tests/lib/chance.h"
 #include "tests/lib/scratch.h"
 #include "tests/unit/broker/state/fixture.h"
 

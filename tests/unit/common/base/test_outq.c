@@ -7,6 +7,7 @@
 
 #include "common/base/outq.h"
 #include "common/base/rng.h"
+#include "tests/lib/chance.h"
 
 #define MODEL_BYTES (64u << 20)
 #define VECTORS     64

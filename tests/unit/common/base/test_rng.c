@@ -2,6 +2,7 @@
 #include <check.h>
 
 #include "common/base/rng.h"
+#include "tests/lib/chance.h"
 
 /* First outputs of the authors' xoshiro256** for the state {1, 2, 3, 4}. */
 START_TEST(test_published_sequence)

@@ -10,6 +10,7 @@
 
 #include "common/base/rng.h"
 #include "common/rpc/turns.h"
+#include "tests/lib/chance.h"
 
 #define WRITES 400u
 #define FLYING 64u

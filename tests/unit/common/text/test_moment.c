@@ -6,6 +6,7 @@
 
 #include "common/base/rng.h"
 #include "common/text/moment.h"
+#include "tests/lib/chance.h"
 
 #define BERLIN "CET-1CEST,M3.5.0,M10.5.0/3" /* rules need no files of zones */
 

@@ -14,6 +14,7 @@
 #include "common/config/conf.h"
 #include "common/json/json_fields.h"
 #include "common/text/user_file.h"
+#include "tests/lib/chance.h"
 
 #define SEEDS     1000u
 #define MAX_BYTES (1u << 20)

@@ -8,6 +8,7 @@
 #include "common/base/rng.h"
 #include "dledger/net/transport.h"
 #include "dledger/net/wire.h"
+#include "tests/lib/chance.h"
 
 #define FROM 2u
 #define TO   3u

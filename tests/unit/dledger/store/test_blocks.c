@@ -5,6 +5,7 @@
 
 #include "common/base/rng.h"
 #include "dledger/store/blocks.h"
+#include "tests/lib/chance.h"
 #include "tests/lib/fakedisk.h"
 
 #define FILE_BYTES (3u * BLOCKS_STAGE_BYTES)

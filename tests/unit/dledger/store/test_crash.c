@@ -14,6 +14,7 @@
 
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "tests/lib/chance.h"
 #include "tests/lib/storekit.h"
 
 #define ENTRIES_MAX 8192u

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/log.h"
+#include "tests/lib/chance.h"
 #include "tests/lib/storekit.h"
 
 #define SIZE 2000

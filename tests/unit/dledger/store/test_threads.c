@@ -14,6 +14,7 @@
 #include "common/base/rng.h"
 #include "dledger/store/files.h"
 #include "dledger/store/store.h"
+#include "tests/lib/chance.h"
 #include "tests/lib/scratch.h"
 
 #define DEADLINE_MS 60000u

@@ -3,6 +3,7 @@
  */
 #include "broker/state/index/keys.h"
 #include "common/base/rng.h"
+#include "tests/lib/chance.h"
 #include "tests/unit/broker/state/commands.h"
 
 #define QUEUES 40u

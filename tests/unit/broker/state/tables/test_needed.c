@@ -3,6 +3,7 @@
  * message is still known by its old position.
  */
 #include "common/base/rng.h"
+#include "tests/lib/chance.h"
 #include "tests/unit/broker/state/commands.h"
 
 #define WAITS "Waits"
