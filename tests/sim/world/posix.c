@@ -286,17 +286,18 @@ int __wrap_nftw(const char *path, int (*fn)(const char *, const struct stat *, i
 {
     struct stat st;
     char below[PATH_BYTES + sizeof(struct dirent)];
-    ENSURE(flags & FTW_DEPTH);
     int rc = __wrap_stat(path, &st);
     if (rc != 0 || !S_ISDIR(st.st_mode))
         return rc != 0 ? rc : fn(path, &st, FTW_F, NULL);
     DIR *dir = __wrap_opendir(path);
     if (!dir)
         return -1;
+    if (!(flags & FTW_DEPTH))
+        rc = fn(path, &st, FTW_D, NULL);
     for (struct dirent *e; rc == 0 && (e = __wrap_readdir(dir));) {
         snprintf(below, sizeof below, "%s/%s", path, e->d_name);
         rc = __wrap_nftw(below, fn, fds, flags);
     }
     __wrap_closedir(dir);
-    return rc != 0 ? rc : fn(path, &st, FTW_DP, NULL);
+    return rc != 0 || !(flags & FTW_DEPTH) ? rc : fn(path, &st, FTW_DP, NULL);
 }
