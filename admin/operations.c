@@ -38,6 +38,12 @@ struct remoting_out *request_put_topic(struct remoting_out *q, const char *topic
     return q;
 }
 
+void request_put_group(struct remoting_out *q, const char *group)
+{
+    remoting_request(q, REMOTING_JSON, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, 0, false);
+    remoting_put_str(q, "groupName", str_of(group)); /* Only the audit trail reads it. */
+}
+
 struct remoting_out *request_delete_group(struct remoting_out *q, const char *group, bool with_offsets)
 {
     remoting_request(q, REMOTING_JSON, DELETE_SUBSCRIPTIONGROUP, 0, false);

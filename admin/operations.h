@@ -25,6 +25,8 @@ struct remoting_out *request_about_group(struct remoting_out *q, int32_t code, s
 /* Makes or changes a topic. admin/resize.h adds the fields for a safe change of its queues. */
 struct remoting_out *request_put_topic(struct remoting_out *q, const char *topic,
                                        const struct topic_config *t);
+/* Makes or changes a group. The body is RocketMQ's SubscriptionGroupConfig. */
+void request_put_group(struct remoting_out *q, const char *group);
 struct remoting_out *request_delete_group(struct remoting_out *q, const char *group, bool with_offsets);
 
 #endif

@@ -34,8 +34,7 @@ static int write_group(struct plan *p, struct step *s, uint32_t count, struct er
         return ERR_UNSUPPORTED;
     struct remoting_out q;
     if (s->after) {
-        remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, 0, false);
-        remoting_put_str(&q, "groupName", str_of(s->group)); /* Only the audit trail reads it. */
+        request_put_group(&q, s->group);
     } else {
         request_delete_group(&q, s->group, p->drops_offsets);
         remoting_put_bool(&q, "removeOffset", p->drops_offsets); /* the name of cleanOffset in 4.9 */

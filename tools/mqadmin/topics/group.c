@@ -93,7 +93,7 @@ static int put_config(const struct admin *a, struct jw *w, struct err *err)
 static int update_sub_group(struct admin *a, struct err *err)
 {
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, 0, false);
+    request_put_group(&q, admin_value(a, 'g'));
     struct admin_out body;
     admin_out_begin(&body);
     int rc = put_config(a, &body.w, err);
