@@ -18,6 +18,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/files/folders.h"
+#include "common/files/whole_file.h"
 #include "common/runtime/pieces.h"
 #include "dledger/snapshot/files.h"
 
@@ -55,8 +56,7 @@ static bool write_chunk(struct mirrors *m, const char *temporary, const char *pa
     errno = EFBIG;
     if (m->chunk.full || fwrite(m->chunk.b->data, m->chunk.b->len, 1, m->file) != 1)
         return false;
-    return !m->is_whole ||
-           (fflush(m->file) == 0 && fdatasync(fileno(m->file)) == 0 && rename(temporary, path) == 0);
+    return !m->is_whole || (fflush(m->file) == 0 && whole_file_commit(fileno(m->file), temporary, path));
 }
 
 static void run_writing(struct job *job)

@@ -95,6 +95,11 @@ int whole_file_swap(const char *path, const struct buf *bytes, mode_t mode, stru
     return rc;
 }
 
+bool whole_file_commit(int fd, const char *temporary, const char *path)
+{
+    return fsync(fd) == 0 && rename(temporary, path) == 0 && whole_file_sync_name(path, NULL) == 0;
+}
+
 int whole_file_replace(const char *path, const struct buf *bytes, mode_t mode, struct err *err)
 {
     int rc = whole_file_swap(path, bytes, mode, err);

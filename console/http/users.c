@@ -12,6 +12,7 @@
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 #include "common/files/format_version.h"
+#include "common/files/whole_file.h"
 #include "common/text/base64.h"
 #include "common/text/user_file.h"
 
@@ -166,7 +167,7 @@ static int replace_line(const char *path, const char *name, enum role role, cons
     int rc = 0;
     if (written && role == ROLE_NONE && !found)
         rc = err_set(err, ERR_NOT_FOUND, "there is no user %s in %s", name, path);
-    else if (!written || fsync(fd) != 0 || rename(next, path) != 0)
+    else if (!written || !whole_file_commit(fd, next, path))
         rc = file_failed("write", path, err);
     close(fd);
     if (rc != 0)

@@ -9,6 +9,7 @@
 
 #include "admin/plans/plan.h"
 #include "common/files/folders.h"
+#include "common/files/whole_file.h"
 #include "common/text/user_file.h"
 #include "tools/mqadmin/cli/ask.h"
 
@@ -48,8 +49,8 @@ static bool replace_file(const char *path, char *pattern, struct str json)
     if (!f)
         return false;
     admin_print_pretty(json, f);
-    bool written = fflush(f) == 0 && !ferror(f) && fsync(fd) == 0;
-    if (fclose(f) == 0 && written && rename(pattern, path) == 0)
+    bool written = fflush(f) == 0 && !ferror(f) && whole_file_commit(fd, pattern, path);
+    if (fclose(f) == 0 && written)
         return true;
     unlink(pattern);
     return false;
