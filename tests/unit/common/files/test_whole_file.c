@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -78,6 +79,22 @@ START_TEST(test_the_bytes_are_synced_before_the_rename_and_the_directory_after_i
 END_TEST
 
 /* A crash has left a longer file.new that everybody may read. Neither its end nor, for a secret, its mode may stay. */
+START_TEST(test_a_streamed_file_is_synced_in_the_same_order)
+{
+    char temporary[PATH_MAX];
+    snprintf(temporary, sizeof temporary, "%s/XXXXXX", dir);
+    ck_assert_int_eq(replace_by("old"), 0);
+    int fd = mkstemp(temporary);
+    ck_assert_int_eq(write(fd, "new", 3), 3);
+    syncs = 0;
+    failing_sync = (unsigned)_i; /* 0: none, 1: the file's, 2: the directory's */
+    ck_assert(whole_file_commit(fd, temporary, path) == (failing_sync == 0));
+    close(fd);
+    assert_holds(failing_sync == 1 ? "old" : "new");
+    ck_assert((unlink(temporary) == 0) == (failing_sync == 1));
+}
+END_TEST
+
 START_TEST(test_nothing_stays_of_an_interrupted_replacement)
 {
     char beside[PATH_MAX + sizeof ".new"];
@@ -104,6 +121,7 @@ int main(void)
     tcase_add_test(tc, test_a_file_is_read_up_to_the_limit);
     tcase_add_test(tc, test_what_is_no_file_is_refused_at_once);
     tcase_add_loop_test(tc, test_the_bytes_are_synced_before_the_rename_and_the_directory_after_it, 0, 2);
+    tcase_add_loop_test(tc, test_a_streamed_file_is_synced_in_the_same_order, 0, 3);
     tcase_add_loop_test(tc, test_nothing_stays_of_an_interrupted_replacement, 0, 2);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
