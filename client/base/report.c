@@ -40,9 +40,8 @@ static const char *status_name(lmq_status status)
     return "LMQ_UNKNOWN";
 }
 
-/* End the text with the name of its entry in docs/reference/errors: " [LMQ_TIMEOUT]", " [LMQ_REFUSED
- * MESSAGE_ILLEGAL]". A text that is too long for that loses its last words. One that ends with another error's name
- * loses that name. */
+/* End the text with the name of its entry in docs/reference/errors: " [LMQ_TIMEOUT]", " [LMQ_REFUSED MESSAGE_ILLEGAL]".
+ * A text that is too long for that loses its last words. One that ends with another error's name loses that name. */
 static void name_page(lmq_error *e)
 {
     const char *answer = e->status == LMQ_REFUSED && e->answer != 0 ? response_code_name(e->answer) : NULL;

@@ -513,8 +513,3 @@ const char *line_current(const struct line *l)
 {
     return l->current ? l->current->address : "";
 }
-
-uint32_t line_calls(const struct line *l)
-{
-    return l->calls.count;
-}

@@ -88,6 +88,5 @@ bool line_is_connected(const struct line *line); /* to any replica */
 uint32_t line_replica_count(const struct line *line);
 const char *line_replica(const struct line *line, uint32_t i);
 const char *line_current(const struct line *line); /* address, "" when there is none */
-uint32_t line_calls(const struct line *line);
 
 #endif

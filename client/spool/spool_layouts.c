@@ -10,8 +10,7 @@
  *   - while records wait for one of its groups, nothing changes at all.
  *
  * The layouts are the slot's note (docs/internals/formats/spool.md), so the next owner chooses the same queues. That
- * matters most for a record that a crash has left both in its topic's lane and in a group's: it goes to that same
- * group again.
+ * matters most for a record that a crash left both in its topic's lane and in a group's: it goes to that group again.
  */
 #include <stdio.h>
 #include <sys/param.h>

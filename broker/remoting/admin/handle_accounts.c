@@ -1,7 +1,6 @@
 /*
- * handle_accounts.c - an operator manages users, roles and their rules (3001 to 3010;
- * docs/internals/formats/accounts.md). Follows RocketMQ's AdminBrokerProcessor. The handlers turn JSON into commands;
- * apply merges them with what is there.
+ * handle_accounts.c - an operator manages users, roles and their rules (docs/internals/formats/accounts.md).
+ * Follows RocketMQ's AdminBrokerProcessor. The handlers turn JSON into commands; apply merges them with what is there.
  *
  * RocketMQ passes over words that it does not know. Here they are refused: a mistyped action in a Deny rule would leave
  * a door open, and a mistyped resource in deleteAcl would delete all rules.

@@ -64,8 +64,7 @@ static bool complete_wish(const struct request *req, struct topic_wish *t, struc
     return !fault;
 }
 
-/* With the field graceMs the queues change in phases (broker/state/tables/resizes.h); without it at once, as in
- * RocketMQ. */
+/* With the field graceMs the queues change in phases (resizes.h); without it at once, as in RocketMQ. */
 static void propose_put(const struct request *req, Ledgermq__Command__TopicPut *put)
 {
     const struct front *f = req->user;

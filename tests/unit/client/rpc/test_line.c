@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "client/message/wire.h"
-#include "client/rpc/line.h"
+#include "client/rpc/line_private.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "tests/unit/client/mock.h"
@@ -121,7 +121,7 @@ START_TEST(test_goes_to_the_leader)
     ck_assert_int_eq(sends_at(0), 1);
     ck_assert_int_eq(sends_at(1), 0);
     ck_assert_int_eq(troubles, 0);
-    ck_assert_uint_eq(line_calls(line), 0);
+    ck_assert_uint_eq(line->calls.count, 0);
 }
 END_TEST
 
@@ -396,7 +396,7 @@ START_TEST(test_deadline_in_words)
     call_explain(&ends[0].call, ERR_TIMEOUT, NULL, text, sizeof text);
     ck_assert_ptr_nonnull(strstr(text, replicas[0].address));
     ck_assert_ptr_nonnull(strstr(text, "1 attempt"));
-    ck_assert_uint_eq(line_calls(line), 0);
+    ck_assert_uint_eq(line->calls.count, 0);
 }
 END_TEST
 
@@ -465,7 +465,7 @@ START_TEST(test_cancelled_calls_are_not_heard_of)
     send_call(&ends[1], "b", WAIT_MS, 0, 0);
     TURN_UNTIL(ends[1].count == 1);
     ck_assert_int_eq(ends[0].count, 0);
-    ck_assert_uint_eq(line_calls(line), 0);
+    ck_assert_uint_eq(line->calls.count, 0);
 }
 END_TEST
 
