@@ -26,9 +26,9 @@ void handle_route(struct request *req)
         order = kv_get(kv_store_table(ns->kv), STR(ORDER_TOPIC_NAMESPACE), topic);
     if (routes_topic_json(ns->routes, topic, order, came_by(req), standard, &body))
         reply_body(&req->reply, &body);
-    else if (routes_broker_count(ns->routes) == 0)
-        /* It has just started, or all brokers are away: clients that wait for a route go on waiting. RocketMQ's answers
-         * so in its first 45 s, with needWaitForService. */
+    else if (routes_topic_count(ns->routes) == 0)
+        /* No leader has registered yet, and followers bring no topics: clients that wait for a route go on waiting.
+         * RocketMQ's nameserver answers so in its first 45 s, with needWaitForService. */
         reply_code(&req->reply, RC_SYSTEM_ERROR, "name server not ready: no broker has registered yet");
     else
         reply_code(&req->reply, RC_TOPIC_NOT_EXIST, "no broker has registered topic \"%.*s\"", SHOWN(topic));

@@ -204,6 +204,9 @@ static const struct exchange {
     int32_t answer;
     const char *text; /* fields and body; of a refusal: a part of its remark */
 } exchanges[] = {
+    /* After a nameserver's start, a follower may register before its leader. */
+    {REGISTER_BROKER, FOLLOWER, "", 0, "{\"table\":{}}"},
+    {GET_ROUTEINFO_BY_TOPIC, "topic=T2;", "", NOBODY_HERE, "not ready"},
     {REGISTER_BROKER, LEADER, "{\"dataVersion\":" VERSION ",\"topicConfigTable\":" THREE "}", 0,
      "{\"table\":{}}"},
     {REGISTER_BROKER, FOLLOWER, "", 0, "masterAddr=1.1.1.1:1;haServerAddr=1.1.1.1:9;{\"table\":{}}"},
