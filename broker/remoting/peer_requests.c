@@ -23,6 +23,8 @@ static request_fn handler_of(int32_t code)
     case name:                             \
         broker break;
 #include "common/protocol/requests.def"
+    default:
+        break;
     }
     return NULL;
 }

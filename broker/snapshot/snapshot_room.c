@@ -31,8 +31,9 @@ static int remove_set_aside(const char *store_dir, struct err *err)
     path_join(path, store_dir, DL_STORE_ASIDE);
     DIR *dir = opendir(path);
     if (dir) {
-        for (const struct dirent *e; (e = readdir(dir));)
-            (void)unlinkat(dirfd(dir), e->d_name, 0);
+        int fd = dirfd(dir);
+        for (const struct dirent *e; fd >= 0 && (e = readdir(dir));)
+            (void)unlinkat(fd, e->d_name, 0);
         closedir(dir);
     }
     path_join(path, store_dir, "state.damaged");

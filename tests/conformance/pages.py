@@ -26,7 +26,8 @@ REFERENCE_HEAD = """# Compatibility reference
 This page says what LedgerMQ does with each request, header field, system property and attribute of RocketMQ 4.9 and 5.x.
 [Compatibility](compatibility.md) has the overview, and [the conformance suite](../tests/conformance/README.md) checks both pages.
 
-- **honoured**: it works as in RocketMQ, apart from the listed differences. "Without a case" means that the suite cannot compare it.
+- **honoured**: it works as in RocketMQ, apart from the listed differences. \
+"Without a case" means that the suite cannot compare it.
 - **refused**: the error names it, with code 3 for a request or field, 13 for a property and 29 for an attribute.
 - **no effect**: it is accepted, or left out of a response. A property is stored and delivered unchanged.
 """

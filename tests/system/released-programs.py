@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""Today's library and the record of the interface, held against real builds of the releases. docs/operate/upgrading.md has the promises.
+"""Today's library and the record of the interface, held against real builds of the releases.
+docs/operate/upgrading.md has the promises.
 
     tests/system/released-programs.py [TEST...]
 
@@ -117,7 +118,8 @@ def record_is_complete(root):
     """Deleting a line of the record does not end a promise."""
     for release in releases.commits():
         missing = record.unrecorded(declared.released(release), root)
-        assert not missing, f"{record.listing(missing)}are not recorded; run: tests/system/interface/02_interface.py --record {release[:8]}"
+        command = f"tests/system/interface/02_interface.py --record {release[:8]}"
+        assert not missing, f"{record.listing(missing)}are not recorded; run: {command}"
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 """Programs and scripts written against a release keep working. docs/operate/upgrading.md has the promises.
 
     tests/system/interface/02_interface.py [TEST...]
-    tests/system/interface/02_interface.py --record [RELEASE]    adds what today's programs offer to the record, or what a release does
+    tests/system/interface/02_interface.py --record [RELEASE]    records what today's programs offer, or a release
 """
 
 import os
