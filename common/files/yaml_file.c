@@ -154,7 +154,7 @@ static int check_no_replacement(struct yaml_file *f)
 
 static int load_other_encoding(struct yaml_file *f, struct str text)
 {
-    size_t size = text.len * strlen(REPLACEMENT) + 1;
+    size_t size = text.len * strlen(REPLACEMENT) + 2; /* The last line gains a newline, and a NUL follows. */
     char *copy = mem_new(size, 1);
     struct wr w = wr_of(copy, size);
     while (text.len > 0) {

@@ -37,6 +37,7 @@ static void try_message(const uint8_t *data, size_t size)
     ENSURE(str_eq(again.topic, m.topic));
     free(copy);
 
+    m.position = 2; /* The input's position may be a seal, which would not fit the bytes encoded here. */
     size_t encoded = message_size(&m);
     uint8_t *other = malloc(encoded);
     ENSURE(other != NULL);
