@@ -12,20 +12,19 @@
 
 #define BROKER(handler, routing)
 #define ROUTING(handler)
-#define PEER(handler) return handler;
+#define PEER(handler) .fn = (handler)
 #define NO_BROKER
 
 /* Returns the handler for a request of around.h or freshness.h, or NULL. */
 static request_fn handler_of(int32_t code)
 {
-    switch (code) {
-#define REQUEST(name, number, broker, ...) \
-    case name:                             \
-        broker break;
+    static const struct dispatch_row rows[] = {
+#define REQUEST(name, number, broker, ...) {.code = (name), broker},
 #include "common/protocol/requests.def"
-    default:
-        break;
-    }
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
+        if (rows[i].code == code)
+            return rows[i].fn;
     return NULL;
 }
 
