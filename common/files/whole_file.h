@@ -21,7 +21,7 @@ int whole_file_replace(const char *path, const struct buf *bytes, mode_t mode, s
 /* The two halves of that. After an error of the first, the old file is still in place. */
 int whole_file_swap(const char *path, const struct buf *bytes, mode_t mode, struct err *err) MUSTCHECK;
 int whole_file_sync_name(const char *path, struct err *err) MUSTCHECK;
-/* Does the same for a file `temporary` that the caller has written through `fd`. Returns false and sets errno. */
+/* Syncs `fd`, renames its file `temporary` to `path`, and syncs the directory. On failure it sets errno. */
 bool whole_file_commit(int fd, const char *temporary, const char *path) MUSTCHECK;
 
 #endif
