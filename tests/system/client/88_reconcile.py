@@ -301,7 +301,8 @@ def a_restored_backup_is_not_equal(root):
         shutil.rmtree(broker.dir)
         os.rename(root + "/backup", broker.dir)
         broker.start()
-        c.send("T", "x")
+        # Its id is in another bin than "lost". In the same one, its report would count both and prove the loss.
+        c.send("T", "x", properties={"UNIQ_KEY": "a-second-message"})
     audit("T", DIFFERENT, gap=0)
 
 
