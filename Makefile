@@ -86,7 +86,7 @@ endif
 
 ALL_CPPFLAGS := -I. -I$(B)/gen -D_GNU_SOURCE -DLEDGERMQ_VERSION='"$(PACKAGE_VERSION)"' \
   $(sort $(EVENT_CFLAGS) $(PROTOBUF_C_CFLAGS) $(LMDB_CFLAGS) $(ZLIB_CFLAGS) $(LZ4_CFLAGS) \
-  $(ZSTD_CFLAGS) $(CRYPT_CFLAGS) $(OPENSSL_CFLAGS) $(YAML_CFLAGS)) $(CPPFLAGS)
+  $(ZSTD_CFLAGS) $(CRYPT_CFLAGS) $(OPENSSL_CFLAGS) $(YAML_CFLAGS) $(NGHTTP2_CFLAGS)) $(CPPFLAGS)
 ALL_CFLAGS   := -std=c11 -pthread $(WARNINGS) -fno-omit-frame-pointer -fstack-protector-strong \
   $(CFLAGS) $(flavour_$(FLAVOUR))
 ALL_LDFLAGS  := -pthread -Wl,--as-needed $(flavour_$(FLAVOUR)) $(link_$(FLAVOUR)) $(LDFLAGS)

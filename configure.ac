@@ -1,7 +1,7 @@
 dnl LedgerMQ's configure: finds the compiler and the libraries and writes one file, config.mk,
 dnl which the hand-written Makefile reads. No automake, no libtool, no pkg.m4: only autoconf is needed.
 AC_PREREQ([2.69])
-AC_INIT([ledgermq], [0.2.1])
+AC_INIT([ledgermq], [0.3.0])
 AC_CONFIG_SRCDIR([configure.ac])
 AC_CONFIG_FILES([config.mk])
 
@@ -48,6 +48,7 @@ NEED_PKG([ZSTD], [libzstd >= 1.4])
 NEED_PKG([CRYPT], [libxcrypt >= 4.1])
 NEED_PKG([OPENSSL], [openssl >= 3.0])
 NEED_PKG([YAML], [yaml-0.1 >= 0.2])
+NEED_PKG([NGHTTP2], [libnghttp2 >= 1.40])
 NEED_PKG([CHECK], [check >= 0.12])
 
 dnl Older libdeflate packages carry no .pc file, and uthash is a header only: both are asked by compiling.

@@ -34,6 +34,7 @@ build    uthash-dev             hdr uthash.h
 build    libcrypt-dev           pc  libxcrypt
 build    libssl-dev             pc  openssl
 build    libyaml-dev            pc  yaml-0.1
+build    libnghttp2-dev         pc  libnghttp2
 build    help2man               cmd help2man
 build    openssl                cmd openssl
 build    libjs-dygraphs         file /usr/share/javascript/dygraphs/dygraph.min.js
