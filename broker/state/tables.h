@@ -66,7 +66,7 @@ struct table {
 
 #define TABLE_DECLARE(name) extern const struct table name##_table;
 TABLES(TABLE_DECLARE)
-#define TABLES_MAX 24u
+#define TABLES_MAX 32u
 extern const struct table *const tables_all[]; /* NULL at the end */
 
 /* Whose kind it is; NULL: this program does not know it. */

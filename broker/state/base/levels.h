@@ -27,7 +27,8 @@
 #define LEVEL_BACKLOG 6u /* drains; topics change their queues in phases */
 #define LEVEL_ACCESS  7u /* users, roles and their rules; safe names against repeats */
 #define LEVEL_LARGE   8u /* Bodies may have more than 4 MiB, and records more than 8 MiB. */
-#define LEVEL_NEWEST  8u /* that this program knows */
+#define LEVEL_POP     9u /* POP leases, request modes, light queues and lite topics */
+#define LEVEL_NEWEST  9u /* that this program knows */
 
 /* What apply refuses to go beyond, so that no client can fill the memory of all replicas. */
 struct limits {
