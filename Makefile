@@ -116,7 +116,7 @@ subtree = $(patsubst %/,%,$(sort $(dir $(wildcard $1/*.c $1/*/*.c $1/*/*/*.c))))
 sources = $(wildcard $(1:%=%/*.c))
 
 ROOMS :=
-include $(wildcard proto/room.mk common/room.mk dledger/*/room.mk dledger/room.mk broker/*/room.mk broker/room.mk \
+include $(wildcard proto/room.mk common/room.mk common/*/room.mk dledger/*/room.mk dledger/room.mk broker/*/room.mk broker/room.mk \
   routes/room.mk nameserver/room.mk client/room.mk admin/room.mk tools/room.mk console/room.mk)
 
 # $(call archives,rooms) and $(call syslibs,rooms): what a program made of these rooms is linked with.

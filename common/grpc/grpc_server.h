@@ -1,0 +1,136 @@
+/*
+ * grpc_server.h - a gRPC server that knows no schema: HTTP/2, message framing, metadata, deadlines and TLS.
+ *
+ * The handler of a call sees these events, in this order:
+ *
+ *     on_call -> on_message (once, or any number of times after grpc_call_accept_stream) -> on_close
+ *
+ * It answers at any time after on_call, with any number of messages and then grpc_call_finish. A call's pointer is
+ * valid until its on_close returns. No callback ever runs inside a function of this header, except grpc_server_free.
+ * All functions and callbacks run on the loop's thread.
+ */
+#ifndef COMMON_GRPC_SERVER_H
+#define COMMON_GRPC_SERVER_H
+
+#include "common/net/conn.h"
+
+/* These are the values of the grpc-status trailer. */
+enum grpc_status {
+    GRPC_OK = 0,
+    GRPC_CANCELLED = 1,
+    GRPC_UNKNOWN = 2,
+    GRPC_INVALID_ARGUMENT = 3,
+    GRPC_DEADLINE_EXCEEDED = 4,
+    GRPC_NOT_FOUND = 5,
+    GRPC_ALREADY_EXISTS = 6,
+    GRPC_PERMISSION_DENIED = 7,
+    GRPC_RESOURCE_EXHAUSTED = 8,
+    GRPC_FAILED_PRECONDITION = 9,
+    GRPC_ABORTED = 10,
+    GRPC_OUT_OF_RANGE = 11,
+    GRPC_UNIMPLEMENTED = 12,
+    GRPC_INTERNAL = 13,
+    GRPC_UNAVAILABLE = 14,
+    GRPC_DATA_LOSS = 15,
+    GRPC_UNAUTHENTICATED = 16,
+};
+
+struct grpc_call;
+struct grpc_server;
+struct tls_settings;
+
+struct grpc_ops {
+    /* A call's headers have arrived. The handler finishes a call to an unknown path with GRPC_UNIMPLEMENTED. */
+    void (*on_call)(struct grpc_call *call);
+    /* One whole request message has arrived, and is lent for this callback. None arrives after the call is finished.
+     * Unless the call is a stream, the server itself fails it if the client sends no message or a second one. */
+    void (*on_message)(struct grpc_call *call, const uint8_t *message, size_t len);
+    /* The client of an open stream will send no more messages. This may be NULL if no call becomes a stream. */
+    void (*on_half_close)(struct grpc_call *call);
+    /* The call is over. This is the last callback, and comes exactly once for each on_call. The status is the one that
+     * the client was sent, by the handler or by the server (a deadline, a limit). It is GRPC_CANCELLED if the client
+     * reset the call or its connection ended first. */
+    void (*on_close)(struct grpc_call *call, enum grpc_status status);
+    /* The connection with this conn_id has ended, and all its calls have had their on_close. This may be NULL. */
+    void (*on_disconnect)(void *user, uint64_t conn_id);
+};
+
+/* A limit of 0 selects the default in parentheses. */
+struct grpc_limits {
+    uint32_t connections_max;   /* (20,000) Further connections are closed at once. */
+    uint32_t calls_max;         /* (1,024) This limits the concurrent calls of one connection. */
+    uint32_t message_max_bytes; /* (8 MiB) A larger request message gets GRPC_RESOURCE_EXHAUSTED. */
+    uint32_t
+        connection_max_bytes; /* (64 MiB) This limits one connection's calls, partial requests and unread output. */
+    uint64_t all_max_bytes; /* (256 MiB) Beyond this total, a connection may hold only its equal share. */
+    uint32_t ping_ms; /* (30 s) A client is pinged after this silence, and dropped after twice as much. */
+};
+
+struct grpc_server_options {
+    const char *host; /* The host and port are those of listener_open. */
+    uint16_t port;
+    const struct grpc_ops *ops; /* The callbacks must outlive the server. */
+    void *user;
+    struct grpc_limits limits;
+    /* These are the process's TLS settings, whose mode holds for this port. NULL serves only plain text. */
+    const struct tls_settings *tls;
+    /* If the mode is permissive and no certificate is set, the server generates a self-signed one, and logs that. */
+    bool may_self_sign;
+    /* These threads do the TLS handshakes, and may be those of another listener. With NULL, the server starts one. */
+    struct net_threads *threads;
+};
+
+/* Starts to listen. It reads the TLS files, so it waits for the disk. Returns the errors of listener_open and tls_new. */
+int grpc_server_open(struct loop *loop, const struct grpc_server_options *options, struct grpc_server **out,
+                     struct err *err) MUSTCHECK;
+/* Gives up the port and sends GOAWAY, so that clients start their new calls elsewhere. Open calls continue. */
+void grpc_server_drain(struct grpc_server *server);
+/* Closes all connections and frees the server. The remaining on_close and on_disconnect callbacks run inside. It must
+ * be called before loop_free, and not from a callback. NULL is allowed. */
+void grpc_server_free(struct grpc_server *server);
+/* Returns the port on which the server listens. */
+uint16_t grpc_server_port(const struct grpc_server *server);
+/* Returns the call with this grpc_call_id, or NULL if it is no longer open. */
+struct grpc_call *grpc_server_find_call(const struct grpc_server *server, uint64_t id);
+/* Stops or resumes the reading of a connection, if it still exists. Calls that were read already still arrive. */
+void grpc_server_pause(struct grpc_server *server, uint64_t conn_id, bool paused);
+
+struct grpc_stats {
+    uint32_t connections;
+    uint32_t calls;        /* These calls have not had their on_close. */
+    uint64_t held_bytes;   /* The calls hold this much memory. */
+    uint64_t unsent_bytes; /* The sockets have not taken this output yet. */
+};
+/* Returns the current figures. It visits every connection. */
+struct grpc_stats grpc_server_stats(const struct grpc_server *server);
+
+/* Returns the call's path, such as "/package.Service/Method". It is lent until on_close returns. */
+struct str grpc_call_path(const struct grpc_call *call);
+/* Returns the first value of a request header, lent until on_close returns and followed by a NUL. The name is in lower
+ * case, and may be ":authority". The result's pointer is NULL if the header is absent. */
+struct str grpc_call_metadata(const struct grpc_call *call, const char *name);
+/* Returns the loop_now_ms at which the server finishes the call with GRPC_DEADLINE_EXCEEDED, or UINT64_MAX. */
+uint64_t grpc_call_deadline_ms(const struct grpc_call *call);
+/* Returns a number between 2^62 and 2^63 that no other call or connection of this process ever has. */
+uint64_t grpc_call_id(const struct grpc_call *call);
+/* Returns the call's connection, for conn_id, conn_peer, conn_peer_address, conn_is_tls and conn_peer_names. */
+const struct conn *grpc_call_conn(const struct grpc_call *call);
+/* Returns the `user` of the server's options. */
+void *grpc_call_user(const struct grpc_call *call);
+/* Returns the handler's own pointer for this call, which is NULL at first. */
+void *grpc_call_data(const struct grpc_call *call);
+/* Sets the pointer that grpc_call_data returns. */
+void grpc_call_set_data(struct grpc_call *call, void *data);
+/* Returns false once the call is finished or cancelled. From then on, the functions below do nothing. */
+bool grpc_call_is_open(const struct grpc_call *call);
+
+/* In on_call, makes the call a bidirectional stream, and sends the response headers at once. */
+void grpc_call_accept_stream(struct grpc_call *call);
+/* Sends a copy of one response message. If that exceeds a memory limit, the call fails with GRPC_RESOURCE_EXHAUSTED. */
+void grpc_call_send(struct grpc_call *call, const void *message, size_t len);
+/* Sends the status behind all messages. The text may be NULL; it is copied, percent-encoded and cut to 1 KiB. */
+void grpc_call_finish(struct grpc_call *call, enum grpc_status status, const char *text);
+/* Returns how many bytes wait for the client: those of this call, and those that its connection has not written. */
+size_t grpc_call_backlog(const struct grpc_call *call);
+
+#endif
