@@ -257,6 +257,9 @@ $(call program,$t,$(B)/obj/$t.o,fixtures $(call with_below,$1)))
 endef
 UNIT_TESTS :=
 $(foreach r,$(ROOMS),$(eval $(call unit_tests,$r)))
+# $(call share,2/5,words): the second of every five words. With an empty share, all of them.
+share = $(if $1,$(shell printf '%s\n' $2 | sed -n '$(subst /,~,$1)p'),$2)
+UNIT_TESTS := $(call share,$(UNIT_SHARE),$(UNIT_TESTS))
 
 SCENARIOS := $(patsubst %.c,$(B)/%,$(wildcard tests/scenario/test_*.c))
 $(foreach t,$(SCENARIOS:$(B)/%=%),$(eval $(call program,$t,\
@@ -336,10 +339,7 @@ COUNT           ?= 1
 FUZZ_SECONDS    ?= 60
 CHAOS_SECONDS   ?= 60
 # Those with a number; .ci/run runs the others. SYSTEM_SHARE=2/5 takes the second of every five.
-SYSTEM_TESTS    := $(sort $(wildcard tests/system/*/[0-9]*.sh tests/system/*/[0-9]*.py))
-ifdef SYSTEM_SHARE
-SYSTEM_TESTS    := $(shell printf '%s\n' $(SYSTEM_TESTS) | sed -n '$(subst /,~,$(SYSTEM_SHARE))p')
-endif
+SYSTEM_TESTS    := $(call share,$(SYSTEM_SHARE),$(sort $(wildcard tests/system/*/[0-9]*.sh tests/system/*/[0-9]*.py)))
 # The programs there; what they import is not executable.
 CONSOLE_TESTS    = $(sort $(shell find tests/console -maxdepth 1 -type f -perm -u+x))
 LINTS           := $(sort $(wildcard tests/lint/check-*.sh tests/lint/check-*.py))
@@ -374,7 +374,7 @@ check: tests packages ## run unit, scenario, lint, a short simulation, the fuzz 
 	$(begin)
 	@$(RUN) $(sim) -- $(system) -- $(lint) -- $(unit) -- $(scenario) -- $(corpus); $(total)
 
-check-unit: $(if $(ROOM),$(UNIT_TESTS_$(ROOM)),$(UNIT_TESTS)) ## unit tests, all or those of ROOM=
+check-unit: $(if $(ROOM),$(UNIT_TESTS_$(ROOM)),$(UNIT_TESTS)) ## unit tests: all, those of ROOM=, or with UNIT_SHARE=2/5 a fifth
 	$(begin)
 	@$(RUN) $(unit); $(total)
 

@@ -84,12 +84,14 @@ def turns_cover_everything(root):
         assert status == 0 and len(names) == len(set(names)), output
         assert set(names) >= EVERY_RUN and {"clients", "clients-all"} & set(names), names
         assert "clients" not in names or re.search(r"SUITES=.*java49 java5", output), output
-        return set(names), re.search(r"SYSTEM_SHARE=(\S+)", output)[1]
+        share = re.search(r"SYSTEM_SHARE=(\S+)", output)[1]
+        assert f"FLAVOUR=tsan UNIT_SHARE={share} check-unit" in output, output
+        return set(names), share
 
-    turns = [steps(".ci/run", CI_TURN=str(turn)) for turn in range(5)]
-    assert [share for _, share in turns] == ["1/5", "2/5", "3/5", "4/5", "5/5"]
+    turns = [steps(".ci/run", CI_TURN=str(turn)) for turn in range(6)]
+    assert [share for _, share in turns] == ["1/6", "2/6", "3/6", "4/6", "5/6", "6/6"]
     assert steps(".ci/run --all") == (set.union(*(names for names, _ in turns)) - {"clients"}, "1/1")
-    assert shell(root, ".ci/run", CI_TURN="5")[0] == shell(root, ".ci/run nonsense")[0] == 2
+    assert shell(root, ".ci/run", CI_TURN="6")[0] == shell(root, ".ci/run nonsense")[0] == 2
 
 
 sys.exit(run([(test.__name__, test) for test in (runner_counts, ci_counts, turns_cover_everything)]))
