@@ -4,7 +4,6 @@
 #include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/runtime/progress.h"
-#include "tools/mqadmin/cli/ask.h"
 
 #define POLL_MIN_MS       2u
 #define POLL_MAX_MS       200u
