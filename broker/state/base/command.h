@@ -48,6 +48,9 @@ enum cmd_kind {
     CMD_USER_DELETE = 45,
     CMD_RULES_PUT = 46,
     CMD_RULES_DELETE = 47,
+    CMD_LEASE_STEPS = 48,
+    CMD_LEASE_DEAD_LETTER = 49,
+    CMD_REQUEST_MODE_PUT = 50,
     CMD_UNKNOWN, /* the first number that is free */
     /* MESSAGES that a replica with ASYNC_FLUSH may acknowledge before it has synced them. From LEVEL_MEMBERS on. */
     CMD_MESSAGES_LAZY = 256 + CMD_MESSAGES,
