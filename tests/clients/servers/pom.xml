@@ -2,6 +2,7 @@
 <!--
   The Java nameservers and brokers of the interop suite, unmodified: nothing is compiled here, their jars are copied.
   Profile java49 takes the last 4.9 release whose server jars were published, profile java5 (the default) the newest 5.x.
+  Profile proxy5 adds the proxy of 5.x, which serves gRPC.
   -Dbuild.dir=PATH says where to.
 -->
 <project xmlns="http://maven.apache.org/POM/4.0.0"
@@ -27,6 +28,16 @@
     </profile>
     <profile>
       <id>java5</id>
+    </profile>
+    <profile>
+      <id>proxy5</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.rocketmq</groupId>
+          <artifactId>rocketmq-proxy</artifactId>
+          <version>${rocketmq.version}</version>
+        </dependency>
+      </dependencies>
     </profile>
   </profiles>
 

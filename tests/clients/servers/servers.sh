@@ -1,4 +1,4 @@
-# Java nameservers and brokers of RocketMQ for the interop suite; sourced by run.sh, which has set B and here.
+# Java nameservers, brokers and proxies of RocketMQ for the interop suite; sourced by run.sh, which has set B and here.
 # All listen on and register at 127.0.0.1; their data and logs are in $B/servers/run, wiped at each start.
 
 readonly servers=$B/servers
@@ -19,12 +19,12 @@ server_wipe() {
     for file in broker namesrv; do cp "$here/java/mqadmin-home/conf/logback_tools.xml" "$conf/logback_$file.xml"; done
 }
 
-server_start() { # name, profile, main class; its settings are read from standard input
+server_start() { # name, profile, main class, the option that names its settings (-c); these are read from standard input
     local run=$servers/run
     cat >"$run/$1.conf"
     java -Xmx256m -XX:MaxDirectMemorySize=256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 \
         --add-opens=java.base/java.nio=ALL-UNNAMED --add-opens=java.base/sun.nio.ch=ALL-UNNAMED \
-        "-Duser.home=$run/home" "-Drocketmq.home.dir=$run/home" -cp "$servers/$2/lib/*" "$3" -c "$run/$1.conf" \
+        "-Duser.home=$run/home" "-Drocketmq.home.dir=$run/home" -cp "$servers/$2/lib/*" "$3" "${4:--c}" "$run/$1.conf" \
         </dev/null >"$run/$1.log" 2>&1 &
     server_pid[$1]=$!
 }
@@ -54,9 +54,18 @@ $(printf '%s\n' "${@:5}")
 END
 }
 
+# Needs `build_servers proxy5`. The proxy exits unless a broker of the cluster is registered and lets it create a topic.
+java_proxy() { # name, gRPC port, cluster, more JSON members; asks NAMESRV_ADDR, and also listens on the port + 1
+    server_start "$1" proxy5 org.apache.rocketmq.proxy.ProxyStartup -pc <<END
+{$(printf '%s\n' "${@:4}" | sed '/./s/$/,/')
+"proxyMode": "cluster", "rocketMQClusterName": "$3", "namesrvAddr": "$NAMESRV_ADDR", "localServeAddr": "127.0.0.1",
+"grpcServerPort": $2, "remotingListenPort": $(($2 + 1))}
+END
+}
+
 server_booted() { # name
     local until=$((SECONDS + server_boot_s))
-    until grep -q "boot success" "$servers/run/$1.log"; do
+    until grep -qE "boot success|startup successfully" "$servers/run/$1.log"; do
         [[ -d /proc/${server_pid[$1]} ]] && ((SECONDS < until)) || return
         sleep 0.1
     done
