@@ -65,6 +65,9 @@ const char *response_code_name(int code)
         NAMED(NOT_IN_CURRENT_UNIT);
         NAMED(CONSUMER_NOT_ONLINE);
         NAMED(CONSUME_MSG_TIMEOUT);
+        NAMED(NO_MESSAGE);
+        NAMED(POLLING_FULL);
+        NAMED(POLLING_TIMEOUT);
         NAMED(FLOW_CONTROL);
         NAMED(ILLEGAL_OPERATION);
     }

@@ -44,6 +44,9 @@ enum response_code {
     RC_NOT_IN_CURRENT_UNIT = 205,
     RC_CONSUMER_NOT_ONLINE = 206,
     RC_CONSUME_MSG_TIMEOUT = 207,
+    RC_NO_MESSAGE = 208,
+    RC_POLLING_FULL = 209,
+    RC_POLLING_TIMEOUT = 210,
     RC_FLOW_CONTROL = 215,
     RC_ILLEGAL_OPERATION = 604,
 };
@@ -55,14 +58,15 @@ const char *response_code_name(int code);
 #define VERSION_5_0_0 413
 
 /* Properties of messages (MessageConst.java). Those that only one file knows are named there. */
-#define PROP_UNIQ_KEY       "UNIQ_KEY"          /* the message id that its sender gave it */
-#define PROP_SHARDING_KEY   "__SHARDINGKEY"     /* by which its sender chose the queue */
-#define PROP_DELAY          "DELAY"             /* a delay level */
-#define PROP_TIMER_OUT      "TIMER_OUT_MS"      /* of a timer: when it was due, in ms */
-#define PROP_RETRY_TOPIC    "RETRY_TOPIC"       /* of a retry or dead letter: its first topic */
-#define PROP_ORIGIN_ID      "ORIGIN_MESSAGE_ID" /* and its first offset id */
-#define PROP_HALF           "TRAN_MSG"          /* "true": of a transaction */
-#define PROP_PRODUCER_GROUP "PGROUP"            /* of a transaction: who is asked about it */
+#define PROP_UNIQ_KEY       "UNIQ_KEY"           /* the message id that its sender gave it */
+#define PROP_SHARDING_KEY   "__SHARDINGKEY"      /* by which its sender chose the queue */
+#define PROP_PRIORITY       "_SYS_MSG_PRIORITY_" /* selects the queue; higher ones are popped first */
+#define PROP_DELAY          "DELAY"              /* a delay level */
+#define PROP_TIMER_OUT      "TIMER_OUT_MS"       /* of a timer: when it was due, in ms */
+#define PROP_RETRY_TOPIC    "RETRY_TOPIC"        /* of a retry or dead letter: its first topic */
+#define PROP_ORIGIN_ID      "ORIGIN_MESSAGE_ID"  /* and its first offset id */
+#define PROP_HALF           "TRAN_MSG"           /* "true": of a transaction */
+#define PROP_PRODUCER_GROUP "PGROUP"             /* of a transaction: who is asked about it */
 #define PROP_REAL_TOPIC     "REAL_TOPIC" /* of a message that waits for its time or a decision: its own topic */
 #define PROP_REAL_QUEUE     "REAL_QID"   /* and its own queue */
 

@@ -287,10 +287,23 @@ static int decode_json(struct str header, struct remoting_cmd *cmd, struct err *
 
 /* ---- Decoding binary ---------------------------------------------------------------------------------- */
 
+/* The binary header has 16 bits for a code. Of a POP request it carries the lower 16, as RocketMQ's encoder does; no
+ * other request or response has those values. */
+#define WIDE_CODE_FIRST 200050
+#define WIDE_CODE_LAST  200199
+#define WIDE_CODE_HIGH  0x30000
+
+static bool is_wide_code(int32_t code)
+{
+    return code >= WIDE_CODE_FIRST && code <= WIDE_CODE_LAST;
+}
+
 static int decode_binary(struct str header, struct remoting_cmd *cmd, struct err *err)
 {
     struct rd r = rd_of(header.p, header.len);
     cmd->code = (int16_t)rd_be16(&r);
+    if (is_wide_code(cmd->code + WIDE_CODE_HIGH))
+        cmd->code += WIDE_CODE_HIGH;
     cmd->language = language_of(rd_u8(&r));
     cmd->version = (int16_t)rd_be16(&r);
     cmd->opaque = (int32_t)rd_be32(&r);
@@ -501,8 +514,8 @@ static void encode_json(const struct remoting_out *out, struct bld *w)
 /* `copied_bytes` of body will follow: the frame is allocated once, with room for them. */
 static int encode_binary(const struct remoting_out *out, size_t copied_bytes, struct bld *b)
 {
-    if (out->code < INT16_MIN || out->code > INT16_MAX || out->version < INT16_MIN ||
-        out->version > INT16_MAX)
+    if (out->code < INT16_MIN || (out->code > INT16_MAX && !is_wide_code(out->code)) ||
+        out->version < INT16_MIN || out->version > INT16_MAX)
         return ERR_INVALID;
     size_t map_len = 0;
     for (uint32_t i = 0; i < out->field_count; i++) {

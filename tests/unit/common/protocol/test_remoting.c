@@ -441,7 +441,7 @@ START_TEST(test_encode_limits)
 {
     struct remoting_out out;
     struct buf *frame = (struct buf *)&out;
-    remoting_request(&out, REMOTING_BINARY, 200050, 0, false);
+    remoting_request(&out, REMOTING_BINARY, 200200, 0, false);
     ck_assert_int_eq(remoting_encode(&out, NULL, 0, &frame), ERR_INVALID);
     ck_assert_ptr_null(frame);
     out.form = REMOTING_JSON;

@@ -1,0 +1,78 @@
+/*
+ * pop.h - the wire format of POP consumption, shared by the broker, its gRPC listener and the client library.
+ * Pure functions; any thread. Every request but BATCH_ACK_MESSAGE has the fields consumerGroup, topic and queueId.
+ *
+ * POP_MESSAGE  queueId (-1: all queues), maxMsgNums, invisibleTime, pollTime, initMode (POP_INIT_*), and optionally
+ *     expType, exp, order, attemptId and FIELD_MAX_ATTEMPTS. RC_SUCCESS has popTime, invisibleTime, reviveQid and
+ *     restNum, and stored messages as its body. A message's receipt handle is its queue id and queue offset with the
+ *     response's popTime. Its reconsumeTimes is the stored value plus its earlier deliveries, so the delivery attempt
+ *     is reconsumeTimes + 1. RC_POLLING_TIMEOUT means that no message came; RC_POLLING_FULL that too many pops wait.
+ * ACK_MESSAGE  offset, extraInfo (the handle), and optionally FIELD_DEAD_LETTER. A repeated ack succeeds, and so does
+ *     a late one while the message has not been delivered again.
+ * CHANGE_MESSAGE_INVISIBLETIME  offset, extraInfo, invisibleTime (0 or more), and optionally FIELD_KEEP_HANDLE,
+ *     FIELD_SUSPEND and FIELD_BACK_OFF. The response has the new handle's popTime, invisibleTime and reviveQid.
+ * BATCH_ACK_MESSAGE  a JSON body (pop_batch_write). It succeeds even if handles are refused; FIELD_REFUSED counts them.
+ *
+ * A handle is refused with one of three codes:
+ *     RC_INVALID_PARAMETER  malformed: it cannot be parsed, or contradicts the request's queueId or offset.
+ *     RC_MESSAGE_ILLEGAL    foreign: it names another broker group, a missing queue, or a message that this consumer
+ *                           group was never given.
+ *     RC_NO_MESSAGE         stale: a later delivery or change has replaced it. A change gets this after an ack, too.
+ */
+#ifndef COMMON_POP_H
+#define COMMON_POP_H
+
+#include "common/base/buf.h"
+#include "common/base/err.h"
+#include "common/json/json.h"
+
+#define POP_MESSAGES_MAX     32u        /* It limits maxMsgNums, as in RocketMQ. */
+#define POP_INVISIBLE_MAX_MS 604800000u /* It limits invisibleTime to seven days. */
+#define POP_BATCH_ACKS_MAX   1024u      /* It limits the messages of one BATCH_ACK_MESSAGE. */
+#define POP_HANDLE_MAX       400u       /* It limits a handle's text, with the final NUL. */
+#define POP_FIFO_REVIVE_QID  999        /* This reviveQid marks the handles of FIFO pops; others have 0. */
+
+/* Where a group without an offset begins (initMode). */
+enum { POP_INIT_MIN = 0, POP_INIT_MAX = 1 };
+
+/* In a pop: after so many deliveries a message is a dead letter. The default is the group's retryMaxTimes + 1. */
+#define FIELD_MAX_ATTEMPTS "lmqMaxAttempts"
+/* "true" in an ack: the message is copied to the group's dead-letter queue before it is acknowledged. */
+#define FIELD_DEAD_LETTER "lmqDeadLetter"
+/* "true" in a change: the lease is extended, and its handle stays valid. */
+#define FIELD_KEEP_HANDLE "lmqKeepHandle"
+/* "true" in a change: this delivery does not count as an attempt. The field is RocketMQ's. */
+#define FIELD_SUSPEND "suspend"
+/* "true" in a change: the group's retry policy gives the invisible time, and invisibleTime is ignored. */
+#define FIELD_BACK_OFF "lmqBackOff"
+/* In the response to a batch ack: the number of handles that were stale or foreign. */
+#define FIELD_REFUSED "lmqRefused"
+
+/* A receipt handle. Only broker, queue_id, offset and pop_time_ms identify the delivery. */
+struct pop_handle {
+    struct str broker; /* The broker group's name is lent. */
+    uint32_t queue_id;
+    uint64_t offset, pop_time_ms, invisible_ms;
+    bool fifo;
+};
+
+/* Writes RocketMQ's eight words and a NUL, and returns their length. The broker's name is cut at 255 bytes. */
+size_t pop_handle_format(const struct pop_handle *handle, char text[POP_HANDLE_MAX]);
+/* Parses eight words, or the nine of RocketMQ's proxy. handle->broker points into `text`. Fails with ERR_INVALID. */
+int pop_handle_parse(struct str text, struct pop_handle *handle, struct err *err) MUSTCHECK;
+
+/* Appends the body of a BATCH_ACK_MESSAGE for 1 to POP_BATCH_ACKS_MAX handles of one broker group. It is shortest if
+ * the handles of a queue and pop are adjacent and ascending. */
+void pop_batch_write(struct bld *body, struct str group, struct str topic, const struct pop_handle *handles,
+                     uint32_t count);
+
+/* One message of a batch ack. Its strings point into the parsed body. */
+struct pop_batch_ack {
+    struct str group, topic;
+    struct pop_handle handle;
+};
+/* Reads a parsed body into `acks`, which has room for POP_BATCH_ACKS_MAX. *count may be 0. Fails with ERR_INVALID. */
+int pop_batch_read(const struct json *body, struct pop_batch_ack *acks, uint32_t *count,
+                   struct err *err) MUSTCHECK;
+
+#endif
