@@ -3,5 +3,5 @@ ROOMS          += broker
 broker_DIRS    := $(addprefix broker/,address snapshot repair registration monitor) broker
 broker_SRCS    := $(filter-out broker/main.c,$(call sources,$(broker_DIRS)))
 broker_ARCHIVE := libmqbroker.a
-broker_NEEDS   := routing routes front access state dledger dlnet dlsnap dlstore dlcore proto grpc common
+broker_NEEDS   := messaging routing routes front access state dledger dlnet dlsnap dlstore dlcore proto grpc common
 broker_LIBS    := $(ZLIB_LIBS)

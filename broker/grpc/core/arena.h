@@ -1,0 +1,27 @@
+/* arena.h - memory that is allocated piece by piece and released all at once, for the messages of one call. */
+#ifndef BROKER_GRPC_CORE_ARENA_H
+#define BROKER_GRPC_CORE_ARENA_H
+
+#include <protobuf-c/protobuf-c.h>
+
+#include "common/base/bytes.h"
+
+/* All zeros is an empty arena. The fields are private. */
+struct arena {
+    struct arena_block *blocks;
+    uint8_t *next;
+    size_t left_bytes, used_bytes;
+};
+
+/* Returns `count` zeroed items of `size` bytes, never NULL. The caller bounds what it asks for. */
+void *arena_new(struct arena *arena, size_t count, size_t size);
+/* Returns a copy of `text` with a NUL behind it. */
+char *arena_copy(struct arena *arena, struct str text);
+/* Decodes a message into the arena. Returns NULL if it is malformed, or needs far more memory than its own size. */
+ProtobufCMessage *arena_unpack(struct arena *arena, const ProtobufCMessageDescriptor *type, struct str bytes);
+/* Returns a message of this type in which no field is set. */
+void *arena_message(struct arena *arena, const ProtobufCMessageDescriptor *type);
+/* Frees everything. The arena is empty afterwards. */
+void arena_release(struct arena *arena);
+
+#endif

@@ -1,0 +1,25 @@
+/*
+ * bridge.h - hands remoting requests of gRPC clients to the broker's dispatch, and returns the responses.
+ *
+ * Each request carries its client's handle, address and credential, so it is authorized, audited, ordered and forwarded
+ * to the leader like one from a remoting connection. Loop thread, and never from inside a remoting handler.
+ */
+#ifndef BROKER_GRPC_CORE_BRIDGE_H
+#define BROKER_GRPC_CORE_BRIDGE_H
+
+#include "broker/grpc/core/call.h"
+
+/* Gets the response, which is lent and never NULL. It is called exactly once, in a later turn of the loop, and may send
+ * further requests. When the session closes first, the response is RC_SERVICE_NOT_AVAILABLE. */
+typedef void (*bridge_fn)(void *arg, const struct remoting_cmd *response);
+
+/* Begins a request. The caller adds its fields with remoting_put_*. */
+void bridge_begin(struct remoting_out *request, int32_t code);
+/* Sends a request with the credential of `call`. Fields and body are copied. */
+void bridge_send(struct call *call, struct remoting_out *request, struct str body, bridge_fn done, void *arg);
+/* Sends a request that belongs to no call, such as the renewal of a lease, with the session's last accepted credential.
+ * `done` may be NULL. It may be called after on_session_end, so `arg` must not depend on the session. */
+void bridge_send_for(struct session *session, struct remoting_out *request, struct str body, bridge_fn done,
+                     void *arg);
+
+#endif

@@ -1,0 +1,42 @@
+/*
+ * call.h - one call of the messaging service, from its decoded request to its last response.
+ *
+ * A call stays valid until its handler finishes it, also when the client has gone: then what is written is dropped.
+ * The handler must finish it exactly once, and not while one of its bridge requests is unanswered. Loop thread.
+ */
+#ifndef BROKER_GRPC_CORE_CALL_H
+#define BROKER_GRPC_CORE_CALL_H
+
+#include "broker/grpc/core/arena.h"
+#include "broker/grpc/core/session.h"
+
+struct call {
+    struct gateway *gateway;
+    struct session *session; /* It stays valid as long as the call, but may be closed. */
+    void *request;           /* The method's request message. It lies in the arena. */
+    struct arena arena;      /* It is released when the call is finished. */
+    uint64_t deadline_ms;    /* The loop time at which the client gives up, or UINT64_MAX. */
+    struct str name_space;   /* x-mq-namespace */
+    struct credential credential;
+    bool cancelled; /* The client has reset the stream or disconnected, or its deadline has passed. */
+    /* The handler may set these two. on_cancel is called at most once, and may finish the call. */
+    void (*on_cancel)(struct call *call);
+    void *data;
+
+    /* The rest is private to broker/grpc/core and the listener. */
+    struct grpc_call *stream; /* It is NULL once the transport has closed the call. */
+    const struct method *method;
+};
+
+/* Sends one message of a response stream. Returns false if the client will not get it. */
+bool call_write(struct call *call, const ProtobufCMessage *response);
+/* Ends the response with gRPC status 0, and frees the call. */
+void call_finish(struct call *call);
+/* Writes `response`, which may lie in the call's arena, and finishes the call. */
+void call_respond(struct call *call, const ProtobufCMessage *response);
+/* Responds with nothing but a status, which fits every method, and finishes the call. */
+void call_respond_status(struct call *call, Mq__Status *status);
+/* The same with a new status. */
+void call_fail(struct call *call, Mq__Code code, const char *fmt, ...) PRINTF_LIKE(3, 4);
+
+#endif

@@ -1,0 +1,32 @@
+/* route.h - finds the broker groups that have a topic, with the gRPC addresses of their replicas. Loop thread. */
+#ifndef BROKER_GRPC_CORE_ROUTE_H
+#define BROKER_GRPC_CORE_ROUTE_H
+
+#include "broker/grpc/core/bridge.h"
+
+struct route_group {
+    Mq__Broker *broker; /* Its name and endpoints, as a MessageQueue needs them. */
+    uint32_t read_queues, write_queues;
+    bool readable, writable;
+    bool is_local;       /* This replica belongs to it. */
+    const char *type;    /* The topic's attribute message.type, or "". */
+    const char *address; /* The remoting address of its leader, or of another live replica. */
+};
+
+/* It has at least one group. They are sorted by name. */
+struct route {
+    struct route_group *groups;
+    uint32_t count;
+};
+
+/* Gets the route, which lies in the call's arena, or NULL and the cause. */
+typedef void (*route_fn)(struct call *call, const struct route *route, Mq__Status *failure);
+
+/* Calls `done` once, in a later turn. `access_point` is the one in the client's request, and may be NULL. */
+void route_query(struct call *call, struct str topic, Mq__Endpoints *access_point, route_fn done);
+/* Like bridge_send, but to any group of a route. Another group gets the request over a connection that all clients
+ * share, so it must not be a long poll, and its effect must not depend on the connection. */
+void route_send(struct call *call, const struct route_group *group, struct remoting_out *request,
+                struct str body, bridge_fn done, void *arg);
+
+#endif
