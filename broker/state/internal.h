@@ -32,6 +32,7 @@ struct group_rec;
 struct group_cursors;
 struct cursors;
 struct lock;
+struct lease_queue_rec;
 struct half_rec;
 struct half_group;
 struct outcome_block;
@@ -98,12 +99,28 @@ struct traffic_list {
     uint64_t notice_count;
 };
 
+/* See broker/state/leases. */
+#define LEASE_OUTCOMES 4096u
+struct lease_table {
+    struct lease_queue_rec *queues;  /* A hash table. */
+    struct lease_queue_rec *dirty;   /* The list of those that have changed since the last flush. */
+    uint32_t count;                  /* Leases in all queues. */
+    uint64_t time_ms, saved_time_ms; /* The greatest lease time of an entry, and the one last flushed. */
+    /* This replica's estimate of the lease time: it was applied_ms at mono_ms. Apply never reads it. */
+    struct lease_clock {
+        uint64_t applied_ms, mono_ms;
+        dl_term_t leader_term;
+    } clock;
+    uint8_t outcomes[LEASE_OUTCOMES]; /* Of the steps of the last entry. */
+};
+
 struct topic_rec {
     struct topic t; /* first: the public view */
     struct queue *queues;
-    uint32_t traffic_at;     /* its row in state.traffic, counted from 1; 0: none */
-    struct cursors *cursors; /* of all groups on this topic */
-    struct lock *locks;      /* of its queues: a hash table */
+    uint32_t traffic_at;            /* its row in state.traffic, counted from 1; 0: none */
+    struct cursors *cursors;        /* of all groups on this topic */
+    struct lock *locks;             /* of its queues: a hash table */
+    struct lease_queue_rec *leases; /* of all groups on this topic: a list */
     UT_hash_handle by_uid;
 };
 
@@ -222,6 +239,8 @@ struct state {
     struct new_keys new_keys;
     struct totals totals;
     struct accounts accounts;
+    struct sorted request_modes; /* owns its items */
+    struct lease_table leases;
     struct traffic_list traffic;
     struct piece *clearing; /* what is being removed of them; NULL = nothing */
     struct load *loads;
@@ -330,6 +349,9 @@ bool offsets_have_room(struct state *s, uint32_t count);
 /* In memory and in the checkpoint. */
 void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
                 struct reset_mark mark);
+/* Commits the offset that POP consumption has reached. Returns false if it is a new one and does not fit. */
+bool offset_follow(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id,
+                   uint64_t offset);
 /* The group's offset, at most the queue's end. */
 uint64_t offset_or_zero(const struct state *s, const struct topic_rec *t, struct str group,
                         uint32_t queue_id);

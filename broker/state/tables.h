@@ -34,6 +34,19 @@ struct command {
 
 #define COMMANDS_MAX 5u /* of one table */
 
+/* A change of a group's committed offset that POP consumption has not caused. */
+struct offset_move {
+    enum offset_move_kind {
+        OFFSET_ADVANCED, /* A consumer has committed the same offset or a greater one. */
+        OFFSET_RESET,    /* An operator has set it, or a consumer has moved it backwards. */
+        OFFSET_REMOVED,
+    } kind;
+    struct topic_rec *topic;
+    struct str group;
+    uint32_t queue_id;
+    uint64_t offset;
+};
+
 /* What a table does not need is left out. */
 struct table {
     char letter;      /* first byte of its checkpoint keys */
@@ -56,13 +69,16 @@ struct table {
     void (*recount_topic)(struct state *s, struct topic_rec *t);
     /* The group is being deleted; `clean_offsets`: what it has consumed is to be forgotten as well. */
     void (*drop_group)(struct state *s, struct str group, bool clean_offsets);
+    /* A committed offset is about to change, on a topic that has lease queues. */
+    void (*move_offset)(struct state *s, const struct offset_move *move);
 };
 
 /* Loaded in this order, since later records name what earlier ones made; released in the opposite order. */
 #define TABLES(row)                                                                                     \
     row(meta) row(remains) row(topics) row(groups) row(blocks) row(queues) row(journal) row(offsets)    \
         row(locks) row(agenda) row(recalls) row(halves) row(needed) row(outcomes) row(repeats) row(age) \
-            row(range) row(totals) row(overrides) row(bans) row(drains) row(resizes) row(accounts)
+            row(range) row(totals) row(overrides) row(bans) row(drains) row(resizes) row(accounts)      \
+                row(request_modes) row(lease_queues) row(lease_pages)
 
 #define TABLE_DECLARE(name) extern const struct table name##_table;
 TABLES(TABLE_DECLARE)
@@ -84,5 +100,6 @@ void tables_key_text(struct str key, char *out, size_t out_size);
 void tables_drop_topic(struct state *s, struct topic_rec *t);
 void tables_recount_topic(struct state *s, struct topic_rec *t);
 void tables_drop_group(struct state *s, struct str group, bool clean_offsets);
+void tables_move_offset(struct state *s, const struct offset_move *move);
 
 #endif

@@ -26,3 +26,12 @@ void tables_drop_group(struct state *s, struct str group, bool clean_offsets)
         if ((*table)->drop_group)
             (*table)->drop_group(s, group, clean_offsets);
 }
+
+void tables_move_offset(struct state *s, const struct offset_move *move)
+{
+    if (!move->topic->leases) /* Only leases depend on offsets, and commits are frequent. */
+        return;
+    for (const struct table *const *table = s->tables; *table; table++)
+        if ((*table)->move_offset)
+            (*table)->move_offset(s, move);
+}

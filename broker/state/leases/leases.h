@@ -2,7 +2,7 @@
  * leases.h - the replicated state of POP consumption: what the front may read, and the steps that change it.
  *
  * For each group and queue there is a cursor, and a lease for each message below the cursor that is not acknowledged.
- * The group's committed offset is always that of the lowest lease, or the cursor if there is none.
+ * The group's committed offset follows the lowest lease, or the cursor if there is none.
  *
  * Every step states what it expects, and does nothing if that no longer holds. So the leader may propose steps while
  * earlier ones are uncommitted, and hands out a message only when its step has the outcome LEASE_DONE.
@@ -77,8 +77,8 @@ const struct lease *state_lease_last_of_key(const struct lease_queue *q, uint64_
 /* Returns the FIFO key, never 0, for a message group. Messages without one pass the empty string and share a key. */
 uint64_t lease_key(struct str message_group);
 
-/* Returns how many messages above the committed offset are acknowledged or skipped. The true lag is the queue's end
- * minus the committed offset minus this number. Messages below `from`, which retention has deleted, do not count. */
+/* Returns how many messages at `from` or behind it are acknowledged or skipped. With the committed offset as `from`,
+ * the true lag is the queue's end minus `from` minus this number. */
 uint64_t state_lease_settled(const struct lease_queue *q, uint64_t from);
 
 struct lease_counts {

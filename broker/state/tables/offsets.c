@@ -16,6 +16,7 @@
 #include <utlist.h>
 
 #include "broker/state/internal.h"
+#include "broker/state/tables/request_modes.h"
 
 #define CURSORS_KEY_MAX (4 + GROUP_NAME_MAX)
 
@@ -118,6 +119,8 @@ static void cursors_drop(struct state *s, struct cursors *c)
     for (uint32_t i = 0; i < c->p.count; i++) {
         struct key key = key_of_group(offsets_table.letter, c->topic->t.uid, c->rows[i].queue_id, c->p.group);
         delta_delete(&s->delta, &key);
+        tables_move_offset(
+            s, &(struct offset_move){OFFSET_REMOVED, c->topic, c->p.group, c->rows[i].queue_id, 0});
     }
     traffic_note(s, c->topic, NULL);
     cursors_remove(s, c);
@@ -215,13 +218,25 @@ static void pass_retired_queues(struct state *s, struct cursors *c)
             cursor_put(s, c, i, t->queues[i].max, (struct reset_mark){0});
 }
 
-void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
-                struct reset_mark mark)
+static struct cursors *cursors_open(struct state *s, struct topic_rec *t, struct str group)
 {
     struct cursors *c = cursors_find(s, t, group);
     if (!c) { /* a queue that is written but not readable yet is a later one for consumers */
         c = cursors_add(s, t, group, s->level >= LEVEL_SEARCH ? t->t.read_queues : t->t.queue_count);
         pass_retired_queues(s, c);
+    }
+    return c;
+}
+
+void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
+                struct reset_mark mark)
+{
+    struct cursors *c = cursors_open(s, t, group);
+    const struct progress_row *row = t->leases ? cursor_find(c, queue_id) : NULL;
+    if (row) {
+        bool is_reset = mark.entry == s->place.index + 1 || offset < row->offset;
+        tables_move_offset(
+            s, &(struct offset_move){is_reset ? OFFSET_RESET : OFFSET_ADVANCED, t, group, queue_id, offset});
     }
     cursor_put(s, c, queue_id, offset, mark);
 }
@@ -231,6 +246,7 @@ static void offset_delete(struct state *s, struct topic_rec *t, struct str group
     struct cursors *c = cursors_find(s, t, group);
     if (!cursor_find(c, queue_id))
         return;
+    tables_move_offset(s, &(struct offset_move){OFFSET_REMOVED, t, group, queue_id, 0});
     struct key key = key_of_group(offsets_table.letter, t->t.uid, queue_id, group);
     delta_delete(&s->delta, &key);
     uint32_t place = cursor_place(c, queue_id), behind = --c->p.count - place;
@@ -254,6 +270,28 @@ static struct reset_mark mark_after(const struct state *s, const struct reset_ma
         return (struct reset_mark){mark->entry, mark->offset, s->clock_ms + RESET_GUARD_MS};
     bool stays = mark && (s->clock_ms < mark->until_ms || offset == mark->offset);
     return stays ? *mark : (struct reset_mark){0};
+}
+
+bool offset_follow(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset)
+{
+    struct cursors *c = cursors_find(s, t, group);
+    const struct progress_row *row = cursor_find(c, queue_id);
+    if ((!c && s->cursor_count >= s->limits->cursors) || (!row && s->offset_count >= s->limits->offsets))
+        return false;
+    if (!row || row->offset != offset)
+        cursor_put(s, c ? c : cursors_open(s, t, group), queue_id, offset,
+                   mark_after(s, mark_find(c, queue_id), offset));
+    return true;
+}
+
+/* Consumers that were switched to POP still commit their last pull offsets for a while. Those must not undo acks. */
+static bool is_behind_pop(const struct state *s, const struct cursors *c, uint32_t queue_id, uint64_t offset)
+{
+    const struct progress_row *row = s->request_modes.count > 0 ? cursor_find(c, queue_id) : NULL;
+    if (!row || offset >= row->offset)
+        return false;
+    const struct request_mode *mode = state_request_mode(s, c->p.group, c->p.topic);
+    return mode && mode->pop;
 }
 
 /* False: it was refused. */
@@ -284,7 +322,7 @@ static bool commit_one(struct state *s, const Ledgermq__Command__OffsetCommit *c
     const struct reset_mark *mark = mark_find(c, commit->queue_id);
     /* A commit that names a mark where there is no offset is older than the reset that has removed both. */
     bool is_stale = mark ? mark->entry != commit->reset : commit->reset && !cursor_find(c, commit->queue_id);
-    if (!is_stale)
+    if (!is_stale && !is_behind_pop(s, c, commit->queue_id, commit->offset))
         offset_put(s, t, group, commit->queue_id, commit->offset, mark_after(s, mark, commit->offset));
     return true;
 }

@@ -1,0 +1,272 @@
+/*
+ * lease_set.c - see lease_set.h. The readers of leases.h that need only one queue are here as well.
+ */
+#include "broker/state/leases/lease_set.h"
+
+#include <sys/param.h>
+#include <utlist.h>
+
+#define SPARE_SLOTS 64u /* A set tolerates this many unused slots, or as many as it has leases. */
+
+/* ---- the heap ---- */
+
+static void heap_put(struct lease_set *set, uint32_t at, struct lease_due item)
+{
+    set->heap[at] = item;
+    item.rec->heap_place = at + 1;
+}
+
+/* Puts the item into the hole at `at`, and moves it up or down to where it belongs. */
+static void heap_settle(struct lease_set *set, uint32_t at, struct lease_due item)
+{
+    for (; at > 0 && set->heap[(at - 1) / 2].due_ms > item.due_ms; at = (at - 1) / 2)
+        heap_put(set, at, set->heap[(at - 1) / 2]);
+    for (uint32_t child = 2 * at + 1; child < set->heap_count; at = child, child = 2 * at + 1) {
+        child += child + 1 < set->heap_count && set->heap[child + 1].due_ms < set->heap[child].due_ms;
+        if (set->heap[child].due_ms >= item.due_ms)
+            break;
+        heap_put(set, at, set->heap[child]);
+    }
+    heap_put(set, at, item);
+}
+
+static void heap_remove(struct lease_set *set, const struct lease_rec *rec)
+{
+    struct lease_due last = set->heap[--set->heap_count];
+    if (last.rec != rec)
+        heap_settle(set, rec->heap_place - 1, last);
+}
+
+uint64_t lease_due_ms(const struct lease_rec *rec)
+{
+    uint64_t due_ms = 0;
+    for (; rec && rec->lease.visible_ms; rec = rec->next)
+        due_ms = MAX(due_ms, rec->lease.visible_ms);
+    return due_ms;
+}
+
+void lease_set_reschedule(struct lease_set *set, struct lease_rec *rec)
+{
+    struct lease_rec *first = rec->chain ? rec->chain->first : rec;
+    if (!first->heap_place) {
+        set->heap = mem_grow(set->heap, set->heap_count, &set->heap_cap, sizeof *set->heap);
+        first->heap_place = ++set->heap_count;
+    }
+    heap_settle(set, first->heap_place - 1, (struct lease_due){lease_due_ms(first), first});
+}
+
+/* ---- by offset ---- */
+
+/* Returns the first slot whose offset is not below this one. */
+static uint32_t slot_from(const struct lease_set *set, uint64_t offset)
+{
+    uint32_t low = set->first, high = set->end;
+    if (low == high || offset <= set->slots[low].offset)
+        return low;
+    uint64_t distance = offset - set->slots[low].offset;
+    if (distance < high - low && set->slots[low + distance].offset == offset) /* There are no gaps. */
+        return low + (uint32_t)distance;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (set->slots[middle].offset < offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+struct lease_rec *lease_set_from(const struct lease_set *set, uint64_t offset)
+{
+    for (uint32_t at = slot_from(set, offset); at < set->end; at++)
+        if (set->slots[at].rec)
+            return set->slots[at].rec;
+    return NULL;
+}
+
+struct lease_rec *lease_set_find(const struct lease_set *set, uint64_t offset)
+{
+    uint32_t at = slot_from(set, offset);
+    return at < set->end && set->slots[at].offset == offset ? set->slots[at].rec : NULL;
+}
+
+/* Drops the slots of ended leases, and returns the memory that a burst has left behind. */
+static void compact(struct lease_set *set)
+{
+    uint32_t count = 0;
+    for (uint32_t at = set->first; at < set->end; at++)
+        if (set->slots[at].rec)
+            set->slots[count++] = set->slots[at];
+    set->first = 0;
+    set->end = count;
+    uint32_t enough = 2 * (count + SPARE_SLOTS);
+    if (set->slot_cap > 2 * enough) {
+        set->slots = mem_resize(set->slots, enough, sizeof *set->slots);
+        set->heap = mem_resize(set->heap, enough, sizeof *set->heap);
+        set->slot_cap = set->heap_cap = enough;
+    }
+}
+
+/* ---- adding and removing ---- */
+
+struct lease_chain *lease_set_chain(const struct lease_set *set, uint64_t key)
+{
+    struct lease_chain *chain;
+    HASH_FIND(hh, set->chains, &key, sizeof key, chain);
+    return chain;
+}
+
+static void chain_append(struct lease_set *set, struct lease_rec *rec)
+{
+    rec->chain = lease_set_chain(set, rec->lease.key);
+    if (!rec->chain) {
+        rec->chain = mem_new(1, sizeof *rec->chain);
+        rec->chain->key = rec->lease.key;
+        HASH_ADD(hh, set->chains, key, sizeof rec->chain->key, rec->chain);
+    }
+    DL_APPEND(rec->chain->first, rec);
+}
+
+static void chain_remove(struct lease_set *set, struct lease_rec *rec)
+{
+    struct lease_chain *chain = rec->chain;
+    DL_DELETE(chain->first, rec);
+    if (chain->first) {
+        lease_set_reschedule(set, chain->first);
+        return;
+    }
+    HASH_DELETE(hh, set->chains, chain);
+    free(chain);
+}
+
+struct lease_rec *lease_set_add(struct lease_set *set, const struct lease *lease)
+{
+    ENSURE(set->end == 0 || set->slots[set->end - 1].offset < lease->offset);
+    struct lease_rec *rec = mem_new(1, sizeof *rec);
+    rec->lease = *lease;
+    set->slots = mem_grow(set->slots, set->end, &set->slot_cap, sizeof *set->slots);
+    set->slots[set->end++] = (struct lease_slot){lease->offset, rec};
+    set->view.count++;
+    if (lease->key)
+        chain_append(set, rec);
+    lease_set_reschedule(set, rec);
+    return rec;
+}
+
+void lease_set_remove(struct lease_set *set, struct lease_rec *rec)
+{
+    if (rec->heap_place)
+        heap_remove(set, rec);
+    if (rec->chain)
+        chain_remove(set, rec);
+    set->slots[slot_from(set, rec->lease.offset)].rec = NULL;
+    free(rec);
+    uint32_t count = --set->view.count;
+    while (set->first < set->end && !set->slots[set->first].rec)
+        set->first++;
+    if (count == 0 || set->end - count > MAX(count, SPARE_SLOTS))
+        compact(set);
+}
+
+void lease_set_clear(struct lease_set *set)
+{
+    for (uint32_t at = set->first; at < set->end; at++)
+        free(set->slots[at].rec);
+    struct lease_chain *chain = set->chains;
+    HASH_CLEAR(hh, set->chains);
+    while (chain) {
+        struct lease_chain *next = chain->hh.next;
+        free(chain);
+        chain = next;
+    }
+    free(set->slots);
+    free(set->heap);
+    *set = (struct lease_set){.view = {.cursor = set->view.cursor, .min_pop_ms = set->view.min_pop_ms}};
+}
+
+/* ---- reading ---- */
+
+static const struct lease_set *set_of(const struct lease_queue *q)
+{
+    static const struct lease_set empty;
+    return q ? (const struct lease_set *)q : &empty;
+}
+
+const struct lease *state_lease(const struct lease_queue *q, uint64_t offset)
+{
+    return (const struct lease *)lease_set_find(set_of(q), offset);
+}
+
+const struct lease *state_lease_from(const struct lease_queue *q, uint64_t offset)
+{
+    return (const struct lease *)lease_set_from(set_of(q), offset);
+}
+
+static int compare_offsets(const void *a, const void *b)
+{
+    uint64_t left = (*(const struct lease *const *)a)->offset,
+             right = (*(const struct lease *const *)b)->offset;
+    return (left > right) - (left < right);
+}
+
+uint32_t state_leases_due(const struct lease_queue *q, uint64_t time_ms, const struct lease **due,
+                          uint32_t max)
+{
+    const struct lease_set *set = set_of(q);
+    if (max == 0 || set->heap_count == 0 || set->heap[0].due_ms > time_ms)
+        return 0;
+    /* The due leases form the top of the heap. `due` is the work list of a breadth-first walk through it. */
+    uint32_t count = 0;
+    due[count++] = &set->heap[0].rec->lease;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t left = 2 * ((const struct lease_rec *)due[i])->heap_place - 1;
+        for (uint32_t child = left; child <= left + 1 && child < set->heap_count && count < max; child++)
+            if (set->heap[child].due_ms <= time_ms)
+                due[count++] = &set->heap[child].rec->lease;
+    }
+    qsort((void *)due, count, sizeof(const struct lease *), compare_offsets);
+    return count;
+}
+
+uint64_t state_lease_next_due_ms(const struct lease_queue *q)
+{
+    const struct lease_set *set = set_of(q);
+    return set->heap_count > 0 ? set->heap[0].due_ms : UINT64_MAX;
+}
+
+const struct lease *state_lease_next_of_key(const struct lease *lease)
+{
+    return (const struct lease *)((const struct lease_rec *)lease)->next;
+}
+
+const struct lease *state_lease_last_of_key(const struct lease_queue *q, uint64_t key)
+{
+    const struct lease_chain *chain = lease_set_chain(set_of(q), key);
+    return chain ? &chain->first->prev->lease : NULL;
+}
+
+uint64_t state_lease_settled(const struct lease_queue *q, uint64_t from)
+{
+    const struct lease_set *set = set_of(q);
+    if (from >= set->view.cursor)
+        return 0;
+    uint32_t open = set->view.count;
+    for (uint32_t at = set->first; at < set->end && set->slots[at].offset < from; at++)
+        open -= set->slots[at].rec != NULL;
+    return set->view.cursor - from - open;
+}
+
+struct lease_counts state_lease_counts(const struct lease_queue *q, uint64_t time_ms)
+{
+    const struct lease_set *set = set_of(q);
+    struct lease_counts counts = {0};
+    for (uint32_t at = set->first; at < set->end; at++) {
+        const struct lease_rec *rec = set->slots[at].rec;
+        if (!rec)
+            continue;
+        counts.in_flight += rec->lease.visible_ms > time_ms;
+        counts.retried += rec->lease.attempt > 1;
+        counts.max_attempt = MAX(counts.max_attempt, rec->lease.attempt);
+    }
+    return counts;
+}

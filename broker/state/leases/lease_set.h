@@ -1,0 +1,72 @@
+/*
+ * lease_set.h - the open leases of one group in one queue, indexed by offset, by due time and by FIFO key.
+ * Private to broker/state/leases; loop thread.
+ *
+ * Leases are added in ascending order of their offsets. The heap holds each lease without a key, and the first lease
+ * of each key. Its layout depends on the replica's history, so apply must not depend on it.
+ *
+ * A lease whose visible_ms is 0 is held by nobody: it is deferred, or an earlier lease of its key was delivered again.
+ * In a chain, the leases that are held come first, and there are at most LEASE_KEY_BATCH_MAX of them.
+ */
+#ifndef BROKER_STATE_LEASES_LEASE_SET_H
+#define BROKER_STATE_LEASES_LEASE_SET_H
+
+#include "broker/state/base/hash.h"
+#include "broker/state/leases/leases.h"
+
+struct lease_rec {
+    struct lease lease;            /* The public view comes first. */
+    struct lease_chain *chain;     /* NULL without a key. */
+    struct lease_rec *prev, *next; /* In the chain, as utlist's DL macros keep them. */
+    uint32_t heap_place;           /* Counted from 1; 0 if it is not in the heap. */
+    bool saved;                    /* The last flush has written it as it is now. */
+};
+
+/* The leases of one FIFO key. */
+struct lease_chain {
+    uint64_t key;
+    struct lease_rec *first;
+    /* The newest delivery. It matters only within its entry, so the checkpoint does not have it. */
+    struct lease_delivery {
+        dl_index_t entry;
+        uint64_t last_offset;
+        uint32_t count;
+        uint16_t receiver;
+    } delivery;
+    UT_hash_handle hh;
+};
+
+/* Zeroed memory is an empty set. */
+struct lease_set {
+    struct lease_queue view; /* The public view comes first. */
+    struct lease_slot {
+        uint64_t offset;
+        struct lease_rec *rec; /* NULL once the lease has ended. */
+    } *slots;
+    uint32_t first, end, slot_cap; /* Slots first..end-1 are in use, and the first has a lease. */
+    struct lease_due {
+        uint64_t due_ms;
+        struct lease_rec *rec;
+    } *heap;
+    uint32_t heap_count, heap_cap;
+    struct lease_chain *chains;
+};
+
+/* Adds a copy of the lease, whose offset must be above all that the set has held since it was last empty. */
+struct lease_rec *lease_set_add(struct lease_set *set, const struct lease *lease);
+/* Removes and frees the lease. */
+void lease_set_remove(struct lease_set *set, struct lease_rec *rec);
+/* Must be called after the lease's visible_ms has changed. */
+void lease_set_reschedule(struct lease_set *set, struct lease_rec *rec);
+/* Returns the first lease at this offset or behind it, or NULL. */
+struct lease_rec *lease_set_from(const struct lease_set *set, uint64_t offset);
+/* Returns the lease at exactly this offset, or NULL. */
+struct lease_rec *lease_set_find(const struct lease_set *set, uint64_t offset);
+/* Returns the leases of this FIFO key, or NULL if it has none. */
+struct lease_chain *lease_set_chain(const struct lease_set *set, uint64_t key);
+/* Returns the lease time from which neither this lease nor a later one of its key is in flight. */
+uint64_t lease_due_ms(const struct lease_rec *rec);
+/* Frees all leases, and leaves an empty set with the same cursor. */
+void lease_set_clear(struct lease_set *set);
+
+#endif
