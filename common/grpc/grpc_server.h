@@ -85,8 +85,8 @@ int grpc_server_open(struct loop *loop, const struct grpc_server_options *option
                      struct err *err) MUSTCHECK;
 /* Gives up the port and sends GOAWAY, so that clients start their new calls elsewhere. Open calls continue. */
 void grpc_server_drain(struct grpc_server *server);
-/* Closes all connections and frees the server. The remaining on_close and on_disconnect callbacks run inside. It must
- * be called before loop_free, and not from a callback. NULL is allowed. */
+/* Closes all connections, drops their unsent output and frees the server. The remaining on_close and on_disconnect
+ * callbacks run inside. It must be called before loop_free, and not from a callback. NULL is allowed. */
 void grpc_server_free(struct grpc_server *server);
 /* Returns the port on which the server listens. */
 uint16_t grpc_server_port(const struct grpc_server *server);

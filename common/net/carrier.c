@@ -18,8 +18,8 @@ static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
     struct carried *c = conn_data(conn);
     struct carrier *carrier = c->carrier;
-    size_t note_len =
-        carrier->write_note ? carrier->write_note(frame, len, carrier->note, sizeof carrier->note) : 0;
+    bool has_note = carrier->write_note && !conn->limits.unframed;
+    size_t note_len = has_note ? carrier->write_note(frame, len, carrier->note, sizeof carrier->note) : 0;
     struct report *report = report_on(c, REPORT_FRAME, note_len + len);
     report->frame.note_len = (uint32_t)note_len;
     report->frame.len = (uint32_t)len;

@@ -65,7 +65,8 @@ struct conn *conn_new(struct net *net, const struct conn_ops *ops, const struct 
     tls_ref(limits->tls);
     conn->fd = -1;
     conn->born_ms = conn->last_read_ms = conn->last_write_ms = loop_now_ms(net->loop);
-    framer_init(&conn->in, limits->frame_min_bytes, limits->frame_max_bytes);
+    if (!limits->unframed)
+        framer_init(&conn->in, limits->frame_min_bytes, limits->frame_max_bytes);
     return conn;
 }
 

@@ -53,6 +53,8 @@ struct conn_limits {
     uint32_t look_up_ms;      /* for the host's name, before connect_ms begins; 0: it is part of connect_ms */
     uint32_t conns_max;       /* listeners: what comes beyond is closed at once */
     bool is_for_replicas;     /* listeners: may use the descriptors that clients must leave (descriptors.h) */
+    /* The protocol has its own framing: on_frame gets the bytes as they arrive, and the frame limits are unused. */
+    bool unframed;
     /* Listeners; 0: no limit. What all connections together may hold in memory: beginnings of frames, and output that
      * waits. When it is used up, a connection is closed when it wants more and already has more than its share, which
      * is this number divided by the number of connections. So twice as much is never held, and a client that sends

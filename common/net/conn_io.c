@@ -83,7 +83,12 @@ static size_t read_some(struct conn *conn)
         return 0;
     }
     conn->last_read_ms = loop_now_ms(conn->net->loop);
-    frames_cut(conn, framer_fed(&conn->in, conn->net->scratch, (size_t)n, take_frame, conn));
+    int rc = 0;
+    if (conn->limits.unframed)
+        conn->ops->on_frame(conn, p, (size_t)n);
+    else
+        rc = framer_fed(&conn->in, conn->net->scratch, (size_t)n, take_frame, conn);
+    frames_cut(conn, rc);
     return (size_t)n < room ? 0 : (size_t)n;
 }
 

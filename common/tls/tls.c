@@ -22,6 +22,7 @@
 #include "common/text/secret.h"
 #include "common/text/user_file.h"
 #include "common/tls/tls_pem.h"
+#include "common/tls/tls_self_signed.h"
 
 #define TLS_FILE_MAX_BYTES (1024u * 1024) /* Debian's file of all public authorities has 220 KiB */
 #define TLS_TEXTS          8
@@ -74,7 +75,8 @@ static int read_file(const char *path, struct buf **out, struct err *err)
 
 static int read_files(const struct tls_options *o, struct tls_pem *pem, struct err *err)
 {
-    int rc = read_file(o->cert_path, &pem->cert, err);
+    int rc = o->self_signed ? tls_self_signed(&pem->cert, &pem->key, err)
+                            : read_file(o->cert_path, &pem->cert, err);
     if (rc == 0)
         rc = read_file(o->key_path, &pem->key, err);
     return rc == 0 ? read_file(o->trust_path, &pem->trust, err) : rc;
@@ -189,7 +191,7 @@ static void copy_options(struct tls *tls, const struct tls_options *from)
 
 static int check_options(const struct tls_options *o, struct err *err)
 {
-    if (o->server && !o->cert_path)
+    if (o->server && !o->cert_path && !o->self_signed)
         return err_set(err, ERR_INVALID, "TLS (%s) needs a certificate: certPath is not set", o->use);
     if (!o->cert_path != !o->key_path)
         return err_set(err, ERR_INVALID, "TLS (%s) needs a certificate and its key: %s is not set", o->use,

@@ -25,7 +25,9 @@ struct tls_options {
 
     bool permissive;                  /* server: it serves plain connections as well */
     enum tls_client_auth client_auth; /* server */
-    const char *server_name;          /* client: every server must have this name, whatever host was called */
+    bool http2;              /* A server selects "h2" in ALPN, and refuses clients that offer only others. */
+    bool self_signed;        /* A server generates its certificate and key, and has no paths for them. */
+    const char *server_name; /* client: every server must have this name, whatever host was called */
     /* Client: the server's certificate need not name the host that we called. For callers that check
      * conn_peer_names themselves. */
     bool any_name;

@@ -125,6 +125,21 @@ static void set_rules(SSL_CTX *ctx)
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
 }
 
+static int select_http2(SSL *ssl, const uint8_t **out, uint8_t *out_len, const uint8_t *offered, unsigned len,
+                        void *arg)
+{
+    (void)ssl, (void)arg;
+    for (struct rd names = rd_of(offered, len); rd_left(&names) > 0;) {
+        struct str name = rd_str(&names, rd_u8(&names));
+        if (str_is(name, "h2")) {
+            *out = (const uint8_t *)name.p;
+            *out_len = (uint8_t)name.len;
+            return SSL_TLSEXT_ERR_OK;
+        }
+    }
+    return SSL_TLSEXT_ERR_ALERT_FATAL;
+}
+
 /* ---- certificates and the key ---- */
 
 static BIO *reader_of(const struct buf *text)
@@ -193,7 +208,8 @@ static int use_chain(SSL_CTX *ctx, const char *path, const struct buf *text, str
 
 static int use_key(SSL_CTX *ctx, const struct tls_options *o, const struct buf *text, struct err *err)
 {
-    secret_held();
+    if (!o->self_signed)
+        secret_held();
     BIO *in = reader_of(text);
     EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, give_password, (void *)o->key_password);
     BIO_free(in);
@@ -257,6 +273,8 @@ int tls_pem_context(const struct tls_options *o, const struct tls_pem *pem, SSL_
     int rc = ctx ? set_protocols(ctx, o, err) : refuse(err, "OpenSSL", "it cannot be started");
     if (rc == 0)
         set_rules(ctx);
+    if (rc == 0 && o->http2)
+        SSL_CTX_set_alpn_select_cb(ctx, select_http2, NULL);
     if (rc == 0 && pem->cert)
         rc = use_chain(ctx, o->cert_path, pem->cert, dates, err);
     if (rc == 0 && pem->cert)

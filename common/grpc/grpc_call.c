@@ -1,0 +1,424 @@
+/*
+ * grpc_call.c - one call: its metadata, deadline, memory, messages and status.
+ *
+ * A response is HEADERS, DATA frames whenever output waits, and trailers once the call is finished and its output is
+ * written. Trailers are not subject to flow control, so a call that fails can always drop its output and end at once.
+ */
+#include <stdatomic.h>
+
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/grpc/grpc_internal.h"
+
+#define CALL_OVERHEAD_BYTES \
+    2048u /* Each call is charged this much for its structures, here and in nghttp2. */
+#define CALL_ID_BASE (UINT64_C(1) << 62)
+#define HEADERS_MAX  5 /* No header block of a response has more fields. */
+
+/* ---- memory ---- */
+
+static void update_held_bytes(struct grpc_call *call)
+{
+    size_t metadata_bytes = call->metadata.b ? call->metadata.b->cap : 0;
+    size_t bytes = CALL_OVERHEAD_BYTES + metadata_bytes + call->reader.cap + call->output.bytes;
+    call->connection->held_bytes += (uint64_t)bytes - call->held_bytes;
+    call->connection->server->held_bytes += (uint64_t)bytes - call->held_bytes;
+    call->held_bytes = bytes;
+}
+
+static bool has_room(const struct grpc_connection *connection, size_t more_bytes)
+{
+    const struct grpc_server *server = connection->server;
+    uint64_t bytes = connection->held_bytes + more_bytes;
+    if (bytes + conn_waiting_bytes(connection->conn) > server->limits.connection_max_bytes)
+        return false;
+    return server->held_bytes + more_bytes <= server->limits.all_max_bytes ||
+           bytes * server->connection_count <= server->limits.all_max_bytes;
+}
+
+/* ---- the response ---- */
+
+static nghttp2_nv header(const char *name, const char *value)
+{
+    return (nghttp2_nv){(uint8_t *)name, (uint8_t *)value, strlen(name), strlen(value), NGHTTP2_NV_FLAG_NONE};
+}
+
+/* nghttp2 refuses a frame only if it lacks memory. The client then must not wait for the frame. */
+static void check_submitted(struct grpc_call *call, int rc)
+{
+    if (rc < 0)
+        conn_close(call->connection->conn);
+}
+
+static void submit_headers(struct grpc_call *call)
+{
+    if (call->headers_submitted)
+        return;
+    call->headers_submitted = true;
+    nghttp2_nv fields[] = {header(":status", "200"), header("content-type", "application/grpc")};
+    check_submitted(call,
+                    nghttp2_submit_headers(call->connection->session, NGHTTP2_FLAG_NONE, call->stream_id,
+                                           NULL, fields, sizeof fields / sizeof *fields, NULL));
+}
+
+/* The HTTP status is used only if the trailers are the whole response. */
+static void submit_trailers(struct grpc_call *call, const char *http_status)
+{
+    nghttp2_nv fields[HEADERS_MAX];
+    size_t count = 0;
+    if (!call->headers_submitted) {
+        fields[count++] = header(":status", http_status);
+        fields[count++] = header("content-type", "application/grpc");
+    }
+    char number[I64_TEXT_MAX + 1];
+    number[i64_text(call->status, number)] = 0;
+    fields[count++] = header("grpc-status", number);
+    if (call->status_text)
+        fields[count++] = header("grpc-message", call->status_text);
+    if (call->status == GRPC_UNIMPLEMENTED)
+        fields[count++] = header("grpc-accept-encoding", "identity");
+    call->headers_submitted = call->trailers_submitted = true;
+    check_submitted(call, nghttp2_submit_headers(call->connection->session, NGHTTP2_FLAG_END_STREAM,
+                                                 call->stream_id, NULL, fields, count, NULL));
+}
+
+static void set_status(struct grpc_call *call, enum grpc_status status, const char *text)
+{
+    call->state = GRPC_CALL_FINISHED;
+    call->status = status;
+    free(call->status_text);
+    call->status_text = text && *text ? grpc_encode_text(str_of(text)) : NULL;
+}
+
+/* Ends the call without the output that still waits. The caller flushes the connection. */
+static void fail(struct grpc_call *call, enum grpc_status status, const char *text)
+{
+    if (call->state == GRPC_CALL_CLOSED || call->trailers_submitted)
+        return;
+    set_status(call, status, text);
+    outq_release(&call->output);
+    call->output = (struct outq){0};
+    update_held_bytes(call);
+    submit_trailers(call, "200");
+}
+
+static void fail_for_memory(struct grpc_call *call)
+{
+    const struct grpc_connection *connection = call->connection;
+    LOG_WARN_EVERY(GRPC_LOG_EVERY_MS, "gRPC call refused: a memory limit is reached",
+                   "peer=%s connection_bytes=%llu unsent_bytes=%zu all_bytes=%llu",
+                   conn_peer(connection->conn), (unsigned long long)connection->held_bytes,
+                   conn_waiting_bytes(connection->conn), (unsigned long long)connection->server->held_bytes);
+    fail(call, GRPC_RESOURCE_EXHAUSTED,
+         "this connection's unfinished requests and unread responses exceed its memory limit");
+}
+
+/* Tells nghttp2 the length of the next DATA frame. grpc_call_write_output then supplies its bytes. */
+static ssize_t size_data_frame(nghttp2_session *session, int32_t stream_id, uint8_t *buffer, size_t max_len,
+                               uint32_t *flags, nghttp2_data_source *source, void *connection)
+{
+    (void)session, (void)stream_id, (void)buffer, (void)connection;
+    struct grpc_call *call = source->ptr;
+    *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
+    if (call->output.bytes > max_len)
+        return (ssize_t)max_len;
+    *flags |= NGHTTP2_DATA_FLAG_EOF;
+    call->data_submitted = false;
+    return (ssize_t)call->output.bytes;
+}
+
+void grpc_call_write_output(struct grpc_call *call, size_t len)
+{
+    while (len > 0) {
+        struct iovec part;
+        size_t part_len;
+        ENSURE(outq_vectors(&call->output, &part, 1, &part_len) == 1);
+        size_t count = part_len < len ? part_len : len;
+        conn_write(call->connection->conn, part.iov_base, count);
+        outq_written(&call->output, count);
+        len -= count;
+    }
+    update_held_bytes(call);
+    if (call->output.bytes == 0 && call->state == GRPC_CALL_FINISHED && !call->trailers_submitted)
+        submit_trailers(call, "200");
+}
+
+void grpc_call_accept_stream(struct grpc_call *call)
+{
+    if (!grpc_call_is_open(call))
+        return;
+    ENSURE(call->connection->server->ops->on_half_close);
+    call->is_stream = true;
+    submit_headers(call);
+    grpc_connection_flush(call->connection);
+}
+
+static void queue_message(struct grpc_call *call, const void *message, size_t len)
+{
+    uint8_t prefix[GRPC_PREFIX_BYTES] = {0};
+    put_be32(prefix + 1, (uint32_t)len);
+    outq_copy(&call->output, prefix, sizeof prefix);
+    outq_copy(&call->output, message, len);
+    update_held_bytes(call);
+    submit_headers(call);
+    if (call->data_submitted)
+        return;
+    call->data_submitted = true;
+    nghttp2_data_provider provider = {.source.ptr = call, .read_callback = size_data_frame};
+    check_submitted(
+        call, nghttp2_submit_data(call->connection->session, NGHTTP2_FLAG_NONE, call->stream_id, &provider));
+}
+
+void grpc_call_send(struct grpc_call *call, const void *message, size_t len)
+{
+    if (!grpc_call_is_open(call))
+        return;
+    if (has_room(call->connection, GRPC_PREFIX_BYTES + len))
+        queue_message(call, message, len);
+    else
+        fail_for_memory(call);
+    grpc_connection_flush(call->connection);
+}
+
+void grpc_call_finish(struct grpc_call *call, enum grpc_status status, const char *text)
+{
+    if (!grpc_call_is_open(call))
+        return;
+    set_status(call, status, text);
+    if (call->output.bytes == 0)
+        submit_trailers(call, "200");
+    grpc_connection_flush(call->connection);
+}
+
+/* ---- the request ---- */
+
+struct grpc_call *grpc_call_new(struct grpc_connection *connection, int32_t stream_id)
+{
+    struct grpc_call *call = mem_new(1, sizeof *call);
+    call->connection = connection;
+    call->stream_id = stream_id;
+    call->metadata = bld_of(GRPC_METADATA_MAX_BYTES);
+    call->deadline_ms = UINT64_MAX;
+    TAILQ_INSERT_TAIL(&connection->calls, call, link);
+    return call;
+}
+
+void grpc_call_add_metadata(struct grpc_call *call, struct str name, struct str value)
+{
+    uint8_t *field = bld_room(&call->metadata, name.len + value.len + 2);
+    if (!field)
+        return;
+    memcpy(field, name.p, name.len);
+    field[name.len] = 0;
+    memcpy(field + name.len + 1, value.p, value.len);
+    field[name.len + 1 + value.len] = 0;
+}
+
+static void on_deadline(void *arg)
+{
+    struct grpc_call *call = arg;
+    fail(call, GRPC_DEADLINE_EXCEEDED, "the call's deadline has passed");
+    grpc_connection_flush(call->connection);
+}
+
+/* Returns false if grpc-timeout is malformed. A timeout beyond a timer's range of 49 days counts as none. */
+static bool start_deadline(struct grpc_call *call)
+{
+    struct str value = grpc_call_metadata(call, "grpc-timeout");
+    uint64_t timeout_ms = UINT64_MAX;
+    if (value.p && !grpc_parse_timeout(value, &timeout_ms))
+        return false;
+    if (timeout_ms > UINT32_MAX)
+        return true;
+    struct loop *loop = call->connection->server->loop;
+    call->deadline_ms = loop_now_ms(loop) + timeout_ms;
+    timer_init(&call->deadline_timer, loop, on_deadline, call);
+    timer_start(&call->deadline_timer, (uint32_t)timeout_ms);
+    return true;
+}
+
+static void refuse_http(struct grpc_call *call, const char *http_status, const char *text)
+{
+    set_status(call, GRPC_INTERNAL, text);
+    submit_trailers(call, http_status);
+}
+
+void grpc_call_start(struct grpc_call *call)
+{
+    static _Atomic uint64_t last_serial;
+    struct grpc_server *server = call->connection->server;
+    update_held_bytes(call);
+    if (call->metadata.full) {
+        fail(call, GRPC_RESOURCE_EXHAUSTED, "the request's metadata exceeds 16 KiB");
+    } else if (!str_is(grpc_call_metadata(call, ":method"), "POST")) {
+        refuse_http(call, "405", "this is a gRPC port, and the method must be POST");
+    } else if (!str_starts(grpc_call_metadata(call, "content-type"), "application/grpc")) {
+        refuse_http(call, "415", "this is a gRPC port, and the content-type must be application/grpc");
+    } else if (!has_room(call->connection, 0)) {
+        fail_for_memory(call);
+    } else if (!start_deadline(call)) {
+        fail(call, GRPC_INTERNAL,
+             "grpc-timeout must be 1 to 8 digits and one of the units H, M, S, m, u and n");
+    } else {
+        call->id = CALL_ID_BASE + atomic_fetch_add(&last_serial, 1) + 1;
+        HASH_ADD(hh, server->calls_by_id, id, sizeof call->id, call);
+        server->ops->on_call(call);
+    }
+}
+
+static void deliver_message(struct grpc_call *call)
+{
+    call->connection->server->ops->on_message(call, call->reader.message, call->reader.len);
+    grpc_reader_reset(&call->reader);
+    update_held_bytes(call);
+}
+
+static void read_message(struct grpc_call *call, struct rd *input)
+{
+    struct err err;
+    int rc = grpc_reader_feed(&call->reader, input, call->connection->server->limits.message_max_bytes, &err);
+    update_held_bytes(call);
+    if (rc == ERR_TOO_LARGE)
+        fail(call, GRPC_RESOURCE_EXHAUSTED, err.text);
+    else if (rc == ERR_INVALID)
+        fail(call, GRPC_UNIMPLEMENTED, err.text);
+    else if (rc == ERR_MALFORMED)
+        fail(call, GRPC_INTERNAL, err.text);
+    else if (!has_room(call->connection, 0))
+        fail_for_memory(call);
+    else if (rc == 0 && call->is_stream)
+        deliver_message(call);
+}
+
+/* A single request is delivered only at the end of its stream, so a malformed call never has an effect. */
+void grpc_call_receive(struct grpc_call *call, const uint8_t *bytes, size_t len)
+{
+    struct rd input = rd_of(bytes, len);
+    while (grpc_call_is_open(call) && rd_left(&input) > 0) {
+        if (grpc_reader_is_complete(&call->reader))
+            fail(call, GRPC_INTERNAL, "this method takes one request message, but a second one was sent");
+        else
+            read_message(call, &input);
+    }
+    if (!grpc_call_is_open(call)) {
+        grpc_reader_reset(&call->reader);
+        update_held_bytes(call);
+    }
+}
+
+void grpc_call_half_close(struct grpc_call *call)
+{
+    if (!grpc_call_is_open(call))
+        return;
+    if (grpc_reader_is_complete(&call->reader))
+        deliver_message(call);
+    else if (call->reader.prefix_len > 0)
+        fail(call, GRPC_INTERNAL, "the request ended in the middle of a message");
+    else if (call->is_stream)
+        call->connection->server->ops->on_half_close(call);
+    else
+        fail(call, GRPC_INTERNAL, "this method takes one request message, but none was sent");
+}
+
+/* ---- the end ---- */
+
+void grpc_call_close(struct grpc_call *call)
+{
+    struct grpc_server *server = call->connection->server;
+    call->state = GRPC_CALL_CLOSED;
+    if (!call->trailers_sent)
+        call->status = GRPC_CANCELLED;
+    if (call->deadline_ms != UINT64_MAX)
+        timer_release(&call->deadline_timer);
+    TAILQ_REMOVE(&call->connection->calls, call, link);
+    if (TAILQ_EMPTY(&server->closed_calls))
+        timer_start(&server->report_timer, 0);
+    TAILQ_INSERT_TAIL(&server->closed_calls, call, link);
+}
+
+static void free_call(struct grpc_call *call)
+{
+    call->connection->held_bytes -= call->held_bytes;
+    call->connection->server->held_bytes -= call->held_bytes;
+    bld_drop(&call->metadata);
+    grpc_reader_reset(&call->reader);
+    outq_release(&call->output);
+    free(call->status_text);
+    free(call);
+}
+
+/* A call that an on_close closes waits for the timer's next run. */
+void grpc_call_report_closed(void *server_arg)
+{
+    struct grpc_server *server = server_arg;
+    struct grpc_call_list calls = TAILQ_HEAD_INITIALIZER(calls);
+    TAILQ_CONCAT(&calls, &server->closed_calls, link);
+    for (struct grpc_call *call = TAILQ_FIRST(&calls), *next; call; call = next) {
+        next = TAILQ_NEXT(call, link);
+        if (call->id != 0) {
+            ENSURE(server->calls_by_id);
+            HASH_DELETE(hh, server->calls_by_id, call);
+            server->ops->on_close(call, call->status);
+        }
+        free_call(call);
+    }
+}
+
+/* ---- accessors ---- */
+
+struct str grpc_call_metadata(const struct grpc_call *call, const char *name)
+{
+    struct str all = buf_str(call->metadata.b), wanted = str_of(name);
+    for (size_t at = 0; at < all.len;) {
+        struct str key = str_of(all.p + at), value = str_of(all.p + at + key.len + 1);
+        if (str_eq(key, wanted))
+            return value;
+        at += key.len + value.len + 2;
+    }
+    return (struct str){0};
+}
+
+struct str grpc_call_path(const struct grpc_call *call)
+{
+    return grpc_call_metadata(call, ":path");
+}
+
+uint64_t grpc_call_deadline_ms(const struct grpc_call *call)
+{
+    return call->deadline_ms;
+}
+
+uint64_t grpc_call_id(const struct grpc_call *call)
+{
+    return call->id;
+}
+
+const struct conn *grpc_call_conn(const struct grpc_call *call)
+{
+    return call->connection->conn;
+}
+
+void *grpc_call_user(const struct grpc_call *call)
+{
+    return call->connection->server->user;
+}
+
+void *grpc_call_data(const struct grpc_call *call)
+{
+    return call->data;
+}
+
+void grpc_call_set_data(struct grpc_call *call, void *data)
+{
+    call->data = data;
+}
+
+bool grpc_call_is_open(const struct grpc_call *call)
+{
+    return call->state == GRPC_CALL_OPEN;
+}
+
+size_t grpc_call_backlog(const struct grpc_call *call)
+{
+    return call->output.bytes + conn_waiting_bytes(call->connection->conn);
+}
