@@ -363,7 +363,14 @@ typedef enum lmq_model {
     LMQ_CLUSTERING, /* the group's members share the queues; offsets are kept by the brokers */
     /* Every member gets everything; offsets are kept in offsetStoreDir. Two processes on one machine with the
      * same group need an instanceName each to keep theirs apart. */
-    LMQ_BROADCASTING
+    LMQ_BROADCASTING,
+    /* POP: all members receive from all queues, so there may be more members than queues. The broker leases each
+     * message to one member, and the library renews the lease (popInvisibleTime) until the message is finished.
+     * An orderly consumer is ordered by sharding key, and a batch holds messages of one broker group. The consumer
+     * owns no queue: lmq_consumer_assign, _on_queue, _set_once and the calls that name a queue fail with LMQ_INVALID.
+     * It needs LedgerMQ 0.3 or later; other brokers are reported to lmq_options_on_error as LMQ_REFUSED. All members
+     * of a group use this model, or none. */
+    LMQ_SHARED
 } lmq_model;
 
 lmq_status lmq_consumer_new(lmq_client *client, const char *group, lmq_model model, lmq_consumer **out,
@@ -395,6 +402,13 @@ lmq_status lmq_consumer_set_once(lmq_consumer *consumer, const char *property, l
  * thread of the consumer's and may wait. */
 typedef void (*lmq_queue_callback)(void *arg, const lmq_queue *queue, bool is_ours);
 lmq_status lmq_consumer_on_queue(lmq_consumer *consumer, lmq_queue_callback callback, void *arg);
+/* Called once for each delivery that a shared consumer has finished as LMQ_CONSUMED. When `error` is NULL, the
+ * acknowledgement is committed, and the broker does not deliver the message to the group again. Otherwise the message
+ * may come again: LMQ_NOT_FOUND says that its lease was lost. Both arguments are lent for the call. [client] */
+typedef void (*lmq_ack_callback)(void *arg, const lmq_message *message, const lmq_error *error);
+/* Sets that callback. `arg` must live until lmq_consumer_free has returned. LMQ_INVALID: the consumer has started, or
+ * is not LMQ_SHARED. */
+lmq_status lmq_consumer_on_ack(lmq_consumer *consumer, lmq_ack_callback callback, void *arg);
 
 /* How it went with a message. */
 typedef enum lmq_consume {
@@ -437,7 +451,9 @@ lmq_status lmq_consumer_finish(lmq_consumer *consumer, lmq_token token, lmq_cons
 /* The same for LMQ_RETRY_LATER, with the time until it comes again; 0: as is usual, which is 10 s after the first try
  * and then ever more. The broker keeps it meanwhile, and gives it to any member of the group, no earlier than that: it
  * knows 18 delays, from 1 s to 2 h. After maxReconsumeTimes more tries it goes to topic %DLQ%GROUP instead. An orderly
- * consumer keeps its messages itself, for 1 s as is usual; a broadcasting one as well, for retryLocallyMillis. */
+ * consumer keeps its messages itself, for 1 s as is usual; a broadcasting one as well, for retryLocallyMillis.
+ * For a shared consumer the broker keeps the message for exactly delay_ms, at most 7 days. The group's retry policy
+ * gives the usual delay, and its retryMaxTimes applies unless maxReconsumeTimes is set. */
 lmq_status lmq_consumer_retry(lmq_consumer *consumer, lmq_token token, uint32_t delay_ms, lmq_error *error);
 
 /* Read exactly these queues of the subscribed topics, instead of a share of them; 0: none. Before the start or at any
@@ -454,7 +470,9 @@ lmq_status lmq_consumer_resume(lmq_consumer *consumer, const lmq_queue *queue, l
 lmq_status lmq_consumer_seek(lmq_consumer *consumer, const lmq_queue *queue, int64_t offset,
                              lmq_error *error);
 /* Offsets are committed every persistConsumerOffsetInterval and at the end. This does it now, and waits until the
- * brokers have confirmed. */
+ * brokers have confirmed. A shared consumer sends acknowledgements at once, and this waits for those of all messages
+ * that are finished; LMQ_IO says that one has failed since the last call, so that its message may come again. A message
+ * whose listener still runs is not finished yet. */
 lmq_status lmq_consumer_commit(lmq_consumer *consumer, uint32_t timeout_ms, lmq_error *error);
 
 typedef struct lmq_consumer_counters {
@@ -481,7 +499,8 @@ void lmq_consumer_count_once(lmq_consumer *consumer, lmq_once_counters *out);
  * finished by other threads ends so: drain, stop those threads, free. */
 lmq_status lmq_consumer_drain(lmq_consumer *consumer, uint32_t timeout_ms, lmq_error *error);
 /* Stops, waits for listeners that run and for the queue callback, commits offsets, leaves the group. Messages that
- * are not finished come again, to some member of the group. Not from the consumer's own callbacks. NULL is allowed. */
+ * are not finished come again, to some member of the group. A shared consumer spends up to 5 s on sending its last
+ * acknowledgements and giving those messages back. Not from the consumer's own callbacks. NULL is allowed. */
 void lmq_consumer_free(lmq_consumer *consumer);
 
 /* ---- puller: read queues by hand ---- */

@@ -116,6 +116,8 @@ static const struct setting settings[] = {
     NUMBER("pullThresholdForQueue", queue_messages_max, 1000, 1, 65535,
            "messages of a queue waiting to be consumed"),
     NUMBER("pullThresholdSizeForQueue", queue_bytes_max, 67108864, 1024, 1073741824, "their bytes"),
+    NUMBER("popInvisibleTime", invisible_ms, 60000, 100, 43200000,
+           "ms for which a shared consumer leases a message; the lease is renewed halfway"),
     NUMBER("retryLocallyMillis", retry_ms, 5000, 1, 3600000,
            "ms until the next try of a message that no broker takes back"),
     TEXT("idempotenceDir", once_dir, "", "tables of finished keys; empty: $HOME/.ledgermq_once"),

@@ -12,6 +12,7 @@
 #include "client/consumer/consuming.h"
 #include "client/consumer/once.h"
 #include "client/consumer/puller.h"
+#include "client/consumer/shared.h"
 #include "client/route/groups.h"
 #include "client/state/soon.h"
 #include "client/telemetry/tally.h"
@@ -38,6 +39,7 @@ lmq_status lmq_consumer_new(lmq_client *client, const char *group, lmq_model mod
     TAILQ_INIT(&c->leaving);
     TAILQ_INIT(&c->retries);
     TAILQ_INIT(&c->wishes);
+    TAILQ_INIT(&c->shared.sources);
     if (!group || group[0] == '\0' || strlen(group) + sizeof(RETRY_PREFIX) > sizeof c->group ||
         !str_copy(str_of(group), c->group, sizeof c->group)) {
         free(c);
@@ -115,10 +117,19 @@ lmq_status lmq_consumer_set_orderly(lmq_consumer *c)
 
 lmq_status lmq_consumer_on_queue(lmq_consumer *c, lmq_queue_callback callback, void *arg)
 {
-    if (c->started)
+    if (c->started || c->model == LMQ_SHARED)
         return LMQ_INVALID;
     c->on_queue = callback;
     c->on_queue_arg = arg;
+    return LMQ_OK;
+}
+
+lmq_status lmq_consumer_on_ack(lmq_consumer *c, lmq_ack_callback callback, void *arg)
+{
+    if (c->started || c->model != LMQ_SHARED)
+        return LMQ_INVALID;
+    c->shared.on_ack = callback;
+    c->shared.on_ack_arg = arg;
     return LMQ_OK;
 }
 
@@ -145,6 +156,8 @@ static void assign(void *arg)
 
 lmq_status lmq_consumer_assign(lmq_consumer *c, const lmq_queue *queues, size_t count, lmq_error *error)
 {
+    if (c->model == LMQ_SHARED)
+        return client_fail(error, LMQ_INVALID, "a shared consumer owns no queues, so none can be assigned");
     for (size_t i = 0; i < count; i++)
         if (!is_subscribed(c, queues[i].topic))
             return client_fail(error, LMQ_INVALID, "topic %s is not subscribed", queues[i].topic);
@@ -344,6 +357,7 @@ static lmq_status start(lmq_consumer *c, const struct listener_call *call, lmq_e
     c->handout = handout_new(o->consume_timeout_ms, on_finished, c);
     if (c->once)
         handout_hurry(c->handout); /* until its key is written, a crash brings a finished message again */
+    atomic_store(&c->shared.demand, call ? o->consume_threads * call->batch_max : 1);
     c->trace_mark = rng_entropy();
     if (c->client->traces || c->client->tallies)
         handout_observe(c->handout, on_delivery);
@@ -410,6 +424,7 @@ static void stop_rounds(void *arg)
     struct subscription *s;
     TAILQ_FOREACH(s, &c->subscriptions, link)
         subscription_stop(s);
+    shared_wake(c);
 }
 
 static void drop_queues(void *arg)
@@ -421,6 +436,7 @@ static void drop_queues(void *arg)
     direct_end(c, LMQ_RETRY_LATER);
     while ((pq = TAILQ_FIRST(&c->queues)))
         pq_drop(pq);
+    shared_give_back(c);
 }
 
 static bool has_left_all(const void *arg)
@@ -434,6 +450,7 @@ static void leave_client(void *arg)
     struct lmq_consumer *c = arg;
     timer_release(&c->relock); /* until now: queue callbacks may have run for long */
     save_local(c);
+    shared_free(c);
     TAILQ_REMOVE(&c->client->consumers, c, link);
     unregister(c->client, NULL, c->group);
 }
@@ -452,6 +469,8 @@ void lmq_consumer_free(lmq_consumer *c)
         client_run(c->client, drop_queues, c);
         while (!wishes_wait(c->client, &c->wishes, has_left_all, c, clock_mono_ms() + LEAVING_MS))
             LOG_WARN("consumer waits for a queue callback", "group=%s", c->group);
+        if (c->model == LMQ_SHARED)
+            shared_await_close(c);
         client_run(c->client, leave_client, c);
         release_rest(c);
     }

@@ -10,6 +10,7 @@
 #include "client/base/sized.h"
 #include "client/consumer/consuming.h"
 #include "client/consumer/once.h"
+#include "client/consumer/shared.h"
 #include "client/state/group.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -35,7 +36,9 @@ lmq_status lmq_consumer_poll(lmq_consumer *c, uint32_t wait_ms, lmq_message **ou
     if (max == 0 || (wait_ms > 0 && client_on_loop(c->client)))
         return client_fail(error, LMQ_INVALID, "%s",
                            max == 0 ? "no room for a message" : "a callback must not wait for messages");
-    *count = handout_take(c->handout, NULL, wait_ms, out, max < POLLED_MAX ? (uint32_t)max : POLLED_MAX);
+    uint32_t wanted = max < POLLED_MAX ? (uint32_t)max : POLLED_MAX;
+    atomic_store_explicit(&c->shared.demand, wanted, memory_order_relaxed);
+    *count = handout_take(c->handout, NULL, wait_ms, out, wanted);
     return LMQ_OK;
 }
 
@@ -115,6 +118,7 @@ static void run_queue_call(void *arg)
     struct process_queue *pq;
     if (!q->queue)
         q->consumer->paused = q->wish == QUEUE_PAUSE;
+    shared_wake(q->consumer);
     TAILQ_FOREACH(pq, &q->consumer->queues, link) {
         if (!is_meant(q, pq))
             continue;
@@ -136,6 +140,8 @@ static lmq_status call_queue(lmq_consumer *c, const lmq_queue *queue, enum queue
     struct queue_call q = {c, queue, wish, offset, 0};
     if (check_started(c, error) != LMQ_OK)
         return LMQ_INVALID;
+    if (queue && c->model == LMQ_SHARED)
+        return client_fail(error, LMQ_INVALID, "a shared consumer owns no queues, so none can be named");
     client_run(c->client, run_queue_call, &q);
     if (queue && q.found == 0)
         return client_fail(error, LMQ_NOT_FOUND, "queue %d of %s at %s does not belong to this consumer now",
@@ -245,6 +251,8 @@ lmq_status lmq_consumer_commit(lmq_consumer *c, uint32_t timeout_ms, lmq_error *
     if (status != LMQ_OK)
         return status;
     client_run(c->client, begin_commits, c);
+    if (c->model == LMQ_SHARED)
+        return shared_await_acks(c, end_ms, error);
     if (!wishes_wait(c->client, &c->wishes, no_commit_waits, c, end_ms))
         return client_fail(error, LMQ_TIMEOUT, "not all brokers have confirmed within %u ms", timeout_ms);
     client_run(c->client, check_commits, &k);
@@ -269,6 +277,7 @@ static void count_queues(void *arg)
         if (at >= 0 && pq->end > at)
             k->out->lag += (uint64_t)(pq->end - at);
     }
+    k->out->lag += shared_lag(k->consumer);
 }
 
 static void count_started(lmq_consumer *c, lmq_consumer_counters *out)

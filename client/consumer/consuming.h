@@ -7,6 +7,7 @@
  *   obey.c           what operators tell or ask it through a broker; running.c: its report about itself
  *   rebalance.c      asking which queues are ours; share.c: taking them, and giving up the others
  *   process_queue.c  a queue from the day it is ours to the day it is not: pulling
+ *   shared.h         the files of a shared (POP) consumer, which has leases instead of queues
  *   queue_offsets.c  where it begins, and how far it has come
  *   queue_finished.c what is finished beyond that, for its next owner
  *   queue_lock.c     the broker's lock on an orderly queue

@@ -339,6 +339,25 @@ void tray_pass_over(struct item *i)
     unlock_and_wake(l->handout);
 }
 
+void tray_withdraw(struct item *i, struct item_list *to)
+{
+    struct tray *l = i->tray;
+    pthread_mutex_lock(&l->handout->mutex);
+    if (i->key)
+        keys_withdraw(i->key, to);
+    if (i->state == ITEM_READY) {
+        leave_state(i);
+        TAILQ_INSERT_TAIL(to, i, place);
+    }
+    if (i->state == ITEM_IDLE) {
+        l->again -= i->comes_again;
+        i->comes_again = false;
+        leave_key(i);
+    }
+    list_tray(l);
+    pthread_mutex_unlock(&l->handout->mutex);
+}
+
 void tray_open(struct tray *l, uint64_t until_ms)
 {
     pthread_mutex_lock(&l->handout->mutex);

@@ -37,7 +37,8 @@ enum tray_order {
 
 struct tray {
     struct handout *handout;
-    struct process_queue *queue; /* of the client's thread; NULL: see direct.c */
+    struct process_queue *queue; /* of the client's thread; NULL: see direct.c, or `source` */
+    struct pop_source *source;   /* of a shared consumer, or NULL */
     enum tray_order order;
     /* of the mutex */
     bool paused;
@@ -78,6 +79,9 @@ void tray_put(struct tray *l, struct item_list *items);
 /* This idle item is about to be freed, and does not come again after all: an orderly tray, or its key, goes on behind
  * it. */
 void tray_pass_over(struct item *i);
+/* Makes idle, and appends to `to`, the item if it waits to be taken, and all items that wait behind the first one of
+ * its key. An item that has failed no longer holds back its key. One that is out, or not collected, stays so. */
+void tray_withdraw(struct item *i, struct item_list *to);
 /* Give out messages until then on the monotonic clock; UINT64_MAX: for ever. A new tray gives nothing. */
 void tray_open(struct tray *l, uint64_t until_ms);
 void tray_pause(struct tray *l, bool paused);

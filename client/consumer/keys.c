@@ -61,6 +61,16 @@ void keys_take_back(struct key *keys)
     }
 }
 
+void keys_withdraw(struct key *key, struct item_list *to)
+{
+    struct item *i;
+    TAILQ_FOREACH(i, &key->behind, place) {
+        i->state = ITEM_IDLE;
+        i->key = NULL;
+    }
+    TAILQ_CONCAT(to, &key->behind, place);
+}
+
 void keys_clear(struct key **keys)
 {
     struct key *k, *next;

@@ -16,6 +16,8 @@ bool keys_enter(struct key **keys, struct item *i);
 struct item *keys_leave(struct key **keys, struct item *i);
 /* What is behind becomes IDLE and has no key any more. */
 void keys_take_back(struct key *keys);
+/* The same for one key; the items are appended to `to`. */
+void keys_withdraw(struct key *key, struct item_list *to);
 /* Forget all keys. Messages that still have one must be freed and not be used again. */
 void keys_clear(struct key **keys);
 

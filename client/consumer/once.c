@@ -416,6 +416,10 @@ lmq_status lmq_consumer_set_once(lmq_consumer *c, const char *property, lmq_erro
     const struct lmq_options *o = &c->client->options;
     if (c->started)
         return client_fail(error, LMQ_INVALID, "the consumer has started");
+    if (c->model == LMQ_SHARED)
+        return client_fail(
+            error, LMQ_INVALID,
+            "a shared consumer has no idempotence table: a repeated message may go to any member");
     if (!property || property[0] == '\0' || strlen(property) >= sizeof c->once_by)
         return client_fail(error, LMQ_INVALID, "the key is a property with a name of 1 to %zu bytes",
                            sizeof c->once_by - 1);

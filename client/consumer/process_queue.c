@@ -16,6 +16,7 @@
 
 #include "client/consumer/consuming.h"
 #include "client/consumer/once.h"
+#include "client/consumer/shared.h"
 #include "client/message/message.h"
 #include "client/state/soon.h"
 #include "common/base/mem.h"
@@ -457,6 +458,8 @@ void queues_collect(struct lmq_consumer *c)
         TAILQ_REMOVE(&finished, i, place);
         if (i->tray->queue)
             take_outcome(i);
+        else if (i->tray->source)
+            lease_finish(i);
         else
             direct_end(c, i->outcome);
     }

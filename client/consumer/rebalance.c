@@ -6,7 +6,7 @@
  * The question says which queues we have. If all members are sticky, a LedgerMQ broker answers with our share
  * (docs/internals/design/consuming.md). Else each member works it out by average: queues are sorted by broker name
  * and id, members by client id, so that all come to the same result. A broadcasting consumer takes all queues,
- * without asking; one whose program has assigned queues takes those.
+ * without asking; one whose program has assigned queues takes those. A shared one owns none (shared.h).
  *
  * Any broker of the route can be asked, because all clients send their heartbeats to all brokers. But all members must
  * obey the same one. So each round begins with the first, and goes to the next only after a failure.
@@ -21,6 +21,7 @@
 
 #include "client/base/denial.h"
 #include "client/consumer/consuming.h"
+#include "client/consumer/shared.h"
 #include "client/route/directory.h"
 #include "client/route/groups.h"
 #include "common/json/json.h"
@@ -218,7 +219,9 @@ static void on_route(void *arg, int err, const struct route *r, const char *why)
         s->routed = true;
         heartbeat_now(s->consumer->client);
     }
-    if (subscription_is_by_hand(s))
+    if (s->consumer->model == LMQ_SHARED)
+        shared_take_route(s, r);
+    else if (subscription_is_by_hand(s))
         share_take(s, r, share_by_hand(s, r), false);
     else if (s->consumer->model == LMQ_BROADCASTING)
         share_take(s, r, share_by_average(r, 1, 0), false);

@@ -28,7 +28,7 @@ static void write_properties(struct jw *w, const struct lmq_consumer *c, const s
     jw_put_cstr(w, "PROP_CLIENT_VERSION", "libledgermq");
     jw_put_cstr(w, "PROP_CONSUMEORDERLY", c->orderly ? "true" : "false");
     put_property(w, "PROP_CONSUMER_START_TIMESTAMP", c->made_ms);
-    jw_put_cstr(w, "PROP_CONSUME_TYPE", "CONSUME_PASSIVELY");
+    jw_put_cstr(w, "PROP_CONSUME_TYPE", c->model == LMQ_SHARED ? "CONSUME_POP" : "CONSUME_PASSIVELY");
     jw_put_cstr(w, "PROP_NAMESERVER_ADDR", c->client->options.namesrv);
     put_property(w, "consumed", counts->consumed);
     put_property(w, "retried", counts->retried);
@@ -67,7 +67,7 @@ static void name_thread(void *text, const struct item *i, uint64_t out_ms)
             i->in_listener ? "IN_LISTENER" : "UNFINISHED");
     bld_fmt(text, "thread-%-33dmessage %.255s of topic %.255s, queue %d, offset %lld, taken %llu ms ago\n\n",
             i->thread, lmq_message_id(i->message), i->message->topic, i->message->queue_id,
-            (long long)i->offset, (unsigned long long)out_ms);
+            (long long)i->message->queue_offset, (unsigned long long)out_ms);
 }
 
 static void write_threads(struct jw *w, const struct lmq_consumer *c)

@@ -264,9 +264,9 @@ static void put_consumer(struct jw *w, const struct lmq_consumer *c)
 {
     jw_object(w);
     jw_put_cstr(w, "consumeFromWhere", c->client->options.from_where);
-    jw_put_cstr(w, "consumeType", "CONSUME_PASSIVELY");
+    jw_put_cstr(w, "consumeType", c->model == LMQ_SHARED ? "CONSUME_POP" : "CONSUME_PASSIVELY");
     jw_put_cstr(w, "groupName", c->group);
-    jw_put_cstr(w, "messageModel", c->model == LMQ_CLUSTERING ? "CLUSTERING" : "BROADCASTING");
+    jw_put_cstr(w, "messageModel", c->model == LMQ_BROADCASTING ? "BROADCASTING" : "CLUSTERING");
     if (consumer_is_sticky(c))
         put_sticky_topics(w, c);
     jw_key(w, "subscriptionDataSet");

@@ -5,6 +5,8 @@
 #ifndef CLIENT_STATE_CONSUMER_H
 #define CLIENT_STATE_CONSUMER_H
 
+#include <stdatomic.h>
+
 #include "client/base/context.h"
 #include "client/message/item.h"
 #include "client/rpc/line.h"
@@ -34,6 +36,16 @@ TAILQ_HEAD(queue_list, process_queue);
 struct listeners;
 struct local_offsets;
 struct once;
+
+/* The state that only a consumer of the model LMQ_SHARED has. */
+struct shared_state {
+    lmq_ack_callback on_ack; /* or NULL; set before the start */
+    void *on_ack_arg;
+    atomic_uint demand; /* how many messages the program can take at once; any thread */
+    TAILQ_HEAD(, pop_source) sources;
+    uint64_t finished;    /* deliveries so far; it numbers them for lmq_consumer_commit */
+    uint64_t failed_acks; /* since the last lmq_consumer_commit */
+};
 
 struct lmq_consumer {
     struct lmq_client *client;
@@ -67,6 +79,7 @@ struct lmq_consumer {
     struct direct *direct;       /* see direct.c; or NULL */
     uint64_t made_ms;            /* wall clock */
     struct wishes wishes;        /* of threads that wait for offsets or queues */
+    struct shared_state shared;
     TAILQ_ENTRY(lmq_consumer) link;
 };
 

@@ -237,6 +237,7 @@ class Client:
         broadcast: bool = False,
         queues: Iterable[Queue] | None = None,
         once: str | None = None,
+        shared: bool = False,
     ) -> Consumer:
         """For programs that fetch with poll() and acknowledge each message themselves.
 
@@ -248,8 +249,10 @@ class Client:
         queues=[...]        exactly these, instead of a share: see Consumer.assign
         once="KEYS"         no message whose value of this property the group has finished on this machine already;
                             "UNIQ_KEY" is the message id
+        shared=True         POP: all members receive from all queues, and the broker leases each message to one of them;
+                            with orderly=True, each sharding key. It excludes broadcast, queues and once.
         """
-        return Consumer(self._handle, topics, group, tags, sql, orderly, broadcast, queues, once)
+        return Consumer(self._handle, topics, group, tags, sql, orderly, broadcast, queues, once, shared)
 
     # ---- anything else ----
 

@@ -14,7 +14,7 @@ from .message import Message, Queue, received
 
 STEP_MS = 100  # Ctrl-C is seen between two waits of the library
 BATCH_MAX = 1024
-CLUSTERING, BROADCASTING = 0, 1
+CLUSTERING, BROADCASTING, SHARED = 0, 1, 2
 CONSUMED = 0
 
 
@@ -23,12 +23,14 @@ class Consumer:
 
     def __init__(
         self, client: Handle, topics: str | Iterable[str], group: str, tags: str, sql: str | None, orderly: bool,
-        broadcast: bool, queues: Iterable[Queue] | None, once: str | None,
+        broadcast: bool, queues: Iterable[Queue] | None, once: str | None, shared: bool = False,
     ) -> None:
         if sql is not None and tags != "*":
             raise Error(Status.INVALID, "tags and sql exclude each other; a condition can ask for TAGS")
         subscribe, expression = (lib.lmq_consumer_subscribe, tags) if sql is None else (lib.lmq_consumer_subscribe_sql, sql)
-        model = BROADCASTING if broadcast else CLUSTERING
+        if shared and broadcast:
+            raise Error(Status.INVALID, "shared and broadcast exclude each other")
+        model = SHARED if shared else BROADCASTING if broadcast else CLUSTERING
         self._handle = Handle(lib.lmq_consumer_new, lib.lmq_consumer_free, as_text(group), model, parent=client)
         with self._handle as consumer:
             for topic in [topics] if isinstance(topics, str) else topics:
@@ -88,7 +90,10 @@ class Consumer:
             call(lib.lmq_consumer_seek, consumer, ctypes.byref(queue.in_c()), offset)
 
     def commit(self, timeout: float = 5) -> None:
-        """Waits until the brokers know how far the group is. They are told every few seconds anyway, and at the end."""
+        """Waits until the brokers know how far the group is. They are told every few seconds anyway, and at the end.
+
+        A shared consumer waits until its acknowledgements are committed. Error with IO: one has failed since the last
+        call, so its message may come again."""
         with self._handle as consumer:
             call(lib.lmq_consumer_commit, consumer, int(timeout * 1000))
 
