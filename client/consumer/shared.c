@@ -166,12 +166,15 @@ void shared_await_close(struct lmq_consumer *c)
 
 void shared_free(struct lmq_consumer *c)
 {
-    struct pop_source *s;
-    while ((s = TAILQ_FIRST(&c->shared.sources))) {
+    struct pop_source *s, *next;
+    TAILQ_FOREACH(s, &c->shared.sources, link) {
         pop_cancel(s, true);
-        leases_free(s);
+        leases_free(s); /* The program's callback may look at any source, so none is freed yet. */
+    }
+    for (s = TAILQ_FIRST(&c->shared.sources); s; s = next) {
+        next = TAILQ_NEXT(s, link);
         timer_release(&s->timer);
-        TAILQ_REMOVE(&c->shared.sources, s, link);
         free(s);
     }
+    TAILQ_INIT(&c->shared.sources);
 }
