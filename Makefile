@@ -35,12 +35,13 @@ endif
 # Packages are installed before anything is compiled, for all goals at once: sudo may ask for a password, and whoever
 # typed `make check` is still there then.
 PACKAGES := build
-ifneq ($(filter check check-lint check-system check-console check-clients check-conformance chaos chaos-power chaos-long fuzz bench,$(MAKECMDGOALS)),)
+ifneq ($(filter check check-lint check-system check-console check-clients check-sdks check-conformance chaos chaos-power chaos-long fuzz bench,$(MAKECMDGOALS)),)
 PACKAGES += check
 endif
 ifneq ($(filter check-clients check-conformance $(if $(filter java,$(LOAD)),chaos),$(MAKECMDGOALS)),)
 PACKAGES += clients
 endif
+PACKAGES += $(if $(filter check-sdks,$(MAKECMDGOALS)),sdks)
 # Without it one test is skipped, which CI does not allow. Its package starts a service, so it is installed only there.
 ifeq ($(CI),true)
 PACKAGES += $(if $(filter check check-system,$(MAKECMDGOALS)),promtool)
@@ -356,7 +357,7 @@ begin      = @rm -f $(RESULTS)
 total      = $(RUN) --total
 
 .PHONY: all tests help packages check check-unit check-scenario check-lint check-sim check-system check-console check-clients
-.PHONY: check-conformance check-corpus check-release lint unit-tests
+.PHONY: check-sdks check-conformance check-corpus check-release lint unit-tests
 .PHONY: sim sim-long chaos bench demo demo-backlog demo-orders demo-scores demo-nameservers demo-outage demo-secure fuzz format install install-system deb python uninstall clean distclean
 
 ifeq ($(FLAVOUR),fuzz)
@@ -413,6 +414,9 @@ pictures: all $(EXAMPLES) packages ## every page of the console, on the demo, in
 
 check-clients: all $(TRACED) packages ## unmodified RocketMQ clients against a three-replica cluster, all or SUITES=
 	deploy/check-clients.sh $(SUITES)
+
+check-sdks: all packages ## RocketMQ 5's unmodified gRPC SDKs, all or SDKS= (java go python node rust)
+	BIN=$(abspath $(B)/bin) python3 -B tests/clients/sdks/run.py $(SDKS)
 
 check-conformance: all packages ## the same requests to LedgerMQ and to Apache RocketMQ, with the answers compared
 	tests/conformance/run.sh

@@ -23,6 +23,7 @@ import lists
 import prices
 import scrapes
 import pushes
+import sdk_failover
 import search
 import secured
 import signatures
@@ -316,7 +317,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "replace": years.replace, "search": search.search, "keyed": search.keyed, "scrapes": scrapes.scrapes,
             "sql": filters.sql, "batching": filters.batching, "lists": lists.lists, "console": watching.console,
             "relay": cures.relay, "waiting": cures.waiting, "scaling": cures.scaling, "spool": spools.spool,
-            "tls": secured.tls, "storm": secured.storm,
+            "sdk-failover": sdk_failover.section, "tls": secured.tls, "storm": secured.storm,
             "signatures": signatures.signatures, "backup": backups.backup,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before}
 

@@ -5,7 +5,8 @@
 #
 # Groups: build (make), check (make check, fuzz and chaos as well), chaos (the power cuts of make chaos, which are
 # skipped without it), demo (make demo-orders, demo-scores), clients
-# (make check-clients, check-conformance, chaos LOAD=java), console (make check-console), lint (make lint), promtool (one test
+# (make check-clients, check-conformance, chaos LOAD=java), sdks (make check-sdks),
+# console (make check-console), lint (make lint), promtool (one test
 # of make check, which is skipped without it), image and balancer (deploy/compose/Dockerfile), deb (make deb),
 # engine and bare (tests/system/containers.sh and bare-debian.sh), abi (tests/system/released-programs.py). Default: build.
 # A thing is looked for by using it - the command, the header, the pkg-config module - not by asking dpkg, so that
@@ -76,6 +77,13 @@ clients  maven                  cmd mvn
 clients  golang-go              cmd go
 clients  nodejs                 cmd node
 clients  npm                    cmd npm
+sdks     default-jdk-headless   cmd javac
+sdks     maven                  cmd mvn
+sdks     golang-go              cmd go
+sdks     nodejs                 cmd node
+sdks     npm                    cmd npm
+sdks     python3-venv           has venv
+sdks     cargo                  cmd cargo
 image    busybox-static         cmd busybox
 image    tzdata                 file /usr/share/zoneinfo/Asia/Shanghai
 image    ca-certificates        file /etc/ssl/certs/ca-certificates.crt
@@ -127,9 +135,9 @@ fi
 missing=
 for group; do
     case $group in
-    build | check | chaos | lint | promtool | console | demo | clients | image | balancer | deb | engine | bare | abi) ;;
+    build | check | chaos | lint | promtool | console | demo | clients | sdks | image | balancer | deb | engine | bare | abi) ;;
     *)
-        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients image balancer deb engine bare abi" >&2
+        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients sdks image balancer deb engine bare abi" >&2
         exit 2
         ;;
     esac

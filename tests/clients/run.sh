@@ -51,7 +51,7 @@ readonly all_suites=(java49 java5 go node mqadmin spool closed interop quorum pr
 readonly java_jobs=(NoNameserver ResetOffsets Frozen Widening OrderlyPush ConcurrentPushClustering NewGroup SyncAsyncOnewaySend AutoCreateTopic Broadcasting Trace
     LitePull SqlFilter TagFilter Offsets ViewMessageById QueryMessage Delays DeadLetter OrderlySuspend FollowerReads
     RequestReply RequestReplyWithC RequestReplyReplicas Transactions LeaderKill)
-readonly java5_jobs=(Timers DashboardCalls SqlReference BrokerAssignment "${java_jobs[@]}")
+readonly java5_jobs=(ConsumeMode Timers DashboardCalls SqlReference BrokerAssignment LightQueues "${java_jobs[@]}")
 readonly go_jobs=(ResetOffsets Frozen OrderlyPush ConcurrentPushClustering SyncAsyncOnewaySend Broadcasting PullConsumer SqlFilter TagFilter
     Delays DeadLetter OrderlySuspend Trace RequestReply Transactions LeaderKill)
 readonly node_jobs=(PushClustering Broadcasting SqlFilter TagFilter ShardingKeyOrder Delays DeadLetter LeaderKill)

@@ -20,6 +20,7 @@
     <only.in.5/>
     <needs.assignment/>
     <needs.filter.jar/>
+    <needs.pop/>
     <build.dir>${project.basedir}/target</build.dir>
   </properties>
 
@@ -31,6 +32,7 @@
         <only.in.5>**/Timers.java</only.in.5>
         <needs.assignment>**/BrokerAssignment.java</needs.assignment>
         <needs.filter.jar>**/SqlReference.java</needs.filter.jar>
+        <needs.pop>**/ConsumeMode.java</needs.pop>
       </properties>
     </profile>
     <profile>
@@ -76,6 +78,7 @@
             <exclude>${only.in.5}</exclude>
             <exclude>${needs.assignment}</exclude>
             <exclude>${needs.filter.jar}</exclude>
+            <exclude>${needs.pop}</exclude>
           </excludes>
         </configuration>
       </plugin>

@@ -48,6 +48,8 @@ public final class Main {
         JOBS.put("Widening", new Widening());
         since5("Timers");
         since5("BrokerAssignment");
+        since5("ConsumeMode");
+        JOBS.put("LightQueues", new LightQueues());
         JOBS.putAll(RequestReply.jobs());
         JOBS.put("FollowerReads", new FollowerReads());
         JOBS.put("Transactions", new Transactions());

@@ -1,0 +1,116 @@
+"""The servers that the jobs run against. Topics and groups are made over remoting, which all of them speak."""
+
+import contextlib
+import itertools
+import json
+import os
+import subprocess
+import sys
+import tempfile
+
+from drivers import HERE, OUT
+
+sys.path.insert(0, str(HERE.parents[1] / "system/lib"))
+import brokers
+from brokers import until
+from closed import PUT_TOPIC, ROUTE, Closed, Daemon, answers
+
+PUT_GROUP = 200
+ports = itertools.count(10000, 100)  # Each group takes 100 ports, below those that the kernel lends.
+
+
+def apache_script(*args, **options):
+    return subprocess.Popen([HERE / "apache.sh", *map(str, args)], env=os.environ | {"B": str(OUT)} | options.pop("env", {}),
+                            **options)
+
+
+class Servers:
+    """Subclasses set `addresses` (gRPC), `namesrv_port` and `masters()`, the remoting ports of the leaders."""
+
+    key = None
+
+    def call(self, port, *request):
+        with contextlib.closing(brokers.Client(port, key=self.key)) as client:
+            return client.call(*request)
+
+    def add_topic(self, name, kind, queues):
+        masters = self.masters()
+        for port in masters:
+            self.call(port, PUT_TOPIC, {"topic": name, "defaultTopic": "TBW102", "readQueueNums": queues, "perm": 6,
+                                        "writeQueueNums": queues, "topicFilterType": "SINGLE_TAG", "order": "false",
+                                        "attributes": f"+message.type={kind}"})
+
+        def routed():
+            route = answers(self.call, self.namesrv_port, ROUTE, {"topic": name})
+            return route and route[1].count(b'"readQueueNums"') == len(masters)
+
+        until(routed, f"the nameserver knows {name}")
+
+    def add_group(self, name, **config):
+        for port in self.masters():
+            self.call(port, PUT_GROUP, {}, json.dumps({"groupName": name, **config}).encode())
+
+    def start_apache(self, what):
+        port = next(ports)
+        self.addresses = [f"127.0.0.1:{port}"]
+        self.script = apache_script(what, port, env={"NAMESRV_ADDR": f"127.0.0.1:{self.namesrv_port}"},
+                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        assert self.script.stdout.readline() == b"ready\n", f"Apache's servers have not started: see {OUT}/servers/run"
+        return port
+
+
+class LedgerMQ(Servers):
+    """A nameserver and groups of three replicas, with default settings but for the patience of elections."""
+
+    def __init__(self, logs, groups=1, **settings):
+        root, self.groups, self.addresses = tempfile.mkdtemp(dir=logs, prefix="cluster-"), [], []
+        namesrv = Daemon(root, "mqnamesrv", next(ports) + 1, kvConfigPath=f"{root}/kv.json").start()
+        self.namesrv_port = namesrv.port
+        for number in range(groups):
+            port = next(ports)
+            os.mkdir(f"{root}/g{number}")
+            group = brokers.Group(f"{root}/g{number}", 3, port=port, peer_port=port + 80, brokerName=f"broker-{number}",
+                                  namesrvAddr=namesrv.address, mappedFileSizeCommitLog="16m", **brokers.STEADY | settings)
+            for replica in group.replicas:
+                replica.settings["grpcServerPort"] = replica.port + 5
+                self.addresses.append(f"127.0.0.1:{replica.port + 5}")
+            self.groups.append(group)
+            group.start()
+        self.masters()
+
+    def masters(self):
+        return [group.wait().port for group in self.groups]
+
+
+class Secured(Servers):
+    """One broker that wants credentials, and creates no topics by itself."""
+
+    def __init__(self, logs):
+        port = next(ports)
+        self.closed = Closed(tempfile.mkdtemp(dir=logs, prefix="secured-"), mode="permissive", port=port,
+                             grpcServerPort=port + 5, autoCreateTopicEnable="false")
+        self.addresses, self.namesrv_port = [f"127.0.0.1:{port + 5}"], self.closed.namesrv.port
+        self.key = self.closed.keys["admin"]
+
+    def masters(self):
+        return [self.closed.group.wait().port]
+
+
+class Proxied(LedgerMQ):
+    """Apache's proxy in front of LedgerMQ."""
+
+    def __init__(self, logs):
+        super().__init__(logs)
+        self.add_topic("registered", "NORMAL", 1)  # The proxy exits unless the nameserver knows a leader.
+        self.start_apache("proxy")
+
+
+class Apache(Servers):
+    """Apache's nameserver, broker and proxy."""
+
+    def __init__(self, _logs):
+        self.namesrv_port = next(ports)
+        self.broker_port = self.start_apache("all") + 10
+
+    def masters(self):
+        return [self.broker_port]
