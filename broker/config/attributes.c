@@ -4,7 +4,7 @@
 #include "broker/state/state.h"
 #include "common/base/cut.h"
 #include "common/json/json_put.h"
-#include "common/protocol/unsupported.h"
+#include "common/protocol/lite.h"
 
 #define NODES_MAX 10000u
 
@@ -37,13 +37,12 @@ static const char *check_cleanup_policy(struct str value)
 
 static const char *check_message_type(struct str value)
 {
-    static const char *const types[] = {"UNSPECIFIED", "NORMAL", "FIFO", "DELAY", "TRANSACTION", "MIXED"};
+    static const char *const types[] = {"UNSPECIFIED", "NORMAL",   "FIFO", "DELAY",
+                                        "TRANSACTION", "PRIORITY", "LITE", "MIXED"};
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++)
         if (str_is(value, types[i]))
             return NULL;
-    return str_is(value, "PRIORITY") ? UNSUPPORTED_PRIORITY
-           : str_is(value, "LITE")   ? UNSUPPORTED_LITE
-                                     : "must be NORMAL, FIFO, DELAY, TRANSACTION, MIXED or UNSPECIFIED";
+    return "must be NORMAL, FIFO, DELAY, TRANSACTION, PRIORITY, LITE, MIXED or UNSPECIFIED";
 }
 
 static const char *check_reserve_time(struct str value)
@@ -54,7 +53,9 @@ static const char *check_reserve_time(struct str value)
 
 static const char *check_lite_expiration(struct str value)
 {
-    return str_is(value, "-1") ? NULL : "must be -1: " UNSUPPORTED_LITE;
+    int64_t minutes;
+    bool is_valid = str_to_i64(value, &minutes) && minutes >= -1 && minutes <= LITE_EXPIRATION_MAX;
+    return is_valid ? NULL : "must be 1 to 43200 minutes, or 0 or -1 for never";
 }
 
 /* Ours, and those of RocketMQ 5's TopicAttributes. Others are refused: a misspelt "+durability=strict" must not leave
@@ -70,7 +71,7 @@ static const struct {
     {"cleanup.policy", check_cleanup_policy},
     {"message.type", check_message_type},
     {"reserve.time", check_reserve_time},
-    {"lite.topic.expiration", check_lite_expiration},
+    {ATTR_LITE_EXPIRATION, check_lite_expiration},
 };
 #define KEYS (sizeof keys / sizeof keys[0])
 

@@ -1,8 +1,9 @@
 /*
  * group_attributes.h - the attributes in a consumer group's configuration. For handle_group.c.
  *
- * All of RocketMQ's group attributes are about lite topics and priorities, so none can be set. Earlier releases stored
- * any: a group may keep those that it has, and remove them with "-key".
+ * A request has changes: "+key" or "key" sets an attribute, and "-key" removes it. RocketMQ's attributes are stored
+ * without a sign, and stay if a request does not mention them. Earlier releases stored any key: a group keeps such a
+ * one as long as requests repeat it.
  */
 #ifndef BROKER_FRONT_GROUP_ATTRIBUTES_H
 #define BROKER_FRONT_GROUP_ATTRIBUTES_H
@@ -12,7 +13,7 @@
 /* `config` is the configuration in a request; `stored` is the group's, or NULL for a new group. ERR_INVALID names the
  * attribute. */
 int group_attributes_check(const struct json *config, const char *stored, struct err *err) MUSTCHECK;
-/* Writes `config` as it is to be stored: without the "-key" members of its attributes. */
-void group_attributes_write_config(struct jw *w, const struct json *config);
+/* Writes `config` as it is to be stored: with its attributes merged into those of `stored`, which may be NULL. */
+void group_attributes_write_config(struct jw *w, const struct json *config, const char *stored);
 
 #endif

@@ -26,6 +26,14 @@ static bool messages_agree(const struct entry *e, const struct message *first)
     return true;
 }
 
+static void store_message(struct state *s, const struct entry *e, uint32_t at, const struct message *m,
+                          struct topic_rec *t)
+{
+    append_message(s, e, at, m, t);
+    if (m->sys_flag & SYS_DISPATCH)
+        light_dispatch(s, &t->t, m, e->messages_pos + at);
+}
+
 static void apply_messages(struct state *s, const struct entry *e)
 {
     const uint8_t *body = (const uint8_t *)e->messages.p;
@@ -54,11 +62,11 @@ static void apply_messages(struct state *s, const struct entry *e)
     s->result.position = e->messages_pos;
     if (repeat_found(s, e, &m, t, false))
         return;
-    append_message(s, e, 0, &m, t);
+    store_message(s, e, 0, &m, t);
     for (uint32_t at = m.total_size; at < e->messages.len; at += m.total_size) {
         int rc = message_decode(body + at, e->messages.len - at, false, &m);
         ENSURE(rc == 0);
-        append_message(s, e, at, &m, t);
+        store_message(s, e, at, &m, t);
     }
     tell_arrival(s, t, queue_id);
 }

@@ -18,6 +18,7 @@
 #include "broker/state/checkpoint/delta.h"
 #include "broker/state/index/block_cache.h"
 #include "broker/state/index/qindex.h"
+#include "broker/state/light/store.h"
 #include "broker/state/state.h"
 #include "broker/state/tables.h"
 #include "broker/state/tables/remains.h"
@@ -241,6 +242,7 @@ struct state {
     struct accounts accounts;
     struct sorted request_modes; /* owns its items */
     struct lease_table leases;
+    struct light_store light;
     struct traffic_list traffic;
     struct piece *clearing; /* what is being removed of them; NULL = nothing */
     struct load *loads;

@@ -70,6 +70,8 @@ const char *response_code_name(int code)
         NAMED(POLLING_TIMEOUT);
         NAMED(FLOW_CONTROL);
         NAMED(ILLEGAL_OPERATION);
+        NAMED(LMQ_QUOTA_EXCEEDED);
+        NAMED(LITE_SUBSCRIPTION_QUOTA_EXCEEDED);
     }
     return NULL;
 }

@@ -49,6 +49,8 @@ enum response_code {
     RC_POLLING_TIMEOUT = 210,
     RC_FLOW_CONTROL = 215,
     RC_ILLEGAL_OPERATION = 604,
+    RC_LMQ_QUOTA_EXCEEDED = 2017,
+    RC_LITE_SUBSCRIPTION_QUOTA_EXCEEDED = 2018,
 };
 /* "TOPIC_NOT_EXIST"; NULL: none of these. Each has an entry in docs/reference/errors. */
 const char *response_code_name(int code);

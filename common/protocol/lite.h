@@ -12,11 +12,11 @@
  * POP_LITE_MESSAGE has the fields clientId, consumerGroup, topic, maxMsgNum, invisibleTime, pollTime, bornTime and
  * optionally attemptId. It is answered with POLLING_TIMEOUT, POLLING_FULL, or stored messages and the fields popTime,
  * invisibleTime, reviveQid and orderCountInfo ("0;0;2": the earlier deliveries of each message). Each message has its
- * offset in the lite topic as its queue offset, and again in INNER_MULTI_QUEUE_OFFSET. The receiver builds the handle
- * "0 popTime invisibleTime 999 0 brokerName 0 offset".
+ * offset in the lite topic as its queue offset, and again in INNER_MULTI_QUEUE_OFFSET. Its reconsumeTimes includes the
+ * earlier deliveries. The receiver builds the handle "0 popTime invisibleTime 999 0 brokerName 0 offset".
  *
  * ACK_MESSAGE and CHANGE_MESSAGE_INVISIBLETIME take that handle, queueId 0, the parent topic, and the field liteTopic.
- * A change always keeps the pop time, and so the handle. Their further fields and response codes are those of pop.h.
+ * Their further fields and response codes are those of pop.h.
  *
  * NOTIFY_UNSUBSCRIBE_LITE is one-way, from the broker, with the fields liteTopic, consumerGroup and clientId. Every
  * replica sends it to that member of the group, if the member's heartbeats arrive there.
@@ -47,11 +47,12 @@
 #define ATTR_LITE_RESET_UNSUBSCRIBE "lite.sub.reset.offset.unsubscribe"
 #define ATTR_LITE_MAX_EVENTS        "lite.sub.client.max.event.cnt"
 
-#define LITE_TOPIC_MAX     64u  /* Limits the bytes of a lite topic's name. */
-#define LITE_QUOTA_DEFAULT 2000 /* Limits the subscriptions of one client, unless its group says otherwise. */
-#define LITE_POP_MAX       32u  /* Limits the messages of one pop. */
-#define LITE_REVIVE_QUEUE  999  /* The reviveQid of ordered consumption. */
-#define LITE_TOPIC_RULE    "a lite topic's name has 1 to 64 characters out of a-z A-Z 0-9 _ -"
+#define LITE_TOPIC_MAX      64u  /* Limits the bytes of a lite topic's name. */
+#define LITE_QUOTA_DEFAULT  2000 /* Limits the subscriptions of one client, unless its group says otherwise. */
+#define LITE_EXPIRATION_MAX 43200 /* Limits lite.topic.expiration, in minutes. */
+#define LITE_POP_MAX        32u   /* Limits the messages of one pop. */
+#define LITE_REVIVE_QUEUE   999   /* The reviveQid of ordered consumption. */
+#define LITE_TOPIC_RULE     "a lite topic's name has 1 to 64 characters out of a-z A-Z 0-9 _ -"
 
 /* The values of an offsetOption of type POLICY. */
 enum lite_policy { LITE_POLICY_LAST, LITE_POLICY_MIN, LITE_POLICY_MAX };

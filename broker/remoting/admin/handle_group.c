@@ -16,14 +16,16 @@
 
 #define GROUP_NODES_MAX 400000u
 #define GROUP_JSON_MAX  (32u * 1024)
+#define MERGED_JSON_MAX (1u << 20) /* Any merge fits; apply refuses a configuration over its own limit. */
 
 /* One of several that `joint` answers for; NULL: the only one. */
 static void propose_group(const struct request *req, const struct json *config, struct joint *joint)
 {
     const struct front *f = req->user;
-    struct bld text = bld_of(GROUP_JSON_MAX + 1);
+    const struct group *old = state_group(f->state, json_get_str(config, "groupName"));
+    struct bld text = bld_of(MERGED_JSON_MAX);
     struct jw w = jw_of(&text);
-    group_attributes_write_config(&w, config);
+    group_attributes_write_config(&w, config, old ? old->config_json : NULL);
     bld_bytes(&text, "", 1);
     struct buf *b = bld_take(&text);
     char name[GROUP_NAME_MAX + 1];

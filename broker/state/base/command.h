@@ -51,6 +51,11 @@ enum cmd_kind {
     CMD_LEASE_STEPS = 48,
     CMD_LEASE_DEAD_LETTER = 49,
     CMD_REQUEST_MODE_PUT = 50,
+    CMD_LITE_POP = 51,
+    CMD_LITE_ACK = 52,
+    CMD_LIGHT_OFFSET = 53,
+    CMD_LIGHT_SWEEP = 54,
+    CMD_LITE_SUBSCRIBE = 55,
     CMD_UNKNOWN, /* the first number that is free */
     /* MESSAGES that a replica with ASYNC_FLUSH may acknowledge before it has synced them. From LEVEL_MEMBERS on. */
     CMD_MESSAGES_LAZY = 256 + CMD_MESSAGES,

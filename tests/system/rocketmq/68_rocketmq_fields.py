@@ -71,16 +71,16 @@ def only_known_groups_have_retries(root):
 
 def attributes_are_checked(root):
     client = Group(root, 1).start().client()
-    wrong = "message.type=PRIORITY message.type=LITE message.type=nonsense message.type=fifo cleanup.policy=COMPACTION"
-    wrong += " cleanup.policy=x queue.type=BatchCQ queue.type=x reserve.time=72 reserve.time=x lite.topic.expiration=5"
+    wrong = "message.type=nonsense message.type=fifo cleanup.policy=COMPACTION"
+    wrong += " cleanup.policy=x queue.type=BatchCQ queue.type=x reserve.time=72 reserve.time=x lite.topic.expiration=-2"
     for attribute in [*wrong.split(), "deduplicate=yes"]:
         refused(INVALID, attribute, client.call, PUT_TOPIC, {"topic": "T", "attributes": "+" + attribute})
     assert "T" not in table(client, TOPICS, "topicConfigTable")
-    for kind in "UNSPECIFIED", "NORMAL", "FIFO", "DELAY", "TRANSACTION", "MIXED":
+    for kind in "UNSPECIFIED", "NORMAL", "FIFO", "DELAY", "TRANSACTION", "MIXED", "PRIORITY", "LITE":
         client.call(PUT_TOPIC, {"topic": "T", "attributes": "+message.type=" + kind})
         assert table(client, TOPICS, "topicConfigTable")["T"]["attributes"] == {"message.type": kind}
     for name in "priority.factor", "lite.bind.topic", "colour":
-        group = {"groupName": "g", "attributes": {"+" + name: "1"}}
+        group = {"groupName": "g", "attributes": {"+" + name: "1.5"}}
         refused(INVALID, name, client.call, PUT_GROUP, body=body(**group))
         refused(INVALID, name, client.call, PUT_GROUPS, body=body(groupConfigList=[{"groupName": "h"}, group]))
     assert not {"g", "h"} & set(table(client, GROUPS, "subscriptionGroupTable"))

@@ -55,7 +55,7 @@ START_TEST(a_topic_keeps_values_that_are_refused_now)
     expect(0, UPDATE_AND_CREATE_TOPIC, "", "topic", "T", "attributes", "+message.type=nonsense");
     ck_assert_str_eq(attributes(), config.attributes);
     expect(RC_INVALID_PARAMETER, UPDATE_AND_CREATE_TOPIC, "", "topic", "T", "attributes",
-           "+message.type=LITE");
+           "+message.type=HEAVY");
     expect(0, UPDATE_AND_CREATE_TOPIC, "", "topic", "T", "attributes", "-cleanup.policy,+message.type=FIFO");
     ck_assert_str_eq(attributes(), "{\"message.type\":\"FIFO\"}");
 }
@@ -67,12 +67,12 @@ START_TEST(a_group_keeps_attributes_that_are_refused_now)
 {
     Ledgermq__Command__GroupPut put = LEDGERMQ__COMMAND__GROUP_PUT__INIT;
     put.name = "old";
-    put.config_json = GROUP_WITH("\"+priority.factor\":\"5\"");
+    put.config_json = GROUP_WITH("\"+priority.factor\":\"500\"");
     store_unchecked(CMD_GROUP_PUT, &put.base);
     expect(0, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, put.config_json, NULL);
-    expect(0, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, GROUP_WITH("\"priority.factor\":\"5\""), NULL);
+    expect(0, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, GROUP_WITH("\"priority.factor\":\"500\""), NULL);
     expect(RC_INVALID_PARAMETER, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP,
-           GROUP_WITH("\"+priority.factor\":\"6\""), NULL);
+           GROUP_WITH("\"+priority.factor\":\"600\""), NULL);
     expect(0, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, GROUP_WITH("\"-priority.factor\":\"\""), NULL);
     ck_assert_str_eq(state_group(rig.f.state, STR("old"))->config_json, GROUP_WITH(""));
 }

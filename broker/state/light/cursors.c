@@ -1,0 +1,198 @@
+/* cursors.c - each group's offset and lease on a light queue, in a list that hangs on the queue. */
+#include <sys/param.h>
+
+#include "broker/state/light/private.h"
+
+#define DELIVERY_BYTES    18u
+#define CURSOR_RECORD_MAX (24 + LITE_POP_MAX * DELIVERY_BYTES)
+
+static struct light_cursor *find(const struct light_queue *q, uint64_t group_id)
+{
+    struct light_cursor *c = q->cursors;
+    while (c && c->group_id != group_id)
+        c = c->next;
+    return c;
+}
+
+bool cursor_is_void(const struct state *s, const struct light_cursor *c)
+{
+    const struct light_group *g = light_group_by_id(s, c->group_id);
+    return !g || c->version < g->reset_index;
+}
+
+struct lite_delivery *lite_delivery_at(struct lite_lease *lease, uint64_t offset)
+{
+    return lease && offset >= lease->first && offset - lease->first < lease->count
+               ? &lease->deliveries[offset - lease->first]
+               : NULL;
+}
+
+struct light_progress light_progress(const struct state *s, const struct light_queue *q, struct str group)
+{
+    const struct light_group *g = q ? light_group_find(s, q->topic_uid, group) : NULL;
+    struct light_progress p = {.offset = light_min(s, q)};
+    if (!g)
+        return p;
+    const struct light_cursor *c = find(q, g->id);
+    if (!c || c->version < g->reset_index) {
+        uint64_t by_time = light_offset_at_time(s, q, g->reset_ms),
+                 by_position = rows_offset_at(q, g->reset_position);
+        p.offset = MAX(p.offset, MIN(by_time, by_position));
+        p.version = g->reset_index;
+        return p;
+    }
+    p = (struct light_progress){MAX(p.offset, c->offset), c->version, true, c->lease};
+    for (const struct lite_delivery *d; (d = lite_delivery_at(p.lease, p.offset)) && d->acked;)
+        p.offset++;
+    return p;
+}
+
+uint64_t lite_blocked_until(const struct light_progress *p, uint64_t now_ms)
+{
+    uint64_t until_ms = 0, offset = p->offset;
+    for (struct lite_delivery *d; (d = lite_delivery_at(p->lease, offset)); offset++) {
+        if (d->local_end_ms == 0)
+            d->local_end_ms = now_ms + d->invisible_ms;
+        if (!d->acked && d->local_end_ms > now_ms)
+            until_ms = MAX(until_ms, d->local_end_ms);
+    }
+    return until_ms;
+}
+
+/* ---- changes ---- */
+
+struct lite_lease *lease_new(uint64_t first, uint32_t count)
+{
+    ENSURE(count <= LITE_POP_MAX);
+    struct lite_lease *lease = mem_new(1, sizeof *lease + count * sizeof lease->deliveries[0]);
+    lease->first = first;
+    lease->count = count;
+    return lease;
+}
+
+/* Writes the cursor's record, and returns its length. */
+static size_t encode(const struct light_cursor *c, uint8_t fields[CURSOR_RECORD_MAX])
+{
+    struct wr w = wr_of(fields, CURSOR_RECORD_MAX);
+    wr_le64(&w, c->offset);
+    wr_le64(&w, c->version);
+    if (c->lease)
+        wr_le64(&w, c->lease->first);
+    for (uint32_t i = 0; c->lease && i < c->lease->count; i++) {
+        const struct lite_delivery *d = &c->lease->deliveries[i];
+        wr_le64(&w, d->pop_ms);
+        wr_le32(&w, d->invisible_ms);
+        wr_le32(&w, d->attempts);
+        wr_u8(&w, d->acked);
+        wr_u8(&w, d->suspended);
+    }
+    return (size_t)(w.p - fields);
+}
+
+static struct light_cursor *add(struct state *s, struct light_queue *q, uint64_t group_id)
+{
+    struct light_cursor *c = mem_new(1, sizeof *c);
+    *c = (struct light_cursor){.next = q->cursors, .group_id = group_id};
+    q->cursors = c;
+    s->light.counts.cursors++;
+    return c;
+}
+
+static void set_lease(struct state *s, struct light_cursor *c, struct lite_lease *lease)
+{
+    if (c->lease == lease)
+        return;
+    s->light.counts.leases -= c->lease ? 1 : 0;
+    s->light.counts.leases += lease ? 1 : 0;
+    free(c->lease);
+    c->lease = lease;
+}
+
+bool cursor_put(struct state *s, const struct entry *e, struct light_queue *q, const struct light_group *g,
+                uint64_t offset, struct lite_lease *lease)
+{
+    struct light_cursor *c = find(q, g->id);
+    if (!c && s->light.counts.cursors >= LIGHT_CURSORS_MAX) {
+        refuse(s, RC_LMQ_QUOTA_EXCEEDED, "there are %u offsets on light queues, and no more fit",
+               LIGHT_CURSORS_MAX);
+        free(lease);
+        return false;
+    }
+    c = c ? c : add(s, q, g->id);
+    c->offset = offset;
+    c->version = e->index;
+    set_lease(s, c, lease);
+    uint8_t fields[CURSOR_RECORD_MAX];
+    struct key key = light_key(q->id, RECORD_CURSOR, g->id);
+    delta_put(&s->delta, &key, fields, encode(c, fields));
+    light_notify(s, light_name_of(q), str_of(g->name));
+    return true;
+}
+
+void cursor_seek(struct state *s, const struct entry *e, struct light_queue *q, const struct light_group *g,
+                 const Ledgermq__Command__LightSeek *seek)
+{
+    if (!q || !seek || seek->origin == LIGHT_STAY)
+        return;
+    uint64_t offset = MIN(seek->value, light_end(q));
+    if (seek->origin == LIGHT_AT_TIME) {
+        offset = light_offset_at_time(s, q, seek->value);
+    } else if (seek->origin == LIGHT_REWIND) {
+        struct light_progress p = light_progress(s, q, str_of(g->name));
+        uint64_t from = p.is_stored ? p.offset : light_end(q);
+        offset = from - MIN(from, seek->value);
+    }
+    (void)cursor_put(s, e, q, g, offset, NULL);
+}
+
+void cursors_remove(struct state *s, struct light_queue *q, bool all)
+{
+    for (struct light_cursor **link = &q->cursors; *link;) {
+        struct light_cursor *c = *link;
+        if (!all && !cursor_is_void(s, c)) {
+            link = &c->next;
+            continue;
+        }
+        struct key key = light_key(q->id, RECORD_CURSOR, c->group_id);
+        delta_delete(&s->delta, &key);
+        *link = c->next;
+        set_lease(s, c, NULL);
+        s->light.counts.cursors--;
+        free(c);
+    }
+}
+
+/* ---- the checkpoint ---- */
+
+int cursor_load(struct state *s, struct light_queue *q, uint64_t group_id, struct rd *value)
+{
+    struct light_cursor *c = add(s, q, group_id);
+    c->offset = rd_le64(value);
+    c->version = rd_le64(value);
+    uint64_t first = rd_left(value) > 0 ? rd_le64(value) : 0;
+    size_t count = rd_left(value) / DELIVERY_BYTES;
+    if (value->bad || rd_left(value) % DELIVERY_BYTES != 0 || count > LITE_POP_MAX ||
+        c->offset > light_end(q) || first + count > light_end(q))
+        return ERR_DAMAGED;
+    if (count == 0)
+        return 0;
+    struct lite_lease *lease = lease_new(first, (uint32_t)count);
+    for (struct lite_delivery *d = lease->deliveries; d < lease->deliveries + count; d++) {
+        d->pop_ms = rd_le64(value);
+        d->invisible_ms = rd_le32(value);
+        d->attempts = rd_le32(value);
+        d->acked = rd_u8(value);
+        d->suspended = rd_u8(value);
+    }
+    set_lease(s, c, lease);
+    return 0;
+}
+
+uint64_t cursors_digest(const struct light_queue *q)
+{
+    uint64_t sum = 0;
+    uint8_t fields[CURSOR_RECORD_MAX];
+    for (const struct light_cursor *c = q->cursors; c; c = c->next)
+        sum += digest_bytes(digest_u64(DIGEST_SEED, c->group_id), fields, encode(c, fields));
+    return sum;
+}
