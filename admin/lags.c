@@ -29,15 +29,22 @@ static void add_row(struct lags *l, const struct json *member)
                         .consumed_ms = json_get_i64(member, "lastTimestamp", 0),
                         .lag_ms = json_get_i64(member, "lagMillis", -1),
                         .stuck_ms = json_get_i64(member, "stuckMillis", -1),
-                        .stuck_position = json_get_i64(member, "stuckPosition", -1)};
+                        .stuck_position = json_get_i64(member, "stuckPosition", -1),
+                        .pop = json_get_bool(member, "pop", false),
+                        .retried = json_get_i64(member, "retried", 0),
+                        .max_attempt = json_get_i64(member, "maxAttempt", 0)};
     (void)str_copy(json_get_str(member, "clientId"), r.client, sizeof r.client);
     if (!json_get_bool(member, "neverCommitted", false)) {
         r.offset = json_get_i64(member, "consumerOffset", 0);
-        r.lag = r.end - r.offset;
+        r.lag = r.end - r.offset - json_get_i64(member, "acknowledged", 0);
         r.in_flight = json_get_i64(member, "pullOffset", r.offset) - r.offset;
     }
     l->lag += r.lag;
     l->in_flight += r.in_flight;
+    l->pop |= r.pop;
+    l->retried += r.retried;
+    if (r.max_attempt > l->max_attempt)
+        l->max_attempt = r.max_attempt;
     if (l->count == LAGS_ROWS_MAX || !lags_queue_of(member, &r.queue))
         return;
     l->rows = mem_grow(l->rows, l->count, &l->cap, sizeof *l->rows);

@@ -17,6 +17,8 @@ struct lag_row {
     int64_t end, offset, lag, in_flight; /* without an offset, lag and in_flight mean nothing */
     int64_t consumed_ms;                 /* when the last consumed message was stored; 0: there is none */
     int64_t lag_ms, stuck_ms, stuck_position;
+    bool pop;                     /* The group consumes the queue by POP. */
+    int64_t retried, max_attempt; /* As in struct place; 0 without POP. */
 };
 
 /* Zeroed memory is empty; free(rows). */
@@ -25,6 +27,8 @@ struct lags {
     uint32_t count, cap;
     double tps;
     int64_t lag, in_flight;
+    bool pop; /* Some row has it. */
+    int64_t retried, max_attempt;
 };
 
 /* Add a ConsumeStats. */

@@ -29,6 +29,10 @@ enum verdict {
     LEFT_OUT,
     OTHER_TAGS,
     GIVEN_BACK,
+    LEASED,
+    LEASE_EXPIRED,
+    DEFERRED,
+    ACKNOWLEDGED,
     DEAD
 };
 
@@ -48,6 +52,10 @@ static const struct {
     [OTHER_TAGS] = {"filtered", "otherTags",
                     "by the subscription that the group has now; earlier ones are unknown"},
     [GIVEN_BACK] = {"retrying", "givenBack", "it was given back, and will come again"},
+    [LEASED] = {"delivered", "leased", "not acknowledged, and invisible until its lease expires"},
+    [LEASE_EXPIRED] = {"retrying", "leaseExpired", "its lease has expired, and it will come again"},
+    [DEFERRED] = {"waiting", "deferred", "it waits for its turn within its message group"},
+    [ACKNOWLEDGED] = {"finished", "acknowledged", "delivered, and its lease has ended"},
     [DEAD] = {"dead", "deadLetter", "it is among the group's dead letters"},
 };
 
@@ -213,15 +221,43 @@ static bool was_pulled(const struct copy *c, struct str group, bool given)
     return false;
 }
 
+/* Returns the verdict for a POP group whose row has a lease for the message. */
+static enum verdict judge_lease(const struct json *row)
+{
+    if (number_of(row, "invisibleMs") > 0)
+        return LEASED;
+    return number_of(row, "attempt") > 0 ? LEASE_EXPIRED : DEFERRED;
+}
+
+/* Returns which delivery of the copy this pull was. POP delivers the same copy again, whereas a retry is a new one. */
+static int64_t attempt_of(const struct copy *c, const struct json *pull)
+{
+    struct str group = json_get_str(pull, "group");
+    const struct json *row = json_first(c->facts, "groups");
+    while (row && !(json_get(row, "cursor") && str_eq(json_get_str(row, "group"), group)))
+        row = row->next;
+    int64_t attempt = c->retries + 1, time_ms = number_of(pull, "time");
+    for (uint32_t i = 0; row && i < c->recent_count; i++)
+        for (const struct json *p = json_first(c->recent[i], "pulls"); p; p = p->next)
+            attempt += str_eq(json_get_str(p, "group"), group) && json_get_bool(p, "given", false) &&
+                       number_of(p, "time") < time_ms;
+    return attempt;
+}
+
 /* `row` names the group, and has its offset and subscription as far as they are known. */
 static void judge(struct life *l, const struct copy *c, const struct json *row)
 {
     struct str name = json_get_str(row, "group");
-    int64_t offset = number_of(row, "offset");
+    int64_t cursor = number_of(row, "cursor"), offset = cursor >= 0 ? cursor : number_of(row, "offset");
     bool given = was_pulled(c, name, true), passed = offset > c->offset;
     struct life_group *g = find_group(l, name, (str_eq(name, owner(c->facts)) ? c->retries : 0) + given);
     enum verdict verdict = passed ? BEYOND : offset >= 0 ? BEHIND : NO_OFFSET;
-    if (given)
+    if (number_of(row, "attempt") >= 0) {
+        verdict = judge_lease(row);
+        g = find_group(l, name, number_of(row, "attempt"));
+    } else if (given && passed && cursor >= 0)
+        verdict = ACKNOWLEDGED;
+    else if (given)
         verdict = passed ? COMMITTED : offset >= 0 ? IN_FLIGHT : KEEPS_NO_OFFSET;
     else if (was_pulled(c, name, false))
         verdict = LEFT_OUT;
@@ -276,10 +312,13 @@ static void add_pulls(struct life *l, const struct copy *c, const struct json *r
         struct life_event *e =
             add_event(l, json_get_bool(p, "given", false) ? "delivered" : "filtered", number_of(p, "time"),
                       json_get_str(p, "group"), json_get_str(p, "client"));
-        put_number(e, "attempt", c->retries + 1);
+        int64_t attempt = attempt_of(c, p);
+        put_number(e, "attempt", attempt);
         put_number(e, "queuedMs", e->time_ms - c->store_ms);
         put_text(l, e, "replica", replica);
         judge(l, c, p);
+        if (attempt > c->retries + 1 && json_get_bool(p, "given", false))
+            (void)find_group(l, json_get_str(p, "group"), attempt);
     }
 }
 

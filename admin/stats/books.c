@@ -318,6 +318,20 @@ void books_add_waiting(struct books *b, const struct stored *m, bool undecided)
     }
 }
 
+static int compare_offsets(const void *left, const void *right)
+{
+    const int64_t *x = left, *y = right;
+    return (*x > *y) - (*x < *y);
+}
+
+static bool has_passed(const struct books_group *g, int64_t offset)
+{
+    if (offset < g->offset)
+        return true;
+    return offset < g->cursor &&
+           !(g->leases && bsearch(&offset, g->leases, g->lease_count, sizeof offset, compare_offsets));
+}
+
 void books_add_queued(struct books *b, struct books_topic *t, const struct stored *m)
 {
     struct books_bin *bin = bin_of(b, t, m);
@@ -330,7 +344,7 @@ void books_add_queued(struct books *b, struct books_topic *t, const struct store
         if (!minute || (g->tags[0] != '\0' && !tags_match(g->tags, tag)))
             continue;
         minute->wanted++;
-        minute->passed += m->queue_offset < g->offset;
+        minute->passed += has_passed(g, m->queue_offset);
     }
 }
 
@@ -374,8 +388,11 @@ void books_sort(struct books *b)
 
 void books_release(struct books *b)
 {
-    for (struct books_topic *t = b->topics; t; t = t->hh.next)
+    for (struct books_topic *t = b->topics; t; t = t->hh.next) {
+        for (struct books_group *g = t->groups; g; g = g->hh.next)
+            free(g->leases);
         HASH_CLEAR(hh, t->groups);
+    }
     HASH_CLEAR(hh, b->topics);
     HASH_CLEAR(hh, b->clients);
     HASH_CLEAR(hh, b->rows);

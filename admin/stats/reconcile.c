@@ -98,6 +98,35 @@ static int ask_offset(const struct scan *s, const struct scan_queue *q, const ch
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
+/* Like ask_offset. A POP group has also passed the messages up to its cursor that have no lease. */
+static int ask_progress(const struct scan *s, const struct scan_queue *q, struct books_group *g,
+                        struct err *err)
+{
+    struct remoting_out request;
+    wire_about_queue(&request, QUERY_CONSUMER_OFFSET, g->name, s->filter.topic, q->id);
+    remoting_put_bool(&request, "setZeroIfNotFound", false);
+    remoting_put_bool(&request, "leases", true);
+    free(g->leases);
+    g->leases = NULL;
+    g->offset = -1;
+    g->cursor = 0;
+    struct answer answer;
+    int rc = site_ask_group(s->site, q->broker, &request, STR(""), &answer, err);
+    if (rc != 0)
+        return rc == ERR_NOT_FOUND ? 0 : rc;
+    if (!str_to_i64(answer_str(&answer, "offset"), &g->offset))
+        rc = err_set(err, ERR_MALFORMED, "broker %s has answered without an offset", q->broker->name);
+    struct rd body = rd_of(answer_body(&answer).p, answer_body(&answer).len);
+    g->lease_count = (uint32_t)(rd_left(&body) / sizeof *g->leases);
+    if (str_to_i64(answer_str(&answer, "cursor"), &g->cursor) && g->lease_count > 0) {
+        g->leases = mem_new(g->lease_count, sizeof *g->leases);
+        for (uint32_t i = 0; i < g->lease_count; i++)
+            g->leases[i] = (int64_t)rd_le64(&body);
+    }
+    answer_release(&answer);
+    return rc;
+}
+
 /* ---- reports, and messages that wait ---- */
 
 static int on_report(void *audit, const struct scan_queue *q, const struct stored *m, struct err *err)
@@ -180,7 +209,7 @@ static int ask_offsets(struct audit *a, const struct scan *s, const struct scan_
     for (uint32_t i = 0; rc == 0 && q == s->queues && i < s->route->broker_count; i++)
         rc = ask_groups(a, &s->route->brokers[i], err);
     for (struct books_group *g = a->topic->groups; rc == 0 && g; g = g->hh.next) {
-        rc = ask_offset(s, q, g->name, &g->offset, err);
+        rc = ask_progress(s, q, g, err);
         g->has_offsets = g->has_offsets || g->offset >= 0;
     }
     return rc;

@@ -89,6 +89,7 @@ struct summary summary_of_reading(const struct reading *r)
             add_bookmarks(&s, &d, share, census_reader(r, share));
     if (!s.known)
         return s;
+    s.pop = d.pop;
     s.verdict = diagnosis_verdict(&d, r->group->differing && r->topic->type != TYPE_RETRY);
     if (r->group->broadcasting) /* its members keep their offsets themselves */
         s.why = "broadcasting";
@@ -221,10 +222,19 @@ static struct advice advice_for_nobody(const struct census_group *g)
     return (struct advice){"clientsLeft", {"startClient", "skipBacklog", "deleteGroup"}};
 }
 
+/* POP lets all clients share the queues, but gives up the order of a queue. */
+static bool would_gain_by_pop(const struct summary *s)
+{
+    return s->worst->group->members > s->queues && s->worst->topic->type != TYPE_FIFO &&
+           !summary_bookmark(s).lock_holder;
+}
+
 struct advice summary_advice(const struct summary *s)
 {
     switch (s->verdict.state) {
     case LAG_STUCK:
+        if (s->pop) /* One message cannot hold up a POP group, so skipping it would not help. */
+            return (struct advice){"notReceived", {"showStack", "restartClient"}};
         if (summary_bookmark(s).place.in_flight > 0)
             return (struct advice){"messageHangs", {"showStack", "restartClient", "skipMessage"}};
         return (struct advice){"notPulled", {"showStack", "restartClient"}};
@@ -237,8 +247,14 @@ struct advice summary_advice(const struct summary *s)
     case LAG_DIFFERING:
         return (struct advice){"subscriptionsDiffer", {"alignSubscriptions"}};
     case LAG_UNEVEN:
+        if (s->pop)
+            return (struct advice){"hotQueue", {"showKeys", "addPopClients"}};
         return (struct advice){"hotQueue", {"showKeys", "showStack", "relayTopic"}};
     case LAG_TOO_SLOW:
+        if (s->pop)
+            return (struct advice){"fewPopClients", {"addPopClients", "skipBacklog"}};
+        if (would_gain_by_pop(s))
+            return (struct advice){"fewQueues", {"usePop", "relayTopic", "widenTopic", "skipBacklog"}};
         if (s->worst->group->members < s->queues)
             return (struct advice){"fewClients", {"addClients", "relayTopic", "skipBacklog"}};
         return (struct advice){"fewQueues", {"relayTopic", "widenTopic", "skipBacklog"}};

@@ -3,6 +3,7 @@
 
 #include "broker/clients/clients.h"
 #include "broker/consume/gather.h"
+#include "broker/consume/pop_progress.h"
 #include "broker/state/tables/drains.h"
 #include "broker/stats/pulls.h"
 #include "common/base/clock.h"
@@ -56,6 +57,7 @@ static struct lag measure(const struct front *f, struct str group, const struct 
         p->offset = drain_has_begun(drain) || !p->known ? drain->next[queue_id] : p->offset;
         p->known = p->relayed = true;
     }
+    bool pops = !p->relayed && pop_progress_count(f, group, t, p);
     if (!p->known)
         return lag;
     if (p->offset > p->begin)
@@ -71,11 +73,12 @@ static struct lag measure(const struct front *f, struct str group, const struct 
     /* After a reset the last pull counts only once a consumer has begun at the new offset; that is a move, too. */
     const struct reset_mark *reset = state_reset_mark(f->state, group, topic, queue_id);
     uint64_t begun_ms = reset && reset->until_ms ? reset->until_ms - RESET_GUARD_MS : 0;
-    if ((!reset || begun_ms) && pull.offset > p->offset && pull.offset <= p->end)
+    if (!pops && (!reset || begun_ms) && pull.offset > p->offset && pull.offset <= p->end)
         p->in_flight = pull.offset - p->offset;
     const struct subscription *s = at_work(f, group, topic);
+    uint64_t waits_ms = pops ? pop_progress_still_ms(f, group, t, p) : first.store_ms;
     if (s && !drain) /* during a drain its offsets are meant to stand still */
-        p->still_ms = later(later(first.store_ms, begun_ms), wall_ms(f, later(pull.moved_ms, s->since_ms)));
+        p->still_ms = later(later(waits_ms, begun_ms), wall_ms(f, later(pull.moved_ms, s->since_ms)));
     return lag;
 }
 

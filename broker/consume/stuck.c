@@ -3,6 +3,7 @@
 
 #include "broker/clients/clients.h"
 #include "broker/consume/lag.h"
+#include "broker/consume/pop_progress.h"
 #include "broker/request/gate.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
@@ -15,6 +16,7 @@ struct stuck {
     const struct front *f;
     uint64_t begun_ms, count; /* of the last round */
     /* The round under way. */
+    uint64_t span_ms; /* Since the round before. */
     struct piecework work;
     struct walk groups, subscriptions;
     char group[GROUP_NAME_MAX + 1]; /* whose subscriptions are walked; "": none */
@@ -25,6 +27,8 @@ struct stuck {
 static void look_at_queue(struct stuck *s, const struct topic *t, uint32_t queue_id)
 {
     struct lag lag = lag_of(s->f, str_of(s->group), t, queue_id);
+    if (lag.place.pop)
+        pop_progress_sample(s->f, str_of(s->group), t, &lag.place, s->span_ms);
     if (!lag_is_stuck(s->f, &lag))
         return;
     s->found++;
@@ -85,6 +89,7 @@ void stuck_look(struct stuck *s)
     if (!gate_role(f->gate)->serving) {
         s->count = 0;
     } else if (!s->work.waits && now_ms - s->begun_ms >= (uint64_t)f->settings->stuck_after_ms / ROUNDS) {
+        s->span_ms = now_ms - s->begun_ms;
         s->begun_ms = now_ms;
         s->found = 0;
         clients_walk_groups(f->clients, CLIENT_CONSUMER, &s->groups);

@@ -13,6 +13,7 @@
 #include "broker/consume/gather.h"
 #include "broker/consume/guard.h"
 #include "broker/consume/hold.h"
+#include "broker/consume/pop_progress.h"
 #include "broker/consume/reset_notice.h"
 #include "broker/consume/stuck.h"
 #include "broker/context/counters.h"
@@ -331,6 +332,7 @@ void front_on_applied(struct front *f)
         f->register_now(f->register_arg);
     if (gate_role(f->gate)->serving)
         recent_on_commit(f->recent, state_applied(f->state), gate_role(f->gate)->term, clock_wall_ms());
+    (void)pop_progress_time(f);
     freshness_on_applied(f->freshness);
     gate_on_applied(f->gate);
     hold_run(f->hold);

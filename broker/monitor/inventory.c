@@ -9,6 +9,7 @@
 
 #include "broker/consume/lag.h"
 #include "broker/monitor/group_metrics.h"
+#include "broker/state/leases/leases.h"
 #include "broker/stats/flows.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -117,7 +118,11 @@ static struct place place_of(const struct inventory *v, const struct topic *t, c
 {
     uint64_t end;
     if (at_hand && state_progress_at_end(at_hand, queue_id, &end))
-        return (struct place){.queue_id = queue_id, .known = true, .offset = end, .end = end};
+        return (struct place){.queue_id = queue_id,
+                              .known = true,
+                              .offset = end,
+                              .end = end,
+                              .pop = state_lease_queue(v->f->state, at_hand->group, t, queue_id) != NULL};
     return lag_of(v->f, str_of(v->group), t, queue_id).place;
 }
 
@@ -131,7 +136,7 @@ static void add_place(struct inventory *v, const struct topic *t, const struct p
     if (!p.known)
         return;
     sums->offset += p.offset;
-    uint64_t given = p.offset + p.in_flight, ready_ms = p.oldest_ms;
+    uint64_t given = p.offset + p.settled + p.in_flight, ready_ms = p.oldest_ms;
     if (p.in_flight > 0 && given > p.begin)
         ready_ms = state_store_time(v->f->state, str_of(t->name), queue_id, given);
     if (ready_ms > 0 && (sums->ready_ms == 0 || ready_ms < sums->ready_ms))

@@ -189,6 +189,17 @@ static void offer_lag(const struct reader *r, const struct reader_sums *sums)
         (uint64_t[]){d->lag, d->in_flight, d->lag - d->in_flight, lag_ms, lag_ms, ready_ms, ready_ms});
 }
 
+static void offer_attempts(const struct reader *r, const struct diagnosis *d)
+{
+    static const struct family families[] = {
+        GAUGE("ledgermq_group_retried_messages",
+              "open messages of a POP group that were delivered more than once"),
+        GAUGE("ledgermq_group_max_attempt", "the most deliveries of an open message of a POP group"),
+        {0},
+    };
+    offer_reader(r, families, (uint64_t[]){d->retried, d->max_attempt});
+}
+
 static void offer_state(const struct reader *r, enum lag_state state)
 {
     static const struct family families[] = {
@@ -223,6 +234,8 @@ void inventory_rows_of_reader(const struct sheet *s, const struct topic *t, cons
         return;
     if (d->committed > 0) /* else the lag is unknown, and that is not 0 */
         offer_lag(&r, sums);
+    if (d->pop)
+        offer_attempts(&r, d);
     offer_state(&r, state);
 }
 
@@ -246,6 +259,8 @@ void inventory_rows_of_consumers(const struct sheet *s, const struct client_grou
         {0},
     };
     const char *mode = strcmp(g->model.consume_type, "CONSUME_ACTIVELY") == 0 ? "pull" : "push";
+    if (strcmp(g->model.consume_type, "CONSUME_POP") == 0)
+        mode = "pop";
     char labels[CLIENT_LABELS_MAX];
     for (const struct client_sum *sum = sums->kinds; sum < sums->kinds + sums->count; sum++)
         series_offer(s->series, families, sum->members, &sum->members,

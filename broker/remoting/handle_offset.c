@@ -14,6 +14,7 @@
 #include "broker/service/answer.h"
 #include "broker/service/offset_table.h"
 #include "broker/service/queue_ref.h"
+#include "broker/state/leases/leases.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
@@ -76,6 +77,24 @@ static int first_offset(const struct front *f, const struct remoting_cmd *cmd, c
     return is_young(f, &first) ? 0 : ERR_NOT_FOUND;
 }
 
+/* The field `leases` is our own: it asks a POP group's cursor, and for a body with the offsets of its open leases. */
+static struct buf *put_leases(const struct front *f, const struct offset_name *name, struct remoting_out *out)
+{
+    const struct topic *t = state_topic(f->state, name->topic);
+    const struct lease_queue *q = t ? state_lease_queue(f->state, name->group, t, name->queue_id) : NULL;
+    if (!q)
+        return NULL;
+    remoting_put_i64(out, "cursor", (int64_t)q->cursor);
+    if (q->count == 0)
+        return NULL;
+    struct buf *body = buf_new(q->count * sizeof(uint64_t));
+    for (const struct lease *l = state_lease_from(q, 0); l; l = state_lease_from(q, l->offset + 1)) {
+        put_le64(body->data + body->len, l->offset);
+        body->len += sizeof(uint64_t);
+    }
+    return body;
+}
+
 static void reply_offset(const struct request *req, const struct offset_name *q, uint64_t offset)
 {
     const struct front *f = req->user;
@@ -85,7 +104,8 @@ static void reply_offset(const struct request *req, const struct offset_name *q,
     remoting_put_i64(&out, "offset", (int64_t)offset);
     if (finished.len > 0)
         remoting_put_str(&out, FIELD_FINISHED, finished);
-    reply_out(&req->reply, &out, NULL);
+    struct buf *leases = remoting_bool_or(req->cmd, "leases", false) ? put_leases(f, q, &out) : NULL;
+    reply_out(&req->reply, &out, leases);
 }
 
 /* An offset query that waits until the other replicas have said how its group starts. */

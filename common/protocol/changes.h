@@ -18,7 +18,7 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 
-#define CHANGE_NUMBERS  13u
+#define CHANGE_NUMBERS  17u
 #define CHANGE_NAME_MAX 400u
 
 /* With what the record's name is. Readers pass over kinds that they do not know. */
@@ -65,6 +65,10 @@ struct place {
     uint64_t growing_ms;  /* since then the offset moves, and the lag has not fallen */
     uint64_t pace;        /* the rate at which the offset moved when it last did */
     uint64_t relayed;     /* 1: a relay reads for the group, and `offset` is how far that has copied */
+    uint64_t pop;         /* 1: the group consumes the queue by POP. The rest is 0 otherwise. */
+    uint64_t settled;     /* Messages behind `offset` that are acknowledged or filtered out. */
+    uint64_t retried;     /* Open messages that were delivered more than once. */
+    uint64_t max_attempt; /* The most deliveries of an open message. */
 };
 
 /* For how long a queue may stand still, be without a client, or fall behind, before that is said (diagnosis.h). */
@@ -128,7 +132,8 @@ int change_read_page(struct str page, change_sink *add, void *arg, struct change
 /* Messages that wait for the group; 0 when that is not known. */
 static inline uint64_t place_lag(const struct place *p)
 {
-    return p->known && p->end > p->offset ? p->end - p->offset : 0;
+    uint64_t span = p->known && p->end > p->offset ? p->end - p->offset : 0;
+    return span > p->settled ? span - p->settled : 0;
 }
 
 static inline bool place_is_stuck(const struct place *p, uint64_t now_ms, uint64_t stuck_after_ms)

@@ -49,6 +49,10 @@ bool diagnosis_add(struct diagnosis *d, const struct place *p, uint64_t now_ms,
     d->committed += p->known != 0;
     d->lag += lag;
     d->in_flight += p->in_flight;
+    d->pop |= p->pop != 0;
+    d->retried += p->retried;
+    if (p->max_attempt > d->max_attempt)
+        d->max_attempt = p->max_attempt;
     if (p->oldest_ms > 0 && (d->oldest_ms == 0 || p->oldest_ms < d->oldest_ms))
         d->oldest_ms = p->oldest_ms;
     if (v.state < d->worst.state || (v.state == d->worst.state && lag <= d->worst_lag))

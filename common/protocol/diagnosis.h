@@ -51,6 +51,8 @@ struct diagnosis {
     uint64_t lag, in_flight;
     uint64_t oldest_ms; /* store time of the oldest unconsumed message; 0: there is none */
     uint32_t queues, committed;
+    bool pop;                      /* Some queue is consumed by POP. */
+    uint64_t retried, max_attempt; /* As in struct place. */
     /* The queue in the worst state; of several, the one with the greatest lag. */
     struct verdict worst;
     uint64_t worst_lag;

@@ -747,11 +747,12 @@ components:
       properties:
         state: {$ref: '#/components/schemas/State'}
         cause: {enum: [none, catchingUp, relayed, noOffset, fewClients, fewQueues, hotQueue, subscriptionsDiffer,
-          offsetBeyondEnd, expired, clientsLeft, notSubscribed, paused, messageHangs, notPulled]}
+          offsetBeyondEnd, expired, clientsLeft, notSubscribed, paused, messageHangs, notPulled, fewPopClients,
+          notReceived]}
         # the mildest first
         cures: {type: array, items: {enum: [showStack, skipMessage, restartClient, addClients, relayTopic, widenTopic,
           skipBacklog, showKeys, startClient, resumeGroup, deleteGroup, resetOffset, setToMin, setToMax,
-          alignSubscriptions]}}
+          alignSubscriptions, usePop, addPopClients]}}
         since: {type: integer, nullable: true}
         topic: {type: string, nullable: true}
         lag: {type: integer, nullable: true}
@@ -798,7 +799,7 @@ components:
     Place:
       type: object
       additionalProperties: false
-      minProperties: 15
+      minProperties: 18
       properties:
         broker: {type: string}
         queueId: {type: integer}
@@ -812,6 +813,9 @@ components:
         lastTimestamp: {type: integer, nullable: true}  # when the last consumed message was STORED
         ready: {type: integer, nullable: true}
         inFlight: {type: integer, nullable: true}
+        pop: {type: boolean}  # then diff leaves out acknowledged messages above consumerOffset
+        retried: {type: integer, nullable: true}  # with POP: open messages that were delivered more than once
+        maxAttempt: {type: integer, nullable: true}  # with POP: the most deliveries of an open message
         lagMillis: {type: integer, nullable: true}
         stillSince: {type: integer, nullable: true}  # a message waits, and the offset has not moved
         lastPullAt: {type: integer, nullable: true}

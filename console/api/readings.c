@@ -40,6 +40,9 @@ static void write_place(struct jw *w, const struct reading *r, const struct shar
     put_whole(w, "lastTimestamp", figure_time(p->consumed_ms));
     put_whole(w, "ready", figure_if(p->known, place_lag(p) - p->in_flight));
     put_whole(w, "inFlight", figure_if(p->known, p->in_flight));
+    jw_put_bool(w, "pop", p->pop != 0);
+    put_whole(w, "retried", figure_if(p->pop, p->retried));
+    put_whole(w, "maxAttempt", figure_if(p->pop, p->max_attempt));
     put_whole(w, "lagMillis", p->known ? share_age_ms(share, p->oldest_ms) : UNKNOWN);
     put_whole(w, "stillSince", figure_time(p->still_ms));
     put_whole(w, "lastPullAt", figure_time(p->pulled_ms));
@@ -71,7 +74,8 @@ void readings_put_diagnosis(struct jw *w, const struct reading *r)
     put_whole(w, "since", figure_time(s.verdict.since_ms));
     put_whole(w, "queues", s.queues);
     put_whole(w, "clients", clients);
-    put_whole(w, "idleClients", clients > s.queues && !r->group->broadcasting ? clients - s.queues : 0);
+    bool has_idle = clients > s.queues && !r->group->broadcasting && !s.pop;
+    put_whole(w, "idleClients", has_idle ? clients - s.queues : 0);
     put_whole(w, "lostMessages", s.lost);
     if (put_unless_null(w, "queue", r && s.worst_share))
         write_place(w, r, s.worst_share, s.worst_queue);

@@ -10,6 +10,7 @@
 
 #include "broker/clients/clients.h"
 #include "broker/clients/forms.h"
+#include "broker/consume/pop_progress.h"
 #include "broker/context/counters.h"
 #include "broker/filter/filters.h"
 #include "broker/message/fetch.h"
@@ -130,6 +131,19 @@ static void put_subscription(const struct front *f, struct jw *w, struct str gro
     filter_free(filter);
 }
 
+static void put_lease(const struct front *f, struct jw *w, const struct progress *p, const struct message *m)
+{
+    const struct lease_queue *q = state_lease_queue(f->state, p->group, p->topic, (uint32_t)m->queue_id);
+    const struct lease *lease = state_lease(q, m->queue_offset);
+    if (q)
+        jw_put_u64(w, "cursor", q->cursor);
+    if (!lease)
+        return;
+    uint64_t now_ms = pop_progress_time(f);
+    jw_put_u64(w, "attempt", lease->attempt);
+    jw_put_u64(w, "invisibleMs", lease->visible_ms > now_ms ? lease->visible_ms - now_ms : 0);
+}
+
 static void put_groups(const struct front *f, struct jw *w, const struct message *m)
 {
     struct walk walk;
@@ -142,6 +156,7 @@ static void put_groups(const struct front *f, struct jw *w, const struct message
         put_text(w, "group", p->group);
         if (state_offset(f->state, p->group, m->topic, (uint32_t)m->queue_id, &offset) == 0)
             jw_put_u64(w, "offset", offset);
+        put_lease(f, w, p, m);
         put_subscription(f, w, p->group, m);
         jw_end_object(w);
     }

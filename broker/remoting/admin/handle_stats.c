@@ -262,6 +262,12 @@ static void write_lag(const struct front *f, struct jw *w, const struct lag *lag
     if (!p->known) {
         jw_put_bool(w, "neverCommitted", true);
     }
+    if (p->pop) {
+        jw_put_bool(w, "pop", true);
+        jw_put_u64(w, "acknowledged", p->settled);
+        jw_put_u64(w, "retried", p->retried);
+        jw_put_u64(w, "maxAttempt", p->max_attempt);
+    }
     if (lag->client) {
         jw_put_cstr(w, "clientId", lag->client);
         jw_put_u64(w, "lastPullTimestamp", p->pulled_ms);

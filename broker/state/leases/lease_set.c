@@ -181,7 +181,7 @@ void lease_set_clear(struct lease_set *set)
     }
     free(set->slots);
     free(set->heap);
-    *set = (struct lease_set){.view = {.cursor = set->view.cursor, .min_pop_ms = set->view.min_pop_ms}};
+    *set = (struct lease_set){0};
 }
 
 /* ---- reading ---- */

@@ -66,7 +66,7 @@ struct lease_rec *lease_set_find(const struct lease_set *set, uint64_t offset);
 struct lease_chain *lease_set_chain(const struct lease_set *set, uint64_t key);
 /* Returns the lease time from which neither this lease nor a later one of its key is in flight. */
 uint64_t lease_due_ms(const struct lease_rec *rec);
-/* Frees all leases, and leaves an empty set with the same cursor. */
+/* Frees all leases, and leaves an empty set. */
 void lease_set_clear(struct lease_set *set);
 
 #endif

@@ -36,6 +36,13 @@ static void touch(struct batch *b, struct lease_queue_rec *q)
     b->touched = q;
 }
 
+/* Like touch, for a step that counts as progress. Extending a lease does not. */
+static void note_progress(struct batch *b, struct lease_queue_rec *q)
+{
+    q->set.view.moved_ms = b->s->leases.time_ms;
+    touch(b, q);
+}
+
 static void finish_batch(struct batch *b)
 {
     for (struct lease_queue_rec *q = b->touched; q; q = q->touched_next) {
@@ -63,7 +70,7 @@ static struct lease_queue_rec *open_queue(struct batch *b, uint32_t queue_id, ui
     if (!find_queue(b, queue_id))
         b->recent = lease_table_open(b->s, b->topic, b->group, queue_id, cursor);
     if (b->recent)
-        touch(b, b->recent);
+        note_progress(b, b->recent);
     return b->recent;
 }
 
@@ -208,6 +215,7 @@ static enum lease_outcome retake(struct batch *b, const struct lease_step *step)
     rec->lease.attempt += rec->lease.attempt < UINT32_MAX;
     rec->lease.attempt_id = step->attempt_id;
     renew(b, q, rec, step);
+    note_progress(b, q);
     note_delivery(b, step, rec);
     return LEASE_DONE;
 }
@@ -221,7 +229,7 @@ static enum lease_outcome use_handle(struct batch *b, const struct lease_step *s
         return outcome;
     if (step->kind == LEASE_ACK) {
         lease_table_end(b->s, b->recent, rec);
-        touch(b, b->recent);
+        note_progress(b, b->recent);
         return LEASE_DONE;
     }
     if (rec->lease.visible_ms == 0)
@@ -337,7 +345,7 @@ static void apply_dead_letter(struct state *s, const struct entry *e, const Prot
     if (rec && agenda_deliver(s, e, 0)) {
         outcome = LEASE_DONE;
         lease_table_end(s, b.recent, rec);
-        touch(&b, b.recent);
+        note_progress(&b, b.recent);
         finish_batch(&b);
     }
     s->leases.outcomes[0] = (uint8_t)outcome;

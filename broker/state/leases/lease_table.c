@@ -174,11 +174,12 @@ static void save_pages(struct state *s, struct lease_queue_rec *q)
 
 void lease_table_flush(struct state *s)
 {
-    uint8_t fields[24];
+    uint8_t fields[32];
     for (struct lease_queue_rec *q = s->leases.dirty; q; q = q->dirty_next) {
         put_le64(fields, q->set.view.cursor);
         put_le64(fields + 8, q->set.view.min_pop_ms);
         put_le64(fields + 16, q->last_pop_ms);
+        put_le64(fields + 24, q->set.view.moved_ms);
         struct key key = queue_key(q);
         delta_put(&s->delta, &key, fields, sizeof fields);
         save_pages(s, q);
@@ -203,11 +204,13 @@ int lease_table_load(struct state *s, struct rd *key, struct rd *value)
     uint32_t queue_id = rd_be16(key);
     struct str group = rd_str(key, rd_left(key));
     uint64_t cursor = rd_le64(value), min_pop_ms = rd_le64(value), last_pop_ms = rd_le64(value);
+    uint64_t moved_ms = rd_le64(value);
     if (!t || queue_id >= t->t.queue_count || !group_name_ok(group) || value->bad || rd_left(value) > 0 ||
         cursor > t->queues[queue_id].max)
         return ERR_DAMAGED;
     struct lease_queue_rec *q = queue_add(s, t, group, queue_id, cursor);
     q->set.view.min_pop_ms = min_pop_ms;
+    q->set.view.moved_ms = moved_ms;
     q->last_pop_ms = last_pop_ms;
     return 0;
 }
@@ -248,7 +251,8 @@ uint64_t lease_table_digest(const struct state *s)
 {
     uint64_t sum = s->leases.time_ms;
     for (const struct lease_queue_rec *q = s->leases.queues; q; q = q->hh.next) {
-        const uint64_t head[] = {q->set.view.cursor, q->set.view.min_pop_ms, q->last_pop_ms};
+        const uint64_t head[] = {q->set.view.cursor, q->set.view.min_pop_ms, q->last_pop_ms,
+                                 q->set.view.moved_ms};
         uint64_t h = digest_bytes(digest_bytes(DIGEST_SEED, q->key, q->hh.keylen), head, sizeof head);
         for (const struct lease *l = state_lease_from(&q->set.view, 0); l;
              l = state_lease_from(&q->set.view, l->offset + 1)) {

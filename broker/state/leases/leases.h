@@ -38,8 +38,9 @@ struct lease {
 struct lease_queue {
     uint64_t cursor; /* The first offset that was neither taken, deferred nor skipped. */
     uint64_t
-        min_pop_ms; /* TAKE needs at least this pop time, so that handles from before a reset stay void. */
-    uint32_t count; /* Open leases, deferred ones included. */
+        min_pop_ms;    /* TAKE needs at least this pop time, so that handles from before a reset stay void. */
+    uint64_t moved_ms; /* Lease time of the last change by a step other than CHANGE and RELEASE. */
+    uint32_t count;    /* Open leases, deferred ones included. */
 };
 
 /* ---- time ---- */

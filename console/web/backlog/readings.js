@@ -4,7 +4,7 @@
 import {query, setQuery, withQuery} from '../parts/address.js';
 import {bar} from '../parts/curve.js';
 import {SECOND, count, duration, rate, shortTime, time} from '../parts/format.js';
-import {button, link, menu, name, unknown} from '../parts/kit.js';
+import {badge, button, link, menu, name, unknown} from '../parts/kit.js';
 import {live, steady} from '../parts/screen.js';
 import {command} from '../parts/table-text.js';
 import {table} from '../parts/table.js';
@@ -49,6 +49,9 @@ function queuePager({queues, queuesAfter: after, worstQueueAt: worst, diagnosis:
             placeholder: t('backlog.toRow'), 'aria-label': t('backlog.toRow')})));
 }
 
+const usesPop = ({queues}) => queues.some(({pop}) => pop);
+const popColumn = field => numberColumn(field, count, {hint: t(`hint.${field}`), minor: true});
+
 function readingCard(reading, by) {
     const {group, topic, state, queues, diagnosis} = reading;
     const [reset, skip, ...others] = readingActions({group, topic});
@@ -57,7 +60,7 @@ function readingCard(reading, by) {
         id: `${by}:${reading[by]}`,
         title: [h('span.kind', t(`column.${by}`)),
             link(by === 'group' ? cells.groupHref(group) : cells.topicHref(topic), reading[by])],
-        beside: [cells.stateBadge(state), cells.doubts(reading)],
+        beside: [cells.stateBadge(state), usesPop(reading) && badge('info', 'POP'), cells.doubts(reading)],
         actions: state !== 'relayed' && [actionButton(reset), actionButton(skip), menu(null, others)],
         above: () => h('.totals', totals(reading), by === 'group' && cells.isTroubled(state)
             && h('p', headline(diagnosis), ' · ', link(cells.groupHref(group), t('diagnosis.open')))),
@@ -100,6 +103,7 @@ function queueColumns(reading) {
         cells.lagTimeColumn({minor: true}),
         numberColumn('ready', count, {hint: t('hint.ready'), minor: true}),
         numberColumn('inFlight', count, {hint: t('hint.inFlight'), minor: true}),
+        ...usesPop(reading) ? ['retried', 'maxAttempt'].map(popColumn) : [],
         column('stillSince', {hint: t('hint.stillSince'), cell: movement, text: queue => movement(queue).textContent}),
         {cell: queue => menu(null, queueActions(reading, queue), {kind: 'quiet small'})},
     ];

@@ -129,7 +129,7 @@ function groupLane(group, events, visibleAt) {
         key: group.group, title: name(group.group, path`/groups/${group.group}`),
         who: only(events, 'delivered', 'filtered').at(-1)?.who || only(events, 'handled').at(-1)?.who,
         marks: withWaits(marks, visibleAt, UNDER_WAY.includes(group.state)),
-        end: [fateBadge(group), h('small', group.state === 'waiting' ? t('life.ahead', {n: group.ahead})
+        end: [fateBadge(group), h('small', group.reason === 'behind' ? t('life.ahead', {n: group.ahead})
             : group.attempts > 0 && t('life.attempts', {n: group.attempts}))],
     };
 }

@@ -212,8 +212,54 @@ static const struct admin_verb set_consume_mode_verb = {
     {TARGET_OPTIONS,
      {'t', "topicName", OPT_REQUIRED, "topic name"},
      {'g', "groupName", OPT_REQUIRED, "consumer group"},
-     {'m', "mode", OPT_REQUIRED, "PULL; or POP, which brokers of this version refuse"},
+     {'m', "mode", OPT_REQUIRED, "PULL, or POP to let its consumers share queues"},
      {'q', "popShareQueueNum", OPT_VALUE, "with POP: queues that consumers share (0)"}}};
+
+/* ---- getConsumeMode ---- */
+
+static int show_modes(struct admin *a, const struct route_broker *b, void *q, struct err *err)
+{
+    static const struct column columns[] = {{"#Broker Name", "brokerName", -24},
+                                            {"#Group", "group", -32},
+                                            {"#Topic", "topic", -32},
+                                            {"#Mode", "mode", -6},
+                                            {"#Shared Queues", "popShareQueueNum", 0},
+                                            {0}};
+    struct json_doc *doc;
+    int rc = admin_group_json(a, b, q, &doc, err);
+    if (rc != 0)
+        return rc;
+    report_table(a, NULL, columns);
+    for (const struct json *topic = site_first(doc, "messageRequestModeMap"); topic; topic = topic->next)
+        for (const struct json *group = topic->first; group; group = group->next) {
+            if ((admin_has(a, 't') && !str_is(topic->key, admin_value(a, 't'))) ||
+                (admin_has(a, 'g') && !str_is(group->key, admin_value(a, 'g'))))
+                continue;
+            report_text(a, b->name);
+            report_str(a, group->key);
+            report_str(a, topic->key);
+            report_str(a, json_get_str(group, "mode"));
+            report_i64(a, json_get_i64(group, "popShareQueueNum", 0));
+        }
+    json_free(doc);
+    return 0;
+}
+
+static int get_consume_mode(struct admin *a, struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, GET_ALL_MESSAGE_REQUEST_MODE, 0, false);
+    return each_target(a, show_modes, &q, err);
+}
+
+static const struct admin_verb get_consume_mode_verb = {
+    "getConsumeMode",
+    "List the modes that setConsumeMode has set",
+    get_consume_mode,
+    VERB_READS,
+    {TARGET_OPTIONS,
+     {'t', "topicName", OPT_VALUE, "this topic only"},
+     {'g', "groupName", OPT_VALUE, "this consumer group only"}}};
 
 /* ---- deleteSubGroup ---- */
 
@@ -251,4 +297,4 @@ static const struct admin_verb delete_sub_group_verb = {
 const struct admin_subject group_verbs = {"Consumer groups",
                                           {&update_sub_group_verb, &update_sub_group_list_verb,
                                            &get_consumer_config_verb, &set_consume_mode_verb,
-                                           &delete_sub_group_verb}};
+                                           &get_consume_mode_verb, &delete_sub_group_verb}};

@@ -60,6 +60,9 @@ static void report_queue(struct admin *a, const struct lag_row *r)
     report_seconds(a, r->consumed_ms);
     report_if(a, r->lag_ms >= 0, r->lag_ms);
     report_if(a, r->stuck_ms >= 0, r->stuck_ms);
+    report_bool(a, r->pop);
+    report_i64(a, r->retried);
+    report_i64(a, r->max_attempt);
 }
 
 static void report_group(struct admin *a, const struct lags *l, bool clients)
@@ -69,7 +72,8 @@ static void report_group(struct admin *a, const struct lags *l, bool clients)
         {"", "topic", -64},        {"", "brokerName", -32},     {"", "queueId", -4},
         {"", "brokerOffset", -20}, {"", "consumerOffset", -20}, [CLIENT] = {"", "clientId", -19},
         {"", "diff", -19},         {"", "inflight", -19},       {"", "lastTimestamp", 0},
-        {NULL, "lagMillis", 0},    {NULL, "stuckMillis", 0},    {0}};
+        {NULL, "lagMillis", 0},    {NULL, "stuckMillis", 0},    {NULL, "pop", 0},
+        {NULL, "retried", 0},      {NULL, "maxAttempt", 0},     {0}};
     columns[CLIENT].title = clients ? "" : NULL;
     report_field(a, NULL, "group");
     report_text(a, admin_value(a, 'g'));
@@ -88,6 +92,10 @@ static void report_group(struct admin *a, const struct lags *l, bool clients)
     report_if(a, a->json || l->lag > 0 || !never_committed, l->lag); /* see report_lag_sum */
     report_field(a, "Consume Inflight Total: ", "inflightTotal");
     report_i64(a, l->in_flight);
+    report_field(a, l->pop ? "POP Retried Total: " : NULL, "retriedTotal");
+    report_i64(a, l->retried);
+    report_field(a, l->pop ? "POP Max Attempt: " : NULL, "maxAttempt");
+    report_i64(a, l->max_attempt);
 }
 
 /* Asked about one topic, brokers list its queues for any name of a group, also a mistyped one. */
