@@ -159,7 +159,7 @@ int hold_add(struct hold *h, struct held *w, struct str topic, uint32_t queue_id
     return 0;
 }
 
-static void wake(struct hold *h, struct held *w, enum hold_end why)
+void hold_remove(struct hold *h, struct held *w)
 {
     struct held_queue *q = w->queue;
     h->count--;
@@ -168,6 +168,11 @@ static void wake(struct hold *h, struct held *w, enum hold_end why)
     LIST_REMOVE(w, of_time);
     conn_leave(h, w);
     queue_release(h, q);
+}
+
+static void wake(struct hold *h, struct held *w, enum hold_end why)
+{
+    hold_remove(h, w);
     w->wake(w, why);
 }
 

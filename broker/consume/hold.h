@@ -43,6 +43,8 @@ void hold_free(struct hold *h);
 /* ERR_BUSY: too many wait. ERR_CLOSED: the client's connection has closed meanwhile. ERR_TIMEOUT: this process ends,
  * and it is a client of its own. Those of other replicas wait for the next leader. */
 int hold_add(struct hold *h, struct held *w, struct str topic, uint32_t queue_id) MUSTCHECK;
+/* Takes a held waiter out without waking it. */
+void hold_remove(struct hold *h, struct held *w);
 uint64_t hold_count(const struct hold *h);
 
 /* Messages were applied to a queue. Called from within apply: nobody is woken yet. */

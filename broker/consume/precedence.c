@@ -27,7 +27,7 @@ static int mind_queue(const struct front *f, const struct offset_name *q, uint32
     ENSURE(state_queue_bounds(f->state, q->topic, old, &min, &max) == 0);
     if (gather_offset(f->gather, q->group, q->topic, old, &offset) != 0 || offset < min)
         offset = min;
-    if (offset >= MIN(max, fence) || !consumes_in_order(f, q))
+    if (offset >= MIN(max, fence))
         return 0;
     struct index_row row;
     uint32_t n;
@@ -50,8 +50,8 @@ static int mind_old_queues(const struct front *f, const struct offset_name *q, c
     return rc;
 }
 
-int precedence_limit(const struct front *f, const struct offset_name *q, uint64_t from, uint64_t *end,
-                     struct row_name *missing)
+int precedence_limit_ordered(const struct front *f, const struct offset_name *q, uint64_t from, uint64_t *end,
+                             struct row_name *missing)
 {
     const struct topic *t = state_topic(f->state, q->topic);
     if (!t->resize || !t->resize->fence || q->queue_id >= t->resize->to)
@@ -68,4 +68,13 @@ int precedence_limit(const struct front *f, const struct offset_name *q, uint64_
         allowed++;
     *end = from + allowed;
     return rc;
+}
+
+int precedence_limit(const struct front *f, const struct offset_name *q, uint64_t from, uint64_t *end,
+                     struct row_name *missing)
+{
+    const struct topic *t = state_topic(f->state, q->topic);
+    return t->resize && t->resize->fence && consumes_in_order(f, q)
+               ? precedence_limit_ordered(f, q, from, end, missing)
+               : 0;
 }

@@ -21,6 +21,7 @@
 #include "broker/filter/filters.h"
 #include "broker/message/parking.h"
 #include "broker/message/unique.h"
+#include "broker/pop/pop.h"
 #include "broker/produce/trace_share.h"
 #include "broker/remoting/handlers.h"
 #include "broker/request/forming.h"
@@ -74,6 +75,7 @@ static void on_arrival(void *arg, const struct topic *t, uint32_t queue_id, uint
     struct front *f = arg;
     (void)max_offset;
     hold_on_arrival(f->hold, (struct str){t->name, t->name_len}, queue_id);
+    pops_on_arrival(f->pops, t->uid);
 }
 
 /* Whether a queue counts as stuck or as left alone depends on who subscribes. */
@@ -173,6 +175,7 @@ void front_init(struct front *f)
     f->reset_notices = reset_notices_new(f);
     f->finished = finished_new(f);
     f->hold = hold_new(f->loop, f->pieces);
+    f->pops = pops_new(f);
     f->deliver = deliver_new(f);
     f->drainer = drainer_new(f);
     f->hasten = hasten_new(f);
@@ -203,6 +206,7 @@ void front_stop(struct front *f)
     timer_stop(&f->second);
     disk_space_stop(f->disk_space);
     retention_stop(f->retention);
+    pops_stop(f->pops);
     hold_on_not_serving(f->hold);
     gather_on_not_serving(f->gather);
 }
@@ -214,6 +218,7 @@ void front_release(struct front *f)
     disk_space_free(f->disk_space);
     proposals_free(f->proposals);
     hold_free(f->hold);
+    pops_free(f->pops);
     filters_free(f->filters);
     gather_free(f->gather);
     pulls_free(f->pulls);

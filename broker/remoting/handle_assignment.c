@@ -11,10 +11,10 @@
 #include "broker/remoting/handlers.h"
 #include "broker/request/gate.h"
 #include "broker/service/route_lookup.h"
+#include "broker/state/tables/request_modes.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
-#include "common/protocol/queue_key.h"
 
 #define QUESTION_NODES_MAX 64u
 #define ROUTE_NODES_MAX    100000u
@@ -30,6 +30,9 @@ struct assignment {
     struct pending *request;
     char topic[TOPIC_NAME_MAX + 1], group[GROUP_NAME_MAX + 1], client_id[CLIENT_ID_MAX + 1];
     enum strategy strategy;
+    bool pops; /* The group's request mode for the topic is POP. */
+    uint64_t
+        share_queues; /* It also pops the queues of so many members behind it. 0 stands for all queues. */
     struct clients *remote; /* These members are known to other replicas only. It may be NULL. */
     uint64_t members, rank; /* rank counts the members whose id sorts before the asker's. */
 };
@@ -93,16 +96,35 @@ static bool find_rank(const struct front *f, struct assignment *a)
     return true;
 }
 
-/* `index` is the queue's place among all `total` queues, sorted by broker name and queue id. */
+/* `index` is the queue's place among all `total` queues, sorted by broker name and queue id. Returns the rank of the
+ * member that the strategy gives it to. */
+static uint64_t owner_of(const struct assignment *a, uint64_t index, uint64_t total)
+{
+    if (a->strategy == STRATEGY_CIRCLE)
+        return index % a->members;
+    uint64_t each = total / a->members, extra = total % a->members, in_larger_blocks = extra * (each + 1);
+    return index < in_larger_blocks ? index / (each + 1) : extra + (index - in_larger_blocks) / each;
+}
+
 static bool is_assigned(const struct assignment *a, uint64_t index, uint64_t total)
 {
     if (a->strategy == STRATEGY_ALL)
         return true;
-    if (a->strategy == STRATEGY_CIRCLE)
-        return index % a->members == a->rank;
-    uint64_t each = total / a->members, extra = total % a->members;
-    uint64_t first = a->rank * each + (a->rank < extra ? a->rank : extra);
-    return index >= first && index < first + each + (a->rank < extra);
+    if (a->pops && a->members > total)
+        return index == a->rank % total;
+    return (owner_of(a, index, total) + a->members - a->rank) % a->members <= a->share_queues;
+}
+
+static void write_assignment(const struct assignment *a, struct str broker, int32_t queue_id, struct jw *w)
+{
+    jw_object(w);
+    jw_put_object(w, "messageQueue");
+    jw_put_str(w, "brokerName", broker);
+    jw_put_i64(w, "queueId", queue_id);
+    jw_put_cstr(w, "topic", a->topic);
+    jw_end_object(w);
+    jw_put_cstr(w, "mode", a->pops ? "POP" : "PULL");
+    jw_end_object(w);
 }
 
 /* Returns the number of brokers that were written to `brokers`, sorted by name. */
@@ -128,17 +150,13 @@ static void write_assignments(const struct assignment *a, const struct json *rou
     for (uint32_t i = 0; i < count; i++)
         total += brokers[i].count;
     jw_put_array(w, "messageQueueAssignments");
+    bool pops_all = a->pops && (a->share_queues == 0 || a->share_queues + 1 >= a->members);
     for (uint32_t i = 0; i < count && !w->out->full; i++) {
-        for (uint32_t id = 0; id < brokers[i].count; id++) {
-            if (!is_assigned(a, index++, total))
-                continue;
-            jw_object(w);
-            jw_put_object(w, "messageQueue");
-            queue_key_members(w, str_of(a->topic), brokers[i].broker, id);
-            jw_end_object(w);
-            jw_put_cstr(w, "mode", "PULL");
-            jw_end_object(w);
-        }
+        if (pops_all) /* The queue id -1 stands for all queues of a broker group. */
+            write_assignment(a, brokers[i].broker, -1, w);
+        for (uint32_t id = 0; id < brokers[i].count && !pops_all; id++)
+            if (is_assigned(a, index++, total))
+                write_assignment(a, brokers[i].broker, (int32_t)id, w);
     }
     jw_end_array(w);
     free(brokers);
@@ -204,6 +222,10 @@ static void start(const struct request *req, const struct assignment *question)
 {
     const struct front *f = req->user;
     struct assignment *a = mem_copy(question, sizeof *question);
+    const struct topic *t = state_topic(f->state, str_of(a->topic));
+    const struct request_mode *mode = t ? state_request_mode(f->state, str_of(a->group), t) : NULL;
+    a->pops = mode && mode->pop && a->strategy != STRATEGY_ALL; /* Members that broadcast share no leases. */
+    a->share_queues = a->pops && mode->share_queues > 0 ? (uint64_t)mode->share_queues : 0;
     a->request = gate_keep(req);
     if (remote_members_are_likely(f, group_in(f->clients, a)))
         remote_members_find(f, str_of(a->group), on_members, a);

@@ -11,6 +11,7 @@
 #include <sys/param.h>
 
 #include "broker/message/fetch.h"
+#include "broker/message/retry.h"
 #include "broker/produce/entry.h"
 #include "broker/remoting/handlers.h"
 #include "broker/request/gate.h"
@@ -49,36 +50,6 @@ static void find_way(const struct front *f, const struct group *g, const struct 
             f->delays, level < PARKING_LEVELS_MAX ? (uint32_t)level : PARKING_LEVELS_MAX, clock_wall_ms());
 }
 
-/* Clients show a retry to their listener as a message of RETRY_TOPIC. In an ordinary topic that property is its
- * sender's, who could pass his message off as one of a topic to which he may not send. Whoever sends to a retry topic
- * can write anything there, too, so it must be a name. */
-static struct str first_topic(const struct message *m)
-{
-    struct str claimed = message_property(m->properties, PROP_RETRY_TOPIC);
-    bool came_back = str_starts(m->topic, RETRY_PREFIX) || str_starts(m->topic, DLQ_PREFIX) ||
-                     str_is(m->topic, TOPIC_DELAYED);
-    return came_back && topic_name_ok(claimed) ? claimed : m->topic;
-}
-
-/* Its first topic and id stay with the message, however often it comes back. */
-static struct str properties_back(const struct front *f, const struct message *m, bool dead, uint8_t *text)
-{
-    struct str topic = first_topic(m);
-    struct str origin = message_property(m->properties, PROP_ORIGIN_ID);
-    char id[MESSAGE_ID_CHARS + 1], more[TOPIC_NAME_MAX + 128];
-    message_id_format(&f->store_host, m->position, id);
-    if (origin.len == 0)
-        origin = str_of(id);
-    /* A dead letter that is sent again with its properties is not to wait. The DELAY of others: park_message. */
-    int len = snprintf(more, sizeof more, PROP_RETRY_TOPIC "\1%.*s\2" PROP_ORIGIN_ID "\1%.*s\2%s",
-                       (int)topic.len, topic.p, (int)(origin.len < 64 ? origin.len : 64), origin.p,
-                       dead ? PROP_DELAY "\0010\2" : "");
-    ENSURE((size_t)len < sizeof more);
-    return properties_with(m->properties,
-                           (const char *[]){PROP_RETRY_TOPIC, PROP_ORIGIN_ID, PROP_DELAY, NULL},
-                           (struct str){more, (size_t)len}, text);
-}
-
 static void store_back(struct pending *p, const struct message *was, struct back *b)
 {
     const struct front *f = p->user;
@@ -91,7 +62,7 @@ static void store_back(struct pending *p, const struct message *was, struct back
     m.store_ms = clock_wall_ms();
     m.store = f->store_host;
     bool is_delayed = b->delay.due_ms > 0;
-    m.properties = properties_back(f, was, !is_delayed, properties);
+    m.properties = retry_properties(&f->store_host, was, !is_delayed, properties);
     struct buf *entry = is_delayed ? entry_of_delayed(f, &m, &b->delay) : entry_of_message(&m);
     if (!entry) {
         /* An earlier version has accepted properties that leave no room for what a retry adds. A refusal would make

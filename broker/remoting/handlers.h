@@ -43,6 +43,15 @@ void handle_groups_all(struct request *req); /* 201 */
 void handle_group_get(struct request *req);  /* 352 */
 /* handle_pull.c */
 void handle_pull(struct request *req); /* 11, 361 */
+/* handle_pop.c */
+void handle_pop(struct request *req);          /* 200050 */
+void handle_peek(struct request *req);         /* 200052 */
+void handle_notification(struct request *req); /* 200054 */
+void handle_polling_info(struct request *req); /* 200055 */
+/* handle_ack.c */
+void handle_ack(struct request *req);              /* 200051 */
+void handle_batch_ack(struct request *req);        /* 200151 */
+void handle_change_invisible(struct request *req); /* 200053 */
 /* handle_view.c */
 void handle_view_message(struct request *req); /* 33 */
 /* handle_query.c */
@@ -102,6 +111,7 @@ void handle_time_spans(struct request *req); /* 303 */
 /* handle_reading.c */
 void handle_group_forbidden(struct request *req); /* 353 */
 void handle_consume_mode(struct request *req);    /* 401 */
+void handle_consume_modes(struct request *req);   /* 402 */
 /* handle_stats.c */
 void handle_topic_stats(struct request *req);          /* 202 */
 void handle_consume_stats(struct request *req);        /* 208 */

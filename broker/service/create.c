@@ -222,6 +222,11 @@ bool front_has_topic(const struct front *f, struct pending *p, const char *name)
     return false;
 }
 
+void front_want_dead_letter_topic(const struct front *f, const char *name)
+{
+    want_topic(f, name, 1, PERM_RW);
+}
+
 /* Why no topic can be made after this template, or NULL. */
 static const char *template_fault(const struct front *f, const struct topic *template, struct str name)
 {

@@ -19,6 +19,8 @@ bool front_may_use_group(const struct front *f, struct str name);
 /* Propose a consumer group and its retry topic when missing; nobody waits (heartbeats). Does nothing unless this
  * replica serves. */
 void front_want_group(const struct front *f, struct str group, bool retry_topic);
+/* Proposes a dead-letter topic if it is missing. Nobody waits for it. */
+void front_want_dead_letter_topic(const struct front *f, const char *name);
 /* A proposed_fn for a kept request that makes or changes a topic: answers it when the nameservers know. */
 void front_on_topic_put(void *request, int err, const struct dl_entry *e, const struct state_result *r);
 /* Start of office: propose the system topics that are missing. */

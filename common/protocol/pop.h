@@ -3,7 +3,8 @@
  * Pure functions; any thread. Every request but BATCH_ACK_MESSAGE has the fields consumerGroup, topic and queueId.
  *
  * POP_MESSAGE  queueId (-1: all queues), maxMsgNums, invisibleTime, pollTime, initMode (POP_INIT_*), and optionally
- *     expType, exp, order, attemptId and FIELD_MAX_ATTEMPTS. RC_SUCCESS has popTime, invisibleTime, reviveQid and
+ *     expType, exp, order (default: as the group is set), attemptId and FIELD_MAX_ATTEMPTS.
+ *     RC_SUCCESS has popTime, invisibleTime, reviveQid and
  *     restNum, and stored messages as its body. A message's receipt handle is its queue id and queue offset with the
  *     response's popTime. Its reconsumeTimes is the stored value plus its earlier deliveries, so the delivery attempt
  *     is reconsumeTimes + 1. RC_POLLING_TIMEOUT means that no message came; RC_POLLING_FULL that too many pops wait.

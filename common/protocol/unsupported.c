@@ -6,7 +6,6 @@
 #include "common/base/cut.h"
 #include "common/protocol/codes.h"
 
-#define NO_POP     "this version has no POP consumption: consumers pull"
 #define NO_HANDLER "RocketMQ's brokers and nameservers do not answer it either"
 #define NO_MASTERS "it is for masters and slaves: the replicas of a group have their own protocol"
 
@@ -25,7 +24,6 @@ static const struct {
     {301, 302, "there are no filter servers: filter by tags or by SQL92"},
     {308, 308, "there are no correction offsets: see mqadmin cloneGroupOffset and resetOffsetByTime"},
     {354, 355, "there is no RocksDB: see mqadmin exportMetadata"},
-    {402, 402, NO_POP},
     {513, 513, "there are no static topics: a group moves with its queues, see mqadmin replaceReplica"},
     {902, 903, "there are no broker containers: a process is one replica, see mqadmin addReplica"},
     {905, 906, NO_MASTERS},
@@ -35,9 +33,8 @@ static const struct {
      "getBrokerConfig"},
     {2001, 2004, "cold reads have no settings: they have their own threads, see also slaveReadEnable"},
     {5001, 5001, "there is one timer engine, in the replicated log"},
-    {200050, 200056, NO_POP},
+    {200056, 200056, "there is one POP store, in the replicated log, so there is nothing to roll back"},
     {200070, 200079, UNSUPPORTED_LITE},
-    {200151, 200151, NO_POP},
 };
 
 const char *unsupported_reason(int32_t request_code)

@@ -1,14 +1,16 @@
 /*
- * handle_reading.c - an operator says whether a group may read a topic (353), and how (401). Follows RocketMQ's
+ * handle_reading.c - an operator says whether a group may read a topic (353), and how (401, 402). Follows RocketMQ's
  * AdminBrokerProcessor and QueryAssignmentProcessor.
  */
 #include "broker/clients/forms.h"
 #include "broker/remoting/handlers.h"
 #include "broker/request/gate.h"
+#include "broker/service/create.h"
 #include "broker/service/level.h"
+#include "broker/state/tables/request_modes.h"
+#include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
-#include "common/protocol/unsupported.h"
 #include "proto/command.pb-c.h"
 
 #define MODE_NODES_MAX 100u
@@ -61,16 +63,88 @@ void handle_group_forbidden(struct request *req)
     }
 }
 
-/* Every group has the mode PULL, so there is nothing to store. */
+static void set_mode(struct request *req, const struct json *body)
+{
+    const struct front *f = req->user;
+    struct str mode = json_get_str(body, "mode"), topic = json_get_str(body, "topic");
+    const struct topic *t = state_topic(f->state, topic);
+    const struct group *g;
+    if (!str_is(mode, "PULL") && !str_is(mode, "POP")) {
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "mode must be PULL or POP");
+    } else if (str_is(mode, "PULL") && state_level(f->state) < LEVEL_POP) {
+        reply_ok(&req->reply); /* Every group has this mode. */
+    } else if (str_starts(topic, RETRY_PREFIX)) {
+        reply_code(&req->reply, RC_NO_PERMISSION, "a retry topic is always pulled, and has no mode");
+    } else if (!t) {
+        reply_code(&req->reply, RC_TOPIC_NOT_EXIST, "topic %.*s does not exist", (int)topic.len,
+                   topic.p ? topic.p : "");
+    } else if (level_require(req, LEVEL_POP, "POP") &&
+               (g = front_find_group(f, req, json_get_str(body, "consumerGroup")))) {
+        int64_t share_queues = json_get_i64(body, "popShareQueueNum", 0);
+        Ledgermq__Command__RequestModePut put = LEDGERMQ__COMMAND__REQUEST_MODE_PUT__INIT;
+        put.group = (char *)g->name;
+        put.topic = (char *)t->name;
+        put.pop = str_is(mode, "POP");
+        put.share_queues = share_queues < 0           ? -1
+                           : share_queues > INT32_MAX ? INT32_MAX
+                                                      : (int32_t)share_queues;
+        gate_propose_command(req, CMD_REQUEST_MODE_PUT, &put.base);
+    }
+}
+
 void handle_consume_mode(struct request *req)
 {
     struct json_doc *doc;
     struct err err;
     if (json_parse(req->cmd->body, MODE_NODES_MAX, &doc, &err) != 0)
         reply_err(&req->reply, &err);
-    else if (str_is(json_get_str(json_root(doc), "mode"), "PULL"))
-        reply_ok(&req->reply);
     else
-        reply_code(&req->reply, RC_NOT_SUPPORTED, "%s", unsupported_reason(POP_MESSAGE));
+        set_mode(req, json_root(doc));
     json_free(doc);
+}
+
+static int compare_topics(const void *a, const void *b)
+{
+    uint32_t left = ((const struct request_mode *)a)->topic->uid,
+             right = ((const struct request_mode *)b)->topic->uid;
+    return (left > right) - (left < right);
+}
+
+static void write_mode(struct jw *w, const struct request_mode *mode)
+{
+    jw_key_str(w, mode->group);
+    jw_object(w);
+    jw_put_str(w, "consumerGroup", mode->group);
+    jw_put_cstr(w, "mode", mode->pop ? "POP" : "PULL");
+    jw_put_i64(w, "popShareQueueNum", mode->share_queues);
+    jw_put_cstr(w, "topic", mode->topic->name);
+    jw_end_object(w);
+}
+
+/* The response lists the modes by topic, and the table has them by group. */
+void handle_consume_modes(struct request *req)
+{
+    const struct front *f = req->user;
+    uint32_t count = 0;
+    while (state_request_mode_at(f->state, count))
+        count++;
+    struct request_mode *modes = mem_new(count, sizeof *modes);
+    for (uint32_t i = 0; i < count; i++)
+        modes[i] = *state_request_mode_at(f->state, i);
+    qsort(modes, count, sizeof *modes, compare_topics);
+    struct bld body = bld_of(FRONT_BODY_MAX);
+    struct jw w = jw_of(&body);
+    jw_object(&w);
+    jw_put_object(&w, "messageRequestModeMap");
+    for (uint32_t i = 0; i < count;) {
+        const struct topic *t = modes[i].topic;
+        jw_put_object(&w, t->name);
+        for (; i < count && modes[i].topic == t; i++)
+            write_mode(&w, &modes[i]);
+        jw_end_object(&w);
+    }
+    jw_end_object(&w);
+    jw_end_object(&w);
+    free(modes);
+    reply_body(&req->reply, &body);
 }

@@ -1,0 +1,322 @@
+/* pop.c - checks pops, and serves the ready dispatchers once in a turn of the loop; see pop.h. */
+#include "broker/pop/pop.h"
+
+#include <sys/param.h>
+
+#include "broker/context/counters.h"
+#include "broker/filter/filters.h"
+#include "broker/pop/delivery.h"
+#include "broker/pop/policy.h"
+#include "broker/pop/steps.h"
+#include "broker/pop/view.h"
+#include "broker/request/gate.h"
+#include "broker/service/admission.h"
+#include "broker/service/create.h"
+#include "broker/service/level.h"
+#include "broker/state/tables/drains.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/base/rng.h"
+#include "common/protocol/codes.h"
+
+#define ROUND_BYTES_MAX (64u << 20) /* It limits the messages that were read for pops and await a commit. */
+#define OVERDUE_MS \
+    50u /* A queue's overdue lease hides its later ones from the timer, which then runs so often. */
+#define PERM_READ 4u
+
+/* Returns false, and refuses the request, if the group may not read this queue. The group and topic may be NULL. */
+static bool is_allowed(const struct front *f, const struct reply_to *to, const struct group *group,
+                       const struct topic *t, struct str topic, uint32_t queue_id)
+{
+    const struct drain *drain = group && t ? state_drain_of(f->state, str_of(group->name), t->uid) : NULL;
+    if (!t)
+        reply_code(to, RC_TOPIC_NOT_EXIST, "topic %.*s does not exist", (int)topic.len, topic.p);
+    else if (!group)
+        reply_code(to, RC_SUBSCRIPTION_GROUP_NOT_EXIST, "the consumer group has been deleted");
+    else if (!group->consume_enable)
+        reply_code(to, RC_NO_PERMISSION, "group %s may not consume (consumeEnable)", group->name);
+    else if (!((uint32_t)f->settings->broker_permission & t->perm & PERM_READ))
+        reply_code(to, RC_NO_PERMISSION, "topic %s is not readable", t->name);
+    else if (state_banned(f->state, str_of(group->name), t))
+        reply_code(to, RC_NO_PERMISSION, "group %s is forbidden to read topic %s", group->name, t->name);
+    else if (drain)
+        reply_code(to, RC_NO_PERMISSION, "topic %s is relayed into %s for group %s", t->name, drain->target,
+                   group->name);
+    else if (queue_id != POP_ANY_QUEUE && queue_id >= t->read_queues)
+        reply_code(to, RC_INVALID_PARAMETER, "queue %u of topic %s does not exist (%u queues)", queue_id,
+                   t->name, t->read_queues);
+    else
+        return true;
+    return false;
+}
+
+/* ---- serving ---- */
+
+static bool is_still_allowed(const struct pop *pop)
+{
+    const struct dispatcher *d = pop->dispatcher;
+    const struct front *f = d->pops->f;
+    return is_allowed(f, &pop->request->reply, state_group(f->state, d->group), dispatcher_topic(d), d->topic,
+                      pop->queue_id);
+}
+
+/* Returns the oldest waiting pop that has something to do, which no longer waits then; or NULL. */
+static struct pop *take_waiting(struct dispatcher *d)
+{
+    d->checked_ms = steps_lease_time(d->pops->f);
+    for (struct pop *pop = TAILQ_FIRST(&d->waiting), *next; pop; pop = next) {
+        next = TAILQ_NEXT(pop, link);
+        if (!is_still_allowed(pop)) {
+            dispatcher_unpark(pop);
+            dispatcher_end(pop);
+        } else if (view_has_work(pop, dispatcher_topic(d), d->checked_ms)) {
+            dispatcher_unpark(pop);
+            return pop;
+        } else if (pop->queue_id == POP_ANY_QUEUE) {
+            break; /* The pops behind it would find nothing either. */
+        }
+    }
+    d->has_news = false;
+    return NULL;
+}
+
+/* Sets the timer to the earliest expiry of a lease. */
+static void await_expiry(struct dispatcher *d)
+{
+    const struct front *f = d->pops->f;
+    const struct topic *t = dispatcher_topic(d);
+    uint64_t now_ms = steps_lease_time(f), wake_ms = d->checked_ms + POP_RECHECK_MS;
+    for (uint32_t id = 0; t && id < t->read_queues; id++) {
+        uint64_t due_ms = state_lease_next_due_ms(state_lease_queue(f->state, d->group, t, id));
+        wake_ms = MIN(wake_ms, due_ms > d->checked_ms ? due_ms : d->checked_ms + OVERDUE_MS);
+    }
+    timer_start(&d->timer, wake_ms > now_ms ? (uint32_t)MIN(wake_ms - now_ms, POP_RECHECK_MS) : 0);
+}
+
+/* The group and the topic must exist. Their JSON is parsed again only after their tables have changed. */
+static void update_policy(struct dispatcher *d)
+{
+    const struct state *state = d->pops->f->state;
+    uint64_t version = 1 + state_topics_version(state).counter + state_groups_version(state).counter;
+    if (d->policy_version == version)
+        return;
+    const struct group *group = state_group(state, d->group);
+    d->policy_version = version;
+    d->priority_percent = policy_priority_percent(group, dispatcher_topic(d));
+    d->is_ordered = policy_is_ordered(group);
+}
+
+static bool goes_by_priority(const struct pop *pop)
+{
+    struct dispatcher *d = pop->dispatcher;
+    update_policy(d);
+    return !pop->fifo && d->priority_percent > 0 && rng_below(d->pops->f->rng, 100) < d->priority_percent;
+}
+
+static void on_round_built(struct round *round)
+{
+    struct dispatcher *d = round->pop->dispatcher;
+    d->is_building = false;
+    if (round->step_count == 0 && round->pop->was_woken) /* It would be woken for the same reason at once. */
+        dispatcher_pause(d);
+    round->pop->was_woken = false;
+    delivery_start(round);
+    dispatcher_schedule(d);
+}
+
+static void serve_pop(struct pop *pop)
+{
+    struct dispatcher *d = pop->dispatcher;
+    const struct front *f = d->pops->f;
+    const struct client_handle *client = &pop->request->handle;
+    if (!gate_role(f->gate)->serving) {
+        dispatcher_give_back(pop);
+    } else if ((client->id != 0 && !client_handle_is_open(client)) || !is_still_allowed(pop) ||
+               !admission_allows_still(f->admission, pop->request)) {
+        dispatcher_end(pop);
+    } else if (pop->kind != POP_NOTIFY) {
+        d->is_building = true;
+        round_start(pop, goes_by_priority(pop), on_round_built);
+    } else if (view_has_work(pop, dispatcher_topic(d), steps_lease_time(f))) {
+        dispatcher_answer(pop, (struct pop_result){.status = POP_FOUND});
+    } else {
+        dispatcher_park(pop);
+    }
+}
+
+/* Serves one pop, and schedules the dispatcher again unless there was none. */
+static void serve(struct dispatcher *d)
+{
+    const struct front *f = d->pops->f;
+    bool leads = gate_role(f->gate)->serving;
+    if (d->pops->round_bytes > ROUND_BYTES_MAX || (leads && !gate_can_write(f->gate)))
+        dispatcher_pause(d);
+    if (d->is_paused || d->is_building)
+        return;
+    struct pop *pop = leads && d->has_news ? take_waiting(d) : NULL;
+    if (pop) {
+        pop->was_woken = true;
+    } else if ((pop = TAILQ_FIRST(&d->arrived))) {
+        TAILQ_REMOVE(&d->arrived, pop, link);
+    } else {
+        if (leads && !TAILQ_EMPTY(&d->waiting))
+            await_expiry(d);
+        return;
+    }
+    serve_pop(pop);
+    dispatcher_schedule(d);
+}
+
+static void on_turn(void *arg)
+{
+    struct pops *pops = arg;
+    uint64_t until_us = clock_mono_us() + PIECES_TURN_US;
+    for (struct dispatcher *d; (d = TAILQ_FIRST(&pops->ready)) && clock_mono_us() < until_us;) {
+        TAILQ_REMOVE(&pops->ready, d, ready_link);
+        d->is_ready = false;
+        serve(d);
+    }
+    steps_flush(pops->steps);
+    pops->is_scheduled = !TAILQ_EMPTY(&pops->ready);
+    if (pops->is_scheduled)
+        timer_start(&pops->turn, 0);
+}
+
+/* ---- requests ---- */
+
+static uint32_t queue_of(const struct pop_request *request)
+{
+    return request->queue_id < 0 ? POP_ANY_QUEUE : (uint32_t)request->queue_id;
+}
+
+/* Returns the group, or NULL if the request was refused or starts over. */
+static const struct group *admit(struct request *req, const struct pop_request *request)
+{
+    const struct front *f = req->user;
+    if (!level_require(req, LEVEL_POP, "POP"))
+        return NULL;
+    const struct topic *t = state_topic(f->state, request->topic);
+    const struct group *group = t ? front_find_group(f, req, request->group) : NULL;
+    if (t && !group)
+        return NULL;
+    return is_allowed(f, &req->reply, group, t, request->topic, queue_of(request)) ? group : NULL;
+}
+
+static bool are_numbers_valid(const struct request *req, const struct pop_request *request)
+{
+    if (request->kind != POP_NOTIFY && (request->count_max < 1 || request->count_max > POP_MESSAGES_MAX))
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "maxMsgNums is %lld, and must be from 1 to %u",
+                   (long long)request->count_max, POP_MESSAGES_MAX);
+    else if (request->kind == POP_TAKE &&
+             (request->invisible_ms < 0 || request->invisible_ms > POP_INVISIBLE_MAX_MS))
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "invisibleTime is %lld, and must be from 0 to %u ms",
+                   (long long)request->invisible_ms, POP_INVISIBLE_MAX_MS);
+    else
+        return true;
+    return false;
+}
+
+static struct pop *pop_new(const struct request *req, const struct pop_request *request,
+                           const struct group *group, struct filter *filter)
+{
+    const struct front *f = req->user;
+    int64_t attempts =
+        request->max_attempts > 0 ? request->max_attempts : (int64_t)group->retry_max_times + 1;
+    uint64_t poll_ms = (uint64_t)MIN(MAX(request->poll_ms, 0), HOLD_LONGEST_MS);
+    struct dispatcher *d = dispatcher_get(f->pops, request->group, state_topic(f->state, request->topic));
+    update_policy(d);
+    bool fifo = request->kind != POP_PEEK &&
+                (request->order == POP_ORDER_OF_GROUP ? d->is_ordered : request->order == POP_FIFO);
+    struct pop *pop = mem_new(1, sizeof *pop);
+    *pop = (struct pop){
+        .held = {.until_ms = loop_now_ms(f->loop) + poll_ms,
+                 .handle = req->handle,
+                 .bytes = sizeof *pop + sizeof(struct pending) + filter_size(filter) + req->frame.len},
+        .dispatcher = d,
+        .request = gate_keep(req),
+        .done = request->done,
+        .filter = filter,
+        .kind = request->kind,
+        .queue_id = queue_of(request),
+        .count_max = (uint32_t)request->count_max,
+        .invisible_ms = (uint32_t)request->invisible_ms,
+        .max_attempts = (uint32_t)MIN(MAX(attempts, 1), INT32_MAX),
+        .attempt_id = fifo && request->attempt_id.len > 0 ? lease_key(request->attempt_id) : 0,
+        .fifo = fifo,
+        .from_first = request->from_first};
+    d->users++;
+    f->pops->count++;
+    f->pops->bytes += pop->held.bytes;
+    return pop;
+}
+
+void pop_start(struct request *req, const struct pop_request *request)
+{
+    const struct front *f = req->user;
+    const struct group *group = are_numbers_valid(req, request) ? admit(req, request) : NULL;
+    if (!group)
+        return;
+    struct filter *filter = NULL;
+    struct err err;
+    int32_t code = request->expression.len == 0 ? 0
+                                                : filters_get(f->filters, request->expression_type,
+                                                              request->expression, &filter, &err);
+    if (code != 0) {
+        reply_code(&req->reply, code, "%s", err.text);
+        return;
+    }
+    metric_add(&f->counters->pulls, request->kind == POP_TAKE);
+    struct pop *pop = pop_new(req, request, group, filter);
+    if (f->pops->count > POPS_MAX || f->pops->bytes > HOLD_MAX_BYTES)
+        dispatcher_answer(pop, (struct pop_result){.status = POP_TOO_MANY_WAIT});
+    else
+        dispatcher_enqueue(pop);
+}
+
+bool pop_count_waiting(struct request *req, const struct pop_request *request, uint32_t *count)
+{
+    const struct front *f = req->user;
+    if (!admit(req, request))
+        return false;
+    const struct dispatcher *d =
+        dispatcher_find(f->pops, request->group, state_topic(f->state, request->topic)->uid);
+    *count = 0;
+    for (const struct pop *pop = d ? TAILQ_FIRST(&d->waiting) : NULL; pop; pop = TAILQ_NEXT(pop, link))
+        *count += pop->kind == POP_TAKE && pop->queue_id == queue_of(request);
+    return true;
+}
+
+/* ---- life ---- */
+
+struct pops *pops_new(const struct front *f)
+{
+    struct pops *pops = mem_new(1, sizeof *pops);
+    pops->f = f;
+    pops->steps = steps_new(f);
+    TAILQ_INIT(&pops->ready);
+    timer_init(&pops->turn, f->loop, on_turn, pops);
+    return pops;
+}
+
+static void give_back_arrived(struct dispatcher *d)
+{
+    for (struct pop *pop = TAILQ_FIRST(&d->arrived), *next; pop; pop = next) {
+        next = TAILQ_NEXT(pop, link);
+        dispatcher_give_back(pop);
+    }
+    TAILQ_INIT(&d->arrived);
+}
+
+void pops_stop(struct pops *pops)
+{
+    steps_flush(pops->steps);
+    dispatchers_visit(pops, give_back_arrived);
+}
+
+void pops_free(struct pops *pops)
+{
+    steps_free(pops->steps);
+    dispatchers_visit(pops, dispatcher_free);
+    timer_release(&pops->turn);
+    free(pops);
+}

@@ -1,0 +1,70 @@
+/*
+ * pop.h - the operations that read a topic by POP, whichever protocol asks: pop, peek and notification.
+ *
+ *   pop.c checks --> dispatcher of (group, topic) --> round.c selects --> entry --> delivery.c answers
+ *                       ^            |  nothing to take
+ *                       '-- waits <--'
+ *
+ * A message is handed out only after its lease is committed, so no leader can forget a delivery. Loop thread.
+ */
+#ifndef BROKER_POP_POP_H
+#define BROKER_POP_POP_H
+
+#include "broker/context/context.h"
+#include "broker/request/pending.h"
+
+enum pop_kind {
+    POP_TAKE,   /* It leases messages. */
+    POP_PEEK,   /* It reads messages that were never delivered, and changes nothing. */
+    POP_NOTIFY, /* It only waits until a pop is likely to find messages. */
+};
+
+/* Whether a pop is FIFO. By default the group's consumeMessageOrderly decides. */
+enum pop_order { POP_ORDER_OF_GROUP, POP_UNORDERED, POP_FIFO };
+
+enum pop_status { POP_FOUND, POP_NOTHING, POP_TOO_MANY_WAIT };
+
+struct pop_result {
+    enum pop_kind kind;
+    enum pop_status status;
+    bool fifo;
+    uint32_t invisible_ms;
+    uint64_t pop_time_ms;
+    uint64_t remaining;   /* About so many messages are left to take. */
+    struct buf *messages; /* The stored messages are handed over. It is NULL if there are none. */
+};
+
+/* What a consumer asks for. Its strings are lent for the call. */
+struct pop_request {
+    enum pop_kind kind;
+    struct str group, topic;
+    int32_t queue_id;  /* A negative one stands for all queues. */
+    int64_t count_max; /* POP_NOTIFY ignores it. */
+    int64_t invisible_ms;
+    int64_t poll_ms;      /* With 0 or less the request does not wait for messages. */
+    int64_t max_attempts; /* With 0 or less the group's retryMaxTimes decides. */
+    struct str expression_type, expression;
+    struct str attempt_id; /* A FIFO pop that repeats it gets the same messages again. */
+    enum pop_order order;
+    bool from_first; /* A group without an offset begins at the first message, not at the end. */
+    void (*done)(struct pending *p, const struct pop_result *result);
+};
+
+/* Serves a request. Call it from the request's handler. Unless the client goes away, one of three things follows:
+ * `done` is called, req->reply gets a refusal, or the request starts over, here or at another leader. */
+void pop_start(struct request *req, const struct pop_request *request);
+/* Sets *count to the number of pops that wait with exactly this queue id. Returns false if the request was refused or
+ * starts over. */
+bool pop_count_waiting(struct request *req, const struct pop_request *request, uint32_t *count);
+
+/* ---- for front.c ---- */
+
+struct pops *pops_new(const struct front *f);
+/* Call it after front.stopped is set: requests that are neither held nor proposed are answered. */
+void pops_stop(struct pops *pops);
+/* Call it after the proposals and the hold have been freed. */
+void pops_free(struct pops *pops);
+/* Messages were applied to a topic. It is called from within apply, so the pops are served in the next turn. */
+void pops_on_arrival(struct pops *pops, uint32_t topic_uid);
+
+#endif

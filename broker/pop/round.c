@@ -1,0 +1,504 @@
+/*
+ * round.c - see round.h.
+ *
+ * A round makes passes over the pop's queues. Any read may take several turns of the loop, so nothing from the state is
+ * kept across one: leases are copied, and apply finds out if they have changed.
+ */
+#include "broker/pop/round.h"
+
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "broker/consume/gather.h"
+#include "broker/context/counters.h"
+#include "broker/pop/dead_letter.h"
+#include "broker/pop/steps.h"
+#include "broker/pop/view.h"
+#include "broker/request/gate.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+
+#define STEPS_MAX 256u /* With so many steps a round begins no further read. */
+#define SCANS_MAX 40u  /* It limits a round's reads of new messages, most of which a filter may drop. */
+#define REPEAT_SCAN_MAX \
+    512u /* It limits the leases of a queue among which a repeated attemptId is looked for. */
+#define PASSES_MAX 3u
+
+/* What a pass looks for in each queue. Every pass also starts the group there, and drops what was deleted. */
+enum { FIND_REPEATED = 1, FIND_DUE = 2, FIND_NEW = 4 };
+
+struct builder {
+    struct round round; /* It comes first, because round_free gets it. */
+    const struct front *f;
+    struct dispatcher *d;
+    void (*done)(struct round *round);
+    uint8_t passes[PASSES_MAX];
+    uint32_t pass_count, first_queue, queue_count, rotation;
+    uint32_t visits, scans, step_cap, claimed_steps;
+    bool by_priority, is_full, is_running, is_waiting;
+
+    /* These describe the visit to one queue. */
+    uint32_t queue_id;
+    uint8_t finds;
+    struct lease leases[POP_MESSAGES_MAX]; /* They are to be delivered again, in ascending order. */
+    uint32_t lease_count, leases_read;
+    uint64_t scan_from;
+};
+
+static void run(struct builder *b);
+
+/* ---- steps and messages ---- */
+
+static void add_step(struct builder *b, struct lease_step step)
+{
+    struct round *r = &b->round;
+    step.queue_id = b->queue_id;
+    r->steps = mem_grow(r->steps, r->step_count, &b->step_cap, sizeof *r->steps);
+    r->steps[r->step_count++] = step;
+}
+
+/* Adds a TAKE, DEFER or SKIP at the cursor, or lengthens the last step if that is the same. */
+static void add_run(struct builder *b, uint8_t kind, uint64_t from, uint64_t end, uint64_t key)
+{
+    struct round *r = &b->round;
+    if (end <= from || r->pop->kind == POP_PEEK)
+        return;
+    struct lease_step *last = r->step_count > b->claimed_steps ? &r->steps[r->step_count - 1] : NULL;
+    if (last && last->kind == kind && last->key == key)
+        last->count += (uint32_t)(end - from);
+    else
+        add_step(b, (struct lease_step){
+                        .kind = kind, .offset = from, .count = (uint32_t)(end - from), .key = key});
+}
+
+static void claim_steps(struct builder *b)
+{
+    for (; b->claimed_steps < b->round.step_count; b->claimed_steps++)
+        claims_add(&b->d->claims, &b->round.steps[b->claimed_steps]);
+}
+
+/* Returns the stored message at this place of a read, with the key 0 and no step. */
+static struct round_message message_at(const struct builder *b, const struct buf *body, uint32_t at)
+{
+    return (struct round_message){.data = body->data + at,
+                                  .offset = get_be64(body->data + at + MESSAGE_QUEUE_OFFSET_AT),
+                                  .size = get_be32(body->data + at),
+                                  .queue_id = b->queue_id};
+}
+
+static struct message decode(const struct round_message *message)
+{
+    struct message m;
+    ENSURE(message_decode(message->data, message->size, false, &m) == 0); /* The harvest has checked it. */
+    return m;
+}
+
+/* The first message always fits. After one that does not, the round is over. */
+static bool fits(struct builder *b, const struct round_message *message)
+{
+    const struct round *r = &b->round;
+    b->is_full =
+        r->message_count > 0 && (int64_t)r->message_bytes + message->size > b->f->settings->pull_bytes_max;
+    return !b->is_full;
+}
+
+/* The message belongs to the last step. */
+static void add_message(struct builder *b, struct buf *body, struct round_message message)
+{
+    struct round *r = &b->round;
+    if (r->buffer_count == 0 || r->buffers[r->buffer_count - 1] != body)
+        r->buffers[r->buffer_count++] = buf_ref(body);
+    message.step = r->step_count - 1;
+    r->messages[r->message_count++] = message;
+    r->message_bytes += message.size;
+}
+
+static uint32_t wanted(const struct builder *b)
+{
+    return b->round.pop->count_max - b->round.message_count;
+}
+
+/* ---- reads ---- */
+
+static void resume(struct builder *b)
+{
+    b->is_waiting = false;
+    if (!b->is_running)
+        run(b);
+}
+
+/* Leaves the queue, and remembers the error unless it is 0. */
+static void leave_queue(struct builder *b, int err, const char *what)
+{
+    b->finds = 0;
+    b->lease_count = 0;
+    if (err == 0)
+        return;
+    b->round.err = err;
+    snprintf(b->round.what, sizeof b->round.what, "%s", what);
+}
+
+static void on_rows_loaded(void *arg, int err)
+{
+    if (err)
+        leave_queue(arg, err, "the index cannot be read");
+    resume(arg);
+}
+
+static void load_rows(struct builder *b, struct row_name row)
+{
+    b->is_waiting = true;
+    if (b->f->stopped ||
+        state_load_rows(b->f->state, b->d->topic, row.queue_id, row.offset, on_rows_loaded, b) != 0)
+        on_rows_loaded(b, ERR_BUSY);
+}
+
+static void start_read(struct builder *b, uint64_t from, uint64_t end, uint32_t count,
+                       void (*done)(void *arg, const struct crop *crop))
+{
+    const struct pop *pop = b->round.pop;
+    b->is_waiting = true;
+    b->scan_from = from;
+    harvest_start(b->f, &(struct harvest_order){.group = b->d->group,
+                                                .topic = b->d->topic,
+                                                .filter = pop->filter,
+                                                .topic_uid = b->d->topic_uid,
+                                                .queue_id = b->queue_id,
+                                                .from = from,
+                                                .end = end,
+                                                .count_max = count,
+                                                .client = pending_client(pop->request),
+                                                .pull_bytes = pop->held.bytes,
+                                                .done = done,
+                                                .arg = b});
+}
+
+static void end_read(struct builder *b, const struct crop *crop)
+{
+    claim_steps(b);
+    if (crop->err == ERR_AGAIN) {
+        load_rows(b, (struct row_name){b->queue_id, crop->next});
+        return;
+    }
+    if (crop->err != 0 || crop->next == b->scan_from)
+        leave_queue(b, crop->err, crop->what);
+    resume(b);
+}
+
+/* ---- leases that are delivered again ---- */
+
+static void retake(struct builder *b, struct buf *body, struct round_message message,
+                   const struct lease *lease)
+{
+    bool is_repeated = b->finds & FIND_REPEATED;
+    add_step(b, (struct lease_step){.kind = is_repeated ? LEASE_CHANGE : LEASE_RETAKE,
+                                    .offset = lease->offset,
+                                    .pop_ms = lease->pop_ms});
+    b->round.pop_time_ms = MAX(b->round.pop_time_ms, lease->pop_ms + 1);
+    struct message m = decode(&message);
+    int64_t earlier =
+        (int64_t)MAX(m.reconsume_times, 0) + lease->attempt - (is_repeated && lease->attempt > 0);
+    /* reconsumeTimes stands before preparedTransactionOffset (8 bytes) and the body's length (4). */
+    size_t field = (size_t)((const uint8_t *)m.body.p - body->data) - 16;
+    put_be32(body->data + field, (uint32_t)MIN(earlier, INT32_MAX));
+    add_message(b, body, message);
+}
+
+/* A lease whose message the filter rejects by now, or that retention has deleted, is ended. */
+static void on_leases_read(void *arg, const struct crop *crop)
+{
+    struct builder *b = arg;
+    uint32_t at = 0, length = crop->err == 0 && crop->count > 0 ? crop->body->len : 0;
+    for (; crop->err != ERR_CLOSED && b->leases_read < b->lease_count; b->leases_read++) {
+        const struct lease *lease = &b->leases[b->leases_read];
+        if (lease->offset >= crop->next)
+            break;
+        struct round_message message =
+            at < length ? message_at(b, crop->body, at) : (struct round_message){0};
+        if (!message.data || message.offset != lease->offset) {
+            add_step(b, (struct lease_step){
+                            .kind = LEASE_ACK, .offset = lease->offset, .count = 1, .pop_ms = lease->pop_ms});
+            continue;
+        }
+        if (!fits(b, &message))
+            break;
+        retake(b, crop->body, message, lease);
+        at += message.size;
+    }
+    end_read(b, crop);
+}
+
+/* Reads the next leases that have consecutive offsets. */
+static void read_leases(struct builder *b)
+{
+    const struct lease *first = &b->leases[b->leases_read];
+    uint32_t count = 1;
+    while (b->leases_read + count < b->lease_count && first[count].offset == first->offset + count)
+        count++;
+    start_read(b, first->offset, first->offset + count, count, on_leases_read);
+}
+
+static int compare_offsets(const void *a, const void *b)
+{
+    uint64_t left = ((const struct lease *)a)->offset, right = ((const struct lease *)b)->offset;
+    return (left > right) - (left < right);
+}
+
+/* The later messages of a FIFO key go along with the first, except on their last attempt: a consumer that fails at the
+ * first would otherwise turn all of them into dead letters unseen. */
+static void add_chain(struct builder *b, const struct lease *lease)
+{
+    const struct pop *pop = b->round.pop;
+    bool is_retry = lease->attempt > 0;
+    do {
+        b->leases[b->lease_count++] = *lease;
+        lease = lease->key != 0 ? state_lease_next_of_key(lease) : NULL;
+    } while (lease && b->lease_count < wanted(b) && lease->attempt + is_retry < pop->max_attempts &&
+             !claims_have_lease(&b->d->claims, b->queue_id, lease->offset));
+}
+
+static void find_due(struct builder *b, const struct view *view)
+{
+    const struct pop *pop = b->round.pop;
+    const struct lease *due[POP_MESSAGES_MAX];
+    uint32_t count = view->leases ? view_due(pop, view, steps_lease_time(b->f), due, POP_MESSAGES_MAX) : 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (due[i]->attempt >= pop->max_attempts)
+            dead_letter_exhausted(b->d, b->queue_id, due[i]);
+        else if (b->lease_count < wanted(b))
+            add_chain(b, due[i]);
+    }
+    qsort(b->leases, b->lease_count, sizeof b->leases[0], compare_offsets);
+}
+
+/* The response to an earlier pop with this attemptId was lost. Its messages would block their keys until they expire. */
+static void find_repeated(struct builder *b, const struct view *view)
+{
+    uint64_t now_ms = steps_lease_time(b->f);
+    const struct lease *lease = state_lease_from(view->leases, view->min);
+    for (uint32_t n = 0; lease && n < REPEAT_SCAN_MAX && b->lease_count < wanted(b); n++) {
+        if (lease->attempt_id == b->round.pop->attempt_id && lease->visible_ms > now_ms)
+            b->leases[b->lease_count++] = *lease;
+        lease = state_lease_from(view->leases, lease->offset + 1);
+    }
+}
+
+/* ---- new messages ---- */
+
+/* Returns true if a new message with this FIFO key must wait behind a lease that is not this pop's. */
+static bool is_key_busy(const struct builder *b, const struct lease_queue *leases, uint64_t key)
+{
+    const struct round *r = &b->round;
+    for (uint32_t i = 0; i < r->message_count; i++)
+        if (r->messages[i].key == key && r->messages[i].queue_id == b->queue_id)
+            return false;
+    return state_lease_last_of_key(leases, key) || claims_have_key(&b->d->claims, b->queue_id, key);
+}
+
+static void take_new(struct builder *b, const struct topic *t, const struct crop *crop)
+{
+    const struct lease_queue *leases = state_lease_queue(b->f->state, b->d->group, t, b->queue_id);
+    uint64_t cursor = b->scan_from;
+    for (uint32_t i = 0, at = 0; i < crop->count; i++) {
+        struct round_message message = message_at(b, crop->body, at);
+        if (!fits(b, &message))
+            return;
+        if (b->round.pop->fifo)
+            message.key = lease_key(message_property(decode(&message).properties, PROP_SHARDING_KEY));
+        bool is_deferred = message.key != 0 && is_key_busy(b, leases, message.key);
+        add_run(b, LEASE_SKIP, cursor, message.offset, 0);
+        cursor = message.offset + 1;
+        add_run(b, is_deferred ? LEASE_DEFER : LEASE_TAKE, message.offset, cursor, message.key);
+        if (!is_deferred)
+            add_message(b, crop->body, message);
+        at += message.size;
+    }
+    add_run(b, LEASE_SKIP, cursor, crop->next, 0);
+}
+
+static void on_new_read(void *arg, const struct crop *crop)
+{
+    struct builder *b = arg;
+    const struct topic *t = crop->err == ERR_CLOSED ? NULL : dispatcher_topic(b->d);
+    if (t)
+        take_new(b, t, crop);
+    if (b->round.pop->kind == POP_PEEK && crop->err != ERR_AGAIN) /* A peek moves no cursor to go on from. */
+        b->finds = 0;
+    end_read(b, crop);
+}
+
+static void read_new(struct builder *b, const struct topic *t)
+{
+    struct view view = view_of(b->round.pop, t, b->queue_id);
+    struct row_name missing;
+    uint64_t end, from = view.cursor;
+    if (b->round.pop->kind == POP_PEEK) {
+        from = MAX(from, view.min);
+        view.room = POP_MESSAGES_MAX;
+    }
+    int rc = from < view.min ? ERR_NOT_FOUND : view_end(b->round.pop, &view, &end, &missing);
+    if (rc == ERR_AGAIN) {
+        b->scans++;
+        load_rows(b, missing);
+    } else if (rc == 0 && end > from) {
+        b->scans++;
+        start_read(b, from, end, MIN(wanted(b), view.room), on_new_read);
+    } else {
+        b->finds = 0;
+    }
+}
+
+/* ---- queues ---- */
+
+/* As for a pull consumer, a young queue is read from its beginning: its first messages may precede the first pop. */
+static uint64_t start_offset(const struct builder *b, const struct view *view)
+{
+    const struct dispatcher *d = b->d;
+    uint64_t gathered;
+    if (gather_offset(b->f->gather, d->group, d->topic, b->queue_id, &gathered) == 0)
+        return MIN(MAX(gathered, view->min), view->max);
+    if (b->round.pop->from_first || str_starts(d->topic, RETRY_PREFIX))
+        return view->min;
+    bool is_young = view->min == 0 &&
+                    state_store_time(b->f->state, d->topic, b->queue_id, 0) + YOUNG_MS > clock_wall_ms();
+    return is_young ? 0 : view->max;
+}
+
+/* Starts the group in the queue, or moves it past what retention has deleted. */
+static void prepare_queue(struct builder *b, const struct view *view)
+{
+    if (!view->is_started) {
+        add_step(b, (struct lease_step){.kind = LEASE_START, .offset = start_offset(b, view)});
+    } else if (view->is_trimmed) {
+        metric_add(&b->f->counters->pulls_too_late, 1);
+        LOG_WARN_EVERY(10000, "a POP group skips deleted messages", "group=%s topic=%s queue=%u to=%llu",
+                       b->d->group.p, b->d->topic.p, b->queue_id, (unsigned long long)view->min);
+        /* Apply ignores the count. It keeps the claimed cursor in place if only leases are dropped. */
+        uint64_t kept = view->cursor > view->min ? view->cursor - view->min : 0;
+        add_step(b, (struct lease_step){.kind = LEASE_DROP, .offset = view->min, .count = (uint32_t)kept});
+    }
+    claim_steps(b);
+}
+
+/* Returns false if there is no further queue to visit. */
+static bool visit_next_queue(struct builder *b, const struct topic *t)
+{
+    if (b->visits == b->pass_count * b->queue_count)
+        return false;
+    uint32_t pass = b->visits / b->queue_count, place = b->visits % b->queue_count;
+    if (b->passes[0] == FIND_REPEATED && pass == 1 && place == 0 && b->round.message_count > 0)
+        return false;
+    b->visits++;
+    b->queue_id = b->first_queue +
+                  (b->by_priority ? b->queue_count - 1 - place : (b->rotation + place) % b->queue_count);
+    b->finds = b->passes[pass];
+    b->lease_count = b->leases_read = 0;
+    if (b->round.pop->kind == POP_PEEK)
+        return true;
+    struct view view = view_of(b->round.pop, t, b->queue_id);
+    if (view.leases)
+        b->round.pop_time_ms = MAX(b->round.pop_time_ms, view.leases->min_pop_ms);
+    prepare_queue(b, &view);
+    if (b->finds & FIND_REPEATED)
+        find_repeated(b, &view);
+    if (b->finds & FIND_DUE)
+        find_due(b, &view);
+    return true;
+}
+
+/* Does the next piece of work. Returns false if the round is complete. */
+static bool advance(struct builder *b)
+{
+    const struct topic *t = gate_role(b->f->gate)->serving ? dispatcher_topic(b->d) : NULL;
+    if (!t || b->is_full || wanted(b) == 0 || b->round.step_count >= STEPS_MAX || b->scans >= SCANS_MAX)
+        return false;
+    if (b->leases_read < b->lease_count)
+        read_leases(b);
+    else if (b->finds & FIND_NEW)
+        read_new(b, t);
+    else
+        return visit_next_queue(b, t);
+    return true;
+}
+
+static uint64_t count_remaining(const struct builder *b, const struct topic *t)
+{
+    const struct pop *pop = b->round.pop;
+    uint64_t remaining = 0, now_ms = steps_lease_time(b->f);
+    for (uint32_t id = b->first_queue; id < b->first_queue + b->queue_count; id++) {
+        const struct lease *due;
+        struct view view = view_of(pop, t, id);
+        remaining +=
+            view.max - MIN(MAX(view.cursor, view.min), view.max) + view_due(pop, &view, now_ms, &due, 1);
+    }
+    return remaining - (pop->kind == POP_PEEK ? MIN(remaining, b->round.message_count) : 0);
+}
+
+/* All messages of a response have one pop time, which is known only now. */
+static void complete(struct builder *b)
+{
+    struct round *r = &b->round;
+    r->pop_time_ms = MAX(r->pop_time_ms, clock_wall_ms());
+    for (uint32_t i = 0; i < r->step_count; i++) {
+        struct lease_step *step = &r->steps[i];
+        if (step->kind == LEASE_TAKE)
+            step->pop_ms = r->pop_time_ms;
+        else if (step->kind == LEASE_RETAKE || step->kind == LEASE_CHANGE)
+            step->new_pop_ms = r->pop_time_ms;
+        else
+            continue;
+        step->invisible_ms = r->pop->invisible_ms + STEPS_GRACE_MS;
+        step->attempt_id = r->pop->attempt_id;
+    }
+    const struct topic *t = r->message_count > 0 && !b->f->stopped ? dispatcher_topic(b->d) : NULL;
+    r->remaining = t ? count_remaining(b, t) : 0;
+    b->done(r);
+}
+
+static void run(struct builder *b)
+{
+    b->is_running = true;
+    while (!b->is_waiting && advance(b))
+        continue;
+    b->is_running = false;
+    if (!b->is_waiting)
+        complete(b);
+}
+
+static void plan_passes(struct builder *b)
+{
+    const struct pop *pop = b->round.pop;
+    if (pop->kind == POP_PEEK) {
+        b->passes[b->pass_count++] = FIND_NEW;
+        return;
+    }
+    if (pop->attempt_id != 0 && !pop->has_waited)
+        b->passes[b->pass_count++] = FIND_REPEATED;
+    /* By priority the first pass finds nothing, but starts the group in the low queues, too. */
+    b->passes[b->pass_count++] = b->by_priority ? 0 : FIND_DUE;
+    b->passes[b->pass_count++] = b->by_priority ? FIND_DUE | FIND_NEW : FIND_NEW;
+}
+
+void round_start(struct pop *pop, bool by_priority, void (*done)(struct round *round))
+{
+    struct builder *b = mem_new(1, sizeof *b);
+    b->round.pop = pop;
+    b->d = pop->dispatcher;
+    b->f = b->d->pops->f;
+    b->done = done;
+    b->by_priority = by_priority;
+    b->queue_count = view_queues(pop, dispatcher_topic(b->d), &b->first_queue);
+    b->rotation = b->d->rotation++ % QUEUES_MAX;
+    plan_passes(b);
+    run(b);
+}
+
+void round_free(struct round *round)
+{
+    for (uint32_t i = 0; i < round->buffer_count; i++)
+        buf_unref(round->buffers[i]);
+    free(round->steps);
+    free(round);
+}
