@@ -74,7 +74,7 @@ struct books_group {
     char tags[TALLY_NAME_MAX + 1];
     bool has_offsets;
     int64_t offset; /* set by the caller of books_add_queued: the group's in that queue, or -1 */
-    /* The same for a POP group: its cursor, or 0, and the ascending offsets of its open leases, which the books free. */
+    /* The same for a POP group: its cursor, or 0, and its leases' ascending offsets, which the books free. */
     int64_t cursor, *leases;
     uint32_t lease_count;
     UT_hash_handle hh;

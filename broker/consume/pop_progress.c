@@ -11,7 +11,7 @@
 uint64_t pop_progress_time(const struct front *f)
 {
     const struct gate_role *role = gate_role(f->gate);
-    return state_lease_time(f->state, loop_now_ms(f->loop), role->serving ? role->term : 0);
+    return state_lease_time(f->state, clock_mono_ms(), role->serving ? role->term : 0);
 }
 
 static uint64_t wall_ms_of(const struct front *f, uint64_t lease_ms)
@@ -29,8 +29,8 @@ bool pop_progress_count(const struct front *f, struct str group, const struct to
     struct lease_counts counts = state_lease_counts(q, pop_progress_time(f));
     p->pop = 1;
     p->settled = state_lease_settled(q, p->offset);
-    p->in_flight =
-        MIN(counts.in_flight, place_lag(p)); /* A pull commit may still be on its way to the table. */
+    /* The offset may include a pull commit that has not reached the table yet. */
+    p->in_flight = MIN(counts.in_flight, place_lag(p));
     p->retried = counts.retried;
     p->max_attempt = counts.max_attempt;
     return true;

@@ -40,9 +40,9 @@ struct limits {
     uint32_t locks;           /* of queues; when reached, expired ones make room */
     uint32_t agenda;          /* messages that wait for their time, 24 to 48 bytes each */
     uint32_t halves_of_group; /* undecided transactions of one producer group, 200 bytes each */
-    uint32_t leases,
-        leases_of_queue;   /* Open POP leases, 100 to 200 bytes each, in all and of one group in one queue. */
-    uint32_t lease_queues; /* Pairs of a group and a queue that it consumes by POP. */
+    uint32_t leases;          /* Open POP leases, 100 to 200 bytes each. */
+    uint32_t leases_of_queue; /* Those of one group in one queue. */
+    uint32_t lease_queues;    /* Pairs of a group and a queue that it consumes by POP. */
     uint32_t topic_attributes_bytes, group_config_bytes;
     /* The front keeps these two: an older program would take a longer body or record for damage. */
     uint32_t body_bytes, record_bytes;

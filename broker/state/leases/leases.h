@@ -36,11 +36,10 @@ struct lease {
 
 /* One group's consumption of one queue. */
 struct lease_queue {
-    uint64_t cursor; /* The first offset that was neither taken, deferred nor skipped. */
-    uint64_t
-        min_pop_ms;    /* TAKE needs at least this pop time, so that handles from before a reset stay void. */
-    uint64_t moved_ms; /* Lease time of the last change by a step other than CHANGE and RELEASE. */
-    uint32_t count;    /* Open leases, deferred ones included. */
+    uint64_t cursor;     /* The first offset that was neither taken, deferred nor skipped. */
+    uint64_t min_pop_ms; /* New pop times begin here, so handles from before a reset stay void. */
+    uint64_t moved_ms;   /* Lease time of the last change by a step other than CHANGE and RELEASE. */
+    uint32_t count;      /* Open leases, deferred ones included. */
 };
 
 /* ---- time ---- */
@@ -103,7 +102,7 @@ enum lease_step_kind {
     LEASE_SKIP = 4,
     /* Forgets everything below `offset`, leases included, because retention has deleted those messages. */
     LEASE_DROP = 5,
-    /* Delivers the due or deferred lease at `offset` with `pop_ms` again, with attempt + 1 and a greater `new_pop_ms`. */
+    /* Delivers the due or deferred lease at `offset` with `pop_ms`, with attempt + 1 and a greater `new_pop_ms`. */
     LEASE_RETAKE = 6,
     /* Ends those of the `count` leases from `offset` on whose pop time is `pop_ms`, expired or not. With pop time 0 it
      * ends deferred leases. STALE: a lease has another pop time. GONE: there was none. */

@@ -14,9 +14,15 @@ struct mode_rec {
     struct request_mode mode;
 };
 
+/* Returns the record that begins with this name, or NULL for NULL. */
+static struct mode_rec *record_of(void *name)
+{
+    return name;
+}
+
 static struct mode_rec *mode_at(const struct state *s, uint32_t place)
 {
-    return (struct mode_rec *)(void *)s->request_modes.names[place];
+    return record_of(s->request_modes.names[place]);
 }
 
 static struct str mode_name(struct str group, const struct topic *t, char name[MODE_NAME_SIZE])
@@ -30,7 +36,7 @@ static struct mode_rec *find(const struct state *s, struct str group, const stru
     char name[MODE_NAME_SIZE];
     if (s->request_modes.count == 0 || !group_name_ok(group))
         return NULL;
-    return (struct mode_rec *)(void *)sorted_find(&s->request_modes, mode_name(group, t, name));
+    return record_of(sorted_find(&s->request_modes, mode_name(group, t, name)));
 }
 
 static struct key mode_key(const struct mode_rec *rec)

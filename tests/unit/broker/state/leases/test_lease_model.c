@@ -17,8 +17,7 @@
 static struct message_model {
     bool open;
     struct lease lease;
-    dl_index_t
-        taken_in; /* The entry of its last delivery, if no later message of its key was delivered since. */
+    dl_index_t taken_in; /* The entry that delivered it; 0 once another of its key has followed. */
     uint16_t receiver;
 } model[MESSAGES];
 static uint64_t cursor, min_pop_ms, last_pop_ms, pop_clock_ms;
@@ -225,7 +224,8 @@ static void compare(void)
             continue;
         uint64_t ms = due_ms(at);
         next_due_ms = MIN(next_due_ms, ms);
-        EXPECT(ms > now_ms || (due_seen < due_count && due[due_seen++] == real));
+        EXPECT(ms > now_ms || (due_seen < due_count && due[due_seen] == real));
+        due_seen += ms <= now_ms;
     }
     EXPECT(q->cursor == cursor && q->count == open && rig.state->leases.count == open);
     EXPECT(due_seen == due_count && state_lease_next_due_ms(q) == next_due_ms);

@@ -187,9 +187,8 @@ START_TEST(leases_stay_with_the_offsets_and_when_queues_change)
     ck_assert_int_eq(take(0, 3, 5, 0), LEASE_DONE);
     ck_assert_int_eq(delete_group("g", false), 0);
     ck_assert_int_eq(put_topic("T", 3, 3), 0);
-    send_messages(2, 1);
-    ck_assert_int_eq(STEP(LEASE_START, .queue_id = 2, .offset = 1),
-                     LEASE_STALE); /* A new queue begins at 0. */
+    send_messages(2, 1); /* The group begins at 0 in a new queue. */
+    ck_assert_int_eq(STEP(LEASE_START, .queue_id = 2, .offset = 1), LEASE_STALE);
     ck_assert_int_eq(STEP(LEASE_TAKE, .queue_id = 2, .count = 1, .pop_ms = 5), LEASE_DONE);
     ck_assert_int_eq(put_topic("T", 1, 1), 0);
     restart();
@@ -251,9 +250,8 @@ START_TEST(the_lease_time_runs_on_from_the_last_entry)
     ck_assert_uint_eq(state_lease_time(rig.state, 70600, 0), 1200);
     now_ms = state_lease_time(rig.state, 70650, 2);
     ck_assert_uint_eq(now_ms, 1250);
-    ck_assert_int_eq(take(1, 1, 5, 0), LEASE_DONE);
-    ck_assert_uint_eq(state_lease_time(rig.state, 70700, 2),
-                      1300); /* A leader loses no time by committing. */
+    ck_assert_int_eq(take(1, 1, 5, 0), LEASE_DONE); /* A leader loses no time by committing. */
+    ck_assert_uint_eq(state_lease_time(rig.state, 70700, 2), 1300);
     restart();
     ck_assert_uint_eq(state_lease_time(rig.state, 5, 3), 1250);
 }
