@@ -56,9 +56,9 @@ static void submit_headers(struct grpc_call *call)
         return;
     call->headers_submitted = true;
     nghttp2_nv fields[] = {header(":status", "200"), header("content-type", "application/grpc")};
-    check_submitted(call,
-                    nghttp2_submit_headers(call->connection->session, NGHTTP2_FLAG_NONE, call->stream_id,
-                                           NULL, fields, sizeof fields / sizeof *fields, NULL));
+    check_submitted(call, nghttp2_submit_headers(grpc_connection_session(call->connection), NGHTTP2_FLAG_NONE,
+                                                 call->stream_id, NULL, fields,
+                                                 sizeof fields / sizeof *fields, NULL));
 }
 
 /* The HTTP status is used only if the trailers are the whole response. */
@@ -78,8 +78,9 @@ static void submit_trailers(struct grpc_call *call, const char *http_status)
     if (call->status == GRPC_UNIMPLEMENTED)
         fields[count++] = header("grpc-accept-encoding", "identity");
     call->headers_submitted = call->trailers_submitted = true;
-    check_submitted(call, nghttp2_submit_headers(call->connection->session, NGHTTP2_FLAG_END_STREAM,
-                                                 call->stream_id, NULL, fields, count, NULL));
+    check_submitted(call,
+                    nghttp2_submit_headers(grpc_connection_session(call->connection), NGHTTP2_FLAG_END_STREAM,
+                                           call->stream_id, NULL, fields, count, NULL));
 }
 
 static void set_status(struct grpc_call *call, enum grpc_status status, const char *text)
@@ -165,8 +166,8 @@ static void queue_message(struct grpc_call *call, const void *message, size_t le
         return;
     call->data_submitted = true;
     nghttp2_data_provider provider = {.source.ptr = call, .read_callback = size_data_frame};
-    check_submitted(
-        call, nghttp2_submit_data(call->connection->session, NGHTTP2_FLAG_NONE, call->stream_id, &provider));
+    check_submitted(call, nghttp2_submit_data(grpc_connection_session(call->connection), NGHTTP2_FLAG_NONE,
+                                              call->stream_id, &provider));
 }
 
 void grpc_call_send(struct grpc_call *call, const void *message, size_t len)

@@ -12,6 +12,7 @@
 #define FRAME_HEADER_BYTES      9u
 #define STREAM_WINDOW_BYTES     (1 << 20) /* A client may send this much on one stream before it hears from us. */
 #define CONNECTION_WINDOW_BYTES (8 << 20) /* It may send this much on all streams together. */
+#define PACK_AFTER_MS           100u      /* A session is packed after one to two such periods without use. */
 #define GOAWAY_MAX_BYTES        256u
 
 /* A budget limits the frames that cost work but carry no request, such as pings and resets. Clients that measure their
@@ -19,6 +20,28 @@
 #define CONTROL_FRAMES_MAX        4096u
 #define CONTROL_FRAMES_PER_SECOND 100u
 #define CONTROL_FRAMES_PER_DATA   2u
+
+/* ---- idle sessions ---- */
+
+nghttp2_session *grpc_connection_session(struct grpc_connection *connection)
+{
+    if (connection->arena.packed) {
+        grpc_arena_unpack(&connection->arena);
+        timer_start(&connection->pack_timer, PACK_AFTER_MS);
+    }
+    connection->recently_used = true;
+    return connection->private_session;
+}
+
+static void on_pack_timer(void *arg)
+{
+    struct grpc_connection *connection = arg;
+    if (connection->recently_used)
+        timer_start(&connection->pack_timer, PACK_AFTER_MS);
+    else
+        grpc_arena_pack(&connection->arena);
+    connection->recently_used = false;
+}
 
 /* ---- the end ---- */
 
@@ -50,8 +73,8 @@ static void abort_connection(struct grpc_connection *connection, uint32_t code, 
 {
     log_closed(connection, cause);
     struct bld frame = bld_of(GOAWAY_MAX_BYTES);
-    grpc_connection_put_goaway(&frame, nghttp2_session_get_last_proc_stream_id(connection->session), code,
-                               cause);
+    grpc_connection_put_goaway(
+        &frame, nghttp2_session_get_last_proc_stream_id(grpc_connection_session(connection)), code, cause);
     ENSURE(!frame.full);
     conn_write_buf(connection->conn, bld_take(&frame));
     cancel_calls(connection);
@@ -60,7 +83,7 @@ static void abort_connection(struct grpc_connection *connection, uint32_t code, 
 
 void grpc_connection_flush(struct grpc_connection *connection)
 {
-    nghttp2_session *session = connection->session;
+    nghttp2_session *session = grpc_connection_session(connection);
     if (connection->receiving || connection->ended)
         return;
     if (nghttp2_session_send(session) == 0 &&
@@ -74,9 +97,9 @@ void grpc_connection_drain(struct grpc_connection *connection)
 {
     if (connection->ended)
         return;
-    int32_t last_stream_id = nghttp2_session_get_last_proc_stream_id(connection->session);
-    if (nghttp2_submit_goaway(connection->session, NGHTTP2_FLAG_NONE, last_stream_id, NGHTTP2_NO_ERROR, NULL,
-                              0) != 0)
+    int32_t last_stream_id = nghttp2_session_get_last_proc_stream_id(grpc_connection_session(connection));
+    if (nghttp2_submit_goaway(grpc_connection_session(connection), NGHTTP2_FLAG_NONE, last_stream_id,
+                              NGHTTP2_NO_ERROR, NULL, 0) != 0)
         conn_close(connection->conn);
     grpc_connection_flush(connection);
 }
@@ -92,7 +115,9 @@ void grpc_connection_free(struct grpc_connection *connection)
     if (server->ops->on_disconnect)
         server->ops->on_disconnect(server->user, conn_id(connection->conn));
     timer_release(&connection->ping_timer);
-    nghttp2_session_del(connection->session);
+    nghttp2_session_del(grpc_connection_session(connection));
+    timer_release(&connection->pack_timer);
+    grpc_arena_release(&connection->arena);
     free(connection);
 }
 
@@ -205,7 +230,7 @@ static void on_bytes(struct conn *conn, const uint8_t *bytes, size_t len)
     connection->last_input_ms = loop_now_ms(conn_loop(conn));
     connection->pinged = false;
     connection->receiving = true;
-    ssize_t rc = nghttp2_session_mem_recv(connection->session, bytes, len);
+    ssize_t rc = nghttp2_session_mem_recv(grpc_connection_session(connection), bytes, len);
     connection->receiving = false;
     if (connection->flooded || rc == NGHTTP2_ERR_FLOODED)
         abort_connection(connection, NGHTTP2_ENHANCE_YOUR_CALM, "the client sent too many control frames");
@@ -280,7 +305,7 @@ static void on_ping_timer(void *arg)
     }
     connection->pinged = true;
     timer_start(&connection->ping_timer, ping_ms);
-    if (nghttp2_submit_ping(connection->session, NGHTTP2_FLAG_NONE, NULL) != 0)
+    if (nghttp2_submit_ping(grpc_connection_session(connection), NGHTTP2_FLAG_NONE, NULL) != 0)
         conn_close(connection->conn);
     grpc_connection_flush(connection);
 }
@@ -305,8 +330,10 @@ static nghttp2_session *new_session(struct grpc_connection *connection)
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_sent);
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_session *session;
-    if (nghttp2_session_server_new2(&session, callbacks, connection, option) != 0)
+    nghttp2_mem allocator = grpc_arena_init(&connection->arena);
+    if (nghttp2_session_server_new3(&session, callbacks, connection, option, &allocator) != 0)
         fatal("out of memory: an HTTP/2 session");
+    connection->arena.sealed = true;
     nghttp2_option_del(option);
     nghttp2_session_callbacks_del(callbacks);
     return session;
@@ -318,13 +345,15 @@ static void on_open(struct conn *conn)
     struct grpc_connection *connection = mem_new(1, sizeof *connection);
     connection->server = server;
     connection->conn = conn;
-    connection->session = new_session(connection);
+    connection->private_session = new_session(connection);
     connection->control_budget = CONTROL_FRAMES_MAX;
     connection->last_input_ms = connection->refilled_ms = loop_now_ms(server->loop);
     TAILQ_INIT(&connection->calls);
     LIST_INSERT_HEAD(&server->connections, connection, link);
     server->connection_count++;
     conn_set_data(conn, connection);
+    timer_init(&connection->pack_timer, server->loop, on_pack_timer, connection);
+    timer_start(&connection->pack_timer, PACK_AFTER_MS);
     timer_init(&connection->ping_timer, server->loop, on_ping_timer, connection);
     timer_start(&connection->ping_timer, server->limits.ping_ms);
 
@@ -333,9 +362,9 @@ static void on_open(struct conn *conn)
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, GRPC_METADATA_MAX_BYTES},
     };
-    if (nghttp2_submit_settings(connection->session, NGHTTP2_FLAG_NONE, settings,
+    if (nghttp2_submit_settings(grpc_connection_session(connection), NGHTTP2_FLAG_NONE, settings,
                                 sizeof settings / sizeof *settings) != 0 ||
-        nghttp2_session_set_local_window_size(connection->session, NGHTTP2_FLAG_NONE, 0,
+        nghttp2_session_set_local_window_size(grpc_connection_session(connection), NGHTTP2_FLAG_NONE, 0,
                                               CONNECTION_WINDOW_BYTES) != 0)
         conn_close(conn);
     grpc_connection_flush(connection);

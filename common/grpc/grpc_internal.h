@@ -13,6 +13,7 @@
 
 #include "common/base/outq.h"
 #include "common/base/table.h"
+#include "common/grpc/grpc_arena.h"
 #include "common/grpc/grpc_server.h"
 #include "common/grpc/grpc_wire.h"
 
@@ -39,7 +40,10 @@ struct grpc_server {
 struct grpc_connection {
     struct grpc_server *server;
     struct conn *conn;
-    nghttp2_session *session;
+    nghttp2_session *private_session; /* Only grpc_connection_session may read this. */
+    struct grpc_arena arena;
+    struct timer pack_timer; /* It runs while the arena is not packed. */
+    bool recently_used;
     struct grpc_call_list calls; /* These calls are not closed. */
     LIST_ENTRY(grpc_connection) link;
     uint64_t held_bytes;
@@ -82,6 +86,8 @@ struct grpc_server *grpc_server_new(struct loop *loop, const struct grpc_server_
 
 /* These callbacks serve the connections of a listener whose user is a server. */
 extern const struct conn_ops grpc_connection_ops;
+/* Returns the session, unpacked. The pointer must not be kept beyond the current callback of the loop. */
+nghttp2_session *grpc_connection_session(struct grpc_connection *connection);
 /* Hands all that HTTP/2 may send now to the socket's queue. It may close calls, and the connection. */
 void grpc_connection_flush(struct grpc_connection *connection);
 /* Sends GOAWAY. The connection closes after its last call. */

@@ -1,0 +1,97 @@
+/* grpc_arena.c - a bump allocator whose pages can be packed. A packed word is its index followed by its value. */
+#include "common/grpc/grpc_arena.h"
+
+#include <errno.h>
+#include <sys/mman.h>
+
+#include "common/base/bytes.h"
+#include "common/base/mem.h"
+
+#define ARENA_BYTES       (32u * 1024) /* An allocation that does not fit comes from the heap. */
+#define ALIGNMENT_BYTES   16u
+#define PACKED_WORD_BYTES (sizeof(uint16_t) + sizeof(uint64_t))
+
+/* Returns the number of bytes from `p` to the arena's end, or 0 if `p` is not in the arena. */
+static size_t bytes_behind(const struct grpc_arena *arena, const void *p)
+{
+    uintptr_t offset = (uintptr_t)p - (uintptr_t)arena->pages;
+    return offset < ARENA_BYTES ? ARENA_BYTES - offset : 0;
+}
+
+static void *allocate(size_t size, void *arg)
+{
+    struct grpc_arena *arena = arg;
+    if (arena->sealed || size >= ARENA_BYTES - arena->used_bytes)
+        return mem_resize(NULL, size, 1);
+    void *p = (uint8_t *)arena->pages + arena->used_bytes;
+    arena->used_bytes += (size / ALIGNMENT_BYTES + 1) * ALIGNMENT_BYTES;
+    return p;
+}
+
+/* The arena never reuses memory, so what it hands out is still zero. */
+static void *allocate_zeroed(size_t count, size_t size, void *arg)
+{
+    const struct grpc_arena *arena = arg;
+    bool fits = !arena->sealed && size > 0 && count < (ARENA_BYTES - arena->used_bytes) / size;
+    return fits ? allocate(count * size, arg) : mem_new(count, size);
+}
+
+static void deallocate(void *p, void *arena)
+{
+    if (bytes_behind(arena, p) == 0)
+        free(p);
+}
+
+static void *reallocate(void *p, size_t size, void *arena)
+{
+    if (!p)
+        return allocate(size, arena);
+    size_t readable = bytes_behind(arena, p);
+    if (readable == 0)
+        return mem_resize(p, size, 1);
+    return memcpy(mem_resize(NULL, size, 1), p, size < readable ? size : readable);
+}
+
+nghttp2_mem grpc_arena_init(struct grpc_arena *arena)
+{
+    void *pages = mmap(NULL, ARENA_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (pages == MAP_FAILED)
+        fatal("out of memory: the pages of an HTTP/2 session, errno %d", errno);
+    /* The kernel would otherwise fill neighbouring arenas with one huge page. */
+    (void)madvise(pages, ARENA_BYTES, MADV_NOHUGEPAGE);
+    *arena = (struct grpc_arena){.pages = pages};
+    return (nghttp2_mem){arena, allocate, deallocate, allocate_zeroed, reallocate};
+}
+
+void grpc_arena_pack(struct grpc_arena *arena)
+{
+    ENSURE(!arena->packed);
+    uint8_t bytes[ARENA_BYTES / sizeof(uint64_t) * PACKED_WORD_BYTES];
+    struct wr out = wr_of(bytes, sizeof bytes);
+    for (size_t i = 0; i < arena->used_bytes / sizeof(uint64_t); i++) {
+        if (arena->pages[i] != 0) {
+            wr_le16(&out, (uint16_t)i);
+            wr_le64(&out, arena->pages[i]);
+        }
+    }
+    arena->packed_bytes = (size_t)(out.p - bytes);
+    arena->packed = mem_copy(bytes, arena->packed_bytes);
+    /* If this fails, the pages keep their contents, and unpacking writes the same values again. */
+    (void)madvise(arena->pages, ARENA_BYTES, MADV_DONTNEED);
+}
+
+void grpc_arena_unpack(struct grpc_arena *arena)
+{
+    for (struct rd in = rd_of(arena->packed, arena->packed_bytes); rd_left(&in) > 0;) {
+        uint16_t index = rd_le16(&in);
+        arena->pages[index] = rd_le64(&in);
+    }
+    free(arena->packed);
+    arena->packed = NULL;
+}
+
+void grpc_arena_release(struct grpc_arena *arena)
+{
+    ENSURE(!arena->packed);
+    (void)munmap(arena->pages, ARENA_BYTES);
+}

@@ -1,0 +1,261 @@
+/* test_grpc_connection.c - connections: broken HTTP/2, floods, memory limits, pings, pauses and shutdown. */
+#include "common/grpc/grpc_internal.h"
+#include "tests/unit/common/grpc/grpc_rig.h"
+
+#define FLOOD_FRAMES 10000
+
+static void assert_another_client_is_served(void)
+{
+    struct client *client = connect_client();
+    assert_served(client);
+    close_client(client);
+}
+
+START_TEST(test_another_protocol_is_refused)
+{
+    start_with_limits((struct grpc_limits){0});
+    struct client *client = connect_socket();
+    ck_assert(write_all(client, "GET / HTTP/1.1\r\n\r\n", 18));
+    RUN_UNTIL(client, client->closed);
+    ck_assert_int_eq(client->goaway, NGHTTP2_PROTOCOL_ERROR);
+    close_client(client);
+    assert_another_client_is_served();
+}
+END_TEST
+
+START_TEST(test_broken_http2_cancels_the_calls_of_its_connection)
+{
+    start_with_limits((struct grpc_limits){0});
+    struct client *client = connect_client();
+    start_call(client, "/stream", NULL, NULL);
+    write_frame(client, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, 3, "\xff\xff\xff\xff\xff\xff\xff", 7);
+    RUN_UNTIL(client, client->closed && service.closes == 1);
+    ck_assert_int_eq(client->goaway, NGHTTP2_COMPRESSION_ERROR);
+    ck_assert_int_eq(service.status, GRPC_CANCELLED);
+    close_client(client);
+    assert_another_client_is_served();
+}
+END_TEST
+
+enum { FLOOD_PINGS, FLOOD_SETTINGS, FLOOD_EMPTY_DATA, FLOOD_RESETS, FLOODS };
+
+/* The client reads as it goes, so no queue fills, and only the budget can end the flood. */
+START_TEST(test_a_flood_ends_its_connection)
+{
+    start_with_limits((struct grpc_limits){0});
+    struct client *client = connect_client();
+    uint32_t stream = start_call(client, "/stream", NULL, NULL);
+    for (int i = 0; i < FLOOD_FRAMES && !client->closed; i++) {
+        if (_i == FLOOD_PINGS)
+            write_frame(client, NGHTTP2_PING, 0, 0, "12345678", 8);
+        else if (_i == FLOOD_SETTINGS)
+            write_frame(client, NGHTTP2_SETTINGS, 0, 0, NULL, 0);
+        else if (_i == FLOOD_EMPTY_DATA)
+            write_frame(client, NGHTTP2_DATA, 0, stream, NULL, 0);
+        else
+            write_number(client, NGHTTP2_RST_STREAM, start_call(client, "/hold", NULL, NULL), NGHTTP2_CANCEL);
+        if (i % 200 == 0)
+            run_once(client);
+    }
+    RUN_UNTIL(client, client->closed);
+    ck_assert_int_eq(client->goaway, NGHTTP2_ENHANCE_YOUR_CALM);
+    close_client(client);
+    assert_another_client_is_served();
+}
+END_TEST
+
+START_TEST(test_a_ping_for_each_response_is_no_flood)
+{
+    start_with_limits((struct grpc_limits){0});
+    struct client *client = connect_client();
+    uint32_t stream = start_call(client, "/stream", NULL, NULL);
+    for (uint32_t pings = 1; pings <= 5000; pings++) {
+        write_frame(client, NGHTTP2_PING, 0, 0, "12345678", 8);
+        if (service.call)
+            grpc_call_send(service.call, NULL, 0);
+        if (pings % 200 == 0)
+            RUN_UNTIL(client, client->ping_acks == pings);
+    }
+    ck_assert_int_eq(response_of(client, stream)->status, NONE);
+    assert_served(client);
+    close_client(client);
+}
+END_TEST
+
+START_TEST(test_calls_beyond_the_limit_are_refused)
+{
+    start_with_limits((struct grpc_limits){.calls_max = 2});
+    struct client *client = connect_client();
+    uint32_t first = request(client, "/hold", 0);
+    request(client, "/hold", 0);
+    uint32_t third = start_call(client, "/hold", NULL, NULL);
+    RUN_UNTIL(client, response_of(client, third)->reset == NGHTTP2_REFUSED_STREAM);
+    ck_assert_uint_eq(service.calls, 2);
+    write_number(client, NGHTTP2_RST_STREAM, first, NGHTTP2_CANCEL);
+    assert_served(client);
+    close_client(client);
+}
+END_TEST
+
+START_TEST(test_partial_requests_count_by_their_bytes_and_not_by_their_claims)
+{
+    start_with_limits((struct grpc_limits){.connection_max_bytes = 100000});
+    struct client *client = connect_client();
+    acknowledge_settings(client);
+    uint32_t small = start_call(client, "/hold", NULL, NULL), large = start_call(client, "/hold", NULL, NULL);
+    send_part(client, small, 4 << 20, 1000);
+    send_part(client, large, 4 << 20, 100000);
+    ck_assert_int_eq(await_status(client, large), GRPC_RESOURCE_EXHAUSTED);
+    assert_served(client);
+    ck_assert_int_eq(response_of(client, small)->status, NONE);
+    close_client(client);
+}
+END_TEST
+
+START_TEST(test_beyond_the_total_only_a_large_holder_is_refused)
+{
+    start_with_limits((struct grpc_limits){.all_max_bytes = 100000});
+    struct client *large = connect_client(), *small = connect_client();
+    acknowledge_settings(large);
+    send_part(large, start_call(large, "/hold", NULL, NULL), 96500, 96499);
+    RUN_UNTIL(large, grpc_server_stats(server).held_bytes > 98000);
+    assert_served(small);
+    ck_assert_int_eq(await_status(large, request(large, "/echo", 3)), GRPC_RESOURCE_EXHAUSTED);
+    close_client(large);
+    close_client(small);
+}
+END_TEST
+
+/* The first client grants no more window. The second grants a huge one, and leaves the bytes in the socket. */
+START_TEST(test_a_client_that_never_reads_stays_within_its_limit)
+{
+    static const uint8_t message[100000];
+    enum { LIMIT_BYTES = 1 << 20 };
+    start_with_limits((struct grpc_limits){.connection_max_bytes = LIMIT_BYTES});
+    struct client *client = connect_client();
+    uint32_t stream = start_call(client, "/stream", NULL, NULL);
+    if (_i == 1) {
+        write_number(client, NGHTTP2_WINDOW_UPDATE, 0, 1 << 30);
+        write_number(client, NGHTTP2_WINDOW_UPDATE, stream, 1 << 30);
+    }
+    RUN_UNTIL(NULL, service.call);
+    for (int i = 0; i < 1000 && service.call; i++) {
+        grpc_call_send(service.call, message, sizeof message);
+        struct grpc_stats stats = grpc_server_stats(server);
+        ck_assert_uint_le(stats.held_bytes + stats.unsent_bytes, LIMIT_BYTES + 1024);
+        loop_turn(loop, 0);
+    }
+    ck_assert_uint_eq(service.closes, 1);
+    ck_assert_int_eq(service.status, GRPC_RESOURCE_EXHAUSTED);
+    assert_another_client_is_served();
+    ck_assert_int_eq(await_status(client, stream), GRPC_RESOURCE_EXHAUSTED);
+    close_client(client);
+}
+END_TEST
+
+START_TEST(test_a_client_is_dropped_when_it_stops_answering_pings)
+{
+    start_with_limits((struct grpc_limits){.ping_ms = 20});
+    struct client *client = connect_client();
+    start_call(client, "/stream", NULL, NULL);
+    RUN_UNTIL(client, client->pings == 3);
+    ck_assert_uint_eq(service.closes, 0);
+    client->ignores_pings = true;
+    RUN_UNTIL(client, client->closed && service.disconnects == 1);
+    ck_assert_uint_eq(client->pings, 4);
+    ck_assert_int_eq(service.status, GRPC_CANCELLED);
+    close_client(client);
+}
+END_TEST
+
+START_TEST(test_a_paused_connection_is_neither_read_nor_dropped)
+{
+    start_with_limits((struct grpc_limits){.ping_ms = 20});
+    struct client *client = connect_client();
+    start_call(client, "/stream", NULL, NULL);
+    RUN_UNTIL(client, service.call);
+    uint64_t id = conn_id(grpc_call_conn(service.call));
+    grpc_server_pause(server, id, true);
+    uint32_t stream = request(client, "/echo", 1);
+    RUN_UNTIL(client, client->pings >= 3);
+    ck_assert_uint_eq(service.calls, 1);
+    grpc_server_pause(server, id, false);
+    ck_assert_int_eq(await_status(client, stream), GRPC_OK);
+    close_client(client);
+}
+END_TEST
+
+/* A packed session is woken by the client's bytes, by the service, and by its own end. */
+START_TEST(test_an_idle_session_is_packed_and_works_on)
+{
+    start_with_limits((struct grpc_limits){0});
+    struct client *client = connect_client();
+    assert_served(client);
+    uint32_t stream = start_call(client, "/stream", NULL, NULL);
+    RUN_UNTIL(client, service.calls == 2);
+    const struct grpc_arena *arena = &service.call->connection->arena;
+    RUN_UNTIL(client, arena->packed);
+    ck_assert_uint_lt(arena->packed_bytes * 4, arena->used_bytes);
+    grpc_call_send(service.call, "x", 1);
+    RUN_UNTIL(client, data_len(client, stream) == 6 && arena->packed);
+    assert_served(client);
+    RUN_UNTIL(client, arena->packed);
+    close_client(client);
+}
+END_TEST
+
+START_TEST(test_draining_finishes_open_calls_and_takes_no_new_ones)
+{
+    start_with_limits((struct grpc_limits){0});
+    struct client *client = connect_client();
+    uint32_t stream = start_call(client, "/stream", NULL, NULL);
+    RUN_UNTIL(client, service.call);
+    grpc_server_drain(server);
+    RUN_UNTIL(client, client->goaway == NGHTTP2_NO_ERROR);
+    start_call(client, "/hold", NULL, NULL);
+    send_part(client, stream, 1, 1);
+    half_close(client, stream);
+    RUN_UNTIL(client, client->closed);
+    ck_assert_int_eq(response_of(client, stream)->status, GRPC_OK);
+    ck_assert_uint_eq(data_len(client, stream), 6);
+    ck_assert_uint_eq(service.calls, 1);
+    close_client(client);
+}
+END_TEST
+
+START_TEST(test_freeing_the_server_closes_its_calls)
+{
+    start_with_limits((struct grpc_limits){0});
+    struct client *client = connect_client();
+    start_call(client, "/hold", "grpc-timeout", "1H");
+    RUN_UNTIL(client, service.call);
+    grpc_server_free(server);
+    server = NULL;
+    ck_assert_uint_eq(service.closes, 1);
+    ck_assert_uint_eq(service.disconnects, 1);
+    RUN_UNTIL(client, client->closed);
+    close_client(client);
+}
+END_TEST
+
+static void add_tests(TCase *tc)
+{
+    tcase_add_test(tc, test_another_protocol_is_refused);
+    tcase_add_test(tc, test_broken_http2_cancels_the_calls_of_its_connection);
+    tcase_add_test(tc, test_a_ping_for_each_response_is_no_flood);
+    tcase_add_test(tc, test_calls_beyond_the_limit_are_refused);
+    tcase_add_test(tc, test_partial_requests_count_by_their_bytes_and_not_by_their_claims);
+    tcase_add_test(tc, test_beyond_the_total_only_a_large_holder_is_refused);
+    tcase_add_test(tc, test_a_client_is_dropped_when_it_stops_answering_pings);
+    tcase_add_test(tc, test_a_paused_connection_is_neither_read_nor_dropped);
+    tcase_add_test(tc, test_an_idle_session_is_packed_and_works_on);
+    tcase_add_test(tc, test_draining_finishes_open_calls_and_takes_no_new_ones);
+    tcase_add_test(tc, test_freeing_the_server_closes_its_calls);
+    tcase_add_loop_test(tc, test_a_flood_ends_its_connection, 0, FLOODS);
+    tcase_add_loop_test(tc, test_a_client_that_never_reads_stays_within_its_limit, 0, 2);
+}
+
+int main(void)
+{
+    return run_tests("grpc_connection", add_tests);
+}
