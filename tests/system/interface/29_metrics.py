@@ -40,7 +40,7 @@ QUEUES = """
 """
 # Not in the replicated state, or changing as time goes by.
 FLEETING = re.compile("_seconds|_millis|_latency|_storage_|_(in|out)_total|_connections|_inflight|_ready")
-BACK, END = 36, 37
+BACK, END, POP = 36, 37, 200050
 COMMIT, ROLLBACK = 8, 12
 
 
@@ -88,6 +88,7 @@ def live(client):
     dead = {"offset": int.from_bytes(data[28:36], "big"), "group": "g", "delayLevel": -1, "originTopic": "T"}
     client.call(BACK, dead)
     client.call(OFFSET_PUT, {"consumerGroup": "g", "topic": "T", "queueId": 1, "commitOffset": 0})
+    client.call(POP, {"consumerGroup": "pops", "topic": "T", "queueId": 1, "maxMsgNums": 1, "invisibleTime": 3600000})
 
 
 def expect(rows):

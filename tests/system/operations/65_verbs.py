@@ -99,10 +99,12 @@ def test_groups_and_connections(root):
     admin("updateSubGroupList", *at(t), "-f", written(root, [odd]))
     assert [row["brokerName"] for row in value("getConsumerConfig", "-g", "H")] == ["broker-t"]
     assert odd.items() <= exported(root, "exportMetadata", *at(t), "-g")["subscriptionGroupTable"]["H"].items()
-    admin("setConsumeMode", *CLUSTER, "-t", "T", "-g", "G", "-m", "PULL")
-    assert "POP" in admin("setConsumeMode", *CLUSTER, "-t", "T", "-g", "G", "-m", "POP", want=1)
-
     admin("updateTopic", *CLUSTER, "-t", "T")
+    for mode in "POP", "PULL":
+        admin("setConsumeMode", *CLUSTER, "-t", "T", "-g", "G", "-m", mode)
+        assert [row["mode"] for row in value("getConsumeMode", *CLUSTER, "-g", "G")] == [mode, mode]
+    assert "POP" in admin("setConsumeMode", *CLUSTER, "-t", "T", "-g", "G", "-m", "PUSH", want=1)
+
     routed("T", 2)
     assert "not online" in admin("consumerConnection", "-g", "G", want=1)
     clients = [heartbeat(t, name) for name in ("one", "two\x1b[2J")]
