@@ -221,12 +221,14 @@ static int listen_for_clients(struct broker *b, struct err *err)
     if (rc != 0)
         return err_set(err, rc, "listenHost, listenPort: %s", err->text);
     rc = group_address_open(&b->front, &hooks_for_clients, &limits, &b->group_address, err);
+    rc = rc != 0 ? rc : messaging_open(&b->front, limits.threads, &b->messaging, err);
     return rc != 0 ? rc : routing_listen(b->routing, &limits, err);
 }
 
 static int open_health(struct broker *b, struct err *err)
 {
-    struct health_parts parts = {&b->front, b->registrar, b->peers, b->clients, b->vip, b->group_address};
+    struct health_parts parts = {&b->front, b->registrar,     b->peers,    b->clients,
+                                 b->vip,    b->group_address, b->messaging};
     return health_open(&parts, &b->health, err);
 }
 
@@ -461,6 +463,7 @@ void broker_free(struct broker *b)
         listener_close(b->clients);
     if (b->vip)
         listener_close(b->vip);
+    messaging_close(b->messaging);
     loop_turn(b->loop, 0); /* let go of the connections */
     if (b->state)
         state_stop(b->state);
@@ -477,6 +480,7 @@ void broker_free(struct broker *b)
     routing_free(b->routing);
     if (b->front_made)
         front_release(&b->front);
+    messaging_free(b->messaging);
     first_admin_free(b->first_admin);
     repair_release(&b->repair);
     copies_release(&b->copies);

@@ -207,7 +207,7 @@ void hooks_stop(void *arg)
         loop_stop(b->loop);
     else
         stop_begin(&b->stop, &(struct stop_parts){&b->front, b->clients, b->vip, b->registrar,
-                                                  b->group_address, b->removed});
+                                                  b->group_address, b->messaging, b->removed});
 }
 
 /* A snapshot is to take the place of log and state, or the state is to be made anew. */

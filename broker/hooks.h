@@ -40,6 +40,7 @@ struct broker {
     struct introducer *introducer;
     struct health *health;
     struct listener *clients, *vip;
+    struct messaging *messaging;         /* NULL: grpcServerPort is not set */
     struct group_address *group_address; /* NULL: the group has none */
     struct tls *tls;                     /* of all ports for clients; NULL: disabled */
     struct credentials *credentials;     /* of our calls to nameservers and other groups; NULL: plain */

@@ -39,7 +39,8 @@ static bool owes_answers(const struct stop_parts *parts)
 {
     return gate_unanswered(parts->front->gate) > 0 || listener_waiting_bytes(parts->clients) > 0 ||
            (parts->vip && listener_waiting_bytes(parts->vip) > 0) ||
-           group_address_waiting_bytes(parts->group_address) > 0;
+           group_address_waiting_bytes(parts->group_address) > 0 ||
+           messaging_owes_responses(parts->messaging);
 }
 
 /* Another replica is to take over first. If the one that was asked does not, perhaps because it hangs, the core gives
@@ -67,6 +68,7 @@ static void take_no_more_requests(struct stop *s)
     listener_pause(parts->clients);
     if (parts->vip)
         listener_pause(parts->vip);
+    messaging_drain(parts->messaging);
     hold_end_all(parts->front->hold);
     gate_end_pulls(parts->front->gate);
 }

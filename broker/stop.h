@@ -12,6 +12,7 @@
 
 #include "broker/address/group_address.h"
 #include "broker/context/context.h"
+#include "broker/grpc/messaging.h"
 #include "broker/registration/register.h"
 
 struct stop_parts {
@@ -19,6 +20,7 @@ struct stop_parts {
     struct listener *clients, *vip; /* vip: NULL when there is none */
     struct registrar *registrar;
     struct group_address *group_address; /* NULL: the group has none */
+    struct messaging *messaging;         /* NULL: gRPC is off */
     bool removed;                        /* it can forward nothing any more */
 };
 

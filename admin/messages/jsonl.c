@@ -4,7 +4,6 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
-#include "client/message/compress.h"
 #include "common/base/jsonstr.h"
 #include "common/base/mem.h"
 #include "common/files/format_version.h"
@@ -12,6 +11,7 @@
 #include "common/json/json_put.h"
 #include "common/net/addr.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/compress.h"
 #include "common/text/base64.h"
 
 #define JSONL_FORMAT    1u

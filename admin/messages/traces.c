@@ -3,8 +3,8 @@
 
 #include <arpa/inet.h>
 
-#include "client/message/compress.h"
 #include "common/base/mem.h"
+#include "common/protocol/compress.h"
 
 /* The record is written and read again, so that its texts are ours. */
 static void keep(struct traces *t, const struct trace_record *r, const char *sender)

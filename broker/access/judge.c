@@ -119,9 +119,13 @@ static void refuse(struct access_verdict *v, enum finding finding, const char *f
 
 /* Neither the text nor the time of the answer tells whether a user exists: the signature of an unknown one is checked
  * too, against a key whose verdict does not count. */
-static void authenticate(struct judge *j, const struct remoting_cmd *cmd, struct str name,
+static void authenticate(struct judge *j, const struct remoting_cmd *cmd, struct str name, bool may_be_grpc,
                          struct access_verdict *v)
 {
+    if (name.len == 0 && may_be_grpc && remoting_has(cmd, SIGNATURE_DATE_FIELD)) {
+        refuse(v, FOUND_UNSIGNED, "the call is not signed: give the gRPC client its access key and secret");
+        return;
+    }
     if (name.len == 0) {
         refuse(v, FOUND_UNSIGNED,
                "the request is not signed: give the client its key, with accessKeyFile or "
@@ -129,7 +133,10 @@ static void authenticate(struct judge *j, const struct remoting_cmd *cmd, struct
         return;
     }
     const struct account *user = find_user(j, name, &v->by_table);
-    bool fits = signature_verify(user ? key_of(j, user) : &j->nobodys_key, cmd, NULL) == 0;
+    const struct signature_key *key = user ? key_of(j, user) : &j->nobodys_key;
+    bool fits = may_be_grpc && remoting_has(cmd, SIGNATURE_DATE_FIELD)
+                    ? signature_fits_date(key, cmd)
+                    : signature_verify(key, cmd, NULL) == 0;
     if (!account_name_ok(name)) /* not to be repeated in answers and log lines */
         name = STR("?");
     if (!user || !fits)
@@ -154,7 +161,7 @@ static void judge_broker(const struct judge *j, const struct remoting_cmd *cmd, 
 
 /* True: the sender is a Normal user, who may not do everything. False: the verdict is complete. */
 static bool is_for_rules(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
-                         struct access_verdict *v)
+                         bool may_be_grpc, struct access_verdict *v)
 {
     v->finding = FOUND_ALLOWED;
     v->user = NULL;
@@ -172,7 +179,7 @@ static bool is_for_rules(struct judge *j, const struct remoting_cmd *cmd, const 
     if (v->user)
         strcpy(v->why, "the address is on a white list");
     else
-        authenticate(j, cmd, name, v);
+        authenticate(j, cmd, name, may_be_grpc, v);
     return v->user && !v->user->super && !is_listed(&j->opts.for_every_user, cmd->code);
 }
 
@@ -211,10 +218,10 @@ static bool is_met(void *hearing, const struct need *need)
     return false;
 }
 
-void judge_request(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
-                   struct access_verdict *v)
+static void judge(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer, bool may_be_grpc,
+                  struct access_verdict *v)
 {
-    if (!is_for_rules(j, cmd, peer, v))
+    if (!is_for_rules(j, cmd, peer, may_be_grpc, v))
         return;
     if (!j->opts.authorizes) {
         if (needs_super_without_rules(cmd->code))
@@ -230,10 +237,22 @@ void judge_request(struct judge *j, const struct remoting_cmd *cmd, const union 
                cmd->code, err.text);
 }
 
+void judge_request(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
+                   struct access_verdict *v)
+{
+    judge(j, cmd, peer, false, v);
+}
+
+void judge_request_or_call(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
+                           struct access_verdict *v)
+{
+    judge(j, cmd, peer, true, v);
+}
+
 void judge_message(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
                    const struct message *m, struct access_verdict *v)
 {
-    if (!is_for_rules(j, cmd, peer, v) || !j->opts.authorizes)
+    if (!is_for_rules(j, cmd, peer, true, v) || !j->opts.authorizes)
         return;
     struct need need = needs_of_message(cmd->code, m);
     (void)is_met(&(struct hearing){applicant_of(j, v->user, peer), v}, &need);

@@ -64,7 +64,11 @@ void judge_free(struct judge *j);
 /* `peer` is the client's address, or NULL when it is not known (decision.h). */
 void judge_request(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
                    struct access_verdict *v);
-/* The same for a request that names a message by position, when that message has been read. */
+/* The same, but the request may stand for a gRPC call, which signs only a date. Never use this for a request as it
+ * arrives on a remoting port. */
+void judge_request_or_call(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
+                           struct access_verdict *v);
+/* The same for an admitted request that names a message by position, when that message has been read. */
 void judge_message(struct judge *j, const struct remoting_cmd *cmd, const union addr *peer,
                    const struct message *m, struct access_verdict *v);
 /* For a client that has proved before that it is the user `name`. */

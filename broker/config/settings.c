@@ -33,6 +33,11 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("listenPort", listen_port, "10911", 1, 65535, NULL, "port for clients"),
     CONF_WORDS_ROW("listenHost", listen_host, NULL, "address to listen on; unset: all"),
     CONF_BOOL_ROW("fastPortEnable", fast_port, "true", "also listen on listenPort - 2, the VIP channel"),
+    CONF_INT_ROW("grpcServerPort", grpc_port, "0", 0, 65535, NULL,
+                 "port for RocketMQ 5's gRPC clients; 0: none"),
+    CONF_WORDS_ROW(
+        "grpcAdvertisedAddress", grpc_advertised, NULL,
+        "host:port of this replica in the routes of gRPC clients; unset: brokerIP1:grpcServerPort"),
     CONF_WORDS_ROW(
         "groupAddress", group_address, NULL,
         "host:port that outlives the leader and is registered as the group's master; the same on all "
@@ -236,6 +241,8 @@ const struct conf_row settings_rows[] = {
                    "what DELAY=1, DELAY=2, ... of a message mean, and the pauses between retries"),
     CONF_INT_ROW("timerMaxDelaySec", timer_max_s, "3456000", 1, 3153600000ll, "s",
                  "longest delay of a timer message"),
+    CONF_INT_ROW("maxDelayTimeMills", grpc_delay_max_ms, "86400000", 0, 3153600000000ll, "ms",
+                 "longest delay of a message sent by gRPC; 0: only timerMaxDelaySec limits it"),
     CONF_INT_ROW("transactionTimeOut", check_first_ms, "6000", 1, 86400000, "ms",
                  "delay before the first check of an undecided transaction"),
     CONF_INT_ROW("transactionCheckInterval", check_interval_ms, "30000", 1, 86400000, "ms",
@@ -472,6 +479,18 @@ static bool is_own_port(const struct settings *s, uint16_t port)
     return port == s->listen_port || (s->fast_port && llabs(port - s->listen_port) == 2);
 }
 
+static int check_grpc(const struct settings *s, struct err *err)
+{
+    char host[ADDR_HOST_MAX];
+    uint16_t port;
+    if (s->grpc_advertised && s->grpc_port == 0)
+        return err_set(err, ERR_INVALID, "grpcServerPort: not set, although grpcAdvertisedAddress is");
+    if (s->grpc_advertised && addr_split(str_of(s->grpc_advertised), host, sizeof host, &port) != 0)
+        return err_set(err, ERR_INVALID, "grpcAdvertisedAddress: \"%s\" is not of the form host:port",
+                       s->grpc_advertised);
+    return 0;
+}
+
 static int check_group_address(const struct settings *s, struct err *err)
 {
     bool floats = s->group_address_mode == GROUP_ADDRESS_FLOATING;
@@ -552,6 +571,7 @@ int settings_group(const struct settings *s, struct settings_peer *peers, uint32
     rc = check_times(s, err);
     rc = rc != 0 ? rc : check_whitelists(s, err);
     rc = rc != 0 ? rc : check_group_address(s, err);
+    rc = rc != 0 ? rc : check_grpc(s, err);
     if (rc)
         return rc;
     struct delay_levels levels;

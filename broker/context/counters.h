@@ -13,6 +13,7 @@ struct front_counters {
     metric_t acknowledged[DURABILITIES]; /* messages, by the class that they reached */
     metric_t traces_dropped;             /* trace messages beyond their share */
     metric_t unauthenticated, forbidden, unjudged, strangers_closed; /* by admission.c */
+    metric_t grpc_calls, grpc_failures;
     struct metric_hist send_latency, fsync_latency;
     struct metric_hist lateness; /* of messages that had to wait for their time */
     uint32_t queries;            /* searches by key that are under way */

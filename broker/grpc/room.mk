@@ -4,4 +4,4 @@ messaging_DIRS    := $(call subtree,broker/grpc)
 messaging_SRCS    := $(call sources,$(messaging_DIRS))
 messaging_ARCHIVE := libmqmessaging.a
 messaging_NEEDS   := front access state dledger dlnet dlstore dlcore proto grpc common
-messaging_LIBS    := $(ZLIB_LIBS) $(LZ4_LIBS) $(ZSTD_LIBS)
+messaging_LIBS    :=

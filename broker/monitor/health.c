@@ -25,7 +25,7 @@
 #include "common/rpc/namesrv_alarm.h"
 #include "common/runtime/descriptors.h"
 
-#define GAUGES_MAX 56
+#define GAUGES_MAX 72
 
 /* A request for /stopz that waits for the leader. */
 struct stop_probe {
@@ -160,6 +160,7 @@ static void print_gauges(struct health *h, struct bld *out)
     dl_node_status(f->node, &s);
     dl_store_view(f->store, &v);
     dl_store_space(f->store, &space);
+    struct messaging_stats grpc = messaging_stats(h->parts.messaging);
     const struct gauge gauges[] = {
         {"ledgermq_role", "0 follower, 1 precandidate, 2 candidate, 3 leader", METRIC_GAUGE, s.core.role},
         {"ledgermq_serving", "1 when this replica leads and serves", METRIC_GAUGE, s.serving},
@@ -199,6 +200,13 @@ static void print_gauges(struct health *h, struct bld *out)
          connections(&h->parts)},
         {"ledgermq_clients", "members of producer and consumer groups", METRIC_GAUGE,
          clients_count(f->clients)},
+        {"ledgermq_grpc_connections", "open gRPC connections", METRIC_GAUGE, grpc.connections},
+        {"ledgermq_grpc_clients", "clients on gRPC connections", METRIC_GAUGE, grpc.clients},
+        {"ledgermq_grpc_calls_open", "gRPC calls in progress, with streams and long polls", METRIC_GAUGE,
+         grpc.calls},
+        {"ledgermq_grpc_calls_total", "gRPC calls", METRIC_COUNTER, metric_get(&f->counters->grpc_calls)},
+        {"ledgermq_grpc_calls_failed_total", "gRPC calls that failed as a whole", METRIC_COUNTER,
+         metric_get(&f->counters->grpc_failures)},
         {"ledgermq_pulls_held", "pulls waiting in long polling", METRIC_GAUGE, hold_count(f->hold)},
         {"ledgermq_topics", "topics", METRIC_GAUGE, state_topic_count(f->state)},
         {"ledgermq_trace_messages_dropped_total", "client trace messages dropped by the rate or load limit",

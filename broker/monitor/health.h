@@ -8,6 +8,7 @@
 
 #include "broker/address/group_address.h"
 #include "broker/context/context.h"
+#include "broker/grpc/messaging.h"
 #include "broker/registration/register.h"
 #include "common/http/http.h"
 #include "common/net/conn.h"
@@ -22,6 +23,7 @@ struct health_parts {
     struct dl_peers *peers;              /* NULL in a group of one */
     struct listener *clients, *fast;     /* fast: NULL without fastPort */
     struct group_address *group_address; /* NULL: the group has none */
+    struct messaging *messaging;         /* NULL: gRPC is off */
 };
 
 /* Serve on httpHost:httpPort, unless that is 0, and set front->why_not_ready. Close *out after an error too. */

@@ -3,7 +3,9 @@
 
 #include "broker/config/settings.h"
 #include "broker/context/context.h"
+#include "broker/produce/typed_send.h"
 #include "broker/remoting/handlers.h"
+#include "common/protocol/grpc_fields.h"
 #include "common/protocol/send_header.h"
 
 /* The request header of 10 and of 310/320, which has one-letter names (SendMessageRequestHeaderV2). */
@@ -118,6 +120,9 @@ void handle_send(struct request *req)
 {
     struct send_request in;
     if (!send_decode(req, &in))
+        return;
+    struct str type = in.queue_id < 0 ? remoting_str(req->cmd, FIELD_MESSAGE_TYPE) : STR("");
+    if (type.len > 0 && !typed_send_prepare(req, type, &in))
         return;
     in.remake = ask_again;
     in.done = answer;

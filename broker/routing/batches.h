@@ -20,6 +20,7 @@ struct asker {
     struct reply_to reply;
     struct str listener; /* by which it came; a text of the settings */
     bool standard;       /* see routes_topic_json */
+    bool for_grpc;       /* see grpc_route.h */
     char *cluster;       /* may be NULL; taken over */
 };
 

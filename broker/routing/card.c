@@ -2,6 +2,7 @@
 #include "broker/routing/card.h"
 
 #include "common/json/json_put.h"
+#include "common/net/addr.h"
 #include "routes/routes.h"
 
 void card_write(struct jw *w, const struct card *card)
@@ -12,6 +13,8 @@ void card_write(struct jw *w, const struct card *card)
     jw_put_str(w, "address", card->address);
     if (card->listeners.len > 0)
         jw_put_str(w, "listeners", card->listeners);
+    if (card->grpc.len > 0)
+        jw_put_str(w, "grpc", card->grpc);
     jw_put_i64(w, "mark", card->mark);
     jw_put_i64(w, "id", card->id);
     jw_end_object(w);
@@ -19,6 +22,8 @@ void card_write(struct jw *w, const struct card *card)
 
 int card_check(const struct card *card, struct err *err)
 {
+    if (card->grpc.len >= ADDRESSES_TEXT_MAX)
+        return err_set(err, ERR_INVALID, "a gRPC address has at most %u bytes", ADDRESSES_TEXT_MAX - 1);
     struct routes_registration names = {.cluster = card->cluster,
                                         .broker = card->broker,
                                         .addr = card->address,
@@ -33,6 +38,7 @@ int card_read(const struct json *node, struct card *card, struct err *err)
                           .broker = json_get_str(node, "brokerName"),
                           .address = json_get_str(node, "address"),
                           .listeners = json_get_str(node, "listeners"),
+                          .grpc = json_get_str(node, "grpc"),
                           .mark = (uint32_t)mark,
                           .id = (uint32_t)id};
     if (mark != card->mark || id != card->id)

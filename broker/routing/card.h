@@ -10,6 +10,7 @@ struct card {
     struct str cluster, broker; /* `broker` is the name of its group */
     struct str address;         /* brokerIP1:listenPort */
     struct str listeners;       /* advertisedListeners; may be empty */
+    struct str grpc;            /* its address for gRPC clients; may be empty */
     uint32_t mark; /* tells two groups of one name apart (broker/registration/register.h); 0: not known */
     uint32_t id;   /* its number + 1; 0: not known */
 };

@@ -239,6 +239,11 @@ void contacts_init(struct contacts *c, const struct front *f)
                                    .address = str_of(f->address),
                                    .listeners = str_of(s->advertised),
                                    .id = f->self};
+    char host[ADDR_HOST_MAX];
+    uint16_t port;
+    if (s->grpc_port != 0 && addr_split(str_of(f->address), host, sizeof host, &port) == 0)
+        addr_join(host, (uint16_t)s->grpc_port, c->grpc_address, sizeof c->grpc_address);
+    c->roster.self.grpc = str_of(s->grpc_advertised ? s->grpc_advertised : c->grpc_address);
 }
 
 bool contacts_refresh(struct contacts *c)

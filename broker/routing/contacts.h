@@ -18,6 +18,7 @@ struct contacts {
     const struct front *f;
     struct roster roster;
     struct lines lines;
+    char grpc_address[ADDRESSES_TEXT_MAX]; /* of this replica's card */
     bool stopped; /* nothing is asked or answered any more, and the front may be gone */
 };
 

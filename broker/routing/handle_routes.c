@@ -4,10 +4,12 @@
  */
 #include "broker/clients/forms.h"
 #include "broker/config/settings.h"
+#include "broker/routing/grpc_route.h"
 #include "broker/routing/handlers.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/grpc_fields.h"
 
 #define TEXT(s) (int)(s).len, (s).p
 
@@ -49,7 +51,9 @@ static void answer_route(const struct asker *a, struct str topic, const struct v
         routing_reply_code(&a->reply, false, RC_SYSTEM_ERROR,
                            "no route of topic %.*s just now: broker %.*s does not answer, but may be alive",
                            TEXT(topic), TEXT(view->doubted));
-    else if (routes_topic_json(view->routes, topic, (struct str){NULL, 0}, a->listener, a->standard, &body))
+    else if (a->for_grpc ? grpc_route_write(view, &body)
+                         : routes_topic_json(view->routes, topic, (struct str){NULL, 0}, a->listener,
+                                             a->standard, &body))
         routing_reply_body(&a->reply, view->whole && view->unsure.len == 0, &body);
     else if (unknown.len > 0)
         routing_reply_code(
@@ -71,7 +75,10 @@ void routing_handle_route(struct request *req)
         routing_reply_code(&req->reply, true, RC_TOPIC_NOT_EXIST, "no topic has a name of %zu bytes",
                            topic.len);
     else
-        await_view(req, topic, (struct asker){.answer = answer_route, .standard = standard});
+        await_view(req, topic,
+                   (struct asker){.answer = answer_route,
+                                  .standard = standard,
+                                  .for_grpc = remoting_bool_or(req->cmd, FIELD_GRPC, false)});
 }
 
 /* ---- the brokers ---- */

@@ -22,16 +22,18 @@ static void set_card(struct roster *r, struct replica *replica, const struct car
 {
     struct card *own = &replica->card;
     if (replica->texts && str_eq(own->cluster, card->cluster) && str_eq(own->address, card->address) &&
-        str_eq(own->listeners, card->listeners))
+        str_eq(own->listeners, card->listeners) && str_eq(own->grpc, card->grpc))
         return;
     free(replica->texts);
-    char *to = mem_new(card->cluster.len + card->broker.len + card->address.len + card->listeners.len, 1);
+    char *to = mem_new(
+        card->cluster.len + card->broker.len + card->address.len + card->listeners.len + card->grpc.len, 1);
     replica->texts = to;
     *own = *card;
     own->cluster = copy_text(&to, card->cluster);
     own->broker = copy_text(&to, card->broker);
     own->address = copy_text(&to, card->address);
     own->listeners = copy_text(&to, card->listeners);
+    own->grpc = copy_text(&to, card->grpc);
     r->edition++;
 }
 

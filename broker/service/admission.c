@@ -258,11 +258,16 @@ static bool carry_out(struct admission *a, const struct request *req, const unio
     return !a->enforces;
 }
 
-static void turn_away(struct admission *a, const struct request *req, const struct dispatch_row *row)
+static void refuse_unjudged(const struct admission *a, const struct request *req)
 {
     metric_add(&a->f->counters->unjudged, 1);
     reply_code(&req->reply, RC_SERVICE_NOT_AVAILABLE,
                "this replica cannot tell who may do what: no leader has confirmed its users and rules");
+}
+
+static void turn_away(struct admission *a, const struct request *req, const struct dispatch_row *row)
+{
+    refuse_unjudged(a, req);
     gate_refused_before(a->f->gate, req, row);
 }
 
@@ -289,7 +294,10 @@ static bool admit(void *arg, struct dispatch *d, struct request *req, const stru
     const union addr *peer = &g->peer;
     struct access_verdict v;
     note_changes(a);
-    judge_request(a->judge, req->cmd, peer, &v);
+    if (req->conn)
+        judge_request(a->judge, req->cmd, peer, &v);
+    else
+        judge_request_or_call(a->judge, req->cmd, peer, &v);
     if (v.finding == FOUND_ALLOWED || v.finding == FOUND_FORBIDDEN)
         end_strangeness(a, g);
     bool passes = false;
@@ -337,7 +345,7 @@ static bool judge_kept(struct admission *a, struct pending *p, const struct mess
     if (m)
         judge_message(a->judge, req.cmd, peer, m, &v);
     else
-        judge_request(a->judge, req.cmd, peer, &v);
+        judge_request_or_call(a->judge, req.cmd, peer, &v);
     if (v.finding != FOUND_ALLOWED)
         tell_audit(a, &req, NULL, &v);
     return carry_out(a, &req, peer, &v);
@@ -390,6 +398,30 @@ bool admission_verdict(struct admission *a, const struct remoting_cmd *cmd, cons
 {
     judge_request(a->judge, cmd, peer, v);
     return is_final(a, cmd, v);
+}
+
+bool admission_sign_for(struct admission *a, struct request *req, struct remoting_out *out,
+                        char signature[SIGNATURE_CHARS + 1])
+{
+    if (!a)
+        return true;
+    struct access_verdict v;
+    judge_request_or_call(a->judge, req->cmd, &req->client, &v);
+    if (a->enforces && !is_final(a, req->cmd, &v)) {
+        refuse_unjudged(a, req);
+        return false;
+    }
+    if (v.finding != FOUND_ALLOWED)
+        tell_audit(a, req, request_code_name(req->cmd->code), &v);
+    if (!carry_out(a, req, &req->client, &v))
+        return false;
+    if (v.user) {
+        struct signer signer = {.access_key = str_of(account_name(v.user))};
+        signature_key_init(&signer.key, str_of(v.user->secret));
+        signature_put(&signer, out, req->cmd->body, signature);
+        signature_key_wipe(&signer.key);
+    }
+    return true;
 }
 
 /* ---- life ---- */

@@ -18,6 +18,7 @@
 #include "broker/access/judge.h"
 #include "broker/context/context.h"
 #include "broker/request/pending.h"
+#include "common/auth/signature.h"
 
 #define STRANGER_MS 10000u
 
@@ -54,5 +55,9 @@ const char *admission_user_of(const struct admission *a, uint64_t handle_id);
  * table may be too old for this verdict. */
 bool admission_verdict(struct admission *a, const struct remoting_cmd *cmd, const union addr *peer,
                        struct access_verdict *v);
+/* Authorizes `req`, which stands for a gRPC call that another group must serve, and signs `out` for that group with
+ * the user's secret. `out` is the same request without a credential. Returns false if `req` was refused. */
+bool admission_sign_for(struct admission *a, struct request *req, struct remoting_out *out,
+                        char signature[SIGNATURE_CHARS + 1]);
 
 #endif

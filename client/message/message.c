@@ -15,9 +15,9 @@
  */
 #include <stdlib.h>
 
-#include "client/message/compress.h"
 #include "client/message/message.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/compress.h"
 
 #define INFLATED_MAX (16u * BODY_MAX)
 

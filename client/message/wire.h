@@ -9,6 +9,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/err.h"
+#include "common/protocol/compress.h"
 #include "common/protocol/message.h"
 #include "common/protocol/remoting.h"
 
@@ -21,9 +22,6 @@
 #define BATCH_MAX            4096u
 #define DEFAULT_TOPIC        "TBW102"
 #define DEFAULT_TOPIC_QUEUES 4
-
-#define SYS_COMPRESSED       0x1
-#define SYS_COMPRESSION_MASK 0x700 /* the method: compress.c */
 
 struct uniq {
     char head[20]; /* of address, process, start: 20 digits */

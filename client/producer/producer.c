@@ -13,7 +13,6 @@
 #include "client/base/sized.h"
 #include "client/inbound/checks.h"
 #include "client/inbound/replies.h"
-#include "client/message/compress.h"
 #include "client/message/message.h"
 #include "client/producer/batching.h"
 #include "client/producer/sending.h"
@@ -25,6 +24,7 @@
 #include "common/base/rng.h"
 #include "common/base/thread.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/compress.h"
 #include "common/protocol/send_header.h"
 
 #define UNIQ_PROPERTY_BYTES (sizeof(PROP_UNIQ_KEY) + UNIQ_CHARS + 1)

@@ -14,6 +14,7 @@
 #include <sys/param.h>
 
 #include "common/protocol/codes.h"
+#include "common/protocol/message.h"
 
 #define ACCESS_KEY "AccessKey"
 #define TOKEN      "SecurityToken"
@@ -54,6 +55,14 @@ void signature_key_init(struct signature_key *key, struct str secret)
     begin_hash(key->inner, block, 0x36);
     begin_hash(key->outer, block, 0x5c);
     OPENSSL_cleanse(block, sizeof block);
+}
+
+static void end_hash(const struct signature_key *key, SHA_CTX *sha, uint8_t digest[SHA_DIGEST_LENGTH])
+{
+    SHA1_Final(digest, sha);
+    memcpy(sha, key->outer, sizeof *sha);
+    SHA1_Update(sha, digest, SHA_DIGEST_LENGTH);
+    SHA1_Final(digest, sha);
 }
 
 void signature_key_wipe(struct signature_key *key)
@@ -123,10 +132,7 @@ static void compute(const struct signature_key *key, const struct sorted *s, uns
     }
     SHA1_Update(&sha, body.p, body.len);
     uint8_t digest[SHA_DIGEST_LENGTH];
-    SHA1_Final(digest, &sha);
-    memcpy(&sha, key->outer, sizeof sha);
-    SHA1_Update(&sha, digest, sizeof digest);
-    SHA1_Final(digest, &sha);
+    end_hash(key, &sha, digest);
     EVP_EncodeBlock((uint8_t *)text, digest, sizeof digest);
 }
 
@@ -172,7 +178,41 @@ int signature_verify(const struct signature_key *key, const struct remoting_cmd 
     return err_set(err, ERR_NO_PERMISSION, "the signature does not fit");
 }
 
+/* Only a date may be signed so. Else the signed text of a remoting request could be passed off as one. */
+static bool is_date(struct str text)
+{
+    for (size_t i = 0; i < text.len; i++)
+        if (text.p[i] == '\0' || !strchr("0123456789TZ:+-. ", text.p[i]))
+            return false;
+    return text.len > 0;
+}
+
+bool signature_fits_date(const struct signature_key *key, const struct remoting_cmd *cmd)
+{
+    struct str date = remoting_str(cmd, SIGNATURE_DATE_FIELD), hex = remoting_str(cmd, SIGNATURE);
+    uint8_t given[SHA_DIGEST_LENGTH], right[SHA_DIGEST_LENGTH];
+    if (!is_date(date) || hex.len != 2 * sizeof given || !message_id_bytes(hex, given))
+        return false;
+    SHA_CTX sha;
+    memcpy(&sha, key->inner, sizeof sha);
+    SHA1_Update(&sha, date.p, date.len);
+    end_hash(key, &sha, right);
+    return CRYPTO_memcmp(right, given, sizeof right) == 0;
+}
+
 /* ---- signing ---- */
+
+void signature_put(const struct signer *signer, struct remoting_out *out, struct str body,
+                   char text[SIGNATURE_CHARS + 1])
+{
+    remoting_put_str(out, ACCESS_KEY, signer->access_key);
+    if (signer->token.len > 0)
+        remoting_put_str(out, TOKEN, signer->token);
+    struct sorted sorted;
+    sort(out->fields, out->field_count, &sorted);
+    compute(&signer->key, &sorted, 0, body, text);
+    remoting_put_str(out, SIGNATURE, (struct str){text, SIGNATURE_CHARS});
+}
 
 static bool is_kept(const struct remoting_field *f, enum remoting_form form)
 {
@@ -190,14 +230,8 @@ static int encode(const struct signer *signer, struct remoting_out *out, const s
             out->fields[out->field_count++] = fields[i];
     if (out->field_count > REMOTING_FIELDS_MAX - SIGNER_FIELDS)
         return ERR_TOO_LARGE;
-    remoting_put_str(out, ACCESS_KEY, signer->access_key);
-    if (signer->token.len > 0)
-        remoting_put_str(out, TOKEN, signer->token);
-    struct sorted sorted;
-    sort(out->fields, out->field_count, &sorted);
     char text[SIGNATURE_CHARS + 1];
-    compute(&signer->key, &sorted, 0, body, text);
-    remoting_put_str(out, SIGNATURE, (struct str){text, SIGNATURE_CHARS});
+    signature_put(signer, out, body, text);
     return remoting_encode(out, body.p, body.len, frame);
 }
 

@@ -22,4 +22,23 @@ void bridge_send(struct call *call, struct remoting_out *request, struct str bod
 void bridge_send_for(struct session *session, struct remoting_out *request, struct str body, bridge_fn done,
                      void *arg);
 
+/* Sends a request to the remoting address of a replica of another group; see route_send. It is authorized here with
+ * `credential`, and then signed in the name of that user. */
+void bridge_send_remote(struct session *session, const struct credential *credential, const char *address,
+                        struct remoting_out *request, struct str body, bridge_fn done, void *arg);
+
+/* ---- for sessions and the listener ---- */
+
+struct bridge *bridge_new(struct gateway *gateway);
+/* Closes the connections to other groups and delivers all responses. Every session must be closed. */
+void bridge_drain(struct bridge *bridge);
+/* Frees a drained bridge, after the pipeline can no longer respond. */
+void bridge_free(struct bridge *bridge);
+/* Takes over a request that the broker sends to a client. A later turn passes it to the hooks. */
+void bridge_notify(struct session *session, struct buf *frame);
+/* Dispatches, in a later turn, the requests that were queued while the session was paused. */
+void bridge_resume(struct session *session);
+/* Fails the unanswered requests of a session that closes. */
+void bridge_abort(struct session *session);
+
 #endif

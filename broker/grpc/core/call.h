@@ -25,11 +25,22 @@ struct call {
 
     /* The rest is private to broker/grpc/core and the listener. */
     struct grpc_call *stream; /* It is NULL once the transport has closed the call. */
-    const struct method *method;
+    size_t held_bytes;        /* This much counts against the limits of its connection. */
 };
+
+/* Returns the call for a stream of the transport. Returns NULL if it has refused the stream: the client has no id, or
+ * is over a limit. */
+struct call *call_open(struct gateway *gateway, struct grpc_call *stream, size_t request_bytes);
+/* Changes the bytes that a call counts against its connection's limits. Returns false if there is no room. */
+bool call_resize(struct call *call, size_t bytes);
+/* Tells the call that the transport has closed its stream. */
+void call_on_close(struct call *call);
 
 /* Sends one message of a response stream. Returns false if the client will not get it. */
 bool call_write(struct call *call, const ProtobufCMessage *response);
+/* Ends the response with gRPC status 0 now, and marks the call as cancelled without on_cancel. It is still to be
+ * finished. A handler that must respond before its bridge request is answered uses this. */
+void call_end(struct call *call);
 /* Ends the response with gRPC status 0, and frees the call. */
 void call_finish(struct call *call);
 /* Writes `response`, which may lie in the call's arena, and finishes the call. */

@@ -24,9 +24,11 @@ struct gateway {
     struct front *front;
     struct bridge *bridge;
     struct sessions *sessions;
-    struct remote *remote;
     struct gateway_hooks hooks;
+    /* This gets a request for a client before hooks.on_request does, for transaction check-backs. */
+    bool (*on_producer_request)(struct session *session, const struct remoting_cmd *request);
     struct grpc_consume *consume; /* This belongs to broker/grpc/consume. */
+    uint32_t calls;               /* This many calls are not finished. */
     bool stopping;                /* The broker is shutting down, so nothing should begin to wait. */
 };
 

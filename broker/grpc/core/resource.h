@@ -12,7 +12,10 @@ Mq__Status *resource_group(struct call *call, const Mq__Resource *resource, stru
 /* Returns ILLEGAL_LITE_TOPIC unless `name` is a valid name of a lite topic, and else NULL. */
 Mq__Status *resource_lite_topic(struct arena *arena, struct str name);
 
-#define RESOURCE_LITE_TOPIC_MAX \
-    64 /* This limits the bytes of a lite topic's name, as RocketMQ's proxy does. */
+/* These two check a resource that does not lie in a call's request. `name_space` is the call's. */
+Mq__Status *resource_check_topic(struct arena *arena, const Mq__Resource *resource, struct str name_space,
+                                 struct str *name);
+Mq__Status *resource_check_group(struct arena *arena, const Mq__Resource *resource, struct str name_space,
+                                 struct str *name);
 
 #endif

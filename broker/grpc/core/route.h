@@ -4,6 +4,10 @@
 
 #include "broker/grpc/core/bridge.h"
 
+/* With autoCreateTopicEnable a missing topic has the route of this template, and the first send creates it. */
+#define ROUTE_TEMPLATE_TOPIC  "TBW102"
+#define ROUTE_TEMPLATE_QUEUES 4 /* Such a topic has at most this many queues, as with remoting clients. */
+
 struct route_group {
     Mq__Broker *broker; /* Its name and endpoints, as a MessageQueue needs them. */
     uint32_t read_queues, write_queues;
@@ -17,6 +21,7 @@ struct route_group {
 struct route {
     struct route_group *groups;
     uint32_t count;
+    bool is_template; /* The topic does not exist yet. */
 };
 
 /* Gets the route, which lies in the call's arena, or NULL and the cause. */
@@ -28,5 +33,8 @@ void route_query(struct call *call, struct str topic, Mq__Endpoints *access_poin
  * share, so it must not be a long poll, and its effect must not depend on the connection. */
 void route_send(struct call *call, const struct route_group *group, struct remoting_out *request,
                 struct str body, bridge_fn done, void *arg);
+/* Like bridge_send_for, but to the `address` of a group that is not local. */
+void route_send_for(struct session *session, const char *address, struct remoting_out *request,
+                    struct str body, bridge_fn done, void *arg);
 
 #endif

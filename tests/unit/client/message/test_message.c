@@ -3,10 +3,10 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "client/message/compress.h"
 #include "client/message/message.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/compress.h"
 #include "tests/unit/client/stored.h"
 
 #define ALL_PROPERTIES \

@@ -1,9 +1,12 @@
 /* compress.h - bodies in RocketMQ's three kinds of compression. Pure functions. */
-#ifndef CLIENT_COMPRESS_H
-#define CLIENT_COMPRESS_H
+#ifndef COMMON_COMPRESS_H
+#define COMMON_COMPRESS_H
 
 #include "common/base/buf.h"
 #include "common/base/err.h"
+
+#define SYS_COMPRESSED       0x1
+#define SYS_COMPRESSION_MASK 0x700 /* the method: compress.c */
 
 /* method: "ZLIB", "LZ4" or "ZSTD". *out: free. *sys_flag tells the receiver. */
 int body_deflate(const char *method, const void *data, size_t len, uint8_t **out, size_t *out_len,

@@ -8,11 +8,11 @@
 #include <zlib.h>
 #include <zstd.h>
 
-#include "client/message/compress.h"
-#include "client/message/wire.h"
 #include "common/base/mem.h"
+#include "common/protocol/compress.h"
 
-#define COMPRESS_LEVEL 5 /* of zlib and Zstandard, as RocketMQ's producers have it */
+#define COMPRESS_LEVEL 5  /* of zlib and Zstandard, as RocketMQ's producers have it */
+#define ZLIB_OR_GZIP   32 /* This makes zlib accept a gzip header too, which gRPC producers may send. */
 #define CHUNK_BYTES    16384u
 
 /* What one step of inflating came to. */
@@ -46,7 +46,7 @@ static size_t zlib_deflate(void *to, size_t room, const void *from, size_t len)
 static void *zlib_open(void)
 {
     z_stream *z = mem_new(1, sizeof *z);
-    ENSURE(inflateInit(z) == Z_OK);
+    ENSURE(inflateInit2(z, MAX_WBITS + ZLIB_OR_GZIP) == Z_OK);
     return z;
 }
 

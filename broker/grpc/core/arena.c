@@ -1,0 +1,95 @@
+/* arena.c - hands out pieces of blocks, and frees the blocks together; see arena.h. */
+#include "broker/grpc/core/arena.h"
+
+#include <stdalign.h>
+
+#include "common/base/mem.h"
+
+#define BLOCK_BYTES 4000u /* One block holds a send of 1 KiB and its response. */
+/* Two bytes on the wire can become a struct of hundreds. Decoding may use twice the input, and this much more. */
+#define UNPACK_SPARE_BYTES (2u << 20)
+
+struct arena_block {
+    struct arena_block *next;
+    alignas(max_align_t) uint8_t data[];
+};
+
+static uint8_t *add_block(struct arena *arena, size_t size)
+{
+    struct arena_block *block = mem_resize(NULL, 1, sizeof *block + size);
+    block->next = arena->blocks;
+    arena->blocks = block;
+    return block->data;
+}
+
+static void *take(struct arena *arena, size_t size)
+{
+    size = (size | (alignof(max_align_t) - 1)) + 1;
+    arena->used_bytes += size;
+    if (size > arena->left_bytes) {
+        if (size > BLOCK_BYTES / 2)
+            return add_block(arena, size);
+        arena->next = add_block(arena, BLOCK_BYTES);
+        arena->left_bytes = BLOCK_BYTES;
+    }
+    arena->next += size;
+    arena->left_bytes -= size;
+    return arena->next - size;
+}
+
+void *arena_new(struct arena *arena, size_t count, size_t size)
+{
+    ENSURE(size == 0 || count <= UINT32_MAX / size);
+    return memset(take(arena, count * size), 0, count * size);
+}
+
+char *arena_copy(struct arena *arena, struct str text)
+{
+    char *copy = take(arena, text.len + 1);
+    if (text.len > 0)
+        memcpy(copy, text.p, text.len);
+    copy[text.len] = '\0';
+    return copy;
+}
+
+struct budget {
+    struct arena *arena;
+    size_t max_bytes;
+};
+
+static void *take_within_budget(void *arg, size_t size)
+{
+    const struct budget *budget = arg;
+    bool fits = size <= budget->max_bytes && budget->arena->used_bytes <= budget->max_bytes - size;
+    return fits ? take(budget->arena, size) : NULL;
+}
+
+static void keep(void *arg, void *piece)
+{
+    (void)arg;
+    (void)piece;
+}
+
+ProtobufCMessage *arena_unpack(struct arena *arena, const ProtobufCMessageDescriptor *type, struct str bytes)
+{
+    struct budget budget = {arena, arena->used_bytes + 2 * bytes.len + UNPACK_SPARE_BYTES};
+    ProtobufCAllocator allocator = {take_within_budget, keep, &budget};
+    return protobuf_c_message_unpack(type, &allocator, bytes.len, (const uint8_t *)bytes.p);
+}
+
+void *arena_message(struct arena *arena, const ProtobufCMessageDescriptor *type)
+{
+    void *message = take(arena, type->sizeof_message);
+    protobuf_c_message_init(type, message);
+    return message;
+}
+
+void arena_release(struct arena *arena)
+{
+    while (arena->blocks) {
+        struct arena_block *block = arena->blocks;
+        arena->blocks = block->next;
+        free(block);
+    }
+    *arena = (struct arena){0};
+}

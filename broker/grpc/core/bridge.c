@@ -1,0 +1,378 @@
+/*
+ * bridge.c - dispatches the requests of gRPC clients, and queues what comes back; see bridge.h.
+ *
+ * The pipeline responds from inside its handlers, where no request may be dispatched. So responses and the broker's own
+ * requests wait in one queue until the next turn. A response names its request by a number, and may come too late.
+ */
+#include "broker/grpc/core/bridge.h"
+
+#include "broker/service/admission.h"
+#include "common/auth/signature.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+#include "common/rpc/lines.h"
+
+#define REMOTE_TIMEOUT_MS 2500u /* SDKs give a call 3 s. */
+#define REMOTE_IDLE_MS    60000u
+
+/* A client's request with its response, or a request of the broker for a client. */
+struct bridge_request {
+    uint64_t id;
+    struct session *session;             /* It is NULL once the request is answered. */
+    const struct credential *credential; /* The session keeps it if it is accepted. It may be NULL. */
+    struct client_handle handle;
+    bridge_fn done;
+    void *arg;
+    struct buf *frame;       /* The request, while it waits for its paused session. */
+    struct buf *head, *body; /* What has come for the client. */
+    bool is_notice;
+    LIST_ENTRY(bridge_request) session_link;
+    TAILQ_ENTRY(bridge_request) link; /* It is in `paused` or `ready`. */
+    UT_hash_handle hh;
+};
+
+struct bridge {
+    struct gateway *gateway;
+    struct bridge_request *unanswered;
+    TAILQ_HEAD(request_queue, bridge_request) paused, ready;
+    bool has_resumed;
+    uint64_t last_id;
+    struct timer turn;
+    struct lines lines;
+    struct remoting_cmd scratch;
+};
+
+/* ---- responses ---- */
+
+static void enqueue(struct bridge *bridge, struct bridge_request *request)
+{
+    if (TAILQ_EMPTY(&bridge->ready))
+        timer_start(&bridge->turn, 0);
+    TAILQ_INSERT_TAIL(&bridge->ready, request, link);
+}
+
+/* Removes a request from the queue of paused ones, and returns its frame. */
+static struct buf *unpause(struct bridge *bridge, struct bridge_request *request)
+{
+    struct buf *frame = request->frame;
+    if (frame) {
+        TAILQ_REMOVE(&bridge->paused, request, link);
+        request->session->queued_requests--;
+    }
+    request->frame = NULL;
+    return frame;
+}
+
+static void on_response(void *arg, uint64_t id, struct buf *head, struct buf *body)
+{
+    struct bridge *bridge = arg;
+    struct bridge_request *request;
+    HASH_FIND(hh, bridge->unanswered, &id, sizeof id, request);
+    if (!request) {
+        buf_unref(head);
+        buf_unref(body);
+        return;
+    }
+    buf_unref(unpause(bridge, request));
+    HASH_DEL(bridge->unanswered, request);
+    LIST_REMOVE(request, session_link);
+    request->session = NULL;
+    request->head = head;
+    request->body = body;
+    enqueue(bridge, request);
+}
+
+static struct reply_to reply_for(struct bridge *bridge, uint64_t id)
+{
+    return (struct reply_to){.send = on_response,
+                             .arg = bridge,
+                             .conn_id = id,
+                             .form = REMOTING_BINARY,
+                             .library = {LANG_OTHER, REMOTING_VERSION}};
+}
+
+static void fail(struct bridge *bridge, uint64_t id, int32_t code, const char *why)
+{
+    struct reply_to reply = reply_for(bridge, id);
+    reply_code(&reply, code, "%s", why);
+}
+
+/* Decodes a frame whose body may lie in a buffer of its own. The length in `head` then counts that body, too. */
+static void decode(struct bridge *bridge, struct bridge_request *request)
+{
+    struct remoting_cmd *cmd = &bridge->scratch;
+    if (request->body) {
+        struct buf *head = buf_copy(request->head->data, request->head->len);
+        put_be32(head->data, head->len - (uint32_t)sizeof(uint32_t));
+        buf_unref(request->head);
+        request->head = head;
+    }
+    struct err err;
+    if (remoting_decode(request->head->data, request->head->len, cmd, &err) != 0) {
+        cmd->code = RC_SYSTEM_ERROR;
+        cmd->flag = REMOTING_FLAG_RESPONSE;
+        cmd->field_count = 0;
+        cmd->remark = STR("the response is malformed");
+        cmd->body = STR("");
+    } else if (request->body) {
+        cmd->body = buf_str(request->body);
+    }
+}
+
+/* Tells an operator's request, such as the one for a consumer's running state, that the client cannot answer it. */
+static void decline(const struct session *session, const struct remoting_cmd *cmd)
+{
+    struct remoting_out out;
+    struct buf *frame;
+    remoting_response(&out, cmd, RC_NOT_SUPPORTED, STR("the client uses gRPC, which has no such request"));
+    ENSURE(remoting_encode(&out, NULL, 0, &frame) == 0);
+    struct request response = {.frame = buf_str(frame), .handle = session->handle, .client = session->peer};
+    ENSURE(dispatch_request(&session->gateway->front->dispatch, &response) == 0);
+    buf_unref(frame);
+}
+
+static void deliver_notice(const struct gateway *gateway, struct session *session,
+                           const struct remoting_cmd *cmd)
+{
+    if (!session || session->ended || gateway->front->stopped || gateway->on_producer_request(session, cmd))
+        return;
+    if (gateway->hooks.on_request && gateway->hooks.on_request(session, cmd))
+        return;
+    if (!(cmd->flag & (REMOTING_FLAG_ONEWAY | REMOTING_FLAG_RESPONSE)))
+        decline(session, cmd);
+}
+
+static void deliver(struct bridge *bridge, struct bridge_request *request)
+{
+    const struct client_handle *handle = &request->handle;
+    struct session *session = NULL;
+    if (request->is_notice || request->credential)
+        session = handle->ops->find(handle->listener, handle->id);
+    decode(bridge, request);
+    int32_t code = bridge->scratch.code;
+    if (session && request->credential && code != RC_NO_PERMISSION && code != RC_SERVICE_NOT_AVAILABLE)
+        session->signer = *request->credential;
+    if (request->is_notice)
+        deliver_notice(bridge->gateway, session, &bridge->scratch);
+    else if (request->done)
+        request->done(request->arg, &bridge->scratch);
+    buf_unref(request->head);
+    buf_unref(request->body);
+    free(request);
+}
+
+/* What the callbacks add to the queue waits for the next turn. */
+static void deliver_ready(struct bridge *bridge)
+{
+    struct request_queue batch = TAILQ_HEAD_INITIALIZER(batch);
+    TAILQ_CONCAT(&batch, &bridge->ready, link);
+    for (struct bridge_request *request = TAILQ_FIRST(&batch), *next; request; request = next) {
+        next = TAILQ_NEXT(request, link);
+        deliver(bridge, request);
+    }
+}
+
+/* ---- requests ---- */
+
+static void dispatch(struct bridge *bridge, const struct session *session, uint64_t id, struct buf *frame)
+{
+    struct front *front = bridge->gateway->front;
+    struct request req = {.frame = buf_str(frame),
+                          .handle = session->handle,
+                          .client = session->peer,
+                          .reply = reply_for(bridge, id)};
+    if (front->stopped)
+        fail(bridge, id, RC_SERVICE_NOT_AVAILABLE, "this broker is shutting down");
+    else if (dispatch_request(&front->dispatch, &req) != 0)
+        fail(bridge, id, RC_INVALID_PARAMETER, "the call does not fit into a remoting request");
+    buf_unref(frame);
+}
+
+static void on_turn(void *arg)
+{
+    struct bridge *bridge = arg;
+    struct bridge_request *request = bridge->has_resumed ? TAILQ_FIRST(&bridge->paused) : NULL;
+    bridge->has_resumed = false;
+    while (request) {
+        struct bridge_request *next = TAILQ_NEXT(request, link);
+        if (!request->session->paused)
+            dispatch(bridge, request->session, request->id, unpause(bridge, request));
+        request = next;
+    }
+    deliver_ready(bridge);
+}
+
+static struct bridge_request *open_request(struct session *session, bridge_fn done, void *arg)
+{
+    struct bridge *bridge = session->gateway->bridge;
+    struct bridge_request *request = mem_new(1, sizeof *request);
+    request->id = ++bridge->last_id;
+    request->session = session;
+    request->handle = session->handle;
+    request->done = done;
+    request->arg = arg;
+    HASH_ADD(hh, bridge->unanswered, id, sizeof request->id, request);
+    LIST_INSERT_HEAD(&session->requests, request, session_link);
+    return request;
+}
+
+/* Returns the frame with the credential, and leaves `out` as it was. Returns NULL if it has failed the request. */
+static struct buf *encode(const struct bridge_request *request, const struct credential *credential,
+                          struct remoting_out *out, struct str body)
+{
+    struct bridge *bridge = request->session->gateway->bridge;
+    if (request->session->closed) {
+        fail(bridge, request->id, RC_SERVICE_NOT_AVAILABLE, "the client has gone");
+        return NULL;
+    }
+    uint32_t field_count = out->field_count;
+    struct buf *frame;
+    if (bridge->gateway->front->admission)
+        credential_put(credential, out);
+    int rc = remoting_encode(out, body.p, body.len, &frame);
+    out->field_count = field_count;
+    if (rc == 0)
+        return frame;
+    fail(bridge, request->id, RC_INVALID_PARAMETER, "the call is too large for a remoting request");
+    return NULL;
+}
+
+static void submit(struct bridge_request *request, const struct credential *credential,
+                   struct remoting_out *out, struct str body)
+{
+    struct session *session = request->session;
+    struct bridge *bridge = session->gateway->bridge;
+    struct buf *frame = encode(request, credential, out, body);
+    if (!frame)
+        return;
+    if (!session->paused && session->queued_requests == 0) {
+        dispatch(bridge, session, request->id, frame);
+        return;
+    }
+    request->frame = frame;
+    session->queued_requests++;
+    TAILQ_INSERT_TAIL(&bridge->paused, request, link);
+}
+
+void bridge_begin(struct remoting_out *request, int32_t code)
+{
+    remoting_request(request, code <= INT16_MAX ? REMOTING_BINARY : REMOTING_JSON, code, 0, false);
+}
+
+void bridge_send(struct call *call, struct remoting_out *request, struct str body, bridge_fn done, void *arg)
+{
+    struct bridge_request *record = open_request(call->session, done, arg);
+    if (call->credential.user[0] != '\0') {
+        record->credential = &call->credential;
+        if (call->session->signer.user[0] == '\0') /* The session may end before its first response. */
+            call->session->signer = call->credential;
+    }
+    submit(record, &call->credential, request, body);
+}
+
+void bridge_send_for(struct session *session, struct remoting_out *request, struct str body, bridge_fn done,
+                     void *arg)
+{
+    submit(open_request(session, done, arg), &session->signer, request, body);
+}
+
+/* ---- requests to other groups ---- */
+
+static void on_remote_response(void *arg, int err, const struct remoting_cmd *response)
+{
+    struct reply_to *reply = arg;
+    if (err != 0) {
+        reply_code(reply, RC_SERVICE_NOT_AVAILABLE, "the broker group of this call did not respond: %s",
+                   err_text(err));
+    } else {
+        struct remoting_out out;
+        reply_begin(reply, &out, response->code, response->remark);
+        out.field_count = response->field_count;
+        memcpy(out.fields, response->fields, response->field_count * sizeof *out.fields);
+        reply_out(reply, &out,
+                  response->body.len > 0 ? buf_copy(response->body.p, response->body.len) : NULL);
+    }
+    free(reply);
+}
+
+void bridge_send_remote(struct session *session, const struct credential *credential, const char *address,
+                        struct remoting_out *request, struct str body, bridge_fn done, void *arg)
+{
+    struct bridge *bridge = session->gateway->bridge;
+    const struct front *front = session->gateway->front;
+    const struct bridge_request *record = open_request(session, done, arg);
+    struct remoting_cmd cmd = {0};
+    struct request req = {.cmd = &cmd,
+                          .handle = session->handle,
+                          .client = session->peer,
+                          .reply = reply_for(bridge, record->id)};
+    struct buf *frame = encode(record, credential, request, body);
+    if (!frame)
+        return;
+    struct err err;
+    char signature[SIGNATURE_CHARS + 1];
+    uint32_t field_count = request->field_count;
+    if (front->stopped) {
+        reply_code(&req.reply, RC_SERVICE_NOT_AVAILABLE, "this broker is shutting down");
+    } else if (remoting_decode(frame->data, frame->len, &cmd, &err) != 0) {
+        reply_err(&req.reply, &err);
+    } else if (admission_sign_for(front->admission, &req, request, signature)) {
+        uint64_t now_ms = loop_now_ms(front->loop);
+        lines_close_older(&bridge->lines, now_ms > REMOTE_IDLE_MS ? now_ms - REMOTE_IDLE_MS : 0);
+        lines_send(&bridge->lines, str_of(address), request, body, REMOTE_TIMEOUT_MS, on_remote_response,
+                   mem_copy(&req.reply, sizeof req.reply));
+    }
+    request->field_count = field_count; /* The signature was lent. */
+    remoting_release(&cmd);
+    buf_unref(frame);
+}
+
+/* ---- sessions and life ---- */
+
+void bridge_notify(struct session *session, struct buf *frame)
+{
+    struct bridge_request *notice = mem_new(1, sizeof *notice);
+    notice->handle = session->handle;
+    notice->head = frame;
+    notice->is_notice = true;
+    enqueue(session->gateway->bridge, notice);
+}
+
+void bridge_resume(struct session *session)
+{
+    session->gateway->bridge->has_resumed = true;
+    timer_start(&session->gateway->bridge->turn, 0);
+}
+
+void bridge_abort(struct session *session)
+{
+    while (!LIST_EMPTY(&session->requests))
+        fail(session->gateway->bridge, LIST_FIRST(&session->requests)->id, RC_SERVICE_NOT_AVAILABLE,
+             "the client has gone");
+}
+
+struct bridge *bridge_new(struct gateway *gateway)
+{
+    struct bridge *bridge = mem_new(1, sizeof *bridge);
+    bridge->gateway = gateway;
+    bridge->lines.loop = gateway->front->loop;
+    TAILQ_INIT(&bridge->paused);
+    TAILQ_INIT(&bridge->ready);
+    timer_init(&bridge->turn, gateway->front->loop, on_turn, bridge);
+    return bridge;
+}
+
+void bridge_drain(struct bridge *bridge)
+{
+    lines_close_older(&bridge->lines, UINT64_MAX);
+    while (!TAILQ_EMPTY(&bridge->ready))
+        deliver_ready(bridge);
+}
+
+void bridge_free(struct bridge *bridge)
+{
+    ENSURE(!bridge->unanswered && TAILQ_EMPTY(&bridge->ready));
+    timer_release(&bridge->turn);
+    remoting_release(&bridge->scratch);
+    free(bridge);
+}

@@ -1,0 +1,20 @@
+/* heartbeat.h - registers gRPC clients in the broker's producer and consumer groups, through remoting heartbeats. */
+#ifndef BROKER_GRPC_HEARTBEAT_H
+#define BROKER_GRPC_HEARTBEAT_H
+
+#include "broker/grpc/core/bridge.h"
+#include "common/json/json.h"
+
+/* Begins the JSON body of a heartbeat. The caller adds its groups, and ends the object. */
+void heartbeat_begin(struct jw *body, const struct session *session);
+/* Begins the object of a consumer group. The caller may add its subscriptions, and ends the object. */
+void heartbeat_begin_consumer(struct jw *body, struct str group);
+/* Sends the body with the credential of `call`. */
+void heartbeat_send(struct call *call, struct str body, bridge_fn done, void *arg);
+
+/* Handles Heartbeat. */
+void heartbeat_handle(struct call *call);
+/* Handles NotifyClientTermination. */
+void heartbeat_handle_termination(struct call *call);
+
+#endif

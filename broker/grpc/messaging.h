@@ -1,0 +1,32 @@
+/*
+ * messaging.h - the broker's interface to the gRPC messaging service: its listener, from start to shutdown.
+ *
+ * Without grpcServerPort there is no service. Every function takes NULL for it, and does nothing. Loop thread.
+ */
+#ifndef BROKER_GRPC_MESSAGING_H
+#define BROKER_GRPC_MESSAGING_H
+
+#include "broker/context/context.h"
+
+struct messaging;
+
+/* Listens on grpcServerPort. `threads` do the TLS handshakes, and may be NULL. After an error *out may be set, and is
+ * closed and freed as usual. */
+int messaging_open(struct front *front, struct net_threads *threads, struct messaging **out,
+                   struct err *err) MUSTCHECK;
+/* Sends clients to other replicas, and answers the calls that wait for messages. */
+void messaging_drain(struct messaging *messaging);
+/* Returns true if a call is unanswered, or a client has not taken its response. */
+bool messaging_owes_responses(const struct messaging *messaging);
+/* Closes all connections and ends all calls. Call it after front_stop and before front_release. */
+void messaging_close(struct messaging *messaging);
+/* Frees a closed service, after front_release. */
+void messaging_free(struct messaging *messaging);
+
+struct messaging_stats {
+    uint32_t connections, clients, calls;
+};
+/* Returns how many are open now. */
+struct messaging_stats messaging_stats(const struct messaging *messaging);
+
+#endif

@@ -1,0 +1,31 @@
+/* methods.c - lists the methods that the broker serves; see methods.h. */
+#include "broker/grpc/methods.h"
+
+#include "broker/grpc/heartbeat.h"
+#include "broker/grpc/telemetry.h"
+#include "broker/grpc/transaction.h"
+
+#define SERVICE_PATH "/apache.rocketmq.v2.MessagingService/"
+
+/* PullMessage, UpdateOffset, GetOffset and QueryOffset are missing, as in RocketMQ's proxy: no SDK calls them. */
+static const struct method methods[] = {
+    {"SendMessage", &mq__send_message_request__descriptor, send_message_handle},
+    {"QueryRoute", &mq__query_route_request__descriptor, query_route_handle},
+    {"Telemetry", NULL, telemetry_handle},
+    {"Heartbeat", &mq__heartbeat_request__descriptor, heartbeat_handle},
+    {"NotifyClientTermination", &mq__notify_client_termination_request__descriptor,
+     heartbeat_handle_termination},
+    {"EndTransaction", &mq__end_transaction_request__descriptor, transaction_handle_end},
+    {"RecallMessage", &mq__recall_message_request__descriptor, recall_message_handle},
+};
+
+const struct method *methods_find(struct str path)
+{
+    if (!str_starts(path, SERVICE_PATH))
+        return NULL;
+    struct str name = {path.p + strlen(SERVICE_PATH), path.len - strlen(SERVICE_PATH)};
+    for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++)
+        if (str_is(name, methods[i].name))
+            return &methods[i];
+    return NULL;
+}

@@ -1,0 +1,165 @@
+/*
+ * send_message.c - turns SendMessage into one remoting send, so a batch is stored whole or not at all.
+ *
+ * The leader checks the message's type against the topic's and chooses the queue (broker/produce/typed_send.h), because
+ * a follower may not know the topic yet.
+ */
+#include "broker/config/settings.h"
+#include "broker/grpc/core/resource.h"
+#include "broker/grpc/core/route.h"
+#include "broker/grpc/core/status.h"
+#include "broker/grpc/core/values.h"
+#include "broker/grpc/methods.h"
+#include "broker/grpc/submission.h"
+#include "broker/grpc/telemetry.h"
+#include "broker/grpc/transaction.h"
+#include "broker/state/state.h"
+#include "common/base/clock.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/grpc_fields.h"
+#include "common/protocol/message.h"
+
+static Mq__Status *failure_of(struct call *call, const struct remoting_cmd *response)
+{
+    Mq__Status *failure = status_of_response(&call->arena, response);
+    if (response->code == RC_ILLEGAL_OPERATION)
+        failure->code = MQ__CODE__MESSAGE_PROPERTY_CONFLICT_WITH_TYPE;
+    return failure;
+}
+
+static void on_sent(void *arg, const struct remoting_cmd *sent)
+{
+    struct call *call = arg;
+    if (sent->code != RC_SUCCESS) {
+        call_respond_status(call, failure_of(call, sent));
+        return;
+    }
+    const Mq__SendMessageRequest *request = call->request;
+    int64_t offset = remoting_i64_or(sent, "queueOffset", 0);
+    Mq__SendMessageResponse response = MQ__SEND_MESSAGE_RESPONSE__INIT;
+    response.status = status_ok();
+    response.n_entries = request->n_messages;
+    response.entries =
+        (Mq__SendResultEntry **)arena_new(&call->arena, response.n_entries, sizeof(Mq__SendResultEntry *));
+    for (size_t i = 0; i < response.n_entries; i++) {
+        const Mq__SystemProperties *system = request->messages[i]->system_properties;
+        Mq__SendResultEntry *entry = response.entries[i] =
+            arena_message(&call->arena, &mq__send_result_entry__descriptor);
+        entry->status = status_ok();
+        entry->message_id = arena_copy(&call->arena, values_str(system->message_id));
+        entry->offset = offset + (int64_t)i;
+        if (system->delivery_timestamp)
+            entry->recall_handle = arena_copy(&call->arena, remoting_str(sent, "recallHandle"));
+        if (system->message_type == MQ__MESSAGE_TYPE__TRANSACTION)
+            entry->transaction_id = transaction_id_of_send(call, sent);
+    }
+    call_respond(call, &response.base);
+}
+
+static void submit(struct call *call, int32_t code, struct str topic, const struct submission *first,
+                   struct str body)
+{
+    const ProtobufCEnumValue *type =
+        protobuf_c_enum_descriptor_get_value(&mq__message_type__descriptor, first->type);
+    struct remoting_out out;
+    bridge_begin(&out, code);
+    remoting_put_str(&out, "a",
+                     topic); /* The producer group is named like the topic, as with RocketMQ's proxy. */
+    remoting_put_str(&out, "b", topic);
+    remoting_put_str(&out, "c", STR(ROUTE_TEMPLATE_TOPIC));
+    remoting_put_i64(&out, "d", ROUTE_TEMPLATE_QUEUES);
+    remoting_put_i64(&out, "g", first->born_ms);
+    remoting_put_str(&out, "i", first->properties);
+    remoting_put_str(&out, FIELD_MESSAGE_TYPE, str_of(type->name));
+    bridge_send(call, &out, body, on_sent, call);
+}
+
+/* The messages of a batch go to one queue, so they must agree in all that chooses it. */
+static bool shares_queue(const Mq__SystemProperties *a, const Mq__SystemProperties *b)
+{
+    return str_eq(values_str(a->message_group), values_str(b->message_group)) &&
+           str_eq(values_str(a->lite_topic), values_str(b->lite_topic)) &&
+           a->has_priority_case == b->has_priority_case && a->priority == b->priority;
+}
+
+/* Appends a further message of the batch. It has an arena of its own, because its body may be decompressed. */
+static Mq__Status *append(struct call *call, const Mq__Message *message, const struct submission_rules *rules,
+                          struct bld *batch)
+{
+    const Mq__SendMessageRequest *request = call->request;
+    struct arena arena = {0};
+    struct submission next;
+    struct str topic;
+    Mq__Status *failure = resource_check_topic(&arena, message->topic, call->name_space, &topic);
+    failure = failure ? failure : submission_convert(&arena, message, rules, &next);
+    if (failure)
+        failure = status_new(&call->arena, failure->code, "%s", failure->message);
+    else if (!str_eq(topic, rules->topic) ||
+             !shares_queue(message->system_properties, request->messages[0]->system_properties))
+        failure = status_new(
+            &call->arena, MQ__CODE__MESSAGE_CORRUPTED,
+            "the messages of a batch must have the same topic, message group, lite topic and priority");
+    else if (next.type == MQ__MESSAGE_TYPE__DELAY || next.type == MQ__MESSAGE_TYPE__TRANSACTION)
+        failure = status_new(&call->arena, MQ__CODE__BAD_REQUEST,
+                             "delayed and transaction messages cannot be sent in a batch");
+    else
+        batch_put(batch, 0, next.properties, next.body);
+    arena_release(&arena);
+    return failure;
+}
+
+static void submit_batch(struct call *call, const struct submission_rules *rules,
+                         const struct submission *first)
+{
+    const Mq__SendMessageRequest *request = call->request;
+    struct bld batch = bld_of((size_t)rules->body_max_bytes);
+    Mq__Status *failure = NULL;
+    for (size_t i = 0; i < request->n_messages && !failure && !batch.full; i++)
+        failure = append(call, request->messages[i], rules, &batch);
+    if (failure)
+        call_respond_status(call, failure);
+    else if (batch.full)
+        call_fail(call, MQ__CODE__MESSAGE_BODY_TOO_LARGE, "the batch is over maxMessageSize (%lld bytes)",
+                  (long long)rules->body_max_bytes);
+    else
+        submit(call, SEND_BATCH_MESSAGE, rules->topic, first, buf_str(batch.b));
+    bld_drop(&batch);
+}
+
+static struct submission_rules rules_of(const struct settings *settings)
+{
+    int64_t timer_max_ms = settings->timer_max_s * 1000;
+    bool is_lower = settings->grpc_delay_max_ms > 0 && settings->grpc_delay_max_ms < timer_max_ms;
+    return (struct submission_rules){.body_max_bytes = settings->max_message_bytes,
+                                     .now_ms = (int64_t)clock_wall_ms(),
+                                     .delay_max_ms = is_lower ? settings->grpc_delay_max_ms : timer_max_ms};
+}
+
+void send_message_handle(struct call *call)
+{
+    const Mq__SendMessageRequest *request = call->request;
+    const struct front *front = call->gateway->front;
+    if (request->n_messages == 0) {
+        call_fail(call, MQ__CODE__MESSAGE_CORRUPTED, "the request has no message");
+        return;
+    }
+    const Mq__Message *message = request->messages[0];
+    struct submission_rules rules = rules_of(front->settings);
+    struct submission first;
+    Mq__Status *failure = resource_topic(call, message->topic, &rules.topic);
+    failure = failure ? failure : submission_convert(&call->arena, message, &rules, &first);
+    if (failure) {
+        call_respond_status(call, failure);
+    } else if (message->system_properties->message_group.len > 0 && state_level(front->state) < LEVEL_POP) {
+        /* An older leader would choose any queue, and so lose the order. */
+        call_fail(call, MQ__CODE__HA_NOT_AVAILABLE,
+                  "FIFO messages need level %u: not every broker of the group runs a version that knows it",
+                  LEVEL_POP);
+    } else if (request->n_messages > 1) {
+        submit_batch(call, &rules, &first);
+    } else {
+        if (first.type == MQ__MESSAGE_TYPE__TRANSACTION)
+            telemetry_add_topic(call->session, rules.topic);
+        submit(call, SEND_MESSAGE_V2, rules.topic, &first, first.body);
+    }
+}

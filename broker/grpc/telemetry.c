@@ -1,0 +1,339 @@
+/*
+ * telemetry.c - registers a client from its settings, and answers them; see telemetry.h.
+ *
+ * A registration is a remoting heartbeat, so access control decides before a group's configuration is revealed. At most
+ * one is in flight. It is repeated regularly, and then also sends the settings again if the group has changed.
+ */
+#include "broker/grpc/telemetry.h"
+
+#include "broker/clients/clients.h"
+#include "broker/grpc/client_settings.h"
+#include "broker/grpc/core/resource.h"
+#include "broker/grpc/core/status.h"
+#include "broker/grpc/core/values.h"
+#include "broker/grpc/heartbeat.h"
+#include "common/base/clock.h"
+#include "common/base/crc.h"
+#include "common/base/mem.h"
+#include "common/grpc/grpc_server.h"
+#include "common/json/json_put.h"
+#include "common/protocol/codes.h"
+
+#define SETTINGS_MAX_BYTES  (256u << 10) /* This limits one client's encoded settings. */
+#define HEARTBEAT_MAX_BYTES (2u << 20)
+#define ADDED_TOPICS_MAX \
+    256u /* This limits the transaction topics of a producer beyond those in its settings. */
+#define ANSWERS_OWED_MAX 16u  /* Further settings in a burst get no answer of their own. */
+#define RETRY_MS         200u /* A registration that could not be decided is repeated after this time. */
+#define REFRESHES        4u   /* A registration is repeated this often within channelExpiredTimeout. */
+
+struct telemetry {
+    struct call *call;
+    struct buf *settings; /* The client's last command with settings, encoded. */
+    int64_t version;      /* The wall-clock time at which the settings came. */
+    char **topics;        /* They were added by telemetry_add_topic. */
+    uint32_t topic_count, topic_cap;
+    uint32_t answers_owed;
+    uint32_t config_crc; /* The checksum of the group configuration in the last answer. */
+    bool registering, has_news, half_closed;
+    struct timer refresh;
+};
+
+/* Returns NULL unless the bytes are a command with settings. */
+static Mq__Settings *unpack_settings(struct arena *arena, struct str bytes, bool *is_malformed)
+{
+    const Mq__TelemetryCommand *command =
+        (const Mq__TelemetryCommand *)arena_unpack(arena, &mq__telemetry_command__descriptor, bytes);
+    *is_malformed = !command;
+    return command && command->command_case == MQ__TELEMETRY_COMMAND__COMMAND_SETTINGS ? command->settings
+                                                                                       : NULL;
+}
+
+static Mq__Settings *stored_settings(const struct telemetry *t, struct arena *arena)
+{
+    bool is_malformed;
+    Mq__Settings *settings = unpack_settings(arena, buf_str(t->settings), &is_malformed);
+    ENSURE(settings); /* They were read before. */
+    return settings;
+}
+
+static bool is_producer(const Mq__Settings *settings)
+{
+    return settings->pub_sub_case == MQ__SETTINGS__PUB_SUB_PUBLISHING;
+}
+
+/* ---- the heartbeat ---- */
+
+static void put_producer_group(struct jw *body, struct str topic)
+{
+    jw_object(body);
+    jw_put_str(body, "groupName", topic);
+    jw_end_object(body);
+}
+
+static Mq__Status *put_producer(const struct telemetry *t, struct arena *arena,
+                                const Mq__Publishing *publishing, struct jw *body)
+{
+    jw_put_array(body, "producerDataSet");
+    for (size_t i = 0; i < publishing->n_topics; i++) {
+        struct str topic;
+        Mq__Status *failure = resource_check_topic(arena, publishing->topics[i], t->call->name_space, &topic);
+        if (failure)
+            return failure;
+        put_producer_group(body, topic);
+    }
+    for (uint32_t i = 0; i < t->topic_count; i++)
+        put_producer_group(body, str_of(t->topics[i]));
+    jw_end_array(body);
+    return NULL;
+}
+
+static Mq__Status *put_consumer(const struct telemetry *t, struct arena *arena,
+                                const Mq__Subscription *subscription, struct jw *body)
+{
+    struct str name;
+    Mq__Status *failure = resource_check_group(arena, subscription->group, t->call->name_space, &name);
+    if (failure)
+        return failure;
+    jw_put_array(body, "consumerDataSet");
+    heartbeat_begin_consumer(body, name);
+    jw_put_array(body, "subscriptionDataSet");
+    for (size_t i = 0; i < subscription->n_subscriptions; i++) {
+        const Mq__FilterExpression *filter = subscription->subscriptions[i]->expression;
+        failure =
+            resource_check_topic(arena, subscription->subscriptions[i]->topic, t->call->name_space, &name);
+        if (failure)
+            return failure;
+        jw_object(body);
+        jw_put_str(body, "topic", name);
+        jw_put_cstr(body, "subString", filter ? filter->expression : "*");
+        jw_put_cstr(body, "expressionType", filter && filter->type == MQ__FILTER_TYPE__SQL ? "SQL92" : "TAG");
+        jw_put_i64(body, "subVersion", t->version);
+        jw_end_object(body);
+    }
+    jw_end_array(body);
+    jw_end_object(body);
+    jw_end_array(body);
+    return NULL;
+}
+
+static Mq__Status *write_heartbeat(const struct telemetry *t, struct arena *arena, struct bld *text)
+{
+    const Mq__Settings *settings = stored_settings(t, arena);
+    struct jw body = jw_of(text);
+    heartbeat_begin(&body, t->call->session);
+    Mq__Status *failure = is_producer(settings) ? put_producer(t, arena, settings->publishing, &body)
+                                                : put_consumer(t, arena, settings->subscription, &body);
+    if (failure)
+        return failure;
+    jw_end_object(&body);
+    return text->full ? status_new(arena, MQ__CODE__BAD_REQUEST, "the settings name too many topics") : NULL;
+}
+
+/* ---- answers ---- */
+
+static void write_status(struct call *call, Mq__Status *status)
+{
+    Mq__TelemetryCommand command = MQ__TELEMETRY_COMMAND__INIT;
+    command.status = status;
+    (void)call_write(call, &command.base);
+}
+
+static struct str group_config(const struct telemetry *t, struct arena *arena, const Mq__Settings *settings)
+{
+    struct str name;
+    if (is_producer(settings) ||
+        resource_check_group(arena, settings->subscription->group, t->call->name_space, &name))
+        return STR("");
+    const struct group *group = state_group(t->call->gateway->front->state, name);
+    return str_of(group ? group->config_json : "");
+}
+
+/* A refused client gets the cause, and then default settings: without any, SDKs hang or report only a timeout. With them
+ * its next call fails, and names the cause to the application. */
+static void answer(struct telemetry *t, struct arena *arena, Mq__Status *status)
+{
+    bool is_refused = status->code != MQ__CODE__OK;
+    Mq__Settings *settings = stored_settings(t, arena);
+    struct str config = is_refused ? STR("") : group_config(t, arena, settings);
+    uint32_t config_crc = crc32c(0, config.p, config.len);
+    if (t->answers_owed == 0 && (is_refused || config_crc == t->config_crc))
+        return;
+    t->config_crc = config_crc;
+    if (is_producer(settings))
+        client_settings_for_producer(arena, settings, t->call->gateway->front->settings->max_message_bytes);
+    else
+        client_settings_for_consumer(arena, settings, config);
+    if (is_refused)
+        write_status(t->call, status);
+    Mq__TelemetryCommand command = MQ__TELEMETRY_COMMAND__INIT;
+    command.status = status_ok();
+    command.command_case = MQ__TELEMETRY_COMMAND__COMMAND_SETTINGS;
+    command.settings = settings;
+    for (uint32_t count = t->answers_owed > 0 ? t->answers_owed : 1; count > 0; count--)
+        (void)call_write(t->call, &command.base);
+    t->answers_owed = 0;
+}
+
+/* ---- the stream ---- */
+
+static void finish(struct telemetry *t)
+{
+    struct session *session = t->call->session;
+    if (session->telemetry == t->call) {
+        session->telemetry = NULL;
+        clients_on_close(session->gateway->front->clients, session->handle.id);
+    }
+    timer_release(&t->refresh);
+    buf_unref(t->settings);
+    for (uint32_t i = 0; i < t->topic_count; i++)
+        free(t->topics[i]);
+    free((void *)t->topics);
+    call_finish(t->call);
+    free(t);
+}
+
+static void finish_if_done(struct telemetry *t)
+{
+    if (!t->registering && (t->call->cancelled || (t->half_closed && t->answers_owed == 0)))
+        finish(t);
+}
+
+static uint32_t refresh_ms(const struct telemetry *t)
+{
+    return (uint32_t)t->call->gateway->front->settings->channel_expired_ms / REFRESHES;
+}
+
+static void on_registered(void *arg, const struct remoting_cmd *response)
+{
+    struct telemetry *t = arg;
+    t->registering = false;
+    uint32_t next_ms = refresh_ms(t);
+    if (t->has_news) { /* The settings that are stored now were not the authorized ones. */
+        next_ms = 0;
+    } else if (response->code == RC_SERVICE_NOT_AVAILABLE) {
+        next_ms = RETRY_MS;
+    } else if (!t->call->cancelled) {
+        struct arena arena = {0};
+        answer(t, &arena, status_of_response(&arena, response));
+        arena_release(&arena);
+    }
+    timer_start(&t->refresh, next_ms);
+    finish_if_done(t);
+}
+
+static void fail_stream(const struct call *call, enum grpc_status status, const char *why)
+{
+    if (call->stream)
+        grpc_call_finish(call->stream, status, why);
+}
+
+static void register_client(void *arg)
+{
+    struct telemetry *t = arg;
+    if (t->registering) {
+        t->has_news = true;
+        return;
+    }
+    t->has_news = false;
+    struct session *session = t->call->session;
+    if (!session->telemetry) /* A newer stream of the client has ended. */
+        session->telemetry = t->call;
+    if (session->ended || session->telemetry != t->call) {
+        t->answers_owed = 0;
+        timer_start(&t->refresh, refresh_ms(t));
+        finish_if_done(t);
+        return;
+    }
+    struct arena arena = {0};
+    struct bld text = bld_of(HEARTBEAT_MAX_BYTES);
+    Mq__Status *failure = write_heartbeat(t, &arena, &text);
+    if (failure) {
+        write_status(t->call, failure);
+        fail_stream(t->call, GRPC_INVALID_ARGUMENT, failure->message);
+    } else {
+        t->registering = true;
+        heartbeat_send(t->call, buf_str(text.b), on_registered, t);
+    }
+    bld_drop(&text);
+    arena_release(&arena);
+}
+
+static void on_cancel(struct call *call)
+{
+    finish_if_done(call->data);
+}
+
+void telemetry_handle(struct call *call)
+{
+    struct telemetry *t = call->data = mem_new(1, sizeof *t);
+    t->call = call;
+    call->on_cancel = on_cancel;
+    timer_init(&t->refresh, call->gateway->front->loop, register_client, t);
+}
+
+void telemetry_on_message(struct call *call, struct str bytes)
+{
+    struct telemetry *t = call->data;
+    if (bytes.len > SETTINGS_MAX_BYTES) {
+        fail_stream(call, GRPC_RESOURCE_EXHAUSTED, "a Telemetry command is limited to 256 KiB");
+        return;
+    }
+    struct arena arena = {0};
+    bool is_malformed;
+    const Mq__Settings *settings = unpack_settings(&arena, bytes, &is_malformed);
+    if (is_malformed) {
+        fail_stream(call, GRPC_INTERNAL,
+                    "the command is not a valid protobuf message, or has too many fields");
+    } else if (settings && settings->pub_sub_case == MQ__SETTINGS__PUB_SUB__NOT_SET) {
+        fail_stream(call, GRPC_INVALID_ARGUMENT, "the settings have neither publishing nor subscription");
+    } else if (settings && !call_resize(call, bytes.len)) {
+        fail_stream(call, GRPC_RESOURCE_EXHAUSTED,
+                    "this connection's requests and settings use too much memory");
+    } else if (settings) {
+        call->session->type = settings->client_type;
+        call->session->telemetry = call;
+        buf_unref(t->settings);
+        t->settings = buf_copy(bytes.p, bytes.len);
+        t->version = (int64_t)clock_wall_ms();
+        t->answers_owed += t->answers_owed < ANSWERS_OWED_MAX;
+        register_client(t);
+    }
+    arena_release(&arena);
+}
+
+void telemetry_on_half_close(struct call *call)
+{
+    struct telemetry *t = call->data;
+    t->half_closed = true;
+    finish_if_done(t);
+}
+
+void telemetry_add_topic(struct session *session, struct str topic)
+{
+    struct telemetry *t = session->telemetry ? session->telemetry->data : NULL;
+    if (!t || t->topic_count == ADDED_TOPICS_MAX)
+        return;
+    for (uint32_t i = 0; i < t->topic_count; i++)
+        if (str_is(topic, t->topics[i]))
+            return;
+    t->topics = (char **)mem_grow((void *)t->topics, t->topic_count, &t->topic_cap, sizeof *t->topics);
+    t->topics[t->topic_count++] = mem_copy(topic.p, topic.len);
+    register_client(t);
+}
+
+Mq__Resource *telemetry_topic(const struct session *session, struct arena *arena, struct str topic)
+{
+    const Mq__Settings *settings = stored_settings(session->telemetry->data, arena);
+    struct str name_space = session->telemetry->name_space;
+    if (name_space.len == 0 && is_producer(settings) && settings->publishing->n_topics > 0)
+        name_space = str_of(settings->publishing->topics[0]->resource_namespace);
+    Mq__Resource *resource = arena_message(arena, &mq__resource__descriptor);
+    size_t len = name_space.len;
+    if (len > 0 && topic.len > len && topic.p[len] == '%' && memcmp(topic.p, name_space.p, len) == 0) {
+        resource->resource_namespace = values_string(arena, name_space);
+        topic = (struct str){topic.p + len + 1, topic.len - len - 1};
+    }
+    resource->name = values_string(arena, topic);
+    return resource;
+}

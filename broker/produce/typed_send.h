@@ -1,0 +1,11 @@
+/* typed_send.h - the rules for a send that names its message type, as those of gRPC clients do. Loop thread. */
+#ifndef BROKER_PRODUCE_TYPED_SEND_H
+#define BROKER_PRODUCE_TYPED_SEND_H
+
+#include "broker/produce/send.h"
+
+/* Refuses the request with RC_ILLEGAL_OPERATION and returns false if the topic has another message.type than `type`.
+ * A topic without one, or of type MIXED, accepts all. Otherwise it chooses the queue for a message group. */
+bool typed_send_prepare(const struct request *req, struct str type, struct send_request *in);
+
+#endif

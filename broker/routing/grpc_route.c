@@ -1,0 +1,64 @@
+/* grpc_route.c - lists each group's topic configuration and the gRPC addresses of its replicas; see grpc_route.h. */
+#include "broker/routing/grpc_route.h"
+
+#include "common/json/json_put.h"
+
+static bool comes_next(const struct card *card, struct str broker, uint32_t after_id, const struct card *best)
+{
+    return card->grpc.len > 0 && card->id > after_id && (!best || card->id < best->id) &&
+           str_eq(card->broker, broker);
+}
+
+/* Returns the group's replica with the next id that serves gRPC, or NULL. The roster also has those that are down. */
+static const struct card *next_replica(const struct view *view, struct str broker, uint32_t after_id)
+{
+    const struct card *best = NULL;
+    for (uint32_t i = 0; i < view->count; i++)
+        if (comes_next(&view->reports[i].card, broker, after_id, best))
+            best = &view->reports[i].card;
+    for (uint32_t i = 0; i < view->roster->count; i++)
+        if (comes_next(&view->roster->at[i]->card, broker, after_id, best))
+            best = &view->roster->at[i]->card;
+    return best;
+}
+
+static void write_group(struct jw *w, const struct view *view, const struct report *speaker)
+{
+    struct str broker = speaker->card.broker;
+    jw_object(w);
+    jw_put_str(w, "brokerName", broker);
+    jw_put_str(w, "address", speaker->card.address);
+    jw_put_str(w, "grpcAddress", speaker->card.grpc);
+    jw_put_array(w, "grpcAddresses");
+    for (const struct card *card = next_replica(view, broker, 0); card;
+         card = next_replica(view, broker, card->id))
+        jw_str(w, card->grpc);
+    jw_end_array(w);
+    jw_key(w, "topic");
+    jw_node(w, speaker->queues);
+    jw_end_object(w);
+}
+
+static bool has_topic(const struct view *view, uint32_t i)
+{
+    return view_is_speaker(view, i) && view->reports[i].queues;
+}
+
+bool grpc_route_write(const struct view *view, struct bld *out)
+{
+    uint32_t i = 0;
+    while (i < view->count && !has_topic(view, i))
+        i++;
+    if (i == view->count)
+        return false;
+    struct jw w = jw_of(out);
+    jw_object(&w);
+    jw_put_bool(&w, "hasOtherGroups", roster_has_other_groups(view->roster));
+    jw_put_array(&w, "groups");
+    for (; i < view->count; i++)
+        if (has_topic(view, i))
+            write_group(&w, view, &view->reports[i]);
+    jw_end_array(&w);
+    jw_end_object(&w);
+    return true;
+}

@@ -1,0 +1,10 @@
+/* grpc_fields.h - our fields in the remoting requests that the gRPC listener makes of its calls (broker/grpc). */
+#ifndef COMMON_GRPC_FIELDS_H
+#define COMMON_GRPC_FIELDS_H
+
+/* It is true in a heartbeat's body for a gRPC client, and in a route request for the routes that such a client needs. */
+#define FIELD_GRPC "lmqGrpc"
+/* In a send without a queue: NORMAL, FIFO, DELAY, TRANSACTION, LITE or PRIORITY (broker/produce/typed_send.h). */
+#define FIELD_MESSAGE_TYPE "lmqMessageType"
+
+#endif
