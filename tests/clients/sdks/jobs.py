@@ -296,7 +296,14 @@ def lite_simple(t):
     """A simple consumer gets its lite topic in order."""
     topic = t.topic("LITE")
     producer, consumer = t.producer(topic), t.simple(topic, t.group(attributes={"+lite.bind.topic": topic}), lite=True)
-    consumer.call("subscribe", liteTopic="chat")
+
+    def subscribed():
+        try:
+            return consumer.call("subscribe", liteTopic="chat")
+        except SdkError as error:  # Python's SDK starts before it has its settings, and has a quota of 0 until then.
+            assert t.sdk == "python" and "quota: 0" in str(error), error
+
+    until(subscribed, "the SDK has its settings")
     for body, name in itertools.product("012", ["foreign", "chat"]):
         producer.send(body, liteTopic=name)
     equal([(m["liteTopic"], m["body"]) for m in take(consumer, 3)], [("chat", body) for body in "012"])

@@ -149,10 +149,10 @@ def first_program(sdk, logs):
 
 def run_first_programs(sdks):
     logs = LOGS / "quick-start"
+    env = os.environ | {"RUN_DIR": str(logs), "PORT_BASE": "0"}
 
     def quick_start(command):
-        subprocess.run([HERE.parents[2] / "deploy/fast-try.sh", command], env=os.environ | {"RUN_DIR": str(logs), "PORT_BASE": "0"},
-                       stdout=subprocess.DEVNULL, check=True)
+        subprocess.run([HERE.parents[2] / "deploy/fast-try.sh", command], env=env, stdout=subprocess.DEVNULL, check=True)
 
     try:
         quick_start("start")
