@@ -3,6 +3,7 @@
 
 #include "broker/config/settings.h"
 #include "broker/context/counters.h"
+#include "broker/grpc/consume/consume.h"
 #include "broker/grpc/core/bridge.h"
 #include "broker/grpc/core/sessions.h"
 #include "broker/grpc/methods.h"
@@ -97,6 +98,7 @@ int messaging_open(struct front *front, struct net_threads *threads, struct mess
     gateway->bridge = bridge_new(gateway);
     gateway->sessions = sessions_new(gateway);
     gateway->on_producer_request = transaction_on_request;
+    consume_open(gateway);
     struct grpc_server_options options = {.host = settings->listen_host,
                                           .port = (uint16_t)settings->grpc_port,
                                           .ops = &ops,
@@ -117,6 +119,7 @@ void messaging_drain(struct messaging *messaging)
         return;
     messaging->gateway.stopping = true;
     grpc_server_drain(messaging->server);
+    consume_stop(&messaging->gateway);
     sessions_end_streams(messaging->gateway.sessions);
 }
 
@@ -143,6 +146,7 @@ void messaging_free(struct messaging *messaging)
 {
     if (!messaging)
         return;
+    consume_close(&messaging->gateway);
     sessions_free(messaging->gateway.sessions);
     bridge_free(messaging->gateway.bridge);
     free(messaging);

@@ -1,6 +1,7 @@
 /* methods.c - lists the methods that the broker serves; see methods.h. */
 #include "broker/grpc/methods.h"
 
+#include "broker/grpc/consume/consume.h"
 #include "broker/grpc/heartbeat.h"
 #include "broker/grpc/telemetry.h"
 #include "broker/grpc/transaction.h"
@@ -10,6 +11,14 @@
 /* PullMessage, UpdateOffset, GetOffset and QueryOffset are missing, as in RocketMQ's proxy: no SDK calls them. */
 static const struct method methods[] = {
     {"SendMessage", &mq__send_message_request__descriptor, send_message_handle},
+    {"AckMessage", &mq__ack_message_request__descriptor, consume_ack_message},
+    {"ReceiveMessage", &mq__receive_message_request__descriptor, consume_receive_message},
+    {"ChangeInvisibleDuration", &mq__change_invisible_duration_request__descriptor,
+     consume_change_invisible_duration},
+    {"ForwardMessageToDeadLetterQueue", &mq__forward_message_to_dead_letter_queue_request__descriptor,
+     consume_forward_to_dead_letter_queue},
+    {"QueryAssignment", &mq__query_assignment_request__descriptor, consume_query_assignment},
+    {"SyncLiteSubscription", &mq__sync_lite_subscription_request__descriptor, consume_sync_lite_subscription},
     {"QueryRoute", &mq__query_route_request__descriptor, query_route_handle},
     {"Telemetry", NULL, telemetry_handle},
     {"Heartbeat", &mq__heartbeat_request__descriptor, heartbeat_handle},

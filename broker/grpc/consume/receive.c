@@ -1,0 +1,392 @@
+/*
+ * receive.c - ReceiveMessage: pops until there are messages or the poll time is over, and streams the result.
+ *
+ * A pop that fails for lack of a leader is repeated, so the client does not notice an election. Messages that arrive
+ * for a client that no longer listens are given back at once, and that delivery does not count as an attempt.
+ */
+#include "broker/context/counters.h"
+#include "broker/grpc/consume/internal.h"
+#include "broker/grpc/consume/poll_time.h"
+#include "broker/grpc/consume/renewal.h"
+#include "broker/grpc/core/delivery.h"
+#include "broker/grpc/core/resource.h"
+#include "broker/grpc/core/status.h"
+#include "broker/grpc/core/values.h"
+#include "broker/request/gate.h"
+#include "broker/state/light/config.h"
+#include "common/base/clock.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/lite.h"
+
+#define INVISIBLE_MIN_MS 10000 /* RocketMQ's proxy refuses a receive with a shorter invisible duration. */
+#define PAUSE_MS         100u /* This delays a repeated pop, and a failure: some SDKs call again without a pause. */
+#define ATTEMPT_ID_MAX   128u /* This limits the bytes of attempt_id, for which SDKs use a UUID. */
+
+/* It lies in the call's arena. At any time it waits either for a response (`waiting`) or for the timer `pause`. */
+struct receive {
+    struct call *call;
+    struct receipt source;           /* What the receipts of its messages have in common. */
+    const struct route_group *other; /* The queue's broker group, or NULL if it is this one. */
+    bool lite, waiting;
+    uint64_t poll_end_ms;
+    Mq__Status *failure; /* The answer that is due when the pause ends, or NULL if a pop is. */
+    struct timer pause, deadline;
+    LIST_ENTRY(receive) link;
+};
+
+static uint64_t now_ms(const struct receive *r)
+{
+    return loop_now_ms(r->call->gateway->front->loop);
+}
+
+/* ---- the response ---- */
+
+static bool write_status(struct call *call, Mq__Status *status)
+{
+    Mq__ReceiveMessageResponse response = MQ__RECEIVE_MESSAGE_RESPONSE__INIT;
+    response.content_case = MQ__RECEIVE_MESSAGE_RESPONSE__CONTENT_STATUS;
+    response.status = status;
+    return call_write(call, &response.base);
+}
+
+static bool write_timestamp(struct call *call)
+{
+    Mq__ReceiveMessageResponse response = MQ__RECEIVE_MESSAGE_RESPONSE__INIT;
+    response.content_case = MQ__RECEIVE_MESSAGE_RESPONSE__CONTENT_DELIVERY_TIMESTAMP;
+    response.delivery_timestamp = values_timestamp(&call->arena, (int64_t)clock_wall_ms());
+    return call_write(call, &response.base);
+}
+
+static bool write_message(struct call *call, const struct stored *stored, const struct pop_handle *handle)
+{
+    const Mq__ReceiveMessageRequest *request = call->request;
+    char text[POP_HANDLE_MAX];
+    pop_handle_format(handle, text);
+    struct arena arena = {0};
+    Mq__ReceiveMessageResponse response = MQ__RECEIVE_MESSAGE_RESPONSE__INIT;
+    response.content_case = MQ__RECEIVE_MESSAGE_RESPONSE__CONTENT_MESSAGE;
+    response.message = delivery_convert(&arena, stored, request->message_queue->topic);
+    response.message->system_properties->receipt_handle = text;
+    bool written = call_write(call, &response.base);
+    arena_release(&arena);
+    return written;
+}
+
+static void finish(struct receive *r)
+{
+    timer_release(&r->pause);
+    timer_release(&r->deadline);
+    LIST_REMOVE(r, link);
+    call_finish(r->call);
+}
+
+/* Answers without messages. If a response is awaited, only the stream ends, and that response finishes the call. */
+static void answer(struct receive *r, Mq__Status *status)
+{
+    if (write_status(r->call, status) && status->code != MQ__CODE__MESSAGE_NOT_FOUND)
+        metric_add(&r->call->gateway->front->counters->grpc_failures, 1);
+    write_timestamp(r->call);
+    if (r->waiting)
+        call_end(r->call);
+    else
+        finish(r);
+}
+
+static Mq__Status *not_found(struct receive *r)
+{
+    return status_new(&r->call->arena, MQ__CODE__MESSAGE_NOT_FOUND, "no new message");
+}
+
+static void fail(struct receive *r, Mq__Status *failure)
+{
+    r->failure = failure;
+    if (r->call->cancelled || r->call->gateway->stopping)
+        answer(r, failure);
+    else
+        timer_start(&r->pause, PAUSE_MS);
+}
+
+static void give_back(struct session *session, const struct receipt *receipt)
+{
+    struct receipt_request request;
+    receipt_begin_change(&request, receipt, 0);
+    remoting_put_bool(&request.out, FIELD_SUSPEND, true);
+    receipt_send_for(session, receipt, &request, NULL, NULL);
+}
+
+static struct holder *holder_of(struct session *session)
+{
+    struct consumer *consumer = consumer_of(session);
+    if (!consumer->holder)
+        consumer->holder = renewal_join(session->gateway->consume->renewals, session);
+    return consumer->holder;
+}
+
+static struct receipt receipt_of(const struct receive *r, const struct stored *stored)
+{
+    struct receipt receipt = r->source;
+    receipt.handle.queue_id = r->lite ? 0 : (uint32_t)stored->queue_id;
+    receipt.handle.offset = (uint64_t)stored->queue_offset;
+    if (r->lite)
+        receipt.lite_topic = message_property(stored->properties, PROP_LITE_TOPIC);
+    return receipt;
+}
+
+/* SDKs drop all messages of a stream that fails, so either all are renewed or all are given back. */
+static void deliver(struct receive *r, const struct remoting_cmd *response)
+{
+    struct call *call = r->call;
+    const Mq__ReceiveMessageRequest *request = call->request;
+    r->source.handle.pop_time_ms = (uint64_t)remoting_i64_or(response, "popTime", 0);
+    r->source.handle.fifo = remoting_i64_or(response, "reviveQid", 0) == POP_FIFO_REVIVE_QID;
+    struct receipt receipts[POP_MESSAGES_MAX];
+    uint32_t count = 0;
+    bool written = !call->session->ended && write_status(call, status_ok());
+    struct rd left = rd_of(response->body.p, response->body.len);
+    struct stored stored;
+    struct err err;
+    for (; count < POP_MESSAGES_MAX && rd_left(&left) > 0 && stored_next(&left, &stored, &err) == 0;
+         count++) {
+        receipts[count] = receipt_of(r, &stored);
+        written = written && write_message(call, &stored, &receipts[count].handle);
+    }
+    written = written && write_timestamp(call);
+    for (uint32_t i = 0; i < count; i++) {
+        if (!written)
+            give_back(call->session, &receipts[i]);
+        else if (request->auto_renew)
+            renewal_add(holder_of(call->session), &receipts[i]);
+    }
+    if (written)
+        finish(r);
+    else
+        answer(r, not_found(r));
+}
+
+/* ---- popping ---- */
+
+static bool is_abandoned(const struct receive *r)
+{
+    return r->call->cancelled || r->call->session->ended || r->call->gateway->stopping;
+}
+
+static void on_popped(void *arg, const struct remoting_cmd *response)
+{
+    struct receive *r = arg;
+    r->waiting = false;
+    int32_t code = response->code;
+    bool is_empty = code == RC_SUCCESS || code == RC_POLLING_TIMEOUT || code == RC_PULL_NOT_FOUND;
+    bool has_time = now_ms(r) + PAUSE_MS < r->poll_end_ms;
+    if (code == RC_SUCCESS && response->body.len > 0)
+        deliver(r, response);
+    else if (is_abandoned(r) || (is_empty && !has_time))
+        answer(r, not_found(r));
+    else if (has_time && (is_empty || code == RC_SERVICE_NOT_AVAILABLE))
+        timer_start(&r->pause, PAUSE_MS);
+    else if (code == RC_POLLING_FULL)
+        fail(r,
+             status_new(&r->call->arena, MQ__CODE__TOO_MANY_REQUESTS, "too many polls wait for this topic"));
+    else
+        fail(r, status_of_response(&r->call->arena, response));
+}
+
+static void put_filter(struct remoting_out *out, const Mq__FilterExpression *filter)
+{
+    bool is_sql = filter && filter->type == MQ__FILTER_TYPE__SQL;
+    remoting_put_str(out, "expType", is_sql ? STR("SQL92") : STR("TAG"));
+    remoting_put_str(out, "exp", filter && filter->expression[0] ? str_of(filter->expression) : STR("*"));
+}
+
+/* The pop has no field `order`, so that the leader decides by the group's configuration. */
+static void pop(struct receive *r)
+{
+    struct call *call = r->call;
+    const Mq__ReceiveMessageRequest *request = call->request;
+    int64_t batch =
+        request->batch_size < (int32_t)POP_MESSAGES_MAX ? request->batch_size : (int32_t)POP_MESSAGES_MAX;
+    /* All clients share the connection to another broker group, so its pops do not wait there, but are repeated. */
+    uint64_t wait_ms = !r->other && r->poll_end_ms > now_ms(r) ? r->poll_end_ms - now_ms(r) : 0;
+    struct remoting_out out;
+    bridge_begin(&out, r->lite ? POP_LITE_MESSAGE : POP_MESSAGE);
+    remoting_put_str(&out, "consumerGroup", r->source.group);
+    remoting_put_str(&out, "topic", r->source.topic);
+    remoting_put_i64(&out, "invisibleTime", (int64_t)r->source.handle.invisible_ms);
+    remoting_put_i64(&out, "pollTime", (int64_t)wait_ms);
+    remoting_put_i64(&out, "bornTime", (int64_t)clock_wall_ms());
+    if (request->attempt_id[0])
+        remoting_put_str(&out, "attemptId", str_of(request->attempt_id));
+    if (r->lite) {
+        remoting_put_str(&out, "clientId", str_of(call->session->client_id));
+        remoting_put_i64(&out, "maxMsgNum", batch);
+    } else {
+        remoting_put_i64(&out, "queueId", -1);
+        remoting_put_i64(&out, "maxMsgNums", batch);
+        remoting_put_i64(&out, "initMode", POP_INIT_MAX);
+        put_filter(&out, request->filter_expression);
+    }
+    r->waiting = true;
+    if (r->other)
+        route_send(call, r->other, &out, STR(""), on_popped, r);
+    else
+        bridge_send(call, &out, STR(""), on_popped, r);
+}
+
+static void on_pause_over(void *arg)
+{
+    struct receive *r = arg;
+    if (r->failure || is_abandoned(r))
+        answer(r, r->failure ? r->failure : not_found(r));
+    else
+        pop(r);
+}
+
+static void on_deadline_near(void *arg)
+{
+    struct receive *r = arg;
+    const struct front *front = r->call->gateway->front;
+    if (!r->failure && !front->stopped && gate_role(front->gate)->leader == DL_NOBODY)
+        r->failure =
+            status_new(&r->call->arena, MQ__CODE__HA_NOT_AVAILABLE, "the broker group has no leader");
+    answer(r, r->failure ? r->failure : not_found(r));
+}
+
+static void on_cancel(struct call *call)
+{
+    struct receive *r = call->data;
+    if (!r->waiting)
+        finish(r);
+}
+
+static void on_route(struct call *call, const struct route *route, Mq__Status *failure)
+{
+    struct receive *r = call->data;
+    r->waiting = false;
+    r->other = route ? receipt_find_group(route, r->source.handle.broker) : NULL;
+    if (is_abandoned(r)) {
+        answer(r, not_found(r));
+    } else if (r->other) {
+        r->source.address = r->other->address;
+        pop(r);
+    } else if (route) {
+        fail(r,
+             status_new(&call->arena, MQ__CODE__TOPIC_NOT_FOUND, "topic %s has no queue in broker group %s",
+                        r->source.topic.p, r->source.handle.broker.p));
+    } else {
+        fail(r, failure);
+    }
+}
+
+void receive_end_all(struct grpc_consume *consume)
+{
+    for (struct receive *r = LIST_FIRST(&consume->receives), *next; r; r = next) {
+        next = LIST_NEXT(r, link);
+        answer(r, r->failure ? r->failure : not_found(r));
+    }
+}
+
+/* ---- the request ---- */
+
+static bool is_lite(const struct call *call, struct str group_name)
+{
+    Mq__ClientType type = call->session->type;
+    if (type == MQ__CLIENT_TYPE__LITE_PUSH_CONSUMER || type == MQ__CLIENT_TYPE__LITE_SIMPLE_CONSUMER)
+        return true;
+    const struct group *group = state_group(call->gateway->front->state, group_name);
+    return group && lite_group_config(group).topic[0];
+}
+
+static Mq__Status *check_filter(struct arena *arena, const Mq__FilterExpression *filter, bool lite)
+{
+    if (!filter)
+        return NULL;
+    struct str text = str_trim(str_of(filter->expression));
+    bool is_sql = filter->type == MQ__FILTER_TYPE__SQL;
+    if (!is_sql && filter->type != MQ__FILTER_TYPE__TAG &&
+        filter->type != MQ__FILTER_TYPE__FILTER_TYPE_UNSPECIFIED)
+        return status_new(arena, MQ__CODE__ILLEGAL_FILTER_EXPRESSION, "filter type %d is neither TAG nor SQL",
+                          (int)filter->type);
+    if (is_sql && text.len == 0)
+        return status_new(arena, MQ__CODE__ILLEGAL_FILTER_EXPRESSION, "the SQL filter is empty");
+    if (!is_sql && text.len > 0 && filter->expression[strspn(filter->expression, "| ")] == 0)
+        return status_new(arena, MQ__CODE__ILLEGAL_FILTER_EXPRESSION, "the tag filter names no tag");
+    if (lite && (is_sql || (text.len > 0 && !str_is(text, "*"))))
+        return status_new(arena, MQ__CODE__ILLEGAL_FILTER_EXPRESSION,
+                          "lite topics cannot be filtered; use the tag *");
+    return NULL;
+}
+
+/* Fills in what the request asks for, and returns NULL or the reason to refuse it. */
+static Mq__Status *read_request(struct receive *r)
+{
+    struct call *call = r->call;
+    const Mq__ReceiveMessageRequest *request = call->request;
+    const Mq__MessageQueue *queue = request->message_queue;
+    Mq__Status *failure = resource_topic(call, queue ? queue->topic : NULL, &r->source.topic);
+    if (!failure)
+        failure = resource_group(call, request->group, &r->source.group);
+    if (failure)
+        return failure;
+    int64_t invisible_ms =
+        request->auto_renew ? RENEWAL_LEASE_MS : values_duration_ms(request->invisible_duration);
+    if (invisible_ms < INVISIBLE_MIN_MS || invisible_ms > INVISIBLE_MAX_MS)
+        return status_new(&call->arena, MQ__CODE__ILLEGAL_INVISIBLE_TIME,
+                          "the invisible duration is %lld ms; it must be from %d to %d ms",
+                          (long long)invisible_ms, INVISIBLE_MIN_MS, INVISIBLE_MAX_MS);
+    if (values_duration_ms(request->long_polling_timeout) < 0)
+        return status_new(&call->arena, MQ__CODE__ILLEGAL_POLLING_TIME,
+                          "the long polling timeout is negative");
+    if (request->batch_size < 1)
+        return status_new(&call->arena, MQ__CODE__BAD_REQUEST, "the batch size is %d; it must be at least 1",
+                          request->batch_size);
+    if (strlen(request->attempt_id) > ATTEMPT_ID_MAX)
+        return status_new(&call->arena, MQ__CODE__BAD_REQUEST, "the attempt id has more than %u bytes",
+                          ATTEMPT_ID_MAX);
+    bool is_named = queue && queue->broker && queue->broker->name[0];
+    r->source.handle.broker =
+        str_of(is_named ? queue->broker->name : call->gateway->front->settings->broker_name);
+    r->source.handle.invisible_ms = (uint64_t)invisible_ms;
+    r->lite = is_lite(call, r->source.group);
+    if (request->auto_renew && renewal_is_full(holder_of(call->session)))
+        return status_new(
+            &call->arena, MQ__CODE__TOO_MANY_REQUESTS,
+            "too many messages are unacknowledged: a client may hold %u, and all clients of a replica %u",
+            RENEWAL_CLIENT_MAX, RENEWAL_ALL_MAX);
+    return check_filter(&call->arena, request->filter_expression, r->lite);
+}
+
+static void start_timers(struct receive *r)
+{
+    const Mq__ReceiveMessageRequest *request = r->call->request;
+    uint64_t now = now_ms(r), deadline = r->call->deadline_ms;
+    int64_t wanted_ms = values_duration_ms(request->long_polling_timeout);
+    struct poll_time time =
+        poll_time_of(request->long_polling_timeout && wanted_ms >= 0 ? wanted_ms : POLL_UNSET,
+                     deadline > now ? deadline - now : 0);
+    r->poll_end_ms = now + time.wait_ms;
+    timer_init(&r->pause, r->call->gateway->front->loop, on_pause_over, r);
+    timer_init(&r->deadline, r->call->gateway->front->loop, on_deadline_near, r);
+    timer_start(&r->deadline, time.answer_ms);
+}
+
+void consume_receive_message(struct call *call)
+{
+    struct receive *r = arena_new(&call->arena, 1, sizeof *r);
+    r->call = call;
+    call->data = r;
+    call->on_cancel = on_cancel;
+    LIST_INSERT_HEAD(&call->gateway->consume->receives, r, link);
+    start_timers(r);
+    Mq__Status *failure = is_abandoned(r) ? not_found(r) : read_request(r);
+    if (failure) {
+        fail(r, failure);
+        return;
+    }
+    if (r->lite)
+        lite_sync_remember(call->session, r->source.group, r->source.topic);
+    if (receipt_is_local(call->gateway, r->source.handle.broker)) {
+        pop(r);
+    } else {
+        r->waiting = true;
+        route_query(call, r->source.topic, NULL, on_route);
+    }
+}

@@ -1,0 +1,284 @@
+/* renewal.c - the table of renewed leases; see renewal.h. */
+#include "broker/grpc/consume/renewal.h"
+
+#include "broker/state/leases/leases.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/lite.h"
+
+#define CHECK_PERIOD_MS 2000  /* Each lease is looked at so often, which also retries a failed renewal. */
+#define SWEEP_PERIOD_MS 100   /* The timer runs so often while there is work. */
+#define SWEEP_MAX       16384 /* This limits the leases that one turn of the loop looks at. */
+#define KEY_MAX         (GROUP_NAME_MAX + TOPIC_NAME_MAX + LITE_TOPIC_MAX + POP_HANDLE_MAX + 32)
+
+struct renewal {
+    struct holder
+        *holder; /* It is NULL once the lease is forgotten; then the open request's callback frees this. */
+    struct receipt receipt;
+    uint64_t received_ms, renew_at_ms, check_at_ms;
+    bool requested; /* A renewal is unanswered. */
+    LIST_ENTRY(renewal) of_holder;
+    TAILQ_ENTRY(renewal) by_check;
+    UT_hash_handle hh;
+    char key[]; /* The receipt's strings point into it, and its address lies behind it. */
+};
+
+struct holder {
+    struct renewals *renewals;
+    struct session *session; /* It is NULL while the client is disconnected. */
+    char *client_id;
+    uint64_t forget_at_ms; /* A disconnected client is forgotten then. */
+    uint32_t count;
+    LIST_HEAD(, renewal) leases;
+    UT_hash_handle hh;
+};
+
+struct renewals {
+    struct front *front;
+    struct renewal *by_key;
+    TAILQ_HEAD(, renewal) by_check;
+    struct holder *disconnected; /* By client id, the oldest first. */
+    struct timer timer;
+    bool sweeping; /* The timer runs. */
+};
+
+/* The key is the handle's numbers, and then group, topic, lite topic and broker, each followed by a NUL. */
+#define KEY_NUMBERS_BYTES 20u
+
+/* Returns the key's length, or 0 if the names are too long to belong to a lease. */
+static size_t write_key(const struct receipt *receipt, char key[KEY_MAX])
+{
+    struct wr w = wr_of(key, KEY_MAX);
+    wr_le32(&w, receipt->handle.queue_id);
+    wr_le64(&w, receipt->handle.offset);
+    wr_le64(&w, receipt->handle.pop_time_ms);
+    const struct str names[] = {receipt->group, receipt->topic, receipt->lite_topic, receipt->handle.broker};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        wr_bytes(&w, names[i].p, names[i].len);
+        wr_u8(&w, 0);
+    }
+    return w.full ? 0 : (size_t)((char *)w.p - key);
+}
+
+static void forget(struct renewal *lease)
+{
+    struct renewals *renewals = lease->holder->renewals;
+    ENSURE(renewals->by_key);
+    HASH_DEL(renewals->by_key, lease);
+    TAILQ_REMOVE(&renewals->by_check, lease, by_check);
+    LIST_REMOVE(lease, of_holder);
+    lease->holder->count--;
+    lease->holder = NULL;
+    if (!lease->requested)
+        free(lease);
+}
+
+static void free_holder(struct holder *holder)
+{
+    for (struct renewal *lease = LIST_FIRST(&holder->leases), *next; lease; lease = next) {
+        next = LIST_NEXT(lease, of_holder);
+        forget(lease);
+    }
+    free(holder->client_id);
+    free(holder);
+}
+
+static void free_disconnected(struct renewals *renewals, struct holder *holder)
+{
+    HASH_DEL(renewals->disconnected, holder);
+    free_holder(holder);
+}
+
+/* Returns true if this replica's tables show that the delivery is over, as after an ack through another replica. That
+ * saves a request for each such message. A replica that lags behind the delivery itself shows nothing. */
+static bool is_known_over(const struct state *state, const struct receipt *receipt)
+{
+    bool is_in_table = !receipt->address && receipt->lite_topic.len == 0;
+    const struct topic *topic = is_in_table ? state_topic(state, receipt->topic) : NULL;
+    if (!topic)
+        return false;
+    const struct lease_queue *queue =
+        state_lease_queue(state, receipt->group, topic, receipt->handle.queue_id);
+    const struct lease *lease = state_lease(queue, receipt->handle.offset);
+    if (lease)
+        return lease->pop_ms > receipt->handle.pop_time_ms;
+    return queue && queue->cursor > receipt->handle.offset;
+}
+
+static void on_renewed(void *arg, const struct remoting_cmd *response)
+{
+    struct renewal *lease = arg;
+    lease->requested = false;
+    if (!lease->holder)
+        free(lease);
+    else if (receipt_is_refused(response) || response->code == RC_TOPIC_NOT_EXIST ||
+             response->code == RC_SUBSCRIPTION_GROUP_NOT_EXIST)
+        forget(lease);
+    else if (response->code != RC_SUCCESS)
+        lease->renew_at_ms = 0;
+}
+
+static void send_extension(struct renewal *lease, int64_t invisible_ms, bridge_fn done)
+{
+    struct receipt_request request;
+    receipt_begin_change(&request, &lease->receipt, invisible_ms);
+    remoting_put_bool(&request.out, FIELD_KEEP_HANDLE, true);
+    receipt_send_for(lease->holder->session, &lease->receipt, &request, done, lease);
+}
+
+static void check(struct renewals *renewals, struct renewal *lease, uint64_t now_ms)
+{
+    if (now_ms >= lease->received_ms + RENEWAL_AGE_MAX_MS ||
+        is_known_over(renewals->front->state, &lease->receipt)) {
+        forget(lease);
+        return;
+    }
+    lease->check_at_ms = now_ms + CHECK_PERIOD_MS;
+    TAILQ_REMOVE(&renewals->by_check, lease, by_check);
+    TAILQ_INSERT_TAIL(&renewals->by_check, lease, by_check);
+    if (lease->holder->session && !lease->requested && now_ms >= lease->renew_at_ms) {
+        lease->requested = true;
+        lease->renew_at_ms = now_ms + RENEWAL_PERIOD_MS;
+        send_extension(lease, RENEWAL_LEASE_MS, on_renewed);
+    }
+}
+
+void renewal_sweep(struct renewals *renewals, uint64_t now_ms)
+{
+    struct holder *holder, *next_holder;
+    HASH_ITER(hh, renewals->disconnected, holder, next_holder) {
+        if (holder->forget_at_ms > now_ms)
+            break;
+        free_disconnected(renewals, holder);
+    }
+    struct renewal *lease = TAILQ_FIRST(&renewals->by_check);
+    for (uint32_t i = 0; i < SWEEP_MAX && lease && lease->check_at_ms <= now_ms; i++) {
+        struct renewal *next = TAILQ_NEXT(lease, by_check);
+        check(renewals, lease, now_ms);
+        lease = next;
+    }
+}
+
+static void on_timer(void *arg)
+{
+    struct renewals *renewals = arg;
+    if (renewals->front->stopped)
+        return;
+    renewal_sweep(renewals, loop_now_ms(renewals->front->loop));
+    renewals->sweeping = renewals->by_key || renewals->disconnected;
+    if (renewals->sweeping)
+        timer_start(&renewals->timer, SWEEP_PERIOD_MS);
+}
+
+struct renewals *renewal_new(struct front *front)
+{
+    struct renewals *renewals = mem_new(1, sizeof *renewals);
+    renewals->front = front;
+    TAILQ_INIT(&renewals->by_check);
+    timer_init(&renewals->timer, front->loop, on_timer, renewals);
+    return renewals;
+}
+
+void renewal_free(struct renewals *renewals)
+{
+    struct holder *holder, *next;
+    HASH_ITER(hh, renewals->disconnected, holder, next)
+        free_disconnected(renewals, holder);
+    ENSURE(!renewals->by_key);
+    timer_release(&renewals->timer);
+    free(renewals);
+}
+
+struct holder *renewal_join(struct renewals *renewals, struct session *session)
+{
+    struct holder *holder;
+    HASH_FIND_STR(renewals->disconnected, session->client_id, holder);
+    if (holder) {
+        HASH_DEL(renewals->disconnected, holder);
+    } else {
+        holder = mem_new(1, sizeof *holder);
+        holder->renewals = renewals;
+        holder->client_id = mem_copy(session->client_id, strlen(session->client_id));
+    }
+    holder->session = session;
+    return holder;
+}
+
+void renewal_leave(struct holder *holder)
+{
+    struct renewals *renewals = holder->renewals;
+    bool terminated = holder->session->terminated;
+    /* The clients of a broker that stops go on through another replica, and need the rest of their leases. */
+    if (holder->count == 0 || holder->session->gateway->stopping) {
+        free_holder(holder);
+        return;
+    }
+    struct renewal *lease;
+    LIST_FOREACH(lease, &holder->leases, of_holder) {
+        lease->renew_at_ms = 0;
+        if (!is_known_over(renewals->front->state, &lease->receipt))
+            send_extension(lease, terminated ? RENEWAL_RELEASE_MS : RENEWAL_GRACE_MS, NULL);
+    }
+    if (terminated) {
+        free_holder(holder);
+        return;
+    }
+    holder->session = NULL;
+    holder->forget_at_ms = loop_now_ms(renewals->front->loop) + RENEWAL_LEASE_MS;
+    HASH_ADD_KEYPTR(hh, renewals->disconnected, holder->client_id, strlen(holder->client_id), holder);
+}
+
+bool renewal_is_full(const struct holder *holder)
+{
+    return holder->count >= RENEWAL_CLIENT_MAX || HASH_COUNT(holder->renewals->by_key) >= RENEWAL_ALL_MAX;
+}
+
+/* Points `name` to its copy at *at, and moves *at behind that copy's NUL. */
+static void point_to_copy(struct str *name, const char **at)
+{
+    name->p = *at;
+    *at += name->len + 1;
+}
+
+void renewal_add(struct holder *holder, const struct receipt *receipt)
+{
+    struct renewals *renewals = holder->renewals;
+    char key[KEY_MAX];
+    size_t len = write_key(receipt, key), address_len = receipt->address ? strlen(receipt->address) : 0;
+    if (len == 0)
+        return;
+    renewal_forget(renewals, receipt); /* A repeated attempt id may bring the same delivery again. */
+    struct renewal *lease = mem_new(1, sizeof *lease + len + address_len + 1);
+    memcpy(lease->key, key, len);
+    lease->holder = holder;
+    lease->receipt = *receipt;
+    const char *at = lease->key + KEY_NUMBERS_BYTES;
+    point_to_copy(&lease->receipt.group, &at);
+    point_to_copy(&lease->receipt.topic, &at);
+    point_to_copy(&lease->receipt.lite_topic, &at);
+    point_to_copy(&lease->receipt.handle.broker, &at);
+    if (receipt->address)
+        lease->receipt.address = memcpy(lease->key + len, receipt->address, address_len + 1);
+    lease->received_ms = loop_now_ms(renewals->front->loop);
+    lease->renew_at_ms = lease->received_ms + RENEWAL_PERIOD_MS;
+    lease->check_at_ms = lease->received_ms + CHECK_PERIOD_MS;
+    HASH_ADD_KEYPTR(hh, renewals->by_key, lease->key, len, lease);
+    TAILQ_INSERT_TAIL(&renewals->by_check, lease, by_check);
+    LIST_INSERT_HEAD(&holder->leases, lease, of_holder);
+    holder->count++;
+    if (!renewals->sweeping)
+        timer_start(&renewals->timer, SWEEP_PERIOD_MS);
+    renewals->sweeping = true;
+}
+
+void renewal_forget(struct renewals *renewals, const struct receipt *receipt)
+{
+    if (!renewals->by_key)
+        return;
+    char key[KEY_MAX];
+    size_t len = write_key(receipt, key);
+    struct renewal *lease;
+    HASH_FIND(hh, renewals->by_key, key, len, lease);
+    if (lease)
+        forget(lease);
+}

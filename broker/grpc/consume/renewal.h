@@ -1,0 +1,45 @@
+/*
+ * renewal.h - extends the leases of messages that clients have received with auto_renew, while those clients are there.
+ *
+ * The replica that delivered a message renews it. The handle stays the same, so any replica can take the ack. A renewal
+ * is an ordinary request with the client's credential, and ends when the leader refuses the handle. Loop thread.
+ */
+#ifndef BROKER_GRPC_CONSUME_RENEWAL_H
+#define BROKER_GRPC_CONSUME_RENEWAL_H
+
+#include "broker/grpc/consume/receipt.h"
+
+#define RENEWAL_LEASE_MS  30000 /* This is the length of a lease, and of each extension. */
+#define RENEWAL_PERIOD_MS 10000 /* A lease is extended so often. */
+#define RENEWAL_AGE_MAX_MS \
+    10800000 /* This limits the renewal of one delivery to 3 hours, as in RocketMQ's proxy. */
+#define RENEWAL_GRACE_MS 5000 /* A disconnected client keeps its leases so long, in case it connects again. */
+#define RENEWAL_RELEASE_MS \
+    1000 /* A terminated client keeps them so long, for acks that are still under way. */
+#define RENEWAL_CLIENT_MAX \
+    32768u                      /* A client with so many renewed leases must wait before it receives more. */
+#define RENEWAL_ALL_MAX 262144u /* The same limit holds for all clients of a replica together. */
+
+struct renewals;
+struct holder; /* The renewed leases of one client. */
+
+/* Returns an empty table. */
+struct renewals *renewal_new(struct front *front);
+/* Frees the table. Every holder must have left. */
+void renewal_free(struct renewals *renewals);
+
+/* Returns a holder for an open session. It takes over the leases of a disconnected client with the same id. */
+struct holder *renewal_join(struct renewals *renewals, struct session *session);
+/* Gives up a holder, whose session ends. Its leases are shortened, unless the broker is what stops. */
+void renewal_leave(struct holder *holder);
+/* Returns true if one of the two limits is reached. Polls that already wait may still add their messages. */
+bool renewal_is_full(const struct holder *holder);
+
+/* Begins to renew a lease that was just granted. The receipt is copied. */
+void renewal_add(struct holder *holder, const struct receipt *receipt);
+/* Stops renewing a lease that was acknowledged or changed, if this replica renews it. */
+void renewal_forget(struct renewals *renewals, const struct receipt *receipt);
+/* Sends the renewals that are due at this loop time. The table's own timer calls it. */
+void renewal_sweep(struct renewals *renewals, uint64_t now_ms);
+
+#endif
