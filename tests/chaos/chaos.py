@@ -5,7 +5,7 @@
 
 The schedule - when, what, to whom, for how long - follows from seed and seconds alone; roles in it ("leader", "follower 1")
 are looked up when the time has come. mqperf sends, consumes and judges meanwhile; the programs of tests/chaos do the same for
-transactions, timers, and order by key. Afterwards everything is healed and started, and the replicas must agree. Prints a
+transactions, timers, order by key, and POP. Afterwards everything is healed and started, and the replicas must agree. Prints a
 line per fault, one PASS or FAIL per check, a JSON summary (also in RUN_DIR/summary.json) and at last "N passed, N failed".
 
 With LOAD=java the load and its verdict are those of chaos_java.py instead, and the group has a group address: a floating one
@@ -49,6 +49,7 @@ LOADS = {
     "load_transactions": "committed transactions are there once, others never, and all are decided",
     "load_timers": "timers come once, never early, and not when taken back",
     "load_keys": "messages of each key come in order, and all of them",
+    "load_pop": "POP: confirmed messages never come again, all others do, and a key has one consumer at a time",
 }
 # Producers are asked soon about transactions, so that a run need not wait long for the last ones.
 SETTINGS = "transactionTimeOut=2000 transactionCheckInterval=2000"
