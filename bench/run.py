@@ -20,6 +20,7 @@ import filters
 import kills
 import later
 import lists
+import pops
 import prices
 import scrapes
 import pushes
@@ -310,7 +311,7 @@ def ready():
 
 
 SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawdisk()), "closed": closed,
-            "pipelined": pipelined, "half": half, "consume": consume, "failover": failover.failover, "mqadmin": verbs.verbs,
+            "pipelined": pipelined, "half": half, "consume": consume, "pop": pops.pop, "failover": failover.failover, "mqadmin": verbs.verbs,
             "push": pushes.push, "consumers": kills.consumers, "order": kills.order, "busy": busy, "idle": idle,
             "outstanding": outstanding, "ready": ready, "delete": delete, "transactions": later.transactions, "halves": later.halves,
             "timers": later.timers, "topics": topics.topics, "join": years.join, "soak": years.soak,
