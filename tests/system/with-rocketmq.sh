@@ -3,7 +3,7 @@
 # the pages say. Then compressed bodies go to Java's client and back, and the console looks at the broker and moves offsets.
 # At the end the library signs for a broker that wants keys.
 #
-#   tests/system/with-rocketmq.sh [PAGE...]     all docs/clients/c/*.md and client/examples/*/README.md, or only those named
+#   tests/system/with-rocketmq.sh [PAGE...]     the pages of docs/clients/c and client/examples, or only those named
 #
 # `.ci/run` runs this, `make check` does not: it needs Java and Maven. `make` comes first. Ports: 19580, 19581, and 19588 to 19591.
 set -euo pipefail
@@ -35,7 +35,8 @@ java_broker rocketmq java5 19590 RocketMQ timerWheelEnable=true recallMessageEna
     enablePropertyFilter=true brokerFastFailureEnable=false
 booted rocketmq
 
-[ $# -gt 0 ] || set -- docs/clients/c/*.md client/examples/*/README.md
+# client/examples/shared is left out: a shared consumer works only with LedgerMQ's brokers.
+[ $# -gt 0 ] || set -- docs/clients/c/*.md client/examples/{consuming,general,producing}/README.md
 passed=0 failed=0
 for page in "$@"; do
     if B=$build BIN=$build/bin PAGES_NAMESRV=$NAMESRV_ADDR tests/system/client/32_client_pages.py "$page"; then

@@ -162,15 +162,60 @@ def test_a_backlog_comes_from_a_follower_until_it_dies(root):
     assert process.returncode == 0, said
 
 
+def test_shared_consumers(root):
+    group = start(root)
+    process = script("""
+        until(lambda: len(client.admin.brokers()) == 3)
+        for i in range(6):
+            client.send("T", str(i), sharding_key=str(i % 2), properties={"n": str(i)})
+        def take(consumer):
+            [message] = consumer.poll(1, wait=30)
+            return message
+        def member(**settings):
+            return Client(consumeFromWhere="CONSUME_FROM_FIRST_OFFSET", popInvisibleTime=600000, **settings)
+
+        # A close gives back the unfinished message and the prefetched one, but only the first has had a try.
+        with member() as first, first.consumer("T", group="g", shared=True, sql="n < 5") as consumer:
+            done, unfinished = take(consumer), take(consumer)
+            done.ack()
+            consumer.commit()
+        with member() as second, second.consumer("T", group="g", shared=True, sql="n < 5") as consumer:
+            got = [take(consumer) for _ in range(4)]
+            assert sorted(m.text for m in got + [done]) == list("01234"), got
+            assert [(m.text, m.tries) for m in got if m.tries] == [(unfinished.text, 1)], got
+            print("leased", flush=True)
+            input()
+            for message in got:  # The leases have outlived the leader.
+                message.ack()
+            consumer.commit(30)
+            client.send("T", "later", properties={"n": "0"})
+            assert take(consumer).text == "later"
+
+        # Message 0 holds back its key until it is a dead letter.
+        seen = []
+        for message in member(maxReconsumeTimes=1).consume("T", group="f", shared=True, orderly=True, limit=8):
+            seen.append(message.text)
+            if message.text == "0":
+                message.retry(delay=0.05)
+        assert [n for n in seen if n in "024"] == list("0024") and [n for n in seen if n in "135"] == list("135"), seen
+        assert [m.text for m in client.consume("%DLQ%f", group="office", limit=1)] == ["0"]
+    """)
+    assert process.stdout.readline() == "leased\n", process.communicate()
+    group.wait().kill()
+    said = process.communicate("\n", timeout=WAIT_S)
+    assert process.returncode == 0, said
+
+
 def test_readme(root):
     start(root)
     with open(PACKAGE + "/README.md", encoding="utf-8") as f:
         snippets = re.findall(r"```python\n(.*?)```", f.read(), re.S)
-    assert len(snippets) == 10
+    assert len(snippets) == 11
     outs = [run(s.replace("127.0.0.1:9876", NAMESRV)) for s in snippets]
     assert "42 new two books" in outs[1] and "order 99" in outs[1], outs[1]
     assert "billing 0" in outs[2] and outs[2].count("follower") == 2, outs[2]
     assert "Bills" in outs[3] and "two books" in outs[4], outs
+    assert set(outs[10].split()) == {"Orders"}, outs[10]
     assert outs[9] == "tea costs 4.20\n", outs[9]
     assert outs[6:9] == ["try 0\ntry 1\ndead letter: a book from Gifts\n", "Decision.COMMIT\n", "ann ordered\nann paid\nann shipped\n"], outs
 
