@@ -328,6 +328,7 @@ struct client_group *clients_join(struct clients *c, enum client_kind kind, stru
     m->c.handle = who->handle;
     m->c.language = who->language;
     m->c.version = who->version;
+    m->c.grpc = who->grpc;
     m->c.addr = who->addr;
     m->c.seen_ms = loop_now_ms(c->loop);
     TAILQ_REMOVE(&c->by_silence, m, by_silence);

@@ -42,6 +42,7 @@ struct client {
     struct client_handle handle;
     uint64_t seen_ms;          /* loop time of the heartbeat */
     int32_t language, version; /* as in the header of its requests */
+    bool grpc;                 /* It speaks gRPC, not remoting. */
     union addr addr;
     /* What this one consumer subscribes to; its group follows whichever member has spoken last. */
     char *wishes;           /* a JSON object of topics and expressions; NULL: not known, or too long */

@@ -206,12 +206,13 @@ static void add_members(struct inventory *v, const struct client_group *g, struc
     for (const struct client *m; (m = walk_next(&members));) {
         const char *language = release_language(m->language);
         struct client_sum *sum = sums->kinds, *end = sums->kinds + sums->count;
-        while (sum < end && (sum->version != m->version || strcmp(sum->language, language) != 0))
+        while (sum < end &&
+               (sum->version != m->version || sum->grpc != m->grpc || strcmp(sum->language, language) != 0))
             sum++;
         if (sum < end)
             sum->members++;
         else if (sums->count < CLIENT_KINDS_MAX)
-            sums->kinds[sums->count++] = (struct client_sum){language, m->version, 1};
+            sums->kinds[sums->count++] = (struct client_sum){language, m->version, 1, m->grpc};
     }
     walk_end(&members);
 }

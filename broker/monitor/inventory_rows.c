@@ -244,8 +244,8 @@ void inventory_rows_of_reader(const struct sheet *s, const struct topic *t, cons
 static const char *client_labels(const struct client_sum *sum, char labels[CLIENT_LABELS_MAX])
 {
     char version[RELEASE_NAME_SIZE];
-    snprintf(labels, CLIENT_LABELS_MAX, "language=\"%s\",version=\"%s\",protocol_type=\"remoting\"",
-             sum->language, release_name(sum->version, version));
+    snprintf(labels, CLIENT_LABELS_MAX, "language=\"%s\",version=\"%s\",protocol_type=\"%s\"", sum->language,
+             sum->grpc ? "unknown" : release_name(sum->version, version), sum->grpc ? "grpc" : "remoting");
     for (char *at = labels; *at; at++)
         *at = (char)tolower((unsigned char)*at);
     return labels;

@@ -43,6 +43,7 @@ struct client_sums {
         const char *language;
         int32_t version;
         uint64_t members;
+        bool grpc;
     } kinds[CLIENT_KINDS_MAX];
     uint32_t count;
 };

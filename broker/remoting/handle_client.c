@@ -10,6 +10,7 @@
 #include "broker/transaction/hasten.h"
 #include "common/base/crc.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/grpc_fields.h"
 
 #define HEARTBEAT_NODES_MAX 200000u
 #define WISHES_TEXT_MAX     4096u /* bytes that are kept of one member's own subscriptions */
@@ -172,8 +173,10 @@ void handle_heartbeat(struct request *req)
     }
     const struct json *root = json_root(doc);
     struct client who;
-    if (read_client(req, json_get_str(root, "clientID"), &who))
+    if (read_client(req, json_get_str(root, "clientID"), &who)) {
+        who.grpc = json_get_bool(root, FIELD_GRPC, false);
         join_all(req, root, &who);
+    }
     json_free(doc);
 }
 

@@ -64,5 +64,7 @@ void fanout_put_client(struct jw *w, const struct json *client, struct str addre
     jw_put_str(w, "id", json_get_str(client, "clientId"));
     jw_put_str(w, "address", address);
     jw_put_str(w, "language", json_get_str(client, "language"));
-    jw_put_cstr(w, "version", release_name(json_get_i64(client, "version", 0), version));
+    bool is_grpc = str_is(json_get_str(client, "protocol"), "grpc");
+    jw_put_cstr(w, "version", is_grpc ? "gRPC" : release_name(json_get_i64(client, "version", 0), version));
+    jw_put_cstr(w, "protocol", is_grpc ? "grpc" : "remoting");
 }

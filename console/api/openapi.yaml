@@ -895,13 +895,14 @@ components:
     Producer:
       type: object
       additionalProperties: false
-      minProperties: 6
+      minProperties: 7
       properties:
         group: {type: string}
         id: {type: string}
         address: {type: string}
         language: {type: string}
-        version: {type: string}
+        version: {type: string}  # "gRPC" for such a client
+        protocol: {enum: [remoting, grpc]}
         sends: {type: boolean}  # it is among the senders
     Consumers:
       type: object
@@ -913,12 +914,13 @@ components:
     Consumer:
       type: object
       additionalProperties: false
-      minProperties: 7
+      minProperties: 8
       properties:
         id: {type: string}
         address: {type: string}
         language: {type: string}
-        version: {type: string}
+        version: {type: string}  # "gRPC" for such a client
+        protocol: {enum: [remoting, grpc]}
         subscriptions: {type: array, items: {$ref: '#/components/schemas/Subscription'}}
         queues: {type: integer, nullable: true}  # that it holds
         lastPullAt: {type: integer, nullable: true}

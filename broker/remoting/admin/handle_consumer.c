@@ -10,6 +10,7 @@
 #include "broker/service/answer.h"
 #include "common/base/clock.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/grpc_fields.h"
 #include "common/protocol/release.h"
 
 #define ASK_REPLICA_MS   1000u
@@ -25,6 +26,8 @@ static void write_client(struct jw *w, const char *address_key, const struct cli
     jw_put_cstr(w, address_key, address);
     jw_put_cstr(w, "clientId", c->id);
     jw_put_cstr(w, "language", release_language(c->language));
+    if (c->grpc)
+        jw_put_cstr(w, "protocol", "grpc");
     jw_put_i64(w, "version", c->version);
 }
 
@@ -118,12 +121,13 @@ void handle_consumer_connections(struct request *req)
  * Consumers send heartbeats to every replica, producers only to the one they take for the leader. So the leader asks
  * the others (PRODUCER_MEMBERS), and each answers with rows: group and client id, each behind a byte with its length;
  * then address u32, port u16, language u32, version u32, big-endian. If request and answer have FIELD_IPV6, which
- * older releases do not know, an address of 0 is followed by the 16 bytes of an IPv6 address. */
+ * older releases do not know, an address of 0 is followed by the 16 bytes of an IPv6 address. If they have
+ * FIELD_GRPC, a row ends with a byte that is 1 for a gRPC client. */
 #define FIELD_IPV6 "ipv6"
 
-static void write_member(struct bld *out, const char *group, const struct client *c, bool ipv6)
+static void write_member(struct bld *out, const char *group, const struct client *c, bool ipv6, bool grpc)
 {
-    uint8_t row[PRODUCER_GROUP_MAX + CLIENT_ID_MAX + 32];
+    uint8_t row[PRODUCER_GROUP_MAX + CLIENT_ID_MAX + 33];
     struct wr w = wr_of(row, sizeof row);
     wr_u8(&w, (uint8_t)strlen(group));
     wr_bytes(&w, group, strlen(group));
@@ -136,10 +140,12 @@ static void write_member(struct bld *out, const char *group, const struct client
     wr_be16(&w, addr_port(&c->addr));
     wr_be32(&w, (uint32_t)c->language);
     wr_be32(&w, (uint32_t)c->version);
+    if (grpc)
+        wr_u8(&w, c->grpc);
     bld_bytes(out, row, (size_t)(w.p - row));
 }
 
-static bool read_member(struct rd *r, struct str *group, struct client *c, bool ipv6)
+static bool read_member(struct rd *r, struct str *group, struct client *c, bool ipv6, bool grpc)
 {
     *group = rd_str(r, rd_u8(r));
     struct str id = rd_str(r, rd_u8(r));
@@ -150,6 +156,7 @@ static bool read_member(struct rd *r, struct str *group, struct client *c, bool 
         ip6.len > 0 ? addr_of_v6(ip6.p, port) : (union addr){.v4 = {AF_INET, htons(port), {htonl(ip)}, {0}}};
     c->language = (int32_t)rd_be32(r);
     c->version = (int32_t)rd_be32(r);
+    c->grpc = grpc && rd_u8(r) == 1;
     return !r->bad && id.len > 0 && str_copy(id, c->id, sizeof c->id);
 }
 
@@ -158,6 +165,7 @@ void handle_producer_members(struct request *req)
     const struct front *f = req->user;
     struct str only = remoting_str(req->cmd, "producerGroup");
     bool ipv6 = remoting_bool_or(req->cmd, FIELD_IPV6, false);
+    bool grpc = remoting_bool_or(req->cmd, FIELD_GRPC, false);
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct walk groups, members;
     clients_walk_groups(f->clients, CLIENT_PRODUCER, &groups);
@@ -166,13 +174,14 @@ void handle_producer_members(struct request *req)
     for (uint32_t told = 0; g && told < MEMBERS_TOLD_MAX; g = only.len ? NULL : walk_next(&groups)) {
         clients_walk_members(f->clients, g, &members);
         for (; walk_peek(&members) && told < MEMBERS_TOLD_MAX; told++)
-            write_member(&body, g->name, walk_next(&members), ipv6);
+            write_member(&body, g->name, walk_next(&members), ipv6, grpc);
         walk_end(&members);
     }
     walk_end(&groups);
     struct remoting_out out;
     reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
     remoting_put_bool(&out, FIELD_IPV6, ipv6);
+    remoting_put_bool(&out, FIELD_GRPC, grpc);
     reply_out(&req->reply, &out, bld_take(&body)); /* MEMBERS_TOLD_MAX rows always fit. */
 }
 
@@ -200,7 +209,8 @@ static bool on_members(void *ctx, const struct remoting_cmd *answer)
     struct client c = {0};
     struct str group;
     bool ipv6 = remoting_bool_or(answer, FIELD_IPV6, false);
-    for (uint32_t i = 0; i < MEMBERS_TOLD_MAX && read_member(&rows, &group, &c, ipv6); i++) {
+    bool grpc = remoting_bool_or(answer, FIELD_GRPC, false);
+    for (uint32_t i = 0; i < MEMBERS_TOLD_MAX && read_member(&rows, &group, &c, ipv6, grpc); i++) {
         const struct client_group *here = clients_group(p->answer.f->clients, CLIENT_PRODUCER, group);
         if (!here || !clients_member(here, str_of(c.id)))
             (void)clients_join(p->others, CLIENT_PRODUCER, group, &c);
@@ -221,6 +231,7 @@ static void find_producers(const struct request *req, struct str group, void (*b
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, PRODUCER_MEMBERS, 0, false);
     remoting_put_bool(&out, FIELD_IPV6, true);
+    remoting_put_bool(&out, FIELD_GRPC, true);
     remoting_put_str(&out, "producerGroup", str_of(p->group));
     around_ask(f, &out, (struct str){NULL, 0}, ASK_REPLICA_MS, on_members, p);
 }

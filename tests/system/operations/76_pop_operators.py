@@ -108,5 +108,28 @@ def test_operators_see_a_pop_group(root):
     assert (state, lag) == ("fine", 2)
 
 
+def test_grpc_clients_are_told_apart(root):
+    """The heartbeat is the one into which a broker translates a gRPC client's. A follower reports its producers."""
+    group = mqadmin.start(root)
+    leader = group.wait()
+    follower = next(r for r in group.replicas if r is not leader)
+    clients = []
+    for name, is_grpc in ("new", True), ("old", False):
+        for replica, kind in (leader, "consumerDataSet"), (follower, "producerDataSet"):
+            clients.append(replica.client())
+            heartbeat = {"clientID": name, "lmqGrpc": is_grpc, kind: [{"groupName": "g", "consumeType": "CONSUME_POP"}]}
+            clients[-1].call(HEARTBEAT, body=json.dumps(heartbeat).encode())
+    expected = {"new": "grpc", "old": "remoting"}
+    consumers = value("consumerConnection", "-g", "g")["connections"]
+    producers = value("producerConnection", "-g", "g", "-t", "TBW102")
+    for listed in consumers, producers:
+        assert {c["clientId"]: c["protocol"] for c in listed} == expected, listed
+    rows = [row for row in leader.get("/metrics")[1].splitlines() if row.startswith("rocketmq_consumer_connections")]
+    assert sorted('protocol_type="grpc"' in row for row in rows if 'consume_mode="pop"' in row) == [False, True], rows
+    api = Console(root).start().login()
+    listed = until(lambda: api.get("/groups/g/clients", want=None).get("rows"), "the console knows the group")
+    assert {c["id"]: c["protocol"] for c in listed} == expected, listed
+
+
 if __name__ == "__main__":
-    sys.exit(run([(test_operators_see_a_pop_group.__name__, test_operators_see_a_pop_group)]))
+    sys.exit(run([(test.__name__, test) for test in (test_operators_see_a_pop_group, test_grpc_clients_are_told_apart)]))

@@ -5,8 +5,9 @@
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 
-#define CLIENT_COLUMNS(id, address, language, version) \
-    {id, "clientId", -35}, {address, "clientAddr", -21}, {language, "language", -9}, {version, "version", 0}
+#define CLIENT_COLUMNS(id, address, language, version)                               \
+    {id, "clientId", -35}, {address, "clientAddr", -21}, {language, "language", -9}, \
+        {version, "version", 0}, {NULL, "protocol", 0}
 
 /* Clients are connected to all brokers of their topics: the first one that knows the group speaks for all. */
 static int ask_any(struct admin *a, const struct route *groups, struct remoting_out *q, struct json_doc **out,
@@ -24,7 +25,10 @@ static void report_client(struct admin *a, const struct json *client)
     report_str(a, json_get_str(client, "clientId"));
     report_str(a, json_get_str(client, "clientAddr"));
     report_str(a, json_get_str(client, "language"));
-    report_text(a, release_name(json_get_i64(client, "version", 0), version));
+    /* The version of a gRPC client is that of the broker's translation, so people see the protocol in its place. */
+    bool is_grpc = str_is(json_get_str(client, "protocol"), "grpc");
+    report_text(a, is_grpc ? "gRPC" : release_name(json_get_i64(client, "version", 0), version));
+    report_text(a, is_grpc ? "grpc" : "remoting");
 }
 
 /* ---- consumerConnection ---- */
