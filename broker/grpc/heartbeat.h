@@ -11,6 +11,11 @@ void heartbeat_begin(struct jw *body, const struct session *session);
 void heartbeat_begin_consumer(struct jw *body, struct str group);
 /* Sends the body with the credential of `call`. */
 void heartbeat_send(struct call *call, struct str body, bridge_fn done, void *arg);
+/* Copies a consumer's heartbeat that this replica has accepted to the leader, if that is another one. Operators' tools
+ * and the diagnosis see only the leader's consumers, and a gRPC client may be connected to a follower alone. */
+void heartbeat_tell_leader(const struct session *session, struct str body);
+/* Tells the leader, if that is another replica, that a consumer has left its group. */
+void heartbeat_leave_at_leader(const struct session *session, struct str group);
 
 /* Handles Heartbeat. */
 void heartbeat_handle(struct call *call);

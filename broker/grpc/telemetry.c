@@ -33,6 +33,7 @@ struct telemetry {
     int64_t version;      /* The wall-clock time at which the settings came. */
     char **topics;        /* They were added by telemetry_add_topic. */
     uint32_t topic_count, topic_cap;
+    char *group; /* The consumer group in which the client is registered, or NULL. */
     uint32_t answers_owed;
     uint32_t config_crc; /* The checksum of the group configuration in the last answer. */
     bool registering, has_news, half_closed;
@@ -183,7 +184,10 @@ static void finish(struct telemetry *t)
     if (session->telemetry == t->call) {
         session->telemetry = NULL;
         clients_on_close(session->gateway->front->clients, session->handle.id);
+        if (t->group && !session->terminated && !session->gateway->stopping)
+            heartbeat_leave_at_leader(session, str_of(t->group));
     }
+    free(t->group);
     timer_release(&t->refresh);
     buf_unref(t->settings);
     for (uint32_t i = 0; i < t->topic_count; i++)
@@ -197,6 +201,20 @@ static void finish_if_done(struct telemetry *t)
 {
     if (!t->registering && (t->call->cancelled || (t->half_closed && t->answers_owed == 0)))
         finish(t);
+}
+
+static void tell_leader(struct telemetry *t, struct arena *arena)
+{
+    const Mq__Settings *settings = stored_settings(t, arena);
+    struct str group;
+    struct bld text = bld_of(HEARTBEAT_MAX_BYTES);
+    if (!is_producer(settings) && !write_heartbeat(t, arena, &text) &&
+        !resource_check_group(arena, settings->subscription->group, t->call->name_space, &group)) {
+        free(t->group);
+        t->group = mem_copy(group.p, group.len);
+        heartbeat_tell_leader(t->call->session, buf_str(text.b));
+    }
+    bld_drop(&text);
 }
 
 static uint32_t refresh_ms(const struct telemetry *t)
@@ -215,6 +233,8 @@ static void on_registered(void *arg, const struct remoting_cmd *response)
         next_ms = RETRY_MS;
     } else if (!t->call->cancelled) {
         struct arena arena = {0};
+        if (response->code == RC_SUCCESS && !t->call->session->ended)
+            tell_leader(t, &arena);
         answer(t, &arena, status_of_response(&arena, response));
         arena_release(&arena);
     }
@@ -307,6 +327,14 @@ void telemetry_on_half_close(struct call *call)
     struct telemetry *t = call->data;
     t->half_closed = true;
     finish_if_done(t);
+}
+
+bool telemetry_refresh(struct session *session)
+{
+    if (!session->telemetry)
+        return false;
+    register_client(session->telemetry->data);
+    return true;
 }
 
 void telemetry_add_topic(struct session *session, struct str topic)

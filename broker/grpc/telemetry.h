@@ -16,6 +16,8 @@ void telemetry_on_message(struct call *call, struct str bytes);
 /* Ends the stream, once the client's settings are answered. */
 void telemetry_on_half_close(struct call *call);
 
+/* Repeats the client's registration now, for a new leader or new rights. Returns false if the session has no stream. */
+bool telemetry_refresh(struct session *session);
 /* Registers a producer for the check-backs of a topic. Its settings may name that topic only minutes later. */
 void telemetry_add_topic(struct session *session, struct str topic);
 /* Returns a topic as the session's client calls it, without its namespace. The session has a Telemetry stream. */
