@@ -408,6 +408,21 @@ static bool find_delay(struct send *s, struct delay *delay)
     return true;
 }
 
+/* A priority selects the queue, whatever the topic's type. As in RocketMQ, a message that is delayed, part of a
+ * transaction or in a FIFO group loses its priority. A retry keeps the property, and its queue. */
+static void apply_priority(struct send *s, bool waits)
+{
+    int64_t priority;
+    if (!str_to_i64(message_property(s->in.properties, PROP_PRIORITY), &priority) || priority < 0 ||
+        s->is_dead_letter || str_starts(s->in.topic, RETRY_PREFIX))
+        return;
+    if (waits || message_property(s->in.properties, PROP_SHARDING_KEY).len > 0)
+        s->in.properties = properties_with(s->in.properties, (const char *[]){PROP_PRIORITY, NULL}, STR(""),
+                                           s->texts->buried);
+    else if (s->topic->write_queues > 0)
+        s->m.queue_id = (int32_t)(priority < s->topic->write_queues ? priority : s->topic->write_queues - 1);
+}
+
 static void send_one(struct send *s)
 {
     struct send_request *in = &s->in;
@@ -418,6 +433,7 @@ static void send_one(struct send *s)
     if (!is_supported(s, in->properties) || !leaves_room_for_retries(s, in->properties) ||
         !find_delay(s, &delay) || !find_durability(s, in->properties))
         return;
+    apply_priority(s, delay.due_ms > 0 || is_half(in->properties, in->reconsume_times));
     m->properties = complete_properties(s->req->kept, in->properties, s->texts->complete);
     if (s->is_dead_letter)
         m->properties = properties_buried(m->properties, s->texts->buried);
@@ -458,6 +474,8 @@ static bool batch_is_good(struct send *s)
             delay.due_ms > 0 || is_half(part.properties, 0))
             return refuse(s, RC_MESSAGE_ILLEGAL,
                           "delayed and transaction messages cannot be sent in a batch");
+        if (message_property(part.properties, PROP_PRIORITY).len > 0)
+            return refuse(s, RC_MESSAGE_ILLEGAL, UNSUPPORTED_BATCH_PRIORITY);
         if (!is_supported(s, part.properties) || !leaves_room_for_retries(s, part.properties) ||
             !find_durability(s, part.properties))
             return false;

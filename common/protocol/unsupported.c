@@ -81,7 +81,6 @@ static const struct {
     REFUSED("INNER_MULTI_DISPATCH", "this version has no light message queues"),
     REFUSED("INNER_NUM", "this version has no batch queues (BatchCQ)"),
     REFUSED("TIMER_DEL_UNIQKEY", "cancel a timer with its recall handle"),
-    REFUSED("_SYS_MSG_PRIORITY_", UNSUPPORTED_PRIORITY),
     REFUSED("__LITE_TOPIC", UNSUPPORTED_LITE),
 };
 

@@ -7,8 +7,9 @@
 
 #include "common/protocol/remoting.h"
 
-#define UNSUPPORTED_LITE     "this version has no lite topics"
-#define UNSUPPORTED_PRIORITY "this version has no message priorities"
+#define UNSUPPORTED_BATCH_PRIORITY \
+    "a batch goes to one queue, so it cannot have the property _SYS_MSG_PRIORITY_"
+#define UNSUPPORTED_LITE "this version has no lite topics"
 
 /* Each function returns static text, or NULL when it has nothing to refuse. */
 

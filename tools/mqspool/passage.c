@@ -285,7 +285,8 @@ static void follow_nameservers(struct passage *p)
 
 static void send_on(struct passage *p, const struct request *req, uint32_t flags, struct buf *frame)
 {
-    int64_t wish_ms = flags & PASS_HELD ? remoting_i64_or(req->cmd, "suspendTimeoutMillis", 0) : 0;
+    const char *wait_field = remoting_has(req->cmd, "pollTime") ? "pollTime" : "suspendTimeoutMillis";
+    int64_t wish_ms = flags & PASS_HELD ? remoting_i64_or(req->cmd, wait_field, 0) : 0;
     uint32_t held_ms = wish_ms < 0 ? 0 : wish_ms > HELD_MAX_MS ? HELD_MAX_MS : (uint32_t)wish_ms;
     const struct lmq_client *c = p->m->client;
     struct passing *r = mem_new(1, sizeof *r);
@@ -320,7 +321,7 @@ void passage_take(struct guest *g, const struct request *req, uint32_t flags)
     struct buf *frame;
     if (remoting_encode(&out, req->cmd->body.p, req->cmd->body.len, &frame) != 0) {
         reply_code(&req->reply, RC_NOT_SUPPORTED,
-                   "mqspool: request %d has a code above 32767, or is too long", req->cmd->code);
+                   "mqspool: request %d has an unknown code above 32767, or is too long", req->cmd->code);
         return;
     }
     if (!g->passage)

@@ -18,7 +18,7 @@
 enum passage_flags {
     PASS_REPEATABLE = 1, /* carried out twice it does no harm, so it may go to a second replica */
     PASS_HURRIED = 2,    /* Java's clients wait only 1 s for it */
-    PASS_HELD = 4,       /* a pull: the broker may hold it for its suspendTimeoutMillis */
+    PASS_HELD = 4,       /* The broker may hold it for its suspendTimeoutMillis or pollTime. */
     PASS_TO_ALL = 8,     /* every replica keeps its own list of clients */
 };
 

@@ -514,7 +514,7 @@ def bad_input_is_refused(root):
         (BATCH, head(""), batch_of("a", ""), ILLEGAL, "zero"),
         (ROUTE, {}, b"", NOT_EXIST, "topic"),
         (ROUTE, {"topic": "t" * 256}, b"", NOT_EXIST, "255"),
-        (200050, {}, b"", 3, "200050"),
+        (200200, {}, b"", 3, "200200"),
         (CLUSTER, {}, b"", NOT_AVAILABLE, "nameserver"),
     ]:
         refused = refusal(client, code, fields, body)

@@ -40,7 +40,7 @@ def batch_of(*properties):
 def properties_are_refused(root):
     client = Group(root, 1).start().client()
     client.put("T", b"first", properties="INNER_NUMBER\x011\x02note\x01INNER_NUM\x02")
-    for name in "INNER_MULTI_DISPATCH", "INNER_NUM", "TIMER_DEL_UNIQKEY", "_SYS_MSG_PRIORITY_", "__LITE_TOPIC":
+    for name in "INNER_MULTI_DISPATCH", "INNER_NUM", "TIMER_DEL_UNIQKEY", "__LITE_TOPIC":
         properties = f"TAGS\x01a\x02{name}\x011"
         refused(MESSAGE_ILLEGAL, name, client.put, "T", b"x", properties=properties)
         refused(MESSAGE_ILLEGAL, name, client.call, BATCH, {"a": "p", "b": "T", "e": 0}, batch_of("", properties))
@@ -48,15 +48,17 @@ def properties_are_refused(root):
         for tries in 1, 99:
             client.call(310, {"a": "p", "b": "%RETRY%g", "c": "TBW102", "d": 1, "e": 0, "i": properties, "j": tries}, b"x")
     assert client.read_all("T") == [b"first"]
-    assert len(client.read_all("%RETRY%g")) == len(client.read_all("%DLQ%g")) == 5
+    assert len(client.read_all("%RETRY%g")) == len(client.read_all("%DLQ%g")) == 4
+    priority = batch_of("", "_SYS_MSG_PRIORITY_\x011")
+    refused(MESSAGE_ILLEGAL, "_SYS_MSG_PRIORITY_", client.call, BATCH, {"a": "p", "b": "T", "e": 0}, priority)
 
 
 def mqspool_refuses_before_it_spools(root):
     cluster = Cluster(root)
     client = Client(cluster.start_spool())
     cluster.groups["a"].end()
+    refused(MESSAGE_ILLEGAL, "INNER_NUM", client.put, "T", b"x", properties="INNER_NUM\x011\x02")
     properties = "_SYS_MSG_PRIORITY_\x011\x02"
-    refused(MESSAGE_ILLEGAL, "_SYS_MSG_PRIORITY_", client.put, "T", b"x", properties=properties)
     fields = {"a": "p", "b": "T", "c": "TBW102", "d": 4, "e": 0, "f": 0, "g": 1, "h": 0, "i": ""}
     refused(MESSAGE_ILLEGAL, "_SYS_MSG_PRIORITY_", client.call, BATCH, fields, batch_of("", properties))
 

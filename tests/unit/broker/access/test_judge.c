@@ -66,9 +66,9 @@ END_TEST
 
 START_TEST(no_rule_leads_to_more_rights)
 {
-    static const int32_t codes[] = {AUTH_CREATE_USER,      AUTH_UPDATE_USER, AUTH_GET_USER, AUTH_CREATE_ACL,
-                                    RAFT_MEMBERS,          BACKUP,           BACKUP_EXPORT, DRAIN_CHANGE,
-                                    UPDATE_NAMESRV_CONFIG, POP_MESSAGE};
+    static const int32_t codes[] = {
+        AUTH_CREATE_USER, AUTH_UPDATE_USER, AUTH_GET_USER, AUTH_CREATE_ACL,       RAFT_MEMBERS,
+        BACKUP,           BACKUP_EXPORT,    DRAIN_CHANGE,  UPDATE_NAMESRV_CONFIG, 200056};
     allow(ACTIONS_ALL, "*");
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
         court.ann.super = false;

@@ -5,8 +5,9 @@
 #include "common/audit/audit_codes.h"
 #include "tests/unit/broker/access/court.h"
 
-#define CODES_END 32768
-#define CODES_MAX 24
+#define WIDE_CODES_FIRST 200000
+#define CODES_END        200200
+#define CODES_MAX        24
 
 enum {
     PUB = ACTION_PUB,
@@ -36,6 +37,10 @@ static const struct rights {
     {{PULL_MESSAGE, LITE_PULL_MESSAGE, HEART_BEAT, LOCK_BATCH_MQ, UNLOCK_BATCH_MQ, QUERY_ASSIGNMENT},
      .topic = SUB,
      .group = SUB},
+    {{POP_MESSAGE, ACK_MESSAGE, BATCH_ACK_MESSAGE, CHANGE_MESSAGE_INVISIBLETIME, PEEK_MESSAGE, NOTIFICATION,
+      POLLING_INFO},
+     .topic = SUB,
+     .group = SUB},
     {{UNREGISTER_CLIENT}, .group = SUB},
     {{CONSUMER_SEND_MSG_BACK, CONSUME_MESSAGE_DIRECTLY}, .group = SUB, .message = SUB},
     {{QUERY_CONSUMER_OFFSET}, .topic = SUB | GET, .group = SUB | GET},
@@ -61,7 +66,7 @@ static const struct rights {
     {{GET_ALL_CONSUMER_OFFSET, GET_ALL_DELAY_OFFSET, GET_PRODUCER_CONNECTION_LIST, GET_ALL_PRODUCER_INFO,
       GET_BROKER_CONSUME_STATS, VIEW_BROKER_STATS_DATA, STATS_CHANGES, TRANSACTION_LIST, TRANSACTION_STATUS,
       DRAIN_LIST, CONTROLLER_GET_METADATA_INFO, CONTROLLER_GET_SYNC_STATE_DATA, GET_KV_CONFIG,
-      GET_KVLIST_BY_NAMESPACE, GET_NAMESRV_CONFIG},
+      GET_KVLIST_BY_NAMESPACE, GET_NAMESRV_CONFIG, GET_ALL_MESSAGE_REQUEST_MODE},
      .cluster = GET},
     /* operators who change */
     {{UPDATE_AND_CREATE_TOPIC, UPDATE_AND_CREATE_TOPIC_LIST}, .topic = CREATE},
@@ -79,6 +84,12 @@ static const struct rights {
 };
 
 /* NULL: for Super users only. */
+/* No code lies between those of 16 bits and RocketMQ's for POP. */
+static int32_t next_code(int32_t code)
+{
+    return code == INT16_MAX ? WIDE_CODES_FIRST : code + 1;
+}
+
 static const struct rights *rights_of(int32_t code)
 {
     for (const struct rights *r = table; r < table + sizeof table / sizeof table[0]; r++)
@@ -113,7 +124,7 @@ static uint32_t demanded(int32_t code, const char *resource)
 
 START_TEST(each_code_needs_exactly_its_rights)
 {
-    for (int32_t code = 0; code < CODES_END; code++) {
+    for (int32_t code = 0; code < CODES_END; code = next_code(code)) {
         const struct rights *r = rights_of(code);
         if (!r)
             continue;
@@ -130,7 +141,7 @@ END_TEST
 START_TEST(no_rule_allows_another_code)
 {
     allow(ACTIONS_ALL, "*");
-    for (int32_t code = 0; code < CODES_END; code++)
+    for (int32_t code = 0; code < CODES_END; code = next_code(code))
         if (!rights_of(code) && may_ask(code))
             ck_abort_msg("code %d has NEEDS in requests.def, and no row here", code);
 }
@@ -146,7 +157,7 @@ START_TEST(the_clusters_key_is_good_for_these_codes_only)
 {
     char text[256] = "";
     size_t len = 0;
-    for (int32_t code = 0; code < CODES_END && len < sizeof text; code++)
+    for (int32_t code = 0; code < CODES_END && len < sizeof text; code = next_code(code))
         if (needs_cluster_key(code) != CLUSTER_KEY_USELESS)
             len += (size_t)snprintf(text + len, sizeof text - len, "%d%s ", code,
                                     needs_cluster_key(code) == CLUSTER_KEY_NEEDED ? "!" : "");
@@ -167,9 +178,8 @@ START_TEST(what_needs_a_right_to_change_is_always_in_the_audit_trail)
                                         RAFT_MEMBERS,     DRAIN_CHANGE,     UPDATE_NAMESRV_CONFIG};
     for (size_t i = 0; i < sizeof of_supers / sizeof of_supers[0]; i++)
         ck_assert_msg(is_always_recorded(of_supers[i]), "code %d", of_supers[i]);
-    for (int32_t code = 0; code < CODES_END; code++) {
-        bool has_no_effect = code == SET_MESSAGE_REQUEST_MODE || code == CLEAN_EXPIRED_CONSUMEQUEUE ||
-                             code == CLEAN_UNUSED_TOPIC;
+    for (int32_t code = 0; code < CODES_END; code = next_code(code)) {
+        bool has_no_effect = code == CLEAN_EXPIRED_CONSUMEQUEUE || code == CLEAN_UNUSED_TOPIC;
         if (rights_of(code) && changes(rights_of(code)) && !has_no_effect)
             ck_assert_msg(is_always_recorded(code), "code %d", code);
     }

@@ -30,7 +30,8 @@ START_TEST(the_effect_fits_the_name)
     static const int32_t other_reads[] = {
         CHECK_CLIENT_CONFIG, WATCH_LEADER,       STATS_CHANGES,    MESSAGE_FACTS,   MESSAGE_RECENT,
         TRANSACTION_LIST,    TRANSACTION_STATUS, DRAIN_LIST,       RESIZE_PLAN,     RAFT_STATUS,
-        ABSENT_BROKERS,      JUDGE_REQUEST,      PRODUCER_MEMBERS, CONSUMERS_THERE, ACCOUNTS_CHANGED_AT};
+        ABSENT_BROKERS,      JUDGE_REQUEST,      PRODUCER_MEMBERS, CONSUMERS_THERE, ACCOUNTS_CHANGED_AT,
+        PEEK_MESSAGE,        NOTIFICATION,       POLLING_INFO};
     static const int32_t changes_anyway[] = {UPDATE_AND_GET_GROUP_FORBIDDEN, QUERY_DATA_VERSION,
                                              FORGET_BROKER};
     for (const struct dispatch_row *row = handler_rows; row < ROWS_END; row++) {
@@ -50,7 +51,10 @@ START_TEST(a_change_is_routed_as_a_write)
     static const int32_t without_entry[] = {UPDATE_CONSUMER_OFFSET,
                                             HEART_BEAT,
                                             UNREGISTER_CLIENT,
-                                            SET_MESSAGE_REQUEST_MODE,
+                                            POP_MESSAGE,
+                                            ACK_MESSAGE,
+                                            BATCH_ACK_MESSAGE,
+                                            CHANGE_MESSAGE_INVISIBLETIME,
                                             CLEAN_EXPIRED_CONSUMEQUEUE,
                                             CLEAN_UNUSED_TOPIC,
                                             DELETE_EXPIRED_COMMITLOG,

@@ -23,8 +23,9 @@ struct code_row {
     const char *fields[FIELDS_MAX]; /* key, value, ... */
 };
 
-#define QUEUE "topic", "T", "queueId", "0"
-#define GROUP "consumerGroup", "g"
+#define QUEUE  "topic", "T", "queueId", "0"
+#define GROUP  "consumerGroup", "g"
+#define HANDLE "offset", "0", "extraInfo", "0 1 1 0 0 broker-a 0 0"
 #define LOCKING                                                                                            \
     "{\"consumerGroup\":\"g\",\"clientId\":\"c\",\"mqSet\":[{\"topic\":\"T\",\"brokerName\":\"broker-a\"," \
     "\"queueId\":0}]}"
@@ -115,7 +116,28 @@ static const struct code_row code_rows[] = {
      LEADER,
      NULL,
      {"topic", "T", "group", "g", "readable", "false"}},
-    {SET_MESSAGE_REQUEST_MODE, RC_SUCCESS, ANYBODY, "{\"mode\":\"PULL\"}", {NULL}},
+    {SET_MESSAGE_REQUEST_MODE,
+     RC_SUCCESS,
+     LEADER,
+     "{\"mode\":\"POP\",\"topic\":\"T\",\"consumerGroup\":\"g\"}",
+     {NULL}},
+    {GET_ALL_MESSAGE_REQUEST_MODE, RC_SUCCESS, LEADER, NULL, {NULL}},
+    {POP_MESSAGE, RC_SUCCESS, LEADER_LONG, NULL, {GROUP, QUEUE, "maxMsgNums", "1", "invisibleTime", "9000"}},
+    {PEEK_MESSAGE, RC_SUCCESS, LEADER_LONG, NULL, {GROUP, QUEUE, "maxMsgNums", "1"}},
+    {NOTIFICATION, RC_SUCCESS, LEADER_LONG, NULL, {GROUP, QUEUE}},
+    {POLLING_INFO, RC_SUCCESS, LEADER, NULL, {GROUP, QUEUE}},
+    /* Nothing was popped, so the handle is foreign. tests/unit/broker/pop has the other cases. */
+    {ACK_MESSAGE, RC_MESSAGE_ILLEGAL, LEADER, NULL, {GROUP, QUEUE, HANDLE}},
+    {CHANGE_MESSAGE_INVISIBLETIME,
+     RC_MESSAGE_ILLEGAL,
+     LEADER,
+     NULL,
+     {GROUP, QUEUE, HANDLE, "invisibleTime", "0"}},
+    {BATCH_ACK_MESSAGE,
+     RC_SUCCESS,
+     LEADER,
+     "{\"acks\":[{\"c\":\"g\",\"t\":\"T\",\"so\":0,\"q\":0,\"pt\":1,\"b\":\"AQ==\"}]}",
+     {NULL}},
     {DELETE_EXPIRED_COMMITLOG, RC_SUCCESS, LEADER, NULL, {NULL}},
     {GET_TOPIC_STATS_INFO, RC_SUCCESS, LEADER, NULL, {"topic", "T"}},
     {GET_CONSUMER_CONNECTION_LIST, RC_SUCCESS, LEADER, NULL, {GROUP}},

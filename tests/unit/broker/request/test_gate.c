@@ -20,11 +20,11 @@ START_TEST(unknown_code_is_3)
 {
     rig_ask(1, 999, "a", "b");
     rig_expect(1, RC_NOT_SUPPORTED);
-    const int32_t explained[] = {402, 200070, 200151, 200050, 200051, 200053};
-    for (int32_t i = 0; i < 6; i++) {
+    const int32_t explained[] = {301, 354, 513, 200056};
+    for (int32_t i = 0; i < 4; i++) {
         rig_ask(2 + i, explained[i], "a", "b");
         rig_expect(2 + i, RC_NOT_SUPPORTED);
-        ck_assert_ptr_nonnull(memmem(rig.cmd.remark.p, rig.cmd.remark.len, "has no", 6));
+        ck_assert_ptr_nonnull(memmem(rig.cmd.remark.p, rig.cmd.remark.len, "there ", 6));
     }
 }
 END_TEST
