@@ -28,6 +28,7 @@
 #include "tests/sim/checks/growth.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/checks/later_history.h"
+#include "tests/sim/checks/pop_history.h"
 #include "tests/sim/checks/readers.h"
 #include "tests/sim/checks/roster.h"
 #include "tests/sim/clients/accounts.h"
@@ -36,6 +37,7 @@
 #include "tests/sim/clients/consumers.h"
 #include "tests/sim/clients/draining.h"
 #include "tests/sim/clients/later_clients.h"
+#include "tests/sim/clients/pop_clients.h"
 #include "tests/sim/clients/resets.h"
 #include "tests/sim/clients/spooling.h"
 #include "tests/sim/faults/faults.h"
@@ -136,7 +138,8 @@ static void demand_convergence(struct world *w)
         run_until(w, w->now_us + 500 * MS);
         w->now_us = w->end_us;
         if (checks_converged(w->checks) && later_is_settled(w->later) && spooling_is_settled(w->spooling) &&
-            consumers_are_settled(w->consumers) && !rotten_members(w))
+            consumers_are_settled(w->consumers) && pop_history_is_settled(w->pop_history) &&
+            !rotten_members(w))
             break;
     }
     if (!world_failed(w) && rotten_members(w))
@@ -155,6 +158,7 @@ static void demand_convergence(struct world *w)
         checks_at_end(w->checks);
         history_at_end(w->history);
         later_at_end(w->later);
+        pop_history_at_end(w->pop_history);
         spooling_at_end(w->spooling);
     }
 }
@@ -240,6 +244,9 @@ static bool run_seed(const struct options *o, uint64_t seed, struct totals *tota
     w.forgetting = forgetting_new(&w);
     w.draining = draining_start(&w, o->hours == 0 && seed % 4 == 3);
     w.spooling = spooling_start(&w, o->hours == 0 && seed % 4 == 1);
+    bool fifo = seed % 4 == 2;
+    w.pop_history = pop_history_new(&w, fifo);
+    struct pop_clients *pop_clients = o->hours == 0 && seed % 2 == 0 ? pop_clients_start(&w, fifo) : NULL;
     struct readers *readers = readers_new(&w);
     for (uint32_t i = 0; i < w.tune.replicas; i++)
         (void)replica_add(&w);
@@ -267,6 +274,8 @@ static bool run_seed(const struct options *o, uint64_t seed, struct totals *tota
     free(w.resets);
     readers_free(readers);
     later_clients_free(later_clients);
+    free(pop_clients);
+    pop_history_free(w.pop_history);
     forgetting_free(w.forgetting);
     draining_free(w.draining);
     spooling_free(w.spooling);

@@ -13,6 +13,7 @@
 #include "tests/sim/checks/checks_private.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/checks/later_history.h"
+#include "tests/sim/checks/pop_history.h"
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/clients/draining.h"
 #include "tests/sim/clients/resets.h"
@@ -385,6 +386,8 @@ static void add_canonical(struct checks *c, struct replica *r, const struct dl_e
         world_fail(c->w, "B3: n%u applies a message that cannot be read", replica_id(r) - 1);
         return;
     }
+    if (str_is(m.topic, SIM_POP_TOPIC))
+        pop_history_stored(c->w->pop_history, &m, result->queue_offset, e->pos + DL_RECORD_HEAD);
     if (!str_is(m.topic, SIM_TOPIC)) /* a timer that was due on arrival */
         return;
     spooling_on_stored(c->w->spooling, &m);

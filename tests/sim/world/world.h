@@ -82,6 +82,7 @@ struct tunables {
     X(sends) X(acks) X(refused) X(replaced) X(undecided) X(repeats) X(applied) X(reads) \
     X(pulls) X(pulls_held) X(pulls_too_late) X(pulled) X(offset_commits) X(offset_queries) X(deposed_asked) \
     X(timers) X(recalled) X(transactions) X(decisions) X(asked) X(hastened) X(moved) X(offset_resets) X(drained) \
+    X(popped) X(popped_again) X(pop_acks) X(pop_stale_acks) X(pop_changes) \
     X(spooled) X(spool_replayed) X(spool_outages) X(spool_adopted) X(spool_replays_cut) \
     X(spool_power_cuts) X(spool_cut_in_write) X(spool_broken) \
     X(forgotten) X(forgotten_past_absent) X(forgotten_past_blank) X(trimmed) \
@@ -130,6 +131,7 @@ struct world {
     struct rot *rot;
     struct history *history;
     struct later_history *later;
+    struct pop_history *pop_history;
     struct forgetting *forgetting;
     struct draining *draining;
     struct spooling *spooling;
