@@ -1,5 +1,5 @@
 /*
- * grpc_connection.c - one HTTP/2 connection: it joins a socket to an nghttp2 session, and the session's streams to calls.
+ * grpc_connection.c - one HTTP/2 connection: it joins a socket to an nghttp2 session, and its streams to calls.
  *
  * All that flow control permits goes to the socket's queue at once. The listener's limits bound that queue, and it
  * always ends on a frame boundary.

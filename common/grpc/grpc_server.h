@@ -60,8 +60,8 @@ struct grpc_limits {
     uint32_t connections_max;   /* (20,000) Further connections are closed at once. */
     uint32_t calls_max;         /* (1,024) This limits the concurrent calls of one connection. */
     uint32_t message_max_bytes; /* (8 MiB) A larger request message gets GRPC_RESOURCE_EXHAUSTED. */
-    uint32_t
-        connection_max_bytes; /* (64 MiB) This limits one connection's calls, partial requests and unread output. */
+    /* (64 MiB) This limits one connection's calls, partial requests and unread output. */
+    uint32_t connection_max_bytes;
     uint64_t all_max_bytes; /* (256 MiB) Beyond this total, a connection may hold only its equal share. */
     uint32_t ping_ms; /* (30 s) A client is pinged after this silence, and dropped after twice as much. */
 };
@@ -80,7 +80,7 @@ struct grpc_server_options {
     struct net_threads *threads;
 };
 
-/* Starts to listen. It reads the TLS files, so it waits for the disk. Returns the errors of listener_open and tls_new. */
+/* Starts to listen. It waits for the disk to read TLS files. Returns the errors of listener_open and tls_new. */
 int grpc_server_open(struct loop *loop, const struct grpc_server_options *options, struct grpc_server **out,
                      struct err *err) MUSTCHECK;
 /* Gives up the port and sends GOAWAY, so that clients start their new calls elsewhere. Open calls continue. */

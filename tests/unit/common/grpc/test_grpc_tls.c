@@ -101,8 +101,8 @@ START_TEST(test_an_enforcing_port_demands_tls_and_a_client_certificate)
     ck_assert_int_eq(client->goaway, NGHTTP2_INADEQUATE_SECURITY);
     close_client(client);
 
-    client =
-        connect_tls("\x02h2", &authority, NULL); /* In TLS 1.3, the refusal follows the client's handshake. */
+    /* In TLS 1.3, the refusal follows the client's handshake. */
+    client = connect_tls("\x02h2", &authority, NULL);
     ENSURE(client);
     RUN_UNTIL(client, client->closed);
     ERR_clear_error();
