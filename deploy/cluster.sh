@@ -6,6 +6,7 @@
 #
 # Ports: nameserver 9876; broker 30911 + 10 * node + 100 * group; replicas REPLICA_PORT + node + 10 * group; HTTP 25911 + node +
 # 10 * group; group address 30905 + 100 * group; console 8082; mqspool 9700 and those that follow, its HTTP 9699.
+# gRPC is at GRPC_PORT (8081 unless given) + 10 * node + 100 * group.
 # PORT_BASE is added to all of them. RocketMQ's replica ports (40911...) lie among those the kernel lends to outgoing
 # connections, which may hold one for a minute: REPLICA_PORT is 20911 unless given; fast-try.sh asks for RocketMQ's.
 # Group g is called RaftNode0g and prefers replica g % N as its leader, so that leaders are spread.
@@ -37,6 +38,7 @@ PORT_BASE, REPLICA_PORT, EXTRA (more broker settings, "key=value key=value"); HO
 the nameserver, all 127.0.0.1), NETNS (files of network namespaces, one per node, in which its brokers run), MEMBERS (the nodes
 that are meant, as "0 2 3", when replicas change; those from N on wait for `mqadmin addReplica`), GROUP_ADDRESS ("shared": each
 group's replicas share a port; an IP address: it floats with the leader of the only group; unset or "none": no group address).
+GRPC_PORT is the first broker's port for RocketMQ 5's gRPC clients: 8081 by default, and 0 for none.
 Further settings of one process stand in RUN_DIR: namesrv.more, g0-n0.more, console.more, spool.more.
 TXT
 }
@@ -61,6 +63,7 @@ fi
 RUN_DIR=${RUN_DIR:-$top/build/run/$name}
 PORT_BASE=${PORT_BASE:-0}
 REPLICA_PORT=${REPLICA_PORT:-20911}
+GRPC_PORT=${GRPC_PORT:-8081}
 GROUP=${GROUP:-0}
 ready_s=20
 stop_s=15
@@ -75,6 +78,7 @@ namesrv_port=$((9876 + PORT_BASE))
 console_port=$((8082 + PORT_BASE))
 spool_port=$((9700 + PORT_BASE))
 broker_port() { echo $((30911 + 10 * $2 + 100 * $1 + PORT_BASE)); }
+grpc_port() { echo $((GRPC_PORT + 10 * $2 + 100 * $1 + PORT_BASE)); }
 replica_port() { echo $((REPLICA_PORT + $2 + 10 * $1 + PORT_BASE)); }
 http_port() { echo $((25911 + $2 + 10 * $1 + PORT_BASE)); }
 group_port() { echo $((30905 + 100 * $1 + PORT_BASE)); }
@@ -213,6 +217,7 @@ start_broker() {
         echo "brokerIP1=$(host "$n")"
         echo "listenHost=$(host "$n")"
         echo "listenPort=$(broker_port "$g" "$n")"
+        [ "$GRPC_PORT" = 0 ] || echo "grpcServerPort=$(grpc_port "$g" "$n")"
         echo "namesrvAddr=$namesrv_host:$namesrv_port"
         echo "storePathRootDir=$RUN_DIR/$id"
         echo "httpHost=$(host "$n")"
@@ -284,6 +289,9 @@ wait_ready() {
     done
 }
 
+# grpc_endpoint NODE: prints the gRPC address of its broker in group 0, if that was started with one.
+grpc_endpoint() { sed -n "s/^grpcServerPort=\([1-9]\)/$(host "$1"):\1/p" "$RUN_DIR/g0-n$1.conf" | tail -n 1; }
+
 show_broker() {
     local text pid state
     pid=$(cat "$RUN_DIR/g$1-n$2.pid" 2>/dev/null || echo -)
@@ -350,6 +358,8 @@ start)
     each_broker start_broker
     wait_ready
     echo "cluster $name is ready: nameserver $namesrv_host:$namesrv_port, $groups group(s) of $nodes"
+    endpoints=$(for n in $members; do grpc_endpoint "$n"; done | paste -sd ';')
+    [ -z "$endpoints" ] || echo "gRPC endpoints: $endpoints"
     ;;
 console)
     mkdir -p "$RUN_DIR"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The quick start: one nameserver (9876) and one group of three (brokers 30911, 30921, 30931; replicas 40911-40913), the ports
 # of RocketMQ's own dledger/fast-try.sh; the group's address (30905), which outlives its leader; and the web console (8082).
+# RocketMQ 5's gRPC clients use 8081, 8091 and 8101, unless GRPC_PORT=0.
 #
 #   deploy/fast-try.sh start|status|kill-leader|stop|wipe
 set -euo pipefail

@@ -12,8 +12,10 @@ RUN deploy/install-deps.sh build image
 COPY . .
 # The commit that --version shows: --build-arg COMMIT=$(git rev-parse --short=12 HEAD)
 ARG COMMIT
+# The linker drops the functions and tables that a program does not use.
 RUN bin=build/release/bin; \
-    make -j"$(nproc)" CFLAGS=-O2 $bin/mqnamesrv $bin/mqbroker $bin/mqconsole $bin/mqspool $bin/mqadmin $bin/mqperf $bin/logdump \
+    make -j"$(nproc)" CFLAGS='-O2 -ffunction-sections -fdata-sections' LDFLAGS=-Wl,--gc-sections \
+        $bin/mqnamesrv $bin/mqbroker $bin/mqconsole $bin/mqspool $bin/mqadmin $bin/mqperf $bin/logdump \
         $bin/mqrecover $bin/order_payment $bin/till
 # Stripped programs, and each library in the directory where the loader looks for it.
 RUN set -e; \

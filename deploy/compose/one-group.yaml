@@ -3,7 +3,7 @@ x-broker: &broker
   extends: {file: parts.yaml, service: program}
   depends_on: [namesrv]
   entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode00 -D "dLegerPeers=n0-n0:40911;n1-n1:40911;n2-n2:40911"
-    -D retainUnreadMessages=true
+    -D retainUnreadMessages=true -D grpcServerPort=8081
     -D groupAddress=balancer:10911 -D groupAddressMode=external -D groupAdvertisedListeners=outside-${ADDRESS:-127.0.0.1}:30905 ${SETTINGS:-}
 
 services:
@@ -17,19 +17,19 @@ services:
   n0:
     <<: *broker
     command: -D dLegerSelfId=n0 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:30911
-    ports: ["${ADDRESS:-127.0.0.1}:30911:10911"]
+    ports: ["${ADDRESS:-127.0.0.1}:30911:10911", "${ADDRESS:-127.0.0.1}:8081:8081"]
     volumes: ["n0:/var/lib/ledgermq"]
 
   n1:
     <<: *broker
     command: -D dLegerSelfId=n1 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:30921
-    ports: ["${ADDRESS:-127.0.0.1}:30921:10911"]
+    ports: ["${ADDRESS:-127.0.0.1}:30921:10911", "${ADDRESS:-127.0.0.1}:8091:8081"]
     volumes: ["n1:/var/lib/ledgermq"]
 
   n2:
     <<: *broker
     command: -D dLegerSelfId=n2 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:30931
-    ports: ["${ADDRESS:-127.0.0.1}:30931:10911"]
+    ports: ["${ADDRESS:-127.0.0.1}:30931:10911", "${ADDRESS:-127.0.0.1}:8101:8081"]
     volumes: ["n2:/var/lib/ledgermq"]
 
 volumes: {n0: , n1: , n2: }

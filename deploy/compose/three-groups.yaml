@@ -4,19 +4,19 @@ x-group0: &group0
   extends: {file: parts.yaml, service: program}
   depends_on: [namesrv]
   entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode00 -D "dLegerPeers=n0-g0-n0:40911;n1-g0-n1:40911;n2-g0-n2:40911" -D preferredLeaderId=n0
-    -D retainUnreadMessages=true
+    -D retainUnreadMessages=true -D grpcServerPort=8081
     -D groupAddress=g0-balancer:10911 -D groupAddressMode=external -D groupAdvertisedListeners=outside-${ADDRESS:-127.0.0.1}:30905
 x-group1: &group1
   extends: {file: parts.yaml, service: program}
   depends_on: [namesrv]
   entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode01 -D "dLegerPeers=n0-g1-n0:40911;n1-g1-n1:40911;n2-g1-n2:40911" -D preferredLeaderId=n1
-    -D retainUnreadMessages=true
+    -D retainUnreadMessages=true -D grpcServerPort=8081
     -D groupAddress=g1-balancer:10911 -D groupAddressMode=external -D groupAdvertisedListeners=outside-${ADDRESS:-127.0.0.1}:31005
 x-group2: &group2
   extends: {file: parts.yaml, service: program}
   depends_on: [namesrv]
   entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode02 -D "dLegerPeers=n0-g2-n0:40911;n1-g2-n1:40911;n2-g2-n2:40911" -D preferredLeaderId=n2
-    -D retainUnreadMessages=true
+    -D retainUnreadMessages=true -D grpcServerPort=8081
     -D groupAddress=g2-balancer:10911 -D groupAddressMode=external -D groupAdvertisedListeners=outside-${ADDRESS:-127.0.0.1}:31105
 
 services:
@@ -30,20 +30,20 @@ services:
 
   g0-n0:
     <<: *group0
-    command: -D dLegerSelfId=n0 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:30911
-    ports: ["${ADDRESS:-127.0.0.1}:30911:10911"]
+    command: -D dLegerSelfId=n0 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:30911 -D grpcAdvertisedAddress=${ADDRESS:-127.0.0.1}:8081
+    ports: ["${ADDRESS:-127.0.0.1}:30911:10911", "${ADDRESS:-127.0.0.1}:8081:8081"]
     volumes: ["g0-n0:/var/lib/ledgermq"]
 
   g0-n1:
     <<: *group0
-    command: -D dLegerSelfId=n1 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:30921
-    ports: ["${ADDRESS:-127.0.0.1}:30921:10911"]
+    command: -D dLegerSelfId=n1 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:30921 -D grpcAdvertisedAddress=${ADDRESS:-127.0.0.1}:8091
+    ports: ["${ADDRESS:-127.0.0.1}:30921:10911", "${ADDRESS:-127.0.0.1}:8091:8081"]
     volumes: ["g0-n1:/var/lib/ledgermq"]
 
   g0-n2:
     <<: *group0
-    command: -D dLegerSelfId=n2 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:30931
-    ports: ["${ADDRESS:-127.0.0.1}:30931:10911"]
+    command: -D dLegerSelfId=n2 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:30931 -D grpcAdvertisedAddress=${ADDRESS:-127.0.0.1}:8101
+    ports: ["${ADDRESS:-127.0.0.1}:30931:10911", "${ADDRESS:-127.0.0.1}:8101:8081"]
     volumes: ["g0-n2:/var/lib/ledgermq"]
 
   g1-balancer:
@@ -53,20 +53,20 @@ services:
 
   g1-n0:
     <<: *group1
-    command: -D dLegerSelfId=n0 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31011
-    ports: ["${ADDRESS:-127.0.0.1}:31011:10911"]
+    command: -D dLegerSelfId=n0 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31011 -D grpcAdvertisedAddress=${ADDRESS:-127.0.0.1}:8181
+    ports: ["${ADDRESS:-127.0.0.1}:31011:10911", "${ADDRESS:-127.0.0.1}:8181:8081"]
     volumes: ["g1-n0:/var/lib/ledgermq"]
 
   g1-n1:
     <<: *group1
-    command: -D dLegerSelfId=n1 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31021
-    ports: ["${ADDRESS:-127.0.0.1}:31021:10911"]
+    command: -D dLegerSelfId=n1 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31021 -D grpcAdvertisedAddress=${ADDRESS:-127.0.0.1}:8191
+    ports: ["${ADDRESS:-127.0.0.1}:31021:10911", "${ADDRESS:-127.0.0.1}:8191:8081"]
     volumes: ["g1-n1:/var/lib/ledgermq"]
 
   g1-n2:
     <<: *group1
-    command: -D dLegerSelfId=n2 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31031
-    ports: ["${ADDRESS:-127.0.0.1}:31031:10911"]
+    command: -D dLegerSelfId=n2 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31031 -D grpcAdvertisedAddress=${ADDRESS:-127.0.0.1}:8201
+    ports: ["${ADDRESS:-127.0.0.1}:31031:10911", "${ADDRESS:-127.0.0.1}:8201:8081"]
     volumes: ["g1-n2:/var/lib/ledgermq"]
 
   g2-balancer:
@@ -76,20 +76,20 @@ services:
 
   g2-n0:
     <<: *group2
-    command: -D dLegerSelfId=n0 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31111
-    ports: ["${ADDRESS:-127.0.0.1}:31111:10911"]
+    command: -D dLegerSelfId=n0 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31111 -D grpcAdvertisedAddress=${ADDRESS:-127.0.0.1}:8281
+    ports: ["${ADDRESS:-127.0.0.1}:31111:10911", "${ADDRESS:-127.0.0.1}:8281:8081"]
     volumes: ["g2-n0:/var/lib/ledgermq"]
 
   g2-n1:
     <<: *group2
-    command: -D dLegerSelfId=n1 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31121
-    ports: ["${ADDRESS:-127.0.0.1}:31121:10911"]
+    command: -D dLegerSelfId=n1 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31121 -D grpcAdvertisedAddress=${ADDRESS:-127.0.0.1}:8291
+    ports: ["${ADDRESS:-127.0.0.1}:31121:10911", "${ADDRESS:-127.0.0.1}:8291:8081"]
     volumes: ["g2-n1:/var/lib/ledgermq"]
 
   g2-n2:
     <<: *group2
-    command: -D dLegerSelfId=n2 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31131
-    ports: ["${ADDRESS:-127.0.0.1}:31131:10911"]
+    command: -D dLegerSelfId=n2 -D advertisedListeners=outside-${ADDRESS:-127.0.0.1}:31131 -D grpcAdvertisedAddress=${ADDRESS:-127.0.0.1}:8301
+    ports: ["${ADDRESS:-127.0.0.1}:31131:10911", "${ADDRESS:-127.0.0.1}:8301:8081"]
     volumes: ["g2-n2:/var/lib/ledgermq"]
 
 volumes: {g0-n0: , g0-n1: , g0-n2: , g1-n0: , g1-n1: , g1-n2: , g2-n0: , g2-n1: , g2-n2: }

@@ -218,7 +218,7 @@ services() {
 until systemctl is-system-running --wait; do sleep 0.1; done
 dpkg -i $(ls /tree/build/release/deb/*.deb | grep -v dbgsym)
 for group in 0 1; do
-    sed -e "s/RaftNode00/RaftNode0$group/; s/30911/3091$group/; s/5557/555$group/" -e '/^brokerIP1/d; /^groupAddress/d; /^dLeger/d' \
+    sed -e "s/RaftNode00/RaftNode0$group/; s/30911/3091$group/; s/5557/555$group/; s/=8081/=8${group}81/" -e '/^brokerIP1/d; /^groupAddress/d; /^dLeger/d' \
         -e 's/^namesrvAddr=.*/namesrvAddr=127.0.0.1:9876\nfastPortEnable=false/' \
         /usr/share/doc/ledgermq/examples/broker-n0.conf >/etc/ledgermq/RaftNode0$group.conf
 done

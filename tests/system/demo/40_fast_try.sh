@@ -47,6 +47,18 @@ for words in "fast-try.sh kill-leader" "fast-try.sh stop" "$RUN_DIR"; do expect 
 console=$(sed -n 's/^console: \([^ ]*\).*/\1/p' <<<"$said")
 expect "login at the console" '"role":"admin"' 1 "$(curl -s --noproxy '*' -H "Origin: $console" "$console/api/v1/session" \
     --json "{\"user\":\"admin\",\"password\":\"$(sed -n 's/.*, password //p' <<<"$said")\"}")"
+# Each gRPC endpoint that it names answers, in plain text and in TLS.
+PYTHONPATH=$top/tests/system/lib python3 -B - "$(sed -n 's/^gRPC endpoints: //p' <<<"$said")" <<'END' || wrong "gRPC: $said"
+import os, sys
+from grpc_client import Connection, unverified_tls
+ports = [port + int(os.environ["PORT_BASE"]) for port in (8081, 8091, 8101)]
+assert sys.argv[1] == ";".join(f"127.0.0.1:{port}" for port in ports)
+for port in ports:
+    for tls in None, unverified_tls():
+        with Connection(port, tls=tls, metadata={"x-mq-client-id": "first"}) as connection:
+            route = connection.unary("/apache.rocketmq.v2.MessagingService/QueryRoute", {1: {2: "Hello"}})
+            assert route.message(1).integer(1) == 20000 and route.messages(2), route
+END
 # Another cluster that wants the same ports is told what to stop.
 said=$(RUN_DIR=$scratch/beside "$top/deploy/cluster.sh" start --name beside 2>&1 || true)
 expect "a second cluster" "fast-try is running.*fast-try.sh stop" 1 "$said"

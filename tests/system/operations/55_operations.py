@@ -28,6 +28,7 @@ SECTIONS = dict(section.split("\n", 1) for section in PAGE.split("\n## ")[1:])
 COMMANDS_MAX = 5
 THREE = ("192.0.2.10", "192.0.2.11", "192.0.2.12")
 HTTP_PORT = PORT + 50
+GRPC_PORT = PORT + 51
 QUICK = "mappedFileSizeCommitLog=1m\nscrubPauseMs=100\ncheckpointMs=50\nremovalLingerMs=0\n"
 BODIES = [b"payment %d." % i for i in range(20)]
 START = "systemctl start ledgermq-broker@RaftNode00"
@@ -62,7 +63,7 @@ class Site:
     def translate(self, text, machine):
         """Only addresses, ports and the roots of paths change."""
         text = re.sub(r"127\.0\.0\.1(?=:5557|:30911)", machine, re.sub(r"[\d.]+:9876", NAMESRV, text))
-        for theirs, ours in ((30911, PORT), (40911, PEER_PORT), (5557, HTTP_PORT)):
+        for theirs, ours in ((30911, PORT), (40911, PEER_PORT), (5557, HTTP_PORT), ("=8081", f"={GRPC_PORT}")):
             text = text.replace(str(theirs), str(ours))
         return re.sub(r"(?<=[ >])/(etc|var|srv)/", r"\1/", here(text))
 
