@@ -179,12 +179,21 @@ static uint32_t room_below(uint64_t limit, uint64_t used)
     return used < limit ? (uint32_t)(limit - used) : 0;
 }
 
-void pop_fetch(struct pop_source *s)
+/* Returns how many leases the source may have. Its bytes are estimated from the messages that it has now. */
+static uint32_t lease_limit(const struct pop_source *s)
 {
     const struct lmq_options *o = options_of(s);
-    uint32_t limit = (uint32_t)MIN((uint64_t)o->queue_messages_max * s->queue_count, LEASES_MAX);
+    uint64_t limit = MIN((uint64_t)o->queue_messages_max * s->queue_count, LEASES_MAX);
+    if (s->lease_bytes > 0)
+        limit = MIN(limit, (uint64_t)o->queue_bytes_max * s->lease_count / s->lease_bytes);
+    return (uint32_t)MAX(limit, 1);
+}
+
+void pop_fetch(struct pop_source *s)
+{
+    uint32_t limit = lease_limit(s);
     uint32_t window = update_window(s);
-    if (now_of(s) < s->next_pop_ms || s->lease_bytes >= o->queue_bytes_max)
+    if (now_of(s) < s->next_pop_ms)
         return;
     if (!s->has_messages) {
         if (s->requested == 0 && !s->long_poll.source && now_of(s) >= s->next_poll_ms)

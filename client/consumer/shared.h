@@ -19,7 +19,7 @@
 #include "client/state/consumer.h"
 #include "client/state/group.h"
 
-#define SOURCE_POPS_MAX 16u /* It limits the pops that one source has in flight. */
+#define SOURCE_POPS_MAX 64u /* It limits the pops that one source has in flight. */
 
 /* A pop or a long poll. */
 struct pop_call {

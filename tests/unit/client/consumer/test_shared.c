@@ -12,6 +12,7 @@ struct lease_log {
 
 static struct pop_broker {
     atomic_int stored, next, pops, long_polls, batches;
+    atomic_bool polls_end_at_once;
     struct lease_log of[OFFSETS];
 } pop_brokers[2], *const a = &pop_brokers[0], *const b = &pop_brokers[1];
 static atomic_int pop_code;       /* Pops are answered with this code, unless it is 0. */
@@ -111,7 +112,7 @@ static int32_t pop_script(struct mock *m, struct remoting_out *out, struct buf *
         return answer_pop(p, &m->cmd, out, body);
     case NOTIFICATION:
         p->long_polls++;
-        return p->next < p->stored ? 0 : MOCK_SILENT;
+        return p->next < p->stored || p->polls_end_at_once ? 0 : MOCK_SILENT;
     case BATCH_ACK_MESSAGE:
         return answer_batch(p, &m->cmd, out);
     case ACK_MESSAGE:
@@ -347,6 +348,22 @@ START_TEST(test_no_more_is_leased_than_the_threshold)
 }
 END_TEST
 
+START_TEST(test_no_more_is_leased_once_the_bytes_are_at_their_threshold)
+{
+    make_shared("*", "pullThresholdSizeForQueue", "1024");
+    a->polls_end_at_once = true;
+    b->stored = OFFSETS;
+    held = true;
+    ck_assert_int_eq(lmq_consumer_start(consumer, on_message, NULL, &error), LMQ_OK);
+    WAIT_UNTIL(running == 20); /* The first pop asks for one message for each thread. */
+    int rounds = a->pops + 3;  /* Each round of the empty source takes a tick. */
+    WAIT_UNTIL(a->pops >= rounds);
+    ck_assert_int_eq(b->pops, 1);
+    held = false;
+    WAIT_UNTIL(confirmed == OFFSETS);
+}
+END_TEST
+
 /* Even offsets have one key and odd ones another. */
 static lmq_consume fail_first_message(void *arg, const lmq_message *m)
 {
@@ -428,6 +445,7 @@ int main(void)
     tcase_add_test(t, test_closing_gives_everything_back);
     tcase_add_loop_test(t, test_a_pause_gives_back_what_waits_and_what_is_on_its_way, 0, 2);
     tcase_add_test(t, test_no_more_is_leased_than_the_threshold);
+    tcase_add_test(t, test_no_more_is_leased_once_the_bytes_are_at_their_threshold);
     tcase_add_test(t, test_a_failed_fifo_message_takes_the_rest_of_its_key_back_to_the_broker);
     tcase_add_test(t, test_a_message_with_another_tag_is_acknowledged_unseen);
     tcase_add_test(t, test_a_broker_without_pop_is_reported);
