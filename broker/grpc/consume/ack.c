@@ -96,6 +96,12 @@ static void on_response(void *arg, const struct remoting_cmd *response)
     respond_if_complete(entry->batch);
 }
 
+/* Node's push consumer takes the policy's seconds for milliseconds, and would use up all attempts in a moment. */
+static bool misreads_retry_policy(const struct session *session)
+{
+    return session->language == SESSION_NODE_JS && session->type == MQ__CLIENT_TYPE__PUSH_CONSUMER;
+}
+
 /* `other` is the handle's broker group, or NULL if that is this one. */
 static void send_entry(struct entry *entry, const struct route_group *other)
 {
@@ -106,6 +112,8 @@ static void send_entry(struct entry *entry, const struct route_group *other)
         receipt_begin_change(&request, &entry->receipt, values_duration_ms(change->invisible_duration));
         if (change->suspend)
             remoting_put_bool(&request.out, FIELD_SUSPEND, true);
+        else if (misreads_retry_policy(batch->call->session))
+            remoting_put_bool(&request.out, FIELD_BACK_OFF, true);
     } else {
         receipt_begin_ack(&request, &entry->receipt);
         if (batch->purpose == PURPOSE_DEAD_LETTER)

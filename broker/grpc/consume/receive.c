@@ -4,6 +4,7 @@
  * A pop that fails for lack of a leader is repeated, so the client does not notice an election. Messages that arrive
  * for a client that no longer listens are given back at once, and that delivery does not count as an attempt.
  */
+#include "broker/config/settings.h"
 #include "broker/context/counters.h"
 #include "broker/grpc/consume/internal.h"
 #include "broker/grpc/consume/poll_time.h"
@@ -175,7 +176,10 @@ static void on_popped(void *arg, const struct remoting_cmd *response)
     struct receive *r = arg;
     r->waiting = false;
     int32_t code = response->code;
-    bool is_empty = code == RC_SUCCESS || code == RC_POLLING_TIMEOUT || code == RC_PULL_NOT_FOUND;
+    /* A consumer may start before the send that creates its topic. */
+    bool awaits_topic = code == RC_TOPIC_NOT_EXIST && r->call->gateway->front->settings->auto_create_topic;
+    bool is_empty =
+        code == RC_SUCCESS || code == RC_POLLING_TIMEOUT || code == RC_PULL_NOT_FOUND || awaits_topic;
     bool has_time = now_ms(r) + PAUSE_MS < r->poll_end_ms;
     if (code == RC_SUCCESS && response->body.len > 0)
         deliver(r, response);

@@ -90,7 +90,8 @@ class Consumer:
         return messages
 
     def ack(self, *messages):
-        return self.call("AckMessage", {1: self.group, 2: self.topic, 3: [{1: m.id, 2: m.handle, 3: m.lite_topic} for m in messages]})
+        entries = [{1: message.id, 2: message.handle, 3: message.lite_topic} for message in messages]
+        return self.call("AckMessage", {1: self.group, 2: self.topic, 3: entries})
 
     def change(self, message, invisible_ms, suspend=None):
         request = {1: self.group, 2: self.topic, 3: message.handle, 4: duration(invisible_ms), 5: message.id}

@@ -16,7 +16,7 @@ static uint32_t sent_count;
 
 static struct front front;
 static struct gateway gateway;
-static struct session session;
+static struct session client;
 static struct renewals *renewals;
 static struct holder *holder;
 static uint64_t start_ms;
@@ -26,13 +26,13 @@ void bridge_begin(struct remoting_out *request, int32_t code)
     remoting_request(request, REMOTING_JSON, code, 0, false);
 }
 
-void bridge_send_for(struct session *from, struct remoting_out *request, struct str body, bridge_fn done,
+void bridge_send_for(struct session *session, struct remoting_out *request, struct str body, bridge_fn done,
                      void *arg)
 {
     struct buf *frame;
     struct remoting_cmd cmd = {0};
     struct err err;
-    ck_assert_ptr_eq(from, &session);
+    ck_assert_ptr_eq(session, &client);
     ck_assert_int_eq(remoting_encode(request, body.p, body.len, &frame), 0);
     ck_assert_int_eq(remoting_decode(frame->data, frame->len, &cmd, &err), 0);
     ck_assert_int_eq(cmd.code, CHANGE_MESSAGE_INVISIBLETIME);
@@ -46,11 +46,11 @@ void bridge_send_for(struct session *from, struct remoting_out *request, struct 
     buf_unref(frame);
 }
 
-void route_send_for(struct session *from, const char *address, struct remoting_out *request, struct str body,
-                    bridge_fn done, void *arg)
+void route_send_for(struct session *session, const char *address, struct remoting_out *request,
+                    struct str body, bridge_fn done, void *arg)
 {
     ck_assert_str_eq(address, "127.0.0.1:10911");
-    bridge_send_for(from, request, body, done, arg);
+    bridge_send_for(session, request, body, done, arg);
 }
 
 /* The lease belongs to another broker group, so the table needs no replicated state. */
@@ -92,9 +92,9 @@ static void set_up(void)
 {
     front = (struct front){.loop = loop_new()};
     gateway = (struct gateway){.front = &front};
-    session = (struct session){.gateway = &gateway, .client_id = "client"};
+    client = (struct session){.gateway = &gateway, .client_id = "client"};
     renewals = renewal_new(&front);
-    holder = renewal_join(renewals, &session);
+    holder = renewal_join(renewals, &client);
     sent_count = 0;
 }
 
@@ -147,13 +147,13 @@ START_TEST(test_a_client_that_connects_again_keeps_its_leases)
     add(5);
     renewal_leave(holder);
     ck_assert(sent_count == 1 && sent[0].invisible_ms == RENEWAL_GRACE_MS);
-    holder = renewal_join(renewals, &session);
+    holder = renewal_join(renewals, &client);
     ck_assert_uint_eq(sweep(RENEWAL_GRACE_MS - 1), 1);
     respond(0, RC_SUCCESS);
 
     renewal_leave(holder);
     ck_assert_uint_eq(sweep(RENEWAL_AGE_MAX_MS / 4), 0);
-    holder = renewal_join(renewals, &session);
+    holder = renewal_join(renewals, &client);
     ck_assert_uint_eq(sweep(RENEWAL_AGE_MAX_MS / 2), 0);
 }
 END_TEST
@@ -161,12 +161,12 @@ END_TEST
 START_TEST(test_termination_shortens_leases_and_shutdown_does_not)
 {
     add(5);
-    session.terminated = _i == 0;
+    client.terminated = _i == 0;
     gateway.stopping = _i == 1;
     renewal_leave(holder);
-    ck_assert_uint_eq(sent_count, session.terminated);
+    ck_assert_uint_eq(sent_count, client.terminated);
     ck_assert(gateway.stopping || sent[0].invisible_ms == RENEWAL_RELEASE_MS);
-    holder = renewal_join(renewals, &session);
+    holder = renewal_join(renewals, &client);
     ck_assert_uint_eq(sweep(RENEWAL_PERIOD_MS), 0);
 }
 END_TEST
