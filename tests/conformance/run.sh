@@ -18,7 +18,7 @@ here=$suite/../clients # servers.sh finds its files there
 # shellcheck source=tests/clients/servers/servers.sh
 source "$here/servers/servers.sh"
 
-readonly profiles=(java49 java5) seen=$B/seen
+readonly profiles=(java49 java5) seen=$B/seen grpc_port_step=70
 readonly -A port=([ledgermq]=20911 [java49]=21911 [java5]=22911)
 readonly -A nameserver_port=([ledgermq]=20876 [java49]=21876 [java5]=22876)
 # Where these are not the defaults, the cases would wait for minutes.
@@ -56,21 +56,32 @@ observe() { # name of the settings, settings
             DefaultCluster "${shared_settings[@]}" "${java_settings[@]}" "${@:2}"
     done
     start_ours "$1-ledgermq" mqbroker < <(printf '%s\n' "${shared_settings[@]}" "${@:2}" brokerIP1=127.0.0.1 \
-        listenHost=127.0.0.1 httpHost=127.0.0.1 "listenPort=${port[ledgermq]}" \
+        listenHost=127.0.0.1 httpHost=127.0.0.1 "listenPort=${port[ledgermq]}" "grpcServerPort=$((port[ledgermq] + grpc_port_step))" \
         "namesrvAddr=127.0.0.1:${nameserver_port[ledgermq]}" "storePathRootDir=$servers/run/$1-ledgermq")
     for name in "${profiles[@]}" "${profiles[@]/#/$1-}"; do
         server_booted "$name" || die "$name has not started: see $servers/run/$name.log"
     done
     for name in "${!port[@]}"; do addresses+=("$name:${port[$name]}:${nameserver_port[$name]}"); done
     python3 "$suite/observe.py" "$1" "$seen" "${addresses[@]}"
+}
+
+end_brokers() { # name of the settings
     end_servers "$1-ledgermq" "${profiles[@]/#/$1-}"
+}
+
+observe_grpc() { # with the brokers that are running; RocketMQ 4.9 has no gRPC
+    local name addresses=()
+    NAMESRV_ADDR=127.0.0.1:${nameserver_port[java5]} java_proxy proxy $((port[java5] + grpc_port_step)) DefaultCluster
+    server_booted proxy || die "the proxy has not started: see $servers/run/proxy.log"
+    for name in ledgermq java5; do addresses+=("$name:${port[$name]}:${nameserver_port[$name]}"); done
+    python3 "$suite/observe.py" grpc "$seen" "${addresses[@]}"
 }
 
 # The jars are fetched first. Then the script runs again in a network namespace that has only loopback: the ports are
 # fixed, and RocketMQ listens on every interface.
 if [[ ${1:-} != --isolated ]]; then
     for program in java mvn unshare ip; do command -v "$program" >/dev/null || die "$program is not installed"; done
-    for profile in "${profiles[@]}"; do build_servers "$profile"; done
+    for profile in "${profiles[@]}" proxy5; do build_servers "$profile"; done
     ((EUID == 0)) && exec unshare --net "$0" --isolated
     exec unshare --map-root-user --net "$0" --isolated
 fi
@@ -86,5 +97,8 @@ for profile in "${profiles[@]}"; do
     java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$servers/$profile/lib/*" "$suite/Catalog.java" >"$seen/catalog-$profile.txt"
 done
 observe default
+end_brokers default
 observe closed autoCreateTopicEnable=false autoCreateSubscriptionGroup=false
+observe_grpc
+end_brokers closed
 python3 "$suite/judge.py" "$seen"

@@ -3,12 +3,14 @@
 import json
 import re
 import time
+from contextlib import ExitStack
 
 from wire import ONEWAY, RESPONSE, Connection, Frame, parse_properties, until, write_properties
 
 CASES = []
 BROKER, CLUSTER = "broker-a", "DefaultCluster"
 BORN_MS = 1234
+GRPC_PORT_STEP = 70  # as in run.sh
 PULL_CODES = 19, 20, 21  # not 0, and still answers with fields
 NOT_SUPPORTED, NOT_FOUND = 3, 22
 
@@ -21,7 +23,7 @@ DAY_MS = 86_400_000
 
 
 def case(function=None, *, settings="default"):
-    """Registers a case. `settings` is "default", or "closed": without automatic topics and groups."""
+    """Registers a case. `settings` is "default", "closed" (no automatic topics and groups) or "grpc" (closed too)."""
     if function is None:
         return lambda f: case(f, settings=settings)
     CASES.append((settings, function))
@@ -69,6 +71,7 @@ class Server:
     def __init__(self, name, port, nameserver_port, codes):
         self.codes = codes  # the requests that its jars define; None for LedgerMQ
         self.name, self.port, self.nameserver_port = name, port, nameserver_port
+        self.grpc_port = port + GRPC_PORT_STEP
         self.seen = {}  # "case/label": {path: value}
         self.used = set()  # "request 10", "request 10 topic", "response 10 msgId", "name TAGS"
         self.refused = set()  # those of the same that a refusal has named
@@ -137,12 +140,14 @@ class Session:
         self.server, self.name, self.peers = server, name, []
         self.broker, self.nameserver = self.connect(), self.connect(server.nameserver_port)
         self.ask = self.broker.ask
+        self.closing = ExitStack()  # what else the case has opened
 
     def connect(self, port=None):
         self.peers.append(Peer(self, port or self.server.port))
         return self.peers[-1]
 
     def close(self):
+        self.closing.close()
         for peer in self.peers:
             peer.connection.close()
 
