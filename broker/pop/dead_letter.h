@@ -1,6 +1,6 @@
 /*
- * dead_letter.h - moves a leased message to its group's dead-letter queue. One entry stores the copy and ends the lease,
- * so a failover neither loses the message nor stores it twice. Loop thread.
+ * dead_letter.h - moves a leased message to its group's dead-letter queue. One entry stores the copy and ends the
+ * lease, so a failover neither loses the message nor stores it twice. Loop thread.
  */
 #ifndef BROKER_POP_DEAD_LETTER_H
 #define BROKER_POP_DEAD_LETTER_H

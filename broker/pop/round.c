@@ -273,7 +273,7 @@ static void find_due(struct builder *b, const struct view *view)
     qsort(b->leases, b->lease_count, sizeof b->leases[0], compare_offsets);
 }
 
-/* The response to an earlier pop with this attemptId was lost. Its messages would block their keys until they expire. */
+/* The response to an earlier pop with this attemptId was lost. Its messages would block their keys meanwhile. */
 static void find_repeated(struct builder *b, const struct view *view)
 {
     uint64_t now_ms = steps_lease_time(b->f);

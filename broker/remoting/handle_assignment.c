@@ -31,8 +31,8 @@ struct assignment {
     char topic[TOPIC_NAME_MAX + 1], group[GROUP_NAME_MAX + 1], client_id[CLIENT_ID_MAX + 1];
     enum strategy strategy;
     bool pops; /* The group's request mode for the topic is POP. */
-    uint64_t
-        share_queues; /* It also pops the queues of so many members behind it. 0 stands for all queues. */
+    /* It also pops the queues of so many members behind it. 0 stands for all queues. */
+    uint64_t share_queues;
     struct clients *remote; /* These members are known to other replicas only. It may be NULL. */
     uint64_t members, rank; /* rank counts the members whose id sorts before the asker's. */
 };

@@ -153,7 +153,7 @@ def check_planted_faults(e):
         "not in the jars: property TAGS": replace(e, defined=e.defined - {"property TAGS"}),
         "property TAGS is called refused": calling("property TAGS", "refused"),
         "property INNER_NUM is called no effect": calling("property INNER_NUM", "no effect"),
-        "POP_MESSAGE 200050 is called honoured": calling("request POP_MESSAGE 200050", "honoured"),
+        "POP_ROLLBACK 200056 is called honoured": calling("request POP_ROLLBACK 200056", "honoured"),
         "compatibility.md: run": replace(e, rows=e.rows[1:]),
     }
     missed = [words for words, faulty in planted.items() if not any(words in x for _, xs in check_all(faulty) for x in xs)]

@@ -102,6 +102,8 @@ static int check_batch(struct str topic, struct str batch, struct err *err)
             return err_set(err, ERR_TOO_LARGE,
                            "the batch is malformed or has over %u messages (at message %u)", BATCH_PARTS_MAX,
                            n);
+        if (message_property(properties, PROP_PRIORITY).len > 0)
+            return err_set(err, ERR_TOO_LARGE, UNSUPPORTED_BATCH_PRIORITY);
         rc = check_message(topic, properties, body, err);
     }
     return rc;

@@ -49,8 +49,8 @@ START_TEST(an_ack_that_a_redelivery_overtakes_is_stale)
     ack(RC_NO_MESSAGE, expired);
     expect_messages(2, "a'");
     ack(RC_NO_MESSAGE, expired);
-    ack(RC_SUCCESS,
-        change(RC_SUCCESS, handle_of(2, 0), "0", "none")); /* It is late, but nobody else has it. */
+    /* It is late, but nobody else has it. */
+    ack(RC_SUCCESS, change(RC_SUCCESS, handle_of(2, 0), "0", "none"));
 }
 END_TEST
 
