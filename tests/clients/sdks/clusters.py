@@ -7,16 +7,26 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 
 from drivers import HERE, OUT
 
 sys.path.insert(0, str(HERE.parents[1] / "system/lib"))
 import brokers
-from brokers import until
 from closed import PUT_TOPIC, ROUTE, Closed, Daemon, answers
 
 PUT_GROUP = 200
 ports = itertools.count(10000, 100)  # Each group takes 100 ports, below those that the kernel lends.
+
+
+def until(condition, what, wait_s=brokers.WAIT_S):
+    """Returns the first true answer. It asks less often than brokers.until, because a hundred jobs wait at once."""
+    deadline, pause_s = time.monotonic() + wait_s, 0.02
+    while not (answer := condition()):
+        assert time.monotonic() < deadline, f"not within {wait_s} s: {what}"
+        time.sleep(pause_s)
+        pause_s = min(2 * pause_s, 0.5)
+    return answer
 
 
 def apache_script(*args, **options):
@@ -60,17 +70,17 @@ class Servers:
 
 
 class LedgerMQ(Servers):
-    """A nameserver and groups of three replicas, with default settings but for the patience of elections."""
+    """A nameserver and broker groups, with default settings but for the patience of elections."""
 
-    def __init__(self, logs, groups=1, **settings):
+    def __init__(self, logs, groups=1, replicas=3):
         root, self.groups, self.addresses = tempfile.mkdtemp(dir=logs, prefix="cluster-"), [], []
         namesrv = Daemon(root, "mqnamesrv", next(ports) + 1, kvConfigPath=f"{root}/kv.json").start()
         self.namesrv_port = namesrv.port
         for number in range(groups):
             port = next(ports)
             os.mkdir(f"{root}/g{number}")
-            group = brokers.Group(f"{root}/g{number}", 3, port=port, peer_port=port + 80, brokerName=f"broker-{number}",
-                                  namesrvAddr=namesrv.address, mappedFileSizeCommitLog="16m", **brokers.STEADY | settings)
+            group = brokers.Group(f"{root}/g{number}", replicas, port=port, peer_port=port + 80, brokerName=f"broker-{number}",
+                                  namesrvAddr=namesrv.address, **brokers.STEADY)
             for replica in group.replicas:
                 replica.settings["grpcServerPort"] = replica.port + 5
                 self.addresses.append(f"127.0.0.1:{replica.port + 5}")
@@ -100,7 +110,7 @@ class Proxied(LedgerMQ):
     """Apache's proxy in front of LedgerMQ."""
 
     def __init__(self, logs):
-        super().__init__(logs)
+        super().__init__(logs, replicas=1)
         self.add_topic("registered", "NORMAL", 1)  # The proxy exits unless the nameserver knows a leader.
         self.start_apache("proxy")
 

@@ -1,12 +1,13 @@
 """The scenarios, written once for all SDKs. Each gets a `Job` of run.py, and fails by raising."""
 
 import itertools
+import re
 import struct
 import threading
 import time
 import zlib
 
-from clusters import LedgerMQ, Secured, brokers, until
+from clusters import brokers, until
 from drivers import SdkError
 
 JOBS = []
@@ -16,10 +17,10 @@ LEASE_S = 60  # A push consumer's lease, unless the server renews it.
 ATTRIBUTES = {"tag": "标签", "keys": ["k1", "键"], "properties": {"colour": "grün", "名": "值 with blanks"}}
 
 
-def job(needs=None, own_cluster=False, slow=False):
-    """`needs` is a feature of the SDK. A job with its own cluster runs only against LedgerMQ. Slow jobs start first."""
+def job(needs=None, cluster=None, slow=False):
+    """`needs` is a feature of the SDK. `cluster` names a special one of LedgerMQ's. Slow jobs start first."""
     def register(function):
-        function.needs, function.own_cluster = needs, own_cluster
+        function.needs, function.cluster, function.slow = needs, cluster, slow
         JOBS.insert(0 if slow else len(JOBS), function)
         return function
     return register
@@ -336,26 +337,38 @@ def limits(t):
     producer.send("accepted", properties={f"p{number}": "v" for number in range(128)})
 
 
-@job(own_cluster=True)
+@job(cluster="secured")
 def credentials(t):
     """Users may do what their rules allow. A wrong secret, a missing right and an unknown topic get their status."""
-    t.servers = Secured(t.logs)
     topic, group, closed = t.topic(), t.group(), t.servers.closed
-    closed.add_user("writer", {f"Topic:{topic}": "Pub"})
-    closed.add_user("reader", {f"Topic:{topic}": "Sub", f"Group:{group}": "Sub"})
-    writer, reader, admin = ({"accessKey": name, "secret": closed.keys[name][1]} for name in ("writer", "reader", "admin"))
+    closed.add_user(f"{t.sdk}-writer", {f"Topic:{topic}": "Pub"})
+    closed.add_user(f"{t.sdk}-reader", {f"Topic:{topic}": "Sub", f"Group:{group}": "Sub"})
+    writer, reader, admin = ({"accessKey": name, "secret": closed.keys[name][1]}
+                             for name in (f"{t.sdk}-writer", f"{t.sdk}-reader", "admin"))
     t.producer(topic, **writer).send("signed")
     equal(bodies(take(t.simple(topic, group, **reader), 1)), ["signed"])
+
+    def send(name, user):
+        sizes = {log: log.stat().st_size for log in t.logs.rglob("rocketmq_client*.log")}
+        try:
+            t.producer(name, **user).send("refused")
+        except SdkError as error:
+            if t.sdk not in ("python", "node") or "fetch topic" not in str(error):
+                raise
+            # These two SDKs tell only their log why a route was refused.
+            cause = re.compile(rb"(?:raise exception, |response-code=)(40100|40402)")
+            found = until(lambda: cause.search(b"".join(log.read_bytes()[at:] for log, at in sizes.items())), "a logged cause")
+            raise SdkError(found[1].decode()) from error
+
     for user in {}, writer | {"secret": "wrong"}, reader:
-        refused("40100 Unauthorized", lambda user=user: t.producer(topic, **user).send("refused"))
+        refused("40100 Unauthorized", send, topic, user)
     refused("40100 Unauthorized", lambda: t.simple(topic, group, **writer).receive())
-    refused("40402 TopicNotFound", lambda: t.producer("unknown", **admin).send("refused"))
+    refused("40402 TopicNotFound", send, "unknown", admin)
 
 
-@job("recall", own_cluster=True)
+@job("recall", cluster="two groups")
 def two_groups(t):
     """Recalls and lite subscriptions reach the broker group that the access point does not belong to."""
-    t.servers = LedgerMQ(t.logs, groups=2)
     recall(t)
     lite_push(t)
 
@@ -390,10 +403,9 @@ class Load:
         self.thread.join()
 
 
-@job(own_cluster=True, slow=True)
+@job(cluster="own", slow=True)
 def leader_kill(t):
     """Sends and consumption go on while a killed leader stays dead, and after all replicas were killed. Nothing is lost."""
-    t.servers = LedgerMQ(t.logs)
     topic, group, replicas = t.topic(), t.group(), t.servers.groups[0]
     heard = t.push(topic, group) if t.has("push") else t.poll(topic, group)
     load = Load(t.producer(topic), 0.2)

@@ -2,7 +2,6 @@
 """Runs RocketMQ 5's unmodified SDKs through the jobs of jobs.py: see README.md."""
 
 import argparse
-import contextlib
 import itertools
 import os
 import shutil
@@ -11,7 +10,7 @@ import sys
 import threading
 import time
 import traceback
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import clusters
 import drivers
@@ -19,11 +18,14 @@ import jobs
 from drivers import FEATURES, HERE, OUT, Client, SdkError
 
 SERVERS = {"ledgermq": clusters.LedgerMQ, "proxy": clusters.Proxied, "apache": clusters.Apache}
+SPECIAL_CLUSTERS = {"own": clusters.LedgerMQ, "secured": clusters.Secured,
+                    "two groups": lambda logs: clusters.LedgerMQ(logs, groups=2, replicas=1)}
 LOGS = OUT / "logs"
-START_EVERY_S = 1  # Spreads the starts of the jobs, because an SDK gives each call only 3 s.
+START_EVERY_S = 0.3  # Spreads the starts of the jobs, because an SDK gives each call only 3 s.
 FIRST_PROGRAM_S = 60
 WARM_UP_TRIES = 3
 numbers = itertools.count()
+starting = threading.Semaphore(4)  # Limits the clients that start at once, which is the costly part of a job.
 
 
 class Heard:
@@ -60,7 +62,8 @@ class Job:
         return name
 
     def client(self, kind, topic, **fields):
-        return Client(self.driver, kind, topic, endpoints=self.servers.addresses[0], **fields)
+        with starting:
+            return Client(self.driver, kind, topic, endpoints=self.servers.addresses[0], **fields)
 
     def producer(self, topic, **fields):
         return self.client("producer", topic, **fields)
@@ -126,16 +129,16 @@ def warm_up(sdk, server, servers):
     return job
 
 
-def run_sdk(warm, names):
-    chosen = [function for function in jobs.JOBS if (not names or function.__name__ in names)
-              and function.needs in {None, *FEATURES[warm.sdk]} and not (warm.behind_proxy and function.own_cluster)]
-    with contextlib.closing(warm.driver), ThreadPoolExecutor(len(jobs.JOBS)) as pool:
-        results = []
-        for function in chosen:
-            job = Job(function.__name__, warm.driver, warm.server, warm.servers, warm.logs)
-            results.append(pool.submit(report, f"{job.server} {job.sdk} {job.name}", job.logs, run_job, function, job))
-            time.sleep(START_EVERY_S)
-        return [result.result() for result in results]
+def plan(warm, names, shared):
+    """Yields (function, job) for one SDK and server, and starts the clusters that they need."""
+    for function in jobs.JOBS:
+        if (names and function.__name__ not in names) or function.needs not in {None, *FEATURES[warm.sdk]}:
+            continue
+        if warm.behind_proxy and (function.cluster or function.needs == "lite simple"):  # Apache's proxy lacks that client type.
+            continue
+        if function.cluster == "own" or (function.cluster and function.cluster not in shared):
+            shared[function.cluster] = SPECIAL_CLUSTERS[function.cluster](LOGS)
+        yield function, Job(function.__name__, warm.driver, warm.server, shared.get(function.cluster, warm.servers), warm.logs)
 
 
 def first_program(sdk, logs):
@@ -165,12 +168,20 @@ def run_all(pairs, names):
     shutil.rmtree(LOGS, ignore_errors=True)
     LOGS.mkdir(parents=True)
     started = {server: SERVERS[server](LOGS) for server in {server for _, server in pairs}}
-    with ThreadPoolExecutor(len(pairs) + 1) as pool:
-        warmed = list(pool.map(lambda pair: warm_up(*pair, started[pair[1]]), pairs))
-        runs = [pool.submit(run_sdk, warm, names) for warm in warmed]
+    warmed, shared = [warm_up(sdk, server, started[server]) for sdk, server in pairs], {}
+    planned = sorted((each for warm in warmed for each in plan(warm, names, shared)), key=lambda each: jobs.JOBS.index(each[0]))
+    with ThreadPoolExecutor(len(planned) + 1) as pool:
+        runs = {}
+        for function, job in planned:
+            runs[pool.submit(report, f"{job.server} {job.sdk} {job.name}", job.logs, run_job, function, job)] = function
+            time.sleep(START_EVERY_S)
+            with starting:  # On a busy machine, the jobs start more slowly.
+                pass
+        wait(run for run, function in runs.items() if not function.slow)
+        results = []
         if "ledgermq" in started and (not names or "first_program" in names):
-            runs.append(pool.submit(run_first_programs, [sdk for sdk, server in pairs if server == "ledgermq"]))
-        return [passed for run in runs for passed in run.result()]
+            results = run_first_programs([sdk for sdk, server in pairs if server == "ledgermq"])
+        return results + [run.result() for run in runs]
 
 
 def main():
