@@ -114,7 +114,7 @@ class Driver:
             elif "message" in (line := json.loads(text)):
                 threading.Thread(target=self.call_back, kwargs=line, daemon=True).start()
             elif "error" in line:
-                self.calls.pop(line["id"]).set_exception(SdkError(line["error"]))
+                self.calls.pop(line["id"]).set_exception(SdkError(" ".join(line["error"].split())))
             else:
                 self.calls.pop(line["id"]).set_result(line["result"])
         for call in list(self.calls.values()):

@@ -175,8 +175,7 @@ def retries(t):
     equal((dead["body"], dead["UNIQ_KEY"]), ("bad", receipt["id"]))
     equal(sorted((m["body"], m["attempt"]) for m in heard.begun), [("bad", 1), ("bad", 2), ("bad", 3), ("good", 1)])
     first, second, third = (m["at"] for m in heard.begun if m["body"] == "bad")
-    if t.sdk != "node":  # It reads the policy's seconds as milliseconds.
-        assert second - first >= 1 - CLOCK_SLACK_S and third - second >= 5 - CLOCK_SLACK_S, (second - first, third - second)
+    assert second - first >= 1 - CLOCK_SLACK_S and third - second >= 5 - CLOCK_SLACK_S, (second - first, third - second)
 
 
 @job("push")
