@@ -347,7 +347,7 @@ def credentials(t):
     t.producer(topic, **writer).send("signed")
     equal(bodies(take(t.simple(topic, group, **reader), 1)), ["signed"])
 
-    def send(name, user):
+    def send(name, user, number):
         sizes = {log: log.stat().st_size for log in t.logs.rglob("rocketmq_client*.log")}
         try:
             t.producer(name, **user).send("refused")
@@ -355,14 +355,14 @@ def credentials(t):
             if t.sdk not in ("python", "node") or "fetch topic" not in str(error):
                 raise
             # These two SDKs tell only their log why a route was refused.
-            cause = re.compile(rb"(?:raise exception, |response-code=)(40100|40402)")
-            found = until(lambda: cause.search(b"".join(log.read_bytes()[at:] for log, at in sizes.items())), "a logged cause")
-            raise SdkError(found[1].decode()) from error
+            cause = re.compile(f"(raise exception, |response-code=){number}".encode())
+            until(lambda: any(cause.search(log.read_bytes(), size) for log, size in sizes.items()), f"the log has {number}")
+            raise SdkError(number) from error
 
     for user in {}, writer | {"secret": "wrong"}, reader:
-        refused("40100 Unauthorized", send, topic, user)
+        refused("40100 Unauthorized", send, topic, user, 40100)
     refused("40100 Unauthorized", lambda: t.simple(topic, group, **writer).receive())
-    refused("40402 TopicNotFound", send, "unknown", admin)
+    refused("40402 TopicNotFound", send, "unknown", admin, 40402)
 
 
 @job("recall", cluster="two groups")
