@@ -321,6 +321,9 @@ struct client_group *clients_join(struct clients *c, enum client_kind kind, stru
         g = g ? g : group_new(c, kind, group);
         m = member_new(c, g, who);
     }
+    /* A follower's copy of a gRPC heartbeat has no handle, and must not replace the member's connection here. */
+    if (!who->handle.ops && m->c.handle.ops)
+        return &g->g;
     if (!link_find(m, who->handle.id)) {
         session_join(c, m, who);
         mark_changed(c, g);

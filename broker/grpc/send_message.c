@@ -63,8 +63,8 @@ static void submit(struct call *call, int32_t code, struct str topic, const stru
         protobuf_c_enum_descriptor_get_value(&mq__message_type__descriptor, first->type);
     struct remoting_out out;
     bridge_begin(&out, code);
-    remoting_put_str(&out, "a",
-                     topic); /* The producer group is named like the topic, as with RocketMQ's proxy. */
+    /* The producer group is named like the topic, as with RocketMQ's proxy. */
+    remoting_put_str(&out, "a", topic);
     remoting_put_str(&out, "b", topic);
     remoting_put_str(&out, "c", STR(ROUTE_TEMPLATE_TOPIC));
     remoting_put_i64(&out, "d", ROUTE_TEMPLATE_QUEUES);

@@ -150,8 +150,8 @@ static struct str group_config(const struct telemetry *t, struct arena *arena, c
     return str_of(group ? group->config_json : "");
 }
 
-/* A refused client gets the cause, and then default settings: without any, SDKs hang or report only a timeout. With them
- * its next call fails, and names the cause to the application. */
+/* A refused client gets the cause, and then default settings: without any, SDKs hang or report only a timeout. With
+ * them its next call fails, and names the cause to the application. */
 static void answer(struct telemetry *t, struct arena *arena, Mq__Status *status)
 {
     bool is_refused = status->code != MQ__CODE__OK;

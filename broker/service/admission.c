@@ -407,7 +407,8 @@ bool admission_sign_for(struct admission *a, struct request *req, struct remotin
         return true;
     struct access_verdict v;
     judge_request_or_call(a->judge, req->cmd, &req->client, &v);
-    if (a->enforces && !is_final(a, req->cmd, &v)) {
+    /* This request cannot wait for a fresh table, so a follower refuses by the one that it has. */
+    if (a->enforces && v.finding == FOUND_ALLOWED && !is_final(a, req->cmd, &v)) {
         refuse_unjudged(a, req);
         return false;
     }

@@ -33,7 +33,7 @@ struct str signature_access_key(const struct remoting_cmd *cmd);
 int signature_verify(const struct signature_key *key, const struct remoting_cmd *cmd,
                      struct err *err) MUSTCHECK;
 
-/* A gRPC client signs only a date, and in hexadecimal. The request that stands for its call has that date in this field.
+/* A gRPC client signs only a date, and in hexadecimal. The request for its call has that date in this field.
  * Whoever has seen such a signature can use it for any call, so it must count only on the gRPC port. */
 #define SIGNATURE_DATE_FIELD "lmqSignedDate"
 /* Returns true if the request's signature is that of its date with this key. The comparison takes constant time. */
@@ -53,7 +53,7 @@ int signature_encode(const struct signer *signer, const struct remoting_out *out
  * request is encoded. */
 void signature_put(const struct signer *signer, struct remoting_out *out, struct str body,
                    char text[SIGNATURE_CHARS + 1]);
-/* The same as signature_encode for a request that is encoded already; also remoting_decode's errors. `frame` stays as it is. */
+/* Like signature_encode, for an encoded request; also remoting_decode's errors. `frame` stays as it is. */
 int signature_encode_again(const struct signer *signer, const struct buf *frame,
                            struct buf **signed_frame) MUSTCHECK;
 

@@ -67,8 +67,8 @@ static bool contains(const Mq__Endpoints *endpoints, const Mq__Address *address)
     return false;
 }
 
-/* Returns the addresses of a group's replicas, or NULL if none serves gRPC. Their order never changes, because SDKs open
- * new connections for a new list. *called is the one that is in the client's access point, or NULL. */
+/* Returns the addresses of a group's replicas, or NULL if none serves gRPC. Their order never changes, because SDKs
+ * open new connections for a new list. *called is the one that is in the client's access point, or NULL. */
 static Mq__Endpoints *read_replicas(const struct query *query, const struct json *group, Mq__Address **called)
 {
     struct arena *arena = &query->call->arena;
@@ -103,7 +103,7 @@ static Mq__Endpoints *choose_endpoints(const struct query *query, const struct j
 {
     Mq__Address *called;
     Mq__Endpoints *endpoints = read_replicas(query, group, &called);
-    /* The client came through a port mapping, a load balancer or an alias, and may not reach the replicas themselves. */
+    /* The client came through a port mapping, a load balancer or an alias, and may not reach the replicas. */
     if (is_only_group && query->access_point && !called &&
         !query->call->gateway->front->settings->grpc_advertised)
         return query->access_point;

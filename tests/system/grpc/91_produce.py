@@ -6,6 +6,7 @@ import hashlib
 import hmac
 import json
 import os
+import pathlib
 import sys
 import time
 import zlib
@@ -19,7 +20,7 @@ from protobuf_wire import duration, pairs
 
 SERVICE = "/apache.rocketmq.v2.MessagingService/"
 OK, BAD_REQUEST, ILLEGAL_TOPIC, INVALID_TRANSACTION, TYPE_CONFLICT = 20000, 40000, 40002, 40008, 40014
-CORRUPTED, NO_CLIENT_ID, UNAUTHORIZED, NO_TOPIC = 40016, 40017, 40100, 40402
+CORRUPTED, NO_CLIENT_ID, UNAUTHORIZED, NO_TOPIC, TOO_MANY = 40016, 40017, 40100, 40402, 42900
 PUT_TOPIC, ROUTE, PUT_GROUP, CONSUMERS, PRODUCERS, CREATE_USER, CREATE_ACL = 17, 105, 200, 203, 204, 3001, 3006
 TAG, KEYS, ID, ENCODING, TYPE, DELIVER_AT, MESSAGE_GROUP = 1, 2, 3, 5, 6, 11, 17
 TRANSACTION, COMMIT, ROLLBACK = 4, 1, 2
@@ -33,6 +34,10 @@ def code_in(response):
 
 def grpc_port(replica):
     return replica.port + 5
+
+
+def addresses(replicas):
+    return [("127.0.0.1", grpc_port(replica)) for replica in replicas]
 
 
 def with_grpc(*replicas):
@@ -109,7 +114,7 @@ def members(client, code, **fields):
 
 
 def check_routes(group, follower, admin):
-    sdk, everyone = Sdk(follower), [("127.0.0.1", grpc_port(r)) for r in group.replicas]
+    sdk, everyone = Sdk(follower), addresses(group.replicas)
     until(lambda: sdk.route("orders") == {"broker-s": everyone}, "the route has all replicas")
     assert sdk.route("orders", host="localhost") == {"broker-s": everyone}
     assert sdk.route("orders", host="192.0.2.7") == {"broker-s": [("192.0.2.7", sdk.port)]}
@@ -156,6 +161,8 @@ def check_bad_calls(follower):
         except GrpcError as error:
             assert error.status == status
     assert code_in(sdk.call("Heartbeat", {})) == OK
+    codes = [code_in(sdk.call("SendMessage", {}, metadata={"x-mq-client-id": f"c{n}"})) for n in range(1024)]
+    assert codes == [CORRUPTED] * 1023 + [TOO_MANY]
 
 
 def check_transactions(follower, admin):
@@ -229,10 +236,12 @@ def add_user(admin, key, rules):
 
 
 def check_access(replica, alice, bob):
+    """A follower asks its leader before each refusal, and the client's further calls wait meanwhile."""
+    requests = {"QueryRoute": {1: {2: "orders"}}, "SendMessage": {1: message("orders", b"x")}, "Heartbeat": {}}
     for key in None, ("alice", "wrong"), ("nobody", alice[1]):
-        stranger = Sdk(replica, key)
-        refused = stranger.query_route("orders"), stranger.try_send("orders"), stranger.call("Heartbeat", {})
-        assert [code_in(response) for response in refused] == [UNAUTHORIZED] * 3
+        stranger = Sdk(replica, key).connection
+        calls = [stranger.start(SERVICE + method, request) for method, request in requests.items()]
+        assert [code_in(call.next()) for call in calls] == [UNAUTHORIZED] * 3
     assert "alice has no permission to Pub Topic:pay" in Sdk(replica, alice).try_send("pay").message(1).text(2)
 
     owner, other = Sdk(replica, alice), Sdk(replica, bob)
@@ -250,6 +259,13 @@ def check_access(replica, alice, bob):
     fields = {"topic": "orders", "AccessKey": "alice", "Signature": date_signature(alice[1]), "lmqSignedDate": DATE}
     assert brokers.code_of(replica.client(key=None).call, ROUTE, fields) == 16
 
+    def audited():
+        lines = [line for path in pathlib.Path(replica.dir, "audit").iterdir() for line in path.read_text().splitlines()]
+        assert not any(date_signature(alice[1]) in line for line in lines)
+        return any("alice has no permission to Pub Topic:pay" in line for line in lines)
+
+    until(audited, "the refusal is in the audit trail")
+
 
 def two_groups_with_access_control(root):
     admin_key, alice, bob = [(name, os.urandom(12).hex()) for name in ("admin", "alice", "bob")]
@@ -258,15 +274,21 @@ def two_groups_with_access_control(root):
     shared = {"authenticationEnabled": "true", "innerClientAuthenticationCredentialsFile": cluster_key}
     namesrv = Daemon(root, "mqnamesrv", 19391, kvConfigPath=root + "/kv.json", **shared).start()
     settings = shared | {"namesrvAddr": namesrv.address, "authorizationEnabled": "true"}
-    settings |= {"initAuthenticationUserFile": first_user, "autoCreateTopicEnable": "false", "dLegerSelfId": "n0"}
-    a, b = [with_grpc(Replica(root, n, brokerName=f"broker-{n}", **settings)).start() for n in range(2)]
-    for replica in a, b:
+    settings |= {"initAuthenticationUserFile": first_user, "autoCreateTopicEnable": "false"}
+    pair = Group(root, 2, **settings | brokers.STEADY)
+    b = Replica(root, 2, brokerName="broker-t", dLegerSelfId="n0", **settings)
+    for replica in *pair.replicas, b:
         replica.key = admin_key
+        with_grpc(replica).start()
+    for replica in *pair.replicas, b:
         until(lambda r=replica: r.ready() and answers(r.status), "the first user is there")
-        put_topic(replica.client(), "orders")
-        add_user(replica.client(), alice, {"Topic:orders": "Pub"})
-        add_user(replica.client(), bob, {"Topic:pay": "Pub"})
-    both = {f"broker-{n}": [("127.0.0.1", grpc_port(r))] for n, r in enumerate((a, b))}
+    leader = pair.wait()
+    a = pair.replicas[1 - leader.number]
+    for admin in leader.client(), b.client():
+        put_topic(admin, "orders")
+        add_user(admin, alice, {"Topic:orders": "Pub"})
+        add_user(admin, bob, {"Topic:pay": "Pub"})
+    both = {"broker-s": addresses(pair.replicas), "broker-t": addresses([b])}
     until(lambda: Sdk(a, alice).route("orders") == Sdk(b, alice).route("orders") == both, "the groups have met")
     assert code_in(Sdk(a, alice).query_route("missing")) == NO_TOPIC
 

@@ -1,0 +1,106 @@
+/*
+ * fuzz_grpc_messages.c - message conversions, settings and credentials of gRPC over arbitrary bytes.
+ *
+ * Whatever is stored, the delivered message has only UTF-8 in its texts. Whatever a producer may send is delivered with
+ * the same body, id, tag and message group.
+ */
+#include "broker/grpc/client_settings.h"
+#include "broker/grpc/core/credential.h"
+#include "broker/grpc/core/delivery.h"
+#include "broker/grpc/core/values.h"
+#include "broker/grpc/submission.h"
+#include "common/base/cut.h"
+#include "common/protocol/compress.h"
+
+#define BODY_MAX_BYTES 65536
+
+static void ensure_utf8(ProtobufCBinaryData text)
+{
+    ENSURE(values_is_utf8(values_str(text)));
+}
+
+static void ensure_encodes(struct arena *arena, const ProtobufCMessage *message)
+{
+    size_t len = protobuf_c_message_get_packed_size(message);
+    ENSURE(protobuf_c_message_pack(message, arena_new(arena, len, 1)) == len);
+}
+
+static const Mq__Message *deliver(struct arena *arena, const struct stored *stored)
+{
+    const Mq__Message *message = delivery_convert(arena, stored, NULL);
+    const Mq__SystemProperties *system = message->system_properties;
+    const ProtobufCBinaryData texts[] = {system->tag,        system->message_id,    system->message_group,
+                                         system->lite_topic, system->trace_context, system->born_host};
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+        ensure_utf8(texts[i]);
+    for (size_t i = 0; i < system->n_keys; i++)
+        ensure_utf8(system->keys[i]);
+    for (size_t i = 0; i < message->n_user_properties; i++) {
+        ensure_utf8(message->user_properties[i]->key);
+        ensure_utf8(message->user_properties[i]->value);
+    }
+    ENSURE(values_is_utf8(str_of(message->topic->name)) && system->delivery_attempt >= 1);
+    ensure_encodes(arena, &message->base);
+    return message;
+}
+
+static void send_and_deliver(struct arena *arena, struct str bytes)
+{
+    const Mq__Message *sent = (const Mq__Message *)arena_unpack(arena, &mq__message__descriptor, bytes);
+    if (!sent)
+        return;
+    const struct submission_rules rules = {STR("orders"), BODY_MAX_BYTES, 1, INT32_MAX};
+    struct submission submission;
+    const Mq__Status *failure = submission_convert(arena, sent, &rules, &submission);
+    if (failure) {
+        ENSURE(failure->code != MQ__CODE__OK && values_is_utf8(str_of(failure->message)));
+        return;
+    }
+    const Mq__Message *got = deliver(
+        arena,
+        &(struct stored){.topic = rules.topic, .properties = submission.properties, .body = submission.body});
+    const Mq__SystemProperties *before = sent->system_properties, *after = got->system_properties;
+    ENSURE(got->body.len > 0 && got->body.len <= BODY_MAX_BYTES);
+    ENSURE(before->body_encoding == MQ__ENCODING__GZIP ||
+           str_eq(values_str(got->body), values_str(sent->body)));
+    ENSURE(str_eq(values_str(after->message_id), values_str(before->message_id)));
+    ENSURE(str_eq(values_str(after->tag), values_str(before->tag)));
+    ENSURE(before->message_group.len == 0 ||
+           str_eq(values_str(after->message_group), values_str(before->message_group)));
+}
+
+/* The bytes are a compression method, properties up to the first NUL, and a body. */
+static void deliver_any(struct arena *arena, struct str bytes)
+{
+    struct rd left = rd_of(bytes.p, bytes.len);
+    struct stored stored = {.sys_flag = rd_be16(&left) & (SYS_COMPRESSED | SYS_COMPRESSION_MASK)};
+    stored.body = rd_str(&left, rd_left(&left));
+    stored.topic = STR("%DLQ%\xFF");
+    stored.properties = str_cut(&stored.body, '\0');
+    (void)deliver(arena, &stored);
+}
+
+static void complete_settings(struct arena *arena, struct str config)
+{
+    Mq__Settings *settings = arena_message(arena, &mq__settings__descriptor);
+    settings->pub_sub_case = MQ__SETTINGS__PUB_SUB_SUBSCRIPTION;
+    settings->subscription = arena_message(arena, &mq__subscription__descriptor);
+    client_settings_for_consumer(arena, settings, config);
+    ENSURE(settings->backoff_policy->max_attempts >= 1 &&
+           settings->subscription->lite_subscription_quota >= 1);
+    ensure_encodes(arena, &settings->base);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct str bytes = {(const char *)data, size};
+    struct arena arena = {0};
+    send_and_deliver(&arena, bytes);
+    deliver_any(&arena, bytes);
+    complete_settings(&arena, bytes);
+    struct credential credential;
+    credential_read(bytes, bytes, &credential);
+    ENSURE(!strchr(credential.user, '/') && strlen(credential.date) <= CREDENTIAL_DATE_MAX);
+    arena_release(&arena);
+    return 0;
+}
