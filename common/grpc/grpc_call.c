@@ -244,10 +244,20 @@ static void refuse_http(struct grpc_call *call, const char *http_status, const c
     submit_trailers(call, http_status);
 }
 
+/* A stream keeps its metadata for as long as its client lives, so the spare room is given back. */
+static void shrink_metadata(struct grpc_call *call)
+{
+    struct buf *spacious = call->metadata.b;
+    if (spacious)
+        call->metadata.b = buf_copy(spacious->data, spacious->len);
+    buf_unref(spacious);
+}
+
 void grpc_call_start(struct grpc_call *call)
 {
     static _Atomic uint64_t last_serial;
     struct grpc_server *server = call->connection->server;
+    shrink_metadata(call);
     update_held_bytes(call);
     if (call->metadata.full) {
         fail(call, GRPC_RESOURCE_EXHAUSTED, "the request's metadata exceeds 16 KiB");
