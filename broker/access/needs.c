@@ -12,6 +12,8 @@
 #include "common/base/cut.h"
 #include "common/json/json.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/lite.h"
+#include "common/protocol/send_header.h"
 
 #define PARTS_MAX      3
 #define BODY_NODES_MAX 200000u /* as the most that a handler takes */
@@ -110,6 +112,10 @@ struct reading {
 
 static int take_name(const struct reading *r, const struct part *part, struct str name)
 {
+    struct str lite_topic; /* A lite topic has the permissions of its parent. */
+    if (part->type == RESOURCE_TOPIC && light_split_name(name, &name, &lite_topic) &&
+        !lite_topic_name_ok(lite_topic))
+        return err_set(r->err, ERR_INVALID, LITE_TOPIC_RULE);
     if (part->where && !(part->type == RESOURCE_TOPIC ? topic_name_ok(name) : group_name_ok(name)))
         return err_set(r->err, ERR_INVALID, "%s is missing or no valid name", part->where);
     return r->fn(r->arg, &(struct need){part->type, name, part->actions, part->reads}) ? 0
@@ -156,6 +162,31 @@ static int take_part(struct reading *r, const struct part *part)
     return rc != 0 ? rc : take_path(r, part, json_root(r->body), str_of(part->where + 1));
 }
 
+/* Names that are not valid need nothing: the send is refused for them, or has a lite topic, which replaces the list. */
+static int take_light_queues(const struct reading *r, struct str properties)
+{
+    for (struct str names = message_property(properties, PROP_DISPATCH); names.len > 0;) {
+        struct need need = {RESOURCE_TOPIC, str_cut(&names, ','), PUB, false};
+        if (topic_name_ok(need.name) && !r->fn(r->arg, &need))
+            return ERR_NO_PERMISSION;
+    }
+    return 0;
+}
+
+/* A send also writes to the light queues that its messages name, unless it is a retry. */
+static int take_dispatch(const struct reading *r)
+{
+    bool has_long_names = send_has_long_names(r->cmd);
+    if (str_starts(remoting_str(r->cmd, has_long_names ? "topic" : "b"), RETRY_PREFIX))
+        return 0;
+    int rc = take_light_queues(r, remoting_str(r->cmd, has_long_names ? "properties" : "i"));
+    struct rd left = rd_of(r->cmd->body.p, send_is_batch(r->cmd) ? r->cmd->body.len : 0);
+    struct message part;
+    while (rc == 0 && rd_left(&left) > 0 && message_batch_next(&left, &part) == 0)
+        rc = take_light_queues(r, part.properties);
+    return rc;
+}
+
 int needs_each(const struct remoting_cmd *cmd, need_fn fn, void *arg, struct err *err)
 {
     const struct row *row = row_of(cmd->code);
@@ -166,7 +197,7 @@ int needs_each(const struct remoting_cmd *cmd, need_fn fn, void *arg, struct err
     for (size_t i = 0; i < PARTS_MAX && row->parts[i].actions != 0 && rc == 0; i++)
         rc = take_part(&r, &row->parts[i]);
     json_free(r.body);
-    return rc;
+    return rc == 0 && request_code_effect(cmd->code) == EFFECT_SENDS ? take_dispatch(&r) : rc;
 }
 
 /* ---- a message that is named by its position ---- */

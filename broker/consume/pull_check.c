@@ -84,6 +84,17 @@ static bool find_subscription(struct check *c)
     return find_filter(c, str_of(s->type), str_of(s->expression));
 }
 
+bool pull_find_filter(const struct request *req, const struct pull_order *order, const struct group *group,
+                      struct filter **filter)
+{
+    const struct front *f = req->user;
+    struct check c = {req, f, order, group,
+                      .members = clients_group(f->clients, CLIENT_CONSUMER, order->group)};
+    bool found = find_subscription(&c);
+    *filter = c.found.filter;
+    return found;
+}
+
 static bool is_allowed(const struct check *c)
 {
     const struct pull_order *o = c->o;

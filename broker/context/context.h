@@ -60,6 +60,7 @@ struct front {
     struct gate *gate;
     struct clients *clients; /* clients.h: who is connected, groups, subscriptions */
     struct hold *hold;       /* hold.h: pulls waiting for messages */
+    struct lite *lite;       /* Light queues and lite topics (broker/lite/lite.h). */
     struct pops *pops;       /* The waiting pops and their rounds (broker/pop/pop.h). */
     struct pulls *pulls;     /* pulls.h: who reads which queue */
     struct flows *flows;     /* flows.h: rates of topics and groups */

@@ -19,6 +19,7 @@
 #include "broker/context/counters.h"
 #include "broker/delay/deliver.h"
 #include "broker/filter/filters.h"
+#include "broker/lite/lite.h"
 #include "broker/message/parking.h"
 #include "broker/message/unique.h"
 #include "broker/pop/pop.h"
@@ -176,6 +177,7 @@ void front_init(struct front *f)
     f->finished = finished_new(f);
     f->hold = hold_new(f->loop, f->pieces);
     f->pops = pops_new(f);
+    f->lite = lite_new(f);
     f->deliver = deliver_new(f);
     f->drainer = drainer_new(f);
     f->hasten = hasten_new(f);
@@ -219,6 +221,7 @@ void front_release(struct front *f)
     proposals_free(f->proposals);
     hold_free(f->hold);
     pops_free(f->pops);
+    lite_free(f->lite);
     filters_free(f->filters);
     gather_free(f->gather);
     pulls_free(f->pulls);

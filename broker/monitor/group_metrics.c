@@ -9,6 +9,7 @@
 #include "broker/consume/stuck.h"
 #include "broker/message/parking.h"
 #include "broker/request/gate.h"
+#include "broker/state/light/light.h"
 #include "common/base/clock.h"
 
 #define OWN_LABEL_MAX (TOPIC_NAME_MAX + 32u)
@@ -102,6 +103,16 @@ static void print_totals(const struct printing *p)
         print_one(p, rows[i].name, rows[i].help, METRIC_COUNTER, state_total(p->state, rows[i].total));
 }
 
+static void print_light_queues(const struct printing *p)
+{
+    struct light_counts counts = light_counts(p->state);
+    print_one(p, "ledgermq_light_queues", "light queues and lite topics", METRIC_GAUGE, counts.queues);
+    print_one(p, "ledgermq_light_messages", "messages indexed in light queues and lite topics", METRIC_GAUGE,
+              counts.rows);
+    print_one(p, "ledgermq_lite_subscriptions", "subscriptions of all clients to lite topics", METRIC_GAUGE,
+              counts.subscriptions);
+}
+
 /* ---- the store ---- */
 
 /* With and without the unit: see offer_lag in inventory_rows.c. */
@@ -181,6 +192,7 @@ void group_metrics_print(const struct front *f, const char *labels, struct bld *
     print_halves(&p);
     print_oldest(&p, now_ms);
     print_totals(&p);
+    print_light_queues(&p);
     print_one(&p, "ledgermq_stuck_queues", "queues on which a consumer group has not moved for queueStuckMs",
               METRIC_GAUGE, stuck_count(f->stuck));
 }

@@ -8,6 +8,7 @@
 #include "broker/context/counters.h"
 #include "broker/delay/recall.h"
 #include "broker/message/unique.h"
+#include "broker/produce/dispatch.h"
 #include "broker/produce/durability.h"
 #include "broker/produce/entry.h"
 #include "broker/produce/reply_address.h"
@@ -20,6 +21,7 @@
 #include "broker/transaction/transactions.h"
 #include "common/base/clock.h"
 #include "common/base/rng.h"
+#include "common/protocol/lite.h"
 #include "common/protocol/send_header.h"
 #include "common/protocol/unsupported.h"
 
@@ -216,7 +218,7 @@ static bool find_dead_letters(struct send *s)
  * has the message id of the first delivery, and would be taken for a repetition. */
 static int32_t sys_flag_of(struct send *s)
 {
-    int32_t flag = s->in.sys_flag & ~SYS_TRANSACTION;
+    int32_t flag = s->in.sys_flag & ~(SYS_TRANSACTION | SYS_DISPATCH);
     if (s->topic->once) /* its senders do not say whether they repeat */
         flag |= MESSAGE_ONCE | MESSAGE_AGAIN;
     if (s->req->repeated || s->in.again)
@@ -294,6 +296,20 @@ static bool is_supported(struct send *s, struct str properties)
 {
     const char *why = s->is_dead_letter ? NULL : unsupported_property(s->in.topic, properties);
     return !why || refuse(s, RC_MESSAGE_ILLEGAL, "%s", why);
+}
+
+/* Returns the stored message's flag for light queues, or 0. */
+static int32_t dispatch_flag(const struct send *s, struct str properties)
+{
+    return !s->is_dead_letter && dispatch_is_wanted(s->topic, properties) ? SYS_DISPATCH : 0;
+}
+
+/* Returns false if the message cannot go to the light queues that it names, and the request was refused. */
+static bool may_dispatch(struct send *s, struct str properties, bool is_deferred)
+{
+    struct err err;
+    int32_t code = dispatch_check(s->f->state, s->topic, properties, is_deferred, &err);
+    return code == 0 || refuse(s, code, "%s", err.text);
 }
 
 /* ---- the result ---- */
@@ -434,6 +450,10 @@ static void send_one(struct send *s)
         !find_delay(s, &delay) || !find_durability(s, in->properties))
         return;
     apply_priority(s, delay.due_ms > 0 || is_half(in->properties, in->reconsume_times));
+    m->sys_flag |= dispatch_flag(s, in->properties);
+    if ((m->sys_flag & SYS_DISPATCH) &&
+        !may_dispatch(s, in->properties, delay.due_ms > 0 || is_half(in->properties, in->reconsume_times)))
+        return;
     m->properties = complete_properties(s->req->kept, in->properties, s->texts->complete);
     if (s->is_dead_letter)
         m->properties = properties_buried(m->properties, s->texts->buried);
@@ -479,6 +499,8 @@ static bool batch_is_good(struct send *s)
         if (!is_supported(s, part.properties) || !leaves_room_for_retries(s, part.properties) ||
             !find_durability(s, part.properties))
             return false;
+        if (dispatch_flag(s, part.properties) && !may_dispatch(s, part.properties, false))
+            return false;
         if (part.body.len == 0)
             return refuse(s, RC_MESSAGE_ILLEGAL, "the message body length is zero (message %u of the batch)",
                           count);
@@ -494,6 +516,7 @@ static bool encode_batch(struct send *s, struct bld *out)
         struct message part = {0};
         ENSURE(s->in.batch_next(&left, &part) == 0);
         s->m.flag = part.flag;
+        s->m.sys_flag = (s->m.sys_flag & ~SYS_DISPATCH) | dispatch_flag(s, part.properties);
         s->m.body = part.body;
         s->m.properties = complete_properties(s->req->kept, part.properties, s->texts->complete);
         size_t size = s->m.properties.p ? message_size(&s->m) : 0;

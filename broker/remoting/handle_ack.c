@@ -1,4 +1,5 @@
 /* handle_ack.c - the remoting form of the operations in broker/pop/ack.h; common/protocol/pop.h has the fields. */
+#include "broker/lite/lite.h"
 #include "broker/pop/ack.h"
 #include "broker/remoting/handlers.h"
 #include "common/base/mem.h"
@@ -69,9 +70,7 @@ static bool read_message(const struct request *req, struct pop_batch_ack *messag
     struct err err;
     message->group = remoting_str(cmd, "consumerGroup");
     message->topic = remoting_str(cmd, "topic");
-    if (remoting_str(cmd, "liteTopic").len > 0)
-        reply_code(&req->reply, RC_NOT_SUPPORTED, "field liteTopic is not supported");
-    else if (pop_handle_parse(remoting_str(cmd, "extraInfo"), &message->handle, &err) != 0)
+    if (pop_handle_parse(remoting_str(cmd, "extraInfo"), &message->handle, &err) != 0)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "%s", err.text);
     else if (remoting_i64_or(cmd, "queueId", -1) != message->handle.queue_id ||
              remoting_i64_or(cmd, "offset", -1) != (int64_t)message->handle.offset)
@@ -84,6 +83,8 @@ static bool read_message(const struct request *req, struct pop_batch_ack *messag
 
 void handle_ack(struct request *req)
 {
+    if (lite_serves_ack(req))
+        return;
     struct pop_batch_ack message;
     if (!read_message(req, &message))
         return;
@@ -112,6 +113,8 @@ void handle_batch_ack(struct request *req)
 
 void handle_change_invisible(struct request *req)
 {
+    if (lite_serves_ack(req))
+        return;
     const struct remoting_cmd *cmd = req->cmd;
     struct change_request request = {.keeps_handle = remoting_bool_or(cmd, FIELD_KEEP_HANDLE, false),
                                      .suspends = remoting_bool_or(cmd, FIELD_SUSPEND, false),

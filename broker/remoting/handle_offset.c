@@ -9,6 +9,7 @@
 #include "broker/consume/finished.h"
 #include "broker/consume/gather.h"
 #include "broker/consume/guard.h"
+#include "broker/lite/lite.h"
 #include "broker/remoting/handlers.h"
 #include "broker/request/gate.h"
 #include "broker/service/answer.h"
@@ -146,6 +147,8 @@ static bool asks_other_replicas(const struct request *req, const struct queue_re
 
 void handle_offset_query(struct request *req)
 {
+    if (light_serves_queue(req))
+        return;
     const struct front *f = req->user;
     struct str group = remoting_str(req->cmd, "consumerGroup");
     struct queue_ref q;
@@ -226,6 +229,8 @@ static void reply_guarded(const struct request *req, const struct queue_ref *q, 
 
 void handle_offset_update(struct request *req)
 {
+    if (light_serves_queue(req))
+        return;
     const struct front *f = req->user;
     struct str group = remoting_str(req->cmd, "consumerGroup");
     struct queue_ref q;

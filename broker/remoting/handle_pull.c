@@ -1,5 +1,6 @@
 /* handle_pull.c - the remoting form of the pull operation (broker/consume/pull.h): codes 11 and 361. */
 #include "broker/consume/pull.h"
+#include "broker/lite/lite.h"
 #include "broker/remoting/handlers.h"
 #include "common/protocol/codes.h"
 
@@ -61,5 +62,6 @@ void handle_pull(struct request *req)
     o.rebalances = sys_flag & PULL_LITE;
     /* Of the other clients, Go's up to 2.1.1 do not compare tags, and all say TAG also when they mean SQL92. */
     o.compares_tags = cmd->language == LANG_JAVA && !(sys_flag & PULL_CLASS_FILTER);
-    pull_start(req, &o);
+    if (!light_serves_pull(req, &o))
+        pull_start(req, &o);
 }

@@ -3,12 +3,15 @@
  * Also how far the queues of the delay levels are delivered (45). Follows RocketMQ's AdminBrokerProcessor.
  */
 #include "broker/clients/forms.h"
+#include "broker/lite/lite.h"
 #include "broker/remoting/handlers.h"
 #include "broker/service/queue_ref.h"
 #include "common/protocol/codes.h"
 
 void handle_offset_max(struct request *req)
 {
+    if (light_serves_queue(req))
+        return;
     struct queue_ref q;
     if (queue_ref_read(req, &q))
         reply_field(&req->reply, "offset", (int64_t)q.max);
@@ -16,6 +19,8 @@ void handle_offset_max(struct request *req)
 
 void handle_offset_min(struct request *req)
 {
+    if (light_serves_queue(req))
+        return;
     const struct front *f = req->user;
     struct queue_ref q;
     if (!queue_ref_read(req, &q))
@@ -29,6 +34,8 @@ void handle_offset_min(struct request *req)
 
 void handle_offset_by_time(struct request *req)
 {
+    if (light_serves_queue(req))
+        return;
     struct str boundary = remoting_str(req->cmd, "boundaryType");
     bool upper = boundary.len > 0 && (boundary.p[0] == 'U' || boundary.p[0] == 'u');
     struct queue_ref q;
@@ -50,6 +57,8 @@ void handle_offset_by_time(struct request *req)
 
 void handle_earliest_time(struct request *req)
 {
+    if (light_serves_queue(req))
+        return;
     const struct front *f = req->user;
     struct queue_ref q;
     struct index_row row;

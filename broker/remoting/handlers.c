@@ -4,6 +4,7 @@
  */
 #include "broker/remoting/handlers.h"
 
+#include "broker/lite/lite.h"
 #include "broker/request/gate.h"
 #include "common/protocol/codes.h"
 

@@ -24,7 +24,7 @@
 #ifndef COMMON_PROTOCOL_LITE_H
 #define COMMON_PROTOCOL_LITE_H
 
-#include "common/base/bytes.h"
+#include "common/base/cut.h"
 
 #define LIGHT_PREFIX "%LMQ%"
 #define LITE_PREFIX  LIGHT_PREFIX "$"
@@ -32,6 +32,7 @@
 #define PROP_LITE_TOPIC       "__LITE_TOPIC"
 #define PROP_DISPATCH         "INNER_MULTI_DISPATCH"     /* names of light queues, separated by commas */
 #define PROP_DISPATCH_OFFSETS "INNER_MULTI_QUEUE_OFFSET" /* the message's offsets in them */
+#define FIELD_ONLY_LITE       "lmqOnlyLite" /* "true" in a reset: it is refused unless it is about light queues. */
 #define FIELD_LITE_TOPIC      "liteTopic"
 
 /* The broker sets this bit of a stored sysFlag if the message is to be indexed in the light queues that it names. */
@@ -67,6 +68,16 @@ static inline bool lite_topic_name_ok(struct str name)
             return false;
     }
     return name.len > 0 && name.len <= LITE_TOPIC_MAX;
+}
+
+/* Splits a lite topic's full name, LITE_PREFIX "parent$name". Returns false, and sets nothing, for any other name. */
+static inline bool light_split_name(struct str full, struct str *parent, struct str *name)
+{
+    if (!str_starts(full, LITE_PREFIX))
+        return false;
+    *name = (struct str){full.p + strlen(LITE_PREFIX), full.len - strlen(LITE_PREFIX)};
+    *parent = str_cut(name, '$');
+    return true;
 }
 
 #endif

@@ -34,7 +34,7 @@ static const struct {
     {2001, 2004, "cold reads have no settings: they have their own threads, see also slaveReadEnable"},
     {5001, 5001, "there is one timer engine, in the replicated log"},
     {200056, 200056, "there is one POP store, in the replicated log, so there is nothing to roll back"},
-    {200070, 200079, UNSUPPORTED_LITE},
+    {200072, 200073, NO_HANDLER},
 };
 
 const char *unsupported_reason(int32_t request_code)
@@ -48,11 +48,6 @@ const char *unsupported_reason(int32_t request_code)
 const char *unsupported_field(const struct remoting_cmd *cmd)
 {
     switch (cmd->code) {
-    case PULL_MESSAGE:
-    case LITE_PULL_MESSAGE:
-    case SEARCH_OFFSET_BY_TIMESTAMP:
-        return remoting_str(cmd, "liteTopic").len > 0 ? "field liteTopic is not supported: " UNSUPPORTED_LITE
-                                                      : NULL;
     case QUERY_MESSAGE: {
         struct str index = remoting_str(cmd, "indexType");
         if (index.len > 0 && !str_is(index, "K") && !str_is(index, "U"))
@@ -78,10 +73,8 @@ static const struct {
     struct str name;
     const char *reason;
 } refused_properties[] = {
-    REFUSED("INNER_MULTI_DISPATCH", "this version has no light message queues"),
     REFUSED("INNER_NUM", "this version has no batch queues (BatchCQ)"),
     REFUSED("TIMER_DEL_UNIQKEY", "cancel a timer with its recall handle"),
-    REFUSED("__LITE_TOPIC", UNSUPPORTED_LITE),
 };
 
 const char *unsupported_property(struct str topic, struct str properties)

@@ -9,7 +9,6 @@
 
 #define UNSUPPORTED_BATCH_PRIORITY \
     "a batch goes to one queue, so it cannot have the property _SYS_MSG_PRIORITY_"
-#define UNSUPPORTED_LITE "this version has no lite topics"
 
 /* Each function returns static text, or NULL when it has nothing to refuse. */
 

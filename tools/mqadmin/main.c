@@ -29,6 +29,7 @@
     X(topic_change_verbs) \
     X(queue_verbs) \
     X(group_verbs) \
+    X(lite_verbs) \
     X(connection_verbs) \
     X(progress_verbs) \
     X(backlog_verbs) \

@@ -22,9 +22,7 @@ static const struct {
     {"checkRocksdbCqWriteProgress, rocksDBConfigToJson, exportMetadataInRocksDB", .code = 354},
     {"exportPopRecord", .code = 200056},
     {"switchTimerEngine", .code = 5001},
-    {"getBrokerLiteInfo, getParentTopicInfo, getLiteTopicInfo, getLiteClientInfo, getLiteGroupInfo, "
-     "triggerLiteDispatch",
-     .code = 200070},
+    {"triggerLiteDispatch", .why = "brokers drop no lite events, so there is nothing to dispatch again"},
     {"dumpCompactionLog", .why = "there are no compacted topics: logdump reads the log"},
     {"startMonitoring",
      .why = "brokers serve /metrics by themselves; see also mqadmin consumerProgress --watch 60"},

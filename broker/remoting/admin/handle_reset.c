@@ -9,6 +9,7 @@
 #include "broker/clients/clients.h"
 #include "broker/consume/gather.h"
 #include "broker/consume/reset.h"
+#include "broker/lite/lite.h"
 #include "broker/remoting/handlers.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
@@ -155,11 +156,11 @@ static bool may_reset(const struct request *req, struct str group)
     return false;
 }
 
-static void start(const struct request *req, const char *group_key,
+static void start(struct request *req, const char *group_key,
                   void (*write_answer)(const struct reset *r, struct jw *w))
 {
     struct str group = remoting_str(req->cmd, group_key);
-    if (!may_reset(req, group))
+    if (light_serves_reset(req, group) || !may_reset(req, group))
         return;
     struct reset *r = reset_new(req->user);
     memcpy(r->group, group.p, group.len);

@@ -4,6 +4,7 @@
  */
 #include "broker/clients/forms.h"
 #include "broker/config/attributes.h"
+#include "broker/lite/lite.h"
 #include "broker/remoting/admin/paging.h"
 #include "broker/remoting/handlers.h"
 #include "broker/request/joint.h"
@@ -197,6 +198,8 @@ static bool read_deletable(const struct request *req, struct str topic, char nam
 
 void handle_topic_delete(struct request *req)
 {
+    if (light_serves_queue(req))
+        return;
     char name[TOPIC_NAME_MAX + 1];
     Ledgermq__Command__TopicDelete del = LEDGERMQ__COMMAND__TOPIC_DELETE__INIT;
     del.name = name;

@@ -149,7 +149,7 @@ struct lite_client {
 struct lite_subscription {
     struct lite_client *client;
     struct lite_audience *audience;
-    const char *name; /* of the lite topic */
+    char *name; /* of the lite topic */
     LIST_ENTRY(lite_subscription) of_client, of_topic;
 };
 
@@ -171,7 +171,7 @@ struct light_watcher {
      * changed. With an empty name, that group's progress has changed on all lite topics of the parent. */
     void (*on_change)(void *arg, struct light_name name, struct str group);
     /* Another client of an exclusive group holds the lite topic. */
-    void (*on_displaced)(void *arg, struct str group, struct str client, struct str lite_topic);
+    void (*on_displaced)(void *arg, const struct lite_client *client, struct str lite_topic);
     void *arg;
 };
 void light_watch(struct state *s, struct light_watcher watcher);

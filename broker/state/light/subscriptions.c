@@ -133,7 +133,7 @@ static void notify_displaced(const struct state *s, const struct lite_client *c,
 {
     const struct light_watcher *w = &s->light.watcher;
     if (w->on_displaced)
-        w->on_displaced(w->arg, str_of(c->group->name), str_of(c->name), name);
+        w->on_displaced(w->arg, c, name);
 }
 
 static void rewind_to_start(struct state *s, const struct entry *e, const struct light_group *g,

@@ -1,0 +1,35 @@
+/* lite.h - what the rest of the broker calls in broker/lite. Loop thread. */
+#ifndef BROKER_LITE_LITE_H
+#define BROKER_LITE_LITE_H
+
+#include "broker/consume/pull.h"
+#include "broker/context/context.h"
+
+/* Starts to watch the state and to sweep it. Call it once f->hold exists. */
+struct lite *lite_new(const struct front *f);
+/* Call it after proposals_free and hold_free. */
+void lite_free(struct lite *l);
+
+/* The handlers of requests.def. */
+void lite_handle_pop(struct request *req);
+void lite_handle_subscriptions(struct request *req);
+void lite_handle_broker_info(struct request *req);
+void lite_handle_parent_info(struct request *req);
+void lite_handle_topic_info(struct request *req);
+void lite_handle_client_info(struct request *req);
+void lite_handle_group_info(struct request *req);
+void lite_handle_trigger(struct request *req);
+
+/* The following requests are shared with ordinary topics. Each function returns false, and does nothing, unless the
+ * request is about a light queue. */
+
+/* An acknowledgement, or a change of the invisible time. */
+bool lite_serves_ack(struct request *req);
+/* A pull. */
+bool light_serves_pull(struct request *req, const struct pull_order *order);
+/* A request for a queue's bounds, an offset by time, or a group's offset; a commit; or the deletion of a topic. */
+bool light_serves_queue(struct request *req);
+/* A reset or clone of this group's offsets, also on the parent topic of a lite group. */
+bool light_serves_reset(struct request *req, struct str group);
+
+#endif

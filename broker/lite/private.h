@@ -1,0 +1,33 @@
+/* private.h - what the files of broker/lite share. */
+#ifndef BROKER_LITE_PRIVATE_H
+#define BROKER_LITE_PRIVATE_H
+
+#include "broker/lite/lite.h"
+#include "broker/lite/readers.h"
+#include "proto/command.pb-c.h"
+
+struct lite {
+    const struct front *f;
+    struct readers *readers;
+    struct sweeper *sweeper;
+    struct claim *claims; /* See pop.c. */
+};
+
+/* ---- sweep.c ---- */
+struct sweeper *sweeper_new(const struct front *f, struct readers *readers);
+void sweeper_free(struct sweeper *s);
+
+/* ---- ack.c ---- */
+/* Proposes the acknowledgement together with the dead letter of the message at `row`. The group's dead-letter topic
+ * must exist, and `ack` must stay until `done`, which may be called before this returns. */
+void lite_propose_dead_letter(const struct front *f, Ledgermq__Command__LiteAck *ack, struct index_row row,
+                              proposed_fn done, void *ctx);
+/* Returns true if the group's dead-letter topic exists. Otherwise it is created, and the kept request starts over. */
+bool lite_has_dead_letter_topic(const struct front *f, struct pending *p, const char *group);
+
+/* ---- offsets.c ---- */
+/* Proposes the group's offset, unless it has that one. A kept request, if `p` is not NULL, is answered and ended. */
+void light_commit(const struct front *f, struct pending *p, struct light_name name, struct str group,
+                  uint64_t offset);
+
+#endif

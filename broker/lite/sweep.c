@@ -1,0 +1,145 @@
+/* sweep.c - the leader looks for expired light queues and silent clients, and proposes their removal. */
+#include "broker/lite/private.h"
+#include "broker/request/gate.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+
+#define SWEEP_BUCKETS     1024u /* Limits the work of one turn of the loop. */
+#define SWEEP_QUEUES_MAX  2048u /* Limits the queues of one entry; the next round finds any others. */
+#define PAUSE_MS          1000u /* This much lies between two rounds, and more if the table is large: */
+#define BUCKETS_PER_MS    32u
+#define CLIENTS_PERIOD_MS 10000u
+#define CLIENTS_MAX       256u /* Limits the clients that are removed in one period. */
+#define CACHED_PARENTS    256u
+
+struct sweeper {
+    const struct front *f;
+    struct readers *readers;
+    struct timer queues_timer, clients_timer;
+    uint32_t bucket;
+    /* Saves parsing a parent's attributes for each of its lite topics. It is valid for one turn. */
+    struct {
+        uint32_t topic_uid;
+        uint64_t idle_before_ms;
+    } parents[CACHED_PARENTS];
+};
+
+static bool may_propose(const struct front *f)
+{
+    return !f->stopped && gate_can_write(f->gate) && state_level(f->state) >= LEVEL_POP;
+}
+
+/* Returns the time before which the last message of such a queue must have been stored for it to expire. */
+static uint64_t idle_before_ms(struct sweeper *s, uint32_t topic_uid)
+{
+    uint32_t i = topic_uid % CACHED_PARENTS;
+    if (topic_uid == 0)
+        return 0;
+    if (s->parents[i].topic_uid != topic_uid) {
+        int64_t minutes = lite_expiration_minutes(state_topic_by_uid(s->f->state, topic_uid));
+        s->parents[i].topic_uid = topic_uid;
+        s->parents[i].idle_before_ms = minutes > 0 ? clock_wall_ms() - (uint64_t)minutes * 60000 : 0;
+    }
+    return s->parents[i].idle_before_ms;
+}
+
+static void on_swept(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    struct sweeper *s = arg;
+    (void)e;
+    (void)r;
+    timer_start(&s->queues_timer, err ? PAUSE_MS : 0);
+}
+
+/* Looks at the next buckets. Returns true if it has proposed an entry. */
+static bool sweep_some(struct sweeper *s, uint32_t end)
+{
+    Ledgermq__Command__LightSwept *items = mem_new(SWEEP_QUEUES_MAX, sizeof *items), *list[SWEEP_QUEUES_MAX];
+    Ledgermq__Command__LightSweep sweep = LEDGERMQ__COMMAND__LIGHT_SWEEP__INIT;
+    sweep.queues = list;
+    memset(s->parents, 0, sizeof s->parents);
+    for (uint32_t n = 0; n < SWEEP_BUCKETS && s->bucket < end; n++) {
+        for (struct light_queue *q = light_bucket(s->f->state, s->bucket++); q; q = q->next) {
+            uint64_t before_ms = idle_before_ms(s, q->topic_uid);
+            if (sweep.n_queues == SWEEP_QUEUES_MAX || !light_needs_sweep(s->f->state, q, before_ms))
+                continue;
+            Ledgermq__Command__LightSwept *item = &items[sweep.n_queues];
+            ledgermq__command__light_swept__init(item);
+            item->topic_uid = q->topic_uid;
+            item->name = q->name;
+            item->idle_before_ms = before_ms;
+            list[sweep.n_queues++] = item;
+        }
+    }
+    if (sweep.n_queues > 0)
+        propose_command(s->f->proposals, CMD_LIGHT_SWEEP, &sweep.base, on_swept, s);
+    free(items);
+    return sweep.n_queues > 0;
+}
+
+static void on_queues_timer(void *arg)
+{
+    struct sweeper *s = arg;
+    struct light_counts counts = light_counts(s->f->state);
+    if (!may_propose(s->f) || counts.queues == 0 || s->bucket >= counts.buckets) {
+        s->bucket = 0;
+        timer_start(&s->queues_timer, PAUSE_MS + counts.buckets / BUCKETS_PER_MS);
+    } else if (!sweep_some(s, counts.buckets)) {
+        timer_start(&s->queues_timer, 1);
+    }
+}
+
+static void ignore_result(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    (void)arg; /* The next period tries again. */
+    (void)err;
+    (void)e;
+    (void)r;
+}
+
+static void propose_removal(const struct front *f, struct lite_client *c)
+{
+    Ledgermq__Command__LiteSubscribe removal = LEDGERMQ__COMMAND__LITE_SUBSCRIBE__INIT;
+    removal.group = c->group->name;
+    removal.topic_uid = c->group->topic_uid;
+    removal.client = c->name;
+    removal.removes_all = true;
+    propose_command(f->proposals, CMD_LITE_SUBSCRIBE, &removal.base, ignore_result, NULL);
+}
+
+static void on_clients_timer(void *arg)
+{
+    struct sweeper *s = arg;
+    uint32_t left = CLIENTS_MAX;
+    for (const struct light_group *g = may_propose(s->f) ? light_groups(s->f->state) : NULL; g;
+         g = g->hh.next) {
+        for (struct lite_client *c = g->clients; c && left > 0; c = c->hh.next) {
+            if (readers_idle_ms(s->readers, g->topic_uid, str_of(g->name), str_of(c->name)) >=
+                READER_IDLE_MS) {
+                propose_removal(s->f, c);
+                left--;
+            }
+        }
+    }
+    readers_expire(s->readers);
+    timer_start(&s->clients_timer, CLIENTS_PERIOD_MS);
+}
+
+struct sweeper *sweeper_new(const struct front *f, struct readers *readers)
+{
+    struct sweeper *s = mem_new(1, sizeof *s);
+    s->f = f;
+    s->readers = readers;
+    timer_init(&s->queues_timer, f->loop, on_queues_timer, s);
+    timer_init(&s->clients_timer, f->loop, on_clients_timer, s);
+    timer_start(&s->queues_timer, PAUSE_MS);
+    timer_start(&s->clients_timer, CLIENTS_PERIOD_MS);
+    return s;
+}
+
+void sweeper_free(struct sweeper *s)
+{
+    timer_release(&s->queues_timer);
+    timer_release(&s->clients_timer);
+    free(s);
+}
