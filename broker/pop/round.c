@@ -433,7 +433,7 @@ static uint64_t count_remaining(const struct builder *b, const struct topic *t)
         remaining +=
             view.max - MIN(MAX(view.cursor, view.min), view.max) + view_due(pop, &view, now_ms, &due, 1);
     }
-    return remaining - (pop->kind == POP_PEEK ? MIN(remaining, b->round.message_count) : 0);
+    return remaining;
 }
 
 /* All messages of a response have one pop time, which is known only now. */
