@@ -122,10 +122,27 @@ static int take_name(const struct reading *r, const struct part *part, struct st
                                                                                        : ERR_NO_PERMISSION;
 }
 
+/* A Java consumer that a broker has told to pull also subscribes to "%RETRY%group_topic", where RocketMQ keeps POP's
+ * retries. That name would be judged as another group's. A subscription gives no message, so the group's right is
+ * enough. `topic` is the member of a heartbeat's subscription, three levels below its consumer. */
+static bool is_own_pop_retry_topic(const struct json *topic)
+{
+    struct str name = json_str(topic);
+    if (!str_starts(name, RETRY_PREFIX))
+        return false;
+    struct str group = json_get_str(topic->parent->parent->parent, "groupName");
+    size_t end = strlen(RETRY_PREFIX) + group.len;
+    return topic_name_ok(name) && name.len > end && name.p[end] == '_' &&
+           str_eq((struct str){name.p + strlen(RETRY_PREFIX), group.len}, group);
+}
+
 /* `path` is what is left of part->where, without its first dot. `node` may be NULL. */
 static int take_path(const struct reading *r, const struct part *part, const struct json *node,
                      struct str path)
 {
+    if (path.len == 0 && r->cmd->code == HEART_BEAT && part->type == RESOURCE_TOPIC &&
+        is_own_pop_retry_topic(node))
+        return 0;
     if (path.len == 0)
         return take_name(r, part, json_str(node));
     char key[BODY_KEY_MAX];
