@@ -20,7 +20,7 @@ ATTRIBUTES = {"tag": "标签", "keys": ["k1", "键"], "properties": {"colour": "
 def job(needs=None, cluster=None, slow=False):
     """`needs` is a feature of the SDK. `cluster` names a special one of LedgerMQ's. Slow jobs start first."""
     def register(function):
-        function.needs, function.cluster, function.slow = needs, cluster, slow
+        function.needs, function.cluster = needs, cluster
         JOBS.insert(0 if slow else len(JOBS), function)
         return function
     return register
@@ -166,7 +166,8 @@ def empty_polls(t):
 @job("push")
 def retries(t):
     """A message that always fails comes three times with growing delays, and then lies in the dead-letter topic."""
-    topic, group = t.topic(), t.group(retryMaxTimes=2)
+    policy = {"type": "CUSTOMIZED", "customizedRetryPolicy": {"next": [1000, 5000]}}
+    topic, group = t.topic(), t.group(retryMaxTimes=2, groupRetryPolicy=policy)
     heard = t.push(topic, group, lambda message: message["body"] == "good")
     producer = t.producer(topic)
     producer.send("good")
@@ -365,7 +366,7 @@ def credentials(t):
     refused("40402 TopicNotFound", send, "unknown", admin, 40402)
 
 
-@job("recall", cluster="two groups")
+@job("recall", cluster="two groups", slow=True)
 def two_groups(t):
     """Recalls and lite subscriptions reach the broker group that the access point does not belong to."""
     recall(t)

@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 import traceback
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import ThreadPoolExecutor
 
 import clusters
 import drivers
@@ -170,14 +170,13 @@ def run_all(pairs, names):
     started = {server: SERVERS[server](LOGS) for server in {server for _, server in pairs}}
     warmed, shared = [warm_up(sdk, server, started[server]) for sdk, server in pairs], {}
     planned = sorted((each for warm in warmed for each in plan(warm, names, shared)), key=lambda each: jobs.JOBS.index(each[0]))
-    with ThreadPoolExecutor(len(planned) + 1) as pool:
-        runs = {}
+    with ThreadPoolExecutor(len(planned) or 1) as pool:
+        runs = []
         for function, job in planned:
-            runs[pool.submit(report, f"{job.server} {job.sdk} {job.name}", job.logs, run_job, function, job)] = function
+            runs.append(pool.submit(report, f"{job.server} {job.sdk} {job.name}", job.logs, run_job, function, job))
             time.sleep(START_EVERY_S)
             with starting:  # On a busy machine, the jobs start more slowly.
                 pass
-        wait(run for run, function in runs.items() if not function.slow)
         results = []
         if "ledgermq" in started and (not names or "first_program" in names):
             results = run_first_programs([sdk for sdk, server in pairs if server == "ledgermq"])
