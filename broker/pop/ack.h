@@ -31,7 +31,7 @@ typedef void (*ack_fn)(struct pending *p, const struct ack_result *results, uint
 /* Acknowledges 1 to POP_BATCH_ACKS_MAX messages. A handle without a broker's name is taken for one of this broker. */
 void ack_messages(struct request *req, const struct pop_batch_ack *acks, uint32_t count, ack_fn done);
 /* Moves a message to the dead-letter queue, and so acknowledges it. */
-void ack_dead_letter(struct request *req, const struct pop_batch_ack *ack, ack_fn done);
+void ack_dead_letter(struct request *req, const struct pop_batch_ack *message, ack_fn done);
 
 struct change_request {
     struct pop_batch_ack message;
