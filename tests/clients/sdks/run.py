@@ -64,8 +64,10 @@ class Job:
         return name
 
     def client(self, kind, topic, **fields):
+        # Go's push consumer asks only its configured endpoints for assignments, and stops while they are down.
+        endpoints = self.servers.addresses[:3 if (self.sdk, kind, self.name) == ("go", "push", "leader_kill") else 1]
         with starting:
-            return Client(self.driver, kind, topic, endpoints=self.servers.addresses[0], **fields)
+            return Client(self.driver, kind, topic, endpoints=";".join(endpoints), **fields)
 
     def producer(self, topic, **fields):
         return self.client("producer", topic, **fields)
