@@ -272,7 +272,7 @@ void grpc_call_start(struct grpc_call *call)
              "grpc-timeout must be 1 to 8 digits and one of the units H, M, S, m, u and n");
     } else {
         call->id = CALL_ID_BASE + atomic_fetch_add(&last_serial, 1) + 1;
-        HASH_ADD(hh, server->calls_by_id, id, sizeof call->id, call);
+        server->call_count++;
         server->ops->on_call(call);
     }
 }
@@ -367,8 +367,7 @@ void grpc_call_report_closed(void *server_arg)
     for (struct grpc_call *call = TAILQ_FIRST(&calls), *next; call; call = next) {
         next = TAILQ_NEXT(call, link);
         if (call->id != 0) {
-            ENSURE(server->calls_by_id);
-            HASH_DELETE(hh, server->calls_by_id, call);
+            server->call_count--;
             server->ops->on_close(call, call->status);
         }
         free_call(call);

@@ -297,8 +297,7 @@ static void on_ping_timer(void *arg)
         timer_start(&connection->ping_timer, ping_ms - (uint32_t)silent_ms);
         return;
     }
-    /* The answer of a paused connection is not read. Its pings still let TCP notice that the peer is gone. */
-    if (connection->pinged && !connection->paused) {
+    if (connection->pinged) {
         log_closed(connection, "the client did not answer a ping");
         conn_close(connection->conn);
         return;

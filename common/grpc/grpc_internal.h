@@ -12,7 +12,6 @@
 #include <sys/queue.h>
 
 #include "common/base/outq.h"
-#include "common/base/table.h"
 #include "common/grpc/grpc_arena.h"
 #include "common/grpc/grpc_server.h"
 #include "common/grpc/grpc_wire.h"
@@ -30,7 +29,7 @@ struct grpc_server {
     struct listener *listener;
     LIST_HEAD(, grpc_connection) connections;
     uint32_t connection_count;
-    struct grpc_call *calls_by_id; /* This table has the calls between on_call and on_close. */
+    uint32_t call_count; /* It counts the calls between on_call and on_close. */
     struct grpc_call_list closed_calls;
     struct timer report_timer; /* It runs while closed_calls is not empty. */
     uint64_t held_bytes;
@@ -53,9 +52,8 @@ struct grpc_connection {
     uint32_t control_budget; /* The client may send this many more frames that carry no request. */
     bool flooded;            /* The client has exceeded control_budget. */
     bool pinged;             /* Nothing has arrived since the server's last ping. */
-    bool paused;
-    bool receiving; /* nghttp2 is parsing input, and must not be asked for output. */
-    bool ended;     /* The session is not used any more. */
+    bool receiving;          /* nghttp2 is parsing input, and must not be asked for output. */
+    bool ended;              /* The session is not used any more. */
 };
 
 enum grpc_call_state { GRPC_CALL_OPEN, GRPC_CALL_FINISHED, GRPC_CALL_CLOSED };
@@ -78,7 +76,6 @@ struct grpc_call {
     bool headers_submitted, data_submitted, trailers_submitted;
     bool trailers_sent;
     TAILQ_ENTRY(grpc_call) link;
-    UT_hash_handle hh;
 };
 
 /* Creates a server that has no listener yet. */

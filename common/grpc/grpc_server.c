@@ -129,29 +129,11 @@ uint16_t grpc_server_port(const struct grpc_server *server)
     return listener_port(server->listener);
 }
 
-struct grpc_call *grpc_server_find_call(const struct grpc_server *server, uint64_t id)
-{
-    struct grpc_call *call;
-    HASH_FIND(hh, server->calls_by_id, &id, sizeof id, call);
-    return call && grpc_call_is_open(call) ? call : NULL;
-}
-
-void grpc_server_pause(struct grpc_server *server, uint64_t conn_id, bool paused)
-{
-    struct conn *conn = conn_by_id(server->loop, conn_id);
-    struct grpc_connection *connection = conn && conn_user(conn) == server ? conn_data(conn) : NULL;
-    if (!connection || connection->paused == paused)
-        return;
-    connection->paused = paused;
-    connection->pinged = false;
-    conn_pause(conn, paused);
-}
-
 struct grpc_stats grpc_server_stats(const struct grpc_server *server)
 {
     return (struct grpc_stats){
         .connections = server->connection_count,
-        .calls = HASH_COUNT(server->calls_by_id),
+        .calls = server->call_count,
         .held_bytes = server->held_bytes,
         .unsent_bytes = listener_waiting_bytes(server->listener),
     };

@@ -90,10 +90,6 @@ void grpc_server_drain(struct grpc_server *server);
 void grpc_server_free(struct grpc_server *server);
 /* Returns the port on which the server listens. */
 uint16_t grpc_server_port(const struct grpc_server *server);
-/* Returns the call with this grpc_call_id, or NULL if it is no longer open. */
-struct grpc_call *grpc_server_find_call(const struct grpc_server *server, uint64_t id);
-/* Stops or resumes the reading of a connection, if it still exists. Calls that were read already still arrive. */
-void grpc_server_pause(struct grpc_server *server, uint64_t conn_id, bool paused);
 
 struct grpc_stats {
     uint32_t connections;

@@ -91,7 +91,6 @@ static void on_half_close(struct grpc_call *call)
 static void on_close(struct grpc_call *call, enum grpc_status status)
 {
     ck_assert(!grpc_call_is_open(call));
-    ck_assert_ptr_null(grpc_server_find_call(server, grpc_call_id(call)));
     if (service.call == call)
         service.call = NULL;
     service.closes++;

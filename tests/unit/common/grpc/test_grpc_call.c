@@ -74,12 +74,11 @@ START_TEST(test_a_reset_cancels_the_call)
     ck_assert_str_eq(grpc_call_metadata(service.call, "x-client").p, "c1");
     ck_assert_ptr_null(grpc_call_metadata(service.call, "c1").p);
     ck_assert_uint_eq(grpc_call_deadline_ms(service.call), UINT64_MAX);
-    uint64_t id = grpc_call_id(service.call);
-    ck_assert_ptr_eq(grpc_server_find_call(server, id), service.call);
+    ck_assert_uint_eq(grpc_server_stats(server).calls, 1);
     write_number(client, NGHTTP2_RST_STREAM, stream, NGHTTP2_CANCEL);
     RUN_UNTIL(client, service.closes == 1);
     ck_assert_int_eq(service.status, GRPC_CANCELLED);
-    ck_assert_ptr_null(grpc_server_find_call(server, id));
+    ck_assert_uint_eq(grpc_server_stats(server).calls, 0);
     finish();
 }
 END_TEST

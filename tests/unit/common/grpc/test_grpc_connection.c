@@ -168,23 +168,6 @@ START_TEST(test_a_client_is_dropped_when_it_stops_answering_pings)
 }
 END_TEST
 
-START_TEST(test_a_paused_connection_is_neither_read_nor_dropped)
-{
-    start_with_limits((struct grpc_limits){.ping_ms = 20});
-    struct client *client = connect_client();
-    start_call(client, "/stream", NULL, NULL);
-    RUN_UNTIL(client, service.call);
-    uint64_t id = conn_id(grpc_call_conn(service.call));
-    grpc_server_pause(server, id, true);
-    uint32_t stream = request(client, "/echo", 1);
-    RUN_UNTIL(client, client->pings >= 3);
-    ck_assert_uint_eq(service.calls, 1);
-    grpc_server_pause(server, id, false);
-    ck_assert_int_eq(await_status(client, stream), GRPC_OK);
-    close_client(client);
-}
-END_TEST
-
 /* A packed session is woken by the client's bytes, by the service, and by its own end. */
 START_TEST(test_an_idle_session_is_packed_and_works_on)
 {
@@ -247,7 +230,6 @@ static void add_tests(TCase *tc)
     tcase_add_test(tc, test_partial_requests_count_by_their_bytes_and_not_by_their_claims);
     tcase_add_test(tc, test_beyond_the_total_only_a_large_holder_is_refused);
     tcase_add_test(tc, test_a_client_is_dropped_when_it_stops_answering_pings);
-    tcase_add_test(tc, test_a_paused_connection_is_neither_read_nor_dropped);
     tcase_add_test(tc, test_an_idle_session_is_packed_and_works_on);
     tcase_add_test(tc, test_draining_finishes_open_calls_and_takes_no_new_ones);
     tcase_add_test(tc, test_freeing_the_server_closes_its_calls);
