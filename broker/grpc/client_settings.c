@@ -2,22 +2,20 @@
 #include "broker/grpc/client_settings.h"
 
 #include "broker/grpc/core/values.h"
+#include "broker/pop/policy.h"
 #include "common/json/json.h"
 #include "common/protocol/lite.h"
 #include "common/protocol/pop.h"
 
 /* These defaults are those of RocketMQ's proxy and broker. */
-#define SEND_ATTEMPTS          3
-#define SEND_BACKOFF_MIN_MS    10
-#define SEND_BACKOFF_MAX_MS    1000
-#define RETRIES                16
-#define EXPONENTIAL_INITIAL_MS 5000
-#define EXPONENTIAL_MAX_MS     7200000
-#define MULTIPLIER             2
-#define LONG_POLL_MS           20000
+#define SEND_ATTEMPTS           3
+#define SEND_BACKOFF_MIN_MS     10
+#define SEND_BACKOFF_MAX_MS     1000
+#define SEND_BACKOFF_MULTIPLIER 2
+#define RETRIES                 16
+#define LONG_POLL_MS            20000
 
-#define DELAYS_MAX       64u /* This limits the delays of a retry policy. SDKs repeat the last one. */
-#define CONFIG_NODES_MAX 4096u
+#define DELAYS_MAX 64u /* This limits the delays of a retry policy. SDKs repeat the last one. */
 
 /* A group's retry policy in both forms, because some SDKs understand only one. */
 struct backoff {
@@ -37,10 +35,9 @@ static int64_t bounded(int64_t value, int64_t min, int64_t max)
 static void read_exponential(const struct json *policy, struct backoff *out)
 {
     out->is_exponential = true;
-    out->initial_ms =
-        bounded(json_get_i64(policy, "initial", EXPONENTIAL_INITIAL_MS), 1, POP_INVISIBLE_MAX_MS);
-    out->max_ms = bounded(json_get_i64(policy, "max", EXPONENTIAL_MAX_MS), 1, POP_INVISIBLE_MAX_MS);
-    out->multiplier = bounded(json_get_i64(policy, "multiplier", MULTIPLIER), 1, INT32_MAX);
+    out->initial_ms = bounded(json_get_i64(policy, "initial", POLICY_INITIAL_MS), 1, POP_INVISIBLE_MAX_MS);
+    out->max_ms = bounded(json_get_i64(policy, "max", POLICY_MAX_MS), 1, POP_INVISIBLE_MAX_MS);
+    out->multiplier = bounded(json_get_i64(policy, "multiplier", POLICY_MULTIPLIER), 1, INT32_MAX);
     for (int64_t ms = out->initial_ms; out->count < DELAYS_MAX; ms *= out->multiplier) {
         out->delays_ms[out->count++] = ms < out->max_ms ? ms : out->max_ms;
         if (ms >= out->max_ms)
@@ -50,8 +47,7 @@ static void read_exponential(const struct json *policy, struct backoff *out)
 
 static void read_customized(const struct json *policy, struct backoff *out)
 {
-    static const int64_t default_s[] = {1,   5,   10,  30,  60,  120,  180,  240,  300,
-                                        360, 420, 480, 540, 600, 1200, 1800, 3600, 7200};
+    static const int64_t default_s[] = POLICY_DELAYS_S;
     for (const struct json *node = json_first(policy, "next"); node && out->count < DELAYS_MAX;
          node = node->next)
         out->delays_ms[out->count++] = bounded(json_i64(node, 0), 1, POP_INVISIBLE_MAX_MS);
@@ -60,7 +56,7 @@ static void read_customized(const struct json *policy, struct backoff *out)
             out->delays_ms[out->count] = default_s[out->count] * 1000;
     out->initial_ms = out->delays_ms[0];
     out->max_ms = out->delays_ms[out->count - 1];
-    out->multiplier = MULTIPLIER;
+    out->multiplier = POLICY_MULTIPLIER;
 }
 
 static void set_exponential(struct arena *arena, Mq__RetryPolicy *policy, int64_t initial_ms, int64_t max_ms,
@@ -112,7 +108,8 @@ void client_settings_for_producer(struct arena *arena, Mq__Settings *settings, i
     int32_t attempts = settings->backoff_policy ? settings->backoff_policy->max_attempts : 0;
     settings->backoff_policy = arena_message(arena, &mq__retry_policy__descriptor);
     settings->backoff_policy->max_attempts = attempts > 0 ? attempts : SEND_ATTEMPTS;
-    set_exponential(arena, settings->backoff_policy, SEND_BACKOFF_MIN_MS, SEND_BACKOFF_MAX_MS, MULTIPLIER);
+    set_exponential(arena, settings->backoff_policy, SEND_BACKOFF_MIN_MS, SEND_BACKOFF_MAX_MS,
+                    SEND_BACKOFF_MULTIPLIER);
     settings->publishing->max_body_size = (int32_t)body_max_bytes;
     settings->publishing->validate_message_type = false; /* The leader checks it; see query_route.c. */
     settings->metric = arena_message(arena, &mq__metric__descriptor);
@@ -123,7 +120,7 @@ void client_settings_for_consumer(struct arena *arena, Mq__Settings *settings, s
     struct json_doc *doc = NULL;
     struct err err;
     const struct json *root =
-        config.len > 0 && json_parse(config, CONFIG_NODES_MAX, &doc, &err) == 0 ? json_root(doc) : NULL;
+        config.len > 0 && json_parse(config, POLICY_NODES_MAX, &doc, &err) == 0 ? json_root(doc) : NULL;
     settings->backoff_policy = consumer_policy(arena, root,
                                                settings->user_agent ? settings->user_agent->language
                                                                     : MQ__LANGUAGE__LANGUAGE_UNSPECIFIED);

@@ -6,8 +6,8 @@
 
 #define SWEEP_BUCKETS     1024u /* Limits the work of one turn of the loop. */
 #define SWEEP_QUEUES_MAX  2048u /* Limits the queues of one entry; the next round finds any others. */
-#define PAUSE_MS          1000u /* This much lies between two rounds, and more if the table is large: */
-#define BUCKETS_PER_MS    32u
+#define PAUSE_MS          1000u /* The shortest pause between two rounds. */
+#define BUCKETS_PER_MS    32u   /* A large table lengthens the pause by 1 ms for this many buckets. */
 #define CLIENTS_PERIOD_MS 10000u
 #define CLIENTS_MAX       256u /* Limits the clients that are removed in one period. */
 #define CACHED_PARENTS    256u

@@ -6,18 +6,16 @@
 #include "common/json/json.h"
 #include "common/protocol/pop.h"
 
-#define CONFIG_NODES_MAX 10000u
 /* A customized policy lists the delay levels, and retries begin at the third of them. */
 #define FIRST_RETRY_INDEX 2u
 
-static const int64_t default_delays_s[] = {1,   5,   10,  30,  60,  120,  180,  240,  300,
-                                           360, 420, 480, 540, 600, 1200, 1800, 3600, 7200};
+static const int64_t default_delays_s[] = POLICY_DELAYS_S;
 
 /* Returns NULL if there is no text, or if it is not JSON. */
 static struct json_doc *parse(const char *text)
 {
     struct json_doc *doc = NULL;
-    return text && json_parse(str_of(text), CONFIG_NODES_MAX, &doc, NULL) == 0 ? doc : NULL;
+    return text && json_parse(str_of(text), POLICY_NODES_MAX, &doc, NULL) == 0 ? doc : NULL;
 }
 
 static int64_t clamp(int64_t value, int64_t max)
@@ -27,9 +25,9 @@ static int64_t clamp(int64_t value, int64_t max)
 
 static int64_t exponential_delay_ms(const struct json *policy, uint32_t retries)
 {
-    int64_t max = clamp(json_get_i64(policy, "max", 7200000), POP_INVISIBLE_MAX_MS);
-    int64_t multiplier = clamp(json_get_i64(policy, "multiplier", 2), POP_INVISIBLE_MAX_MS);
-    int64_t delay = clamp(json_get_i64(policy, "initial", 5000), max);
+    int64_t max = clamp(json_get_i64(policy, "max", POLICY_MAX_MS), POP_INVISIBLE_MAX_MS);
+    int64_t multiplier = clamp(json_get_i64(policy, "multiplier", POLICY_MULTIPLIER), POP_INVISIBLE_MAX_MS);
+    int64_t delay = clamp(json_get_i64(policy, "initial", POLICY_INITIAL_MS), max);
     for (uint32_t i = 0; i < MIN(retries, 32u); i++)
         delay = MIN(delay * multiplier, max);
     return delay;

@@ -3,10 +3,9 @@
 #include "broker/grpc/consume/renewal.h"
 #include "broker/grpc/core/resource.h"
 #include "broker/grpc/core/status.h"
+#include "broker/pop/policy.h"
 #include "broker/state/light/config.h"
 #include "common/base/mem.h"
-
-#define GROUP_CONFIG_NODES_MAX 4096 /* This limits the JSON values of a group's configuration. */
 
 struct consumer *consumer_of(struct session *session)
 {
@@ -68,14 +67,7 @@ void consume_close(struct gateway *gateway)
  * the parallelism depends on that: the leader keeps the order, whichever assignment a receive names. */
 static bool is_assigned_by_queue(const struct group *group)
 {
-    struct json_doc *config;
-    struct err err;
-    if (!group || lite_group_config(group).topic[0] ||
-        json_parse(str_of(group->config_json), GROUP_CONFIG_NODES_MAX, &config, &err) != 0)
-        return false;
-    bool fifo = json_get_bool(json_root(config), "consumeMessageOrderly", false);
-    json_free(config);
-    return fifo;
+    return group && !lite_group_config(group).topic[0] && policy_is_ordered(group);
 }
 
 static uint32_t count_assignments(const struct route_group *group, bool by_queue)

@@ -20,7 +20,7 @@
 #include "common/protocol/lite.h"
 
 #define INVISIBLE_MIN_MS 10000 /* RocketMQ's proxy refuses a receive with a shorter invisible duration. */
-#define PAUSE_MS         100u /* This delays a repeated pop, and a failure: some SDKs call again without a pause. */
+#define PAUSE_MS         100u /* A repeated pop and an error wait this long, because some SDKs retry at once. */
 #define ATTEMPT_ID_MAX   128u /* This limits the bytes of attempt_id, for which SDKs use a UUID. */
 
 /* It lies in the call's arena. At any time it waits either for a response (`waiting`) or for the timer `pause`. */
@@ -30,7 +30,7 @@ struct receive {
     const struct route_group *other; /* The queue's broker group, or NULL if it is this one. */
     bool lite, waiting;
     uint64_t poll_end_ms;
-    Mq__Status *failure; /* The answer that is due when the pause ends, or NULL if a pop is. */
+    Mq__Status *failure; /* It is sent when the pause ends. If it is NULL, the pop is repeated then. */
     struct timer pause, deadline;
     LIST_ENTRY(receive) link;
 };
@@ -81,7 +81,8 @@ static void finish(struct receive *r)
     call_finish(r->call);
 }
 
-/* Answers without messages. If a response is awaited, only the stream ends, and that response finishes the call. */
+/* Answers without messages. While a remoting request is in flight, this ends only the stream, and the request's
+ * callback frees the call. */
 static void answer(struct receive *r, Mq__Status *status)
 {
     if (write_status(r->call, status) && status->code != MQ__CODE__MESSAGE_NOT_FOUND)

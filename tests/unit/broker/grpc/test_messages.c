@@ -259,6 +259,20 @@ START_TEST(test_each_sdk_gets_a_retry_policy_that_it_understands)
 }
 END_TEST
 
+START_TEST(test_a_large_group_configuration_keeps_its_retry_limit)
+{
+    char config[20000] = "{\"retryMaxTimes\":3,\"unknown\":[0";
+    size_t len = strlen(config);
+    for (int i = 0; i < 9000; i++) {
+        config[len++] = ',';
+        config[len++] = '0';
+    }
+    config[len++] = ']';
+    config[len] = '}';
+    ck_assert_int_eq(policy_for(MQ__LANGUAGE__JAVA, config)->max_attempts, 4);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("messages");
@@ -273,6 +287,7 @@ int main(void)
     tcase_add_test(tc, test_a_dead_letter_of_a_remoting_producer_is_delivered_as_utf8);
     tcase_add_test(tc, test_stored_bodies_are_decompressed_within_a_limit);
     tcase_add_test(tc, test_each_sdk_gets_a_retry_policy_that_it_understands);
+    tcase_add_test(tc, test_a_large_group_configuration_keeps_its_retry_limit);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
