@@ -33,7 +33,8 @@ static void on_displaced(void *arg, const struct lite_client *c, struct str lite
     const struct client *member = members ? clients_member(members, client) : NULL;
     const struct client_handle *to =
         member ? &member->handle : readers_handle(l->readers, c->group->topic_uid, group, client);
-    if (!to || status.replaying) /* The client may have subscribed again since a replayed entry. */
+    /* The client may have subscribed again since a replayed entry. */
+    if (!to || (status.replaying && !status.serving))
         return;
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, NOTIFY_UNSUBSCRIBE_LITE, 0, true);
