@@ -7,7 +7,7 @@
  * the topic's name. A run ends after SECONDS or COUNT messages, and prints one line of JSON.
  *
  *     send       sends 1 KiB in each call
- *     receive    receives batches and acknowledges each message in a call of its own, as the SDKs do, until none is left
+ *     receive    receives batches and acknowledges each message in a call of its own, as the SDKs do
  *     redeliver  receives COUNT messages one by one, acknowledges none, and times their second delivery
  *     idle       prints its line when all clients are announced, and keeps them connected for SECONDS
  */

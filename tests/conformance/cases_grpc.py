@@ -44,8 +44,8 @@ def message_of(delivery):
     system = delivery.system
     return {"topic": delivery.message.message(1).text(2), "properties": delivery.message.mapping(2),
             "body": delivery.body.decode(), "tag": system.text(1), "keys": system.texts(2),
-            "digest": system.message(4).text(2).lower(), "digestType": system.message(4).integer(1), "encoding": system.integer(5),
-            "type": system.integer(TYPE), "bornHost": system.text(8), "attempt": delivery.attempt,
+            "digest": system.message(4).text(2).lower(), "digestType": system.message(4).integer(1),
+            "encoding": system.integer(5), "type": system.integer(TYPE), "bornHost": system.text(8), "attempt": delivery.attempt,
             "group": system.text(MESSAGE_GROUP), "trace": system.text(18),
             "present": {str(field): field in system for field in (3, 7, 9, 10, DELIVERY_TIME, 12, 14, 21, 22)}}
 

@@ -1,5 +1,5 @@
 /*
- * consume.h - the calls of gRPC consumers. Each handler takes over its call and finishes it, at once or in a later turn.
+ * consume.h - the calls of gRPC consumers. Each handler takes over its call and finishes it, at once or later.
  * Loop thread.
  */
 #ifndef BROKER_GRPC_CONSUME_CONSUME_H

@@ -58,7 +58,7 @@ class Consumer:
         """Sends the settings of this type of client, and returns the answer."""
         subscription = {6: {1: self.group, 2: {1: self.topic, 2: {1: TAG, 2: "*"}}}}
         role = {5: {1: self.topic}} if kind == PRODUCER else subscription
-        self.telemetry = self.connection.start(SERVICE + "Telemetry")
+        self.telemetry = self.connection.start(SERVICE + "Telemetry", timeout_ms=120000)
         self.telemetry.send({2: {1: kind, 2: self.endpoints, 4: duration(3000), 7: {1: 1, 2: "5.2.2"}} | role})
         return self.telemetry.next()
 
