@@ -98,6 +98,8 @@ for profile in "${profiles[@]}"; do
 done
 observe default
 end_brokers default
+observe lite enableLmq=true enableMultiDispatch=true
+end_brokers lite
 observe closed autoCreateTopicEnable=false autoCreateSubscriptionGroup=false
 observe_grpc
 end_brokers closed

@@ -98,8 +98,6 @@ def fields_are_read(root):
     assert b"by key" in [m["body"] for m in messages(client.call(QUERY, search | {"indexType": "K"})[1])]
     refused(NOT_SUPPORTED, "indexType", client.call, QUERY, search | {"indexType": "T"})
     refused(NOT_SUPPORTED, "lastKey", client.call, QUERY, search | {"lastKey": "x"})
-    refused(NOT_SUPPORTED, "liteTopic", client.call, PULL, pull_fields("A", 0, 0) | {"liteTopic": "x"})
-    refused(NOT_SUPPORTED, "liteTopic", client.call, OFFSET_BY_TIME, {"topic": "A", "queueId": 0, "liteTopic": "x"})
     stats = client.call(CONSUME_STATS, {"consumerGroup": "g", "topic": "B", "topicList": "A;missing;C;"})[1]
     assert sorted(re.findall(rb'"topic":"(\w+)"', stats)) == [b"A", b"C"], stats
     assert b'"topic"' not in client.call(CONSUME_STATS, {"consumerGroup": "g", "topic": "A;C"})[1]

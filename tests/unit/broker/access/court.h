@@ -127,6 +127,7 @@ static inline enum finding court_ask(const char *user, const char *secret, int32
     "\",\"mqSet\":[{\"topic\":\"" topic "\"}],"                                                        \
     "\"topicConfigList\":[{\"topicName\":\"" topic "\"}],\"groupConfigList\":[{\"groupName\":\"" group \
     "\"}],\"topicList\":[\"" topic "\"],\"groupNameList\":[\"" group "\"],"                            \
+    "\"subscriptionSet\":[{\"topic\":\"" topic "\",\"group\":\"" group "\"}],"                         \
     "\"acks\":[{\"t\":\"" topic "\",\"c\":\"" group "\"}],"                                            \
     "\"consumerDataSet\":[{\"groupName\":\"" group "\",\"subscriptionDataSet\":[{\"topic\":\"" topic   \
     "\"}]}]}"

@@ -34,7 +34,8 @@ static const struct rights {
      .topic = PUB},
     {{END_TRANSACTION}, .message = PUB},
     {{RECALL_MESSAGE}, .topic = PUB, .message = PUB},
-    {{PULL_MESSAGE, LITE_PULL_MESSAGE, HEART_BEAT, LOCK_BATCH_MQ, UNLOCK_BATCH_MQ, QUERY_ASSIGNMENT},
+    {{PULL_MESSAGE, LITE_PULL_MESSAGE}, .topic = SUB, .group = SUB, .message = SUB},
+    {{POP_LITE_MESSAGE, LITE_SUBSCRIPTION_CTL, HEART_BEAT, LOCK_BATCH_MQ, UNLOCK_BATCH_MQ, QUERY_ASSIGNMENT},
      .topic = SUB,
      .group = SUB},
     {{POP_MESSAGE, ACK_MESSAGE, BATCH_ACK_MESSAGE, CHANGE_MESSAGE_INVISIBLETIME, PEEK_MESSAGE, NOTIFICATION,
@@ -68,7 +69,12 @@ static const struct rights {
       DRAIN_LIST, CONTROLLER_GET_METADATA_INFO, CONTROLLER_GET_SYNC_STATE_DATA, GET_KV_CONFIG,
       GET_KVLIST_BY_NAMESPACE, GET_NAMESRV_CONFIG, GET_ALL_MESSAGE_REQUEST_MODE},
      .cluster = GET},
+    {{GET_BROKER_LITE_INFO}, .cluster = GET},
+    {{GET_PARENT_TOPIC_INFO, GET_LITE_TOPIC_INFO}, .topic = GET},
+    {{GET_LITE_CLIENT_INFO}, .topic = GET, .group = GET},
+    {{GET_LITE_GROUP_INFO}, .group = GET, .message = GET},
     /* operators who change */
+    {{TRIGGER_LITE_DISPATCH}, .group = UPDATE},
     {{UPDATE_AND_CREATE_TOPIC, UPDATE_AND_CREATE_TOPIC_LIST}, .topic = CREATE},
     {{DELETE_TOPIC_IN_BROKER, DELETE_TOPIC_IN_BROKER_LIST, DELETE_TOPIC_IN_NAMESRV}, .topic = DELETE},
     {{UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST}, .group = CREATE},
@@ -104,7 +110,7 @@ static bool may_ask(int32_t code)
 {
     return court_ask("ann", "sesame", code, BODY_NAMING("T", "g"),
                      FIELDS("topic", "T", "b", "T", "consumerGroup", "g", "group", "g", "groupName", "g",
-                            "destGroup", "g")) == FOUND_ALLOWED;
+                            "destGroup", "g", "parentTopic", "T")) == FOUND_ALLOWED;
 }
 
 /* The actions on `resource` of which one is enough for a user who may do everything else; 0: it needs none. */
@@ -144,6 +150,38 @@ START_TEST(no_rule_allows_another_code)
     for (int32_t code = 0; code < CODES_END; code = next_code(code))
         if (!rights_of(code) && may_ask(code))
             ck_abort_msg("code %d has NEEDS in requests.def, and no row here", code);
+}
+END_TEST
+
+static bool is_topic_t(void *arg, const struct need *need)
+{
+    (void)arg;
+    return str_is(need->name, "T");
+}
+
+START_TEST(light_queues_need_their_own_rights_and_lite_topics_their_parents)
+{
+    allow(SUB, "Group:g");
+    allow(PUB | SUB, "Topic:T");
+    allow(PUB | SUB, "Topic:%LMQ%mine");
+    ck_assert(may(SEND_MESSAGE_V2, "b", "T", "i", "INNER_MULTI_DISPATCH\1%LMQ%mine\2"));
+    ck_assert(!may(SEND_MESSAGE_V2, "b", "T", "i", "INNER_MULTI_DISPATCH\1%LMQ%mine,%LMQ%other\2"));
+    ck_assert(!may(SEND_MESSAGE, "topic", "T", "properties", "INNER_MULTI_DISPATCH\1%LMQ%other\2"));
+    ck_assert(may_pull("%LMQ%mine") && !may_pull("%LMQ%other"));
+    allow(SUB, "Topic:%LMQ%*");
+    ck_assert(may_pull("%LMQ%$T$a") && !may_pull("%LMQ%$U$a") && !may_pull("%LMQ%$T$a$U"));
+
+    struct bld body = bld_of(256);
+    batch_put(&body, 0, STR(""), STR("x"));
+    batch_put(&body, 0, STR("INNER_MULTI_DISPATCH\1%LMQ%other\2"), STR("x"));
+    struct buf *batch = bld_take(&body);
+    struct remoting_cmd cmd = {.code = SEND_BATCH_MESSAGE,
+                               .field_count = 1,
+                               .fields = {{STR("b"), STR("T")}},
+                               .body = {(const char *)batch->data, batch->len}};
+    struct err err;
+    ck_assert_int_eq(needs_each(&cmd, is_topic_t, NULL, &err), ERR_NO_PERMISSION);
+    buf_unref(batch);
 }
 END_TEST
 
@@ -194,6 +232,7 @@ int main(void)
     tcase_add_checked_fixture(tc, court_open, court_close);
     tcase_add_test(tc, each_code_needs_exactly_its_rights);
     tcase_add_test(tc, no_rule_allows_another_code);
+    tcase_add_test(tc, light_queues_need_their_own_rights_and_lite_topics_their_parents);
     tcase_add_test(tc, the_clusters_key_is_good_for_these_codes_only);
     tcase_add_test(tc, what_needs_a_right_to_change_is_always_in_the_audit_trail);
     suite_add_tcase(suite, tc);

@@ -12,8 +12,10 @@ static int64_t ask_offset(int32_t code, const char *topic)
 
 static void forget_log(void)
 {
+    static const char filler[70000]; /* The log forgets in steps of 64 KiB. */
+    rig_store_body("T", 1, clock_wall_ms(), (struct str){filler, sizeof filler});
     Ledgermq__Command__LogForget forget = LEDGERMQ__COMMAND__LOG_FORGET__INIT;
-    forget.before = state_place(rig.f.state).end;
+    forget.before = state_needed_from(rig.f.state);
     propose_command(rig.f.proposals, CMD_LOG_FORGET, &forget.base, rig_stored, NULL);
     rig_settle();
 }
@@ -108,8 +110,8 @@ START_TEST(a_retry_is_not_dispatched_again)
 {
     send_number(0, 1, TO("%LMQ%a"));
     succeeds(pull("g", "%LMQ%a", 0, 0));
-    succeeds(call(CONSUMER_SEND_MSG_BACK, "group", "g", "offset", text(first_message().position),
-                  "delayLevel", "-1"));
+    uint64_t position = first_message().position;
+    succeeds(call(CONSUMER_SEND_MSG_BACK, "group", "g", "offset", text(position), "delayLevel", "-1"));
     succeeds(call(SEND_MESSAGE, SEND_FIELDS("%RETRY%g", "0", TO("%LMQ%a"))));
     ck_assert(rig_end_of("%DLQ%g", 0) == 1 && counts().rows == 1);
 }

@@ -274,7 +274,10 @@ START_TEST(a_reset_of_the_parent_moves_all_lite_topics)
     succeeds(pop("c", "32"));
     expect_numbers("0 1");
     refused(call(MOVE_OFFSETS, "group", "g", "topic", "T", "timestamp", "0"), "resetLiteOffset");
-    succeeds(call(MOVE_OFFSETS, "group", "g", "topic", "T", "timestamp", "0", "dryRun", "true"));
+    rig_ask_body(2, MOVE_OFFSETS, STR(""), "group", "g", "topic", "T", "timestamp", "0", "dryRun", "true",
+                 NULL);
+    rig_settle_until(rig_answered(2));
+    rig_expect(2, RC_SUCCESS);
 }
 END_TEST
 

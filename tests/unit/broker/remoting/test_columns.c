@@ -52,6 +52,8 @@ START_TEST(a_change_is_routed_as_a_write)
                                             HEART_BEAT,
                                             UNREGISTER_CLIENT,
                                             POP_MESSAGE,
+                                            POP_LITE_MESSAGE,
+                                            TRIGGER_LITE_DISPATCH,
                                             ACK_MESSAGE,
                                             BATCH_ACK_MESSAGE,
                                             CHANGE_MESSAGE_INVISIBLETIME,

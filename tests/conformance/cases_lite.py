@@ -1,0 +1,72 @@
+"""Light queues and lite topics. RocketMQ needs enableLmq for both, so these cases have brokers of their own."""
+
+from typing import Any
+
+from session import BROKER, Session, case, now_ms
+from wire import Frame, until
+
+DISPATCH, OFFSETS = "INNER_MULTI_DISPATCH", "INNER_MULTI_QUEUE_OFFSET"
+
+
+def delivered(frame: Frame) -> list[dict[str, Any]]:
+    """Returns what a client reads of each message in a light queue."""
+    return [{"body": m["body"], "topic": m["topic"], "queue": m["properties"].get(DISPATCH),
+             "offset": m["properties"].get(OFFSETS)} for m in frame.messages()]
+
+
+@case(settings="lite")
+def light_queue(s: Session) -> None:
+    queue = "%LMQ%light"
+    s.fill(1)
+    for body in b"first", b"second":
+        s.see("send " + body.decode(), s.send(body, {DISPATCH: queue}), lambda _: None)
+    s.await_end(2, queue)
+    s.see("pull", s.pull(topic=queue, queueOffset=1), delivered)
+    s.see("end", s.pull(topic=queue, queueOffset=2))
+    s.see("beginning", s.ask(31, **s.queue(topic=queue)))
+    s.see("commit", s.commit(1, topic=queue))
+    s.see("committed", s.committed(topic=queue))
+
+
+@case(settings="lite")
+def lite_topic(s: Session) -> None:
+    if s.server.codes is not None and 200070 not in s.server.codes:
+        return
+
+    def subscribe(client: str) -> Frame:
+        change = {"action": "PARTIAL_ADD", "clientId": client, "group": s.name, "topic": s.name, "liteTopicSet": ["a"]}
+        return s.ask(200071, {"subscriptionSet": [change]})
+
+    def pop(poll_ms: int) -> Frame:
+        return s.ask(200070, clientId="one", consumerGroup=s.name, topic=s.name, maxMsgNum=1, invisibleTime=60000,
+                     pollTime=poll_ms, bornTime=now_ms())
+
+    def about(frame: Frame, offset: int) -> dict[str, Any]:
+        handle = f"0 {frame.fields['popTime']} 60000 999 0 {BROKER} 0 {offset}"
+        return {"consumerGroup": s.name, "topic": s.name, "liteTopic": "a", "queueId": 0, "offset": offset, "extraInfo": handle}
+
+    s.put_topic(attributes="+message.type=LITE,+lite.topic.expiration=60")
+    s.put_group(attributes={"+lite.bind.topic": s.name, "+lite.sub.model": "Exclusive"})
+    for body in b"first", b"second":
+        s.send(body, {"__LITE_TOPIC": "a"})
+    until(lambda: s.pull(liteTopic="a", queueOffset=1).code == 0, "the second message")
+    s.see("subscribe", subscribe("one"))
+    first = s.see("pop", pop(10000), delivered)
+    s.note("blocked", pop(0).code)
+    s.see("ack", s.ask(200051, **about(first, 0)))
+    second = s.see("pop again", pop(10000), delivered)
+    s.note("change", s.ask(200053, **about(second, 1), invisibleTime=60000).code)
+
+    facts = {
+        "broker": (s.ask(200074), ["liteSubscriptionCount"]),
+        "parent": (s.ask(200075, topic=s.name), ["ttl", "groups", "liteTopicCount"]),
+        "topic": (s.ask(200076, parentTopic=s.name, liteTopic="a"), ["subscriber", "topicOffset"]),
+        "client": (s.ask(200077, parentTopic=s.name, group=s.name, clientId="one", maxCount=5), ["liteTopicCount"]),
+        "group": (s.ask(200078, group=s.name, liteTopic="a", topK=5), ["totalLagCount"]),
+    }
+    for label, (frame, keys) in facts.items():
+        s.note(label, {key: frame.json().get(key) for key in keys})
+    s.see("trigger", s.ask(200079, group=s.name, clientId="one"))
+    s.see("take over", subscribe("two"))
+    s.note("notice", {key: value for key, value in s.broker.pushed(200073).fields.items()
+                      if key in ("liteTopic", "consumerGroup", "clientId")})
