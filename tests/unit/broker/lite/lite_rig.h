@@ -48,7 +48,7 @@ static inline void send_lite(const char *name, uint32_t number)
     (void)send_number(number % 2, number, properties);
 }
 
-/* Stores the numbers from 0 on in one entry, past the front's checks. Number n goes to the queue `prefix` + n % spread. */
+/* Stores the numbers from 0 on in one entry, past the checks. Number n goes to the queue `prefix` + n % spread. */
 static inline void store_many(const char *property, const char *prefix, uint32_t count, uint32_t spread,
                               uint64_t store_ms)
 {
