@@ -21,6 +21,7 @@ import grpc_rates
 import kills
 import later
 import lists
+import lite
 import pops
 import prices
 import scrapes
@@ -312,7 +313,8 @@ def ready():
 
 
 SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawdisk()), "closed": closed,
-            "pipelined": pipelined, "half": half, "consume": consume, "pop": pops.pop, "failover": failover.failover, "mqadmin": verbs.verbs,
+            "pipelined": pipelined, "half": half, "consume": consume, "pop": pops.pop, "lite": lite.lite,
+            "failover": failover.failover, "mqadmin": verbs.verbs,
             "push": pushes.push, "consumers": kills.consumers, "order": kills.order, "busy": busy, "idle": idle,
             "outstanding": outstanding, "ready": ready, "delete": delete, "transactions": later.transactions, "halves": later.halves,
             "timers": later.timers, "topics": topics.topics, "join": years.join, "soak": years.soak,

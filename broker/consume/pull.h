@@ -58,7 +58,7 @@ struct pull_order {
  * `done` is called; req->reply gets a refusal (reply_to.refuse); or the request starts over, here or at the leader. */
 void pull_start(struct request *req, const struct pull_order *order);
 
-/* Finds the filter of a pull by this group, for filter_free. Returns false if the request was refused, or starts over. */
+/* Finds the pull's filter, for filter_free. Returns false if the request was refused, or starts over. */
 bool pull_find_filter(const struct request *req, const struct pull_order *order, const struct group *group,
                       struct filter **filter);
 

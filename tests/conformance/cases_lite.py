@@ -26,6 +26,7 @@ def light_queue(s: Session) -> None:
     s.see("beginning", s.ask(31, **s.queue(topic=queue)))
     s.see("commit", s.commit(1, topic=queue))
     s.see("committed", s.committed(topic=queue))
+    s.note("no parent", {"code": s.send(properties={"__LITE_TOPIC": "a"}).code})
 
 
 @case(settings="lite")
@@ -47,6 +48,9 @@ def lite_topic(s: Session) -> None:
 
     s.put_topic(attributes="+message.type=LITE,+lite.topic.expiration=60")
     s.put_group(attributes={"+lite.bind.topic": s.name, "+lite.sub.model": "Exclusive"})
+    others = {"+lite.sub.client.quota": "50", "+lite.sub.wildcard": "true", "+priority.factor": "50",
+              "+lite.sub.reset.offset.exclusive": "true", "+lite.sub.reset.offset.unsubscribe": "true"}
+    s.see("other attributes", s.put_group(groupName="lite_other", attributes=others))
     for body in b"first", b"second":
         s.send(body, {"__LITE_TOPIC": "a"})
     until(lambda: s.pull(liteTopic="a", queueOffset=1).code == 0, "the second message")
