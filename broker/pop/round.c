@@ -10,6 +10,7 @@
 #include <sys/param.h>
 
 #include "broker/consume/gather.h"
+#include "broker/consume/young.h"
 #include "broker/context/counters.h"
 #include "broker/pop/dead_letter.h"
 #include "broker/pop/steps.h"
@@ -352,25 +353,29 @@ static void read_new(struct builder *b, const struct topic *t)
 
 /* ---- queues ---- */
 
-/* As for a pull consumer, a young queue is read from its beginning: its first messages may precede the first pop. */
-static uint64_t start_offset(const struct builder *b, const struct view *view)
+/* As for a pull consumer, a young queue is read from its beginning: its first messages may precede the first pop.
+ * Returns false if the index row 0 must be loaded first. */
+static bool find_start(const struct builder *b, const struct view *view, uint64_t *offset)
 {
     const struct dispatcher *d = b->d;
-    uint64_t gathered;
-    if (gather_offset(b->f->gather, d->group, d->topic, b->queue_id, &gathered) == 0)
-        return MIN(MAX(gathered, view->min), view->max);
-    if (b->round.pop->from_first || str_starts(d->topic, RETRY_PREFIX))
-        return view->min;
-    bool is_young = view->min == 0 &&
-                    state_store_time(b->f->state, d->topic, b->queue_id, 0) + YOUNG_MS > clock_wall_ms();
-    return is_young ? 0 : view->max;
+    int rc = 0;
+    if (gather_offset(b->f->gather, d->group, d->topic, b->queue_id, offset) != 0) {
+        if (!b->round.pop->from_first && !str_starts(d->topic, RETRY_PREFIX))
+            rc = view->min == 0 ? young_check_queue(b->f, d->topic, b->queue_id) : ERR_NOT_FOUND;
+        *offset = rc == 0 ? view->min : view->max;
+    }
+    *offset = MIN(MAX(*offset, view->min), view->max);
+    return rc != ERR_AGAIN;
 }
 
-/* Starts the group in the queue, or moves it past what retention has deleted. */
-static void prepare_queue(struct builder *b, const struct view *view)
+/* Starts the group in the queue, or moves it past what retention has deleted. Returns false as find_start does. */
+static bool prepare_queue(struct builder *b, const struct view *view)
 {
     if (!view->is_started) {
-        add_step(b, (struct lease_step){.kind = LEASE_START, .offset = start_offset(b, view)});
+        struct lease_step start = {.kind = LEASE_START};
+        if (!find_start(b, view, &start.offset))
+            return false;
+        add_step(b, start);
     } else if (view->is_trimmed) {
         metric_add(&b->f->counters->pulls_too_late, 1);
         LOG_WARN_EVERY(10000, "a POP group skips deleted messages", "group=%s topic=%s queue=%u to=%llu",
@@ -380,6 +385,7 @@ static void prepare_queue(struct builder *b, const struct view *view)
         add_step(b, (struct lease_step){.kind = LEASE_DROP, .offset = view->min, .count = (uint32_t)kept});
     }
     claim_steps(b);
+    return true;
 }
 
 /* Returns false if there is no further queue to visit. */
@@ -400,7 +406,13 @@ static bool visit_next_queue(struct builder *b, const struct topic *t)
     struct view view = view_of(b->round.pop, t, b->queue_id);
     if (view.leases)
         b->round.pop_time_ms = MAX(b->round.pop_time_ms, view.leases->min_pop_ms);
-    prepare_queue(b, &view);
+    if (!prepare_queue(b, &view)) {
+        b->visits--;
+        b->scans++;
+        b->finds = 0;
+        load_rows(b, (struct row_name){b->queue_id, 0});
+        return true;
+    }
     if (b->finds & FIND_REPEATED)
         find_repeated(b, &view);
     if (b->finds & FIND_DUE)

@@ -1,0 +1,27 @@
+/* young.c - see young.h. */
+#include "broker/consume/young.h"
+
+#include <unistd.h>
+
+#include "broker/consume/gather.h"
+#include "common/base/clock.h"
+#include "dledger/node.h"
+
+/* RocketMQ calls a message young while it is "still in memory": within 40 % of RAM of the log's end. */
+static bool is_young(const struct front *f, const struct index_row *row)
+{
+    uint64_t memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    struct dl_store_view log;
+    dl_store_view(f->store, &log);
+    return log.end_pos - row->position <= memory_bytes / 10 * 4 || clock_wall_ms() < row->store_ms + YOUNG_MS;
+}
+
+int young_check_queue(const struct front *f, struct str topic, uint32_t queue_id)
+{
+    struct index_row first;
+    uint32_t count;
+    int rc = state_rows(f->state, topic, queue_id, 0, 1, &first, &count);
+    if (rc != 0)
+        return rc;
+    return is_young(f, &first) ? 0 : ERR_NOT_FOUND;
+}

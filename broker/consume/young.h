@@ -1,0 +1,11 @@
+/* young.h - tells whether a group without an offset reads a queue from its beginning, by pull or by POP. Loop thread. */
+#ifndef BROKER_CONSUME_YOUNG_H
+#define BROKER_CONSUME_YOUNG_H
+
+#include "broker/context/context.h"
+
+/* Returns 0 if the queue still has its very first message, and that is young. Returns ERR_AGAIN if the index row 0 must
+ * be loaded first, and otherwise ERR_NOT_FOUND. */
+int young_check_queue(const struct front *f, struct str topic, uint32_t queue_id) MUSTCHECK;
+
+#endif
