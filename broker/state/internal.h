@@ -122,6 +122,7 @@ struct topic_rec {
     struct cursors *cursors;        /* of all groups on this topic */
     struct lock *locks;             /* of its queues: a hash table */
     struct lease_queue_rec *leases; /* of all groups on this topic: a list */
+    uint32_t fifo_lease_queues;     /* So many of them are consumed in order. */
     UT_hash_handle by_uid;
 };
 

@@ -57,11 +57,19 @@ static struct lease_queue_rec *queue_add(struct state *s, struct topic_rec *t, s
     return q;
 }
 
+static void set_fifo(struct lease_queue_rec *q, bool is_fifo)
+{
+    q->topic->fifo_lease_queues -= q->is_fifo;
+    q->topic->fifo_lease_queues += is_fifo;
+    q->is_fifo = is_fifo;
+}
+
 /* Frees the queue in memory only; its records stay in the checkpoint. */
 static void queue_free(struct state *s, struct lease_queue_rec *q)
 {
     if (q->dirty)
         DL_DELETE2(s->leases.dirty, q, dirty_prev, dirty_next);
+    set_fifo(q, false);
     DL_DELETE2(q->topic->leases, q, topic_prev, topic_next);
     HASH_DELETE(hh, s->leases.queues, q);
     s->leases.count -= q->set.view.count;
@@ -94,6 +102,7 @@ void lease_table_changed(struct state *s, struct lease_queue_rec *q)
 struct lease_rec *lease_table_add(struct state *s, struct lease_queue_rec *q, struct lease lease)
 {
     lease.offset = q->set.view.cursor++;
+    set_fifo(q, lease.key != 0);
     s->leases.count++;
     return lease_set_add(&q->set, &lease);
 }
@@ -174,12 +183,13 @@ static void save_pages(struct state *s, struct lease_queue_rec *q)
 
 void lease_table_flush(struct state *s)
 {
-    uint8_t fields[32];
+    uint8_t fields[33];
     for (struct lease_queue_rec *q = s->leases.dirty; q; q = q->dirty_next) {
         put_le64(fields, q->set.view.cursor);
         put_le64(fields + 8, q->set.view.min_pop_ms);
         put_le64(fields + 16, q->last_pop_ms);
         put_le64(fields + 24, q->set.view.moved_ms);
+        fields[32] = q->is_fifo;
         struct key key = queue_key(q);
         delta_put(&s->delta, &key, fields, sizeof fields);
         save_pages(s, q);
@@ -205,6 +215,7 @@ int lease_table_load(struct state *s, struct rd *key, struct rd *value)
     struct str group = rd_str(key, rd_left(key));
     uint64_t cursor = rd_le64(value), min_pop_ms = rd_le64(value), last_pop_ms = rd_le64(value);
     uint64_t moved_ms = rd_le64(value);
+    bool is_fifo = rd_u8(value) != 0;
     if (!t || queue_id >= t->t.queue_count || !group_name_ok(group) || value->bad || rd_left(value) > 0 ||
         cursor > t->queues[queue_id].max)
         return ERR_DAMAGED;
@@ -212,6 +223,7 @@ int lease_table_load(struct state *s, struct rd *key, struct rd *value)
     q->set.view.min_pop_ms = min_pop_ms;
     q->set.view.moved_ms = moved_ms;
     q->last_pop_ms = last_pop_ms;
+    set_fifo(q, is_fifo);
     return 0;
 }
 
@@ -252,7 +264,7 @@ uint64_t lease_table_digest(const struct state *s)
     uint64_t sum = s->leases.time_ms;
     for (const struct lease_queue_rec *q = s->leases.queues; q; q = q->hh.next) {
         const uint64_t head[] = {q->set.view.cursor, q->set.view.min_pop_ms, q->last_pop_ms,
-                                 q->set.view.moved_ms};
+                                 q->set.view.moved_ms, q->is_fifo};
         uint64_t h = digest_bytes(digest_bytes(DIGEST_SEED, q->key, q->hh.keylen), head, sizeof head);
         for (const struct lease *l = state_lease_from(&q->set.view, 0); l;
              l = state_lease_from(&q->set.view, l->offset + 1)) {

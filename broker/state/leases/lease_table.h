@@ -19,6 +19,7 @@ struct lease_queue_rec {
     struct str group; /* Points into `key`. */
     uint32_t queue_id;
     uint64_t last_pop_ms; /* The greatest pop time so far. */
+    bool is_fifo; /* The newest lease had a FIFO key. A change of the queue count must keep the order then. */
 
     uint64_t saved_cursor; /* Leases from this offset on are new since the last flush. */
     uint64_t

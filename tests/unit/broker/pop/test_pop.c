@@ -1,4 +1,5 @@
 /* test_pop.c - which messages pops, peeks and notifications get, and what becomes of those that wait. */
+#include "broker/state/tables/resizes.h"
 #include "tests/unit/broker/pop/pop_rig.h"
 
 #define QUEUE_FIELDS "consumerGroup", "g", "topic", "T", "queueId", "-1"
@@ -68,6 +69,9 @@ START_TEST(a_new_group_begins_as_init_mode_says)
 {
     rig_store_at("T", 0, 1000);
     put("1", "young", "");
+    pop_now(3, "32", "initMode", "1", "consumerGroup", "early");
+    expect_messages(3, "old young"); /* An old message near the log's end counts as young, as for a pull. */
+    rig.log_elsewhere = UINT64_C(1) << 50;
     pop_now(1, "32", "initMode", "1");
     expect_messages(1, "young");
     ck_assert_uint_eq(committed(0), 1);
@@ -271,6 +275,29 @@ START_TEST(a_fifo_key_blocks_only_itself)
 }
 END_TEST
 
+/* With _i = 0 the group pops without order, and so need not wait. */
+START_TEST(a_fifo_key_keeps_its_order_when_queues_are_added)
+{
+    const char *order = _i == 0 ? "false" : "true";
+    put("0", "a1", KEY("a"));
+    pop_now(1, "32", "order", order);
+    ack(RC_SUCCESS, handle_of(1, 0));
+    put("0", "a2", KEY("a"));
+    expect(RC_SUCCESS, UPDATE_AND_CREATE_TOPIC, NULL, "topic", "T", "readQueueNums", "8", "writeQueueNums",
+           "8", "graceMs", "0");
+    const struct topic *t = state_topic(rig.f.state, STR("T"));
+    rig_settle_until(!t->resize || t->resize->phase == RESIZE_DONE);
+    put("4", "a3", KEY("a"));
+    pop_now(2, "32", "order", order, "queueId", "0");
+    expect_messages(2, "a2");
+    pop_now(3, "32", "order", order);
+    expect_messages(3, _i == 0 ? "a3" : "");
+    ack(RC_SUCCESS, handle_of(2, 0));
+    pop_now(4, "32", "order", order);
+    expect_messages(4, _i == 0 ? "" : "a3");
+}
+END_TEST
+
 START_TEST(a_repeated_attempt_id_gets_its_messages_again)
 {
     put("0", "a", "");
@@ -388,6 +415,7 @@ int main(void)
     tcase_add_test(tc, messages_for_a_client_that_has_gone_are_released);
     tcase_add_test(tc, peek_and_notification_take_nothing);
     tcase_add_test(tc, a_fifo_key_blocks_only_itself);
+    tcase_add_loop_test(tc, a_fifo_key_keeps_its_order_when_queues_are_added, 0, 2);
     tcase_add_test(tc, a_repeated_attempt_id_gets_its_messages_again);
     tcase_add_test(tc, a_failing_fifo_message_does_not_use_up_its_followers);
     tcase_add_test(tc, priorities_select_the_queue_and_the_order);
