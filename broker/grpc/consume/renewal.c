@@ -1,6 +1,8 @@
 /* renewal.c - the table of renewed leases; see renewal.h. */
 #include "broker/grpc/consume/renewal.h"
 
+#include <sys/param.h>
+
 #include "broker/state/leases/leases.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
@@ -15,7 +17,7 @@ struct renewal {
     struct holder
         *holder; /* It is NULL once the lease is forgotten; then the open request's callback frees this. */
     struct receipt receipt;
-    uint64_t received_ms, renew_at_ms, check_at_ms;
+    uint64_t give_up_at_ms, renew_at_ms, check_at_ms;
     bool requested; /* A renewal is unanswered. */
     LIST_ENTRY(renewal) of_holder;
     TAILQ_ENTRY(renewal) by_check;
@@ -128,8 +130,7 @@ static void send_extension(struct renewal *lease, int64_t invisible_ms, bridge_f
 
 static void check(struct renewals *renewals, struct renewal *lease, uint64_t now_ms)
 {
-    if (now_ms >= lease->received_ms + RENEWAL_AGE_MAX_MS ||
-        is_known_over(renewals->front->state, &lease->receipt)) {
+    if (now_ms >= lease->give_up_at_ms || is_known_over(renewals->front->state, &lease->receipt)) {
         forget(lease);
         return;
     }
@@ -213,8 +214,10 @@ void renewal_leave(struct holder *holder)
         free_holder(holder);
         return;
     }
+    uint64_t now_ms = loop_now_ms(renewals->front->loop);
     struct renewal *lease;
     LIST_FOREACH(lease, &holder->leases, of_holder) {
+        lease->give_up_at_ms = MIN(lease->give_up_at_ms, now_ms + RENEWAL_RECONNECTED_MS);
         lease->renew_at_ms = 0;
         if (!is_known_over(renewals->front->state, &lease->receipt))
             send_extension(lease, terminated ? RENEWAL_RELEASE_MS : RENEWAL_GRACE_MS, NULL);
@@ -224,7 +227,7 @@ void renewal_leave(struct holder *holder)
         return;
     }
     holder->session = NULL;
-    holder->forget_at_ms = loop_now_ms(renewals->front->loop) + RENEWAL_LEASE_MS;
+    holder->forget_at_ms = now_ms + RENEWAL_LEASE_MS;
     HASH_ADD_KEYPTR(hh, renewals->disconnected, holder->client_id, strlen(holder->client_id), holder);
 }
 
@@ -259,9 +262,10 @@ void renewal_add(struct holder *holder, const struct receipt *receipt)
     point_to_copy(&lease->receipt.handle.broker, &at);
     if (receipt->address)
         lease->receipt.address = memcpy(lease->key + len, receipt->address, address_len + 1);
-    lease->received_ms = loop_now_ms(renewals->front->loop);
-    lease->renew_at_ms = lease->received_ms + RENEWAL_PERIOD_MS;
-    lease->check_at_ms = lease->received_ms + CHECK_PERIOD_MS;
+    uint64_t now_ms = loop_now_ms(renewals->front->loop);
+    lease->give_up_at_ms = now_ms + RENEWAL_AGE_MAX_MS;
+    lease->renew_at_ms = now_ms + RENEWAL_PERIOD_MS;
+    lease->check_at_ms = now_ms + CHECK_PERIOD_MS;
     HASH_ADD_KEYPTR(hh, renewals->by_key, lease->key, len, lease);
     TAILQ_INSERT_TAIL(&renewals->by_check, lease, by_check);
     LIST_INSERT_HEAD(&holder->leases, lease, of_holder);

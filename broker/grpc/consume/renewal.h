@@ -14,6 +14,8 @@
 #define RENEWAL_AGE_MAX_MS \
     10800000 /* This limits the renewal of one delivery to 3 hours, as in RocketMQ's proxy. */
 #define RENEWAL_GRACE_MS 5000 /* A disconnected client keeps its leases so long, in case it connects again. */
+/* A response may be lost with its connection, so leases from before a disconnection are renewed only so long. */
+#define RENEWAL_RECONNECTED_MS 60000
 #define RENEWAL_RELEASE_MS \
     1000 /* A terminated client keeps them so long, for acks that are still under way. */
 #define RENEWAL_CLIENT_MAX \

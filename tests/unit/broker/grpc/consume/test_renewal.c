@@ -158,6 +158,19 @@ START_TEST(test_a_client_that_connects_again_keeps_its_leases)
 }
 END_TEST
 
+/* Its response may have been lost with the connection, and then nobody will ever acknowledge the message. */
+START_TEST(test_a_lease_from_a_broken_connection_ends_soon)
+{
+    add(5);
+    renewal_leave(holder);
+    holder = renewal_join(renewals, &client);
+    add(6);
+    ck_assert_uint_eq(sweep(RENEWAL_AGE_MAX_MS / 100), 1);
+    ck_assert_int_eq(sent[0].offset, 6);
+    respond(0, RC_SUCCESS);
+}
+END_TEST
+
 START_TEST(test_termination_shortens_leases_and_shutdown_does_not)
 {
     add(5);
@@ -216,6 +229,7 @@ int main(void)
     tcase_add_test(tc, test_a_lease_is_renewed_until_its_age_limit);
     tcase_add_test(tc, test_a_failure_is_retried_and_a_refusal_is_final);
     tcase_add_test(tc, test_a_client_that_connects_again_keeps_its_leases);
+    tcase_add_test(tc, test_a_lease_from_a_broken_connection_ends_soon);
     tcase_add_loop_test(tc, test_termination_shortens_leases_and_shutdown_does_not, 0, 2);
     tcase_add_test(tc, test_a_client_holds_a_limited_number);
     tcase_add_test(tc, test_a_poll_ends_before_the_deadline);
