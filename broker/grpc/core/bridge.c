@@ -6,6 +6,7 @@
  */
 #include "broker/grpc/core/bridge.h"
 
+#include "broker/grpc/core/sessions.h"
 #include "broker/service/admission.h"
 #include "common/auth/signature.h"
 #include "common/base/mem.h"
@@ -14,6 +15,7 @@
 
 #define REMOTE_TIMEOUT_MS 2500u /* SDKs give a call 3 s. */
 #define REMOTE_IDLE_MS    60000u
+#define REQUEST_BYTES     1024u /* A request's record and header count as so much memory. */
 
 /* A client's request with its response, or a request of the broker for a client. */
 struct bridge_request {
@@ -21,6 +23,8 @@ struct bridge_request {
     struct session *session;             /* It is NULL once the request is answered. */
     const struct credential *credential; /* The session keeps it if it is accepted. It may be NULL. */
     struct client_handle handle;
+    struct session *charged; /* Its connection's limits count charged_bytes. It is NULL without a call. */
+    size_t charged_bytes;
     bridge_fn done;
     void *arg;
     struct buf *frame;       /* The request, while it waits for its paused session. */
@@ -152,6 +156,8 @@ static void deliver(struct bridge *bridge, struct bridge_request *request)
     int32_t code = bridge->scratch.code;
     if (session && request->credential && code != RC_NO_PERMISSION && code != RC_SERVICE_NOT_AVAILABLE)
         session->signer = *request->credential;
+    if (request->charged)
+        (void)sessions_resize(request->charged, request->charged_bytes, 0);
     if (request->is_notice)
         deliver_notice(bridge->gateway, session, &bridge->scratch);
     else if (request->done)
@@ -262,6 +268,15 @@ void bridge_begin(struct remoting_out *request, int32_t code)
 void bridge_send(struct call *call, struct remoting_out *request, struct str body, bridge_fn done, void *arg)
 {
     struct bridge_request *record = open_request(call->session, done, arg);
+    /* A small call can become thousands of requests, or one with a large body if that was compressed. */
+    size_t bytes = REQUEST_BYTES + (body.len > call->held_bytes ? body.len - call->held_bytes : 0);
+    if (!sessions_resize(call->session, 0, bytes)) {
+        fail(call->gateway->bridge, record->id, RC_SYSTEM_BUSY,
+             "this connection's unfinished calls use too much memory");
+        return;
+    }
+    record->charged = call->session;
+    record->charged_bytes = bytes;
     if (call->credential.user[0] != '\0') {
         record->credential = &call->credential;
         if (call->session->signer.user[0] == '\0') /* The session may end before its first response. */

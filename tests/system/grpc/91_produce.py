@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import brokers
 from brokers import Group, Replica, until
 from closed import Daemon, answers, write_secretly
-from grpc_client import Connection, GrpcError
+from grpc_client import DATA, END_STREAM, Connection, GrpcError, frame
 from protobuf_wire import duration, pairs
 
 SERVICE = "/apache.rocketmq.v2.MessagingService/"
@@ -165,6 +165,18 @@ def check_bad_calls(follower):
     assert codes == [CORRUPTED] * 1023 + [TOO_MANY]
 
 
+def check_memory_limit(leader):
+    """A compressed body counts with its plain size against the 64 MiB of a connection's unfinished calls."""
+    sdk, request = Sdk(leader), {1: message("fifo", zlib.compress(bytes(4000000)), {ENCODING: 2})}
+    calls = [sdk.connection.start(SERVICE + "SendMessage") for _ in range(17)]
+    for call in calls:
+        call.send(request)
+    sdk.connection.socket.sendall(b"".join(frame(DATA, END_STREAM, call.stream_id) for call in calls))
+    texts = [call.next().message(1).text(2) for call in calls]
+    assert ["too much memory" in text for text in texts] == [False] * 16 + [True], texts
+    assert code_in(sdk.call("SendMessage", request)) == TYPE_CONFLICT
+
+
 def check_transactions(follower, admin):
     sdk = Sdk(follower, namespace="shop")
     stream = sdk.telemetry({1: 1, 5: {}})
@@ -215,6 +227,7 @@ def on_a_follower(root):
     check_routes(group, follower, admin)
     check_sends(follower, admin)
     check_bad_calls(follower)
+    check_memory_limit(leader)
     check_transactions(follower, admin)
     check_consumer_settings(follower, admin)
 
