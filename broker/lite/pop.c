@@ -183,11 +183,13 @@ static void on_applied(void *arg, int err, const struct dl_entry *e, const struc
 
 /* ---- choosing ---- */
 
-static bool is_exhausted(const struct pop *p, const struct binding *b, const struct lite_delivery *d)
+/* Returns true if the message was delivered before, and has at most `left` attempts left. */
+static bool is_running_out(const struct pop *p, const struct binding *b, const struct lite_delivery *d,
+                           int64_t left)
 {
     int64_t attempts_max =
         p->attempts_max > 0 ? p->attempts_max : (int64_t)MAX(b->group->retry_max_times, 0) + 1;
-    return d && !d->acked && !d->suspended && d->attempts >= attempts_max;
+    return d && !d->acked && !d->suspended && d->attempts + left >= attempts_max;
 }
 
 static void bury(struct pop *p, struct claim *c, const struct light_queue *q,
@@ -223,7 +225,8 @@ static bool plan_take(struct pop *p, const struct binding *b, struct claim *c, c
         const struct lite_delivery *d = lite_delivery_at(progress->lease, offset);
         bool is_acked = d && d->acked;
         uint32_t size = is_acked ? 0 : light_row_at(q, offset).size;
-        if (is_exhausted(p, b, d))
+        /* A message's last attempt is not spent behind another message, at which the consumer may fail again. */
+        if (is_running_out(p, b, d, c->take.count > 0 ? 1 : 0))
             break;
         if (round->message_count > 0 && round->bytes + size > (uint64_t)p->f->settings->pull_bytes_max)
             return false;
@@ -256,7 +259,7 @@ static bool take_ready(struct pop *p, const struct binding *b, struct reader *re
     for (const struct light_queue *q; (q = reader_next(reader, &progress));) {
         struct claim *c = claim(p, b, q);
         if (c && p->round->claim_count == 1 &&
-            is_exhausted(p, b, lite_delivery_at(progress.lease, progress.offset))) {
+            is_running_out(p, b, lite_delivery_at(progress.lease, progress.offset), 0)) {
             bury(p, c, q, &progress);
             return true;
         }

@@ -148,6 +148,23 @@ START_TEST(exhausted_and_forwarded_messages_become_dead_letters)
 }
 END_TEST
 
+START_TEST(a_failing_message_does_not_use_up_its_followers)
+{
+    fill("a", 2);
+    subscribe("c", "a");
+    for (int attempt = 0; attempt < 3; attempt++) {
+        succeeds(pop("c", "2"));
+        expect_numbers(attempt < 2 ? "0 1" : "0");
+        uint64_t pop_ms = pop_time();
+        succeeds(change(0, pop_ms, "0", "none"));
+        if (attempt < 2)
+            succeeds(change(1, pop_ms, "0", "none"));
+    }
+    succeeds(pop("c", "2"));
+    expect_numbers("1");
+}
+END_TEST
+
 START_TEST(a_held_pop_is_woken_by_a_message_or_a_subscription)
 {
     subscribe("c", "a");
@@ -332,6 +349,7 @@ int main(void)
     tcase_add_test(t, a_change_replaces_the_handle_and_a_renewal_keeps_it);
     tcase_add_test(t, a_renewal_that_is_applied_first_voids_a_pop);
     tcase_add_test(t, exhausted_and_forwarded_messages_become_dead_letters);
+    tcase_add_test(t, a_failing_message_does_not_use_up_its_followers);
     tcase_add_test(t, a_held_pop_is_woken_by_a_message_or_a_subscription);
     tcase_add_test(t, hints_are_made_anew_in_a_new_term);
     tcase_add_test(t, the_newest_subscriber_of_an_exclusive_group_wins);
