@@ -1,4 +1,4 @@
-/* young.h - tells whether a group without an offset reads a queue from its beginning, by pull or by POP. Loop thread. */
+/* young.h - tells whether a group without an offset pulls or pops a queue from its beginning. Loop thread. */
 #ifndef BROKER_CONSUME_YOUNG_H
 #define BROKER_CONSUME_YOUNG_H
 

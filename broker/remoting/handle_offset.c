@@ -2,13 +2,12 @@
  * handle_offset.c - how far consumer groups have read: one queue (14), committing (15), all (43). Where a group
  * begins is decided here. Follows RocketMQ's ConsumerManageProcessor.
  */
-#include <unistd.h>
-
 #include "broker/clients/clients.h"
 #include "broker/clients/remote_members.h"
 #include "broker/consume/finished.h"
 #include "broker/consume/gather.h"
 #include "broker/consume/guard.h"
+#include "broker/consume/young.h"
 #include "broker/lite/lite.h"
 #include "broker/remoting/handlers.h"
 #include "broker/request/gate.h"
@@ -16,18 +15,8 @@
 #include "broker/service/offset_table.h"
 #include "broker/service/queue_ref.h"
 #include "broker/state/leases/leases.h"
-#include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
-
-/* RocketMQ calls a message young while it is "still in memory": within 40 % of RAM of the log's end. */
-static bool is_young(const struct front *f, const struct index_row *row)
-{
-    uint64_t memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-    struct dl_store_view log;
-    dl_store_view(f->store, &log);
-    return log.end_pos - row->position <= memory_bytes / 10 * 4 || clock_wall_ms() < row->store_ms + YOUNG_MS;
-}
 
 static bool is_retry_topic_of(struct str topic, struct str group)
 {
@@ -70,12 +59,7 @@ static int first_offset(const struct front *f, const struct remoting_cmd *cmd, c
         return 0;
     if (q->min > 0)
         return ERR_NOT_FOUND;
-    struct index_row first;
-    uint32_t n;
-    int rc = state_rows(f->state, q->topic, (uint32_t)q->queue_id, 0, 1, &first, &n);
-    if (rc != 0)
-        return rc;
-    return is_young(f, &first) ? 0 : ERR_NOT_FOUND;
+    return young_check_queue(f, q->topic, (uint32_t)q->queue_id);
 }
 
 /* The field `leases` is our own: it asks a POP group's cursor, and for a body with the offsets of its open leases. */

@@ -67,8 +67,10 @@ static void set_fifo(struct lease_queue_rec *q, bool is_fifo)
 /* Frees the queue in memory only; its records stay in the checkpoint. */
 static void queue_free(struct state *s, struct lease_queue_rec *q)
 {
-    if (q->dirty)
+    if (q->dirty) {
+        /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a head that is not alone has a successor. */
         DL_DELETE2(s->leases.dirty, q, dirty_prev, dirty_next);
+    }
     set_fifo(q, false);
     DL_DELETE2(q->topic->leases, q, topic_prev, topic_next);
     HASH_DELETE(hh, s->leases.queues, q);

@@ -1,0 +1,30 @@
+/* test_start.c - where a new POP group begins if the queue's first index row is on disk. */
+#include "tests/unit/broker/front/backlog_rig.h"
+
+/* With _i = 1 the queue's first message is far from the log's end, and so not young. */
+START_TEST(the_first_row_is_loaded_to_decide)
+{
+    begin_at(LEVEL_NEWEST, 2);
+    for (uint32_t i = 0; i < 400; i++)
+        rig_store_at("T", 1, 1000);
+    make_index_cold();
+    rig.log_elsewhere = (uint64_t)_i << 50;
+    int32_t code = call(POP_MESSAGE, "consumerGroup", "g", "topic", "T", "queueId", "-1", "maxMsgNums", "1",
+                        "invisibleTime", "600000", "initMode", "1");
+    ck_assert_int_eq(code, _i == 0 ? RC_SUCCESS : RC_POLLING_TIMEOUT);
+    uint64_t offset;
+    ck_assert_int_eq(state_offset(rig.f.state, STR("g"), STR("T"), 1, &offset), 0);
+    ck_assert_uint_eq(offset, _i == 0 ? 0 : 400);
+    rig_end();
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("pop/start");
+    TCase *tc = tcase_create("start");
+    tcase_set_timeout(tc, 120);
+    tcase_add_loop_test(tc, the_first_row_is_loaded_to_decide, 0, 2);
+    suite_add_tcase(suite, tc);
+    return rig_main(suite);
+}
