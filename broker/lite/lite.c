@@ -48,7 +48,7 @@ struct lite *lite_new(const struct front *f)
 {
     struct lite *l = mem_new(1, sizeof *l);
     l->f = f;
-    l->readers = readers_new(f);
+    l->readers = lite_readers_new(f);
     l->sweeper = sweeper_new(f, l->readers);
     light_watch(f->state, (struct light_watcher){on_change, on_displaced, l});
     return l;
@@ -58,6 +58,6 @@ void lite_free(struct lite *l)
 {
     light_watch(l->f->state, (struct light_watcher){0});
     sweeper_free(l->sweeper);
-    readers_free(l->readers);
+    lite_readers_free(l->readers);
     free(l);
 }

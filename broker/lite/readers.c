@@ -331,14 +331,14 @@ void readers_expire(struct readers *all)
     remove_idle(all, gate_role(all->f->gate)->serving ? READER_IDLE_MS : 0);
 }
 
-struct readers *readers_new(const struct front *f)
+struct readers *lite_readers_new(const struct front *f)
 {
     struct readers *all = mem_new(1, sizeof *all);
     all->f = f;
     return all;
 }
 
-void readers_free(struct readers *all)
+void lite_readers_free(struct readers *all)
 {
     remove_idle(all, 0);
     free(all);

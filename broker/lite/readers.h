@@ -17,8 +17,8 @@
 
 struct reader;
 
-struct readers *readers_new(const struct front *f);
-void readers_free(struct readers *all);
+struct readers *lite_readers_new(const struct front *f);
+void lite_readers_free(struct readers *all);
 
 /* Returns the client's reader, and notes that the client is alive. NULL: there are READERS_MAX. Only a leader calls
  * it. The reader is lent until the handler or callback returns. */
