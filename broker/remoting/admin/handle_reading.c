@@ -71,8 +71,9 @@ static void set_mode(struct request *req, const struct json *body)
     const struct group *g;
     if (!str_is(mode, "PULL") && !str_is(mode, "POP")) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "mode must be PULL or POP");
-    } else if (str_is(mode, "PULL") && state_level(f->state) < LEVEL_POP) {
-        reply_ok(&req->reply); /* Every group has this mode. */
+    } else if (str_is(mode, "PULL") &&
+               (state_level(f->state) < LEVEL_POP || !t || str_starts(topic, RETRY_PREFIX))) {
+        reply_ok(&req->reply); /* No other mode can have been set. */
     } else if (str_starts(topic, RETRY_PREFIX)) {
         reply_code(&req->reply, RC_NO_PERMISSION, "a retry topic is always pulled, and has no mode");
     } else if (!t) {

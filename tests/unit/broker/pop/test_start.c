@@ -1,4 +1,4 @@
-/* test_start.c - where a new POP group begins if the queue's first index row is on disk. */
+/* test_start.c - groups that have not popped yet: where they begin, and their request mode. */
 #include "tests/unit/broker/front/backlog_rig.h"
 
 /* With _i = 1 the queue's first message is far from the log's end, and so not young. */
@@ -19,12 +19,25 @@ START_TEST(the_first_row_is_loaded_to_decide)
 }
 END_TEST
 
+/* Releases without POP accepted the mode PULL for any topic. */
+START_TEST(the_mode_pull_needs_no_topic)
+{
+    begin_at(LEVEL_NEWEST, 2);
+    rig_again(ASKED);
+    rig_ask_body(ASKED, SET_MESSAGE_REQUEST_MODE, STR("{topic:\"U\",consumerGroup:\"g\",mode:\"PULL\"}"),
+                 NULL);
+    succeeds(await_answer());
+    rig_end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("pop/start");
     TCase *tc = tcase_create("start");
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, the_first_row_is_loaded_to_decide, 0, 2);
+    tcase_add_test(tc, the_mode_pull_needs_no_topic);
     suite_add_tcase(suite, tc);
     return rig_main(suite);
 }
