@@ -12,7 +12,7 @@
 
 #define NAME_SHOWN_MAX 130 /* This limits the bytes of an invalid name in a status. */
 
-/* In the namespace "shop", Orders becomes shop%Orders, and %DLQ%billing becomes %DLQ%shop%billing. */
+/* In the namespace "shop", Orders becomes shop%Orders, %DLQ%billing %DLQ%shop%billing, and shop%Orders stays. */
 static struct str full_name(struct arena *arena, const Mq__Resource *resource, struct str name_space)
 {
     if (!resource || resource->name[0] == '\0')
@@ -25,9 +25,12 @@ static struct str full_name(struct arena *arena, const Mq__Resource *resource, s
     const char *prefix = str_starts(name, RETRY_PREFIX) ? RETRY_PREFIX : "";
     if (str_starts(name, DLQ_PREFIX))
         prefix = DLQ_PREFIX;
+    const char *rest = name.p + strlen(prefix);
+    if (strlen(rest) > name_space.len && memcmp(rest, name_space.p, name_space.len) == 0 &&
+        rest[name_space.len] == '%')
+        return name;
     char text[TOPIC_NAME_MAX + 2]; /* A name that is cut here is still too long. */
-    snprintf(text, sizeof text, "%s%.*s%%%s", prefix, (int)name_space.len, name_space.p,
-             name.p + strlen(prefix));
+    snprintf(text, sizeof text, "%s%.*s%%%s", prefix, (int)name_space.len, name_space.p, rest);
     return str_of(arena_copy(arena, str_of(text)));
 }
 
