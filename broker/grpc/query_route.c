@@ -51,8 +51,11 @@ static void on_route(struct call *call, const struct route *route, Mq__Status *f
     Mq__QueryRouteResponse response = MQ__QUERY_ROUTE_RESPONSE__INIT;
     response.status = status_ok();
     response.message_queues = (Mq__MessageQueue **)arena_new(&call->arena, count, sizeof(Mq__MessageQueue *));
-    for (const struct route_group *group = route->groups; group < route->groups + route->count; group++) {
-        for (uint32_t id = 0; id < listed_queues(group); id++) {
+    /* The groups alternate, because a simple consumer polls the list in order, and waits at each empty entry. */
+    for (uint32_t id = 0; response.n_message_queues < count; id++) {
+        for (const struct route_group *group = route->groups; group < route->groups + route->count; group++) {
+            if (id >= listed_queues(group))
+                continue;
             Mq__MessageQueue *queue = arena_message(&call->arena, &mq__message_queue__descriptor);
             queue->topic = request->topic;
             queue->id = (int32_t)id;

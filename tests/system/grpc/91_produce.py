@@ -303,6 +303,12 @@ def two_groups_with_access_control(root):
         add_user(admin, bob, {"Topic:pay": "Pub"})
     both = {"broker-s": addresses(pair.replicas), "broker-t": addresses([b])}
     until(lambda: Sdk(a, alice).route("orders") == Sdk(b, alice).route("orders") == both, "the groups have met")
+    put_topic(leader.client(), "orders", 3)
+    put_topic(b.client(), "orders", 2)
+    alternating = [("broker-s", 0), ("broker-t", 0), ("broker-s", 1), ("broker-t", 1), ("broker-s", 2)]
+    for sdk in Sdk(a, alice), Sdk(b, alice):  # FIFO producers hash into the list, so all must get the same one.
+        until(lambda s=sdk: [(q.message(4).text(1), q.integer(2)) for q in s.query_route("orders").messages(2)] == alternating,
+              "the route lists the groups in turn")
     assert code_in(Sdk(a, alice).query_route("missing")) == NO_TOPIC
 
     handle = Sdk(b, alice).delay("orders")
