@@ -140,6 +140,19 @@ START_TEST(each_element_of_a_list_counts)
 }
 END_TEST
 
+#define SUBSCRIBING(topic) \
+    "{\"consumerDataSet\":[{\"groupName\":\"g\",\"subscriptionDataSet\":[{\"topic\":\"" topic "\"}]}]}"
+
+START_TEST(only_a_heartbeat_may_name_its_own_groups_pop_retry_topic)
+{
+    allow(ACTION_SUB, "Group:g");
+    ck_assert(may_with(HEART_BEAT, SUBSCRIBING("%RETRY%g_T")));
+    ck_assert(!may_with(HEART_BEAT, SUBSCRIBING("%RETRY%g2")));
+    ck_assert(!may_with(HEART_BEAT, SUBSCRIBING("%RETRY%h_T")));
+    ck_assert(!may_pull("%RETRY%g_T"));
+}
+END_TEST
+
 START_TEST(a_name_is_not_cut_at_a_nul)
 {
     struct remoting_out out;
@@ -282,6 +295,7 @@ int main(void)
     tcase_add_test(tc, no_rule_leads_to_more_rights);
     tcase_add_test(tc, without_rules_the_cluster_still_belongs_to_super_users);
     tcase_add_test(tc, each_element_of_a_list_counts);
+    tcase_add_test(tc, only_a_heartbeat_may_name_its_own_groups_pop_retry_topic);
     tcase_add_test(tc, a_name_is_not_cut_at_a_nul);
     tcase_add_test(tc, fields_that_a_request_may_have_count_when_it_has_them);
     tcase_add_test(tc, a_message_counts_by_its_real_topic);

@@ -208,6 +208,36 @@ START_TEST(the_newest_subscriber_of_an_exclusive_group_wins)
 }
 END_TEST
 
+START_TEST(an_exclusive_group_leaves_other_groups_alone)
+{
+    bind_group("g", ",\"+lite.sub.model\":\"Exclusive\"");
+    bind_group("other", "");
+    fill("a", 2);
+    succeeds(call_with_body(LITE_SUBSCRIPTION_CTL,
+                            "{subscriptionSet:[{action:\"PARTIAL_ADD\",clientId:\"c\",group:\"other\","
+                            "topic:\"T\",liteTopicSet:[\"a\"]}]}"));
+    succeeds(control(_i ? "COMPLETE_ADD" : "PARTIAL_ADD", "c", "\"a\"", ""));
+    ck_assert_uint_eq(counts().subscriptions, 2);
+    succeeds(pop("c", "1"));
+    succeeds(ack(0, pop_time()));
+    succeeds(pop("c", "1"));
+    succeeds(call(POP_LITE_MESSAGE, POP_FIELDS("other", "c", "32", LONG_MS, "0")));
+    expect_numbers("0 1");
+}
+END_TEST
+
+START_TEST(a_group_reads_only_the_parent_that_it_is_bound_to)
+{
+    succeeds(call(UPDATE_AND_CREATE_TOPIC, "topic", "U", "attributes", "+message.type=LITE"));
+    refused(call(POP_LITE_MESSAGE, POP_FIELDS("g", "c", "1", LONG_MS, "0"), "topic", "U"), "not bound");
+    refused(call_with_body(LITE_SUBSCRIPTION_CTL,
+                           "{subscriptionSet:[{action:\"PARTIAL_ADD\",clientId:\"c\",group:\"g\","
+                           "topic:\"U\",liteTopicSet:[\"a\"]}]}"),
+            "not bound");
+    ck_assert_uint_eq(counts().subscriptions, 0);
+}
+END_TEST
+
 START_TEST(subscriptions_follow_the_actions_and_the_quota)
 {
     bind_group("g", ",\"+lite.sub.client.quota\":\"2\"");
@@ -353,6 +383,8 @@ int main(void)
     tcase_add_test(t, a_held_pop_is_woken_by_a_message_or_a_subscription);
     tcase_add_test(t, hints_are_made_anew_in_a_new_term);
     tcase_add_test(t, the_newest_subscriber_of_an_exclusive_group_wins);
+    tcase_add_loop_test(t, an_exclusive_group_leaves_other_groups_alone, 0, 2);
+    tcase_add_test(t, a_group_reads_only_the_parent_that_it_is_bound_to);
     tcase_add_test(t, subscriptions_follow_the_actions_and_the_quota);
     tcase_add_loop_test(t, an_offset_option_says_where_to_begin, 0, sizeof options / sizeof options[0]);
     tcase_add_test(t, a_wildcard_group_gets_more_lite_topics_than_it_has_hints);

@@ -152,6 +152,36 @@ START_TEST(a_batch_counts_the_handles_that_it_refuses)
 }
 END_TEST
 
+/* The second handle of the batch has the next offset in the same queue id, but another group or another topic. */
+START_TEST(a_batch_keeps_groups_and_topics_apart)
+{
+    const char *group = _i ? "g" : "other", *topic = _i ? "U" : "T";
+    expect(RC_SUCCESS, UPDATE_AND_CREATE_TOPIC, NULL, "topic", "U", "readQueueNums", "1", "writeQueueNums",
+           "1");
+    for (int i = 0; i < 2; i++) {
+        put("0", "m", "");
+        expect(RC_SUCCESS, SEND_MESSAGE, "m", SEND_FIELDS("U", "0", ""));
+    }
+    pop_now(1, "2", PLAIN);
+    pop_now(2, "2", "consumerGroup", group, "topic", topic);
+    struct pop_handle first = handle_of(1, 0), second = handle_of(2, 1);
+    struct bld head = bld_of(512), tail = bld_of(512);
+    pop_batch_write(&head, STR("g"), STR("T"), &first, 1);
+    pop_batch_write(&tail, str_of(group), str_of(topic), &second, 1);
+    bld_bytes(&tail, "", 1);
+    char body[1024];
+    snprintf(body, sizeof body, "%.*s,%s", (int)head.b->len - 2, (const char *)head.b->data,
+             strchr((const char *)tail.b->data, '[') + 1);
+    bld_drop(&head);
+    bld_drop(&tail);
+    expect(RC_SUCCESS, BATCH_ACK_MESSAGE, body, NULL);
+    ck_assert_uint_eq(committed(0), 1);
+    const struct lease_queue *leases =
+        state_lease_queue(rig.f.state, str_of(group), state_topic(rig.f.state, str_of(topic)), 0);
+    ck_assert(state_lease(leases, 0) && !state_lease(leases, 1));
+}
+END_TEST
+
 START_TEST(a_batch_has_a_limit)
 {
     static struct pop_handle handles[POP_BATCH_ACKS_MAX + 1];
@@ -227,6 +257,7 @@ int main(void)
     tcase_add_test(tc, a_change_replaces_or_keeps_the_handle);
     tcase_add_loop_test(tc, the_retry_policy_gives_the_delay, 0, 3);
     tcase_add_test(tc, a_batch_counts_the_handles_that_it_refuses);
+    tcase_add_loop_test(tc, a_batch_keeps_groups_and_topics_apart, 0, 2);
     tcase_add_test(tc, a_batch_has_a_limit);
     tcase_add_test(tc, an_exhausted_message_becomes_a_dead_letter);
     tcase_add_test(tc, a_consumer_makes_a_dead_letter_once);

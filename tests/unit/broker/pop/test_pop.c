@@ -104,6 +104,22 @@ START_TEST(filters_skip_for_good)
 }
 END_TEST
 
+START_TEST(a_changed_filter_ends_the_expired_leases_that_it_rejects)
+{
+    put("0", "a", "TAGS\1x\2");
+    put("0", "b", "TAGS\1y\2");
+    put("0", "c", "TAGS\1x\2");
+    pop_now(1, "32", PLAIN);
+    for (uint32_t i = 0; i < 3; i++)
+        nack(handle_of(1, i));
+    pop_now(2, "32", "exp", "y");
+    expect_messages(2, "b'");
+    ck_assert_uint_eq(committed(0), 1);
+    ack(RC_SUCCESS, handle_of(2, 0));
+    ck_assert_uint_eq(committed(0), 3);
+}
+END_TEST
+
 START_TEST(a_response_stays_within_its_byte_limit)
 {
     static char body[700];
@@ -407,6 +423,7 @@ int main(void)
     tcase_add_test(tc, a_pop_whose_step_fails_takes_what_is_there_now);
     tcase_add_test(tc, a_new_group_begins_as_init_mode_says);
     tcase_add_test(tc, filters_skip_for_good);
+    tcase_add_test(tc, a_changed_filter_ends_the_expired_leases_that_it_rejects);
     tcase_add_test(tc, a_response_stays_within_its_byte_limit);
     tcase_add_test(tc, messages_on_disk_are_read_and_errors_are_told);
     tcase_add_test(tc, waiting_pops_are_served_in_turn);

@@ -7,7 +7,8 @@
 /* What a broker has seen of one message. */
 struct lease_log {
     atomic_int acks, renewals, releases, back_offs, retries, delay_ms;
-    atomic_bool stale; /* Its handle is refused. */
+    atomic_bool stale;           /* Its handle is refused. */
+    atomic_bool ignores_renewal; /* Its next renewal gets no response. */
 };
 
 static struct pop_broker {
@@ -91,6 +92,8 @@ static int32_t answer_single(struct pop_broker *p, const struct remoting_cmd *cm
         l->acks++;
     } else if (remoting_bool_or(cmd, FIELD_KEEP_HANDLE, false)) {
         l->renewals++;
+        if (atomic_exchange(&l->ignores_renewal, false))
+            return MOCK_SILENT;
         return renewals_fail ? RC_SYSTEM_ERROR : 0;
     } else if (remoting_bool_or(cmd, FIELD_SUSPEND, false)) {
         l->releases++;
@@ -305,6 +308,26 @@ START_TEST(test_a_message_is_not_given_while_its_lease_is_in_doubt)
 }
 END_TEST
 
+/* A renewal that arrived after the retry would replace the retry's delay. */
+START_TEST(test_a_retry_waits_for_a_renewal_in_flight)
+{
+    make_shared("*", "popInvisibleTime", "100");
+    start_polling(3);
+    lmq_token tokens[3];
+    for (int i = 0; i < 3; i++)
+        tokens[i] = take(i);
+    b->of[0].ignores_renewal = true;
+    WAIT_UNTIL(!b->of[0].ignores_renewal);
+    for (int i = 0; i < 2; i++)
+        ck_assert_int_eq(lmq_consumer_retry(consumer, tokens[i], 1234, &error), LMQ_OK);
+    WAIT_UNTIL(b->of[1].retries == 1);
+    ck_assert_int_eq(b->of[0].retries, 0);
+    lost_batches = 1; /* The renewal is sent again on the next connection, and is answered there. */
+    finish(tokens[2]);
+    WAIT_UNTIL(b->of[0].retries == 1 && confirmed == 1);
+}
+END_TEST
+
 START_TEST(test_closing_gives_everything_back)
 {
     make_shared("*", NULL, NULL);
@@ -442,6 +465,7 @@ int main(void)
     tcase_add_test(t, test_a_retry_has_its_delay_or_the_groups);
     tcase_add_test(t, test_a_lease_is_renewed_while_a_listener_runs_even_during_the_close);
     tcase_add_loop_test(t, test_a_message_is_not_given_while_its_lease_is_in_doubt, 0, 2);
+    tcase_add_test(t, test_a_retry_waits_for_a_renewal_in_flight);
     tcase_add_test(t, test_closing_gives_everything_back);
     tcase_add_loop_test(t, test_a_pause_gives_back_what_waits_and_what_is_on_its_way, 0, 2);
     tcase_add_test(t, test_no_more_is_leased_than_the_threshold);
