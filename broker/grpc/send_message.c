@@ -90,7 +90,7 @@ static Mq__Status *append(struct call *call, const Mq__Message *message, const s
     struct arena arena = {0};
     struct submission next;
     struct str topic;
-    Mq__Status *failure = resource_check_topic(&arena, message->topic, call->name_space, &topic);
+    Mq__Status *failure = resource_check_topic(&arena, message->topic, &topic);
     failure = failure ? failure : submission_convert(&arena, message, rules, &next);
     if (failure)
         failure = status_new(&call->arena, failure->code, "%s", failure->message);

@@ -78,7 +78,7 @@ static Mq__Status *put_producer(const struct telemetry *t, struct arena *arena,
     jw_put_array(body, "producerDataSet");
     for (size_t i = 0; i < publishing->n_topics; i++) {
         struct str topic;
-        Mq__Status *failure = resource_check_topic(arena, publishing->topics[i], t->call->name_space, &topic);
+        Mq__Status *failure = resource_check_topic(arena, publishing->topics[i], &topic);
         if (failure)
             return failure;
         put_producer_group(body, topic);
@@ -93,7 +93,7 @@ static Mq__Status *put_consumer(const struct telemetry *t, struct arena *arena,
                                 const Mq__Subscription *subscription, struct jw *body)
 {
     struct str name;
-    Mq__Status *failure = resource_check_group(arena, subscription->group, t->call->name_space, &name);
+    Mq__Status *failure = resource_check_group(arena, subscription->group, &name);
     if (failure)
         return failure;
     jw_put_array(body, "consumerDataSet");
@@ -101,8 +101,7 @@ static Mq__Status *put_consumer(const struct telemetry *t, struct arena *arena,
     jw_put_array(body, "subscriptionDataSet");
     for (size_t i = 0; i < subscription->n_subscriptions; i++) {
         const Mq__FilterExpression *filter = subscription->subscriptions[i]->expression;
-        failure =
-            resource_check_topic(arena, subscription->subscriptions[i]->topic, t->call->name_space, &name);
+        failure = resource_check_topic(arena, subscription->subscriptions[i]->topic, &name);
         if (failure)
             return failure;
         jw_object(body);
@@ -143,8 +142,7 @@ static void write_status(struct call *call, Mq__Status *status)
 static struct str group_config(const struct telemetry *t, struct arena *arena, const Mq__Settings *settings)
 {
     struct str name;
-    if (is_producer(settings) ||
-        resource_check_group(arena, settings->subscription->group, t->call->name_space, &name))
+    if (is_producer(settings) || resource_check_group(arena, settings->subscription->group, &name))
         return STR("");
     const struct group *group = state_group(t->call->gateway->front->state, name);
     return str_of(group ? group->config_json : "");
@@ -209,7 +207,7 @@ static void tell_leader(struct telemetry *t, struct arena *arena)
     struct str group;
     struct bld text = bld_of(HEARTBEAT_MAX_BYTES);
     if (!is_producer(settings) && !write_heartbeat(t, arena, &text) &&
-        !resource_check_group(arena, settings->subscription->group, t->call->name_space, &group)) {
+        !resource_check_group(arena, settings->subscription->group, &group)) {
         free(t->group);
         t->group = mem_copy(group.p, group.len);
         heartbeat_tell_leader(t->call->session, buf_str(text.b));
@@ -348,20 +346,4 @@ void telemetry_add_topic(struct session *session, struct str topic)
     t->topics = (char **)mem_grow((void *)t->topics, t->topic_count, &t->topic_cap, sizeof *t->topics);
     t->topics[t->topic_count++] = mem_copy(topic.p, topic.len);
     register_client(t);
-}
-
-Mq__Resource *telemetry_topic(const struct session *session, struct arena *arena, struct str topic)
-{
-    const Mq__Settings *settings = stored_settings(session->telemetry->data, arena);
-    struct str name_space = session->telemetry->name_space;
-    if (name_space.len == 0 && is_producer(settings) && settings->publishing->n_topics > 0)
-        name_space = str_of(settings->publishing->topics[0]->resource_namespace);
-    Mq__Resource *resource = arena_message(arena, &mq__resource__descriptor);
-    size_t len = name_space.len;
-    if (len > 0 && topic.len > len && topic.p[len] == '%' && memcmp(topic.p, name_space.p, len) == 0) {
-        resource->resource_namespace = values_string(arena, name_space);
-        topic = (struct str){topic.p + len + 1, topic.len - len - 1};
-    }
-    resource->name = values_string(arena, topic);
-    return resource;
 }

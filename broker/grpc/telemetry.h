@@ -20,7 +20,5 @@ void telemetry_on_half_close(struct call *call);
 bool telemetry_refresh(struct session *session);
 /* Registers a producer for the check-backs of a topic. Its settings may name that topic only minutes later. */
 void telemetry_add_topic(struct session *session, struct str topic);
-/* Returns a topic as the session's client calls it, without its namespace. The session has a Telemetry stream. */
-Mq__Resource *telemetry_topic(const struct session *session, struct arena *arena, struct str topic);
 
 #endif

@@ -8,6 +8,7 @@
 #include "broker/grpc/core/delivery.h"
 #include "broker/grpc/core/resource.h"
 #include "broker/grpc/core/status.h"
+#include "broker/grpc/core/values.h"
 #include "broker/grpc/telemetry.h"
 #include "common/base/cut.h"
 #include "common/protocol/codes.h"
@@ -85,7 +86,9 @@ bool transaction_on_request(struct session *session, const struct remoting_cmd *
         return true;
     struct arena arena = {0};
     Mq__RecoverOrphanedTransactionCommand check = MQ__RECOVER_ORPHANED_TRANSACTION_COMMAND__INIT;
-    check.message = delivery_convert(&arena, &half, telemetry_topic(session, &arena, half.topic));
+    Mq__Resource topic = MQ__RESOURCE__INIT;
+    topic.name = values_string(&arena, half.topic);
+    check.message = delivery_convert(&arena, &half, &topic);
     check.transaction_id = format_id(&arena, session->gateway, remoting_i64_or(request, "commitLogOffset", 0),
                                      remoting_i64_or(request, "tranStateTableOffset", 0));
     Mq__TelemetryCommand command = MQ__TELEMETRY_COMMAND__INIT;

@@ -50,10 +50,7 @@ struct call *call_open(struct gateway *gateway, struct grpc_call *stream, size_t
         refuse_stream(gateway, stream, MQ__CODE__TOO_MANY_REQUESTS, err.text);
         return NULL;
     }
-    struct str name_space = grpc_call_metadata(stream, "x-mq-namespace");
-    struct call *call = mem_new(1, sizeof *call + name_space.len); /* The namespace follows the record. */
-    if (name_space.len > 0)
-        call->name_space = (struct str){memcpy(call + 1, name_space.p, name_space.len), name_space.len};
+    struct call *call = mem_new(1, sizeof *call);
     call->gateway = gateway;
     call->session = session;
     call->stream = stream;

@@ -16,7 +16,6 @@ struct call {
     void *request;           /* The method's request message. It lies in the arena. */
     struct arena arena;      /* It is released when the call is finished. */
     uint64_t deadline_ms;    /* The loop time at which the client gives up, or UINT64_MAX. */
-    struct str name_space;   /* x-mq-namespace */
     struct credential credential;
     bool cancelled; /* The client has reset the stream or disconnected, or its deadline has passed. */
     /* The handler may set these two. on_cancel is called at most once, and may finish the call. */

@@ -1,43 +1,23 @@
-/* resource.c - checks names, and puts a namespace into them as remoting clients do; see resource.h. */
+/* resource.c - checks the names of topics and groups; see resource.h. */
 #include "broker/grpc/core/resource.h"
-
-#include <stdio.h>
 
 #include "broker/grpc/core/route.h"
 #include "broker/grpc/core/status.h"
 #include "broker/service/create.h"
 #include "broker/state/base/names.h"
-#include "common/protocol/codes.h"
 #include "common/protocol/lite.h"
 
 #define NAME_SHOWN_MAX 130 /* This limits the bytes of an invalid name in a status. */
 
-/* In the namespace "shop", Orders becomes shop%Orders, %DLQ%billing %DLQ%shop%billing, and shop%Orders stays. */
-static struct str full_name(struct arena *arena, const Mq__Resource *resource, struct str name_space)
+/* The namespace is ignored, as by RocketMQ's proxy: an application that moves here keeps its topics and offsets. */
+static struct str name_of(const Mq__Resource *resource)
 {
-    if (!resource || resource->name[0] == '\0')
-        return STR("");
-    if (resource->resource_namespace[0] != '\0')
-        name_space = str_of(resource->resource_namespace);
-    struct str name = str_of(resource->name);
-    if (name_space.len == 0)
-        return name;
-    const char *prefix = str_starts(name, RETRY_PREFIX) ? RETRY_PREFIX : "";
-    if (str_starts(name, DLQ_PREFIX))
-        prefix = DLQ_PREFIX;
-    const char *rest = name.p + strlen(prefix);
-    if (strlen(rest) > name_space.len && memcmp(rest, name_space.p, name_space.len) == 0 &&
-        rest[name_space.len] == '%')
-        return name;
-    char text[TOPIC_NAME_MAX + 2]; /* A name that is cut here is still too long. */
-    snprintf(text, sizeof text, "%s%.*s%%%s", prefix, (int)name_space.len, name_space.p, rest);
-    return str_of(arena_copy(arena, str_of(text)));
+    return str_of(resource ? resource->name : "");
 }
 
-Mq__Status *resource_check_topic(struct arena *arena, const Mq__Resource *resource, struct str name_space,
-                                 struct str *name)
+Mq__Status *resource_check_topic(struct arena *arena, const Mq__Resource *resource, struct str *name)
 {
-    *name = full_name(arena, resource, name_space);
+    *name = name_of(resource);
     if (!topic_name_ok(*name))
         return status_new(arena, MQ__CODE__ILLEGAL_TOPIC, "topic \"%.*s\": %s", NAME_SHOWN_MAX, name->p,
                           TOPIC_NAME_RULE);
@@ -47,10 +27,9 @@ Mq__Status *resource_check_topic(struct arena *arena, const Mq__Resource *resour
     return NULL;
 }
 
-Mq__Status *resource_check_group(struct arena *arena, const Mq__Resource *resource, struct str name_space,
-                                 struct str *name)
+Mq__Status *resource_check_group(struct arena *arena, const Mq__Resource *resource, struct str *name)
 {
-    *name = full_name(arena, resource, name_space);
+    *name = name_of(resource);
     if (!group_name_ok(*name))
         return status_new(arena, MQ__CODE__ILLEGAL_CONSUMER_GROUP, "group \"%.*s\": %s", NAME_SHOWN_MAX,
                           name->p, GROUP_NAME_RULE);
@@ -61,12 +40,12 @@ Mq__Status *resource_check_group(struct arena *arena, const Mq__Resource *resour
 
 Mq__Status *resource_topic(struct call *call, const Mq__Resource *resource, struct str *name)
 {
-    return resource_check_topic(&call->arena, resource, call->name_space, name);
+    return resource_check_topic(&call->arena, resource, name);
 }
 
 Mq__Status *resource_group(struct call *call, const Mq__Resource *resource, struct str *name)
 {
-    return resource_check_group(&call->arena, resource, call->name_space, name);
+    return resource_check_group(&call->arena, resource, name);
 }
 
 Mq__Status *resource_lite_topic(struct arena *arena, struct str name)

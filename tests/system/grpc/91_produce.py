@@ -126,7 +126,7 @@ def check_routes(group, follower, admin):
     assert code_in(sdk.query_route("no blanks")) == code_in(sdk.query_route("SCHEDULE_TOPIC_XXXX")) == ILLEGAL_TOPIC
     assert sdk.route("new") == {"broker-s": everyone}
     Sdk(follower, namespace="shop").send("new", b"first")
-    assert [body for queue in range(4) for body in admin.read_all("shop%new", queue)] == [b"first"]
+    assert [body for queue in range(4) for body in admin.read_all("new", queue)] == [b"first"]
 
 
 def check_sends(follower, admin):
@@ -188,13 +188,13 @@ def check_transactions(follower, admin):
     while (check := stream.next().message(5)).text(2) != ids[b"orphan"]:
         pass
     half = check.message(1)
-    assert (half.message(1).text(1), half.message(1).text(2), half.bytes(4)) == ("shop", "pay", b"orphan")
+    assert (half.message(1).text(1), half.message(1).text(2), half.bytes(4)) == ("", "pay", b"orphan")
     assert half.message(3).message(4).text(2) == hashlib.md5(b"orphan").hexdigest().upper()
     assert sdk.end("pay", check.text(2), COMMIT) == OK
-    assert admin.read_all("shop%pay") == [b"yes", b"orphan"]
-    assert members(admin, PRODUCERS, producerGroup="shop%pay") == [("app@1", "GO")]
+    assert admin.read_all("pay") == [b"yes", b"orphan"]
+    assert members(admin, PRODUCERS, producerGroup="pay") == [("app@1", "GO")]
     assert code_in(sdk.call("NotifyClientTermination", {})) == OK
-    assert members(admin, PRODUCERS, producerGroup="shop%pay") == []
+    assert members(admin, PRODUCERS, producerGroup="pay") == []
     stream.half_close()
     stream.rest()
 
@@ -222,7 +222,7 @@ def on_a_follower(root):
     leader = group.start()
     follower, admin = next(r for r in group.replicas if r is not leader), leader.client()
     put_topic(admin, "orders")
-    put_topic(admin, "shop%pay")
+    put_topic(admin, "pay")
     put_topic(admin, "fifo", 4, "+message.type=FIFO")
     check_routes(group, follower, admin)
     check_sends(follower, admin)

@@ -274,24 +274,16 @@ START_TEST(test_a_large_group_configuration_keeps_its_retry_limit)
 }
 END_TEST
 
-START_TEST(test_a_name_gets_its_namespace_once)
+START_TEST(test_a_namespace_does_not_change_a_name)
 {
-    char *const names[][2] = {
-        {"Orders", "shop%Orders"},
-        {"shop%Orders", "shop%Orders"},
-        {"shop", "shop%shop"},
-        {"shops%Orders", "shop%shops%Orders"},
-        {"bank%Orders", "shop%bank%Orders"},
-        {"%DLQ%billing", "%DLQ%shop%billing"},
-        {"%DLQ%shop%billing", "%DLQ%shop%billing"},
-    };
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        Mq__Resource topic = MQ__RESOURCE__INIT;
-        topic.name = names[i][0];
-        struct str name;
-        ck_assert_ptr_null(resource_check_topic(&arena, &topic, STR("shop"), &name));
-        ck_assert_str_eq(name.p, names[i][1]);
-    }
+    Mq__Resource resource = MQ__RESOURCE__INIT;
+    resource.resource_namespace = "shop";
+    resource.name = "Orders";
+    struct str topic, group;
+    ck_assert_ptr_null(resource_check_topic(&arena, &resource, &topic));
+    ck_assert_ptr_null(resource_check_group(&arena, &resource, &group));
+    ck_assert_str_eq(topic.p, "Orders");
+    ck_assert_str_eq(group.p, "Orders");
 }
 END_TEST
 
@@ -310,7 +302,7 @@ int main(void)
     tcase_add_test(tc, test_stored_bodies_are_decompressed_within_a_limit);
     tcase_add_test(tc, test_each_sdk_gets_a_retry_policy_that_it_understands);
     tcase_add_test(tc, test_a_large_group_configuration_keeps_its_retry_limit);
-    tcase_add_test(tc, test_a_name_gets_its_namespace_once);
+    tcase_add_test(tc, test_a_namespace_does_not_change_a_name);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
