@@ -333,20 +333,6 @@ void grpc_call_half_close(struct grpc_call *call)
 
 /* ---- the end ---- */
 
-void grpc_call_close(struct grpc_call *call)
-{
-    struct grpc_server *server = call->connection->server;
-    call->state = GRPC_CALL_CLOSED;
-    if (!call->trailers_sent)
-        call->status = GRPC_CANCELLED;
-    if (call->deadline_ms != UINT64_MAX)
-        timer_release(&call->deadline_timer);
-    TAILQ_REMOVE(&call->connection->calls, call, link);
-    if (TAILQ_EMPTY(&server->closed_calls))
-        timer_start(&server->report_timer, 0);
-    TAILQ_INSERT_TAIL(&server->closed_calls, call, link);
-}
-
 static void free_call(struct grpc_call *call)
 {
     call->connection->held_bytes -= call->held_bytes;

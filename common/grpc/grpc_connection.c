@@ -12,7 +12,6 @@
 #define FRAME_HEADER_BYTES      9u
 #define STREAM_WINDOW_BYTES     (1 << 20) /* A client may send this much on one stream before it hears from us. */
 #define CONNECTION_WINDOW_BYTES (8 << 20) /* It may send this much on all streams together. */
-#define PACK_AFTER_MS           100u      /* A session is packed after one to two such periods without use. */
 #define GOAWAY_MAX_BYTES        256u
 
 /* A budget limits the frames that cost work but carry no request, such as pings and resets. Clients that measure their
@@ -21,36 +20,7 @@
 #define CONTROL_FRAMES_PER_SECOND 100u
 #define CONTROL_FRAMES_PER_DATA   2u
 
-/* ---- idle sessions ---- */
-
-nghttp2_session *grpc_connection_session(struct grpc_connection *connection)
-{
-    if (connection->arena.packed) {
-        grpc_arena_unpack(&connection->arena);
-        timer_start(&connection->pack_timer, PACK_AFTER_MS);
-    }
-    connection->recently_used = true;
-    return connection->private_session;
-}
-
-static void on_pack_timer(void *arg)
-{
-    struct grpc_connection *connection = arg;
-    if (connection->recently_used)
-        timer_start(&connection->pack_timer, PACK_AFTER_MS);
-    else
-        grpc_arena_pack(&connection->arena);
-    connection->recently_used = false;
-}
-
 /* ---- the end ---- */
-
-static void cancel_calls(struct grpc_connection *connection)
-{
-    connection->ended = true;
-    while (!TAILQ_EMPTY(&connection->calls))
-        grpc_call_close(TAILQ_FIRST(&connection->calls));
-}
 
 void grpc_connection_put_goaway(struct bld *out, int32_t last_stream_id, uint32_t code, const char *text)
 {
@@ -77,19 +47,7 @@ static void abort_connection(struct grpc_connection *connection, uint32_t code, 
         &frame, nghttp2_session_get_last_proc_stream_id(grpc_connection_session(connection)), code, cause);
     ENSURE(!frame.full);
     conn_write_buf(connection->conn, bld_take(&frame));
-    cancel_calls(connection);
-    conn_close_after_write(connection->conn);
-}
-
-void grpc_connection_flush(struct grpc_connection *connection)
-{
-    nghttp2_session *session = grpc_connection_session(connection);
-    if (connection->receiving || connection->ended)
-        return;
-    if (nghttp2_session_send(session) == 0 &&
-        (nghttp2_session_want_read(session) || nghttp2_session_want_write(session)))
-        return;
-    cancel_calls(connection);
+    grpc_connection_cancel_calls(connection);
     conn_close_after_write(connection->conn);
 }
 
@@ -107,7 +65,7 @@ void grpc_connection_drain(struct grpc_connection *connection)
 void grpc_connection_free(struct grpc_connection *connection)
 {
     struct grpc_server *server = connection->server;
-    cancel_calls(connection);
+    grpc_connection_cancel_calls(connection);
     grpc_call_report_closed(server);
     LIST_REMOVE(connection, link);
     server->connection_count--;
@@ -351,8 +309,7 @@ static void on_open(struct conn *conn)
     LIST_INSERT_HEAD(&server->connections, connection, link);
     server->connection_count++;
     conn_set_data(conn, connection);
-    timer_init(&connection->pack_timer, server->loop, on_pack_timer, connection);
-    timer_start(&connection->pack_timer, PACK_AFTER_MS);
+    grpc_connection_start_pack_timer(connection);
     timer_init(&connection->ping_timer, server->loop, on_ping_timer, connection);
     timer_start(&connection->ping_timer, server->limits.ping_ms);
 

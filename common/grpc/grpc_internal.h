@@ -81,12 +81,19 @@ struct grpc_call {
 /* Creates a server that has no listener yet. */
 struct grpc_server *grpc_server_new(struct loop *loop, const struct grpc_server_options *options);
 
-/* These callbacks serve the connections of a listener whose user is a server. */
-extern const struct conn_ops grpc_connection_ops;
 /* Returns the session, unpacked. The pointer must not be kept beyond the current callback of the loop. */
 nghttp2_session *grpc_connection_session(struct grpc_connection *connection);
 /* Hands all that HTTP/2 may send now to the socket's queue. It may close calls, and the connection. */
 void grpc_connection_flush(struct grpc_connection *connection);
+/* Initializes and starts the timer that packs the session while it is idle. */
+void grpc_connection_start_pack_timer(struct grpc_connection *connection);
+/* Marks the session as ended, and closes all of its calls. */
+void grpc_connection_cancel_calls(struct grpc_connection *connection);
+/* Closes the call, whose stream is gone, and schedules its on_close. */
+void grpc_call_close(struct grpc_call *call);
+
+/* These callbacks serve the connections of a listener whose user is a server. */
+extern const struct conn_ops grpc_connection_ops;
 /* Sends GOAWAY. The connection closes after its last call. */
 void grpc_connection_drain(struct grpc_connection *connection);
 /* Cancels the calls, runs their on_close and the connection's on_disconnect, and frees it. The socket stays. */
@@ -106,8 +113,6 @@ void grpc_call_receive(struct grpc_call *call, const uint8_t *bytes, size_t len)
 void grpc_call_half_close(struct grpc_call *call);
 /* Moves the first `len` bytes of the call's output to the socket's queue. */
 void grpc_call_write_output(struct grpc_call *call, size_t len);
-/* Closes the call, whose stream is gone, and schedules its on_close. */
-void grpc_call_close(struct grpc_call *call);
 /* Runs on_close for each closed call of the server, and frees those calls. */
 void grpc_call_report_closed(void *server_arg);
 
