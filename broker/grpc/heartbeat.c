@@ -4,90 +4,12 @@
 #include "broker/clients/clients.h"
 #include "broker/grpc/core/resource.h"
 #include "broker/grpc/core/status.h"
+#include "broker/grpc/registration.h"
 #include "broker/grpc/telemetry.h"
-#include "broker/request/gate.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
-#include "common/protocol/grpc_fields.h"
 
-#define COPY_WAIT_MS   3000u /* A new leader may keep a copy waiting this long. */
 #define BODY_MAX_BYTES 4096u /* This holds a client id of escaped characters and one group. */
-
-void heartbeat_begin(struct jw *body, const struct session *session)
-{
-    jw_object(body);
-    jw_put_cstr(body, "clientID", session->client_id);
-    jw_put_bool(body, FIELD_GRPC, true);
-}
-
-void heartbeat_begin_consumer(struct jw *body, struct str group)
-{
-    jw_object(body);
-    jw_put_str(body, "groupName", group);
-    jw_put_cstr(body, "consumeType", "CONSUME_POP");
-    jw_put_cstr(body, "messageModel", "CLUSTERING");
-    jw_put_cstr(body, "consumeFromWhere", "CONSUME_FROM_LAST_OFFSET");
-}
-
-void heartbeat_send(struct call *call, struct str body, bridge_fn done, void *arg)
-{
-    struct remoting_out out;
-    bridge_begin(&out, HEART_BEAT);
-    out.language = call->session->language;
-    bridge_send(call, &out, body, done, arg);
-}
-
-static void ignore_response(void *arg, int err, const uint8_t *frame, uint32_t len)
-{
-    (void)arg;
-    (void)err;
-    (void)frame;
-    (void)len;
-}
-
-/* A copy may be lost: the next heartbeat replaces it, and a member without heartbeats expires. */
-static void copy_to_leader(const struct session *session, const struct remoting_out *out, struct str body)
-{
-    const struct front *front = session->gateway->front;
-    const struct gate_role *role = gate_role(front->gate);
-    struct buf *frame;
-    if (front->stopped || role->leader == DL_NOBODY || role->leader == front->self ||
-        remoting_encode(out, body.p, body.len, &frame) != 0)
-        return;
-    struct dl_relay relay = {.term = role->term,
-                             .client = session->peer,
-                             .user = str_of(session->signer.user),
-                             .connection = session->handle.id,
-                             .left_ms = COPY_WAIT_MS,
-                             .frame = buf_str(frame)};
-    const struct dl_transport *transport = front->transport;
-    int rc = transport->relay(transport->impl, role->leader, &relay, 2 * COPY_WAIT_MS, ignore_response, NULL);
-    (void)rc;
-    buf_unref(frame);
-}
-
-void heartbeat_tell_leader(const struct session *session, struct str body)
-{
-    struct remoting_out out;
-    bridge_begin(&out, HEART_BEAT);
-    out.language = session->language;
-    copy_to_leader(session, &out, body);
-}
-
-static void begin_unregister(struct remoting_out *out, const struct session *session, struct str group)
-{
-    bridge_begin(out, UNREGISTER_CLIENT);
-    remoting_put_str(out, "clientID", str_of(session->client_id));
-    if (group.len > 0)
-        remoting_put_str(out, "consumerGroup", group);
-}
-
-void heartbeat_leave_at_leader(const struct session *session, struct str group)
-{
-    struct remoting_out out;
-    begin_unregister(&out, session, group);
-    copy_to_leader(session, &out, STR(""));
-}
 
 /* Sets `group`, which is empty for a producer. Go's producers send a group without a name. */
 static Mq__Status *read_group(struct call *call, const Mq__Resource *resource, struct str *group)
@@ -109,7 +31,7 @@ static void on_heartbeat(void *arg, const struct remoting_cmd *response)
     struct call *call = arg;
     if (response->code == RC_SUCCESS && call->data && !call->session->ended &&
         !telemetry_refresh(call->session))
-        heartbeat_tell_leader(call->session, str_of(call->data));
+        registration_tell_leader(call->session, str_of(call->data));
     call_respond_status(call, status_of_response(&call->arena, response));
 }
 
@@ -128,18 +50,18 @@ void heartbeat_handle(struct call *call)
         call->session->type = request->client_type;
     struct bld text = bld_of(BODY_MAX_BYTES);
     struct jw body = jw_of(&text);
-    heartbeat_begin(&body, call->session);
+    registration_begin(&body, call->session);
     bool joins = group.len > 0 && !is_member_elsewhere(call->session, group);
     if (joins) {
         jw_put_bool(&body, "withoutSub", true);
         jw_put_array(&body, "consumerDataSet");
-        heartbeat_begin_consumer(&body, group);
+        registration_begin_consumer(&body, group);
         jw_end_object(&body);
         jw_end_array(&body);
     }
     jw_end_object(&body);
     call->data = joins ? arena_copy(&call->arena, buf_str(text.b)) : NULL;
-    heartbeat_send(call, buf_str(text.b), on_heartbeat, call);
+    registration_send(call, buf_str(text.b), on_heartbeat, call);
     bld_drop(&text);
 }
 
@@ -149,7 +71,7 @@ static void on_unregistered(void *arg, const struct remoting_cmd *response)
     if (response->code == RC_SUCCESS) {
         clients_on_close(call->gateway->front->clients, call->session->handle.id);
         if (call->data)
-            heartbeat_leave_at_leader(call->session, str_of(call->data));
+            registration_leave_at_leader(call->session, str_of(call->data));
         session_terminate(call->session);
     }
     call_respond_status(call, status_of_response(&call->arena, response));
@@ -165,7 +87,7 @@ void heartbeat_handle_termination(struct call *call)
         return;
     }
     struct remoting_out out;
-    begin_unregister(&out, call->session, group);
+    registration_begin_unregister(&out, call->session, group);
     call->data = group.len > 0 ? arena_copy(&call->arena, group) : NULL;
     bridge_send(call, &out, STR(""), on_unregistered, call);
 }

@@ -1,21 +1,8 @@
-/* heartbeat.h - registers gRPC clients in the broker's producer and consumer groups, through remoting heartbeats. */
+/* heartbeat.h - the calls with which a gRPC client stays in its groups, and leaves them. */
 #ifndef BROKER_GRPC_HEARTBEAT_H
 #define BROKER_GRPC_HEARTBEAT_H
 
-#include "broker/grpc/core/bridge.h"
-#include "common/json/json.h"
-
-/* Begins the JSON body of a heartbeat. The caller adds its groups, and ends the object. */
-void heartbeat_begin(struct jw *body, const struct session *session);
-/* Begins the object of a consumer group. The caller may add its subscriptions, and ends the object. */
-void heartbeat_begin_consumer(struct jw *body, struct str group);
-/* Sends the body with the credential of `call`. */
-void heartbeat_send(struct call *call, struct str body, bridge_fn done, void *arg);
-/* Copies a consumer's heartbeat that this replica has accepted to the leader, if that is another one. Operators' tools
- * and the diagnosis see only the leader's consumers, and a gRPC client may be connected to a follower alone. */
-void heartbeat_tell_leader(const struct session *session, struct str body);
-/* Tells the leader, if that is another replica, that a consumer has left its group. */
-void heartbeat_leave_at_leader(const struct session *session, struct str group);
+#include "broker/grpc/core/call.h"
 
 /* Handles Heartbeat. */
 void heartbeat_handle(struct call *call);

@@ -36,7 +36,7 @@ static void on_call(struct grpc_call *stream)
         grpc_call_finish(stream, GRPC_UNIMPLEMENTED, "this broker does not serve the method");
     } else if (!method->request) {
         grpc_call_accept_stream(stream);
-        struct call *call = call_open(gateway, stream, 0);
+        struct call *call = sessions_open_call(gateway, stream, 0);
         if (call)
             method->handle(call);
     }
@@ -51,7 +51,7 @@ static void on_message(struct grpc_call *stream, const uint8_t *message, size_t 
         return;
     }
     const struct method *method = methods_find(grpc_call_path(stream));
-    call = call_open(gateway_of(stream), stream, len);
+    call = sessions_open_call(gateway_of(stream), stream, len);
     if (!call)
         return;
     call->request = arena_unpack(&call->arena, method->request, bytes);

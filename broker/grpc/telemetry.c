@@ -11,7 +11,7 @@
 #include "broker/grpc/core/resource.h"
 #include "broker/grpc/core/status.h"
 #include "broker/grpc/core/values.h"
-#include "broker/grpc/heartbeat.h"
+#include "broker/grpc/registration.h"
 #include "common/base/clock.h"
 #include "common/base/crc.h"
 #include "common/base/mem.h"
@@ -97,7 +97,7 @@ static Mq__Status *put_consumer(const struct telemetry *t, struct arena *arena,
     if (failure)
         return failure;
     jw_put_array(body, "consumerDataSet");
-    heartbeat_begin_consumer(body, name);
+    registration_begin_consumer(body, name);
     jw_put_array(body, "subscriptionDataSet");
     for (size_t i = 0; i < subscription->n_subscriptions; i++) {
         const Mq__FilterExpression *filter = subscription->subscriptions[i]->expression;
@@ -121,7 +121,7 @@ static Mq__Status *write_heartbeat(const struct telemetry *t, struct arena *aren
 {
     const Mq__Settings *settings = stored_settings(t, arena);
     struct jw body = jw_of(text);
-    heartbeat_begin(&body, t->call->session);
+    registration_begin(&body, t->call->session);
     Mq__Status *failure = is_producer(settings) ? put_producer(t, arena, settings->publishing, &body)
                                                 : put_consumer(t, arena, settings->subscription, &body);
     if (failure)
@@ -183,7 +183,7 @@ static void finish(struct telemetry *t)
         session->telemetry = NULL;
         clients_on_close(session->gateway->front->clients, session->handle.id);
         if (t->group && !session->terminated && !session->gateway->stopping)
-            heartbeat_leave_at_leader(session, str_of(t->group));
+            registration_leave_at_leader(session, str_of(t->group));
     }
     free(t->group);
     timer_release(&t->refresh);
@@ -210,7 +210,7 @@ static void tell_leader(struct telemetry *t, struct arena *arena)
         !resource_check_group(arena, settings->subscription->group, &group)) {
         free(t->group);
         t->group = mem_copy(group.p, group.len);
-        heartbeat_tell_leader(t->call->session, buf_str(text.b));
+        registration_tell_leader(t->call->session, buf_str(text.b));
     }
     bld_drop(&text);
 }
@@ -271,7 +271,7 @@ static void register_client(void *arg)
         fail_stream(t->call, GRPC_INVALID_ARGUMENT, failure->message);
     } else {
         t->registering = true;
-        heartbeat_send(t->call, buf_str(text.b), on_registered, t);
+        registration_send(t->call, buf_str(text.b), on_registered, t);
     }
     bld_drop(&text);
     arena_release(&arena);

@@ -1,29 +1,10 @@
 /* consume.c - the state of the consumer calls, the end of a consumer's session, and QueryAssignment. */
 #include "broker/grpc/consume/internal.h"
 #include "broker/grpc/consume/renewal.h"
-#include "broker/grpc/core/resource.h"
 #include "broker/grpc/core/status.h"
 #include "broker/pop/policy.h"
 #include "broker/state/light/config.h"
 #include "common/base/mem.h"
-
-struct consumer *consumer_of(struct session *session)
-{
-    if (!session->consume)
-        session->consume = mem_new(1, sizeof(struct consumer));
-    return session->consume;
-}
-
-bool consumer_check_names(struct call *call, const Mq__Resource *group, const Mq__Resource *topic,
-                          struct receipt *names)
-{
-    Mq__Status *failure = resource_topic(call, topic, &names->topic);
-    if (!failure)
-        failure = resource_group(call, group, &names->group);
-    if (failure)
-        call_respond_status(call, failure);
-    return !failure;
-}
 
 static void on_session_end(struct session *session)
 {

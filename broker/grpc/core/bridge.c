@@ -6,7 +6,7 @@
  */
 #include "broker/grpc/core/bridge.h"
 
-#include "broker/grpc/core/sessions.h"
+#include "broker/grpc/core/usage.h"
 #include "broker/service/admission.h"
 #include "common/auth/signature.h"
 #include "common/base/mem.h"
@@ -157,7 +157,7 @@ static void deliver(struct bridge *bridge, struct bridge_request *request)
     if (session && request->credential && code != RC_NO_PERMISSION && code != RC_SERVICE_NOT_AVAILABLE)
         session->signer = *request->credential;
     if (request->charged)
-        (void)sessions_resize(request->charged, request->charged_bytes, 0);
+        (void)usage_resize(request->charged, request->charged_bytes, 0);
     if (request->is_notice)
         deliver_notice(bridge->gateway, session, &bridge->scratch);
     else if (request->done)
@@ -270,7 +270,7 @@ void bridge_send(struct call *call, struct remoting_out *request, struct str bod
     struct bridge_request *record = open_request(call->session, done, arg);
     /* A small call can become thousands of requests, or one with a large body if that was compressed. */
     size_t bytes = REQUEST_BYTES + (body.len > call->held_bytes ? body.len - call->held_bytes : 0);
-    if (!sessions_resize(call->session, 0, bytes)) {
+    if (!usage_resize(call->session, 0, bytes)) {
         fail(call->gateway->bridge, record->id, RC_SYSTEM_BUSY,
              "this connection's unfinished calls use too much memory");
         return;

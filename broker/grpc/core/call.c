@@ -1,15 +1,14 @@
-/* call.c - binds a stream of the transport to its session, and encodes its responses; see call.h. */
+/* call.c - keeps the call of a stream of the transport, and encodes its responses; see call.h. */
 #include "broker/grpc/core/call.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "broker/clients/client_id.h"
 #include "broker/context/counters.h"
-#include "broker/grpc/core/sessions.h"
 #include "broker/grpc/core/status.h"
-#include "broker/grpc/core/values.h"
+#include "broker/grpc/core/usage.h"
 #include "common/base/mem.h"
+#include "common/grpc/grpc_server.h"
 
 #define SMALL_RESPONSE_BYTES 2048u /* A response up to this size is encoded on the stack. */
 
@@ -23,7 +22,7 @@ static void send_message(struct grpc_call *stream, const ProtobufCMessage *messa
         free(bytes);
 }
 
-static void refuse_stream(const struct gateway *gateway, struct grpc_call *stream, Mq__Code code, char *text)
+void call_refuse_stream(const struct gateway *gateway, struct grpc_call *stream, Mq__Code code, char *text)
 {
     Mq__Status status = MQ__STATUS__INIT;
     Mq__StatusResponse response = MQ__STATUS_RESPONSE__INIT;
@@ -35,21 +34,9 @@ static void refuse_stream(const struct gateway *gateway, struct grpc_call *strea
     grpc_call_finish(stream, GRPC_OK, NULL);
 }
 
-struct call *call_open(struct gateway *gateway, struct grpc_call *stream, size_t request_bytes)
+struct call *call_new(struct session *session, struct grpc_call *stream, size_t request_bytes)
 {
-    struct err err;
-    struct str client_id = grpc_call_metadata(stream, "x-mq-client-id");
-    if (client_id.len == 0 || client_id.len > CLIENT_ID_MAX || !values_is_utf8(client_id)) {
-        (void)err_set(&err, ERR_INVALID, "the header x-mq-client-id must have 1 to %d bytes of UTF-8",
-                      CLIENT_ID_MAX);
-        refuse_stream(gateway, stream, MQ__CODE__CLIENT_ID_REQUIRED, err.text);
-        return NULL;
-    }
-    struct session *session = sessions_acquire(gateway->sessions, stream, client_id, request_bytes, &err);
-    if (!session) {
-        refuse_stream(gateway, stream, MQ__CODE__TOO_MANY_REQUESTS, err.text);
-        return NULL;
-    }
+    struct gateway *gateway = session->gateway;
     struct call *call = mem_new(1, sizeof *call);
     call->gateway = gateway;
     call->session = session;
@@ -66,7 +53,7 @@ struct call *call_open(struct gateway *gateway, struct grpc_call *stream, size_t
 
 bool call_resize(struct call *call, size_t bytes)
 {
-    if (!sessions_resize(call->session, call->held_bytes, bytes))
+    if (!usage_resize(call->session, call->held_bytes, bytes))
         return false;
     call->held_bytes = bytes;
     return true;
@@ -102,7 +89,7 @@ void call_finish(struct call *call)
 {
     call_end(call);
     call->gateway->calls--;
-    sessions_release(call->session, call->held_bytes);
+    usage_release(call->session, call->held_bytes);
     arena_release(&call->arena);
     free(call);
 }

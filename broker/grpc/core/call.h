@@ -27,9 +27,10 @@ struct call {
     size_t held_bytes;        /* This much counts against the limits of its connection. */
 };
 
-/* Returns the call for a stream of the transport. Returns NULL if it has refused the stream: the client has no id, or
- * is over a limit. */
-struct call *call_open(struct gateway *gateway, struct grpc_call *stream, size_t request_bytes);
+/* Returns the call for a stream of the transport. Its session must already count it, with `request_bytes`. */
+struct call *call_new(struct session *session, struct grpc_call *stream, size_t request_bytes);
+/* Responds with a status to a stream that gets no call. */
+void call_refuse_stream(const struct gateway *gateway, struct grpc_call *stream, Mq__Code code, char *text);
 /* Changes the bytes that a call counts against its connection's limits. Returns false if there is no room. */
 bool call_resize(struct call *call, size_t bytes);
 /* Tells the call that the transport has closed its stream. */

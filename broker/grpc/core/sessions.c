@@ -6,55 +6,22 @@
  */
 #include "broker/grpc/core/sessions.h"
 
+#include "broker/clients/client_id.h"
 #include "broker/config/settings.h"
 #include "broker/front/front.h"
 #include "broker/grpc/core/bridge.h"
+#include "broker/grpc/core/session_table.h"
+#include "broker/grpc/core/usage.h"
+#include "broker/grpc/core/values.h"
 #include "broker/service/admission.h"
 #include "common/base/mem.h"
 
 #define CONN_SESSIONS_MAX 1024u /* This limits the clients that share one connection. */
 #define SESSIONS_PER_CONN 4u    /* All clients together are limited to this multiple of connectionsMax. */
-/* These two limit a connection's unfinished calls. They include cancelled ones, which the transport has forgotten. */
-#define CONN_CALLS_MAX 4096u
-#define CONN_BYTES_MAX (64u << 20)
-#define CONN_SMALL_BYTES \
-    (64u << 10)             /* A connection may hold this much when connectionsMaxBytes is used up. */
-#define LINGER_MS     1000u /* A session that has ended waits this long for its last responses. */
-#define EXPIRY_CHECKS 4u    /* Idle sessions are looked for this often within channelExpiredTimeout. */
-
-struct session_conn {
-    uint64_t id;
-    LIST_HEAD(, session) sessions;
-    uint32_t session_count, calls;
-    size_t held_bytes;
-    UT_hash_handle hh;
-};
-
-struct sessions {
-    struct gateway *gateway;
-    struct session *open; /* by handle id */
-    struct session_conn *conns;
-    TAILQ_HEAD(, session) closing; /* by close_ms */
-    uint64_t held_bytes;
-    struct timer linger, expiry;
-};
+#define LINGER_MS         1000u /* A session that has ended waits this long for its last responses. */
+#define EXPIRY_CHECKS     4u    /* Idle sessions are looked for this often within channelExpiredTimeout. */
 
 /* ---- the end of a session ---- */
-
-static void free_if_unused(struct session *session)
-{
-    if (!session->closed || session->calls > 0)
-        return;
-    struct sessions *sessions = session->gateway->sessions;
-    struct session_conn *conn = session->conn;
-    LIST_REMOVE(session, link);
-    if (--conn->session_count == 0) {
-        HASH_DEL(sessions->conns, conn);
-        free(conn);
-    }
-    free(session->client_id);
-    free(session);
-}
 
 static void end_session(struct session *session)
 {
@@ -81,7 +48,7 @@ static void close_session(struct session *session)
     session->closed = true;
     bridge_abort(session);
     front_on_conn_closed(session->gateway->front, session->handle.id);
-    free_if_unused(session);
+    usage_free_if_unused(session);
 }
 
 static void close_later(struct session *session)
@@ -273,20 +240,6 @@ static struct session *find_client(const struct session_conn *conn, struct str c
     return NULL;
 }
 
-static int check_calls(const struct sessions *sessions, const struct session_conn *conn, size_t bytes,
-                       struct err *err)
-{
-    size_t held_bytes = bytes + (conn ? conn->held_bytes : 0);
-    if (held_bytes > CONN_BYTES_MAX || (conn && conn->calls >= CONN_CALLS_MAX))
-        return err_set(err, ERR_BUSY, "a connection may have %u calls or %u bytes of requests in progress",
-                       CONN_CALLS_MAX, CONN_BYTES_MAX);
-    int64_t max_bytes = sessions->gateway->front->settings->conns_max_bytes;
-    if (held_bytes > CONN_SMALL_BYTES && sessions->held_bytes > (uint64_t)max_bytes)
-        return err_set(err, ERR_BUSY, "connectionsMaxBytes (%lld) of requests are in progress",
-                       (long long)max_bytes);
-    return 0;
-}
-
 static int check_clients(const struct sessions *sessions, const struct session_conn *conn, struct err *err)
 {
     if (conn && conn->session_count >= CONN_SESSIONS_MAX)
@@ -297,40 +250,36 @@ static int check_clients(const struct sessions *sessions, const struct session_c
     return 0;
 }
 
-struct session *sessions_acquire(struct sessions *sessions, struct grpc_call *stream, struct str client_id,
-                                 size_t bytes, struct err *err)
+/* Returns the session of a new call, and counts that call. Returns NULL, and names the limit, if there is no room. */
+static struct session *acquire(struct sessions *sessions, struct grpc_call *stream, struct str client_id,
+                               size_t bytes, struct err *err)
 {
     struct session_conn *conn = find_conn(sessions, conn_id(grpc_call_conn(stream)));
     struct session *session = conn ? find_client(conn, client_id) : NULL;
-    if (check_calls(sessions, conn, bytes, err) != 0 || (!session && check_clients(sessions, conn, err) != 0))
+    if (usage_check(sessions, conn, bytes, err) != 0 || (!session && check_clients(sessions, conn, err) != 0))
         return NULL;
     if (!session)
         session = open_session(sessions, conn, stream, client_id);
-    session->calls++;
-    session->conn->calls++;
-    session->conn->held_bytes += bytes;
-    sessions->held_bytes += bytes;
+    usage_add(session, bytes);
     return session;
 }
 
-bool sessions_resize(struct session *session, size_t old_bytes, size_t new_bytes)
+struct call *sessions_open_call(struct gateway *gateway, struct grpc_call *stream, size_t request_bytes)
 {
-    struct sessions *sessions = session->gateway->sessions;
-    if (new_bytes > old_bytes && check_calls(sessions, session->conn, new_bytes - old_bytes, NULL) != 0)
-        return false;
-    session->conn->held_bytes += new_bytes - old_bytes;
-    sessions->held_bytes = sessions->held_bytes + new_bytes - old_bytes;
-    return true;
-}
-
-void sessions_release(struct session *session, size_t bytes)
-{
-    session->seen_ms = loop_now_ms(session->gateway->front->loop);
-    session->calls--;
-    session->conn->calls--;
-    session->conn->held_bytes -= bytes;
-    session->gateway->sessions->held_bytes -= bytes;
-    free_if_unused(session);
+    struct err err;
+    struct str client_id = grpc_call_metadata(stream, "x-mq-client-id");
+    if (client_id.len == 0 || client_id.len > CLIENT_ID_MAX || !values_is_utf8(client_id)) {
+        (void)err_set(&err, ERR_INVALID, "the header x-mq-client-id must have 1 to %d bytes of UTF-8",
+                      CLIENT_ID_MAX);
+        call_refuse_stream(gateway, stream, MQ__CODE__CLIENT_ID_REQUIRED, err.text);
+        return NULL;
+    }
+    struct session *session = acquire(gateway->sessions, stream, client_id, request_bytes, &err);
+    if (!session) {
+        call_refuse_stream(gateway, stream, MQ__CODE__TOO_MANY_REQUESTS, err.text);
+        return NULL;
+    }
+    return call_new(session, stream, request_bytes);
 }
 
 bool session_push(struct session *session, const Mq__TelemetryCommand *command)
