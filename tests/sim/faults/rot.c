@@ -38,6 +38,16 @@ struct rot {
 
 /* ---- is it still there? ---- */
 
+/* A repair reaches the medium sector by sector, so a spot that spans two is there until both are repaired. */
+static bool is_partly_equal(const struct spot *spot, const uint8_t *bytes)
+{
+    size_t first = FAKEDISK_SECTOR - spot->offset % FAKEDISK_SECTOR;
+    if (first >= SPOT_BYTES)
+        return memcmp(bytes, spot->bytes, SPOT_BYTES) == 0;
+    return memcmp(bytes, spot->bytes, first) == 0 ||
+           memcmp(bytes + first, spot->bytes + first, SPOT_BYTES - first) == 0;
+}
+
 static bool is_there(struct replica *r, const struct spot *spot)
 {
     char path[2 * PATH_BYTES];
@@ -45,7 +55,7 @@ static bool is_there(struct replica *r, const struct spot *spot)
     for (size_t i = 0; i < sizeof dirs / sizeof dirs[0]; i++) {
         snprintf(path, sizeof path, "%s%s", dirs[i], spot->path);
         if (fakedisk_medium_read(replica_disk(r), path, spot->offset, bytes, SPOT_BYTES) == SPOT_BYTES &&
-            memcmp(bytes, spot->bytes, SPOT_BYTES) == 0)
+            is_partly_equal(spot, bytes))
             return true;
     }
     return false;
