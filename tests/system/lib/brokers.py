@@ -2,6 +2,7 @@
 
 import base64
 import hmac
+import http.client
 import json
 import os
 import shutil
@@ -247,7 +248,7 @@ class Replica:
                 return answer.status, answer.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
-        except OSError as error:
+        except (OSError, http.client.IncompleteRead) as error:  # A broker may restart in mid-response.
             return 0, str(error)
 
     def ready(self):
