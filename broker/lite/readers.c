@@ -61,7 +61,7 @@ static void unready(struct hint *h)
 static void remove_hint(struct reader *r, struct hint *h)
 {
     unready(h);
-    HASH_DEL(r->hints, h);
+    HASH_DEL(r->hints, h); /* NOLINT(clang-analyzer-unix.Malloc): HASH_DEL moves the head. */
     timer_release(&h->timer);
     free(h);
 }
@@ -239,7 +239,7 @@ static void remove_reader(struct readers *all, struct reader *r)
         remove_hint(r, h);
     if (r->client.len == 0)
         LIST_REMOVE(r, of_wildcards);
-    HASH_DEL(all->table, r);
+    HASH_DEL(all->table, r); /* NOLINT(clang-analyzer-unix.Malloc): HASH_DEL moves the head. */
     timer_release(&r->scan.timer);
     free(r);
 }

@@ -99,6 +99,7 @@ static void remove_subscription(struct state *s, struct lite_subscription *sub, 
     LIST_REMOVE(sub, of_topic);
     LIST_REMOVE(sub, of_client);
     if (LIST_EMPTY(&sub->audience->subscriptions)) {
+        ENSURE(s->light.audiences);
         HASH_DEL(s->light.audiences, sub->audience);
         free(sub->audience);
     }

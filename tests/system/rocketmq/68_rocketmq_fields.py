@@ -11,7 +11,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import mqadmin
-from brokers import OFFSET_PUT, PULL, RUNTIME_INFO, Client, Group, messages, pull_fields, refusal, run, until
+from brokers import OFFSET_PUT, RUNTIME_INFO, Client, Group, messages, refusal, run, until
 from spooled_cluster import Cluster
 
 QUERY, PUT_TOPIC, TOPICS, OFFSET_BY_TIME, ALL_OFFSETS, ROUTE, PUT_GROUP, GROUPS = 12, 17, 21, 29, 43, 105, 200, 201
