@@ -118,7 +118,7 @@ sources = $(wildcard $(1:%=%/*.c))
 
 ROOMS :=
 include $(wildcard proto/room.mk common/room.mk common/*/room.mk dledger/*/room.mk dledger/room.mk broker/*/room.mk broker/room.mk \
-  routes/room.mk nameserver/room.mk client/room.mk admin/room.mk tools/room.mk console/room.mk)
+  routes/room.mk nameserver/room.mk client/room.mk admin/room.mk tools/room.mk tools/*/room.mk console/room.mk)
 
 # $(call archives,rooms) and $(call syslibs,rooms): what a program made of these rooms is linked with.
 archives = $(foreach r,$1,$(B)/lib/$($r_ARCHIVE))
@@ -179,7 +179,8 @@ $(if $(wildcard nameserver/main.c),$(eval $(call installed,mqnamesrv,nameserver/
 $(if $(wildcard broker/main.c),$(eval $(call installed,mqbroker,broker/main.c,$(BROKER_ROOMS))))
 $(eval $(call installed,mqrecover,$(wildcard broker/recovery/*.c),$(BROKER_ROOMS)))
 $(eval $(call installed,mqconsole,console/main.c,$(call with_below,console)))
-$(foreach t,$(TOOLS),$(eval $(call installed,$t,$(wildcard tools/$t.c) $(call sources,$(call subtree,tools/$t)),$(call with_below,tools))))
+$(eval $(call installed,mqmigrate,$(wildcard tools/mqmigrate/*.c),$(call with_below,migrate)))
+$(foreach t,$(filter-out mqmigrate,$(TOOLS)),$(eval $(call installed,$t,$(wildcard tools/$t.c) $(call sources,$(call subtree,tools/$t)),$(call with_below,tools))))
 
 # ---- The client library, for others ------------------------------------------------------------------------
 # It carries the parts of common/ it needs, compiled once more as position-independent code, and shows the names
@@ -298,7 +299,7 @@ else
 FUZZ_MAIN := $(B)/obj/tests/fuzz/replay.o
 endif
 $(foreach t,$(FUZZ_TARGETS:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/$t.o $(FUZZ_MAIN),\
-  $(if $(filter %/fuzz_console,$t),$(call with_below,console),fixtures admin client $(BROKER_ROOMS)),$(FUZZ_LDFLAGS))))
+  $(if $(filter %/fuzz_console,$t),$(call with_below,console),fixtures migrate admin client $(BROKER_ROOMS)),$(FUZZ_LDFLAGS))))
 
 # mqbroker on a machine whose power a test can cut.
 FRAGILE := $(B)/bin/mqbroker_fragile

@@ -1,0 +1,25 @@
+/*
+ * importer.h - copies a source into a group. All progress is in the group's log, so a new importer goes on where an
+ * interrupted one ended. After an error, close it and open another. Calls block.
+ */
+#ifndef MQMIGRATE_IMPORTER_H
+#define MQMIGRATE_IMPORTER_H
+
+#include "tools/mqmigrate/source/source.h"
+#include "tools/mqmigrate/target/target.h"
+
+struct importer;
+
+/* Checks both sides before anything changes, then begins or claims the migration. Both are lent. */
+int importer_open(struct source *source, struct target *target, struct importer **out,
+                  struct err *err) MUSTCHECK;
+void importer_close(struct importer *im);
+
+/* Copies records for about duration_ms, or to a stopped store's end, and prints the progress now and then. */
+int importer_copy(struct importer *im, uint32_t duration_ms, uint64_t *lag_bytes, struct err *err) MUSTCHECK;
+/* Reads the source's tables and then its log's end, and returns when the group has committed all of that: records,
+ * topics, groups, offsets, leases and what is pending. Only changes are sent. If the source stands still, the group is
+ * then complete and may be committed at source->position. */
+int importer_synchronize(struct importer *im, struct err *err) MUSTCHECK;
+
+#endif

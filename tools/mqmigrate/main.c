@@ -1,0 +1,195 @@
+/* main.c - the command line of mqmigrate, which moves a broker from RocketMQ to LedgerMQ and back. */
+#include <signal.h>
+#include <stdio.h>
+
+#include "client/base/login.h"
+#include "common/base/escape.h"
+#include "common/base/log.h"
+#include "common/base/version.h"
+#include "tools/mqmigrate/commands.h"
+
+#define EXIT_USAGE   2
+#define GROUP_LOGIN  " accessKeyFile tlsConfigFile"
+#define SOURCE_LOGIN " sourceAccessKeyFile sourceTlsConfigFile"
+#define AT(member)   offsetof(struct options, member)
+
+static const struct option {
+    const char *name, *value;
+    size_t at;
+    const char *help;
+} options[] = {
+    {"store", "DIR", AT(store), "RocketMQ's storePathRootDir"},
+    {"brokerConf", "FILE", AT(broker_conf), "the broker.conf that belongs to the store"},
+    {"broker", "HOST:PORT", AT(broker), "a running RocketMQ master"},
+    {"to", "HOST:PORT", AT(group), "a replica of the LedgerMQ group, or several with semicolons"},
+    {"from", "HOST:PORT", AT(group), "the same for export"},
+    {"out", "DIR", AT(out), "where plan writes the settings of three replicas"},
+    {"hosts", "A,B,C", AT(hosts), "the machines of these replicas"},
+    {"listen", "HOST:PORT", AT(listen), "where clients reach follow's proxy during the switch"},
+    {"namesrvAddr", "LIST", AT(namesrv), "the nameservers, if the master's settings do not name them"},
+    {"accessKeyFile", "FILE", AT(key_file), "the key of a Super user of LedgerMQ"},
+    {"tlsConfigFile", "FILE", AT(tls_file), "TLS settings for LedgerMQ"},
+    {"sourceAccessKeyFile", "FILE", AT(source_key_file), "the key of an administrator of RocketMQ"},
+    {"sourceTlsConfigFile", "FILE", AT(source_tls_file), "TLS settings for RocketMQ"},
+    {0},
+};
+
+static const struct command {
+    const char *name;
+    command_fn *run;
+    const char *required, *optional; /* Names of options, with blanks between them. */
+    const char *help;
+} commands[] = {
+    // clang-format off
+    // {"plan", command_plan, "", "store brokerConf broker out hosts" SOURCE_LOGIN, "says what would move from --store or --broker, and changes nothing"},
+
+    // {"import", command_import, "store to", "brokerConf" GROUP_LOGIN, "copies a stopped store into an empty group"},
+
+    // {"follow", command_follow, "broker to", "listen namesrvAddr" GROUP_LOGIN SOURCE_LOGIN, "copies a running master, until a switch or an abort"},
+
+    // {"status", command_status, "to", GROUP_LOGIN, "shows how far the migration is"},
+
+    // {"switch", command_switch, "to", GROUP_LOGIN, "moves the clients and the broker name to the group"},
+    // {"abort", command_abort, "to", GROUP_LOGIN SOURCE_LOGIN, "ends a migration that is not committed, and leaves RocketMQ as it was"},
+
+    // {"verify", command_verify, "broker to", GROUP_LOGIN SOURCE_LOGIN, "compares both sides, queue by queue"},
+
+    // {"export", command_export, "from store", "brokerConf" GROUP_LOGIN, "writes a store on which RocketMQ starts"},
+
+    // clang-format on
+    {0},
+};
+
+static bool has_word(const char *words, const char *word)
+{
+    size_t len = strlen(word);
+    for (const char *at = words; (at = strstr(at, word)); at += len)
+        if ((at == words || at[-1] == ' ') && (at[len] == ' ' || at[len] == '\0'))
+            return true;
+    return false;
+}
+
+static bool takes(const struct command *c, const struct option *option)
+{
+    return has_word(c->required, option->name) || has_word(c->optional, option->name);
+}
+
+/* Describes one subcommand, or all of them for NULL. */
+static void print_usage(FILE *out, const struct command *only)
+{
+    fputs("usage: mqmigrate SUBCOMMAND [OPTION]...\n\n", out);
+    for (const struct command *c = commands; c->name; c++) {
+        if (only && c != only)
+            continue;
+        fprintf(out, "  %s", c->name);
+        for (const struct option *option = options; option->name; option++)
+            if (has_word(c->required, option->name))
+                fprintf(out, " --%s %s", option->name, option->value);
+        fprintf(out, "\n      %s\n", c->help);
+    }
+    fputs("\nOptions:\n", out);
+    for (const struct option *option = options; option->name; option++)
+        if (!only || takes(only, option))
+            fprintf(out, "  --%s %-*s  %s\n", option->name, 23 - (int)strlen(option->name), option->value,
+                    option->help);
+    fputs("  -h, --help, -v, --version\n", out);
+}
+
+static const char **value_of(struct options *o, const struct option *option)
+{
+    return (const char **)((char *)o + option->at);
+}
+
+static const struct option *find_option(const struct command *c, const char *argument)
+{
+    if (strncmp(argument, "--", 2) != 0)
+        return NULL;
+    struct str name = {argument + 2, strcspn(argument + 2, "=")};
+    for (const struct option *option = options; option->name; option++)
+        if (str_is(name, option->name) && takes(c, option))
+            return option;
+    return NULL;
+}
+
+static int parse_options(const struct command *c, char **argv, struct options *o, struct err *err)
+{
+    for (; *argv; argv++) {
+        const struct option *option = find_option(c, *argv);
+        if (!option)
+            return err_set(err, ERR_INVALID, "%s has no option %s; see mqmigrate %s --help", c->name, *argv,
+                           c->name);
+        const char *equals = strchr(*argv, '=');
+        const char *value = equals ? equals + 1 : *++argv;
+        if (!value || value[0] == '\0' || strncmp(value, "--", 2) == 0)
+            return err_set(err, ERR_INVALID, "--%s needs a value: %s", option->name, option->value);
+        if (*value_of(o, option))
+            return err_set(err, ERR_INVALID, "--%s is given twice", option->name);
+        *value_of(o, option) = value;
+    }
+    for (const struct option *option = options; option->name; option++)
+        if (has_word(c->required, option->name) && !*value_of(o, option))
+            return err_set(err, ERR_INVALID, "%s needs --%s %s", c->name, option->name, option->value);
+    return 0;
+}
+
+static int run(const struct command *c, struct options *o, struct err *err)
+{
+    int rc = login_open_for_tool("mqmigrate", o->key_file, o->tls_file, &o->group_credentials, err);
+    /* The environment's key and TLS settings are meant for LedgerMQ. */
+    if (rc == 0 && (o->source_key_file || o->source_tls_file))
+        rc = login_open_for_tool("mqmigrate", o->source_key_file, o->source_tls_file, &o->source_credentials,
+                                 err);
+    rc = rc != 0 ? rc : c->run(o, err);
+    credentials_free(o->source_credentials);
+    credentials_free(o->group_credentials);
+    return rc;
+}
+
+static int fail(const struct err *err, int status)
+{
+    escape_fprintf(stderr, "mqmigrate: %s\n", err->text);
+    return status;
+}
+
+static bool has_flag(char **argv, const char *letter, const char *name)
+{
+    for (argv++; *argv; argv++)
+        if (strcmp(*argv, letter) == 0 || strcmp(*argv, name) == 0)
+            return true;
+    return false;
+}
+
+static const struct command *find_command(const char *name)
+{
+    for (const struct command *c = commands; c->name; c++)
+        if (strcmp(c->name, name) == 0)
+            return c;
+    return NULL;
+}
+
+int main(int argc, char **argv)
+{
+    if (argc < 2) {
+        print_usage(stderr, NULL);
+        return EXIT_USAGE;
+    }
+    const struct command *c = find_command(argv[1]);
+    if (has_flag(argv, "-v", "--version"))
+        return version_print("mqmigrate");
+    if (has_flag(argv, "-h", "--help")) {
+        print_usage(stdout, c);
+        return 0;
+    }
+    struct options o = {0};
+    struct err err;
+    if (!c) {
+        err_set(&err, ERR_INVALID, "there is no subcommand %s; see mqmigrate --help", argv[1]);
+        return fail(&err, EXIT_USAGE);
+    }
+    if (parse_options(c, argv + 2, &o, &err) != 0)
+        return fail(&err, EXIT_USAGE);
+    signal(SIGPIPE, SIG_IGN);
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    log_set_level(LOG_LEVEL_WARN);
+    return run(c, &o, &err) == 0 ? 0 : fail(&err, 1);
+}
