@@ -46,6 +46,7 @@
 #define MIGRATION_BATCH_OPS   4096u      /* Limits the operations that one turn of the loop applies. */
 #define MIGRATION_SOURCE_MAX  255u       /* Limits the text that identifies the source. */
 #define MIGRATION_NOTE_MAX    8192u
+#define MIGRATION_NAME_MAX    255u /* Limits `topic` and `group`; the caller of migration_op_put checks it. */
 
 enum migration_phase {
     MIGRATION_NONE,
