@@ -35,10 +35,10 @@ endif
 # Packages are installed before anything is compiled, for all goals at once: sudo may ask for a password, and whoever
 # typed `make check` is still there then.
 PACKAGES := build
-ifneq ($(filter check check-lint check-system check-console check-clients check-sdks check-conformance chaos chaos-power chaos-long fuzz bench,$(MAKECMDGOALS)),)
+ifneq ($(filter check check-lint check-system check-console check-clients check-sdks check-conformance check-migration chaos chaos-power chaos-long fuzz bench,$(MAKECMDGOALS)),)
 PACKAGES += check
 endif
-ifneq ($(filter check-clients check-conformance $(if $(filter java,$(LOAD)),chaos),$(MAKECMDGOALS)),)
+ifneq ($(filter check-clients check-conformance check-migration $(if $(filter java,$(LOAD)),chaos),$(MAKECMDGOALS)),)
 PACKAGES += clients
 endif
 PACKAGES += $(if $(filter check-sdks,$(MAKECMDGOALS)),sdks)
@@ -358,7 +358,7 @@ begin      = @rm -f $(RESULTS)
 total      = $(RUN) --total
 
 .PHONY: all tests help packages check check-unit check-scenario check-lint check-sim check-system check-console check-clients
-.PHONY: check-sdks check-conformance check-corpus check-release lint unit-tests
+.PHONY: check-sdks check-conformance check-migration check-corpus check-release lint unit-tests
 .PHONY: sim sim-long chaos bench demo demo-backlog demo-orders demo-scores demo-nameservers demo-outage demo-secure fuzz format install install-system deb python uninstall clean distclean
 
 ifeq ($(FLAVOUR),fuzz)
@@ -421,6 +421,9 @@ check-sdks: all packages ## RocketMQ 5's unmodified gRPC SDKs, all or SDKS= (jav
 
 check-conformance: all packages ## the same requests to LedgerMQ and to Apache RocketMQ, with the answers compared
 	tests/conformance/run.sh
+
+check-migration: all packages ## mqmigrate against Apache RocketMQ, all or SUBJECTS=
+	BIN=$(abspath $(B)/bin) python3 -B tests/migration/run.py $(SUBJECTS)
 
 check-release: ## everything that .ci/run can run, or its STEPS=
 	.ci/run $(or $(STEPS),--all)

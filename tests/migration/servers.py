@@ -1,0 +1,281 @@
+"""Apache RocketMQ's unmodified servers as processes on loopback, and the LedgerMQ group that they move to.
+
+    namesrv = Nameserver(root, V5).start()           or ledgermq_nameserver(root), which saves a JVM
+    master = Broker(root, V5, namesrv).start()       master.address, .store, .conf, .client(), .stop(), .kill()
+    group = Target(root, namesrv).start()
+    mqmigrate("verify", "--broker", master.address, "--to", group.address)
+
+Import this module first: it puts tests/system/lib on the path. `brokers.run` ends all processes after each test.
+"""
+
+import contextlib
+import json
+import os
+import runpy
+import shutil
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+TOP = HERE.parents[1]
+sys.path.insert(1, str(TOP / "tests/system/lib"))
+
+import brokers  # noqa: E402 (it needs the path)
+from closed import Daemon, answers, write_key  # noqa: E402 (it needs the path)
+
+# Importing this file's package would need the shared library.
+parse_java_json = runpy.run_path(str(TOP / "client/python/ledgermq/json_of_java.py"))["loads"]
+
+V4, V5 = "java49", "java5"  # The profiles of POM: 4.9.7 and 5.5.
+POM = TOP / "tests/clients/servers/pom.xml"
+JARS = Path(os.environ.get("ROCKETMQ_JARS", TOP / "build/clients/servers"))
+CLUSTER, BROKER_NAME = "DefaultCluster", "broker-a"
+ADMIN = ("rocketadmin", "secret-of-the-test")
+BOOT_S = 180
+LIGHT_JVM = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
+PUT_TOPIC, GET_CONFIG, PUT_GROUP = 17, 26, 200
+LOGBACK = """<configuration>
+  <appender name="stderr" class="{package}ch.qos.logback.core.ConsoleAppender">
+    <target>System.err</target><encoder><pattern>%d %p %m%n</pattern></encoder>
+  </appender>
+  <root level="${{ROCKETMQ_LOG_LEVEL:-ERROR}}"><appender-ref ref="stderr"/></root>
+</configuration>"""
+
+
+def build(version):
+    """Downloads the jars, unless they are there. It needs the network."""
+    known = JARS / version / ".built-from"
+    if not known.exists() or known.read_bytes() != POM.read_bytes():
+        command = ["mvn", "-q", "-B", f"-P{version}", f"-Dbuild.dir={JARS / version}", "process-classes"]
+        subprocess.run(command, cwd=POM.parent, check=True)
+        shutil.copy(POM, known)
+
+
+def java(home, version, main, *options):
+    """The command that runs a class of RocketMQ, or a file of this folder such as "Fill.java". Logs go below `home`."""
+    path = f"{JARS / version}/lib/*"
+    if main.endswith(".java"):
+        source, classes = HERE / main, TOP / "build/migration" / version
+        compiled = classes / f"{source.stem}.class"
+        if not compiled.exists() or compiled.stat().st_mtime < source.stat().st_mtime:
+            light = [f"-J{option}" for option in LIGHT_JVM]
+            subprocess.run(["javac", *light, "-proc:none", "-encoding", "UTF-8", "-cp", path, "-d", classes, source], check=True)
+        path, main = f"{classes}:{path}", source.stem
+    conf = Path(home, "conf")
+    conf.mkdir(parents=True, exist_ok=True)
+    for name in ("broker", "namesrv"):
+        (conf / f"logback_{name}.xml").write_text(LOGBACK.format(package=""))
+    (conf / "shaded.xml").write_text(LOGBACK.format(package="org.apache.rocketmq.logging."))
+    opens = [f"--add-opens=java.base/{package}=ALL-UNNAMED" for package in ("java.nio", "sun.nio.ch", "jdk.internal.ref")]
+    return ["java", "-Xms128m", "-Xmx384m", *LIGHT_JVM, *opens, f"-Duser.home={home}", f"-Drocketmq.home.dir={home}",
+            f"-Dlogback.configurationFile={conf}/logback_broker.xml", f"-Drmq.logback.configurationFile={conf}/shaded.xml",
+            *options, "-cp", path, main]
+
+
+def until(fn, what, wait_s=BOOT_S):
+    """The first true result of fn. A refused request or connection counts as false."""
+    return brokers.until(lambda: answers(fn) or time.sleep(0.1), what, wait_s)
+
+
+class Server:
+    """One JVM. `settings` and `jvm_options` may be changed between starts, and the files stay."""
+
+    key = tls = None  # These are for client().
+
+    def __init__(self, root, version, name, main, settings):
+        self.version, self.name, self.main, self.settings, self.jvm_options = version, name, main, settings, []
+        self.home, self.conf, self.log = f"{root}/{name}", f"{root}/{name}.conf", f"{root}/{name}.log"
+        self.port = settings["listenPort"]
+        self.address = f"127.0.0.1:{self.port}"
+        self.process = None
+
+    def spawn(self, keep_conf=False):
+        """A broker writes changes of its settings to its file; `keep_conf` starts it with these."""
+        assert self.process is None
+        command = java(self.home, self.version, self.main, *self.jvm_options)
+        if not keep_conf:
+            Path(self.conf).write_text("".join(f"{key}={value}\n" for key, value in self.settings.items()))
+        env = {key: value for key, value in os.environ.items() if key != "NAMESRV_ADDR"}
+        with open(self.log, "wb") as log:
+            self.process = subprocess.Popen([*command, "-c", self.conf], stdout=log, stderr=log, env=env)
+        brokers.PROCESSES.append(self.process)
+        return self
+
+    def has_booted(self):
+        assert self.process.poll() is None, f"{self.name} ended with {self.process.returncode}, see {self.log}"
+        return b"boot success" in Path(self.log).read_bytes()
+
+    def wait(self):
+        until(self.has_booted, f"{self.name} has started")
+        return self
+
+    def start(self, **options):
+        return self.spawn(**options).wait()
+
+    def stop(self):
+        """A clean shutdown, which takes several seconds."""
+        self.process.terminate()
+        self.process.wait(BOOT_S)
+        self.process = None
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+        self.process = None
+
+    def client(self, **options):
+        return brokers.Client(self.port, **{"key": self.key, "tls": self.tls} | options)
+
+    def call(self, code, fields=None, body=b""):
+        with contextlib.closing(self.client()) as client:
+            return client.call(code, fields, body)
+
+    def json(self, code, fields=None):
+        return parse_java_json(self.call(code, fields)[1])
+
+
+class Nameserver(Server):
+    """With `controller` (V5 only), it also runs a Controller, on the port + 2."""
+
+    def __init__(self, root, version, port=9876, controller=False, **settings):
+        name = f"namesrv-{port}"
+        own = {"listenPort": port, "bindAddress": "127.0.0.1", "kvConfigPath": f"{root}/{name}/kv.json"}
+        self.controller = f"127.0.0.1:{port + 2}"
+        if controller:
+            own |= {"enableControllerInNamesrv": "true", "controllerDLegerGroup": "controllers",
+                    "controllerDLegerPeers": f"n0-{self.controller}", "controllerDLegerSelfId": "n0",
+                    "controllerStorePath": f"{root}/{name}/controller", "mappedFileSize": 1 << 20,
+                    "scanNotActiveBrokerInterval": 1000}
+        super().__init__(root, version, name, "org.apache.rocketmq.namesrv.NamesrvStartup", own | settings)
+
+
+class Broker(Server):
+    """A master, unless the settings say otherwise. It listens on 10911 + 10 * number, and needs no nameserver."""
+
+    def __init__(self, root, version, namesrv=None, number=0, store=None, **settings):
+        name, port = f"rocketmq-{number}", 10911 + 10 * number
+        self.root, self.store = root, store or f"{root}/{name}/store"
+        own = {"brokerClusterName": CLUSTER, "brokerName": BROKER_NAME, "brokerId": 0, "listenPort": port,
+               "haListenPort": port + 1, "bindAddress": "127.0.0.1", "brokerIP1": "127.0.0.1", "brokerIP2": "127.0.0.1",
+               "storePathRootDir": self.store, "mappedFileSizeCommitLog": 1 << 20, "mappedFileSizeConsumeQueue": 20_000,
+               "mappedFileSizeTimerLog": 1 << 20, "maxHashSlotNum": 1000, "maxIndexNum": 400_000,
+               # A busy machine or a rather full disk must not fail sends.
+               "brokerFastFailureEnable": "false", "osPageCacheBusyTimeOutMills": 30_000, "diskMaxUsedSpaceRatio": 95}
+        if namesrv:
+            own["namesrvAddr"] = namesrv.address
+        super().__init__(root, version, name, "org.apache.rocketmq.broker.BrokerStartup", own | settings)
+
+    def slave(self, number=1, **settings):
+        """A slave of this master, not started."""
+        own = {key: self.settings[key] for key in ("namesrvAddr", "brokerName", "mappedFileSizeCommitLog") if key in self.settings}
+        own |= {"brokerId": number, "brokerRole": "SLAVE", "haMasterAddress": f"127.0.0.1:{self.port + 1}"}
+        return Broker(self.root, self.version, number=number, **own | settings)
+
+    def with_acl(self):
+        """Call it before the start: ACL 1.0 in V4, and 2.0 in V5. The file `key_file` then has the key ADMIN."""
+        self.key, self.key_file = ADMIN, write_key(f"{self.root}/{self.name}.key", ADMIN)
+        if self.version == V4:
+            Path(self.home, "conf").mkdir(parents=True, exist_ok=True)
+            account = f"accounts:\n- accessKey: {ADMIN[0]}\n  secretKey: {ADMIN[1]}\n  admin: true\n"
+            Path(self.home, "conf/plain_acl.yml").write_text(account)
+            self.settings["aclEnable"] = "true"
+            return self
+        for part in ("authentication", "authorization"):
+            provider = f"org.apache.rocketmq.auth.{part}.provider.Local{part.title()}MetadataProvider"
+            self.settings |= {f"{part}Enabled": "true", f"{part}MetadataProvider": provider}
+        self.settings["initAuthenticationUser"] = json.dumps({"username": ADMIN[0], "password": ADMIN[1]})
+        self.settings["innerClientAuthenticationCredentials"] = json.dumps({"accessKey": ADMIN[0], "secretKey": ADMIN[1]})
+        return self
+
+    def config(self):
+        return dict(line.split("=", 1) for line in self.call(GET_CONFIG)[1].decode().splitlines() if "=" in line)
+
+    def runtime(self):
+        return self.json(brokers.RUNTIME_INFO)["table"]
+
+    def log_end(self):
+        return int(self.runtime()["commitLogMaxOffset"])
+
+    def is_master(self):
+        config = self.config()
+        return config["brokerRole"] != "SLAVE" and config["brokerId"] == "0"
+
+    def create_topic(self, topic, queues=4, **fields):
+        own = {"topic": topic, "defaultTopic": "TBW102", "readQueueNums": queues, "writeQueueNums": queues, "perm": 6}
+        self.call(PUT_TOPIC, own | {"topicFilterType": "SINGLE_TAG", "topicSysFlag": 0, "order": "false"} | fields)
+
+    def create_group(self, group, **fields):
+        self.call(PUT_GROUP, body=json.dumps({"groupName": group} | fields).encode())
+
+
+def controller_brokers(root, namesrv, count=2, **settings):
+    """Brokers in Controller mode, not started. `namesrv` has the Controller."""
+    own = {"enableControllerMode": "true", "controllerAddr": namesrv.controller, "brokerId": -1, "brokerRole": "SLAVE",
+           "syncBrokerMetadataPeriod": 1000, "checkSyncStateSetPeriod": 1000}
+    return [Broker(root, V5, namesrv, number, **own | settings) for number in range(count)]
+
+
+def dledger_settings(number=0, count=1):
+    """Adding these to the settings of a stopped master upgrades it in place."""
+    peers = ";".join(f"n{i}-127.0.0.1:{10915 + 10 * i}" for i in range(count))
+    return {"enableDLegerCommitLog": "true", "dLegerGroup": BROKER_NAME, "dLegerPeers": peers, "dLegerSelfId": f"n{number}"}
+
+
+def dledger_brokers(root, version, namesrv=None, count=3, **settings):
+    """A DLedger group, not started. One member alone works too."""
+    return [Broker(root, version, namesrv, number, **dledger_settings(number, count) | settings) for number in range(count)]
+
+
+def start_all(servers):
+    for server in servers:
+        server.spawn()
+    return [server.wait() for server in servers]
+
+
+def master_of(members):
+    """Waits until one of the running brokers has been elected."""
+    return until(lambda: next((b for b in members if b.process and b.is_master()), None), "a master is elected")
+
+
+def ledgermq_nameserver(root, port=9876):
+    return Daemon(root, "mqnamesrv", port, kvConfigPath=f"{root}/kv.json").start()
+
+
+class Target(brokers.Group):
+    """An empty LedgerMQ group with RocketMQ's names, on standby. `address` is the value of --to."""
+
+    def __init__(self, root, namesrv=None, count=1, **settings):
+        own = {"brokerClusterName": CLUSTER, "brokerName": BROKER_NAME, "awaitMigration": "true"}
+        own |= {"namesrvAddr": namesrv.address} if namesrv else {}
+        super().__init__(root, count, **own | (brokers.STEADY if count > 1 else {}) | settings)
+        self.address = ";".join(f"127.0.0.1:{replica.port}" for replica in self.replicas)
+
+    def start(self):
+        super().start()
+        return self
+
+    def wait(self):
+        for replica in self.running():
+            replica.alive()
+        return until(self.leader, "LedgerMQ has a leader", brokers.WAIT_S)
+
+    def client(self, **options):
+        return self.wait().client(**options)
+
+
+def mqmigrate(*args, status=0, wait_s=BOOT_S):
+    """Runs the tool to its end, and returns all that it printed."""
+    done = subprocess.run([f"{os.environ['BIN']}/mqmigrate", *map(str, args)], stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, timeout=wait_s)
+    assert done.returncode == status, f"mqmigrate {args[0]} ended with {done.returncode}, not {status}:\n{done.stdout}"
+    return done.stdout
+
+
+def spawn_mqmigrate(log, *args):
+    """Starts the tool, which appends its output to the file `log`."""
+    with open(log, "ab") as out:
+        process = subprocess.Popen([f"{os.environ['BIN']}/mqmigrate", *map(str, args)], stdout=out, stderr=out)
+    brokers.PROCESSES.append(process)
+    return process
