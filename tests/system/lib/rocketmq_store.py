@@ -228,6 +228,8 @@ class Store:
             offset = len(self.rows.get((TIMER, 0), []))
             self.save("config/timercheck", struct.pack(">4Q4064x", self.timer_progress_ms, 0, offset, offset))
         self.save("broker.conf", "".join(f"{k}={v}\n" for k, v in self.settings.items()).encode())
+        flushed_ms = self.records[-1].store_ms if self.records else 0
+        self.save("checkpoint", struct.pack(">3Q4072x", flushed_ms, flushed_ms, flushed_ms))
         self.save("lock", b"lock")
         if crashed:
             self.save("abort", b"")

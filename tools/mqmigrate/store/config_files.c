@@ -1,0 +1,151 @@
+/*
+ * config_files.c - reads a store's tables. Like RocketMQ it falls back to the .bak file. Unlike RocketMQ it never takes
+ * a table that a crash has emptied for one without rows.
+ */
+#include "tools/mqmigrate/store/config_files.h"
+
+#include "common/base/escape.h"
+#include "common/text/user_file.h"
+#include "tools/mqmigrate/store/store_path.h"
+
+#define TABLE_BYTES_MAX (512u << 20) /* Limits the file of one table. */
+#define TABLE_NODES_MAX 32000000u    /* Limits its JSON values. */
+
+struct table_file {
+    const char *name, *member;
+    bool is_required; /* RocketMQ writes the others only when they first change. */
+};
+
+static const struct table_file tables[] = {
+    [SOURCE_TOPICS] = {"topics.json", "topicConfigTable", true},
+    [SOURCE_GROUPS] = {"subscriptionGroup.json", "subscriptionGroupTable", false},
+    [SOURCE_OFFSETS] = {"consumerOffset.json", "offsetTable", true},
+    [SOURCE_DELAY_OFFSETS] = {"delayOffset.json", "offsetTable", false},
+    [SOURCE_REQUEST_MODES] = {"messageRequestMode.json", "messageRequestModeMap", false},
+};
+static const struct table_file light_offsets = {"lmqConsumerOffset.json", "offsetTable", true};
+static const struct table_file static_topics = {"topicQueueMapping.json", "topicQueueMappingInfoMap", false};
+
+/* A database may be left from earlier times, so the setting decides if it is given. */
+static const struct database {
+    const char *directory, *contents, *key, *off;
+    bool can_follow;
+} databases[] = {
+    {"config/topics", "topics", "storeType", "default", true},
+    {"config/metadata", "tables", "storeType", "default", true},
+    {"config/rdb", "tables", "configManagerVersion", "v1", true},
+    {"consumequeue", "consume queues", "storeType", "default", true},
+    {"consumequeue_rocksdb", "consume queues", "storeType", "default", true},
+    {"kvStore", "POP leases", "popConsumerKVServiceEnable", "false", false},
+};
+
+static int parse_file(const char *path, const char *member, struct json_doc **out, struct err *err)
+{
+    struct str text;
+    *out = NULL;
+    int rc = user_file_read(path, TABLE_BYTES_MAX, &text, err);
+    if (rc != 0)
+        return rc;
+    rc = text.len > 0 ? json_parse_file(text, TABLE_NODES_MAX, out, err) : err_set(err, ERR_MALFORMED, "it is empty");
+    user_file_free(text);
+    if (rc != 0)
+        return rc;
+    const struct json *rows = json_get(json_root(*out), member);
+    if (rows && rows->type == JSON_OBJECT)
+        return 0;
+    json_free(*out);
+    *out = NULL;
+    return err_set(err, ERR_MALFORMED, "it has no %s", member);
+}
+
+static int read_table(const char *root, const struct table_file *table, bool warns, struct json_doc **out,
+                      struct err *err)
+{
+    struct store_path path = store_path("%s/config/%s", root, table->name);
+    struct err cause;
+    int rc = parse_file(path.text, table->member, out, &cause);
+    if (rc != ERR_NOT_FOUND && rc != ERR_MALFORMED)
+        return rc == 0 ? 0 : err_set(err, rc, "%s: %s", path.text, cause.text);
+    int backup_rc = parse_file(store_path("%s.bak", path.text).text, table->member, out, err);
+    if (backup_rc == 0 && warns)
+        escape_fprintf(stderr, "mqmigrate: warning: %s: %s; its previous version, %s.bak, is used\n", path.text,
+                       cause.text, table->name);
+    if (backup_rc == 0 || (rc == ERR_NOT_FOUND && backup_rc == ERR_NOT_FOUND && !table->is_required))
+        return 0;
+    return err_set(err, ERR_DAMAGED,
+                   "%s: %s, and there is no usable .bak file; take it from another replica, or write {\"%s\":{}} "
+                   "into it if it had no rows",
+                   path.text, cause.text, table->member);
+}
+
+/* enableLmq changes the name of the offsets' file, and the other file stays behind. */
+static int choose_file(const char *root, const struct broker_conf *conf, enum source_table which,
+                       const struct table_file **out, struct err *err)
+{
+    *out = &tables[which];
+    if (which != SOURCE_OFFSETS || broker_conf_is(conf, "enableLmq", "false") ||
+        !(store_path_exists(root, "config/lmqConsumerOffset.json") ||
+          store_path_exists(root, "config/lmqConsumerOffset.json.bak")))
+        return 0;
+    *out = &light_offsets;
+    if (broker_conf_is(conf, "enableLmq", "true") || !store_path_exists(root, "config/consumerOffset.json"))
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "%s/config has both consumerOffset.json and lmqConsumerOffset.json; give --brokerConf with "
+                   "enableLmq=true or enableLmq=false",
+                   root);
+}
+
+int config_files_read(const char *root, const struct broker_conf *conf, enum source_table which,
+                      struct json_doc **out, struct err *err)
+{
+    const struct table_file *table;
+    *out = NULL;
+    int rc = choose_file(root, conf, which, &table, err);
+    return rc != 0 ? rc : read_table(root, table, false, out, err);
+}
+
+static int check_databases(const char *root, const struct broker_conf *conf, struct err *err)
+{
+    for (size_t i = 0; i < sizeof databases / sizeof databases[0]; i++) {
+        const struct database *d = &databases[i];
+        struct store_path directory = store_path("%s/%s", root, d->directory);
+        bool exists = store_path_exists(directory.text, "CURRENT") &&
+                      !store_path_exists(directory.text, "CURRENT/."); /* That would be a topic. */
+        if (exists && !broker_conf_is(conf, d->key, d->off))
+            return err_set(err, ERR_UNSUPPORTED,
+                           "%s has %s in RocksDB, which mqmigrate cannot read%s. If the broker no longer uses that "
+                           "database, give --brokerConf with %s=%s",
+                           directory.text, d->contents,
+                           d->can_follow ? "; start the broker and use mqmigrate follow" : "", d->key, d->off);
+    }
+    return 0;
+}
+
+static int check_static_topics(const char *root, struct err *err)
+{
+    struct json_doc *doc;
+    int rc = read_table(root, &static_topics, true, &doc, err);
+    const struct json *topic = doc ? json_first(json_root(doc), static_topics.member) : NULL;
+    if (topic)
+        rc = err_set(err, ERR_UNSUPPORTED, "%.*s is a static topic (%s), which LedgerMQ does not have",
+                     (int)topic->key.len, topic->key.p, static_topics.name);
+    json_free(doc);
+    return rc;
+}
+
+int config_files_check(const char *root, const struct broker_conf *conf, struct err *err)
+{
+    int rc = check_databases(root, conf, err);
+    for (size_t which = 0; rc == 0 && which < sizeof tables / sizeof tables[0]; which++) {
+        const struct table_file *table;
+        struct json_doc *doc = NULL;
+        rc = choose_file(root, conf, (enum source_table)which, &table, err);
+        rc = rc != 0 ? rc : read_table(root, table, true, &doc, err);
+        if (rc == 0 && !doc && which == SOURCE_GROUPS)
+            escape_fprintf(stderr, "mqmigrate: warning: %s/config has no %s, so no group's settings move\n", root,
+                           table->name);
+        json_free(doc);
+    }
+    return rc != 0 ? rc : check_static_topics(root, err);
+}

@@ -1,0 +1,25 @@
+/* store_path.h - paths and directory listings in a RocketMQ store. */
+#ifndef MQMIGRATE_STORE_PATH_H
+#define MQMIGRATE_STORE_PATH_H
+
+#include <limits.h>
+#include <stdbool.h>
+
+#include "common/base/err.h"
+
+/* An export has this file until it is whole. RocketMQ does not start with a file of such a size in its log. */
+#define STORE_INCOMPLETE "commitlog/EXPORT_IS_INCOMPLETE"
+
+/* A path that is too long becomes one that no system call accepts. */
+struct store_path {
+    char text[PATH_MAX + 1];
+};
+struct store_path store_path(const char *format, ...) PRINTF_LIKE(1, 2);
+bool store_path_exists(const char *directory, const char *name);
+/* Returns ERR_IO with the path and errno's text. */
+int store_path_error(const char *path, struct err *err);
+/* Calls fn for each name without a leading dot, until it fails. A directory that does not exist is empty. */
+typedef int store_name_fn(void *arg, const char *directory, const char *name, struct err *err);
+int store_path_list(const char *directory, store_name_fn *fn, void *arg, struct err *err) MUSTCHECK;
+
+#endif
