@@ -114,3 +114,15 @@ bool broker_conf_is(const struct broker_conf *conf, const char *key, const char 
     const char *given = broker_conf_get(conf, key);
     return given && strcasecmp(given, value) == 0;
 }
+
+void broker_conf_put(struct bld *text, const char *key, const char *value)
+{
+    bld_fmt(text, "%s=", key);
+    for (; *value != '\0'; value++) {
+        if ((unsigned char)*value < ' ')
+            bld_fmt(text, "\\u%04x", (unsigned)*value);
+        else
+            bld_fmt(text, "%s%c", *value == '\\' || *value == '#' ? "\\" : "", *value);
+    }
+    bld_str(text, STR("\n"));
+}

@@ -2,7 +2,7 @@
 #ifndef MQMIGRATE_BROKER_CONF_H
 #define MQMIGRATE_BROKER_CONF_H
 
-#include "common/base/bytes.h"
+#include "common/base/buf.h"
 #include "common/base/err.h"
 
 /* A zeroed one has no settings. Release it after an error too. */
@@ -22,5 +22,8 @@ void broker_conf_release(struct broker_conf *conf);
 const char *broker_conf_get(const struct broker_conf *conf, const char *key);
 /* Compares without regard to case, as Java does for switches. */
 bool broker_conf_is(const struct broker_conf *conf, const char *key, const char *value);
+
+/* Appends a line to the text of such a file, with the escapes that its value needs. */
+void broker_conf_put(struct bld *text, const char *key, const char *value);
 
 #endif

@@ -1,12 +1,15 @@
-/* store_path.c - paths and directory listings in a RocketMQ store. */
+/* store_path.c - paths, directory listings and new files of a RocketMQ store. */
 #include "tools/mqmigrate/store/store_path.h"
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "common/files/whole_file.h"
 
 struct store_path store_path(const char *format, ...)
 {
@@ -45,5 +48,33 @@ int store_path_list(const char *directory, store_name_fn *fn, void *arg, struct 
             rc = fn(arg, directory, entry->d_name, err);
     }
     closedir(stream);
+    return rc;
+}
+
+bool store_path_write(int fd, struct str bytes)
+{
+    for (size_t done = 0; done < bytes.len;) {
+        ssize_t n = write(fd, bytes.p + done, bytes.len - done);
+        if (n < 0 && errno != EINTR)
+            return false;
+        done += n > 0 ? (size_t)n : 0;
+    }
+    return true;
+}
+
+int store_path_create(const char *path, struct str bytes, uint64_t file_bytes, mode_t mode, struct err *err)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    if (fd < 0)
+        return errno == EEXIST ? err_set(err, ERR_EXISTS, "%s exists, and is not overwritten", path)
+                               : store_path_error(path, err);
+    int rc = 0;
+    if (!store_path_write(fd, bytes) || ftruncate(fd, (off_t)file_bytes) != 0 || fsync(fd) != 0)
+        rc = store_path_error(path, err);
+    else if (whole_file_sync_name(path, err) != 0)
+        rc = err_set(err, ERR_IO, "%s: %s", path, err->text);
+    close(fd);
+    if (rc != 0)
+        unlink(path);
     return rc;
 }
