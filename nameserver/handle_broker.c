@@ -50,6 +50,7 @@ static int read_registration(const struct request *req, struct routes_registrati
         .conn_id = conn_id(req->conn),
         .timeout_ms = timeout_ms > 0 ? (uint64_t)timeout_ms : 0,
         .may_be_partial = cmd->language == LANG_JAVA,
+        .migrated = remoting_bool_or(cmd, "migrated", false),
     };
     if (remoting_i64(cmd, "brokerId", &reg->id) != 0)
         return err_set(err, ERR_INVALID, "brokerId is missing or not a number");

@@ -69,7 +69,8 @@ static const struct member *find_owner(const struct broker *b, const struct rout
                                        uint64_t now_ms)
 {
     bool vacant = !routes_leader(b) && now_ms >= b->led_ms + ROUTES_VACANT_MS;
-    if (!b->last_leader || (vacant && reg->id == ROUTES_LEADER) ||
+    bool succeeds_rocketmq = reg->migrated && b->last_group == 0;
+    if (!b->last_leader || ((vacant || succeeds_rocketmq) && reg->id == ROUTES_LEADER) ||
         !are_foreign(b->last_group, b->last_term, reg->group, reg->version.state))
         return NULL;
     for (uint32_t i = 0; i < b->count; i++) {

@@ -67,6 +67,7 @@ struct routes_registration {
     /* Java brokers may send one changed topic in place of their whole table. When that comes from an id that is
      * not known here, it is refused: nobody would ever tell the other topics. */
     bool may_be_partial;
+    bool migrated; /* Its group was filled from RocketMQ, and takes the name even from living Java brokers. */
 };
 
 enum routes_news { ROUTES_NOTHING_NEW, ROUTES_JOINED, ROUTES_MOVED };

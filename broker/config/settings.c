@@ -103,6 +103,9 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("levelMax", level_max, "0", 0, 1000000, NULL,
                  "highest feature level of the group, which keeps a rollback possible; 0: no limit; see "
                  "docs/operate/runbook.md"),
+    CONF_BOOL_ROW(
+        "awaitMigration", await_migration, "false",
+        "true: a group without messages neither registers nor takes sends until mqmigrate has filled it"),
     CONF_WORDS_ROW("preferredLeaderId", preferred, NULL, "replica that leads when its log is complete"),
     CONF_INT_ROW("dLegerHeartbeatMs", heartbeat_ms, "50", 5, 10000, "ms", "leader's heartbeat"),
     CONF_INT_ROW(

@@ -48,6 +48,7 @@ struct settings {
     char *group, *peers, *self_id, *preferred;
     bool several, trust_empty_store, accept_lost_segments, join, exit_when_removed;
     int64_t level_max;
+    bool await_migration;
     int64_t heartbeat_ms, election_min_ms, election_max_ms;
     int64_t segment_bytes, cache_bytes, waiting_max_bytes;
     int64_t disk_warning_percent, disk_warning_free_bytes;

@@ -16,6 +16,7 @@
 
 #include "broker/context/counters.h"
 #include "broker/request/gate.h"
+#include "broker/request/standby.h"
 #include "broker/stats/pulls.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
@@ -218,7 +219,8 @@ int gather_commit(struct gather *g, struct str group, struct str topic, uint32_t
         return ERR_NOT_FOUND;
     if (offset > max)
         return ERR_INVALID;
-    if (HASH_COUNT(g->rows) >= ROWS_MAX || (done && g->waiters >= WAITERS_MAX))
+    if (HASH_COUNT(g->rows) >= ROWS_MAX || (done && g->waiters >= WAITERS_MAX) ||
+        standby_is_on(g->f->settings, g->f->state))
         return ERR_BUSY;
     struct group_queue q = {group, state_topic(g->f->state, topic)->uid, queue_id};
     uint64_t known, now_ms = loop_now_ms(g->f->loop);

@@ -25,7 +25,7 @@ typedef void (*gather_fn)(void *arg, int err, const struct state_result *refused
 
 /* Commit an offset. Names are copied; `group` is a possible name (names.h). `done` is called once, not inside this
  * call; NULL: nobody waits. With an error it is not called:
- *   ERR_BUSY       too many wait
+ *   ERR_BUSY       too many wait, or the group is on standby
  *   ERR_NOT_FOUND  the queue does not exist
  *   ERR_INVALID    the offset is behind the queue's end. It is that of another queue: the topic was deleted and made
  *                  again, and the consumer has not noticed. Stored, it would hide messages from the group */

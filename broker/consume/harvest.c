@@ -11,6 +11,7 @@
 
 #include "broker/config/settings.h"
 #include "broker/context/counters.h"
+#include "broker/state/migration/migration.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/runtime/pieces.h"
@@ -125,7 +126,8 @@ static void report_mismatch(const struct harvest *h, const struct candidate *c)
 static void keep(struct harvest *h, const struct candidate *c)
 {
     struct buf *body = h->crop.body;
-    message_patch(body->data + c->at, c->offset, c->position);
+    message_patch(body->data + c->at, c->offset,
+                  state_client_position_of(h->f->state, body->data + c->at, c->position));
     memmove(body->data + body->len, body->data + c->at, c->size);
     body->len += c->size;
     h->crop.count++;

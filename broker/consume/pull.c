@@ -15,6 +15,7 @@
 #include "broker/consume/suggest.h"
 #include "broker/context/counters.h"
 #include "broker/request/gate.h"
+#include "broker/request/standby.h"
 #include "broker/service/admission.h"
 #include "broker/state/tables/drains.h"
 #include "broker/stats/flows.h"
@@ -322,7 +323,8 @@ static void on_placed(void *arg, int err, const struct state_result *refused)
 static void place(struct pull *p)
 {
     uint64_t known;
-    p->placed = gather_offset(p->f->gather, p->group, p->topic, p->queue_id, &known) == 0;
+    p->placed = gather_offset(p->f->gather, p->group, p->topic, p->queue_id, &known) == 0 ||
+                standby_is_on(p->f->settings, p->f->state);
     if (p->placed)
         run(p);
     else if (gather_commit(p->f->gather, p->group, p->topic, p->queue_id, (uint64_t)p->offset, on_placed,

@@ -49,6 +49,9 @@ struct front {
     /* What /readyz misses, lent until the next call; NULL: this replica is ready. The hook is NULL in tests. */
     const char *(*why_not_ready)(void *arg);
     void *ready_arg;
+    /* Returns another replica's address for clients, lent; it is empty if unknown. The hook is NULL in tests. */
+    struct str (*replica_address)(void *arg, dl_peer_t replica);
+    void *replica_arg;
 
     /* Made by front_init. */
     bool stopped; /* by front_stop: node and store may be gone */

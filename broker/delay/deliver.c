@@ -25,6 +25,7 @@
 #include "broker/message/fetch.h"
 #include "broker/message/parking.h"
 #include "broker/request/gate.h"
+#include "broker/request/standby.h"
 #include "broker/service/damage.h"
 #include "broker/transaction/transactions.h"
 #include "common/base/clock.h"
@@ -354,7 +355,7 @@ void deliver_look(struct deliver *d)
     uint64_t now_ms = clock_wall_ms(), next_ms;
     struct due head;
     checks_follow_term(&d->checks, gate_role(d->f->gate)->term, now_ms);
-    if (d->under_way > 0 || !gate_can_write(d->f->gate))
+    if (d->under_way > 0 || !gate_can_write(d->f->gate) || standby_is_on(d->f->settings, d->f->state))
         return;
     if (d->timed_out.term == gate_role(d->f->gate)->term && state_applied(d->f->state) < d->timed_out.last)
         return; /* A transaction's check would be counted twice. */

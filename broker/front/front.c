@@ -336,7 +336,7 @@ void front_on_applied(struct front *f)
         live_settings_update(f->live_settings);
     if (changes.overrides && gate_role(f->gate)->serving)
         front_ensure_system_topics(f);
-    if (changes.overrides || (changes.topics && gate_role(f->gate)->serving))
+    if (changes.overrides || changes.migration || (changes.topics && gate_role(f->gate)->serving))
         f->register_now(f->register_arg);
     if (gate_role(f->gate)->serving)
         recent_on_commit(f->recent, state_applied(f->state), gate_role(f->gate)->term, clock_wall_ms());

@@ -58,7 +58,7 @@ static int append(struct light_read *r, const struct message *stored)
     if (!room)
         return ERR_TOO_LARGE;
     message_encode(&m, room);
-    message_patch(room, item->offset, item->row.position);
+    message_patch(room, item->offset, stored->position);
     metric_add(&r->f->counters->pull_messages, 1);
     metric_add(&r->f->counters->pull_bytes, size);
     r->found++;

@@ -7,13 +7,15 @@
  */
 #include "broker/message/fetch.h"
 
+#include "broker/state/migration/migration.h"
 #include "common/base/mem.h"
 
 struct fetch {
     struct state *state;
     struct dl_store *store;
-    dl_pos_t position, lies_at;
-    uint32_t size; /* by a row of an index; 0: not known */
+    uint64_t position;            /* It is a table position. */
+    dl_pos_t indexed_at, lies_at; /* They differ if the message was moved. */
+    uint32_t size;                /* by a row of an index; 0: not known */
     struct buf *bytes;
     void (*next)(struct fetch *f); /* when `bytes` are there */
     fetch_fn done;
@@ -25,8 +27,9 @@ static void begin(struct fetch *f, dl_pos_t lies_at);
 static void finish(struct fetch *f, int err, const struct message *m)
 {
     /* It was moved, and the log has forgotten the old place. */
-    if (err == ERR_NOT_FOUND && state_lies_at(f->state, f->position) > f->lies_at) {
-        begin(f, state_lies_at(f->state, f->position));
+    dl_pos_t moved_to = err == ERR_NOT_FOUND ? state_lies_at(f->state, f->position) : f->position;
+    if (moved_to != f->position && moved_to > f->lies_at) {
+        begin(f, moved_to);
         return;
     }
     f->done(f->arg, err, err ? NULL : f->bytes, err ? NULL : m);
@@ -83,8 +86,8 @@ static void on_row_loaded(void *arg, int err)
 /* One that was moved has no row there; the state says itself that it is where it is. */
 static int find_offset(const struct fetch *f, const struct message *m, uint64_t *offset)
 {
-    if (f->lies_at == f->position)
-        return state_find_position(f->state, m->topic, (uint32_t)m->queue_id, f->position, offset);
+    if (f->lies_at == f->indexed_at)
+        return state_find_position(f->state, m->topic, (uint32_t)m->queue_id, f->indexed_at, offset);
     const struct half *h = state_half(f->state, f->position);
     *offset = h ? h->queue_offset : 0;
     bool waits = state_lies_at(f->state, f->position) != f->position;
@@ -106,9 +109,11 @@ static void prove(struct fetch *f)
             return;
     }
     if (rc == 0) {
-        message_patch(f->bytes->data, offset, f->position);
         m.queue_offset = offset;
-        m.position = f->position;
+        m.position = f->lies_at == f->indexed_at
+                         ? state_client_position_of(f->state, f->bytes->data, f->lies_at)
+                         : state_client_position(f->state, f->position);
+        message_patch(f->bytes->data, offset, m.position);
     }
     finish(f, rc, &m);
 }
@@ -125,10 +130,24 @@ static void read_whole(struct fetch *f)
 static void begin(struct fetch *f, dl_pos_t lies_at)
 {
     f->lies_at = lies_at;
-    if (f->size > 0 && f->lies_at == f->position)
+    if (f->size > 0 && f->lies_at == f->indexed_at)
         read_bytes(f, f->size, prove);
     else
         read_bytes(f, 4, read_whole);
+}
+
+static void find_imported(void *arg, int err)
+{
+    struct fetch *f = arg;
+    struct index_row row;
+    int rc = err ? err : state_find_imported(f->state, f->position, &row, find_imported, f);
+    if (rc == 0) {
+        f->indexed_at = row.position;
+        f->size = row.size;
+        begin(f, row.position);
+    } else if (err || rc != ERR_AGAIN) {
+        finish(f, rc, NULL);
+    }
 }
 
 void fetch_row(struct state *state, struct dl_store *store, const struct index_row *row, fetch_fn done,
@@ -138,15 +157,27 @@ void fetch_row(struct state *state, struct dl_store *store, const struct index_r
     *f = (struct fetch){.state = state,
                         .store = store,
                         .position = row->position,
+                        .indexed_at = row->position,
                         .size = row->size,
                         .done = done,
                         .arg = arg};
-    begin(f, state_half(state, f->position) ? state_lies_at(state, f->position) : f->position);
+    if (state_half(state, f->position))
+        begin(f, state_lies_at(state, f->position));
+    else if (state_is_imported(state, f->position))
+        find_imported(f, 0);
+    else
+        begin(f, f->position);
 }
 
 void fetch_message(struct state *state, struct dl_store *store, dl_pos_t position, fetch_fn done, void *arg)
 {
     fetch_row(state, store, &(struct index_row){.position = position}, done, arg);
+}
+
+void fetch_for_client(struct state *state, struct dl_store *store, uint64_t position, fetch_fn done,
+                      void *arg)
+{
+    fetch_message(state, store, state_table_position(state, position), done, arg);
 }
 
 void fetch_ranges(struct dl_store *store, const struct dl_range *ranges, uint32_t count,

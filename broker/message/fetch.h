@@ -19,6 +19,10 @@ typedef void (*fetch_fn)(void *arg, int err, struct buf *bytes, const struct mes
 
 /* Get the message, from memory or from disk, and call `done` once: perhaps before this returns. */
 void fetch_message(struct state *state, struct dl_store *store, dl_pos_t position, fetch_fn done, void *arg);
+/* The same for a client position instead of a table position (broker/state/migration/migration.h). Either way the
+ * message comes with its client position. */
+void fetch_for_client(struct state *state, struct dl_store *store, uint64_t position, fetch_fn done,
+                      void *arg);
 /* The same for a row of an index. A message must lie there, so anything else is ERR_DAMAGED, and gets mended. */
 void fetch_row(struct state *state, struct dl_store *store, const struct index_row *row, fetch_fn done,
                void *arg);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "broker/request/gate.h"
+#include "broker/request/standby.h"
 #include "broker/service/create.h"
 #include "broker/service/damage.h"
 
@@ -52,6 +53,8 @@ static const char *with_leader(const struct front *f, const struct registrar *r,
         return "not a voter yet: the leader promotes a new replica when it has caught up";
     if (!front_has_templates(f))
         return "the template topics are not made yet";
+    if (standby_is_on(f->settings, f->state)) /* It must not register, and mqmigrate must reach it. */
+        return NULL;
     if (registrar_is_unknown(r))
         return "no nameserver knows this broker";
     if (leads && !registrar_told_templates(r))

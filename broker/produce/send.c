@@ -17,6 +17,7 @@
 #include "broker/retention/disk_space.h"
 #include "broker/retention/retention.h"
 #include "broker/service/create.h"
+#include "broker/state/migration/migration.h"
 #include "broker/state/tables/resizes.h"
 #include "broker/transaction/transactions.h"
 #include "common/base/clock.h"
@@ -333,17 +334,18 @@ static void report(struct pending *p, const struct dl_entry *e, const struct sta
     const struct front *f = p->user;
     struct str messages = entry_messages(e->kind, dl_entry_body(e), dl_entry_body_len(e));
     char one_id[MESSAGE_ID_CHARS + 1], handle[RECALL_HANDLE_MAX];
+    uint64_t position = state_client_position(f->state, r->position);
     struct send_result out = {.queue_id = (int32_t)r->queue_id,
                               .queue_offset = r->queue_offset,
-                              .position = r->position,
+                              .position = position,
                               .durability = durability_reached(p, e->kind),
                               .repeated = r->repeated,
                               .traced = p->traced};
     ENSURE(message_decode((const uint8_t *)messages.p, messages.len, false, &out.first) == 0);
     out.is_single = out.first.total_size == messages.len;
-    struct buf *ids = out.is_single ? NULL : batch_ids(f, messages, r->position);
+    struct buf *ids = out.is_single ? NULL : batch_ids(f, messages, position);
     if (!ids)
-        message_id_format(&f->store_host, r->position, one_id);
+        message_id_format(&f->store_host, position, one_id);
     out.ids = ids ? (struct str){(const char *)ids->data, ids->len} : (struct str){one_id, MESSAGE_ID_CHARS};
     if (!command_is_messages(e->kind) && unpark_message(&out.first))
         out.queue_id = out.first.queue_id;              /* Clients want the queue that they asked for. */

@@ -9,6 +9,7 @@
 
 #include "broker/clients/forms.h"
 #include "broker/registration/register_private.h"
+#include "broker/request/standby.h"
 #include "broker/service/create.h"
 #include "common/base/crc.h"
 #include "common/base/log.h"
@@ -51,6 +52,12 @@ static bool stands_by(const struct registrar *r)
     return r->for_group && !is_serving(r);
 }
 
+/* RocketMQ has the broker name meanwhile. We do not even unregister, since nameservers of 4.9 would remove its master. */
+static bool awaits_migration(const struct registrar *r)
+{
+    return standby_is_on(r->f->settings, r->f->state);
+}
+
 static struct edition edition_now(const struct registrar *r)
 {
     const struct gate_role *role = gate_role(r->f->gate);
@@ -59,7 +66,7 @@ static struct edition edition_now(const struct registrar *r)
                         .templates = front_has_templates(r->f),
                         .permission = r->f->settings->broker_permission};
     e.topics = e.version.counter;
-    e.version.state_version = role->term;
+    e.version.state_version = state_migration(r->f->state)->version_floor + role->term;
     /* Nameservers of 4.9 know no state version and take queues only from a version that is new at its address: a
      * leader must not come with the one it registered as a follower. */
     if (role->serving)
@@ -258,12 +265,14 @@ static void tell(struct nameserver *ns)
 {
     const struct registrar *r = ns->r;
     ns->due = false;
-    if (stands_by(r))
+    if (stands_by(r) || awaits_migration(r))
         return;
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, REGISTER_BROKER, 0, false);
     put_identity(r, r->edition.serving, &out);
     remoting_put_i64(&out, "groupMark", r->f->members->mark);
+    if (state_migration(r->f->state)->phase == MIGRATION_COMMITTED)
+        remoting_put_bool(&out, "migrated", true);
     put_addresses(r, &out);
     remoting_put_str(&out, "haServerAddr", str_of(r->f->address));
     remoting_put_bool(&out, "compressed", r->body.packed);
@@ -333,7 +342,9 @@ static void ask(struct nameserver *ns)
         ns->idle_checks = 0;
         disconnect(ns);
     }
-    if (is_newcomer(r->f)) {
+    if (awaits_migration(r) && (ns->registered || ns->asking))
+        disconnect(ns);
+    if (is_newcomer(r->f) || awaits_migration(r)) {
         timer_start(&ns->next, REGISTER_RETRY_MS);
         return;
     }
@@ -355,7 +366,7 @@ static void ask(struct nameserver *ns)
 static void ask_all(void *arg)
 {
     struct registrar *r = arg;
-    r->asked_ms = loop_now_ms(r->f->loop);
+    r->asked_ms = awaits_migration(r) ? 0 : loop_now_ms(r->f->loop); /* The commit is told without a pause. */
     r->asked_role = *gate_role(r->f->gate);
     for (uint32_t i = 0; i < r->count; i++)
         ask(r->servers[i]);
@@ -519,7 +530,7 @@ void nameserver_part(struct nameserver *ns)
         LOG_INFO("nameserver left", "nameserver=%s", ns->address);
     ns->parting = true;
     timer_stop(&ns->next);
-    if (caller_is_up(ns->caller) && !ns->r->for_group) {
+    if (caller_is_up(ns->caller) && !ns->r->for_group && !awaits_migration(ns->r)) {
         LIST_INSERT_HEAD(&ns->r->parting, ns, link);
         unregister(ns, on_parted);
     } else {
@@ -543,7 +554,7 @@ void registrar_leave(struct registrar *r)
     if (r->group)
         r->group->leaving = true;
     for (uint32_t i = 0; i < r->count; i++)
-        if (caller_is_up(r->servers[i]->caller))
+        if (caller_is_up(r->servers[i]->caller) && !awaits_migration(r))
             unregister(r->servers[i], NULL);
 }
 

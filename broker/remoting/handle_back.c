@@ -128,5 +128,5 @@ void handle_send_back(struct request *req)
     else if (g->retry_queues <= 0) /* this group wants nothing twice */
         reply_ok(&req->reply);
     else
-        fetch_message(f->state, f->store, (uint64_t)position, on_fetched, back_new(req, g));
+        fetch_for_client(f->state, f->store, (uint64_t)position, on_fetched, back_new(req, g));
 }

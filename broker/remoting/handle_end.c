@@ -13,6 +13,7 @@
 #include "broker/remoting/handlers.h"
 #include "broker/request/gate.h"
 #include "broker/service/admission.h"
+#include "broker/state/migration/migration.h"
 #include "broker/transaction/questions.h"
 #include "broker/transaction/transactions.h"
 #include "common/base/clock.h"
@@ -78,7 +79,7 @@ static void deliver(struct pending *p, const struct half *h, const struct messag
         questions_note(f->questions, h->position, ANSWER_COMMIT);
     /* De-duplication was done when the half message came. */
     m.sys_flag = (m.sys_flag | SYS_COMMIT) & ~(MESSAGE_ONCE | MESSAGE_AGAIN);
-    m.prepared_offset = h->position;
+    m.prepared_offset = state_client_position(f->state, h->position);
     m.store_ms = clock_wall_ms();
     m.store = f->store_host;
     /* The delay that its sender wants was checked when the half message came. It counts from the commit on. */
@@ -144,9 +145,10 @@ void handle_end_transaction(struct request *req)
             "commitLogOffset, tranStateTableOffset or commitOrRollback (0, 8, 12) is missing or wrong");
         return;
     }
+    uint64_t table_position = state_table_position(f->state, (uint64_t)position);
     if (str_is(remoting_str(req->cmd, "fromTransactionCheck"), "true"))
-        questions_answered(f->questions, (uint64_t)position, loop_now_ms(f->loop));
-    const struct half *h = state_half(f->state, (uint64_t)position);
+        questions_answered(f->questions, table_position, loop_now_ms(f->loop));
+    const struct half *h = state_half(f->state, table_position);
     struct str group = remoting_str(req->cmd, "producerGroup");
     bool is_foreign = h && !str_is(group, h->group);
     enum half_outcome outcome = decision == SYS_COMMIT ? HALF_COMMITTED : HALF_ROLLED_BACK;

@@ -13,6 +13,7 @@
 #include "broker/remoting/handlers.h"
 #include "broker/request/gate.h"
 #include "broker/state/index/keys.h"
+#include "broker/state/migration/migration.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
@@ -71,7 +72,8 @@ static void answer(const struct query *q, dl_pos_t before)
     struct remoting_out out;
     reply_begin(&q->request->reply, &out, q->count > 0 ? RC_SUCCESS : RC_QUERY_NOT_FOUND, str_of(remark));
     remoting_put_i64(&out, "indexLastUpdateTimestamp", (int64_t)clock_wall_ms()); /* it is never behind */
-    remoting_put_i64(&out, "indexLastUpdatePhyoffset", (int64_t)state_place(f->state).end);
+    remoting_put_i64(&out, "indexLastUpdatePhyoffset",
+                     (int64_t)state_client_position(f->state, state_place(f->state).end));
     if (before > 0)
         remoting_put_i64(&out, FIELD_BEFORE, (int64_t)before);
     reply_out(&q->request->reply, &out, bld_take(&body));

@@ -34,5 +34,5 @@ void handle_view_message(struct request *req)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "offset is missing or no number");
         return;
     }
-    fetch_message(f->state, f->store, (uint64_t)position, on_fetched, gate_keep(req));
+    fetch_for_client(f->state, f->store, (uint64_t)position, on_fetched, gate_keep(req));
 }

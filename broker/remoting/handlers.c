@@ -5,6 +5,7 @@
 #include "broker/remoting/handlers.h"
 
 #include "broker/lite/lite.h"
+#include "broker/migration/handlers.h"
 #include "broker/request/gate.h"
 #include "common/protocol/codes.h"
 

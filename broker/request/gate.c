@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #include "broker/request/gate_private.h"
+#include "broker/request/standby.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 
@@ -42,7 +43,10 @@ static void handle(struct pending *p, struct request *req, const struct dispatch
     gate_set_state(p, PENDING_HANDLED);
     g->handled = p;
     req->kept = p;
-    row->fn(req);
+    if (standby_refuses(g->opts.settings, g->opts.state, req))
+        gate_refused(p);
+    else
+        row->fn(req);
     if (!g->handled) /* it has ended within */
         return;
     g->handled = NULL;

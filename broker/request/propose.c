@@ -66,6 +66,8 @@ static void seal(const struct proposals *ps, uint32_t kind, struct buf *buf)
     bool plain = command_is_messages(kind);
     if (state_level(ps->state) < LEVEL_MEMBERS || (!plain && !state_command_carries(kind)))
         return;
+    if (kind == CMD_MIGRATION_APPEND) /* Its handler has sealed the records as imported ones. */
+        return;
     uint32_t at = DL_RECORD_HEAD + (plain ? 0 : CARRYING_HEAD + get_le32(buf->data + DL_RECORD_HEAD));
     messages_seal(buf->data + at, buf->len - at);
 }

@@ -17,6 +17,7 @@
 #include "broker/context/context.h"
 #include "broker/message/fetch.h"
 #include "broker/request/gate.h"
+#include "broker/state/migration/migration.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
@@ -154,8 +155,9 @@ static void read_batch(struct mover *m)
 /* False: there is no room for it. */
 static bool take_row(struct mover *m, const struct due *row)
 {
-    /* Nothing lies before the position that is its name. */
-    if (row->position >= m->before || state_lies_at(m->f->state, row->position) >= m->before)
+    /* Nothing lies before the position that is its name, unless it was imported. */
+    if ((row->position >= m->before && !state_is_imported(m->f->state, row->position)) ||
+        state_lies_at(m->f->state, row->position) >= m->before)
         return true;
     if (m->count == m->most || (m->count > 0 && m->bytes_count + row->size > BYTES_AT_ONCE))
         return false;

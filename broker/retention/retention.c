@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "broker/request/gate.h"
+#include "broker/request/standby.h"
 #include "broker/retention/disk_space.h"
 #include "broker/retention/forget.h"
 #include "broker/retention/laggards.h"
@@ -135,7 +136,8 @@ static struct plan make_plan(struct retention *r, uint32_t hours, uint64_t now_m
     r->end_pos = log.end_pos;
     struct plan plan = {.begin = state_log_begin(f->state), .retains = s->retain_unread};
     bool has_restored = plan.begin < r->restored_end && now_ms < r->restored_ms + reserved_ms;
-    if (!has_restored && now_ms > reserved_ms)
+    /* Imported messages have old store times, so their age counts from the commit, which is 0 without one. */
+    if (!has_restored && now_ms > state_migration(f->state)->committed_ms + reserved_ms)
         plan.expired = state_older_than(f->state, now_ms - reserved_ms, now_ms);
     plan.by_age = plan.begin;
     if (hours >> clock_hour() & 1 || used_percent(f) >= (uint64_t)s->disk_clean_percent)
@@ -245,7 +247,8 @@ static void on_surveyed(void *arg, const struct unread_result *found)
 static void decide(struct retention *r, uint32_t hours)
 {
     const struct front *f = r->f;
-    if (!gate_can_write(f->gate) || r->busy || state_level(f->state) < LEVEL_REPEATS)
+    if (!gate_can_write(f->gate) || r->busy || state_level(f->state) < LEVEL_REPEATS ||
+        standby_is_on(f->settings, f->state))
         return;
     r->decided_ms = loop_now_ms(f->loop);
     struct plan *plan = &r->plan;

@@ -3,6 +3,7 @@
 
 #include "broker/config/settings.h"
 #include "broker/request/gate.h"
+#include "broker/request/standby.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
@@ -174,7 +175,7 @@ void contacts_greet(struct contacts *c, const struct card *whom)
 void contacts_introduce(struct contacts *c, const struct card *whom)
 {
     if (c->stopped || roster_is_own(&c->roster, whom) || roster_reaches(&c->roster, whom) ||
-        lines_is_busy(&c->lines, whom->address))
+        lines_is_busy(&c->lines, whom->address) || standby_is_on(c->f->settings, c->f->state))
         return;
     struct question q = greeting(c);
     ask(c, whom, VOUCHER_INTRODUCED, &q, on_greeted, c);
@@ -191,6 +192,8 @@ static int admit(struct contacts *c, const struct json *question, bool by_transp
                                 .id = (uint32_t)json_get_i64(question, "toId", 0)};
     if (!contacts_refresh(c))
         return err_set(err, ERR_AGAIN, "this replica has not joined its group yet");
+    if (!by_transport && standby_is_on(c->f->settings, c->f->state))
+        return err_set(err, ERR_AGAIN, "this broker group is on standby for a migration");
     if (!card_fits(self, &wanted))
         return err_set(err, ERR_FOREIGN, "this is n%u of %.*s with mark %u, which was not meant",
                        self->id - 1, (int)self->broker.len, self->broker.p, self->mark);

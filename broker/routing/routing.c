@@ -91,6 +91,13 @@ bool routing_on_relay(struct routing *r, uint64_t ticket, const struct dl_relay 
     return ours;
 }
 
+static struct str replica_address(void *arg, dl_peer_t id)
+{
+    const struct roster *roster = arg;
+    const struct replica *replica = roster_find(roster, roster->self.broker, id);
+    return replica ? replica->card.address : STR("");
+}
+
 /* ---- life ---- */
 
 struct routing *routing_new(const struct routing_opts *opts)
@@ -110,6 +117,8 @@ struct routing *routing_new(const struct routing_opts *opts)
     dispatch_init(&r->dispatch, rows, sizeof rows / sizeof rows[0], &r->desk);
     admission_guard(r->f, &r->dispatch);
     r->f->dispatch.next = &r->dispatch;
+    r->f->replica_address = replica_address;
+    r->f->replica_arg = &contacts->roster;
     return r;
 }
 
@@ -133,6 +142,7 @@ void routing_free(struct routing *r)
     if (!r)
         return;
     r->f->dispatch.next = NULL;
+    r->f->replica_address = NULL;
     batches_release(&r->desk.batches);
     routing_release_lists(&r->desk);
     roster_file_free(r->greeter.file);

@@ -19,6 +19,7 @@
 #include "broker/state/index/block_cache.h"
 #include "broker/state/index/qindex.h"
 #include "broker/state/light/store.h"
+#include "broker/state/migration/migration.h"
 #include "broker/state/state.h"
 #include "broker/state/tables.h"
 #include "broker/state/tables/remains.h"
@@ -244,6 +245,9 @@ struct state {
     struct sorted request_modes; /* owns its items */
     struct lease_table leases;
     struct light_store light;
+    struct migration_state migration;
+    /* A sorted table for agenda_settle, until the commit. due_ms: a table position; position: when it is due. */
+    struct timeline imported_delays;
     struct traffic_list traffic;
     struct piece *clearing; /* what is being removed of them; NULL = nothing */
     struct load *loads;
@@ -285,9 +289,21 @@ void tell_arrival(struct state *s, const struct topic_rec *t, uint32_t queue_id)
 bool agenda_park(struct state *s, const struct entry *e, struct due *d);
 /* Store the one message of the entry in its queue; or park it, when due_ms is not 0. False: refused. */
 bool agenda_deliver(struct state *s, const struct entry *e, uint64_t due_ms);
+/* Adds the row of an imported delayed message, for which there must be room. needed_move must follow. */
+void agenda_import(struct state *s, const struct message *m, uint64_t position, uint64_t due_ms);
+/* Removes that row, if it exists. */
+void agenda_settle(struct state *s, uint64_t position);
 
 /* A message for each row of the command, and nothing else; false: refused. */
 bool rows_have_messages(struct state *s, const struct entry *e, size_t rows);
+
+/* ---- halves.c ---- */
+/* Returns true if `count` more undecided transactions fit, be they of this producer group or of new ones. */
+bool halves_have_room(const struct state *s, struct str group, uint32_t count);
+/* Adds an imported transaction, for which there must be room. needed_move must follow. */
+void half_import(struct state *s, const struct half *h, struct str group);
+/* Removes the transaction, if it exists, without recording an outcome. */
+void half_settle(struct state *s, uint64_t position);
 
 /* ---- needed.c ---- */
 /* The log must keep the message at this position from now on. */

@@ -156,6 +156,7 @@ struct state_changes {
     bool topics; /* topic table or data version changed */
     bool groups;
     bool overrides;
+    bool migration; /* It has entered another phase. */
 };
 struct state_changes state_take_changes(struct state *s);
 /* Called by apply for each queue that got messages, once per applied entry (wakes pulls that wait). Set once at

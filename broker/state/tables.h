@@ -74,10 +74,10 @@ struct table {
 };
 
 /* Loaded in this order, since later records name what earlier ones made; released in the opposite order. */
-#define TABLES(row)                                                                                     \
-    row(meta) row(remains) row(topics) row(groups) row(blocks) row(queues) row(journal) row(offsets)    \
-        row(locks) row(agenda) row(recalls) row(halves) row(needed) row(outcomes) row(repeats) row(age) \
-            row(range) row(totals) row(overrides) row(bans) row(drains) row(resizes) row(accounts)      \
+#define TABLES(row)                                                                                         \
+    row(meta) row(migration) row(remains) row(topics) row(groups) row(blocks) row(queues) row(journal)      \
+        row(offsets) row(locks) row(agenda) row(recalls) row(halves) row(needed) row(outcomes) row(repeats) \
+            row(age) row(range) row(totals) row(overrides) row(bans) row(drains) row(resizes) row(accounts) \
                 row(request_modes) row(lease_queues) row(lease_pages) row(light) row(lite_subscriptions)
 
 #define TABLE_DECLARE(name) extern const struct table name##_table;

@@ -5,6 +5,7 @@
 #include "broker/clients/push.h"
 #include "broker/message/parking.h"
 #include "broker/service/admission.h"
+#include "broker/state/migration/migration.h"
 #include "broker/transaction/elsewhere.h"
 #include "broker/transaction/questions.h"
 #include "common/base/clock.h"
@@ -168,18 +169,19 @@ static void ask(const struct front *f, const struct half *h, const struct check 
         return;
     }
     char id[MESSAGE_ID_CHARS + 1];
-    message_id_format(&f->store_host, c->position, id);
+    uint64_t position = state_client_position(f->state, c->position);
+    message_id_format(&f->store_host, position, id);
     struct str name = message_property(m.properties, PROP_UNIQ_KEY);
     m.properties = properties_counted(m.properties, h->checks, properties);
     struct buf *body = buf_new(message_size(&m));
     body->len = (uint32_t)message_size(&m);
     message_encode(&m, body->data);
-    message_patch(body->data, c->queue_offset, c->position);
+    message_patch(body->data, c->queue_offset, position);
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, CHECK_TRANSACTION_STATE, 0, true);
     remoting_put_str(&out, "topic", m.topic);
     remoting_put_i64(&out, "tranStateTableOffset", (int64_t)c->queue_offset);
-    remoting_put_i64(&out, "commitLogOffset", (int64_t)c->position);
+    remoting_put_i64(&out, "commitLogOffset", (int64_t)position);
     remoting_put_str(&out, "msgId", name);
     remoting_put_str(&out, "transactionId", name);
     remoting_put_str(&out, "offsetMsgId", str_of(id));
@@ -232,7 +234,8 @@ void half_give_up(const struct front *f, const struct half *h, struct message *m
     if (properties.p)
         m->properties = properties;
     m->topic = STR(TOPIC_GIVEN_UP);
-    m->prepared_offset = h->position; /* resumed by this message's id, too: handle_resume.c */
+    /* resumed by this message's id, too: handle_resume.c */
+    m->prepared_offset = state_client_position(f->state, h->position);
     m->queue_id = 0;
     m->store_ms = clock_wall_ms();
     m->store = f->store_host;

@@ -117,8 +117,15 @@ static uint64_t seal_of(const uint8_t *data, const struct message *m)
     return (uint64_t)UINT32_MAX << 32 | crc32c(crc, rest, (size_t)(data + m->total_size - rest));
 }
 
+static uint64_t imported_seal_of(const uint8_t *data, const struct message *m)
+{
+    return UINT64_C(0xFEFFFFFF) << 32 | crc32c((uint32_t)seal_of(data, m), data + MESSAGE_QUEUE_OFFSET_AT, 8);
+}
+
 bool message_seal_holds(const uint8_t *data, const struct message *m)
 {
+    if (message_is_imported(data))
+        return m->position == imported_seal_of(data, m);
     bool sealed = data[MESSAGE_POSITION_AT] == 0xFF; /* no position is so large */
     return !sealed || m->position == seal_of(data, m);
 }
@@ -184,6 +191,14 @@ void messages_seal(uint8_t *data, size_t len)
     struct message m;
     for (size_t at = 0; message_decode(data + at, len - at, false, &m) == 0; at += m.total_size)
         put_be64(data + at + MESSAGE_POSITION_AT, seal_of(data + at, &m));
+}
+
+void message_seal_imported(uint8_t *data, size_t len)
+{
+    struct message m;
+    ENSURE(message_decode(data, len, false, &m) == 0);
+    put_be64(data + MESSAGE_QUEUE_OFFSET_AT, m.position);
+    put_be64(data + MESSAGE_POSITION_AT, imported_seal_of(data, &m));
 }
 
 void message_patch(uint8_t *data, uint64_t queue_offset, uint64_t position)

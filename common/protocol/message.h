@@ -18,6 +18,9 @@
  * four bytes 0xFF and the CRC32C of all but these two fields and the body. RocketMQ's own checksum covers the body
  * only, and a pull reads the message without the record around it, so a key that has rotted would be served.
  *
+ * A message that was imported from RocketMQ has its source position in the place of queueOffset. Its seal begins with
+ * 0xFE, and covers that field too. A copy of it is sealed like any other message.
+ *
  * Apply refuses messages of any other layout, so a new one needs a level of its own (levels.h).
  *
  * Pure functions; any thread.
@@ -61,6 +64,17 @@ size_t message_size(const struct message *m);
 void message_encode(const struct message *m, uint8_t *dst);
 /* Seal messages that stand back to back. */
 void messages_seal(uint8_t *data, size_t len);
+/* Seals one well-formed message as an imported one. Its queue offset is overwritten with its position. */
+void message_seal_imported(uint8_t *data, size_t len);
+/* Both read a message as the log has it, before message_patch. Only an imported one has a source position. */
+static inline bool message_is_imported(const uint8_t *data)
+{
+    return data[MESSAGE_POSITION_AT] == 0xFE;
+}
+static inline uint64_t message_source_position(const uint8_t *data)
+{
+    return get_be64(data + MESSAGE_QUEUE_OFFSET_AT);
+}
 /* Read the message at the beginning of data, which may be any bytes; total_size says how far it goes. With check_crc
  * the checksum of its body and its seal are compared, too. ERR_MALFORMED. */
 int message_decode(const uint8_t *data, size_t len, bool check_crc, struct message *m) MUSTCHECK;

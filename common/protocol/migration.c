@@ -108,3 +108,18 @@ int migration_op_next(struct rd *left, struct migration_op *op)
         op->record = rd_str(left, rd_le32(left));
     return left->bad ? ERR_MALFORMED : 0;
 }
+
+int migration_ops_count(struct str body, uint32_t *count, struct err *err)
+{
+    struct migration_op op;
+    *count = 0;
+    for (struct rd left = rd_of(body.p, body.len); rd_left(&left) > 0; ++*count) {
+        if (*count == MIGRATION_BATCH_OPS || (*count > 0 && body.len > MIGRATION_BATCH_BYTES))
+            return err_set(err, ERR_TOO_LARGE,
+                           "a batch has at most %u operations in %u bytes, or a single one",
+                           MIGRATION_BATCH_OPS, MIGRATION_BATCH_BYTES);
+        if (migration_op_next(&left, &op) != 0)
+            return err_set(err, ERR_MALFORMED, "operation %u is cut short or of an unknown kind", *count);
+    }
+    return 0;
+}

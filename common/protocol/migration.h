@@ -7,8 +7,8 @@
  *                    '--abort---> aborted
  *
  * From `begin` until `commit` the group is on standby: it does not register, refuses producers and changes by
- * consumers, delivers no delayed message, checks no transaction and deletes nothing for its age. It serves reads, and
- * the requests that define topics, groups and users. The setting awaitMigration puts a new group on standby from its
+ * consumers, delivers no delayed message, checks no transaction and deletes nothing. It serves reads, heartbeats, locks
+ * and the requests that define topics, groups and users. The setting awaitMigration puts a new group on standby from its
  * first start. `committed` and `aborted` are final.
  *
  * The broker knows nothing of RocketMQ's files. A *source position* is a physical offset in RocketMQ's commit log. An
@@ -16,8 +16,9 @@
  * position plus `positionBase`, which is above every source position, so that no old id can name a new message.
  *
  * MIGRATION_STATUS   JSON: phase, epoch, source, position, sourceEnd, positionBase, messages, bytes, pending, note,
- *                    wanted, beganAt, updatedAt; and of the group: clusterName, brokerName, standby, empty, level,
- *                    freeBytes, maxMessageSize, replicas (client addresses), leader, logEnd (as clients know positions).
+ *                    wanted, firstPosition, beganAt, updatedAt; and of the group: clusterName, brokerName, standby,
+ *                    empty, level, freeBytes, maxMessageSize, replicas (the client addresses that the leader knows),
+ *                    leader, logEnd (as clients know positions).
  * MIGRATION_CHANGE   The field `action` is one of these; the response has the body of MIGRATION_STATUS.
  *     begin   source, position, positionBase   Only in a group without messages.
  *     claim   source                           Raises the epoch, which fences every earlier mqmigrate.
@@ -30,6 +31,8 @@
  * MIGRATION_APPEND   epoch, from, to, sourceEnd; the body has operations. They are applied all or not at all, and only
  *                    if `from` is the group's position, which then becomes `to`. So a repetition stores nothing twice.
  *                    With from = to there are no messages, and a repetition does no harm. Requests may be pipelined.
+ *                    A wrong epoch, phase or `from` gets RC_ILLEGAL_OPERATION. Like a success, that response has the
+ *                    fields epoch, phase and position.
  * MIGRATION_PENDING  cursor (absent at first). The response has a page of MIGRATION_DELAYED and MIGRATION_HALF
  *                    operations for all messages that wait, imported or not, and the next `cursor` unless it is the
  *                    last. Allowed in every phase.
@@ -74,7 +77,8 @@ enum migration_op_kind {
     /* `group` has consumed the queue up to `offset`, which may lie outside its messages. */
     MIGRATION_OFFSET,
     /* `group` has popped the message at `offset` `count` times, last at `pop_ms`, and has not acknowledged it. It is
-     * invisible until `time_ms`. It follows the queue's MIGRATION_OFFSET, which removes all earlier leases. */
+     * invisible until `time_ms`. It follows the queue's MIGRATION_OFFSET, which removes all earlier leases.
+     * The leases of a queue ascend. One that is not below that offset is ignored, and its message delivered anew. */
     MIGRATION_LEASE,
 };
 
@@ -91,5 +95,7 @@ size_t migration_op_size(const struct migration_op *op);
 void migration_op_put(struct bld *body, const struct migration_op *op);
 /* Takes the next operation out of `left`, which must not be empty. ERR_MALFORMED. */
 int migration_op_next(struct rd *left, struct migration_op *op) MUSTCHECK;
+/* Counts the operations of a body. Fails with ERR_MALFORMED, or ERR_TOO_LARGE beyond the limits of a batch. */
+int migration_ops_count(struct str body, uint32_t *count, struct err *err) MUSTCHECK;
 
 #endif

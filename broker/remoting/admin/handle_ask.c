@@ -180,5 +180,5 @@ void handle_consume_directly(struct request *req)
     if (message_id_parse(remoting_str(req->cmd, "msgId"), &host, &position) != 0)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "msgId is missing or no offset message id");
     else if (has_room(req))
-        fetch_message(f->state, f->store, position, on_fetched, asking_new(req, gate_keep(req)));
+        fetch_for_client(f->state, f->store, position, on_fetched, asking_new(req, gate_keep(req)));
 }

@@ -17,6 +17,7 @@
 #include "broker/remoting/handlers.h"
 #include "broker/request/gate.h"
 #include "broker/service/admission.h"
+#include "broker/state/migration/migration.h"
 #include "broker/stats/recent.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
@@ -104,7 +105,7 @@ static void put_parking(const struct front *f, struct jw *w, const struct messag
                                            [HALF_ROLLED_BACK] = "rolled back",
                                            [HALF_GIVEN_UP] = "given up"};
     if (str_is(m->topic, TOPIC_HALVES)) {
-        bool undecided = state_half(f->state, m->position);
+        bool undecided = state_half(f->state, state_table_position(f->state, m->position));
         put_text(w, "outcome",
                  str_of(undecided ? "undecided" : outcomes[state_outcome(f->state, m->queue_offset)]));
     } else if (str_is(m->topic, TOPIC_TIMERS)) {
@@ -112,7 +113,7 @@ static void put_parking(const struct front *f, struct jw *w, const struct messag
     } else if (str_is(m->topic, TOPIC_DELAYED)) {
         jw_put_u64(w, "delayLevel", (uint64_t)m->queue_id + 1);
     }
-    if (state_recalled(f->state, m->position))
+    if (state_recalled(f->state, state_table_position(f->state, m->position)))
         put_text(w, "outcome", STR("recalled"));
 }
 
@@ -197,6 +198,21 @@ static void on_located(void *arg, const struct record_head *head)
     finish(q, gate_end);
 }
 
+/* The fetch has just loaded the row of an imported message, unless that waits and was found without it. */
+static dl_pos_t log_position_of(const struct front *f, const struct message *m)
+{
+    uint64_t position = state_table_position(f->state, m->position);
+    if (!state_is_imported(f->state, position))
+        return position;
+    dl_pos_t lies_at = state_lies_at(f->state, position);
+    struct index_row row;
+    uint32_t count;
+    if (lies_at == position &&
+        state_rows(f->state, m->topic, (uint32_t)m->queue_id, m->queue_offset, 1, &row, &count) == 0)
+        return row.position;
+    return lies_at;
+}
+
 static void on_fetched(void *arg, int err, struct buf *bytes, const struct message *m)
 {
     struct inquiry *q = arg;
@@ -212,7 +228,7 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
     } else {
         q->bytes = buf_ref(bytes);
         q->message = *m;
-        dl_locate(f->store, m->position, state_applied(f->state), on_located, q);
+        dl_locate(f->store, log_position_of(f, m), state_applied(f->state), on_located, q);
     }
 }
 
@@ -229,7 +245,7 @@ void handle_message_facts(struct request *req)
         struct inquiry *q = mem_new(1, sizeof *q);
         q->request = gate_keep(req);
         f->counters->inquiries++;
-        fetch_message(f->state, f->store, (uint64_t)position, on_fetched, q);
+        fetch_for_client(f->state, f->store, (uint64_t)position, on_fetched, q);
     }
 }
 

@@ -10,6 +10,7 @@
 #include "broker/remoting/handlers.h"
 #include "broker/request/gate.h"
 #include "broker/service/admission.h"
+#include "broker/state/migration/migration.h"
 #include "broker/transaction/questions.h"
 #include "broker/transaction/transactions.h"
 #include "common/base/clock.h"
@@ -63,12 +64,12 @@ static void resume(struct pending *p, const struct message *half)
         gate_end(p);
         return;
     }
-    resume.position = half->position;
+    resume.position = state_table_position(f->state, half->position);
     resume.queue_offset = half->queue_offset;
     resume.size = half->total_size;
     resume.group = group;
     resume.due_ms = clock_wall_ms();
-    questions_note(f->questions, half->position, ANSWER_NONE); /* to the new questions */
+    questions_note(f->questions, resume.position, ANSWER_NONE); /* to the new questions */
     propose_resume(p, &resume, half);
 }
 
@@ -90,11 +91,15 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
         gate_end(p);
     } else if (str_is(m->topic, TOPIC_HALVES)) {
         resume(p, m);
+    } else if (str_is(m->topic, TOPIC_GIVEN_UP) && m->position < state_migration(f->state)->position_base) {
+        reply_code(&p->reply, RC_ILLEGAL_OPERATION,
+                   "RocketMQ gave this transaction up before the migration, so it cannot be resumed");
+        gate_end(p);
     } else if (str_is(m->topic, TOPIC_GIVEN_UP) && m->prepared_offset < m->position) {
         if (state_level(f->state) >= LEVEL_REPEATS && read_copy(m, &half, text))
             resume(p, &half);
         else
-            fetch_message(f->state, f->store, m->prepared_offset, on_fetched, p);
+            fetch_for_client(f->state, f->store, m->prepared_offset, on_fetched, p);
     } else {
         reply_code(&p->reply, RC_MESSAGE_ILLEGAL,
                    "a message of topic %.*s is no transaction that was given up", (int)m->topic.len,
@@ -111,5 +116,5 @@ void handle_resume_check(struct request *req)
     if (message_id_parse(remoting_str(req->cmd, "msgId"), &store, &position) != 0)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "msgId is missing or no offset message id");
     else
-        fetch_message(f->state, f->store, position, on_fetched, gate_keep(req));
+        fetch_for_client(f->state, f->store, position, on_fetched, gate_keep(req));
 }

@@ -8,6 +8,7 @@
 #include "broker/remoting/handlers.h"
 #include "broker/service/answer.h"
 #include "broker/service/queue_ref.h"
+#include "broker/state/migration/migration.h"
 #include "common/base/clock.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/queue_key.h"
@@ -38,7 +39,7 @@ static bool write_row(struct answer *a)
     if (rc)
         return rc == ERR_AGAIN || end_list(a);
     jw_object(&a->w);
-    jw_put_i64(&a->w, "physicOffset", (int64_t)row.position);
+    jw_put_i64(&a->w, "physicOffset", (int64_t)state_client_position(a->f->state, row.position));
     jw_put_i64(&a->w, "physicSize", row.size);
     jw_put_i64(&a->w, "tagsCode", row.tag_hash);
     jw_end_object(&a->w);

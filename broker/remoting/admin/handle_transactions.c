@@ -10,6 +10,7 @@
 #include "broker/clients/forms.h"
 #include "broker/remoting/handlers.h"
 #include "broker/service/answer.h"
+#include "broker/state/migration/migration.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 
@@ -18,9 +19,10 @@
 static void put_half(const struct front *f, struct jw *w, const struct half *h)
 {
     char id[MESSAGE_ID_CHARS + 1];
-    message_id_format(&f->store_host, h->position, id);
+    uint64_t position = state_client_position(f->state, h->position);
+    message_id_format(&f->store_host, position, id);
     jw_put_cstr(w, "offsetMsgId", id);
-    jw_put_u64(w, "commitLogOffset", h->position);
+    jw_put_u64(w, "commitLogOffset", position);
     jw_put_u64(w, "tranStateTableOffset", h->queue_offset);
     jw_put_cstr(w, "producerGroup", h->group);
     jw_put_u64(w, "checks", h->checks);
@@ -105,7 +107,7 @@ void handle_transaction_status(struct request *req)
                    "commitLogOffset or tranStateTableOffset is missing or no number");
         return;
     }
-    const struct half *h = state_half(f->state, (uint64_t)position);
+    const struct half *h = state_half(f->state, state_table_position(f->state, (uint64_t)position));
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
     jw_object(&w);

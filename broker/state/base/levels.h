@@ -19,16 +19,17 @@
 
 #include <stdint.h>
 
-#define LEVEL_FIRST   1u /* of a log that has no CMD_LEVEL yet */
-#define LEVEL_AGENDA  2u /* messages that are delivered later, and transactions */
-#define LEVEL_REPEATS 3u /* messages that are sent twice are stored once, and the log may be trimmed */
-#define LEVEL_MEMBERS 4u /* changes of members, MESSAGES_LAZY, sealed messages, OUTCOMES_KEPT */
-#define LEVEL_SEARCH  5u /* messages are found by key; offsets are reset */
-#define LEVEL_BACKLOG 6u /* drains; topics change their queues in phases */
-#define LEVEL_ACCESS  7u /* users, roles and their rules; safe names against repeats */
-#define LEVEL_LARGE   8u /* Bodies may have more than 4 MiB, and records more than 8 MiB. */
-#define LEVEL_POP     9u /* POP leases, request modes, light queues and lite topics */
-#define LEVEL_NEWEST  9u /* that this program knows */
+#define LEVEL_FIRST     1u  /* of a log that has no CMD_LEVEL yet */
+#define LEVEL_AGENDA    2u  /* messages that are delivered later, and transactions */
+#define LEVEL_REPEATS   3u  /* messages that are sent twice are stored once, and the log may be trimmed */
+#define LEVEL_MEMBERS   4u  /* changes of members, MESSAGES_LAZY, sealed messages, OUTCOMES_KEPT */
+#define LEVEL_SEARCH    5u  /* messages are found by key; offsets are reset */
+#define LEVEL_BACKLOG   6u  /* drains; topics change their queues in phases */
+#define LEVEL_ACCESS    7u  /* users, roles and their rules; safe names against repeats */
+#define LEVEL_LARGE     8u  /* Bodies may have more than 4 MiB, and records more than 8 MiB. */
+#define LEVEL_POP       9u  /* POP leases, request modes, light queues and lite topics */
+#define LEVEL_MIGRATION 10u /* Messages and progress can be imported from RocketMQ. */
+#define LEVEL_NEWEST    10u /* that this program knows */
 
 /* What apply refuses to go beyond, so that no client can fill the memory of all replicas. */
 struct limits {

@@ -20,7 +20,7 @@ void keys_open(struct state *s)
     if (s->keys)
         return;
     s->keys = mem_new(1, sizeof *s->keys);
-    s->keys->queues = mem_new(KEY_BUCKETS, sizeof *s->keys->queues);
+    s->keys->queues = mem_new(SOURCE_POSITIONS_QUEUE + 1, sizeof *s->keys->queues);
     s->keys->t.queue_count = KEY_BUCKETS;
 }
 

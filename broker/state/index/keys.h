@@ -15,6 +15,8 @@
 #include "broker/state/state.h"
 
 #define KEY_BUCKETS 256u
+/* In a group that has migrated, this queue follows the buckets (broker/state/migration/positions.c). */
+#define SOURCE_POSITIONS_QUEUE KEY_BUCKETS
 /* A message gets at most one row for so many of its bytes, so that no sender can make the index much larger than the
  * log. Only a small message with dozens of keys shorter than 7 bytes is cut: its first ones count. */
 #define KEY_BYTES_PER_ROW 8u

@@ -125,6 +125,21 @@ void queue_append(struct state *s, struct topic_rec *t, uint32_t queue_id, struc
     mark_dirty(s, t, queue_id, q);
 }
 
+bool queue_is_unused(const struct queue *q)
+{
+    return q->first == q->max && q->digest == q->max;
+}
+
+void queue_start_at(struct state *s, struct topic_rec *t, uint32_t queue_id, uint64_t offset)
+{
+    struct queue *q = &t->queues[queue_id];
+    if (offset == q->max)
+        return;
+    q->first = q->max = offset;
+    q->digest = offset; /* With 0, a start would take the queue's record for missing. */
+    mark_dirty(s, t, queue_id, q);
+}
+
 void queue_put(struct state *s, uint64_t uid, struct queue *q)
 {
     q->saved_rows = (uint8_t)tail_rows(q);

@@ -86,6 +86,10 @@ uint64_t queue_min(const struct queue *q, dl_pos_t log_begin);
 /* The `min` of state_queue_bounds. It depends on what is in memory, so apply must not use it. */
 uint64_t queue_oldest(const struct state *s, const struct queue *q);
 
+/* Returns true if the queue has never had a message. */
+bool queue_is_unused(const struct queue *q);
+/* Lets an unused queue begin at a later offset. It does nothing to a queue that ends at `offset`. */
+void queue_start_at(struct state *s, struct topic_rec *t, uint32_t queue_id, uint64_t offset);
 /* Give the row the next offset of its queue. */
 void queue_append(struct state *s, struct topic_rec *t, uint32_t queue_id, struct index_row row);
 /* For journal.c: only the part of that which is in memory. The tail must not be full. */

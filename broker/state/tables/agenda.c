@@ -197,6 +197,32 @@ static void apply_recall(struct state *s, const struct entry *e, const ProtobufC
                recalls_forgotten(s) ? ", or recalled long ago" : "");
 }
 
+/* Adds a loaded or imported row in memory. Returns false if it exists. */
+static bool row_restore(struct state *s, const struct due *d)
+{
+    s->waiting[d->level]++;
+    needed_add(s, d->position);
+    if (migration_is_uncommitted(&s->migration))
+        (void)timeline_add(&s->imported_delays, &(struct due){.due_ms = d->position, .position = d->due_ms});
+    return timeline_add(&s->agenda, d);
+}
+
+void agenda_import(struct state *s, const struct message *m, uint64_t position, uint64_t due_ms)
+{
+    struct due d = {.due_ms = due_ms, .position = position, .size = m->total_size, .level = level_of(m)};
+    ENSURE(row_restore(s, &d));
+    row_put(s, &d);
+}
+
+void agenda_settle(struct state *s, uint64_t position)
+{
+    struct due found;
+    if (timeline_from(&s->imported_delays, position, 0, &found, 1) == 0 || found.due_ms != position)
+        return;
+    (void)row_take(s, &(Ledgermq__Command__DueRef){.due_ms = found.position, .position = position});
+    (void)timeline_take(&s->imported_delays, position, found.position, &found);
+}
+
 static int load(struct state *s, struct rd *key, struct rd *value)
 {
     struct due d = {.due_ms = rd_be64(key)};
@@ -205,9 +231,7 @@ static int load(struct state *s, struct rd *key, struct rd *value)
     d.level = rd_u8(value);
     if (key->bad || rd_left(key) > 0 || value->bad || rd_left(value) > 0 || d.level > PARKING_LEVELS_MAX)
         return ERR_DAMAGED;
-    s->waiting[d.level]++;
-    needed_add(s, d.position);
-    return timeline_add(&s->agenda, &d) ? 0 : ERR_DAMAGED;
+    return row_restore(s, &d) ? 0 : ERR_DAMAGED;
 }
 
 static uint64_t digest(const struct state *s)
@@ -223,6 +247,7 @@ static uint64_t digest(const struct state *s)
 static void release(struct state *s)
 {
     timeline_release(&s->agenda);
+    timeline_release(&s->imported_delays);
 }
 
 const struct table agenda_table = {

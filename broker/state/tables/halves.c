@@ -156,6 +156,38 @@ static void half_due(struct state *s, struct half_rec *rec, uint64_t due_ms)
     ENSURE(there);
 }
 
+static void half_remove(struct state *s, struct half_rec *rec)
+{
+    struct due d;
+    bool there = timeline_take(&s->agenda, rec->h.due_ms, rec->h.position, &d);
+    ENSURE(there);
+    half_erase(s, rec);
+    needed_drop(s, rec->h.position);
+    half_free(s, rec);
+}
+
+/* ---- migration ---- */
+
+bool halves_have_room(const struct state *s, struct str group, uint32_t count)
+{
+    return state_half_count_of(s, group) + count <= s->limits->halves_of_group &&
+           HASH_COUNT(s->half_groups) + count <= s->limits->groups;
+}
+
+void half_import(struct state *s, const struct half *h, struct str group)
+{
+    ENSURE(timeline_add(&s->agenda, &(struct due){h->due_ms, h->position, h->size, true, 0}));
+    needed_add(s, h->position);
+    half_write_later(s, half_add(s, h, group));
+}
+
+void half_settle(struct state *s, uint64_t position)
+{
+    struct half_rec *rec = half_find(s, position);
+    if (rec)
+        half_remove(s, rec);
+}
+
 /* ---- commands ---- */
 
 /* May the group have one more? False: refused. */
@@ -254,14 +286,9 @@ static void apply_end(struct state *s, const struct entry *e, const ProtobufCMes
     }
     if (cmd->outcome != HALF_ROLLED_BACK && !agenda_deliver(s, e, cmd->due_ms))
         return; /* it stays undecided */
-    struct due d;
-    bool there = timeline_take(&s->agenda, rec->h.due_ms, rec->h.position, &d);
-    ENSURE(there);
-    half_erase(s, rec);
-    needed_drop(s, rec->h.position);
     outcome_set(s, rec->h.queue_offset, (enum half_outcome)cmd->outcome);
     total_add(s, totals[cmd->outcome]);
-    half_free(s, rec);
+    half_remove(s, rec);
 }
 
 static void resume(struct state *s, const Ledgermq__Command__HalfResume *cmd)

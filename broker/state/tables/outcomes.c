@@ -78,6 +78,8 @@ void outcome_set(struct state *s, uint64_t queue_offset, enum half_outcome outco
     struct outcomes *o = &s->outcomes;
     uint64_t number = queue_offset / BLOCK_OUTCOMES;
     uint32_t at = (uint32_t)(queue_offset % BLOCK_OUTCOMES);
+    if (number > o->end + OUTCOME_BLOCKS) /* An imported queue may begin anywhere; one round clears all. */
+        o->end = number - OUTCOME_BLOCKS;
     for (; o->end <= number; o->end++)
         block_forget(s, place_of(s, o->end));
     if (number + OUTCOME_BLOCKS < o->end)

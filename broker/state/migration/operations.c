@@ -1,0 +1,91 @@
+/* operations.c - applies the operations of an append. None can fail, because check.c has accepted all of them. */
+#include <sys/param.h>
+
+#include "broker/state/leases/lease_import.h"
+#include "broker/state/migration/private.h"
+#include "common/protocol/pop.h"
+
+static void import_record(struct state *s, const struct entry *e, const struct checked_op *o)
+{
+    const struct message *m = &o->message;
+    uint32_t at = (uint32_t)(o->op.record.p - e->messages.p);
+    append_message(s, e, at, m, o->topic);
+    positions_add(s, m->position, e->messages_pos + at, m->total_size);
+    tell_arrival(s, o->topic, o->op.queue_id);
+    s->migration.messages++;
+    s->migration.bytes += m->total_size;
+    if (o->op.kind == MIGRATION_MESSAGE)
+        return;
+    uint64_t position = POSITION_IMPORTED + m->position;
+    if (o->op.kind == MIGRATION_DELAYED) {
+        agenda_import(s, m, position, o->op.time_ms);
+    } else {
+        struct half half = {.position = position,
+                            .queue_offset = o->op.offset,
+                            .due_ms = o->op.time_ms,
+                            .since_ms = m->store_ms,
+                            .size = m->total_size,
+                            .checks = o->op.count};
+        half_import(s, &half, o->op.group);
+    }
+    needed_move(s, position, e->messages_pos + at);
+}
+
+static void settle(struct state *s, uint64_t source_position)
+{
+    if (source_position >= POSITION_IMPORTED)
+        return;
+    agenda_settle(s, POSITION_IMPORTED + source_position);
+    half_settle(s, POSITION_IMPORTED + source_position);
+}
+
+static void import_offset(struct state *s, const struct checked_op *o)
+{
+    tables_move_offset(s, &(struct offset_move){OFFSET_REMOVED, o->topic, o->op.group, o->op.queue_id, 0});
+    offset_put(s, o->topic, o->op.group, o->op.queue_id, o->op.offset, (struct reset_mark){0});
+}
+
+static void import_lease(struct state *s, const Ledgermq__Command__MigrationAppend *command,
+                         const struct checked_op *o)
+{
+    const struct migration_op *op = &o->op;
+    uint64_t invisible_ms = MIN(op->time_ms - MIN(op->time_ms, command->now_ms), POP_INVISIBLE_MAX_MS);
+    struct lease lease = {.offset = op->offset,
+                          .visible_ms = MAX(command->lease_ms, 1) + invisible_ms,
+                          .pop_ms = op->pop_ms,
+                          .attempt = MAX(op->count, 1)};
+    lease_import(s, o->topic, op->group, op->queue_id, &lease, command->lease_ms);
+}
+
+bool operations_apply(struct state *s, const struct entry *e,
+                      const Ledgermq__Command__MigrationAppend *command)
+{
+    uint32_t count;
+    struct checked_op *ops = operations_check(s, e, command, &count);
+    if (!ops)
+        return false;
+    for (const struct checked_op *o = ops; o < ops + count; o++) {
+        switch (o->op.kind) {
+        case MIGRATION_MESSAGE:
+        case MIGRATION_DELAYED:
+        case MIGRATION_HALF:
+            import_record(s, e, o);
+            break;
+        case MIGRATION_SETTLE:
+            settle(s, o->op.offset);
+            break;
+        case MIGRATION_QUEUE_START:
+            queue_start_at(s, o->topic, o->op.queue_id, o->op.offset);
+            traffic_note(s, o->topic, NULL);
+            break;
+        case MIGRATION_OFFSET:
+            import_offset(s, o);
+            break;
+        case MIGRATION_LEASE:
+            import_lease(s, command, o);
+            break;
+        }
+    }
+    free(ops);
+    return true;
+}
