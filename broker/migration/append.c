@@ -103,6 +103,10 @@ void migration_handle_append(struct request *req)
         !fields_require_number(req, "from", &append.from) || !fields_require_number(req, "to", &append.to) ||
         !fields_require_number(req, "sourceEnd", &append.source_end))
         return;
+    append.replay_from = append.to;
+    if (remoting_has(req->cmd, "replayFrom") &&
+        !fields_require_number(req, "replayFrom", &append.replay_from))
+        return;
     struct err err;
     uint32_t count;
     const char *why;

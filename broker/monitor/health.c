@@ -16,6 +16,7 @@
 #include "broker/monitor/scrapes.h"
 #include "broker/remoting/admin/can_stop.h"
 #include "broker/request/gate.h"
+#include "broker/request/standby.h"
 #include "broker/retention/retention.h"
 #include "broker/service/damage.h"
 #include "broker/service/leaders.h"
@@ -25,7 +26,7 @@
 #include "common/rpc/namesrv_alarm.h"
 #include "common/runtime/descriptors.h"
 
-#define GAUGES_MAX 72
+#define GAUGES_MAX 76
 
 /* A request for /stopz that waits for the leader. */
 struct stop_probe {
@@ -161,6 +162,7 @@ static void print_gauges(struct health *h, struct bld *out)
     dl_store_view(f->store, &v);
     dl_store_space(f->store, &space);
     struct messaging_stats grpc = messaging_stats(h->parts.messaging);
+    const struct migration_state *migration = state_migration(f->state);
     const struct gauge gauges[] = {
         {"ledgermq_role", "0 follower, 1 precandidate, 2 candidate, 3 leader", METRIC_GAUGE, s.core.role},
         {"ledgermq_serving", "1 when this replica leads and serves", METRIC_GAUGE, s.serving},
@@ -168,6 +170,14 @@ static void print_gauges(struct health *h, struct bld *out)
         {"ledgermq_term", "current term", METRIC_GAUGE, s.core.term},
         {"ledgermq_level", "the group's feature level; older programs cannot run here", METRIC_GAUGE,
          state_level(f->state)},
+        {"ledgermq_migration_phase", "0 none, 1 copying, 2 switching, 3 fenced, 4 committed, 5 aborted",
+         METRIC_GAUGE, migration->phase},
+        {"ledgermq_migration_standby", "1 while the group serves no clients because of a migration",
+         METRIC_GAUGE, standby_is_on(f->settings, f->state)},
+        {"ledgermq_migration_lag_bytes", "RocketMQ's log that is not imported yet, as mqmigrate last saw it",
+         METRIC_GAUGE, migration_is_uncommitted(migration) ? migration->source_end - migration->position : 0},
+        {"ledgermq_migration_messages_total", "messages imported from RocketMQ", METRIC_COUNTER,
+         migration->messages},
         {"ledgermq_log_begin_index", "first entry kept", METRIC_GAUGE, s.core.begin},
         {"ledgermq_log_end_index", "last entry", METRIC_GAUGE, s.core.last},
         {"ledgermq_log_persisted_index", "last entry on this disk", METRIC_GAUGE, v.persisted},

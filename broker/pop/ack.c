@@ -12,6 +12,7 @@
 #include "broker/pop/policy.h"
 #include "broker/request/gate.h"
 #include "broker/service/level.h"
+#include "broker/state/migration/migration.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
@@ -70,6 +71,10 @@ static enum handle_verdict judge(const struct front *f, const struct pop_batch_a
     *lease = NULL;
     if (handle->broker.len > 0 && !str_is(handle->broker, f->settings->broker_name))
         return HANDLE_OTHER_BROKER;
+    /* RocketMQ gave it out for a copy in its retry topic. Here that offset belongs to another message. */
+    if (handle->of_retry_topic && !str_starts(message->topic, RETRY_PREFIX) &&
+        state_migration(f->state)->phase != MIGRATION_NONE)
+        return HANDLE_NEVER_GIVEN;
     if (!queue->of || !is_same_queue(queue->of, message))
         look_up(f, message, queue);
     if (!queue->topic)

@@ -52,7 +52,7 @@ static bool stands_by(const struct registrar *r)
     return r->for_group && !is_serving(r);
 }
 
-/* RocketMQ has the broker name meanwhile. We do not even unregister, since nameservers of 4.9 would remove its master. */
+/* RocketMQ has the broker name meanwhile. If we unregistered, nameservers of 4.9 would remove its master. */
 static bool awaits_migration(const struct registrar *r)
 {
     return standby_is_on(r->f->settings, r->f->state);

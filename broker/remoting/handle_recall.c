@@ -90,7 +90,7 @@ void handle_recall(struct request *req)
         reply_code(&req->reply, RC_TOPIC_NOT_EXIST, "topic %.*s does not exist", (int)topic.len, topic.p);
     else if (rc == ERR_UNSUPPORTED)
         reply_code(&req->reply, RC_ILLEGAL_OPERATION,
-                   "recallHandle was issued by a RocketMQ broker: its message is not stored here");
+                   "recallHandle was issued by a RocketMQ broker: it cannot recall a message here");
     else if (rc != 0)
         reply_code(&req->reply, RC_ILLEGAL_OPERATION, "recallHandle is missing or damaged");
     else if (!str_eq(h.topic, topic) || !str_is(h.broker, f->settings->broker_name))

@@ -8,8 +8,8 @@
  *
  * From `begin` until `commit` the group is on standby: it does not register, refuses producers and changes by
  * consumers, delivers no delayed message, checks no transaction and deletes nothing. It serves reads, heartbeats, locks
- * and the requests that define topics, groups and users. The setting awaitMigration puts a new group on standby from its
- * first start. `committed` and `aborted` are final.
+ * and the requests that define topics, groups and users. The setting awaitMigration puts a new group on standby from
+ * its first start. `committed` and `aborted` are final.
  *
  * The broker knows nothing of RocketMQ's files. A *source position* is a physical offset in RocketMQ's commit log. An
  * imported message keeps it, in its id and in all requests. Messages stored later are known to clients by their log
@@ -18,7 +18,7 @@
  * MIGRATION_STATUS   JSON: phase, epoch, source, position, sourceEnd, positionBase, messages, bytes, pending, note,
  *                    wanted, firstPosition, beganAt, updatedAt; and of the group: clusterName, brokerName, standby,
  *                    empty, level, freeBytes, maxMessageSize, replicas (the client addresses that the leader knows),
- *                    leader, logEnd (as clients know positions).
+ *                    leader, logEnd (as clients know positions), maxTopics, maxQueues, maxGroups, maxOffsets.
  * MIGRATION_CHANGE   The field `action` is one of these; the response has the body of MIGRATION_STATUS.
  *     begin   source, position, positionBase   Only in a group without messages.
  *     claim   source                           Raises the epoch, which fences every earlier mqmigrate.
@@ -32,7 +32,7 @@
  *                    if `from` is the group's position, which then becomes `to`. So a repetition stores nothing twice.
  *                    With from = to there are no messages, and a repetition does no harm. Requests may be pipelined.
  *                    A wrong epoch, phase or `from` gets RC_ILLEGAL_OPERATION. Like a success, that response has the
- *                    fields epoch, phase and position.
+ *                    fields epoch, phase and position. The optional replayFrom (default: `to`) is kept for the status.
  * MIGRATION_PENDING  cursor (absent at first). The response has a page of MIGRATION_DELAYED and MIGRATION_HALF
  *                    operations for all messages that wait, imported or not, and the next `cursor` unless it is the
  *                    last. Allowed in every phase.

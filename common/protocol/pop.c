@@ -29,7 +29,7 @@ size_t pop_handle_format(const struct pop_handle *handle, char text[POP_HANDLE_M
     len = put_number(text, len, handle->pop_time_ms);
     len = put_number(text, len, handle->invisible_ms);
     len = put_number(text, len, handle->fifo ? POP_FIFO_REVIVE_QID : 0);
-    len = put_number(text, len, 0);
+    len = put_number(text, len, handle->of_retry_topic);
     size_t name_len = MIN(handle->broker.len, BROKER_NAME_BYTES_MAX);
     if (name_len > 0)
         memcpy(text + len, handle->broker.p, name_len);
@@ -67,7 +67,8 @@ int pop_handle_parse(struct str text, struct pop_handle *handle, struct err *err
                                   .offset = (uint64_t)numbers[OFFSET],
                                   .pop_time_ms = (uint64_t)numbers[POP_TIME],
                                   .invisible_ms = (uint64_t)numbers[INVISIBLE],
-                                  .fifo = numbers[REVIVE_QID] == POP_FIFO_REVIVE_QID};
+                                  .fifo = numbers[REVIVE_QID] == POP_FIFO_REVIVE_QID,
+                                  .of_retry_topic = numbers[RETRY] != 0};
     return 0;
 }
 
@@ -175,6 +176,8 @@ int pop_batch_read(const struct json *body, struct pop_batch_ack *acks, uint32_t
             queue_id > INT32_MAX)
             return err_set(err, ERR_INVALID,
                            "each element of acks needs the names c and t, and so, q and pt of 0 or more");
+        struct str retry = json_get_str(e, "r");
+        start.handle.of_retry_topic = retry.len > 0 && !str_is(retry, "0");
         int rc = read_bits(json_get_str(e, "b"), &start, acks, count, err);
         if (rc)
             return rc;

@@ -9,7 +9,7 @@ struct topic_rec;
 /* Returns true if so many more lease queues and leases fit into the table. */
 bool leases_have_room(const struct state *s, uint32_t queues, uint32_t leases);
 /* Adds a lease without a FIFO key behind the queue's other leases, at the lease time `time_ms`. There must be room for
- * it. It does nothing if the lease exists, or if the cursor has not passed the message, which is then delivered anew. */
+ * it. It does nothing if the lease exists, or if the cursor has not passed the message, which is delivered anew. */
 void lease_import(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id,
                   const struct lease *lease, uint64_t time_ms);
 

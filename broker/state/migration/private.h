@@ -4,7 +4,7 @@
 
 #include "broker/state/internal.h"
 
-/* The directory of an index keeps 48 bits of a row's time. That limits store times, and the span of source positions. */
+/* An index directory keeps 48 bits of a row's time. That limits store times, and the span of source positions. */
 #define INDEX_TIME_END (UINT64_C(1) << 48)
 
 /* An operation that has passed its checks. */

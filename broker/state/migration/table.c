@@ -10,15 +10,15 @@
 #include "common/base/log.h"
 
 #define NOTE_KEY     "note"
-#define RECORD_BYTES (2 + 11 * 8 + MIGRATION_SOURCE_MAX)
+#define RECORD_BYTES (2 + 12 * 8 + MIGRATION_SOURCE_MAX)
 
 /* ---- the checkpoint ---- */
 
 static size_t encode(const struct migration_state *m, uint8_t fields[RECORD_BYTES])
 {
-    const uint64_t numbers[] = {m->epoch,         m->first_position, m->position,    m->source_end,
-                                m->position_base, m->version_floor,  m->messages,    m->bytes,
-                                m->began_ms,      m->updated_ms,     m->committed_ms};
+    const uint64_t numbers[] = {m->epoch,         m->first_position, m->position,     m->source_end,
+                                m->position_base, m->version_floor,  m->messages,     m->bytes,
+                                m->began_ms,      m->updated_ms,     m->committed_ms, m->replay_from};
     struct wr w = wr_of(fields, RECORD_BYTES);
     wr_u8(&w, (uint8_t)m->phase);
     wr_u8(&w, (uint8_t)m->wanted);
@@ -49,9 +49,9 @@ static int load(struct state *s, struct rd *key, struct rd *value)
         set_text(&m->note, rd_str(value, rd_left(value)));
         return m->phase != MIGRATION_NONE && str_is(rd_str(key, rd_left(key)), NOTE_KEY) ? 0 : ERR_DAMAGED;
     }
-    uint64_t *numbers[] = {&m->epoch,         &m->first_position, &m->position,    &m->source_end,
-                           &m->position_base, &m->version_floor,  &m->messages,    &m->bytes,
-                           &m->began_ms,      &m->updated_ms,     &m->committed_ms};
+    uint64_t *numbers[] = {&m->epoch,         &m->first_position, &m->position,     &m->source_end,
+                           &m->position_base, &m->version_floor,  &m->messages,     &m->bytes,
+                           &m->began_ms,      &m->updated_ms,     &m->committed_ms, &m->replay_from};
     m->phase = rd_u8(value);
     m->wanted = rd_u8(value);
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
@@ -154,7 +154,7 @@ static void begin(struct state *s, const Ledgermq__Command__MigrationChange *cha
                "this group has stored messages: a migration needs a new, empty group");
     } else {
         m->epoch = 1;
-        m->first_position = m->position = m->source_end = change->position;
+        m->first_position = m->position = m->source_end = m->replay_from = change->position;
         m->position_base = change->position_base;
         m->began_ms = change->now_ms;
         set_text(&m->source, text_of(change));
@@ -268,6 +268,7 @@ static void apply_append(struct state *s, const struct entry *e, const ProtobufC
     } else if (operations_apply(s, e, append)) {
         m->position = append->to;
         m->source_end = MAX(append->source_end, append->to);
+        m->replay_from = append->replay_from;
         m->updated_ms = append->now_ms;
         save(s);
     }
