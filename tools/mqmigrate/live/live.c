@@ -1,0 +1,146 @@
+/* live.c - joins a master's tables and one of the two replication clients into a source. */
+#include "tools/mqmigrate/live/live.h"
+
+#include "common/base/mem.h"
+#include "tools/mqmigrate/live/dledger_client.h"
+#include "tools/mqmigrate/live/ha_client.h"
+#include "tools/mqmigrate/live/master_queues.h"
+#include "tools/mqmigrate/live/master_tables.h"
+
+struct live {
+    struct source source; /* It must be the first member. */
+    struct master master;
+    struct ha_client *ha; /* One of these two is NULL. */
+    struct dledger_client *dledger;
+};
+
+static struct master *master_of(struct source *s)
+{
+    return &((struct live *)s)->master;
+}
+
+static const char *live_setting(struct source *s, const char *key)
+{
+    return master_setting(master_of(s), key);
+}
+
+static const char *live_setting_key(struct source *s, uint32_t index)
+{
+    const struct master_settings *settings = &master_of(s)->settings;
+    return index < settings->count ? settings->keys[index] : NULL;
+}
+
+static int live_table(struct source *s, enum source_table which, struct json_doc **out, struct err *err)
+{
+    return master_table(master_of(s), which, out, err);
+}
+
+static int live_timer_progress(struct source *s, uint64_t *ms, struct err *err)
+{
+    return master_timer_progress(master_of(s), ms, err);
+}
+
+static int live_queues(struct source *s, struct str topic, source_queue_fn *fn, void *arg, struct err *err)
+{
+    return master_queues(master_of(s), topic, fn, arg, err);
+}
+
+static int live_range(struct source *s, uint64_t *begin, uint64_t *end, struct err *err)
+{
+    struct live *l = (struct live *)s;
+    struct master_log log;
+    int rc = master_log(&l->master, &log, err);
+    if (rc == 0 && log.end < s->position) {
+        /* A master that has come back as a slave may only be behind. */
+        rc = master_check_role(&l->master, err);
+        rc = rc != 0 ? rc : master_check_position(&l->master, &log, s->position, err);
+    }
+    if (rc == 0 && l->dledger)
+        dledger_client_allow(l->dledger, log.end);
+    *begin = log.begin;
+    *end = log.end;
+    return rc;
+}
+
+static int live_seek(struct source *s, uint64_t position, struct err *err)
+{
+    struct live *l = (struct live *)s;
+    struct master_log log;
+    int rc = master_log(&l->master, &log, err);
+    rc = rc != 0 ? rc : master_check_position(&l->master, &log, position, err);
+    if (rc != 0 || position == s->position)
+        return rc;
+    s->position = position;
+    if (l->ha)
+        ha_client_reset(l->ha);
+    else
+        dledger_client_reset(l->dledger);
+    return 0;
+}
+
+static int live_next(struct source *s, uint32_t wait_ms, struct source_record *out, struct err *err)
+{
+    struct live *l = (struct live *)s;
+    return l->ha ? ha_client_next(l->ha, wait_ms, out, err) : dledger_client_next(l->dledger, wait_ms, out, err);
+}
+
+static void live_acknowledge(struct source *s, uint64_t position)
+{
+    struct live *l = (struct live *)s;
+    if (l->ha)
+        ha_client_acknowledge(l->ha, position);
+}
+
+static void live_close(struct source *s)
+{
+    struct live *l = (struct live *)s;
+    if (l->ha)
+        ha_client_close(l->ha);
+    if (l->dledger)
+        dledger_client_close(l->dledger);
+    master_close(&l->master);
+    free(l);
+}
+
+static const struct source_ops live_ops = {
+    .setting = live_setting,
+    .setting_key = live_setting_key,
+    .table = live_table,
+    .timer_progress = live_timer_progress,
+    .queues = live_queues,
+    .range = live_range,
+    .seek = live_seek,
+    .next = live_next,
+    .acknowledge = live_acknowledge,
+    .close = live_close,
+};
+
+static int open_log(struct live *l, struct err *err)
+{
+    struct master *m = &l->master;
+    struct master_log log;
+    int rc = master_log(m, &log, err);
+    if (rc != 0)
+        return rc;
+    l->source = (struct source){.ops = &live_ops, .mode = m->mode, .is_running = true, .position = log.begin};
+    return m->mode == SOURCE_DLEDGER ? dledger_client_open(m, &l->source.position, &l->dledger, err)
+                                     : ha_client_open(m, &l->source.position, &l->ha, err);
+}
+
+int live_open(const char *address, struct credentials *credentials, struct source **out, struct err *err)
+{
+    struct live *l = mem_new(1, sizeof *l);
+    struct json_doc *topics = NULL;
+    int rc = master_open(&l->master, address, credentials, err);
+    if (rc == 0 && l->master.is_ledgermq)
+        rc = err_set(err, ERR_INVALID, "%s is LedgerMQ; --broker must name a RocketMQ master", address);
+    rc = rc != 0 ? rc : master_check_role(&l->master, err);
+    /* Reading the topics refuses static ones. */
+    rc = rc != 0 ? rc : master_table(&l->master, SOURCE_TOPICS, &topics, err);
+    json_free(topics);
+    rc = rc != 0 ? rc : open_log(l, err);
+    *out = rc == 0 ? &l->source : NULL;
+    if (rc != 0)
+        live_close(&l->source);
+    return rc;
+}

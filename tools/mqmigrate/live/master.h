@@ -1,0 +1,69 @@
+/*
+ * master.h - the client port of a running broker: its settings, its role and the range of its log.
+ * All of it also works on a slave and on LedgerMQ, which verify reads in the same way. Calls block.
+ */
+#ifndef MQMIGRATE_MASTER_H
+#define MQMIGRATE_MASTER_H
+
+#include "tools/mqmigrate/live/batch.h"
+#include "tools/mqmigrate/source/source.h"
+
+/* Values of the field `version` in a response's header. */
+#define MASTER_V5_0_0 413
+#define MASTER_V5_1_1 435
+
+struct master_settings {
+    char *text;
+    const char **keys; /* They point into the text, where each is followed by its value. */
+    uint32_t count;
+};
+
+struct master {
+    struct session session;
+    char address[ADDRESSES_TEXT_MAX], host[ADDR_HOST_MAX];
+    struct master_settings settings; /* As they were at opening. */
+    enum source_mode mode;
+    int32_t version;
+    bool is_ledgermq;
+};
+
+struct master_log {
+    uint64_t begin, end;
+    uint64_t unindexed_bytes, unflushed_bytes; /* The second is rounded up. */
+    uint64_t boot_ms;
+};
+
+/* `credentials` are lent, and may be NULL. Call master_close also after an error. */
+int master_open(struct master *m, const char *address, struct credentials *credentials,
+                struct err *err) MUSTCHECK;
+void master_close(struct master *m);
+
+/* Returns NULL for a setting that the broker does not have. */
+const char *master_setting(const struct master *m, const char *key);
+bool master_setting_is(const struct master *m, const char *key, const char *value);
+int64_t master_number(const struct master *m, const char *key, int64_t otherwise);
+
+/* Asks again. ERR_NOT_LEADER: the broker is a slave now. ERR_FOREIGN: another broker has taken its address. */
+int master_check_role(struct master *m, struct err *err) MUSTCHECK;
+int master_log(struct master *m, struct master_log *out, struct err *err) MUSTCHECK;
+/* ERR_LOST: the log has expired beyond this position, or has been cut before it. */
+int master_check_position(const struct master *m, const struct master_log *log, uint64_t position,
+                          struct err *err) MUSTCHECK;
+/* Returns the ERR_LOST for a record that is no longer the one that was copied. */
+int master_has_diverged(const struct master *m, uint64_t position, struct err *err);
+/* In Controller mode: up to where all in-sync replicas have the log. It is 0 while one of them is disconnected. */
+int master_confirmed(struct master *m, uint64_t *position, struct err *err) MUSTCHECK;
+/* Waits until the consume queues have all records stored before the call. These end at *position. */
+int master_await_index(struct master *m, uint64_t *position, struct err *err) MUSTCHECK;
+
+/* Returns 0 if the response reports success, and else an error with the broker's words. */
+int master_check_response(const struct master *m, const struct remoting_cmd *response,
+                          struct err *err) MUSTCHECK;
+/* The same, and parses the body. Pass *out to json_free; it is NULL after an error. */
+int master_parse(const struct master *m, const struct remoting_cmd *response, struct json_doc **out,
+                 struct err *err) MUSTCHECK;
+/* Sends a request, and parses its response in that way. */
+int master_json(struct master *m, const struct remoting_out *request, struct json_doc **out,
+                struct err *err) MUSTCHECK;
+
+#endif

@@ -1,0 +1,235 @@
+/*
+ * master_queues.c - finds the queues of a running broker with pipelined requests.
+ *
+ * No request lists the consume queues. The table of topics names most of them, but a topic that has been shrunk keeps
+ * its higher queues, so those are probed until one has never had a message.
+ */
+#include "tools/mqmigrate/live/master_queues.h"
+
+#include <sys/param.h>
+
+#include "common/base/mem.h"
+#include "tools/mqmigrate/live/master_tables.h"
+
+#define QUEUE_LIST_MAX 8000000 /* Limits the queues of a broker. */
+
+/* RocketMQ 4 stores messages in these before it lists them. */
+static const char *const unlisted_topics[] = {TOPIC_HALVES, "RMQ_SYS_TRANS_OP_HALF_TOPIC", TOPIC_DELAYED, NULL};
+
+struct query {
+    const struct master *master;
+    struct source_queue *queues;
+};
+
+static void queue_request(struct remoting_out *request, int32_t code, const struct source_queue *queue)
+{
+    remoting_request(request, REMOTING_JSON, code, 0, false);
+    remoting_put_str(request, "topic", queue->topic);
+    remoting_put_i64(request, "queueId", queue->id);
+}
+
+static int parse_offset(const struct master *m, const struct remoting_cmd *response, uint64_t *out, struct err *err)
+{
+    *out = 0;
+    if (response->code == RC_TOPIC_NOT_EXIST)
+        return 0;
+    int64_t offset = 0;
+    int rc = master_check_response(m, response, err);
+    if (rc == 0 && remoting_i64(response, "offset", &offset) != 0)
+        return err_set(err, ERR_MALFORMED, "%s sent no offset for a queue", m->address);
+    *out = (uint64_t)MAX(offset, 0);
+    return rc;
+}
+
+static bool build_max(void *arg, uint32_t i, struct remoting_out *request, struct str *body)
+{
+    (void)body;
+    queue_request(request, GET_MAX_OFFSET, &((struct query *)arg)->queues[i]);
+    return true;
+}
+
+static int take_max(void *arg, uint32_t i, const struct remoting_cmd *response, struct err *err)
+{
+    const struct query *q = arg;
+    q->queues[i].min = 0;
+    return parse_offset(q->master, response, &q->queues[i].max, err);
+}
+
+static bool build_min(void *arg, uint32_t i, struct remoting_out *request, struct str *body)
+{
+    (void)body;
+    const struct source_queue *queue = &((struct query *)arg)->queues[i];
+    queue_request(request, GET_MIN_OFFSET, queue);
+    return queue->max > 0;
+}
+
+static int take_min(void *arg, uint32_t i, const struct remoting_cmd *response, struct err *err)
+{
+    const struct query *q = arg;
+    uint64_t min;
+    int rc = parse_offset(q->master, response, &min, err);
+    q->queues[i].min = MIN(min, q->queues[i].max);
+    return rc;
+}
+
+int master_read_bounds(struct master *m, struct source_queue *queues, uint32_t count, struct err *err)
+{
+    struct query q = {m, queues};
+    int rc = batch_run(&m->session, m->address, (struct batch){count, build_max, take_max, &q}, err);
+    return rc != 0 ? rc : batch_run(&m->session, m->address, (struct batch){count, build_min, take_min, &q}, err);
+}
+
+void master_position_request(struct remoting_out *request, const struct source_queue *queue, uint64_t offset)
+{
+    queue_request(request, QUERY_CONSUME_QUEUE, queue);
+    remoting_put_i64(request, "index", (int64_t)offset);
+    remoting_put_i64(request, "count", 1);
+}
+
+int master_position_parse(const struct master *m, const struct remoting_cmd *response, uint64_t *position,
+                          struct err *err)
+{
+    struct json_doc *doc = NULL;
+    int rc = response->body.len > 0 ? master_parse(m, response, &doc, err) : master_check_response(m, response, err);
+    int64_t found = json_get_i64(site_first(doc, "queueData"), "physicOffset", -1);
+    json_free(doc);
+    if (rc == 0 && found < 0)
+        return err_set(err, ERR_BUSY, "%s has deleted messages while its queues were read; try again", m->address);
+    *position = (uint64_t)found;
+    return rc;
+}
+
+static bool build_position(void *arg, uint32_t i, struct remoting_out *request, struct str *body)
+{
+    (void)body;
+    const struct source_queue *queue = &((struct query *)arg)->queues[i];
+    master_position_request(request, queue, queue->min);
+    return queue->min < queue->max;
+}
+
+static int take_position(void *arg, uint32_t i, const struct remoting_cmd *response, struct err *err)
+{
+    const struct query *q = arg;
+    return master_position_parse(q->master, response, &q->queues[i].first_position, err);
+}
+
+int master_read_positions(struct master *m, struct queue_list *list, struct err *err)
+{
+    struct query q = {m, list->at};
+    return batch_run(&m->session, m->address, (struct batch){list->count, build_position, take_position, &q}, err);
+}
+
+static void append(struct queue_list *list, struct source_queue queue)
+{
+    list->at = mem_grow(list->at, list->count, &list->capacity, sizeof *list->at);
+    list->at[list->count++] = queue;
+}
+
+static int too_many(const struct master *m, struct err *err)
+{
+    return err_set(err, ERR_TOO_LARGE, "%s has more than %d queues", m->address, QUEUE_LIST_MAX);
+}
+
+/* The topic of delay levels is listed with 18 queues, however many levels there are. */
+static int64_t count_levels(const struct master *m)
+{
+    const char *levels = master_setting(m, "messageDelayLevel");
+    int64_t count = 0;
+    for (struct str level; addresses_next_word(&levels, &level);)
+        count++;
+    return count;
+}
+
+/* Adds the topic's queues to `list`, and the first queue behind them to `probes`. */
+static int add_topic(const struct master *m, struct str topic, int64_t count, struct queue_list *list,
+                     struct queue_list *probes, struct err *err)
+{
+    count = MAX(count, str_is(topic, TOPIC_DELAYED) ? count_levels(m) : 0);
+    if (count > QUEUE_LIST_MAX - (int64_t)list->count)
+        return too_many(m, err);
+    for (uint32_t id = 0; id <= count; id++)
+        append(id < count ? list : probes, (struct source_queue){.topic = topic, .id = id});
+    return 0;
+}
+
+static int read_and_probe(struct master *m, struct queue_list *list, struct queue_list *probes, struct err *err)
+{
+    int rc = master_read_bounds(m, list->at, list->count, err);
+    while (rc == 0 && probes->count > 0) {
+        rc = list->count > QUEUE_LIST_MAX ? too_many(m, err) : master_read_bounds(m, probes->at, probes->count, err);
+        uint32_t found = 0;
+        for (uint32_t i = 0; rc == 0 && i < probes->count; i++) {
+            struct source_queue queue = probes->at[i];
+            if (queue.max == 0)
+                continue;
+            append(list, queue);
+            queue.id++;
+            probes->at[found++] = queue;
+        }
+        probes->count = found;
+    }
+    return rc;
+}
+
+int master_list_queues(struct master *m, const struct json_doc *topics, struct queue_list *list, struct err *err)
+{
+    const struct json *table = json_get(json_root(topics), "topicConfigTable");
+    struct queue_list probes = {0};
+    int rc = 0;
+    for (const struct json *row = table->first; rc == 0 && row; row = row->next) {
+        int64_t count = MAX(json_get_i64(row, "readQueueNums", 0), json_get_i64(row, "writeQueueNums", 0));
+        rc = add_topic(m, row->key, count, list, &probes, err);
+    }
+    for (const char *const *name = unlisted_topics; rc == 0 && *name; name++)
+        if (!json_get(table, *name))
+            rc = add_topic(m, str_of(*name), 0, list, &probes, err);
+    rc = rc != 0 ? rc : read_and_probe(m, list, &probes, err);
+    free(probes.at);
+    return rc;
+}
+
+static bool is_unlisted(struct str topic)
+{
+    for (const char *const *name = unlisted_topics; *name; name++)
+        if (str_is(topic, *name))
+            return true;
+    return false;
+}
+
+static int list_one_topic(struct master *m, struct str topic, struct queue_list *list, struct err *err)
+{
+    struct remoting_out request;
+    remoting_request(&request, REMOTING_JSON, GET_TOPIC_STATS_INFO, 0, false);
+    remoting_put_str(&request, "topic", topic);
+    struct json_doc *stats = NULL;
+    int rc = is_unlisted(topic) ? 0 : master_json(m, &request, &stats, err);
+    if (rc != 0)
+        return rc == ERR_NO_ROUTE ? 0 : rc;
+    struct queue_list probes = {0};
+    rc = add_topic(m, topic, stats ? json_count(json_get(json_root(stats), "offsetTable")) : 0, list, &probes, err);
+    rc = rc != 0 ? rc : read_and_probe(m, list, &probes, err);
+    free(probes.at);
+    json_free(stats);
+    return rc;
+}
+
+int master_queues(struct master *m, struct str topic, source_queue_fn *fn, void *arg, struct err *err)
+{
+    struct json_doc *topics = NULL;
+    struct queue_list list = {0};
+    uint64_t indexed;
+    int rc = master_await_index(m, &indexed, err);
+    if (rc == 0 && topic.len == 0)
+        rc = master_table(m, SOURCE_TOPICS, &topics, err);
+    if (rc == 0)
+        rc = topics ? master_list_queues(m, topics, &list, err) : list_one_topic(m, topic, &list, err);
+    /* If a queue is empty, none of the indexed records belongs to it. */
+    for (uint32_t i = 0; i < list.count; i++)
+        list.at[i].first_position = indexed;
+    rc = rc != 0 ? rc : master_read_positions(m, &list, err);
+    for (uint32_t i = 0; rc == 0 && i < list.count; i++)
+        rc = fn(arg, &list.at[i], err);
+    free(list.at);
+    json_free(topics);
+    return rc;
+}

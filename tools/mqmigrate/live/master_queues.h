@@ -1,0 +1,29 @@
+/* master_queues.h - the queues of a running broker: their bounds, and the positions of their messages. */
+#ifndef MQMIGRATE_MASTER_QUEUES_H
+#define MQMIGRATE_MASTER_QUEUES_H
+
+#include "tools/mqmigrate/live/master.h"
+
+/* A zeroed list is empty; free `at` in the end. The names of the topics are lent. */
+struct queue_list {
+    struct source_queue *at;
+    uint32_t count, capacity;
+};
+
+/* Adds all queues of the topics in this SOURCE_TOPICS table, with their bounds. */
+int master_list_queues(struct master *m, const struct json_doc *topics, struct queue_list *list,
+                       struct err *err) MUSTCHECK;
+/* Sets `min` and `max` of these queues. One that does not exist is empty at 0. */
+int master_read_bounds(struct master *m, struct source_queue *queues, uint32_t count, struct err *err) MUSTCHECK;
+/* Sets `first_position` of each queue that is not empty to that of its message at `min`. */
+int master_read_positions(struct master *m, struct queue_list *list, struct err *err) MUSTCHECK;
+
+/* The request for the position of one message, and its response. ERR_BUSY: the message has just been deleted. */
+void master_position_request(struct remoting_out *request, const struct source_queue *queue, uint64_t offset);
+int master_position_parse(const struct master *m, const struct remoting_cmd *response, uint64_t *position,
+                          struct err *err) MUSTCHECK;
+
+/* See `queues` in source.h. The bounds include all records that were stored before the call. */
+int master_queues(struct master *m, struct str topic, source_queue_fn *fn, void *arg, struct err *err) MUSTCHECK;
+
+#endif
