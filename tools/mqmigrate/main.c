@@ -54,7 +54,7 @@ static const struct command {
 
     // {"verify", command_verify, "broker to", GROUP_LOGIN SOURCE_LOGIN, "compares both sides, queue by queue"},
 
-    // {"export", command_export, "from store", "brokerConf" GROUP_LOGIN, "writes a store on which RocketMQ starts"},
+    {"export", command_export, "from store", "brokerConf" GROUP_LOGIN, "writes a store on which RocketMQ starts"},
 
     // clang-format on
     {0},

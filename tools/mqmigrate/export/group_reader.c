@@ -1,0 +1,134 @@
+/* group_reader.c - reads a group's settings, tables and queue bounds with RocketMQ's admin requests. */
+#include "tools/mqmigrate/export/group_reader.h"
+
+#include "admin/listing.h"
+#include "common/base/mem.h"
+#include "common/protocol/queue_key.h"
+
+#define PERMISSION_READ 4
+
+int group_reader_ask(struct target *t, struct remoting_out *request, struct answer *answer, struct err *err)
+{
+    int rc = target_ask(t, request, STR(""), answer, err);
+    if (rc != 0 || answer->code == RC_SUCCESS)
+        return rc;
+    if (answer->code == RC_PULL_OFFSET_MOVED)
+        rc = err_set(err, ERR_NOT_FOUND, "it was deleted during the export; raise fileReservedTime and export again");
+    else
+        rc = err_set(err, site_error_of(answer->code, ERR_IO), "the group answered request %d with code %d: %.*s",
+                     request->code, answer->code, (int)answer->remark.len, answer->remark.p ? answer->remark.p : "");
+    answer_release(answer);
+    return rc;
+}
+
+static int ask_json(struct target *t, int32_t code, const char *field, struct str value, struct json_doc **out,
+                    struct err *err)
+{
+    struct remoting_out request;
+    struct answer answer;
+    remoting_request(&request, REMOTING_JSON, code, 0, false);
+    remoting_put_str(&request, field, value);
+    *out = NULL;
+    int rc = group_reader_ask(t, &request, &answer, err);
+    return rc != 0 ? rc : site_parse(&answer, out, err);
+}
+
+int group_reader_json(struct target *t, int32_t code, struct json_doc **out, struct err *err)
+{
+    return ask_json(t, code, FIELD_AFTER, STR(""), out, err);
+}
+
+static int ask_page(void *arg, struct remoting_out *request, struct answer *answer, struct err *err)
+{
+    return group_reader_ask(arg, request, answer, err);
+}
+
+int group_reader_list(struct target *t, int32_t code, struct json_doc **out, struct err *err)
+{
+    return listing_load(ask_page, t, code, out, err);
+}
+
+int group_reader_settings(struct target *t, struct broker_conf *out, struct err *err)
+{
+    struct remoting_out request;
+    struct answer answer;
+    remoting_request(&request, REMOTING_JSON, GET_BROKER_CONFIG, 0, false);
+    int rc = group_reader_ask(t, &request, &answer, err);
+    if (rc != 0)
+        return rc;
+    rc = broker_conf_parse(out, "the group's settings", answer_body(&answer), err);
+    answer_release(&answer);
+    return rc;
+}
+
+bool group_reader_is_waiting_topic(struct str topic)
+{
+    return str_is(topic, TOPIC_DELAYED) || str_is(topic, TOPIC_TIMERS) || str_is(topic, TOPIC_HALVES);
+}
+
+static int add_queue(struct queue_list *list, const struct json *topic, const struct json *row, struct err *err)
+{
+    struct queue_key key;
+    int64_t min = json_get_i64(row, "minOffset", -1), max = json_get_i64(row, "maxOffset", -1);
+    /* The topic's name may become that of a directory. */
+    if (!queue_key_read(row, &key) || min < 0 || max < min || key.topic[0] == '.' || strchr(key.topic, '/'))
+        return err_set(err, ERR_MALFORMED, "the group lists an invalid queue of %.*s", (int)topic->key.len, topic->key.p);
+    if (min < max && !(json_get_i64(topic, "perm", 0) & PERMISSION_READ))
+        return err_set(err, ERR_NO_PERMISSION,
+                       "topic %s has messages but is not readable; run mqadmin updateTopicPerm -p 6 for it", key.topic);
+    if (min < max && key.id >= json_get_i64(topic, "readQueueNums", 0))
+        return err_set(err, ERR_NO_PERMISSION,
+                       "queue %d of topic %s has messages but is not readable; raise readQueueNums with mqadmin "
+                       "updateTopic",
+                       key.id, key.topic);
+    if (max == 0)
+        return 0;
+    list->ranges = mem_grow(list->ranges, list->count, &list->capacity, sizeof *list->ranges);
+    list->ranges[list->count++] =
+        (struct queue_range){mem_copy(key.topic, strlen(key.topic)), (uint32_t)key.id, (uint64_t)min, (uint64_t)max};
+    return 0;
+}
+
+static int add_topic(struct target *t, struct queue_list *list, const struct json *topic, struct err *err)
+{
+    struct json_doc *stats;
+    int rc = ask_json(t, GET_TOPIC_STATS_INFO, "topic", topic->key, &stats, err);
+    for (const struct json *row = site_first(stats, "offsetTable"); rc == 0 && row; row = row->next)
+        rc = add_queue(list, topic, row, err);
+    json_free(stats);
+    return rc;
+}
+
+static int compare_queues(const void *left, const void *right)
+{
+    const struct queue_range *a = left, *b = right;
+    int order = strcmp(a->topic, b->topic);
+    return order != 0 ? order : (a->id > b->id) - (a->id < b->id);
+}
+
+int group_reader_queues(struct target *t, struct queue_list *out, struct err *err)
+{
+    int rc = group_reader_list(t, GET_ALL_TOPIC_CONFIG, &out->topics, err);
+    for (const struct json *topic = site_first(out->topics, "topicConfigTable"); rc == 0 && topic; topic = topic->next)
+        if (!group_reader_is_waiting_topic(topic->key))
+            rc = add_topic(t, out, topic, err);
+    if (out->count > 0)
+        qsort(out->ranges, out->count, sizeof *out->ranges, compare_queues);
+    return rc;
+}
+
+uint64_t queue_list_end(const struct queue_list *list, const struct queue_range *queue)
+{
+    const struct queue_range *found =
+        list->count > 0 ? bsearch(queue, list->ranges, list->count, sizeof *queue, compare_queues) : NULL;
+    return found ? found->max : 0;
+}
+
+void queue_list_release(struct queue_list *list)
+{
+    for (uint32_t i = 0; i < list->count; i++)
+        free(list->ranges[i].topic);
+    free(list->ranges);
+    json_free(list->topics);
+    *list = (struct queue_list){0};
+}
