@@ -41,13 +41,13 @@ static const struct command {
     const char *help;
 } commands[] = {
     // clang-format off
-    // {"plan", command_plan, "", "store brokerConf broker out hosts" SOURCE_LOGIN, "says what would move from --store or --broker, and changes nothing"},
+    {"plan", command_plan, "", "store brokerConf broker out hosts" SOURCE_LOGIN, "says what would move from --store or --broker, and changes nothing"},
 
-    // {"import", command_import, "store to", "brokerConf" GROUP_LOGIN, "copies a stopped store into an empty group"},
+    {"import", command_import, "store to", "brokerConf" GROUP_LOGIN, "copies a stopped store into an empty group"},
 
     // {"follow", command_follow, "broker to", "listen namesrvAddr" GROUP_LOGIN SOURCE_LOGIN, "copies a running master, until a switch or an abort"},
 
-    // {"status", command_status, "to", GROUP_LOGIN, "shows how far the migration is"},
+    {"status", command_status, "to", GROUP_LOGIN, "shows how far the migration is"},
 
     // {"switch", command_switch, "to", GROUP_LOGIN, "moves the clients and the broker name to the group"},
     // {"abort", command_abort, "to", GROUP_LOGIN SOURCE_LOGIN, "ends a migration that is not committed, and leaves RocketMQ as it was"},

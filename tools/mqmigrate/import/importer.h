@@ -5,8 +5,7 @@
 #ifndef MQMIGRATE_IMPORTER_H
 #define MQMIGRATE_IMPORTER_H
 
-#include "tools/mqmigrate/source/source.h"
-#include "tools/mqmigrate/target/target.h"
+#include "tools/mqmigrate/import/job.h"
 
 struct importer;
 
@@ -21,5 +20,14 @@ int importer_copy(struct importer *im, uint32_t duration_ms, uint64_t *lag_bytes
  * topics, groups, offsets, leases and what is pending. Only changes are sent. If the source stands still, the group is
  * then complete and may be committed at source->position. */
 int importer_synchronize(struct importer *im, struct err *err) MUSTCHECK;
+/* From deadline_ms (clock_mono_ms; 0 for none) on, importer_synchronize stops reading records and returns ERR_TIMEOUT.
+ * The importer stays usable after that. */
+void importer_set_deadline(struct importer *im, uint64_t deadline_ms);
+
+/* Returns 0 if the group's committed migration had this source, up to its present end. It changes nothing. */
+int importer_check_committed(struct source *source, struct target *target, struct err *err) MUSTCHECK;
+/* Goes through a whole import without a group. What would stop a real one is added to `problems`. */
+int importer_rehearse(struct source *source, struct import_counts *counts, struct problems *problems,
+                      struct err *err) MUSTCHECK;
 
 #endif

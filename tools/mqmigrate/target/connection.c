@@ -98,6 +98,7 @@ static bool decode_status(const struct json *status, struct target_status *out)
         .position = number(status, "position"),
         .source_end = number(status, "sourceEnd"),
         .position_base = number(status, "positionBase"),
+        .replay_from = number(status, "replayFrom"),
         .log_end = number(status, "logEnd"),
         .messages = number(status, "messages"),
         .bytes = number(status, "bytes"),

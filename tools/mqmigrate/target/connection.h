@@ -8,7 +8,7 @@
 
 struct batch {
     struct buf *body;
-    uint64_t from, to;
+    uint64_t from, to, replay_from;
     enum { BATCH_SENT, BATCH_COMMITTED, BATCH_INTERRUPTED, BATCH_REFUSED } state;
     struct err failure;
 };
@@ -19,7 +19,7 @@ struct pipeline {
     char address[ADDRESSES_TEXT_MAX]; /* All batches in the ring went to this replica. */
     struct bld open;
     uint32_t open_ops;
-    uint64_t open_from, open_to, committed, source_end;
+    uint64_t open_from, open_to, committed, source_end, replay_from;
 };
 
 struct target {

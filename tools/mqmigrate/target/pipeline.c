@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #define RESPONSE_TIMEOUT_MS 10000u
+#define SETTLEMENTS_OF_RECORD 2u
 #define TURN_MS             50u
 #define REFUSALS_MAX        3u /* Limits the attempts at a batch that is refused for no transient cause. */
 
@@ -70,6 +71,7 @@ static void transmit(struct target *t, uint32_t index)
     remoting_put_i64(&request, "from", (int64_t)b->from);
     remoting_put_i64(&request, "to", (int64_t)b->to);
     remoting_put_i64(&request, "sourceEnd", (int64_t)p->source_end);
+    remoting_put_i64(&request, "replayFrom", (int64_t)b->replay_from);
     b->state = BATCH_SENT;
     caller_send(caller, &request, b->body->data, b->body->len, RESPONSE_TIMEOUT_MS, on_response, b);
     loop_turn(t->session.loop, 0);
@@ -135,7 +137,7 @@ static int send_open_batch(struct target *t, struct err *err)
     int rc = drain(t, buf_str(p->open.b).len > MIGRATION_BATCH_BYTES ? 1 : PIPELINE_DEPTH - 1, err);
     if (rc != 0)
         return rc;
-    *batch_at(p, p->count) = (struct batch){.body = bld_take(&p->open), .from = p->open_from, .to = p->open_to};
+    *batch_at(p, p->count) = (struct batch){.body = bld_take(&p->open), .from = p->open_from, .to = p->open_to, .replay_from = p->replay_from};
     p->open_from = p->open_to;
     p->open_ops = 0;
     transmit(t, p->count++);
@@ -145,8 +147,11 @@ static int send_open_batch(struct target *t, struct err *err)
 int target_append(struct target *t, const struct migration_op *op, struct err *err)
 {
     struct pipeline *p = &t->pipeline;
-    if (p->open_ops == MIGRATION_BATCH_OPS ||
-        buf_str(p->open.b).len + migration_op_size(op) > MIGRATION_BATCH_BYTES) {
+    /* A record leaves room for the settlements that it causes, so that the group applies them together. */
+    size_t spare_ops = op->record.len > 0 ? SETTLEMENTS_OF_RECORD : 0;
+    size_t spare_bytes = spare_ops * migration_op_size(&(struct migration_op){.kind = MIGRATION_SETTLE});
+    if (p->open_ops + spare_ops >= MIGRATION_BATCH_OPS ||
+        buf_str(p->open.b).len + migration_op_size(op) + spare_bytes > MIGRATION_BATCH_BYTES) {
         int rc = send_open_batch(t, err);
         if (rc != 0)
             return rc;
@@ -160,10 +165,11 @@ int target_append(struct target *t, const struct migration_op *op, struct err *e
     return 0;
 }
 
-void target_advance(struct target *t, uint64_t position, uint64_t source_end)
+void target_advance(struct target *t, uint64_t position, uint64_t source_end, uint64_t replay_from)
 {
     ENSURE(position >= t->pipeline.open_to);
     t->pipeline.open_to = position;
+    t->pipeline.replay_from = replay_from;
     t->pipeline.source_end = source_end > position ? source_end : position;
 }
 

@@ -104,6 +104,11 @@ int target_claim(struct target *t, const char *source, struct err *err)
     return 0;
 }
 
+uint64_t target_epoch(const struct target *t)
+{
+    return t->epoch;
+}
+
 int target_begin(struct target *t, const char *source, uint64_t position, uint64_t position_base,
                  struct err *err)
 {

@@ -11,7 +11,7 @@
 /* The members of MIGRATION_STATUS. */
 struct target_status {
     enum migration_phase phase;
-    uint64_t epoch, position, source_end, position_base, log_end;
+    uint64_t epoch, position, source_end, position_base, log_end, replay_from;
     uint64_t messages, bytes, pending, began_ms, updated_ms, free_bytes, max_message_bytes;
     bool standby, empty;
     char source[MIGRATION_SOURCE_MAX + 1], note[MIGRATION_NOTE_MAX + 1], wanted[8];
@@ -41,6 +41,8 @@ int target_begin(struct target *t, const char *source, uint64_t position, uint64
                  struct err *err) MUSTCHECK;
 /* Takes a new epoch, which the following functions use. They return ERR_LOCKED once somebody else has a newer one. */
 int target_claim(struct target *t, const char *source, struct err *err) MUSTCHECK;
+/* Returns 0 before the first claim. */
+uint64_t target_epoch(const struct target *t);
 int target_set_phase(struct target *t, enum migration_phase phase, struct err *err) MUSTCHECK;
 int target_set_note(struct target *t, struct str note, struct err *err) MUSTCHECK;
 /* After ERR_TIMEOUT the outcome is unknown. Only target_status after a new claim tells it for certain. */
@@ -50,8 +52,9 @@ int target_abort(struct target *t, struct err *err) MUSTCHECK;
 /* Adds an operation to the open batch. Full batches are pipelined, and the call blocks while the pipeline is full.
  * An operation with a record must be followed by target_advance. After an error, only a new claim allows more. */
 int target_append(struct target *t, const struct migration_op *op, struct err *err) MUSTCHECK;
-/* Declares that all records before `position` have been appended, and that the source's log ends at source_end. */
-void target_advance(struct target *t, uint64_t position, uint64_t source_end);
+/* Declares that all records before `position` have been appended, and that the source's log ends at source_end. A
+ * successor must read the source again from replay_from. */
+void target_advance(struct target *t, uint64_t position, uint64_t source_end, uint64_t replay_from);
 /* Returns when the group has committed all that was appended. */
 int target_flush(struct target *t, struct err *err) MUSTCHECK;
 /* Returns the source position up to which the group is known to have committed. */

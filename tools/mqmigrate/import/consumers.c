@@ -1,0 +1,392 @@
+/*
+ * consumers.c - compares the source's tables with what was sent; see consumers.h.
+ *
+ * An update marks all items that the source has, removes the others, and sends those whose fingerprint has changed.
+ * No request removes a single offset, so the consumer group is deleted with all its offsets and sent again.
+ */
+#include "tools/mqmigrate/import/consumers.h"
+
+#include <sys/param.h>
+
+#include "common/base/cut.h"
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
+#include "tools/mqmigrate/import/definitions.h"
+#include "tools/mqmigrate/import/pop_retries.h"
+#include "tools/mqmigrate/target/reads.h"
+
+#define READ_FORBIDDEN      4
+#define LEASES_OF_QUEUE_MAX 100000u /* This is the broker's limit. Messages from the next lease on are repeated. */
+#define MODE_BODY_MAX       4096u
+#define UNKNOWN_FINGERPRINT 2u /* Real ones are odd. */
+
+enum item_kind { ITEM_FORBIDDEN, ITEM_MODE, ITEM_OFFSET };
+
+struct group {
+    UT_hash_handle hh;
+    const struct json *row; /* The source's definition during an update, or NULL. */
+    uint64_t sent;          /* The fingerprint of what the target has, or 0. */
+    bool must_delete;
+    char name[];
+};
+
+struct item_key {
+    struct group *group;
+    struct catalog_topic *topic;
+    uint32_t queue_id, kind;
+};
+
+struct item {
+    UT_hash_handle hh;
+    struct item_key key;
+    uint64_t sent;
+    uint32_t generation; /* `sent` holds for this generation of the topic. */
+
+    /* The rest is valid during an update. */
+    bool is_wanted;
+    const struct json *row;
+    uint64_t offset;
+    struct unacknowledged *leases;
+    uint32_t lease_count, lease_cap;
+};
+
+struct consumers {
+    struct job *job;
+    struct catalog *catalog;
+    const struct checkpoints *checkpoints;
+    struct pop_retries retries;
+    struct group *groups;
+    struct item *items;
+};
+
+struct consumers *consumers_new(struct catalog *catalog, const struct checkpoints *checkpoints)
+{
+    struct consumers *c = mem_new(1, sizeof *c);
+    *c = (struct consumers){.job = catalog->job, .catalog = catalog, .checkpoints = checkpoints, .retries = {.catalog = catalog}};
+    return c;
+}
+
+void consumers_free(struct consumers *c)
+{
+    for (struct item *item = c->items; item; item = item->hh.next)
+        free(item->leases);
+    FREE_TABLE(c->items);
+    FREE_TABLE(c->groups);
+    pop_retries_release(&c->retries);
+    free(c);
+}
+
+/* ---- Marking ---- */
+
+static struct group *group_named(struct consumers *c, struct str name)
+{
+    struct group *group;
+    HASH_FIND(hh, c->groups, name.p, name.len, group);
+    if (group || !definitions_check_group_name(c->job, name))
+        return group;
+    group = mem_new(1, sizeof *group + name.len + 1);
+    memcpy(group->name, name.p, name.len);
+    HASH_ADD_KEYPTR(hh, c->groups, group->name, name.len, group);
+    return group;
+}
+
+/* Returns NULL for an item that does not move: one of a deleted topic, or the progress of RocketMQ's own services. */
+static struct item *item_for(struct consumers *c, enum item_kind kind, struct str group, struct str topic, uint32_t queue_id)
+{
+    struct item_key key = {NULL, catalog_find(c->catalog, topic), queue_id, kind};
+    if (!key.topic || (key.topic->class == CLASS_SYSTEM && (str_starts(group, "CID_RMQ_SYS_") || queue_id >= key.topic->width)))
+        return NULL;
+    key.group = group_named(c, group);
+    struct item *item;
+    HASH_FIND(hh, c->items, &key, sizeof key, item);
+    if (item || !key.group)
+        return item;
+    item = mem_new(1, sizeof *item);
+    item->key = key;
+    item->generation = key.topic->generation;
+    HASH_ADD(hh, c->items, key, sizeof key, item);
+    return item;
+}
+
+static void mark(struct item *item, const struct json *row)
+{
+    /* Setting a mode would create its group. */
+    if (!item || (item->key.kind != ITEM_OFFSET && !item->key.group->row))
+        return;
+    item->is_wanted = true;
+    item->row = row;
+    item->offset = (uint64_t)json_i64(row, 0);
+}
+
+static void mark_offsets(struct consumers *c, const struct json *row)
+{
+    struct str group = row->key, topic = str_cut(&group, '@');
+    for (const struct json *n = row->first; n; n = n->next) {
+        int64_t id;
+        if (str_to_i64(n->key, &id) && id >= 0 && id < TOPIC_QUEUES_MAX && json_i64(n, -1) >= 0)
+            mark(item_for(c, ITEM_OFFSET, group, topic, (uint32_t)id), n);
+    }
+}
+
+static void unmark_all(struct consumers *c)
+{
+    for (struct group *group = c->groups; group; group = group->hh.next)
+        group->row = NULL;
+    for (struct item *item = c->items; item; item = item->hh.next) {
+        if (item->generation != item->key.topic->generation)
+            item->sent = 0;
+        item->generation = item->key.topic->generation;
+        item->is_wanted = false;
+        item->row = NULL;
+        item->lease_count = 0;
+    }
+}
+
+static void mark_tables(struct consumers *c, const struct tables *tables, const struct json_doc *forbidden)
+{
+    unmark_all(c);
+    for (const struct json *row = site_first(tables->groups, "subscriptionGroupTable"); row; row = row->next) {
+        struct group *group = group_named(c, row->key);
+        if (group)
+            group->row = row;
+    }
+    for (const struct json *group = site_first(forbidden, "forbiddenTable"); group; group = group->next)
+        for (const struct json *topic = group->first; topic; topic = topic->next)
+            if (json_i64(topic, 0) & READ_FORBIDDEN)
+                mark(item_for(c, ITEM_FORBIDDEN, group->key, topic->key, 0), topic);
+    for (const struct json *topic = site_first(tables->modes, "messageRequestModeMap"); topic; topic = topic->next)
+        for (const struct json *group = topic->first; group; group = group->next)
+            mark(item_for(c, ITEM_MODE, group->key, topic->key, 0), group);
+    for (const struct json *row = site_first(tables->offsets, "offsetTable"); row; row = row->next)
+        mark_offsets(c, row);
+}
+
+int consumers_load(struct consumers *c, struct err *err)
+{
+    struct target *target = c->job->target;
+    struct tables tables = {0};
+    struct json_doc *forbidden = NULL;
+    int rc = target_read_list(target, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &tables.groups, err);
+    rc = rc != 0 ? rc : target_read_table(target, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &forbidden, err);
+    rc = rc != 0 ? rc : target_read_table(target, GET_ALL_MESSAGE_REQUEST_MODE, &tables.modes, err);
+    rc = rc != 0 ? rc : target_read_table(target, GET_ALL_CONSUMER_OFFSET, &tables.offsets, err);
+    mark_tables(c, &tables, forbidden);
+    for (struct group *group = c->groups; group; group = group->hh.next)
+        group->sent = group->row ? UNKNOWN_FINGERPRINT : 0;
+    for (struct item *item = c->items; item; item = item->hh.next)
+        item->sent = item->is_wanted ? UNKNOWN_FINGERPRINT : 0;
+    json_free(forbidden);
+    tables_release(&tables);
+    return rc;
+}
+
+/* ---- Leases ---- */
+
+static void add_lease(struct consumers *c, const struct unacknowledged *m)
+{
+    struct item *item = item_for(c, ITEM_OFFSET, m->group, m->topic, m->queue_id);
+    if (!item || !item->key.group->row)
+        return;
+    /* A crash can lose a group's first offset. Without one, its consumers would begin at the queue's end. */
+    if (!item->row && !c->job->source->is_running) {
+        item->offset = item->is_wanted ? MIN(item->offset, m->offset) : m->offset;
+        item->is_wanted = true;
+    }
+    if (!item->row || m->offset >= item->offset)
+        return;
+    item->leases = mem_grow(item->leases, item->lease_count, &item->lease_cap, sizeof *item->leases);
+    item->leases[item->lease_count++] = *m;
+}
+
+static int add_retry(struct consumers *c, struct unacknowledged m, struct err *err)
+{
+    c->job->counts.pop_retries++;
+    if (!c->job->target)
+        return 0;
+    int rc = pop_retries_resolve(&c->retries, &m, err);
+    if (rc == 0)
+        add_lease(c, &m);
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+static struct catalog_queue queue_of(const struct catalog_topic *topic, uint32_t id)
+{
+    return topic && id < topic->queue_count ? topic->queues[id] : (struct catalog_queue){0};
+}
+
+static int mark_leases(struct consumers *c, struct err *err)
+{
+    int rc = 0;
+    for (const struct unacknowledged *m = NULL; rc == 0 && (m = checkpoints_next(c->checkpoints, m));) {
+        struct catalog_queue q = queue_of(catalog_find(c->catalog, m->topic), m->queue_id);
+        if (m->offset < q.min || m->offset >= q.next || m->position < q.first_position)
+            continue; /* The message has expired, or its topic was deleted. */
+        if (pop_retries_origin(&c->retries, m->topic, m->group))
+            rc = add_retry(c, *m, err);
+        else
+            add_lease(c, m);
+    }
+    for (const struct item *item = c->items; item; item = item->hh.next) {
+        struct unacknowledged m = {.topic = item->key.topic->name, .group = str_of(item->key.group->name), .queue_id = item->key.queue_id};
+        if (item->key.kind != ITEM_OFFSET || !item->row || !item->key.group->row || !pop_retries_origin(&c->retries, m.topic, m.group))
+            continue;
+        struct catalog_queue q = queue_of(item->key.topic, m.queue_id);
+        for (m.offset = MAX(item->offset, q.min); rc == 0 && m.offset < q.next; m.offset++)
+            rc = add_retry(c, m, err);
+    }
+    pop_retries_trim(&c->retries);
+    return rc;
+}
+
+/* Of two leases on one message, that of the later delivery comes first. */
+static int compare_leases(const void *left, const void *right)
+{
+    const struct unacknowledged *a = left, *b = right;
+    if (a->offset != b->offset)
+        return a->offset < b->offset ? -1 : 1;
+    return (a->pop_ms < b->pop_ms) - (a->pop_ms > b->pop_ms);
+}
+
+static void order_leases(struct item *item)
+{
+    if (item->lease_count == 0)
+        return;
+    qsort(item->leases, item->lease_count, sizeof *item->leases, compare_leases);
+    uint32_t count = 1;
+    for (uint32_t i = 1; i < item->lease_count; i++)
+        if (item->leases[i].offset != item->leases[count - 1].offset)
+            item->leases[count++] = item->leases[i];
+    if (count > LEASES_OF_QUEUE_MAX)
+        item->offset = item->leases[LEASES_OF_QUEUE_MAX].offset;
+    item->lease_count = MIN(count, LEASES_OF_QUEUE_MAX);
+}
+
+/* ---- Sending ---- */
+
+static int delete_groups(struct consumers *c, struct err *err)
+{
+    for (struct group *group = c->groups; group; group = group->hh.next)
+        group->must_delete = group->sent && !group->row && strcmp(group->name, TOOLS_GROUP) != 0;
+    for (const struct item *item = c->items; item; item = item->hh.next)
+        item->key.group->must_delete |= item->sent && !item->is_wanted;
+    for (struct item *item = c->items; item; item = item->hh.next)
+        if (item->key.group->must_delete)
+            item->sent = 0;
+    int rc = 0;
+    for (struct group *group = c->groups; rc == 0 && group; group = group->hh.next) {
+        if (!group->must_delete)
+            continue;
+        struct remoting_out request;
+        remoting_request(&request, REMOTING_JSON, DELETE_SUBSCRIPTIONGROUP, 0, false);
+        remoting_put_str(&request, "groupName", str_of(group->name));
+        remoting_put_bool(&request, "cleanOffset", true);
+        rc = job_request(c->job, &request, STR(""), err);
+        group->sent = 0;
+    }
+    return rc;
+}
+
+static int send_groups(struct consumers *c, struct err *err)
+{
+    struct definitions list = {.job = c->job, .code = UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST};
+    int rc = 0;
+    for (struct group *group = c->groups; rc == 0 && group; group = group->hh.next) {
+        c->job->counts.groups += group->row != NULL;
+        uint64_t fingerprint = tables_fingerprint(group->row);
+        if (!group->row || fingerprint == group->sent)
+            continue;
+        group->sent = fingerprint;
+        definitions_check_group(c->job, group->row);
+        rc = definitions_add(&list, group->row, 0, err);
+    }
+    return rc != 0 ? rc : definitions_send(&list, err);
+}
+
+static int send_forbidden(struct consumers *c, const struct item *item, struct err *err)
+{
+    struct remoting_out request;
+    remoting_request(&request, REMOTING_JSON, UPDATE_AND_GET_GROUP_FORBIDDEN, 0, false);
+    remoting_put_str(&request, "group", str_of(item->key.group->name));
+    remoting_put_str(&request, "topic", item->key.topic->name);
+    remoting_put_bool(&request, "readable", false);
+    return job_request(c->job, &request, STR(""), err);
+}
+
+static int send_mode(struct consumers *c, const struct item *item, struct err *err)
+{
+    struct bld body = bld_of(MODE_BODY_MAX);
+    struct jw w = jw_of(&body);
+    jw_object(&w);
+    jw_put_cstr(&w, "consumerGroup", item->key.group->name);
+    jw_put_str(&w, "topic", item->key.topic->name);
+    jw_put_cstr(&w, "mode", str_is(json_get_str(item->row, "mode"), "POP") ? "POP" : "PULL");
+    jw_put_i64(&w, "popShareQueueNum", json_get_i64(item->row, "popShareQueueNum", 0));
+    jw_end_object(&w);
+    struct remoting_out request;
+    remoting_request(&request, REMOTING_JSON, SET_MESSAGE_REQUEST_MODE, 0, false);
+    int rc = job_request(c->job, &request, buf_str(body.b), err);
+    bld_drop(&body);
+    return rc;
+}
+
+static int send_offset(struct consumers *c, const struct item *item, struct err *err)
+{
+    struct migration_op op = {.kind = MIGRATION_OFFSET,
+                              .topic = item->key.topic->name,
+                              .group = str_of(item->key.group->name),
+                              .queue_id = item->key.queue_id,
+                              .offset = item->offset};
+    int rc = catalog_ensure_queue(c->catalog, item->key.topic, op.queue_id, err);
+    rc = rc != 0 ? rc : job_append(c->job, &op, err);
+    op.kind = MIGRATION_LEASE;
+    for (uint32_t i = 0; rc == 0 && i < item->lease_count; i++) {
+        op.offset = item->leases[i].offset;
+        op.count = item->leases[i].deliveries;
+        op.pop_ms = item->leases[i].pop_ms;
+        op.time_ms = item->leases[i].visible_ms;
+        rc = job_append(c->job, &op, err);
+    }
+    return rc;
+}
+
+static void count_offset(struct import_counts *counts, const struct item *item)
+{
+    struct catalog_queue q = queue_of(item->key.topic, item->key.queue_id);
+    uint64_t first_unread = MAX(item->offset, q.min);
+    counts->offsets++;
+    counts->leases += item->lease_count;
+    counts->backlog += q.next > first_unread ? q.next - first_unread : 0;
+}
+
+static int send_item(struct consumers *c, struct item *item, struct err *err)
+{
+    order_leases(item);
+    if (item->key.kind == ITEM_OFFSET)
+        count_offset(&c->job->counts, item);
+    uint64_t fingerprint = tables_mix(tables_fingerprint(item->row), item->offset);
+    for (uint32_t i = 0; i < item->lease_count; i++) {
+        const struct unacknowledged *m = &item->leases[i];
+        fingerprint = tables_mix(tables_mix(tables_mix(fingerprint, m->offset), m->pop_ms), m->visible_ms);
+    }
+    if (fingerprint == item->sent)
+        return 0;
+    item->sent = fingerprint;
+    if (item->key.kind == ITEM_OFFSET)
+        return send_offset(c, item, err);
+    return item->key.kind == ITEM_MODE ? send_mode(c, item, err) : send_forbidden(c, item, err);
+}
+
+int consumers_update(struct consumers *c, const struct tables *tables, struct err *err)
+{
+    struct import_counts *counts = &c->job->counts;
+    counts->groups = counts->offsets = counts->backlog = counts->leases = counts->pop_retries = 0;
+    mark_tables(c, tables, tables->groups);
+    int rc = job_check_problems(c->job, err);
+    rc = rc != 0 ? rc : mark_leases(c, err);
+    rc = rc != 0 ? rc : delete_groups(c, err);
+    rc = rc != 0 ? rc : send_groups(c, err);
+    for (struct item *item = c->items; rc == 0 && item; item = item->hh.next)
+        if (item->is_wanted)
+            rc = send_item(c, item, err);
+    return rc;
+}

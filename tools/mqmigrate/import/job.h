@@ -1,0 +1,76 @@
+/* job.h - what all parts of one import share: both sides, what was counted, and the reasons to refuse. */
+#ifndef MQMIGRATE_JOB_H
+#define MQMIGRATE_JOB_H
+
+#include <stdio.h>
+
+#include "tools/mqmigrate/source/source.h"
+#include "tools/mqmigrate/target/target.h"
+
+#define PROBLEMS_KEPT_MAX 200u /* Further problems are only counted. */
+#define REVIVE_PREFIX     "rmq_sys_REVIVE_LOG_"
+#define TOPIC_HALF_OPS    "RMQ_SYS_TRANS_OP_HALF_TOPIC"
+#define PROP_TIMER_ROLLS  "TIMER_ROLL_TIMES"
+
+/* The arguments for "%.*s". */
+#define TEXT_OF(s) (int)(s).len, (s).len > 0 ? (s).p : ""
+
+/* Frees all elements of a hash table whose handle is called hh. */
+#define FREE_TABLE(head)                                     \
+    do {                                                     \
+        __typeof__(head) element_ = (head);                  \
+        HASH_CLEAR(hh, head);                                \
+        for (void *next_; element_; element_ = next_) {      \
+            next_ = element_->hh.next;                       \
+            free(element_);                                  \
+        }                                                    \
+    } while (0)
+
+struct problems {
+    uint32_t count;
+    char texts[PROBLEMS_KEPT_MAX][ERR_TEXT_MAX];
+};
+
+struct import_counts {
+    uint64_t topics, groups, offsets, backlog;
+    uint64_t messages, bytes, largest_body_bytes;
+    uint64_t deleted_messages; /* They belong to deleted topics, and are left out. */
+    uint64_t delays, timers, halves, leases, pop_retries;
+};
+
+struct job {
+    struct source *source;
+    struct target *target; /* It is NULL in a rehearsal. */
+    const char *cluster_name, *broker_name;
+    uint64_t log_begin, log_end; /* These are from the last job_read_range. */
+    uint64_t position;           /* All records before it have been handled. */
+    struct import_counts counts;
+    struct problems problems;
+};
+
+enum topic_class {
+    CLASS_ORDINARY,
+    CLASS_SYSTEM,   /* Its messages move, but LedgerMQ defines the topic itself. */
+    CLASS_INTERNAL, /* Its messages are only read: decisions of transactions, and POP's checkpoints. */
+    CLASS_FOREIGN,  /* It belongs to a feature that cannot move, and must be empty. */
+};
+enum topic_class job_classify(const struct job *job, struct str topic);
+#define FOREIGN_TOPIC_PROBLEM "%.*s has messages, and is a light queue or a system topic that cannot move"
+
+const char *job_setting(const struct job *job, const char *key, const char *otherwise);
+bool job_setting_is_on(const struct job *job, const char *key);
+int job_read_range(struct job *job, struct err *err) MUSTCHECK;
+
+/* Notes a reason to refuse, once. */
+void job_add_problem(struct job *job, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Fails if there are problems, and prints them if there are several. A rehearsal goes on, to find all. */
+int job_check_problems(const struct job *job, struct err *err) MUSTCHECK;
+/* Prints one on each line. */
+void problems_print(const struct problems *problems, FILE *to);
+
+/* These are target_append, target_flush and target_request, but do nothing in a rehearsal. */
+int job_append(struct job *job, const struct migration_op *op, struct err *err) MUSTCHECK;
+int job_flush(struct job *job, struct err *err) MUSTCHECK;
+int job_request(struct job *job, struct remoting_out *request, struct str body, struct err *err) MUSTCHECK;
+
+#endif

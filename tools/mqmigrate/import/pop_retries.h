@@ -1,0 +1,27 @@
+/*
+ * pop_retries.h - finds the originals of the messages in POP's retry topics, %RETRY%group_topic.
+ *
+ * LedgerMQ redelivers a message in place, and pops no retry topic. So each copy that is not yet acknowledged becomes a
+ * lease on its original, which the group finds by its unique key.
+ */
+#ifndef MQMIGRATE_POP_RETRIES_H
+#define MQMIGRATE_POP_RETRIES_H
+
+#include "tools/mqmigrate/import/catalog.h"
+#include "tools/mqmigrate/import/checkpoints.h"
+
+/* Remembers the results, so that a synchronization looks up only new copies. Set `catalog`, and zero the rest. */
+struct pop_retries {
+    struct catalog *catalog;
+    struct pop_retry *known;
+};
+void pop_retries_release(struct pop_retries *r);
+
+/* Returns the topic whose retries `topic` holds for `group`, or NULL if it is no POP retry topic. */
+struct catalog_topic *pop_retries_origin(const struct pop_retries *r, struct str topic, struct str group);
+/* Changes a message of a retry topic into its original. ERR_NOT_FOUND: there is none, and a warning has said so. */
+int pop_retries_resolve(struct pop_retries *r, struct unacknowledged *message, struct err *err) MUSTCHECK;
+/* Forgets the results that were not used since the last call. */
+void pop_retries_trim(struct pop_retries *r);
+
+#endif

@@ -1,0 +1,237 @@
+/* preflight.c - finds all reasons why a source cannot move, or not into this group. */
+#include "tools/mqmigrate/import/preflight.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/base/cut.h"
+#include "tools/mqmigrate/import/definitions.h"
+#include "tools/mqmigrate/import/report.h"
+#include "tools/mqmigrate/import/tracker.h"
+#include "tools/mqmigrate/target/reads.h"
+
+/* These are the limits of a broker group. */
+#define TOPICS_MAX  200000u
+#define QUEUES_MAX  1000000u
+#define GROUPS_MAX  100000u
+#define OFFSETS_MAX 4000000u
+#define DELAYED_MAX 10000000u
+#define LEASES_MAX  2000000u
+
+#define INDEX_SHARE   5u /* The indexes take up to a fifth of the log's size. */
+#define PERM_TEMPLATE 1
+
+struct preflight {
+    struct job *job;
+    const struct tables *tables;
+    const struct target_status *status;
+    struct answer settings; /* These three are the target's. */
+    struct json_doc *topics, *groups;
+};
+
+uint64_t preflight_disk_bytes(uint64_t log_bytes)
+{
+    return log_bytes + log_bytes / INDEX_SHARE;
+}
+
+static const struct json *find_row(const struct json_doc *doc, const char *table, struct str name)
+{
+    const struct json *row = site_first(doc, table);
+    while (row && !str_eq(row->key, name))
+        row = row->next;
+    return row;
+}
+
+/* ---- The source ---- */
+
+static void check_limit(struct job *job, const char *what, uint64_t count, uint64_t limit)
+{
+    if (count > limit)
+        job_add_problem(job, "the source has %" PRIu64 " %s, and LedgerMQ's limit is %" PRIu64, count, what, limit);
+}
+
+void preflight_check_counts(struct job *job)
+{
+    check_limit(job, "pending delays and timers", job->counts.delays + job->counts.timers, DELAYED_MAX);
+    check_limit(job, "unacknowledged POP messages", job->counts.leases + job->counts.pop_retries, LEASES_MAX);
+    check_limit(job, "bytes in one body", job->counts.largest_body_bytes, MESSAGE_BODY_MAX);
+}
+
+static void check_features(struct job *job)
+{
+    static const char *const features[][2] = {
+        {"timerRocksDBEnable", "timers in RocksDB"},
+        {"transRocksDBEnable", "transactions in RocksDB"},
+        {"popConsumerKVServiceEnable", "POP state in RocksDB"},
+        {"enableRetryTopicV2", "POP retry topics with a + in their name"},
+        {"enableMultiDispatch", "the offsets of light queues"},
+    };
+    for (size_t i = 0; i < sizeof features / sizeof *features; i++)
+        if (job_setting_is_on(job, features[i][0]))
+            job_add_problem(job, "%s is on, and %s cannot move", features[i][0], features[i][1]);
+}
+
+static void check_tables(struct job *job, const struct tables *tables)
+{
+    uint64_t topics = 0, queues = 0, groups = 0, offsets = 0;
+    for (const struct json *row = site_first(tables->topics, "topicConfigTable"); row; row = row->next, topics++) {
+        queues += definitions_queue_count(row);
+        if (job_classify(job, row->key) == CLASS_ORDINARY)
+            definitions_check_topic(job, row);
+    }
+    for (const struct json *row = site_first(tables->groups, "subscriptionGroupTable"); row; row = row->next, groups++)
+        definitions_check_group(job, row);
+    for (const struct json *row = site_first(tables->offsets, "offsetTable"); row; row = row->next) {
+        struct str group = row->key;
+        str_cut(&group, '@');
+        definitions_check_group_name(job, group);
+        offsets += json_count(row);
+    }
+    check_limit(job, "topics", topics, TOPICS_MAX);
+    check_limit(job, "queues", queues, QUEUES_MAX);
+    check_limit(job, "consumer groups", groups, GROUPS_MAX);
+    check_limit(job, "consumer offsets", offsets, OFFSETS_MAX);
+}
+
+static void check_delay_queue(const struct preflight *p, const struct source_queue *queue)
+{
+    struct level_table levels;
+    bool is_pending = queue->id >= DELAY_LEVELS_MAX || p->tables->progress.delay_offsets[queue->id] < queue->max;
+    if (level_table_parse(str_of(job_setting(p->job, "messageDelayLevel", DEFAULT_DELAY_LEVELS)), &levels) &&
+        queue->id >= levels.count && is_pending)
+        job_add_problem(p->job, "messages wait at delay level %u, but messageDelayLevel has %u levels%s", queue->id + 1,
+                        levels.count, p->job->source->is_running ? "" : "; name the broker's settings with --brokerConf");
+}
+
+static int check_queue(void *arg, const struct source_queue *queue, struct err *err)
+{
+    (void)err;
+    const struct preflight *p = arg;
+    if (queue->min >= queue->max)
+        return 0;
+    enum topic_class class = job_classify(p->job, queue->topic);
+    if (class == CLASS_FOREIGN)
+        job_add_problem(p->job, FOREIGN_TOPIC_PROBLEM, TEXT_OF(queue->topic));
+    if (str_is(queue->topic, TOPIC_DELAYED))
+        check_delay_queue(p, queue);
+    if (class == CLASS_SYSTEM && p->topics && queue->id >= definitions_queue_count(find_row(p->topics, "topicConfigTable", queue->topic)))
+        job_add_problem(p->job, "queue %u of the system topic %.*s has messages, and the group lacks it; compare "
+                        "traceTopicEnable, msgTraceTopicName and autoCreateTopicEnable", queue->id, TEXT_OF(queue->topic));
+    return 0;
+}
+
+/* ---- The target ---- */
+
+static struct str target_setting(const struct preflight *p, const char *key)
+{
+    for (struct str left = answer_body(&p->settings); left.len > 0;) {
+        struct str line = str_cut(&left, '\n');
+        if (str_is(str_cut(&line, '='), key))
+            return line;
+    }
+    return STR("");
+}
+
+static bool target_has(const struct preflight *p, const char *key)
+{
+    return str_is(target_setting(p, key), "true");
+}
+
+/* Without the setting, the topics tell: RocketMQ names one template after its cluster, and one after itself. */
+static void check_name(const struct preflight *p, const char *key, const char *ours)
+{
+    const char *theirs = job_setting(p->job, key, NULL);
+    if (theirs && strcmp(theirs, ours) != 0)
+        job_add_problem(p->job, "the source has %s=%s, but the group has %s", key, theirs, ours);
+    if (theirs || find_row(p->tables->topics, "topicConfigTable", str_of(ours)))
+        return;
+    for (const struct json *row = site_first(p->tables->topics, "topicConfigTable"); row; row = row->next)
+        if ((json_get_i64(row, "perm", 0) & PERM_TEMPLATE) && job_classify(p->job, row->key) == CLASS_ORDINARY)
+            job_add_problem(p->job, "the group has %s=%s, but the source's topics show another name; "
+                            "name the broker's settings with --brokerConf", key, ours);
+}
+
+static void check_access(const struct preflight *p)
+{
+    bool authorizes = target_has(p, "aclEnable") || target_has(p, "authorizationEnabled");
+    const char *const keys[] = {"aclEnable", "authorizationEnabled", "authenticationEnabled"};
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+        if (job_setting_is_on(p->job, keys[i]) && (!(authorizes || target_has(p, keys[i])) || target_has(p, "aclPermissive")))
+            job_add_problem(p->job, "the source has %s=true, but the group does not enforce it; mqmigrate plan names "
+                            "the steps that move the users", keys[i]);
+}
+
+static void check_settings(const struct preflight *p)
+{
+    const char *levels = job_setting(p->job, "messageDelayLevel", DEFAULT_DELAY_LEVELS);
+    struct level_table theirs, ours;
+    if (level_table_parse(str_of(levels), &theirs) && level_table_parse(target_setting(p, "messageDelayLevel"), &ours) &&
+        memcmp(theirs.delays_ms, ours.delays_ms, sizeof ours.delays_ms) != 0)
+        job_add_problem(p->job, "the group's messageDelayLevel differs from the source's, which is %s", levels);
+    uint64_t body_bytes = strtoull(job_setting(p->job, "maxMessageSize", "4194304"), NULL, 10);
+    body_bytes = MIN(body_bytes, MESSAGE_BODY_MAX);
+    if (p->status->max_message_bytes < body_bytes)
+        job_add_problem(p->job, "the group's maxMessageSize is %" PRIu64 ", and the source's bodies need %" PRIu64,
+                        p->status->max_message_bytes, body_bytes);
+}
+
+static void check_space(const struct preflight *p)
+{
+    const struct job *job = p->job;
+    uint64_t from = MAX(job->log_begin, p->status->position);
+    uint64_t needed = preflight_disk_bytes(job->log_end > from ? job->log_end - from : 0);
+    if (needed > p->status->free_bytes)
+        job_add_problem(p->job, "the group needs %s of disk space, and has %s", report_size(needed).text,
+                        report_size(p->status->free_bytes).text);
+    int64_t limit;
+    if (str_to_i64(target_setting(p, "logMaxBytes"), &limit) && limit > 0 && (uint64_t)limit < job->log_end - job->log_begin)
+        job_add_problem(p->job, "the group's logMaxBytes is below the %s of the source's log", report_size(job->log_end - job->log_begin).text);
+}
+
+/* The importer deletes what the source lacks, so it must not find anybody else's definitions. */
+static void check_empty(const struct preflight *p)
+{
+    if (!p->status->empty) {
+        job_add_problem(p->job, "the group is not empty; a migration needs a new group without messages");
+        return;
+    }
+    for (const struct json *row = site_first(p->topics, "topicConfigTable"); row; row = row->next)
+        if (job_classify(p->job, row->key) == CLASS_ORDINARY && !str_is(row->key, TOPIC_TALLIES) &&
+            !find_row(p->tables->topics, "topicConfigTable", row->key))
+            job_add_problem(p->job, "the group is not empty: the source lacks its topic %.*s", TEXT_OF(row->key));
+    for (const struct json *row = site_first(p->groups, "subscriptionGroupTable"); row; row = row->next)
+        if (!str_is(row->key, TOOLS_GROUP) && !find_row(p->tables->groups, "subscriptionGroupTable", row->key))
+            job_add_problem(p->job, "the group is not empty: the source lacks its consumer group %.*s", TEXT_OF(row->key));
+}
+
+static int check_target(struct preflight *p, struct err *err)
+{
+    struct target *target = p->job->target;
+    int rc = target_read_settings(target, &p->settings, err);
+    rc = rc != 0 ? rc : target_read_list(target, GET_ALL_TOPIC_CONFIG, &p->topics, err);
+    rc = rc != 0 ? rc : target_read_list(target, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &p->groups, err);
+    if (rc != 0)
+        return rc;
+    check_name(p, "brokerClusterName", p->status->cluster_name);
+    check_name(p, "brokerName", p->status->broker_name);
+    check_access(p);
+    check_settings(p);
+    check_space(p);
+    if (p->status->phase == MIGRATION_NONE)
+        check_empty(p);
+    return 0;
+}
+
+int preflight_check(struct job *job, const struct tables *tables, const struct target_status *status, struct err *err)
+{
+    struct preflight p = {.job = job, .tables = tables, .status = status};
+    check_features(job);
+    check_tables(job, tables);
+    int rc = job->target ? check_target(&p, err) : 0;
+    rc = rc != 0 ? rc : job->source->ops->queues(job->source, STR(""), check_queue, &p, err);
+    answer_release(&p.settings);
+    json_free(p.topics);
+    json_free(p.groups);
+    return rc;
+}

@@ -1,0 +1,80 @@
+/* tables.c - reads the source's tables, and the progress of its services out of them. */
+#include "tools/mqmigrate/import/tables.h"
+
+#include "common/base/cut.h"
+
+/* Reads a map of numbered offsets. Number `first` belongs to offsets[0], and `step` is added to each offset. */
+static void read_offsets(const struct json *row, int64_t first, uint64_t step, uint64_t *offsets, uint32_t count)
+{
+    for (; row; row = row->next) {
+        int64_t number, offset = json_i64(row, -1);
+        if (str_to_i64(row->key, &number) && number >= first && number - first < count && offset >= 0)
+            offsets[number - first] = (uint64_t)offset + step;
+    }
+}
+
+static void read_service_offsets(const struct json_doc *offsets, struct service_progress *out)
+{
+    uint32_t revive_topics = 0;
+    for (const struct json *row = site_first(offsets, "offsetTable"); row; row = row->next) {
+        struct str group = row->key, topic = str_cut(&group, '@');
+        if (str_is(topic, TOPIC_HALVES) && str_is(group, "CID_RMQ_SYS_TRANS"))
+            read_offsets(row->first, 0, 0, &out->half_offset, 1);
+        if (str_starts(topic, REVIVE_PREFIX) && str_is(group, "CID_RMQ_SYS_REVIVE_GROUP")) {
+            /* Unlike a consumer, this service commits the last offset that is done. */
+            read_offsets(row->first, 0, 1, out->revive_offsets, REVIVE_QUEUES_MAX);
+            revive_topics++;
+        }
+    }
+    if (revive_topics > 1) /* The cluster has been renamed, so an offset could be the other topic's. */
+        memset(out->revive_offsets, 0, sizeof out->revive_offsets);
+}
+
+int tables_read(struct source *source, struct tables *out, struct err *err)
+{
+    *out = (struct tables){0};
+    const struct source_ops *ops = source->ops;
+    struct json_doc *delays = NULL;
+    int rc = ops->table(source, SOURCE_DELAY_OFFSETS, &delays, err);
+    rc = rc != 0 ? rc : ops->timer_progress(source, &out->progress.timer_ms, err);
+    /* Topics and groups come last, so that they include all that the other tables name. */
+    rc = rc != 0 ? rc : ops->table(source, SOURCE_OFFSETS, &out->offsets, err);
+    rc = rc != 0 ? rc : ops->table(source, SOURCE_REQUEST_MODES, &out->modes, err);
+    rc = rc != 0 ? rc : ops->table(source, SOURCE_GROUPS, &out->groups, err);
+    rc = rc != 0 ? rc : ops->table(source, SOURCE_TOPICS, &out->topics, err);
+    read_offsets(site_first(delays, "offsetTable"), 1, 0, out->progress.delay_offsets, DELAY_LEVELS_MAX);
+    read_service_offsets(out->offsets, &out->progress);
+    json_free(delays);
+    return rc;
+}
+
+void tables_release(struct tables *tables)
+{
+    json_free(tables->topics);
+    json_free(tables->groups);
+    json_free(tables->offsets);
+    json_free(tables->modes);
+}
+
+uint64_t tables_mix(uint64_t fingerprint, uint64_t number)
+{
+    uint64_t mixed = (fingerprint * UINT64_C(0xFF51AFD7ED558CCD) + number) * UINT64_C(0x9E3779B97F4A7C15);
+    return (mixed ^ mixed >> 32) | 1;
+}
+
+static uint64_t mix_text(uint64_t fingerprint, struct str text)
+{
+    for (size_t i = 0; i < text.len; i++)
+        fingerprint = tables_mix(fingerprint, (uint8_t)text.p[i]);
+    return tables_mix(fingerprint, text.len);
+}
+
+uint64_t tables_fingerprint(const struct json *node)
+{
+    if (!node)
+        return 1;
+    uint64_t fingerprint = mix_text(tables_mix(node->type, node->boolean), json_str(node));
+    for (const struct json *child = node->first; child; child = child->next)
+        fingerprint = tables_mix(mix_text(fingerprint, child->key), tables_fingerprint(child));
+    return fingerprint;
+}
