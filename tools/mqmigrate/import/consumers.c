@@ -206,7 +206,7 @@ static int add_retry(struct consumers *c, struct unacknowledged m, struct err *e
     int rc = pop_retries_resolve(&c->retries, &m, err);
     if (rc == 0)
         add_lease(c, &m);
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return rc;
 }
 
 static struct catalog_queue queue_of(const struct catalog_topic *topic, uint32_t id)

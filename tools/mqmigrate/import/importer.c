@@ -226,6 +226,10 @@ int importer_synchronize(struct importer *im, struct err *err)
     rc = rc != 0 ? rc : consumers_update(im->consumers, &tables, err);
     rc = rc != 0 ? rc : flush(im, err);
     tables_release(&tables);
+    if (im->job.target && im->job.counts.deleted_messages > 0) {
+        printf("Left out: %" PRIu64 " messages of deleted topics\n", im->job.counts.deleted_messages);
+        im->job.counts.deleted_messages = 0;
+    }
     return rc == ERR_TIMEOUT && !is_late ? ERR_CLOSED : rc; /* Only the deadline leaves the importer usable. */
 }
 
@@ -310,6 +314,8 @@ static int resume(struct importer *im, struct err *err)
         return err_set(err, ERR_LOCKED, "another mqmigrate has just ended this migration");
     job->position = im->status.position;
     rc = rc != 0 ? rc : read_range(im, err);
+    if (rc == 0)
+        acknowledge(im);
     rc = rc != 0 ? rc : catalog_load(&im->catalog, true, err);
     rc = rc != 0 ? rc : consumers_load(im->consumers, err);
     rc = rc != 0 ? rc : tracker_load(im->tracker, err);
@@ -349,7 +355,20 @@ static int read_status(struct importer *im, struct err *err)
     return read_range(im, err);
 }
 
-static int start(struct importer *im, struct err *err)
+/* Reads a whole store, so that damage or a record that cannot move is refused before anything changes. */
+static int check_store(struct importer *im, struct err *err)
+{
+    struct job *job = &im->job;
+    printf("Checking %s of the commit log.\n", report_size(job->log_end - job->log_begin).text);
+    struct import_counts counts;
+    int rc = importer_rehearse(job->source, &counts, &job->problems, err);
+    if (counts.largest_body_bytes > im->status.max_message_bytes)
+        job_add_problem(job, "the group's maxMessageSize is %" PRIu64 ", and the store has a body of %" PRIu64 " bytes",
+                        im->status.max_message_bytes, counts.largest_body_bytes);
+    return rc != 0 ? rc : job_check_problems(job, err);
+}
+
+static int check(struct importer *im, struct err *err)
 {
     struct job *job = &im->job;
     struct tables tables = {0};
@@ -359,12 +378,18 @@ static int start(struct importer *im, struct err *err)
     rc = rc != 0 ? rc : job_check_problems(job, err);
     checkpoints_apply_progress(im->checkpoints, &tables.progress);
     tables_release(&tables);
-    if (rc == 0)
-        rc = im->status.phase == MIGRATION_NONE ? begin(im, err) : resume(im, err);
+    return rc;
+}
+
+static int start(struct importer *im, struct err *err)
+{
+    struct job *job = &im->job;
+    int rc = im->status.phase == MIGRATION_NONE ? begin(im, err) : resume(im, err);
     if (rc != 0)
         return rc;
     advance(im);
-    /* The first table is too old: a predecessor may have copied a new topic since then. */
+    acknowledge(im);
+    /* The table that was checked is too old: a predecessor may have copied a new topic since then. */
     struct json_doc *topics = NULL;
     rc = job->source->ops->table(job->source, SOURCE_TOPICS, &topics, err);
     rc = rc != 0 ? rc : catalog_update(&im->catalog, &topics, err);
@@ -378,6 +403,9 @@ int importer_open(struct source *source, struct target *target, struct importer 
     int rc = read_status(im, err);
     if (rc == 0 && im->status.phase == MIGRATION_COMMITTED)
         rc = err_set(err, ERR_EXISTS, "the group's migration has been committed");
+    rc = rc != 0 ? rc : check(im, err);
+    if (rc == 0 && im->status.phase == MIGRATION_NONE && !source->is_running)
+        rc = check_store(im, err);
     rc = rc != 0 ? rc : start(im, err);
     if (rc != 0)
         importer_close(im);
@@ -401,7 +429,8 @@ int importer_check_committed(struct source *source, struct target *target, struc
 int importer_rehearse(struct source *source, struct import_counts *counts, struct problems *problems, struct err *err)
 {
     struct importer *im = importer_new(source, NULL);
-    int rc = start(im, err);
+    int rc = check(im, err);
+    rc = rc != 0 ? rc : start(im, err);
     rc = rc != 0 ? rc : importer_synchronize(im, err);
     preflight_check_counts(&im->job);
     *counts = im->job.counts;

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "tools/mqmigrate/target/reads.h"
 
@@ -15,7 +14,7 @@ struct retry_key {
 struct pop_retry {
     UT_hash_handle hh;
     struct retry_key key;
-    bool is_found, is_used;
+    bool is_used;
     uint32_t queue_id, deliveries;
     uint64_t offset, copied_ms;
 };
@@ -47,7 +46,6 @@ static int look_up(struct target *target, const struct unacknowledged *m, struct
     answer_release(&copy.answer);
     if (rc != 0)
         return rc;
-    out->is_found = true;
     out->queue_id = (uint32_t)original.message.queue_id;
     out->offset = original.message.queue_offset;
     answer_release(&original.answer);
@@ -65,10 +63,10 @@ int pop_retries_resolve(struct pop_retries *r, struct unacknowledged *message, s
         struct pop_retry result = {.key = key};
         int rc = look_up(r->catalog->job->target, message, origin->name, &result, err);
         if (rc == ERR_NOT_FOUND)
-            escape_fprintf(stderr, "mqmigrate: warning: the POP retry at offset %" PRIu64 " of %s, queue %u, stays there and "
-                           "will not be redelivered: its original has expired or has no unique key\n",
-                           message->offset, topic->name.p, message->queue_id);
-        else if (rc != 0)
+            return err_set(err, ERR_UNSUPPORTED, "the POP retry at offset %" PRIu64 " of %s cannot move, because its original "
+                           "has expired or has no unique key; consume or delete that topic in RocketMQ, and run this again",
+                           message->offset, topic->name.p);
+        if (rc != 0)
             return rc;
         retry = mem_copy(&result, sizeof result);
         HASH_ADD(hh, r->known, key, sizeof key, retry);
@@ -80,7 +78,7 @@ int pop_retries_resolve(struct pop_retries *r, struct unacknowledged *message, s
     message->queue_id = retry->queue_id;
     message->offset = retry->offset;
     message->deliveries += retry->deliveries;
-    return retry->is_found ? 0 : ERR_NOT_FOUND;
+    return 0;
 }
 
 void pop_retries_trim(struct pop_retries *r)

@@ -19,7 +19,7 @@ void pop_retries_release(struct pop_retries *r);
 
 /* Returns the topic whose retries `topic` holds for `group`, or NULL if it is no POP retry topic. */
 struct catalog_topic *pop_retries_origin(const struct pop_retries *r, struct str topic, struct str group);
-/* Changes a message of a retry topic into its original. ERR_NOT_FOUND: there is none, and a warning has said so. */
+/* Changes a message of a retry topic into its original. ERR_UNSUPPORTED: the group does not have that. */
 int pop_retries_resolve(struct pop_retries *r, struct unacknowledged *message, struct err *err) MUSTCHECK;
 /* Forgets the results that were not used since the last call. */
 void pop_retries_trim(struct pop_retries *r);

@@ -10,6 +10,8 @@
 #include "tools/mqmigrate/target/pipeline.h"
 
 #define CURSOR_MAX 256u
+/* A new group raises its feature level soon after its first election. These attempts last about 7 s. */
+#define LEVEL_ATTEMPTS_MAX 40u
 
 int target_open(const char *addresses, struct credentials *credentials, struct target **out, struct err *err)
 {
@@ -118,6 +120,10 @@ int target_begin(struct target *t, const char *source, uint64_t position, uint64
     remoting_put_i64(&request, "position", (int64_t)position);
     remoting_put_i64(&request, "positionBase", (int64_t)position_base);
     int rc = target_request(t, &request, STR(""), err);
+    for (struct retry retry = {0}; rc == ERR_UNSUPPORTED && retry.failures < LEVEL_ATTEMPTS_MAX;) {
+        rc = connection_back_off(t, &retry, err);
+        rc = rc != 0 ? rc : target_request(t, &request, STR(""), err);
+    }
     if (rc != 0) {
         struct target_status status;
         struct err ignored;
