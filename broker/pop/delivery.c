@@ -59,6 +59,8 @@ static void record(const struct round *r, const struct buf *body)
     metric_add(&f->counters->pull_bytes, body->len);
     flows_on_get(f->flows, d->topic_uid, d->group, (struct amount){r->message_count, body->len, 1});
     uint64_t now_ms = clock_wall_ms();
+    for (uint32_t i = 0; i < r->message_count; i++) /* They have left the CPU's cache during the commit. */
+        __builtin_prefetch(r->messages[i].data);
     for (uint32_t i = 0, at = 0, count, bytes; i < r->message_count; i += count, at += bytes) {
         const struct round_message *m = &r->messages[i];
         struct group_queue queue = {d->group, d->topic_uid, m->queue_id};
@@ -78,7 +80,7 @@ static void on_released(void *arg, const struct steps_result *result)
 static void release(const struct round *r)
 {
     const struct dispatcher *d = r->pop->dispatcher;
-    struct lease_step steps[POP_MESSAGES_MAX];
+    struct lease_step steps[POP_BULK_MAX];
     for (uint32_t i = 0; i < r->message_count; i++)
         steps[i] = (struct lease_step){.kind = LEASE_RELEASE,
                                        .queue_id = r->messages[i].queue_id,

@@ -30,7 +30,7 @@ struct pop {
     uint32_t count_max, invisible_ms, max_attempts;
     uint32_t empty_rounds; /* It counts the committed rounds that gave it no message. */
     uint64_t attempt_id;   /* It is a hash, or 0 if there is nothing to repeat. */
-    bool fifo, from_first;
+    bool fifo, from_first, is_bulk;
     bool has_waited;
     bool was_woken; /* Its current round was begun because there seemed to be work. */
 };
@@ -67,6 +67,7 @@ struct pops {
     TAILQ_HEAD(, dispatcher) ready;
     struct timer turn; /* It serves the ready dispatchers. */
     bool is_scheduled;
+    bool reads_ahead; /* A round loads index blocks early. Only one may, to leave room for other loads. */
     uint32_t count, dead_letters; /* These count the pops, and the dead letters that are being stored. */
     uint64_t bytes, round_bytes;  /* These sum up the memory of pops, and of messages that await a commit. */
 };

@@ -204,9 +204,10 @@ static const struct group *admit(struct request *req, const struct pop_request *
 
 static bool are_numbers_valid(const struct request *req, const struct pop_request *request)
 {
-    if (request->kind != POP_NOTIFY && (request->count_max < 1 || request->count_max > POP_MESSAGES_MAX))
-        reply_code(&req->reply, RC_INVALID_PARAMETER, "maxMsgNums is %lld, and must be from 1 to %u",
-                   (long long)request->count_max, POP_MESSAGES_MAX);
+    uint32_t limit = request->is_bulk ? POP_BULK_MAX : POP_MESSAGES_MAX;
+    if (request->kind != POP_NOTIFY && (request->count_max < 1 || request->count_max > limit))
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "%s is %lld, and must be from 1 to %u",
+                   request->is_bulk ? FIELD_BULK_COUNT : "maxMsgNums", (long long)request->count_max, limit);
     else if (request->kind == POP_TAKE &&
              (request->invisible_ms < 0 || request->invisible_ms > POP_INVISIBLE_MAX_MS))
         reply_code(&req->reply, RC_INVALID_PARAMETER, "invisibleTime is %lld, and must be from 0 to %u ms",
@@ -238,11 +239,12 @@ static struct pop *pop_new(const struct request *req, const struct pop_request *
         .filter = filter,
         .kind = request->kind,
         .queue_id = queue_of(request),
-        .count_max = (uint32_t)request->count_max,
+        .count_max = (uint32_t)MIN(request->count_max, fifo ? POP_MESSAGES_MAX : POP_BULK_MAX),
         .invisible_ms = (uint32_t)request->invisible_ms,
         .max_attempts = (uint32_t)MIN(MAX(attempts, 1), INT32_MAX),
         .attempt_id = fifo && request->attempt_id.len > 0 ? lease_key(request->attempt_id) : 0,
         .fifo = fifo,
+        .is_bulk = request->is_bulk,
         .from_first = request->from_first};
     d->users++;
     f->pops->count++;

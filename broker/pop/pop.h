@@ -27,7 +27,7 @@ enum pop_status { POP_FOUND, POP_NOTHING, POP_TOO_MANY_WAIT };
 struct pop_result {
     enum pop_kind kind;
     enum pop_status status;
-    bool fifo;
+    bool fifo, is_bulk;
     uint32_t invisible_ms;
     uint64_t pop_time_ms;
     uint64_t remaining;   /* About so many messages are left to take. */
@@ -46,6 +46,7 @@ struct pop_request {
     struct str expression_type, expression;
     struct str attempt_id; /* A FIFO pop that repeats it gets the same messages again. */
     enum pop_order order;
+    bool is_bulk;    /* count_max may be up to POP_BULK_MAX. */
     bool from_first; /* A group without an offset begins at the first message, not at the end. */
     void (*done)(struct pending *p, const struct pop_result *result);
 };

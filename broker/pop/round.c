@@ -25,7 +25,10 @@
 #define SCANS_MAX 40u  /* It limits a round's reads of new messages, most of which a filter may drop. */
 #define REPEAT_SCAN_MAX \
     512u /* It limits the leases of a queue among which a repeated attemptId is looked for. */
-#define PASSES_MAX 3u
+#define PASSES_MAX          3u
+#define READ_AHEAD_IN_QUEUE 16u  /* It limits the index blocks that are loaded early in one queue. */
+#define READ_AHEAD_BLOCKS   64u  /* It limits them in all queues of a topic. */
+#define READ_AHEAD_STRIDE   170u /* An index block has so many rows. Only speed depends on this number. */
 
 /* What a pass looks for in each queue. Every pass also starts the group there, and drops what was deleted. */
 enum { FIND_REPEATED = 1, FIND_DUE = 2, FIND_NEW = 4 };
@@ -38,14 +41,14 @@ struct builder {
     uint8_t passes[PASSES_MAX];
     uint32_t pass_count, first_queue, queue_count, rotation;
     uint32_t visits, scans, step_cap, claimed_steps;
-    bool by_priority, is_full, is_running, is_waiting;
+    bool by_priority, is_full, is_running, is_waiting, reads_ahead;
 
     /* These describe the visit to one queue. */
     uint32_t queue_id;
     uint8_t finds;
-    struct lease leases[POP_MESSAGES_MAX]; /* They are to be delivered again, in ascending order. */
     uint32_t lease_count, leases_read;
     uint64_t scan_from;
+    struct lease leases[]; /* At most count_max are to be delivered again, in ascending order. */
 };
 
 static void run(struct builder *b);
@@ -143,9 +146,12 @@ static void leave_queue(struct builder *b, int err, const char *what)
 
 static void on_rows_loaded(void *arg, int err)
 {
+    struct builder *b = arg;
+    if (b->reads_ahead) /* Those loads were queued before this one. */
+        b->reads_ahead = b->d->pops->reads_ahead = false;
     if (err)
-        leave_queue(arg, err, "the index cannot be read");
-    resume(arg);
+        leave_queue(b, err, "the index cannot be read");
+    resume(b);
 }
 
 static void load_rows(struct builder *b, struct row_name row)
@@ -154,6 +160,32 @@ static void load_rows(struct builder *b, struct row_name row)
     if (b->f->stopped ||
         state_load_rows(b->f->state, b->d->topic, row.queue_id, row.offset, on_rows_loaded, b) != 0)
         on_rows_loaded(b, ERR_BUSY);
+}
+
+static void on_read_ahead(void *arg, int err)
+{
+    (void)arg, (void)err; /* The round that needs these rows meets the error again. */
+}
+
+/* Loads the index blocks behind the one of this offset. A dispatcher builds one round at a time, so in a backlog all its
+ * pops would otherwise wait for each block, and each would need a commit of its own. */
+static void read_ahead(struct builder *b, const struct topic *t, uint64_t offset)
+{
+    if (b->d->pops->reads_ahead)
+        return;
+    b->reads_ahead = b->d->pops->reads_ahead = true;
+    /* A slow consumer has no other pop waiting, and would only push the blocks of others out of the cache. */
+    uint32_t blocks = TAILQ_EMPTY(&b->d->arrived)
+                          ? 0
+                          : MIN(READ_AHEAD_BLOCKS / t->queue_count, READ_AHEAD_IN_QUEUE),
+             count;
+    struct index_row row;
+    for (uint32_t i = 0; i < blocks && !b->f->stopped; i++) {
+        offset += READ_AHEAD_STRIDE;
+        if (state_rows(b->f->state, b->d->topic, b->queue_id, offset, 1, &row, &count) != ERR_AGAIN ||
+            state_load_rows(b->f->state, b->d->topic, b->queue_id, offset, on_read_ahead, NULL) != 0)
+            return;
+    }
 }
 
 static void start_read(struct builder *b, uint64_t from, uint64_t end, uint32_t count,
@@ -263,8 +295,9 @@ static void add_chain(struct builder *b, const struct lease *lease)
 static void find_due(struct builder *b, const struct view *view)
 {
     const struct pop *pop = b->round.pop;
-    const struct lease *due[POP_MESSAGES_MAX];
-    uint32_t count = view->leases ? view_due(pop, view, steps_lease_time(b->f), due, POP_MESSAGES_MAX) : 0;
+    const struct lease *due[POP_BULK_MAX];
+    uint32_t max = MAX(pop->count_max, POP_MESSAGES_MAX);
+    uint32_t count = view->leases ? view_due(pop, view, steps_lease_time(b->f), due, max) : 0;
     for (uint32_t i = 0; i < count; i++) {
         if (due[i]->attempt >= pop->max_attempts)
             dead_letter_exhausted(b->d, b->queue_id, due[i]);
@@ -317,6 +350,10 @@ static void take_new(struct builder *b, const struct topic *t, const struct crop
         at += message.size;
     }
     add_run(b, LEASE_SKIP, cursor, crop->next, 0);
+    /* If a message of the average size would not fit, another read would probably be wasted. */
+    const struct round *r = &b->round;
+    b->is_full = r->message_count > 0 && (int64_t)r->message_bytes + r->message_bytes / r->message_count >
+                                             b->f->settings->pull_bytes_max;
 }
 
 static void on_new_read(void *arg, const struct crop *crop)
@@ -325,6 +362,8 @@ static void on_new_read(void *arg, const struct crop *crop)
     const struct topic *t = crop->err == ERR_CLOSED ? NULL : dispatcher_topic(b->d);
     if (t)
         take_new(b, t, crop);
+    if (t && crop->err == ERR_AGAIN)
+        read_ahead(b, t, crop->next);
     if (b->round.pop->kind == POP_PEEK && crop->err != ERR_AGAIN) /* A peek moves no cursor to go on from. */
         b->finds = 0;
     end_read(b, crop);
@@ -495,7 +534,9 @@ static void plan_passes(struct builder *b)
 
 void round_start(struct pop *pop, bool by_priority, void (*done)(struct round *round))
 {
-    struct builder *b = mem_new(1, sizeof *b);
+    struct builder *b = mem_new(1, sizeof *b + pop->count_max * sizeof b->leases[0]);
+    b->round.messages = mem_resize(NULL, pop->count_max, sizeof *b->round.messages);
+    b->round.buffers = (struct buf **)mem_resize(NULL, pop->count_max, sizeof(struct buf *));
     b->round.pop = pop;
     b->d = pop->dispatcher;
     b->f = b->d->pops->f;
@@ -511,6 +552,8 @@ void round_free(struct round *round)
 {
     for (uint32_t i = 0; i < round->buffer_count; i++)
         buf_unref(round->buffers[i]);
+    free((void *)round->buffers);
+    free(round->messages);
     free(round->steps);
     free(round);
 }

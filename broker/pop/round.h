@@ -22,8 +22,8 @@ struct round {
     struct pop *pop;
     struct lease_step *steps;
     uint32_t step_count;
-    struct round_message messages[POP_MESSAGES_MAX];
-    struct buf *buffers[POP_MESSAGES_MAX];
+    struct round_message *messages; /* Both arrays have room for the pop's count_max. */
+    struct buf **buffers;
     uint32_t message_count, buffer_count;
     uint32_t message_bytes;
     uint64_t pop_time_ms, remaining; /* They are as in struct pop_result. */

@@ -75,7 +75,7 @@ static void answer_pop(struct pending *p, const struct pop_result *r)
     remoting_put_i64(&out, "invisibleTime", r->invisible_ms);
     remoting_put_i64(&out, "reviveQid", r->fifo ? POP_FIFO_REVIVE_QID : 0);
     remoting_put_i64(&out, "restNum", (int64_t)r->remaining);
-    if (r->kind == POP_TAKE && r->messages && list_offsets(r->messages, &lists)) {
+    if (r->kind == POP_TAKE && !r->is_bulk && r->messages && list_offsets(r->messages, &lists)) {
         remoting_put_str(&out, "startOffsetInfo", (struct str){lists.starts, lists.starts_len});
         remoting_put_str(&out, "msgOffsetInfo", (struct str){lists.offsets, lists.offsets_len});
     }
@@ -132,12 +132,14 @@ void handle_pop(struct request *req)
                                   .expression = remoting_str(cmd, "exp"),
                                   .attempt_id = remoting_str(cmd, "attemptId"),
                                   .order = order_of(cmd),
+                                  .is_bulk = remoting_has(cmd, FIELD_BULK_COUNT),
                                   .from_first =
                                       remoting_i64_or(cmd, "initMode", POP_INIT_MIN) == POP_INIT_MIN,
                                   .done = answer_pop};
     if (req->reply.oneway) /* Nobody would get the messages. */
         return;
-    if (read_queue(req, &request) && read_number(req, "maxMsgNums", &request.count_max) &&
+    if (read_queue(req, &request) &&
+        read_number(req, request.is_bulk ? FIELD_BULK_COUNT : "maxMsgNums", &request.count_max) &&
         read_number(req, "invisibleTime", &request.invisible_ms))
         pop_start(req, &request);
 }

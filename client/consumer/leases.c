@@ -14,7 +14,7 @@
 #include "common/base/mem.h"
 #include "common/protocol/pop.h"
 
-#define BATCHES_MAX      2u    /* It limits a source's batches in flight; later acknowledgements gather. */
+#define BATCHES_MAX      4u    /* It limits a source's batches in flight; later acknowledgements gather. */
 #define REQUEST_MIN_MS   5000u /* A request is tried until its lease ends, but at least so long. */
 #define RENEW_AGAIN_MS   1000u /* A renewal that failed is sent again after at most so long. */
 #define ORDERLY_RETRY_MS 1000u /* This is the usual delay of an orderly consumer, whose key waits. */
@@ -77,6 +77,8 @@ static void make_due(struct pop_source *s, struct lease *l, enum lease_state sta
     TAILQ_REMOVE(&s->held, &l->item, link);
     s->held_count--;
     l->state = state;
+    s->due_acks += state == LEASE_ACK;
+    s->due_singles += state != LEASE_ACK;
     TAILQ_INSERT_TAIL(&s->due, &l->item, link);
     source_wake(s);
 }
@@ -246,6 +248,7 @@ static void on_ended(struct call *call, int err, const struct remoting_cmd *answ
         struct lease *l = k->leases[i];
         if (repeats) {
             l->state = LEASE_ACK_ALONE;
+            s->due_singles++;
             TAILQ_INSERT_TAIL(&s->due, &l->item, link);
         } else {
             end_lease(s, l, failed ? &error : NULL);
@@ -310,10 +313,19 @@ static int compare_arrival(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+static bool is_in_arrival_order(struct lease *const *leases, uint32_t count)
+{
+    for (uint32_t i = 1; i < count; i++)
+        if (leases[i - 1]->item.offset > leases[i]->item.offset)
+            return false;
+    return true;
+}
+
 static void send_batch(struct pop_source *s, struct lease **leases, uint32_t count)
 {
     /* In their order of arrival, the handles of a pop and queue are adjacent and ascending. */
-    qsort(leases, count, sizeof *leases, compare_arrival);
+    if (!is_in_arrival_order(leases, count))
+        qsort(leases, count, sizeof *leases, compare_arrival);
     struct pop_handle *handles = mem_new(count, sizeof *handles);
     for (uint32_t i = 0; i < count; i++)
         handles[i] = handle_of(s, leases[i]);
@@ -323,22 +335,31 @@ static void send_batch(struct pop_source *s, struct lease **leases, uint32_t cou
     struct remoting_out out;
     remoting_request(&out, REMOTING_BINARY, BATCH_ACK_MESSAGE, 0, false);
     s->batches++;
+    s->due_acks -= count;
     send_request(s, leases, count, &out, buf_str(body.b));
     bld_drop(&body);
 }
 
-/* Sends at most one batch. If more acknowledgements are due, the next tick or response sends them. */
+/* Each batch costs the replicas a commit. While one is in flight, the next is filled, unless FIFO keys wait for it. */
+static bool may_send_batch(const struct pop_source *s)
+{
+    return s->batches == 0 ||
+           (s->batches < BATCHES_MAX && (s->consumer->orderly || s->due_acks >= POP_BATCH_ACKS_MAX));
+}
+
+/* Sends at most one batch. If more acknowledgements are due, the next turn or response sends them. */
 static void send_due(struct pop_source *s)
 {
     struct lease *batch[POP_BATCH_ACKS_MAX];
-    uint32_t count = 0, room = s->batches < BATCHES_MAX ? POP_BATCH_ACKS_MAX : 0;
+    uint32_t count = 0, room = may_send_batch(s) ? POP_BATCH_ACKS_MAX : 0;
     struct item *next;
-    for (struct item *i = TAILQ_FIRST(&s->due); i; i = next) {
+    for (struct item *i = TAILQ_FIRST(&s->due); i && (count < room || s->due_singles > 0); i = next) {
         next = TAILQ_NEXT(i, link);
         struct lease *l = (struct lease *)i;
         if (l->renewing || (l->state == LEASE_ACK && count == room))
             continue;
         TAILQ_REMOVE(&s->due, i, link);
+        s->due_singles -= l->state != LEASE_ACK;
         if (l->state == LEASE_ACK)
             batch[count++] = l;
         else
@@ -346,6 +367,8 @@ static void send_due(struct pop_source *s)
     }
     if (count > 0)
         send_batch(s, batch, count);
+    if (count == POP_BATCH_ACKS_MAX)
+        source_wake(s);
 }
 
 /* Renews the leases that are half over, and lets the tray give messages for as long as all leases last. */

@@ -140,7 +140,8 @@ static void send_pop(struct pop_source *s, struct pop_call *p, uint32_t count)
     const struct lmq_options *o = options_of(s);
     struct remoting_out out;
     begin_request(s, POP_MESSAGE, 0, &out);
-    remoting_put_i64(&out, "maxMsgNums", count);
+    remoting_put_i64(&out, "maxMsgNums", MIN(count, POP_MESSAGES_MAX));
+    remoting_put_i64(&out, FIELD_BULK_COUNT, count);
     remoting_put_i64(&out, "invisibleTime", o->invisible_ms);
     remoting_put_i64(&out, "initMode",
                      strcmp(o->from_where, "CONSUME_FROM_FIRST_OFFSET") == 0 ? POP_INIT_MIN : POP_INIT_MAX);
@@ -203,11 +204,12 @@ void pop_fetch(struct pop_source *s)
     uint32_t waiting = s->held_count - tray_unsettled(&s->tray);
     uint32_t room = MIN(room_below(window, (uint64_t)waiting + s->requested),
                         room_below(limit, (uint64_t)s->lease_count + s->requested));
-    uint32_t smallest = MIN((MIN(window, limit) + 1) / 2, POP_MESSAGES_MAX); /* Small pops cost too much. */
+    uint32_t largest = s->consumer->orderly ? POP_MESSAGES_MAX : POP_BULK_MAX;
+    uint32_t smallest = MIN((MIN(window, limit) + 1) / 2, largest); /* Small pops cost too much. */
     for (uint32_t i = 0; i < SOURCE_POPS_MAX && room >= smallest && s->requested <= s->backlog; i++) {
         if (s->pops[i].source)
             continue;
-        uint32_t count = MIN(room, POP_MESSAGES_MAX);
+        uint32_t count = MIN(room, largest);
         room -= count;
         send_pop(s, &s->pops[i], count);
     }

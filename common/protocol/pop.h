@@ -3,7 +3,7 @@
  * Pure functions; any thread. Every request but BATCH_ACK_MESSAGE has the fields consumerGroup, topic and queueId.
  *
  * POP_MESSAGE  queueId (-1: all queues), maxMsgNums, invisibleTime, pollTime, initMode (POP_INIT_*), and optionally
- *     expType, exp, order (default: as the group is set), attemptId and FIELD_MAX_ATTEMPTS.
+ *     expType, exp, order (default: as the group is set), attemptId, FIELD_MAX_ATTEMPTS and FIELD_BULK_COUNT.
  *     RC_SUCCESS has popTime, invisibleTime, reviveQid and
  *     restNum, and stored messages as its body. A message's receipt handle is its queue id and queue offset with the
  *     response's popTime. Its reconsumeTimes is the stored value plus its earlier deliveries, so the delivery attempt
@@ -28,6 +28,7 @@
 #include "common/json/json.h"
 
 #define POP_MESSAGES_MAX     32u        /* It limits maxMsgNums, as in RocketMQ. */
+#define POP_BULK_MAX         256u       /* It limits FIELD_BULK_COUNT. */
 #define POP_INVISIBLE_MAX_MS 604800000u /* It limits invisibleTime to seven days. */
 #define POP_BATCH_ACKS_MAX   1024u      /* It limits the messages of one BATCH_ACK_MESSAGE. */
 #define POP_HANDLE_MAX       400u       /* It limits a handle's text, with the final NUL. */
@@ -38,6 +39,9 @@ enum { POP_INIT_MIN = 0, POP_INIT_MAX = 1 };
 
 /* In a pop: after so many deliveries a message is a dead letter. The default is the group's retryMaxTimes + 1. */
 #define FIELD_MAX_ATTEMPTS "lmqMaxAttempts"
+/* In a pop: it replaces maxMsgNums, and may be larger. A FIFO pop still gets at most POP_MESSAGES_MAX messages. The
+ * response lacks startOffsetInfo and msgOffsetInfo, which only RocketMQ's clients need. */
+#define FIELD_BULK_COUNT "lmqBulkCount"
 /* "true" in an ack: the message is copied to the group's dead-letter queue before it is acknowledged. */
 #define FIELD_DEAD_LETTER "lmqDeadLetter"
 /* "true" in a change: the lease is extended, and its handle stays valid. */

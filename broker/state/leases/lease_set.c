@@ -7,8 +7,18 @@
 #include <utlist.h>
 
 #define SPARE_SLOTS 64u /* A set tolerates this many unused slots, or as many as it has leases. */
+#define PREFETCH_DISTANCE \
+    8u /* Leases are taken and acknowledged in runs, so records are fetched this far ahead. */
 
-/* ---- the heap ---- */
+/* GCC would drop the calls of a function that only prefetches. */
+static inline __attribute__((always_inline)) void prefetch(const struct lease_rec *rec)
+{
+    __builtin_prefetch(rec);
+    __builtin_prefetch(&rec->next);
+    __builtin_prefetch(&rec->saved);
+}
+
+/* ---- by due time ---- */
 
 static void heap_put(struct lease_set *set, uint32_t at, struct lease_due item)
 {
@@ -37,6 +47,15 @@ static void heap_remove(struct lease_set *set, const struct lease_rec *rec)
         heap_settle(set, rec->heap_place - 1, last);
 }
 
+static void sorted_remove(struct lease_set *set, struct lease_rec *rec)
+{
+    if (!rec->sorted_prev)
+        return;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a head that is not alone has a successor. */
+    DL_DELETE2(set->sorted, rec, sorted_prev, sorted_next);
+    rec->sorted_prev = NULL;
+}
+
 uint64_t lease_due_ms(const struct lease_rec *rec)
 {
     uint64_t due_ms = 0;
@@ -48,6 +67,7 @@ uint64_t lease_due_ms(const struct lease_rec *rec)
 void lease_set_reschedule(struct lease_set *set, struct lease_rec *rec)
 {
     struct lease_rec *first = rec->chain ? rec->chain->first : rec;
+    sorted_remove(set, first);
     if (!first->heap_place) {
         set->heap = mem_grow(set->heap, set->heap_count, &set->heap_cap, sizeof *set->heap);
         first->heap_place = ++set->heap_count;
@@ -87,6 +107,8 @@ struct lease_rec *lease_set_from(const struct lease_set *set, uint64_t offset)
 struct lease_rec *lease_set_find(const struct lease_set *set, uint64_t offset)
 {
     uint32_t at = slot_from(set, offset);
+    if (at + PREFETCH_DISTANCE < set->end && set->slots[at + PREFETCH_DISTANCE].rec)
+        prefetch(set->slots[at + PREFETCH_DISTANCE].rec);
     return at < set->end && set->slots[at].offset == offset ? set->slots[at].rec : NULL;
 }
 
@@ -139,28 +161,43 @@ static void chain_remove(struct lease_set *set, struct lease_rec *rec)
     free(chain);
 }
 
+static struct lease_rec *new_record(struct lease_set *set)
+{
+    if (set->unused_count == 0)
+        return mem_new(1, sizeof(struct lease_rec));
+    if (set->unused_count >= PREFETCH_DISTANCE)
+        prefetch(set->unused[set->unused_count - PREFETCH_DISTANCE]);
+    return memset(set->unused[--set->unused_count], 0, sizeof(struct lease_rec));
+}
+
 struct lease_rec *lease_set_add(struct lease_set *set, const struct lease *lease)
 {
     ENSURE(set->end == 0 || set->slots[set->end - 1].offset < lease->offset);
-    struct lease_rec *rec = mem_new(1, sizeof *rec);
+    struct lease_rec *rec = new_record(set);
     rec->lease = *lease;
     set->slots = mem_grow(set->slots, set->end, &set->slot_cap, sizeof *set->slots);
     set->slots[set->end++] = (struct lease_slot){lease->offset, rec};
     set->view.count++;
     if (lease->key)
         chain_append(set, rec);
-    lease_set_reschedule(set, rec);
+    if (lease->key || (set->sorted && set->sorted->sorted_prev->lease.visible_ms > lease->visible_ms))
+        lease_set_reschedule(set, rec);
+    else
+        DL_APPEND2(set->sorted, rec, sorted_prev, sorted_next);
     return rec;
 }
 
 void lease_set_remove(struct lease_set *set, struct lease_rec *rec)
 {
+    sorted_remove(set, rec);
     if (rec->heap_place)
         heap_remove(set, rec);
     if (rec->chain)
         chain_remove(set, rec);
     set->slots[slot_from(set, rec->lease.offset)].rec = NULL;
-    free(rec);
+    set->unused = (struct lease_rec **)mem_grow((void *)set->unused, set->unused_count, &set->unused_cap,
+                                                sizeof(struct lease_rec *));
+    set->unused[set->unused_count++] = rec;
     uint32_t count = --set->view.count;
     while (set->first < set->end && !set->slots[set->first].rec)
         set->first++;
@@ -168,8 +205,18 @@ void lease_set_remove(struct lease_set *set, struct lease_rec *rec)
         compact(set);
 }
 
+void lease_set_trim(struct lease_set *set)
+{
+    while (set->unused_count > 0)
+        free(set->unused[--set->unused_count]);
+    free((void *)set->unused);
+    set->unused = NULL;
+    set->unused_cap = 0;
+}
+
 void lease_set_clear(struct lease_set *set)
 {
+    lease_set_trim(set);
     for (uint32_t at = set->first; at < set->end; at++)
         free(set->slots[at].rec);
     struct lease_chain *chain = set->chains;
@@ -209,10 +256,14 @@ static int compare_offsets(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-uint32_t state_leases_due(const struct lease_queue *q, uint64_t time_ms, const struct lease **due,
-                          uint32_t max)
+static uint64_t heap_due_ms(const struct lease_set *set)
 {
-    const struct lease_set *set = set_of(q);
+    return set->heap_count > 0 ? set->heap[0].due_ms : UINT64_MAX;
+}
+
+static uint32_t heap_list_due(const struct lease_set *set, uint64_t time_ms, const struct lease **due,
+                              uint32_t max)
+{
     if (max == 0 || set->heap_count == 0 || set->heap[0].due_ms > time_ms)
         return 0;
     /* The due leases form the top of the heap. `due` is the work list of a breadth-first walk through it. */
@@ -224,6 +275,22 @@ uint32_t state_leases_due(const struct lease_queue *q, uint64_t time_ms, const s
             if (set->heap[child].due_ms <= time_ms)
                 due[count++] = &set->heap[child].rec->lease;
     }
+    return count;
+}
+
+uint32_t state_leases_due(const struct lease_queue *q, uint64_t time_ms, const struct lease **due,
+                          uint32_t max)
+{
+    const struct lease_set *set = set_of(q);
+    const struct lease_rec *rec = set->sorted;
+    uint32_t count = 0;
+    /* The lease that has been due longest is always listed, so neither the list nor the heap starves the other. */
+    for (; rec && count < max && rec->lease.visible_ms <= MIN(time_ms, heap_due_ms(set));
+         rec = rec->sorted_next)
+        due[count++] = &rec->lease;
+    count += heap_list_due(set, time_ms, due + count, max - count);
+    for (; rec && count < max && rec->lease.visible_ms <= time_ms; rec = rec->sorted_next)
+        due[count++] = &rec->lease;
     qsort((void *)due, count, sizeof(const struct lease *), compare_offsets);
     return count;
 }
@@ -231,7 +298,7 @@ uint32_t state_leases_due(const struct lease_queue *q, uint64_t time_ms, const s
 uint64_t state_lease_next_due_ms(const struct lease_queue *q)
 {
     const struct lease_set *set = set_of(q);
-    return set->heap_count > 0 ? set->heap[0].due_ms : UINT64_MAX;
+    return MIN(heap_due_ms(set), set->sorted ? set->sorted->lease.visible_ms : UINT64_MAX);
 }
 
 const struct lease *state_lease_next_of_key(const struct lease *lease)

@@ -195,6 +195,7 @@ void lease_table_flush(struct state *s)
         struct key key = queue_key(q);
         delta_put(&s->delta, &key, fields, sizeof fields);
         save_pages(s, q);
+        lease_set_trim(&q->set);
         q->dirty = false;
     }
     s->leases.dirty = NULL;

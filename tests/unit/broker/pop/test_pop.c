@@ -23,6 +23,26 @@ START_TEST(each_message_goes_to_one_pop_and_to_every_group)
 }
 END_TEST
 
+START_TEST(a_bulk_pop_exceeds_32_messages_unless_it_is_fifo)
+{
+    for (uint32_t i = 0; i <= POP_BULK_MAX; i++)
+        put("0", "a", KEY("k"));
+    pop_now(1, "32", FIELD_BULK_COUNT, "256");
+    size_t size = popped(1, 0).total_size;
+    ck_assert_uint_eq(rig_answer(1)->body.len, POP_BULK_MAX * size);
+    for (uint32_t i = 0; i < POP_BULK_MAX; i += 2)
+        nack(handle_of(1, i));
+    pop_now(2, "32", FIELD_BULK_COUNT, "256");
+    ck_assert_uint_eq(rig_answer(2)->body.len, 129 * size);
+    ck_assert_int_eq(popped(2, 127).reconsume_times, 1);
+    ck_assert_uint_eq(popped(2, 128).queue_offset, POP_BULK_MAX);
+    pop_now(3, "32", FIELD_BULK_COUNT, "256", FIFO, "consumerGroup", "other");
+    ck_assert_uint_eq(rig_answer(3)->body.len, POP_MESSAGES_MAX * size);
+    pop_now(4, "32", FIELD_BULK_COUNT, "257");
+    rig_expect(4, RC_INVALID_PARAMETER);
+}
+END_TEST
+
 START_TEST(a_stored_handle_is_not_offered_to_java)
 {
     put("0", "a",
@@ -418,6 +438,7 @@ int main(void)
     tcase_set_timeout(tc, 120);
     tcase_add_checked_fixture(tc, pop_rig_begin, rig_end);
     tcase_add_test(tc, each_message_goes_to_one_pop_and_to_every_group);
+    tcase_add_test(tc, a_bulk_pop_exceeds_32_messages_unless_it_is_fifo);
     tcase_add_test(tc, a_stored_handle_is_not_offered_to_java);
     tcase_add_test(tc, rounds_do_not_wait_for_each_other_but_answers_wait_for_the_commit);
     tcase_add_test(tc, a_pop_whose_step_fails_takes_what_is_there_now);
