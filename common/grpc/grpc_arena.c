@@ -1,4 +1,10 @@
-/* grpc_arena.c - a bump allocator whose pages can be packed. A packed word is its index followed by its value. */
+/*
+ * grpc_arena.c - a bump allocator whose pages can be packed.
+ *
+ * Each word that is not zero is packed as a header of 16 bits and the significant bytes of its value. The header has the
+ * word's index, the flag RELATIVE, and the number of bytes less one. A large word is usually a pointer near the previous
+ * one, so it is stored as the XOR of the two.
+ */
 #include "common/grpc/grpc_arena.h"
 
 #include <errno.h>
@@ -10,6 +16,11 @@
 #define ARENA_BYTES       (32u * 1024) /* An allocation that does not fit comes from the heap. */
 #define ALIGNMENT_BYTES   16u
 #define PACKED_WORD_BYTES (sizeof(uint16_t) + sizeof(uint64_t))
+#define INDEX_SHIFT       4u
+#define RELATIVE          8u
+#define LENGTH_MASK       7u
+
+_Static_assert(ARENA_BYTES / sizeof(uint64_t) <= 1u << (16 - INDEX_SHIFT), "an index must fit its header");
 
 /* Returns the number of bytes from `p` to the arena's end, or 0 if `p` is not in the arena. */
 static size_t bytes_behind(const struct grpc_arena *arena, const void *p)
@@ -63,17 +74,27 @@ nghttp2_mem grpc_arena_init(struct grpc_arena *arena)
     return (nghttp2_mem){arena, allocate, deallocate, allocate_zeroed, reallocate};
 }
 
+static void pack_word(struct wr *out, size_t index, uint64_t word, uint64_t *previous)
+{
+    bool is_relative = word > UINT32_MAX;
+    uint64_t value = is_relative ? word ^ *previous : word;
+    if (is_relative)
+        *previous = word;
+    uint32_t last_byte = (uint32_t)(63 - __builtin_clzll(value | 1)) / 8;
+    wr_le16(out, (uint16_t)(index << INDEX_SHIFT | (is_relative ? RELATIVE : 0) | last_byte));
+    for (uint32_t i = 0; i <= last_byte; i++)
+        wr_u8(out, (uint8_t)(value >> 8 * i));
+}
+
 void grpc_arena_pack(struct grpc_arena *arena)
 {
     ENSURE(!arena->packed);
     uint8_t bytes[ARENA_BYTES / sizeof(uint64_t) * PACKED_WORD_BYTES];
     struct wr out = wr_of(bytes, sizeof bytes);
-    for (size_t i = 0; i < arena->used_bytes / sizeof(uint64_t); i++) {
-        if (arena->pages[i] != 0) {
-            wr_le16(&out, (uint16_t)i);
-            wr_le64(&out, arena->pages[i]);
-        }
-    }
+    uint64_t previous = 0;
+    for (size_t i = 0; i < arena->used_bytes / sizeof(uint64_t); i++)
+        if (arena->pages[i] != 0)
+            pack_word(&out, i, arena->pages[i], &previous);
     arena->packed_bytes = (size_t)(out.p - bytes);
     arena->packed = mem_copy(bytes, arena->packed_bytes);
     /* If this fails, the pages keep their contents, and unpacking writes the same values again. */
@@ -82,9 +103,17 @@ void grpc_arena_pack(struct grpc_arena *arena)
 
 void grpc_arena_unpack(struct grpc_arena *arena)
 {
+    uint64_t previous = 0;
     for (struct rd in = rd_of(arena->packed, arena->packed_bytes); rd_left(&in) > 0;) {
-        uint16_t index = rd_le16(&in);
-        arena->pages[index] = rd_le64(&in);
+        uint16_t header = rd_le16(&in);
+        uint64_t word = 0;
+        for (uint32_t i = 0; i <= (header & LENGTH_MASK); i++)
+            word |= (uint64_t)rd_u8(&in) << 8 * i;
+        if (header & RELATIVE) {
+            word ^= previous;
+            previous = word;
+        }
+        arena->pages[header >> INDEX_SHIFT] = word;
     }
     free(arena->packed);
     arena->packed = NULL;

@@ -139,6 +139,8 @@ void grpc_call_write_output(struct grpc_call *call, size_t len)
         outq_written(&call->output, count);
         len -= count;
     }
+    if (call->output.bytes == 0) /* A stream may be idle for a long time now. */
+        outq_release(&call->output);
     update_held_bytes(call);
     if (call->output.bytes == 0 && call->state == GRPC_CALL_FINISHED && !call->trailers_submitted)
         submit_trailers(call, "200");
