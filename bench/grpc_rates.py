@@ -1,4 +1,5 @@
-"""The section "grpc" of run.py: three replicas against one broker of Apache's with its proxy, under the same load."""
+"""The section "grpc" of run.py: three replicas against one broker of Apache's with its proxy, under the same load.
+The section "grpc-idle": the memory that idle clients cost."""
 
 import json
 import math
@@ -8,6 +9,8 @@ import shutil
 import statistics
 import subprocess
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -22,8 +25,8 @@ IDLE_CLIENTS = int(os.environ.get("IDLE_CLIENTS", "10000"))
 WHAT = {"send": "sends", "receive": "receive and ack"}
 
 
-def memory_with_idle_clients_mib(port: int, pid: int) -> float:
-    command = grpc_sides.load_command("idle", port, TOPICS[0], IDLE_CLIENTS, 0, READY_WITHIN_S, 0)
+def memory_with_idle_clients_mib(mode: str, port: int, pid: int) -> float:
+    command = grpc_sides.load_command(mode, port, TOPICS[0], IDLE_CLIENTS, 0, READY_WITHIN_S, 0)
     with subprocess.Popen(command, stdout=subprocess.PIPE) as clients:
         if not clients.stdout or not clients.stdout.readline():
             raise RuntimeError(f"{IDLE_CLIENTS} clients could not connect")
@@ -32,22 +35,35 @@ def memory_with_idle_clients_mib(port: int, pid: int) -> float:
     return float(resident)
 
 
-def measure_ours() -> dict[str, Any]:
+@contextmanager
+def prepared_cluster() -> Iterator[tuple[Any, int, int]]:
+    """Yields a new cluster with the topics, and its leader's gRPC port and process id."""
     cluster = wiped("grpc")
     try:
         leader = f"g0-n{cluster.wait_leader(READY_WITHIN_S)}"
         settings = dict(re.findall(r"(\w+)=(.*)", Path(cluster.run_dir, f"{leader}.conf").read_text()))
         port = int(settings["grpcServerPort"])
         grpc_sides.prepare(cluster.namesrv, f"127.0.0.1:{settings['listenPort']}", port)
-        idle_mib = memory_with_idle_clients_mib(port, cluster.pid(leader))
+        yield cluster, port, cluster.pid(leader)
+    finally:
+        cluster.script("wipe")
+
+
+def idle() -> None:
+    report.section(f"The leader with {IDLE_CLIENTS} idle gRPC clients")
+    for mode, name in ("idle", "plain text"), ("idle-tls", "TLS"):
+        with prepared_cluster() as (_, port, pid):
+            report.figure(name, memory_with_idle_clients_mib(mode, port, pid), "MiB", most=256)
+
+
+def measure_ours() -> dict[str, Any]:
+    with prepared_cluster() as (cluster, port, _pid):
         options = ["-s", MESSAGE_BYTES, "-d", SECONDS, "-c", CONNECTIONS, "-w", SEND_WINDOW]
         rounds = []
         for _ in range(1 + ROUNDS):
             remoting = mqperf(cluster, "produce", "-t", "remoting", *map(str, options))[0]["messagesPerSecond"]
             rounds.append(grpc_sides.one_round(port) | {"remoting": remoting})
-        return {"rounds": rounds[1:], "lateMs": grpc_sides.lateness_ms(port), "idleMib": idle_mib}
-    finally:
-        cluster.script("wipe")
+        return {"rounds": rounds[1:], "lateMs": grpc_sides.lateness_ms(port)}
 
 
 def measure_rocketmq(unshare: list[str]) -> Any:
@@ -82,7 +98,6 @@ def grpc() -> None:
     report_side("LedgerMQ", ours, has_targets=True)
     report.figure("LedgerMQ: remoting sends", [each["remoting"] for each in ours["rounds"]], "msg/s")
     report.figure("gRPC sends, of remoting sends", rate(ours, "send") / rate(ours, "remoting"), "", least=0.5)
-    report.figure(f"the leader with {IDLE_CLIENTS} idle clients", ours["idleMib"], "MiB", most=256)
     unshare = own_network()
     if not unshare:
         report.miss("RocketMQ is not measured: this user may make no network namespaces")

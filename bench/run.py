@@ -321,7 +321,8 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "replace": years.replace, "search": search.search, "keyed": search.keyed, "scrapes": scrapes.scrapes,
             "sql": filters.sql, "batching": filters.batching, "lists": lists.lists, "console": watching.console,
             "relay": cures.relay, "waiting": cures.waiting, "scaling": cures.scaling, "spool": spools.spool,
-            "sdk-failover": sdk_failover.section, "grpc": grpc_rates.grpc, "tls": secured.tls, "storm": secured.storm,
+            "sdk-failover": sdk_failover.section, "grpc": grpc_rates.grpc, "grpc-idle": grpc_rates.idle,
+            "tls": secured.tls, "storm": secured.storm,
             "signatures": signatures.signatures, "backup": backups.backup,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before}
 
