@@ -282,6 +282,8 @@ $(eval $(call program,bin/member,$(B)/obj/tests/system/lib/member.o,client commo
 SPOOLING := $(B)/bin/spooling
 $(eval $(call program,bin/spooling,$(B)/obj/tests/system/lib/spooling.o,client common))
 tests check-system bench: $(SPOOLING)
+$(eval $(call program,bin/live_reader,$(B)/obj/tests/system/lib/live_reader.o,$(call with_below,migrate)))
+tests check-system check-migration: $(B)/bin/live_reader
 
 # What `make chaos` has a cluster do while it is disturbed: tests/chaos/load_<name>.c each.
 LOADS := $(patsubst tests/chaos/%.c,$(B)/bin/%,$(wildcard tests/chaos/load_*.c))

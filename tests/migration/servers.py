@@ -91,12 +91,15 @@ class Server:
         self.address = f"127.0.0.1:{self.port}"
         self.process = None
 
+    def write_conf(self):
+        Path(self.conf).write_text("".join(f"{key}={value}\n" for key, value in self.settings.items()))
+
     def spawn(self, keep_conf=False):
         """A broker writes changes of its settings to its file; `keep_conf` starts it with these."""
         assert self.process is None
         command = java(self.home, self.version, self.main, *self.jvm_options)
         if not keep_conf:
-            Path(self.conf).write_text("".join(f"{key}={value}\n" for key, value in self.settings.items()))
+            self.write_conf()
         env = {key: value for key, value in os.environ.items() if key != "NAMESRV_ADDR"}
         with open(self.log, "wb") as log:
             self.process = subprocess.Popen([*command, "-c", self.conf], stdout=log, stderr=log, env=env)

@@ -52,7 +52,7 @@ static const struct command {
     // {"switch", command_switch, "to", GROUP_LOGIN, "moves the clients and the broker name to the group"},
     // {"abort", command_abort, "to", GROUP_LOGIN SOURCE_LOGIN, "ends a migration that is not committed, and leaves RocketMQ as it was"},
 
-    // {"verify", command_verify, "broker to", GROUP_LOGIN SOURCE_LOGIN, "compares both sides, queue by queue"},
+    {"verify", command_verify, "broker to", GROUP_LOGIN SOURCE_LOGIN, "compares both sides, queue by queue"},
 
     {"export", command_export, "from store", "brokerConf" GROUP_LOGIN, "writes a store on which RocketMQ starts"},
 

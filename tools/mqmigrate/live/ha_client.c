@@ -55,7 +55,7 @@ int ha_client_open(struct master *master, uint64_t *position, struct ha_client *
     int64_t port = master_number(master, "haListenPort", 0);
     if (port < 1 || port > UINT16_MAX)
         return err_set(err, ERR_MALFORMED, "%s has no valid haListenPort", master->address);
-    if (master->mode == SOURCE_CONTROLLER && master->version < MASTER_V5_1_1)
+    if (master->mode == SOURCE_CONTROLLER && master->version < VERSION_5_1_1)
         return err_set(err, ERR_UNSUPPORTED, "%s runs the Controller mode of RocketMQ 5.0.0 or 5.1.0; upgrade it to "
                        "5.1.1 or later, or stop it and use import", master->address);
     if (master_setting_is(master, "duplicationEnable", "true"))
@@ -157,7 +157,7 @@ static bool has_registered_slave(struct master *m)
 static int check_sends_are_safe(const struct ha_client *c, struct err *err)
 {
     struct master *m = c->master;
-    if (c->is_copy || m->version >= MASTER_V5_0_0 || !master_setting_is(m, "brokerRole", "SYNC_MASTER") ||
+    if (c->is_copy || m->version >= VERSION_5_0_0 || !master_setting_is(m, "brokerRole", "SYNC_MASTER") ||
         has_registered_slave(m))
         return 0;
     return err_set(err, ERR_UNSUPPORTED, "%s is a SYNC_MASTER, and its nameservers show no slave: reading its log would "

@@ -35,9 +35,19 @@ static int live_table(struct source *s, enum source_table which, struct json_doc
     return master_table(master_of(s), which, out, err);
 }
 
+/* The wheel's time says nothing about timers that have not entered the wheel yet. */
 static int live_timer_progress(struct source *s, uint64_t *ms, struct err *err)
 {
-    return master_timer_progress(master_of(s), ms, err);
+    uint64_t entered, indexed;
+    int rc = master_timer_checkpoint(master_of(s), ms, &entered, err);
+    if (rc != 0 || *ms == 0)
+        return rc;
+    struct source_queue timers = {.topic = STR(TOPIC_TIMERS)};
+    rc = master_await_index(master_of(s), &indexed, err);
+    rc = rc != 0 ? rc : master_read_bounds(master_of(s), &timers, 1, err);
+    if (entered < timers.max)
+        *ms = 0;
+    return rc;
 }
 
 static int live_queues(struct source *s, struct str topic, source_queue_fn *fn, void *arg, struct err *err)

@@ -8,9 +8,8 @@
 #include "tools/mqmigrate/live/batch.h"
 #include "tools/mqmigrate/source/source.h"
 
-/* Values of the field `version` in a response's header. */
-#define MASTER_V5_0_0 413
-#define MASTER_V5_1_1 435
+/* A value of the field `version` in a response's header. */
+#define VERSION_5_1_1 435
 
 struct master_settings {
     char *text;

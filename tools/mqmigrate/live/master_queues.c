@@ -94,29 +94,65 @@ int master_position_parse(const struct master *m, const struct remoting_cmd *res
     int64_t found = json_get_i64(site_first(doc, "queueData"), "physicOffset", -1);
     json_free(doc);
     if (rc == 0 && found < 0)
-        return err_set(err, ERR_BUSY, "%s has deleted messages while its queues were read; try again", m->address);
+        return err_set(err, ERR_LOST, "%s has just deleted the message; try again", m->address);
     *position = (uint64_t)found;
     return rc;
 }
 
-static bool build_position(void *arg, uint32_t i, struct remoting_out *request, struct str *body)
+/* Bisects all queues at once. The first message that the log still has lies between the queue's `min` and its `high`. */
+struct search {
+    const struct master *master;
+    struct source_queue *queues;
+    uint64_t *highs, log_begin;
+    uint32_t round;
+    bool is_open;
+};
+
+/* Mostly `min` is right, and else all messages have expired. */
+static uint64_t next_probe(const struct search *s, uint32_t i)
+{
+    uint64_t low = s->queues[i].min, high = s->highs[i];
+    return s->round == 0 ? low : s->round == 1 ? high - 1 : low + (high - low) / 2;
+}
+
+static bool build_probe(void *arg, uint32_t i, struct remoting_out *request, struct str *body)
 {
     (void)body;
-    const struct source_queue *queue = &((struct query *)arg)->queues[i];
-    master_position_request(request, queue, queue->min);
-    return queue->min < queue->max;
+    const struct search *s = arg;
+    master_position_request(request, &s->queues[i], next_probe(s, i));
+    return s->queues[i].min < s->highs[i];
 }
 
-static int take_position(void *arg, uint32_t i, const struct remoting_cmd *response, struct err *err)
+static int take_probe(void *arg, uint32_t i, const struct remoting_cmd *response, struct err *err)
 {
-    const struct query *q = arg;
-    return master_position_parse(q->master, response, &q->queues[i].first_position, err);
+    struct search *s = arg;
+    uint64_t position = 0;
+    int rc = master_position_parse(s->master, response, &position, err);
+    if (rc != 0 && rc != ERR_LOST)
+        return rc;
+    if (rc == 0 && position >= s->log_begin) {
+        s->highs[i] = next_probe(s, i);
+        s->queues[i].first_position = position;
+    } else {
+        s->queues[i].min = next_probe(s, i) + 1;
+    }
+    s->is_open |= s->queues[i].min < s->highs[i];
+    return 0;
 }
 
-int master_read_positions(struct master *m, struct queue_list *list, struct err *err)
+int master_find_first_messages(struct master *m, struct source_queue *queues, uint32_t count, struct err *err)
 {
-    struct query q = {m, list->at};
-    return batch_run(&m->session, m->address, (struct batch){list->count, build_position, take_position, &q}, err);
+    struct master_log log;
+    int rc = master_log(m, &log, err);
+    struct search s = {m, queues, mem_new(count, sizeof *s.highs), log.begin, 0, true};
+    for (uint32_t i = 0; i < count; i++)
+        s.highs[i] = queues[i].max;
+    for (; rc == 0 && s.is_open; s.round++) {
+        s.is_open = false;
+        rc = batch_run(&m->session, m->address, (struct batch){count, build_probe, take_probe, &s}, err);
+    }
+    free(s.highs);
+    return rc;
 }
 
 static void append(struct queue_list *list, struct source_queue queue)
@@ -226,7 +262,7 @@ int master_queues(struct master *m, struct str topic, source_queue_fn *fn, void 
     /* If a queue is empty, none of the indexed records belongs to it. */
     for (uint32_t i = 0; i < list.count; i++)
         list.at[i].first_position = indexed;
-    rc = rc != 0 ? rc : master_read_positions(m, &list, err);
+    rc = rc != 0 ? rc : master_find_first_messages(m, list.at, list.count, err);
     for (uint32_t i = 0; rc == 0 && i < list.count; i++)
         rc = fn(arg, &list.at[i], err);
     free(list.at);

@@ -15,10 +15,11 @@ int master_list_queues(struct master *m, const struct json_doc *topics, struct q
                        struct err *err) MUSTCHECK;
 /* Sets `min` and `max` of these queues. One that does not exist is empty at 0. */
 int master_read_bounds(struct master *m, struct source_queue *queues, uint32_t count, struct err *err) MUSTCHECK;
-/* Sets `first_position` of each queue that is not empty to that of its message at `min`. */
-int master_read_positions(struct master *m, struct queue_list *list, struct err *err) MUSTCHECK;
+/* Raises each `min` to the first message that RocketMQ's log still has, and sets `first_position` if there is one.
+ * RocketMQ corrects `min` some seconds after an expiry, and version 4 never does for a queue that is left empty. */
+int master_find_first_messages(struct master *m, struct source_queue *queues, uint32_t count, struct err *err) MUSTCHECK;
 
-/* The request for the position of one message, and its response. ERR_BUSY: the message has just been deleted. */
+/* The request for the position of one message, and its response. ERR_LOST: the queue has no such message. */
 void master_position_request(struct remoting_out *request, const struct source_queue *queue, uint64_t offset);
 int master_position_parse(const struct master *m, const struct remoting_cmd *response, uint64_t *position,
                           struct err *err) MUSTCHECK;

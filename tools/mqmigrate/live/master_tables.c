@@ -131,7 +131,7 @@ static int join_pages(struct pages *p, struct json_doc **out, struct err *err)
 int master_table(struct master *m, enum source_table which, struct json_doc **out, struct err *err)
 {
     *out = NULL;
-    if (which == SOURCE_REQUEST_MODES && m->version < MASTER_V5_0_0)
+    if (which == SOURCE_REQUEST_MODES && m->version < VERSION_5_0_0)
         return 0;
     struct pages pages = {.master = m, .layout = &layouts[which]};
     int rc = read_pages(&pages, err);
@@ -150,7 +150,7 @@ int master_table(struct master *m, enum source_table which, struct json_doc **ou
 
 struct checkpoint {
     const struct master *master;
-    uint64_t read_ms;
+    uint64_t read_ms, queue_offset;
 };
 
 static int take_checkpoint(void *arg, uint32_t i, const struct remoting_cmd *response, struct err *err)
@@ -159,21 +159,24 @@ static int take_checkpoint(void *arg, uint32_t i, const struct remoting_cmd *res
     struct checkpoint *checkpoint = arg;
     struct rd body = rd_of(response->body.p, response->body.len);
     checkpoint->read_ms = rd_be64(&body);
+    rd_take(&body, 8);
+    checkpoint->queue_offset = rd_be64(&body);
     int rc = master_check_response(checkpoint->master, response, err);
     if (rc == 0 && (body.bad || checkpoint->read_ms > INT64_MAX))
         return err_set(err, ERR_MALFORMED, "%s sent no valid timer checkpoint", checkpoint->master->address);
     return rc;
 }
 
-int master_timer_progress(struct master *m, uint64_t *ms, struct err *err)
+int master_timer_checkpoint(struct master *m, uint64_t *ms, uint64_t *queue_offset, struct err *err)
 {
-    *ms = 0;
-    if (m->version < MASTER_V5_0_0 || !master_setting_is(m, "timerWheelEnable", "true"))
+    *ms = *queue_offset = 0;
+    if (m->version < VERSION_5_0_0 || !master_setting_is(m, "timerWheelEnable", "true"))
         return 0;
     struct remoting_out request;
     remoting_request(&request, REMOTING_JSON, TIMER_CHECKPOINT_REQUEST, 0, false);
-    struct checkpoint checkpoint = {m, 0};
+    struct checkpoint checkpoint = {.master = m};
     int rc = batch_run_one(&m->session, m->address, &request, take_checkpoint, &checkpoint, err);
     *ms = checkpoint.read_ms;
+    *queue_offset = checkpoint.queue_offset;
     return rc;
 }

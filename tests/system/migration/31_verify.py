@@ -1,0 +1,148 @@
+#!/usr/bin/env python3
+"""mqmigrate verify finds each kind of difference that is planted in a fake master, and accepts what has a reason."""
+
+import copy
+import os
+import struct
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from brokers import OFFSET_PUT, Group, run
+from rocketmq_master import Master
+from rocketmq_store import BLANK_ROW, Store, read_log
+
+PUT_CONFIG, TABLES = 25, (21, 43, 201)
+READ_ONLY_CODES = {11, 21, 26, 28, 30, 31, 33, 43, 201, 321, 402}
+
+
+def mqmigrate(*args):
+    done = subprocess.run([f"{os.environ['BIN']}/mqmigrate", *args], capture_output=True, text=True, timeout=60)
+    return done.returncode, done.stdout + done.stderr
+
+
+class Sides:
+    """A store that has been imported, and a fake master that serves it."""
+
+    def __init__(self, root):
+        self.root, self.store = root, Store(f"{root}/store", first_file=1)
+        store = self.store
+        store.start_queue("Idle", 0, 7)
+        store.start_queue("T", 1, 5)
+        for i in range(300):
+            store.put("T", b"body %d" % i * 20)
+        self.late_start = store.put("T", b"at 5", 1)
+        store.topic("WriteOnly", 1, perm=2)
+        self.unreadable = store.put("WriteOnly", b"unreadable")
+        self.delayed = store.put_delayed("T", b"waits", 18)
+        store.commit("g", "T", 0, 100)
+        leader = Group(root, 1, awaitMigration="true").start()
+        self.client, self.group, self.master = leader.client(), f"127.0.0.1:{leader.port}", Master(store.write())
+        status, output = mqmigrate("import", "--store", store.dir, "--brokerConf", store.conf, "--to", self.group)
+        assert status == 0, output
+
+    def verify(self, change, differences, *texts):
+        """Verifies against a changed copy of the store."""
+        self.master.store = copy.deepcopy(self.store, {id(self.store.records): list(self.store.records)})
+        change(self.master.store)
+        status, output = mqmigrate("verify", "--broker", self.master.address, "--to", self.group)
+        assert (status, output.count("Difference: ")) == (min(differences, 1), differences), (texts, output)
+        assert all(text in output for text in texts) and ("No differences" in output) == (differences == 0), (texts, output)
+
+
+def unchanged(_):
+    pass
+
+
+def flip(record, at):
+    return lambda store: store.overwrite(record.position + at % len(record.data), bytes([record.data[at] ^ 1]))
+
+
+def equal_sides_stay_unchanged(sides):
+    before = [sides.client.call(code) for code in TABLES]
+    sides.verify(unchanged, 0, "3 topics, 1 groups, 1 consumer offsets, 10 queues and 303 messages")
+    assert [sides.client.call(code) for code in TABLES] == before
+    assert {code for code, _ in sides.master.requests} <= READ_ONLY_CODES
+    assert not any(int(fields["sysFlag"]) & 1 for code, fields in sides.master.requests if code == 11)
+    # A pull would create this group.
+    sides.master.requests.clear()
+    sides.verify(lambda s: s.groups.pop("TOOLS_CONSUMER"), 0, "303 messages")
+    assert 11 not in {code for code, _ in sides.master.requests}
+
+
+def planted_differences(sides):
+    records, row = sides.store.records, sides.store.rows["T", 1][-1]
+    for change, text in (
+        (flip(records[0], 88), "T/0, offset 0: unequal body"),
+        (flip(records[255], -2), "T/0, offset 255: unequal properties"),
+        (flip(records[256], 35), "T/0, offset 256: unequal physical offset"),
+        (flip(records[299], 63), "T/0, offset 299: unequal store time"),
+        (flip(records[7], 27), "T/0, offset 7: unequal queue offset"),
+        (flip(sides.late_start, 67), "T/1, offset 5: unequal header"),
+        (flip(sides.unreadable, 88), "WriteOnly/0, offset 0: unequal body"),
+        (flip(sides.delayed, 88), "SCHEDULE_TOPIC_XXXX/17, offset 0: unequal body"),
+        (lambda s: s.rows["T", 0].pop(), "T/0, offset 299: missing in RocketMQ"),
+        (lambda s: s.rows["T", 1].append(row), "T/1, offset 6: missing in LedgerMQ"),
+        (lambda s: s.rows.update({("T", 1): [BLANK_ROW] * 3 + [row] * 3}), "T/1, offsets 3 to 4: missing in LedgerMQ"),
+        (lambda s: s.put("T", b"late", 2), "T/2, offset 0: sent after the move, and only to RocketMQ"),
+        (lambda s: s.start_queue("Idle", 0, 8), "Idle/0: the next offset is 8 in RocketMQ, 7 in LedgerMQ"),
+        (lambda s: s.topic("New"), "topic New: missing in LedgerMQ"),
+        (lambda s: s.topic("T", perm=4), "topic T: unequal perm"),
+        (lambda s: s.topic("T", attributes={"message.type": "FIFO"}), "topic T: unequal attributes"),
+        (lambda s: s.group("new\x1b"), "group new\\u001"),
+        (lambda s: s.group("g", retryMaxTimes=3), "group g: unequal retryMaxTimes"),
+        (lambda s: s.forbidden.update(g={"T": 4}), "forbidden topics of group g: missing in LedgerMQ"),
+        (lambda s: s.request_modes.update(T={"g": {"mode": "POP"}}), "request modes of topic T: missing in LedgerMQ"),
+        (lambda s: s.commit("g", "T", 0, 101), "group g in T/0: 101 in RocketMQ, 100 in LedgerMQ"),
+        (lambda s: s.commit("g", "T", 1, 5), "group g in T/1: missing in LedgerMQ"),
+    ):
+        sides.verify(change, 1, text)
+    sides.verify(lambda s: [flip(record, 88)(s) for record in records], 100, "only counted", "found 303 differences")
+
+
+def after_the_group_has_gone_on(sides):
+    for topic in ("T", "T", "Created"):
+        sides.client.put(topic, b"new")
+    sides.client.call(OFFSET_PUT, {"consumerGroup": "g", "topic": "T", "queueId": 0, "commitOffset": 200})
+    sides.verify(unchanged, 0, "stored since the move: 2", "only the new broker has: 1", "further on the new broker: 1")
+    sides.verify(lambda s: s.put("T", b"waits", 0, {"REAL_TOPIC": "T"}), 0, "handled since the move: 1")
+    sides.verify(lambda s: s.put("T", b"lost"), 1, "T/0, offset 300: sent after the move")
+    expired = sum(record.position < 2 * sides.store.file_bytes for record in sides.store.records)
+    sides.verify(Store.expire, 0, f"expired on one side: {expired}")
+
+
+def after_an_export(sides):
+    sides.client.call(PUT_CONFIG, body=b"brokerPermission=4")
+    directory, store = f"{sides.root}/exported", sides.store
+    status, output = mqmigrate("export", "--from", sides.group, "--store", directory, "--brokerConf", store.conf)
+    assert status == 0, output
+    store.files, store.rows, store.records = {}, {("Idle", 0): store.rows["Idle", 0]}, list(read_log(directory))
+    for record in store.records:
+        store.end = record.position
+        store.append(record.data)
+        rows = store.rows.setdefault((record.topic, record.queue), [BLANK_ROW] * record.offset)
+        rows.append(struct.pack(">QIQ", record.position, len(record.data), 0))
+    store.topic("Created")
+    store.commit("g", "T", 0, 200)
+    sides.master.runtime["bootTimestamp"] = int(time.time() * 1000)
+    sides.verify(lambda s: s.put("T", b"new"), 0, "as an export", "305 messages", "stored since the move: 1")
+    sides.verify(flip(next(x for x in store.records if x.topic == "Created"), 88), 1, "Created/0, offset 0: unequal body")
+    sides.verify(lambda s: s.rows["T", 0].pop(), 1, "T/0, offset 301: missing in RocketMQ")
+    sides.verify(lambda s: s.commit("g", "T", 0, 199), 1, "200 in LedgerMQ, 199 in RocketMQ")
+
+
+def wrong_brokers(sides):
+    sides.master.settings["brokerName"] = "another"
+    for broker, text in ((sides.master.address, "has the brokerName another"), (sides.group, "is LedgerMQ")):
+        status, output = mqmigrate("verify", "--broker", broker, "--to", sides.group)
+        assert status == 1 and text in output, output
+
+
+def there_and_back(root):
+    sides = Sides(root)
+    for step in (equal_sides_stay_unchanged, planted_differences, after_the_group_has_gone_on, after_an_export, wrong_brokers):
+        step(sides)
+
+
+sys.exit(run([("there_and_back", there_and_back)]))

@@ -1,0 +1,236 @@
+/*
+ * compare_tables.c - compares the tables of both sides.
+ *
+ * While the group follows, its tables are some seconds old. So RocketMQ's are read before and after the group's, and the
+ * group gets time to reach a state between these two.
+ */
+#include "tools/mqmigrate/verify/compare_tables.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/cut.h"
+
+#define CATCH_UP_MS 20000u /* Limits the wait for a following group's tables. */
+#define RETRY_MS    500
+#define TEXT(s)     (int)(s).len, (s).p
+
+struct pass {
+    struct comparison *c;
+    const struct table_snapshot *earlier, *original, *copy;
+};
+
+/* ---- Definitions ---- */
+
+static const struct json *find_member(const struct json *object, struct str key)
+{
+    const struct json *member = object ? object->first : NULL;
+    while (member && !str_eq(member->key, key))
+        member = member->next;
+    return member;
+}
+
+// NOLINTNEXTLINE(misc-no-recursion): the parser limits the depth.
+static bool is_equal(const struct json *a, const struct json *b)
+{
+    if (!b || a->type != b->type || json_count(a) != json_count(b))
+        return false;
+    for (const struct json *x = a->first, *y = b->first; x && y; x = x->next, y = y->next)
+        if (!is_equal(x, a->type == JSON_ARRAY ? y : find_member(b, x->key)))
+            return false;
+    return str_eq(json_str(a), json_str(b)) && json_bool(a, false) == json_bool(b, false);
+}
+
+/* Returns the name of a field that differs, or nothing. Versions differ in the fields of topics and groups, so those
+ * that only one side has count only with `needs_all`. */
+static struct str unequal_field(const struct json *a, const struct json *b, bool needs_all)
+{
+    for (const struct json *field = a->first; field; field = field->next) {
+        const struct json *other = find_member(b, field->key);
+        if ((other || needs_all) && !is_equal(field, other))
+            return field->key;
+    }
+    for (const struct json *field = b->first; needs_all && field; field = field->next)
+        if (!find_member(a, field->key))
+            return field->key;
+    return STR("");
+}
+
+static bool is_built_in(const struct pass *p, enum snapshot_table table, struct str name)
+{
+    if (table == ROWS_TOPICS)
+        return table_snapshot_is_built_in(p->original, name);
+    return table == ROWS_GROUPS && (str_starts(name, "CID_RMQ_SYS_") || str_starts(name, "CID_ONS") ||
+        str_is(name, TOOLS_GROUP) || str_is(name, "FILTERSRV_CONSUMER") || str_is(name, "SELF_TEST_C_GROUP"));
+}
+
+/* An empty row says the same as none. */
+static const struct json *find_row(const struct table_snapshot *s, enum snapshot_table table, struct str name)
+{
+    const struct json *row = row_index_find(&s->rows[table], name);
+    return row && row->first ? row : NULL;
+}
+
+static bool rows_agree(const struct json *a, const struct json *b, bool needs_all)
+{
+    return a && b ? unequal_field(a, b, needs_all).len == 0 : a == b;
+}
+
+static void compare_definition(const struct pass *p, enum snapshot_table table, struct str name)
+{
+    static const char *const kinds[SNAPSHOT_TABLES] = {"topic", "group", "forbidden topics of group", "request modes of topic"};
+    struct comparison *c = p->c;
+    if (is_built_in(p, table, name))
+        return;
+    const struct json *original = find_row(p->original, table, name), *copy = find_row(p->copy, table, name);
+    bool needs_all = table != ROWS_TOPICS && table != ROWS_GROUPS;
+    if (original && !needs_all)
+        c->tallies[table == ROWS_TOPICS ? TALLY_TOPICS : TALLY_GROUPS]++;
+    if (rows_agree(original, copy, needs_all))
+        return;
+    if (rows_agree(find_row(p->earlier, table, name), copy, needs_all)) {
+        c->tallies[TALLY_CHANGING]++;
+    } else if (!original && c->situation != SITUATION_COPYING) {
+        c->tallies[TALLY_DEFINED_LATER]++;
+    } else if (!original || !copy) {
+        comparison_differs(c, "%s %.*s: missing in %s", kinds[table], TEXT(name), comparison_name(c, copy ? ORIGINAL : COPY));
+    } else {
+        struct str field = unequal_field(original, copy, needs_all);
+        comparison_differs(c, "%s %.*s: unequal %.*s", kinds[table], TEXT(name), TEXT(field));
+    }
+}
+
+/* ---- Consumer offsets ---- */
+
+/* An offset that a side does not have is -1. */
+struct progress {
+    struct str topic, group, queue;
+    int64_t earlier, original, copy;
+};
+
+static int take_cursor(void *arg, uint32_t i, const struct remoting_cmd *response, struct err *err)
+{
+    (void)i, (void)err;
+    struct progress *progress = arg;
+    progress->copy = remoting_i64_or(response, "cursor", progress->copy);
+    return 0;
+}
+
+/* Of a POP group, RocketMQ lists how far it has popped, and LedgerMQ its oldest unacknowledged message. */
+static int read_pop_cursor(struct master *group, struct progress *progress, struct err *err)
+{
+    struct remoting_out request;
+    remoting_request(&request, REMOTING_JSON, QUERY_CONSUMER_OFFSET, 0, false);
+    remoting_put_str(&request, "consumerGroup", progress->group);
+    remoting_put_str(&request, "topic", progress->topic);
+    remoting_put_str(&request, "queueId", progress->queue);
+    remoting_put_bool(&request, "leases", true);
+    return batch_run_one(&group->session, group->address, &request, take_cursor, progress, err);
+}
+
+static bool is_orphaned(const struct pass *p, const struct progress *progress)
+{
+    const struct json *topic = find_row(p->original, ROWS_TOPICS, progress->topic);
+    int64_t queue;
+    return !str_to_i64(progress->queue, &queue) ||
+           queue >= MAX(json_get_i64(topic, "readQueueNums", 0), json_get_i64(topic, "writeQueueNums", 0));
+}
+
+static int compare_offset(const struct pass *p, struct progress o, struct err *err)
+{
+    struct comparison *c = p->c;
+    int64_t low = MIN(o.earlier, o.original), high = MAX(o.earlier, o.original);
+    bool may_have_leases = c->sides[COPY]->is_ledgermq && o.copy >= 0 && o.copy < low;
+    int rc = may_have_leases ? read_pop_cursor(c->sides[COPY], &o, err) : 0;
+    if (rc != 0)
+        return rc;
+    enum tally verdict = TALLY_OFFSETS;
+    if (o.copy >= low && o.copy <= high)
+        verdict = o.copy == o.original ? TALLY_OFFSETS : TALLY_CHANGING;
+    else if (o.copy > high && c->situation != SITUATION_COPYING)
+        verdict = TALLY_CONSUMED_LATER;
+    else if (o.copy < 0 && is_orphaned(p, &o))
+        verdict = TALLY_ORPHANED_OFFSETS;
+    else if (o.copy < 0 || o.original < 0)
+        comparison_differs(c, "offset of group %.*s in %.*s/%.*s: missing in %s", TEXT(o.group), TEXT(o.topic),
+                           TEXT(o.queue), comparison_name(c, o.copy < 0 ? COPY : ORIGINAL));
+    else
+        comparison_differs(c, "offset of group %.*s in %.*s/%.*s: %" PRId64 " in %s, %" PRId64 " in %s", TEXT(o.group),
+                           TEXT(o.topic), TEXT(o.queue), o.original, comparison_name(c, ORIGINAL), o.copy,
+                           comparison_name(c, COPY));
+    c->tallies[verdict]++;
+    return 0;
+}
+
+/* `name` has the form topic@group. */
+static int compare_offsets(const struct pass *p, struct str name, struct err *err)
+{
+    const struct json *rows[SIDES] = {find_row(p->original, ROWS_OFFSETS, name), find_row(p->copy, ROWS_OFFSETS, name)};
+    const struct json *earlier = find_row(p->earlier, ROWS_OFFSETS, name);
+    struct progress progress = {.group = name};
+    progress.topic = str_cut(&progress.group, '@');
+    if (table_snapshot_is_internal(p->original, progress.topic))
+        return 0;
+    int rc = 0;
+    for (enum side side = ORIGINAL; side < SIDES; side++) {
+        for (const struct json *queue = rows[side] ? rows[side]->first : NULL; rc == 0 && queue; queue = queue->next) {
+            const struct json *original = find_member(rows[ORIGINAL], queue->key);
+            if (side == COPY && original)
+                continue;
+            progress.queue = queue->key;
+            progress.earlier = json_i64(find_member(earlier, queue->key), -1);
+            progress.original = json_i64(original, -1);
+            progress.copy = json_i64(find_member(rows[COPY], queue->key), -1);
+            rc = compare_offset(p, progress, err);
+        }
+    }
+    return rc;
+}
+
+/* ---- All tables ---- */
+
+static int compare_row(const struct pass *p, enum snapshot_table table, struct str name, struct err *err)
+{
+    if (p->c->is_quiet && p->c->tallies[TALLY_DIFFERENCES] > 0)
+        return 0;
+    if (table == ROWS_OFFSETS)
+        return compare_offsets(p, name, err);
+    compare_definition(p, table, name);
+    return 0;
+}
+
+static int run_pass(const struct pass *p, struct err *err)
+{
+    memset(p->c->tallies, 0, sizeof p->c->tallies);
+    int rc = 0;
+    for (enum snapshot_table table = ROWS_TOPICS; table < SNAPSHOT_TABLES; table++) {
+        const struct row_index *original = &p->original->rows[table], *copy = &p->copy->rows[table];
+        for (uint32_t i = 0; rc == 0 && i < original->count; i++)
+            rc = compare_row(p, table, original->rows[i].key, err);
+        for (uint32_t i = 0; rc == 0 && i < copy->count; i++)
+            if (!row_index_find(original, copy->rows[i].key))
+                rc = compare_row(p, table, copy->rows[i].key, err);
+    }
+    return rc;
+}
+
+int compare_tables(struct comparison *c, struct table_snapshot tables[SIDES], struct err *err)
+{
+    bool is_following = c->situation == SITUATION_COPYING && c->status.phase != MIGRATION_ABORTED;
+    struct table_snapshot earlier = {0};
+    struct pass pass = {c, is_following ? &earlier : &tables[ORIGINAL], &tables[ORIGINAL], &tables[COPY]};
+    int rc = is_following ? table_snapshot_read(&earlier, c->sides[ORIGINAL], err) : 0;
+    for (uint64_t end_ms = clock_mono_ms() + CATCH_UP_MS; rc == 0; poll(NULL, 0, RETRY_MS)) {
+        c->is_quiet = is_following && clock_mono_ms() < end_ms;
+        rc = table_snapshot_read(&tables[COPY], c->sides[COPY], err);
+        rc = rc != 0 ? rc : table_snapshot_read(&tables[ORIGINAL], c->sides[ORIGINAL], err);
+        rc = rc != 0 ? rc : run_pass(&pass, err);
+        if (!c->is_quiet || c->tallies[TALLY_DIFFERENCES] == 0)
+            break;
+    }
+    c->is_quiet = false;
+    table_snapshot_release(&earlier);
+    return rc;
+}

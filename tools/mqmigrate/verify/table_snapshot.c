@@ -1,0 +1,86 @@
+/* table_snapshot.c - reads and indexes a broker's tables. It shares no rule with the importer that verify checks. */
+#include "tools/mqmigrate/verify/table_snapshot.h"
+
+#include <stdlib.h>
+
+#include "tools/mqmigrate/live/master_tables.h"
+
+#define READ_PERMISSION 4
+
+int table_snapshot_read(struct table_snapshot *s, struct master *broker, struct err *err)
+{
+    static const struct {
+        enum source_table doc;
+        const char *member;
+    } places[SNAPSHOT_TABLES] = {
+        [ROWS_TOPICS] = {SOURCE_TOPICS, "topicConfigTable"},
+        [ROWS_GROUPS] = {SOURCE_GROUPS, "subscriptionGroupTable"},
+        [ROWS_FORBIDDEN] = {SOURCE_GROUPS, "forbiddenTable"},
+        [ROWS_REQUEST_MODES] = {SOURCE_REQUEST_MODES, "messageRequestModeMap"},
+        [ROWS_OFFSETS] = {SOURCE_OFFSETS, "offsetTable"},
+    };
+    table_snapshot_release(s);
+    s->broker = broker;
+    int rc = 0;
+    for (int i = 0; rc == 0 && i < SNAPSHOT_TABLES; i++) {
+        struct json_doc **doc = &s->docs[places[i].doc];
+        rc = *doc ? 0 : master_table(broker, places[i].doc, doc, err);
+        s->rows[i] = row_index_of(*doc, places[i].member);
+    }
+    return rc;
+}
+
+void table_snapshot_release(struct table_snapshot *s)
+{
+    for (int i = 0; i <= SOURCE_REQUEST_MODES; i++)
+        json_free(s->docs[i]);
+    for (int i = 0; i < SNAPSHOT_TABLES; i++)
+        free(s->rows[i].rows);
+    *s = (struct table_snapshot){0};
+}
+
+/* POP's retry topics are named %RETRY%group_topic or %RETRY%group+topic. */
+static bool is_pop_retry(const struct table_snapshot *s, struct str topic)
+{
+    if (!str_starts(topic, RETRY_PREFIX))
+        return false;
+    struct str name = {topic.p + strlen(RETRY_PREFIX), topic.len - strlen(RETRY_PREFIX)};
+    if (row_index_find(&s->rows[ROWS_GROUPS], name))
+        return false;
+    for (size_t i = 0; i < name.len; i++)
+        if (name.p[i] == '+' || (name.p[i] == '_' && row_index_find(&s->rows[ROWS_GROUPS], (struct str){name.p, i})))
+            return true;
+    return false;
+}
+
+bool table_snapshot_is_internal(const struct table_snapshot *s, struct str topic)
+{
+    static const char *const prefixes[] = {"RMQ_SYS_TRANS_", "RMQ_SYS_ROCKSDB_", "rmq_sys_REVIVE_LOG_",
+                                           "rmq_sys_SYNC_BROKER_MEMBER_", NULL};
+    for (const char *const *prefix = prefixes; *prefix; prefix++)
+        if (str_starts(topic, *prefix))
+            return true;
+    return str_is(topic, TOPIC_DELAYED) || str_is(topic, TOPIC_TIMERS) || is_pop_retry(s, topic);
+}
+
+bool table_snapshot_is_built_in(const struct table_snapshot *s, struct str topic)
+{
+    const char *cluster = master_setting(s->broker, "brokerClusterName");
+    const char *const names[] = {"TBW102", "SELF_TEST_TOPIC", "BenchmarkTest", "OFFSET_MOVED_EVENT", TOPIC_TRACE,
+                                 TOPIC_TALLIES, master_setting(s->broker, "brokerName"), cluster, NULL};
+    for (const char *const *name = names; *name; name++)
+        if (str_is(topic, *name))
+            return true;
+    if (cluster && str_starts(topic, cluster) &&
+        str_is((struct str){topic.p + strlen(cluster), topic.len - strlen(cluster)}, REPLY_TOPIC_SUFFIX))
+        return true;
+    return table_snapshot_is_internal(s, topic);
+}
+
+bool table_snapshot_can_pull(const struct table_snapshot *s, const struct source_queue *queue)
+{
+    const struct json *topic = row_index_find(&s->rows[ROWS_TOPICS], queue->topic);
+    const struct json *group = row_index_find(&s->rows[ROWS_GROUPS], STR(TOOLS_GROUP));
+    return json_get_bool(group, "consumeEnable", false) && queue->id < json_get_i64(topic, "readQueueNums", 0) &&
+           (json_get_i64(topic, "perm", 0) & master_number(s->broker, "brokerPermission", READ_PERMISSION) & READ_PERMISSION);
+}
