@@ -14,6 +14,7 @@ purpose()
     mqconsole) echo "the web console of a LedgerMQ cluster" ;;
     mqspool) echo "a local proxy that keeps messages while the cluster is away" ;;
     mqrecover) echo "restore a replica's store, rejoin its group, or go on after a lost majority" ;;
+    mqmigrate) echo "move a broker from RocketMQ to LedgerMQ, and back" ;;
     mqperf) echo "measure and check a cluster" ;;
     logdump) echo "show and check a replica's log" ;;
     mqshutdown) echo "end the brokers, nameservers or consoles of this machine" ;;

@@ -11,7 +11,7 @@ import sys
 import releases
 
 DAEMONS = "mqnamesrv", "mqbroker", "mqconsole", "mqspool"
-PROGRAMS = *DAEMONS, "mqadmin", "mqperf", "mqrecover", "logdump"
+PROGRAMS = *DAEMONS, "mqadmin", "mqperf", "mqrecover", "mqmigrate", "logdump"
 SCRIPTS = "cluster.sh", "fast-try.sh", "tls.sh", "mqshutdown"
 # In deploy/: what `make install` and `make install-system` copy, and what the manual tells users to start.
 FILES = "systemd/*.service", "conf/*.conf", "prometheus/*.yml", "grafana/*.json", "notify/*.py", "compose/*.yaml", *SCRIPTS
@@ -92,7 +92,7 @@ def mqadmin_options(build):
 
 def commands_and_options(name, text):
     """From a usage text: its options, and as commands the lists with bars and the first column of its tables."""
-    commands = re.findall(r"^  ([a-z][a-z-]+)(?: {2,}\S| consume as)", text, re.M)
+    commands = re.findall(r"^  ([a-z][a-z-]+)(?: {2,}\S| consume as| --\w+ [A-Z]|\n {6}\w)", text, re.M)
     for words in re.findall(r"(?<!\S)[a-z-]+(?:\|[a-z-]+)+(?!\S)", text):
         commands += words.split("|")
     yield f"commands {name}"
