@@ -88,10 +88,10 @@ def turns_cover_everything(root):
         assert f"FLAVOUR=tsan UNIT_SHARE={share} check-unit" in output, output
         return set(names), share
 
-    turns = [steps(".ci/run", CI_TURN=str(turn)) for turn in range(6)]
-    assert [share for _, share in turns] == ["1/6", "2/6", "3/6", "4/6", "5/6", "6/6"]
+    turns = [steps(".ci/run", CI_TURN=str(turn)) for turn in range(7)]
+    assert [share for _, share in turns] == ["1/7", "2/7", "3/7", "4/7", "5/7", "6/7", "7/7"]
     assert steps(".ci/run --all") == (set.union(*(names for names, _ in turns)) - {"clients"}, "1/1")
-    assert shell(root, ".ci/run", CI_TURN="6")[0] == shell(root, ".ci/run nonsense")[0] == 2
+    assert shell(root, ".ci/run", CI_TURN="7")[0] == shell(root, ".ci/run nonsense")[0] == 2
 
 
 sys.exit(run([(test.__name__, test) for test in (runner_counts, ci_counts, turns_cover_everything)]))
