@@ -27,6 +27,7 @@ static const struct option {
     {"hosts", "A,B,C", AT(hosts), "the machines of these replicas"},
     {"listen", "HOST:PORT", AT(listen), "where clients reach follow's proxy during the switch"},
     {"namesrvAddr", "LIST", AT(namesrv), "the nameservers, if the master's settings do not name them"},
+    {"clientIntervalMs", "MS", AT(client_interval), "how often clients renew routes, heartbeats and locks (30000)"},
     {"accessKeyFile", "FILE", AT(key_file), "the key of a Super user of LedgerMQ"},
     {"tlsConfigFile", "FILE", AT(tls_file), "TLS settings for LedgerMQ"},
     {"sourceAccessKeyFile", "FILE", AT(source_key_file), "the key of an administrator of RocketMQ"},
@@ -45,12 +46,12 @@ static const struct command {
 
     {"import", command_import, "store to", "brokerConf" GROUP_LOGIN, "copies a stopped store into an empty group"},
 
-    // {"follow", command_follow, "broker to", "listen namesrvAddr" GROUP_LOGIN SOURCE_LOGIN, "copies a running master, until a switch or an abort"},
+    {"follow", command_follow, "broker to listen", "namesrvAddr clientIntervalMs" GROUP_LOGIN SOURCE_LOGIN, "copies a running master, until a switch or an abort"},
 
     {"status", command_status, "to", GROUP_LOGIN, "shows how far the migration is"},
 
-    // {"switch", command_switch, "to", GROUP_LOGIN, "moves the clients and the broker name to the group"},
-    // {"abort", command_abort, "to", GROUP_LOGIN SOURCE_LOGIN, "ends a migration that is not committed, and leaves RocketMQ as it was"},
+    {"switch", command_switch, "to", GROUP_LOGIN, "moves the clients and the broker name to the group"},
+    {"abort", command_abort, "to", GROUP_LOGIN SOURCE_LOGIN, "ends a migration that is not committed, and leaves RocketMQ as it was"},
 
     {"verify", command_verify, "broker to", GROUP_LOGIN SOURCE_LOGIN, "compares both sides, queue by queue"},
 

@@ -1,0 +1,154 @@
+"""A live migration under the load of SwitchLoad.java, and its verdict. The test, the demo and the benchmark share it."""
+
+import contextlib
+import json
+import os
+import subprocess
+import sys
+import threading
+import time
+from dataclasses import dataclass
+
+import servers
+from servers import brokers, until
+
+sys.path.append(str(servers.TOP / "tests/chaos"))
+from follow_process import Follow  # noqa: E402 (it needs the path)
+from history import KEYS, History, Stream  # noqa: E402 (it needs the path)
+
+STREAMS = ("plain", "keyed", "delayed", "half")
+CLUSTER_INFO, MIGRATION_STATUS = 106, 30060
+PAUSE_MS = 100
+ARRIVAL_S = 100  # A transaction may have to wait for a heartbeat and for two checks.
+
+
+@dataclass
+class Verdict:
+    acknowledged: int
+    lost: int
+    unexpected: int  # These were never sent, were rolled back, or share their queue offset with another message.
+    out_of_order: int
+    failed_sends: int
+    duplicates: int
+    gap_ms: int  # The longest time between two acknowledgements, or that a plain or keyed message waited.
+
+    def is_intact(self):
+        return self.acknowledged > 0 and self.lost == self.unexpected == self.out_of_order == 0
+
+
+def create_topics(master):
+    name = master.settings["brokerName"]
+    for stream in STREAMS:
+        master.create_topic(f"{name}_{stream}")
+    for group in ("push", "orderly"):
+        master.create_topic(f"%RETRY%{name}_{group}", queues=1)
+
+
+def route_of(namesrv, name=servers.BROKER_NAME):
+    """The addresses of a broker name, by id."""
+    with contextlib.closing(brokers.Client(namesrv.port)) as client:
+        table = servers.parse_java_json(client.call(CLUSTER_INFO)[1])["brokerAddrTable"]
+    return {int(key): address for key, address in table.get(name, {}).get("brokerAddrs", {}).items()}
+
+
+class Load:
+    """One JVM with the clients of all masters. Failures, duplicates and gaps count from when all flows."""
+
+    def __init__(self, root, version, namesrv, masters, interval_ms=None):
+        self.histories = {master.settings["brokerName"]: History() for master in masters}
+        for master, history in zip(masters, self.histories.values(), strict=True):
+            create_topics(master)
+            history.streams["delayed"] = Stream()
+        timers = ("interval", "rocketmq.client.rebalance.lockInterval", "rocketmq.client.rebalance.waitInterval")
+        options = [f"-D{timer}={interval_ms}" for timer in timers if interval_ms]
+        command = [*servers.java(f"{root}/load", version, "SwitchLoad.java", *options), namesrv.address, str(PAUSE_MS)]
+        with open(f"{root}/load.log", "wb") as log:
+            self.process = subprocess.Popen([*command, *self.histories], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                            stderr=log, text=True)
+        brokers.PROCESSES.append(self.process)
+        threading.Thread(target=self.read, args=(f"{root}/history.txt",), daemon=True).start()
+        self.await_flow()
+        self.await_flow()  # The first round may have ended before the consumers had shared out their queues.
+        self.began = self.ended = time.time()
+
+    def read(self, copy):
+        with open(copy, "w", buffering=1) as file:
+            for line in self.process.stdout:
+                file.write(line)
+                name, _, event = line.partition(" ")
+                if name in self.histories:
+                    self.histories[name].add(event)
+
+    def await_flow(self):
+        """Waits until new messages have passed through every plain and keyed queue."""
+        now = time.time()
+
+        def flows(stream):
+            assert self.process.poll() is None, "the load has ended"
+            new = {event.number for event in stream.acknowledged_after(now)[: 2 * KEYS]}
+            return len(new) == 2 * KEYS and new <= stream.first_received().keys()
+
+        streams = [history.streams[name] for history in self.histories.values() for name in ("plain", "keyed")]
+        until(lambda: all(map(flows, streams)), "messages flow")
+
+    def finish(self):
+        """Ends the load, and returns a Verdict for each master."""
+        self.await_flow()
+        self.ended = time.time()
+        print(file=self.process.stdin, flush=True)
+        histories = self.histories.values()
+        until(lambda: all(history.streams[name].ended for history in histories for name in STREAMS), "the sends end")
+        with contextlib.suppress(AssertionError):  # What is still missing then counts as lost.
+            until(lambda: not any(history.missing(name) for history in histories for name in STREAMS), "all arrives", ARRIVAL_S)
+        self.process.stdin.close()
+        self.process.wait()
+        return [self.judge(history) for history in histories]
+
+    def judge(self, history):
+        streams = history.streams.values()
+        gaps = [stream.send_gap(self.began, self.ended) for stream in streams]
+        gaps += [history.streams[name].consume_gap(self.began, self.ended) for name in ("plain", "keyed")]
+        misplaced = sum(len(history.misplaced(name)) for name in ("plain", "keyed", "half"))
+
+        def count(events):
+            return sum(event.at > self.began for event in events)
+
+        return Verdict(acknowledged=sum(len(stream.acknowledged) for stream in streams),
+                       lost=sum(len(history.missing(name)) for name in STREAMS),
+                       unexpected=sum(len(history.unexpected(name)) for name in STREAMS) + misplaced,
+                       out_of_order=len(history.out_of_order()),
+                       failed_sends=sum(count(stream.failed) for stream in streams),
+                       duplicates=sum(count(stream.received) - count(stream.first_received().values()) for stream in streams),
+                       gap_ms=round(1000 * max(gaps)))
+
+
+class Migration:
+    """A new group that follows a master. Migrations with different numbers can run side by side."""
+
+    def __init__(self, root, namesrv, master, number=0, replicas=1, interval_ms=None, **settings):
+        home = f"{root}/group-{number}"
+        os.mkdir(home)
+        own = {"brokerName": master.settings["brokerName"], "port": 19300 + 100 * number, "peer_port": 32300 + 10 * number}
+        self.group = servers.Target(home, namesrv, replicas, **own | settings).start()
+        self.proxy, self.log = f"127.0.0.1:{12911 + 10 * number}", f"{root}/follow-{number}.log"
+        self.arguments = ["--broker", master.address, "--to", self.group.address, "--listen", self.proxy]
+        self.arguments += ["--clientIntervalMs", interval_ms] if interval_ms else []
+        self.start_follow()
+        until(lambda: self.follow.poll() is not None or "Following" in self.status()["note"], "the group follows")
+        assert self.follow.poll() is None, self.follow.output()
+
+    def start_follow(self):
+        self.follow = Follow(self.log, *self.arguments)
+
+    def status(self):
+        with contextlib.closing(self.group.client()) as client:
+            return json.loads(client.call(MIGRATION_STATUS)[1])
+
+    def run(self, subcommand, **options):
+        return servers.mqmigrate(subcommand, "--to", self.group.address, **options)
+
+    def spawn(self, subcommand):
+        return servers.spawn_mqmigrate(f"{self.log}.{subcommand}.log", subcommand, "--to", self.group.address)
+
+    def await_end(self):
+        assert self.follow.wait(servers.BOOT_S) == 0, self.follow.output()

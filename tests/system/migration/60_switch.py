@@ -1,0 +1,309 @@
+#!/usr/bin/env python3
+"""mqmigrate follow, switch and abort against a fake master: the proxy, refusals, and processes that die at each step.
+
+The cases mostly wait, so they run side by side, each on ports of its own.
+"""
+
+import concurrent.futures
+import contextlib
+import functools
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import threading
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
+import brokers
+from brokers import until
+from closed import Daemon, answers
+from follow_process import Follow
+from rocketmq_store import Store
+from serving_master import FENCE, LOCK, MEMBERS, UNLOCK, UPDATE_CONFIG, ServingMaster
+
+UNREGISTER, ALL_OFFSETS, ROUTE, SUBSCRIPTION, MIGRATION_STATUS = 35, 43, 105, 345, 30060
+PULL_AGAIN = 20
+# Each step is known by a request that the master has just handled.
+STEPS = {
+    "routed": lambda s, code: s.route().get(0) == s.proxy,
+    "fenced": lambda s, code: s.master.settings[FENCE] != "0",
+    "last_copy": lambda s, code: s.master.settings[FENCE] != "0" and code == ALL_OFFSETS,
+    "committed": lambda s, code: s.master.settings["brokerRole"] == "SLAVE",
+}
+
+
+class Scene:
+    def __init__(self, root, number):
+        self.root, self.number, self.port = root, number, 21000 + 100 * number
+        self.proxy_port = self.port + 80
+        self.proxy = f"127.0.0.1:{self.proxy_port}"
+
+    def start(self, replicas=1, interval_ms=200):
+        os.mkdir(self.root)
+        self.namesrv = Daemon(self.root, "mqnamesrv", self.port + 70, kvConfigPath=f"{self.root}/kv.json").start()
+        store = Store(self.root)
+        store.commit("readers", "Orders", 0, store.put("Orders", b"old").offset)
+        self.master = ServingMaster(store, self.namesrv)
+        self.slave = ServingMaster(store, self.namesrv, brokerId=7, brokerRole="SLAVE")
+        self.settings = [dict(self.master.settings), dict(self.slave.settings)]
+        self.group = brokers.Group(self.root, replicas, port=self.port, peer_port=self.port + 60, awaitMigration="true",
+                                   namesrvAddr=self.namesrv.address)
+        self.to = ";".join(f"127.0.0.1:{replica.start().port}" for replica in self.group.replicas)
+        self.interval_ms, self.acknowledged = interval_ms, [b"old"]
+        self.leader()
+        self.start_follow()
+
+    def start_follow(self):
+        self.follow = Follow(f"{self.root}.log", "--broker", self.master.address, "--to", self.to, "--listen", self.proxy,
+                             "--clientIntervalMs", self.interval_ms)
+        until(lambda: answers(lambda: self.status()["note"] and self.client().call(MIGRATION_STATUS)), "follow runs")
+
+    def leader(self):
+        return until(lambda: answers(self.group.leader), "a leader")
+
+    def client(self):
+        return brokers.Client(self.proxy_port)
+
+    def status(self):
+        return json.loads(self.leader().client().call(MIGRATION_STATUS)[1])
+
+    def route(self):
+        body = brokers.Client(self.namesrv.port).call(ROUTE, {"topic": "Orders"})[1].decode()
+        return {int(key): address for key, address in re.findall(r'(\d+)"?:"(127[^"]+)"', body)}
+
+    def run(self, *args, status=0):
+        done = subprocess.run([f"{os.environ['BIN']}/mqmigrate", *args, "--to", self.to], capture_output=True, text=True,
+                              timeout=2 * brokers.WAIT_S)
+        assert done.returncode == status, done
+        return done.stdout + done.stderr
+
+    def at(self, step, action):
+        """Calls `action` once, while the tool waits for the master's response. Returns its Future."""
+        future, once = concurrent.futures.Future(), threading.Lock()
+
+        def hook(code, _):
+            if not once.locked() and STEPS[step](self, code) and once.acquire(blocking=False):
+                try:
+                    future.set_result(action())
+                except Exception as error:
+                    future.set_exception(error)
+
+        self.master.after_request = hook
+        return future
+
+    def takes_send(self, client):
+        body = b"%d" % len(self.acknowledged)
+        is_taken = brokers.code_of(client.put, "Orders", body) == 0
+        self.acknowledged += [body] * is_taken
+        return is_taken
+
+    def serving(self):
+        sides = {"group": self.leader(), "master": self.master}
+        return [name for name, side in sides.items() if self.takes_send(side.client())]
+
+    def check_switched(self, status=0):
+        assert self.follow.wait() == status
+        assert self.serving() == ["group"] and self.leader().client().read_all("Orders") == self.acknowledged
+        assert self.route()[0] in self.to and all(address in self.to for address in self.route().values())
+        assert all(x.settings[FENCE] != "0" and int(x.settings["brokerId"]) >= 1000 for x in (self.master, self.slave))
+
+    def check_unchanged(self):
+        until(lambda: self.route() == {0: self.master.address, 7: self.slave.address}, "the old route")
+        until(lambda: [self.master.settings, self.slave.settings] == self.settings, "the old settings")
+        assert self.serving() == ["master"] and self.status()["wanted"] != "switch"
+
+
+def heartbeat(client, name, groups=("readers",), full=True):
+    subscriptions = [{"topic": "Orders", "subString": "A", "expressionType": "TAG", "subVersion": 1}] * full
+    consumers = [{"groupName": group, "messageModel": "CLUSTERING", "subscriptionDataSet": subscriptions} for group in groups]
+    client.call(brokers.HEARTBEAT, body=json.dumps({"clientID": name, "consumerDataSet": consumers, "withoutSub": not full}).encode())
+
+
+def members(client, group="readers"):
+    return sorted(json.loads(client.call(MEMBERS, {"consumerGroup": group})[1])["consumerIdList"])
+
+
+def lock(client, name, *queues, code=LOCK):
+    wanted = [{"topic": "Orders", "brokerName": "broker-s", "queueId": queue} for queue in queues]
+    body = client.call(code, body=json.dumps({"consumerGroup": "readers", "clientId": name, "mqSet": wanted}).encode())[1]
+    return body and sorted(queue["queueId"] for queue in json.loads(body)["lockOKMQSet"])
+
+
+def members_and_locks_move(s):
+    s.start(interval_ms=1500)
+    direct, a, b = s.master.client(), s.client(), brokers.Client(s.proxy_port - 2)
+    heartbeat(direct, "a")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        switch = pool.submit(s.run, "switch")
+        until(lambda: s.route()[0] == s.proxy, "the route names the proxy")
+        heartbeat(a, "a")
+        heartbeat(b, "b")
+        assert members(direct) == ["a", "b"], "a known consumer must not be listed twice"
+        heartbeat(a, "a", ("readers", "leavers"))
+        assert members(direct) == ["a", "a", "b"] and members(b) == ["a", "b"]
+        a.call(UNREGISTER, {"clientID": "a", "consumerGroup": "leavers"})
+        assert lock(b, "b", 0, 1) == [0, 1] and lock(a, "a", 1, 2) == [2]
+        lock(b, "b", 0, code=UNLOCK)
+        until(lambda: heartbeat(a, "a", full=False) or heartbeat(b, "b", full=False) or not s.takes_send(a) or switch.done(), "the switch")
+        assert "Switched" in switch.result() and s.takes_send(a)
+    group = s.leader().client()
+    assert members(group) == ["a", "b"] and brokers.code_of(members, group, "leavers") != 0
+    assert b'"subString":"A"' in group.call(SUBSCRIPTION, {"group": "readers", "topic": "Orders"})[1]
+    assert lock(group, "c", 0, 1, 2, 3) == [0, 3] and lock(group, "a", 1, 2) == [2]
+    heartbeat(group, "a")
+    s.check_switched()
+    until(lambda: members(group) == ["a"], "only the member that has moved stays")
+    assert "committed" in s.run("abort", status=1) and "Switched" in s.run("switch")
+
+
+def nothing_passes_in_the_pause(s):
+    """The fenced master answers a long poll. That could be a delayed message which the group never gets."""
+    s.start()
+    poller, leaver = s.client(), s.client()
+    poller.send(brokers.PULL, brokers.pull_fields("Orders", 0, 0, suspend_ms=15000))
+    until(lambda: s.master.long_polls, "the poll waits")
+
+    def in_pause():
+        s.master.long_polls[0]()
+        leaver.send(brokers.SEND, {"a": "p", "b": "Orders", "c": "TBW102", "d": 4, "e": 0, "f": 0, "g": 1, "h": 0}, b"parked", brokers.ONEWAY)
+        leaver.close()
+        s.acknowledged.append(b"parked")
+
+    paused = s.at("last_copy", in_pause)
+    s.run("switch")
+    paused.result(0)
+    header, body = poller.receive()
+    assert (header["code"], header["extFields"]["nextBeginOffset"], body) == (PULL_AGAIN, "0", b"")
+    s.check_switched()
+
+
+def slow_pause_is_repeated(s):
+    s.start()
+    parked = s.at("fenced", lambda: s.takes_send(s.client()) and s.master.store.records[-1].body)
+    s.run("switch")
+    assert parked.result(0) == b"1" and "Attempt 1 of 5 failed" in s.follow.output()
+    s.check_switched()
+
+
+def refusals(s):
+    s.start()
+
+    def check_refused(words):
+        output = s.run("switch", status=1)
+        assert words in output.splitlines()[-1], output
+
+    for words, change in {"brokerPermission=4": {"brokerPermission": "4"}, "another migration": {FENCE: "253370764800000"},
+                          "2 of the 3 dLegerPeers": {"enableDLegerCommitLog": "true", "dLegerPeers": "a;b;c"}}.items():
+        s.master.settings |= change
+        check_refused(words)
+        s.master.settings = dict(s.settings[0])
+    s.slave.handlers[UPDATE_CONFIG] = lambda _: (16, {}, b"")
+    check_refused("cannot change RocketMQ's settings")
+    s.slave.handlers[UPDATE_CONFIG] = s.slave.update
+    s.master.handlers[10] = lambda _: (13, {}, b"")
+    check_refused("the fence does not hold")
+    s.check_unchanged()
+
+    tls = s.client()
+    greeted = s.at("routed", lambda: tls.sock.sendall(b"\x16\3\1\0\0\0\0\0") or tls.read(3))
+    check_refused("uses TLS")
+    assert greeted.result(0) == b"TLS"
+    s.check_unchanged()
+    for garbage in (b"GET / HTTP/1.1\r\n", b"\0\0\0\5\0\0\0\1{"):
+        client = s.client()
+        client.sock.sendall(garbage)
+        assert client.sock.recv(1) == b""
+    assert s.takes_send(s.client())
+    for words, *options in (("clients can connect to", "0.0.0.0:1000"), ("in use", s.proxy), ("from 100 to", s.proxy, "--clientIntervalMs", "99")):
+        assert words in s.run("follow", "--broker", s.master.address, "--listen", *options, status=1)
+
+
+def straggler_then_abort(s):
+    s.start()
+    with contextlib.closing(s.master.client()) as direct:
+        heartbeat(direct, "old\x1b[2J")
+        assert "directly (1): old\\u001b[2j" in s.run("switch", status=1).lower()
+    s.run("abort")
+    assert s.follow.wait() == 0 and "aborted" in s.run("switch", status=1)
+    s.check_unchanged()
+
+
+def stop_gives_the_route_back(s):
+    s.start()
+    s.at("routed", s.follow.parent.terminate)
+    assert "told to stop" in s.run("switch", status=1) and s.follow.wait() == 0
+    assert "no follow is running" in s.run("switch", status=1)
+    s.check_unchanged()
+
+
+def failover_of_rocketmq(s):
+    def elect():
+        s.master.settings |= {"brokerId": 7, "brokerRole": "SLAVE"}
+        s.slave.settings |= {"brokerId": 0, "brokerRole": "SYNC_MASTER"}
+        s.master, s.slave = s.slave, s.master
+        return s.serving()
+
+    s.start()
+    elected = s.at("fenced", elect)
+    s.run("switch")
+    assert elected.result(0) == ["master"]
+    s.check_switched()
+
+
+def second_follow_takes_over(s):
+    s.start()
+    first, s.proxy_port = s.follow, s.proxy_port + 5
+    s.proxy = f"127.0.0.1:{s.proxy_port}"
+    s.start_follow()
+    assert first.wait() == 1
+    until(lambda: s.proxy in s.status()["note"], "the note names the new proxy")
+    s.run("switch")
+    s.check_switched()
+
+
+def kill(victim, step, s):
+    s.start(replicas=3 if victim == "leader" else 1)
+    actions = {"worker": s.follow.kill_worker, "parent": s.follow.parent.kill, "leader": lambda: s.leader().kill(),
+               "connections": s.master.hang_up, "follow": s.follow.kill, "follow_for_good": s.follow.kill}
+    killed = s.at(step, lambda: (s.serving(), actions[victim]())[0])
+    s.run("switch", status=int(victim.startswith("follow")))
+    assert killed.result(brokers.WAIT_S) == {"routed": ["master"], "committed": ["group"]}.get(step, [])
+    if victim == "follow_for_good":
+        s.run("abort")
+        s.check_unchanged()
+        return
+    if victim == "follow":
+        s.start_follow()
+        if step != "committed":
+            s.check_unchanged()
+            s.run("switch")
+    s.check_switched(-signal.SIGKILL if victim == "parent" else 0)
+
+
+CASES = {case.__name__: case for case in (members_and_locks_move, slow_pause_is_repeated, refusals, nothing_passes_in_the_pause,
+                                          straggler_then_abort, stop_gives_the_route_back, failover_of_rocketmq, second_follow_takes_over)}
+KILLS = {"worker": STEPS, "follow": ("fenced", "committed"), "follow_for_good": ("routed", "last_copy"), "parent": ("fenced",),
+         "leader": ("last_copy",), "connections": ("last_copy",)}
+CASES |= {f"kill_{victim}_{step}": functools.partial(kill, victim, step) for victim, steps in KILLS.items() for step in steps}
+
+
+def run_case(root, number, name):
+    scene = Scene(f"{root}/{name}", number)
+    CASES[name](scene)
+    scene.follow.kill()
+    scene.group.end()
+    os.remove(scene.follow.log)
+
+
+def all_cases(root):
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        futures = {name: pool.submit(run_case, root, number, name) for number, name in enumerate(CASES)}
+    failures = {name: future.exception() for name, future in futures.items() if future.exception()}
+    if failures:
+        raise ExceptionGroup(", ".join(failures), list(failures.values()))
+
+
+single = [(name, functools.partial(run_case, number=0, name=name)) for name in CASES]
+sys.exit(brokers.run(single if sys.argv[1:] else [("switch", all_cases)]))

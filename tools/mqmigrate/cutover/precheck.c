@@ -1,0 +1,143 @@
+/* precheck.c - checks the nameservers, each replica of RocketMQ, and the way from the proxy to both sides. */
+#include "tools/mqmigrate/cutover/precheck.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/config/conf.h"
+
+/* Each election of RocketMQ raises its stateVersion by one. It must never catch up with the proxy or the group. */
+#define STATE_VERSION_LEAD 1000000
+
+static int add_replicas(struct note *note, const struct route_broker *route, struct err *err)
+{
+    for (uint32_t i = 0; i < route->replica_count; i++) {
+        const char *address = route->replicas[i].address;
+        if (note_has_replica(note, address) || strcmp(address, note->proxy) == 0)
+            continue;
+        if (note->replica_count == NOTE_REPLICAS_MAX)
+            return err_set(err, ERR_TOO_LARGE, "%s has more than %u replicas", route->name, NOTE_REPLICAS_MAX);
+        struct note_replica *replica = &note->replicas[note->replica_count++];
+        *replica = (struct note_replica){0};
+        snprintf(replica->address, sizeof replica->address, "%s", address);
+    }
+    return 0;
+}
+
+static int find_replicas(struct follower *f, struct note *note, struct err *err)
+{
+    struct addresses nameservers;
+    if (addresses_parse(note->nameservers, &nameservers, err) != 0)
+        return err_set(err, ERR_INVALID, "the master's namesrvAddr lists no nameservers; start follow with --namesrvAddr");
+    int rc = 0;
+    for (uint32_t i = 0; i < nameservers.count && rc == 0; i++) {
+        struct route_broker route;
+        rc = rocketmq_read_route(f->c.rocketmq.site, nameservers.at[i], f->c.status.broker_name, &route, err);
+        if (rc != 0)
+            return err_set(err, rc, "every nameserver must answer: %s", err->text);
+        rc = add_replicas(note, &route, err);
+    }
+    return rc;
+}
+
+static int read_replicas(struct follower *f, struct note *note, struct err *err)
+{
+    bool has_master = false;
+    for (uint32_t i = 0; i < note->replica_count; i++) {
+        struct note_replica *replica = &note->replicas[i];
+        struct rocketmq_settings settings;
+        int rc = rocketmq_read_settings(f->c.rocketmq.site, replica->address, &settings, err);
+        if (rc != 0)
+            return err_set(err, rc, "every replica in the route must answer: %s", err->text);
+        if (settings.accept_from_ms == ROCKETMQ_FENCE_MS)
+            return err_set(err, ERR_INVALID, "%s has the fence of another migration", replica->address);
+        replica->accept_from_ms = settings.accept_from_ms;
+        /* The route may know the master by another address than --broker. */
+        has_master |= settings.is_master && strcmp(settings.ha_address, f->master.ha_address) == 0;
+    }
+    if (!has_master)
+        return err_set(err, ERR_NO_ROUTE, "the nameservers %s do not list the master %s", note->nameservers, note->master);
+    if (note->replica_count < f->master.dledger_peers)
+        return err_set(err, ERR_INVALID, "only %u of the %u dLegerPeers are registered, and each needs the fence",
+                       note->replica_count, f->master.dledger_peers);
+    return 0;
+}
+
+static int check_plain_access(struct follower *f, const char *address, struct err *err)
+{
+    struct remoting_out request;
+    remoting_request(&request, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
+    struct answer answer;
+    int rc = ask(f->c.plain.site.asker, address, &request, NULL, 0, &answer, err);
+    if (rc == 0 && answer.code != RC_SUCCESS && answer.remark.p && memmem(answer.remark.p, answer.remark.len, "TLS", 3))
+        rc = err_set(err, ERR_TLS, "it enforces TLS");
+    answer_release(&answer);
+    asker_close(f->c.plain.site.asker, address);
+    return rc == 0 ? 0 : err_set(err, rc, "the proxy must reach %s without TLS (tls.server.mode=permissive): %s", address, err->text);
+}
+
+static int is_nameserver_setting(void *arg, uint32_t line, struct str key, struct str value)
+{
+    (void)arg;
+    (void)line;
+    return (str_is(key, "namesrvAddr") && value.len > 0) ||
+           (str_is(key, "fetchNamesrvAddrByAddressServer") && str_is(value, "true"));
+}
+
+static int check_group_registers(struct follower *f, struct err *err)
+{
+    struct remoting_out request;
+    remoting_request(&request, REMOTING_JSON, GET_BROKER_CONFIG, 0, false);
+    struct answer answer;
+    int rc = target_ask(f->c.target, &request, STR(""), &answer, err);
+    if (rc != 0)
+        return rc;
+    if (conf_each_property(answer_body(&answer), is_nameserver_setting, NULL) == 0)
+        rc = err_set(err, ERR_INVALID, "clients would not find the group: set its namesrvAddr to %s", f->c.note.nameservers);
+    answer_release(&answer);
+    return rc;
+}
+
+static int choose_state_version(struct follower *f, struct note *note, struct err *err)
+{
+    struct json_doc *doc = NULL;
+    int rc = f->source->ops->table(f->source, SOURCE_TOPICS, &doc, err);
+    int64_t version = doc ? json_get_i64(json_get(json_root(doc), "dataVersion"), "stateVersion", 0) : 0;
+    json_free(doc);
+    if (version < 0 || version > INT32_MAX)
+        return err_set(err, ERR_MALFORMED, "the master has the stateVersion %" PRId64, version);
+    note->state_version = version + STATE_VERSION_LEAD;
+    return rc;
+}
+
+int precheck_switch(struct follower *f, struct err *err)
+{
+    if (note_fenced_replica(&f->c.note))
+        return err_set(err, ERR_INVALID, "the last fence is not lifted at %s", note_fenced_replica(&f->c.note));
+    if ((f->master.permission & (PERM_READ | PERM_WRITE)) != (PERM_READ | PERM_WRITE))
+        return err_set(err, ERR_INVALID, "the master has brokerPermission=%" PRId64 ", which a switch would lift; set it to 6",
+                       f->master.permission);
+    struct note note = f->c.note;
+    note.replica_count = 0;
+    int rc = find_replicas(f, &note, err);
+    rc = rc != 0 ? rc : read_replicas(f, &note, err);
+    rc = rc != 0 ? rc : check_plain_access(f, note.master, err);
+    rc = rc != 0 ? rc : check_plain_access(f, f->c.status.leader, err);
+    rc = rc != 0 ? rc : check_group_registers(f, err);
+    rc = rc != 0 ? rc : choose_state_version(f, &note, err);
+    /* Writing the present value shows that the fence is allowed, and runs that code of RocketMQ before the pause. */
+    for (uint32_t i = 0; i < note.replica_count && rc == 0; i++)
+        rc = rocketmq_accept_from(f->c.rocketmq.site, note.replicas[i].address, note.replicas[i].accept_from_ms, err);
+    if (rc == 0)
+        f->c.note = note;
+    return rc;
+}
+
+int precheck_no_new_replica(struct follower *f, struct err *err)
+{
+    struct note note = f->c.note;
+    int rc = find_replicas(f, &note, err);
+    if (rc == 0 && note.replica_count > f->c.note.replica_count)
+        return err_set(err, ERR_INVALID, "the replica %s has joined during the switch", note.replicas[note.replica_count - 1].address);
+    return rc;
+}

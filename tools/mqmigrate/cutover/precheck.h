@@ -1,0 +1,12 @@
+/* precheck.h - finds out whether a switch can work, before any client is moved. */
+#ifndef MQMIGRATE_PRECHECK_H
+#define MQMIGRATE_PRECHECK_H
+
+#include "tools/mqmigrate/cutover/follower.h"
+
+/* Also puts RocketMQ's replicas and the proxy's stateVersion into the note. The master must have been found. */
+int precheck_switch(struct follower *f, struct err *err) MUSTCHECK;
+/* Fails if a route has a replica that the note lacks, and that would therefore get no fence. */
+int precheck_no_new_replica(struct follower *f, struct err *err) MUSTCHECK;
+
+#endif
