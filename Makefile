@@ -424,7 +424,7 @@ check-sdks: all packages ## RocketMQ 5's unmodified gRPC SDKs, all or SDKS= (jav
 check-conformance: all packages ## the same requests to LedgerMQ and to Apache RocketMQ, with the answers compared
 	tests/conformance/run.sh
 
-check-migration: all packages ## mqmigrate against Apache RocketMQ, all or SUBJECTS=
+check-migration: all $(FRAGILE) packages ## mqmigrate against Apache RocketMQ, all or SUBJECTS=
 	BIN=$(abspath $(B)/bin) python3 -B tests/migration/run.py $(SUBJECTS)
 
 check-release: ## everything that .ci/run can run, or its STEPS=

@@ -18,6 +18,7 @@ import cures
 import failover
 import filters
 import grpc_rates
+import imports
 import kills
 import later
 import lists
@@ -314,7 +315,7 @@ def ready():
 
 SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawdisk()), "closed": closed,
             "pipelined": pipelined, "half": half, "consume": consume, "pop": pops.pop, "lite": lite.lite,
-            "failover": failover.failover, "mqadmin": verbs.verbs,
+            "failover": failover.failover, "mqadmin": verbs.verbs, "import": imports.section,
             "push": pushes.push, "consumers": kills.consumers, "order": kills.order, "busy": busy, "idle": idle,
             "outstanding": outstanding, "ready": ready, "delete": delete, "transactions": later.transactions, "halves": later.halves,
             "timers": later.timers, "topics": topics.topics, "join": years.join, "soak": years.soak,

@@ -27,10 +27,12 @@ static int copy_and_commit(struct source *source, struct target *target, bool is
     rc = rc != 0 ? rc : target_status(target, &status, err);
     rc = rc != 0 ? rc : target_commit(target, source->position, VERSION_FLOOR, err);
     if (rc == 0)
-        escape_printf("Imported %" PRIu64 " messages (%s) in %s; %" PRIu64 " wait for their time or a decision.\n"
-                      "The migration is committed, and the group serves %s. Keep RocketMQ away from the nameservers and clients.\n",
-                      status.messages, report_size(status.bytes).text, report_duration(clock_mono_ms() - began_ms).text,
-                      status.pending, status.broker_name);
+        escape_printf("Imported %" PRIu64 " messages (%s) in %s; %" PRIu64
+                      " wait for their time or a decision.\n"
+                      "The migration is committed, and the group serves %s. Keep RocketMQ away from the "
+                      "nameservers and clients.\n",
+                      status.messages, report_size(status.bytes).text,
+                      report_duration(clock_mono_ms() - began_ms).text, status.pending, status.broker_name);
     return rc;
 }
 
@@ -44,7 +46,9 @@ static int import(struct source *source, struct target *target, struct err *err)
         return copy_and_commit(source, target, status.phase != MIGRATION_NONE, err);
     rc = importer_check_committed(source, target, err);
     if (rc == 0)
-        printf("This store has already been imported, with %" PRIu64 " messages, and the migration is committed.\n", status.messages);
+        printf("This store has already been imported, with %" PRIu64
+               " messages, and the migration is committed.\n",
+               status.messages);
     return rc;
 }
 

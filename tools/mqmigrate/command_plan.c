@@ -37,11 +37,12 @@ static void print_counts(const struct import_counts *c, uint64_t reading_ms)
         printf("  %-22s %12" PRIu64 "\n", rows[i].label, rows[i].count);
     if (c->deleted_messages > 0)
         printf("Left out: %" PRIu64 " messages of deleted topics\n", c->deleted_messages);
-    printf("Disk: about %s on each replica; the largest body has %s\n", report_size(preflight_disk_bytes(c->bytes)).text,
-           report_size(c->largest_body_bytes).text);
+    printf("Disk: about %s on each replica; the largest body has %s\n",
+           report_size(preflight_disk_bytes(c->bytes)).text, report_size(c->largest_body_bytes).text);
     uint64_t writing_ms = c->bytes / ((ASSUMED_MIB_PER_S << 20) / 1000);
     printf("Time: about %s if the group stores %u MiB/s; reading the source took %s\n",
-           report_duration(MAX(reading_ms, writing_ms)).text, ASSUMED_MIB_PER_S, report_duration(reading_ms).text);
+           report_duration(MAX(reading_ms, writing_ms)).text, ASSUMED_MIB_PER_S,
+           report_duration(reading_ms).text);
 }
 
 static int rehearse(struct source *source, const struct options *o, struct err *err)
@@ -57,7 +58,8 @@ static int rehearse(struct source *source, const struct options *o, struct err *
     if (problems->count > 0) {
         puts("Cannot move:");
         problems_print(problems, stdout);
-        rc = rc != 0 ? rc : err_set(err, ERR_UNSUPPORTED, "a migration would be refused for the reasons above");
+        rc = rc != 0 ? rc
+                     : err_set(err, ERR_UNSUPPORTED, "a migration would be refused for the reasons above");
     }
     free(problems);
     return rc;
@@ -68,11 +70,13 @@ int command_plan(const struct options *o, struct err *err)
     if (!o->store == !o->broker)
         return err_set(err, ERR_INVALID, "plan needs either --store DIR or --broker HOST:PORT");
     if (o->broker && o->broker_conf)
-        return err_set(err, ERR_INVALID, "--brokerConf belongs to --store; a running broker tells its settings");
+        return err_set(err, ERR_INVALID,
+                       "--brokerConf belongs to --store; a running broker tells its settings");
     if (o->hosts && !o->out)
         return err_set(err, ERR_INVALID, "--hosts needs --out DIR");
     struct source *source;
-    int rc = o->store ? store_open(o->store, o->broker_conf, &source, err) : live_open(o->broker, o->source_credentials, &source, err);
+    int rc = o->store ? store_open(o->store, o->broker_conf, &source, err)
+                      : live_open(o->broker, o->source_credentials, &source, err);
     if (rc != 0)
         return rc;
     rc = users_check_store(o, err);

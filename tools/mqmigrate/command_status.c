@@ -29,14 +29,17 @@ static void print_step(const char *note)
 
 static void print_status(const struct target_status *s)
 {
-    escape_printf("group     %s/%s, %s\n", s->cluster_name, s->broker_name, s->standby ? "on standby" : "serving clients");
+    escape_printf("group     %s/%s, %s\n", s->cluster_name, s->broker_name,
+                  s->standby ? "on standby" : "serving clients");
     printf("phase     %s\n", migration_phase_name(s->phase));
     if (s->phase == MIGRATION_NONE)
         return;
     escape_printf("source    %s\n", s->source);
-    printf("copied    %" PRIu64 " messages, %s, up to position %" PRIu64 "\n", s->messages, report_size(s->bytes).text, s->position);
+    printf("copied    %" PRIu64 " messages, %s, up to position %" PRIu64 "\n", s->messages,
+           report_size(s->bytes).text, s->position);
     if (s->phase < MIGRATION_COMMITTED) {
-        printf("behind    %s at the last update\n", report_size(s->source_end > s->position ? s->source_end - s->position : 0).text);
+        printf("behind    %s at the last update\n",
+               report_size(s->source_end > s->position ? s->source_end - s->position : 0).text);
         printf("pending   %" PRIu64 " delayed and half messages\n", s->pending);
     }
     print_time("began", s->began_ms);

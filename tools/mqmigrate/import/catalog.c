@@ -94,7 +94,8 @@ int catalog_ensure_queue(struct catalog *c, struct catalog_topic *topic, uint32_
     if (rc != 0 || id < topic->width)
         return rc;
     if (topic->class != CLASS_ORDINARY || !topic->row)
-        return err_set(err, ERR_UNSUPPORTED, "the group lacks queue %u of the system topic %s", id, topic->name.p);
+        return err_set(err, ERR_UNSUPPORTED, "the group lacks queue %u of the system topic %s", id,
+                       topic->name.p);
     rc = define(c, topic, id + 1, err);
     return rc != 0 ? rc : define(c, topic, 0, err);
 }
@@ -117,7 +118,8 @@ static int send_changes(struct catalog *c, struct err *err)
 {
     int rc = 0;
     for (struct catalog_topic *topic = c->topics; rc == 0 && topic; topic = topic->hh.next)
-        if (topic->class == CLASS_ORDINARY && !topic->row && topic->width > 0 && !str_is(topic->name, TOPIC_TALLIES))
+        if (topic->class == CLASS_ORDINARY && !topic->row && topic->width > 0 &&
+            !str_is(topic->name, TOPIC_TALLIES))
             rc = delete_topic(c, topic, err);
     struct definitions list = {.job = c->job, .code = UPDATE_AND_CREATE_TOPIC_LIST};
     c->job->counts.topics = 0;
@@ -207,8 +209,10 @@ static int check_generation(struct catalog *c, struct catalog_topic *topic, stru
     if (!is_new)
         return 0;
     if (has_passed_messages || topic->class != CLASS_ORDINARY)
-        return err_set(err, ERR_FOREIGN, "the source's queues of %s lack messages that the group has copied; "
-                       "begin again with an empty group", topic->name.p);
+        return err_set(err, ERR_FOREIGN,
+                       "the source's queues of %s lack messages that the group has copied; "
+                       "begin again with an empty group",
+                       topic->name.p);
     int rc = delete_topic(c, topic, err);
     return rc != 0 ? rc : define(c, topic, 0, err);
 }
@@ -221,7 +225,8 @@ static int list_queues(struct catalog *c, struct catalog_topic *only, struct err
             topic->queues[id].is_listed = false;
     struct source *source = c->job->source;
     int rc = source->ops->queues(source, only ? only->name : STR(""), note_queue, c, err);
-    for (struct catalog_topic *topic = only ? only : c->topics; rc == 0 && topic; topic = only ? NULL : topic->hh.next) {
+    for (struct catalog_topic *topic = only ? only : c->topics; rc == 0 && topic;
+         topic = only ? NULL : topic->hh.next) {
         topic->listed_until = moves(topic) ? known_end(c) : 0;
         rc = check_generation(c, topic, err);
     }
@@ -242,14 +247,19 @@ int catalog_update(struct catalog *c, struct json_doc **table, struct err *err)
 
 /* ---- Records ---- */
 
-static int start_queue(struct catalog *c, struct catalog_topic *topic, uint32_t id, uint64_t offset, struct err *err)
+static int start_queue(struct catalog *c, struct catalog_topic *topic, uint32_t id, uint64_t offset,
+                       struct err *err)
 {
     const struct catalog_queue *q = &topic->queues[id];
     if (q->is_listed && q->min < MIN(offset, q->max) && q->first_position >= c->job->log_begin)
-        escape_fprintf(stderr, "mqmigrate: warning: offsets %" PRIu64 " to %" PRIu64 " of %s, queue %u, are left out: "
-                       "they have expired, or were stored while the topic did not exist\n", q->min, offset - 1, topic->name.p, id);
+        escape_fprintf(stderr,
+                       "mqmigrate: warning: offsets %" PRIu64 " to %" PRIu64
+                       " of %s, queue %u, are left out: "
+                       "they have expired, or were stored while the topic did not exist\n",
+                       q->min, offset - 1, topic->name.p, id);
     topic->queues[id].next = offset;
-    struct migration_op op = {.kind = MIGRATION_QUEUE_START, .topic = topic->name, .queue_id = id, .offset = offset};
+    struct migration_op op = {
+        .kind = MIGRATION_QUEUE_START, .topic = topic->name, .queue_id = id, .offset = offset};
     int rc = catalog_ensure_queue(c, topic, id, err);
     return rc != 0 ? rc : job_append(c->job, &op, err);
 }
@@ -277,7 +287,8 @@ static bool is_deleted(const struct catalog *c, const struct catalog_topic *topi
     return q->is_listed ? m->position < q->first_position : !c->job->source->is_running;
 }
 
-static int admit_irregular(struct catalog *c, struct catalog_topic *topic, const struct message *m, bool *is_wanted, struct err *err)
+static int admit_irregular(struct catalog *c, struct catalog_topic *topic, const struct message *m,
+                           bool *is_wanted, struct err *err)
 {
     int rc = refresh(c, topic, m, err);
     if (rc != 0)
@@ -290,8 +301,10 @@ static int admit_irregular(struct catalog *c, struct catalog_topic *topic, const
     uint32_t id = (uint32_t)m->queue_id;
     uint64_t next = topic->queues[id].next;
     if (next > 0 && next != m->queue_offset)
-        job_add_problem(c->job, "the record at position %" PRIu64 " has offset %" PRIu64 " instead of %" PRIu64
-                        " in queue %u of %s; consume and delete that topic", m->position, m->queue_offset, next, id, topic->name.p);
+        job_add_problem(c->job,
+                        "the record at position %" PRIu64 " has offset %" PRIu64 " instead of %" PRIu64
+                        " in queue %u of %s; consume and delete that topic",
+                        m->position, m->queue_offset, next, id, topic->name.p);
     return next == 0 && m->queue_offset > 0 ? start_queue(c, topic, id, m->queue_offset, err)
                                             : catalog_ensure_queue(c, topic, id, err);
 }
@@ -321,7 +334,8 @@ int catalog_start_idle_queues(struct catalog *c, struct err *err)
             continue;
         for (uint32_t id = 0; rc == 0 && id < topic->queue_count; id++) {
             const struct catalog_queue *q = &topic->queues[id];
-            bool is_idle = q->is_listed && q->next == 0 && q->max > 0 && (q->min >= q->max || q->first_position < c->job->position);
+            bool is_idle = q->is_listed && q->next == 0 && q->max > 0 &&
+                           (q->min >= q->max || q->first_position < c->job->position);
             if (is_idle && (topic->class == CLASS_ORDINARY || id < topic->width))
                 rc = start_queue(c, topic, id, q->max, err);
         }

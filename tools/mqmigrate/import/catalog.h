@@ -23,10 +23,10 @@ struct catalog_topic {
     enum topic_class class;
     const struct json *row; /* The source's definition, or NULL. */
     uint64_t fingerprint;   /* It is that of the definition last sent. */
-    uint32_t generation;    /* It rises when the topic is deleted, which takes its offsets and modes with it. */
-    uint32_t width;         /* The group has at least so many queues. It is 0 if it lacks the topic. */
-    bool is_inherited;      /* An earlier importer may have filled it. */
-    uint64_t listed_until;  /* The source's queues reflected all records before this position. */
+    uint32_t generation; /* It rises when the topic is deleted, which takes its offsets and modes with it. */
+    uint32_t width;      /* The group has at least so many queues. It is 0 if it lacks the topic. */
+    bool is_inherited;   /* An earlier importer may have filled it. */
+    uint64_t listed_until; /* The source's queues reflected all records before this position. */
     struct catalog_queue *queues;
     uint32_t queue_count, queue_cap;
 };
@@ -53,6 +53,7 @@ int catalog_start_idle_queues(struct catalog *c, struct err *err) MUSTCHECK;
 /* Returns a topic that the group has, or NULL. Topics stay in memory as long as the catalog. */
 struct catalog_topic *catalog_find(const struct catalog *c, struct str name);
 /* Makes the group's topic have this queue, even if its definition has fewer. */
-int catalog_ensure_queue(struct catalog *c, struct catalog_topic *topic, uint32_t id, struct err *err) MUSTCHECK;
+int catalog_ensure_queue(struct catalog *c, struct catalog_topic *topic, uint32_t id,
+                         struct err *err) MUSTCHECK;
 
 #endif

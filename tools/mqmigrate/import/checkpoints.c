@@ -128,7 +128,8 @@ static const struct json *member(const struct json *body, const char *name, cons
 static bool read_mention(const struct checkpoints *c, const struct json *body, struct mention *out)
 {
     const struct json *group = member(body, "c", "consumerGroup");
-    int64_t queue_id = json_i64(member(body, "q", "queueId"), -1), pop_ms = json_i64(member(body, "pt", "popTime"), -1);
+    int64_t queue_id = json_i64(member(body, "q", "queueId"), -1),
+            pop_ms = json_i64(member(body, "pt", "popTime"), -1);
     int64_t start = json_i64(member(body, "so", "startOffset"), -1);
     int64_t invisible_ms = json_i64(member(body, "it", "invisibleTime"), 0);
     struct unacknowledged m = {.topic = json_str(member(body, "t", "topic")),
@@ -143,14 +144,16 @@ static bool read_mention(const struct checkpoints *c, const struct json *body, s
            m.topic.len <= MIGRATION_NAME_MAX && m.group.len > 0 && m.group.len <= MIGRATION_NAME_MAX;
 }
 
-static bool read_checkpoint(struct checkpoints *c, const struct message *record, const struct json *body, bool is_copy)
+static bool read_checkpoint(struct checkpoints *c, const struct message *record, const struct json *body,
+                            bool is_copy)
 {
     struct mention mention;
     int64_t count = json_i64(member(body, "n", "num"), -1);
     if (!read_mention(c, body, &mention) || count < 0 || count > CHECKPOINT_MESSAGES_MAX)
         return false;
     uint64_t acknowledged = (uint64_t)json_i64(member(body, "bm", "bitMap"), 0);
-    const struct json *distances = member(body, "d", "queueOffsetDiff"), *distance = distances ? distances->first : NULL;
+    const struct json *distances = member(body, "d", "queueOffsetDiff"),
+                      *distance = distances ? distances->first : NULL;
     for (int64_t i = 0; i < count; i++, distance = distance ? distance->next : NULL) {
         if (i < BITMAP_BITS && (acknowledged >> i & 1))
             continue;
@@ -199,7 +202,8 @@ void checkpoints_read(struct checkpoints *c, const struct message *m)
     if (!is_checkpoint)
         read_acknowledgement(c, body);
     else if (!read_checkpoint(c, m, body, is_copy))
-        job_add_problem(c->job, "the POP checkpoint at position %" PRIu64 " has an unknown format", m->position);
+        job_add_problem(c->job, "the POP checkpoint at position %" PRIu64 " has an unknown format",
+                        m->position);
     json_free(doc);
 }
 
@@ -212,7 +216,8 @@ void checkpoints_apply_progress(struct checkpoints *c, const struct service_prog
     }
 }
 
-const struct unacknowledged *checkpoints_next(const struct checkpoints *c, const struct unacknowledged *previous)
+const struct unacknowledged *checkpoints_next(const struct checkpoints *c,
+                                              const struct unacknowledged *previous)
 {
     const struct entry *e = previous ? ((const struct entry *)previous)->hh.next : c->entries;
     return e ? &e->message : NULL;

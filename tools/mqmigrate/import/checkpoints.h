@@ -27,7 +27,8 @@ void checkpoints_read(struct checkpoints *c, const struct message *m);
 /* Drops what has been revived, also in the records that follow. */
 void checkpoints_apply_progress(struct checkpoints *c, const struct service_progress *progress);
 /* Returns the message after `previous`, or the first one for NULL. */
-const struct unacknowledged *checkpoints_next(const struct checkpoints *c, const struct unacknowledged *previous);
+const struct unacknowledged *checkpoints_next(const struct checkpoints *c,
+                                              const struct unacknowledged *previous);
 /* Reading the log from this position on gives the same messages again. It is UINT64_MAX if there are none. */
 uint64_t checkpoints_replay_from(const struct checkpoints *c);
 

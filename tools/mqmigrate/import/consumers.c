@@ -15,8 +15,9 @@
 #include "tools/mqmigrate/import/pop_retries.h"
 #include "tools/mqmigrate/target/reads.h"
 
-#define READ_FORBIDDEN      4
-#define LEASES_OF_QUEUE_MAX 100000u /* This is the broker's limit. Messages from the next lease on are repeated. */
+#define READ_FORBIDDEN 4
+#define LEASES_OF_QUEUE_MAX \
+    100000u /* This is the broker's limit. Messages from the next lease on are repeated. */
 #define MODE_BODY_MAX       4096u
 #define UNKNOWN_FINGERPRINT 2u /* Real ones are odd. */
 
@@ -62,7 +63,8 @@ struct consumers {
 struct consumers *consumers_new(struct catalog *catalog, const struct checkpoints *checkpoints)
 {
     struct consumers *c = mem_new(1, sizeof *c);
-    *c = (struct consumers){.job = catalog->job, .catalog = catalog, .checkpoints = checkpoints, .retries = {.catalog = catalog}};
+    *c = (struct consumers){
+        .job = catalog->job, .catalog = catalog, .checkpoints = checkpoints, .retries = {.catalog = catalog}};
     return c;
 }
 
@@ -91,10 +93,12 @@ static struct group *group_named(struct consumers *c, struct str name)
 }
 
 /* Returns NULL for an item that does not move: one of a deleted topic, or the progress of RocketMQ's own services. */
-static struct item *item_for(struct consumers *c, enum item_kind kind, struct str group, struct str topic, uint32_t queue_id)
+static struct item *item_for(struct consumers *c, enum item_kind kind, struct str group, struct str topic,
+                             uint32_t queue_id)
 {
     struct item_key key = {NULL, catalog_find(c->catalog, topic), queue_id, kind};
-    if (!key.topic || (key.topic->class == CLASS_SYSTEM && (str_starts(group, "CID_RMQ_SYS_") || queue_id >= key.topic->width)))
+    if (!key.topic || (key.topic->class == CLASS_SYSTEM &&
+                       (str_starts(group, "CID_RMQ_SYS_") || queue_id >= key.topic->width)))
         return NULL;
     key.group = group_named(c, group);
     struct item *item;
@@ -145,7 +149,8 @@ static void unmark_all(struct consumers *c)
 static void mark_tables(struct consumers *c, const struct tables *tables, const struct json_doc *forbidden)
 {
     unmark_all(c);
-    for (const struct json *row = site_first(tables->groups, "subscriptionGroupTable"); row; row = row->next) {
+    for (const struct json *row = site_first(tables->groups, "subscriptionGroupTable"); row;
+         row = row->next) {
         struct group *group = group_named(c, row->key);
         if (group)
             group->row = row;
@@ -154,7 +159,8 @@ static void mark_tables(struct consumers *c, const struct tables *tables, const 
         for (const struct json *topic = group->first; topic; topic = topic->next)
             if (json_i64(topic, 0) & READ_FORBIDDEN)
                 mark(item_for(c, ITEM_FORBIDDEN, group->key, topic->key, 0), topic);
-    for (const struct json *topic = site_first(tables->modes, "messageRequestModeMap"); topic; topic = topic->next)
+    for (const struct json *topic = site_first(tables->modes, "messageRequestModeMap"); topic;
+         topic = topic->next)
         for (const struct json *group = topic->first; group; group = group->next)
             mark(item_for(c, ITEM_MODE, group->key, topic->key, 0), group);
     for (const struct json *row = site_first(tables->offsets, "offsetTable"); row; row = row->next)
@@ -227,8 +233,11 @@ static int mark_leases(struct consumers *c, struct err *err)
             add_lease(c, m);
     }
     for (const struct item *item = c->items; item; item = item->hh.next) {
-        struct unacknowledged m = {.topic = item->key.topic->name, .group = str_of(item->key.group->name), .queue_id = item->key.queue_id};
-        if (item->key.kind != ITEM_OFFSET || !item->row || !item->key.group->row || !pop_retries_origin(&c->retries, m.topic, m.group))
+        struct unacknowledged m = {.topic = item->key.topic->name,
+                                   .group = str_of(item->key.group->name),
+                                   .queue_id = item->key.queue_id};
+        if (item->key.kind != ITEM_OFFSET || !item->row || !item->key.group->row ||
+            !pop_retries_origin(&c->retries, m.topic, m.group))
             continue;
         struct catalog_queue q = queue_of(item->key.topic, m.queue_id);
         for (m.offset = MAX(item->offset, q.min); rc == 0 && m.offset < q.next; m.offset++)

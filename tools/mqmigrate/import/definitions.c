@@ -27,9 +27,15 @@ static const struct attribute topic_attributes[] = {
 };
 
 static const struct attribute group_attributes[] = {
-    {.name = "priority.factor"}, {.name = ATTR_LITE_BIND_TOPIC}, {.name = ATTR_LITE_MODEL}, {.name = ATTR_LITE_QUOTA},
-    {.name = ATTR_LITE_WILDCARD}, {.name = ATTR_LITE_RESET_EXCLUSIVE}, {.name = ATTR_LITE_RESET_UNSUBSCRIBE},
-    {.name = ATTR_LITE_MAX_EVENTS}, {0},
+    {.name = "priority.factor"},
+    {.name = ATTR_LITE_BIND_TOPIC},
+    {.name = ATTR_LITE_MODEL},
+    {.name = ATTR_LITE_QUOTA},
+    {.name = ATTR_LITE_WILDCARD},
+    {.name = ATTR_LITE_RESET_EXCLUSIVE},
+    {.name = ATTR_LITE_RESET_UNSUBSCRIBE},
+    {.name = ATTR_LITE_MAX_EVENTS},
+    {0},
 };
 
 static bool check_name(struct job *job, const char *what, struct str name, uint32_t max_len)
@@ -38,11 +44,13 @@ static bool check_name(struct job *job, const char *what, struct str name, uint3
     for (size_t i = 0; is_valid && i < name.len; i++)
         is_valid = isalnum((unsigned char)name.p[i]) || memchr("%|_-", name.p[i], 4);
     if (!is_valid)
-        job_add_problem(job, "a %s's name may have up to %u letters, digits and %%|_-, unlike %.*s", what, max_len, TEXT_OF(name));
+        job_add_problem(job, "a %s's name may have up to %u letters, digits and %%|_-, unlike %.*s", what,
+                        max_len, TEXT_OF(name));
     return is_valid;
 }
 
-static void check_attributes(struct job *job, const char *what, const struct json *row, const struct attribute *known)
+static void check_attributes(struct job *job, const char *what, const struct json *row,
+                             const struct attribute *known)
 {
     for (const struct json *n = json_first(row, "attributes"); n; n = n->next) {
         const struct attribute *a = known;
@@ -59,17 +67,20 @@ static void check_range(struct job *job, const struct json *row, const char *key
 {
     int64_t value = json_get_i64(row, key, -1);
     if (value < min || value > max)
-        job_add_problem(job, "topic %.*s has %s=%" PRId64 "; set it to %" PRId64 "..%" PRId64 " with mqadmin updateTopic",
-                        TEXT_OF(row->key), key, value, min, max);
+        job_add_problem(
+            job, "topic %.*s has %s=%" PRId64 "; set it to %" PRId64 "..%" PRId64 " with mqadmin updateTopic",
+            TEXT_OF(row->key), key, value, min, max);
 }
 
 void definitions_check_topic(struct job *job, const struct json *row)
 {
     bool is_retry = str_starts(row->key, RETRY_PREFIX);
     if (is_retry && memchr(row->key.p, '+', row->key.len))
-        job_add_problem(job, "POP retry topics of enableRetryTopicV2 cannot move; drain and delete %.*s", TEXT_OF(row->key));
+        job_add_problem(job, "POP retry topics of enableRetryTopicV2 cannot move; drain and delete %.*s",
+                        TEXT_OF(row->key));
     else
-        check_name(job, "topic", row->key, is_retry || str_starts(row->key, DLQ_PREFIX) ? MIGRATION_NAME_MAX : PLAIN_TOPIC_MAX);
+        check_name(job, "topic", row->key,
+                   is_retry || str_starts(row->key, DLQ_PREFIX) ? MIGRATION_NAME_MAX : PLAIN_TOPIC_MAX);
     check_range(job, row, "readQueueNums", 1, TOPIC_QUEUES_MAX);
     check_range(job, row, "writeQueueNums", 1, TOPIC_QUEUES_MAX);
     check_range(job, row, "perm", 0, PERMISSIONS_MAX);
@@ -140,8 +151,9 @@ int definitions_send(struct definitions *list, struct err *err)
     jw_end_object(&list->writer);
     struct remoting_out request;
     remoting_request(&request, REMOTING_JSON, list->code, 0, false);
-    int rc = list->body.full ? err_set(err, ERR_TOO_LARGE, "%u definitions do not fit into a request", list->count)
-                             : job_check_problems(list->job, err);
+    int rc = list->body.full
+                 ? err_set(err, ERR_TOO_LARGE, "%u definitions do not fit into a request", list->count)
+                 : job_check_problems(list->job, err);
     rc = rc != 0 ? rc : job_request(list->job, &request, buf_str(list->body.b), err);
     bld_drop(&list->body);
     list->count = 0;

@@ -22,7 +22,8 @@ struct definitions {
     struct jw writer;
 };
 /* Adds a row, and sends the list when it is full. A topic gets `read_queues` unless that is 0. */
-int definitions_add(struct definitions *list, const struct json *row, uint32_t read_queues, struct err *err) MUSTCHECK;
+int definitions_add(struct definitions *list, const struct json *row, uint32_t read_queues,
+                    struct err *err) MUSTCHECK;
 /* Sends the rest. The list is empty afterwards, as it is after any error. */
 int definitions_send(struct definitions *list, struct err *err) MUSTCHECK;
 

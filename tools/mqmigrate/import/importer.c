@@ -44,7 +44,8 @@ static struct importer *importer_new(struct source *source, struct target *targe
     struct job *job = &im->job;
     job->source = source;
     job->target = target;
-    job->cluster_name = target ? im->status.cluster_name : job_setting(job, "brokerClusterName", "DefaultCluster");
+    job->cluster_name =
+        target ? im->status.cluster_name : job_setting(job, "brokerClusterName", "DefaultCluster");
     job->broker_name = target ? im->status.broker_name : job_setting(job, "brokerName", "");
     im->catalog.job = job;
     im->tracker = tracker_new(job);
@@ -81,7 +82,8 @@ static void advance(struct importer *im)
     target_advance(job->target, job->position, job->log_end, MIN(im->last_message_from, MIN(recalls, pops)));
 }
 
-static int append_message(struct importer *im, const struct message *m, const struct migration_op *op, struct err *err)
+static int append_message(struct importer *im, const struct message *m, const struct migration_op *op,
+                          struct err *err)
 {
     struct job *job = &im->job;
     int rc = job_append(job, op, err);
@@ -156,13 +158,17 @@ static int read_range(struct importer *im, struct err *err)
     if (rc != 0)
         return rc;
     if (job->position < job->log_begin)
-        return err_set(err, ERR_FOREIGN, "the group has copied up to position %" PRIu64 ", but the source's log has "
-                       "expired up to %" PRIu64 START_OVER, job->position, job->log_begin);
+        return err_set(err, ERR_FOREIGN,
+                       "the group has copied up to position %" PRIu64 ", but the source's log has "
+                       "expired up to %" PRIu64 START_OVER,
+                       job->position, job->log_begin);
     /* A newly elected master learns only after a while how much is committed. */
     bool may_recover = job->source->is_running && job->source->mode != SOURCE_MASTER_SLAVE;
     if (job->position > job->log_end)
-        return err_set(err, may_recover ? ERR_BUSY : ERR_FOREIGN, "the group has copied up to position %" PRIu64
-                       ", but the source's log ends at %" PRIu64 "%s", job->position, job->log_end, may_recover ? "" : START_OVER);
+        return err_set(err, may_recover ? ERR_BUSY : ERR_FOREIGN,
+                       "the group has copied up to position %" PRIu64
+                       ", but the source's log ends at %" PRIu64 "%s",
+                       job->position, job->log_end, may_recover ? "" : START_OVER);
     return 0;
 }
 
@@ -177,7 +183,8 @@ int importer_copy(struct importer *im, uint32_t duration_ms, uint64_t *lag_bytes
         /* A master may be holding its producers until the last records are acknowledged. */
         if (rc == ERR_AGAIN)
             rc = job->position >= job->log_end || job->position == before ? flush(im, err) : 0;
-    } while (rc == 0 && clock_mono_ms() < end_ms && (job->source->is_running || job->position < job->log_end));
+    } while (rc == 0 && clock_mono_ms() < end_ms &&
+             (job->source->is_running || job->position < job->log_end));
     if (rc == 0 && job->position >= job->log_end)
         rc = flush(im, err);
     rc = rc != 0 ? rc : read_range(im, err);
@@ -187,7 +194,8 @@ int importer_copy(struct importer *im, uint32_t duration_ms, uint64_t *lag_bytes
 
 static int fail_silent(const struct job *job, struct err *err)
 {
-    return err_set(err, ERR_CLOSED, "the source sends no record at position %" PRIu64 ", though its log ends at %" PRIu64,
+    return err_set(err, ERR_CLOSED,
+                   "the source sends no record at position %" PRIu64 ", though its log ends at %" PRIu64,
                    job->source->position, job->log_end);
 }
 
@@ -199,7 +207,8 @@ static int copy_to_end(struct importer *im, bool *is_late, struct err *err)
         uint64_t before = job->position, now_ms = clock_mono_ms();
         *is_late = im->deadline_ms > 0 && now_ms >= im->deadline_ms;
         if (*is_late)
-            return err_set(err, ERR_TIMEOUT, "%s of the log were not copied in time", report_size(end - before).text);
+            return err_set(err, ERR_TIMEOUT, "%s of the log were not copied in time",
+                           report_size(end - before).text);
         if (now_ms - moved_ms > SILENCE_MAX_MS)
             return fail_silent(job, err);
         rc = copy_step(im, WAIT_MS, err);
@@ -230,7 +239,8 @@ int importer_synchronize(struct importer *im, struct err *err)
         printf("Left out: %" PRIu64 " messages of deleted topics\n", im->job.counts.deleted_messages);
         im->job.counts.deleted_messages = 0;
     }
-    return rc == ERR_TIMEOUT && !is_late ? ERR_CLOSED : rc; /* Only the deadline leaves the importer usable. */
+    return rc == ERR_TIMEOUT && !is_late ? ERR_CLOSED
+                                         : rc; /* Only the deadline leaves the importer usable. */
 }
 
 /* ---- Resuming ---- */
@@ -243,13 +253,17 @@ struct sample {
 
 static uint64_t fingerprint_of(const struct message *m)
 {
-    uint64_t place = tables_mix(tables_mix(crc32c(0, m->topic.p, m->topic.len), (uint32_t)m->queue_id), m->queue_offset);
+    uint64_t place =
+        tables_mix(tables_mix(crc32c(0, m->topic.p, m->topic.len), (uint32_t)m->queue_id), m->queue_offset);
     return tables_mix(tables_mix(place, m->store_ms), m->body_crc);
 }
 
 static int fail_foreign(uint64_t position, struct err *err)
 {
-    return err_set(err, ERR_FOREIGN, "the source's log is not the one that the group has copied: they differ at position %" PRIu64, position);
+    return err_set(
+        err, ERR_FOREIGN,
+        "the source's log is not the one that the group has copied: they differ at position %" PRIu64,
+        position);
 }
 
 static int compare_sample(struct importer *im, const struct sample *sample, struct err *err)
@@ -294,9 +308,11 @@ static int replay(struct importer *im, struct err *err)
         if (rc == ERR_AGAIN)
             rc = silence_ms > SILENCE_MAX_MS ? fail_silent(job, err) : 0;
         else if (rc == ERR_DAMAGED)
-            rc = err_set(err, ERR_FOREIGN, "the source's log is not the one that the group has copied: %s", err->text);
+            rc = err_set(err, ERR_FOREIGN, "the source's log is not the one that the group has copied: %s",
+                         err->text);
         else if (rc == 0 && record.message.position < end)
-            rc = source->position > end ? fail_foreign(end, err) : replay_record(im, &record.message, &last, err);
+            rc = source->position > end ? fail_foreign(end, err)
+                                        : replay_record(im, &record.message, &last, err);
     }
     if (rc == 0 && last.fingerprint != 0)
         rc = compare_sample(im, &last, err);
@@ -343,14 +359,17 @@ static int read_status(struct importer *im, struct err *err)
 {
     struct job *job = &im->job;
     int rc = target_status(job->target, &im->status, err);
-    snprintf(im->identity, sizeof im->identity, "%s %.120s/%.120s", job->source->is_running ? "master" : "store",
-             job_setting(job, "brokerClusterName", job->cluster_name), job_setting(job, "brokerName", job->broker_name));
+    snprintf(im->identity, sizeof im->identity, "%s %.120s/%.120s",
+             job->source->is_running ? "master" : "store",
+             job_setting(job, "brokerClusterName", job->cluster_name),
+             job_setting(job, "brokerName", job->broker_name));
     if (rc != 0 || im->status.phase == MIGRATION_NONE)
         return rc;
     if (im->status.phase == MIGRATION_ABORTED)
         return err_set(err, ERR_EXISTS, "the group's migration has been aborted" START_OVER);
     if (strcmp(im->status.source, im->identity) != 0)
-        return err_set(err, ERR_FOREIGN, "the group's migration is from the %s, not from the %s", im->status.source, im->identity);
+        return err_set(err, ERR_FOREIGN, "the group's migration is from the %s, not from the %s",
+                       im->status.source, im->identity);
     job->position = im->status.position;
     return read_range(im, err);
 }
@@ -363,8 +382,9 @@ static int check_store(struct importer *im, struct err *err)
     struct import_counts counts;
     int rc = importer_rehearse(job->source, &counts, &job->problems, err);
     if (counts.largest_body_bytes > im->status.max_message_bytes)
-        job_add_problem(job, "the group's maxMessageSize is %" PRIu64 ", and the store has a body of %" PRIu64 " bytes",
-                        im->status.max_message_bytes, counts.largest_body_bytes);
+        job_add_problem(
+            job, "the group's maxMessageSize is %" PRIu64 ", and the store has a body of %" PRIu64 " bytes",
+            im->status.max_message_bytes, counts.largest_body_bytes);
     return rc != 0 ? rc : job_check_problems(job, err);
 }
 
@@ -418,15 +438,18 @@ int importer_check_committed(struct source *source, struct target *target, struc
     struct importer *im = importer_new(source, target);
     int rc = read_status(im, err);
     if (rc == 0 && im->job.log_end > im->status.position)
-        rc = err_set(err, ERR_FOREIGN, "the group's migration was committed at position %" PRIu64 ", but this log goes on to %"
-                     PRIu64 "; the later messages are not in the group", im->status.position, im->job.log_end);
+        rc = err_set(err, ERR_FOREIGN,
+                     "the group's migration was committed at position %" PRIu64
+                     ", but this log goes on to %" PRIu64 "; the later messages are not in the group",
+                     im->status.position, im->job.log_end);
     rc = rc != 0 ? rc : catalog_load(&im->catalog, true, err);
     rc = rc != 0 ? rc : replay(im, err);
     importer_close(im);
     return rc;
 }
 
-int importer_rehearse(struct source *source, struct import_counts *counts, struct problems *problems, struct err *err)
+int importer_rehearse(struct source *source, struct import_counts *counts, struct problems *problems,
+                      struct err *err)
 {
     struct importer *im = importer_new(source, NULL);
     int rc = check(im, err);

@@ -7,14 +7,22 @@
 
 static bool is_system_topic(const struct job *job, struct str topic)
 {
-    const char *const names[] = {TOPIC_DELAYED, TOPIC_TIMERS, TOPIC_HALVES, TOPIC_GIVEN_UP, "TBW102",
-                                 "SELF_TEST_TOPIC", "OFFSET_MOVED_EVENT", job->cluster_name, job->broker_name,
+    const char *const names[] = {TOPIC_DELAYED,
+                                 TOPIC_TIMERS,
+                                 TOPIC_HALVES,
+                                 TOPIC_GIVEN_UP,
+                                 "TBW102",
+                                 "SELF_TEST_TOPIC",
+                                 "OFFSET_MOVED_EVENT",
+                                 job->cluster_name,
+                                 job->broker_name,
                                  job_setting(job, "msgTraceTopicName", TOPIC_TRACE)};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (str_is(topic, names[i]))
             return true;
     size_t len = strlen(job->cluster_name);
-    return str_starts(topic, job->cluster_name) && str_is((struct str){topic.p + len, topic.len - len}, REPLY_TOPIC_SUFFIX);
+    return str_starts(topic, job->cluster_name) &&
+           str_is((struct str){topic.p + len, topic.len - len}, REPLY_TOPIC_SUFFIX);
 }
 
 enum topic_class job_classify(const struct job *job, struct str topic)

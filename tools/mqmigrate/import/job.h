@@ -16,14 +16,14 @@
 #define TEXT_OF(s) (int)(s).len, (s).len > 0 ? (s).p : ""
 
 /* Frees all elements of a hash table whose handle is called hh. */
-#define FREE_TABLE(head)                                     \
-    do {                                                     \
-        __typeof__(head) element_ = (head);                  \
-        HASH_CLEAR(hh, head);                                \
-        for (void *next_; element_; element_ = next_) {      \
-            next_ = element_->hh.next;                       \
-            free(element_);                                  \
-        }                                                    \
+#define FREE_TABLE(head)                                \
+    do {                                                \
+        __typeof__(head) element_ = (head);             \
+        HASH_CLEAR(hh, head);                           \
+        for (void *next_; element_; element_ = next_) { \
+            next_ = element_->hh.next;                  \
+            free(element_);                             \
+        }                                               \
     } while (0)
 
 struct problems {

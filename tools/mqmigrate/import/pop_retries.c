@@ -33,7 +33,8 @@ struct catalog_topic *pop_retries_origin(const struct pop_retries *r, struct str
     return catalog_find(r->catalog, (struct str){topic.p + skip, topic.len - skip});
 }
 
-static int look_up(struct target *target, const struct unacknowledged *m, struct str origin, struct pop_retry *out, struct err *err)
+static int look_up(struct target *target, const struct unacknowledged *m, struct str origin,
+                   struct pop_retry *out, struct err *err)
 {
     struct target_message copy, original;
     int rc = target_flush(target, err);
@@ -56,15 +57,18 @@ int pop_retries_resolve(struct pop_retries *r, struct unacknowledged *message, s
 {
     const struct catalog_topic *topic = catalog_find(r->catalog, message->topic);
     const struct catalog_topic *origin = pop_retries_origin(r, message->topic, message->group);
-    struct retry_key key = {(uintptr_t)topic, (uint64_t)topic->generation << 32 | origin->generation, message->queue_id, message->offset};
+    struct retry_key key = {(uintptr_t)topic, (uint64_t)topic->generation << 32 | origin->generation,
+                            message->queue_id, message->offset};
     struct pop_retry *retry;
     HASH_FIND(hh, r->known, &key, sizeof key, retry);
     if (!retry) {
         struct pop_retry result = {.key = key};
         int rc = look_up(r->catalog->job->target, message, origin->name, &result, err);
         if (rc == ERR_NOT_FOUND)
-            return err_set(err, ERR_UNSUPPORTED, "the POP retry at offset %" PRIu64 " of %s cannot move, because its original "
-                           "has expired or has no unique key; consume or delete that topic in RocketMQ, and run this again",
+            return err_set(err, ERR_UNSUPPORTED,
+                           "the POP retry at offset %" PRIu64 " of %s cannot move, because its original "
+                           "has expired or has no unique key; consume or delete that topic in RocketMQ, and "
+                           "run this again",
                            message->offset, topic->name.p);
         if (rc != 0)
             return rc;

@@ -48,7 +48,8 @@ static const struct json *find_row(const struct json_doc *doc, const char *table
 static void check_limit(struct job *job, const char *what, uint64_t count, uint64_t limit)
 {
     if (count > limit)
-        job_add_problem(job, "the source has %" PRIu64 " %s, and LedgerMQ's limit is %" PRIu64, count, what, limit);
+        job_add_problem(job, "the source has %" PRIu64 " %s, and LedgerMQ's limit is %" PRIu64, count, what,
+                        limit);
 }
 
 void preflight_check_counts(struct job *job)
@@ -75,12 +76,14 @@ static void check_features(struct job *job)
 static void check_tables(struct job *job, const struct tables *tables)
 {
     uint64_t topics = 0, queues = 0, groups = 0, offsets = 0;
-    for (const struct json *row = site_first(tables->topics, "topicConfigTable"); row; row = row->next, topics++) {
+    for (const struct json *row = site_first(tables->topics, "topicConfigTable"); row;
+         row = row->next, topics++) {
         queues += definitions_queue_count(row);
         if (job_classify(job, row->key) == CLASS_ORDINARY)
             definitions_check_topic(job, row);
     }
-    for (const struct json *row = site_first(tables->groups, "subscriptionGroupTable"); row; row = row->next, groups++)
+    for (const struct json *row = site_first(tables->groups, "subscriptionGroupTable"); row;
+         row = row->next, groups++)
         definitions_check_group(job, row);
     for (const struct json *row = site_first(tables->offsets, "offsetTable"); row; row = row->next) {
         struct str group = row->key;
@@ -97,11 +100,13 @@ static void check_tables(struct job *job, const struct tables *tables)
 static void check_delay_queue(const struct preflight *p, const struct source_queue *queue)
 {
     struct level_table levels;
-    bool is_pending = queue->id >= DELAY_LEVELS_MAX || p->tables->progress.delay_offsets[queue->id] < queue->max;
+    bool is_pending =
+        queue->id >= DELAY_LEVELS_MAX || p->tables->progress.delay_offsets[queue->id] < queue->max;
     if (level_table_parse(str_of(job_setting(p->job, "messageDelayLevel", DEFAULT_DELAY_LEVELS)), &levels) &&
         queue->id >= levels.count && is_pending)
-        job_add_problem(p->job, "messages wait at delay level %u, but messageDelayLevel has %u levels%s", queue->id + 1,
-                        levels.count, p->job->source->is_running ? "" : "; name the broker's settings with --brokerConf");
+        job_add_problem(p->job, "messages wait at delay level %u, but messageDelayLevel has %u levels%s",
+                        queue->id + 1, levels.count,
+                        p->job->source->is_running ? "" : "; name the broker's settings with --brokerConf");
 }
 
 static int check_queue(void *arg, const struct source_queue *queue, struct err *err)
@@ -115,9 +120,12 @@ static int check_queue(void *arg, const struct source_queue *queue, struct err *
         job_add_problem(p->job, FOREIGN_TOPIC_PROBLEM, TEXT_OF(queue->topic));
     if (str_is(queue->topic, TOPIC_DELAYED))
         check_delay_queue(p, queue);
-    if (class == CLASS_SYSTEM && p->topics && queue->id >= definitions_queue_count(find_row(p->topics, "topicConfigTable", queue->topic)))
-        job_add_problem(p->job, "queue %u of the system topic %.*s has messages, and the group lacks it; compare "
-                        "traceTopicEnable, msgTraceTopicName and autoCreateTopicEnable", queue->id, TEXT_OF(queue->topic));
+    if (class == CLASS_SYSTEM && p->topics &&
+        queue->id >= definitions_queue_count(find_row(p->topics, "topicConfigTable", queue->topic)))
+        job_add_problem(p->job,
+                        "queue %u of the system topic %.*s has messages, and the group lacks it; compare "
+                        "traceTopicEnable, msgTraceTopicName and autoCreateTopicEnable",
+                        queue->id, TEXT_OF(queue->topic));
     return 0;
 }
 
@@ -147,9 +155,12 @@ static void check_name(const struct preflight *p, const char *key, const char *o
     if (theirs || find_row(p->tables->topics, "topicConfigTable", str_of(ours)))
         return;
     for (const struct json *row = site_first(p->tables->topics, "topicConfigTable"); row; row = row->next)
-        if ((json_get_i64(row, "perm", 0) & PERM_TEMPLATE) && job_classify(p->job, row->key) == CLASS_ORDINARY)
-            job_add_problem(p->job, "the group has %s=%s, but the source's topics show another name; "
-                            "name the broker's settings with --brokerConf", key, ours);
+        if ((json_get_i64(row, "perm", 0) & PERM_TEMPLATE) &&
+            job_classify(p->job, row->key) == CLASS_ORDINARY)
+            job_add_problem(p->job,
+                            "the group has %s=%s, but the source's topics show another name; "
+                            "name the broker's settings with --brokerConf",
+                            key, ours);
 }
 
 static void check_access(const struct preflight *p)
@@ -157,22 +168,28 @@ static void check_access(const struct preflight *p)
     bool authorizes = target_has(p, "aclEnable") || target_has(p, "authorizationEnabled");
     const char *const keys[] = {"aclEnable", "authorizationEnabled", "authenticationEnabled"};
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
-        if (job_setting_is_on(p->job, keys[i]) && (!(authorizes || target_has(p, keys[i])) || target_has(p, "aclPermissive")))
-            job_add_problem(p->job, "the source has %s=true, but the group does not enforce it; mqmigrate plan names "
-                            "the steps that move the users", keys[i]);
+        if (job_setting_is_on(p->job, keys[i]) &&
+            (!(authorizes || target_has(p, keys[i])) || target_has(p, "aclPermissive")))
+            job_add_problem(p->job,
+                            "the source has %s=true, but the group does not enforce it; mqmigrate plan names "
+                            "the steps that move the users",
+                            keys[i]);
 }
 
 static void check_settings(const struct preflight *p)
 {
     const char *levels = job_setting(p->job, "messageDelayLevel", DEFAULT_DELAY_LEVELS);
     struct level_table theirs, ours;
-    if (level_table_parse(str_of(levels), &theirs) && level_table_parse(target_setting(p, "messageDelayLevel"), &ours) &&
+    if (level_table_parse(str_of(levels), &theirs) &&
+        level_table_parse(target_setting(p, "messageDelayLevel"), &ours) &&
         memcmp(theirs.delays_ms, ours.delays_ms, sizeof ours.delays_ms) != 0)
-        job_add_problem(p->job, "the group's messageDelayLevel differs from the source's, which is %s", levels);
+        job_add_problem(p->job, "the group's messageDelayLevel differs from the source's, which is %s",
+                        levels);
     uint64_t body_bytes = strtoull(job_setting(p->job, "maxMessageSize", "4194304"), NULL, 10);
     body_bytes = MIN(body_bytes, MESSAGE_BODY_MAX);
     if (p->status->max_message_bytes < body_bytes)
-        job_add_problem(p->job, "the group's maxMessageSize is %" PRIu64 ", and the source's bodies need %" PRIu64,
+        job_add_problem(p->job,
+                        "the group's maxMessageSize is %" PRIu64 ", and the source's bodies need %" PRIu64,
                         p->status->max_message_bytes, body_bytes);
 }
 
@@ -185,8 +202,10 @@ static void check_space(const struct preflight *p)
         job_add_problem(p->job, "the group needs %s of disk space, and has %s", report_size(needed).text,
                         report_size(p->status->free_bytes).text);
     int64_t limit;
-    if (str_to_i64(target_setting(p, "logMaxBytes"), &limit) && limit > 0 && (uint64_t)limit < job->log_end - job->log_begin)
-        job_add_problem(p->job, "the group's logMaxBytes is below the %s of the source's log", report_size(job->log_end - job->log_begin).text);
+    if (str_to_i64(target_setting(p, "logMaxBytes"), &limit) && limit > 0 &&
+        (uint64_t)limit < job->log_end - job->log_begin)
+        job_add_problem(p->job, "the group's logMaxBytes is below the %s of the source's log",
+                        report_size(job->log_end - job->log_begin).text);
 }
 
 /* The importer deletes what the source lacks, so it must not find anybody else's definitions. */
@@ -199,10 +218,13 @@ static void check_empty(const struct preflight *p)
     for (const struct json *row = site_first(p->topics, "topicConfigTable"); row; row = row->next)
         if (job_classify(p->job, row->key) == CLASS_ORDINARY && !str_is(row->key, TOPIC_TALLIES) &&
             !find_row(p->tables->topics, "topicConfigTable", row->key))
-            job_add_problem(p->job, "the group is not empty: the source lacks its topic %.*s", TEXT_OF(row->key));
+            job_add_problem(p->job, "the group is not empty: the source lacks its topic %.*s",
+                            TEXT_OF(row->key));
     for (const struct json *row = site_first(p->groups, "subscriptionGroupTable"); row; row = row->next)
-        if (!str_is(row->key, TOOLS_GROUP) && !find_row(p->tables->groups, "subscriptionGroupTable", row->key))
-            job_add_problem(p->job, "the group is not empty: the source lacks its consumer group %.*s", TEXT_OF(row->key));
+        if (!str_is(row->key, TOOLS_GROUP) &&
+            !find_row(p->tables->groups, "subscriptionGroupTable", row->key))
+            job_add_problem(p->job, "the group is not empty: the source lacks its consumer group %.*s",
+                            TEXT_OF(row->key));
 }
 
 static int check_target(struct preflight *p, struct err *err)
@@ -223,7 +245,8 @@ static int check_target(struct preflight *p, struct err *err)
     return 0;
 }
 
-int preflight_check(struct job *job, const struct tables *tables, const struct target_status *status, struct err *err)
+int preflight_check(struct job *job, const struct tables *tables, const struct target_status *status,
+                    struct err *err)
 {
     struct preflight p = {.job = job, .tables = tables, .status = status};
     check_features(job);

@@ -16,7 +16,8 @@ struct quantity report_size(uint64_t bytes)
     for (uint64_t left = bytes; left >= 1024; left /= 1024)
         unit++;
     struct quantity q;
-    snprintf(q.text, sizeof q.text, "%.*f %s", unit > 0, (double)bytes / (double)(UINT64_C(1) << 10 * unit), units[unit]);
+    snprintf(q.text, sizeof q.text, "%.*f %s", unit > 0, (double)bytes / (double)(UINT64_C(1) << 10 * unit),
+             units[unit]);
     return q;
 }
 
@@ -38,10 +39,13 @@ void report_progress(struct progress_report *report, uint64_t begin, uint64_t po
     uint64_t now_ms = clock_mono_ms();
     if (now_ms < report->printed_ms + PROGRESS_INTERVAL_MS)
         return;
-    if (report->printed_ms > 0 && position > report->printed_position && position >= begin && position + CLOSE_BYTES < end) {
-        double bytes_per_ms = (double)(position - report->printed_position) / (double)(now_ms - report->printed_ms);
-        printf("%.1f %% of %s at %s/s, about %s left\n", 100.0 * (double)(position - begin) / (double)(end - begin),
-               report_size(end - begin).text, report_size((uint64_t)(bytes_per_ms * 1000)).text,
+    if (report->printed_ms > 0 && position > report->printed_position && position >= begin &&
+        position + CLOSE_BYTES < end) {
+        double bytes_per_ms =
+            (double)(position - report->printed_position) / (double)(now_ms - report->printed_ms);
+        printf("%.1f %% of %s at %s/s, about %s left\n",
+               100.0 * (double)(position - begin) / (double)(end - begin), report_size(end - begin).text,
+               report_size((uint64_t)(bytes_per_ms * 1000)).text,
                report_duration((uint64_t)((double)(end - position) / bytes_per_ms)).text);
     }
     *report = (struct progress_report){now_ms, position};

@@ -4,7 +4,8 @@
 #include "common/base/cut.h"
 
 /* Reads a map of numbered offsets. Number `first` belongs to offsets[0], and `step` is added to each offset. */
-static void read_offsets(const struct json *row, int64_t first, uint64_t step, uint64_t *offsets, uint32_t count)
+static void read_offsets(const struct json *row, int64_t first, uint64_t step, uint64_t *offsets,
+                         uint32_t count)
 {
     for (; row; row = row->next) {
         int64_t number, offset = json_i64(row, -1);

@@ -4,8 +4,9 @@
 
 #include "tools/mqmigrate/import/job.h"
 
-#define DELAY_LEVELS_MAX  64u
-#define REVIVE_QUEUES_MAX 1024u /* Checkpoints in further queues never count as revived, and so are repeated. */
+#define DELAY_LEVELS_MAX 64u
+#define REVIVE_QUEUES_MAX \
+    1024u /* Checkpoints in further queues never count as revived, and so are repeated. */
 
 /* How far RocketMQ's own services have come. Each offset is the first one that may not be done. */
 struct service_progress {

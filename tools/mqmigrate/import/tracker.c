@@ -43,7 +43,8 @@ struct waiting {
     struct waiting *prev, *next; /* The chain is ordered by due time, then by position. */
     struct identity identity;
     uint64_t position, offset, due_ms;
-    uint64_t first_offset; /* A half that was appended again during its immunity is also known by this offset. */
+    uint64_t
+        first_offset; /* A half that was appended again during its immunity is also known by this offset. */
     uint32_t queue_id;
     bool is_successor;
 };
@@ -126,7 +127,8 @@ static bool has(const struct message *m, const char *property)
 static uint64_t number(const struct message *m, const char *property, uint64_t otherwise)
 {
     int64_t value;
-    return str_to_i64(message_property(m->properties, property), &value) && value >= 0 ? (uint64_t)value : otherwise;
+    return str_to_i64(message_property(m->properties, property), &value) && value >= 0 ? (uint64_t)value
+                                                                                       : otherwise;
 }
 
 static uint64_t hash_text(struct str text)
@@ -146,7 +148,8 @@ static struct identity identify(const struct message *m, enum kind kind)
     enum kind unused;
     bool is_delivered = !is_waiting_topic(m->topic, &unused) && !str_is(m->topic, TOPIC_GIVEN_UP);
     uint64_t topic = hash_text(is_delivered ? m->topic : message_property(m->properties, PROP_REAL_TOPIC));
-    uint64_t content = tables_mix(topic, is_delivered ? (uint64_t)m->queue_id : number(m, PROP_REAL_QUEUE, 0));
+    uint64_t content =
+        tables_mix(topic, is_delivered ? (uint64_t)m->queue_id : number(m, PROP_REAL_QUEUE, 0));
     content = tables_mix(tables_mix(tables_mix(content, m->born_ms), m->body_crc), kind);
     if (kind != HALF) /* A half's successor does not keep this number. */
         content = tables_mix(content, (uint32_t)m->reconsume_times);
@@ -208,7 +211,8 @@ static void unindex_half(struct tracker *t, const struct waiting *half, uint64_t
 
 static bool is_successor(const struct message *m, enum kind kind)
 {
-    return kind == HALF ? has(m, PROP_CHECKS) || has(m, PROP_FIRST_HALF) : kind == TIMER && has(m, PROP_TIMER_ROLLS);
+    return kind == HALF ? has(m, PROP_CHECKS) || has(m, PROP_FIRST_HALF)
+                        : kind == TIMER && has(m, PROP_TIMER_ROLLS);
 }
 
 static void add(struct tracker *t, const struct message *m, struct identity identity, uint64_t due_ms)
@@ -220,8 +224,10 @@ static void add(struct tracker *t, const struct message *m, struct identity iden
                           .due_ms = due_ms,
                           .queue_id = (uint32_t)m->queue_id,
                           .is_successor = is_successor(m, identity.kind)};
-    struct waiting *before = find_chain(t, identity.key), *first = before, *earlier = first ? first->prev : NULL;
-    while (earlier && (earlier->due_ms > due_ms || (earlier->due_ms == due_ms && earlier->position > w->position)))
+    struct waiting *before = find_chain(t, identity.key), *first = before,
+                   *earlier = first ? first->prev : NULL;
+    while (earlier &&
+           (earlier->due_ms > due_ms || (earlier->due_ms == due_ms && earlier->position > w->position)))
         earlier = earlier == first ? NULL : earlier->prev;
     DL_APPEND_ELEM(first, earlier, w);
     replace_first(t, before, first);
@@ -274,13 +280,15 @@ static bool has_recall(const struct tracker *t, struct key key)
 
 static bool is_recalled(const struct tracker *t, struct identity timer)
 {
-    return timer.kind == TIMER && (has_recall(t, timer.key) || has_recall(t, key_in_topic(timer.key, timer.topic_crc)));
+    return timer.kind == TIMER &&
+           (has_recall(t, timer.key) || has_recall(t, key_in_topic(timer.key, timer.topic_crc)));
 }
 
 /* A recall names "key" or "topic+key", depending on RocketMQ's version and settings. */
 static void read_recall(struct tracker *t, const struct message *m)
 {
-    struct str whole = message_property(m->properties, PROP_RECALLED_KEY), id = whole, topic = str_cut(&id, '+');
+    struct str whole = message_property(m->properties, PROP_RECALLED_KEY), id = whole,
+               topic = str_cut(&id, '+');
     bool has_topic = id.len > 0 && str_eq(topic, message_property(m->properties, PROP_REAL_TOPIC));
     struct key timers = {number(m, PROP_TIMER_OUT, 0), hash_text(has_topic ? id : whole)};
     struct key key = has_topic ? key_in_topic(timers, (uint32_t)hash_text(topic)) : timers;
@@ -321,7 +329,8 @@ static void read_decisions(struct tracker *t, const struct message *m)
         return;
     for (struct str left = m->body; left.len > 0;) {
         int64_t offset;
-        struct half_offset *entry = str_to_i64(str_cut(&left, ','), &offset) ? find_half(t, (uint64_t)offset) : NULL;
+        struct half_offset *entry =
+            str_to_i64(str_cut(&left, ','), &offset) ? find_half(t, (uint64_t)offset) : NULL;
         if (entry)
             settle(t, entry->half);
     }
@@ -354,7 +363,8 @@ static void read_copy(struct tracker *t, const struct message *m)
 
 static uint64_t delay_of_queue(struct tracker *t, uint32_t queue_id)
 {
-    if (queue_id >= t->levels.count) /* The table has been shortened, and its last level stands for all others. */
+    if (queue_id >=
+        t->levels.count) /* The table has been shortened, and its last level stands for all others. */
         queue_id = MAX(t->levels.count, 1) - 1;
     return t->levels.delays_ms[queue_id];
 }
@@ -375,7 +385,8 @@ static void read_waiting(struct tracker *t, const struct message *m, enum kind k
     if (kind == HALF)
         op->count = (uint32_t)MIN(number(m, PROP_CHECKS, 0), INT32_MAX);
     else
-        op->time_ms = kind == TIMER ? identity.key.time_ms : m->store_ms + delay_of_queue(t, (uint32_t)m->queue_id);
+        op->time_ms =
+            kind == TIMER ? identity.key.time_ms : m->store_ms + delay_of_queue(t, (uint32_t)m->queue_id);
     add(t, m, identity, op->time_ms);
 }
 
@@ -422,7 +433,8 @@ int tracker_send_settlements(struct tracker *t, struct err *err)
 {
     int rc = 0;
     for (uint32_t i = 0; rc == 0 && i < t->settled_count; i++)
-        rc = job_append(t->job, &(struct migration_op){.kind = MIGRATION_SETTLE, .offset = t->settled[i]}, err);
+        rc = job_append(t->job, &(struct migration_op){.kind = MIGRATION_SETTLE, .offset = t->settled[i]},
+                        err);
     t->settled_count = 0;
     return rc;
 }
@@ -431,7 +443,8 @@ static int load_pending(void *tracker, const struct migration_op *op, struct err
 {
     struct message m;
     enum kind kind;
-    if (message_decode((const uint8_t *)op->record.p, op->record.len, false, &m) != 0 || !is_waiting_topic(m.topic, &kind))
+    if (message_decode((const uint8_t *)op->record.p, op->record.len, false, &m) != 0 ||
+        !is_waiting_topic(m.topic, &kind))
         return err_set(err, ERR_MALFORMED, "the group lists a pending message that cannot be read");
     add(tracker, &m, identify(&m, kind), kind == HALF ? 0 : op->time_ms);
     return 0;

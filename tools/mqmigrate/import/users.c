@@ -60,7 +60,8 @@ static void print_acl_files(struct source *source)
     if (files.gl_pathc == 0)
         puts("Users (ACL 1.0): not counted, because their files are not in rocketmqHome on this machine");
     globfree(&files);
-    puts("  Copy conf/plain_acl.yml and conf/acl/ into the rocketmqHome of every replica, and set aclEnable=true.");
+    puts("  Copy conf/plain_acl.yml and conf/acl/ into the rocketmqHome of every replica, and set "
+         "aclEnable=true.");
 }
 
 static void print_user_count(const struct options *o)
@@ -90,11 +91,14 @@ void users_print_steps(struct source *source, const struct options *o)
         else
             puts("Users (ACL 2.0): not counted, because only a running broker can list them");
         const char *from = o->broker ? o->broker : "ROCKETMQ:PORT";
-        escape_printf("  Give the group a Super user of RocketMQ as its initAuthenticationUser. While RocketMQ runs:\n"
-                      "    mqadmin copyUser -f %s -t REPLICA:PORT --accessKeyFile FILE\n"
-                      "    mqadmin copyAcl -f %s -t REPLICA:PORT --accessKeyFile FILE\n", from, from);
+        escape_printf(
+            "  Give the group a Super user of RocketMQ as its initAuthenticationUser. While RocketMQ runs:\n"
+            "    mqadmin copyUser -f %s -t REPLICA:PORT --accessKeyFile FILE\n"
+            "    mqadmin copyAcl -f %s -t REPLICA:PORT --accessKeyFile FILE\n",
+            from, from);
     } else if (!has_files) {
-        puts(o->broker || o->broker_conf ? "Users: none, access control is off" : "Users: not known without --brokerConf");
+        puts(o->broker || o->broker_conf ? "Users: none, access control is off"
+                                         : "Users: not known without --brokerConf");
     }
 }
 
@@ -105,7 +109,11 @@ int users_check_store(const struct options *o, struct err *err)
     char path[PATH_MAX];
     snprintf(path, sizeof path, "%s/config/users", o->store);
     if (access(path, F_OK) == 0)
-        return err_set(err, ERR_INVALID, "the store has users; name its settings with --brokerConf, so that the group's access control can be checked");
-    fputs("mqmigrate: warning: without --brokerConf, RocketMQ's defaults are assumed: no access control, and the usual delay levels\n", stderr);
+        return err_set(err, ERR_INVALID,
+                       "the store has users; name its settings with --brokerConf, so that the group's access "
+                       "control can be checked");
+    fputs("mqmigrate: warning: without --brokerConf, RocketMQ's defaults are assumed: no access control, and "
+          "the usual delay levels\n",
+          stderr);
     return 0;
 }

@@ -3,9 +3,9 @@
 
 #include "common/base/clock.h"
 
-#define PATIENCE_MS    60000u /* Limits the attempts at one request. It covers a restart of the group. */
-#define PAUSE_STEP_MS  10u
-#define PAUSE_MAX_MS   250u
+#define PATIENCE_MS      60000u /* Limits the attempts at one request. It covers a restart of the group. */
+#define PAUSE_STEP_MS    10u
+#define PAUSE_MAX_MS     250u
 #define STATUS_NODES_MAX 4096u
 
 bool connection_is_transient(int32_t response_code)
@@ -128,8 +128,9 @@ int connection_read_status(struct target *t, const struct answer *answer, struct
     if (is_valid)
         learn_replicas(t, json_root(doc));
     json_free(doc);
-    return is_valid ? 0 : err_set(err, ERR_MALFORMED, "%s sent a migration status that cannot be read",
-                                  t->replicas.at[t->current]);
+    return is_valid ? 0
+                    : err_set(err, ERR_MALFORMED, "%s sent a migration status that cannot be read",
+                              t->replicas.at[t->current]);
 }
 
 int target_status(struct target *t, struct target_status *out, struct err *err)
@@ -154,5 +155,7 @@ int target_status(struct target *t, struct target_status *out, struct err *err)
 
 int connection_check_epoch(const struct target *t, const struct target_status *status, struct err *err)
 {
-    return status->epoch == t->epoch ? 0 : err_set(err, ERR_LOCKED, "another mqmigrate has taken over this migration");
+    return status->epoch == t->epoch
+               ? 0
+               : err_set(err, ERR_LOCKED, "another mqmigrate has taken over this migration");
 }

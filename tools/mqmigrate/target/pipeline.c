@@ -9,10 +9,10 @@
 
 #include <stdio.h>
 
-#define RESPONSE_TIMEOUT_MS 10000u
+#define RESPONSE_TIMEOUT_MS   10000u
 #define SETTLEMENTS_OF_RECORD 2u
-#define TURN_MS             50u
-#define REFUSALS_MAX        3u /* Limits the attempts at a batch that is refused for no transient cause. */
+#define TURN_MS               50u
+#define REFUSALS_MAX          3u /* Limits the attempts at a batch that is refused for no transient cause. */
 
 static struct batch *batch_at(struct pipeline *p, uint32_t index)
 {
@@ -137,7 +137,8 @@ static int send_open_batch(struct target *t, struct err *err)
     int rc = drain(t, buf_str(p->open.b).len > MIGRATION_BATCH_BYTES ? 1 : PIPELINE_DEPTH - 1, err);
     if (rc != 0)
         return rc;
-    *batch_at(p, p->count) = (struct batch){.body = bld_take(&p->open), .from = p->open_from, .to = p->open_to, .replay_from = p->replay_from};
+    *batch_at(p, p->count) = (struct batch){
+        .body = bld_take(&p->open), .from = p->open_from, .to = p->open_to, .replay_from = p->replay_from};
     p->open_from = p->open_to;
     p->open_ops = 0;
     transmit(t, p->count++);
@@ -161,7 +162,8 @@ int target_append(struct target *t, const struct migration_op *op, struct err *e
     migration_op_put(&p->open, op);
     p->open_ops++;
     if (p->open.full)
-        return err_set(err, ERR_TOO_LARGE, "a record of %zu bytes does not fit into a request", op->record.len);
+        return err_set(err, ERR_TOO_LARGE, "a record of %zu bytes does not fit into a request",
+                       op->record.len);
     return 0;
 }
 

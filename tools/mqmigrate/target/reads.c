@@ -13,7 +13,8 @@ static int ask_for_success(void *target, struct remoting_out *request, struct an
     if (rc != 0 || answer->code == RC_SUCCESS || answer_i64(answer, FIELD_BEFORE, 0) > 0)
         return rc;
     rc = connection_refusal(answer->code, answer->remark, err);
-    if (answer->code == RC_TOPIC_NOT_EXIST || answer->code == RC_PULL_NOT_FOUND || answer->code == RC_PULL_OFFSET_MOVED)
+    if (answer->code == RC_TOPIC_NOT_EXIST || answer->code == RC_PULL_NOT_FOUND ||
+        answer->code == RC_PULL_OFFSET_MOVED)
         rc = ERR_NOT_FOUND;
     answer_release(answer);
     return rc;
@@ -48,7 +49,8 @@ static void start_request(struct remoting_out *request, int32_t code, struct str
     remoting_put_str(request, "topic", topic);
 }
 
-int target_read_queue_end(struct target *t, struct str topic, uint32_t queue_id, uint64_t *end, struct err *err)
+int target_read_queue_end(struct target *t, struct str topic, uint32_t queue_id, uint64_t *end,
+                          struct err *err)
 {
     struct remoting_out request;
     start_request(&request, GET_MAX_OFFSET, topic);
@@ -71,7 +73,8 @@ static int take_message(struct str *left, struct target_message *out, struct err
     return 0;
 }
 
-static int ask_for_message(struct target *t, struct remoting_out *request, struct target_message *out, struct err *err)
+static int ask_for_message(struct target *t, struct remoting_out *request, struct target_message *out,
+                           struct err *err)
 {
     int rc = ask_for_success(t, request, &out->answer, err);
     struct str body = answer_body(&out->answer);
@@ -120,7 +123,8 @@ int target_read_original(struct target *t, struct str topic, const struct messag
         int rc = ask_for_success(t, &request, &out->answer, err);
         for (struct str left = answer_body(&out->answer); rc == 0 && left.len > 0;) {
             rc = take_message(&left, out, err);
-            if (rc == 0 && str_eq(m->topic, topic) && m->born_ms == copy->born_ms && str_eq(m->body, copy->body))
+            if (rc == 0 && str_eq(m->topic, topic) && m->born_ms == copy->born_ms &&
+                str_eq(m->body, copy->body))
                 return 0;
         }
         if (rc != 0)

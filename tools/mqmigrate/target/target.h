@@ -29,7 +29,8 @@ void target_close(struct target *t);
 int target_ask(struct target *t, struct remoting_out *request, struct str body, struct answer *answer,
                struct err *err) MUSTCHECK;
 /* The same where only success matters. */
-int target_request(struct target *t, struct remoting_out *request, struct str body, struct err *err) MUSTCHECK;
+int target_request(struct target *t, struct remoting_out *request, struct str body,
+                   struct err *err) MUSTCHECK;
 int target_status(struct target *t, struct target_status *out, struct err *err) MUSTCHECK;
 /* Calls fn for each delayed or half message that waits, until fn fails. */
 typedef int target_pending_fn(void *arg, const struct migration_op *op, struct err *err);

@@ -1,0 +1,287 @@
+#!/usr/bin/env python3
+"""mqmigrate plan, import and status on generated stores, with refusals, faults and interruptions."""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import threading
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from brokers import MAX_OFFSET, OFFSET_GET, PROCESSES, WAIT_S, Client, Group, code_of, frame, messages, run, until
+from rocketmq_store import SCHEDULE, Store
+
+STATUS, CHANGE, APPEND, POP = 30060, 30061, 30062, 200050
+PUT_TOPIC, MIN_OFFSET, VIEW, GROUPS, TOPIC, MODES = 17, 31, 33, 201, 351, 402
+BUSY, NO_TOPIC, NOT_FOUND = 2, 17, 22
+NOW_MS, HOUR_MS = int(time.time() * 1000), 3600000
+REVIVE = "rmq_sys_REVIVE_LOG_DefaultCluster"
+
+
+def spawn(*args):
+    command = [os.environ["BIN"] + "/mqmigrate", *args]
+    PROCESSES.append(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+    return PROCESSES[-1]
+
+
+def output(process, status=0):
+    text = process.communicate(timeout=WAIT_S)[0]
+    assert process.returncode == status, (process.returncode, text)
+    return text
+
+
+def written(store):
+    shutil.rmtree(store.dir, ignore_errors=True)
+    return "--store", store.write().dir, "--brokerConf", store.conf
+
+
+def has_all(text, *parts):
+    assert all(part in text for part in parts), ([part for part in parts if part not in text], text)
+
+
+class Target(Group):
+    def __init__(self, root, count=1, **settings):
+        super().__init__(root, count, **{"awaitMigration": "true"} | settings)
+        self.start()
+
+    def wait(self):
+        leader = until(self.leader, "a leader")
+        self.client, self.address = leader.client(), f"127.0.0.1:{leader.port}"
+        return leader
+
+    def json(self, code, **fields):
+        return json.loads(self.client.call(code, fields)[1])
+
+    def offset(self, code, topic, queue=0, **fields):
+        return int(self.client.call(code, {"topic": topic, "queueId": queue} | fields)[0]["offset"])
+
+    def load(self, store, status=0):
+        return output(spawn("import", *written(store), "--to", self.address), status)
+
+    def pop(self, topic, group):
+        fields = {"consumerGroup": group, "topic": topic, "queueId": 0, "maxMsgNums": 32, "invisibleTime": HOUR_MS}
+        fields |= {"pollTime": 0, "bornTime": int(time.time() * 1000), "initMode": 1}
+        return sorted(m["offset"] for m in messages(self.client.call(POP, fields)[1]))
+
+
+class Relay:
+    """Runs an import through this process. `fault(header)` may return "busy", "lose" (the response) or "kill" (the tool)."""
+
+    def __init__(self, target, store, fault):
+        self.target, self.fault = target, fault
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.tool = spawn("import", *written(store), "--to", f"127.0.0.1:{self.listener.getsockname()[1]}")
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        while True:
+            tool = Client.__new__(Client)
+            tool.sock = self.listener.accept()[0]
+            with contextlib.suppress(OSError), tool.sock, contextlib.closing(self.target.running()[0].client()) as group:
+                while self.forward(tool, group):
+                    pass
+
+    def forward(self, tool, group):
+        request, body = tool.receive()
+        fault = self.fault(request)
+        if fault == "kill":
+            self.tool.kill()
+            return False
+        if fault == "busy":
+            response, body = {"code": BUSY, "flag": 1, "opaque": request["opaque"]}, b""
+        else:
+            group.sock.sendall(frame(request, body))
+            response, body = group.receive()
+        if request["code"] in (STATUS, CHANGE) and body:  # The tool must not learn a way around the relay.
+            body = json.dumps(json.loads(body) | {"replicas": []}).encode()
+        if fault != "lose":
+            tool.sock.sendall(frame(response, body))
+        return fault != "lose"
+
+
+def load_without_commit(target, store):
+    output(Relay(target, store, lambda request: request.get("extFields", {}).get("action") == "commit" and "kill").tool, -9)
+
+
+def put_pop(store, tag, topic, **members):
+    body = {"c": "poppers", "t": topic, "q": 0, "so": 0, "pt": NOW_MS - HOUR_MS, "it": 1000} | members
+    store.put_timer(REVIVE, json.dumps(body).encode(), NOW_MS, properties={"TAGS": tag})
+
+
+def put_copy(store, topic, original, properties=None, **fields):
+    return store.put(topic, original.body, 0, original.properties | (properties or {}), store_ms=original.store_ms, **fields)
+
+
+def everything(root):
+    store = Store(root + "/store", first_file=2)
+    store.start_queue("idle", 1, 70)
+    store.start_queue("orders", 0, 40)
+    order = store.put("orders", b"order")
+    store.commit("billing", "orders", 0, 40)
+    store.group("billing", retryMaxTimes=3)
+    for topic in ("reborn", "removed"):
+        for queue in (7, 1, 0, 0):
+            store.put(topic, b"old", queue)
+        store.delete_topic(topic)
+    store.put("reborn", b"new")
+    store.put("shrunk", b"beyond", 5)
+    store.topic("shrunk", 2, attributes={"message.type": "FIFO"})
+    put_copy(store, "later", store.put_delayed("later", b"delivered", 1, store_ms=NOW_MS - HOUR_MS))
+    store.put_delayed("later", b"delay", 1, store_ms=NOW_MS - HOUR_MS)
+    store.put_timer("later", b"timer", NOW_MS - 1000)
+    store.put_delayed("later", b"not due", 18)
+    store.put_op(store.put_half("orders", b"rolled back"))
+    store.put_half("orders", b"open")
+    popped = [store.put("popped", b"%d" % i) for i in range(7)]
+    put_pop(store, "ck", "popped", n=2)
+    put_pop(store, "ack", "popped", ao=0)
+    put_pop(store, "ck", "popped", so=2, n=1, it=9 * HOUR_MS)
+    for original in popped[3:6]:  # These retries are acknowledged, in flight, and not yet popped.
+        put_copy(store, "%RETRY%poppers_popped", original, retries=1)
+    put_pop(store, "ck", "%RETRY%poppers_popped", so=1, n=1)
+    store.commit("poppers", "popped", 0, 6)
+    store.commit("poppers", "%RETRY%poppers_popped", 0, 2)
+    put_pop(store, "ck", "reborn", n=1)  # A crash has lost this offset.
+    store.forbidden = {"billing": {"idle": 4}}
+    mode = {"consumerGroup": "poppers", "topic": "popped", "mode": "POP", "popShareQueueNum": 2}
+    store.request_modes = {"popped": {"poppers": mode}}
+
+    plan = re.sub(" +", " ", output(spawn("plan", *written(store), "--out", root + "/settings")))
+    has_all(plan, "topics 7\n", "delays 2\n", "timers 1\n", "transactions 1\n", "leases 2\n", "retries 2\n", "8 messages of deleted")
+    assert len(list(pathlib.Path(root, "settings").glob("*.conf"))) == 3
+    target = Target(root)
+    has_all(output(spawn("status", "--to", target.address)), "on standby", "none")
+    has_all(target.load(store), "4 wait", "8 messages of deleted", "is committed")
+    has_all(output(spawn("status", "--to", target.address)), "committed", "store DefaultCluster/broker-s")
+    client = target.client
+    assert client.pull("orders", 0, 40)[1] == client.call(VIEW, {"offset": order.position})[1] == order.data
+    assert target.offset(MIN_OFFSET, "idle", 1) == target.offset(MAX_OFFSET, "idle", 1) == 70
+    assert target.offset(OFFSET_GET, "orders", consumerGroup="billing") == 40
+    assert [client.read_all("reborn", queue) for queue in (0, 1, 7)] == [[b"new"], [], []]
+    assert code_of(target.json, TOPIC, topic="removed") == NO_TOPIC
+    assert target.json(TOPIC, topic="shrunk") == store.topics["shrunk"]
+    client.call(PUT_TOPIC, {"topic": "shrunk", "readQueueNums": 6})
+    assert client.read_all("shrunk", 5) == [b"beyond"]
+    groups = target.json(GROUPS)
+    assert groups["forbiddenTable"] == store.forbidden and groups["subscriptionGroupTable"]["billing"]["retryMaxTimes"] == 3
+    assert target.json(MODES)["messageRequestModeMap"] == store.request_modes
+    until(lambda: b"timer" in client.read_all("later"), "the timer fires")
+    assert client.read_all("later") == [b"delivered", b"delay", b"timer"]
+    assert target.pop("popped", "poppers") == [1, 4, 5, 6]
+    assert target.pop("reborn", "poppers") == [0]
+    has_all(target.load(store), "already been imported")
+    store.put("orders", b"too late")
+    has_all(target.load(store, 1), "later messages are not in the group")
+
+
+def refusals(root):
+    target = Target(root, awaitMigration="false", maxMessageSize=1000)
+    pathlib.Path(root, "conf").mkdir()
+    pathlib.Path(root, "conf/plain_acl.yml").write_text("accounts:\n- accessKey: first\n- accessKey: second\n")
+    store = Store(root + "/store", brokerName="other", aclEnable="true", rocketmqHome=root, messageDelayLevel="1s 2s",
+                  enableMultiDispatch="true")
+    store.topic("compacted", attributes={"cleanup.policy": "COMPACTION"})
+    store.topic("closed", writeQueueNums=0)
+    store.topic("odd\x1bname")
+    store.group("g" * 121)
+    store.group("h" * 120)
+    store.put_delayed("closed", b"", 3)
+    store.put("RMQ_SYS_TRACE_TOPIC", b"trace", 2)
+    reasons = "compacted topics", "writeQueueNums=0", "odd\\u001", "g" * 121, "delay level 3", "enableMultiDispatch"
+    plan = output(spawn("plan", *written(store)), 1)
+    has_all(plan, *reasons, "Users (ACL 1.0): 2 in")
+    assert plan.count("\n  - ") == len(reasons), plan
+    has_all(target.load(store, 1), *reasons, "brokerName=other", "aclEnable", "messageDelayLevel differs", "maxMessageSize",
+            "traceTopicEnable")
+
+    store = Store(root + "/store", file_bytes=4096, maxMessageSize=1000)
+    records = [store.put("orders", bytes(1001)) for _ in range(20)]
+    has_all(target.load(store, 1), "a body of 1001 bytes")
+    store.overwrite(records[4].position + 200, b"rot")
+    has_all(target.load(store, 1), str(records[4].position))
+    assert target.json(STATUS)["phase"] == "none" and code_of(target.json, TOPIC, topic="orders") == NO_TOPIC
+    target.client.call(PUT_TOPIC, {"topic": "mine"})
+    has_all(target.load(store, 1), "lacks its topic mine")
+    target.client.put("mine", b"message")
+    has_all(target.load(store, 1), "without messages")
+
+
+def faults(root):
+    store = Store(root + "/store", file_bytes=1 << 20)
+    bodies = [b"%05d" % i * 8000 for i in range(160)]
+    for body in bodies:
+        store.put("orders", body)
+    target = Target(root, 3)
+    script = {"begin": ["lose"], "claim": ["lose"], APPEND: ["lose", None, "kill"], "commit": ["lose"]}
+
+    def fault(request):
+        steps = script.get(request.get("extFields", {}).get("action", request["code"]))
+        step = steps.pop(0) if steps else None
+        return target.wait().kill() if step == "kill the leader" else step
+
+    output(Relay(target, store, fault).tool, -9)
+    assert 0 < target.json(STATUS)["messages"] < len(bodies)
+    script[APPEND] = [None, "busy", None, "kill the leader", "lose"]
+    has_all(output(Relay(target, store, fault).tool), "Resuming", "Imported 160 messages")
+    target.wait()
+    assert not any(script.values()) and target.client.read_all("orders") == bodies
+
+
+def source_changes(root):
+    """RocketMQ has run between an interrupted import and the next one."""
+    store = Store(root + "/store")
+    for topic in ("reborn", "emptied", "removed", "popped", "popped", "later"):
+        store.put(topic, b"old")
+        for group in ("gone", "cleaned"):
+            store.commit(group, topic, 0, 1)
+    store.forbidden = {"poppers": {"popped": 4}}
+    put_pop(store, "ck", "popped", n=2)
+    store.commit("poppers", "popped", 0, 2)
+    delay, half = store.put_delayed("later", b"delay", 1), store.put_half("later", b"half")
+    timer = store.put_timer("later", b"recalled", NOW_MS + 60 * HOUR_MS)
+    store.put_timer("later", b"0", NOW_MS + 60 * HOUR_MS, properties={"TIMER_DEL_UNIQKEY": timer.properties["UNIQ_KEY"]})
+    last = store.put("later", b"last")
+    target = Target(root)
+    load_without_commit(target, store)
+    assert target.json(STATUS)["pending"] == 2
+
+    short, expired = Store(root + "/other"), Store(root + "/other", first_file=1)
+    for other, cause in ((short, "log ends at"), (expired, "has expired")):
+        other.put("later", b"other")
+        has_all(target.load(other, 1), cause)
+    store.overwrite(last.position + 56, (last.store_ms + 1).to_bytes(8, "big"))
+    has_all(target.load(store, 1), "not the one that the group has copied")
+    store.overwrite(last.position, last.data)
+
+    for topic in ("reborn", "emptied", "removed"):
+        store.delete_topic(topic)
+    store.topic("emptied")
+    store.put("reborn", b"new", 1)
+    del store.groups["gone"]
+    store.offsets, store.forbidden = {"popped@poppers": {0: 2}, "popped@cleaned": {0: 1}}, {}
+    put_pop(store, "ack", "popped", ao=0)
+    put_copy(store, "later", delay)
+    put_copy(store, timer.topic, timer, {"TIMER_ROLL_TIMES": 1})
+    store.put_op(half)
+    store.put("%RETRY%poppers_popped", b"its original has expired")
+    store.commit("poppers", "%RETRY%poppers_popped", 0, 0)
+    has_all(target.load(store, 1), "offset 0 of %RETRY%poppers_popped cannot move")
+    store.commit("poppers", "%RETRY%poppers_popped", 0, 1)
+    has_all(target.load(store), "Resuming", "; 0 wait")
+    read = target.client.read_all
+    assert (read("reborn"), read("reborn", 1), read("emptied"), read(SCHEDULE)) == ([], [b"new"], [], [b"delay"])
+    assert code_of(target.json, TOPIC, topic="removed") == NO_TOPIC
+    assert "gone" not in target.json(GROUPS)["subscriptionGroupTable"]
+    assert code_of(target.offset, OFFSET_GET, "later", consumerGroup="cleaned", setZeroIfNotFound="false") == NOT_FOUND
+    assert target.offset(OFFSET_GET, "popped", consumerGroup="cleaned") == 1
+    assert target.pop("popped", "poppers") == [1]
+
+
+if __name__ == "__main__":
+    sys.exit(run([(test.__name__, test) for test in (everything, refusals, faults, source_changes)]))
