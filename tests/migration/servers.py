@@ -34,7 +34,8 @@ JARS = Path(os.environ.get("ROCKETMQ_JARS", TOP / "build/clients/servers"))
 CLUSTER, BROKER_NAME = "DefaultCluster", "broker-a"
 ADMIN = ("rocketadmin", "secret-of-the-test")
 BOOT_S = 180
-LIGHT_JVM = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
+LIGHT_JVM = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-XX:+UnlockDiagnosticVMOptions",
+             "-XX:-PrintWarnings", "-XX:-BytecodeVerificationRemote"]
 PUT_TOPIC, GET_CONFIG, PUT_GROUP = 17, 26, 200
 LOGBACK = """<configuration>
   <appender name="stderr" class="{package}ch.qos.logback.core.ConsoleAppender">

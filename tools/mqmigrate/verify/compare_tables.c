@@ -44,7 +44,7 @@ static bool is_equal(const struct json *a, const struct json *b)
 }
 
 /* Returns the name of a field that differs, or nothing. Versions differ in the fields of topics and groups, so those
- * that only one side has count only with `needs_all`. */
+ * that only one side has count only with `needs_all`, or if they are attributes. */
 static struct str unequal_field(const struct json *a, const struct json *b, bool needs_all)
 {
     for (const struct json *field = a->first; field; field = field->next) {
@@ -55,7 +55,7 @@ static struct str unequal_field(const struct json *a, const struct json *b, bool
     for (const struct json *field = b->first; needs_all && field; field = field->next)
         if (!find_member(a, field->key))
             return field->key;
-    return STR("");
+    return json_count(json_get(a, "attributes")) == json_count(json_get(b, "attributes")) ? STR("") : STR("attributes");
 }
 
 static bool is_built_in(const struct pass *p, enum snapshot_table table, struct str name)

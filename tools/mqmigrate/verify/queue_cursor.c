@@ -32,6 +32,7 @@ static bool build_read(void *arg, uint32_t i, struct remoting_out *request, stru
         wire_pull(request, &(struct pull_fields){.group = TOOLS_GROUP, .topic = fill->topic, .expression = "*",
                                                  .queue_id = cursor->queue->id, .offset = (int64_t)cursor->offset,
                                                  .max = (uint32_t)MIN(cursor->end - cursor->offset, PULL_MESSAGES)});
+        request->form = REMOTING_JSON;
     } else if (cursor->has_position) {
         remoting_request(request, REMOTING_JSON, VIEW_MESSAGE_BY_ID, 0, false);
         remoting_put_str(request, "topic", cursor->queue->topic);

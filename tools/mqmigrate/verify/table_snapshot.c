@@ -55,19 +55,19 @@ static bool is_pop_retry(const struct table_snapshot *s, struct str topic)
 
 bool table_snapshot_is_internal(const struct table_snapshot *s, struct str topic)
 {
-    static const char *const prefixes[] = {"RMQ_SYS_TRANS_", "RMQ_SYS_ROCKSDB_", "rmq_sys_REVIVE_LOG_",
-                                           "rmq_sys_SYNC_BROKER_MEMBER_", NULL};
+    static const char *const prefixes[] = {"RMQ_SYS_TRANS_", "RMQ_SYS_ROCKSDB_", "rmq_sys_",
+                                           NULL};
     for (const char *const *prefix = prefixes; *prefix; prefix++)
         if (str_starts(topic, *prefix))
             return true;
-    return str_is(topic, TOPIC_DELAYED) || str_is(topic, TOPIC_TIMERS) || is_pop_retry(s, topic);
+    return str_is(topic, TOPIC_DELAYED) || is_pop_retry(s, topic);
 }
 
 bool table_snapshot_is_built_in(const struct table_snapshot *s, struct str topic)
 {
     const char *cluster = master_setting(s->broker, "brokerClusterName");
     const char *const names[] = {"TBW102", "SELF_TEST_TOPIC", "BenchmarkTest", "OFFSET_MOVED_EVENT", TOPIC_TRACE,
-                                 TOPIC_TALLIES, master_setting(s->broker, "brokerName"), cluster, NULL};
+                                 TOPIC_TALLIES, TOPIC_GIVEN_UP, master_setting(s->broker, "brokerName"), cluster, NULL};
     for (const char *const *name = names; *name; name++)
         if (str_is(topic, *name))
             return true;
