@@ -58,7 +58,8 @@ static int parse_file(const char *path, const char *member, struct json_doc **ou
     return err_set(err, ERR_MALFORMED, "it has no %s", member);
 }
 
-static int read_table(const char *root, const struct table_file *table, bool warns, struct json_doc **out,
+/* It warns of a .bak file unless is_backup is NULL. */
+static int read_table(const char *root, const struct table_file *table, bool *is_backup, struct json_doc **out,
                       struct err *err)
 {
     struct store_path path = store_path("%s/config/%s", root, table->name);
@@ -67,9 +68,11 @@ static int read_table(const char *root, const struct table_file *table, bool war
     if (rc != ERR_NOT_FOUND && rc != ERR_MALFORMED)
         return rc == 0 ? 0 : err_set(err, rc, "%s: %s", path.text, cause.text);
     int backup_rc = parse_file(store_path("%s.bak", path.text).text, table->member, out, err);
-    if (backup_rc == 0 && warns)
+    if (backup_rc == 0 && is_backup) {
+        *is_backup = true;
         escape_fprintf(stderr, "mqmigrate: warning: %s: %s; its previous version, %s.bak, is used\n", path.text,
                        cause.text, table->name);
+    }
     if (backup_rc == 0 || (rc == ERR_NOT_FOUND && backup_rc == ERR_NOT_FOUND && !table->is_required))
         return 0;
     return err_set(err, ERR_DAMAGED,
@@ -102,7 +105,7 @@ int config_files_read(const char *root, const struct broker_conf *conf, enum sou
     const struct table_file *table;
     *out = NULL;
     int rc = choose_file(root, conf, which, &table, err);
-    return rc != 0 ? rc : read_table(root, table, false, out, err);
+    return rc != 0 ? rc : read_table(root, table, NULL, out, err);
 }
 
 static int check_databases(const char *root, const struct broker_conf *conf, struct err *err)
@@ -125,7 +128,7 @@ static int check_databases(const char *root, const struct broker_conf *conf, str
 static int check_static_topics(const char *root, struct err *err)
 {
     struct json_doc *doc;
-    int rc = read_table(root, &static_topics, true, &doc, err);
+    int rc = read_table(root, &static_topics, &(bool){false}, &doc, err);
     const struct json *topic = doc ? json_first(json_root(doc), static_topics.member) : NULL;
     if (topic)
         rc = err_set(err, ERR_UNSUPPORTED, "%.*s is a static topic (%s), which LedgerMQ does not have",
@@ -134,14 +137,14 @@ static int check_static_topics(const char *root, struct err *err)
     return rc;
 }
 
-int config_files_check(const char *root, const struct broker_conf *conf, struct err *err)
+int config_files_check(const char *root, const struct broker_conf *conf, bool *topics_are_backup, struct err *err)
 {
     int rc = check_databases(root, conf, err);
     for (size_t which = 0; rc == 0 && which < sizeof tables / sizeof tables[0]; which++) {
         const struct table_file *table;
         struct json_doc *doc = NULL;
         rc = choose_file(root, conf, (enum source_table)which, &table, err);
-        rc = rc != 0 ? rc : read_table(root, table, true, &doc, err);
+        rc = rc != 0 ? rc : read_table(root, table, which == SOURCE_TOPICS ? topics_are_backup : &(bool){false}, &doc, err);
         if (rc == 0 && !doc && which == SOURCE_GROUPS)
             escape_fprintf(stderr, "mqmigrate: warning: %s/config has no %s, so no group's settings move\n", root,
                            table->name);

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <strings.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -14,6 +15,7 @@
 #include "common/base/table.h"
 #include "common/files/whole_file.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/lite.h"
 #include "tools/mqmigrate/store/config_files.h"
 #include "tools/mqmigrate/store/consume_queues.h"
 #include "tools/mqmigrate/store/log_tail.h"
@@ -37,6 +39,7 @@ struct rocketmq_store {
     struct commit_log log;
     struct consume_queues queues;
     struct known_topic *topics;
+    bool topics_are_backup;
     uint8_t end_sample[END_SAMPLE_BYTES];
 };
 
@@ -112,11 +115,21 @@ static void add_topic(struct rocketmq_store *s, struct str name, int64_t queue_c
     HASH_ADD_KEYPTR(hh, s->topics, topic->name, name.len, topic);
 }
 
+static bool is_internal(const char *topic)
+{
+    return strncasecmp(topic, "rmq_sys_", strlen("rmq_sys_")) == 0 || strcmp(topic, TOPIC_DELAYED) == 0 || str_starts(str_of(topic), LIGHT_PREFIX);
+}
+
+/* Queues without a topic are left from a deletion, or the table is older than they are. */
 static int add_topic_directory(void *arg, const char *directory, const char *name, struct err *err)
 {
-    (void)directory;
-    (void)err;
-    add_topic(arg, str_of(name), 0);
+    struct rocketmq_store *s = arg;
+    bool is_orphan = !find_topic(s, str_of(name)) && !is_internal(name) && store_path_exists(directory, store_path("%s/.", name).text);
+    if (is_orphan && s->topics_are_backup)
+        return err_set(err, ERR_DAMAGED, "topic %s has queues but is not in topics.json.bak; take topics.json from another replica", name);
+    if (is_orphan)
+        escape_fprintf(stderr, "mqmigrate: warning: topic %s has queues but is not in topics.json, so it counts as deleted\n", name);
+    add_topic(s, str_of(name), 0);
     return 0;
 }
 
@@ -338,7 +351,7 @@ int store_open(const char *directory, const char *broker_conf, struct source **o
     if (rc == 0 && broker_conf)
         rc = broker_conf_read(&s->conf, broker_conf, err);
     rc = rc != 0 ? rc : lock_store(s, err);
-    rc = rc != 0 ? rc : config_files_check(directory, &s->conf, err);
+    rc = rc != 0 ? rc : config_files_check(directory, &s->conf, &s->topics_are_backup, err);
     rc = rc != 0 ? rc : load_topics(s, err);
     rc = rc != 0 ? rc : commit_log_open(&s->log, directory, &s->conf, err);
     rc = rc != 0 ? rc : find_bounds(s, err);
