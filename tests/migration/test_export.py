@@ -85,7 +85,7 @@ def waiting(version, root):
     group.end()
 
     del java.settings["mappedFileSizeCommitLog"], java.settings["mappedFileSizeConsumeQueue"]
-    java.settings |= dict(line.split("=", 1) for line in Path(java.store, "broker.conf").read_text().splitlines()[1:])
+    java.settings |= dict(line.split("=", 1) for line in Path(java.store, "broker.conf").read_text().splitlines() if line[0] != "#")
     commit_when_asked(java.start())
     client = java.client()
     wanted = [[b"delivered", b"soon"], [b"timer"] if version == V5 else [], [b"half"]]

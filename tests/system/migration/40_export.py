@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import brokers
 from rocketmq_store import HALF, SCHEDULE, TIMER, Store, decode, read_log, read_table
 
-PUT_TOPIC, SET_CONFIG, SEND_BACK, END_TRANSACTION, ALL_OFFSETS, FORBID, SET_MODE = 17, 25, 36, 37, 43, 353, 401
+PUT_TOPIC, SET_CONFIG, END_TRANSACTION, ALL_OFFSETS, FORBID, SET_MODE = 17, 25, 37, 43, 353, 401
 DRAIN_CHANGE, STATUS, PENDING = 30020, 30060, 30063
 INCOMPLETE = "commitlog/EXPORT_IS_INCOMPLETE"
 
@@ -145,8 +145,8 @@ def test_large_and_unusual_messages(root):
     sent = [(0, b"a"), (0, b"b" * 2**20), (1, b"c" * 2**20), *((queue, b"d") for queue in range(40))]
     for queue, body in sent:
         scene.client.put("T", body, queue)
-    first = decode(scene.client.pull("T", 0, 0, group="g" * 125)[1])
-    scene.client.call(SEND_BACK, {"offset": first.position, "group": "g" * 125, "delayLevel": -1})
+    scene.topic("%DLQ%" + "g" * 125)
+    scene.client.put("%DLQ%" + "g" * 125, b"a")
     scene.client.put("T", b"light", 0, text_of(INNER_MULTI_DISPATCH="%LMQ%a"))
     scene.permit(4)
     output = scene.export()

@@ -89,7 +89,7 @@ static int take_cut(struct exporter *e, struct err *err)
 {
     int rc = java_tables_write_offsets(e->target, &e->writer, err);
     if (rc == 0)
-        rc = waiting_spool_load(e->target, e->writer.root, e->java.delay_levels, e->status.log_end, &e->spool, err);
+        rc = waiting_spool_load(e->target, e->writer.root, &e->java.levels, e->status.log_end, &e->spool, err);
     rc = rc != 0 ? rc : group_reader_queues(e->target, &e->queues, err);
     for (uint32_t i = 0; rc == 0 && i < e->queues.count; i++) {
         struct queue_range arrived = e->queues.ranges[i];
@@ -179,8 +179,8 @@ static void print_summary(const struct exporter *e, const char *broker_conf)
         escape_printf("Warning: this store needs RocketMQ 5.1 or later. An older one would cut off the log at the first "
                       "topic name of more than 127 bytes, such as %s.\n",
                       e->long_topic);
-    escape_printf("Next: start RocketMQ with %s and storePathRootDir=%s, run mqmigrate verify, and stop the group's "
-                  "replicas. Keep the group read-only.\n",
+    escape_printf("Next: start RocketMQ with %s and storePathRootDir=%s, but without namesrvAddr, and run mqmigrate verify.\n"
+                  "Then stop the group's replicas, still read-only, and restart RocketMQ with namesrvAddr.\n",
                   broker_conf ? broker_conf : "the store's broker.conf", e->writer.root);
 }
 

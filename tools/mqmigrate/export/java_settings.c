@@ -7,7 +7,6 @@
 
 #define DEFAULT_LOG_FILE_BYTES   (1u << 30)
 #define DEFAULT_QUEUE_FILE_BYTES 6000000u
-#define DEFAULT_DELAY_LEVELS     "1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h"
 #define LOG_FILE_BYTES_MIN       1024
 
 /* With another value, RocketMQ would not index the log, or would not read the tables. */
@@ -23,7 +22,7 @@ static const struct {
 
 /* These mean the same to both brokers. */
 static const char *const carried[] = {
-    "brokerClusterName", "brokerName", "namesrvAddr", "flushDiskType", "messageDelayLevel", "timerMaxDelaySec",
+    "brokerClusterName", "brokerName", "flushDiskType", "messageDelayLevel", "timerMaxDelaySec",
     "maxMessageSize", "fileReservedTime", "deleteWhen", "autoCreateTopicEnable", "autoCreateSubscriptionGroup",
     "defaultTopicQueueNums", "enablePropertyFilter", "traceTopicEnable", "msgTraceTopicName", "recallMessageEnable",
     "transactionTimeOut", "transactionCheckInterval", "transactionCheckMax", "aclEnable", "authenticationEnabled",
@@ -73,7 +72,10 @@ int java_settings_choose(const struct broker_conf *given, const struct broker_co
                          struct err *err)
 {
     const char *levels = broker_conf_get(given ? given : group, "messageDelayLevel");
-    *out = (struct java_settings){{DEFAULT_LOG_FILE_BYTES, DEFAULT_QUEUE_FILE_BYTES}, levels ? levels : DEFAULT_DELAY_LEVELS};
+    levels = levels ? levels : DEFAULT_DELAY_LEVELS;
+    *out = (struct java_settings){.sizes = {DEFAULT_LOG_FILE_BYTES, DEFAULT_QUEUE_FILE_BYTES}};
+    if (!level_table_parse(str_of(levels), &out->levels))
+        return err_set(err, ERR_INVALID, "messageDelayLevel=%s is not a list such as 1s 5m 2h", levels);
     if (!given)
         return 0;
     struct store_sizes *sizes = &out->sizes;
@@ -98,6 +100,9 @@ int java_settings_write(const struct broker_conf *group, struct store_writer *w,
         if (value)
             broker_conf_put(&text, carried[i], value);
     }
+    const char *nameservers = broker_conf_get(group, "namesrvAddr");
+    bld_fmt(&text, "# Set this when LedgerMQ's replicas are stopped, or both would register the broker name.\n");
+    broker_conf_put(&text, "#namesrvAddr", nameservers ? nameservers : "");
     int rc = store_writer_file(w, "broker.conf", buf_str(text.b), err);
     bld_drop(&text);
     return rc;

@@ -3,11 +3,12 @@
 #define MQMIGRATE_JAVA_SETTINGS_H
 
 #include "tools/mqmigrate/export/store_writer.h"
+#include "tools/mqmigrate/import/tracker.h"
 #include "tools/mqmigrate/store/broker_conf.h"
 
 struct java_settings {
     struct store_sizes sizes;
-    const char *delay_levels; /* It is lent by one of the two broker_conf. */
+    struct level_table levels;
 };
 
 /* `given` is the operator's file, or NULL. The error names a setting with which RocketMQ would not serve the export. */

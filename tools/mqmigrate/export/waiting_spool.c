@@ -8,13 +8,11 @@
 
 #include "common/auth/sha256.h"
 #include "common/base/clock.h"
-#include "common/base/cut.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
 #include "tools/mqmigrate/export/age_heap.h"
 #include "tools/mqmigrate/store/store_path.h"
 
-#define LEVELS_MAX    64u   /* Limits the delay levels, as in the broker. */
 #define LEVEL_SKEW_MS 1000u /* A delayed message's two times come from separate readings of the clock. */
 
 struct settled {
@@ -30,8 +28,8 @@ struct waiting_spool {
     struct age_heap heap;
     struct settled *settled;
     uint8_t *record;
-    int64_t level_ms[LEVELS_MAX];
-    uint64_t level_offsets[LEVELS_MAX], timer_offset, half_offset;
+    const struct level_table *levels;
+    uint64_t level_offsets[DELAY_LEVELS_MAX], timer_offset, half_offset;
 };
 
 /* ---- Messages that stopped waiting during the listing ---- */
@@ -111,31 +109,12 @@ static bool take_settled(const struct waiting_spool *spool, const struct message
 
 /* ---- Listing ---- */
 
-static bool parse_level(struct str word, int64_t *ms)
-{
-    static const char units[] = "smhd";
-    static const int64_t unit_ms[] = {1000, 60000, 3600000, 86400000};
-    const char *unit = strchr(units, word.p[word.len - 1]);
-    return unit && str_to_i64((struct str){word.p, word.len - 1}, ms) && !__builtin_mul_overflow(*ms, unit_ms[unit - units], ms);
-}
-
-static int parse_levels(struct waiting_spool *spool, const char *text, struct err *err)
-{
-    uint32_t count = 0;
-    for (struct str rest = str_of(text); rest.len > 0 && count < LEVELS_MAX;) {
-        struct str word = str_cut(&rest, ' ');
-        if (word.len > 0 && !parse_level(word, &spool->level_ms[count++]))
-            return err_set(err, ERR_INVALID, "messageDelayLevel: %.*s is not a delay", (int)word.len, word.p);
-    }
-    return 0;
-}
-
 /* RocketMQ delivers at the store time plus the level's delay, and at once if the store time lies ahead. */
 static int fit_to_level(const struct waiting_spool *spool, struct message *m, uint64_t due_ms, struct err *err)
 {
-    int64_t level_ms = (uint32_t)m->queue_id < LEVELS_MAX ? spool->level_ms[m->queue_id] : 0;
-    uint64_t store_ms = due_ms - (uint64_t)level_ms;
-    if (level_ms <= 0 || (store_ms > m->store_ms + LEVEL_SKEW_MS && store_ms > clock_wall_ms()))
+    uint64_t level_ms = (uint32_t)m->queue_id < spool->levels->count ? spool->levels->delays_ms[m->queue_id] : 0;
+    uint64_t store_ms = due_ms - level_ms;
+    if (level_ms == 0 || (store_ms > m->store_ms + LEVEL_SKEW_MS && store_ms > clock_wall_ms()))
         return err_set(err, ERR_INVALID,
                        "a message of delay level %d waits for %" PRIu64 " s, but RocketMQ's messageDelayLevel would "
                        "have no such level, or a shorter one; give --brokerConf with the levels that it was sent with",
@@ -186,14 +165,14 @@ static int build_heap(struct waiting_spool *spool, struct err *err)
     return 0;
 }
 
-int waiting_spool_load(struct target *t, const char *directory, const char *delay_levels, uint64_t log_end,
+int waiting_spool_load(struct target *t, const char *directory, const struct level_table *levels, uint64_t log_end,
                        struct waiting_spool **out, struct err *err)
 {
     struct waiting_spool *spool = *out = mem_new(1, sizeof *spool);
     spool->directory = directory;
     spool->log_end = log_end;
-    int rc = parse_levels(spool, delay_levels, err);
-    rc = rc != 0 ? rc : open_unnamed(directory, &spool->records, err);
+    spool->levels = levels;
+    int rc = open_unnamed(directory, &spool->records, err);
     rc = rc != 0 ? rc : open_unnamed(directory, &spool->ages, err);
     rc = rc != 0 ? rc : target_pending(t, add_waiting, spool, err);
     return rc != 0 || spool->count == 0 ? rc : build_heap(spool, err);

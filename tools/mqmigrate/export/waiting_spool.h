@@ -6,12 +6,13 @@
 #define MQMIGRATE_WAITING_SPOOL_H
 
 #include "tools/mqmigrate/export/queue_merge.h"
+#include "tools/mqmigrate/import/tracker.h"
 
 struct waiting_spool;
 
-/* Lists what waits in the group. `delay_levels` is RocketMQ's messageDelayLevel, and log_end the group's from before the
+/* Lists what waits in the group. `levels` are RocketMQ's, and log_end is the group's from before the
  * call. Free *out after an error too. */
-int waiting_spool_load(struct target *t, const char *directory, const char *delay_levels, uint64_t log_end,
+int waiting_spool_load(struct target *t, const char *directory, const struct level_table *levels, uint64_t log_end,
                        struct waiting_spool **out, struct err *err) MUSTCHECK;
 /* Takes note of a message that has reached its queue since the listing began. If it was listed, it waits no more. */
 void waiting_spool_settle(struct waiting_spool *spool, const struct message *delivered);
