@@ -41,11 +41,12 @@ def round_trip(version, root):
     for i in range(100):
         client.put(("orders", "fresh")[i % 2], b"%d" % i * 5000, i % 4, f"KEYS\x01fresh-{i}\x02TAGS\x01a\x02")
     client.call(brokers.OFFSET_PUT, {"consumerGroup": "billing", "topic": "orders", "queueId": 0, "commitOffset": 210})
+    client.put("fresh", b"its row points into the last file", 0, "DELAY\x0118\x02")
     held = [decode(client.pull("orders", 0, offset, group="billing")[1]).position for offset in (199, 200)]
 
     java = Broker(root, version, number=1)
     output = move_out(group, java)
-    assert f"4 delayed, {2 * (version == V5)} timers, 2 undecided" in output, output
+    assert f"5 delayed, {2 * (version == V5)} timers, 2 undecided" in output, output
     mqmigrate("verify", "--broker", java.start().address, "--to", group.address)
     java.kill()  # The second recovery begins at RocketMQ's own checkpoint.
     mqmigrate("verify", "--broker", java.start().address, "--to", group.address)
@@ -89,7 +90,7 @@ def waiting(version, root):
     commit_when_asked(java.start())
     client = java.client()
     wanted = [[b"delivered", b"soon"], [b"timer"] if version == V5 else [], [b"half"]]
-    until(lambda: [client.read_all("T", queue) for queue in range(3)] == wanted, "all that is due is delivered once")
+    until(lambda: [client.read_all("T", queue) for queue in range(3)] == wanted, "all that is due is delivered once", 60)
     assert decode(client.pull("T", 0, 1)[1]).store_ms >= now_ms + 15_000
 
 

@@ -109,7 +109,7 @@ def test_contents(root):
         assert served.data[:28] + served.data[36:] == record.data[:28] + record.data[36:]
         assert served.position < records[0].position
     assert {path.stat().st_size for path in (scene.store / "commitlog").iterdir()} == {4096}
-    assert sorted(os.listdir(scene.store)) == ["abort", "commitlog", "config"]
+    assert sorted(os.listdir(scene.store)) == ["abort", "commitlog", "config", "consumequeue"]
     assert read_table(scene.store, "topics.json")["topicConfigTable"]["T"]["perm"] == 6
     assert read_table(scene.store, "consumerOffset.json")["offsetTable"] == {"T@readers": {"1": 7}}
     groups = read_table(scene.store, "subscriptionGroup.json")
@@ -198,11 +198,11 @@ def test_refusals(root):
 
 
 def test_imported_group(root):
-    """An idle queue keeps its offset, and a record with IPv6 hosts its bytes."""
+    """An idle queue keeps its offset, a delayed message its time, and a record with IPv6 hosts its bytes."""
     store = Store(f"{root}/store", first_file=3)
     store.start_queue("Idle", 2, 25)
     store.start_queue("T", 0, 7)
-    sent = [store.put("T", b"plain", host="::1"), store.put_delayed("T", b"delayed", 18, host="::1")]
+    sent = [store.put("T", b"plain", host="::1"), *(store.put_delayed("T", b"delayed", 18, host="::1") for _ in range(12))]
     store.write()
     scene = Scene(root, awaitMigration="true")
     assert "on standby" in scene.export(status=1)
@@ -216,6 +216,9 @@ def test_imported_group(root):
     rows = list(struct.iter_unpack(">QIQ", (scene.store / f"consumequeue/Idle/2/{400:020}").read_bytes()))
     assert [size > 0 for _, size, _ in rows] == [True] * 5 + [False] * 5
     assert rows[4][0] < new.position < records[0].position
+    rows = b"".join((scene.store / f"consumequeue/{SCHEDULE}/17/{at:020}").read_bytes() for at in (0, 200))
+    wanted = [(r.position, len(r.data), r.store_ms + 7_200_000) for r in records[1:-1]]
+    assert list(struct.iter_unpack(">QIQ", rows)) == wanted + [(0, 0, 0)] * 8
 
 
 sys.exit(brokers.run([(name[5:], test) for name, test in globals().items() if name.startswith("test_")]))

@@ -63,7 +63,7 @@ def truncate(store, count):
 
 def test_layouts(root):
     finds(new(root, 0).write(), 0)
-    finds(new(root, file_bytes=1001, first_file=2**33).write(), 28, conf=False)
+    finds(new(root, file_bytes=1001, first_file=2**33).write(), 28, "without --brokerConf", conf=False)
     finds(new(root, dledger=True).write(), 28, "term 1 and index 27", conf=False)
     finds(fill(new(root, file_bytes=2**20), 3, b"y" * 600_000).write(), 31)
     finds(new(root, brokerRole="SLAVE").write(), 28, "a slave's store")
@@ -132,7 +132,7 @@ def test_torn_tails(root):
 
 def test_stale_tails(root):
     for dledger in (False, True):
-        for size, stale in ((200, 3), (210, 2)):  # The first of these leaves a whole record exactly at the end.
+        for size, stale in ((200, 3), (260, 2)):  # The first of these leaves a whole record exactly at the end.
             store = new(root, dledger=dledger)
             truncate(store, 24)
             store.term += 1

@@ -106,10 +106,14 @@ static int take_cut(struct exporter *e, struct err *err)
 static int write_waiting(void *arg, const struct source_record *record, struct err *err)
 {
     struct exporter *e = arg;
-    e->delayed += str_is(record->message.topic, TOPIC_DELAYED);
-    e->timers += str_is(record->message.topic, TOPIC_TIMERS);
-    e->halves += str_is(record->message.topic, TOPIC_HALVES);
-    return store_writer_append(&e->writer, record, err);
+    const struct message *m = &record->message;
+    e->timers += str_is(m->topic, TOPIC_TIMERS);
+    e->halves += str_is(m->topic, TOPIC_HALVES);
+    int rc = store_writer_append(&e->writer, record, err);
+    if (rc != 0 || !str_is(m->topic, TOPIC_DELAYED))
+        return rc;
+    e->delayed++;
+    return store_writer_delay_row(&e->writer, m, m->store_ms + e->java.levels.delays_ms[m->queue_id], err);
 }
 
 static void print_progress(struct exporter *e)

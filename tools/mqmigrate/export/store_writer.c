@@ -114,6 +114,43 @@ int store_writer_append(struct store_writer *w, const struct source_record *reco
     return w->unwritten.b->len >= WRITE_BYTES ? flush(w, err) : 0;
 }
 
+static int end_level_file(struct store_writer *w, uint32_t id, struct err *err)
+{
+    FILE *rows = w->level_rows[id];
+    if (!rows)
+        return 0;
+    int rc = fflush(rows) == 0 && fsync(fileno(rows)) == 0 ? 0 : store_path_error(w->root, err);
+    fclose(rows);
+    w->level_rows[id] = NULL;
+    return rc;
+}
+
+static int begin_level_file(struct store_writer *w, uint32_t id, uint64_t at, struct err *err)
+{
+    struct store_path name = store_path("consumequeue/" TOPIC_DELAYED "/%u/" SEGMENT_NAME, id, at);
+    int rc = end_level_file(w, id, err);
+    rc = rc != 0 ? rc : create_file(w, name.text, STR(""), w->sizes.queue_file_bytes, err);
+    if (rc != 0)
+        return rc;
+    w->level_rows[id] = fopen(store_path("%s/%s", w->root, name.text).text, "r+e");
+    return w->level_rows[id] ? 0 : store_path_error(w->root, err);
+}
+
+int store_writer_delay_row(struct store_writer *w, const struct message *m, uint64_t due_ms, struct err *err)
+{
+    uint32_t id = (uint32_t)m->queue_id;
+    uint64_t at = m->queue_offset * QUEUE_ROW_BYTES;
+    int rc = at % w->sizes.queue_file_bytes == 0 ? begin_level_file(w, id, at, err) : 0;
+    if (rc != 0)
+        return rc;
+    uint8_t row[QUEUE_ROW_BYTES];
+    put_be64(row, w->position - m->total_size);
+    put_be32(row + 8, m->total_size);
+    put_be64(row + 12, due_ms);
+    ENSURE(w->level_rows[id]);
+    return fwrite(row, sizeof row, 1, w->level_rows[id]) == 1 ? 0 : store_path_error(w->root, err);
+}
+
 int store_writer_idle_queue(struct store_writer *w, const char *topic, uint32_t id, uint64_t next_offset,
                             struct err *err)
 {
@@ -134,6 +171,8 @@ int store_writer_finish(struct store_writer *w, struct err *err)
 {
     struct store_path marker = store_path("%s/" STORE_INCOMPLETE, w->root);
     int rc = end_log_file(w, err);
+    for (uint32_t id = 0; rc == 0 && id < DELAY_LEVELS_MAX; id++)
+        rc = end_level_file(w, id, err);
     if (rc == 0 && unlink(marker.text) != 0)
         return store_path_error(marker.text, err);
     if (rc == 0 && whole_file_sync_name(marker.text, err) != 0)
@@ -145,5 +184,8 @@ void store_writer_close(struct store_writer *w)
 {
     if (w->root && w->fd >= 0)
         close(w->fd);
+    for (uint32_t id = 0; id < DELAY_LEVELS_MAX; id++)
+        if (w->level_rows[id])
+            fclose(w->level_rows[id]);
     bld_drop(&w->unwritten);
 }
