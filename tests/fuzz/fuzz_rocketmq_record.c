@@ -17,7 +17,8 @@ static void walk(struct str log, uint64_t file_bytes, enum record_framing framin
             continue;
         ENSURE(r.size <= rest.len && r.content.bytes.p + r.content.bytes.len == rest.p + r.size);
         ENSURE(log.p + r.content.message.position == r.content.bytes.p);
-        ENSURE(record_check((struct str){rest.p, r.size - 1}, position, file_bytes, framing, &part, NULL) == 0);
+        ENSURE(record_check((struct str){rest.p, r.size - 1}, position, file_bytes, framing, &part, NULL) ==
+               0);
         ENSURE(part.kind == RECORD_SHORT && part.size == r.size);
     }
 }

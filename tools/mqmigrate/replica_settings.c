@@ -111,8 +111,8 @@ static int parse_hosts(struct layout *l, const char *hosts, struct err *err)
         is_valid = is_valid && addr_host(str_trim(str_cut(&rest, ',')), l->hosts[i]);
     if (is_valid && rest.len == 0)
         return 0;
-    return err_set(err, ERR_INVALID, "--hosts needs three host names or addresses with commas and no ports, not %s",
-                   hosts);
+    return err_set(err, ERR_INVALID,
+                   "--hosts needs three host names or addresses with commas and no ports, not %s", hosts);
 }
 
 static bool uses_block(const struct layout *l, uint32_t port)
@@ -151,8 +151,8 @@ static int carry_number(struct layout *l, const struct carried *row, const char 
         return err_set(err, ERR_INVALID, "RocketMQ's setting %s=%s is not a whole number", row->key, value);
     int64_t allowed = MIN(MAX(number, row->min), row->max);
     if (allowed != number)
-        printf("%s=%" PRId64 " becomes %" PRId64 ", the nearest value that LedgerMQ allows.\n", row->key, number,
-               allowed);
+        printf("%s=%" PRId64 " becomes %" PRId64 ", the nearest value that LedgerMQ allows.\n", row->key,
+               number, allowed);
     bld_fmt(&l->shared, "%s=%" PRId64 "\n", row->key, allowed);
     return 0;
 }
@@ -161,7 +161,8 @@ static int carry_switch(struct layout *l, const char *key, const char *value, st
 {
     enum spelling_switch flag = spelling_switch(str_of(value));
     if (flag != SPELLING_TRUE && flag != SPELLING_FALSE)
-        return err_set(err, ERR_INVALID, "RocketMQ reads its setting %s=%s as false; write true or false", key, value);
+        return err_set(err, ERR_INVALID, "RocketMQ reads its setting %s=%s as false; write true or false",
+                       key, value);
     broker_conf_put(&l->shared, key, flag == SPELLING_TRUE ? "true" : "false");
     return 0;
 }
@@ -228,7 +229,9 @@ static void list_left_out(struct layout *l)
 static void put_replica(const struct layout *l, uint32_t number, struct bld *text)
 {
     bld_fmt(text, "# Replica n%u of three. `mqbroker -p` explains all settings.\n", number);
-    bld_fmt(text, "# The group serves no client until mqmigrate has committed the migration.\nawaitMigration=true\n");
+    bld_fmt(
+        text,
+        "# The group serves no client until mqmigrate has committed the migration.\nawaitMigration=true\n");
     bld_fmt(text, "dLegerSelfId=n%u\ndLegerPeers=", number);
     for (uint32_t i = 0; i < REPLICAS; i++) {
         char address[ADDR_HOST_MAX + sizeof "[]:65535"];
@@ -241,7 +244,8 @@ static void put_replica(const struct layout *l, uint32_t number, struct bld *tex
         broker_conf_put(text, "brokerIP1", l->hosts[number]);
     bld_fmt(text, "listenPort=%u\nhttpPort=%u\n", l->ports[number], l->ports[number] + 2);
     const char *parent = l->is_local ? l->directory : "/var/lib/ledgermq";
-    broker_conf_put(text, "storePathRootDir", store_path("%s/%s-n%u", parent, setting(l, "brokerName"), number).text);
+    broker_conf_put(text, "storePathRootDir",
+                    store_path("%s/%s-n%u", parent, setting(l, "brokerName"), number).text);
     bld_fmt(text, "\n# These come from RocketMQ.\n");
     bld_str(text, buf_str(l->shared.b));
 }
@@ -261,7 +265,8 @@ static int write_files(const struct layout *l, struct err *err)
         if (number < REPLICAS)
             put_replica(l, number, &text);
         struct str bytes = buf_str(number < REPLICAS ? text.b : l->left_out.b);
-        int rc = store_path_create(file_path(l, number).text, bytes, bytes.len, has_secret ? 0600 : 0644, err);
+        int rc =
+            store_path_create(file_path(l, number).text, bytes, bytes.len, has_secret ? 0600 : 0644, err);
         bld_drop(&text);
         if (rc == 0)
             continue;
@@ -283,7 +288,8 @@ static void print_summary(const struct layout *l)
         printf("  %.*s%s", (int)key.len, key.p, rest.len > 0 ? "" : "\n");
     }
     if (!setting(l, "namesrvAddr"))
-        puts("RocketMQ's settings have no namesrvAddr. If it got that from -n or NAMESRV_ADDR, add it to the files.");
+        puts("RocketMQ's settings have no namesrvAddr. If it got that from -n or NAMESRV_ADDR, add it to the "
+             "files.");
     if (spelling_switch(str_of(setting(l, "aclEnable"))) == SPELLING_TRUE)
         puts("Each replica needs RocketMQ's conf/plain_acl.yml and conf/acl below its rocketmqHome.");
     puts("TLS and the gRPC port are not in broker.conf. Add them to the files if your clients use them.");
@@ -291,10 +297,12 @@ static void print_summary(const struct layout *l)
 
 int replica_settings_write(struct source *source, const char *directory, const char *hosts, struct err *err)
 {
-    struct layout l = {.source = source, .is_local = !hosts, .shared = bld_of(SIZE_MAX), .left_out = bld_of(SIZE_MAX)};
+    struct layout l = {
+        .source = source, .is_local = !hosts, .shared = bld_of(SIZE_MAX), .left_out = bld_of(SIZE_MAX)};
     if (!setting(&l, "brokerName"))
-        return err_set(err, ERR_INVALID,
-                       "--out needs --brokerConf with a brokerName; without one, RocketMQ has used its host's name");
+        return err_set(
+            err, ERR_INVALID,
+            "--out needs --brokerConf with a brokerName; without one, RocketMQ has used its host's name");
     int rc = parse_hosts(&l, hosts ? hosts : "127.0.0.1,127.0.0.1,127.0.0.1", err);
     rc = rc != 0 ? rc : carry_settings(&l, err);
     struct store_path folder = store_path("%s/", directory);

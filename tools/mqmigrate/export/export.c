@@ -19,8 +19,7 @@
 #include "tools/mqmigrate/export/java_tables.h"
 #include "tools/mqmigrate/export/waiting_spool.h"
 
-#define POSITION_MARGIN (1ull << 40) /* The group's log grows until it is stopped, and clients learn those ids too. */
-#define PROGRESS_MS     5000u
+#define PROGRESS_MS 5000u
 
 struct exporter {
     struct target *target;
@@ -40,12 +39,14 @@ struct exporter {
 static int check_read_only(struct exporter *e, struct broker_conf *settings, struct err *err)
 {
     int rc = group_reader_settings(e->target, settings, err);
-    if (rc != 0 || broker_conf_is(settings, "brokerPermission", "4") || broker_conf_is(settings, "brokerPermission", "5"))
+    if (rc != 0 || broker_conf_is(settings, "brokerPermission", "4") ||
+        broker_conf_is(settings, "brokerPermission", "5"))
         return rc;
-    return err_set(err, ERR_INVALID,
-                   "the group must be read-only from before the export until it is stopped, or later sends would be "
-                   "lost; run mqadmin updateBrokerConfig -b %s -k brokerPermission -v 4",
-                   e->status.leader);
+    return err_set(
+        err, ERR_INVALID,
+        "the group must be read-only from before the export until it is stopped, or later sends would be "
+        "lost; run mqadmin updateBrokerConfig -b %s -k brokerPermission -v 4",
+        e->status.leader);
 }
 
 /* Half way, a consumer group's progress is split between two topics in a way that RocketMQ does not know. */
@@ -56,8 +57,9 @@ static int check_relays(struct target *t, struct err *err)
     for (const struct json *row = doc ? json_root(doc)->first : NULL; rc == 0 && row; row = row->next) {
         struct str phase = json_get_str(row, "phase"), topic = json_get_str(row, "source");
         if (!str_is(phase, "folded") && !str_is(phase, "cancelled"))
-            rc = err_set(err, ERR_UNSUPPORTED, "the relay of topic %.*s is not finished; fold or cancel it first",
-                         (int)topic.len, topic.p);
+            rc = err_set(err, ERR_UNSUPPORTED,
+                         "the relay of topic %.*s is not finished; fold or cancel it first", (int)topic.len,
+                         topic.p);
     }
     json_free(doc);
     return rc;
@@ -68,10 +70,12 @@ static int prepare(struct exporter *e, const char *broker_conf, struct err *err)
     int rc = broker_conf ? broker_conf_read(&e->given_conf, broker_conf, err) : 0;
     rc = rc != 0 ? rc : target_status(e->target, &e->status, err);
     if (rc == 0 && e->status.standby)
-        return err_set(err, ERR_INVALID, "the group is on standby (phase %s), so RocketMQ's own store is still the valid one",
+        return err_set(err, ERR_INVALID,
+                       "the group is on standby (phase %s), so RocketMQ's own store is still the valid one",
                        migration_phase_name(e->status.phase));
     rc = rc != 0 ? rc : check_read_only(e, &e->group_conf, err);
-    rc = rc != 0 ? rc : java_settings_choose(broker_conf ? &e->given_conf : NULL, &e->group_conf, &e->java, err);
+    rc = rc != 0 ? rc
+                 : java_settings_choose(broker_conf ? &e->given_conf : NULL, &e->group_conf, &e->java, err);
     rc = rc != 0 ? rc : check_relays(e->target, err);
     return rc != 0 ? rc : group_reader_queues(e->target, &e->before, err);
 }
@@ -89,7 +93,8 @@ static int take_cut(struct exporter *e, struct err *err)
 {
     int rc = java_tables_write_offsets(e->target, &e->writer, err);
     if (rc == 0)
-        rc = waiting_spool_load(e->target, e->writer.root, &e->java.levels, e->status.log_end, &e->spool, err);
+        rc =
+            waiting_spool_load(e->target, e->writer.root, &e->java.levels, e->status.log_end, &e->spool, err);
     rc = rc != 0 ? rc : group_reader_queues(e->target, &e->queues, err);
     for (uint32_t i = 0; rc == 0 && i < e->queues.count; i++) {
         struct queue_range arrived = e->queues.ranges[i];
@@ -122,8 +127,8 @@ static void print_progress(struct exporter *e)
     if (now_ms - e->printed_ms < PROGRESS_MS)
         return;
     e->printed_ms = now_ms;
-    printf("%" PRIu64 " of %" PRIu64 " messages, %" PRIu64 " MiB, about %" PRIu64 " s left\n", e->messages, e->total,
-           e->bytes >> 20, (now_ms - e->began_ms) / 1000 * (e->total - e->messages) / e->messages);
+    printf("%" PRIu64 " of %" PRIu64 " messages, %" PRIu64 " MiB, about %" PRIu64 " s left\n", e->messages,
+           e->total, e->bytes >> 20, (now_ms - e->began_ms) / 1000 * (e->total - e->messages) / e->messages);
 }
 
 static int write_message(void *arg, const struct source_record *record, struct err *err)
@@ -167,23 +172,30 @@ static int finish(struct exporter *e, struct err *err)
 
 static void print_summary(const struct exporter *e, const char *broker_conf)
 {
-    printf("Exported %" PRIu64 " messages (%" PRIu64 " MiB) of %u queues, %" PRIu64 " of them idle; waiting: %" PRIu64
-           " delayed, %" PRIu64 " timers, %" PRIu64 " undecided transactions.\n",
+    printf("Exported %" PRIu64 " messages (%" PRIu64 " MiB) of %u queues, %" PRIu64
+           " of them idle; waiting: %" PRIu64 " delayed, %" PRIu64 " timers, %" PRIu64
+           " undecided transactions.\n",
            e->messages, e->bytes >> 20, e->queues.count, e->idle_queues, e->delayed, e->timers, e->halves);
-    puts("Not exported: POP leases. A POP group gets each queue again from its oldest unacknowledged message.");
+    puts("Not exported: POP leases. A POP group gets each queue again from its oldest unacknowledged "
+         "message.");
     if (e->light > 0)
-        printf("Not exported: light queues and their offsets. Their %" PRIu64 " messages are in the parent topics only.\n",
+        printf("Not exported: light queues and their offsets. Their %" PRIu64
+               " messages are in the parent topics only.\n",
                e->light);
     if (broker_conf_is(&e->group_conf, "authenticationEnabled", "true") ||
-        broker_conf_is(&e->group_conf, "authorizationEnabled", "true") || broker_conf_is(&e->group_conf, "aclEnable", "true"))
-        puts("Not exported: users and their rules. Set up RocketMQ's access control before clients can reach it.");
+        broker_conf_is(&e->group_conf, "authorizationEnabled", "true") ||
+        broker_conf_is(&e->group_conf, "aclEnable", "true"))
+        puts("Not exported: users and their rules. Set up RocketMQ's access control before clients can reach "
+             "it.");
     if (e->timers > 0)
         puts("Warning: the timers need RocketMQ 5. Version 4.9 would never deliver them.");
     if (e->long_topic[0] != '\0')
-        escape_printf("Warning: this store needs RocketMQ 5.1 or later. An older one would cut off the log at the first "
+        escape_printf("Warning: this store needs RocketMQ 5.1 or later. An older one would cut off the log "
+                      "at the first "
                       "topic name of more than 127 bytes, such as %s.\n",
                       e->long_topic);
-    escape_printf("Next: start RocketMQ with %s and storePathRootDir=%s, but without namesrvAddr, and run mqmigrate verify.\n"
+    escape_printf("Next: start RocketMQ with %s and storePathRootDir=%s, but without namesrvAddr, and run "
+                  "mqmigrate verify.\n"
                   "Then stop the group's replicas, still read-only, and restart RocketMQ with namesrvAddr.\n",
                   broker_conf ? broker_conf : "the store's broker.conf", e->writer.root);
 }
@@ -194,7 +206,8 @@ int export_store(struct target *t, const char *directory, const char *broker_con
     e->target = t;
     int rc = prepare(e, broker_conf, err);
     if (rc == 0)
-        rc = store_writer_open(&e->writer, directory, e->java.sizes, e->status.log_end + POSITION_MARGIN, err);
+        rc = store_writer_open(&e->writer, directory, e->java.sizes,
+                               e->status.log_end + EXPORT_POSITION_MARGIN, err);
     if (rc == 0 && !broker_conf)
         rc = java_settings_write(&e->group_conf, &e->writer, err);
     rc = rc != 0 ? rc : take_cut(e, err);

@@ -4,6 +4,9 @@
 
 #include "tools/mqmigrate/target/target.h"
 
+/* The store begins so far above the group's log, which grows until it is stopped. Clients learn those ids too. */
+#define EXPORT_POSITION_MARGIN (1ull << 40)
+
 /* `broker_conf` is the file with which RocketMQ will start, or NULL. It prints its progress, what it has left out, and
  * the next steps. The group is only read. */
 int export_store(struct target *t, const char *directory, const char *broker_conf, struct err *err) MUSTCHECK;

@@ -13,16 +13,18 @@ int group_reader_ask(struct target *t, struct remoting_out *request, struct answ
     if (rc != 0 || answer->code == RC_SUCCESS)
         return rc;
     if (answer->code == RC_PULL_OFFSET_MOVED)
-        rc = err_set(err, ERR_NOT_FOUND, "it was deleted during the export; raise fileReservedTime and export again");
+        rc = err_set(err, ERR_NOT_FOUND,
+                     "it was deleted during the export; raise fileReservedTime and export again");
     else
-        rc = err_set(err, site_error_of(answer->code, ERR_IO), "the group answered request %d with code %d: %.*s",
-                     request->code, answer->code, (int)answer->remark.len, answer->remark.p ? answer->remark.p : "");
+        rc = err_set(err, site_error_of(answer->code, ERR_IO),
+                     "the group answered request %d with code %d: %.*s", request->code, answer->code,
+                     (int)answer->remark.len, answer->remark.p ? answer->remark.p : "");
     answer_release(answer);
     return rc;
 }
 
-static int ask_json(struct target *t, int32_t code, const char *field, struct str value, struct json_doc **out,
-                    struct err *err)
+static int ask_json(struct target *t, int32_t code, const char *field, struct str value,
+                    struct json_doc **out, struct err *err)
 {
     struct remoting_out request;
     struct answer answer;
@@ -66,26 +68,30 @@ bool group_reader_is_waiting_topic(struct str topic)
     return str_is(topic, TOPIC_DELAYED) || str_is(topic, TOPIC_TIMERS) || str_is(topic, TOPIC_HALVES);
 }
 
-static int add_queue(struct queue_list *list, const struct json *topic, const struct json *row, struct err *err)
+static int add_queue(struct queue_list *list, const struct json *topic, const struct json *row,
+                     struct err *err)
 {
     struct queue_key key;
     int64_t min = json_get_i64(row, "minOffset", -1), max = json_get_i64(row, "maxOffset", -1);
     /* The topic's name may become that of a directory. */
     if (!queue_key_read(row, &key) || min < 0 || max < min || key.topic[0] == '.' || strchr(key.topic, '/'))
-        return err_set(err, ERR_MALFORMED, "the group lists an invalid queue of %.*s", (int)topic->key.len, topic->key.p);
+        return err_set(err, ERR_MALFORMED, "the group lists an invalid queue of %.*s", (int)topic->key.len,
+                       topic->key.p);
     if (min < max && !(json_get_i64(topic, "perm", 0) & PERMISSION_READ))
         return err_set(err, ERR_NO_PERMISSION,
-                       "topic %s has messages but is not readable; run mqadmin updateTopicPerm -p 6 for it", key.topic);
+                       "topic %s has messages but is not readable; run mqadmin updateTopicPerm -p 6 for it",
+                       key.topic);
     if (min < max && key.id >= json_get_i64(topic, "readQueueNums", 0))
-        return err_set(err, ERR_NO_PERMISSION,
-                       "queue %d of topic %s has messages but is not readable; raise readQueueNums with mqadmin "
-                       "updateTopic",
-                       key.id, key.topic);
+        return err_set(
+            err, ERR_NO_PERMISSION,
+            "queue %d of topic %s has messages but is not readable; raise readQueueNums with mqadmin "
+            "updateTopic",
+            key.id, key.topic);
     if (max == 0)
         return 0;
     list->ranges = mem_grow(list->ranges, list->count, &list->capacity, sizeof *list->ranges);
-    list->ranges[list->count++] =
-        (struct queue_range){mem_copy(key.topic, strlen(key.topic)), (uint32_t)key.id, (uint64_t)min, (uint64_t)max};
+    list->ranges[list->count++] = (struct queue_range){mem_copy(key.topic, strlen(key.topic)),
+                                                       (uint32_t)key.id, (uint64_t)min, (uint64_t)max};
     return 0;
 }
 
@@ -109,7 +115,8 @@ static int compare_queues(const void *left, const void *right)
 int group_reader_queues(struct target *t, struct queue_list *out, struct err *err)
 {
     int rc = group_reader_list(t, GET_ALL_TOPIC_CONFIG, &out->topics, err);
-    for (const struct json *topic = site_first(out->topics, "topicConfigTable"); rc == 0 && topic; topic = topic->next)
+    for (const struct json *topic = site_first(out->topics, "topicConfigTable"); rc == 0 && topic;
+         topic = topic->next)
         if (!group_reader_is_waiting_topic(topic->key))
             rc = add_topic(t, out, topic, err);
     if (out->count > 0)

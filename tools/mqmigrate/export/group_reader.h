@@ -20,7 +20,8 @@ struct queue_list {
 };
 
 /* A refusal is an error. After an error there is no answer to release. */
-int group_reader_ask(struct target *t, struct remoting_out *request, struct answer *answer, struct err *err) MUSTCHECK;
+int group_reader_ask(struct target *t, struct remoting_out *request, struct answer *answer,
+                     struct err *err) MUSTCHECK;
 /* Reads the answer to a request without arguments, or the first page of a list. */
 int group_reader_json(struct target *t, int32_t code, struct json_doc **out, struct err *err) MUSTCHECK;
 /* Reads all pages of the topics or the groups. */

@@ -12,8 +12,8 @@ struct java_settings {
 };
 
 /* `given` is the operator's file, or NULL. The error names a setting with which RocketMQ would not serve the export. */
-int java_settings_choose(const struct broker_conf *given, const struct broker_conf *group, struct java_settings *out,
-                         struct err *err) MUSTCHECK;
+int java_settings_choose(const struct broker_conf *given, const struct broker_conf *group,
+                         struct java_settings *out, struct err *err) MUSTCHECK;
 /* Writes broker.conf into the store, for an operator who has given none. */
 int java_settings_write(const struct broker_conf *group, struct store_writer *w, struct err *err) MUSTCHECK;
 

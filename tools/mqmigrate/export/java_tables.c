@@ -38,14 +38,15 @@ static int write_table(struct store_writer *w, const char *name, const struct me
     for (size_t i = 0; i < count; i++)
         put_member(&json, &members[i]);
     jw_end_object(&json);
-    int rc = text.full ? err_set(err, ERR_TOO_LARGE, "%s would have more than %u bytes", name, TABLE_BYTES_MAX)
-                       : store_writer_file(w, name, buf_str(text.b), err);
+    int rc = text.full
+                 ? err_set(err, ERR_TOO_LARGE, "%s would have more than %u bytes", name, TABLE_BYTES_MAX)
+                 : store_writer_file(w, name, buf_str(text.b), err);
     bld_drop(&text);
     return rc;
 }
 
-static int copy_table(struct target *t, int32_t code, const char *member, struct store_writer *w, const char *name,
-                      struct err *err)
+static int copy_table(struct target *t, int32_t code, const char *member, struct store_writer *w,
+                      const char *name, struct err *err)
 {
     struct json_doc *doc;
     int rc = group_reader_json(t, code, &doc, err);
@@ -64,7 +65,8 @@ static int write_groups(struct target *t, struct store_writer *w, struct err *er
     struct json_doc *groups = NULL, *first_page = NULL;
     int rc = group_reader_list(t, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &groups, err);
     rc = rc != 0 ? rc : group_reader_json(t, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &first_page, err);
-    struct member members[] = {{groups, "subscriptionGroupTable", false}, {first_page, "forbiddenTable", false}};
+    struct member members[] = {{groups, "subscriptionGroupTable", false},
+                               {first_page, "forbiddenTable", false}};
     rc = rc != 0 ? rc : write_table(w, "config/subscriptionGroup.json", members, 2, err);
     if (rc == 0 && site_first(first_page, "forbiddenTable"))
         puts("Some groups are forbidden to read topics (forbiddenTable), which RocketMQ 4.9 ignores.");
@@ -81,8 +83,8 @@ static void report_attribute(const struct json_doc *topics, const char *attribut
         if (json_get(json_get(row, "attributes"), attribute) && count++ == 0)
             example = row->key;
     if (count > 0)
-        escape_printf("RocketMQ ignores the attribute %s. Topics with it: %u, such as %.*s.\n", attribute, count,
-                      (int)example.len, example.p);
+        escape_printf("RocketMQ ignores the attribute %s. Topics with it: %u, such as %.*s.\n", attribute,
+                      count, (int)example.len, example.p);
 }
 
 int java_tables_write_definitions(struct target *t, const struct json_doc *topics, struct store_writer *w,
@@ -95,5 +97,6 @@ int java_tables_write_definitions(struct target *t, const struct json_doc *topic
     rc = rc != 0 ? rc : write_groups(t, w, err);
     if (rc != 0)
         return rc;
-    return copy_table(t, GET_ALL_MESSAGE_REQUEST_MODE, "messageRequestModeMap", w, "config/messageRequestMode.json", err);
+    return copy_table(t, GET_ALL_MESSAGE_REQUEST_MODE, "messageRequestModeMap", w,
+                      "config/messageRequestMode.json", err);
 }

@@ -66,7 +66,8 @@ static int refuse_name(void *arg, const char *root, const char *name, struct err
 {
     (void)arg;
     if (store_path_exists(root, STORE_INCOMPLETE))
-        return err_set(err, ERR_EXISTS, "%s has an export that was not finished; delete it and export again", root);
+        return err_set(err, ERR_EXISTS, "%s has an export that was not finished; delete it and export again",
+                       root);
     return err_set(err, ERR_EXISTS, "%s is not empty: it has %s; export writes a new store", root, name);
 }
 
@@ -77,7 +78,8 @@ int store_writer_open(struct store_writer *w, const char *root, struct store_siz
     w->position = (above / sizes.log_file_bytes + 1) * sizes.log_file_bytes;
     int rc = store_path_list(root, refuse_name, NULL, err);
     if (rc == 0)
-        rc = store_writer_file(w, STORE_INCOMPLETE, STR("mqmigrate has not finished this store. Do not use it.\n"), err);
+        rc = store_writer_file(w, STORE_INCOMPLETE,
+                               STR("mqmigrate has not finished this store. Do not use it.\n"), err);
     rc = rc != 0 ? rc : store_writer_file(w, "abort", STR(""), err);
     /* Without a file in the log, RocketMQ would delete the idle queues. */
     return rc != 0 ? rc : begin_log_file(w, err);
@@ -89,7 +91,8 @@ static int make_room(struct store_writer *w, const struct message *m, struct err
     if (m->total_size + RECORD_HEAD_BYTES <= rest)
         return 0;
     if (m->total_size + RECORD_HEAD_BYTES > w->sizes.log_file_bytes)
-        return err_set(err, ERR_TOO_LARGE, "a message of %.*s has %u bytes, too many for mappedFileSizeCommitLog=%" PRIu64,
+        return err_set(err, ERR_TOO_LARGE,
+                       "a message of %.*s has %u bytes, too many for mappedFileSizeCommitLog=%" PRIu64,
                        (int)m->topic.len, m->topic.p, m->total_size, w->sizes.log_file_bytes);
     put_be64(bld_room(&w->unwritten, RECORD_HEAD_BYTES), rest << 32 | RECORD_FILLER_MAGIC);
     w->position += rest;
@@ -162,7 +165,8 @@ int store_writer_idle_queue(struct store_writer *w, const char *topic, uint32_t 
     put_be64(rows + last_at, 1);
     put_be32(rows + last_at + 8, MESSAGE_FIXED_BYTES);
     struct store_path name = store_path("consumequeue/%s/%u/" SEGMENT_NAME, topic, id, last_row - last_at);
-    int rc = create_file(w, name.text, (struct str){rows, last_at + QUEUE_ROW_BYTES}, w->sizes.queue_file_bytes, err);
+    int rc = create_file(w, name.text, (struct str){rows, last_at + QUEUE_ROW_BYTES},
+                         w->sizes.queue_file_bytes, err);
     free(rows);
     return rc;
 }

@@ -30,10 +30,12 @@ struct store_writer {
 int store_writer_open(struct store_writer *w, const char *root, struct store_sizes sizes, uint64_t above,
                       struct err *err) MUSTCHECK;
 /* Appends the record's bytes, with the queue offset and store time that its `message` has. */
-int store_writer_append(struct store_writer *w, const struct source_record *record, struct err *err) MUSTCHECK;
+int store_writer_append(struct store_writer *w, const struct source_record *record,
+                        struct err *err) MUSTCHECK;
 /* Adds the row of the delayed message that was appended last. Offsets begin at 0. RocketMQ 4.9.7 recovers before it
  * knows its delay levels, so with rows of its own making it would deliver every delayed message at once. */
-int store_writer_delay_row(struct store_writer *w, const struct message *m, uint64_t due_ms, struct err *err) MUSTCHECK;
+int store_writer_delay_row(struct store_writer *w, const struct message *m, uint64_t due_ms,
+                           struct err *err) MUSTCHECK;
 /* Makes a queue without messages go on at next_offset, which is above 0. */
 int store_writer_idle_queue(struct store_writer *w, const char *topic, uint32_t id, uint64_t next_offset,
                             struct err *err) MUSTCHECK;

@@ -110,15 +110,18 @@ static bool take_settled(const struct waiting_spool *spool, const struct message
 /* ---- Listing ---- */
 
 /* RocketMQ delivers at the store time plus the level's delay, and at once if the store time lies ahead. */
-static int fit_to_level(const struct waiting_spool *spool, struct message *m, uint64_t due_ms, struct err *err)
+static int fit_to_level(const struct waiting_spool *spool, struct message *m, uint64_t due_ms,
+                        struct err *err)
 {
-    uint64_t level_ms = (uint32_t)m->queue_id < spool->levels->count ? spool->levels->delays_ms[m->queue_id] : 0;
+    uint64_t level_ms =
+        (uint32_t)m->queue_id < spool->levels->count ? spool->levels->delays_ms[m->queue_id] : 0;
     uint64_t store_ms = due_ms - level_ms;
     if (level_ms == 0 || (store_ms > m->store_ms + LEVEL_SKEW_MS && store_ms > clock_wall_ms()))
-        return err_set(err, ERR_INVALID,
-                       "a message of delay level %d waits for %" PRIu64 " s, but RocketMQ's messageDelayLevel would "
-                       "have no such level, or a shorter one; give --brokerConf with the levels that it was sent with",
-                       m->queue_id + 1, (due_ms - m->store_ms + 500) / 1000);
+        return err_set(
+            err, ERR_INVALID,
+            "a message of delay level %d waits for %" PRIu64 " s, but RocketMQ's messageDelayLevel would "
+            "have no such level, or a shorter one; give --brokerConf with the levels that it was sent with",
+            m->queue_id + 1, (due_ms - m->store_ms + 500) / 1000);
     m->store_ms = store_ms;
     return 0;
 }
@@ -139,7 +142,8 @@ static int add_waiting(void *arg, const struct migration_op *op, struct err *err
     if (op->kind == MIGRATION_DELAYED && is_committed(&m) && m.position >= spool->log_end)
         add_settled(spool, &m, true);
     struct aged age = {m.store_ms, m.position, spool->records_bytes};
-    if (fwrite(op->record.p, m.total_size, 1, spool->records) != 1 || fwrite(&age, sizeof age, 1, spool->ages) != 1)
+    if (fwrite(op->record.p, m.total_size, 1, spool->records) != 1 ||
+        fwrite(&age, sizeof age, 1, spool->ages) != 1)
         return store_path_error(spool->directory, err);
     spool->records_bytes += m.total_size;
     spool->count++;
@@ -157,7 +161,8 @@ static int build_heap(struct waiting_spool *spool, struct err *err)
 {
     if (fflush(spool->records) != 0 || fflush(spool->ages) != 0)
         return store_path_error(spool->directory, err);
-    void *items = mmap(NULL, spool->count * sizeof(struct aged), PROT_READ | PROT_WRITE, MAP_SHARED, fileno(spool->ages), 0);
+    void *items = mmap(NULL, spool->count * sizeof(struct aged), PROT_READ | PROT_WRITE, MAP_SHARED,
+                       fileno(spool->ages), 0);
     if (items == MAP_FAILED)
         return store_path_error(spool->directory, err);
     spool->heap = (struct age_heap){items, spool->count};
@@ -165,8 +170,8 @@ static int build_heap(struct waiting_spool *spool, struct err *err)
     return 0;
 }
 
-int waiting_spool_load(struct target *t, const char *directory, const struct level_table *levels, uint64_t log_end,
-                       struct waiting_spool **out, struct err *err)
+int waiting_spool_load(struct target *t, const char *directory, const struct level_table *levels,
+                       uint64_t log_end, struct waiting_spool **out, struct err *err)
 {
     struct waiting_spool *spool = *out = mem_new(1, sizeof *spool);
     spool->directory = directory;
@@ -199,8 +204,8 @@ static uint64_t take_offset(struct waiting_spool *spool, const struct message *m
     return str_is(m->topic, TOPIC_TIMERS) ? spool->timer_offset++ : spool->half_offset++;
 }
 
-int waiting_spool_drain(struct waiting_spool *spool, const struct message *next, export_record_fn *fn, void *arg,
-                        struct err *err)
+int waiting_spool_drain(struct waiting_spool *spool, const struct message *next, export_record_fn *fn,
+                        void *arg, struct err *err)
 {
     int rc = 0;
     while (rc == 0 && spool->heap.count > 0) {

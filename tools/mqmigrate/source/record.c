@@ -88,5 +88,6 @@ int record_check(struct str bytes, uint64_t position, uint64_t file_bytes, enum 
         return too_large(position, out->size, err);
     if (bytes.len < out->size)
         return 0;
-    return is_entry ? check_entry(data, position, out, err) : check_message(data, out->size, position, out, err);
+    return is_entry ? check_entry(data, position, out, err)
+                    : check_message(data, out->size, position, out, err);
 }

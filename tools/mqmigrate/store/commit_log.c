@@ -5,7 +5,8 @@
 
 #include "common/base/mem.h"
 
-#define READ_BYTES (256u << 10) /* One read is so long, and stays in the processor's cache until it is checked. */
+#define READ_BYTES \
+    (256u << 10) /* One read is so long, and stays in the processor's cache until it is checked. */
 
 /* A store may be a copy, or mounted elsewhere. Paths below its former root are then below the present one. */
 static struct store_path relocate(const char *root, const struct broker_conf *conf, struct str path)
@@ -51,7 +52,8 @@ static int note_replica(void *arg, const char *root, const char *name, struct er
         return 0;
     if (found->text[0] != '\0')
         return err_set(err, ERR_INVALID,
-                       "%s has the logs of several DLedger replicas; give --brokerConf with dLegerSelfId", root);
+                       "%s has the logs of several DLedger replicas; give --brokerConf with dLegerSelfId",
+                       root);
     *found = store_path("%s/%s/data", root, name);
     return 0;
 }
@@ -108,7 +110,8 @@ static int fill_buffer(struct commit_log *log, uint64_t position, size_t len, st
     return rc;
 }
 
-int commit_log_bytes(struct commit_log *log, uint64_t position, size_t wanted, struct str *out, struct err *err)
+int commit_log_bytes(struct commit_log *log, uint64_t position, size_t wanted, struct str *out,
+                     struct err *err)
 {
     uint64_t rest = log->segments.file_bytes - position % log->segments.file_bytes;
     if (!is_buffered(log, position, MIN(wanted, rest))) {
@@ -121,8 +124,8 @@ int commit_log_bytes(struct commit_log *log, uint64_t position, size_t wanted, s
     return 0;
 }
 
-static int read_framed(struct commit_log *log, uint64_t position, enum record_framing framing, struct record *out,
-                       struct err *err)
+static int read_framed(struct commit_log *log, uint64_t position, enum record_framing framing,
+                       struct record *out, struct err *err)
 {
     int rc;
     out->size = RECORD_HEAD_BYTES;
@@ -136,7 +139,8 @@ static int read_framed(struct commit_log *log, uint64_t position, enum record_fr
 
 int commit_log_record(struct commit_log *log, uint64_t position, struct record *out, struct err *err)
 {
-    int rc = read_framed(log, position, position >= log->dledger_from ? RECORD_DLEDGER : RECORD_CLASSIC, out, err);
+    int rc =
+        read_framed(log, position, position >= log->dledger_from ? RECORD_DLEDGER : RECORD_CLASSIC, out, err);
     if (rc == 0 && out->kind == RECORD_ZEROS)
         return err_set(err, ERR_DAMAGED, "there are zeros at position %" PRIu64, position);
     return rc;

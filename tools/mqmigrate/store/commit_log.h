@@ -25,9 +25,11 @@ void commit_log_close(struct commit_log *log);
 int commit_log_bytes(struct commit_log *log, uint64_t position, size_t wanted, struct str *out,
                      struct err *err) MUSTCHECK;
 /* Reads a message or a filler. Anything else is ERR_DAMAGED. */
-int commit_log_record(struct commit_log *log, uint64_t position, struct record *out, struct err *err) MUSTCHECK;
+int commit_log_record(struct commit_log *log, uint64_t position, struct record *out,
+                      struct err *err) MUSTCHECK;
 /* Reads a message at its own position, which in a DLedger file lies behind the entry's header. */
-int commit_log_message(struct commit_log *log, uint64_t position, struct record *out, struct err *err) MUSTCHECK;
+int commit_log_message(struct commit_log *log, uint64_t position, struct record *out,
+                       struct err *err) MUSTCHECK;
 
 /* Returns ERR_DAMAGED with the name of the file. */
 int commit_log_damaged(const struct commit_log *log, uint64_t position, const char *reason, struct err *err);

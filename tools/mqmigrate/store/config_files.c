@@ -46,7 +46,8 @@ static int parse_file(const char *path, const char *member, struct json_doc **ou
     int rc = user_file_read(path, TABLE_BYTES_MAX, &text, err);
     if (rc != 0)
         return rc;
-    rc = text.len > 0 ? json_parse_file(text, TABLE_NODES_MAX, out, err) : err_set(err, ERR_MALFORMED, "it is empty");
+    rc = text.len > 0 ? json_parse_file(text, TABLE_NODES_MAX, out, err)
+                      : err_set(err, ERR_MALFORMED, "it is empty");
     user_file_free(text);
     if (rc != 0)
         return rc;
@@ -59,8 +60,8 @@ static int parse_file(const char *path, const char *member, struct json_doc **ou
 }
 
 /* It warns of a .bak file unless is_backup is NULL. */
-static int read_table(const char *root, const struct table_file *table, bool *is_backup, struct json_doc **out,
-                      struct err *err)
+static int read_table(const char *root, const struct table_file *table, bool *is_backup,
+                      struct json_doc **out, struct err *err)
 {
     struct store_path path = store_path("%s/config/%s", root, table->name);
     struct err cause;
@@ -70,15 +71,16 @@ static int read_table(const char *root, const struct table_file *table, bool *is
     int backup_rc = parse_file(store_path("%s.bak", path.text).text, table->member, out, err);
     if (backup_rc == 0 && is_backup) {
         *is_backup = true;
-        escape_fprintf(stderr, "mqmigrate: warning: %s: %s; its previous version, %s.bak, is used\n", path.text,
-                       cause.text, table->name);
+        escape_fprintf(stderr, "mqmigrate: warning: %s: %s; its previous version, %s.bak, is used\n",
+                       path.text, cause.text, table->name);
     }
     if (backup_rc == 0 || (rc == ERR_NOT_FOUND && backup_rc == ERR_NOT_FOUND && !table->is_required))
         return 0;
-    return err_set(err, ERR_DAMAGED,
-                   "%s: %s, and there is no usable .bak file; take it from another replica, or write {\"%s\":{}} "
-                   "into it if it had no rows",
-                   path.text, cause.text, table->member);
+    return err_set(
+        err, ERR_DAMAGED,
+        "%s: %s, and there is no usable .bak file; take it from another replica, or write {\"%s\":{}} "
+        "into it if it had no rows",
+        path.text, cause.text, table->member);
 }
 
 /* enableLmq changes the name of the offsets' file, and the other file stays behind. */
@@ -93,10 +95,11 @@ static int choose_file(const char *root, const struct broker_conf *conf, enum so
     *out = &light_offsets;
     if (broker_conf_is(conf, "enableLmq", "true") || !store_path_exists(root, "config/consumerOffset.json"))
         return 0;
-    return err_set(err, ERR_INVALID,
-                   "%s/config has both consumerOffset.json and lmqConsumerOffset.json; give --brokerConf with "
-                   "enableLmq=true or enableLmq=false",
-                   root);
+    return err_set(
+        err, ERR_INVALID,
+        "%s/config has both consumerOffset.json and lmqConsumerOffset.json; give --brokerConf with "
+        "enableLmq=true or enableLmq=false",
+        root);
 }
 
 int config_files_read(const char *root, const struct broker_conf *conf, enum source_table which,
@@ -116,11 +119,12 @@ static int check_databases(const char *root, const struct broker_conf *conf, str
         bool exists = store_path_exists(directory.text, "CURRENT") &&
                       !store_path_exists(directory.text, "CURRENT/."); /* That would be a topic. */
         if (exists && !broker_conf_is(conf, d->key, d->off))
-            return err_set(err, ERR_UNSUPPORTED,
-                           "%s has %s in RocksDB, which mqmigrate cannot read%s. If the broker no longer uses that "
-                           "database, give --brokerConf with %s=%s",
-                           directory.text, d->contents,
-                           d->can_follow ? "; start the broker and use mqmigrate follow" : "", d->key, d->off);
+            return err_set(
+                err, ERR_UNSUPPORTED,
+                "%s has %s in RocksDB, which mqmigrate cannot read%s. If the broker no longer uses that "
+                "database, give --brokerConf with %s=%s",
+                directory.text, d->contents,
+                d->can_follow ? "; start the broker and use mqmigrate follow" : "", d->key, d->off);
     }
     return 0;
 }
@@ -137,17 +141,20 @@ static int check_static_topics(const char *root, struct err *err)
     return rc;
 }
 
-int config_files_check(const char *root, const struct broker_conf *conf, bool *topics_are_backup, struct err *err)
+int config_files_check(const char *root, const struct broker_conf *conf, bool *topics_are_backup,
+                       struct err *err)
 {
     int rc = check_databases(root, conf, err);
     for (size_t which = 0; rc == 0 && which < sizeof tables / sizeof tables[0]; which++) {
         const struct table_file *table;
         struct json_doc *doc = NULL;
         rc = choose_file(root, conf, (enum source_table)which, &table, err);
-        rc = rc != 0 ? rc : read_table(root, table, which == SOURCE_TOPICS ? topics_are_backup : &(bool){false}, &doc, err);
+        rc = rc != 0 ? rc
+                     : read_table(root, table, which == SOURCE_TOPICS ? topics_are_backup : &(bool){false},
+                                  &doc, err);
         if (rc == 0 && !doc && which == SOURCE_GROUPS)
-            escape_fprintf(stderr, "mqmigrate: warning: %s/config has no %s, so no group's settings move\n", root,
-                           table->name);
+            escape_fprintf(stderr, "mqmigrate: warning: %s/config has no %s, so no group's settings move\n",
+                           root, table->name);
         json_free(doc);
     }
     return rc != 0 ? rc : check_static_topics(root, err);

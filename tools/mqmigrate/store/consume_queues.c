@@ -141,8 +141,8 @@ int consume_queues_end(const char *root, uint64_t *end, struct err *err)
     return store_path_list(store_path("%s/consumequeue", root).text, note_topic_end, end, err);
 }
 
-int consume_queues_lookup(const char *root, struct str topic, uint32_t id, uint64_t offset, uint64_t *position,
-                          struct err *err)
+int consume_queues_lookup(const char *root, struct str topic, uint32_t id, uint64_t offset,
+                          uint64_t *position, struct err *err)
 {
     struct segments s;
     struct row row = {0};

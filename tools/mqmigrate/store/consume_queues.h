@@ -22,7 +22,7 @@ int consume_queues_of_topic(const struct consume_queues *queues, struct str topi
 /* Finds the highest position at which an indexed message ends, or 0. */
 int consume_queues_end(const char *root, uint64_t *end, struct err *err) MUSTCHECK;
 /* Finds the position of a message. It is UINT64_MAX if there is no such row. */
-int consume_queues_lookup(const char *root, struct str topic, uint32_t id, uint64_t offset, uint64_t *position,
-                          struct err *err) MUSTCHECK;
+int consume_queues_lookup(const char *root, struct str topic, uint32_t id, uint64_t offset,
+                          uint64_t *position, struct err *err) MUSTCHECK;
 
 #endif

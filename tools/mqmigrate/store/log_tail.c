@@ -82,13 +82,15 @@ static int check_sequence(struct scan *scan, const struct message *m, struct err
     sequence->next_offset = m->queue_offset + 1;
     if (m->store_ms >= scan->newest_ms || (expected > 0 && m->queue_offset == expected))
         return 0;
-    int rc = consume_queues_lookup(scan->root, m->topic, (uint32_t)m->queue_id, m->queue_offset, &indexed_at, err);
+    int rc =
+        consume_queues_lookup(scan->root, m->topic, (uint32_t)m->queue_id, m->queue_offset, &indexed_at, err);
     bool leaves_gap = expected > 0 && m->queue_offset > expected;
     bool is_taken = indexed_at < m->position || (m->queue_offset > 0 && m->queue_offset < expected);
     if (rc != 0 || !(leaves_gap || is_taken))
         return rc;
     scan->stale_before_ms = scan->newest_ms;
-    return err_set(err, ERR_DAMAGED, "the record at position %" PRIu64 " does not continue its queue", m->position);
+    return err_set(err, ERR_DAMAGED, "the record at position %" PRIu64 " does not continue its queue",
+                   m->position);
 }
 
 /* No checksum covers the properties, which are written last. */
@@ -116,7 +118,8 @@ static int check_entry(struct scan *scan, const struct record *r, struct err *er
 {
     if (!scan->has_entry || (r->term >= scan->tail.term && r->index > scan->tail.index))
         return 0;
-    return err_set(err, ERR_DAMAGED, "the entry at position %" PRIu64 " has an earlier term or index", scan->tail.end);
+    return err_set(err, ERR_DAMAGED, "the entry at position %" PRIu64 " has an earlier term or index",
+                   scan->tail.end);
 }
 
 /* Moves the end over one record. ERR_DAMAGED: it is not a part of the log. */
@@ -211,7 +214,8 @@ static int check_rows(const struct scan *scan, struct err *err)
                        scan->root);
     if (tail->rows_end > s->end)
         return err_set(err, ERR_DAMAGED,
-                       "the file " SEGMENT_NAME " is missing behind %s, or that one is cut short: the consume "
+                       "the file " SEGMENT_NAME
+                       " is missing behind %s, or that one is cut short: the consume "
                        "queues reach position %" PRIu64,
                        s->end, s->files[s->count - 1].path, tail->rows_end);
     if (scan->hints.crashed && scan->hints.flushed_ms <= scan->newest_ms)

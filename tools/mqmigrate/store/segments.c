@@ -21,7 +21,8 @@ static int add_file(void *arg, const char *directory, const char *name, struct e
         return store_path_error(path.text, err);
     uint64_t position = strtoull(name, NULL, 10);
     if (!S_ISREG(status.st_mode) || status.st_size > INT32_MAX || position > INT64_MAX)
-        return err_set(err, ERR_DAMAGED, "%s cannot be a file of RocketMQ, by its kind, size or name", path.text);
+        return err_set(err, ERR_DAMAGED, "%s cannot be a file of RocketMQ, by its kind, size or name",
+                       path.text);
     s->files = mem_grow(s->files, s->count, &s->capacity, sizeof *s->files);
     s->files[s->count++] =
         (struct segment){position, (uint64_t)status.st_size, mem_copy(path.text, strlen(path.text))};
@@ -43,15 +44,17 @@ static int check_file(const struct segments *s, uint32_t index, struct err *err)
 {
     const struct segment *file = &s->files[index];
     if (file->bytes != s->file_bytes)
-        return err_set(err, ERR_DAMAGED, "%s has %" PRIu64 " bytes, but other files have %" PRIu64, file->path,
-                       file->bytes, s->file_bytes);
+        return err_set(err, ERR_DAMAGED, "%s has %" PRIu64 " bytes, but other files have %" PRIu64,
+                       file->path, file->bytes, s->file_bytes);
     if (file->position % s->file_bytes != 0)
         return err_set(err, ERR_DAMAGED, "the name of %s is no multiple of its size, %" PRIu64 " bytes",
                        file->path, file->bytes);
     if (file->position < s->end)
-        return err_set(err, ERR_DAMAGED, "%s and %s have the same position", s->files[index - 1].path, file->path);
+        return err_set(err, ERR_DAMAGED, "%s and %s have the same position", s->files[index - 1].path,
+                       file->path);
     if (file->position > s->end)
-        return err_set(err, ERR_DAMAGED, "the file " SEGMENT_NAME " is missing before %s", s->end, file->path);
+        return err_set(err, ERR_DAMAGED, "the file " SEGMENT_NAME " is missing before %s", s->end,
+                       file->path);
     return 0;
 }
 

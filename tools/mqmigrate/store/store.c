@@ -21,9 +21,9 @@
 #include "tools/mqmigrate/store/log_tail.h"
 
 #define CHECKPOINT_BYTES_MAX (1u << 20) /* Limits `checkpoint` and `timercheck`, which have one page. */
-#define TOPIC_QUEUES_MAX     65536      /* Limits the queues of a topic that are listed without having files. */
-#define TIMER_PRECISION_MS   1000u      /* RocketMQ rounds a timer's time down by at most so much. */
-#define END_SAMPLE_BYTES     128u       /* So many bytes behind the log's end are watched for a writer. */
+#define TOPIC_QUEUES_MAX     65536 /* Limits the queues of a topic that are listed without having files. */
+#define TIMER_PRECISION_MS   1000u /* RocketMQ rounds a timer's time down by at most so much. */
+#define END_SAMPLE_BYTES     128u  /* So many bytes behind the log's end are watched for a writer. */
 
 struct known_topic {
     UT_hash_handle hh;
@@ -68,7 +68,8 @@ static int read_table(struct source *source, enum source_table which, struct jso
 }
 
 /* Reads the first numbers of a checkpoint. Those that are missing are 0, which promises nothing. */
-static int read_checkpoint(const char *root, const char *name, uint64_t *numbers, size_t count, struct err *err)
+static int read_checkpoint(const char *root, const char *name, uint64_t *numbers, size_t count,
+                           struct err *err)
 {
     struct store_path path = store_path("%s/%s", root, name);
     struct buf *bytes = NULL;
@@ -87,7 +88,9 @@ static int read_timer_progress(struct source *source, uint64_t *ms, struct err *
     struct rocketmq_store *s = store_of(source);
     uint64_t numbers[COUNT], position = UINT64_MAX;
     int rc = read_checkpoint(s->root, "config/timercheck", numbers, COUNT, err);
-    rc = rc != 0 ? rc : consume_queues_lookup(s->root, STR(TOPIC_TIMERS), 0, numbers[QUEUE_OFFSET], &position, err);
+    rc = rc != 0
+             ? rc
+             : consume_queues_lookup(s->root, STR(TOPIC_TIMERS), 0, numbers[QUEUE_OFFSET], &position, err);
     *ms = position < s->queues.log_begin ? 0 : numbers[READ_TIME];
     if (rc != 0 || *ms == 0 || position >= s->queues.log_end)
         return rc;
@@ -117,18 +120,25 @@ static void add_topic(struct rocketmq_store *s, struct str name, int64_t queue_c
 
 static bool is_internal(const char *topic)
 {
-    return strncasecmp(topic, "rmq_sys_", strlen("rmq_sys_")) == 0 || strcmp(topic, TOPIC_DELAYED) == 0 || str_starts(str_of(topic), LIGHT_PREFIX);
+    return strncasecmp(topic, "rmq_sys_", strlen("rmq_sys_")) == 0 || strcmp(topic, TOPIC_DELAYED) == 0 ||
+           str_starts(str_of(topic), LIGHT_PREFIX);
 }
 
 /* Queues without a topic are left from a deletion, or the table is older than they are. */
 static int add_topic_directory(void *arg, const char *directory, const char *name, struct err *err)
 {
     struct rocketmq_store *s = arg;
-    bool is_orphan = !find_topic(s, str_of(name)) && !is_internal(name) && store_path_exists(directory, store_path("%s/.", name).text);
+    bool is_orphan = !find_topic(s, str_of(name)) && !is_internal(name) &&
+                     store_path_exists(directory, store_path("%s/.", name).text);
     if (is_orphan && s->topics_are_backup)
-        return err_set(err, ERR_DAMAGED, "topic %s has queues but is not in topics.json.bak; take topics.json from another replica", name);
+        return err_set(
+            err, ERR_DAMAGED,
+            "topic %s has queues but is not in topics.json.bak; take topics.json from another replica", name);
     if (is_orphan)
-        escape_fprintf(stderr, "mqmigrate: warning: topic %s has queues but is not in topics.json, so it counts as deleted\n", name);
+        escape_fprintf(
+            stderr,
+            "mqmigrate: warning: topic %s has queues but is not in topics.json, so it counts as deleted\n",
+            name);
     add_topic(s, str_of(name), 0);
     return 0;
 }
@@ -141,12 +151,14 @@ static int load_topics(struct rocketmq_store *s, struct err *err)
     if (rc != 0)
         return rc;
     for (const struct json *row = json_first(json_root(doc), "topicConfigTable"); row; row = row->next)
-        add_topic(s, row->key, MAX(json_get_i64(row, "readQueueNums", 0), json_get_i64(row, "writeQueueNums", 0)));
+        add_topic(s, row->key,
+                  MAX(json_get_i64(row, "readQueueNums", 0), json_get_i64(row, "writeQueueNums", 0)));
     json_free(doc);
     return store_path_list(store_path("%s/consumequeue", s->root).text, add_topic_directory, s, err);
 }
 
-static int list_queues(struct source *source, struct str name, source_queue_fn *fn, void *arg, struct err *err)
+static int list_queues(struct source *source, struct str name, source_queue_fn *fn, void *arg,
+                       struct err *err)
 {
     const struct rocketmq_store *s = store_of(source);
     if (name.len > 0) {
@@ -167,7 +179,8 @@ static int sample_end(struct rocketmq_store *s, uint8_t *sample, struct err *err
     uint64_t end = s->queues.log_end;
     if (end == files->end)
         return 0;
-    return segments_read(files, end, sample, MIN(END_SAMPLE_BYTES, files->file_bytes - end % files->file_bytes), err);
+    return segments_read(files, end, sample,
+                         MIN(END_SAMPLE_BYTES, files->file_bytes - end % files->file_bytes), err);
 }
 
 /* The lock does not show a copy in progress, or a broker on another machine of some network file systems. */
@@ -193,7 +206,8 @@ static int seek(struct source *source, uint64_t position, struct err *err)
     const struct rocketmq_store *s = store_of(source);
     if (position < s->queues.log_begin || position > s->queues.log_end)
         return err_set(err, ERR_NOT_FOUND,
-                       "position %" PRIu64 " is not in the commit log of %s, which goes from %" PRIu64 " to %" PRIu64,
+                       "position %" PRIu64 " is not in the commit log of %s, which goes from %" PRIu64
+                       " to %" PRIu64,
                        position, s->root, s->queues.log_begin, s->queues.log_end);
     source->position = position;
     return 0;
@@ -245,7 +259,8 @@ static int check_root(const char *root, struct err *err)
     if (store_path_exists(root, STORE_INCOMPLETE))
         return err_set(err, ERR_DAMAGED, "%s is an export that was not finished", root);
     if (!store_path_exists(root, "config"))
-        return err_set(err, ERR_NOT_FOUND, "%s is not RocketMQ's storePathRootDir: it has no config directory", root);
+        return err_set(err, ERR_NOT_FOUND,
+                       "%s is not RocketMQ's storePathRootDir: it has no config directory", root);
     return 0;
 }
 
@@ -260,16 +275,18 @@ static int lock_store(struct rocketmq_store *s, struct err *err)
         return 0;
     if (errno != EAGAIN && errno != EACCES)
         return store_path_error(path.text, err);
-    return err_set(err, ERR_LOCKED,
-                   "%s is in use by a running broker; stop it, or give its address with --broker to plan and follow",
-                   s->root);
+    return err_set(
+        err, ERR_LOCKED,
+        "%s is in use by a running broker; stop it, or give its address with --broker to plan and follow",
+        s->root);
 }
 
 static enum source_mode find_mode(const struct rocketmq_store *s)
 {
     if (s->log.dledger_from != UINT64_MAX || broker_conf_is(&s->conf, "enableDLegerCommitLog", "true"))
         return SOURCE_DLEDGER;
-    if (broker_conf_is(&s->conf, "enableControllerMode", "true") || store_path_exists(s->root, "epochFileCheckpoint"))
+    if (broker_conf_is(&s->conf, "enableControllerMode", "true") ||
+        store_path_exists(s->root, "epochFileCheckpoint"))
         return SOURCE_CONTROLLER;
     return SOURCE_MASTER_SLAVE;
 }
@@ -283,11 +300,13 @@ static void warn_of_tail(const struct log_tail *tail)
                 tail->stale_count, tail->end);
     else if (tail->rows_end > tail->end)
         fprintf(stderr,
-                "mqmigrate: warning: the crash has torn %" PRIu64 " unflushed bytes off the log at position %" PRIu64
+                "mqmigrate: warning: the crash has torn %" PRIu64
+                " unflushed bytes off the log at position %" PRIu64
                 "; another replica may have those messages\n",
                 tail->rows_end - tail->end, tail->end);
     else if (tail->has_bytes_behind)
-        fprintf(stderr, "mqmigrate: warning: a torn record at the log's end, position %" PRIu64 ", is left out\n",
+        fprintf(stderr,
+                "mqmigrate: warning: a torn record at the log's end, position %" PRIu64 ", is left out\n",
                 tail->end);
 }
 
@@ -300,9 +319,11 @@ static void warn_of_replicas(const struct rocketmq_store *s, const struct log_ta
                 "; use the last leader's store, which has the highest term and then index\n",
                 tail->term, tail->index);
     else if (s->source.mode == SOURCE_CONTROLLER)
-        fputs("mqmigrate: note: use the last master's store; another replica can lack the newest messages\n", stderr);
+        fputs("mqmigrate: note: use the last master's store; another replica can lack the newest messages\n",
+              stderr);
     else if (broker_conf_is(&s->conf, "brokerRole", "SLAVE"))
-        fputs("mqmigrate: warning: a slave's store can lack the newest messages, topics and offsets\n", stderr);
+        fputs("mqmigrate: warning: a slave's store can lack the newest messages, topics and offsets\n",
+              stderr);
 }
 
 static int find_bounds(struct rocketmq_store *s, struct err *err)
@@ -317,10 +338,11 @@ static int find_bounds(struct rocketmq_store *s, struct err *err)
     s->source.mode = find_mode(s);
     s->source.position = s->log.segments.begin;
     if (tail.rows_end == 0 && tail.indexed_until > s->log.segments.begin)
-        return err_set(err, ERR_DAMAGED,
-                       "%s/consumequeue is missing or empty; only it knows the offsets of idle queues, and which "
-                       "messages belong to deleted topics",
-                       s->root);
+        return err_set(
+            err, ERR_DAMAGED,
+            "%s/consumequeue is missing or empty; only it knows the offsets of idle queues, and which "
+            "messages belong to deleted topics",
+            s->root);
     /* These replicas index only what they know to be committed, so even a clean stop leaves records without rows. */
     if (s->source.mode != SOURCE_MASTER_SLAVE)
         tail.indexed_until = MIN(tail.indexed_until, tail.rows_end);

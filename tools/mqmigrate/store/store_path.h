@@ -24,7 +24,8 @@ typedef int store_name_fn(void *arg, const char *directory, const char *name, st
 int store_path_list(const char *directory, store_name_fn *fn, void *arg, struct err *err) MUSTCHECK;
 
 /* Writes and syncs a file that must not exist. Zeros follow the bytes up to file_bytes. A failure leaves no file. */
-int store_path_create(const char *path, struct str bytes, uint64_t file_bytes, mode_t mode, struct err *err) MUSTCHECK;
+int store_path_create(const char *path, struct str bytes, uint64_t file_bytes, mode_t mode,
+                      struct err *err) MUSTCHECK;
 /* Writes all the bytes. On failure it sets errno. */
 bool store_path_write(int fd, struct str bytes) MUSTCHECK;
 

@@ -29,7 +29,11 @@ static void write_at(const char *name, uint64_t at, struct str bytes)
 static void write_record(uint64_t offset)
 {
     uint8_t bytes[RECORD_BYTES];
-    struct message m = {.topic = STR("T"), .body = STR("body"), .properties = STR(""), .queue_offset = offset, .position = BEGIN + offset * RECORD_BYTES};
+    struct message m = {.topic = STR("T"),
+                        .body = STR("body"),
+                        .properties = STR(""),
+                        .queue_offset = offset,
+                        .position = BEGIN + offset * RECORD_BYTES};
     message_encode(&m, bytes);
     write_at(LOG_NAME, offset * RECORD_BYTES, (struct str){(const char *)bytes, sizeof bytes});
 }
