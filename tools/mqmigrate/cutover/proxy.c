@@ -11,6 +11,7 @@
 #include "common/net/listen.h"
 #include "common/protocol/codes.h"
 #include "common/rpc/caller.h"
+#include "common/runtime/descriptors.h"
 #include "tools/mqmigrate/cutover/channel.h"
 
 #define VIP_PORT_OFFSET  2
@@ -131,11 +132,12 @@ static void destroy(struct proxy *p)
 int proxy_start(const struct proxy_options *options,
                 struct proxy **out, struct err *err)
 {
-    static const struct conn_limits limits = {.unframed = true,
+    uint32_t room = descriptors_now().clients;
+    struct conn_limits limits = {.unframed = true,
                                               .frame_min_bytes = FRAME_LENGTH_BYTES,
                                               .frame_max_bytes = REMOTING_FRAME_MAX_BYTES,
                                               .out_max_bytes = 4 * REMOTING_FRAME_MAX_BYTES,
-                                              .conns_max = CONNECTIONS_MAX};
+                                              .conns_max = room < CONNECTIONS_MAX ? room : CONNECTIONS_MAX};
     struct proxy *p = mem_new(1, sizeof *p);
     struct loop *loop = p->channels.loop = loop_new();
     p->channels.is_parking = true;
