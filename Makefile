@@ -38,7 +38,7 @@ PACKAGES := build
 ifneq ($(filter check check-lint check-system check-console check-clients check-sdks check-conformance check-migration chaos chaos-power chaos-long fuzz bench,$(MAKECMDGOALS)),)
 PACKAGES += check
 endif
-ifneq ($(filter check-clients check-conformance check-migration $(if $(filter java,$(LOAD)),chaos),$(MAKECMDGOALS)),)
+ifneq ($(filter check-clients check-conformance check-migration demo-migrate $(if $(filter java,$(LOAD)),chaos),$(MAKECMDGOALS)),)
 PACKAGES += clients
 endif
 PACKAGES += $(if $(filter check-sdks,$(MAKECMDGOALS)),sdks)
@@ -361,7 +361,7 @@ total      = $(RUN) --total
 
 .PHONY: all tests help packages check check-unit check-scenario check-lint check-sim check-system check-console check-clients
 .PHONY: check-sdks check-conformance check-migration check-corpus check-release lint unit-tests
-.PHONY: sim sim-long chaos bench demo demo-backlog demo-orders demo-scores demo-nameservers demo-outage demo-secure fuzz format install install-system deb python uninstall clean distclean
+.PHONY: sim sim-long chaos bench demo demo-backlog demo-orders demo-scores demo-nameservers demo-outage demo-migrate demo-secure fuzz format install install-system deb python uninstall clean distclean
 
 ifeq ($(FLAVOUR),fuzz)
 all: $(FUZZ_TARGETS)
@@ -463,6 +463,9 @@ demo-nameservers: all packages $(B)/bin/till ## clients go on, and new ones star
 
 demo-outage: all packages $(B)/bin/till ## 1,000,000 payments while all brokers are dead; the sender is killed in its replay
 	demo/demo-outage.sh
+
+demo-migrate: all packages ## a RocketMQ master and slave move to LedgerMQ under the load of Java clients
+	BIN=$(abspath $(B)/bin) python3 -B demo/demo-migrate.py
 
 demo-secure: all ## a cluster is closed under load, with TLS and keys; then attempts to get in are refused
 	demo/secure.sh

@@ -32,6 +32,7 @@ import search
 import secured
 import signatures
 import spools
+import switches
 import topics
 import traces
 import verbs
@@ -324,7 +325,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "relay": cures.relay, "waiting": cures.waiting, "scaling": cures.scaling, "spool": spools.spool,
             "sdk-failover": sdk_failover.section, "grpc": grpc_rates.grpc, "grpc-idle": grpc_rates.idle,
             "tls": secured.tls, "storm": secured.storm,
-            "signatures": signatures.signatures, "backup": backups.backup,
+            "signatures": signatures.signatures, "backup": backups.backup, "switch": switches.section,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before}
 
 

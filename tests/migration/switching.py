@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import runpy
 import subprocess
 import sys
 import threading
@@ -34,6 +35,13 @@ class Verdict:
 
     def is_intact(self):
         return self.acknowledged > 0 and self.lost == self.unexpected == self.out_of_order == 0
+
+
+def run_isolated(version, script, *args, **options):
+    """Fetches the jars, and runs a Python script in a network namespace where that is allowed."""
+    servers.build(version)
+    prefix = runpy.run_path(str(servers.HERE / "run.py"))["isolation"]()  # bench/ has a module "run" too.
+    return subprocess.run([*prefix, sys.executable, "-B", script, *args], **options)
 
 
 def create_topics(master):

@@ -13,7 +13,8 @@ static int check_phase(const struct cutover *c, struct err *err)
     if (c->status.phase == MIGRATION_NONE)
         return err_set(err, ERR_NOT_FOUND, "the group has no migration");
     if (c->status.phase == MIGRATION_COMMITTED)
-        return err_set(err, ERR_INVALID, "the migration is committed, and LedgerMQ serves %s; the way back is export",
+        return err_set(err, ERR_INVALID,
+                       "the migration is committed, and LedgerMQ serves %s; the way back is export",
                        c->status.broker_name);
     return 0;
 }
@@ -59,7 +60,8 @@ static void restore_route(struct cutover *c)
         nameservers.count = 0;
     for (uint32_t i = 0; i < nameservers.count; i++)
         if (unregister_proxy(c, nameservers.at[i], &err) != 0)
-            escape_fprintf(stderr, "mqmigrate: a nameserver may name the proxy for two more minutes: %s\n", err.text);
+            escape_fprintf(stderr, "mqmigrate: a nameserver may name the proxy for two more minutes: %s\n",
+                           err.text);
     for (uint32_t i = 0; i < c->note.replica_count; i++)
         if (rocketmq_register_now(c->rocketmq.site, c->note.replicas[i].address, &err) != 0)
             escape_fprintf(stderr, "mqmigrate: a replica has not registered again yet: %s\n", err.text);
@@ -93,7 +95,8 @@ int command_abort(const struct options *o, struct err *err)
     if (rc == 0 && !is_undone(&c))
         rc = undo(&c, err);
     if (rc == 0)
-        escape_printf("RocketMQ keeps %s. Another migration needs a group with empty stores.\n", c.status.broker_name);
+        escape_printf("RocketMQ keeps %s. Another migration needs a group with empty stores.\n",
+                      c.status.broker_name);
     cutover_close(&c);
     return rc;
 }

@@ -41,7 +41,8 @@ static int run_switch(struct cutover *c, struct err *err)
         if (c->status.phase == MIGRATION_ABORTED || strcmp(c->status.wanted, "abort") == 0)
             return err_set(err, ERR_CLOSED, "not switched: the migration is aborted");
         if (has_asked && c->status.phase == MIGRATION_COPYING && strcmp(c->status.wanted, "switch") != 0)
-            return err_set(err, ERR_CLOSED, "not switched: %s", c->note.failure[0] ? c->note.failure : "the request was withdrawn");
+            return err_set(err, ERR_CLOSED, "not switched: %s",
+                           c->note.failure[0] ? c->note.failure : "the request was withdrawn");
         if (!cutover_has_follower(c))
             return report_missing_follower(c, err);
         int rc = has_asked || is_committed ? 0 : target_want(c->target, "switch", err);

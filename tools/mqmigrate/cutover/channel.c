@@ -84,7 +84,8 @@ static void end_exchange(struct channel *c, struct exchange *x)
     exchange_end(&c->exchanges, x);
 }
 
-static void send_request(struct channel *c, const struct remoting_cmd *request, struct str frame, bool is_replay)
+static void send_request(struct channel *c, const struct remoting_cmd *request, struct str frame,
+                         bool is_replay)
 {
     if (request->flag & REMOTING_FLAG_ONEWAY) {
         bool is_send = request_code_effect(request->code) == EFFECT_SENDS;

@@ -42,8 +42,8 @@ struct channels {
     char broker_name[256];
     char host[ADDR_HOST_MAX]; /* The broker. */
     uint16_t port;
-    bool is_parking; /* New requests wait. */
-    bool is_frozen;  /* Responses wait, too. */
+    bool is_parking;      /* New requests wait. */
+    bool is_frozen;       /* Responses wait, too. */
     struct roster *known; /* The clients that RocketMQ's master lists. */
     struct queue_lock *locks;
     uint64_t last_request_ms;

@@ -43,7 +43,8 @@ int cutover_save(struct cutover *c, struct err *err)
     note_write(&c->note, &text);
     int rc = 0;
     if (text.full)
-        rc = err_set(err, ERR_TOO_LARGE, "the addresses of the switch need more than %u bytes", MIGRATION_NOTE_MAX);
+        rc = err_set(err, ERR_TOO_LARGE, "the addresses of the switch need more than %u bytes",
+                     MIGRATION_NOTE_MAX);
     else if (!str_is(buf_str(text.b), c->status.note))
         rc = target_set_note(c->target, buf_str(text.b), err);
     if (rc == 0)
@@ -116,7 +117,8 @@ int cutover_retire_replicas(struct cutover *c, struct err *err)
         struct note_replica *r = &c->note.replicas[i];
         struct err why;
         if (r->is_fenced && rocketmq_retire(c->rocketmq.site, r->address, i, &why) != 0)
-            rc = err_set(err, ERR_IO, "%s refuses sends but may still register, so keep it stopped: %s", r->address, why.text);
+            rc = err_set(err, ERR_IO, "%s refuses sends but may still register, so keep it stopped: %s",
+                         r->address, why.text);
         else
             r->is_fenced = false;
     }

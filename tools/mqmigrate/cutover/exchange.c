@@ -18,7 +18,8 @@ static bool is_long_poll(const struct remoting_cmd *request)
 {
     if (is_pull(request->code))
         return remoting_i64_or(request, "sysFlag", 0) & PULL_FLAG_SUSPEND;
-    return (request->code == POP_MESSAGE || request->code == POP_LITE_MESSAGE || request->code == NOTIFICATION) &&
+    return (request->code == POP_MESSAGE || request->code == POP_LITE_MESSAGE ||
+            request->code == NOTIFICATION) &&
            remoting_i64_or(request, "pollTime", 0) > 0;
 }
 

@@ -11,7 +11,7 @@ struct exchange {
     int32_t opaque, code;
     enum remoting_form form;
     bool is_long_poll;
-    bool is_replay; /* The client has had its response already. */
+    bool is_replay;       /* The client has had its response already. */
     int64_t queue_offset; /* Where a pull begins. */
     uint64_t began_ms;
     struct buf *body; /* Only a request for locks keeps its body. */

@@ -12,8 +12,8 @@
 #include "tools/mqmigrate/cutover/supervisor.h"
 #include "tools/mqmigrate/cutover/switchover.h"
 
-#define TURN_MAX_MS     500u
-#define SLACK_MIN_MS    200u
+#define TURN_MAX_MS  500u
+#define SLACK_MIN_MS 200u
 /* For so long, a retired DLedger broker that wins an election still registers (see rocketmq_retire). */
 #define RETIREMENT_MS 125000u
 
@@ -55,9 +55,11 @@ static void turn_to_group(struct follower *f)
 {
     struct cutover *c = &f->c;
     if (!proxy_redirect(f->proxy, c->status.leader, true))
-        fputs("mqmigrate: the group did not take all heartbeats and locks; clients will repeat them\n", stderr);
+        fputs("mqmigrate: the group did not take all heartbeats and locks; clients will repeat them\n",
+              stderr);
     f->redirected_ms = clock_mono_ms();
-    f->topics_due_ms = f->redirected_ms + f->interval_ms; /* A registration now could overwrite the group's. */
+    f->topics_due_ms =
+        f->redirected_ms + f->interval_ms; /* A registration now could overwrite the group's. */
     if (f->paused_ms != 0)
         cutover_report(c, "Committed after a pause of %" PRIu64 " ms.", f->redirected_ms - f->paused_ms);
     else
@@ -250,7 +252,8 @@ static int take_turns(struct run *r, struct err *err)
             continue;
         if (r->is_done)
             return rc;
-        if (r->fatal.code == 0 && (err_advice(rc) == ERR_ADVICE_GIVE_UP || rc == ERR_DAMAGED || rc == ERR_LOST))
+        if (r->fatal.code == 0 &&
+            (err_advice(rc) == ERR_ADVICE_GIVE_UP || rc == ERR_DAMAGED || rc == ERR_LOST))
             err_set(&r->fatal, rc, "%s", err->text);
         else if (!strstr(r->f.c.note.step, err->text))
             warn(r, err);
@@ -276,23 +279,27 @@ static int resume(struct run *r, struct err *err)
     struct cutover *c = &r->f.c;
     bool is_final = c->status.phase == MIGRATION_COMMITTED || c->status.phase == MIGRATION_ABORTED;
     if (is_final && !c->note.is_rerouted && !note_fenced_replica(&c->note))
-        return err_set(err, ERR_EXISTS, "the group's migration is %s, and nothing is left to do", migration_phase_name(c->status.phase));
+        return err_set(err, ERR_EXISTS, "the group's migration is %s, and nothing is left to do",
+                       migration_phase_name(c->status.phase));
     if (!str_starts(str_of(c->status.source), "master "))
-        return err_set(err, ERR_FOREIGN, "the group is importing the %s, not following a master", c->status.source);
+        return err_set(err, ERR_FOREIGN, "the group is importing the %s, not following a master",
+                       c->status.source);
     struct rocketmq_settings *named = &r->f.master;
     if (rocketmq_read_settings(c->rocketmq.site, r->f.options->broker, named, err) == 0 &&
         strcmp(named->broker_name, c->status.broker_name) != 0)
-        return err_set(err, ERR_FOREIGN, "%s has the brokerName %s, but the group follows the %s", r->f.options->broker,
-                       named->broker_name, c->status.source);
+        return err_set(err, ERR_FOREIGN, "%s has the brokerName %s, but the group follows the %s",
+                       r->f.options->broker, named->broker_name, c->status.source);
     r->must_claim = true;
     return 0;
 }
 
-int follow_run(const struct options *o, const struct proxy_sockets *sockets, uint32_t client_interval_ms, struct err *err)
+int follow_run(const struct options *o, const struct proxy_sockets *sockets, uint32_t client_interval_ms,
+               struct err *err)
 {
     uint32_t tenth_ms = client_interval_ms / 10;
-    struct run r = {.f = {.options = o, .interval_ms = client_interval_ms, .slack_ms = tenth_ms + SLACK_MIN_MS},
-                    .turn_ms = tenth_ms < TURN_MAX_MS ? tenth_ms : TURN_MAX_MS};
+    struct run r = {
+        .f = {.options = o, .interval_ms = client_interval_ms, .slack_ms = tenth_ms + SLACK_MIN_MS},
+        .turn_ms = tenth_ms < TURN_MAX_MS ? tenth_ms : TURN_MAX_MS};
     struct follower *f = &r.f;
     int rc = cutover_open(&f->c, o, err);
     /* A worker that finds the group down must not end: RocketMQ may be fenced, and only the group can allow the lift. */
@@ -302,7 +309,8 @@ int follow_run(const struct options *o, const struct proxy_sockets *sockets, uin
         usleep(r.turn_ms * 1000);
         rc = cutover_open(&f->c, o, err);
     }
-    struct proxy_options proxy = {*sockets, f->c.status.broker_name, f->interval_ms + f->slack_ms, o->group_credentials};
+    struct proxy_options proxy = {*sockets, f->c.status.broker_name, f->interval_ms + f->slack_ms,
+                                  o->group_credentials};
     rc = rc != 0 ? rc : proxy_start(&proxy, &f->proxy, err);
     if (rc == 0) {
         rc = f->c.status.phase == MIGRATION_NONE ? begin(&r, err) : resume(&r, err);

@@ -7,7 +7,8 @@
 #include "tools/mqmigrate/live/live.h"
 
 #define TABLES_PERIOD_MS 5000u /* Groups and offsets are copied so often. */
-#define TOPICS_PERIOD_MS 2000u /* A new topic gets its route so much later, since nameservers ignore the master. */
+#define TOPICS_PERIOD_MS \
+    2000u /* A new topic gets its route so much later, since nameservers ignore the master. */
 
 static int try_master(struct follower *f, const char *address, struct err *err)
 {
@@ -17,8 +18,8 @@ static int try_master(struct follower *f, const char *address, struct err *err)
     if (rc != 0)
         return rc;
     if (strcmp(settings.broker_name, f->c.status.broker_name) != 0)
-        return err_set(err, ERR_FOREIGN, "%s has the brokerName %s, and the group %s", address, settings.broker_name,
-                       f->c.status.broker_name);
+        return err_set(err, ERR_FOREIGN, "%s has the brokerName %s, and the group %s", address,
+                       settings.broker_name, f->c.status.broker_name);
     if (!settings.is_master)
         return err_set(err, ERR_NOT_LEADER, "%s is not the master", address);
     f->master = settings;
@@ -42,7 +43,8 @@ static bool find_master_in_routes(struct follower *f)
         return false;
     for (uint32_t i = 0; i < nameservers.count; i++) {
         struct route_broker route;
-        if (rocketmq_read_route(f->c.rocketmq.site, nameservers.at[i], f->c.status.broker_name, &route, &ignored) != 0)
+        if (rocketmq_read_route(f->c.rocketmq.site, nameservers.at[i], f->c.status.broker_name, &route,
+                                &ignored) != 0)
             continue;
         int leader = route_leader(&route);
         if (leader >= 0 && strcmp(route.replicas[leader].address, f->c.note.proxy) != 0 &&
@@ -60,7 +62,8 @@ int follower_find_master(struct follower *f, struct err *err)
     if (rc == 0 || note->master[0] == '\0')
         return rc;
     for (uint32_t i = 0; i < note->replica_count; i++)
-        if (strcmp(note->replicas[i].address, note->master) != 0 && try_master(f, note->replicas[i].address, &ignored) == 0)
+        if (strcmp(note->replicas[i].address, note->master) != 0 &&
+            try_master(f, note->replicas[i].address, &ignored) == 0)
             return 0;
     return find_master_in_routes(f) || try_master(f, f->options->broker, &ignored) == 0 ? 0 : rc;
 }
@@ -113,7 +116,8 @@ static int describe_topics(struct follower *f, struct err *err)
         return rc;
     const struct json *topics = json_get(json_root(doc), "topicConfigTable");
     if (topics)
-        registration_describe(f->registration, topics, f->master.ha_address[0] ? f->master.ha_address : f->c.note.master);
+        registration_describe(f->registration, topics,
+                              f->master.ha_address[0] ? f->master.ha_address : f->c.note.master);
     else
         rc = err_set(err, ERR_MALFORMED, "the broker's list of topics has no topicConfigTable");
     json_free(doc);
@@ -124,7 +128,8 @@ static int describe_topics(struct follower *f, struct err *err)
 int follower_register(struct follower *f, enum registration_goal goal, struct err *err)
 {
     if (!f->registration) {
-        struct registration_identity identity = {.note = f->c.note, .credentials = f->options->source_credentials};
+        struct registration_identity identity = {.note = f->c.note,
+                                                 .credentials = f->options->source_credentials};
         memcpy(identity.cluster_name, f->c.status.cluster_name, sizeof identity.cluster_name);
         memcpy(identity.broker_name, f->c.status.broker_name, sizeof identity.broker_name);
         int rc = registration_start(&identity, goal, &f->registration, err);

@@ -41,7 +41,8 @@ int note_parse(const char *text, struct note *out, struct err *err)
     struct json_doc *doc;
     bool is_valid = json_parse(str_of(text), NODES_MAX, &doc, err) == 0 && read_note(json_root(doc), out);
     json_free(doc);
-    return is_valid ? 0 : err_set(err, ERR_VERSION, "the group's migration note is not one of this mqmigrate");
+    return is_valid ? 0
+                    : err_set(err, ERR_VERSION, "the group's migration note is not one of this mqmigrate");
 }
 
 void note_write(const struct note *note, struct bld *text)

@@ -8,7 +8,7 @@
 #include "common/base/buf.h"
 #include "common/net/addr.h"
 
-#define NOTE_REPLICAS_MAX 16u
+#define NOTE_REPLICAS_MAX      16u
 #define NOTE_NAMESERVERS_BYTES 1024u
 
 /* A RocketMQ process with the broker name. */

@@ -16,7 +16,8 @@ static int add_replicas(struct note *note, const struct route_broker *route, str
         if (note_has_replica(note, address) || strcmp(address, note->proxy) == 0)
             continue;
         if (note->replica_count == NOTE_REPLICAS_MAX)
-            return err_set(err, ERR_TOO_LARGE, "%s has more than %u replicas", route->name, NOTE_REPLICAS_MAX);
+            return err_set(err, ERR_TOO_LARGE, "%s has more than %u replicas", route->name,
+                           NOTE_REPLICAS_MAX);
         struct note_replica *replica = &note->replicas[note->replica_count++];
         *replica = (struct note_replica){0};
         snprintf(replica->address, sizeof replica->address, "%s", address);
@@ -28,7 +29,8 @@ static int find_replicas(struct follower *f, struct note *note, struct err *err)
 {
     struct addresses nameservers;
     if (addresses_parse(note->nameservers, &nameservers, err) != 0)
-        return err_set(err, ERR_INVALID, "the master's namesrvAddr lists no nameservers; start follow with --namesrvAddr");
+        return err_set(err, ERR_INVALID,
+                       "the master's namesrvAddr lists no nameservers; start follow with --namesrvAddr");
     int rc = 0;
     for (uint32_t i = 0; i < nameservers.count && rc == 0; i++) {
         struct route_broker route;
@@ -56,9 +58,11 @@ static int read_replicas(struct follower *f, struct note *note, struct err *err)
         has_master |= settings.is_master && strcmp(settings.ha_address, f->master.ha_address) == 0;
     }
     if (!has_master)
-        return err_set(err, ERR_NO_ROUTE, "the nameservers %s do not list the master %s", note->nameservers, note->master);
+        return err_set(err, ERR_NO_ROUTE, "the nameservers %s do not list the master %s", note->nameservers,
+                       note->master);
     if (note->replica_count < f->master.dledger_peers)
-        return err_set(err, ERR_INVALID, "only %u of the %u dLegerPeers are registered, and each needs the fence",
+        return err_set(err, ERR_INVALID,
+                       "only %u of the %u dLegerPeers are registered, and each needs the fence",
                        note->replica_count, f->master.dledger_peers);
     return 0;
 }
@@ -69,11 +73,14 @@ static int check_plain_access(struct follower *f, const char *address, struct er
     remoting_request(&request, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
     struct answer answer;
     int rc = ask(f->c.plain.site.asker, address, &request, NULL, 0, &answer, err);
-    if (rc == 0 && answer.code != RC_SUCCESS && answer.remark.p && memmem(answer.remark.p, answer.remark.len, "TLS", 3))
+    if (rc == 0 && answer.code != RC_SUCCESS && answer.remark.p &&
+        memmem(answer.remark.p, answer.remark.len, "TLS", 3))
         rc = err_set(err, ERR_TLS, "it enforces TLS");
     answer_release(&answer);
     asker_close(f->c.plain.site.asker, address);
-    return rc == 0 ? 0 : err_set(err, rc, "the proxy must reach %s without TLS (tls.server.mode=permissive): %s", address, err->text);
+    return rc == 0 ? 0
+                   : err_set(err, rc, "the proxy must reach %s without TLS (tls.server.mode=permissive): %s",
+                             address, err->text);
 }
 
 static int is_nameserver_setting(void *arg, uint32_t line, struct str key, struct str value)
@@ -93,7 +100,8 @@ static int check_group_registers(struct follower *f, struct err *err)
     if (rc != 0)
         return rc;
     if (conf_each_property(answer_body(&answer), is_nameserver_setting, NULL) == 0)
-        rc = err_set(err, ERR_INVALID, "clients would not find the group: set its namesrvAddr to %s", f->c.note.nameservers);
+        rc = err_set(err, ERR_INVALID, "clients would not find the group: set its namesrvAddr to %s",
+                     f->c.note.nameservers);
     answer_release(&answer);
     return rc;
 }
@@ -113,9 +121,11 @@ static int choose_state_version(struct follower *f, struct note *note, struct er
 int precheck_switch(struct follower *f, struct err *err)
 {
     if (note_fenced_replica(&f->c.note))
-        return err_set(err, ERR_INVALID, "the last fence is not lifted at %s", note_fenced_replica(&f->c.note));
+        return err_set(err, ERR_INVALID, "the last fence is not lifted at %s",
+                       note_fenced_replica(&f->c.note));
     if ((f->master.permission & (PERM_READ | PERM_WRITE)) != (PERM_READ | PERM_WRITE))
-        return err_set(err, ERR_INVALID, "the master has brokerPermission=%" PRId64 ", which a switch would lift; set it to 6",
+        return err_set(err, ERR_INVALID,
+                       "the master has brokerPermission=%" PRId64 ", which a switch would lift; set it to 6",
                        f->master.permission);
     struct note note = f->c.note;
     note.replica_count = 0;
@@ -127,7 +137,8 @@ int precheck_switch(struct follower *f, struct err *err)
     rc = rc != 0 ? rc : choose_state_version(f, &note, err);
     /* Writing the present value shows that the fence is allowed, and runs that code of RocketMQ before the pause. */
     for (uint32_t i = 0; i < note.replica_count && rc == 0; i++)
-        rc = rocketmq_accept_from(f->c.rocketmq.site, note.replicas[i].address, note.replicas[i].accept_from_ms, err);
+        rc = rocketmq_accept_from(f->c.rocketmq.site, note.replicas[i].address,
+                                  note.replicas[i].accept_from_ms, err);
     if (rc == 0)
         f->c.note = note;
     return rc;
@@ -138,6 +149,7 @@ int precheck_no_new_replica(struct follower *f, struct err *err)
     struct note note = f->c.note;
     int rc = find_replicas(f, &note, err);
     if (rc == 0 && note.replica_count > f->c.note.replica_count)
-        return err_set(err, ERR_INVALID, "the replica %s has joined during the switch", note.replicas[note.replica_count - 1].address);
+        return err_set(err, ERR_INVALID, "the replica %s has joined during the switch",
+                       note.replicas[note.replica_count - 1].address);
     return rc;
 }

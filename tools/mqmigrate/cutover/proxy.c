@@ -42,7 +42,8 @@ int proxy_listen(const char *address, struct proxy_sockets *out, struct err *err
     uint16_t port;
     if (addr_split(str_of(address), host, sizeof host, &port) != 0 || port <= VIP_PORT_OFFSET ||
         strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0)
-        return err_set(err, ERR_INVALID, "--listen %s is not a HOST:PORT that clients can connect to", address);
+        return err_set(err, ERR_INVALID, "--listen %s is not a HOST:PORT that clients can connect to",
+                       address);
     int rc = listen_socket(host, port, &out->fd[0], &out->port[0], err);
     if (rc != 0)
         return rc;
@@ -92,7 +93,7 @@ static void on_tick(void *arg)
     struct proxy *p = arg;
     struct channel *c, *largest = NULL;
     size_t total_bytes = 0, largest_bytes = 0;
-    LIST_FOREACH (c, &p->channels.list, list) {
+    LIST_FOREACH(c, &p->channels.list, list) {
         size_t bytes = channel_throttle(c);
         total_bytes += bytes;
         if (bytes > largest_bytes) {
@@ -129,15 +130,14 @@ static void destroy(struct proxy *p)
     free(p);
 }
 
-int proxy_start(const struct proxy_options *options,
-                struct proxy **out, struct err *err)
+int proxy_start(const struct proxy_options *options, struct proxy **out, struct err *err)
 {
     uint32_t room = descriptors_now().clients;
     struct conn_limits limits = {.unframed = true,
-                                              .frame_min_bytes = FRAME_LENGTH_BYTES,
-                                              .frame_max_bytes = REMOTING_FRAME_MAX_BYTES,
-                                              .out_max_bytes = 4 * REMOTING_FRAME_MAX_BYTES,
-                                              .conns_max = room < CONNECTIONS_MAX ? room : CONNECTIONS_MAX};
+                                 .frame_min_bytes = FRAME_LENGTH_BYTES,
+                                 .frame_max_bytes = REMOTING_FRAME_MAX_BYTES,
+                                 .out_max_bytes = 4 * REMOTING_FRAME_MAX_BYTES,
+                                 .conns_max = room < CONNECTIONS_MAX ? room : CONNECTIONS_MAX};
     struct proxy *p = mem_new(1, sizeof *p);
     struct loop *loop = p->channels.loop = loop_new();
     p->channels.is_parking = true;
@@ -148,8 +148,8 @@ int proxy_start(const struct proxy_options *options,
     sem_init(&p->returned, 0, 0);
     int rc = 0;
     for (int i = 0; i < PROXY_PORTS && rc == 0; i++)
-        rc = listener_adopt(loop, options->sockets.fd[i], options->sockets.port[i], &channel_client_ops, &limits, &p->channels,
-                            &p->listeners[i], err);
+        rc = listener_adopt(loop, options->sockets.fd[i], options->sockets.port[i], &channel_client_ops,
+                            &limits, &p->channels, &p->listeners[i], err);
     if (rc == 0 && thread_start(&p->thread, run_loop, p) != 0)
         rc = err_set(err, ERR_IO, "cannot start the proxy's thread");
     if (rc == 0)
@@ -203,7 +203,7 @@ static bool is_idle(struct proxy *p, void *unused)
 {
     (void)unused;
     struct channel *c;
-    LIST_FOREACH (c, &p->channels.list, list)
+    LIST_FOREACH(c, &p->channels.list, list)
         if (channel_is_busy(c))
             return false;
     return !p->lock_caller || caller_pending(p->lock_caller) == 0;
@@ -216,7 +216,7 @@ static bool try_to_freeze(struct proxy *p, void *unused)
         return false;
     p->channels.is_frozen = true;
     struct channel *c;
-    LIST_FOREACH (c, &p->channels.list, list)
+    LIST_FOREACH(c, &p->channels.list, list)
         channel_throttle(c);
     return true;
 }
@@ -305,10 +305,11 @@ static bool take_census(struct proxy *p, void *arg)
     struct proxy_census *out = arg;
     struct roster *present = NULL;
     struct channel *c;
-    LIST_FOREACH (c, &p->channels.list, list)
+    LIST_FOREACH(c, &p->channels.list, list)
         if (has_fresh_heartbeat(p, c))
             roster_add(&present, json_get_str(json_root(c->heartbeat), "clientID"), STR(""));
-    out->stragglers = roster_name_missing(p->channels.known, present, out->straggler_names, sizeof out->straggler_names);
+    out->stragglers =
+        roster_name_missing(p->channels.known, present, out->straggler_names, sizeof out->straggler_names);
     roster_free(present);
     out->last_arrival_ms = p->channels.last_arrival_ms;
     memcpy(out->tls_client, p->channels.tls_client, sizeof out->tls_client);

@@ -19,9 +19,9 @@ struct proxy_sockets {
 int proxy_listen(const char *address, struct proxy_sockets *out, struct err *err) MUSTCHECK;
 
 struct proxy_options {
-    struct proxy_sockets sockets;          /* The proxy takes them over. */
-    const char *broker_name;               /* It is copied, and is the proxy's own answer to MIGRATION_STATUS. */
-    uint32_t heartbeat_ms;                 /* A client's heartbeats are at most so far apart. */
+    struct proxy_sockets sockets; /* The proxy takes them over. */
+    const char *broker_name;      /* It is copied, and is the proxy's own answer to MIGRATION_STATUS. */
+    uint32_t heartbeat_ms;        /* A client's heartbeats are at most so far apart. */
     struct credentials *group_credentials; /* They are lent or NULL, and only acquire the queue locks. */
 };
 

@@ -7,10 +7,10 @@
 #include "common/protocol/queue_key.h"
 #include "common/protocol/remoting.h"
 
-#define LOCK_LIFE_MS     60000u  /* RocketMQ forgets a lock that is not renewed for so long. */
-#define LOCKS_MAX        200000u /* Limits the table. Further locks move when their holders renew them. */
-#define BODY_NODES_MAX   200000u
-#define QUEUES_PER_BODY  512u /* LedgerMQ takes up to 1024. */
+#define LOCK_LIFE_MS    60000u  /* RocketMQ forgets a lock that is not renewed for so long. */
+#define LOCKS_MAX       200000u /* Limits the table. Further locks move when their holders renew them. */
+#define BODY_NODES_MAX  200000u
+#define QUEUES_PER_BODY 512u /* LedgerMQ takes up to 1024. */
 #define CLIENT_ID_BYTES 4096u
 
 struct lock_key {
@@ -47,7 +47,8 @@ static struct queue_lock *find(struct queue_lock *table, const struct lock_key *
     return lock;
 }
 
-static void grant_one(struct queue_lock **table, const struct json *request, const struct json *queue, uint64_t now_ms)
+static void grant_one(struct queue_lock **table, const struct json *request, const struct json *queue,
+                      uint64_t now_ms)
 {
     struct str client_id = json_get_str(request, "clientId");
     struct lock_key key;
@@ -104,7 +105,8 @@ static const struct queue_lock *write_body(const struct queue_lock *first, uint6
     jw_put_cstr(&w, "clientId", first->client_id);
     jw_put_array(&w, "mqSet");
     const struct queue_lock *lock = first;
-    for (uint32_t n = 0; lock && n < QUEUES_PER_BODY && compare_holders(first, lock) == 0; n++, lock = lock->hh.next) {
+    for (uint32_t n = 0; lock && n < QUEUES_PER_BODY && compare_holders(first, lock) == 0;
+         n++, lock = lock->hh.next) {
         if (lock->expires_ms <= now_ms)
             continue;
         const struct queue_key *queue = &lock->key.queue;
@@ -117,7 +119,8 @@ static const struct queue_lock *write_body(const struct queue_lock *first, uint6
     return lock;
 }
 
-void queue_locks_replay(struct queue_lock **table, uint64_t now_ms, void (*fn)(void *arg, struct str body), void *arg)
+void queue_locks_replay(struct queue_lock **table, uint64_t now_ms, void (*fn)(void *arg, struct str body),
+                        void *arg)
 {
     HASH_SORT(*table, compare_holders);
     for (const struct queue_lock *lock = *table; lock;) {

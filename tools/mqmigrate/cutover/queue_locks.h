@@ -15,7 +15,8 @@ void queue_locks_grant(struct queue_lock **table, struct str request, struct str
 /* Takes the body of an UNLOCK_BATCH_MQ. */
 void queue_locks_release(struct queue_lock **table, struct str request);
 /* Calls fn with bodies of LOCK_BATCH_MQ (lent) that together acquire all locks which have not expired. */
-void queue_locks_replay(struct queue_lock **table, uint64_t now_ms, void (*fn)(void *arg, struct str body), void *arg);
+void queue_locks_replay(struct queue_lock **table, uint64_t now_ms, void (*fn)(void *arg, struct str body),
+                        void *arg);
 void queue_locks_free(struct queue_lock *table);
 
 #endif

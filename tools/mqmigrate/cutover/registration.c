@@ -11,7 +11,8 @@
 #include "tools/mqmigrate/base/session.h"
 #include "tools/mqmigrate/cutover/rocketmq.h"
 
-#define WATCH_MS   25u /* For about so long, a 4.9 nameserver names the master after each of its registrations. */
+#define WATCH_MS \
+    25u /* For about so long, a 4.9 nameserver names the master after each of its registrations. */
 #define RETRY_MS   250u
 #define RENEW_MS   10000u
 #define EXPIRY_MS  30000u /* A nameserver forgets a proxy whose machine has been silent for so long. */
@@ -61,7 +62,8 @@ static int register_proxy(struct watcher *w, const struct task *task, struct err
     bld_fmt(&text,
             "{\"filterServerList\":[],\"topicConfigSerializeWrapper\":{\"dataVersion\":{\"counter\":%" PRIu64
             ",\"stateVersion\":%" PRId64 ",\"timestamp\":%" PRIu64 "},\"topicConfigTable\":",
-            task->revision, task->goal == REGISTRATION_GIVE_BACK ? 0 : note->state_version, w->owner->began_wall_ms);
+            task->revision, task->goal == REGISTRATION_GIVE_BACK ? 0 : note->state_version,
+            w->owner->began_wall_ms);
     bld_str(&text, buf_str(task->topics));
     bld_str(&text, STR("}}"));
     struct str body = buf_str(text.b);
@@ -125,7 +127,8 @@ static bool must_register(const struct watcher *w, const struct task *task, enum
 }
 
 /* Corrects the route. Returns 0 if it showed the goal already. */
-static int correct_route(struct watcher *w, const struct task *task, const struct route_broker *route, struct err *err)
+static int correct_route(struct watcher *w, const struct task *task, const struct route_broker *route,
+                         struct err *err)
 {
     enum holder holder = holder_of(w, route);
     int rc = must_register(w, task, holder) ? register_proxy(w, task, err) : 0;
@@ -171,14 +174,16 @@ static void *watch(void *arg)
         pthread_mutex_unlock(&r->mutex);
         struct route_broker route;
         struct err err = {0};
-        bool has_route = rocketmq_read_route(w->session.site, w->nameserver, r->identity.broker_name, &route, &err) == 0;
+        bool has_route =
+            rocketmq_read_route(w->session.site, w->nameserver, r->identity.broker_name, &route, &err) == 0;
         int rc = has_route ? correct_route(w, &task, &route, &err) : err.code;
         buf_unref(task.topics);
         pthread_mutex_lock(&r->mutex);
         if (task.goal != r->task.goal)
             continue;
         record(w, has_route ? &route : NULL, &err);
-        thread_wait(&r->changed, &r->mutex, clock_mono_ms() + (rc == 0 || rc == ERR_AGAIN ? WATCH_MS : RETRY_MS));
+        thread_wait(&r->changed, &r->mutex,
+                    clock_mono_ms() + (rc == 0 || rc == ERR_AGAIN ? WATCH_MS : RETRY_MS));
     }
     pthread_mutex_unlock(&r->mutex);
     session_close(&w->session);

@@ -7,9 +7,10 @@
 
 #include "common/config/conf.h"
 
-#define FENCE_KEY        "startAcceptSendRequestTimeStamp"
-#define FENCE_REMARK     "broker unable to service"
-#define RETIRED_FIRST_ID 1000u /* A 4.9 nameserver unregisters by id, so no replica of the group may have it. */
+#define FENCE_KEY    "startAcceptSendRequestTimeStamp"
+#define FENCE_REMARK "broker unable to service"
+#define RETIRED_FIRST_ID \
+    1000u /* A 4.9 nameserver unregisters by id, so no replica of the group may have it. */
 
 struct settings_reader {
     struct rocketmq_settings *out;
@@ -54,22 +55,24 @@ static int read_setting(void *arg, uint32_t line, struct str key, struct str val
     return 0;
 }
 
-static int ask_code(struct site site, const char *address, int32_t code, struct str body, struct answer *answer,
-                    struct err *err)
+static int ask_code(struct site site, const char *address, int32_t code, struct str body,
+                    struct answer *answer, struct err *err)
 {
     struct remoting_out request;
     remoting_request(&request, REMOTING_JSON, code, 0, false);
     return site_ask_address(site, address, &request, body, answer, err);
 }
 
-static int ask_json(struct site site, const char *address, int32_t code, struct json_doc **doc, struct err *err)
+static int ask_json(struct site site, const char *address, int32_t code, struct json_doc **doc,
+                    struct err *err)
 {
     struct remoting_out request;
     remoting_request(&request, REMOTING_JSON, code, 0, false);
     return site_address_json(site, address, &request, doc, err);
 }
 
-int rocketmq_read_settings(struct site site, const char *address, struct rocketmq_settings *out, struct err *err)
+int rocketmq_read_settings(struct site site, const char *address, struct rocketmq_settings *out,
+                           struct err *err)
 {
     struct answer answer;
     int rc = ask_code(site, address, GET_BROKER_CONFIG, STR(""), &answer, err);
@@ -109,7 +112,8 @@ int rocketmq_accept_from(struct site site, const char *address, int64_t time_ms,
 
 int rocketmq_prove_fence(struct site site, const char *address, struct err *err)
 {
-    static const char *const zero_fields[] = {"queueId", "sysFlag", "bornTimestamp", "flag", "defaultTopicQueueNums"};
+    static const char *const zero_fields[] = {"queueId", "sysFlag", "bornTimestamp", "flag",
+                                              "defaultTopicQueueNums"};
     struct remoting_out request;
     remoting_request(&request, REMOTING_JSON, SEND_MESSAGE, 0, false);
     remoting_put_str(&request, "producerGroup", STR("mqmigrate"));
@@ -141,7 +145,8 @@ static int read_end_if_idle(struct site site, const char *address, uint64_t *end
     *end = offset > 0 ? (uint64_t)offset : 0;
     if (!json_get(table, "commitLogMaxOffset"))
         rc = err_set(err, ERR_UNSUPPORTED, "%s does not tell its commitLogMaxOffset", address);
-    else if (json_get_i64(table, "pageCacheLockTimeMills", 0) > 0 || (buffered.len > 0 && !str_is(buffered, "0 B")))
+    else if (json_get_i64(table, "pageCacheLockTimeMills", 0) > 0 ||
+             (buffered.len > 0 && !str_is(buffered, "0 B")))
         rc = err_set(err, ERR_AGAIN, "%s is still writing its log", address);
     json_free(doc);
     return rc;
@@ -182,7 +187,8 @@ int rocketmq_register_now(struct site site, const char *address, struct err *err
     return update_settings(site, address, properties, err);
 }
 
-static int add_consumers(struct site site, const char *address, struct str group, struct roster **out, struct err *err)
+static int add_consumers(struct site site, const char *address, struct str group, struct roster **out,
+                         struct err *err)
 {
     struct remoting_out request;
     remoting_request(&request, REMOTING_JSON, GET_CONSUMER_CONNECTION_LIST, 0, false);
@@ -220,8 +226,8 @@ int rocketmq_list_clients(struct site site, const char *address, struct roster *
     return rc;
 }
 
-int rocketmq_read_route(struct site site, const char *nameserver, const char *broker_name, struct route_broker *out,
-                        struct err *err)
+int rocketmq_read_route(struct site site, const char *nameserver, const char *broker_name,
+                        struct route_broker *out, struct err *err)
 {
     struct answer answer;
     int rc = ask_code(site, nameserver, GET_BROKER_CLUSTER_INFO, STR(""), &answer, err);

@@ -29,10 +29,11 @@ int rocketmq_retire(struct site site, const char *address, uint32_t index, struc
 /* Makes the broker register with its nameservers now. */
 int rocketmq_register_now(struct site site, const char *address, struct err *err) MUSTCHECK;
 /* Lists the consumers with their groups and, from 4.9.4 on, the producers. The caller owns *out after success. */
-int rocketmq_list_clients(struct site site, const char *address, struct roster **out, struct err *err) MUSTCHECK;
+int rocketmq_list_clients(struct site site, const char *address, struct roster **out,
+                          struct err *err) MUSTCHECK;
 /* Reads what a nameserver has under a broker name. That may be no replica at all. */
-int rocketmq_read_route(struct site site, const char *nameserver, const char *broker_name, struct route_broker *out,
-                        struct err *err) MUSTCHECK;
+int rocketmq_read_route(struct site site, const char *nameserver, const char *broker_name,
+                        struct route_broker *out, struct err *err) MUSTCHECK;
 /* Removes one replica of that route. */
 int rocketmq_unregister(struct site site, const char *nameserver, const struct route_broker *route,
                         const struct route_replica *replica, struct err *err) MUSTCHECK;

@@ -41,7 +41,8 @@ bool roster_add(struct roster **roster, struct str client_id, struct str group)
     return true;
 }
 
-uint32_t roster_name_missing(const struct roster *roster, const struct roster *present, char *names, size_t size)
+uint32_t roster_name_missing(const struct roster *roster, const struct roster *present, char *names,
+                             size_t size)
 {
     struct roster *missing = NULL;
     uint32_t count = 0;

@@ -11,7 +11,8 @@ struct roster;
 bool roster_add(struct roster **roster, struct str client_id, struct str group);
 bool roster_has(const struct roster *roster, struct str client_id, struct str group);
 /* Counts the clients of `roster` that are not in `present`, where they have no group, and names as many as fit. */
-uint32_t roster_name_missing(const struct roster *roster, const struct roster *present, char *names, size_t size);
+uint32_t roster_name_missing(const struct roster *roster, const struct roster *present, char *names,
+                             size_t size);
 void roster_free(struct roster *roster);
 
 #endif

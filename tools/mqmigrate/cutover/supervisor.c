@@ -36,7 +36,8 @@ static void on_stop_signal(int signo)
 static void catch_stop_signal(int signo, sigset_t *caught)
 {
     struct sigaction old, action = {.sa_handler = on_stop_signal, .sa_flags = SA_RESTART};
-    if (sigaction(signo, NULL, &old) == 0 && old.sa_handler != SIG_IGN && sigaction(signo, &action, NULL) == 0)
+    if (sigaction(signo, NULL, &old) == 0 && old.sa_handler != SIG_IGN &&
+        sigaction(signo, &action, NULL) == 0)
         sigaddset(caught, signo);
 }
 
@@ -82,5 +83,6 @@ int supervisor_fork(struct err *err)
         fprintf(stderr, "mqmigrate: the worker died of signal %d\n", WTERMSIG(status));
         early_deaths = clock_mono_ms() - began_ms < EARLY_DEATH_MS ? early_deaths + 1 : 0;
     }
-    return err_set(err, ERR_IO, "the worker died %u times in a row; run follow again, or abort", EARLY_DEATHS_MAX);
+    return err_set(err, ERR_IO, "the worker died %u times in a row; run follow again, or abort",
+                   EARLY_DEATHS_MAX);
 }

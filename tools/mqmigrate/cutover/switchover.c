@@ -39,7 +39,8 @@ int switchover_begin(struct follower *f, struct err *err)
     f->failed_pauses = 0;
     c->note.is_rerouted = true;
     c->note.failure[0] = '\0';
-    cutover_report(c, "Routing the clients of %s through the proxy at %s.", c->status.broker_name, c->note.proxy);
+    cutover_report(c, "Routing the clients of %s through the proxy at %s.", c->status.broker_name,
+                   c->note.proxy);
     int rc = cutover_save(c, err);
     return rc != 0 ? rc : cutover_set_phase(c, MIGRATION_SWITCHING, err);
 }
@@ -57,7 +58,8 @@ static int check_clients(struct follower *f, struct err *awaited)
                        f->census.stragglers, f->census.straggler_names);
     /* The master does not list a client before its first heartbeat. A client that has read the route while the master
      * had it back is noticed only when its next heartbeat stays away. */
-    if (now_ms < route.reached_ms + f->interval_ms + f->slack_ms || now_ms < route.displaced_ms + 2 * f->slack_ms)
+    if (now_ms < route.reached_ms + f->interval_ms + f->slack_ms ||
+        now_ms < route.displaced_ms + 2 * f->slack_ms)
         return err_set(awaited, ERR_AGAIN, "all clients to refresh their routes");
     if (now_ms < f->census.last_arrival_ms + renewal_ms + f->slack_ms ||
         now_ms < f->switch_began_ms + renewal_ms + f->slack_ms)
@@ -74,7 +76,8 @@ int switchover_gather_clients(struct follower *f, bool *is_ready, struct err *er
     if (follower_register(f, REGISTRATION_HOLD, &why) != 0 || follower_take_census(f, &why) != 0) {
         err_set(&why, ERR_AGAIN, "the master: %s", why.text);
     } else if (f->census.tls_client[0]) {
-        err_set(&why, ERR_TLS, "the client at %s uses TLS, whose connections the proxy cannot move", f->census.tls_client);
+        err_set(&why, ERR_TLS, "the client at %s uses TLS, whose connections the proxy cannot move",
+                f->census.tls_client);
         return switchover_give_up(f, why.text, err);
     } else if (check_clients(f, &why) == 0) {
         *is_ready = true;
@@ -149,15 +152,17 @@ static int pause_and_copy(struct follower *f, struct err *err)
     f->paused_ms = clock_mono_ms();
     uint64_t end_ms = f->paused_ms + PAUSE_MS, log_end = 0;
     if (!proxy_pause(f->proxy, DRAIN_MS))
-        return err_set(err, ERR_TIMEOUT, "the master did not answer the running requests within %u ms", DRAIN_MS);
+        return err_set(err, ERR_TIMEOUT, "the master did not answer the running requests within %u ms",
+                       DRAIN_MS);
     asker_limit(f->c.rocketmq.site.asker, end_ms, NULL);
     int rc = fence(f, &log_end, err);
     asker_limit(f->c.rocketmq.site.asker, UINT64_MAX, NULL);
     rc = rc != 0 ? rc : synchronize(f, end_ms, err);
     /* In Controller mode, acknowledged messages can lie beyond the confirmed end that the importer copies to. */
     while (rc == 0 && f->source->position < log_end)
-        rc = clock_mono_ms() < end_ms ? synchronize(f, end_ms, err)
-                                      : err_set(err, ERR_TIMEOUT, "the master's slaves have not confirmed the end of its log");
+        rc = clock_mono_ms() < end_ms
+                 ? synchronize(f, end_ms, err)
+                 : err_set(err, ERR_TIMEOUT, "the master's slaves have not confirmed the end of its log");
     return rc;
 }
 
@@ -165,7 +170,8 @@ static int count_failure(struct follower *f, const struct err *why, struct err *
 {
     if (++f->failed_pauses >= PAUSES_MAX || err_advice(why->code) == ERR_ADVICE_GIVE_UP)
         return switchover_give_up(f, why->text, err);
-    cutover_report(&f->c, "Attempt %u of %u failed, and RocketMQ serves on: %s.", f->failed_pauses, PAUSES_MAX, why->text);
+    cutover_report(&f->c, "Attempt %u of %u failed, and RocketMQ serves on: %s.", f->failed_pauses,
+                   PAUSES_MAX, why->text);
     return cutover_set_phase(&f->c, MIGRATION_SWITCHING, err);
 }
 
