@@ -17,6 +17,7 @@ public class Decide implements TransactionListener {
     public static void main(String[] args) throws Exception {
         TransactionMQProducer producer = new TransactionMQProducer("fill-producers");
         producer.setNamesrvAddr(args[0]);
+        producer.setMqClientApiTimeout(60_000);
         producer.setHeartbeatBrokerInterval(1000);
         producer.setTransactionListener(new Decide());
         producer.start();

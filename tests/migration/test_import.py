@@ -11,7 +11,9 @@ import time
 from pathlib import Path
 
 from fill import ACK, DELETE_TOPIC, POP, ROUTE, fill, put, queue_end
-from servers import BROKER_NAME, V4, V5, Broker, Target, brokers, java, ledgermq_nameserver, mqmigrate, spawn_mqmigrate, until
+from servers import BROKER_NAME, V4, V5, Broker, Target, brokers, java, ledgermq_nameserver, mqmigrate, until
+
+from follow_process import Follow  # isort: skip; servers.py has put it on the path
 
 VIEW, OFFSETS, GROUPS, DELETE_GROUP, TOPIC, FORBID, SET_MODE, MODES, STATUS = 33, 43, 201, 207, 351, 353, 401, 402, 30060
 CREATE_USER, CREATE_ACL = 3001, 3006
@@ -102,7 +104,10 @@ def import_store(root, version):
 
 
 def change_topics(master, client):
-    for topic in ("reborn", "emptied", "removed"):
+    master.create_topic("created", 8)
+    client.put("created", b"of a wider predecessor", 6)
+    until(lambda: queue_end(client, "created", 6), "the message is indexed")
+    for topic in ("reborn", "emptied", "removed", "created"):
         client.call(DELETE_TOPIC, {"topic": topic})
     for topic in ("reborn", "emptied", "created"):
         master.create_topic(topic)
@@ -129,16 +134,15 @@ def follow_changes(root, version):
     for topic in ("reborn", "emptied", "removed", "shrunk"):
         master.create_topic(topic)
         put(theirs, topic, "old", 3)
-    follow = spawn_mqmigrate(f"{root}/follow.log", "follow", "--broker", master.address, "--to", target.address,
-                             "--listen", "127.0.0.1:10951")
+    follow = Follow(f"{root}/follow.log", "--broker", master.address, "--to", target.address, "--listen", "127.0.0.1:10951")
     commit("gone", "shrunk")
-    brokers.freeze(follow)  # It sees only the result, in which the re-created topics are defined as before.
+    os.killpg(follow.parent.pid, signal.SIGSTOP)  # It will find the re-created topics defined as before.
     change_topics(master, theirs)
     theirs.call(DELETE_GROUP, {"groupName": "gone", "cleanOffset": "true", "removeOffset": "true"})
-    follow.send_signal(signal.SIGCONT)
+    os.killpg(follow.parent.pid, signal.SIGCONT)
     commit("readers", "created")
     assert ours.read_all("reborn") == theirs.read_all("reborn") and ours.read_all("reborn", 1) == [b"first"]
-    assert ours.read_all("emptied") == [] and ours.read_all("created") == [b"new-0"]
+    assert ours.read_all("emptied") == [] and ours.read_all("created") == [b"new-0"] and queue_end(ours, "created", 6) == 0
     assert brokers.code_of(table, TOPIC, topic="removed") == NO_TOPIC
     assert table(TOPIC, topic="shrunk")["readQueueNums"] == 1 and queue_end(ours, "shrunk", 3) == 1
     assert "gone" not in table(GROUPS)["subscriptionGroupTable"] and b"@gone" not in ours.call(OFFSETS)[1]

@@ -10,6 +10,8 @@
 #include "tools/mqmigrate/import/tables.h"
 #include "tools/mqmigrate/target/reads.h"
 
+#define LISTING_ATTEMPTS_MAX 10u
+
 void catalog_release(struct catalog *c)
 {
     for (struct catalog_topic *topic = c->topics; topic; topic = topic->hh.next)
@@ -193,6 +195,17 @@ static int note_queue(void *catalog, const struct source_queue *queue, struct er
     return rc;
 }
 
+/* A master cannot list all queues of a topic that has shrunk, or of one that has just been deleted. */
+static int probe_queue(struct catalog *c, struct catalog_topic *topic, uint32_t id, struct err *err)
+{
+    struct source *source = c->job->source;
+    if (topic->queues[id].is_listed || !source->ops->probe_queue)
+        return 0;
+    struct source_queue queue = {.topic = topic->name, .id = id};
+    int rc = source->ops->probe_queue(source, &queue, err);
+    return rc != 0 ? rc : note_queue(c, &queue, err);
+}
+
 /* Empties the group's topic if the source's queues no longer have what was copied from them. */
 static int check_generation(struct catalog *c, struct catalog_topic *topic, struct err *err)
 {
@@ -218,7 +231,7 @@ static int check_generation(struct catalog *c, struct catalog_topic *topic, stru
 }
 
 /* Reads the source's queues of one topic, or of all for NULL. */
-static int list_queues(struct catalog *c, struct catalog_topic *only, struct err *err)
+static int list_queues_once(struct catalog *c, struct catalog_topic *only, struct err *err)
 {
     for (struct catalog_topic *topic = only ? only : c->topics; topic; topic = only ? NULL : topic->hh.next)
         for (uint32_t id = 0; id < topic->queue_count; id++)
@@ -228,8 +241,19 @@ static int list_queues(struct catalog *c, struct catalog_topic *only, struct err
     for (struct catalog_topic *topic = only ? only : c->topics; rc == 0 && topic;
          topic = only ? NULL : topic->hh.next) {
         topic->listed_until = moves(topic) ? known_end(c) : 0;
-        rc = check_generation(c, topic, err);
+        for (uint32_t id = 0; rc == 0 && id < topic->queue_count; id++)
+            rc = topic->queues[id].next > 0 ? probe_queue(c, topic, id, err) : 0;
+        rc = rc != 0 ? rc : check_generation(c, topic, err);
     }
+    return rc;
+}
+
+/* A listing contradicts itself if the master deletes the topic meanwhile. */
+static int list_queues(struct catalog *c, struct catalog_topic *only, struct err *err)
+{
+    int rc = ERR_FOREIGN;
+    for (uint32_t i = 0; rc == ERR_FOREIGN && i < LISTING_ATTEMPTS_MAX; i++)
+        rc = list_queues_once(c, only, err);
     return rc;
 }
 
@@ -273,7 +297,9 @@ static int refresh(struct catalog *c, struct catalog_topic *topic, const struct 
     if (rc != 0 || !moves(topic))
         return rc;
     rc = track_queue(c, topic, id, err);
-    return rc != 0 || m->position < topic->listed_until ? rc : list_queues(c, topic, err);
+    if (rc == 0 && m->position >= topic->listed_until)
+        rc = list_queues(c, topic, err);
+    return rc != 0 ? rc : probe_queue(c, topic, id, err);
 }
 
 static bool is_deleted(const struct catalog *c, const struct catalog_topic *topic, const struct message *m)

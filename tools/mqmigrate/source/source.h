@@ -50,6 +50,8 @@ struct source_ops {
     int (*timer_progress)(struct source *s, uint64_t *ms, struct err *err);
     /* Calls fn for each queue of `topic`, or of all topics for an empty one, until fn fails. */
     int (*queues)(struct source *s, struct str topic, source_queue_fn *fn, void *arg, struct err *err);
+    /* Fills in a queue that `queues` has left out, given its topic and id. It is NULL if `queues` lists all that exist. */
+    int (*probe_queue)(struct source *s, struct source_queue *queue, struct err *err);
     /* Reads where the log begins, and where its committed part ends now. `next` will reach that end. */
     int (*range)(struct source *s, uint64_t *begin, uint64_t *end, struct err *err);
     /* Goes to the log's beginning, or to an earlier value of `position`. */
