@@ -15,6 +15,7 @@
 #include "console/api/health.h"
 #include "console/api/members.h"
 #include "console/api/messages.h"
+#include "console/api/migrations.h"
 #include "console/api/names.h"
 #include "console/api/overview.h"
 #include "console/api/plans.h"
@@ -58,6 +59,7 @@ const struct endpoint routes_api[] = {
      .on_worker = members_stack},
     {"GET", "/cluster", ROLE_VIEWER, .on_loop = cluster_get},
     {"GET", "/cluster/failovers", ROLE_VIEWER, .on_loop = cluster_failovers},
+    {"GET", "/cluster/migrations", ROLE_VIEWER, .on_worker = migrations_get},
     {"GET", "/cluster/{broker}/replicas", ROLE_VIEWER, .on_loop = cluster_replicas},
     {"GET", "/cluster/{broker}/settings", ROLE_VIEWER, .on_loop = setup_prepare_broker,
      .on_worker = setup_broker},

@@ -43,11 +43,6 @@ static void put_group(struct jw *w, const struct front *f)
     jw_put_u64(w, "level", state_level(f->state));
     jw_put_u64(w, "freeBytes", free_bytes(f));
     jw_put_i64(w, "maxMessageSize", f->settings->max_message_bytes);
-    const struct limits *limits = level_limits(state_level(f->state));
-    jw_put_u64(w, "maxTopics", limits->topics);
-    jw_put_u64(w, "maxQueues", limits->queues);
-    jw_put_u64(w, "maxGroups", limits->groups);
-    jw_put_u64(w, "maxOffsets", limits->offsets);
     jw_put_u64(w, "logEnd", state_client_position(f->state, state_place(f->state).end));
     jw_put_cstr(w, "leader", f->address);
     jw_put_array(w, "replicas");

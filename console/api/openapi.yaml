@@ -236,6 +236,12 @@ paths:
       responses:
         '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Terms'}}}}
         default: {$ref: '#/components/responses/Problem'}
+  /cluster/migrations:
+    get:
+      summary: The migrations from RocketMQ into the groups of the setting `migrationTargets`.
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Migrations'}}}}
+        default: {$ref: '#/components/responses/Problem'}
   /cluster/{broker}/replicas:
     get:
       summary: One broker group of /cluster.
@@ -1053,6 +1059,28 @@ components:
         diskFreeBytes: {type: integer, nullable: true}
         fullInMillis: {type: integer, nullable: true}
         damaged: {type: string, nullable: true}
+    Migrations:
+      type: object
+      additionalProperties: false
+      required: [rows]
+      properties:
+        rows:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [address]
+            properties:
+              address: {type: string}
+              error: {type: string, description: why the other members are missing}
+              broker: {type: string}
+              phase: {type: string, enum: [none, copying, switching, fenced, committed, aborted]}
+              step: {type: string, description: what mqmigrate last said that it does}
+              firstPosition: {type: integer, description: in RocketMQ's commit log}
+              position: {type: integer}
+              sourceEnd: {type: integer}
+              messages: {type: integer}
+              updatedAt: {type: integer, description: 0 before the migration begins}
     Terms:
       type: object
       additionalProperties: false

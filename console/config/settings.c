@@ -20,6 +20,8 @@ const struct conf_row settings_rows[] = {
                     "for work on the pages: serve them from this folder, not from the program"),
     CONF_WORDS_ROW("otherConsoles", other_consoles, NULL,
                    "links to the consoles of other clusters, name=URL;name=URL"),
+    CONF_WORDS_ROW("migrationTargets", migration_targets, NULL,
+                   "one replica of each broker group whose migration is shown, host:port;host:port"),
     CONF_INT_ROW("connectionsMax", conns_max, "256", 8, 4096, "connections",
                  "connections at a time; half of them may be event streams"),
     CONF_INT_ROW("connectionIdleMs", idle_ms, "10000", 1000, 600000, "ms",
@@ -119,6 +121,12 @@ static int check_lists(const struct settings *s, struct err *err)
         if (!settings_address(item, &address))
             return err_set(err, ERR_INVALID, "trustedProxies: \"%.*s\" is not a numeric address",
                            (int)item.len, item.p);
+    char host[ADDR_HOST_MAX];
+    uint16_t port;
+    for (struct str list = str_of(s->migration_targets); settings_next(&list, &item);)
+        if (addr_split(item, host, sizeof host, &port) != 0)
+            return err_set(err, ERR_INVALID, "migrationTargets: \"%.*s\" is not host:port", (int)item.len,
+                           item.p);
     for (struct str list = str_of(s->other_consoles); settings_next(&list, &item);)
         if (!settings_link(item, &name, &url))
             return err_set(err, ERR_INVALID,

@@ -11,7 +11,7 @@ struct settings {
     char *listen_host;
     int64_t listen_port;
     char *data_dir; /* exists once the console runs */
-    char *web_dir, *other_consoles;
+    char *web_dir, *other_consoles, *migration_targets;
     int64_t conns_max, idle_ms, request_timeout_ms;
 
     /* the mirror */

@@ -3,6 +3,7 @@
 import {raftDrawing, roleOf, toneOf} from '../cluster/raft.js';
 import {causeOf, gapOf, idOf, termsDrawing} from '../cluster/terms.js';
 import {go, path, query, setQuery, withQuery} from '../parts/address.js';
+import {bar} from '../parts/curve.js';
 import {bytes, count, duration, exactTime, rate} from '../parts/format.js';
 import {age, badge, button, card, empty, filter, heading, menu, moment, name, notice, ready, tabs, tag}
     from '../parts/kit.js';
@@ -16,6 +17,7 @@ import {t} from '../parts/words.js';
 
 const TABS = {replication, failovers, members, nameservers, configuration};
 const TONES = {fine: 'good', degraded: 'warn', noSpare: 'warn', noLeader: 'bad', down: 'bad'};
+const MIGRATION_TONES = {none: 'plain', committed: 'good', aborted: 'warn'};
 const DRAWN_MAX = 8;    // groups; a click in the table brings any other to the top
 
 const column = (field, more) => ({field, title: t(`cluster.${field}`), ...more});
@@ -26,7 +28,29 @@ const noBrokers = () => card({}, empty(t('cluster.none'), t('cluster.noneHint'),
 
 export default function clusterPage() {
     const tab = ([id, draw]) => ({id, title: t(`tab.${id}`), draw: () => ready(live('/cluster'), draw)});
-    return [heading({title: t('nav.cluster')}), tabs(Object.entries(TABS).map(tab))];
+    return [heading({title: t('nav.cluster')}), migrationsTable(), tabs(Object.entries(TABS).map(tab))];
+}
+
+// The table is absent unless the setting migrationTargets names a group.
+function migrationsTable() {
+    const rows = live('/cluster/migrations').data?.rows ?? [];
+    const ofMigration = (field, more) => ({field, title: t(`migration.${field}`), ...more});
+    const phaseOf = ({error, phase}) => error ? badge('bad', t('why.unreachable'))
+        : badge(MIGRATION_TONES[phase] ?? 'info', t(`migration.${phase}`));
+    const progressOf = ({firstPosition, position, sourceEnd}) =>
+        sourceEnd > firstPosition && bar((position - firstPosition) / (sourceEnd - firstPosition));
+    return rows.length > 0 && table({
+        id: 'migrations', title: t('migration.title'), rows, key: row => row.address,
+        columns: [
+            column('name', {value: row => row.broker ?? row.address}),
+            ofMigration('phase', {cell: phaseOf}),
+            {cell: progressOf},
+            ofMigration('messages', {number: count}),
+            ofMigration('lag', {number: bytes, value: row => row.error ? null : row.sourceEnd - row.position}),
+            ofMigration('step', {grow: true, value: row => row.error ?? row.step}),
+            ofMigration('updatedAt', {cell: row => row.updatedAt > 0 && moment(row.updatedAt)}),
+        ],
+    });
 }
 
 // ---- replication ----

@@ -11,12 +11,13 @@ import zlib
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from brokers import HEARTBEAT, OFFSET_GET, OFFSET_PUT, PROCESSES, SEND, Client, Group, Refused, code_of, refusal, run, until
+from console import Console
 from rocketmq_store import HALF, SCHEDULE, TIMER, decode, encode
 
 TRANSFER, STATUS, CHANGE, APPEND, PENDING = 30002, 30060, 30061, 30062, 30063
 QUERY, PUT_TOPIC, MAX_OFFSET, MIN_OFFSET, VIEW, SEND_BACK, END, CHECK = 12, 17, 30, 31, 33, 36, 37, 39
 REGISTER, ROUTE, DATA_VERSION, RESUME, FACTS, TRANSACTIONS = 103, 105, 322, 323, 30013, 30003
-POP, ACK, BATCH_ACK = 200050, 200051, 200151
+DELETE_EXPIRED, POP, ACK, BATCH_ACK = 329, 200050, 200051, 200151
 ILLEGAL_MESSAGE, UNAVAILABLE, NOT_FOUND, INVALID, STALE, CONFLICT = 13, 14, 22, 29, 208, 604
 FIRST, BASE = 300 << 40, 316 << 40  # Source positions may have more than 48 bits.
 NOW_MS, DAY_MS = int(time.time() * 1000), 86400000
@@ -233,6 +234,26 @@ def receipt_handles_of_rocketmq_are_served_or_refused(root):
     assert [ack(0), ack(1), ack(2)] == [0, 0, STALE] and m.call(OFFSET_GET, queue)[0]["offset"] == "2"
 
 
+def old_messages_outlive_the_commit(root):
+    m = Migration(root, fileReservedTime=1).begin()
+    m.append(*(message(m.record(body=bytes(70000), store_ms=NOW_MS - days * DAY_MS)) for days in range(9, 0, -1)))
+    for step in m.commit, lambda: m.send(b"behind a deletion, if there was one"):
+        m.call(DELETE_EXPIRED)
+        step()
+    assert m.bounds("T") == [0, 9]
+
+
+def the_console_shows_a_group_on_standby(root):
+    m = Migration(root).begin()
+    m.append(message(m.record()))
+    m.change("note", b'{"step":"following"}')
+    api = Console(root, namesrvAddr="127.0.0.1:19300", migrationTargets="127.0.0.1:19300").start().login("viewer")
+    [row] = api.get("/cluster/migrations")["rows"]
+    assert [row[x] for x in ("broker", "phase", "step", "messages", "position")] == ["broker-s", "copying", "following", 1, m.end]
+    m.group.end()
+    assert "127.0.0.1:19300" in api.get("/cluster/migrations")["rows"][0]["error"]
+
+
 def connect_nameserver():
     try:
         return Client(NAMESERVER_PORT)
@@ -311,6 +332,8 @@ TESTS = (
     records_keep_their_bytes_and_ids,
     delays_and_transactions_wait_for_the_commit,
     receipt_handles_of_rocketmq_are_served_or_refused,
+    old_messages_outlive_the_commit,
+    the_console_shows_a_group_on_standby,
     the_name_changes_hands_at_the_commit,
     an_import_survives_its_leader_retention_and_a_snapshot,
 )

@@ -28,10 +28,10 @@ static bool is_named_as_a_read(const char *name)
 START_TEST(the_effect_fits_the_name)
 {
     static const int32_t other_reads[] = {
-        CHECK_CLIENT_CONFIG, WATCH_LEADER,       STATS_CHANGES,    MESSAGE_FACTS,   MESSAGE_RECENT,
-        TRANSACTION_LIST,    TRANSACTION_STATUS, DRAIN_LIST,       RESIZE_PLAN,     RAFT_STATUS,
-        ABSENT_BROKERS,      JUDGE_REQUEST,      PRODUCER_MEMBERS, CONSUMERS_THERE, ACCOUNTS_CHANGED_AT,
-        PEEK_MESSAGE,        NOTIFICATION,       POLLING_INFO};
+        CHECK_CLIENT_CONFIG, WATCH_LEADER,       STATS_CHANGES,    MESSAGE_FACTS,    MESSAGE_RECENT,
+        TRANSACTION_LIST,    TRANSACTION_STATUS, DRAIN_LIST,       RESIZE_PLAN,      RAFT_STATUS,
+        ABSENT_BROKERS,      JUDGE_REQUEST,      PRODUCER_MEMBERS, CONSUMERS_THERE,  ACCOUNTS_CHANGED_AT,
+        PEEK_MESSAGE,        NOTIFICATION,       POLLING_INFO,     MIGRATION_STATUS, MIGRATION_PENDING};
     static const int32_t changes_anyway[] = {UPDATE_AND_GET_GROUP_FORBIDDEN, QUERY_DATA_VERSION,
                                              FORGET_BROKER};
     for (const struct dispatch_row *row = handler_rows; row < ROWS_END; row++) {
