@@ -300,7 +300,6 @@ def the_name_changes_hands_at_the_commit(root):
 
 def an_import_survives_its_leader_retention_and_a_snapshot(root):
     m = Migration(root, 3, logMaxBytes="2m", cleanResourceInterval=100, checkpointMs=50).begin()
-    until(lambda: len(m.status()["replicas"]) == 3, "the leader knows the replicas' addresses")
     undecided, timer = m.record(HALF, b"half", FOR_T | {"PGROUP": "p"}), m.record(TIMER, b"timer", FOR_T)
     m.append(m.start_queue("T", 5000), m.start_queue("T", 9, queue=1), half(undecided), delayed(timer, NOW_MS + DAY_MS))
     stored, batches = [], []
@@ -317,6 +316,7 @@ def an_import_survives_its_leader_retention_and_a_snapshot(root):
     codes = [code_of(m.call, APPEND, *batch) for batch in batches]
     assert codes[0] == CONFLICT and set(codes[3:]) == {0} and m.bounds("T") == [5000, 6200], codes
     m.commit()
+    m.call(DELETE_EXPIRED)
     until(lambda: all(r.metrics()["ledgermq_log_bytes"] < 4 << 20 for r in m.group.running()), "old segments go")
     m.group.start()
     until(lambda: code_of(m.call, TRANSFER, {"to": killed.number}) == 0 or m.group.leader() is killed, "it may lead")
@@ -326,6 +326,7 @@ def an_import_survives_its_leader_retention_and_a_snapshot(root):
     assert m.pending_pages() == [half(undecided) + delayed(timer, NOW_MS + DAY_MS)]
     m.commit_transaction(undecided.position, undecided.offset)
     assert m.pull("T", 9, queue=1)[0].body == b"half"
+    until(lambda: len(m.status()["replicas"]) == 3, "the leader knows the replicas' addresses")
 
 
 TESTS = (

@@ -221,8 +221,15 @@ static void on_scrubbed(void *arg, int err, struct buf *block)
     ++*(uint32_t *)arg;
 }
 
+static int read_for_scrub(void *impl, uint32_t slot, bool mend, uint8_t *data)
+{
+    ck_assert(!mend);
+    return rig.checkpoint.read_block(impl, slot, data);
+}
+
 static uint32_t scrub(void)
 {
+    rig.checkpoint.scrub_block = read_for_scrub;
     struct block_walk walk = {0};
     struct block_name name;
     uint32_t blocks = 0;
