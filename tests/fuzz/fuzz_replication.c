@@ -33,7 +33,8 @@ static uint64_t replicate(struct str bytes, bool is_controller, size_t step)
     ha_stream_init(&s, is_controller, FILE_BYTES, 0, 0);
     bool is_good = true;
     for (size_t at = 0; is_good && at < bytes.len; at += step)
-        is_good = ha_stream_feed(&s, (struct str){bytes.p + at, MIN(step, bytes.len - at)}, NULL) == 0 && take_records(&s);
+        is_good = ha_stream_feed(&s, (struct str){bytes.p + at, MIN(step, bytes.len - at)}, NULL) == 0 &&
+                  take_records(&s);
     uint64_t position = is_good ? s.position : FAILED;
     ha_stream_free(&s);
     return position;

@@ -172,9 +172,9 @@ class Broker(Server):
         super().__init__(root, version, name, "org.apache.rocketmq.broker.BrokerStartup", own | settings)
 
     def slave(self, number=1, **settings):
-        """A slave of this master, not started."""
-        own = {key: self.settings[key] for key in ("namesrvAddr", "brokerName", "mappedFileSizeCommitLog") if key in self.settings}
-        own |= {"brokerId": number, "brokerRole": "SLAVE", "haMasterAddress": f"127.0.0.1:{self.port + 1}"}
+        """A slave of this master, not started. It needs a nameserver: RocketMQ 5.5 does not connect by haMasterAddress."""
+        own = {key: self.settings[key] for key in ("namesrvAddr", "brokerName", "mappedFileSizeCommitLog")}
+        own |= {"brokerId": number, "brokerRole": "SLAVE"}
         return Broker(self.root, self.version, number=number, **own | settings)
 
     def with_acl(self):

@@ -14,6 +14,7 @@ from servers import V4, V5, Broker, Target, brokers, mqmigrate, until
 # isort: split
 from certificates import Authority
 from closed import write_key, write_secretly
+from follow_process import Follow
 from rocketmq_store import read_log
 
 PUT_CONFIG, OFFSETS, GROUPS, MIGRATION_STATUS = 25, 43, 201, 30060
@@ -29,8 +30,8 @@ def messages_compared(output):
 
 def follow(master, group, *options):
     """Returns when the group has what the master has now."""
-    process = servers.spawn_mqmigrate(f"{master.root}/follow.log", "follow", "--broker", master.address, "--to", group.address,
-                                      "--listen", "127.0.0.1:12911", "--clientIntervalMs", 500, *options)
+    process = Follow(f"{master.root}/follow.log", "--broker", master.address, "--to", group.address,
+                     "--listen", "127.0.0.1:12911", "--clientIntervalMs", 500, *options)
     end, client = master.log_end(), group.client()
     until(lambda: process.poll() is not None or json.loads(client.call(MIGRATION_STATUS)[1])["position"] >= end, "it is level")
     assert process.poll() is None
@@ -64,6 +65,7 @@ def there_and_back(root, version):
     with load(master):
         follow(master, group)
         assert messages_compared(verify(master, group)) > 830
+    master.create_topic("shapes", 1)
 
     mqmigrate("switch", "--to", group.address)
     client = group.client()

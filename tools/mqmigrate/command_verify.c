@@ -8,10 +8,12 @@
 
 #define EXPORT_GAP_BYTES (UINT64_C(1) << 40) /* An export begins so far behind the end of the group's log. */
 
-static int find_situation(struct comparison *c, struct master *rocketmq, struct master *group, struct err *err)
+static int find_situation(struct comparison *c, struct master *rocketmq, struct master *group,
+                          struct err *err)
 {
     if (rocketmq->is_ledgermq)
-        return err_set(err, ERR_INVALID, "%s is LedgerMQ; --broker must name a RocketMQ broker", rocketmq->address);
+        return err_set(err, ERR_INVALID, "%s is LedgerMQ; --broker must name a RocketMQ broker",
+                       rocketmq->address);
     if (!master_setting_is(rocketmq, "brokerName", c->status.broker_name))
         return err_set(err, ERR_FOREIGN, "%s has the brokerName %s, but the group has %s", rocketmq->address,
                        master_setting(rocketmq, "brokerName"), c->status.broker_name);
@@ -21,9 +23,12 @@ static int find_situation(struct comparison *c, struct master *rocketmq, struct 
         return rc;
     bool is_export = !c->status.standby && log.begin >= c->status.log_end;
     if (!is_export && c->status.phase == MIGRATION_NONE)
-        return err_set(err, ERR_INVALID, "the group has imported nothing, and %s does not run on an export of it",
+        return err_set(err, ERR_INVALID,
+                       "the group has imported nothing, and %s does not run on an export of it",
                        rocketmq->address);
-    c->situation = is_export ? SITUATION_EXPORTED : c->status.phase == MIGRATION_COMMITTED ? SITUATION_COMMITTED : SITUATION_COPYING;
+    c->situation = is_export                                ? SITUATION_EXPORTED
+                   : c->status.phase == MIGRATION_COMMITTED ? SITUATION_COMMITTED
+                                                            : SITUATION_COPYING;
     c->sides[ORIGINAL] = is_export ? group : rocketmq;
     c->sides[COPY] = is_export ? rocketmq : group;
     c->rocketmq_boot_ms = log.boot_ms;
@@ -48,7 +53,9 @@ static int compare(struct comparison *c, struct target *target, struct err *err)
         return err_set(err, ERR_AGAIN, "the migration was committed during the comparison; run verify again");
     comparison_print_summary(c);
     uint64_t count = c->tallies[TALLY_DIFFERENCES];
-    return count == 0 ? 0 : err_set(err, ERR_DAMAGED, "found %" PRIu64 " difference%s", count, count == 1 ? "" : "s");
+    return count == 0
+               ? 0
+               : err_set(err, ERR_DAMAGED, "found %" PRIu64 " difference%s", count, count == 1 ? "" : "s");
 }
 
 static int verify(const struct options *o, struct master *rocketmq, struct target *target, struct err *err)

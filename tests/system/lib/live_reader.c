@@ -23,8 +23,8 @@ static int print_records(struct source *s, uint32_t wait_ms, struct err *err)
 static int print_queue(void *arg, const struct source_queue *q, struct err *err)
 {
     (void)arg, (void)err;
-    printf("%.*s %u %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", (int)q->topic.len, q->topic.p, q->id, q->min, q->max,
-           q->first_position);
+    printf("%.*s %u %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", (int)q->topic.len, q->topic.p, q->id, q->min,
+           q->max, q->first_position);
     return 0;
 }
 

@@ -2,6 +2,7 @@
 """mqmigrate verify finds each kind of difference that is planted in a fake master, and accepts what has a reason."""
 
 import copy
+import json
 import os
 import struct
 import subprocess
@@ -9,11 +10,13 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from brokers import OFFSET_PUT, Group, run
+from brokers import OFFSET_PUT, Group, run, until
+from follow_process import Follow
 from rocketmq_master import Master
 from rocketmq_store import BLANK_ROW, Store, read_log
 
-PUT_CONFIG, TABLES = 25, (21, 43, 201)
+PUT_TOPIC, PUT_CONFIG, TABLES = 17, 25, (21, 43, 201)
+ALL_OFFSETS, MIGRATION_STATUS, MIGRATION_CHANGE = 43, 30060, 30061
 READ_ONLY_CODES = {11, 21, 26, 28, 30, 31, 33, 43, 201, 321, 402}
 
 
@@ -23,7 +26,7 @@ def mqmigrate(*args):
 
 
 class Sides:
-    """A store that has been imported, and a fake master that serves it."""
+    """A fake master with a store, and an empty group."""
 
     def __init__(self, root):
         self.root, self.store = root, Store(f"{root}/store", first_file=1)
@@ -39,8 +42,6 @@ class Sides:
         store.commit("g", "T", 0, 100)
         leader = Group(root, 1, awaitMigration="true").start()
         self.client, self.group, self.master = leader.client(), f"127.0.0.1:{leader.port}", Master(store.write())
-        status, output = mqmigrate("import", "--store", store.dir, "--brokerConf", store.conf, "--to", self.group)
-        assert status == 0, output
 
     def verify(self, change, differences, *texts):
         """Verifies against a changed copy of the store."""
@@ -113,6 +114,8 @@ def after_the_group_has_gone_on(sides):
 
 
 def after_an_export(sides):
+    sides.store.topic("WriteOnly", 1)
+    sides.client.call(PUT_TOPIC, {"topic": "WriteOnly", "readQueueNums": 1, "writeQueueNums": 1, "perm": 6})
     sides.client.call(PUT_CONFIG, body=b"brokerPermission=4")
     directory, store = f"{sides.root}/exported", sides.store
     status, output = mqmigrate("export", "--from", sides.group, "--store", directory, "--brokerConf", store.conf)
@@ -141,8 +144,35 @@ def wrong_brokers(sides):
 
 def there_and_back(root):
     sides = Sides(root)
+    status, output = mqmigrate("import", "--store", sides.store.dir, "--brokerConf", sides.store.conf, "--to", sides.group)
+    assert status == 0, output
     for step in (equal_sides_stay_unchanged, planted_differences, after_the_group_has_gone_on, after_an_export, wrong_brokers):
         step(sides)
 
 
-sys.exit(run([("there_and_back", there_and_back)]))
+def on_standby(root):
+    sides = Sides(root)
+    master = sides.master
+    assert "has imported nothing" in mqmigrate("verify", "--broker", master.address, "--to", sides.group)[1]
+    follow = Follow(f"{root}/follow.log", "--broker", master.address, "--to", sides.group, "--listen", "127.0.0.1:19400")
+    until(lambda: b"T@g" in sides.client.call(ALL_OFFSETS)[1], "the offsets are copied")
+    follow.kill()
+    sides.verify(lambda s: [s.put("T", b"new") for _ in range(3)], 0, "303 messages", "not copied yet: 3")
+    sides.verify(lambda s: s.rows["T", 1].append(s.rows["T", 1][-1]), 1, "T/1, offset 6: missing in LedgerMQ")
+
+    def consume(_):
+        master.store.offsets["T@g"][0] += 20
+        return master.store.tables()["consumerOffset.json"]
+
+    handler, master.handlers[ALL_OFFSETS] = master.handlers[ALL_OFFSETS], consume
+    sides.verify(lambda s: s.commit("g", "T", 0, 70), 0, "changed during the comparison: 1")
+    master.handlers[ALL_OFFSETS] = handler
+
+    # After an abort verify does not wait for the tables.
+    epoch = json.loads(sides.client.call(MIGRATION_STATUS)[1])["epoch"]
+    sides.client.call(MIGRATION_CHANGE, {"action": "abort", "epoch": epoch})
+    sides.verify(lambda s: s.commit("g", "T", 0, 99), 1, "99 in RocketMQ, 100 in LedgerMQ")
+    sides.verify(lambda s: s.delete_topic("Idle"), 1, "topic Idle: missing in RocketMQ")
+
+
+sys.exit(run([("there_and_back", there_and_back), ("on_standby", on_standby)]))

@@ -25,7 +25,8 @@ static int describe_failure(const struct caller *caller, int rc, struct err *err
         return err_set(err, rc, "no answer from %s within %u ms", address, BATCH_TIMEOUT_MS);
     if (rc == ERR_CLOSED && caller_tls_failed(caller))
         return err_set(err, ERR_TLS, "no trusted TLS connection to %s: %s", address, caller_why(caller));
-    return err_set(err, rc, "cannot reach %s: %s", address, rc == ERR_CLOSED ? caller_why(caller) : err_text(rc));
+    return err_set(err, rc, "cannot reach %s: %s", address,
+                   rc == ERR_CLOSED ? caller_why(caller) : err_text(rc));
 }
 
 static void on_response(void *arg, int rc, const struct remoting_cmd *response)

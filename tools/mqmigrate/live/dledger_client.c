@@ -16,7 +16,8 @@
 
 #define GET_ENTRY_REQUEST 50002
 #define FETCH_ENTRIES     512u
-#define FETCH_BYTES       (8u << 20) /* Limits the entries in memory, apart from the first and the last to arrive. */
+#define FETCH_BYTES \
+    (8u << 20) /* Limits the entries in memory, apart from the first and the last to arrive. */
 #define REQUEST_BYTES_MAX 4096u
 #define END_POLL_MS       50u
 #define ROLE_POLL_MS      2000u
@@ -122,8 +123,10 @@ static int explain_gap(struct dledger_client *c, struct err *err)
         return rc;
     if (*c->position != log.begin)
         return master_has_diverged(c->master, *c->position, err);
-    return err_set(err, ERR_UNSUPPORTED, "%s was upgraded in place to DLedger, which does not replicate the older commit "
-                   "log; wait until that has expired, or stop the broker and use import", c->master->address);
+    return err_set(err, ERR_UNSUPPORTED,
+                   "%s was upgraded in place to DLedger, which does not replicate the older commit "
+                   "log; wait until that has expired, or stop the broker and use import",
+                   c->master->address);
 }
 
 /* Fetches at least one entry. The position must be before the committed end. */
@@ -164,7 +167,8 @@ static int poll_end(struct dledger_client *c, struct err *err)
     return rc;
 }
 
-int dledger_client_next(struct dledger_client *c, uint32_t wait_ms, struct source_record *out, struct err *err)
+int dledger_client_next(struct dledger_client *c, uint32_t wait_ms, struct source_record *out,
+                        struct err *err)
 {
     int rc = 0;
     for (uint64_t now_ms = clock_mono_ms(), end_ms = now_ms + wait_ms; rc == 0; now_ms = clock_mono_ms()) {
@@ -194,13 +198,16 @@ static int find_address(struct dledger_client *c, struct err *err)
     const struct master *m = c->master;
     char host[ADDR_HOST_MAX];
     uint16_t port;
-    if (addr_split(addr_list_find(str_of(master_setting(m, "dLegerPeers")), c->id), host, sizeof host, &port) != 0)
-        return err_set(err, ERR_MALFORMED, "dLegerPeers of %s has no address for its dLegerSelfId", m->address);
+    if (addr_split(addr_list_find(str_of(master_setting(m, "dLegerPeers")), c->id), host, sizeof host,
+                   &port) != 0)
+        return err_set(err, ERR_MALFORMED, "dLegerPeers of %s has no address for its dLegerSelfId",
+                       m->address);
     addr_join(addr_is_loopback(host) ? m->host : host, port, c->address, sizeof c->address);
     return 0;
 }
 
-int dledger_client_open(struct master *master, uint64_t *position, struct dledger_client **out, struct err *err)
+int dledger_client_open(struct master *master, uint64_t *position, struct dledger_client **out,
+                        struct err *err)
 {
     struct dledger_client *c = mem_new(1, sizeof *c);
     c->master = master;

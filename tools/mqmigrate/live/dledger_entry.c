@@ -10,7 +10,8 @@ enum { CODE_SUCCESS = 200, CODE_NOT_LEADER = 404, CODE_BEYOND_END = 410, CODE_BE
 
 static int malformed(uint64_t index, struct err *err)
 {
-    return err_set(err, ERR_MALFORMED, "the leader's response does not have a valid DLedger entry %" PRIu64, index);
+    return err_set(err, ERR_MALFORMED, "the leader's response does not have a valid DLedger entry %" PRIu64,
+                   index);
 }
 
 static int parse_entry(const struct json *entry, uint64_t index, struct dledger_entry *out, struct err *err)
@@ -33,9 +34,11 @@ static int parse_entry(const struct json *entry, uint64_t index, struct dledger_
     if (EVP_DecodeBlock(out->body->data, (const uint8_t *)text.p, (int)text.len) < (int)body_bytes)
         return malformed(index, err);
     struct record record;
-    int rc = record_check(buf_str(out->body), out->position + RECORD_ENTRY_BYTES, 0, RECORD_CLASSIC, &record, err);
+    int rc =
+        record_check(buf_str(out->body), out->position + RECORD_ENTRY_BYTES, 0, RECORD_CLASSIC, &record, err);
     out->record = record.content;
-    return rc != 0 || (record.kind == RECORD_MESSAGE && record.size == body_bytes) ? rc : malformed(index, err);
+    return rc != 0 || (record.kind == RECORD_MESSAGE && record.size == body_bytes) ? rc
+                                                                                   : malformed(index, err);
 }
 
 int dledger_entry_parse(struct str json, uint64_t index, struct dledger_entry *out, struct err *err)
@@ -53,7 +56,8 @@ int dledger_entry_parse(struct str json, uint64_t index, struct dledger_entry *o
     else if (code == CODE_NOT_LEADER)
         rc = err_set(err, ERR_NOT_LEADER, "the broker is no longer the leader of its DLedger group");
     else if (code != CODE_BEYOND_END)
-        rc = err_set(err, ERR_IO, "the leader answered %" PRId64 " when asked for DLedger entry %" PRIu64, code, index);
+        rc = err_set(err, ERR_IO, "the leader answered %" PRId64 " when asked for DLedger entry %" PRIu64,
+                     code, index);
     json_free(doc);
     if (rc != 0) {
         buf_unref(out->body);

@@ -14,6 +14,7 @@ struct dledger_entry {
 };
 
 /* `json` may be any bytes. ERR_NOT_LEADER, ERR_MALFORMED, ERR_IO, and the errors of record_check. */
-int dledger_entry_parse(struct str json, uint64_t index, struct dledger_entry *out, struct err *err) MUSTCHECK;
+int dledger_entry_parse(struct str json, uint64_t index, struct dledger_entry *out,
+                        struct err *err) MUSTCHECK;
 
 #endif

@@ -20,14 +20,14 @@
 #include "common/net/resolve.h"
 #include "tools/mqmigrate/live/ha_stream.h"
 
-#define READ_BYTES       (256u << 10)
-#define CONNECT_S        3
-#define REPORT_MS        1000u /* By default a master hangs up after 20 s without a report. */
-#define IDLE_CHECK_MS    2000u
-#define CONFIRM_POLL_MS  10u
-#define HEARTBEATS_LOST  4 /* A connection is dead when so many are missing. */
-#define LEARNER_FLAG     1u
-#define LEARNER_ID       1000000u /* A Controller counts its brokers from 1. */
+#define READ_BYTES      (256u << 10)
+#define CONNECT_S       3
+#define REPORT_MS       1000u /* By default a master hangs up after 20 s without a report. */
+#define IDLE_CHECK_MS   2000u
+#define CONFIRM_POLL_MS 10u
+#define HEARTBEATS_LOST 4 /* A connection is dead when so many are missing. */
+#define LEARNER_FLAG    1u
+#define LEARNER_ID      1000000u /* A Controller counts its brokers from 1. */
 
 struct ha_client {
     struct master *master;
@@ -56,11 +56,15 @@ int ha_client_open(struct master *master, uint64_t *position, struct ha_client *
     if (port < 1 || port > UINT16_MAX)
         return err_set(err, ERR_MALFORMED, "%s has no valid haListenPort", master->address);
     if (master->mode == SOURCE_CONTROLLER && master->version < VERSION_5_1_1)
-        return err_set(err, ERR_UNSUPPORTED, "%s runs the Controller mode of RocketMQ 5.0.0 or 5.1.0; upgrade it to "
-                       "5.1.1 or later, or stop it and use import", master->address);
+        return err_set(err, ERR_UNSUPPORTED,
+                       "%s runs the Controller mode of RocketMQ 5.0.0 or 5.1.0; upgrade it to "
+                       "5.1.1 or later, or stop it and use import",
+                       master->address);
     if (master_setting_is(master, "duplicationEnable", "true"))
-        return err_set(err, ERR_UNSUPPORTED, "%s has duplicationEnable=true, so it does not replicate; stop it and "
-                       "use import", master->address);
+        return err_set(err, ERR_UNSUPPORTED,
+                       "%s has duplicationEnable=true, so it does not replicate; stop it and "
+                       "use import",
+                       master->address);
     struct ha_client *c = *out = mem_new(1, sizeof *c);
     c->master = master;
     c->position = position;
@@ -124,7 +128,8 @@ static void report_if_due(struct ha_client *c)
         send_report(c, c->stream.received);
     c->has_asked = true;
     /* A learner cannot be elected, so its copy must never stand in for that of a slave. */
-    uint64_t copied = c->is_controller ? 0 : MIN(c->acknowledged, MIN(c->stream.position, c->stream.received));
+    uint64_t copied =
+        c->is_controller ? 0 : MIN(c->acknowledged, MIN(c->stream.position, c->stream.received));
     /* Of reports that arrive together a master reads only the last, so the first must have taken effect. */
     if (c->stream.is_flowing && (copied > c->reported || clock_mono_ms() - c->reported_ms >= REPORT_MS))
         send_report(c, copied);
@@ -147,7 +152,8 @@ static bool has_registered_slave(struct master *m)
     if (addresses_parse(master_setting(m, "namesrvAddr"), &namesrv, &ignored) != 0 ||
         site_namesrv_json((struct site){m->session.site.asker, &namesrv}, &request, &doc, &ignored) != 0)
         return false;
-    const struct json *group = json_get(json_get(json_root(doc), "brokerAddrTable"), master_setting(m, "brokerName"));
+    const struct json *group =
+        json_get(json_get(json_root(doc), "brokerAddrTable"), master_setting(m, "brokerName"));
     bool found = json_count(json_get(group, "brokerAddrs")) > 1;
     json_free(doc);
     return found;
@@ -160,8 +166,10 @@ static int check_sends_are_safe(const struct ha_client *c, struct err *err)
     if (c->is_copy || m->version >= VERSION_5_0_0 || !master_setting_is(m, "brokerRole", "SYNC_MASTER") ||
         has_registered_slave(m))
         return 0;
-    return err_set(err, ERR_UNSUPPORTED, "%s is a SYNC_MASTER, and its nameservers show no slave: reading its log would "
-                   "make its sends time out; start its slave, or set brokerRole=ASYNC_MASTER", m->address);
+    return err_set(err, ERR_UNSUPPORTED,
+                   "%s is a SYNC_MASTER, and its nameservers show no slave: reading its log would "
+                   "make its sends time out; start its slave, or set brokerRole=ASYNC_MASTER",
+                   m->address);
 }
 
 static int dial(struct ha_client *c, struct err *err)
@@ -198,7 +206,8 @@ static int start_replication(struct ha_client *c, struct err *err)
         return rc;
     uint64_t first = c->has_last && c->last_position >= log.begin ? c->last_position : *c->position;
     ha_stream_free(&c->stream);
-    ha_stream_init(&c->stream, c->is_controller, c->file_bytes, MAX(log.begin, MIN(c->acknowledged, first)), first);
+    ha_stream_init(&c->stream, c->is_controller, c->file_bytes, MAX(log.begin, MIN(c->acknowledged, first)),
+                   first);
     c->has_asked = false;
     c->confirmed = c->is_controller ? *c->position : UINT64_MAX;
     c->heard_ms = c->checked_ms = clock_mono_ms();
@@ -250,7 +259,8 @@ static int await_confirmation(struct ha_client *c, uint64_t end, uint32_t wait_m
     /* A master that has restarted or stepped down in between has confirmed another log than the one received. */
     bool is_confirmed = c->confirmed >= end;
     report_if_due(c);
-    if (poll(&(struct pollfd){.fd = c->fd, .events = POLLRDHUP}, 1, is_confirmed ? 0 : (int)MIN(wait_ms, CONFIRM_POLL_MS)) > 0)
+    if (poll(&(struct pollfd){.fd = c->fd, .events = POLLRDHUP}, 1,
+             is_confirmed ? 0 : (int)MIN(wait_ms, CONFIRM_POLL_MS)) > 0)
         disconnect(c);
     return is_confirmed && c->fd >= 0 ? 0 : ERR_AGAIN;
 }
@@ -269,7 +279,8 @@ static bool is_unchanged(const struct ha_client *c, const struct record *record)
 }
 
 /* Makes one step towards the next message, and sets *is_found if `out` has it. ERR_AGAIN: it had to wait in vain. */
-static int step(struct ha_client *c, uint32_t wait_ms, struct source_record *out, bool *is_found, struct err *err)
+static int step(struct ha_client *c, uint32_t wait_ms, struct source_record *out, bool *is_found,
+                struct err *err)
 {
     if (c->fd < 0)
         return start_replication(c, err);

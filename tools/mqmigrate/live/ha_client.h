@@ -12,12 +12,14 @@
 struct ha_client;
 
 /* `master` and `position` are lent. The client reads from *position on, and advances it. It does not connect yet. */
-int ha_client_open(struct master *master, uint64_t *position, struct ha_client **out, struct err *err) MUSTCHECK;
+int ha_client_open(struct master *master, uint64_t *position, struct ha_client **out,
+                   struct err *err) MUSTCHECK;
 void ha_client_close(struct ha_client *c);
 /* Call it after changing *position. */
 void ha_client_reset(struct ha_client *c);
 /* These are `next` and `acknowledge` of source.h. */
-int ha_client_next(struct ha_client *c, uint32_t wait_ms, struct source_record *out, struct err *err) MUSTCHECK;
+int ha_client_next(struct ha_client *c, uint32_t wait_ms, struct source_record *out,
+                   struct err *err) MUSTCHECK;
 void ha_client_acknowledge(struct ha_client *c, uint64_t position);
 
 #endif

@@ -30,11 +30,15 @@ static void append_log(struct ha_stream *s, struct str bytes)
     s->log_len += len;
 }
 
-void ha_stream_init(struct ha_stream *s, bool is_controller, uint64_t file_bytes, uint64_t start, uint64_t position)
+void ha_stream_init(struct ha_stream *s, bool is_controller, uint64_t file_bytes, uint64_t start,
+                    uint64_t position)
 {
     ENSURE(start <= position);
-    *s = (struct ha_stream){.is_controller = is_controller, .awaits_handshake = is_controller, .received = start,
-                            .position = position, .file_bytes = file_bytes};
+    *s = (struct ha_stream){.is_controller = is_controller,
+                            .awaits_handshake = is_controller,
+                            .received = start,
+                            .position = position,
+                            .file_bytes = file_bytes};
     /* A report of 0 asks for the last file only. The first byte is known: a record has less than 16 MiB. */
     if (start == 0)
         append_log(s, STR("\0"));
@@ -63,7 +67,8 @@ static int parse_handshake(struct ha_stream *s, struct err *err)
     if (s->received < oldest)
         return err_set(err, ERR_UNSUPPORTED,
                        "the log before position %" PRIu64 " predates Controller mode, and the master cannot "
-                       "replicate it; wait until it has expired, or stop the broker and use import", oldest);
+                       "replicate it; wait until it has expired, or stop the broker and use import",
+                       oldest);
     s->body_left = size - EPOCH_BYTES;
     return 0;
 }
@@ -73,10 +78,12 @@ static int parse_transfer(struct ha_stream *s, struct err *err)
     uint64_t position = get_be64(s->header + (s->is_controller ? 8 : 0));
     s->body_left = get_be32(s->header + (s->is_controller ? 4 : 8));
     if ((s->is_controller && get_be32(s->header) != HA_TRANSFER) || s->body_left > INT32_MAX)
-        return err_set(err, ERR_MALFORMED, "the master sent a replication frame of an unknown type or a negative size");
+        return err_set(err, ERR_MALFORMED,
+                       "the master sent a replication frame of an unknown type or a negative size");
     if (position != s->received)
-        return err_set(err, ERR_MALFORMED, "the master sent its log from position %" PRIu64 " instead of %" PRIu64,
-                       position, s->received);
+        return err_set(err, ERR_MALFORMED,
+                       "the master sent its log from position %" PRIu64 " instead of %" PRIu64, position,
+                       s->received);
     s->is_flowing = true;
     return 0;
 }
@@ -106,11 +113,12 @@ int ha_stream_feed(struct ha_stream *s, struct str bytes, struct err *err)
 
 int ha_stream_peek(const struct ha_stream *s, struct record *out, struct err *err)
 {
-    struct str bytes = s->log ? (struct str){(const char *)s->log + s->log_at, s->log_len - s->log_at} : STR("");
+    struct str bytes =
+        s->log ? (struct str){(const char *)s->log + s->log_at, s->log_len - s->log_at} : STR("");
     int rc = record_check(bytes, s->position, s->file_bytes, RECORD_CLASSIC, out, err);
     if (rc == 0 && out->kind == RECORD_ZEROS)
-        return err_set(err, ERR_DAMAGED, "the master's log has zeros instead of a record at position %" PRIu64,
-                       s->position);
+        return err_set(err, ERR_DAMAGED,
+                       "the master's log has zeros instead of a record at position %" PRIu64, s->position);
     return rc;
 }
 

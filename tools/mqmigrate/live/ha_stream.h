@@ -33,7 +33,8 @@ struct ha_stream {
 
 /* The log is wanted from `start` on, and records from `position` on, which is not lower. The first report to the master
  * must be the resulting s->received. `file_bytes` is as for record_check. */
-void ha_stream_init(struct ha_stream *s, bool is_controller, uint64_t file_bytes, uint64_t start, uint64_t position);
+void ha_stream_init(struct ha_stream *s, bool is_controller, uint64_t file_bytes, uint64_t start,
+                    uint64_t position);
 void ha_stream_free(struct ha_stream *s);
 
 /* Takes bytes from the master. To bound the memory, call it only while ha_stream_peek gives RECORD_SHORT. */

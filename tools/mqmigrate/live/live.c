@@ -91,7 +91,8 @@ static int live_seek(struct source *s, uint64_t position, struct err *err)
 static int live_next(struct source *s, uint32_t wait_ms, struct source_record *out, struct err *err)
 {
     struct live *l = (struct live *)s;
-    return l->ha ? ha_client_next(l->ha, wait_ms, out, err) : dledger_client_next(l->dledger, wait_ms, out, err);
+    return l->ha ? ha_client_next(l->ha, wait_ms, out, err)
+                 : dledger_client_next(l->dledger, wait_ms, out, err);
 }
 
 static void live_acknowledge(struct source *s, uint64_t position)

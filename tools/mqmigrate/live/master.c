@@ -12,7 +12,7 @@
 #define HA_STATUS_REQUEST 907
 #define INDEX_WAIT_MS     30000u /* Limits the wait for the consume queues. */
 #define INDEX_POLL_MS     5
-#define START_OVER "; abort the migration, and start again with an empty group"
+#define START_OVER        "; abort the migration, and start again with an empty group"
 
 int master_check_response(const struct master *m, const struct remoting_cmd *response, struct err *err)
 {
@@ -54,7 +54,8 @@ static int take_json(void *arg, uint32_t i, const struct remoting_cmd *response,
 int master_json(struct master *m, const struct remoting_out *request, struct json_doc **out, struct err *err)
 {
     *out = NULL;
-    return batch_run_one(&m->session, m->address, request, take_json, &(struct destination){m, (void *)out}, err);
+    return batch_run_one(&m->session, m->address, request, take_json, &(struct destination){m, (void *)out},
+                         err);
 }
 
 static int take_settings(void *arg, uint32_t i, const struct remoting_cmd *response, struct err *err)
@@ -84,7 +85,8 @@ static int read_settings(struct master *m, struct master_settings *out, struct e
     struct remoting_out request;
     remoting_request(&request, REMOTING_JSON, GET_BROKER_CONFIG, 0, false);
     *out = (struct master_settings){0};
-    return batch_run_one(&m->session, m->address, &request, take_settings, &(struct destination){m, out}, err);
+    return batch_run_one(&m->session, m->address, &request, take_settings, &(struct destination){m, out},
+                         err);
 }
 
 static void free_settings(struct master_settings *s)
@@ -155,7 +157,8 @@ int master_check_role(struct master *m, struct err *err)
     if (rc == 0 && !str_is(find_setting(&now, "brokerName"), name))
         rc = err_set(err, ERR_FOREIGN, "%s is no longer a broker of %s", m->address, name);
     /* A DLedger member has the id -1 and the role of its file until the first election. */
-    if (rc == 0 && (str_is(find_setting(&now, "brokerRole"), "SLAVE") || !str_is(find_setting(&now, "brokerId"), "0")))
+    if (rc == 0 &&
+        (str_is(find_setting(&now, "brokerRole"), "SLAVE") || !str_is(find_setting(&now, "brokerId"), "0")))
         rc = is_slave(m, err);
     free_settings(&now);
     return rc;
@@ -199,24 +202,32 @@ int master_log(struct master *m, struct master_log *out, struct err *err)
     return rc;
 }
 
-int master_check_position(const struct master *m, const struct master_log *log, uint64_t position, struct err *err)
+int master_check_position(const struct master *m, const struct master_log *log, uint64_t position,
+                          struct err *err)
 {
     if (position < log->begin)
-        return err_set(err, ERR_LOST, "the log of %s has expired up to position %" PRIu64 ", but was read only up to %"
-                       PRIu64 START_OVER " and a higher fileReservedTime", m->address, log->begin, position);
+        return err_set(err, ERR_LOST,
+                       "the log of %s has expired up to position %" PRIu64
+                       ", but was read only up to %" PRIu64 START_OVER " and a higher fileReservedTime",
+                       m->address, log->begin, position);
     if (position <= log->end)
         return 0;
     /* DLedger never cuts committed entries, but a new leader needs a moment to learn which these are. */
     if (m->mode == SOURCE_DLEDGER)
-        return err_set(err, ERR_BUSY, "%s has not yet committed its log up to position %" PRIu64, m->address, position);
-    return err_set(err, ERR_LOST, "the log of %s has been cut: it ends at position %" PRIu64 ", but was read up to %"
-                   PRIu64 START_OVER, m->address, log->end, position);
+        return err_set(err, ERR_BUSY, "%s has not yet committed its log up to position %" PRIu64, m->address,
+                       position);
+    return err_set(err, ERR_LOST,
+                   "the log of %s has been cut: it ends at position %" PRIu64
+                   ", but was read up to %" PRIu64 START_OVER,
+                   m->address, log->end, position);
 }
 
 int master_has_diverged(const struct master *m, uint64_t position, struct err *err)
 {
-    return err_set(err, ERR_LOST, "the log of %s has been cut and written again: it no longer has the record that was "
-                   "read at position %" PRIu64 START_OVER, m->address, position);
+    return err_set(err, ERR_LOST,
+                   "the log of %s has been cut and written again: it no longer has the record that was "
+                   "read at position %" PRIu64 START_OVER,
+                   m->address, position);
 }
 
 /* The confirm offset in the replication frames does not serve: without allAckInSyncStateSet it is the master's own

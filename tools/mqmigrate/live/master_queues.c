@@ -14,7 +14,8 @@
 #define QUEUE_LIST_MAX 8000000 /* Limits the queues of a broker. */
 
 /* RocketMQ 4 stores messages in these before it lists them. */
-static const char *const unlisted_topics[] = {TOPIC_HALVES, "RMQ_SYS_TRANS_OP_HALF_TOPIC", TOPIC_DELAYED, NULL};
+static const char *const unlisted_topics[] = {TOPIC_HALVES, "RMQ_SYS_TRANS_OP_HALF_TOPIC", TOPIC_DELAYED,
+                                              NULL};
 
 struct query {
     const struct master *master;
@@ -28,7 +29,8 @@ static void queue_request(struct remoting_out *request, int32_t code, const stru
     remoting_put_i64(request, "queueId", queue->id);
 }
 
-static int parse_offset(const struct master *m, const struct remoting_cmd *response, uint64_t *out, struct err *err)
+static int parse_offset(const struct master *m, const struct remoting_cmd *response, uint64_t *out,
+                        struct err *err)
 {
     *out = 0;
     if (response->code == RC_TOPIC_NOT_EXIST)
@@ -76,7 +78,8 @@ int master_read_bounds(struct master *m, struct source_queue *queues, uint32_t c
 {
     struct query q = {m, queues};
     int rc = batch_run(&m->session, m->address, (struct batch){count, build_max, take_max, &q}, err);
-    return rc != 0 ? rc : batch_run(&m->session, m->address, (struct batch){count, build_min, take_min, &q}, err);
+    return rc != 0 ? rc
+                   : batch_run(&m->session, m->address, (struct batch){count, build_min, take_min, &q}, err);
 }
 
 void master_position_request(struct remoting_out *request, const struct source_queue *queue, uint64_t offset)
@@ -90,7 +93,8 @@ int master_position_parse(const struct master *m, const struct remoting_cmd *res
                           struct err *err)
 {
     struct json_doc *doc = NULL;
-    int rc = response->body.len > 0 ? master_parse(m, response, &doc, err) : master_check_response(m, response, err);
+    int rc = response->body.len > 0 ? master_parse(m, response, &doc, err)
+                                    : master_check_response(m, response, err);
     int64_t found = json_get_i64(site_first(doc, "queueData"), "physicOffset", -1);
     json_free(doc);
     if (rc == 0 && found < 0)
@@ -188,11 +192,13 @@ static int add_topic(const struct master *m, struct str topic, int64_t count, st
     return 0;
 }
 
-static int read_and_probe(struct master *m, struct queue_list *list, struct queue_list *probes, struct err *err)
+static int read_and_probe(struct master *m, struct queue_list *list, struct queue_list *probes,
+                          struct err *err)
 {
     int rc = master_read_bounds(m, list->at, list->count, err);
     while (rc == 0 && probes->count > 0) {
-        rc = list->count > QUEUE_LIST_MAX ? too_many(m, err) : master_read_bounds(m, probes->at, probes->count, err);
+        rc = list->count > QUEUE_LIST_MAX ? too_many(m, err)
+                                          : master_read_bounds(m, probes->at, probes->count, err);
         uint32_t found = 0;
         for (uint32_t i = 0; rc == 0 && i < probes->count; i++) {
             struct source_queue queue = probes->at[i];
@@ -207,7 +213,8 @@ static int read_and_probe(struct master *m, struct queue_list *list, struct queu
     return rc;
 }
 
-int master_list_queues(struct master *m, const struct json_doc *topics, struct queue_list *list, struct err *err)
+int master_list_queues(struct master *m, const struct json_doc *topics, struct queue_list *list,
+                       struct err *err)
 {
     const struct json *table = json_get(json_root(topics), "topicConfigTable");
     struct queue_list probes = {0};
@@ -242,7 +249,8 @@ static int list_one_topic(struct master *m, struct str topic, struct queue_list 
     if (rc != 0)
         return rc == ERR_NO_ROUTE ? 0 : rc;
     struct queue_list probes = {0};
-    rc = add_topic(m, topic, stats ? json_count(json_get(json_root(stats), "offsetTable")) : 0, list, &probes, err);
+    rc = add_topic(m, topic, stats ? json_count(json_get(json_root(stats), "offsetTable")) : 0, list, &probes,
+                   err);
     rc = rc != 0 ? rc : read_and_probe(m, list, &probes, err);
     free(probes.at);
     json_free(stats);

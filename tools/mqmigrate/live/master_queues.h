@@ -14,10 +14,12 @@ struct queue_list {
 int master_list_queues(struct master *m, const struct json_doc *topics, struct queue_list *list,
                        struct err *err) MUSTCHECK;
 /* Sets `min` and `max` of these queues. One that does not exist is empty at 0. */
-int master_read_bounds(struct master *m, struct source_queue *queues, uint32_t count, struct err *err) MUSTCHECK;
+int master_read_bounds(struct master *m, struct source_queue *queues, uint32_t count,
+                       struct err *err) MUSTCHECK;
 /* Raises each `min` to the first message that RocketMQ's log still has, and sets `first_position` if there is one.
  * RocketMQ corrects `min` some seconds after an expiry, and version 4 never does for a queue that is left empty. */
-int master_find_first_messages(struct master *m, struct source_queue *queues, uint32_t count, struct err *err) MUSTCHECK;
+int master_find_first_messages(struct master *m, struct source_queue *queues, uint32_t count,
+                               struct err *err) MUSTCHECK;
 
 /* The request for the position of one message, and its response. ERR_LOST: the queue has no such message. */
 void master_position_request(struct remoting_out *request, const struct source_queue *queue, uint64_t offset);
@@ -25,6 +27,7 @@ int master_position_parse(const struct master *m, const struct remoting_cmd *res
                           struct err *err) MUSTCHECK;
 
 /* See `queues` in source.h. The bounds include all records that were stored before the call. */
-int master_queues(struct master *m, struct str topic, source_queue_fn *fn, void *arg, struct err *err) MUSTCHECK;
+int master_queues(struct master *m, struct str topic, source_queue_fn *fn, void *arg,
+                  struct err *err) MUSTCHECK;
 
 #endif

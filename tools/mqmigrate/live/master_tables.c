@@ -20,8 +20,16 @@ static const struct layout {
     const char *members[2]; /* The first has the rows. */
     const char *first_field, *count_field, *total_field;
 } layouts[] = {
-    [SOURCE_TOPICS] = {GET_ALL_TOPIC_CONFIG, {"topicConfigTable", "topicQueueMappingDetailMap"}, "topicSeq", "maxTopicNum", "totalTopicNum"},
-    [SOURCE_GROUPS] = {GET_ALL_SUBSCRIPTIONGROUP_CONFIG, {"subscriptionGroupTable", "forbiddenTable"}, "groupSeq", "maxGroupNum", "totalGroupNum"},
+    [SOURCE_TOPICS] = {GET_ALL_TOPIC_CONFIG,
+                       {"topicConfigTable", "topicQueueMappingDetailMap"},
+                       "topicSeq",
+                       "maxTopicNum",
+                       "totalTopicNum"},
+    [SOURCE_GROUPS] = {GET_ALL_SUBSCRIPTIONGROUP_CONFIG,
+                       {"subscriptionGroupTable", "forbiddenTable"},
+                       "groupSeq",
+                       "maxGroupNum",
+                       "totalGroupNum"},
     [SOURCE_OFFSETS] = {.code = GET_ALL_CONSUMER_OFFSET, .members = {"offsetTable"}},
     [SOURCE_DELAY_OFFSETS] = {.code = GET_ALL_DELAY_OFFSET, .members = {"offsetTable"}},
     [SOURCE_REQUEST_MODES] = {.code = GET_ALL_MESSAGE_REQUEST_MODE, .members = {"messageRequestModeMap"}},
@@ -69,7 +77,8 @@ static int take_page(void *arg, uint32_t i, const struct remoting_cmd *response,
     int64_t total = p->layout->total_field ? remoting_i64_or(response, p->layout->total_field, 0) : 0;
     p->rows += json_count(rows);
     /* The table can change while the broker writes a page, so a page with a new version need not be the first. */
-    if (p->count > 1 && (total != p->total || p->rows > total || !str_eq(buf_str(version), buf_str(p->version))))
+    if (p->count > 1 &&
+        (total != p->total || p->rows > total || !str_eq(buf_str(version), buf_str(p->version))))
         drop_pages(p);
     buf_unref(p->version);
     p->version = version;
@@ -121,8 +130,8 @@ static int join_pages(struct pages *p, struct json_doc **out, struct err *err)
     }
     jw_end_object(&w);
     drop_pages(p);
-    int rc = text.full ? err_set(err, ERR_TOO_LARGE, "the %s of %s has more than %u MiB", p->layout->members[0],
-                                 p->master->address, TABLE_BYTES_MAX >> 20)
+    int rc = text.full ? err_set(err, ERR_TOO_LARGE, "the %s of %s has more than %u MiB",
+                                 p->layout->members[0], p->master->address, TABLE_BYTES_MAX >> 20)
                        : json_parse(buf_str(text.b), TABLE_NODES_MAX, out, err);
     bld_drop(&text);
     return rc;

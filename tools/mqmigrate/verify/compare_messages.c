@@ -12,7 +12,8 @@ static void report(struct comparison *c, struct offset_span span, const char *wh
 {
     struct str topic = span.queue->topic;
     if (span.to - span.from == 1)
-        comparison_differs(c, "%.*s/%u, offset %" PRIu64 ": %s %s", (int)topic.len, topic.p, span.queue->id, span.from, what, detail);
+        comparison_differs(c, "%.*s/%u, offset %" PRIu64 ": %s %s", (int)topic.len, topic.p, span.queue->id,
+                           span.from, what, detail);
     else
         comparison_differs(c, "%.*s/%u, offsets %" PRIu64 " to %" PRIu64 ": %s %s", (int)topic.len, topic.p,
                            span.queue->id, span.from, span.to - 1, what, detail);
@@ -31,16 +32,19 @@ static bool is_new(const struct comparison *c, const struct message *m)
     return c->situation == SITUATION_COMMITTED && m->position >= c->status.position_base;
 }
 
-/* A broker that refuses sends still delivers what waits in it. The new broker has its own copy of that. */
+/* A broker that refuses sends still delivers delays, timers and POP retries. The new broker has its own. */
 static bool has_waited(const struct message *m)
 {
-    return message_property(m->properties, PROP_REAL_TOPIC).p || message_property(m->properties, PROP_TIMER_OUT).p;
+    return message_property(m->properties, PROP_REAL_TOPIC).p ||
+           message_property(m->properties, PROP_TIMER_OUT).p ||
+           (str_starts(m->topic, RETRY_PREFIX) && message_property(m->properties, "1ST_POP_TIME").p);
 }
 
 void compare_tail(struct comparison *c, struct offset_span span, enum side side, const struct message *first)
 {
     uint64_t count = span.to - span.from;
-    bool is_after_move = first->position >= (c->situation == SITUATION_EXPORTED ? c->export_position : c->status.position);
+    bool is_after_move =
+        first->position >= (c->situation == SITUATION_EXPORTED ? c->export_position : c->status.position);
     if (side == COPY && is_new(c, first))
         c->tallies[TALLY_STORED_LATER] += count;
     else if (side == COPY || !is_after_move)
@@ -66,7 +70,8 @@ void compare_head(struct comparison *c, struct offset_span span, enum side side,
 static bool is_equal_but_for_position(struct str a, struct str b)
 {
     size_t rest = MESSAGE_POSITION_AT + sizeof(uint64_t);
-    return a.len == b.len && memcmp(a.p, b.p, MESSAGE_POSITION_AT) == 0 && memcmp(a.p + rest, b.p + rest, a.len - rest) == 0;
+    return a.len == b.len && memcmp(a.p, b.p, MESSAGE_POSITION_AT) == 0 &&
+           memcmp(a.p + rest, b.p + rest, a.len - rest) == 0;
 }
 
 /* Returns NULL for equal messages. */
@@ -74,7 +79,9 @@ static const char *unequal_part(const struct comparison *c, const struct source_
 {
     const struct message *a = &pair[ORIGINAL].message, *b = &pair[COPY].message;
     if (is_equal_but_for_position(pair[ORIGINAL].bytes, pair[COPY].bytes))
-        return a->position == b->position || c->situation == SITUATION_EXPORTED ? NULL : "physical offset, and so message id";
+        return a->position == b->position || c->situation == SITUATION_EXPORTED
+                   ? NULL
+                   : "physical offset, and so message id";
     if (a->queue_offset != b->queue_offset)
         return "queue offset";
     if (!str_eq(a->body, b->body))

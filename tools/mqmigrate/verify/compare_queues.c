@@ -110,7 +110,8 @@ static void start_task(struct scheduler *s, struct task task)
             };
 }
 
-static int submit(struct scheduler *s, enum task_kind kind, enum side side, struct offset_span span, struct err *err)
+static int submit(struct scheduler *s, enum task_kind kind, enum side side, struct offset_span span,
+                  struct err *err)
 {
     int rc = 0;
     for (uint64_t end = span.to; rc == 0 && span.from < end; span.from = span.to) {
@@ -125,21 +126,24 @@ static int submit(struct scheduler *s, enum task_kind kind, enum side side, stru
 static int submit_surplus(struct scheduler *s, enum side side, const struct source_queue *own,
                           const struct source_queue *other, struct err *err)
 {
-    enum task_kind tail = side == ORIGINAL && s->c->situation != SITUATION_COPYING ? TASK_EACH_TAIL : TASK_TAIL;
+    enum task_kind tail =
+        side == ORIGINAL && s->c->situation != SITUATION_COPYING ? TASK_EACH_TAIL : TASK_TAIL;
     int rc = submit(s, TASK_HEAD, side, (struct offset_span){own, own->min, MIN(other->min, own->max)}, err);
-    return rc != 0 ? rc : submit(s, tail, side, (struct offset_span){own, MAX(other->max, own->min), own->max}, err);
+    return rc != 0
+               ? rc
+               : submit(s, tail, side, (struct offset_span){own, MAX(other->max, own->min), own->max}, err);
 }
 
-static int submit_queue(struct scheduler *s, const struct source_queue *original, const struct source_queue *copy,
-                        struct err *err)
+static int submit_queue(struct scheduler *s, const struct source_queue *original,
+                        const struct source_queue *copy, struct err *err)
 {
     struct comparison *c = s->c;
     c->tallies[TALLY_QUEUES]++;
     /* No message shows these: the copy would use old offsets again, or has skipped some. */
     if (copy->max < original->min || (copy->min > original->max && c->situation == SITUATION_COPYING))
-        comparison_differs(c, "%.*s/%u: the next offset is %" PRIu64 " in %s, %" PRIu64 " in %s", (int)copy->topic.len,
-                           copy->topic.p, copy->id, original->max, comparison_name(c, ORIGINAL), copy->max,
-                           comparison_name(c, COPY));
+        comparison_differs(c, "%.*s/%u: the next offset is %" PRIu64 " in %s, %" PRIu64 " in %s",
+                           (int)copy->topic.len, copy->topic.p, copy->id, original->max,
+                           comparison_name(c, ORIGINAL), copy->max, comparison_name(c, COPY));
     struct offset_span shared = {original, MAX(original->min, copy->min), MIN(original->max, copy->max)};
     int rc = submit(s, TASK_PAIRS, ORIGINAL, shared, err);
     rc = rc != 0 ? rc : submit_surplus(s, ORIGINAL, original, copy, err);
@@ -151,7 +155,7 @@ static bool is_moved(const struct scheduler *s, struct str topic)
 {
     if (str_is(topic, TOPIC_DELAYED) || str_is(topic, TOPIC_TIMERS) || str_is(topic, TOPIC_HALVES))
         return s->c->situation != SITUATION_EXPORTED;
-    return !table_snapshot_is_internal(&s->tables[ORIGINAL], topic);
+    return !table_snapshot_is_internal(topic);
 }
 
 static int read_bounds(struct master *broker, struct source_queue *queues, uint32_t count, struct err *err)
@@ -181,7 +185,8 @@ int compare_queues(struct comparison *c, const struct table_snapshot tables[SIDE
     rc = rc != 0 ? rc : read_bounds(c->sides[COPY], copies, count, err);
     rc = rc != 0 ? rc : read_bounds(c->sides[ORIGINAL], list.at, count, err);
     for (uint32_t i = 0; rc == 0 && i < count; i++)
-        if (list.at[i].max > 0 || copies[i].max > 0 || !table_snapshot_is_built_in(&tables[ORIGINAL], copies[i].topic))
+        if (list.at[i].max > 0 || copies[i].max > 0 ||
+            !table_snapshot_is_built_in(&tables[ORIGINAL], copies[i].topic))
             rc = submit_queue(&s, &list.at[i], &copies[i], err);
     rc = rc != 0 ? rc : drain(&s, 0, err);
     free(copies);

@@ -6,6 +6,7 @@
 #include "tools/mqmigrate/verify/table_snapshot.h"
 
 /* c->status must have been read before the call. A difference is no error. */
-int compare_queues(struct comparison *c, const struct table_snapshot tables[SIDES], struct err *err) MUSTCHECK;
+int compare_queues(struct comparison *c, const struct table_snapshot tables[SIDES],
+                   struct err *err) MUSTCHECK;
 
 #endif

@@ -55,15 +55,17 @@ static struct str unequal_field(const struct json *a, const struct json *b, bool
     for (const struct json *field = b->first; needs_all && field; field = field->next)
         if (!find_member(a, field->key))
             return field->key;
-    return json_count(json_get(a, "attributes")) == json_count(json_get(b, "attributes")) ? STR("") : STR("attributes");
+    return json_count(json_get(a, "attributes")) == json_count(json_get(b, "attributes")) ? STR("")
+                                                                                          : STR("attributes");
 }
 
 static bool is_built_in(const struct pass *p, enum snapshot_table table, struct str name)
 {
     if (table == ROWS_TOPICS)
         return table_snapshot_is_built_in(p->original, name);
-    return table == ROWS_GROUPS && (str_starts(name, "CID_RMQ_SYS_") || str_starts(name, "CID_ONS") ||
-        str_is(name, TOOLS_GROUP) || str_is(name, "FILTERSRV_CONSUMER") || str_is(name, "SELF_TEST_C_GROUP"));
+    return table == ROWS_GROUPS &&
+           (str_starts(name, "CID_RMQ_SYS_") || str_starts(name, "CID_ONS") || str_is(name, TOOLS_GROUP) ||
+            str_is(name, "FILTERSRV_CONSUMER") || str_is(name, "SELF_TEST_C_GROUP"));
 }
 
 /* An empty row says the same as none. */
@@ -80,7 +82,8 @@ static bool rows_agree(const struct json *a, const struct json *b, bool needs_al
 
 static void compare_definition(const struct pass *p, enum snapshot_table table, struct str name)
 {
-    static const char *const kinds[SNAPSHOT_TABLES] = {"topic", "group", "forbidden topics of group", "request modes of topic"};
+    static const char *const kinds[SNAPSHOT_TABLES] = {"topic", "group", "forbidden topics of group",
+                                                       "request modes of topic"};
     struct comparison *c = p->c;
     if (is_built_in(p, table, name))
         return;
@@ -95,7 +98,8 @@ static void compare_definition(const struct pass *p, enum snapshot_table table, 
     } else if (!original && c->situation != SITUATION_COPYING) {
         c->tallies[TALLY_DEFINED_LATER]++;
     } else if (!original || !copy) {
-        comparison_differs(c, "%s %.*s: missing in %s", kinds[table], TEXT(name), comparison_name(c, copy ? ORIGINAL : COPY));
+        comparison_differs(c, "%s %.*s: missing in %s", kinds[table], TEXT(name),
+                           comparison_name(c, copy ? ORIGINAL : COPY));
     } else {
         struct str field = unequal_field(original, copy, needs_all);
         comparison_differs(c, "%s %.*s: unequal %.*s", kinds[table], TEXT(name), TEXT(field));
@@ -154,12 +158,12 @@ static int compare_offset(const struct pass *p, struct progress o, struct err *e
     else if (o.copy < 0 && is_orphaned(p, &o))
         verdict = TALLY_ORPHANED_OFFSETS;
     else if (o.copy < 0 || o.original < 0)
-        comparison_differs(c, "offset of group %.*s in %.*s/%.*s: missing in %s", TEXT(o.group), TEXT(o.topic),
-                           TEXT(o.queue), comparison_name(c, o.copy < 0 ? COPY : ORIGINAL));
+        comparison_differs(c, "offset of group %.*s in %.*s/%.*s: missing in %s", TEXT(o.group),
+                           TEXT(o.topic), TEXT(o.queue), comparison_name(c, o.copy < 0 ? COPY : ORIGINAL));
     else
-        comparison_differs(c, "offset of group %.*s in %.*s/%.*s: %" PRId64 " in %s, %" PRId64 " in %s", TEXT(o.group),
-                           TEXT(o.topic), TEXT(o.queue), o.original, comparison_name(c, ORIGINAL), o.copy,
-                           comparison_name(c, COPY));
+        comparison_differs(c, "offset of group %.*s in %.*s/%.*s: %" PRId64 " in %s, %" PRId64 " in %s",
+                           TEXT(o.group), TEXT(o.topic), TEXT(o.queue), o.original,
+                           comparison_name(c, ORIGINAL), o.copy, comparison_name(c, COPY));
     c->tallies[verdict]++;
     return 0;
 }
@@ -167,15 +171,17 @@ static int compare_offset(const struct pass *p, struct progress o, struct err *e
 /* `name` has the form topic@group. */
 static int compare_offsets(const struct pass *p, struct str name, struct err *err)
 {
-    const struct json *rows[SIDES] = {find_row(p->original, ROWS_OFFSETS, name), find_row(p->copy, ROWS_OFFSETS, name)};
+    const struct json *rows[SIDES] = {find_row(p->original, ROWS_OFFSETS, name),
+                                      find_row(p->copy, ROWS_OFFSETS, name)};
     const struct json *earlier = find_row(p->earlier, ROWS_OFFSETS, name);
     struct progress progress = {.group = name};
     progress.topic = str_cut(&progress.group, '@');
-    if (table_snapshot_is_internal(p->original, progress.topic))
+    if (table_snapshot_is_internal(progress.topic))
         return 0;
     int rc = 0;
     for (enum side side = ORIGINAL; side < SIDES; side++) {
-        for (const struct json *queue = rows[side] ? rows[side]->first : NULL; rc == 0 && queue; queue = queue->next) {
+        for (const struct json *queue = rows[side] ? rows[side]->first : NULL; rc == 0 && queue;
+             queue = queue->next) {
             const struct json *original = find_member(rows[ORIGINAL], queue->key);
             if (side == COPY && original)
                 continue;

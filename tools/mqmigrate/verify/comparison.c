@@ -51,16 +51,17 @@ void comparison_print_summary(const struct comparison *c)
         [TALLY_ORPHANED_OFFSETS] = "consumer offsets in topics or queues that no longer exist",
     };
     const uint64_t *n = c->tallies;
-    printf("Compared %" PRIu64 " topics, %" PRIu64 " groups, %" PRIu64 " consumer offsets, %" PRIu64 " queues and %" PRIu64
-           " messages (%" PRIu64 " bytes).\n", n[TALLY_TOPICS], n[TALLY_GROUPS], n[TALLY_OFFSETS], n[TALLY_QUEUES],
-           n[TALLY_MESSAGES], n[TALLY_BYTES]);
+    printf("Compared %" PRIu64 " topics, %" PRIu64 " groups, %" PRIu64 " consumer offsets, %" PRIu64
+           " queues and %" PRIu64 " messages (%" PRIu64 " bytes).\n",
+           n[TALLY_TOPICS], n[TALLY_GROUPS], n[TALLY_OFFSETS], n[TALLY_QUEUES], n[TALLY_MESSAGES],
+           n[TALLY_BYTES]);
     puts("Not compared:");
     for (int i = 0; i < TALLIES; i++)
         if (reasons[i] && n[i] > 0)
             printf("  %s: %" PRIu64 "\n", reasons[i], n[i]);
     if (c->situation == SITUATION_EXPORTED)
         puts("  physical offsets and the ids made of them, which an export changes");
-    puts("  which delays, timers and transactions are pending; POP leases and POP retry topics\n"
+    puts("  which delays, timers and transactions are pending; POP leases\n"
          "  the brokers' own topics and groups; users, settings and the index of keys");
     if (n[TALLY_DIFFERENCES] == 0)
         puts("No differences.");

@@ -40,7 +40,7 @@ struct comparison {
     struct target_status status;
     uint64_t rocketmq_boot_ms;
     uint64_t export_position; /* The group had stored all before it when the export began. */
-    bool is_quiet; /* Differences are only counted. */
+    bool is_quiet;            /* Differences are only counted. */
     uint64_t tallies[TALLIES];
 };
 

@@ -29,9 +29,13 @@ static bool build_read(void *arg, uint32_t i, struct remoting_out *request, stru
         return false;
     if (cursor->can_pull) {
         str_copy(cursor->queue->topic, fill->topic, sizeof fill->topic);
-        wire_pull(request, &(struct pull_fields){.group = TOOLS_GROUP, .topic = fill->topic, .expression = "*",
-                                                 .queue_id = cursor->queue->id, .offset = (int64_t)cursor->offset,
-                                                 .max = (uint32_t)MIN(cursor->end - cursor->offset, PULL_MESSAGES)});
+        wire_pull(request,
+                  &(struct pull_fields){.group = TOOLS_GROUP,
+                                        .topic = fill->topic,
+                                        .expression = "*",
+                                        .queue_id = cursor->queue->id,
+                                        .offset = (int64_t)cursor->offset,
+                                        .max = (uint32_t)MIN(cursor->end - cursor->offset, PULL_MESSAGES)});
         request->form = REMOTING_JSON;
     } else if (cursor->has_position) {
         remoting_request(request, REMOTING_JSON, VIEW_MESSAGE_BY_ID, 0, false);
@@ -52,8 +56,8 @@ static bool are_messages(struct str bytes)
     return bytes.len > 0;
 }
 
-static int keep_response(const struct master *broker, struct queue_cursor *cursor, const struct remoting_cmd *response,
-                         struct err *err)
+static int keep_response(const struct master *broker, struct queue_cursor *cursor,
+                         const struct remoting_cmd *response, struct err *err)
 {
     if (!cursor->can_pull && !cursor->has_position) {
         cursor->has_position = true;

@@ -19,7 +19,8 @@ struct queue_cursor {
 };
 
 /* Afterwards each cursor has a message, has expired, or is at its end. */
-int queue_cursors_fill(struct master *broker, struct queue_cursor *cursors, uint32_t count, struct err *err) MUSTCHECK;
+int queue_cursors_fill(struct master *broker, struct queue_cursor *cursors, uint32_t count,
+                       struct err *err) MUSTCHECK;
 bool queue_cursor_has_message(const struct queue_cursor *cursor);
 /* Takes that message, which is lent until the next fill. */
 struct source_record queue_cursor_next(struct queue_cursor *cursor);

@@ -39,48 +39,38 @@ void table_snapshot_release(struct table_snapshot *s)
     *s = (struct table_snapshot){0};
 }
 
-/* POP's retry topics are named %RETRY%group_topic or %RETRY%group+topic. */
-static bool is_pop_retry(const struct table_snapshot *s, struct str topic)
+bool table_snapshot_is_internal(struct str topic)
 {
-    if (!str_starts(topic, RETRY_PREFIX))
-        return false;
-    struct str name = {topic.p + strlen(RETRY_PREFIX), topic.len - strlen(RETRY_PREFIX)};
-    if (row_index_find(&s->rows[ROWS_GROUPS], name))
-        return false;
-    for (size_t i = 0; i < name.len; i++)
-        if (name.p[i] == '+' || (name.p[i] == '_' && row_index_find(&s->rows[ROWS_GROUPS], (struct str){name.p, i})))
-            return true;
-    return false;
-}
-
-bool table_snapshot_is_internal(const struct table_snapshot *s, struct str topic)
-{
-    static const char *const prefixes[] = {"RMQ_SYS_TRANS_", "RMQ_SYS_ROCKSDB_", "rmq_sys_",
-                                           NULL};
+    static const char *const prefixes[] = {"RMQ_SYS_TRANS_", "RMQ_SYS_ROCKSDB_", "rmq_sys_", NULL};
     for (const char *const *prefix = prefixes; *prefix; prefix++)
         if (str_starts(topic, *prefix))
             return true;
-    return str_is(topic, TOPIC_DELAYED) || is_pop_retry(s, topic);
+    return str_is(topic, TOPIC_DELAYED);
 }
 
 bool table_snapshot_is_built_in(const struct table_snapshot *s, struct str topic)
 {
     const char *cluster = master_setting(s->broker, "brokerClusterName");
-    const char *const names[] = {"TBW102", "SELF_TEST_TOPIC", "BenchmarkTest", "OFFSET_MOVED_EVENT", TOPIC_TRACE,
-                                 TOPIC_TALLIES, TOPIC_GIVEN_UP, master_setting(s->broker, "brokerName"), cluster, NULL};
+    const char *const names[] = {"TBW102",        "SELF_TEST_TOPIC",
+                                 "BenchmarkTest", "OFFSET_MOVED_EVENT",
+                                 TOPIC_TRACE,     TOPIC_TALLIES,
+                                 TOPIC_GIVEN_UP,  master_setting(s->broker, "brokerName"),
+                                 cluster,         NULL};
     for (const char *const *name = names; *name; name++)
         if (str_is(topic, *name))
             return true;
     if (cluster && str_starts(topic, cluster) &&
         str_is((struct str){topic.p + strlen(cluster), topic.len - strlen(cluster)}, REPLY_TOPIC_SUFFIX))
         return true;
-    return table_snapshot_is_internal(s, topic);
+    return table_snapshot_is_internal(topic);
 }
 
 bool table_snapshot_can_pull(const struct table_snapshot *s, const struct source_queue *queue)
 {
     const struct json *topic = row_index_find(&s->rows[ROWS_TOPICS], queue->topic);
     const struct json *group = row_index_find(&s->rows[ROWS_GROUPS], STR(TOOLS_GROUP));
-    return json_get_bool(group, "consumeEnable", false) && queue->id < json_get_i64(topic, "readQueueNums", 0) &&
-           (json_get_i64(topic, "perm", 0) & master_number(s->broker, "brokerPermission", READ_PERMISSION) & READ_PERMISSION);
+    return json_get_bool(group, "consumeEnable", false) &&
+           queue->id < json_get_i64(topic, "readQueueNums", 0) &&
+           (json_get_i64(topic, "perm", 0) & master_number(s->broker, "brokerPermission", READ_PERMISSION) &
+            READ_PERMISSION);
 }

@@ -5,7 +5,14 @@
 #include "tools/mqmigrate/live/master.h"
 #include "tools/mqmigrate/verify/row_index.h"
 
-enum snapshot_table { ROWS_TOPICS, ROWS_GROUPS, ROWS_FORBIDDEN, ROWS_REQUEST_MODES, ROWS_OFFSETS, SNAPSHOT_TABLES };
+enum snapshot_table {
+    ROWS_TOPICS,
+    ROWS_GROUPS,
+    ROWS_FORBIDDEN,
+    ROWS_REQUEST_MODES,
+    ROWS_OFFSETS,
+    SNAPSHOT_TABLES
+};
 
 struct table_snapshot {
     const struct master *broker;
@@ -18,7 +25,7 @@ int table_snapshot_read(struct table_snapshot *s, struct master *broker, struct 
 void table_snapshot_release(struct table_snapshot *s);
 
 /* The topic has the broker's bookkeeping, which the other side keeps in another form. */
-bool table_snapshot_is_internal(const struct table_snapshot *s, struct str topic);
+bool table_snapshot_is_internal(struct str topic);
 /* Each broker defines this topic by itself. That includes the internal ones. */
 bool table_snapshot_is_built_in(const struct table_snapshot *s, struct str topic);
 /* A pull of this queue succeeds, and creates no group. */

@@ -14,7 +14,8 @@ static void write_log(void)
 {
     memset(commit_log, 0xEE, sizeof commit_log);
     for (uint32_t i = 0; i < 3; i++) {
-        message_encode(&(struct message){.topic = STR("T"), .body = STR("12345678")}, commit_log + positions[i]);
+        message_encode(&(struct message){.topic = STR("T"), .body = STR("12345678")},
+                       commit_log + positions[i]);
         message_patch(commit_log + positions[i], i, positions[i]);
     }
     uint32_t filler = 2 * MESSAGE_BYTES;
@@ -62,7 +63,8 @@ static int feed(struct ha_stream *s, size_t from, size_t to, uint32_t *count)
             break;
         if (r.kind == RECORD_FILLER)
             continue;
-        if (*count >= 3 || !str_eq(r.content.bytes, (struct str){(const char *)commit_log + positions[*count], MESSAGE_BYTES}))
+        if (*count >= 3 || !str_eq(r.content.bytes,
+                                   (struct str){(const char *)commit_log + positions[*count], MESSAGE_BYTES}))
             return ERR_LOST;
         ++*count;
     }
@@ -78,8 +80,10 @@ START_TEST(cut_at_every_byte)
             uint32_t count = (uint32_t)_i / 2;
             struct ha_stream s;
             ha_stream_init(&s, is_controller, FILE_BYTES, 0, positions[count]);
-            if (feed(&s, 0, read_cut, &count) != 0 || feed(&s, read_cut, len, &count) != 0 || count != 3 || s.position != LOG_BYTES)
-                ck_abort_msg("frames cut at %u and reads at %zu give %u messages", frame_cut, read_cut, count);
+            if (feed(&s, 0, read_cut, &count) != 0 || feed(&s, read_cut, len, &count) != 0 || count != 3 ||
+                s.position != LOG_BYTES)
+                ck_abort_msg("frames cut at %u and reads at %zu give %u messages", frame_cut, read_cut,
+                             count);
             ha_stream_free(&s);
         }
     }
