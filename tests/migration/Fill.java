@@ -24,6 +24,7 @@ public class Fill implements TransactionListener {
         this.namesrv = namesrv;
         this.broker = broker;
         producer.setNamesrvAddr(namesrv);
+        producer.setMqClientApiTimeout(60_000);
         producer.setSendMsgTimeout(60_000);
         producer.setTransactionListener(this);
         producer.start();
@@ -104,6 +105,7 @@ public class Fill implements TransactionListener {
     void consume() throws Exception {
         DefaultMQPullConsumer consumer = new DefaultMQPullConsumer("billing");
         consumer.setNamesrvAddr(namesrv);
+        consumer.setMqClientApiTimeout(60_000);
         consumer.start();
         List<MessageExt> found = consumer.pull(new MessageQueue("orders", broker, 0), "*", 150, 3).getMsgFoundList();
         consumer.sendMessageBack(found.get(0), 1, broker);

@@ -55,6 +55,13 @@ static int live_queues(struct source *s, struct str topic, source_queue_fn *fn, 
     return master_queues(master_of(s), topic, fn, arg, err);
 }
 
+static int live_probe_queue(struct source *s, struct source_queue *queue, struct err *err)
+{
+    int rc = master_await_index(master_of(s), &queue->first_position, err);
+    rc = rc != 0 ? rc : master_read_bounds(master_of(s), queue, 1, err);
+    return rc != 0 ? rc : master_find_first_messages(master_of(s), queue, 1, err);
+}
+
 static int live_range(struct source *s, uint64_t *begin, uint64_t *end, struct err *err)
 {
     struct live *l = (struct live *)s;
@@ -119,6 +126,7 @@ static const struct source_ops live_ops = {
     .table = live_table,
     .timer_progress = live_timer_progress,
     .queues = live_queues,
+    .probe_queue = live_probe_queue,
     .range = live_range,
     .seek = live_seek,
     .next = live_next,

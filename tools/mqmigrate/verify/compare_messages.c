@@ -53,6 +53,8 @@ void compare_tail(struct comparison *c, struct offset_span span, enum side side,
         c->tallies[TALLY_NOT_YET_COPIED] += count;
     else if (has_waited(first))
         c->tallies[TALLY_DELIVERED_LATER] += count;
+    else if (c->situation == SITUATION_EXPORTED)
+        report_missing(c, span, COPY);
     else
         report(c, span, "sent after the move, and only to", comparison_name(c, ORIGINAL));
 }
