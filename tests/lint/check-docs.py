@@ -13,11 +13,14 @@ LINK = re.compile(r"\[[^\]]*\]\(\s*<?([^)\s>]+)>?(?:\s+\"[^\"]*\")?\s*\)")
 SCHEME = re.compile(r"[a-z][a-z0-9+.-]*:")
 MANUAL_WORDS_MAX = 75000  # the English pages in docs/, and MANUAL_TOP
 MANUAL_TOP = "README.md", "CONTRIBUTING.md", "SECURITY.md"
+# The pages of a feature that most readers never need have a budget of their own.
+MIGRATION, MIGRATION_WORDS_MAX = ("docs/operate/migration.md", "docs/internals/formats/migration.md"), 2000
 ARCHITECTURE, ARCHITECTURE_WORDS_MAX = "docs/internals/architecture.md", 2000
 ORIGINALS = {
     "README.zh-CN.md": "README.md",
     "docs/zh-CN/concepts.md": "docs/concepts.md",
     "docs/zh-CN/install.md": "docs/operate/install.md",
+    "docs/zh-CN/migration.md": "docs/operate/migration.md",
     "docs/zh-CN/runbook.md": "docs/operate/runbook.md",
 }
 
@@ -96,7 +99,8 @@ for document in everything:
         complaints += broken_links(document)
         if "zh-CN" in document:
             complaints += translation_errors(document)
-english = [n for n in everything if n.startswith("docs/") and n.endswith(".md") and n not in ORIGINALS]
+english = [n for n in everything if n.startswith("docs/") and n.endswith(".md") and n not in (*ORIGINALS, *MIGRATION)]
 complaints += too_long("the manual", [*MANUAL_TOP, *english], MANUAL_WORDS_MAX)
+complaints += too_long("the pages on migration", MIGRATION, MIGRATION_WORDS_MAX)
 complaints += too_long(ARCHITECTURE, [ARCHITECTURE], ARCHITECTURE_WORDS_MAX)
 tree.verdict(complaints)
