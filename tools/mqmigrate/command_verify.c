@@ -3,10 +3,9 @@
 #include <sys/param.h>
 
 #include "tools/mqmigrate/commands.h"
+#include "tools/mqmigrate/export/export.h"
 #include "tools/mqmigrate/verify/compare_queues.h"
 #include "tools/mqmigrate/verify/compare_tables.h"
-
-#define EXPORT_GAP_BYTES (UINT64_C(1) << 40) /* An export begins so far behind the end of the group's log. */
 
 static int find_situation(struct comparison *c, struct master *rocketmq, struct master *group,
                           struct err *err)
@@ -33,7 +32,7 @@ static int find_situation(struct comparison *c, struct master *rocketmq, struct 
     c->sides[COPY] = is_export ? rocketmq : group;
     c->rocketmq_boot_ms = log.boot_ms;
     /* An export rounds its first position up to a whole file. */
-    uint64_t gap = EXPORT_GAP_BYTES + (uint64_t)master_number(rocketmq, "mappedFileSizeCommitLog", 0);
+    uint64_t gap = EXPORT_POSITION_MARGIN + (uint64_t)master_number(rocketmq, "mappedFileSizeCommitLog", 0);
     c->export_position = log.begin - MIN(gap, log.begin);
     return 0;
 }
