@@ -293,7 +293,7 @@ $(foreach t,$(LOADS:$(B)/%=%),$(eval $(call program,$t,\
 
 # A fuzz target sees the broker's rooms or the console's, which has a settings_rows as well. Its main() is libFuzzer's in the
 # flavour fuzz, and that of replay.c in the others.
-FUZZ_TARGETS := $(patsubst %.c,$(B)/%,$(wildcard tests/fuzz/fuzz_*.c))
+FUZZ_TARGETS := $(patsubst %.c,$(B)/%,$(wildcard tests/fuzz/fuzz_*.c tests/fuzz/*/fuzz_*.c))
 $(B)/obj/tests/fuzz/%.o: EXTRA_CFLAGS := -Wno-missing-prototypes
 ifeq ($(FLAVOUR),fuzz)
 FUZZ_LDFLAGS := -fsanitize=fuzzer

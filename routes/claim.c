@@ -125,6 +125,10 @@ static int check_claim(struct broker *b, const struct routes_registration *reg, 
     int rc = holder && holder != was ? check_holder(b, holder, reg, err) : 0;
     if (rc != 0)
         return rc;
+    /* A Java master cannot raise its term, so it would never get its place back from a proxy of mqmigrate that died. */
+    bool is_java = reg->may_be_partial && reg->group == 0;
+    if (!holder && is_java && b->last_group == 0)
+        return 0;
     if (reg->id == ROUTES_LEADER && b->last_leader && !str_is(reg->addr, b->last_leader) &&
         b->last_term > reg->version.state &&
         !are_foreign(b->last_group, b->last_term, reg->group, reg->version.state))

@@ -6,7 +6,7 @@
  *
  *   - Id 0 is the leader, and belongs to the newest term (DataVersion.stateVersion). Example: n2 leads in term 5 and
  *     is killed; n1, which led in term 4 and was cut off meanwhile, registers as leader once more. It is refused, as
- *     long as any replica of the group is known.
+ *     long as any replica of the group is known. Among Java brokers, as in RocketMQ, a vacant id 0 goes to any term.
  *   - A name belongs to the group of its leader, as long as any replica of that lives. Example: two groups that have
  *     nothing to do with each other are both named "mq". The first one keeps the name, and each replica of the other is
  *     told so: clients that were sent there would store messages in the wrong log. While the first one elects a leader

@@ -59,8 +59,8 @@ struct pop_handle {
     uint32_t queue_id;
     uint64_t offset, pop_time_ms, invisible_ms;
     bool fifo;
-    bool
-        of_retry_topic; /* Its queue and offset are those of a retry topic, whatever topic the request names. */
+    /* Its queue and offset are those of a retry topic, whatever topic the request names. */
+    bool of_retry_topic;
 };
 
 /* Writes RocketMQ's eight words and a NUL, and returns their length. The broker's name is cut at 255 bytes. */

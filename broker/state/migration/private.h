@@ -9,8 +9,8 @@
 
 /* An operation that has passed its checks. */
 struct checked_op {
-    struct migration_op
-        op; /* With a record, `offset` is its queue offset; a half has its first check in `time_ms`. */
+    /* With a record, `offset` is its queue offset; a half has its first check in `time_ms`. */
+    struct migration_op op;
     struct message message;  /* It is the decoded record, with the source position as `position`. */
     struct topic_rec *topic; /* It is NULL for MIGRATION_SETTLE. */
 };

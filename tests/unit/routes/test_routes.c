@@ -249,6 +249,20 @@ START_TEST(stale_leader_changes_nothing)
 }
 END_TEST
 
+START_TEST(a_java_master_returns_when_a_proxy_has_gone)
+{
+    struct routes_registration master = reg_of(0, "1.1.1.1:1", _i);
+    master.may_be_partial = true;
+    put_ok(master);
+    put_ok(reg_of(1, "1.1.1.1:2", _i));
+    put_ok(reg_of(0, "1.1.1.1:3", 1000));
+    ck_assert_int_eq(put(&master, 0), ERR_LOST);
+    routes_conn_closed(routes, 103, NULL, NULL);
+    put_ok(master);
+    ck_assert(has(route("T1"), "{0:\"1.1.1.1:1\""));
+}
+END_TEST
+
 START_TEST(a_group_that_died_starts_anew)
 {
     put_ok(reg_of(0, "1.1.1.1:2", 7));
@@ -863,6 +877,7 @@ int main(void)
     tcase_add_test(all, new_leader_takes_id_0_and_leaves_its_old_id);
     tcase_add_test(all, stale_leader_changes_nothing);
     tcase_add_test(all, a_group_that_died_starts_anew);
+    tcase_add_loop_test(all, a_java_master_returns_when_a_proxy_has_gone, 0, 2);
     tcase_add_test(all, followers_bring_no_topics);
     tcase_add_test(all, topics_are_taken_when_the_version_changes);
     tcase_add_test(all, a_group_is_missed_until_it_has_a_leader_or_time_is_up);
