@@ -97,6 +97,8 @@ def waiting(version, root):
 def only_idle_queues(version, root):
     """The log is empty, and one queue ends with its file. RocketMQ does not start while the export is unfinished."""
     store = Store(f"{root}/store", first_file=1, brokerName="broker-a")
+    store.put("gone", b"RocketMQ never deletes its last file")
+    store.delete_topic("gone")
     ends = [1, 2000, 2500]
     for queue, end in enumerate(ends):
         store.start_queue("idle", queue, end)

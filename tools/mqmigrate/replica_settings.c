@@ -1,6 +1,6 @@
 /*
- * replica_settings.c - writes the settings of three replicas. What applications notice is carried over. Addresses, ports
- * and paths are new, because both brokers run at once. The tuning of Java's broker is left out, and so is flushDiskType:
+ * replica_settings.c - writes three replicas' settings. What applications notice is carried over. Addresses, ports
+ * and paths are new, because both brokers run at once. Java's tuning is left out, and so is flushDiskType:
  * RocketMQ's default would weaken LedgerMQ's.
  */
 #include "tools/mqmigrate/replica_settings.h"

@@ -1,5 +1,5 @@
 /* fuzz_rocketmq_store.c - arbitrary bytes as the files of a RocketMQ store: for each name below, a length of two bytes
- * and the contents. Required: a store that opens has queues with min <= max, and reading it reaches its end or fails. */
+ * and the contents. Required: a store that opens has queues with min <= max, and reading reaches its end or fails. */
 #include <ftw.h>
 #include <stdio.h>
 #include <sys/param.h>

@@ -1,5 +1,5 @@
 /*
- * queue_merge.h - pulls many queues, and yields their messages in the order of store time. RocketMQ relies on that order
+ * queue_merge.h - pulls many queues, and yields their messages by store time. RocketMQ relies on that order
  * for its recovery, its key index and its retention. Each queue keeps its own order, whatever the times.
  */
 #ifndef MQMIGRATE_QUEUE_MERGE_H
