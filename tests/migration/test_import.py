@@ -38,8 +38,9 @@ def let_pops_expire(master, client):
 
 
 def stopped_store(root, version, namesrv):
-    """Returns the broker, and one of its messages. Halves have been checked and timers rolled, and progress is stale."""
-    master = Broker(root, version, namesrv, transactionCheckInterval=1000, transactionTimeOut=1000, transactionCheckMax=10000,
+    """Returns the broker, and one of its messages. Halves have been checked and timers rolled."""
+    # RocketMQ 5 opens a transaction again if it checks the half before it has written the batch with the decision.
+    master = Broker(root, version, namesrv, transactionCheckInterval=1000, transactionOpBatchInterval=100, transactionCheckMax=10000,
                     timerRollWindowSlot=4, appendTopicForTimerDeleteKey="true").start()
     fill(master, namesrv)
     with contextlib.closing(master.client()) as client:
