@@ -26,11 +26,11 @@ GAP_MAX_MS = 3000
 def measure(root: str, version: str, count: int) -> list[dict[str, int]]:
     namesrv = servers.Nameserver(root, version).start()
     # Without the template topic, clients call only the broker name that has their topics.
-    masters = [servers.Broker(root, version, namesrv, number, brokerName=f"broker-{number}", autoCreateTopicEnable="false").start()
-               for number in range(count)]
+    masters = [servers.Broker(root, version, namesrv, i, brokerName=f"broker-{i}", autoCreateTopicEnable="false").start()
+               for i in range(count)]
     migrations = [switching.Migration(root, namesrv, master, number, replicas=3) for number, master in enumerate(masters)]
     load = switching.Load(root, version, namesrv, masters)
-    switches = []
+    switches: list[subprocess.Popen[bytes]] = []
     for migration in migrations:
         time.sleep(ROUTE_POLL_S / count if switches else 0)
         switches.append(migration.spawn("switch"))

@@ -14,8 +14,8 @@ import servers
 from servers import brokers, until
 
 sys.path.append(str(servers.TOP / "tests/chaos"))
-from follow_process import Follow  # noqa: E402 (it needs the path)
-from history import KEYS, History, Stream  # noqa: E402 (it needs the path)
+from follow_process import Follow
+from history import KEYS, History, Stream
 
 STREAMS = ("plain", "keyed", "delayed", "half")
 CLUSTER_INFO, MIGRATION_STATUS = 106, 30060

@@ -1,4 +1,4 @@
-/* command_abort.c - `mqmigrate abort` asks `follow` to end the migration, and does itself whatever that leaves undone. */
+/* command_abort.c - `mqmigrate abort` asks `follow` to end the migration, and does whatever that leaves undone. */
 #include <unistd.h>
 
 #include "common/base/escape.h"

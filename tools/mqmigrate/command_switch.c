@@ -19,7 +19,6 @@ static int report_missing_follower(struct cutover *c, struct err *err)
 {
     /* A later `follow` must not switch when nobody expects it. */
     int rc = strcmp(c->status.wanted, "switch") == 0 ? target_want(c->target, "none", err) : 0;
-    rc = rc != 0 ? rc : cutover_load(c, err);
     if (rc != 0)
         return rc;
     if (c->note.proxy[0] == '\0')
@@ -35,6 +34,12 @@ static int report_missing_follower(struct cutover *c, struct err *err)
 static int run_switch(struct cutover *c, struct err *err)
 {
     for (bool has_asked = false;; has_asked = true) {
+        /* In this order, a `follow` that has just ended is judged by its last note. */
+        bool has_follower = cutover_has_follower(c);
+        int rc = cutover_load(c, err);
+        if (rc != 0)
+            return rc;
+        cutover_print_step(c);
         bool is_committed = c->status.phase == MIGRATION_COMMITTED;
         if (is_committed && (c->note.is_handed_over || !c->note.is_rerouted))
             return print_success(c);
@@ -43,14 +48,11 @@ static int run_switch(struct cutover *c, struct err *err)
         if (has_asked && c->status.phase == MIGRATION_COPYING && strcmp(c->status.wanted, "switch") != 0)
             return err_set(err, ERR_CLOSED, "not switched: %s",
                            c->note.failure[0] ? c->note.failure : "the request was withdrawn");
-        if (!cutover_has_follower(c))
+        if (!has_follower)
             return report_missing_follower(c, err);
-        int rc = has_asked || is_committed ? 0 : target_want(c->target, "switch", err);
-        usleep(POLL_US);
-        rc = rc != 0 ? rc : cutover_load(c, err);
-        if (rc != 0)
+        if (!has_asked && !is_committed && (rc = target_want(c->target, "switch", err)) != 0)
             return rc;
-        cutover_print_step(c);
+        usleep(POLL_US);
     }
 }
 

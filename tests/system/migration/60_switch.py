@@ -118,7 +118,8 @@ class Scene:
 def heartbeat(client, name, groups=("readers",), full=True):
     subscriptions = [{"topic": "Orders", "subString": "A", "expressionType": "TAG", "subVersion": 1}] * full
     consumers = [{"groupName": group, "messageModel": "CLUSTERING", "subscriptionDataSet": subscriptions} for group in groups]
-    client.call(brokers.HEARTBEAT, body=json.dumps({"clientID": name, "consumerDataSet": consumers, "withoutSub": not full}).encode())
+    body = {"clientID": name, "consumerDataSet": consumers, "withoutSub": not full}
+    client.call(brokers.HEARTBEAT, body=json.dumps(body).encode())
 
 
 def members(client, group="readers"):
@@ -146,7 +147,10 @@ def members_and_locks_move(s):
         a.call(UNREGISTER, {"clientID": "a", "consumerGroup": "leavers"})
         assert lock(b, "b", 0, 1) == [0, 1] and lock(a, "a", 1, 2) == [2]
         lock(b, "b", 0, code=UNLOCK)
-        until(lambda: heartbeat(a, "a", full=False) or heartbeat(b, "b", full=False) or not s.takes_send(a) or switch.done(), "the switch")
+        while concurrent.futures.wait([switch], 0.02).not_done:
+            heartbeat(a, "a", full=False)
+            heartbeat(b, "b", full=False)
+            assert s.takes_send(a)
         assert "Switched" in switch.result() and s.takes_send(a)
     group = s.leader().client()
     assert members(group) == ["a", "b"] and brokers.code_of(members, group, "leavers") != 0
@@ -167,7 +171,8 @@ def nothing_passes_in_the_pause(s):
 
     def in_pause():
         s.master.long_polls[0]()
-        leaver.send(brokers.SEND, {"a": "p", "b": "Orders", "c": "TBW102", "d": 4, "e": 0, "f": 0, "g": 1, "h": 0}, b"parked", brokers.ONEWAY)
+        fields = {"a": "p", "b": "Orders", "c": "TBW102", "d": 4, "e": 0, "f": 0, "g": 1, "h": 0}
+        leaver.send(brokers.SEND, fields, b"parked", brokers.ONEWAY)
         leaver.close()
         s.acknowledged.append(b"parked")
 
@@ -216,7 +221,8 @@ def refusals(s):
         client.sock.sendall(garbage)
         assert client.sock.recv(1) == b""
     assert s.takes_send(s.client())
-    for words, *options in (("clients can connect to", "0.0.0.0:1000"), ("in use", s.proxy), ("from 100 to", s.proxy, "--clientIntervalMs", "99")):
+    for words, *options in (("clients can connect to", "0.0.0.0:1000"), ("in use", s.proxy),
+                            ("from 100 to", s.proxy, "--clientIntervalMs", "99")):
         assert words in s.run("follow", "--broker", s.master.address, "--listen", *options, status=1)
 
 
@@ -283,7 +289,8 @@ def kill(victim, step, s):
 
 
 CASES = {case.__name__: case for case in (members_and_locks_move, slow_pause_is_repeated, refusals, nothing_passes_in_the_pause,
-                                          straggler_then_abort, stop_gives_the_route_back, failover_of_rocketmq, second_follow_takes_over)}
+                                          straggler_then_abort, stop_gives_the_route_back, failover_of_rocketmq,
+                                          second_follow_takes_over)}
 KILLS = {"worker": STEPS, "follow": ("fenced", "committed"), "follow_for_good": ("routed", "last_copy"), "parent": ("fenced",),
          "leader": ("last_copy",), "connections": ("last_copy",)}
 CASES |= {f"kill_{victim}_{step}": functools.partial(kill, victim, step) for victim, steps in KILLS.items() for step in steps}

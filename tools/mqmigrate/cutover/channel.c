@@ -1,4 +1,4 @@
-/* channel.c - forwards one client's frames, and reads along. A connection's data is its channel, or NULL once cut off. */
+/* channel.c - forwards one client's frames, and reads along. A connection's data is its channel or NULL. */
 #include "tools/mqmigrate/cutover/channel.h"
 
 #include <stdio.h>
@@ -16,7 +16,7 @@
 #define ABANDONED_MS        30000u /* No client waits longer for a response. */
 /* RocketMQ keeps a consumer for 120 s after its last direct heartbeat, which was up to 30 s before the first here. */
 #define WITHHOLD_MS 75000u
-/* RocketMQ handles or drops a send within 200 ms. Other one-way requests are repeated or checked back if they are late. */
+/* RocketMQ handles or drops a send within 200 ms. Other one-way requests are repeated or checked back. */
 #define ONEWAY_SEND_MS  250u
 #define ONEWAY_OTHER_MS 20u
 
@@ -93,7 +93,10 @@ static void send_request(struct channel *c, const struct remoting_cmd *request, 
         if (quiet_ms > c->all->quiet_ms)
             c->all->quiet_ms = quiet_ms;
     } else {
-        struct exchange *x = exchange_begin(&c->exchanges, request, now_ms(c));
+        struct exchange *x = exchange_find(c->exchanges, request->opaque);
+        if (x)
+            end_exchange(c, x);
+        x = exchange_begin(&c->exchanges, request, now_ms(c));
         x->is_replay = is_replay;
         c->exchange_bytes += size_of(x);
     }

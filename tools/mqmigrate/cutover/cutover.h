@@ -1,7 +1,7 @@
 /*
  * cutover.h - both sides of a live migration and its note, as `follow`, `switch` and `abort` use them. Calls block.
  *
- * Two rules keep the sides from both taking sends. The group commits only after every replica of RocketMQ has the fence.
+ * The sides never both take sends. The group commits only after every replica of RocketMQ has the fence.
  * The fence is lifted only after the group's log shows a phase from which no earlier request can commit.
  */
 #ifndef MQMIGRATE_CUTOVER_H

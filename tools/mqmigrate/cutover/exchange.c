@@ -32,10 +32,7 @@ struct exchange *exchange_find(struct exchange *table, int32_t opaque)
 
 struct exchange *exchange_begin(struct exchange **table, const struct remoting_cmd *request, uint64_t now_ms)
 {
-    struct exchange *x = exchange_find(*table, request->opaque);
-    if (x)
-        exchange_end(table, x);
-    x = mem_new(1, sizeof *x);
+    struct exchange *x = mem_new(1, sizeof *x);
     x->opaque = request->opaque;
     x->code = request->code;
     x->form = request->form;

@@ -17,7 +17,7 @@ struct exchange {
     struct buf *body; /* Only a request for locks keeps its body. */
 };
 
-/* Replaces an exchange with the same opaque. */
+/* The table must not have the request's opaque. */
 struct exchange *exchange_begin(struct exchange **table, const struct remoting_cmd *request, uint64_t now_ms);
 struct exchange *exchange_find(struct exchange *table, int32_t opaque);
 void exchange_end(struct exchange **table, struct exchange *x);

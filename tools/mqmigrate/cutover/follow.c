@@ -302,7 +302,7 @@ int follow_run(const struct options *o, const struct proxy_sockets *sockets, uin
         .turn_ms = tenth_ms < TURN_MAX_MS ? tenth_ms : TURN_MAX_MS};
     struct follower *f = &r.f;
     int rc = cutover_open(&f->c, o, err);
-    /* A worker that finds the group down must not end: RocketMQ may be fenced, and only the group can allow the lift. */
+    /* A new worker waits for the group: RocketMQ may be fenced, and only the group can allow the lift. */
     while (rc != 0 && supervisor_is_restart() && err_advice(rc) != ERR_ADVICE_GIVE_UP && !is_stopping(&r)) {
         warn(&r, err);
         cutover_close(&f->c);

@@ -1,4 +1,4 @@
-/* switchover.h - the way from the phase `copying` to the commit. A switch that cannot work is given up, which is no error. */
+/* switchover.h - the way from the phase `copying` to the commit. Giving a switch up is no error. */
 #ifndef MQMIGRATE_SWITCHOVER_H
 #define MQMIGRATE_SWITCHOVER_H
 
