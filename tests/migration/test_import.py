@@ -40,8 +40,8 @@ def let_pops_expire(master, client):
 def stopped_store(root, version, namesrv):
     """Returns the broker, and one of its messages. Halves have been checked and timers rolled."""
     # RocketMQ 5 opens a transaction again if it checks the half before it has written the batch with the decision.
-    master = Broker(root, version, namesrv, transactionCheckInterval=1000, transactionOpBatchInterval=100, transactionCheckMax=10000,
-                    timerRollWindowSlot=4, appendTopicForTimerDeleteKey="true").start()
+    master = Broker(root, version, namesrv, transactionCheckInterval=1000, transactionOpBatchInterval=100,
+                    transactionCheckMax=10000, timerRollWindowSlot=4, appendTopicForTimerDeleteKey="true").start()
     fill(master, namesrv)
     with contextlib.closing(master.client()) as client:
         until(lambda: queue_end(client, HALVES) >= 12, "halves have been appended again")
@@ -166,8 +166,10 @@ def users(root):
     """The steps that plan names for ACL 2.0 work."""
     master = Broker(root, V5).with_acl().start()
     user, rule = ("shop", "secret-of-the-shop"), {"resource": "Topic:orders", "actions": ["Pub"], "decision": "Allow"}
-    master.call(CREATE_USER, {"username": "shop"}, json.dumps({"username": "shop", "password": user[1], "userType": "Normal"}).encode())
-    master.call(CREATE_ACL, {"subject": "User:shop"}, json.dumps({"subject": "User:shop", "policies": [{"entries": [rule]}]}).encode())
+    account = {"username": "shop", "password": user[1], "userType": "Normal"}
+    rules = {"subject": "User:shop", "policies": [{"entries": [rule]}]}
+    master.call(CREATE_USER, {"username": "shop"}, json.dumps(account).encode())
+    master.call(CREATE_ACL, {"subject": "User:shop"}, json.dumps(rules).encode())
     for topic in ("orders", "salaries"):
         master.create_topic(topic)
     plan = mqmigrate("plan", "--broker", master.address, "--sourceAccessKeyFile", master.key_file)
@@ -189,5 +191,6 @@ def users(root):
 
 if __name__ == "__main__":
     sys.exit(brokers.run([("store-4.9", lambda root: import_store(root, V4)), ("store-5", lambda root: import_store(root, V5)),
-                          ("changes-4.9", lambda root: follow_changes(root, V4)), ("changes-5", lambda root: follow_changes(root, V5)),
+                          ("changes-4.9", lambda root: follow_changes(root, V4)),
+                          ("changes-5", lambda root: follow_changes(root, V5)),
                           ("users", users)]))

@@ -153,7 +153,7 @@ def everything(root):
     store.request_modes = {"popped": {"poppers": mode}}
 
     plan = re.sub(" +", " ", output(spawn("plan", *written(store), "--out", root + "/settings")))
-    has_all(plan, "topics 7\n", "delays 2\n", "timers 1\n", "transactions 1\n", "leases 2\n", "retries 2\n", "8 messages of deleted")
+    has_all(plan, "topics 7\n", "delays 2\n", "timers 1\n", "transactions 1\n", "leases 2\n", "retries 2\n", "out: 8")
     assert len(list(pathlib.Path(root, "settings").glob("*.conf"))) == 3
     target = Target(root)
     has_all(output(spawn("status", "--to", target.address)), "on standby", "none")

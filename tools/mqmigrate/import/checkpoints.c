@@ -64,7 +64,7 @@ static size_t write_key(const struct unacknowledged *m, char *key)
 
 static struct entry *find(const struct checkpoints *c, const struct mention *mention)
 {
-    char key[KEY_BYTES_MAX];
+    char key[KEY_BYTES_MAX] = {0};
     size_t len = write_key(&mention->message, key);
     struct entry *e;
     HASH_FIND(hh, c->entries, key, len, e);
@@ -78,7 +78,8 @@ static bool is_same_checkpoint(const struct entry *e, const struct mention *ment
 
 static void drop(struct checkpoints *c, struct entry *e)
 {
-    HASH_DEL(c->entries, e);
+    ENSURE((e == c->entries) == !e->hh.prev);
+    HASH_DEL(c->entries, e); // NOLINT(clang-analyzer-unix.Malloc): the macro replaces a head that it removes.
     free(e);
 }
 

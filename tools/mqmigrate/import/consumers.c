@@ -102,6 +102,7 @@ static struct item *item_for(struct consumers *c, enum item_kind kind, struct st
         return NULL;
     key.group = group_named(c, group);
     struct item *item;
+    // NOLINTNEXTLINE(clang-analyzer-core.*): the key has no padding, and all its members are set.
     HASH_FIND(hh, c->items, &key, sizeof key, item);
     if (item || !key.group)
         return item;

@@ -42,7 +42,7 @@ static bool check_name(struct job *job, const char *what, struct str name, uint3
 {
     bool is_valid = name.len > 0 && name.len <= max_len;
     for (size_t i = 0; is_valid && i < name.len; i++)
-        is_valid = isalnum((unsigned char)name.p[i]) || memchr("%|_-", name.p[i], 4);
+        is_valid = isalnum((unsigned char)name.p[i]) || (name.p[i] && strchr("%|_-", name.p[i]));
     if (!is_valid)
         job_add_problem(job, "a %s's name may have up to %u letters, digits and %%|_-, unlike %.*s", what,
                         max_len, TEXT_OF(name));

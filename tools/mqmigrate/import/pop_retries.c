@@ -60,6 +60,7 @@ int pop_retries_resolve(struct pop_retries *r, struct unacknowledged *message, s
     struct retry_key key = {(uintptr_t)topic, (uint64_t)topic->generation << 32 | origin->generation,
                             message->queue_id, message->offset};
     struct pop_retry *retry;
+    // NOLINTNEXTLINE(clang-analyzer-core.*): the key has no padding, and all its members are set.
     HASH_FIND(hh, r->known, &key, sizeof key, retry);
     if (!retry) {
         struct pop_retry result = {.key = key};

@@ -150,7 +150,7 @@ static bool target_has(const struct preflight *p, const char *key)
 static void check_name(const struct preflight *p, const char *key, const char *ours)
 {
     const char *theirs = job_setting(p->job, key, NULL);
-    if (theirs && strcmp(theirs, ours) != 0)
+    if (theirs && !str_is(str_of(ours), theirs))
         job_add_problem(p->job, "the source has %s=%s, but the group has %s", key, theirs, ours);
     if (theirs || find_row(p->tables->topics, "topicConfigTable", str_of(ours)))
         return;

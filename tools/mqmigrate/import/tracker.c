@@ -43,8 +43,8 @@ struct waiting {
     struct waiting *prev, *next; /* The chain is ordered by due time, then by position. */
     struct identity identity;
     uint64_t position, offset, due_ms;
-    uint64_t
-        first_offset; /* A half that was appended again during its immunity is also known by this offset. */
+    /* A half that was appended again during its immunity is also known by this offset. */
+    uint64_t first_offset;
     uint32_t queue_id;
     bool is_successor;
 };

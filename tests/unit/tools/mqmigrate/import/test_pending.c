@@ -26,10 +26,12 @@ struct line {
 #define RECALL(key, ms)      LINE(TOPIC_TIMERS, FOR_T "TIMER_OUT_MS=" ms " TIMER_DEL_UNIQKEY=" key " ", )
 #define HALF(id)             LINE(TOPIC_HALVES, FOR_T "PGROUP=p UNIQ_KEY=" id " ", )
 #define CHECKED(id)          HALF(id " TRANSACTION_CHECK_TIMES=1")
-#define COMMIT(t, id, half)  LINE(t, FOR_T "UNIQ_KEY=" id " ", .sys_flag = SYS_COMMIT, .prepared_offset = (half) * RECORD_BYTES)
+#define COMMIT(t, id, half) \
+    LINE(t, FOR_T "UNIQ_KEY=" id " ", .sys_flag = SYS_COMMIT, .prepared_offset = (half) * RECORD_BYTES)
 #define DECIDED(offsets)     LINE(TOPIC_HALF_OPS, "TAGS=d ", .body = (offsets))
 #define POP_BODY(members)    .body = "{c:\"g\",t:\"T\",q:0,so:0,it:5000," members "}"
-#define POP(tag, members)    LINE(TOPIC_TIMERS, "REAL_TOPIC=" REVIVE " REAL_QID=0 TIMER_OUT_MS=9000 TAGS=" tag " ", POP_BODY(members))
+#define POP(tag, members) \
+    LINE(TOPIC_TIMERS, "REAL_TOPIC=" REVIVE " REAL_QID=0 TIMER_OUT_MS=9000 TAGS=" tag " ", POP_BODY(members))
 #define ARRIVED(members)     LINE(REVIVE, "TIMER_OUT_MS=9000 TAGS=ck ", POP_BODY(members))
 #define THREE                PLAIN, PLAIN, PLAIN
 #define REVIVED(offset)      .offsets = ",\"" REVIVE "@CID_RMQ_SYS_REVIVE_GROUP\":{0:" offset "}"
@@ -43,35 +45,47 @@ static const struct example {
 } examples[] = {
     {"a copy ends its delay", {DELAY("a", 1), DELAY("b", 1), DELIVERED("a")}, .delays = 1},
     {"a plain message is no copy", {DELAY("a", 1), PLAIN}, .delays = 1},
-    {"one copy ends one twin", {DELAY("a", 1), DELAY("a", 1), DELIVERED("a")}, .delay_offsets = "1:1", .delays = 1},
-    {"the twin due first ends first", {DELAY("a", 5), DELAY("a", 1), DELIVERED("a")}, .delay_offsets = "1:1", .delays = 1},
-    {"progress ends its own level", {DELAY("a", 1), DELAY("b", 2), DELAY("c", 2)}, .delay_offsets = "2:1", .delays = 2},
+    {"one copy ends one twin",
+     {DELAY("a", 1), DELAY("a", 1), DELIVERED("a")}, .delay_offsets = "1:1", .delays = 1},
+    {"the twin due first ends first",
+     {DELAY("a", 5), DELAY("a", 1), DELIVERED("a")}, .delay_offsets = "1:1", .delays = 1},
+    {"progress ends its own level",
+     {DELAY("a", 1), DELAY("b", 2), DELAY("c", 2)}, .delay_offsets = "2:1", .delays = 2},
     {"a copy ends its timer", {TIMER("a"), TIMER("b"), FIRED("b"), PLAIN}, .timers = 1},
     {"a timer needs no key", {TIMER(""), TIMER(""), FIRED("")}, .timers = 1},
     {"a roll replaces", {TIMER("a"), ROLLED("a"), ROLLED("a")}, .timers = 1},
     {"a roll outlives its original", {ROLLED("a")}, .timers = 1},
-    {"recalls have two forms", {TIMER("a"), TIMER("b"), TIMER("c"), RECALL("a", "9000"), RECALL("T+b", "9000")}, .timers = 1},
+    {"recalls have two forms",
+     {TIMER("a"), TIMER("b"), TIMER("c"), RECALL("a", "9000"), RECALL("T+b", "9000")}, .timers = 1},
     {"a recall must match", {TIMER("a"), RECALL("a", "8000"), RECALL("U+a", "9000")}, .timers = 1},
     {"a roll does not undo a recall", {TIMER("a"), RECALL("T+a", "9000"), ROLLED("a")}, .timers = 0},
     {"the wheel is at the timer", {TIMER("a")}, .timer_ms = 9000, .timers = 1},
     {"the wheel is past the timer", {TIMER("a")}, .timer_ms = 9001, .timers = 0},
     {"decisions come in lists", {HALF("a"), HALF("b"), HALF("c"), DECIDED("0,2,7,")}, .halves = 1},
     {"a commit needs no decision", {HALF("a"), HALF("b"), COMMIT("T", "a", 0)}, .halves = 1},
-    {"a commit ends its own twin", {HALF("a"), HALF("a"), COMMIT("T", "a", 1), COMMIT("T", "a", 1), DECIDED("1")}, .halves = 1},
+    {"a commit ends its own twin",
+     {HALF("a"), HALF("a"), COMMIT("T", "a", 1), COMMIT("T", "a", 1), DECIDED("1")}, .halves = 1},
     {"a check replaces", {HALF("a"), CHECKED("a"), CHECKED("a")}, .halves = 1},
     {"a late commit ends the successor", {HALF("a"), CHECKED("a"), COMMIT("T", "a", 0)}, .halves = 0},
-    {"an immune half keeps its offset", {HALF("a"), HALF("a TRAN_PREPARED_QUEUE_OFFSET=0"), DECIDED("0")}, .halves = 0},
+    {"an immune half keeps its offset",
+     {HALF("a"), HALF("a TRAN_PREPARED_QUEUE_OFFSET=0"), DECIDED("0")}, .halves = 0},
     {"a commit can be delayed", {HALF("a"), COMMIT(TOPIC_DELAYED, "a", 0)}, .delays = 1},
     {"a half is given up", {HALF("a"), HALF("b"), LINE(TOPIC_GIVEN_UP, FOR_T "UNIQ_KEY=a ", )}, .halves = 1},
-    {"progress ends a half", {HALF("a"), HALF("b")}, .offsets = ",\"" TOPIC_HALVES "@CID_RMQ_SYS_TRANS\":{0:1}", .halves = 1},
-    {"an ack ends one lease", {THREE, POP("ck", "pt:1,n:3"), POP("ack", "pt:1,ao:1"), ARRIVED("pt:1,n:3")}, .leases = 2},
+    {"progress ends a half",
+     {HALF("a"), HALF("b")}, .offsets = ",\"" TOPIC_HALVES "@CID_RMQ_SYS_TRANS\":{0:1}", .halves = 1},
+    {"an ack ends one lease",
+     {THREE, POP("ck", "pt:1,n:3"), POP("ack", "pt:1,ao:1"), ARRIVED("pt:1,n:3")}, .leases = 2},
     {"a batch ends several", {THREE, POP("ck", "pt:1,n:3"), POP("bAck", "pt:1,ao:0,aol:[1,2]")}, .leases = 1},
-    {"a checkpoint has gaps and bits", {THREE, POP("ck", "pt:1,n:2,d:[0,2],bm:1"), POP("ack", "pt:1,ao:1")}, .leases = 1},
-    {"a new invisible time keeps the lease", {THREE, POP("ck", "pt:1,n:1"), POP("ck", "pt:2,n:1"), POP("ack", "pt:1,ao:0")}, .leases = 1},
-    {"also within one millisecond", {THREE, POP("ck", "pt:1,n:1"), POP("ck", "pt:1,n:1"), POP("ack", "pt:1,ao:0")}, .leases = 1},
+    {"a checkpoint has gaps and bits",
+     {THREE, POP("ck", "pt:1,n:2,d:[0,2],bm:1"), POP("ack", "pt:1,ao:1")}, .leases = 1},
+    {"a new invisible time keeps the lease",
+     {THREE, POP("ck", "pt:1,n:1"), POP("ck", "pt:2,n:1"), POP("ack", "pt:1,ao:0")}, .leases = 1},
+    {"also within one millisecond",
+     {THREE, POP("ck", "pt:1,n:1"), POP("ck", "pt:1,n:1"), POP("ack", "pt:1,ao:0")}, .leases = 1},
     {"a short lease has no timer", {THREE, LINE(REVIVE, "TAGS=ck ", POP_BODY("pt:1,n:3"))}, .leases = 3},
     {"a revived lease ends", {THREE, POP("ck", "pt:1,n:3"), ARRIVED("pt:1,n:3")}, REVIVED("0"), .leases = 0},
-    {"the next one stays", {THREE, POP("ck", "pt:2,n:3"), ARRIVED("pt:1,n:3"), ARRIVED("pt:2,n:3")}, REVIVED("0"), .leases = 3},
+    {"the next one stays",
+     {THREE, POP("ck", "pt:2,n:3"), ARRIVED("pt:1,n:3"), ARRIVED("pt:2,n:3")}, REVIVED("0"), .leases = 3},
     {"the offset covers later messages", {THREE, PLAIN, POP("ck", "pt:1,n:4")}, .leases = 3},
     {"an unreadable checkpoint is refused", {THREE, POP("ck", "pt:1"), POP("ck", "[")}, .problems = 2},
 };
