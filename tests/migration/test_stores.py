@@ -10,7 +10,7 @@ import threading
 import servers
 from servers import V4, V5, Broker, Target, brokers, mqmigrate, until
 
-QUEUES, VIEW = 3, 33
+QUEUES, VIEW, CONTROLLER_METADATA = 3, 33, 1005
 
 
 def send(master, queue, acknowledged):
@@ -58,6 +58,7 @@ def several_directories(root):
 
 def controller(root):
     namesrv = servers.Nameserver(root, V5, controller=True).start()
+    until(lambda: brokers.Client(namesrv.port + 2).call(CONTROLLER_METADATA)[0]["isLeader"] == "true", "the Controller leads")
     master = servers.master_of(servers.start_all(servers.controller_brokers(root, namesrv, count=1)))
     check_import(root, master, kill_under_load(master))
 

@@ -110,6 +110,7 @@ def test_deleted_topics(root):
         finds(fill(store, 1).write(crashed), 1, "28 messages of deleted topics")
     store = new(root)
     store.delete_topic("T")
+    os.makedirs(f"{store.dir}/consumequeue/Removed/0")
     finds(fill(store, 4, from_ms=THEN_MS - 1000).write(), 4)  # The clock has stepped back too.
 
 

@@ -124,12 +124,27 @@ static bool is_internal(const char *topic)
            str_starts(str_of(topic), LIGHT_PREFIX);
 }
 
+/* RocketMQ 4.9 leaves the empty directory of a deleted topic. */
+static int note_rows(void *arg, const struct source_queue *queue, struct err *err)
+{
+    (void)err;
+    *(bool *)arg |= queue->max > 0;
+    return 0;
+}
+
 /* Queues without a topic are left from a deletion, or the table is older than they are. */
 static int add_topic_directory(void *arg, const char *directory, const char *name, struct err *err)
 {
     struct rocketmq_store *s = arg;
-    bool is_orphan = !find_topic(s, str_of(name)) && !is_internal(name) &&
-                     store_path_exists(directory, store_path("%s/.", name).text);
+    (void)directory;
+    if (find_topic(s, str_of(name)))
+        return 0;
+    bool is_orphan = false;
+    struct consume_queues all = {.root = s->root, .log_end = INT64_MAX};
+    int rc =
+        is_internal(name) ? 0 : consume_queues_of_topic(&all, str_of(name), 0, note_rows, &is_orphan, err);
+    if (rc != 0)
+        return rc;
     if (is_orphan && s->topics_are_backup)
         return err_set(
             err, ERR_DAMAGED,
