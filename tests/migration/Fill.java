@@ -28,6 +28,8 @@ public class Fill implements TransactionListener {
         producer.setSendMsgTimeout(60_000);
         producer.setTransactionListener(this);
         producer.start();
+        // This waits for the first connection to the nameserver, for which a send allows only 3 s.
+        producer.fetchPublishMessageQueues("orders");
     }
 
     public LocalTransactionState executeLocalTransaction(Message message, Object decision) {

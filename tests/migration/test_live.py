@@ -91,6 +91,7 @@ def controller(root):
     members = servers.start_all(servers.controller_brokers(root, namesrv, **SMALL))
     master = servers.master_of(members)
     slave = next(member for member in members if member is not master)
+    until(lambda: master.runtime() and master.json(21), "the master answers")
     reader = Reader(master.address)
     assert reader.read() == 0
     until(lambda: send(master, 100), "the master takes sends")

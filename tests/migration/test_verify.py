@@ -91,13 +91,15 @@ def there_and_back(root, version):
 def access_control(root, version):
     namesrv, authority = servers.ledgermq_nameserver(root), Authority(root)
     files, master = authority.namesrv(), Broker(root, version, namesrv).with_acl()
-    master.jvm_options = ["-Dtls.test.mode.enable=false", f"-Dtls.server.certPath={files.cert}", f"-Dtls.server.keyPath={files.key}"]
-    client = master.start().client()
+    master.jvm_options = ["-Dtls.test.mode.enable=false", f"-Dtls.server.certPath={files.cert}",
+                          f"-Dtls.server.keyPath={files.key}"]
+    client = master.start().client(tls=authority.context())  # The first handshake of a JVM is slow.
     for _ in range(10):
         client.put("T", b"secret")
     key = ("admin", "another-secret")
     first_user = write_secretly(f"{root}/first.json", json.dumps({"username": key[0], "password": key[1]}))
-    group = Target(root, namesrv, authenticationEnabled="true", authorizationEnabled="true", initAuthenticationUserFile=first_user)
+    group = Target(root, namesrv, authenticationEnabled="true", authorizationEnabled="true",
+                   initAuthenticationUserFile=first_user)
     group.replicas[0].key = key
     group.start()
     ours, theirs = ["--accessKeyFile", write_key(f"{root}/group.key", key)], ["--sourceAccessKeyFile", master.key_file]

@@ -148,7 +148,8 @@ class Master:
         return 0, {f"total{kind.title()}Num": len(names)}, fastjson(page | {"dataVersion": version})
 
     def topics(self, fields):
-        return self.page(fields, "topic", {"topicConfigTable": self.store.topics, "topicQueueMappingDetailMap": self.static_topics})
+        tables = {"topicConfigTable": self.store.topics, "topicQueueMappingDetailMap": self.static_topics}
+        return self.page(fields, "topic", tables)
 
     def groups(self, fields):
         return self.page(fields, "group", {"subscriptionGroupTable": self.store.groups, "forbiddenTable": self.store.forbidden})

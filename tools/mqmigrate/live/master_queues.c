@@ -103,7 +103,7 @@ int master_position_parse(const struct master *m, const struct remoting_cmd *res
     return rc;
 }
 
-/* Bisects all queues at once. The first message that the log still has lies between the queue's `min` and its `high`. */
+/* Bisects all queues at once. The first message that the log still has lies between `min` and `highs[i]`. */
 struct search {
     const struct master *master;
     struct source_queue *queues;

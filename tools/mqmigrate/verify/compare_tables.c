@@ -1,8 +1,8 @@
 /*
  * compare_tables.c - compares the tables of both sides.
  *
- * While the group follows, its tables are some seconds old. So RocketMQ's are read before and after the group's, and the
- * group gets time to reach a state between these two.
+ * While the group follows, its tables are some seconds old. So RocketMQ's are read before and after the group's,
+ * and the group gets time to reach a state between these two.
  */
 #include "tools/mqmigrate/verify/compare_tables.h"
 
