@@ -1,6 +1,6 @@
 /*
  * checks.h - what must hold of replicas, whatever goes wrong. The rules' numbers are those of
- * docs/internals/testing.md; what clients were promised is in history.h. A majority is one of the voters of the list
+ * tests/sim/README.md; what clients were promised is in history.h. A majority is one of the voters of the list
  * in the leader's log (roster.h).
  *
  * After every event:

@@ -1,6 +1,6 @@
 /*
  * growth.h - does anything grow with the age of a group? A long run is measured after each of its rounds, when all
- * replicas are level. The rule (docs/internals/testing.md):
+ * replicas are level. The rule (tests/sim/README.md):
  *
  *   G1  memory, checkpoint, disk and the work of a start are no larger in its last quarter than in the second
  *

@@ -1,6 +1,6 @@
 /*
  * history.h - what clients were told, against what the log holds. The rules' numbers are those of
- * docs/internals/testing.md:
+ * tests/sim/README.md:
  *
  *   B1  what was acknowledged is there          B2  nothing is stored that was not sent, or was refused
  *   B3  content is intact                       B4  queue offsets are dense; the message at an offset never changes

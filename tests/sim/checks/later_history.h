@@ -1,6 +1,6 @@
 /*
  * later_history.h - messages that are delivered later, and transactions: what their senders wanted and were told,
- * against what comes into which queue, and when. The rules' numbers are those of docs/internals/testing.md:
+ * against what comes into which queue, and when. The rules' numbers are those of tests/sim/README.md:
  *
  *   B10 what a committed transaction sends is in its queue once, what was rolled back never. Who does not decide is
  *       asked, SIM_CHECKS_MAX times at most. The first decision counts: a later one is answered like it, or refused

@@ -1,6 +1,6 @@
 /*
  * pop_history.h - checks what the consumers of one POP group receive. The rules' numbers are those of
- * docs/internals/testing.md:
+ * tests/sim/README.md:
  *
  *   B22 No message is delivered again after its ack has succeeded, and every other one is, unless retention deletes it.
  *   B23 No message is delivered again before its invisible time is over.

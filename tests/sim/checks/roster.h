@@ -1,7 +1,7 @@
 /*
  * roster.h - who belongs to the group, as the checkers know it: every list of members that any leader has ever
  * appended, read from its log. So which one holds for a replica is worked out here, without asking it. The rules
- * (docs/internals/testing.md):
+ * (tests/sim/README.md):
  *
  *   M1  a replica goes by the newest list in its log: also after a cut, a restart or a snapshot
  *   M2  a leader appends a list only when the one before it, and its own first entry, are committed

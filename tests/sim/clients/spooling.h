@@ -1,6 +1,6 @@
 /*
  * spooling.h - a producer with a local spool, on a machine of its own that fails as those of the replicas do. The rule
- * of docs/internals/testing.md:
+ * of tests/sim/README.md:
  *
  *   B18  what was confirmed as spooled is stored once, in the order of its key; nothing is stored that was not given
  *

@@ -1,7 +1,7 @@
 /*
  * rot.h - disks that give back other bytes than they took: records, heads and index files of segments, the file with
  * term and vote, index blocks, the checkpoint, and snapshots on their way. Often only the medium is wrong while the
- * page cache still has the right bytes. The rule (docs/internals/testing.md):
+ * page cache still has the right bytes. The rule (tests/sim/README.md):
  *
  *   D1  healed, every rotten byte that a member still keeps has been put right, without anybody's help
  *
