@@ -145,7 +145,8 @@ def dledger_upgraded_in_place(root):
     old.write()
     master.settings |= servers.dledger_settings()
     records = send(servers.master_of([master.start()]), 150)
-    assert "upgraded in place" in failure(Reader, master.address)
+    error = failure(Reader, master.address)
+    assert "upgraded in place" in error, error
     master.kill()
     Path(master.store, "commitlog", f"{0:020}").unlink()
     records += send(servers.master_of([master.start()]), 1)

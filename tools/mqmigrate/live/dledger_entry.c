@@ -2,7 +2,6 @@
 #include "tools/mqmigrate/live/dledger_entry.h"
 
 #include <inttypes.h>
-#include <openssl/evp.h>
 
 #define RESPONSE_NODES_MAX 256u
 
@@ -12,6 +11,35 @@ static int malformed(uint64_t index, struct err *err)
 {
     return err_set(err, ERR_MALFORMED, "the leader's response does not have a valid DLedger entry %" PRIu64,
                    index);
+}
+
+/* Each digit of standard base64 has its value plus 1. common/text/base64.h has another alphabet, and is too slow. */
+static void fill_digits(uint8_t digits[256])
+{
+    static const uint8_t alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    for (uint8_t i = 0; alphabet[i]; i++)
+        digits[alphabet[i]] = i + 1;
+    digits['='] = 1;
+}
+
+/* Writes three bytes for every four characters. */
+static bool decode_base64(struct str text, uint8_t *out)
+{
+    uint8_t digits[256] = {0};
+    fill_digits(digits);
+    for (size_t at = 0; at < text.len; at += 4) {
+        uint32_t bits = 0;
+        for (size_t i = at; i < at + 4; i++) {
+            uint32_t digit = digits[(uint8_t)text.p[i]];
+            if (digit == 0)
+                return false;
+            bits = bits << 6 | (digit - 1);
+        }
+        *out++ = (uint8_t)(bits >> 16);
+        *out++ = (uint8_t)(bits >> 8);
+        *out++ = (uint8_t)bits;
+    }
+    return true;
 }
 
 static int parse_entry(const struct json *entry, uint64_t index, struct dledger_entry *out, struct err *err)
@@ -31,7 +59,7 @@ static int parse_entry(const struct json *entry, uint64_t index, struct dledger_
         return 0; /* A new leader may append an empty entry to commit older ones. */
     out->body = buf_new(3 * triples);
     out->body->len = (uint32_t)body_bytes;
-    if (EVP_DecodeBlock(out->body->data, (const uint8_t *)text.p, (int)text.len) < (int)body_bytes)
+    if (!decode_base64(text, out->body->data))
         return malformed(index, err);
     struct record record;
     int rc =

@@ -188,6 +188,13 @@ int master_log(struct master *m, struct master_log *out, struct err *err)
     remoting_request(&request, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
     struct json_doc *doc;
     int rc = master_json(m, &request, &doc, err);
+    /* RocketMQ 5 misreads the store time of its oldest record in these two cases. */
+    if (rc == ERR_IO && strstr(err->text, "IndexOutOfBoundsException"))
+        rc = err_set(err, ERR_UNSUPPORTED,
+                     "%s fails to report its log's range: it was upgraded in place to DLedger, or its "
+                     "oldest message came over IPv6; wait until the old files have expired, or stop the "
+                     "broker and use import",
+                     m->address);
     const struct json *table = doc ? json_get(json_root(doc), "table") : NULL;
     *out = (struct master_log){
         .begin = get_unsigned(table, "commitLogMinOffset"),
