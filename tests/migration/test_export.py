@@ -52,7 +52,9 @@ def round_trip(version, root):
     mqmigrate("verify", "--broker", java.start().address, "--to", group.address)
 
     client = java.client()
-    assert client.call(brokers.OFFSET_GET, {"consumerGroup": "billing", "topic": "orders", "queueId": 0})[0]["offset"] == "210"
+    assert (
+        client.call(brokers.OFFSET_GET, {"consumerGroup": "billing", "topic": "orders", "queueId": 0})[0]["offset"] == "210"
+    )
     assert all(brokers.code_of(client.call, VIEW, {"topic": "orders", "offset": position}) != 0 for position in held)
     query = {"topic": "fresh", "key": "fresh-7", "maxNum": 1, "beginTimestamp": 0, "endTimestamp": 2**62}
     assert decode(client.call(QUERY_KEY, query)[1]).body == b"7" * 5000
@@ -61,15 +63,22 @@ def round_trip(version, root):
 
 def commit_when_asked(java):
     producer = java.client(wait_s=BOOT_S)
-    producer.send(brokers.HEARTBEAT, body=json.dumps({"clientID": "p", "producerDataSet": [{"groupName": "producers"}]}).encode())
+    producer.send(
+        brokers.HEARTBEAT, body=json.dumps({"clientID": "p", "producerDataSet": [{"groupName": "producers"}]}).encode()
+    )
     while (request := producer.receive()[0])["code"] != CHECK_TRANSACTION:
         assert request["code"] == 0, request
-    producer.call(END_TRANSACTION, request["extFields"] | {"producerGroup": "producers", "commitOrRollback": 8, "fromTransactionCheck": "true"})
+    producer.call(
+        END_TRANSACTION,
+        request["extFields"] | {"producerGroup": "producers", "commitOrRollback": 8, "fromTransactionCheck": "true"},
+    )
 
 
 def waiting(version, root):
     """RocketMQ starts with the broker.conf of the export, and finishes what waited in a group that was never migrated."""
-    group = Target(root, awaitMigration="false", messageDelayLevel="1s 15s 2h", transactionCheckInterval=3000, transactionCheckMax=1000).start()
+    group = Target(
+        root, awaitMigration="false", messageDelayLevel="1s 15s 2h", transactionCheckInterval=3000, transactionCheckMax=1000
+    ).start()
     client, now_ms = group.client(), int(time.time() * 1000)
     client.put("T", b"delivered", 0, "DELAY\x011\x02")
     until(lambda: queue_end(client, "T"), "the first one is delivered")
@@ -78,7 +87,11 @@ def waiting(version, root):
     client.put("T", b"late", 1, "TIMER_DELAY_SEC\x01864000\x02")
     client.put("T", b"timer", 1, "TIMER_DELAY_SEC\x0115\x02")
     properties = "TRAN_MSG\x01true\x02PGROUP\x01producers\x02UNIQ_KEY\x01AB\x02"
-    client.call(brokers.SEND, {"a": "producers", "b": "T", "c": "TBW102", "d": 4, "e": 2, "f": 4, "g": now_ms, "h": 0, "i": properties}, b"half")
+    client.call(
+        brokers.SEND,
+        {"a": "producers", "b": "T", "c": "TBW102", "d": 4, "e": 2, "f": 4, "g": now_ms, "h": 0, "i": properties},
+        b"half",
+    )
     client.call(SET_CONFIG, body=b"brokerPermission=4")
     java = Broker(root, version)
     output = mqmigrate("export", "--from", group.address, "--store", java.store)
@@ -86,7 +99,9 @@ def waiting(version, root):
     group.end()
 
     del java.settings["mappedFileSizeCommitLog"], java.settings["mappedFileSizeConsumeQueue"]
-    java.settings |= dict(line.split("=", 1) for line in Path(java.store, "broker.conf").read_text().splitlines() if line[0] != "#")
+    java.settings |= dict(
+        line.split("=", 1) for line in Path(java.store, "broker.conf").read_text().splitlines() if line[0] != "#"
+    )
     commit_when_asked(java.start())
     client = java.client()
     wanted = [[b"delivered", b"soon"], [b"timer"] if version == V5 else [], [b"half"]]
@@ -113,4 +128,12 @@ def only_idle_queues(version, root):
     assert java.spawn().process.wait(BOOT_S) != 0
 
 
-sys.exit(brokers.run([(f"{test.__name__}-{version}", functools.partial(test, version)) for test in (round_trip, waiting, only_idle_queues) for version in (V4, V5)]))
+sys.exit(
+    brokers.run(
+        [
+            (f"{test.__name__}-{version}", functools.partial(test, version))
+            for test in (round_trip, waiting, only_idle_queues)
+            for version in (V4, V5)
+        ]
+    )
+)

@@ -58,7 +58,9 @@ def several_directories(root):
 
 def controller(root):
     namesrv = servers.Nameserver(root, V5, controller=True).start()
-    until(lambda: brokers.Client(namesrv.port + 2).call(CONTROLLER_METADATA)[0]["isLeader"] == "true", "the Controller leads")
+    until(
+        lambda: brokers.Client(namesrv.port + 2).call(CONTROLLER_METADATA)[0]["isLeader"] == "true", "the Controller leads"
+    )
     master = servers.master_of(servers.start_all(servers.controller_brokers(root, namesrv, count=1)))
     check_import(root, master, kill_under_load(master))
 
@@ -84,4 +86,6 @@ def rocksdb(root):
     assert "in RocksDB" in mqmigrate("plan", "--store", master.store, status=1)
 
 
-sys.exit(brokers.run([(test.__name__, test) for test in (several_directories, controller, dledger, upgraded_to_dledger, rocksdb)]))
+sys.exit(
+    brokers.run([(test.__name__, test) for test in (several_directories, controller, dledger, upgraded_to_dledger, rocksdb)])
+)

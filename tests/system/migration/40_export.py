@@ -43,11 +43,23 @@ class Scene:
         properties = text_of(TRAN_MSG="true", PGROUP="producers", UNIQ_KEY=name)
         send = {"a": "producers", "b": "T", "c": "TBW102", "d": 4, "e": 0, "f": 4, "g": 1000, "h": 0, "i": properties}
         sent = self.client.call(brokers.SEND, send, name.encode())[0]
-        return {"producerGroup": "producers", "tranStateTableOffset": sent["queueOffset"], "msgId": name,
-                "commitLogOffset": int(sent["msgId"][16:], 16), "commitOrRollback": 8}
+        return {
+            "producerGroup": "producers",
+            "tranStateTableOffset": sent["queueOffset"],
+            "msgId": name,
+            "commitLogOffset": int(sent["msgId"][16:], 16),
+            "commitOrRollback": 8,
+        }
 
     def export(self, conf=None, status=0, port=None, **options):
-        command = [f"{os.environ['BIN']}/mqmigrate", "export", "--store", self.store, "--from", f"127.0.0.1:{port or self.broker.port}"]
+        command = [
+            f"{os.environ['BIN']}/mqmigrate",
+            "export",
+            "--store",
+            self.store,
+            "--from",
+            f"127.0.0.1:{port or self.broker.port}",
+        ]
         if conf is not None:
             Path(self.root, "java.conf").write_text(f"brokerName=broker-s\n{conf}\n")
             command += ["--brokerConf", f"{self.root}/java.conf"]
@@ -101,7 +113,12 @@ def test_contents(root):
         assert part in output, output
     records = list(read_log(scene.store))
     assert [(r.topic, r.queue, r.body) for r in records] == [
-        (SCHEDULE, 17, b"delayed"), *sent, (TIMER, 0, b"later"), (TIMER, 0, b"sooner"), (HALF, 0, b"open")]
+        (SCHEDULE, 17, b"delayed"),
+        *sent,
+        (TIMER, 0, b"later"),
+        (TIMER, 0, b"sooner"),
+        (HALF, 0, b"open"),
+    ]
     assert [r.offset for r in records if r.topic in (SCHEDULE, TIMER)] == [0, 0, 1]
     assert records[-2].properties["TIMER_OUT_MS"] == str(due_ms) and records[-1].sys_flag & 12 == 0
     for record in records[1:-3]:
@@ -130,10 +147,21 @@ def test_changes_during_the_cut(root):
         scene.client.call(END_TRANSACTION, halves["during"])
         brokers.until(lambda: scene.client.read_all("T", 1), "the timer is delivered")
 
-    scene.export_with({ALL_OFFSETS: lambda: scene.client.call(END_TRANSACTION, halves["before"]), PENDING: after_listing,
-                       brokers.PULL: lambda: scene.client.call(END_TRANSACTION, halves["after"])})
+    scene.export_with(
+        {
+            ALL_OFFSETS: lambda: scene.client.call(END_TRANSACTION, halves["before"]),
+            PENDING: after_listing,
+            brokers.PULL: lambda: scene.client.call(END_TRANSACTION, halves["after"]),
+        }
+    )
     records = sorted(read_log(scene.store), key=lambda r: (r.topic, r.body))
-    assert [(r.topic, r.body) for r in records] == [(HALF, b"after"), ("T", b"before"), ("T", b"during"), ("T", b"timer"), (TIMER, b"timer")]
+    assert [(r.topic, r.body) for r in records] == [
+        (HALF, b"after"),
+        ("T", b"before"),
+        ("T", b"during"),
+        ("T", b"timer"),
+        (TIMER, b"timer"),
+    ]
     assert "TIMER_DELAY_SEC" in records[-1].properties
     assert "\nbrokerName=broker-s\n" in (scene.store / "broker.conf").read_text()
 
@@ -165,7 +193,13 @@ def test_refusals(root):
     scene.client.put("T", b"delayed", 0, text_of(DELAY=17))
     assert "-k brokerPermission -v 4" in scene.export(status=1)
     scene.permit(4)
-    for line in ("enableDLegerCommitLog=true", "enableLmq=TRUE", "brokerName=other", "mappedFileSizeCommitLog=1g", "storePathCommitLog=/a,/b"):
+    for line in (
+        "enableDLegerCommitLog=true",
+        "enableLmq=TRUE",
+        "brokerName=other",
+        "mappedFileSizeCommitLog=1g",
+        "storePathCommitLog=/a,/b",
+    ):
         assert line.split("=")[0] in scene.export(line, status=1)
     scene.topic("T", perm=2)
     assert "topic T has messages but is not readable" in scene.export(status=1)
@@ -174,11 +208,13 @@ def test_refusals(root):
     scene.topic("T")
     assert not scene.store.exists()
 
-    failures = [("too many for mappedFileSizeCommitLog", lambda: scene.export("mappedFileSizeCommitLog=2000", status=1)),
-                ("delay level 17 waits for 3600 s", lambda: scene.export("messageDelayLevel=1s 2s", status=1)),
-                ("delay level 17 waits for 3600 s", lambda: scene.export("messageDelayLevel=" + "1m " * 17, status=1)),
-                ("File too large", lambda: scene.export(status=1, preexec_fn=limit_files)),
-                ("must be read-only", lambda: scene.export_with({brokers.PULL: lambda: scene.permit(6)}, status=1))]
+    failures = [
+        ("too many for mappedFileSizeCommitLog", lambda: scene.export("mappedFileSizeCommitLog=2000", status=1)),
+        ("delay level 17 waits for 3600 s", lambda: scene.export("messageDelayLevel=1s 2s", status=1)),
+        ("delay level 17 waits for 3600 s", lambda: scene.export("messageDelayLevel=" + "1m " * 17, status=1)),
+        ("File too large", lambda: scene.export(status=1, preexec_fn=limit_files)),
+        ("must be read-only", lambda: scene.export_with({brokers.PULL: lambda: scene.permit(6)}, status=1)),
+    ]
     for number, (cause, fail) in enumerate(failures):
         scene.store = Path(root, f"failed-{number}")
         assert cause in fail(), cause

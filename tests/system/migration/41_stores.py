@@ -32,7 +32,13 @@ def new(root, count=28, file_bytes=FILE, **options):
 
 
 def plan(store, status=0, conf=True):
-    command = [f"{os.environ['BIN']}/mqmigrate", "plan", "--store", store.dir, *(["--brokerConf", store.conf] if conf else [])]
+    command = [
+        f"{os.environ['BIN']}/mqmigrate",
+        "plan",
+        "--store",
+        store.dir,
+        *(["--brokerConf", store.conf] if conf else []),
+    ]
     done = subprocess.run(command, capture_output=True, text=True, timeout=brokers.WAIT_S, check=False)
     assert done.returncode == status, done
     return done.stdout + done.stderr
@@ -76,7 +82,12 @@ def test_layouts(root):
     refused(store, "several DLedger replicas", conf=False)
 
     # The first directory has moved with the root. RocketMQ makes files ahead of their use.
-    store = new(root, storePathRootDir="/old/", storePathCommitLog=f"/old/commitlog,{root}/disk", readOnlyCommitLogStorePaths=f"{root}/disk").write()
+    store = new(
+        root,
+        storePathRootDir="/old/",
+        storePathCommitLog=f"/old/commitlog,{root}/disk",
+        readOnlyCommitLogStorePaths=f"{root}/disk",
+    ).write()
     os.mkdir(f"{root}/disk")
     shutil.move(log_file(store, 1), f"{root}/disk")
     log_file(store, 3).write_bytes(bytes(FILE))
@@ -143,13 +154,21 @@ def test_stale_tails(root):
 
 
 def test_damage(root):
-    cases = ((100, b"?", "checksum"), (4, b"?", "magic"), (0, b"\x7f", "size"), (30, b"?", "belongs at"), (0, bytes(400), "zeros"))
+    cases = (
+        (100, b"?", "checksum"),
+        (4, b"?", "magic"),
+        (0, b"\x7f", "size"),
+        (30, b"?", "belongs at"),
+        (0, bytes(400), "zeros"),
+    )
     for at, garbage, cause in cases:
         for number in (3, 25):
             store = new(root)
             position = store.records[number].position
             store.overwrite(position + at, garbage)
-            refused(store.write(crashed=True), f"{log_file(store, position // FILE)} is damaged", f"position {position}", cause)
+            refused(
+                store.write(crashed=True), f"{log_file(store, position // FILE)} is damaged", f"position {position}", cause
+            )
     # A power cut has left a hole, and the consume queues end before it.
     store = new(root, 3, file_bytes=2**21)
     store.end = 2**20
@@ -170,13 +189,23 @@ def test_missing_files(root):
     store = new(root).write()
     os.truncate(log_file(store, 0), 100)
     refused(store, f"{log_file(store, 0)} has 100 bytes")
-    for name, cause in (("commitlog", "storePathCommitLog"), ("consumequeue", "consumequeue is missing"), ("config", "no config directory"), ("", "No such file")):
+    for name, cause in (
+        ("commitlog", "storePathCommitLog"),
+        ("consumequeue", "consumequeue is missing"),
+        ("config", "no config directory"),
+        ("", "No such file"),
+    ):
         shutil.rmtree(Path(store.write().dir, name))
         refused(store, cause)
 
 
 def test_tables(root):
-    for name, broken in (("topics.json", b'{"topicConfigTable":{'), ("consumerOffset.json", b""), ("subscriptionGroup.json", bytes(64)), ("delayOffset.json", b"{}")):
+    for name, broken in (
+        ("topics.json", b'{"topicConfigTable":{'),
+        ("consumerOffset.json", b""),
+        ("subscriptionGroup.json", bytes(64)),
+        ("delayOffset.json", b"{}"),
+    ):
         store = new(root, 1).write()
         store.save(f"config/{name}", broken)
         refused(store, name, "no usable .bak")
@@ -198,9 +227,13 @@ def test_tables(root):
 
 
 def test_unsupported_and_in_use(root):
-    for name, cause in (("config/rdb/CURRENT", "tables in RocksDB"), ("consumequeue/CURRENT", "consume queues in RocksDB"),
-                        ("kvStore/CURRENT", "POP leases in RocksDB"), ("config/topicQueueMapping.json", "Fixed is a static topic"),
-                        ("commitlog/EXPORT_IS_INCOMPLETE", "an export that was not finished")):
+    for name, cause in (
+        ("config/rdb/CURRENT", "tables in RocksDB"),
+        ("consumequeue/CURRENT", "consume queues in RocksDB"),
+        ("kvStore/CURRENT", "POP leases in RocksDB"),
+        ("config/topicQueueMapping.json", "Fixed is a static topic"),
+        ("commitlog/EXPORT_IS_INCOMPLETE", "an export that was not finished"),
+    ):
         store = new(root, 1).write()
         store.save(name, b'{"topicQueueMappingInfoMap":{"Fixed":{}}}')
         refused(store, cause)

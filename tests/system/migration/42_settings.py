@@ -48,8 +48,16 @@ def test_one_machine(root):
     output = plan(root, CONF.replace("\n", "\r\n"), encoding="utf-16", out="a #b")
     assert "brokerIP1  listenPort  brokerRole  flushDiskType\n" in output, output
     files = [f"{root}/a #b/broker-n{number}.conf" for number in range(3)]
-    wanted = {"brokerClusterName": "Shop", "brokerName": "broker-s", "namesrvAddr": "127.0.0.1:9876", "messageDelayLevel": "1s 2m 3h",
-              "fileReservedTime": "48", "autoCreateTopicEnable": "false", "flushDiskType": "SYNC_FLUSH", "listenPort": "22011"}
+    wanted = {
+        "brokerClusterName": "Shop",
+        "brokerName": "broker-s",
+        "namesrvAddr": "127.0.0.1:9876",
+        "messageDelayLevel": "1s 2m 3h",
+        "fileReservedTime": "48",
+        "autoCreateTopicEnable": "false",
+        "flushDiskType": "SYNC_FLUSH",
+        "listenPort": "22011",
+    }
     assert not wanted.items() - settings("-c", files[0]).items()
     with open(f"{root}/replicas.log", "wb") as log:
         brokers.PROCESSES.extend(subprocess.Popen([brokers.PROGRAM, "-c", file], stderr=log, stdout=log) for file in files)
@@ -60,11 +68,17 @@ def test_one_machine(root):
 def test_hosts_and_secrets(root):
     user = 'initAuthenticationUser={"username":"rocketadmin","password":"hidden-password"}\n'
     key = 'innerClientAuthenticationCredentials={"accessKey":"rocketadmin","secretKey":"hidden"}\n'
-    output = plan(root, f"brokerName=b\nauthenticationEnabled=true\n{user}{key}", "--hosts", "192.0.2.1, 2001:db8::2,192.0.2.1")
+    output = plan(
+        root, f"brokerName=b\nauthenticationEnabled=true\n{user}{key}", "--hosts", "192.0.2.1, 2001:db8::2,192.0.2.1"
+    )
     assert "hidden" not in output and "Left out: innerClient" in output and "no namesrvAddr" in output, output
     file = Path(root, "out/broker-n1.conf")
     assert user in file.read_text() and file.stat().st_mode & 0o077 == 0
-    wanted = {"dLegerPeers": "n0-192.0.2.1:21912;n1-[2001:db8::2]:21912;n2-192.0.2.1:21922", "brokerIP1": "2001:db8::2", "authenticationEnabled": "true"}
+    wanted = {
+        "dLegerPeers": "n0-192.0.2.1:21912;n1-[2001:db8::2]:21912;n2-192.0.2.1:21922",
+        "brokerIP1": "2001:db8::2",
+        "authenticationEnabled": "true",
+    }
     assert not wanted.items() - settings("-c", file).items()
 
 
@@ -76,13 +90,19 @@ def test_every_number_fits_the_broker(root):
         limits = dict(re.findall(r"^(\w+)=\S+ becomes (\d+)", output, re.MULTILINE))
         assert "maxMessageSize" in limits and settings("-c", f"{root}/{extreme}/broker-n0.conf")["brokerName"] == "b"
         for key, limit in limits.items():
-            done = subprocess.run([brokers.PROGRAM, "-D", f"{key}={int(limit) + beyond}", "-p"], capture_output=True, check=False)
+            done = subprocess.run(
+                [brokers.PROGRAM, "-D", f"{key}={int(limit) + beyond}", "-p"], capture_output=True, check=False
+            )
             assert done.returncode != 0, key
 
 
 def test_refusals(root):
     assert "brokerName" in plan(root, "listenPort=1\n", status=1)
-    for line, cause in (("fileReservedTime=long", "fileReservedTime=long"), ("traceOn=yes", "traceOn=yes"), ("traceOn\uff1dtrue", "broker.conf:13: a full-width")):
+    for line, cause in (
+        ("fileReservedTime=long", "fileReservedTime=long"),
+        ("traceOn=yes", "traceOn=yes"),
+        ("traceOn\uff1dtrue", "broker.conf:13: a full-width"),
+    ):
         assert cause in plan(root, f"{CONF}{line}\n", status=1)
     for hosts in ("a,b", "a,b,c,d", "a,b,c:1", "a,,c"):
         assert "--hosts needs three" in plan(root, CONF, "--hosts", hosts, status=1)
