@@ -47,7 +47,7 @@ def await_proxy(namesrv, migration):
 
 
 def await_fence(master):
-    brokers.until(lambda: master.runtime()[FENCE] != "0", "the master is fenced", servers.BOOT_S)
+    brokers.until(lambda: master.config()[FENCE] != "0", "the master is fenced", servers.BOOT_S)
 
 
 def master_and_slave(root, version):

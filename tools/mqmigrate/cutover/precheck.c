@@ -70,7 +70,7 @@ static int read_replicas(struct follower *f, struct note *note, struct err *err)
 static int check_plain_access(struct follower *f, const char *address, struct err *err)
 {
     struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
+    remoting_request(&request, REMOTING_JSON, GET_BROKER_CONFIG, 0, false);
     struct answer answer;
     int rc = ask(f->c.plain.site.asker, address, &request, NULL, 0, &answer, err);
     if (rc == 0 && answer.code != RC_SUCCESS && answer.remark.p &&

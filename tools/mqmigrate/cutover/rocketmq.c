@@ -132,7 +132,7 @@ int rocketmq_prove_fence(struct site site, const char *address, struct err *err)
     return rc;
 }
 
-static int read_end_if_idle(struct site site, const char *address, uint64_t *end, struct err *err)
+int rocketmq_check_idle(struct site site, const char *address, struct err *err)
 {
     struct json_doc *doc;
     int rc = ask_json(site, address, GET_BROKER_RUNTIME_INFO, &doc, err);
@@ -141,22 +141,11 @@ static int read_end_if_idle(struct site site, const char *address, uint64_t *end
     const struct json *table = json_get(json_root(doc), "table");
     /* With transientStorePoolEnable, acknowledged messages reach the log late. */
     struct str buffered = json_get_str(table, "remainHowManyDataToCommit");
-    int64_t offset = json_get_i64(table, "commitLogMaxOffset", -1);
-    *end = offset > 0 ? (uint64_t)offset : 0;
-    if (!json_get(table, "commitLogMaxOffset"))
-        rc = err_set(err, ERR_UNSUPPORTED, "%s does not tell its commitLogMaxOffset", address);
-    else if (json_get_i64(table, "pageCacheLockTimeMills", 0) > 0 ||
-             (buffered.len > 0 && !str_is(buffered, "0 B")))
+    if (json_get_i64(table, "pageCacheLockTimeMills", 0) > 0 ||
+        (buffered.len > 0 && !str_is(buffered, "0 B")))
         rc = err_set(err, ERR_AGAIN, "%s is still writing its log", address);
     json_free(doc);
     return rc;
-}
-
-int rocketmq_read_log_end(struct site site, const char *address, uint64_t *end, struct err *err)
-{
-    /* The values of one response are no snapshot: its offset is older than its proof that nothing is being written. */
-    int rc = read_end_if_idle(site, address, end, err);
-    return rc != 0 ? rc : read_end_if_idle(site, address, end, err);
 }
 
 /*

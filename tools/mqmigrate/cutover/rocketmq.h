@@ -22,8 +22,8 @@ int rocketmq_read_settings(struct site site, const char *address, struct rocketm
 int rocketmq_accept_from(struct site site, const char *address, int64_t time_ms, struct err *err) MUSTCHECK;
 /* Succeeds if the master refuses a send because of the fence. Without the fence, nothing is stored either. */
 int rocketmq_prove_fence(struct site site, const char *address, struct err *err) MUSTCHECK;
-/* Reads the end of all that a fenced master has accepted, replicated or not. ERR_AGAIN: it is still writing. */
-int rocketmq_read_log_end(struct site site, const char *address, uint64_t *end, struct err *err) MUSTCHECK;
+/* Succeeds if all that a fenced master has accepted is in its log. ERR_AGAIN: it is still writing. */
+int rocketmq_check_idle(struct site site, const char *address, struct err *err) MUSTCHECK;
 /* Makes the broker a readable slave that does not register. `index` tells it from the other replicas. */
 int rocketmq_retire(struct site site, const char *address, uint32_t index, struct err *err) MUSTCHECK;
 /* Makes the broker register with its nameservers now. */

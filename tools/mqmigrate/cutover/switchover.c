@@ -11,6 +11,7 @@
 #define DRAIN_MS        1000u  /* Limits the wait for running requests. */
 #define PAUSE_MS        2000u  /* Leaves a second of a send's default timeout for going on or back. */
 #define REHEARSAL_MS    1000u  /* No pause begins while a synchronization takes longer. */
+#define ROLE_CHECK_MS   500u   /* The last step has its own limit, since going back would take no less. */
 #define PAUSES_MAX      5u
 #define POLL_US         5000u
 
@@ -132,7 +133,7 @@ static int rehearse(struct follower *f, struct err *err)
     return rc;
 }
 
-static int fence(struct follower *f, uint64_t *log_end, struct err *err)
+static int fence(struct follower *f, struct err *err)
 {
     const struct note *note = &f->c.note;
     struct site site = f->c.rocketmq.site;
@@ -142,27 +143,24 @@ static int fence(struct follower *f, uint64_t *log_end, struct err *err)
     rc = rc != 0 ? rc : rocketmq_prove_fence(site, note->master, err);
     if (rc != 0)
         return rc;
-    while ((rc = rocketmq_read_log_end(site, note->master, log_end, err)) == ERR_AGAIN)
+    while ((rc = rocketmq_check_idle(site, note->master, err)) == ERR_AGAIN)
         usleep(POLL_US); /* The asker's deadline ends this. */
-    return rc != 0 ? rc : check_still_master(f, err);
+    return rc;
 }
 
 static int pause_and_copy(struct follower *f, struct err *err)
 {
     f->paused_ms = clock_mono_ms();
-    uint64_t end_ms = f->paused_ms + PAUSE_MS, log_end = 0;
+    uint64_t end_ms = f->paused_ms + PAUSE_MS;
     if (!proxy_pause(f->proxy, DRAIN_MS))
         return err_set(err, ERR_TIMEOUT, "the master did not answer the running requests within %u ms",
                        DRAIN_MS);
     asker_limit(f->c.rocketmq.site.asker, end_ms, NULL);
-    int rc = fence(f, &log_end, err);
-    asker_limit(f->c.rocketmq.site.asker, UINT64_MAX, NULL);
+    int rc = fence(f, err);
     rc = rc != 0 ? rc : synchronize(f, end_ms, err);
-    /* In Controller mode, acknowledged messages can lie beyond the confirmed end that the importer copies to. */
-    while (rc == 0 && f->source->position < log_end)
-        rc = clock_mono_ms() < end_ms
-                 ? synchronize(f, end_ms, err)
-                 : err_set(err, ERR_TIMEOUT, "the master's slaves have not confirmed the end of its log");
+    asker_limit(f->c.rocketmq.site.asker, clock_mono_ms() + ROLE_CHECK_MS, NULL);
+    rc = rc != 0 ? rc : check_still_master(f, err);
+    asker_limit(f->c.rocketmq.site.asker, UINT64_MAX, NULL);
     return rc;
 }
 
