@@ -18,8 +18,8 @@
 /* What the store's small files say. */
 struct log_hints {
     bool crashed;
-    uint64_t flushed_ms,
-        indexed_ms; /* The log, and the consume queues, are on disk up to these store times. */
+    /* The log, and the consume queues, are on disk up to these store times. */
+    uint64_t flushed_ms, indexed_ms;
 };
 
 struct log_tail {
