@@ -29,6 +29,11 @@ def move_out(group, java):
     return mqmigrate("export", "--from", group.address, "--store", java.store, "--brokerConf", java.conf)
 
 
+def start_and_verify(java, group):
+    until(java.start().runtime, "RocketMQ has statistics")  # In its first second, 4.9.7 answers with an exception.
+    mqmigrate("verify", "--broker", java.address, "--to", group.address)
+
+
 def round_trip(version, root):
     namesrv = ledgermq_nameserver(root)
     old = Broker(root, version, namesrv).start()
@@ -47,17 +52,17 @@ def round_trip(version, root):
     java = Broker(root, version, number=1)
     output = move_out(group, java)
     assert f"5 delayed, {2 * (version == V5)} timers, 2 undecided" in output, output
-    mqmigrate("verify", "--broker", java.start().address, "--to", group.address)
-    java.kill()  # The second recovery begins at RocketMQ's own checkpoint.
-    mqmigrate("verify", "--broker", java.start().address, "--to", group.address)
+    start_and_verify(java, group)
+    query = {"topic": "fresh", "key": "fresh-7", "maxNum": 1, "beginTimestamp": 0, "endTimestamp": 2**62}
+    assert decode(java.call(QUERY_KEY, query)[1]).body == b"7" * 5000
+    java.kill()  # The second recovery begins at RocketMQ's own checkpoint, and indexes keys only from there.
+    start_and_verify(java, group)
 
     client = java.client()
     assert (
         client.call(brokers.OFFSET_GET, {"consumerGroup": "billing", "topic": "orders", "queueId": 0})[0]["offset"] == "210"
     )
     assert all(brokers.code_of(client.call, VIEW, {"topic": "orders", "offset": position}) != 0 for position in held)
-    query = {"topic": "fresh", "key": "fresh-7", "maxNum": 1, "beginTimestamp": 0, "endTimestamp": 2**62}
-    assert decode(client.call(QUERY_KEY, query)[1]).body == b"7" * 5000
     assert (client.put("idle", b"next"), client.put("orders", b"next")) == (5, 225)
 
 
@@ -120,7 +125,7 @@ def only_idle_queues(version, root):
     group = move_in(root, store.write().dir, "--brokerConf", store.conf)
     java = Broker(root, version)
     move_out(group, java)
-    mqmigrate("verify", "--broker", java.start().address, "--to", group.address)
+    start_and_verify(java, group)
     assert [java.client().put("idle", b"next", queue) for queue in range(3)] == ends
     assert decode(until(lambda: java.client().pull("idle", 1, 2000), "it is indexed")[1]).body == b"next"
     java.kill()

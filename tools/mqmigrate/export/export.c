@@ -26,7 +26,7 @@ struct exporter {
     struct target_status status;
     struct broker_conf group_conf, given_conf;
     struct java_settings java;
-    struct queue_list before, queues; /* They are read before and after the waiting messages. */
+    struct range_list before, queues; /* They are read before and after the waiting messages. */
     struct waiting_spool *spool;
     struct store_writer writer;
     uint64_t total, messages, bytes, delayed, timers, halves, light, idle_queues;
@@ -98,7 +98,7 @@ static int take_cut(struct exporter *e, struct err *err)
     rc = rc != 0 ? rc : group_reader_queues(e->target, &e->queues, err);
     for (uint32_t i = 0; rc == 0 && i < e->queues.count; i++) {
         struct queue_range arrived = e->queues.ranges[i];
-        uint64_t former_end = queue_list_end(&e->before, &arrived);
+        uint64_t former_end = range_list_end(&e->before, &arrived);
         e->total += arrived.max - arrived.min;
         arrived.min = MAX(arrived.min, former_end);
         rc = queue_merge_run(e->target, &arrived, 1, settle, e->spool, err);
@@ -217,8 +217,8 @@ int export_store(struct target *t, const char *directory, const char *broker_con
         print_summary(e, broker_conf);
     store_writer_close(&e->writer);
     waiting_spool_free(e->spool);
-    queue_list_release(&e->before);
-    queue_list_release(&e->queues);
+    range_list_release(&e->before);
+    range_list_release(&e->queues);
     broker_conf_release(&e->group_conf);
     broker_conf_release(&e->given_conf);
     free(e);

@@ -68,7 +68,7 @@ bool group_reader_is_waiting_topic(struct str topic)
     return str_is(topic, TOPIC_DELAYED) || str_is(topic, TOPIC_TIMERS) || str_is(topic, TOPIC_HALVES);
 }
 
-static int add_queue(struct queue_list *list, const struct json *topic, const struct json *row,
+static int add_queue(struct range_list *list, const struct json *topic, const struct json *row,
                      struct err *err)
 {
     struct queue_key key;
@@ -95,7 +95,7 @@ static int add_queue(struct queue_list *list, const struct json *topic, const st
     return 0;
 }
 
-static int add_topic(struct target *t, struct queue_list *list, const struct json *topic, struct err *err)
+static int add_topic(struct target *t, struct range_list *list, const struct json *topic, struct err *err)
 {
     struct json_doc *stats;
     int rc = ask_json(t, GET_TOPIC_STATS_INFO, "topic", topic->key, &stats, err);
@@ -112,7 +112,7 @@ static int compare_queues(const void *left, const void *right)
     return order != 0 ? order : (a->id > b->id) - (a->id < b->id);
 }
 
-int group_reader_queues(struct target *t, struct queue_list *out, struct err *err)
+int group_reader_queues(struct target *t, struct range_list *out, struct err *err)
 {
     int rc = group_reader_list(t, GET_ALL_TOPIC_CONFIG, &out->topics, err);
     for (const struct json *topic = site_first(out->topics, "topicConfigTable"); rc == 0 && topic;
@@ -124,18 +124,18 @@ int group_reader_queues(struct target *t, struct queue_list *out, struct err *er
     return rc;
 }
 
-uint64_t queue_list_end(const struct queue_list *list, const struct queue_range *queue)
+uint64_t range_list_end(const struct range_list *list, const struct queue_range *queue)
 {
     const struct queue_range *found =
         list->count > 0 ? bsearch(queue, list->ranges, list->count, sizeof *queue, compare_queues) : NULL;
     return found ? found->max : 0;
 }
 
-void queue_list_release(struct queue_list *list)
+void range_list_release(struct range_list *list)
 {
     for (uint32_t i = 0; i < list->count; i++)
         free(list->ranges[i].topic);
     free(list->ranges);
     json_free(list->topics);
-    *list = (struct queue_list){0};
+    *list = (struct range_list){0};
 }

@@ -13,7 +13,7 @@ struct queue_range {
 };
 
 /* A zeroed one is empty. Release it after an error too. */
-struct queue_list {
+struct range_list {
     struct json_doc *topics;
     struct queue_range *ranges; /* These are the queues that ever had a message, by topic and id. */
     uint32_t count, capacity;
@@ -31,9 +31,9 @@ int group_reader_settings(struct target *t, struct broker_conf *out, struct err 
 /* Delayed, timer and half messages wait in three topics, of which an export has only those that still wait. */
 bool group_reader_is_waiting_topic(struct str topic);
 /* Lists the queues of all other topics. ERR_NO_PERMISSION names one whose messages cannot be pulled. */
-int group_reader_queues(struct target *t, struct queue_list *out, struct err *err) MUSTCHECK;
+int group_reader_queues(struct target *t, struct range_list *out, struct err *err) MUSTCHECK;
 /* Returns where the list's queue with the same topic and id ends, or 0. */
-uint64_t queue_list_end(const struct queue_list *list, const struct queue_range *queue);
-void queue_list_release(struct queue_list *list);
+uint64_t range_list_end(const struct range_list *list, const struct queue_range *queue);
+void range_list_release(struct range_list *list);
 
 #endif
