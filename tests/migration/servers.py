@@ -171,6 +171,12 @@ class Broker(Server):
             own["namesrvAddr"] = namesrv.address
         super().__init__(root, version, name, "org.apache.rocketmq.broker.BrokerStartup", own | settings)
 
+    def wait(self):
+        super().wait()
+        if self.version == V4:  # It fails this request in its first second.
+            until(self.runtime, f"{self.name} has statistics")
+        return self
+
     def slave(self, number=1, **settings):
         """A slave of this master, not started. It needs a nameserver: RocketMQ 5.5 does not connect by haMasterAddress."""
         own = {key: self.settings[key] for key in ("namesrvAddr", "brokerName", "mappedFileSizeCommitLog")}

@@ -8,7 +8,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from brokers import run, until
 from live_reader import Reader, failure, fingerprints
-from rocketmq_master import V4_9_7, V5_1_0, Master
+from rocketmq_master import V4_9_7, V5_1_0, V5_5, Master
 from rocketmq_store import HALF, Store
 
 FILE_BYTES = 1024
@@ -32,7 +32,7 @@ def level_reader(master):
 def each_mode_resumes_and_reconnects(root):
     for options in ({}, CONTROLLER, {"dledger": True}):
         store = filled(root, **options)
-        master = Master(store)
+        master = Master(store, V4_9_7 if "dledger" in options else V5_5)
         master.frame_bytes = 1
         reader = level_reader(master)
         master.frame_bytes = 100
@@ -69,7 +69,7 @@ def reports_never_exceed_acknowledgements(root):
 def only_committed_records_are_read(root):
     for options in (CONTROLLER, {"dledger": True}):
         store = filled(root, **options)
-        master = Master(store)
+        master = Master(store, V4_9_7 if "dledger" in options else V5_5)
         master.committed = store.records[9].position + len(store.records[9].data)
         reader = Reader(master.address)
         reader.read_to(master.committed)
@@ -182,7 +182,7 @@ def queues_and_timers(root):
     store.timer_progress_ms = 5000
     assert reader.call("timers") == [(5000,)]
     master.handlers[60] = lambda _: struct.pack(">Q48x", 5000)  # The timer has not entered the wheel.
-    assert reader.call("timers") == [(0,)]
+    assert Reader(master.address).call("timers") == [(0,)]
     reader.close()
 
 

@@ -20,6 +20,7 @@
     (8u << 20) /* Limits the entries in memory, apart from the first and the last to arrive. */
 #define REQUEST_BYTES_MAX 4096u
 #define END_POLL_MS       50u
+#define END_POLL_V5_MS    2000u /* There the request is costly. */
 #define ROLE_POLL_MS      2000u
 #define INDEX_MAX         (UINT64_C(1) << 56)
 
@@ -172,7 +173,8 @@ int dledger_client_next(struct dledger_client *c, uint32_t wait_ms, struct sourc
 {
     int rc = 0;
     for (uint64_t now_ms = clock_mono_ms(), end_ms = now_ms + wait_ms; rc == 0; now_ms = clock_mono_ms()) {
-        uint64_t poll_ms = c->end_polled_ms + END_POLL_MS;
+        uint64_t poll_ms =
+            c->end_polled_ms + (c->master->version < VERSION_5_0_0 ? END_POLL_MS : END_POLL_V5_MS);
         if (c->taken < c->usable) {
             const struct dledger_entry *entry = &c->entries[c->taken++];
             *c->position = entry->end;

@@ -224,7 +224,7 @@ static int check_idle(struct ha_client *c, struct err *err)
         return 0;
     c->checked_ms = now_ms;
     struct master_log log;
-    int rc = master_log(c->master, &log, err);
+    int rc = master_range(c->master, &log, err);
     if (rc == 0 && (c->stream.received < log.begin || *c->position > log.end))
         disconnect(c);
     return rc;

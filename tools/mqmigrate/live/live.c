@@ -1,17 +1,21 @@
 /* live.c - joins a master's tables and one of the two replication clients into a source. */
 #include "tools/mqmigrate/live/live.h"
 
+#include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "tools/mqmigrate/live/dledger_client.h"
 #include "tools/mqmigrate/live/ha_client.h"
 #include "tools/mqmigrate/live/master_queues.h"
 #include "tools/mqmigrate/live/master_tables.h"
 
+#define TIMERS_PERIOD_MS 30000u /* Reading the timers' progress is costly, and an older value stays true. */
+
 struct live {
     struct source source; /* It must be the first member. */
     struct master master;
     struct ha_client *ha; /* One of these two is NULL. */
     struct dledger_client *dledger;
+    uint64_t timer_progress_ms, timers_due_ms;
 };
 
 static struct master *master_of(struct source *s)
@@ -36,7 +40,7 @@ static int live_table(struct source *s, enum source_table which, struct json_doc
 }
 
 /* The wheel's time says nothing about timers that have not entered the wheel yet. */
-static int live_timer_progress(struct source *s, uint64_t *ms, struct err *err)
+static int read_timer_progress(struct source *s, uint64_t *ms, struct err *err)
 {
     uint64_t entered, indexed;
     int rc = master_timer_checkpoint(master_of(s), ms, &entered, err);
@@ -48,6 +52,19 @@ static int live_timer_progress(struct source *s, uint64_t *ms, struct err *err)
     if (entered < timers.max)
         *ms = 0;
     return rc;
+}
+
+static int live_timer_progress(struct source *s, uint64_t *ms, struct err *err)
+{
+    struct live *l = (struct live *)s;
+    if (clock_mono_ms() >= l->timers_due_ms) {
+        int rc = read_timer_progress(s, &l->timer_progress_ms, err);
+        if (rc != 0)
+            return rc;
+        l->timers_due_ms = clock_mono_ms() + TIMERS_PERIOD_MS;
+    }
+    *ms = l->timer_progress_ms;
+    return 0;
 }
 
 static int live_queues(struct source *s, struct str topic, source_queue_fn *fn, void *arg, struct err *err)
@@ -66,7 +83,7 @@ static int live_range(struct source *s, uint64_t *begin, uint64_t *end, struct e
 {
     struct live *l = (struct live *)s;
     struct master_log log;
-    int rc = master_log(&l->master, &log, err);
+    int rc = master_range(&l->master, &log, err);
     if (rc == 0 && log.end < s->position) {
         /* A master that has come back as a slave may only be behind. */
         rc = master_check_role(&l->master, err);

@@ -11,6 +11,7 @@
 
 #define HA_STATUS_REQUEST 907
 #define INDEX_WAIT_MS     30000u /* Limits the wait for the consume queues. */
+#define BEGIN_AGE_MAX_MS  30000u
 #define INDEX_POLL_MS     5
 #define START_OVER        "; abort the migration, and start again with an empty group"
 
@@ -206,7 +207,29 @@ int master_log(struct master *m, struct master_log *out, struct err *err)
     if (rc == 0 && json_get_i64(table, "commitLogMaxOffset", -1) < (int64_t)out->begin)
         rc = err_set(err, ERR_MALFORMED, "%s reports no valid commitLogMaxOffset", m->address);
     json_free(doc);
+    if (rc == 0) {
+        m->log_begin = out->begin;
+        m->log_read_ms = clock_mono_ms();
+    }
     return rc;
+}
+
+int master_range(struct master *m, struct master_log *out, struct err *err)
+{
+    if (m->version < VERSION_5_0_0 || m->mode == SOURCE_DLEDGER ||
+        clock_mono_ms() - m->log_read_ms > BEGIN_AGE_MAX_MS)
+        return master_log(m, out, err);
+    struct remoting_out request;
+    remoting_request(&request, REMOTING_JSON, HA_STATUS_REQUEST, 0, false);
+    struct json_doc *doc;
+    int rc = master_json(m, &request, &doc, err);
+    const struct json *status = doc ? json_root(doc) : NULL;
+    *out =
+        (struct master_log){.begin = m->log_begin, .end = get_unsigned(status, "masterCommitLogMaxOffset")};
+    bool has_end = json_get_bool(status, "master", false);
+    json_free(doc);
+    /* A slave has no such end, and a master that has been made one fails to answer. */
+    return has_end || rc == ERR_CLOSED || rc == ERR_TIMEOUT ? rc : master_log(m, out, err);
 }
 
 int master_check_position(const struct master *m, const struct master_log *log, uint64_t position,
@@ -277,7 +300,8 @@ static int find_indexable(struct master *m, const struct master_log *log, uint64
 int master_await_index(struct master *m, uint64_t *position, struct err *err)
 {
     struct master_log log;
-    int rc = master_log(m, &log, err);
+    bool needs_unflushed = master_setting_is(m, "flushDiskType", "SYNC_FLUSH");
+    int rc = needs_unflushed ? master_log(m, &log, err) : master_range(m, &log, err);
     *position = log.end;
     for (uint64_t end_ms = clock_mono_ms() + INDEX_WAIT_MS; rc == 0; poll(NULL, 0, INDEX_POLL_MS)) {
         uint64_t indexable;

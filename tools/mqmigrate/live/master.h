@@ -24,6 +24,7 @@ struct master {
     enum source_mode mode;
     int32_t version;
     bool is_ledgermq;
+    uint64_t log_begin, log_read_ms; /* These are from the last master_log. */
 };
 
 struct master_log {
@@ -44,7 +45,10 @@ int64_t master_number(const struct master *m, const char *key, int64_t otherwise
 
 /* Asks again. ERR_NOT_LEADER: the broker is a slave now. ERR_FOREIGN: another broker has taken its address. */
 int master_check_role(struct master *m, struct err *err) MUSTCHECK;
+/* Call it sparingly: RocketMQ 5 scans its whole timer wheel to answer. */
 int master_log(struct master *m, struct master_log *out, struct err *err) MUSTCHECK;
+/* Reads only `end` where that is cheaper, and gives a `begin` that may be 30 s old. */
+int master_range(struct master *m, struct master_log *out, struct err *err) MUSTCHECK;
 /* ERR_LOST: the log has expired beyond this position, or has been cut before it. */
 int master_check_position(const struct master *m, const struct master_log *log, uint64_t position,
                           struct err *err) MUSTCHECK;

@@ -146,9 +146,8 @@ static int take_probe(void *arg, uint32_t i, const struct remoting_cmd *response
 
 int master_find_first_messages(struct master *m, struct source_queue *queues, uint32_t count, struct err *err)
 {
-    struct master_log log;
-    int rc = master_log(m, &log, err);
-    struct search s = {m, queues, mem_new(count, sizeof *s.highs), log.begin, 0, true};
+    int rc = 0;
+    struct search s = {m, queues, mem_new(count, sizeof *s.highs), m->log_begin, 0, true};
     for (uint32_t i = 0; i < count; i++)
         s.highs[i] = queues[i].max;
     for (; rc == 0 && s.is_open; s.round++) {

@@ -17,7 +17,8 @@ int master_list_queues(struct master *m, const struct json_doc *topics, struct q
 int master_read_bounds(struct master *m, struct source_queue *queues, uint32_t count,
                        struct err *err) MUSTCHECK;
 /* Raises each `min` to the first message that RocketMQ's log still has, and sets `first_position` if there is one.
- * RocketMQ corrects `min` some seconds after an expiry, and version 4 never does for a queue that is left empty. */
+ * RocketMQ corrects `min` some seconds after an expiry, and version 4 never does for a queue that is left empty.
+ * Call master_await_index first, which learns where the log begins. */
 int master_find_first_messages(struct master *m, struct source_queue *queues, uint32_t count,
                                struct err *err) MUSTCHECK;
 
