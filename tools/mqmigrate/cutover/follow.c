@@ -58,8 +58,8 @@ static void turn_to_group(struct follower *f)
         fputs("mqmigrate: the group did not take all heartbeats and locks; clients will repeat them\n",
               stderr);
     f->redirected_ms = clock_mono_ms();
-    f->topics_due_ms =
-        f->redirected_ms + f->interval_ms; /* A registration now could overwrite the group's. */
+    /* A registration now could overwrite the group's. */
+    f->topics_due_ms = f->redirected_ms + f->interval_ms;
     if (f->paused_ms != 0)
         cutover_report(c, "Committed after a pause of %" PRIu64 " ms.", f->redirected_ms - f->paused_ms);
     else
