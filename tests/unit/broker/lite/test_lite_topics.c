@@ -27,7 +27,7 @@ static void ask_about(int32_t opaque, int32_t code, uint64_t offset, uint64_t po
                       const char *invisible_ms, const char *flag)
 {
     char handle[POP_HANDLE_MAX];
-    pop_handle_format(&(struct pop_handle){STR("broker-a"), 0, offset, pop_ms, 1, true}, handle);
+    pop_handle_format(&(struct pop_handle){STR("broker-a"), 0, offset, pop_ms, 1, true, false}, handle);
     rig_again(opaque);
     rig_ask(opaque, code, "consumerGroup", "g", "topic", "T", "liteTopic", "a", "queueId", "0", "offset",
             text(offset), "extraInfo", handle, "invisibleTime", invisible_ms, flag, "true");
