@@ -167,8 +167,8 @@ static void on_read_ahead(void *arg, int err)
     (void)arg, (void)err; /* The round that needs these rows meets the error again. */
 }
 
-/* Loads the index blocks behind the one of this offset. A dispatcher builds one round at a time, so in a backlog all its
- * pops would otherwise wait for each block, and each would need a commit of its own. */
+/* Loads the index blocks behind the one of this offset. A dispatcher builds one round at a time, so in a backlog all
+ * its pops would otherwise wait for each block, and each would need a commit of its own. */
 static void read_ahead(struct builder *b, const struct topic *t, uint64_t offset)
 {
     if (b->d->pops->reads_ahead)

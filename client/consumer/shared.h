@@ -55,8 +55,8 @@ struct pop_source {
     struct item_list due;  /* These wait for their last request. */
     TAILQ_HEAD(, lease_call) calls;
     uint32_t held_count, lease_count, batches;
-    uint32_t due_acks,
-        due_singles; /* So many leases in `due` wait for a batch, or for a request of their own. */
+    /* So many leases in `due` wait for a batch, or for a request of their own. */
+    uint32_t due_acks, due_singles;
     size_t lease_bytes;
     uint32_t finished; /* The program has finished so many messages in the current period. */
     int64_t received;  /* This counter numbers the items, so that the tray keeps their order of arrival. */

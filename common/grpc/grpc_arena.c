@@ -1,9 +1,9 @@
 /*
  * grpc_arena.c - a bump allocator whose pages can be packed.
  *
- * Each word that is not zero is packed as a header of 16 bits and the significant bytes of its value. The header has the
- * word's index, the flag RELATIVE, and the number of bytes less one. A large word is usually a pointer near the previous
- * one, so it is stored as the XOR of the two.
+ * Each word that is not zero is packed as a header of 16 bits and the significant bytes of its value. The header has
+ * the word's index, the flag RELATIVE, and the number of bytes less one. A large word is usually a pointer near the
+ * previous one, so it is stored as the XOR of the two.
  */
 #include "common/grpc/grpc_arena.h"
 

@@ -42,23 +42,19 @@ static const struct command {
     const char *required, *optional; /* Names of options, with blanks between them. */
     const char *help;
 } commands[] = {
-    // clang-format off
-    {"plan", command_plan, "", "store brokerConf broker out hosts" SOURCE_LOGIN, "says what would move from --store or --broker, and changes nothing"},
-
-    {"import", command_import, "store to", "brokerConf" GROUP_LOGIN, "copies a stopped store into an empty group"},
-
-    {"follow", command_follow, "broker to listen", "namesrvAddr clientIntervalMs" GROUP_LOGIN SOURCE_LOGIN, "copies a running master, until a switch or an abort"},
-
+    {"plan", command_plan, "", "store brokerConf broker out hosts" SOURCE_LOGIN,
+     "says what would move from --store or --broker, and changes nothing"},
+    {"import", command_import, "store to", "brokerConf" GROUP_LOGIN,
+     "copies a stopped store into an empty group"},
+    {"follow", command_follow, "broker to listen", "namesrvAddr clientIntervalMs" GROUP_LOGIN SOURCE_LOGIN,
+     "copies a running master, until a switch or an abort"},
     {"status", command_status, "to", GROUP_LOGIN, "shows how far the migration is"},
-
     {"switch", command_switch, "to", GROUP_LOGIN, "moves the clients and the broker name to the group"},
-    {"abort", command_abort, "to", GROUP_LOGIN SOURCE_LOGIN, "ends a migration that is not committed, and leaves RocketMQ as it was"},
-
+    {"abort", command_abort, "to", GROUP_LOGIN SOURCE_LOGIN,
+     "ends a migration that is not committed, and leaves RocketMQ as it was"},
     {"verify", command_verify, "broker to", GROUP_LOGIN SOURCE_LOGIN, "compares both sides, queue by queue"},
-
-    {"export", command_export, "from store", "brokerConf" GROUP_LOGIN, "writes a store on which RocketMQ starts"},
-
-    // clang-format on
+    {"export", command_export, "from store", "brokerConf" GROUP_LOGIN,
+     "writes a store on which RocketMQ starts"},
     {0},
 };
 

@@ -25,8 +25,8 @@ enum source_table {
 struct source_queue {
     struct str topic;
     uint32_t id;
-    uint64_t min,
-        max; /* Its messages have the offsets min to max - 1. After a crash the log can have more. */
+    /* Its messages have the offsets min to max - 1. After a crash the log can have more. */
+    uint64_t min, max;
     /* The queue's records before this position belong to a deleted topic of the same name. */
     uint64_t first_position;
 };
@@ -50,7 +50,7 @@ struct source_ops {
     int (*timer_progress)(struct source *s, uint64_t *ms, struct err *err);
     /* Calls fn for each queue of `topic`, or of all topics for an empty one, until fn fails. */
     int (*queues)(struct source *s, struct str topic, source_queue_fn *fn, void *arg, struct err *err);
-    /* Fills in a queue that `queues` has left out, given its topic and id. It is NULL if `queues` lists all that exist. */
+    /* Fills in a queue that `queues` has left out, given its topic and id. It is NULL if `queues` lists all. */
     int (*probe_queue)(struct source *s, struct source_queue *queue, struct err *err);
     /* Reads where the log begins, and where its committed part ends now. `next` will reach that end. */
     int (*range)(struct source *s, uint64_t *begin, uint64_t *end, struct err *err);
