@@ -17,7 +17,7 @@ from rocketmq_store import BLANK_ROW, Store, read_log
 
 PUT_TOPIC, PUT_CONFIG, TABLES = 17, 25, (21, 43, 201)
 ALL_OFFSETS, MIGRATION_STATUS, MIGRATION_CHANGE = 43, 30060, 30061
-READ_ONLY_CODES = {11, 21, 26, 28, 30, 31, 33, 43, 201, 321, 402}
+READ_ONLY_CODES = {11, 21, 26, 28, 30, 31, 33, 43, 201, 321, 402, 907}
 
 
 def mqmigrate(*args):
