@@ -21,7 +21,8 @@ public class Decide implements TransactionListener {
         producer.setHeartbeatBrokerInterval(1000);
         producer.setTransactionListener(new Decide());
         producer.start();
-        producer.fetchPublishMessageQueues("paid");
+        // A producer sends heartbeats only to the brokers of topics that it has used.
+        producer.send(new Message("shapes", new byte[1]), 60_000);
         Thread.currentThread().join();
     }
 }
