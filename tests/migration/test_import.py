@@ -16,7 +16,7 @@ from servers import BROKER_NAME, V4, V5, Broker, Target, brokers, java, ledgermq
 from follow_process import Follow  # isort: skip; servers.py has put it on the path
 
 VIEW, OFFSETS, GROUPS, DELETE_GROUP, TOPIC, FORBID, SET_MODE, MODES, STATUS = 33, 43, 201, 207, 351, 353, 401, 402, 30060
-CREATE_USER, CREATE_ACL = 3001, 3006
+CREATE_USER, CREATE_ACL, CHANGE_INVISIBLE = 3001, 3006, 200053
 NO_PERMISSION, NO_TOPIC, HOUR_MS = 16, 17, 3_600_000
 HALVES, RETRIES = "RMQ_SYS_TRANS_HALF_TOPIC", "%RETRY%retriers_popped"
 
@@ -63,6 +63,16 @@ def import_with_stale_progress(master, target):
     return text
 
 
+def check_leases(client):
+    """Leases ignore the wall clock, so RocketMQ's handles shorten them."""
+    checkpoint = next(json.loads(body) for body in client.read_all("rmq_sys_wheel_timer") if b'"poppers"' in body)
+    for offset in (1, 3):
+        handle = f"0 {checkpoint['pt']} {checkpoint['it']} 0 0 {BROKER_NAME} 0 {offset}"
+        fields = {"consumerGroup": "poppers", "topic": "popped", "queueId": 0, "offset": offset, "extraInfo": handle}
+        client.call(CHANGE_INVISIBLE, fields | {"invisibleTime": 10})
+        assert until(lambda: pop(client, "poppers")[1], "the message comes again") == [offset]
+
+
 def check_pending(root, version, namesrv, client, clock):
     def read(topic):
         return sorted(body.decode() for body in client.read_all(topic))
@@ -82,7 +92,7 @@ def check_pending(root, version, namesrv, client, clock):
     assert queue_end(client, "%RETRY%billing") == 2
     if version == V5:
         assert read("timed") == ["delivered", "pending-days", "pending-hours"]
-        assert pop(client, "poppers")[1] == [1, 3]
+        check_leases(client)
 
 
 def import_store(root, version):
