@@ -20,6 +20,7 @@ from history import KEYS, History, Stream
 STREAMS = ("plain", "keyed", "delayed", "half")
 CLUSTER_INFO, MIGRATION_STATUS = 106, 30060
 PAUSE_MS = 100
+FLOW_S = 300  # RocketMQ leaves a queue unread for two minutes if a consumer has connected twice.
 ARRIVAL_S = 100  # A transaction may have to wait for a heartbeat and for two checks.
 
 
@@ -97,7 +98,7 @@ class Load:
             return len(new) == 2 * KEYS and new <= stream.first_received().keys()
 
         streams = [history.streams[name] for history in self.histories.values() for name in ("plain", "keyed")]
-        until(lambda: all(map(flows, streams)), "messages flow")
+        until(lambda: all(map(flows, streams)), "messages flow", FLOW_S)
 
     def finish(self):
         """Ends the load, and returns a Verdict for each master."""

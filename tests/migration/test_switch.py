@@ -71,9 +71,9 @@ def master_and_slave(root, version):
 def switch_and_elect(root, version, namesrv, members):
     master, load, migration = begin(root, version, namesrv, members)
     migration.run("switch")
-    check_load(load)
     master.kill()
     servers.master_of(members)
+    check_load(load)
     check_only_the_group_serves(namesrv, members, migration)
 
 
@@ -121,8 +121,9 @@ def abort_and_kills(root):
     await_proxy(namesrv, migration)
     migration.follow.kill_worker()
     migration.group.wait().kill()
+    worker = migration.follow.worker()
     await_fence(master)
-    migration.follow.kill_worker()
+    migration.follow.kill_worker(worker)
     assert switch.wait(servers.BOOT_S) == 0
     migration.follow.kill()
     migration.start_follow()

@@ -21,10 +21,13 @@ class Follow:
     def output(self):
         return Path(self.log).read_text()
 
-    def kill_worker(self):
+    def worker(self):
+        """Its process id. The search can take seconds on a busy machine."""
         listing = ["pgrep", "-P", str(self.parent.pid)]
-        worker = brokers.until(lambda: subprocess.run(listing, capture_output=True).stdout, "follow has a worker")
-        os.kill(int(worker), signal.SIGKILL)
+        return int(brokers.until(lambda: subprocess.run(listing, capture_output=True).stdout, "follow has a worker"))
+
+    def kill_worker(self, worker=None):
+        os.kill(worker or self.worker(), signal.SIGKILL)
 
     def kill(self):
         with contextlib.suppress(ProcessLookupError):

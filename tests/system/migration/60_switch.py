@@ -169,7 +169,10 @@ def nothing_passes_in_the_pause(s):
     poller.send(brokers.PULL, brokers.pull_fields("Orders", 0, 0, suspend_ms=15000))
     until(lambda: s.master.long_polls, "the poll waits")
 
+    assert lock(leaver, "a", 0, 1) == [0, 1]
+
     def in_pause():
+        assert lock(leaver, "a", 0, 1) == [0, 1], "a renewal cannot wait"
         s.master.long_polls[0]()
         fields = {"a": "p", "b": "Orders", "c": "TBW102", "d": 4, "e": 0, "f": 0, "g": 1, "h": 0}
         leaver.send(brokers.SEND, fields, b"parked", brokers.ONEWAY)
@@ -271,8 +274,10 @@ def second_follow_takes_over(s):
 
 def kill(victim, step, s):
     s.start(replicas=3 if victim == "leader" else 1)
-    actions = {"worker": s.follow.kill_worker, "parent": s.follow.parent.kill, "leader": lambda: s.leader().kill(),
-               "connections": s.master.hang_up, "follow": s.follow.kill, "follow_for_good": s.follow.kill}
+    worker = s.follow.worker() if victim == "worker" else None
+    actions = {"worker": lambda: s.follow.kill_worker(worker), "parent": s.follow.parent.kill,
+               "leader": lambda: s.leader().kill(), "connections": s.master.hang_up,
+               "follow": s.follow.kill, "follow_for_good": s.follow.kill}
     killed = s.at(step, lambda: (s.serving(), actions[victim]())[0])
     s.run("switch", status=int(victim.startswith("follow")))
     assert killed.result(brokers.WAIT_S) == {"routed": ["master"], "committed": ["group"]}.get(step, [])

@@ -183,6 +183,19 @@ static void forward_request(struct channel *c, const struct remoting_cmd *reques
     send_request(c, request, frame, false);
 }
 
+/* A Java client waits only a second for its locks, and then closes the connection. So a renewal is not parked. */
+static void park_request(struct channel *c, const struct remoting_cmd *request, struct str frame)
+{
+    if (request->code == UNLOCK_BATCH_MQ)
+        queue_locks_release(&c->all->locks, request->body);
+    struct bld body = bld_of(REMOTING_FRAME_MAX_BYTES / 2);
+    if (request->code == LOCK_BATCH_MQ && queue_locks_confirm(c->all->locks, request->body, now_ms(c), &body))
+        respond(c, exchange_success(request, buf_str(body.b)));
+    else
+        bld_str(&c->parked, frame);
+    bld_drop(&body);
+}
+
 /* Slaves and monitors read tables from the address that they once learned, and must not keep the proxy alive. */
 static bool is_application_request(int32_t code)
 {
@@ -205,7 +218,7 @@ static void take_from_client(struct channel *c, const struct remoting_cmd *cmd, 
     if (is_application_request(cmd->code))
         c->last_request_ms = c->all->last_request_ms = now_ms(c);
     if (c->all->is_parking)
-        bld_str(&c->parked, frame);
+        park_request(c, cmd, frame);
     else
         forward_request(c, cmd, frame);
 }

@@ -14,7 +14,7 @@
 
 #define TURN_MAX_MS  500u
 #define SLACK_MIN_MS 200u
-/* For so long, a retired DLedger broker that wins an election still registers (see rocketmq_retire). */
+/* For so long, retired DLedger brokers still register after an election (see rocketmq_retire). */
 #define RETIREMENT_MS 125000u
 
 struct run {
@@ -88,7 +88,7 @@ static int serve_from_group(struct run *r, struct err *err)
         cutover_report(c, "Waiting for the group to register, as %s.", route.obstacle.text);
     } else if (!have_clients_left(f, &route)) {
         cutover_report(c, "Waiting for the clients to move from the proxy to the group.");
-    } else if (f->master.dledger_peers > 0 && route.displaced_ms != 0 && !is_stopping(r) &&
+    } else if (f->master.dledger_peers > 0 && !is_stopping(r) &&
                clock_mono_ms() < f->redirected_ms + RETIREMENT_MS) {
         cutover_report(c, "Guarding the route until RocketMQ has forgotten its nameservers.");
     } else {

@@ -26,6 +26,7 @@ struct follower {
     struct proxy_census census;
 
     uint64_t switch_began_ms; /* It is 0 unless this process is moving clients to the proxy. */
+    uint64_t wait_began_ms;   /* It begins anew after a failed pause, which may have cost connections. */
     uint32_t failed_pauses;
     uint64_t paused_ms;     /* When the pause began that led to the commit, or 0. */
     uint64_t redirected_ms; /* When the proxy turned to the group, or 0. */

@@ -8,6 +8,7 @@
 #include "common/protocol/remoting.h"
 
 #define LOCK_LIFE_MS    60000u  /* RocketMQ forgets a lock that is not renewed for so long. */
+#define LOCK_TRUST_MS   30000u  /* A client relies on a lock for so long after its renewal. */
 #define LOCKS_MAX       200000u /* Limits the table. Further locks move when their holders renew them. */
 #define BODY_NODES_MAX  200000u
 #define QUEUES_PER_BODY 512u /* LedgerMQ takes up to 1024. */
@@ -38,6 +39,13 @@ static bool read_key(const struct json *request, const struct json *queue, struc
     memset(key, 0, sizeof *key);
     return str_copy(json_get_str(request, "consumerGroup"), key->group, sizeof key->group) &&
            queue_key_read(queue, &key->queue);
+}
+
+static void write_queue(struct jw *w, const struct queue_key *queue)
+{
+    jw_object(w);
+    queue_key_members(w, str_of(queue->topic), str_of(queue->broker), (uint32_t)queue->id);
+    jw_end_object(w);
 }
 
 static struct queue_lock *find(struct queue_lock *table, const struct lock_key *key)
@@ -77,14 +85,42 @@ void queue_locks_grant(struct queue_lock **table, struct str request, struct str
     json_free(granted);
 }
 
+/* Returns the queue's lock if the sender of the request was its last holder. */
+static struct queue_lock *find_own(struct queue_lock *table, const struct json *request,
+                                   const struct json *queue)
+{
+    struct lock_key key;
+    struct queue_lock *lock = read_key(request, queue, &key) ? find(table, &key) : NULL;
+    return lock && str_is(json_get_str(request, "clientId"), lock->client_id) ? lock : NULL;
+}
+
+bool queue_locks_confirm(struct queue_lock *table, struct str request, uint64_t now_ms, struct bld *response)
+{
+    struct json_doc *doc = parse(request);
+    const struct json *root = doc ? json_root(doc) : NULL;
+    struct jw w = jw_of(response);
+    jw_object(&w);
+    jw_put_array(&w, "lockOKMQSet");
+    bool holds_all = doc != NULL;
+    for (const struct json *q = json_first(root, "mqSet"); q && holds_all; q = q->next) {
+        const struct queue_lock *lock = find_own(table, root, q);
+        holds_all = lock && lock->expires_ms > now_ms + LOCK_TRUST_MS;
+        if (holds_all)
+            write_queue(&w, &lock->key.queue);
+    }
+    jw_end_array(&w);
+    jw_end_object(&w);
+    json_free(doc);
+    return holds_all && !response->full;
+}
+
 void queue_locks_release(struct queue_lock **table, struct str request)
 {
     struct json_doc *doc = parse(request);
     const struct json *root = doc ? json_root(doc) : NULL;
     for (const struct json *q = json_first(root, "mqSet"); q; q = q->next) {
-        struct lock_key key;
-        struct queue_lock *lock = read_key(root, q, &key) ? find(*table, &key) : NULL;
-        if (lock && str_is(json_get_str(root, "clientId"), lock->client_id))
+        struct queue_lock *lock = find_own(*table, root, q);
+        if (lock)
             lock->expires_ms = 0;
     }
     json_free(doc);
@@ -107,12 +143,8 @@ static const struct queue_lock *write_body(const struct queue_lock *first, uint6
     const struct queue_lock *lock = first;
     for (uint32_t n = 0; lock && n < QUEUES_PER_BODY && compare_holders(first, lock) == 0;
          n++, lock = lock->hh.next) {
-        if (lock->expires_ms <= now_ms)
-            continue;
-        const struct queue_key *queue = &lock->key.queue;
-        jw_object(&w);
-        queue_key_members(&w, str_of(queue->topic), str_of(queue->broker), (uint32_t)queue->id);
-        jw_end_object(&w);
+        if (lock->expires_ms > now_ms)
+            write_queue(&w, &lock->key.queue);
     }
     jw_end_array(&w);
     jw_end_object(&w);

@@ -41,6 +41,11 @@ bool roster_add(struct roster **roster, struct str client_id, struct str group)
     return true;
 }
 
+static int compare_clients(const struct roster *a, const struct roster *b)
+{
+    return strcmp(a->key, b->key);
+}
+
 uint32_t roster_name_missing(const struct roster *roster, const struct roster *present, char *names,
                              size_t size)
 {
@@ -49,8 +54,11 @@ uint32_t roster_name_missing(const struct roster *roster, const struct roster *p
     names[0] = '\0';
     for (const struct roster *entry = roster; entry; entry = entry->hh.next) {
         struct str id = str_of(entry->key);
-        if (roster_has(present, id, STR("")) || !roster_add(&missing, id, STR("")))
-            continue;
+        if (!roster_has(present, id, STR("")))
+            roster_add(&missing, id, STR(""));
+    }
+    HASH_SORT(missing, compare_clients);
+    for (const struct roster *entry = missing; entry; entry = entry->hh.next) {
         size_t used = strlen(names);
         snprintf(names + used, size - used, "%s%s", count++ > 0 ? ", " : "", entry->key);
     }

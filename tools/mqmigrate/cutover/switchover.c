@@ -63,7 +63,7 @@ static int check_clients(struct follower *f, struct err *awaited)
         now_ms < route.displaced_ms + 2 * f->slack_ms)
         return err_set(awaited, ERR_AGAIN, "all clients to refresh their routes");
     if (now_ms < f->census.last_arrival_ms + renewal_ms + f->slack_ms ||
-        now_ms < f->switch_began_ms + renewal_ms + f->slack_ms)
+        now_ms < f->wait_began_ms + renewal_ms + f->slack_ms)
         return err_set(awaited, ERR_AGAIN, "consumers to renew their queue locks");
     return 0;
 }
@@ -72,7 +72,7 @@ int switchover_gather_clients(struct follower *f, bool *is_ready, struct err *er
 {
     *is_ready = false;
     if (f->switch_began_ms == 0)
-        f->switch_began_ms = clock_mono_ms();
+        f->switch_began_ms = f->wait_began_ms = clock_mono_ms();
     struct err why;
     if (follower_register(f, REGISTRATION_HOLD, &why) != 0 || follower_take_census(f, &why) != 0) {
         err_set(&why, ERR_AGAIN, "the master: %s", why.text);
@@ -86,7 +86,7 @@ int switchover_gather_clients(struct follower *f, bool *is_ready, struct err *er
     }
     /* A client needs up to one interval each for its route, its heartbeat and its locks. */
     uint32_t patience_ms = 3 * (f->interval_ms + f->slack_ms);
-    if (clock_mono_ms() < f->switch_began_ms + patience_ms) {
+    if (clock_mono_ms() < f->wait_began_ms + patience_ms) {
         cutover_report(&f->c, "Waiting for %s.", why.text);
         return 0;
     }
@@ -168,6 +168,7 @@ static int count_failure(struct follower *f, const struct err *why, struct err *
 {
     if (++f->failed_pauses >= PAUSES_MAX || err_advice(why->code) == ERR_ADVICE_GIVE_UP)
         return switchover_give_up(f, why->text, err);
+    f->wait_began_ms = clock_mono_ms();
     cutover_report(&f->c, "Attempt %u of %u failed, and RocketMQ serves on: %s.", f->failed_pauses,
                    PAUSES_MAX, why->text);
     return cutover_set_phase(&f->c, MIGRATION_SWITCHING, err);
