@@ -203,8 +203,9 @@ def test_refusals(root):
         assert line.split("=")[0] in scene.export(line, status=1)
     scene.topic("T", perm=2)
     assert "topic T has messages but is not readable" in scene.export(status=1)
-    scene.topic("T", read=3)
-    assert "queue 3 of topic T" in scene.export(status=1)
+    for write_queues in (4, 1):
+        scene.topic("T", read=1, write=write_queues)
+        assert "queue 3 of topic T" in scene.export(status=1)
     scene.topic("T")
     assert not scene.store.exists()
 
@@ -237,6 +238,7 @@ def test_imported_group(root):
     """An idle queue keeps its offset, a delayed message its time, and a record with IPv6 hosts its bytes."""
     store = Store(f"{root}/store", first_file=3)
     store.start_queue("Idle", 2, 25)
+    store.topic("Idle", 1)  # The queue is in use again if the topic grows.
     store.start_queue("T", 0, 7)
     sent = [store.put("T", b"plain", host="::1"), *(store.put_delayed("T", b"delayed", 18, host="::1") for _ in range(12))]
     store.write()

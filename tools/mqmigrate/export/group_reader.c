@@ -68,41 +68,72 @@ bool group_reader_is_waiting_topic(struct str topic)
     return str_is(topic, TOPIC_DELAYED) || str_is(topic, TOPIC_TIMERS) || str_is(topic, TOPIC_HALVES);
 }
 
-static int add_queue(struct range_list *list, const struct json *topic, const struct json *row,
+static int add_queue(struct range_list *list, const struct json *topic, int32_t id, int64_t min, int64_t max,
                      struct err *err)
 {
-    struct queue_key key;
-    int64_t min = json_get_i64(row, "minOffset", -1), max = json_get_i64(row, "maxOffset", -1);
+    char name[SITE_TOPIC_MAX];
     /* The topic's name may become that of a directory. */
-    if (!queue_key_read(row, &key) || min < 0 || max < min || key.topic[0] == '.' || strchr(key.topic, '/'))
+    if (!str_copy(topic->key, name, sizeof name) || id < 0 || min < 0 || max < min || name[0] == '.' ||
+        strchr(name, '/'))
         return err_set(err, ERR_MALFORMED, "the group lists an invalid queue of %.*s", (int)topic->key.len,
                        topic->key.p);
     if (min < max && !(json_get_i64(topic, "perm", 0) & PERMISSION_READ))
         return err_set(err, ERR_NO_PERMISSION,
                        "topic %s has messages but is not readable; run mqadmin updateTopicPerm -p 6 for it",
-                       key.topic);
-    if (min < max && key.id >= json_get_i64(topic, "readQueueNums", 0))
+                       name);
+    if (min < max && id >= json_get_i64(topic, "readQueueNums", 0))
         return err_set(
             err, ERR_NO_PERMISSION,
             "queue %d of topic %s has messages but is not readable; raise readQueueNums with mqadmin "
             "updateTopic",
-            key.id, key.topic);
+            id, name);
     if (max == 0)
         return 0;
     list->ranges = mem_grow(list->ranges, list->count, &list->capacity, sizeof *list->ranges);
-    list->ranges[list->count++] = (struct queue_range){mem_copy(key.topic, strlen(key.topic)),
-                                                       (uint32_t)key.id, (uint64_t)min, (uint64_t)max};
+    list->ranges[list->count++] =
+        (struct queue_range){mem_copy(name, strlen(name)), (uint32_t)id, (uint64_t)min, (uint64_t)max};
     return 0;
+}
+
+/* A topic that has shrunk keeps its further queues, but its statistics leave them out. */
+static int add_further_queues(struct target *t, struct range_list *list, const struct json *topic, int32_t id,
+                              struct err *err)
+{
+    int rc = 0;
+    for (; rc == 0; id++) {
+        struct remoting_out request;
+        remoting_request(&request, REMOTING_JSON, QUERY_CONSUME_QUEUE, 0, false);
+        remoting_put_str(&request, "topic", topic->key);
+        remoting_put_i64(&request, "queueId", id);
+        remoting_put_i64(&request, "index", INT64_MAX); /* Only the bounds are wanted. */
+        remoting_put_i64(&request, "count", 1);
+        struct answer answer;
+        struct json_doc *doc = NULL;
+        rc = group_reader_ask(t, &request, &answer, err);
+        if (rc == ERR_NO_ROUTE) /* There is no such queue. */
+            return 0;
+        rc = rc != 0 ? rc : site_parse(&answer, &doc, err);
+        if (rc == 0)
+            rc = add_queue(list, topic, id, json_get_i64(json_root(doc), "minQueueIndex", -1),
+                           json_get_i64(json_root(doc), "maxQueueIndex", -1), err);
+        json_free(doc);
+    }
+    return rc;
 }
 
 static int add_topic(struct target *t, struct range_list *list, const struct json *topic, struct err *err)
 {
     struct json_doc *stats;
     int rc = ask_json(t, GET_TOPIC_STATS_INFO, "topic", topic->key, &stats, err);
-    for (const struct json *row = site_first(stats, "offsetTable"); rc == 0 && row; row = row->next)
-        rc = add_queue(list, topic, row, err);
+    int32_t count = 0;
+    for (const struct json *row = site_first(stats, "offsetTable"); rc == 0 && row;
+         row = row->next, count++) {
+        struct queue_key key;
+        rc = add_queue(list, topic, queue_key_read(row, &key) ? key.id : -1,
+                       json_get_i64(row, "minOffset", -1), json_get_i64(row, "maxOffset", -1), err);
+    }
     json_free(stats);
-    return rc;
+    return rc != 0 ? rc : add_further_queues(t, list, topic, count, err);
 }
 
 static int compare_queues(const void *left, const void *right)
