@@ -180,6 +180,19 @@ def everything(root):
     has_all(target.load(store, 1), "later messages are not in the group")
 
 
+def pop_retries_without_an_offset(root):
+    """RocketMQ pops a retry topic from its beginning if a crash has lost the offset."""
+    store = Store(root + "/store")
+    for topic in ("my_jobs", "pulled"):
+        put_copy(store, f"%RETRY%my_group_{topic}", store.put(topic, b"failed"), retries=1)
+        store.put(topic, b"new")
+        store.commit("my_group", topic, 0, 1)
+    store.group("my_group_pulled")  # The second retry topic belongs to this group.
+    target = Target(root)
+    target.load(store)
+    assert [target.pop(topic, "my_group") for topic in ("my_jobs", "pulled")] == [[0, 1], [1]]
+
+
 def refusals(root):
     target = Target(root, awaitMigration="false", maxMessageSize=1000)
     pathlib.Path(root, "conf").mkdir()
@@ -284,4 +297,5 @@ def source_changes(root):
 
 
 if __name__ == "__main__":
-    sys.exit(run([(test.__name__, test) for test in (everything, refusals, faults, source_changes)]))
+    tests = everything, pop_retries_without_an_offset, refusals, faults, source_changes
+    sys.exit(run([(test.__name__, test) for test in tests]))

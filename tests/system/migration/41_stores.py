@@ -122,7 +122,34 @@ def test_deleted_topics(root):
     store = new(root)
     store.delete_topic("T")
     os.makedirs(f"{store.dir}/consumequeue/Removed/0")
-    finds(fill(store, 4, from_ms=THEN_MS - 1000).write(), 4)  # The clock has stepped back too.
+    finds(fill(store, 4, from_ms=THEN_MS - 1000).write(), 4, "messages of topic T")  # The clock has stepped back too.
+    assert "Removed" not in plan(store)
+
+
+def test_lost_queue_files(root):
+    """Messages whose rows are lost must not pass for those of a deleted topic."""
+    store = new(root, 2002, file_bytes=2**20)
+    store.put("Other", b"its rows remain")
+    os.unlink(f"{store.write().dir}/consumequeue/T/0/{0:020}")
+    refused(store, "consumequeue/T/0 lacks")
+    shutil.rmtree(f"{store.write().dir}/consumequeue/T/1")
+    refused(store, "consumequeue/T/1 lacks")
+    shutil.rmtree(f"{store.dir}/consumequeue/T")  # A deletion leaves the same store.
+    finds(store, 1, "or consumequeue/T is incomplete")
+
+
+def test_offset_beyond_its_queue(root):
+    store = new(root, 2)
+    store.commit("readers", "T", 0, 1)
+    finds(store.write(crashed=True), 2)
+    store.commit("readers", "T", 1, 2)
+    finds(store.write(crashed=True), 2, "group readers has offset 2 in queue 1 of T, which ends at 1")
+
+
+def test_long_producer_group(root):
+    store = new(root, 1)
+    store.put_half("T", b"half", group="p" * 121)
+    refused(store.write(), "p" * 121)
 
 
 def test_torn_tails(root):

@@ -313,6 +313,35 @@ static bool is_deleted(const struct catalog *c, const struct catalog_topic *topi
     return q->is_listed ? m->position < q->first_position : !c->job->source->is_running;
 }
 
+/* A deletion empties all queues of a topic and restarts them at 0, so it cannot explain every missing row. */
+static bool is_row_lost(const struct catalog_topic *topic, const struct message *m)
+{
+    for (const struct catalog_queue *q = topic->queues; q < topic->queues + topic->queue_count; q++)
+        if (q->is_listed && q->min < q->max && q->first_position < m->position)
+            return true;
+    return topic->queues[m->queue_id].min > 0;
+}
+
+/* An incomplete copy of a store looks much like a topic that was deleted and created again. */
+static void leave_out(struct catalog *c, struct catalog_topic *topic, const struct message *m)
+{
+    c->job->counts.deleted_messages++;
+    if (!moves(topic) || c->job->source->is_running)
+        return;
+    if (is_row_lost(topic, m)) {
+        job_add_problem(
+            c->job,
+            "consumequeue/%s/%d lacks messages that the log has; take it from another replica, or use follow",
+            topic->name.p, m->queue_id);
+    } else if (!topic->has_warned) {
+        topic->has_warned = true;
+        escape_fprintf(stderr,
+                       "mqmigrate: warning: messages of topic %s are left out: it was deleted and created "
+                       "again, or consumequeue/%s is incomplete\n",
+                       topic->name.p, topic->name.p);
+    }
+}
+
 static int admit_irregular(struct catalog *c, struct catalog_topic *topic, const struct message *m,
                            bool *is_wanted, struct err *err)
 {
@@ -321,7 +350,7 @@ static int admit_irregular(struct catalog *c, struct catalog_topic *topic, const
         return rc;
     *is_wanted = !is_deleted(c, topic, m);
     if (!*is_wanted) {
-        c->job->counts.deleted_messages++;
+        leave_out(c, topic, m);
         return 0;
     }
     uint32_t id = (uint32_t)m->queue_id;

@@ -26,6 +26,7 @@ struct catalog_topic {
     uint32_t generation; /* It rises when the topic is deleted, which takes its offsets and modes with it. */
     uint32_t width;      /* The group has at least so many queues. It is 0 if it lacks the topic. */
     bool is_inherited;   /* An earlier importer may have filled it. */
+    bool has_warned;     /* The operator has been told that some of its messages are left out. */
     uint64_t listed_until; /* The source's queues reflected all records before this position. */
     struct catalog_queue *queues;
     uint32_t queue_count, queue_cap;

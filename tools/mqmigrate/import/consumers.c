@@ -6,9 +6,11 @@
  */
 #include "tools/mqmigrate/import/consumers.h"
 
+#include <inttypes.h>
 #include <sys/param.h>
 
 #include "common/base/cut.h"
+#include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "tools/mqmigrate/import/definitions.h"
@@ -221,6 +223,37 @@ static struct catalog_queue queue_of(const struct catalog_topic *topic, uint32_t
     return topic && id < topic->queue_count ? topic->queues[id] : (struct catalog_queue){0};
 }
 
+static bool is_defined_group(const struct consumers *c, struct str name)
+{
+    struct group *group;
+    HASH_FIND(hh, c->groups, name.p, name.len, group);
+    return group && group->row;
+}
+
+/* POP's retry topic is named after group_topic, and both names may have underscores. Without an offset RocketMQ pops it
+ * from the beginning. The retry topic of a group that pulls is named after that group alone. */
+static int mark_unpopped_retries(struct consumers *c, const struct catalog_topic *topic, struct err *err)
+{
+    const char *names = topic->name.p + strlen(RETRY_PREFIX);
+    bool is_pulled = is_defined_group(c, str_of(names));
+    int rc = 0;
+    for (const char *end = strchr(names, '_'); end; end = strchr(end + 1, '_')) {
+        struct unacknowledged m = {.topic = topic->name, .group = {names, (size_t)(end - names)}};
+        if (!is_defined_group(c, m.group) || !pop_retries_origin(&c->retries, m.topic, m.group))
+            continue;
+        for (; m.queue_id < topic->queue_count; m.queue_id++) {
+            const struct item *item = item_for(c, ITEM_OFFSET, m.group, m.topic, m.queue_id);
+            if (!item || (!item->row && is_pulled))
+                continue;
+            struct catalog_queue q = topic->queues[m.queue_id];
+            for (m.offset = item->row ? MAX(item->offset, q.min) : q.min; rc == 0 && m.offset < q.next;
+                 m.offset++)
+                rc = add_retry(c, m, err);
+        }
+    }
+    return rc;
+}
+
 static int mark_leases(struct consumers *c, struct err *err)
 {
     int rc = 0;
@@ -233,17 +266,9 @@ static int mark_leases(struct consumers *c, struct err *err)
         else
             add_lease(c, m);
     }
-    for (const struct item *item = c->items; item; item = item->hh.next) {
-        struct unacknowledged m = {.topic = item->key.topic->name,
-                                   .group = str_of(item->key.group->name),
-                                   .queue_id = item->key.queue_id};
-        if (item->key.kind != ITEM_OFFSET || !item->row || !item->key.group->row ||
-            !pop_retries_origin(&c->retries, m.topic, m.group))
-            continue;
-        struct catalog_queue q = queue_of(item->key.topic, m.queue_id);
-        for (m.offset = MAX(item->offset, q.min); rc == 0 && m.offset < q.next; m.offset++)
-            rc = add_retry(c, m, err);
-    }
+    for (const struct catalog_topic *topic = c->catalog->topics; rc == 0 && topic; topic = topic->hh.next)
+        if (str_starts(topic->name, RETRY_PREFIX))
+            rc = mark_unpopped_retries(c, topic, err);
     pop_retries_trim(&c->retries);
     return rc;
 }
@@ -339,8 +364,22 @@ static int send_mode(struct consumers *c, const struct item *item, struct err *e
     return rc;
 }
 
+/* After a crash the right offset is the queue's end, and after a deletion its beginning. Only the operator knows. */
+static void warn_if_beyond_queue(const struct item *item)
+{
+    struct catalog_queue q = queue_of(item->key.topic, item->key.queue_id);
+    uint64_t end = MAX(q.next, q.max);
+    if (q.is_listed && item->offset > end)
+        escape_fprintf(stderr,
+                       "mqmigrate: warning: group %s has offset %" PRIu64
+                       " in queue %u of %s, which ends at %" PRIu64
+                       "; reset it, or the group can skip new messages\n",
+                       item->key.group->name, item->offset, item->key.queue_id, item->key.topic->name.p, end);
+}
+
 static int send_offset(struct consumers *c, const struct item *item, struct err *err)
 {
+    warn_if_beyond_queue(item);
     struct migration_op op = {.kind = MIGRATION_OFFSET,
                               .topic = item->key.topic->name,
                               .group = str_of(item->key.group->name),

@@ -14,6 +14,7 @@
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
+#include "tools/mqmigrate/import/definitions.h"
 
 #define PROP_RECALLED_KEY "TIMER_DEL_UNIQKEY"
 #define PROP_CHECKS       "TRANSACTION_CHECK_TIMES"
@@ -376,6 +377,8 @@ static void read_waiting(struct tracker *t, const struct message *m, enum kind k
     if (destination.len == 0 || !has(m, PROP_REAL_QUEUE) || str_starts(destination, REVIVE_PREFIX) ||
         (kind == TIMER && has(m, PROP_RECALLED_KEY)) || (kind == HALF && !has(m, PROP_PRODUCER_GROUP)))
         return;
+    if (kind == HALF)
+        definitions_check_group_name(t->job, message_property(m->properties, PROP_PRODUCER_GROUP));
     struct identity identity = identify(m, kind);
     if (is_successor(m, kind))
         settle(t, find(t, identity));
