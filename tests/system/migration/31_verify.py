@@ -102,12 +102,31 @@ def planted_differences(sides):
     sides.verify(lambda s: [flip(record, 88)(s) for record in records], 100, "only counted", "found 303 differences")
 
 
+def handle_waiting_messages(store):
+    store.put("T", b"delayed", 0, {"REAL_TOPIC": "T"})
+    store.put("T", b"timer", 0, {"TIMER_OUT_MS": 1})
+    store.put("T", b"committed", sys_flag=8)
+    store.put_timer("T", b"rolled", 1, properties={"TIMER_ROLL_TIMES": 1})
+    store.put_timer("rmq_sys_REVIVE_LOG_c", b"checkpoint", 1)
+    store.put_half("T", b"checked", properties={"TRANSACTION_CHECK_TIMES": 1})
+    store.put_half("T", b"immune", properties={"TRAN_PREPARED_QUEUE_OFFSET": 0})
+
+
+def accept_from_clients(store):
+    """The new topic of dead letters is a difference, too."""
+    store.put_delayed("%RETRY%g", b"sent back", 3, properties={"TIMER_OUT_MS": 1})
+    store.put("%DLQ%g", b"dead", 0, {"REAL_TOPIC": "%RETRY%g"}, sys_flag=8)
+    store.put_timer("T", b"timer", 1)
+    store.put_half("T", b"half")
+
+
 def after_the_group_has_gone_on(sides):
     for topic in ("T", "T", "Created"):
         sides.client.put(topic, b"new")
     sides.client.call(OFFSET_PUT, {"consumerGroup": "g", "topic": "T", "queueId": 0, "commitOffset": 200})
     sides.verify(unchanged, 0, "stored since the move: 2", "only the new broker has: 1", "further on the new broker: 1")
-    sides.verify(lambda s: s.put("T", b"waits", 0, {"REAL_TOPIC": "T"}), 0, "handled since the move: 1")
+    sides.verify(handle_waiting_messages, 0, "handled since the move: 7")
+    sides.verify(accept_from_clients, 5, "SCHEDULE_TOPIC_XXXX/2, offset 0: sent after the move", "%DLQ%g/0")
     sides.verify(lambda s: s.put("T", b"lost"), 1, "T/0, offset 300: sent after the move")
     expired = sum(record.position < 2 * sides.store.file_bytes for record in sides.store.records)
     sides.verify(Store.expire, 0, f"expired on one side: {expired}")

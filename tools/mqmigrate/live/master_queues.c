@@ -103,11 +103,11 @@ int master_position_parse(const struct master *m, const struct remoting_cmd *res
     return rc;
 }
 
-/* Bisects all queues at once. The first message that the log still has lies between `min` and `highs[i]`. */
+/* Bisects all queues at once. The first message at or behind `from` lies between `min` and `highs[i]`. */
 struct search {
     const struct master *master;
     struct source_queue *queues;
-    uint64_t *highs, log_begin;
+    uint64_t *highs, from;
     uint32_t round;
     bool is_open;
 };
@@ -134,7 +134,7 @@ static int take_probe(void *arg, uint32_t i, const struct remoting_cmd *response
     int rc = master_position_parse(s->master, response, &position, err);
     if (rc != 0 && rc != ERR_LOST)
         return rc;
-    if (rc == 0 && position >= s->log_begin) {
+    if (rc == 0 && position >= s->from) {
         s->highs[i] = next_probe(s, i);
         s->queues[i].first_position = position;
     } else {
@@ -144,10 +144,11 @@ static int take_probe(void *arg, uint32_t i, const struct remoting_cmd *response
     return 0;
 }
 
-int master_find_first_messages(struct master *m, struct source_queue *queues, uint32_t count, struct err *err)
+int master_find_messages_from(struct master *m, uint64_t position, struct source_queue *queues,
+                              uint32_t count, struct err *err)
 {
     int rc = 0;
-    struct search s = {m, queues, mem_new(count, sizeof *s.highs), m->log_begin, 0, true};
+    struct search s = {m, queues, mem_new(count, sizeof *s.highs), position, 0, true};
     for (uint32_t i = 0; i < count; i++)
         s.highs[i] = queues[i].max;
     for (; rc == 0 && s.is_open; s.round++) {
@@ -156,6 +157,11 @@ int master_find_first_messages(struct master *m, struct source_queue *queues, ui
     }
     free(s.highs);
     return rc;
+}
+
+int master_find_first_messages(struct master *m, struct source_queue *queues, uint32_t count, struct err *err)
+{
+    return master_find_messages_from(m, m->log_begin, queues, count, err);
 }
 
 static void append(struct queue_list *list, struct source_queue queue)

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "common/base/clock.h"
+#include "tools/mqmigrate/verify/late_messages.h"
 
 #define HOUR_MS        3600000
 #define RESERVED_HOURS 72
@@ -32,14 +33,6 @@ static bool is_new(const struct comparison *c, const struct message *m)
     return c->situation == SITUATION_COMMITTED && m->position >= c->status.position_base;
 }
 
-/* A broker that refuses sends still delivers delays, timers and POP retries. The new broker has its own. */
-static bool has_waited(const struct message *m)
-{
-    return message_property(m->properties, PROP_REAL_TOPIC).p ||
-           message_property(m->properties, PROP_TIMER_OUT).p ||
-           (str_starts(m->topic, RETRY_PREFIX) && message_property(m->properties, "1ST_POP_TIME").p);
-}
-
 void compare_tail(struct comparison *c, struct offset_span span, enum side side, const struct message *first)
 {
     uint64_t count = span.to - span.from;
@@ -51,7 +44,7 @@ void compare_tail(struct comparison *c, struct offset_span span, enum side side,
         report_missing(c, span, side == COPY ? ORIGINAL : COPY);
     else if (c->situation == SITUATION_COPYING)
         c->tallies[TALLY_NOT_YET_COPIED] += count;
-    else if (has_waited(first))
+    else if (late_messages_is_derived(first))
         c->tallies[TALLY_DELIVERED_LATER] += count;
     else if (c->situation == SITUATION_EXPORTED)
         report_missing(c, span, COPY);
