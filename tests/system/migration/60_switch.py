@@ -14,6 +14,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import brokers
@@ -24,7 +25,7 @@ from rocketmq_store import Store
 from serving_master import FENCE, LOCK, MEMBERS, UNLOCK, UPDATE_CONFIG, ServingMaster
 
 UNREGISTER, ALL_OFFSETS, ROUTE, SUBSCRIPTION, MIGRATION_STATUS = 35, 43, 105, 345, 30060
-PULL_AGAIN = 20
+PULL_AGAIN, CREATE_USER = 20, 3001
 # Each step is known by a request that the master has just handled.
 STEPS = {
     "routed": lambda s, code: s.route().get(0) == s.proxy,
@@ -40,8 +41,14 @@ class Scene:
         self.proxy_port = self.port + 80
         self.proxy = f"127.0.0.1:{self.proxy_port}"
 
-    def start(self, replicas=1, interval_ms=200):
+    def start(self, replicas=1, interval_ms=200, admin=None):
         os.mkdir(self.root)
+        self.key_options, access = [], {}
+        if admin:
+            self.key_options = ["--accessKeyFile", f"{self.root}/admin.key"]
+            with open(os.open(self.key_options[1], os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
+                file.write(f"accessKey={admin[0]}\nsecretKey={admin[1]}\n")
+            access = {"authenticationEnabled": "true", "initAuthenticationUserFile": self.key_options[1]}
         self.namesrv = Daemon(self.root, "mqnamesrv", self.port + 70, kvConfigPath=f"{self.root}/kv.json").start()
         store = Store(self.root)
         store.commit("readers", "Orders", 0, store.put("Orders", b"old").offset)
@@ -49,7 +56,8 @@ class Scene:
         self.slave = ServingMaster(store, self.namesrv, brokerId=7, brokerRole="SLAVE")
         self.settings = [dict(self.master.settings), dict(self.slave.settings)]
         self.group = brokers.Group(self.root, replicas, port=self.port, peer_port=self.port + 60, awaitMigration="true",
-                                   namesrvAddr=self.namesrv.address)
+                                   namesrvAddr=self.namesrv.address, **access)
+        self.group.replicas[0].key = admin
         self.to = ";".join(f"127.0.0.1:{replica.start().port}" for replica in self.group.replicas)
         self.interval_ms, self.acknowledged = interval_ms, [b"old"]
         self.leader()
@@ -57,7 +65,7 @@ class Scene:
 
     def start_follow(self):
         self.follow = Follow(f"{self.root}.log", "--broker", self.master.address, "--to", self.to, "--listen", self.proxy,
-                             "--clientIntervalMs", self.interval_ms)
+                             "--clientIntervalMs", self.interval_ms, *self.key_options)
         until(lambda: answers(lambda: self.status()["note"] and self.client().call(MIGRATION_STATUS)), "follow runs")
 
     def leader(self):
@@ -74,8 +82,8 @@ class Scene:
         return {int(key): address for key, address in re.findall(r'(\d+)"?:"(127[^"]+)"', body)}
 
     def run(self, *args, status=0):
-        done = subprocess.run([f"{os.environ['BIN']}/mqmigrate", *args, "--to", self.to], capture_output=True, text=True,
-                              timeout=2 * brokers.WAIT_S)
+        done = subprocess.run([f"{os.environ['BIN']}/mqmigrate", *args, "--to", self.to, *self.key_options],
+                              capture_output=True, text=True, timeout=2 * brokers.WAIT_S)
         assert done.returncode == status, done
         return done.stdout + done.stderr
 
@@ -195,6 +203,72 @@ def slow_pause_is_repeated(s):
     s.check_switched()
 
 
+def late_messages_are_reported(s):
+    """A send that had passed the fence and a send-back are lost. The delivery of a delayed message is not."""
+    def store_late():
+        s.master.store.put("Orders", b"slow")
+        s.master.store.put("Orders", b"due", 0, {"REAL_TOPIC": "Orders"})
+        s.master.store.put_delayed("%RETRY%readers", b"sent back", 3)
+
+    s.start()
+    s.at("committed", store_late)
+    s.run("switch")
+    s.check_switched(status=1)
+    assert "lacks 2 messages" in s.run("status") and "may be stopped" not in s.follow.output()
+
+
+def no_commit_without_the_locks(s):
+    s.start()
+    assert lock(s.client(), "a", 0, 1 << 20) == [0, 1 << 20]
+    assert "refused queue locks" in s.run("switch", status=1)
+    s.check_unchanged()
+
+
+def locks_without_heartbeats_are_awaited(s):
+    """Such a consumer needs one interval for its route, and another to renew its locks."""
+    s.start(interval_ms=800)
+    began, fenced = time.monotonic(), s.at("fenced", time.monotonic)
+    s.run("switch")
+    assert fenced.result(0) - began >= 1.6
+
+
+def missing_user_is_refused(s):
+    def switch(status):
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            output = pool.submit(s.run, "switch", status=status)
+            while concurrent.futures.wait([output], 0.02).not_done:
+                for client in clients:
+                    heartbeat(client, client.key[0])
+        return output.result()
+
+    admin, user = ("operator", "secret of operator"), ("billing", "secret of billing")
+    s.start(interval_ms=500, admin=admin)
+    clients = [brokers.Client(s.proxy_port, key=key) for key in (user, admin)]
+    assert 'access key "billing"' in switch(1)
+    account = {"username": user[0], "password": user[1], "userType": "Normal"}
+    s.leader().client().call(CREATE_USER, {"username": user[0]}, json.dumps(account).encode())
+    assert "Switched" in switch(0)
+
+
+def lost_fence_is_noticed(s):
+    s.start()
+    s.at("last_copy", lambda: s.master.settings.update({FENCE: "0"}))
+    s.run("switch")
+    s.check_switched()
+    assert "has lost the fence" in s.follow.output() and "may be stopped" in s.follow.output()
+
+
+def late_fence_is_lifted(s):
+    """The master runs a request for the fence that had timed out, and the switch is then given up."""
+    s.start()
+    fenced = s.at("routed", lambda: s.master.settings.update({FENCE: "253370764800000"}))
+    with contextlib.closing(s.master.client()) as direct:
+        heartbeat(direct, "straggler")
+        s.run("switch", status=1)
+    fenced.result(0)
+    s.check_unchanged()
+
+
 def refusals(s):
     s.start()
 
@@ -202,7 +276,9 @@ def refusals(s):
         output = s.run("switch", status=1)
         assert words in output.splitlines()[-1], output
 
-    for words, change in {"brokerPermission=4": {"brokerPermission": "4"}, "another migration": {FENCE: "253370764800000"},
+    s.master.store.group("remote", brokerId=7)
+    for words, change in {"remote reads from a slave": {"slaveReadEnable": "true"},
+                          "brokerPermission=4": {"brokerPermission": "4"}, "another migration": {FENCE: "253370764800000"},
                           "2 of the 3 dLegerPeers": {"enableDLegerCommitLog": "true", "dLegerPeers": "a;b;c"}}.items():
         s.master.settings |= change
         check_refused(words)
@@ -295,7 +371,9 @@ def kill(victim, step, s):
 
 CASES = {case.__name__: case for case in (members_and_locks_move, slow_pause_is_repeated, refusals, nothing_passes_in_the_pause,
                                           straggler_then_abort, stop_gives_the_route_back, failover_of_rocketmq,
-                                          second_follow_takes_over)}
+                                          second_follow_takes_over, missing_user_is_refused, locks_without_heartbeats_are_awaited,
+                                          no_commit_without_the_locks, late_messages_are_reported, lost_fence_is_noticed,
+                                          late_fence_is_lifted)}
 KILLS = {"worker": STEPS, "follow": ("fenced", "committed"), "follow_for_good": ("routed", "last_copy"), "parent": ("fenced",),
          "leader": ("last_copy",), "connections": ("last_copy",)}
 CASES |= {f"kill_{victim}_{step}": functools.partial(kill, victim, step) for victim, steps in KILLS.items() for step in steps}

@@ -126,6 +126,12 @@ static bool is_known_consumer(const struct channel *c)
     return first != NULL;
 }
 
+bool channel_is_known(const struct channel *c)
+{
+    return is_known_consumer(c) ||
+           roster_has(c->all->known, json_get_str(json_root(c->heartbeat), "clientID"), STR(""));
+}
+
 void channel_review_heartbeat(struct channel *c)
 {
     if (c->withholds_heartbeat && (now_ms(c) >= c->first_heartbeat_ms + WITHHOLD_MS || !is_known_consumer(c)))

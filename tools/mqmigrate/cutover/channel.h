@@ -61,6 +61,8 @@ extern const struct conn_ops channel_client_ops;
 size_t channel_throttle(struct channel *c);
 /* Returns true while the broker owes a response to anything but a long poll. */
 bool channel_is_busy(const struct channel *c);
+/* Returns true if the master lists the client as a producer or a consumer. It must have sent a heartbeat. */
+bool channel_is_known(const struct channel *c);
 /* Forwards a withheld heartbeat if the master has forgotten the consumer, or is about to. */
 void channel_review_heartbeat(struct channel *c);
 

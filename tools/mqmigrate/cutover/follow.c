@@ -11,6 +11,7 @@
 #include "common/base/escape.h"
 #include "tools/mqmigrate/cutover/supervisor.h"
 #include "tools/mqmigrate/cutover/switchover.h"
+#include "tools/mqmigrate/verify/late_messages.h"
 
 #define TURN_MAX_MS  500u
 #define SLACK_MIN_MS 200u
@@ -54,9 +55,8 @@ static bool have_clients_left(struct follower *f, const struct registration_stat
 static void turn_to_group(struct follower *f)
 {
     struct cutover *c = &f->c;
-    if (!proxy_redirect(f->proxy, c->status.leader, true))
-        fputs("mqmigrate: the group did not take all heartbeats and locks; clients will repeat them\n",
-              stderr);
+    if (!proxy_redirect(f->proxy, c->status.leader))
+        fputs("mqmigrate: the group did not take all heartbeats; clients will repeat them\n", stderr);
     f->redirected_ms = clock_mono_ms();
     /* A registration now could overwrite the group's. */
     f->topics_due_ms = f->redirected_ms + f->interval_ms;
@@ -64,6 +64,32 @@ static void turn_to_group(struct follower *f)
         cutover_report(c, "Committed after a pause of %" PRIu64 " ms.", f->redirected_ms - f->paused_ms);
     else
         cutover_report(c, "Committed.");
+}
+
+/* No request shows that a send which has passed the check of the fence is still running, so this looks afterwards. */
+static void report_outcome(struct run *r)
+{
+    struct cutover *c = &r->f.c;
+    struct master old;
+    struct err why;
+    uint64_t lost = 0;
+    int rc = master_open(&old, c->note.master, r->f.options->source_credentials, &why);
+    rc = rc != 0 ? rc : late_messages_count_lost(&old, c->status.position, &lost, &why);
+    master_close(&old);
+    if (lost > 0) {
+        err_set(&r->fatal, ERR_LOST,
+                "the group lacks %" PRIu64 " message%s that RocketMQ accepted during the switch; "
+                "verify lists what must be sent again",
+                lost, lost == 1 ? "" : "s");
+        cutover_report(c, "All clients use the group, but %s.", r->fatal.text);
+    } else if (rc != 0) {
+        cutover_report(c,
+                       "All clients use the group. Run verify, because RocketMQ's last messages could not be "
+                       "checked: %s.",
+                       why.text);
+    } else {
+        cutover_report(c, "All clients use the group. RocketMQ may be stopped.");
+    }
 }
 
 static int serve_from_group(struct run *r, struct err *err)
@@ -92,9 +118,9 @@ static int serve_from_group(struct run *r, struct err *err)
                clock_mono_ms() < f->redirected_ms + RETIREMENT_MS) {
         cutover_report(c, "Guarding the route until RocketMQ has forgotten its nameservers.");
     } else {
-        cutover_report(c, "All clients use the group. RocketMQ may be stopped.");
         c->note.is_rerouted = false;
         r->fatal = unretired;
+        report_outcome(r);
         r->is_done = true;
     }
     return 0;
@@ -187,6 +213,11 @@ static int serve_from_rocketmq(struct run *r, struct err *err)
     rc = follower_find_master(f, err);
     if (rc != 0)
         return rc;
+    if (unlifted.code == 0 && c->note.is_rerouted && f->master.accept_from_ms == ROCKETMQ_FENCE_MS) {
+        /* RocketMQ can run a request that has timed out after the one that undoes it. The next turn lifts it again. */
+        note_mark_fenced(&c->note);
+        return err_set(err, ERR_AGAIN, "%s still has the fence", c->note.master);
+    }
     if (c->status.phase == MIGRATION_SWITCHING)
         return advance_switch(r, err);
     if (c->note.is_rerouted)

@@ -29,7 +29,7 @@ static int try_master(struct follower *f, const char *address, struct err *err)
     if (strcmp(address, note->master) != 0) {
         snprintf(note->master, sizeof note->master, "%s", address);
         follower_close_importer(f);
-        proxy_redirect(f->proxy, address, false);
+        proxy_redirect(f->proxy, address);
         f->topics_due_ms = f->switch_began_ms = 0;
     }
     return 0;

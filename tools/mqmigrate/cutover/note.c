@@ -77,6 +77,12 @@ bool note_has_replica(const struct note *note, const char *address)
     return false;
 }
 
+void note_mark_fenced(struct note *note)
+{
+    for (uint32_t i = 0; i < note->replica_count; i++)
+        note->replicas[i].is_fenced = true;
+}
+
 const char *note_fenced_replica(const struct note *note)
 {
     for (uint32_t i = 0; i < note->replica_count; i++)

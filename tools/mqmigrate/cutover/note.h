@@ -33,6 +33,8 @@ struct note {
 int note_parse(const char *text, struct note *out, struct err *err) MUSTCHECK;
 void note_write(const struct note *note, struct bld *text);
 bool note_has_replica(const struct note *note, const char *address);
+/* Marks all replicas as fenced. */
+void note_mark_fenced(struct note *note);
 /* Returns the address of a replica that is marked as fenced, or NULL. */
 const char *note_fenced_replica(const struct note *note);
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/config/conf.h"
+#include "common/net/framer.h"
 
 /* Each election of RocketMQ raises its stateVersion by one. It must never catch up with the proxy or the group. */
 #define STATE_VERSION_LEAD 1000000
@@ -106,6 +107,24 @@ static int check_group_registers(struct follower *f, struct err *err)
     return rc;
 }
 
+/* Reads at a slave bypass the proxy. A delayed message that RocketMQ delivers after the last copy would take such a
+ * consumer past an offset at which the group stores another message. */
+static int check_groups_read_master(struct follower *f, struct err *err)
+{
+    if (!f->master.allows_slave_reads)
+        return 0;
+    struct json_doc *doc = NULL;
+    int rc = f->source->ops->table(f->source, SOURCE_GROUPS, &doc, err);
+    for (const struct json *g = site_first(doc, "subscriptionGroupTable"); g && rc == 0; g = g->next)
+        if (json_get_i64(g, "brokerId", 0) != 0)
+            rc = err_set(
+                err, ERR_INVALID,
+                "the consumer group %.*s reads from a slave and could skip messages; set its brokerId to 0",
+                (int)g->key.len, g->key.p);
+    json_free(doc);
+    return rc;
+}
+
 static int choose_state_version(struct follower *f, struct note *note, struct err *err)
 {
     struct json_doc *doc = NULL;
@@ -134,6 +153,7 @@ int precheck_switch(struct follower *f, struct err *err)
     rc = rc != 0 ? rc : check_plain_access(f, note.master, err);
     rc = rc != 0 ? rc : check_plain_access(f, f->c.status.leader, err);
     rc = rc != 0 ? rc : check_group_registers(f, err);
+    rc = rc != 0 ? rc : check_groups_read_master(f, err);
     rc = rc != 0 ? rc : choose_state_version(f, &note, err);
     /* Writing the present value shows that the fence is allowed, and runs that code of RocketMQ before the pause. */
     for (uint32_t i = 0; i < note.replica_count && rc == 0; i++)
@@ -141,6 +161,47 @@ int precheck_switch(struct follower *f, struct err *err)
                                   note.replicas[i].accept_from_ms, err);
     if (rc == 0)
         f->c.note = note;
+    return rc;
+}
+
+/* The signature covers only the fields and the body, so it holds on this connection too. */
+static int try_heartbeat(struct follower *f, const struct remoting_cmd *heartbeat, struct err *err)
+{
+    struct remoting_out request;
+    remoting_request(&request, REMOTING_JSON, HEART_BEAT, 0, false);
+    request.version = heartbeat->version;
+    request.field_count = heartbeat->field_count;
+    memcpy(request.fields, heartbeat->fields, sizeof request.fields);
+    struct answer answer;
+    int rc = ask(f->c.plain.site.asker, f->c.status.leader, &request, heartbeat->body.p, heartbeat->body.len,
+                 &answer, err);
+    struct str key = remoting_str(heartbeat, "AccessKey");
+    if (rc == 0 && answer.code == RC_NO_PERMISSION)
+        rc = err_set(
+            err, ERR_NO_PERMISSION,
+            "the group refuses a client with the access key \"%.*s\"; copy RocketMQ's users and rules: %.*s",
+            (int)key.len, key.p ? key.p : "", (int)answer.remark.len, answer.remark.p ? answer.remark.p : "");
+    answer_release(&answer);
+    asker_close(f->c.plain.site.asker, f->c.status.leader);
+    return rc;
+}
+
+int precheck_client_access(struct follower *f, struct err *err)
+{
+    struct bld frames;
+    proxy_copy_heartbeats(f->proxy, &frames);
+    struct roster *keys = NULL;
+    struct remoting_cmd heartbeat = {0};
+    int rc = 0;
+    for (size_t at = 0, len; rc == 0 && at < buf_str(frames.b).len; at += len) {
+        len = FRAME_LENGTH_BYTES + get_be32(frames.b->data + at);
+        rc = remoting_decode(frames.b->data + at, len, &heartbeat, err);
+        if (rc == 0 && roster_add(&keys, remoting_str(&heartbeat, "AccessKey"), STR("")))
+            rc = try_heartbeat(f, &heartbeat, err);
+    }
+    remoting_release(&heartbeat);
+    roster_free(keys);
+    bld_drop(&frames);
     return rc;
 }
 

@@ -8,5 +8,7 @@
 int precheck_switch(struct follower *f, struct err *err) MUSTCHECK;
 /* Fails if a route has a replica that the note lacks, and that would therefore get no fence. */
 int precheck_no_new_replica(struct follower *f, struct err *err) MUSTCHECK;
+/* Sends the group one client's heartbeat for each access key. ERR_NO_PERMISSION: it would lock that client out. */
+int precheck_client_access(struct follower *f, struct err *err) MUSTCHECK;
 
 #endif

@@ -26,6 +26,7 @@ struct proxy {
     struct listener *listeners[PROXY_PORTS];
     struct timer tick;
     struct caller *lock_caller;
+    struct err lock_failure;
     uint32_t heartbeat_ms;
     pthread_t thread;
 
@@ -206,7 +207,7 @@ static bool is_idle(struct proxy *p, void *unused)
     LIST_FOREACH(c, &p->channels.list, list)
         if (channel_is_busy(c))
             return false;
-    return !p->lock_caller || caller_pending(p->lock_caller) == 0;
+    return true;
 }
 
 static bool try_to_freeze(struct proxy *p, void *unused)
@@ -244,7 +245,11 @@ static bool redirect(struct proxy *p, void *address)
 static void on_locked(void *arg, int rc, const struct remoting_cmd *response)
 {
     struct proxy *p = arg;
-    p->channels.failed_replays += rc != 0 || response->code != RC_SUCCESS;
+    if (rc != 0)
+        err_set(&p->lock_failure, rc, "the group did not answer a request for queue locks");
+    else if (response->code != RC_SUCCESS)
+        err_set(&p->lock_failure, ERR_BUSY, "the group refused queue locks with %d: %.*s", response->code,
+                (int)response->remark.len, response->remark.p ? response->remark.p : "");
 }
 
 /* The client's own frame cannot be replayed: it also names queues that it did not get, or has released. */
@@ -256,15 +261,33 @@ static void acquire_locks(void *arg, struct str body)
     caller_send(p->lock_caller, &request, body.p, body.len, REPLAY_MS, on_locked, p);
 }
 
-static bool replay_locks(struct proxy *p, void *unused)
+static bool replay_locks(struct proxy *p, void *address)
 {
-    (void)unused;
+    char host[ADDR_HOST_MAX];
+    uint16_t port;
+    if (addr_split(str_of(address), host, sizeof host, &port) != 0)
+        return false;
     static const struct caller_ops ops = {0};
     if (p->lock_caller)
         caller_free(p->lock_caller);
-    p->lock_caller = caller_new(p->channels.loop, p->channels.host, p->channels.port, REPLAY_MS, &ops, NULL);
+    p->lock_failure = (struct err){0};
+    p->lock_caller = caller_new(p->channels.loop, host, port, REPLAY_MS, &ops, NULL);
     queue_locks_replay(&p->channels.locks, clock_mono_ms(), acquire_locks, p);
     return true;
+}
+
+static bool are_locks_answered(struct proxy *p, void *unused)
+{
+    (void)unused;
+    return caller_pending(p->lock_caller) == 0;
+}
+
+int proxy_copy_locks(struct proxy *p, const char *address, struct err *err)
+{
+    if (!call(p, replay_locks, (void *)address) || !call_until_true(p, are_locks_answered, REPLAY_MS))
+        return err_set(err, ERR_TIMEOUT, "the group did not take the queue locks within %u ms", REPLAY_MS);
+    *err = p->lock_failure;
+    return err->code;
 }
 
 static bool has_replayed_all(struct proxy *p, void *unused)
@@ -273,12 +296,10 @@ static bool has_replayed_all(struct proxy *p, void *unused)
     return p->channels.failed_replays == 0;
 }
 
-bool proxy_redirect(struct proxy *p, const char *address, bool is_group)
+bool proxy_redirect(struct proxy *p, const char *address)
 {
     if (!call(p, redirect, (void *)address))
         return false;
-    if (is_group)
-        call(p, replay_locks, NULL);
     /* A consumer that saw only a part of its group would take the queues of the others. */
     bool is_complete = call_until_true(p, is_idle, REPLAY_MS) && call(p, has_replayed_all, NULL);
     proxy_forward(p, address);
@@ -321,6 +342,23 @@ void proxy_take_census(struct proxy *p, struct roster *known, struct proxy_censu
 {
     call(p, set_known, known);
     call(p, take_census, out);
+}
+
+static bool copy_heartbeats(struct proxy *p, void *frames)
+{
+    struct channel *c;
+    LIST_FOREACH(c, &p->channels.list, list) {
+        const char *frame = buf_str(c->membership.b).p;
+        if (frame && has_fresh_heartbeat(p, c) && channel_is_known(c))
+            bld_str(frames, (struct str){frame, FRAME_LENGTH_BYTES + get_be32(frame)});
+    }
+    return true;
+}
+
+void proxy_copy_heartbeats(struct proxy *p, struct bld *frames)
+{
+    *frames = bld_of(MEMORY_MAX_BYTES);
+    call(p, copy_heartbeats, frames);
 }
 
 /* A client that has sent its heartbeat elsewhere is closed soon, because RocketMQ lists it twice until then. */

@@ -6,6 +6,7 @@
 #define MQMIGRATE_PROXY_H
 
 #include "common/auth/credentials.h"
+#include "common/base/buf.h"
 #include "common/net/addr.h"
 #include "tools/mqmigrate/cutover/roster.h"
 
@@ -36,9 +37,11 @@ void proxy_forward(struct proxy *p, const char *address);
 /* Parks new requests, and waits for the running ones. From then on nothing that the broker sends reaches a client.
  * Returns false if timeout_ms was not enough; requests are then parked all the same. */
 bool proxy_pause(struct proxy *p, uint32_t timeout_ms);
-/* Moves all connections to `address`, replays heartbeats and, for the group, queue locks, and then ends a pause.
- * Returns false if some of that failed. Clients repeat both within their interval. */
-bool proxy_redirect(struct proxy *p, const char *address, bool is_group);
+/* Acquires the consumers' queue locks for them at the group's leader. The proxy must be paused. */
+int proxy_copy_locks(struct proxy *p, const char *address, struct err *err) MUSTCHECK;
+/* Moves all connections to `address`, replays heartbeats, and then ends a pause.
+ * Returns false if some of that failed. Clients repeat them within their interval. */
+bool proxy_redirect(struct proxy *p, const char *address);
 
 /* Times are those of clock_mono_ms. */
 struct proxy_census {
@@ -49,6 +52,8 @@ struct proxy_census {
 };
 /* Takes over `known`, the clients that RocketMQ's master lists now. */
 void proxy_take_census(struct proxy *p, struct roster *known, struct proxy_census *out);
+/* Gives the last full heartbeat of each client that the master lists, frame after frame. Pass them to bld_drop. */
+void proxy_copy_heartbeats(struct proxy *p, struct bld *frames);
 /* Closes the connections of clients that have moved on. Returns true if no producer or consumer is left. */
 bool proxy_dismiss(struct proxy *p);
 

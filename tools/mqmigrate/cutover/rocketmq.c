@@ -40,6 +40,8 @@ static int read_setting(void *arg, uint32_t line, struct str key, struct str val
         str_to_i64(value, &r->out->permission);
     else if (str_is(key, FENCE_KEY))
         str_to_i64(value, &r->out->accept_from_ms);
+    else if (str_is(key, "slaveReadEnable"))
+        r->out->allows_slave_reads = str_is(value, "true");
     else if (str_is(key, "brokerIP2"))
         str_copy(value, r->ha_host, sizeof r->ha_host);
     else if (str_is(key, "haListenPort"))

@@ -62,7 +62,9 @@ static int check_clients(struct follower *f, struct err *awaited)
     if (now_ms < route.reached_ms + f->interval_ms + f->slack_ms ||
         now_ms < route.displaced_ms + 2 * f->slack_ms)
         return err_set(awaited, ERR_AGAIN, "all clients to refresh their routes");
-    if (now_ms < f->census.last_arrival_ms + renewal_ms + f->slack_ms ||
+    /* Consumers behind Apache's proxy send no heartbeats, so they may have come unseen at the end of the interval. */
+    if (now_ms < route.reached_ms + f->interval_ms + renewal_ms + f->slack_ms ||
+        now_ms < f->census.last_arrival_ms + renewal_ms + f->slack_ms ||
         now_ms < f->wait_began_ms + renewal_ms + f->slack_ms)
         return err_set(awaited, ERR_AGAIN, "consumers to renew their queue locks");
     return 0;
@@ -105,7 +107,7 @@ static int synchronize(struct follower *f, uint64_t end_ms, struct err *err)
     return rc;
 }
 
-/* An end that was read from a deposed master proves nothing. */
+/* An end that was read from a deposed or unfenced master proves nothing. */
 static int check_still_master(struct follower *f, struct err *err)
 {
     for (uint32_t i = 0; i < f->c.note.replica_count; i++) {
@@ -116,6 +118,8 @@ static int check_still_master(struct follower *f, struct err *err)
             return rc;
         if (settings.is_master != (strcmp(settings.ha_address, f->master.ha_address) == 0))
             return err_set(err, ERR_NOT_LEADER, "%s has changed its role", address);
+        if (f->c.status.phase == MIGRATION_FENCED && settings.accept_from_ms != ROCKETMQ_FENCE_MS)
+            return err_set(err, ERR_AGAIN, "%s has lost the fence", address);
     }
     return 0;
 }
@@ -126,6 +130,7 @@ static int rehearse(struct follower *f, struct err *err)
     int rc = precheck_no_new_replica(f, err);
     rc = rc != 0 ? rc : check_still_master(f, err);
     rc = rc != 0 ? rc : synchronize(f, 0, err);
+    rc = rc != 0 ? rc : precheck_client_access(f, err);
     uint64_t end_ms = clock_mono_ms() + REHEARSAL_MS;
     rc = rc != 0 ? rc : synchronize(f, end_ms, err);
     if (rc == 0 && clock_mono_ms() > end_ms)
@@ -161,7 +166,8 @@ static int pause_and_copy(struct follower *f, struct err *err)
     asker_limit(f->c.rocketmq.site.asker, clock_mono_ms() + ROLE_CHECK_MS, NULL);
     rc = rc != 0 ? rc : check_still_master(f, err);
     asker_limit(f->c.rocketmq.site.asker, UINT64_MAX, NULL);
-    return rc;
+    /* After the commit a failure could not be undone, and any consumer could take a queue that another still holds. */
+    return rc != 0 ? rc : proxy_copy_locks(f->proxy, f->c.status.leader, err);
 }
 
 static int count_failure(struct follower *f, const struct err *why, struct err *err)
@@ -183,8 +189,7 @@ int switchover_attempt(struct follower *f, struct err *err)
     int rc = target_status(c->target, &c->status, err);
     if (rc != 0 || strcmp(c->status.wanted, "switch") != 0)
         return rc;
-    for (uint32_t i = 0; i < c->note.replica_count; i++)
-        c->note.replicas[i].is_fenced = true;
+    note_mark_fenced(&c->note);
     cutover_report(c, "Pausing the clients, fencing RocketMQ and copying the rest.");
     rc = cutover_save(c, err);
     rc = rc != 0 ? rc : cutover_set_phase(c, MIGRATION_FENCED, err);
