@@ -52,11 +52,12 @@ def fill(master, namesrv):
         until(lambda: client.call(ROUTE, {"topic": "orders"}), "the topics have routes")
     with contextlib.closing(master.client()) as client:
         put(client, "idle", "idle", 5)
-        command = java(f"{master.root}/fill", master.version, "Fill.java", "-Drocketmq.message.compressType=LZ4")
-        subprocess.run([*command, namesrv.address, master.settings["brokerName"], str(is_v5)], check=True)
+        # Until its first transaction check, 4.9 drops the queue of half messages along with any topic.
         for topic in ("reborn", "removed"):
             put(client, topic, "old", 5)
             client.call(DELETE_TOPIC, {"topic": topic})
+        command = java(f"{master.root}/fill", master.version, "Fill.java", "-Drocketmq.message.compressType=LZ4")
+        subprocess.run([*command, namesrv.address, master.settings["brokerName"], str(is_v5)], check=True)
         master.create_topic("reborn", 1)
         put(client, "reborn", "new", 2)
         if is_v5:

@@ -13,6 +13,7 @@ from pathlib import Path
 from fill import ACK, DELETE_TOPIC, POP, ROUTE, fill, put, queue_end
 from servers import BROKER_NAME, V4, V5, Broker, Target, brokers, java, ledgermq_nameserver, mqmigrate, until
 
+from closed import write_secretly  # isort: skip; servers.py has put it on the path
 from follow_process import Follow  # isort: skip; servers.py has put it on the path
 
 VIEW, OFFSETS, GROUPS, DELETE_GROUP, TOPIC, FORBID, SET_MODE, MODES, STATUS = 33, 43, 201, 207, 351, 353, 401, 402, 30060
@@ -184,8 +185,8 @@ def users(root):
         master.create_topic(topic)
     plan = mqmigrate("plan", "--broker", master.address, "--sourceAccessKeyFile", master.key_file)
     assert "Users (ACL 2.0): 2\n" in plan, plan
-    keys = ("authorizationEnabled", "initAuthenticationUser")
-    target = Target(root, **{key: master.settings[key] for key in keys})
+    first_user = write_secretly(f"{root}/first.json", master.settings["initAuthenticationUser"])
+    target = Target(root, authorizationEnabled="true", initAuthenticationUserFile=first_user)
     target.replicas[0].key = master.key
     target.start()
     for line in plan.replace("REPLICA:PORT", target.address).replace("FILE", master.key_file).splitlines():

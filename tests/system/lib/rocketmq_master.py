@@ -131,6 +131,7 @@ class Master:
             result = self.handlers.get(header["code"], lambda _: (3, {}, b""))(fields)
             code, fields, body = (0, {}, result) if isinstance(result, bytes) else result
             response = {"code": code, "flag": 1, "opaque": header["opaque"], "version": self.version}
+            response["remark"] = fields.pop("remark", "")
             sock.sendall(frame(response | {"extFields": {key: str(value) for key, value in fields.items()}}, body))
 
     def runtime_info(self, _):

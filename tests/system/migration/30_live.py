@@ -199,6 +199,14 @@ def stale_minimum_offsets(root):
         assert (queues["T", first.queue], queues["Idle", 0]) == ((first.offset, 30, first.position), (7, 7, store.end))
 
 
+def master_has_just_started(root):
+    master = Master(filled(root, 60))
+    failures = [(1, {"remark": "java.util.NoSuchElementException"}, b"") for _ in range(2)]
+    master.handlers[28] = lambda fields: failures.pop() if failures else master.runtime_info(fields)
+    assert Reader(master.address).queues()["T", 0][1] == 30 and not failures
+
+
 TESTS = (each_mode_resumes_and_reconnects, reports_never_exceed_acknowledgements, only_committed_records_are_read,
-         another_log_is_noticed, damage_is_named, refusals, pages_of_a_changing_table, queues_and_timers, stale_minimum_offsets)
+         another_log_is_noticed, damage_is_named, refusals, pages_of_a_changing_table, queues_and_timers, stale_minimum_offsets,
+         master_has_just_started)
 sys.exit(run([(test.__name__, test) for test in TESTS]))

@@ -13,6 +13,8 @@
 #define INDEX_WAIT_MS     30000u /* Limits the wait for the consume queues. */
 #define BEGIN_AGE_MAX_MS  30000u
 #define INDEX_POLL_MS     5
+#define SAMPLE_WAIT_MS    10000u /* Limits the wait for a new broker's first statistics. */
+#define SAMPLE_POLL_MS    100
 #define START_OVER        "; abort the migration, and start again with an empty group"
 
 int master_check_response(const struct master *m, const struct remoting_cmd *response, struct err *err)
@@ -183,12 +185,22 @@ static uint64_t get_unsigned(const struct json *object, const char *key)
     return number > 0 ? (uint64_t)number : 0;
 }
 
+/* A broker that has just started throws an exception until it has sampled its statistics once. */
+static int read_runtime_info(struct master *m, struct json_doc **doc, struct err *err)
+{
+    for (uint64_t end_ms = clock_mono_ms() + SAMPLE_WAIT_MS;; poll(NULL, 0, SAMPLE_POLL_MS)) {
+        struct remoting_out request;
+        remoting_request(&request, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
+        int rc = master_json(m, &request, doc, err);
+        if (rc != ERR_IO || !strstr(err->text, "NoSuchElementException") || clock_mono_ms() >= end_ms)
+            return rc;
+    }
+}
+
 int master_log(struct master *m, struct master_log *out, struct err *err)
 {
-    struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
     struct json_doc *doc;
-    int rc = master_json(m, &request, &doc, err);
+    int rc = read_runtime_info(m, &doc, err);
     /* RocketMQ 5 misreads the store time of its oldest record in these two cases. */
     if (rc == ERR_IO && strstr(err->text, "IndexOutOfBoundsException"))
         rc = err_set(err, ERR_UNSUPPORTED,
