@@ -108,7 +108,7 @@ def access_control(root, version):
     for options, text in (
         (ours, "--sourceAccessKeyFile must have"),
         ([*ours, theirs[0], ours[1]], "--sourceAccessKeyFile must have"),
-        (theirs, group.address),
+        (theirs, "the group answered 16: the request is not signed"),
         ([*ours, *theirs, "--sourceTlsConfigFile", Authority(root, "foreign").client().properties], "no trusted TLS connection"),
     ):
         output = verify(master, group, *options, status=1)
