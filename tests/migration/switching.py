@@ -19,7 +19,7 @@ from history import KEYS, History, Stream
 
 STREAMS = ("plain", "keyed", "delayed", "half")
 CLUSTER_INFO, MIGRATION_STATUS = 106, 30060
-PAUSE_MS = 100
+QUEUES, PAUSE_MS = 4, 100
 FLOW_S = 300  # RocketMQ leaves a queue unread for two minutes if a consumer has connected twice.
 ARRIVAL_S = 100  # A transaction may have to wait for a heartbeat and for two checks.
 
@@ -47,10 +47,14 @@ def run_isolated(version, script, *args, **options):
 
 def create_topics(master):
     name = master.settings["brokerName"]
-    for stream in STREAMS:
-        master.create_topic(f"{name}_{stream}")
     for group in ("push", "orderly"):
+        master.create_group(f"{name}_{group}")
         master.create_topic(f"%RETRY%{name}_{group}", queues=1)
+    for stream in STREAMS:
+        topic, group = f"{name}_{stream}", f"{name}_orderly" if stream == "keyed" else f"{name}_push"
+        master.create_topic(topic, QUEUES)
+        for queue in range(QUEUES):  # RocketMQ may start a group that has no offset behind the queue's first message.
+            master.call(brokers.OFFSET_PUT, {"consumerGroup": group, "topic": topic, "queueId": queue, "commitOffset": 0})
 
 
 def route_of(namesrv, name=servers.BROKER_NAME):
