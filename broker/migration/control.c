@@ -27,7 +27,7 @@ static uint64_t free_bytes(const struct front *f)
     uint64_t room = space.available;
     uint64_t forced_at = (space.used + space.available) / 100 * (uint64_t)s->disk_force_percent;
     uint64_t log_bytes = state_place(f->state).end - state_log_begin(f->state);
-    /* If other files alone exceed the ratio, deleting cannot reach it, and retention does not try. */
+    /* Retention deletes nothing for room if other files alone exceed the ratio. */
     if (s->clean_forcibly && space.used < forced_at + log_bytes)
         room = MIN(room, forced_at - MIN(forced_at, space.used));
     uint64_t log_max = (uint64_t)s->log_max_bytes;

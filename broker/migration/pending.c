@@ -16,7 +16,7 @@
 #include "common/protocol/migration.h"
 #include "common/runtime/pieces.h"
 
-#define OP_HEAD_MAX 16u   /* An operation adds no more to its record. */
+#define OP_HEAD_MAX 16u   /* The most bytes that an operation adds to its record. */
 #define PAGE_MS     1000u /* A page from a slow disk ends early, so that its client does not time out. */
 
 struct listing {

@@ -13,7 +13,7 @@
 #include "tools/mqmigrate/replica_settings.h"
 #include "tools/mqmigrate/store/store.h"
 
-#define ASSUMED_MIB_PER_S 50u /* A leader with a gigabit link can send so much to two followers. */
+#define ASSUMED_MIB_PER_S 50u /* The rate at which a gigabit link replicates to two followers. */
 
 static void print_counts(const struct import_counts *c, uint64_t reading_ms)
 {

@@ -22,7 +22,7 @@
 #define REPLICAS         3u
 #define FIRST_PORT       21911u /* RocketMQ's defaults and examples use 109xx, 309xx and 409xx. */
 #define PORT_BLOCK       100u   /* All ports of the group lie in one such block. */
-#define PORT_STEP        10u    /* Replicas on one machine are so far apart. */
+#define PORT_STEP        10u    /* The distance between the ports of replicas on one machine. */
 #define PRINTED_KEYS_MAX 20u    /* Limits the list of keys on the terminal; a running master has hundreds. */
 #define CLUSTER_KEY      "innerClientAuthenticationCredentials"
 

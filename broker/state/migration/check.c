@@ -16,7 +16,7 @@ struct projection {
     uint64_t next;     /* The queue's end, or the lowest offset that the group's next lease may have. */
     bool has_messages; /* The queue has had a message. */
     bool has_offset;   /* The entry sets the group's offset, which removes the stored leases. */
-    uint32_t leases;   /* The entry adds so many. */
+    uint32_t leases;   /* The number of leases that the entry adds. */
     struct key key;
     UT_hash_handle hh;
 };
@@ -27,7 +27,7 @@ struct check {
     struct projection *projections; /* This hash table has its items in `pool`. */
     struct projection *pool;
     uint64_t next_position; /* The next record's source position is no lower. */
-    uint32_t records, waiting, halves, offsets, leases, lease_queues; /* The entry adds at most so many. */
+    uint32_t records, waiting, halves, offsets, leases, lease_queues; /* The most that the entry adds. */
 };
 
 /* An empty `group` stands for the queue itself. */

@@ -40,9 +40,9 @@ struct migration_state {
     enum migration_wanted wanted;
     uint64_t epoch;
     uint64_t first_position, position, source_end; /* These are source positions. */
-    uint64_t replay_from;                          /* It is kept for mqmigrate. */
+    uint64_t replay_from;                          /* A restarted mqmigrate reads from here. */
     uint64_t position_base, version_floor;
-    uint64_t messages, bytes; /* So much was imported. */
+    uint64_t messages, bytes; /* The totals imported so far. */
     uint64_t began_ms, updated_ms, committed_ms;
     struct buf *source, *note; /* Either may be NULL. */
 };

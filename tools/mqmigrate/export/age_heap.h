@@ -7,7 +7,7 @@
 
 struct aged {
     uint64_t store_ms, position;
-    uint64_t reference; /* By this the owner finds the message. */
+    uint64_t reference; /* The caller's handle for the message. */
 };
 
 struct age_heap {

@@ -4,7 +4,7 @@
 
 #include "tools/mqmigrate/target/target.h"
 
-/* The store begins so far above the group's log, which grows until it is stopped. Clients learn those ids too. */
+/* The gap between the group's log and the exported one. It keeps ids distinct while the group's log grows. */
 #define EXPORT_POSITION_MARGIN (1ull << 40)
 
 /* `broker_conf` is the file with which RocketMQ will start, or NULL. It prints its progress, what it has left out, and

@@ -12,7 +12,7 @@
 #include "tools/mqmigrate/store/consume_queues.h"
 #include "tools/mqmigrate/store/segments.h"
 
-#define WRITE_BYTES      (1u << 20) /* Records are collected until there are so many bytes. */
+#define WRITE_BYTES      (1u << 20) /* The write buffer is flushed at this size. */
 #define FILE_MODE        0640
 #define DIRECTORY_MODE   0750
 #define SYS_FLAG_AT      36u

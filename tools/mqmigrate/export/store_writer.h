@@ -26,7 +26,7 @@ struct store_writer {
     FILE *level_rows[DELAY_LEVELS_MAX];
 };
 
-/* `root` is lent, and must be empty or absent. The log begins with the first file behind the position `above`. */
+/* `root` is lent, and must be empty or absent. The log begins with the first file after the position `above`. */
 int store_writer_open(struct store_writer *w, const char *root, struct store_sizes sizes, uint64_t above,
                       struct err *err) MUSTCHECK;
 /* Appends the record's bytes, with the queue offset and store time that its `message` has. */

@@ -22,9 +22,9 @@ struct catalog_topic {
     struct str name;
     enum topic_class class;
     const struct json *row; /* The source's definition, or NULL. */
-    uint64_t fingerprint;   /* It is that of the definition last sent. */
+    uint64_t fingerprint;   /* A checksum of the definition last sent. */
     uint32_t generation; /* It rises when the topic is deleted, which takes its offsets and modes with it. */
-    uint32_t width;      /* The group has at least so many queues. It is 0 if it lacks the topic. */
+    uint32_t width;      /* A lower bound of the group's queue count, or 0 if it lacks the topic. */
     bool is_inherited;   /* An earlier importer may have filled it. */
     bool has_warned;     /* The operator has been told that some of its messages are left out. */
     uint64_t listed_until; /* The source's queues reflected all records before this position. */

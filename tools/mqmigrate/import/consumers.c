@@ -21,7 +21,7 @@
 #define LEASES_OF_QUEUE_MAX \
     100000u /* This is the broker's limit. Messages from the next lease on are repeated. */
 #define MODE_BODY_MAX       4096u
-#define UNKNOWN_FINGERPRINT 2u /* Real ones are odd. */
+#define UNKNOWN_FINGERPRINT 2u /* It matches no real fingerprint, because those are odd. */
 
 enum item_kind { ITEM_FORBIDDEN, ITEM_MODE, ITEM_OFFSET };
 

@@ -19,15 +19,15 @@
 #include "tools/mqmigrate/target/reads.h"
 
 #define TIB                  (UINT64_C(1) << 40)
-#define POSITION_RESERVE_TIB 16u    /* The source's log may grow by so much while it is followed. */
+#define POSITION_RESERVE_TIB 16u    /* Room for the source's log to grow while it is followed. */
 #define WAIT_MS              20u    /* Limits one wait for a record. */
 #define SILENCE_MAX_MS       30000u /* Limits the wait for records that the source is known to have. */
-#define RECORDS_PER_STEP     256u   /* So many are read between two looks at the clock. */
+#define RECORDS_PER_STEP     256u   /* The records read between two checks of the clock. */
 #define START_OVER           "; begin again with an empty group"
 
 struct importer {
     struct job job;
-    struct target_status status; /* It is that of the opening. */
+    struct target_status status; /* The group's status when the importer was opened. */
     char identity[MIGRATION_SOURCE_MAX + 1];
     struct catalog catalog;
     struct tracker *tracker;

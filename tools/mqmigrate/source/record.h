@@ -1,5 +1,5 @@
 /*
- * record.h - checks what stands at a known position of RocketMQ's commit log.
+ * record.h - checks the record at a known position of RocketMQ's commit log.
  *
  *   classic   a stored message (common/protocol/message.h)
  *             a filler to the file's end: its size (4), 0xCBD43194, any bytes
@@ -14,8 +14,8 @@
 #include "tools/mqmigrate/source/source.h"
 
 #define RECORD_FILLER_MAGIC 0xCBD43194u
-#define RECORD_HEAD_BYTES   8u  /* These tell kind and size. A file keeps as many free for its filler. */
-#define RECORD_ENTRY_BYTES  48u /* A DLedger entry has these before its message. */
+#define RECORD_HEAD_BYTES   8u          /* Magic and size. Each file reserves this space for its filler. */
+#define RECORD_ENTRY_BYTES  48u         /* The header of a DLedger entry. */
 #define RECORD_BYTES_MAX    (16u << 20) /* Limits what record_check asks for. */
 
 enum record_framing { RECORD_CLASSIC, RECORD_DLEDGER };
@@ -29,7 +29,7 @@ enum record_kind {
 
 struct record {
     enum record_kind kind;
-    uint32_t size;                /* The next record begins so many bytes later. */
+    uint32_t size;                /* The distance to the next record, in bytes. */
     uint64_t index, term;         /* Only a DLedger entry has them. */
     struct source_record content; /* Only RECORD_MESSAGE has it. It points into the bytes given. */
 };

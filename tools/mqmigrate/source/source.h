@@ -42,7 +42,7 @@ struct source;
 struct source_ops {
     /* Returns a value of broker.conf, or NULL if it is not known. */
     const char *(*setting)(struct source *s, const char *key);
-    /* Returns the key of the setting with this index, or NULL behind the last one. */
+    /* Returns the key of the setting with this index, or NULL after the last one. */
     const char *(*setting_key)(struct source *s, uint32_t index);
     /* Reads a table as it is now. *out is NULL if this version has none; else pass it to json_free. */
     int (*table)(struct source *s, enum source_table which, struct json_doc **out, struct err *err);

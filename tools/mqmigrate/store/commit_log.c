@@ -5,8 +5,7 @@
 
 #include "common/base/mem.h"
 
-#define READ_BYTES \
-    (256u << 10) /* One read is so long, and stays in the processor's cache until it is checked. */
+#define READ_BYTES (256u << 10) /* One read fits into the processor's cache. */
 
 /* A store may be a copy, or mounted elsewhere. Paths below its former root are then below the present one. */
 static struct store_path relocate(const char *root, const struct broker_conf *conf, struct str path)

@@ -117,7 +117,7 @@ static int check_databases(const char *root, const struct broker_conf *conf, str
         const struct database *d = &databases[i];
         struct store_path directory = store_path("%s/%s", root, d->directory);
         bool exists = store_path_exists(directory.text, "CURRENT") &&
-                      !store_path_exists(directory.text, "CURRENT/."); /* That would be a topic. */
+                      !store_path_exists(directory.text, "CURRENT/."); /* A directory is a topic. */
         if (exists && !broker_conf_is(conf, d->key, d->off))
             return err_set(
                 err, ERR_UNSUPPORTED,

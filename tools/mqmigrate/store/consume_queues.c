@@ -7,7 +7,7 @@
 
 struct row {
     uint64_t position;
-    uint32_t size; /* It is 0 behind the last row. */
+    uint32_t size; /* It is 0 after the last row. */
 };
 
 /* Topic names come from files, and must not lead out of the store. */
@@ -50,7 +50,7 @@ static bool is_message(struct row row)
     return row.size > 0 && row.size < QUEUE_BLANK_SIZE;
 }
 
-/* Finds the offset of the first message at or behind a position, or else the queue's end. */
+/* Finds the offset of the first message at or after a position, or else the queue's end. */
 static int search(struct segments *s, uint64_t position, uint64_t *offset, struct err *err)
 {
     *offset = s->begin / QUEUE_ROW_BYTES;

@@ -9,7 +9,7 @@
 #include "tools/mqmigrate/store/consume_queues.h"
 
 #define MAGIC_AT     4u
-#define PREFIX_BYTES (MESSAGE_POSITION_AT + 8u) /* A message is recognized by so many bytes. */
+#define PREFIX_BYTES (MESSAGE_POSITION_AT + 8u) /* The bytes needed to recognize a message. */
 
 struct sequence {
     UT_hash_handle hh;

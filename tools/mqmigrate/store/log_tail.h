@@ -24,10 +24,10 @@ struct log_hints {
 
 struct log_tail {
     uint64_t end;
-    uint64_t rows_end;      /* The consume queues reach so far. After a power cut that can be behind `end`. */
+    uint64_t rows_end;      /* Where the last indexed record ends. After a power cut it can exceed `end`. */
     uint64_t indexed_until; /* No crash has taken the rows of records before it. */
     uint64_t index, term;   /* These are of the last DLedger entry. */
-    uint64_t stale_count;   /* So many valid records lie behind the end. */
+    uint64_t stale_count;   /* The number of valid records after the end. */
     bool has_bytes_behind;
 };
 

@@ -22,8 +22,8 @@
 
 #define CHECKPOINT_BYTES_MAX (1u << 20) /* Limits `checkpoint` and `timercheck`, which have one page. */
 #define TOPIC_QUEUES_MAX     65536 /* Limits the queues of a topic that are listed without having files. */
-#define TIMER_PRECISION_MS   1000u /* RocketMQ rounds a timer's time down by at most so much. */
-#define END_SAMPLE_BYTES     128u  /* So many bytes behind the log's end are watched for a writer. */
+#define TIMER_PRECISION_MS   1000u /* The most by which RocketMQ rounds a timer's time down. */
+#define END_SAMPLE_BYTES     128u  /* The bytes after the log's end that are watched for a writer. */
 
 struct known_topic {
     UT_hash_handle hh;

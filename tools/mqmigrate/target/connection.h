@@ -31,7 +31,7 @@ struct target {
     struct pipeline pipeline;
 };
 
-/* The attempts at one thing. Zeroed memory is the state before the first failure. */
+/* The retry state of a call. Zeroed memory is the state before the first failure. */
 struct retry {
     uint64_t since_ms;
     uint32_t failures;

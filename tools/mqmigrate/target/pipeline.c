@@ -3,7 +3,7 @@
  *
  * The group applies a batch only at its own position. After any failure that position tells which batches it has, and
  * the others are sent again unchanged. A batch that does not move the position leaves no such trace, so nothing is sent
- * behind it until it has been answered.
+ * after it until it has been answered.
  */
 #include "tools/mqmigrate/target/pipeline.h"
 

@@ -13,7 +13,7 @@ struct offset_span {
 void compare_pair(struct comparison *c, struct offset_span span, const struct source_record pair[SIDES]);
 /* Only `side` has these messages, before those of the other. */
 void compare_head(struct comparison *c, struct offset_span span, enum side side, const struct message *last);
-/* Only `side` has these messages, behind those of the other. */
+/* Only `side` has these messages, after those of the other. */
 void compare_tail(struct comparison *c, struct offset_span span, enum side side, const struct message *first);
 
 #endif

@@ -22,7 +22,7 @@ enum tally {
     TALLY_MESSAGES,
     TALLY_BYTES,
     TALLY_DIFFERENCES,
-    /* The others count what is unequal for a good reason. */
+    /* The rest count expected mismatches, which do not fail the comparison. */
     TALLY_NOT_YET_COPIED,
     TALLY_STORED_LATER,
     TALLY_DELIVERED_LATER,

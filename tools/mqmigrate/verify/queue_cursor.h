@@ -8,7 +8,7 @@
 struct queue_cursor {
     const struct source_queue *queue;
     uint64_t offset, end;
-    bool can_pull;    /* Else each message is looked up by its position, which needs no permission to read. */
+    bool can_pull;    /* If false, messages are looked up by position, which needs no read permission. */
     bool has_expired; /* The broker has deleted the message at `offset`. */
 
     /* The rest is private. */
