@@ -27,7 +27,7 @@ static int copy_and_commit(struct source *source, struct target *target, bool is
     rc = rc != 0 ? rc : target_status(target, &status, err);
     rc = rc != 0 ? rc : target_commit(target, source->position, VERSION_FLOOR, err);
     if (rc == 0)
-        escape_printf("Imported %" PRIu64 " messages (%s) in %s; %" PRIu64
+        escape_printf("Imported %" PRIu64 " messages (%s), those of system topics included, in %s; %" PRIu64
                       " wait for their time or a decision.\n"
                       "The migration is committed, and the group serves %s. Keep RocketMQ away from the "
                       "nameservers and clients.\n",

@@ -1,4 +1,4 @@
-/* channel.c - forwards one client's frames, and reads along. A connection's data is its channel or NULL. */
+/* channel.c - forwards and inspects one client's frames. A connection's data is its channel or NULL. */
 #include "tools/mqmigrate/cutover/channel.h"
 
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #include "common/tls/tls.h"
 
 #define FRAME_MIN_BYTES     8u
-#define THROTTLE_BYTES      (1u << 20) /* A sender is not read while so much of its data waits. */
+#define THROTTLE_BYTES      (1u << 20) /* A sender is not read while this much of its data waits. */
 #define BUFFER_MAX_BYTES    (4 * REMOTING_FRAME_MAX_BYTES)
 #define HEARTBEAT_NODES_MAX 200000u
 #define ABANDONED_MS        30000u /* No client waits longer for a response. */

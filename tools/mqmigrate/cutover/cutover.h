@@ -38,7 +38,7 @@ void cutover_print_step(struct cutover *c);
 /* Returns true if the proxy that the note names answers. */
 bool cutover_has_follower(struct cutover *c);
 
-/* Both treat all replicas that the note marks as fenced, and unmark them. The error is that of one that is left. */
+/* These act on each replica that the note marks as fenced, and clear its mark. They fail if a replica is left. */
 int cutover_lift_fences(struct cutover *c, struct err *err) MUSTCHECK;
 int cutover_retire_replicas(struct cutover *c, struct err *err) MUSTCHECK;
 

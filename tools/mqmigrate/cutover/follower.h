@@ -14,8 +14,8 @@
 struct follower {
     struct cutover c;
     const struct options *options;
-    uint32_t interval_ms; /* Clients refresh routes and send heartbeats so often, */
-    uint32_t slack_ms;    /* and may be so much late. */
+    uint32_t interval_ms; /* The period of clients' route refreshes and heartbeats. */
+    uint32_t slack_ms;    /* How late a client may be with either. */
     struct proxy *proxy;
     struct registration *registration; /* It exists while routes may name the proxy. */
     uint64_t topics_due_ms;

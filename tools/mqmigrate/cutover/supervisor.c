@@ -11,7 +11,7 @@
 #include "common/base/clock.h"
 
 #define EARLY_DEATH_MS   10000u
-#define EARLY_DEATHS_MAX 10u /* So many in a row end the restarts. */
+#define EARLY_DEATHS_MAX 10u /* After this many in a row, nothing is restarted. */
 
 static volatile sig_atomic_t stop_is_requested;
 static bool is_restart;

@@ -333,7 +333,7 @@ static void leave_out(struct catalog *c, struct catalog_topic *topic, const stru
             c->job,
             "consumequeue/%s/%d lacks messages that the log has; take it from another replica, or use follow",
             topic->name.p, m->queue_id);
-    } else if (!topic->has_warned) {
+    } else if (!topic->has_warned && !c->job->target) { /* A rehearsal precedes each import. */
         topic->has_warned = true;
         escape_fprintf(stderr,
                        "mqmigrate: warning: messages of topic %s are left out: it was deleted and created "

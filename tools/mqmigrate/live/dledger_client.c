@@ -20,7 +20,7 @@
     (8u << 20) /* Limits the entries in memory, apart from the first and the last to arrive. */
 #define REQUEST_BYTES_MAX 4096u
 #define END_POLL_MS       50u
-#define END_POLL_V5_MS    2000u /* There the request is costly. */
+#define END_POLL_V5_MS    2000u /* The request is costly for RocketMQ 5. */
 #define ROLE_POLL_MS      2000u
 #define INDEX_MAX         (UINT64_C(1) << 56)
 
@@ -87,7 +87,7 @@ static int fetch(struct dledger_client *c, uint64_t index, uint32_t count, struc
     return batch_run(&c->master->session, c->address, (struct batch){count, build_get, take_entry, c}, err);
 }
 
-/* Finds the first entry at or behind the position: by doubling the index, and then by bisection. */
+/* Finds the first entry at or after the position: by doubling the index, and then by bisection. */
 static int locate(struct dledger_client *c, struct err *err)
 {
     uint64_t low = 0, high = INDEX_MAX;

@@ -41,7 +41,7 @@ void ha_stream_free(struct ha_stream *s);
 int ha_stream_feed(struct ha_stream *s, struct str bytes, struct err *err) MUSTCHECK;
 /* Gives the message or filler at s->position, which is lent until the next feed, or RECORD_SHORT. */
 int ha_stream_peek(const struct ha_stream *s, struct record *out, struct err *err) MUSTCHECK;
-/* Moves behind the message or filler that ha_stream_peek gave. */
+/* Moves past the message or filler that ha_stream_peek gave. */
 void ha_stream_skip(struct ha_stream *s, const struct record *record);
 
 #endif

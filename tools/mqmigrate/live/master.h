@@ -29,7 +29,7 @@ struct master {
 
 struct master_log {
     uint64_t begin, end;
-    uint64_t unindexed_bytes, unflushed_bytes; /* The second is rounded up. */
+    uint64_t unindexed_bytes, unflushed_bytes; /* unflushed_bytes is rounded up. */
     uint64_t boot_ms;
 };
 

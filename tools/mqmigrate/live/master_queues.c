@@ -103,7 +103,7 @@ int master_position_parse(const struct master *m, const struct remoting_cmd *res
     return rc;
 }
 
-/* Bisects all queues at once. The first message at or behind `from` lies between `min` and `highs[i]`. */
+/* Bisects all queues at once. The first message at or after `from` lies between `min` and `highs[i]`. */
 struct search {
     const struct master *master;
     struct source_queue *queues;
@@ -112,7 +112,7 @@ struct search {
     bool is_open;
 };
 
-/* Mostly `min` is right, and else all messages have expired. */
+/* Tries the likely cases before bisecting: no message has expired, or all have. */
 static uint64_t next_probe(const struct search *s, uint32_t i)
 {
     uint64_t low = s->queues[i].min, high = s->highs[i];
@@ -185,7 +185,7 @@ static int64_t count_levels(const struct master *m)
     return count;
 }
 
-/* Adds the topic's queues to `list`, and the first queue behind them to `probes`. */
+/* Adds the topic's queues to `list`, and the first queue after them to `probes`. */
 static int add_topic(const struct master *m, struct str topic, int64_t count, struct queue_list *list,
                      struct queue_list *probes, struct err *err)
 {

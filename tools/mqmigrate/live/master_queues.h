@@ -21,7 +21,7 @@ int master_read_bounds(struct master *m, struct source_queue *queues, uint32_t c
  * Call master_await_index first, which learns where the log begins. */
 int master_find_first_messages(struct master *m, struct source_queue *queues, uint32_t count,
                                struct err *err) MUSTCHECK;
-/* Does the same for the first message at or behind a position. */
+/* Does the same for the first message at or after a position. */
 int master_find_messages_from(struct master *m, uint64_t position, struct source_queue *queues,
                               uint32_t count, struct err *err) MUSTCHECK;
 
