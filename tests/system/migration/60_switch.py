@@ -25,7 +25,7 @@ from rocketmq_store import Store
 from serving_master import FENCE, LOCK, MEMBERS, UNLOCK, UPDATE_CONFIG, ServingMaster
 
 UNREGISTER, ALL_OFFSETS, ROUTE, SUBSCRIPTION, MIGRATION_STATUS = 35, 43, 105, 345, 30060
-PULL_AGAIN, CREATE_USER = 20, 3001
+PULL_AGAIN, GET_CONFIG, CREATE_USER = 20, 26, 3001
 # Each step is known by a request that the master has just handled.
 STEPS = {
     "routed": lambda s, code: s.route().get(0) == s.proxy,
@@ -232,6 +232,27 @@ def locks_without_heartbeats_are_awaited(s):
     assert fenced.result(0) - began >= 1.6
 
 
+def clients_are_awaited_again_after_an_outage(s):
+    """A restarted master lists no client at first, not even one that bypasses the proxy."""
+    s.start(interval_ms=500)
+    answer, refused = s.master.handlers[GET_CONFIG], []
+
+    def fail_for_a_while(fields):
+        if len(refused) == 60:
+            return answer(fields)
+        refused.append(time.monotonic())
+        return 1, {}, b""
+
+    def go_down():
+        s.master.handlers[GET_CONFIG] = fail_for_a_while
+        return s.at("fenced", time.monotonic)
+
+    fenced = s.at("routed", go_down)
+    s.run("switch")
+    assert fenced.result(0).result(0) - refused[-1] >= 1.0
+    s.check_switched()
+
+
 def missing_user_is_refused(s):
     def switch(status):
         with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -373,7 +394,7 @@ CASES = {case.__name__: case for case in (members_and_locks_move, slow_pause_is_
                                           straggler_then_abort, stop_gives_the_route_back, failover_of_rocketmq,
                                           second_follow_takes_over, missing_user_is_refused, locks_without_heartbeats_are_awaited,
                                           no_commit_without_the_locks, late_messages_are_reported, lost_fence_is_noticed,
-                                          late_fence_is_lifted)}
+                                          late_fence_is_lifted, clients_are_awaited_again_after_an_outage)}
 KILLS = {"worker": STEPS, "follow": ("fenced", "committed"), "follow_for_good": ("routed", "last_copy"), "parent": ("fenced",),
          "leader": ("last_copy",), "connections": ("last_copy",)}
 CASES |= {f"kill_{victim}_{step}": functools.partial(kill, victim, step) for victim, steps in KILLS.items() for step in steps}

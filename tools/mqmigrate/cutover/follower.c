@@ -61,6 +61,7 @@ int follower_find_master(struct follower *f, struct err *err)
     int rc = try_master(f, note->master[0] ? note->master : f->options->broker, err);
     if (rc == 0 || note->master[0] == '\0')
         return rc;
+    f->switch_began_ms = 0; /* A master that restarts forgets its clients, so they are awaited again. */
     for (uint32_t i = 0; i < note->replica_count; i++)
         if (strcmp(note->replicas[i].address, note->master) != 0 &&
             try_master(f, note->replicas[i].address, &ignored) == 0)

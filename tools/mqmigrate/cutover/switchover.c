@@ -2,6 +2,7 @@
 #include "tools/mqmigrate/cutover/switchover.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
@@ -51,6 +52,7 @@ static int check_clients(struct follower *f, struct err *awaited)
 {
     struct registration_state route = registration_read_state(f->registration);
     uint64_t now_ms = clock_mono_ms();
+    uint64_t since_ms = MAX(route.reached_ms, f->switch_began_ms);
     uint32_t renewal_ms = f->interval_ms < LOCK_RENEWAL_MS ? f->interval_ms : LOCK_RENEWAL_MS;
     if (route.obstacle.code != 0)
         return err_set(awaited, ERR_AGAIN, "the route, as %s", route.obstacle.text);
@@ -59,11 +61,11 @@ static int check_clients(struct follower *f, struct err *awaited)
                        f->census.stragglers, f->census.straggler_names);
     /* The master does not list a client before its first heartbeat. A client that has read the route while the master
      * had it back is noticed only when its next heartbeat stays away. */
-    if (now_ms < route.reached_ms + f->interval_ms + f->slack_ms ||
+    if (now_ms < since_ms + f->interval_ms + f->slack_ms ||
         now_ms < route.displaced_ms + 2 * f->slack_ms)
         return err_set(awaited, ERR_AGAIN, "all clients to refresh their routes");
     /* Consumers behind Apache's proxy send no heartbeats, so they may have come unseen at the end of the interval. */
-    if (now_ms < route.reached_ms + f->interval_ms + renewal_ms + f->slack_ms ||
+    if (now_ms < since_ms + f->interval_ms + renewal_ms + f->slack_ms ||
         now_ms < f->census.last_arrival_ms + renewal_ms + f->slack_ms ||
         now_ms < f->wait_began_ms + renewal_ms + f->slack_ms)
         return err_set(awaited, ERR_AGAIN, "consumers to renew their queue locks");
