@@ -61,8 +61,7 @@ static int check_clients(struct follower *f, struct err *awaited)
                        f->census.stragglers, f->census.straggler_names);
     /* The master does not list a client before its first heartbeat. A client that has read the route while the master
      * had it back is noticed only when its next heartbeat stays away. */
-    if (now_ms < since_ms + f->interval_ms + f->slack_ms ||
-        now_ms < route.displaced_ms + 2 * f->slack_ms)
+    if (now_ms < since_ms + f->interval_ms + f->slack_ms || now_ms < route.displaced_ms + 2 * f->slack_ms)
         return err_set(awaited, ERR_AGAIN, "all clients to refresh their routes");
     /* Consumers behind Apache's proxy send no heartbeats, so they may have come unseen at the end of the interval. */
     if (now_ms < since_ms + f->interval_ms + renewal_ms + f->slack_ms ||
