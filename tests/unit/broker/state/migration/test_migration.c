@@ -215,6 +215,39 @@ static dl_pos_t find(uint64_t source_position)
     return rc == 0 ? row.position : 0;
 }
 
+START_TEST(waiting_messages_keep_their_records_until_settled)
+{
+    ck_assert_int_eq(put_topic(TOPIC_HALVES, 1, 1), 0);
+    begin();
+    for (uint64_t i = 0; i < 2; i++) {
+        ADD(HALF, TOPIC_HALVES, .offset = i, .time_ms = 9);
+        ADD(DELAYED, TOPIC_TIMERS, .offset = i, .time_ms = 9);
+    }
+    ck_assert_int_eq(append()->code, 0);
+    for (uint64_t i = 0; i < 4; i++) {
+        uint64_t source = FIRST + i * 256, position = state_table_position(rig.state, source);
+        ck_assert_uint_eq(state_lies_at(rig.state, position), find(source));
+        ADD(SETTLE, "", .offset = source);
+        ck_assert_int_eq(append()->code, 0);
+        restart();
+        ck_assert_ptr_null(state_half(rig.state, position));
+        ck_assert_uint_eq(state_agenda_count(rig.state), 3 - i);
+    }
+}
+END_TEST
+
+START_TEST(the_replay_position_survives_a_restart)
+{
+    begin();
+    ADD(MESSAGE, "T", .offset = 0);
+    uint64_t second = batch.command.replay_from = batch.command.to;
+    ADD(MESSAGE, "T", .offset = 1);
+    ck_assert_int_eq(append()->code, 0);
+    restart();
+    ck_assert_uint_eq(state_migration(rig.state)->replay_from, second);
+}
+END_TEST
+
 static void on_scrubbed(void *arg, int err, struct buf *block)
 {
     ck_assert(err == 0 && block);
@@ -296,6 +329,8 @@ int main(void)
     tcase_add_test(tc, appends_are_taken_once_and_in_order);
     tcase_add_test(tc, one_bad_operation_refuses_all);
     tcase_add_test(tc, an_offset_replaces_the_leases);
+    tcase_add_test(tc, waiting_messages_keep_their_records_until_settled);
+    tcase_add_test(tc, the_replay_position_survives_a_restart);
     tcase_add_loop_test(tc, both_indexes_survive_restarts_scrubbing_and_retention, 0, 4);
     tcase_add_test(tc, the_seal_covers_the_source_position);
     suite_add_tcase(suite, tc);

@@ -9,7 +9,7 @@
 /* Properties are written as "key=value ". Record n has the position n * RECORD_BYTES. */
 struct line {
     const char *topic, *properties, *body;
-    int32_t queue_id, sys_flag;
+    int32_t queue_id, sys_flag, reconsume_times;
     uint64_t prepared_offset;
 };
 
@@ -45,6 +45,8 @@ static const struct example {
 } examples[] = {
     {"a copy ends its delay", {DELAY("a", 1), DELAY("b", 1), DELIVERED("a")}, .delays = 1},
     {"a plain message is no copy", {DELAY("a", 1), PLAIN}, .delays = 1},
+    {"a copy of another retry ends nothing",
+     {DELAY("a", 1), LINE("T", FOR_T "UNIQ_KEY=a ", .reconsume_times = 1)}, .delays = 1},
     {"one copy ends one twin",
      {DELAY("a", 1), DELAY("a", 1), DELIVERED("a")}, .delay_offsets = "1:1", .delays = 1},
     {"the twin due first ends first",
@@ -160,6 +162,7 @@ static int read_next(struct source *s, uint32_t wait_ms, struct source_record *o
                                               .body = str_of(line->body ? line->body : ""),
                                               .queue_id = line->queue_id,
                                               .sys_flag = line->sys_flag,
+                                              .reconsume_times = line->reconsume_times,
                                               .prepared_offset = line->prepared_offset,
                                               .position = s->position}};
     for (const struct line *earlier = example->log; earlier < line; earlier++)
