@@ -124,7 +124,7 @@ int segments_skip_hole(struct segments *s, uint64_t *position, struct err *err)
 {
     const struct segment *file = segments_find(s, *position);
     int rc = open_file(s, file, err);
-    if (rc != 0)
+    if (s->fd < 0)
         return rc;
     off_t data = lseek(s->fd, (off_t)(*position - file->position), SEEK_DATA);
     if (data >= 0 || errno == ENXIO)
