@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures a cluster of three replicas on this machine; see README.md for what and how.
 #
-#   bench/run.sh [disk|closed|pipelined|half|consume|pop|lite|failover|sdk-failover|consumers|busy|idle|outstanding|ready|delete|mqadmin|import|
+#   bench/run.sh [disk|closed|pipelined|half|consume|pop|lite|failover|sdk-failover|consumers|busy|idle|outstanding|ready|delete|mqadmin|import|switch|
 #                 transactions|halves|timers|search|keyed|lists|console|scrapes|sql|trace|topics|batching|durability|backlog|relay|waiting|scaling|spool|order|join|soak|replace|backup|grpc|grpc-idle|tls|storm|before ...]     none: all
 #
 # Environment: FULL=1 (100 kills, 1000 of them in consumers, 10 GiB of log), KILLS, CONSUMER_RATE, LOG_GIB, TIMERS, ORDERED, IMPORTED,

@@ -18,16 +18,20 @@ import switching
 
 SWITCHES = int(os.environ.get("SWITCHES", "20"))
 AT_ONCE = int(os.environ.get("SWITCHES_AT_ONCE", "10"))
-VERSIONS = {servers.V4: "4.9.7", servers.V5: "5.5"}
+PROFILES = {"4.9.7": servers.V4, "5.5": servers.V5}
+VERSIONS = os.environ.get("SWITCH_FROM", " ".join(PROFILES)).split()
 ROUTE_POLL_S = 30  # The switches are spread over it, so that they meet the clients' timers in every phase.
 GAP_MAX_MS = 3000
+SETTINGS = {
+    "autoCreateTopicEnable": "false",  # Without the template topic, clients call only the broker name that has their topics.
+    "timerFlushIntervalMs": 60_000,  # Ten brokers that each scan their timer wheel every second would fill two cores.
+}
 
 
 def measure(root: str, version: str, count: int) -> list[dict[str, int]]:
     namesrv = servers.Nameserver(root, version).start()
-    # Without the template topic, clients call only the broker name that has their topics.
-    masters = [servers.Broker(root, version, namesrv, i, brokerName=f"broker-{i}", autoCreateTopicEnable="false").start()
-               for i in range(count)]
+    masters = [servers.Broker(root, version, namesrv, i, brokerName=f"broker-{i}", **SETTINGS) for i in range(count)]
+    servers.start_all(masters)
     migrations = [switching.Migration(root, namesrv, master, number, replicas=3) for number, master in enumerate(masters)]
     load = switching.Load(root, version, namesrv, masters)
     switches: list[subprocess.Popen[bytes]] = []
@@ -49,7 +53,10 @@ def measure(root: str, version: str, count: int) -> list[dict[str, int]]:
 def section() -> None:
     from measure import OUT, report  # Importing it starts a new report, which the measuring process must not do.
 
-    for version, name in VERSIONS.items():
+    if unknown := set(VERSIONS) - set(PROFILES):
+        sys.exit(f"SWITCH_FROM has {', '.join(sorted(unknown))}; the versions are {', '.join(PROFILES)}")
+    for name in VERSIONS:
+        version = PROFILES[name]
         report.section(f"{SWITCHES} live switches from RocketMQ {name}, up to {AT_ONCE} side by side")
         results: list[dict[str, int]] = []
         while len(results) < SWITCHES:
