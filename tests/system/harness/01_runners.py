@@ -13,7 +13,7 @@ from brokers import TOP, run
 
 SCRIPTS = ["with-rocketmq.sh", "with-previous.py", "from-releases.py", "../chaos/power/migration.py", "released-programs.py",
            "packages.py", "bare-debian.sh", "containers.sh"]
-EVERY_RUN = {"sim", "check", "lint", "conformance", "rocketmq", "previous", "chaos", "chaos-java", "asan-unit", "asan-corpus",
+EVERY_RUN = {"check", "lint", "conformance", "rocketmq", "previous", "chaos", "chaos-java", "asan-unit", "asan-corpus",
              "asan-sim", "asan-system", "tsan-unit", "old-stores", "migration", "old-programs"}
 
 
@@ -85,13 +85,13 @@ def turns_cover_everything(root):
         assert set(names) >= EVERY_RUN and {"clients", "clients-all"} & set(names), names
         assert "clients" not in names or re.search(r"SUITES=.*java49 java5", output), output
         share = re.search(r"SYSTEM_SHARE=(\S+)", output)[1]
-        assert f"FLAVOUR=tsan UNIT_SHARE={share} check-unit" in output, output
+        assert all(f"FLAVOUR={flavour} UNIT_SHARE={share} check-unit" in output for flavour in ("asan", "tsan")), output
         return set(names), share
 
-    turns = [steps(".ci/run", CI_TURN=str(turn)) for turn in range(7)]
-    assert [share for _, share in turns] == ["1/7", "2/7", "3/7", "4/7", "5/7", "6/7", "7/7"]
+    turns = [steps(".ci/run", CI_TURN=str(turn)) for turn in range(8)]
+    assert [share for _, share in turns] == [f"{part}/8" for part in range(1, 9)]
     assert steps(".ci/run --all") == (set.union(*(names for names, _ in turns)) - {"clients"}, "1/1")
-    assert shell(root, ".ci/run", CI_TURN="7")[0] == shell(root, ".ci/run nonsense")[0] == 2
+    assert shell(root, ".ci/run", CI_TURN="8")[0] == shell(root, ".ci/run nonsense")[0] == 2
 
 
 sys.exit(run([(test.__name__, test) for test in (runner_counts, ci_counts, turns_cover_everything)]))
