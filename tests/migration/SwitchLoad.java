@@ -2,8 +2,11 @@ import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import org.apache.rocketmq.acl.common.AclClientRPCHook;
+import org.apache.rocketmq.acl.common.SessionCredentials;
 import org.apache.rocketmq.client.ClientConfig;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
+import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyContext;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
@@ -17,17 +20,24 @@ import org.apache.rocketmq.client.producer.TransactionMQProducer;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageAccessor;
 import org.apache.rocketmq.common.message.MessageExt;
+import org.apache.rocketmq.remoting.RPCHook;
 
 /**
  * Plain, keyed, delayed and transactional load on several broker names. Each consumer group has two members, so that a
  * wrong member list or a lost lock shows. It prints the name, and then a line of tests/chaos/history.py.
  *
  * <p>SwitchLoad NAMESRV PAUSE_MS NAME...: the first byte on standard input ends the sends, and its end the program.
- * The clients have their default settings, unless the property "interval" shortens their timers.
+ * The clients have their default settings, unless properties change them: "interval" shortens their timers, "namespace",
+ * "accessKey" and "secretKey" are passed on, "pop" lets a 5.x broker choose POP, and "retries" fails some first deliveries.
  */
+@SuppressWarnings("deprecation") // 5.x deprecates the constructors with a namespace.
 public final class SwitchLoad implements TransactionListener {
     private static final int KEYS = 8;
     private static final int ROUTE_ATTEMPTS = 20;
+    private static final long POP_INVISIBLE_MS = 10_000;
+    private static final String NAMESPACE = System.getProperty("namespace");
+    private static final RPCHook SIGNER = System.getProperty("accessKey") == null ? null
+        : new AclClientRPCHook(new SessionCredentials(System.getProperty("accessKey"), System.getProperty("secretKey")));
     private static volatile boolean sending = true;
     private static String namesrv;
     private static long pauseMs;
@@ -80,19 +90,36 @@ public final class SwitchLoad implements TransactionListener {
 
     private <T> T received(List<MessageExt> messages, T status) {
         for (MessageExt m : messages) {
-            note("received", m.getTags(), numberOf(m), m.getQueueId() + ":" + m.getQueueOffset());
+            String place = m.getReconsumeTimes() > 0 ? "retry:" + numberOf(m) : m.getQueueId() + ":" + m.getQueueOffset();
+            note("received", m.getTags(), numberOf(m), place);
         }
         return status;
     }
 
-    private void addConsumers() throws MQClientException {
-        DefaultMQPushConsumer push = configured(new DefaultMQPushConsumer(name + "_push"));
-        for (String stream : List.of("plain", "delayed", "half")) {
-            push.subscribe(name + "_" + stream, "*");
+    /** Plain messages never fail, because they measure the gap. */
+    private ConsumeConcurrentlyStatus consume(List<MessageExt> messages, ConsumeConcurrentlyContext context) {
+        MessageExt m = messages.get(0);
+        if (Boolean.getBoolean("retries") && !m.getTags().equals("plain") && numberOf(m) % 5 == 0 && m.getReconsumeTimes() == 0) {
+            context.setDelayLevelWhenNextConsume(m.getProperty("POP_CK") == null ? 1 : 0); // These are the shortest.
+            return ConsumeConcurrentlyStatus.RECONSUME_LATER;
         }
-        push.registerMessageListener((MessageListenerConcurrently) (m, c) -> received(m, ConsumeConcurrentlyStatus.CONSUME_SUCCESS));
+        return received(messages, ConsumeConcurrentlyStatus.CONSUME_SUCCESS);
+    }
+
+    private void addConsumers() throws Exception {
+        // A 5.5 consumer with a namespace cannot acknowledge POP messages, so this one uses the full names.
+        String fullName = NAMESPACE == null ? name : NAMESPACE + "%" + name;
+        DefaultMQPushConsumer push = configured(new DefaultMQPushConsumer(null, fullName + "_push", SIGNER));
+        if (Boolean.getBoolean("pop")) { // This file must also compile with 4.9, which lacks these methods.
+            push.getClass().getMethod("setClientRebalance", boolean.class).invoke(push, false);
+            push.getClass().getMethod("setPopInvisibleTime", long.class).invoke(push, POP_INVISIBLE_MS);
+        }
+        for (String stream : List.of("plain", "delayed", "half")) {
+            push.subscribe(fullName + "_" + stream, "*");
+        }
+        push.registerMessageListener((MessageListenerConcurrently) this::consume);
         push.start();
-        DefaultMQPushConsumer orderly = configured(new DefaultMQPushConsumer(name + "_orderly"));
+        DefaultMQPushConsumer orderly = configured(new DefaultMQPushConsumer(NAMESPACE, name + "_orderly", SIGNER));
         orderly.subscribe(name + "_keyed", "*");
         orderly.registerMessageListener((MessageListenerOrderly) (m, c) -> received(m, ConsumeOrderlyStatus.SUCCESS));
         orderly.start();
@@ -131,8 +158,8 @@ public final class SwitchLoad implements TransactionListener {
         }
     }
 
-    private void start() throws MQClientException {
-        TransactionMQProducer producer = configured(new TransactionMQProducer(name + "_producers"));
+    private void start() throws Exception {
+        TransactionMQProducer producer = configured(new TransactionMQProducer(NAMESPACE, name + "_producers", SIGNER, false, null));
         producer.setTransactionListener(this);
         producer.start();
         awaitRoute(producer);

@@ -70,7 +70,8 @@ def java(home, version, main, *options):
         (conf / f"logback_{name}.xml").write_text(LOGBACK.format(package=""))
     (conf / "shaded.xml").write_text(LOGBACK.format(package="org.apache.rocketmq.logging."))
     opens = [f"--add-opens=java.base/{package}=ALL-UNNAMED" for package in ("java.nio", "sun.nio.ch", "jdk.internal.ref")]
-    return ["java", "-Xms128m", "-Xmx384m", *LIGHT_JVM, *opens, f"-Duser.home={home}", f"-Drocketmq.home.dir={home}",
+    memory = ["-Xms128m", "-Xmx384m", "-XX:MaxDirectMemorySize=2g"]  # Each thread that stores a message keeps a large buffer.
+    return ["java", *memory, *LIGHT_JVM, *opens, f"-Duser.home={home}", f"-Drocketmq.home.dir={home}",
             f"-Dlogback.configurationFile={conf}/logback_broker.xml", f"-Drmq.logback.configurationFile={conf}/shaded.xml",
             *options, "-cp", path, main]
 

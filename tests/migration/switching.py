@@ -45,8 +45,8 @@ def run_isolated(version, script, *args, **options):
     return subprocess.run([*prefix, sys.executable, "-B", script, *args], **options)
 
 
-def create_topics(master):
-    name = master.settings["brokerName"]
+def create_topics(master, namespace):
+    name = (f"{namespace}%" if namespace else "") + master.settings["brokerName"]
     for group in ("push", "orderly"):
         master.create_group(f"{name}_{group}")
         master.create_topic(f"%RETRY%{name}_{group}", queues=1)
@@ -67,13 +67,15 @@ def route_of(namesrv, name=servers.BROKER_NAME):
 class Load:
     """One JVM with the clients of all masters. Failures, duplicates and gaps count from when all flows."""
 
-    def __init__(self, root, version, namesrv, masters, interval_ms=None):
+    def __init__(self, root, version, namesrv, masters, interval_ms=None, **properties):
+        """SwitchLoad.java lists the properties."""
         self.histories = {master.settings["brokerName"]: History() for master in masters}
         for master, history in zip(masters, self.histories.values(), strict=True):
-            create_topics(master)
+            create_topics(master, properties.get("namespace"))
             history.streams["delayed"] = Stream()
         timers = ("interval", "rocketmq.client.rebalance.lockInterval", "rocketmq.client.rebalance.waitInterval")
         options = [f"-D{timer}={interval_ms}" for timer in timers if interval_ms]
+        options += [f"-D{name}={value}" for name, value in properties.items()]
         command = [*servers.java(f"{root}/load", version, "SwitchLoad.java", *options), namesrv.address, str(PAUSE_MS)]
         with open(f"{root}/load.log", "wb") as log:
             self.process = subprocess.Popen([*command, *self.histories], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -136,15 +138,21 @@ class Load:
 
 
 class Migration:
-    """A new group that follows a master. Migrations with different numbers can run side by side."""
+    """A new group that follows a master, and has its key. Migrations with different numbers can run side by side."""
 
     def __init__(self, root, namesrv, master, number=0, replicas=1, interval_ms=None, **settings):
         home = f"{root}/group-{number}"
         os.mkdir(home)
         own = {"brokerName": master.settings["brokerName"], "port": 19300 + 100 * number, "peer_port": 32300 + 10 * number}
-        self.group = servers.Target(home, namesrv, replicas, **own | settings).start()
+        self.group = servers.Target(home, namesrv, replicas, **own | settings)
+        for replica in self.group.replicas:
+            replica.key = master.key
+        self.group.start()
+        self.to = ["--to", self.group.address]
+        self.to += ["--accessKeyFile", master.key_file] if master.key else []
         self.proxy, self.log = f"127.0.0.1:{12911 + 10 * number}", f"{root}/follow-{number}.log"
-        self.arguments = ["--broker", master.address, "--to", self.group.address, "--listen", self.proxy]
+        self.arguments = ["--broker", master.address, *self.to, "--listen", self.proxy]
+        self.arguments += ["--sourceAccessKeyFile", master.key_file] if master.key else []
         self.arguments += ["--clientIntervalMs", interval_ms] if interval_ms else []
         self.start_follow()
         until(lambda: self.follow.poll() is not None or "Following" in self.status()["note"], "the group follows")
@@ -157,11 +165,11 @@ class Migration:
         with contextlib.closing(self.group.client()) as client:
             return json.loads(client.call(MIGRATION_STATUS)[1])
 
-    def run(self, subcommand, **options):
-        return servers.mqmigrate(subcommand, "--to", self.group.address, **options)
+    def run(self, subcommand, *args, **options):
+        return servers.mqmigrate(subcommand, *self.to, *args, **options)
 
     def spawn(self, subcommand):
-        return servers.spawn_mqmigrate(f"{self.log}.{subcommand}.log", subcommand, "--to", self.group.address)
+        return servers.spawn_mqmigrate(f"{self.log}.{subcommand}.log", subcommand, *self.to)
 
     def await_end(self):
         assert self.follow.wait(servers.BOOT_S) == 0, self.follow.output()
