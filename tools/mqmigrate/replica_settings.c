@@ -25,6 +25,8 @@
 #define PORT_STEP        10u    /* The distance between the ports of replicas on one machine. */
 #define PRINTED_KEYS_MAX 20u    /* Limits the list of keys on the terminal; a running master has hundreds. */
 #define CLUSTER_KEY      "innerClientAuthenticationCredentials"
+#define FIRST_USER       "initAuthenticationUser"
+#define KEY_NODES_MAX    64u /* Limits the JSON of both. */
 
 enum value_kind { VALUE_TEXT, VALUE_SWITCH, VALUE_NUMBER };
 
@@ -81,7 +83,7 @@ static const struct carried {
     SWITCH("authorizationEnabled"),
     TEXT("authenticationWhitelist"),
     TEXT("authorizationWhitelist"),
-    TEXT("initAuthenticationUser"),
+    TEXT(FIRST_USER),
     TEXT(CLUSTER_KEY),
 };
 
@@ -167,16 +169,31 @@ static int carry_switch(struct layout *l, const char *key, const char *value, st
     return 0;
 }
 
-/* RocketMQ accepts shorter secrets than mqbroker does. */
+static bool have_same_name(const char *key_text, const char *user_text)
+{
+    struct json_doc *key = NULL, *user = NULL;
+    struct err ignored;
+    bool is_same =
+        user_text && json_parse_file(str_of(key_text), KEY_NODES_MAX, &key, &ignored) == 0 &&
+        json_parse_file(str_of(user_text), KEY_NODES_MAX, &user, &ignored) == 0 &&
+        str_eq(json_get_str(json_root(key), "accessKey"), json_get_str(json_root(user), "username"));
+    json_free(key);
+    json_free(user);
+    return is_same;
+}
+
+/* RocketMQ accepts shorter secrets than mqbroker does. Its key is also a user, whereas mqbroker reserves the name. */
 static void carry_cluster_key(struct layout *l, const char *value)
 {
     struct cluster_key_settings given = {.text = mem_copy(value, strlen(value))};
     struct cluster_key *key = NULL;
     struct err cause;
-    if (cluster_key_new(&given, &key, &cause) == 0)
-        broker_conf_put(&l->shared, CLUSTER_KEY, value);
-    else
+    if (cluster_key_new(&given, &key, &cause) != 0)
         escape_printf("Left out: %s\n", cause.text);
+    else if (have_same_name(value, setting(l, FIRST_USER)))
+        puts("Left out: " CLUSTER_KEY ": it would lock out the " FIRST_USER " of the same name");
+    else
+        broker_conf_put(&l->shared, CLUSTER_KEY, value);
     cluster_key_free(key);
     explicit_bzero(given.text, strlen(value));
     free(given.text);
@@ -259,7 +276,7 @@ static struct store_path file_path(const struct layout *l, uint32_t number)
 
 static int write_files(const struct layout *l, struct err *err)
 {
-    bool has_secret = setting(l, CLUSTER_KEY) || setting(l, "initAuthenticationUser");
+    bool has_secret = setting(l, CLUSTER_KEY) || setting(l, FIRST_USER);
     for (uint32_t number = 0; number <= REPLICAS; number++) {
         struct bld text = bld_of(SIZE_MAX);
         if (number < REPLICAS)

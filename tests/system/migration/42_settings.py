@@ -65,6 +65,15 @@ def test_one_machine(root):
     assert json.loads(body)["standby"] and os.path.isdir(f"{root}/a #b/broker-s-n2")
 
 
+def test_cluster_key_with_the_administrators_name(root):
+    user = 'initAuthenticationUser={"username":"rocketadmin","password":"a-long-enough-secret"}\n'
+    for name, is_kept in ("rocketadmin", False), ("brokers", True):
+        key = f'innerClientAuthenticationCredentials={{"accessKey":"{name}","secretKey":"a-long-enough-secret"}}\n'
+        output = plan(root, f"brokerName=b\nauthenticationEnabled=true\n{user}{key}", out=name)
+        assert ("would lock out" in output) != is_kept, output
+        assert (key in Path(root, name, "broker-n0.conf").read_text()) == is_kept
+
+
 def test_hosts_and_secrets(root):
     user = 'initAuthenticationUser={"username":"rocketadmin","password":"hidden-password"}\n'
     key = 'innerClientAuthenticationCredentials={"accessKey":"rocketadmin","secretKey":"hidden"}\n'
