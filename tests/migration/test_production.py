@@ -35,8 +35,7 @@ def prepare_application(master):
     subject = {"subject": f"User:{USER}"}
     master.call(CREATE_ACL, subject, json.dumps(subject | {"policies": [{"policyType": "Custom", "entries": entries}]}).encode())
     master.create_group(f"{PREFIX}_push")
-    # Not "delayed": RocketMQ delays the POP retry of such a message again, and a switch meanwhile strands it.
-    for stream in ("plain", "half"):
+    for stream in ("plain", "delayed", "half"):
         master.create_topic(f"{PREFIX}_{stream}")
         mode = {"topic": f"{PREFIX}_{stream}", "consumerGroup": f"{PREFIX}_push", "mode": "POP", "popShareQueueNum": 0}
         master.call(SET_REQUEST_MODE, body=json.dumps(mode).encode())

@@ -193,6 +193,22 @@ def pop_retries_without_an_offset(root):
     assert [target.pop(topic, "my_group") for topic in ("my_jobs", "pulled")] == [[0, 1], [1]]
 
 
+def pop_retries_that_are_delayed(root):
+    """RocketMQ delays the retry of a delayed message again. Two are due, one is not, and one is acknowledged."""
+    store, retries, past = Store(root + "/store"), "%RETRY%my_group_my_jobs", NOW_MS - HOUR_MS
+    store.topic(retries, 1)
+    for put, when in (store.put_delayed, 1), (store.put_timer, past + 1000), (store.put_delayed, 18), (store.put_delayed, 2):
+        original = store.put("my_jobs", b"failed", store_ms=past)
+        copy = put(retries, original.body, when, 0, original.properties | {"1ST_POP_TIME": past}, store_ms=past, retries=1)
+    put_copy(store, retries, copy, retries=1)
+    store.commit("my_group", retries, 0, 1)
+    store.commit("my_group", "my_jobs", 0, 4)
+    has_all(re.sub(" +", " ", output(spawn("plan", *written(store)))), "retries 3\n")
+    target = Target(root)
+    target.load(store)
+    assert target.pop("my_jobs", "my_group") == [0, 1]
+
+
 def refusals(root):
     target = Target(root, awaitMigration="false", maxMessageSize=1000)
     pathlib.Path(root, "conf").mkdir()
@@ -297,5 +313,5 @@ def source_changes(root):
 
 
 if __name__ == "__main__":
-    tests = everything, pop_retries_without_an_offset, refusals, faults, source_changes
+    tests = everything, pop_retries_without_an_offset, pop_retries_that_are_delayed, refusals, faults, source_changes
     sys.exit(run([(test.__name__, test) for test in tests]))

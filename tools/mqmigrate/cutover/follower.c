@@ -7,8 +7,7 @@
 #include "tools/mqmigrate/live/live.h"
 
 #define TABLES_PERIOD_MS 5000u /* Groups and offsets are copied so often. */
-#define TOPICS_PERIOD_MS \
-    2000u /* A new topic gets its route so much later, since nameservers ignore the master. */
+#define TOPICS_PERIOD_MS 2000u /* A new topic's route is this late, since nameservers ignore the master. */
 
 static int try_master(struct follower *f, const char *address, struct err *err)
 {

@@ -57,16 +57,21 @@ struct consumers {
     struct job *job;
     struct catalog *catalog;
     const struct checkpoints *checkpoints;
+    const struct tracker *tracker;
     struct pop_retries retries;
     struct group *groups;
     struct item *items;
 };
 
-struct consumers *consumers_new(struct catalog *catalog, const struct checkpoints *checkpoints)
+struct consumers *consumers_new(struct catalog *catalog, const struct checkpoints *checkpoints,
+                                const struct tracker *tracker)
 {
     struct consumers *c = mem_new(1, sizeof *c);
-    *c = (struct consumers){
-        .job = catalog->job, .catalog = catalog, .checkpoints = checkpoints, .retries = {.catalog = catalog}};
+    *c = (struct consumers){.job = catalog->job,
+                            .catalog = catalog,
+                            .checkpoints = checkpoints,
+                            .tracker = tracker,
+                            .retries = {.catalog = catalog}};
     return c;
 }
 
@@ -207,12 +212,13 @@ static void add_lease(struct consumers *c, const struct unacknowledged *m)
     item->leases[item->lease_count++] = *m;
 }
 
-static int add_retry(struct consumers *c, struct unacknowledged m, struct err *err)
+static int add_retry(struct consumers *c, struct unacknowledged m, const struct delayed_retry *delayed,
+                     struct err *err)
 {
     c->job->counts.pop_retries++;
     if (!c->job->target)
         return 0;
-    int rc = pop_retries_resolve(&c->retries, &m, err);
+    int rc = pop_retries_resolve(&c->retries, &m, delayed, err);
     if (rc == 0)
         add_lease(c, &m);
     return rc;
@@ -230,27 +236,46 @@ static bool is_defined_group(const struct consumers *c, struct str name)
     return group && group->row;
 }
 
-/* POP's retry topic is named after group_topic, and both names may have underscores. Without an offset RocketMQ pops it
- * from the beginning. The retry topic of a group that pulls is named after that group alone. */
+/* POP's retry topic is named after group_topic, and both names may have underscores. This extends *group, which is
+ * empty at first, to the next group that fits. */
+static bool next_retrying_group(const struct consumers *c, const struct catalog_topic *topic,
+                                struct str *group)
+{
+    group->p = topic->name.p + strlen(RETRY_PREFIX);
+    while (group->p[group->len++] != '\0')
+        if (group->p[group->len] == '_' && is_defined_group(c, *group) &&
+            pop_retries_origin(&c->retries, topic->name, *group))
+            return true;
+    return false;
+}
+
+/* Without an offset RocketMQ pops a retry topic from the beginning. The retry topic of a group that pulls is named
+ * after that group alone. */
 static int mark_unpopped_retries(struct consumers *c, const struct catalog_topic *topic, struct err *err)
 {
-    const char *names = topic->name.p + strlen(RETRY_PREFIX);
-    bool is_pulled = is_defined_group(c, str_of(names));
+    bool is_pulled = is_defined_group(c, str_of(topic->name.p + strlen(RETRY_PREFIX)));
     int rc = 0;
-    for (const char *end = strchr(names, '_'); end; end = strchr(end + 1, '_')) {
-        struct unacknowledged m = {.topic = topic->name, .group = {names, (size_t)(end - names)}};
-        if (!is_defined_group(c, m.group) || !pop_retries_origin(&c->retries, m.topic, m.group))
-            continue;
-        for (; m.queue_id < topic->queue_count; m.queue_id++) {
+    for (struct unacknowledged m = {.topic = topic->name}; next_retrying_group(c, topic, &m.group);) {
+        for (m.queue_id = 0; m.queue_id < topic->queue_count; m.queue_id++) {
             const struct item *item = item_for(c, ITEM_OFFSET, m.group, m.topic, m.queue_id);
             if (!item || (!item->row && is_pulled))
                 continue;
             struct catalog_queue q = topic->queues[m.queue_id];
             for (m.offset = item->row ? MAX(item->offset, q.min) : q.min; rc == 0 && m.offset < q.next;
                  m.offset++)
-                rc = add_retry(c, m, err);
+                rc = add_retry(c, m, NULL, err);
         }
     }
+    return rc;
+}
+
+static int mark_delayed_retry(struct consumers *c, const struct delayed_retry *delayed, struct err *err)
+{
+    struct unacknowledged m = {.topic = str_of(delayed->retry_topic)};
+    const struct catalog_topic *topic = catalog_find(c->catalog, m.topic);
+    int rc = 0;
+    while (rc == 0 && topic && next_retrying_group(c, topic, &m.group))
+        rc = add_retry(c, m, delayed, err);
     return rc;
 }
 
@@ -262,13 +287,15 @@ static int mark_leases(struct consumers *c, struct err *err)
         if (m->offset < q.min || m->offset >= q.next || m->position < q.first_position)
             continue; /* The message has expired, or its topic was deleted. */
         if (pop_retries_origin(&c->retries, m->topic, m->group))
-            rc = add_retry(c, *m, err);
+            rc = add_retry(c, *m, NULL, err);
         else
             add_lease(c, m);
     }
     for (const struct catalog_topic *topic = c->catalog->topics; rc == 0 && topic; topic = topic->hh.next)
         if (str_starts(topic->name, RETRY_PREFIX))
             rc = mark_unpopped_retries(c, topic, err);
+    for (const struct delayed_retry *d = tracker_delayed_retries(c->tracker); rc == 0 && d; d = d->hh.next)
+        rc = mark_delayed_retry(c, d, err);
     pop_retries_trim(&c->retries);
     return rc;
 }

@@ -5,10 +5,12 @@
 
 #include "tools/mqmigrate/import/catalog.h"
 #include "tools/mqmigrate/import/checkpoints.h"
+#include "tools/mqmigrate/import/tracker.h"
 
 struct consumers;
-/* Both are lent. */
-struct consumers *consumers_new(struct catalog *catalog, const struct checkpoints *checkpoints);
+/* All three are lent. */
+struct consumers *consumers_new(struct catalog *catalog, const struct checkpoints *checkpoints,
+                                const struct tracker *tracker);
 void consumers_free(struct consumers *c);
 
 /* Learns what an earlier importer has sent, so that it can be removed if the source no longer has it. */

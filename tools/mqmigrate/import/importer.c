@@ -50,7 +50,7 @@ static struct importer *importer_new(struct source *source, struct target *targe
     im->catalog.job = job;
     im->tracker = tracker_new(job);
     im->checkpoints = checkpoints_new(job);
-    im->consumers = consumers_new(&im->catalog, im->checkpoints);
+    im->consumers = consumers_new(&im->catalog, im->checkpoints, im->tracker);
     return im;
 }
 

@@ -7,6 +7,8 @@
 #include "common/base/mem.h"
 #include "tools/mqmigrate/target/reads.h"
 
+#define DELAYED_QUEUE UINT64_MAX /* With this queue id, a key's offset is the position of a delayed retry. */
+
 struct retry_key {
     uint64_t topic, generations, queue_id, offset;
 };
@@ -33,12 +35,15 @@ struct catalog_topic *pop_retries_origin(const struct pop_retries *r, struct str
     return catalog_find(r->catalog, (struct str){topic.p + skip, topic.len - skip});
 }
 
-static int look_up(struct target *target, const struct unacknowledged *m, struct str origin,
-                   struct pop_retry *out, struct err *err)
+static int look_up(struct target *target, const struct unacknowledged *m, const struct delayed_retry *delayed,
+                   struct str origin, struct pop_retry *out, struct err *err)
 {
     struct target_message copy, original;
     int rc = target_flush(target, err);
-    rc = rc != 0 ? rc : target_read_at_offset(target, m->topic, m->queue_id, m->offset, &copy, err);
+    if (rc == 0)
+        rc = delayed ? target_read_at_position(target, str_of(delayed->system_topic), delayed->position,
+                                               &copy, err)
+                     : target_read_at_offset(target, m->topic, m->queue_id, m->offset, &copy, err);
     if (rc != 0)
         return rc;
     out->deliveries = (uint32_t)MAX(copy.message.reconsume_times, 1);
@@ -53,24 +58,26 @@ static int look_up(struct target *target, const struct unacknowledged *m, struct
     return 0;
 }
 
-int pop_retries_resolve(struct pop_retries *r, struct unacknowledged *message, struct err *err)
+int pop_retries_resolve(struct pop_retries *r, struct unacknowledged *message,
+                        const struct delayed_retry *delayed, struct err *err)
 {
     const struct catalog_topic *topic = catalog_find(r->catalog, message->topic);
     const struct catalog_topic *origin = pop_retries_origin(r, message->topic, message->group);
     struct retry_key key = {(uintptr_t)topic, (uint64_t)topic->generation << 32 | origin->generation,
-                            message->queue_id, message->offset};
+                            delayed ? DELAYED_QUEUE : message->queue_id,
+                            delayed ? delayed->position : message->offset};
     struct pop_retry *retry;
     // NOLINTNEXTLINE(clang-analyzer-core.*): the key has no padding, and all its members are set.
     HASH_FIND(hh, r->known, &key, sizeof key, retry);
     if (!retry) {
         struct pop_retry result = {.key = key};
-        int rc = look_up(r->catalog->job->target, message, origin->name, &result, err);
+        int rc = look_up(r->catalog->job->target, message, delayed, origin->name, &result, err);
         if (rc == ERR_NOT_FOUND)
             return err_set(err, ERR_UNSUPPORTED,
-                           "the POP retry at offset %" PRIu64 " of %s cannot move, because its original "
+                           "the POP retry at %s %" PRIu64 " of %s cannot move, because its original "
                            "has expired or has no unique key; consume or delete that topic in RocketMQ, and "
                            "run this again",
-                           message->offset, topic->name.p);
+                           delayed ? "position" : "offset", key.offset, topic->name.p);
         if (rc != 0)
             return rc;
         retry = mem_copy(&result, sizeof result);
@@ -79,6 +86,8 @@ int pop_retries_resolve(struct pop_retries *r, struct unacknowledged *message, s
     retry->is_used = true;
     if (message->deliveries == 0)
         message->pop_ms = message->visible_ms = retry->copied_ms;
+    if (delayed)
+        message->visible_ms = delayed->due_ms;
     message->topic = origin->name;
     message->queue_id = retry->queue_id;
     message->offset = retry->offset;

@@ -69,6 +69,7 @@ struct tracker {
     struct waiting *chains;
     struct half_offset *halves;
     struct recall *recalls; /* In the log's order. */
+    struct delayed_retry *retries;
     uint64_t *settled;
     uint32_t settled_count, settled_cap;
     uint64_t next_sweep_ms;
@@ -114,6 +115,7 @@ void tracker_free(struct tracker *t)
     FREE_TABLE(t->chains);
     FREE_TABLE(t->halves);
     FREE_TABLE(t->recalls);
+    FREE_TABLE(t->retries);
     free(t->settled);
     free(t);
 }
@@ -236,6 +238,8 @@ static void add(struct tracker *t, const struct message *m, struct identity iden
         w->first_offset = number(m, PROP_FIRST_HALF, NONE);
         index_half(t, w, w->offset);
         index_half(t, w, w->first_offset);
+    } else {
+        delayed_retries_add(&t->retries, m, due_ms);
     }
     ++*count_of(t, identity.kind);
 }
@@ -251,6 +255,7 @@ static void settle(struct tracker *t, struct waiting *w)
         unindex_half(t, w, w->offset);
         unindex_half(t, w, w->first_offset);
     }
+    delayed_retries_remove(&t->retries, w->position);
     --*count_of(t, w->identity.kind);
     t->settled = mem_grow(t->settled, t->settled_count, &t->settled_cap, sizeof *t->settled);
     t->settled[t->settled_count++] = w->position;
@@ -440,6 +445,11 @@ int tracker_send_settlements(struct tracker *t, struct err *err)
                         err);
     t->settled_count = 0;
     return rc;
+}
+
+const struct delayed_retry *tracker_delayed_retries(const struct tracker *t)
+{
+    return t->retries;
 }
 
 static int load_pending(void *tracker, const struct migration_op *op, struct err *err)

@@ -8,6 +8,7 @@
 #ifndef MQMIGRATE_TRACKER_H
 #define MQMIGRATE_TRACKER_H
 
+#include "tools/mqmigrate/import/delayed_retries.h"
 #include "tools/mqmigrate/import/tables.h"
 
 #define DEFAULT_DELAY_LEVELS "1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h"
@@ -30,6 +31,8 @@ void tracker_read(struct tracker *t, const struct message *m, struct migration_o
 void tracker_apply_progress(struct tracker *t, const struct service_progress *progress);
 /* Appends a MIGRATION_SETTLE for each message that has stopped waiting since the last call. */
 int tracker_send_settlements(struct tracker *t, struct err *err) MUSTCHECK;
+/* The table is lent until the tracker changes. */
+const struct delayed_retry *tracker_delayed_retries(const struct tracker *t);
 
 /* A new tracker resumes with the group's pending messages, and then the records from tracker_replay_from on. */
 int tracker_load(struct tracker *t, struct err *err) MUSTCHECK;
