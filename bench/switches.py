@@ -17,14 +17,14 @@ import servers
 import switching
 
 SWITCHES = int(os.environ.get("SWITCHES", "20"))
-AT_ONCE = int(os.environ.get("SWITCHES_AT_ONCE", "10"))
+AT_ONCE = int(os.environ.get("SWITCHES_AT_ONCE", "5"))
 PROFILES = {"4.9.7": servers.V4, "5.5": servers.V5}
 VERSIONS = os.environ.get("SWITCH_FROM", " ".join(PROFILES)).split()
 ROUTE_POLL_S = 30  # The switches are spread over it, so that they meet the clients' timers in every phase.
 GAP_MAX_MS = 3000
 SETTINGS = {
     "autoCreateTopicEnable": "false",  # Without the template topic, clients call only the broker name that has their topics.
-    "timerFlushIntervalMs": 60_000,  # Ten brokers that each scan their timer wheel every second would fill two cores.
+    "timerFlushIntervalMs": 60_000,  # By default, an idle 5.5 broker scans its whole timer wheel every second.
 }
 
 
