@@ -214,6 +214,17 @@ def delays_and_transactions_wait_for_the_commit(root):
     assert delivered == [(b"due", 0), (b"half", asked.position), (b"half", hopeless.position), (b"new", new[0])]
 
 
+def pending_halves_continue_on_the_next_page(root):
+    m = Migration(root).begin()
+    waiting = []
+    for _ in range(3):
+        waiting.append(half(m.record(HALF, bytes(600000), FOR_T | {"PGROUP": "p"})))
+        m.append(waiting[-1])
+    waiting.append(delayed(m.record(TIMER, bytes(600000), FOR_T), NOW_MS + DAY_MS))
+    m.append(waiting[-1])
+    assert m.pending_pages() == waiting
+
+
 def receipt_handles_of_rocketmq_are_served_or_refused(root):
     m = Migration(root).begin()
     stored = [m.record() for _ in range(5)]
@@ -332,6 +343,7 @@ def an_import_survives_its_leader_retention_and_a_snapshot(root):
 TESTS = (
     records_keep_their_bytes_and_ids,
     delays_and_transactions_wait_for_the_commit,
+    pending_halves_continue_on_the_next_page,
     receipt_handles_of_rocketmq_are_served_or_refused,
     old_messages_outlive_the_commit,
     the_console_shows_a_group_on_standby,

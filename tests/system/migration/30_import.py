@@ -184,16 +184,18 @@ def pop_retries_without_an_offset(root):
     """RocketMQ pops a retry topic from its beginning if a crash has lost the offset."""
     store = Store(root + "/store")
     for topic in ("my_jobs", "pulled"):
-        put_copy(store, f"%RETRY%my_group_{topic}", store.put(topic, b"failed"), retries=1)
+        put_copy(store, f"%RETRY%my_group_{topic}", store.put(topic, b"failed", store_ms=NOW_MS - HOUR_MS), retries=1)
         store.put(topic, b"new")
         store.commit("my_group", topic, 0, 1)
     store.group("my_group_pulled")  # The second retry topic belongs to this group.
+    pulled = next(record for record in store.records if record.topic == "pulled")
+    store.put_delayed("%RETRY%my_group_pulled", pulled.body, 1, 0, pulled.properties, store_ms=pulled.store_ms, retries=2)
     target = Target(root)
     target.load(store)
     assert [target.pop(topic, "my_group") for topic in ("my_jobs", "pulled")] == [[0, 1], [1]]
 
 
-def pop_retries_that_are_delayed(root):
+def pop_retries_that_are_delayed(root, resumes=False):
     """RocketMQ delays the retry of a delayed message again. Two are due, one is not, and one is acknowledged."""
     store, retries, past = Store(root + "/store"), "%RETRY%my_group_my_jobs", NOW_MS - HOUR_MS
     store.topic(retries, 1)
@@ -205,8 +207,28 @@ def pop_retries_that_are_delayed(root):
     store.commit("my_group", "my_jobs", 0, 4)
     has_all(re.sub(" +", " ", output(spawn("plan", *written(store)))), "retries 3\n")
     target = Target(root)
-    target.load(store)
+    if resumes:
+        load_without_commit(target, store)
+    assert ("Resuming" in target.load(store)) == resumes
     assert target.pop("my_jobs", "my_group") == [0, 1]
+
+
+def delayed_pop_retries_after_resuming(root):
+    """The second import learns of the retries from the group, because it does not read their records again."""
+    pop_retries_that_are_delayed(root, resumes=True)
+
+
+def leases_without_an_offset(root):
+    """If a crash has lost the offset, consumption resumes at the lowest lease, wherever that is in the log."""
+    store = Store(root + "/store")
+    for _ in range(4):
+        store.put("jobs", b"job")
+    store.group("poppers")
+    for offset in (2, 1, 3):
+        put_pop(store, "ck", "jobs", so=offset, n=1)
+    target = Target(root)
+    target.load(store)
+    assert target.pop("jobs", "poppers") == [1, 2, 3]
 
 
 def refusals(root):
@@ -262,6 +284,28 @@ def faults(root):
     assert not any(script.values()) and target.client.read_all("orders") == bodies
 
 
+def refused_offsets_are_sent_again(root):
+    """A batch of offsets does not move the position, so the position cannot show that the group has it."""
+    store = Store(root + "/store")
+    for _ in range(3):
+        store.put("orders", b"order")
+    store.commit("billing", "orders", 0, 1)
+    target = Target(root)
+    load_without_commit(target, store)
+    store.commit("billing", "orders", 0, 2)
+    appends = []
+
+    def refuse_every_other_append(request):
+        if request["code"] != APPEND:
+            return None
+        appends.append(request["extFields"])
+        return "busy" if len(appends) % 2 else None
+
+    output(Relay(target, store, refuse_every_other_append).tool)
+    assert appends and all(fields["from"] == fields["to"] for fields in appends), appends
+    assert target.offset(OFFSET_GET, "orders", consumerGroup="billing") == 2
+
+
 def source_changes(root):
     """RocketMQ has run between an interrupted import and the next one."""
     store = Store(root + "/store")
@@ -313,5 +357,6 @@ def source_changes(root):
 
 
 if __name__ == "__main__":
-    tests = everything, pop_retries_without_an_offset, pop_retries_that_are_delayed, refusals, faults, source_changes
+    tests = (everything, pop_retries_without_an_offset, pop_retries_that_are_delayed, delayed_pop_retries_after_resuming,
+             leases_without_an_offset, refusals, faults, refused_offsets_are_sent_again, source_changes)
     sys.exit(run([(test.__name__, test) for test in tests]))

@@ -87,6 +87,20 @@ def only_committed_records_are_read(root):
         assert "NOT_LEADER" in reader.read_error()
 
 
+def entries_fetched_beyond_the_commit_are_dropped(root):
+    """A large entry after a small one makes the reader overestimate how many are committed."""
+    store = Store(root, 1 << 16, dledger=True)
+    committed = [store.put("T", body) for body in (b"small", bytes(8000))]
+    master = Master(store, V4_9_7)
+    master.committed = store.end
+    store.put("T", b"not committed")
+    reader = Reader(master.address)
+    reader.read_to(master.committed)
+    assert reader.read() == master.committed and reader.records == fingerprints(committed)
+    master.committed = None
+    assert reader.read_to(store.end) == fingerprints(store.records)
+
+
 def another_log_is_noticed(root):
     for store, cause in (
         (filled(root, 19), "has been cut: it ends at"),
@@ -208,5 +222,5 @@ def master_has_just_started(root):
 
 TESTS = (each_mode_resumes_and_reconnects, reports_never_exceed_acknowledgements, only_committed_records_are_read,
          another_log_is_noticed, damage_is_named, refusals, pages_of_a_changing_table, queues_and_timers, stale_minimum_offsets,
-         master_has_just_started)
+         master_has_just_started, entries_fetched_beyond_the_commit_are_dropped)
 sys.exit(run([(test.__name__, test) for test in TESTS]))

@@ -60,6 +60,13 @@ def flip(record, at):
     return lambda store: store.overwrite(record.position + at % len(record.data), bytes([record.data[at] ^ 1]))
 
 
+def prepend_old_messages(store):
+    """Offsets 3 and 4 of T/1, which the group lacks, are older than its retention time."""
+    store.put("T", b"old", 1, store_ms=1)
+    rows = store.rows["T", 1]
+    rows[3:5] = [rows.pop()] * 2
+
+
 def equal_sides_stay_unchanged(sides):
     before = [sides.client.call(code) for code in TABLES]
     sides.verify(unchanged, 0, "3 topics, 1 groups, 1 consumer offsets, 10 queues and 303 messages")
@@ -128,6 +135,7 @@ def after_the_group_has_gone_on(sides):
     sides.verify(handle_waiting_messages, 0, "handled since the move: 7")
     sides.verify(accept_from_clients, 5, "SCHEDULE_TOPIC_XXXX/2, offset 0: sent after the move", "%DLQ%g/0")
     sides.verify(lambda s: s.put("T", b"lost"), 1, "T/0, offset 300: sent after the move")
+    sides.verify(prepend_old_messages, 0, "expired on one side: 2")
     expired = sum(record.position < 2 * sides.store.file_bytes for record in sides.store.records)
     sides.verify(Store.expire, 0, f"expired on one side: {expired}")
 
@@ -178,6 +186,8 @@ def on_standby(root):
     follow.kill()
     sides.verify(lambda s: [s.put("T", b"new") for _ in range(3)], 0, "303 messages", "not copied yet: 3")
     sides.verify(lambda s: s.rows["T", 1].append(s.rows["T", 1][-1]), 1, "T/1, offset 6: missing in LedgerMQ")
+    # A group on standby deletes nothing, so age does not explain a missing message.
+    sides.verify(prepend_old_messages, 1, "T/1, offsets 3 to 4: missing in LedgerMQ")
 
     def consume(_):
         master.store.offsets["T@g"][0] += 20

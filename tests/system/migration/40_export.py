@@ -18,7 +18,7 @@ import brokers
 from rocketmq_store import HALF, SCHEDULE, TIMER, Store, decode, read_log, read_table
 
 PUT_TOPIC, SET_CONFIG, END_TRANSACTION, ALL_OFFSETS, FORBID, SET_MODE = 17, 25, 37, 43, 353, 401
-DRAIN_CHANGE, STATUS, PENDING = 30020, 30060, 30063
+VIEW, DRAIN_CHANGE, STATUS, PENDING = 33, 30020, 30060, 30063
 INCOMPLETE = "commitlog/EXPORT_IS_INCOMPLETE"
 
 
@@ -38,11 +38,11 @@ class Scene:
     def topic(self, name, read=4, write=4, perm=6, **fields):
         self.client.call(PUT_TOPIC, {"topic": name, "readQueueNums": read, "writeQueueNums": write, "perm": perm} | fields)
 
-    def half(self, name):
+    def half(self, name, body=None, **fields):
         """Returns the fields that commit it."""
         properties = text_of(TRAN_MSG="true", PGROUP="producers", UNIQ_KEY=name)
         send = {"a": "producers", "b": "T", "c": "TBW102", "d": 4, "e": 0, "f": 4, "g": 1000, "h": 0, "i": properties}
-        sent = self.client.call(brokers.SEND, send, name.encode())[0]
+        sent = self.client.call(brokers.SEND, send | fields, body or name.encode())[0]
         return {
             "producerGroup": "producers",
             "tranStateTableOffset": sent["queueOffset"],
@@ -164,6 +164,21 @@ def test_changes_during_the_cut(root):
     ]
     assert "TIMER_DELAY_SEC" in records[-1].properties
     assert "\nbrokerName=broker-s\n" in (scene.store / "broker.conf").read_text()
+
+
+def test_a_commit_during_the_cut_settles_one_half(root):
+    """An equal half is still exported, and so are older ones that differ in one respect."""
+    scene = Scene(root)
+    born_ms, reconsume_times, topic = "g", "j", "b"
+    changes = {"name": "other"}, {"body": b"other"}, {born_ms: 2000}, {reconsume_times: 1}, {topic: "U"}, {}, {}
+    halves = [scene.half(**{"name": "id", "body": b"body"} | change) for change in changes]
+    committed = halves.pop(-2)
+    undecided = [scene.client.call(VIEW, {"offset": half["commitLogOffset"]})[1] for half in halves]
+    scene.permit(4)
+    scene.export_with({PENDING: lambda: scene.client.call(END_TRANSACTION, committed)})
+    records = list(read_log(scene.store))
+    assert [r.data[40:] for r in records if r.topic == HALF] == [data[40:] for data in undecided]
+    assert [(r.topic, r.body) for r in records if r.topic != HALF] == [("T", b"body")]
 
 
 def test_large_and_unusual_messages(root):

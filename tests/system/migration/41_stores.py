@@ -208,6 +208,20 @@ def test_damage(root):
     refused(store, "later messages follow")
 
 
+def test_damage_within_one_millisecond(root):
+    """A record behind the damage is stale only if it is older than the last one before it."""
+
+    def damaged(last_ms):
+        store = new(root, 0)
+        records = [store.put("T", b"x" * 200, store_ms=ms) for ms in (THEN_MS, THEN_MS, last_ms)]
+        store.overwrite(records[1].position + 100, b"?")
+        truncate(store, 1)
+        return store.write(crashed=True)
+
+    refused(damaged(THEN_MS), "later messages follow")
+    finds(damaged(THEN_MS - 1), 1, "1 stale record")
+
+
 def test_missing_files(root):
     for number in (1, 2):
         store = new(root).write(crashed=True)

@@ -41,7 +41,7 @@ class Scene:
         self.proxy_port = self.port + 80
         self.proxy = f"127.0.0.1:{self.proxy_port}"
 
-    def start(self, replicas=1, interval_ms=200, admin=None):
+    def start(self, replicas=1, interval_ms=200, admin=None, read_queues=(0,)):
         os.mkdir(self.root)
         self.key_options, access = [], {}
         if admin:
@@ -51,7 +51,9 @@ class Scene:
             access = {"authenticationEnabled": "true", "initAuthenticationUserFile": self.key_options[1]}
         self.namesrv = Daemon(self.root, "mqnamesrv", self.port + 70, kvConfigPath=f"{self.root}/kv.json").start()
         store = Store(self.root)
-        store.commit("readers", "Orders", 0, store.put("Orders", b"old").offset)
+        store.put("Orders", b"old")
+        for queue in read_queues:
+            store.commit("readers", "Orders", queue, 0)
         self.master = ServingMaster(store, self.namesrv)
         self.slave = ServingMaster(store, self.namesrv, brokerId=7, brokerRole="SLAVE")
         self.settings = [dict(self.master.settings), dict(self.slave.settings)]
@@ -193,6 +195,20 @@ def nothing_passes_in_the_pause(s):
     header, body = poller.receive()
     assert (header["code"], header["extFields"]["nextBeginOffset"], body) == (PULL_AGAIN, "0", b"")
     s.check_switched()
+
+
+def other_offsets_outlive_a_removed_one(s):
+    """To remove an offset, follow deletes its consumer group. It must then send the unchanged offsets again."""
+    def queues_with_offsets():
+        fields, client = {"consumerGroup": "readers", "topic": "Orders", "setZeroIfNotFound": "false"}, s.leader().client()
+        return [q for q in (0, 1) if brokers.code_of(client.call, brokers.OFFSET_GET, fields | {"queueId": q}) == 0]
+
+    s.start(read_queues=(0, 1))
+    until(lambda: queues_with_offsets() == [0, 1], "both offsets are copied")
+    with s.master.mutex:
+        del s.master.store.offsets["Orders@readers"][1]
+    s.run("switch")
+    assert queues_with_offsets() == [0]
 
 
 def slow_pause_is_repeated(s):
@@ -394,7 +410,8 @@ CASES = {case.__name__: case for case in (members_and_locks_move, slow_pause_is_
                                           straggler_then_abort, stop_gives_the_route_back, failover_of_rocketmq,
                                           second_follow_takes_over, missing_user_is_refused, locks_without_heartbeats_are_awaited,
                                           no_commit_without_the_locks, late_messages_are_reported, lost_fence_is_noticed,
-                                          late_fence_is_lifted, clients_are_awaited_again_after_an_outage)}
+                                          late_fence_is_lifted, clients_are_awaited_again_after_an_outage,
+                                          other_offsets_outlive_a_removed_one)}
 KILLS = {"worker": STEPS, "follow": ("fenced", "committed"), "follow_for_good": ("routed", "last_copy"), "parent": ("fenced",),
          "leader": ("last_copy",), "connections": ("last_copy",)}
 CASES |= {f"kill_{victim}_{step}": functools.partial(kill, victim, step) for victim, steps in KILLS.items() for step in steps}
