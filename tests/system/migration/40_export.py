@@ -181,6 +181,15 @@ def test_a_commit_during_the_cut_settles_one_half(root):
     assert [(r.topic, r.body) for r in records if r.topic != HALF] == [("T", b"body")]
 
 
+def test_a_commit_before_the_listing_leaves_an_equal_half(root):
+    scene = Scene(root)
+    committed, undecided = scene.half("id"), scene.half("id")
+    expected = scene.client.call(VIEW, {"offset": undecided["commitLogOffset"]})[1]
+    scene.permit(4)
+    scene.export_with({ALL_OFFSETS: lambda: scene.client.call(END_TRANSACTION, committed)})
+    assert [r.data[40:] for r in read_log(scene.store) if r.topic == HALF] == [expected[40:]]
+
+
 def test_large_and_unusual_messages(root):
     """With 40 queues, a message of 1 MiB exceeds its queue's share of the memory."""
     scene = Scene(root, mappedFileSizeCommitLog="8m")

@@ -47,7 +47,9 @@ static bool identify(const struct message *m, bool as_half, uint8_t identity[SHA
 {
     struct str id = message_property(m->properties, PROP_UNIQ_KEY);
     bool waits = group_reader_is_waiting_topic(m->topic);
-    uint64_t numbers[] = {as_half, m->born_ms, m->body_crc, (uint64_t)m->reconsume_times};
+    uint64_t half_position = str_is(m->topic, TOPIC_HALVES) ? m->position : m->prepared_offset;
+    uint64_t numbers[] = {as_half, as_half ? half_position : 0, m->born_ms, m->body_crc,
+                          (uint64_t)m->reconsume_times};
     struct sha256 sha;
     sha256_begin(&sha);
     sha256_add(&sha, numbers, sizeof numbers);
