@@ -70,6 +70,7 @@ static int add_setting(void *arg, const struct conf_property *p)
     } else {
         conf->settings = mem_grow(conf->settings, conf->count, &conf->capacity, sizeof *conf->settings);
         setting = &conf->settings[conf->count++];
+        ENSURE(p->key.len < SIZE_MAX); /* Without this, gcc 14 warns that the size may wrap. */
         setting->key = mem_copy(p->key.p, p->key.len);
     }
     struct str value = value_of(p);
