@@ -20,7 +20,7 @@ net_s=10              # for slirp4netns to be ready
 slirp_dns=10.0.2.3    # it forwards to this machine's name server,
 slirp_host=10.0.2.2   # and this address to this machine's loopback
 mib_needed=6000
-seeds=50              # of the simulator: a seed runs alike on every machine, and .ci/run has run all 1,000
+seeds=50              # of the simulator: a seed runs alike on every machine, and `make check-release` runs all 1,000
 
 fail() {
     echo "bare-debian.sh: $*" >&2
