@@ -35,13 +35,14 @@ endif
 # Packages are installed before anything is compiled, for all goals at once: sudo may ask for a password, and whoever
 # typed `make check` is still there then.
 PACKAGES := build
-ifneq ($(filter check check-lint check-system check-console check-clients check-sdks check-conformance check-migration chaos chaos-power chaos-long fuzz bench,$(MAKECMDGOALS)),)
+ifneq ($(filter check check-lint check-system check-console check-clients check-sdks check-conformance check-migration chaos chaos-power chaos-long fuzz bench bench-peers,$(MAKECMDGOALS)),)
 PACKAGES += check
 endif
 ifneq ($(filter check-clients check-conformance check-migration demo-migrate $(if $(filter java,$(LOAD)),chaos),$(MAKECMDGOALS)),)
 PACKAGES += clients
 endif
 PACKAGES += $(if $(filter check-sdks,$(MAKECMDGOALS)),sdks)
+PACKAGES += $(if $(filter bench-peers,$(MAKECMDGOALS)),peers)
 # Without it one test is skipped, which CI does not allow. Its package starts a service, so it is installed only there.
 ifeq ($(CI),true)
 PACKAGES += $(if $(filter check check-system,$(MAKECMDGOALS)),promtool)
@@ -286,8 +287,8 @@ $(eval $(call program,bin/live_reader,$(B)/obj/tests/system/lib/live_reader.o,$(
 tests check-system check-migration: $(B)/bin/live_reader
 
 # What `make chaos` has a cluster do while it is disturbed: tests/chaos/load_<name>.c each.
-LOADS := $(patsubst tests/chaos/%.c,$(B)/bin/%,$(wildcard tests/chaos/load_*.c))
-$(foreach t,$(LOADS:$(B)/%=%),$(eval $(call program,$t,\
+CHAOS_LOADS := $(patsubst tests/chaos/%.c,$(B)/bin/%,$(wildcard tests/chaos/load_*.c))
+$(foreach t,$(CHAOS_LOADS:$(B)/%=%),$(eval $(call program,$t,\
   $(patsubst %.c,$(B)/obj/%.o,tests/chaos/$(notdir $t).c $(filter-out tests/chaos/load_%,$(wildcard tests/chaos/*.c))),\
   tools admin client common)))
 
@@ -313,6 +314,12 @@ tests check-system: $(FRAGILE)
 # Programs that measure: bench/<name>.c each.
 BENCHES := $(patsubst bench/%.c,$(B)/bin/%,$(wildcard bench/*.c))
 $(foreach t,$(BENCHES:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/bench/$(notdir $t).o,client $(BROKER_ROOMS))))
+
+# Only bench-peers builds these, because one needs librdkafka.
+PEER_PROGRAMS := $(addprefix $(B)/bin/,barelog natsload kafkaload)
+$(eval $(call program,bin/barelog,$(B)/obj/bench/peers/barelog.o,common))
+$(eval $(call program,bin/natsload,$(addprefix $(B)/obj/bench/peers/,natsload.o load.o),tools common))
+$(eval $(call program,bin/kafkaload,$(addprefix $(B)/obj/bench/peers/,kafkaload.o load.o),tools common,-lrdkafka))
 
 # Programs to copy from: client/examples/<name>.c each. They see what a user sees, the library's header.
 EXAMPLES := $(patsubst client/examples/%.c,$(B)/bin/%,$(wildcard client/examples/*.c))
@@ -369,7 +376,7 @@ else
 all: $(PROGRAMS) $(CLIENT_LIBRARIES) $(call archives,$(ROOMS)) ## build libraries and programs (the default)
 endif
 
-tests: all $(UNIT_TESTS) $(SCENARIOS) $(SIM) $(LOADS) $(TRACED) $(MEMBER) $(BENCHES) $(EXAMPLES) $(FUZZ_TARGETS) ## build the test programs as well
+tests: all $(UNIT_TESTS) $(SCENARIOS) $(SIM) $(CHAOS_LOADS) $(TRACED) $(MEMBER) $(BENCHES) $(EXAMPLES) $(FUZZ_TARGETS) ## build the test programs as well
 
 unit-tests: $(UNIT_TESTS) ## build only the unit test programs
 
@@ -436,7 +443,7 @@ sim: $(SIM) ## one or more simulator runs: SEED=1 COUNT=1 SIM_SECONDS=60
 sim-long: $(SIM) ## one simulated cluster for SIM_HOURS=72, in which nothing may grow
 	$(SIM) --seed $(SEED) --hours $(SIM_HOURS)
 
-chaos: all packages $(LOADS) ## kills and partitions under load for CHAOS_SECONDS=60, then power cuts; LOAD=java for Java clients
+chaos: all packages $(CHAOS_LOADS) ## kills and partitions under load for CHAOS_SECONDS=60, then power cuts; LOAD=java for Java clients
 	CHAOS_SECONDS=$(CHAOS_SECONDS) $(if $(LOAD),LOAD=$(LOAD) )tests/chaos/run.sh
 
 include $(wildcard tests/chaos/power.mk)
@@ -445,6 +452,10 @@ chaos-long: packages ## 1,000 power cuts and 200 procedures
 
 bench: all packages $(BENCHES) ## measure, with the raw disk figure of the same minute
 	bench/run.sh
+
+.PHONY: bench-peers
+bench-peers: packages $(addprefix $(B)/bin/,mqbroker mqnamesrv mqadmin mqperf) $(PEER_PROGRAMS) ## compare with RocketMQ, Kafka and NATS: SYSTEMS= LOADS= REPETITIONS=5 RUN_SECONDS=12
+	python3 -B bench/peers/compare.py
 
 demo: all ## cluster up, leader killed under load, verdict; with KEEP=1 cluster and console stay up
 	demo/demo.sh

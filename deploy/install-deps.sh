@@ -5,7 +5,7 @@
 #
 # Groups: build (make), check (make check, fuzz and chaos as well), chaos (the power cuts of make chaos, which are
 # skipped without it), demo (make demo-orders, demo-scores), clients
-# (make check-clients, check-conformance, chaos LOAD=java), sdks (make check-sdks),
+# (make check-clients, check-conformance, chaos LOAD=java), sdks (make check-sdks), peers (make bench-peers),
 # console (make check-console), lint (make lint), promtool (one test
 # of make check, which is skipped without it), image and balancer (deploy/compose/Dockerfile), deb (make deb),
 # engine and bare (tests/system/containers.sh and bare-debian.sh), abi (tests/system/released-programs.py). Default: build.
@@ -60,6 +60,7 @@ lint     nodejs                 cmd node
 lint     npm                    cmd npm
 lint     libsqlite3-dev         hdr sqlite3.h
 lint     libfuse3-dev           pc  fuse3
+lint     librdkafka-dev         hdr librdkafka/rdkafka.h
 chaos    libfuse3-dev           pc  fuse3
 promtool prometheus             cmd promtool
 console  chromium-driver        cmd chromedriver
@@ -84,6 +85,10 @@ sdks     nodejs                 cmd node
 sdks     npm                    cmd npm
 sdks     python3-venv           has venv
 sdks     cargo                  cmd cargo
+peers    default-jdk-headless   cmd javac
+peers    maven                  cmd mvn
+peers    golang-go              cmd go
+peers    librdkafka-dev         hdr librdkafka/rdkafka.h
 image    busybox-static         cmd busybox
 image    tzdata                 file /usr/share/zoneinfo/Asia/Shanghai
 image    ca-certificates        file /etc/ssl/certs/ca-certificates.crt
@@ -135,9 +140,9 @@ fi
 missing=
 for group; do
     case $group in
-    build | check | chaos | lint | promtool | console | demo | clients | sdks | image | balancer | deb | engine | bare | abi) ;;
+    build | check | chaos | lint | promtool | console | demo | clients | sdks | peers | image | balancer | deb | engine | bare | abi) ;;
     *)
-        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients sdks image balancer deb engine bare abi" >&2
+        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients sdks peers image balancer deb engine bare abi" >&2
         exit 2
         ;;
     esac

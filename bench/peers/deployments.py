@@ -1,0 +1,286 @@
+"""Starts, pauses and removes the servers of each system. All their settings are here.
+
+Native servers begin each turn with empty directories. JVMs are warmed once and paused by SIGSTOP between their turns, so
+they keep their compiled code and take no processor time. Their failure detectors are slowed to survive the pause."""
+
+import itertools
+import os
+import shutil
+import signal
+import subprocess
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from fetch import KAFKA_CLASSES, NATS_SERVER, ROCKETMQ_CLASSES
+from plan import BIN, DATA, LOGS, SYSTEMS, Load, Plan, System
+from replicas import Cluster
+
+TIMEOUT_S = 90  # The longest wait for a server.
+DAY_S = 86400
+HOST, TOPIC = "127.0.0.1", "load"
+TOPIC_NUMBERS = itertools.count()
+
+
+def write(path: Path, text: str) -> Path:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+    return path
+
+
+def write_properties(path: Path, settings: Mapping[str, object]) -> Path:
+    return write(path, "".join(f"{key}={value}\n" for key, value in settings.items()))
+
+
+def java(home: Path, heap: str, classes: str) -> list[str]:
+    """The JVM looks names up in a file, because the network namespace has no DNS."""
+    hosts = write(home / "hosts", f"{HOST} localhost {os.uname().nodename}\n")
+    opens = [f"--add-opens=java.base/{package}=ALL-UNNAMED" for package in ("java.nio", "sun.nio.ch", "jdk.internal.ref")]
+    return ["java", f"-Xms{heap}", f"-Xmx{heap}", "-XX:+UseG1GC", "-XX:-UsePerfData", f"-Duser.home={home}",
+            f"-Djava.io.tmpdir={home}", f"-Djdk.net.hosts.file={hosts}", "-Djava.net.preferIPv4Stack=true", *opens,
+            "-cp", classes]
+
+
+def children_of(pid: int) -> list[int]:
+    return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+
+
+def load_flags(load: Load) -> list[object]:
+    return ["-c", load.connections, "-w", load.window, "-s", load.size, "-b", load.batch, "-r", load.rate]
+
+
+class Deployment(ABC):
+    warm_share = 0.0  # Its warm-up in units of WARM_SECONDS. Only JVMs have one.
+    namesrv = ""
+
+    def __init__(self, name: str) -> None:
+        self.name, self.dir = name, DATA / name
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.started = self.serving = False
+        self.stored_bytes = 0
+
+    @abstractmethod
+    def start(self) -> None: ...
+
+    def generator(self, system: System, load: Load, warm_up_ms: int) -> list[object]:
+        """Returns the command that sends the load, without its duration."""
+        return [BIN / "mqperf", "produce", "-n", self.namesrv, "-t", TOPIC, "--json", "--warm-up", warm_up_ms,
+                "--topics", load.topics, *load_flags(load)]
+
+    def is_settled(self) -> bool:
+        """Leaders are in their places, and the previous run's topic is deleted."""
+        return True
+
+    def pids(self) -> list[int]:
+        """Returns the processes whose costs count, which excludes nameservers."""
+        return [process.pid for label, process in self.processes.items() if label != "namesrv"]
+
+    def log(self, label: str) -> Path:
+        return LOGS / f"{self.name}-{label}.log"
+
+    def spawn(self, label: str, command: Sequence[str | Path]) -> None:
+        self.dir.mkdir(parents=True, exist_ok=True)
+        with self.log(label).open("w") as log:
+            self.processes[label] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.dir)
+
+    def wait_until(self, condition: Callable[[], bool], what: str) -> None:
+        deadline = time.monotonic() + TIMEOUT_S
+        while True:
+            for label, process in self.processes.items():
+                if process.poll() is not None:
+                    raise RuntimeError(f"{label} ended with status {process.returncode}, see {self.log(label)}")
+            if condition():
+                return
+            if time.monotonic() > deadline:
+                raise RuntimeError(f"waited {TIMEOUT_S} s for {what}, see {LOGS}")
+            time.sleep(0.05)
+
+    def wait_for_logs(self, text: str) -> None:
+        self.wait_until(lambda: all(text.encode() in self.log(label).read_bytes() for label in self.processes), repr(text))
+
+    def send_signal(self, number: signal.Signals) -> None:
+        for process in self.processes.values():
+            process.send_signal(number)
+
+    def end_turn(self) -> None:
+        self.serving = False
+        if self.warm_share:
+            self.send_signal(signal.SIGSTOP)
+        else:
+            self.remove()
+
+    def remove(self) -> None:
+        self.send_signal(signal.SIGKILL)
+        while self.processes:
+            self.processes.popitem()[1].wait()
+        shutil.rmtree(self.dir, ignore_errors=True)
+        self.started = self.serving = False
+        self.stored_bytes = 0
+
+
+class LedgerMQ(Deployment):
+    def __init__(self, name: str, plan: Plan) -> None:
+        super().__init__(name)
+        self.groups = 3 if name == "ledgermq-groups" else 1
+        flush = "" if SYSTEMS[name].synced_copies else "flushDiskType=ASYNC_FLUSH"
+        programs, extra = (plan.before, "") if name == "before" else (str(BIN), f"{plan.extra} {flush}".strip())
+        self.cluster = Cluster(str(self.dir), extra=extra, bin_dir=programs)
+        self.namesrv = self.cluster.namesrv
+
+    def start(self) -> None:
+        self.cluster.script("start", "--groups", str(self.groups))
+
+    def pids(self) -> list[int]:
+        return [int(path.read_text()) for path in sorted(self.dir.glob("g*.pid"))]
+
+    def remove(self) -> None:
+        if self.started:
+            self.cluster.script("kill-all", check=False)
+        for log in self.dir.glob("*.log"):
+            with self.log(log.stem).open("ab") as kept:
+                kept.write(log.read_bytes())
+        super().remove()
+
+
+class BareLog(Deployment):
+    PORT = 7700
+    namesrv = f"{HOST}:{PORT}"
+
+    def start(self) -> None:
+        self.spawn("leader", [BIN / "barelog", str(self.PORT), self.dir])
+        self.wait_for_logs("listening")
+
+    def pids(self) -> list[int]:
+        leader = self.processes["leader"].pid
+        return [leader, *children_of(leader)]
+
+
+class RocketMQ(Deployment):
+    # These are the flags of runbroker.sh, apart from the sizes.
+    JVM = ("-XX:G1HeapRegionSize=16m", "-XX:G1ReservePercent=25", "-XX:InitiatingHeapOccupancyPercent=30",
+           "-XX:SoftRefLRUPolicyMSPerMB=0", "-XX:MaxDirectMemorySize=2g")
+
+    def __init__(self, name: str) -> None:
+        super().__init__(name)
+        self.system = SYSTEMS[name]
+        self.port = 11000 + 100 * list(SYSTEMS).index(name)
+        self.namesrv = f"{HOST}:{self.port}"
+        self.warm_share = 1.5 if name == "dledger" else 0.75
+
+    def broker_port(self, n: int) -> int:
+        return self.port + 10 * (n + 1)
+
+    def launch(self, label: str, heap: str, main: str, settings: dict[str, object]) -> None:
+        home = self.dir / label
+        common = {"bindAddress": HOST, "serverChannelMaxIdleTimeSeconds": DAY_S, "clientChannelMaxIdleTimeSeconds": DAY_S}
+        self.spawn(label, [*java(home, heap, ROCKETMQ_CLASSES), *self.JVM, f"-Drocketmq.home.dir={home}",
+                           f"org.apache.rocketmq.{main}", "-c", write_properties(home / "settings", common | settings)])
+
+    def replication(self, n: int) -> dict[str, object]:
+        if self.name == "dledger":
+            peers = ";".join(f"n{i}-{HOST}:{self.port + 50 + i}" for i in range(3))
+            return {"enableDLegerCommitLog": "true", "dLegerGroup": "b", "dLegerPeers": peers, "dLegerSelfId": f"n{n}",
+                    "preferredLeaderId": "n0", "flushDiskType": "SYNC_FLUSH"}
+        copies = self.system.copies
+        # RocketMQ 5 waits for a slave only if inSyncReplicas asks for it, even as SYNC_MASTER.
+        return {"brokerId": n, "brokerRole": "SLAVE" if n else "SYNC_MASTER" if copies > 1 else "ASYNC_MASTER",
+                "totalReplicas": copies, "inSyncReplicas": copies, "haHousekeepingInterval": DAY_S * 1000,
+                "flushDiskType": "SYNC_FLUSH" if self.system.synced_copies and not n else "ASYNC_FLUSH"}
+
+    def start(self) -> None:
+        self.launch("namesrv", "128m", "namesrv.NamesrvStartup",
+                    {"listenPort": self.port, "scanNotActiveBrokerInterval": DAY_S * 1000})
+        for n in range(self.system.copies):
+            self.launch(f"n{n}", "1g", "broker.BrokerStartup", {
+                "brokerName": "b", "brokerIP1": HOST, "brokerIP2": HOST, "namesrvAddr": self.namesrv,
+                "listenPort": self.broker_port(n), "haListenPort": self.broker_port(n) + 1, "registerNameServerPeriod": 10000,
+                # With these three, a send waits under load instead of being refused.
+                "brokerFastFailureEnable": "false", "sendThreadPoolQueueCapacity": 100000, "osPageCacheBusyTimeOutMills": 10000,
+                **self.replication(n)})
+            if self.name != "dledger":  # A slave learns of its master when it registers.
+                self.wait_for_logs("boot success")
+        self.wait_for_logs("boot success")
+
+    def is_settled(self) -> bool:
+        """Only n0 has compiled the leader's code."""
+        route = subprocess.run([BIN / "mqadmin", "topicRoute", "-n", self.namesrv, "-t", "TBW102", "-l"],
+                               capture_output=True, text=True).stdout
+        return f"0={HOST}:{self.broker_port(0)}" in route
+
+
+class Kafka(Deployment):
+    """One cluster serves all four systems, which differ only in their topic."""
+
+    # These are the heap-independent flags of kafka-run-class.sh.
+    JVM = ("-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35", "-XX:MaxInlineLevel=15")
+    LOGGING = ("-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaRaftServer=info")
+    CLUSTER_ID = "bGVkZ2VybXEtYmVuY2gtMQ"
+    warm_share = 3.0
+
+    def settings(self, n: int) -> Path:
+        return write_properties(self.dir / f"n{n}.properties", {
+            "process.roles": "broker,controller", "node.id": n, "log.dirs": self.dir / f"n{n}",
+            "controller.quorum.voters": ",".join(f"{i}@{HOST}:{9190 + i}" for i in range(3)),
+            "listeners": f"PLAINTEXT://{HOST}:{9090 + n},CONTROLLER://{HOST}:{9190 + n}",
+            "advertised.listeners": f"PLAINTEXT://{HOST}:{9090 + n}", "controller.listener.names": "CONTROLLER",
+            "socket.send.buffer.bytes": -1, "socket.receive.buffer.bytes": -1, "replica.socket.receive.buffer.bytes": -1,
+            "broker.session.timeout.ms": DAY_S * 1000, "controller.quorum.fetch.timeout.ms": DAY_S * 1000,
+            # These make a topic quick to create and to delete.
+            "auto.create.topics.enable": "false", "log.segment.delete.delay.ms": 100, "log.initial.task.delay.ms": 1000,
+            "replica.fetch.backoff.ms": 50})
+
+    def start(self) -> None:
+        for n in range(3):
+            self.spawn(f"n{n}", [*java(self.dir, "128m", KAFKA_CLASSES), "-XX:TieredStopAtLevel=1", *self.LOGGING,
+                                 "kafka.tools.StorageTool", "format", "-t", self.CLUSTER_ID, "-c", self.settings(n)])
+        for label, process in self.processes.items():
+            if process.wait(TIMEOUT_S):
+                raise RuntimeError(f"cannot format the storage, see {self.log(label)}")
+        for n in range(3):
+            self.spawn(f"n{n}", [*java(self.dir, "1g", KAFKA_CLASSES), *self.JVM, *self.LOGGING, "kafka.Kafka", self.settings(n)])
+        self.wait_for_logs("Kafka Server started")
+
+    def generator(self, system: System, load: Load, warm_up_ms: int) -> list[object]:
+        if load.window > 1 and (system.partitions == 1 or load.batch > 1):  # One producer makes the largest batches.
+            load = replace(load, connections=1, window=load.outstanding, batch=1)
+        linger_ms = 0 if load.window == 1 else 1 if load.rate or load.outstanding <= 512 else 5
+        return [BIN / "kafkaload", "-a", ",".join(f"{HOST}:{9090 + n}" for n in range(3)), "-t", f"{TOPIC}{next(TOPIC_NUMBERS)}",
+                "-W", warm_up_ms, "-q", system.partitions, "-l", linger_ms, *(["-f"] if system.synced_copies else []),
+                *load_flags(load)]
+
+    def is_settled(self) -> bool:
+        return not any(self.dir.glob(f"n?/{TOPIC}*"))
+
+
+class Nats(Deployment):
+    PORT, ROUTE_PORT = 4222, 6222
+
+    def start(self) -> None:
+        routes = ", ".join(f'"nats://{HOST}:{self.ROUTE_PORT + n}"' for n in range(3))
+        sync = ", sync_interval: always" if SYSTEMS[self.name].synced_copies else ""
+        for n in range(3):
+            settings = (f'server_name: n{n}\nlisten: "{HOST}:{self.PORT + n}"\n'
+                        f'jetstream {{ store_dir: "{self.dir}/n{n}"{sync} }}\n'
+                        f'cluster {{ name: c, listen: "{HOST}:{self.ROUTE_PORT + n}", routes: [{routes}] }}\n')
+            self.spawn(f"n{n}", [NATS_SERVER, "-c", write(self.dir / f"n{n}.conf", settings)])
+        self.wait_for_logs("metadata leader")
+
+    def generator(self, system: System, load: Load, warm_up_ms: int) -> list[object]:
+        return [BIN / "natsload", "-a", self.PORT, "-t", f"{TOPIC}{next(TOPIC_NUMBERS)}", "-W", warm_up_ms, *load_flags(load)]
+
+    def is_settled(self) -> bool:
+        return not any(self.dir.glob(f"n?/jetstream/*/streams/*{TOPIC}*"))
+
+
+def deployments_of(plan: Plan) -> dict[Deployment, list[str]]:
+    """Returns each deployment with the systems that it serves."""
+    kafka = Kafka("kafka")
+    makers: dict[str, Callable[[str], Deployment]] = {
+        "ledgermq": lambda name: LedgerMQ(name, plan), "kafka": lambda _: kafka, "rocketmq": RocketMQ, "nats": Nats,
+        "bare": BareLog}
+    found: dict[Deployment, list[str]] = {}
+    for name in plan.loads:
+        found.setdefault(makers[SYSTEMS[name].product](name), []).append(name)
+    return found

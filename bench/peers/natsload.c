@@ -1,0 +1,211 @@
+/*
+ * natsload.c - mqperf's loads for NATS JetStream. Like mqperf, it is one thread that speaks the wire protocol and writes
+ * to each connection once a turn. It creates a file stream with three replicas, sends to its leader, and deletes it.
+ *
+ * -a is the port of server n0 on 127.0.0.1; n1 and n2 have the next two. -b uses fast batch publishing.
+ */
+#include <arpa/inet.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <netinet/tcp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "bench/peers/load.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+
+#define IN_BYTES   (256u << 10)
+#define TEXT_BYTES 1024u /* The longest protocol line or API request. */
+#define EVENTS_MAX 256
+#define RETRY_US   1000000u /* An API request without an answer is repeated after this time. */
+
+enum batch_operation { BATCH_START, BATCH_APPEND, BATCH_COMMIT };
+
+struct connection {
+    int fd;
+    unsigned number, in_flight;
+    bool awaits_writable;
+    char in[IN_BYTES], *out;
+    size_t in_len, out_at, out_len, out_cap;
+};
+static const struct load_options *options;
+static struct connection *connections; /* The first is for the API, and the others are producers. */
+static unsigned connection_count;
+static int poller;
+static char api_answer[8192];
+
+static char *reserve(struct connection *c, size_t bytes)
+{
+    if (c->out_len + bytes > c->out_cap && c->out_at > c->out_len / 2) {
+        c->out_len -= c->out_at;
+        memmove(c->out, c->out + c->out_at, c->out_len);
+        c->out_at = 0;
+    }
+    if (c->out_len + bytes > c->out_cap) {
+        c->out_cap = 2 * (c->out_len + bytes);
+        c->out = mem_resize(c->out, c->out_cap, 1);
+    }
+    return c->out + c->out_len;
+}
+
+PRINTF_LIKE(2, 3) static void put_text(struct connection *c, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    size_t len = (size_t)vsnprintf(reserve(c, TEXT_BYTES), TEXT_BYTES, format, args);
+    va_end(args);
+    if (len >= TEXT_BYTES)
+        fatal("the topic's name is too long");
+    c->out_len += len;
+}
+
+static void flush(struct connection *c)
+{
+    ssize_t n = send(c->fd, c->out + c->out_at, c->out_len - c->out_at, MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (n < 0 && errno != EAGAIN)
+        fatal("cannot send: %s", strerror(errno));
+    if (n > 0 && (c->out_at += (size_t)n) == c->out_len)
+        c->out_at = c->out_len = 0;
+    if (c->awaits_writable != (c->out_len > 0)) {
+        c->awaits_writable = c->out_len > 0;
+        epoll_ctl(poller, EPOLL_CTL_MOD, c->fd,
+                  &(struct epoll_event){EPOLLIN | (c->out_len ? EPOLLOUT : 0), {c}});
+    }
+}
+
+static struct connection *dial(long port)
+{
+    struct sockaddr_in to = {
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    struct connection *c = &connections[connection_count];
+    c->number = connection_count++;
+    c->fd = socket(AF_INET, SOCK_STREAM, 0);
+    if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&to, sizeof to) != 0)
+        fatal("cannot connect to port %ld: %s", port, strerror(errno));
+    setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    epoll_ctl(poller, EPOLL_CTL_ADD, c->fd, &(struct epoll_event){EPOLLIN, {c}});
+    put_text(c, "CONNECT {\"verbose\":false,\"protocol\":1,\"headers\":true}\r\nSUB r%u.> 1\r\n", c->number);
+    return c;
+}
+
+/* The reply subject holds the time of the send. */
+static void send_one(struct connection *c)
+{
+    static uint64_t batch_id;
+    uint64_t now_us = clock_mono_us();
+    unsigned size = options->size_bytes, batch = options->batch;
+    batch_id++;
+    for (unsigned i = 1; i <= batch; i++) {
+        enum batch_operation operation = i == 1 ? BATCH_START : i < batch ? BATCH_APPEND : BATCH_COMMIT;
+        if (batch == 1)
+            put_text(c, "PUB %s r%u.%" PRIu64 " %u\r\n", options->topic, c->number, now_us, size);
+        else
+            put_text(c, "PUB %s r%u.%" PRIu64 ".%" PRIu64 ".%u.fail.%u.%d.$FI %u\r\n", options->topic,
+                     c->number, now_us, batch_id, batch, i, operation, size);
+        char *body = reserve(c, size + 2);
+        load_fill_body(body, now_us);
+        body[size] = '\r';
+        body[size + 1] = '\n';
+        c->out_len += size + 2;
+    }
+    c->in_flight++;
+    load_count_request();
+}
+
+static void fill_windows(void)
+{
+    for (unsigned i = 1; i < connection_count; i++)
+        while (connections[i].in_flight < options->window && load_may_send())
+            send_one(&connections[i]);
+}
+
+static void on_message(struct connection *c, const char *line, const char *body)
+{
+    if (c->number == 0) {
+        snprintf(api_answer, sizeof api_answer, "%s", body);
+        return;
+    }
+    bool is_flow_control = options->batch > 1 && strstr(body, "\"type\":\"ack\"");
+    if (is_flow_control)
+        return;
+    bool stored = !strstr(body, "\"error\"") && strstr(body, "\"stream\"");
+    c->in_flight--;
+    load_count_answer(strtoull(strchr(line, '.') + 1, NULL, 10), stored ? NULL : body);
+}
+
+static void receive(struct connection *c)
+{
+    ssize_t n = recv(c->fd, c->in + c->in_len, IN_BYTES - c->in_len, MSG_DONTWAIT);
+    if (n <= 0)
+        fatal("cannot receive: %s", n ? strerror(errno) : "the server closed the connection");
+    char *p = c->in, *end = c->in + c->in_len + n;
+    for (char *eol; (eol = memchr(p, '\n', (size_t)(end - p)));) {
+        size_t len = 0;
+        if (*p == 'M' || *p == 'H') { /* MSG and HMSG end with the length of their payload. */
+            len = strtoul((char *)memrchr(p, ' ', (size_t)(eol - p)) + 1, NULL, 10) + 2;
+            if (len > (size_t)(end - eol - 1))
+                break;
+            eol[len - 1] = '\0';
+            on_message(c, p, eol + 1);
+        } else if (p[0] == 'P' && p[1] == 'I') {
+            put_text(c, "PONG\r\n");
+        } else if (*p == '-') {
+            fatal("the server says %.*s", (int)(eol - p), p);
+        }
+        p = eol + 1 + len;
+    }
+    c->in_len = (size_t)(end - p);
+    memmove(c->in, p, c->in_len);
+}
+
+static void poll_answers(int wait_ms)
+{
+    for (unsigned i = 0; i < connection_count; i++)
+        if (connections[i].out_len > 0 && !connections[i].awaits_writable)
+            flush(&connections[i]);
+    struct epoll_event e[EVENTS_MAX];
+    for (int i = 0, n = epoll_wait(poller, e, EVENTS_MAX, wait_ms); i < n; i++) {
+        if (e[i].events & EPOLLOUT)
+            flush(e[i].data.ptr);
+        if (e[i].events & ~EPOLLOUT)
+            receive(e[i].data.ptr);
+    }
+}
+
+/* Repeats the request until the answer contains `wanted`, and returns the text after that. */
+static const char *call_api(const char *action, const char *json, const char *wanted)
+{
+    for (uint64_t end_us = clock_mono_us() + LOAD_TIMEOUT_US; clock_mono_us() < end_us; usleep(50000)) {
+        api_answer[0] = '\0';
+        put_text(connections, "PUB $JS.API.%s.%s r0.a %zu\r\n%s\r\n", action, options->topic, strlen(json),
+                 json);
+        for (uint64_t retry_us = clock_mono_us() + RETRY_US; !api_answer[0] && clock_mono_us() < retry_us;)
+            poll_answers(LOAD_TURN_MS);
+        const char *found = strstr(api_answer, wanted);
+        if (found)
+            return found + strlen(wanted);
+    }
+    fatal("%s failed: %s", action, api_answer[0] ? api_answer : "no answer");
+}
+
+int main(int argc, char **argv)
+{
+    options = load_init(argc, argv);
+    poller = epoll_create1(0);
+    connections = mem_new(options->connections + 1, sizeof *connections);
+    long first_port = strtol(options->address, NULL, 10);
+    dial(first_port);
+    char json[TEXT_BYTES];
+    snprintf(json, sizeof json,
+             "{\"name\":\"%s\",\"subjects\":[\"%s\"],\"storage\":\"file\",\"num_replicas\":3%s}",
+             options->topic, options->topic, options->batch > 1 ? ",\"allow_batched\":true" : "");
+    long leader = strtol(call_api("STREAM.CREATE", json, "\"leader\":\"n"), NULL, 10);
+    for (unsigned i = 0; i < options->connections; i++)
+        send_one(dial(first_port + leader));
+    load_run(poll_answers, fill_windows);
+    call_api("STREAM.DELETE", "", "\"type\"");
+    return 0;
+}

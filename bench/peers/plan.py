@@ -1,0 +1,151 @@
+"""The systems and loads of the comparison, and the variables that select among them."""
+
+import os
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, TypeVar
+
+HERE = Path(__file__).resolve().parent
+TOP = HERE.parents[1]
+BIN = Path(os.environ.get("BIN") or TOP / "build/release/bin").resolve()
+OUT = Path(os.environ.get("OUT") or TOP / "build/bench-peers").resolve()
+CACHE = Path(os.environ.get("PEERS_CACHE") or TOP / "build/peers-cache").resolve()
+DATA, LOGS, RESULTS = OUT / "server-data", OUT / "server-logs", OUT / "results.jsonl"
+MIB, GIB = 1 << 20, 1 << 30
+MIN_SECONDS = 2  # Costs are counted from the end of a run's first second.
+
+Row = dict[str, Any]
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Load:
+    title: str
+    connections: int
+    window: int = 1
+    size: int = 1024
+    batch: int = 1
+    rate: int = 0
+    topics: int = 1
+    java: bool = False
+
+    @property
+    def outstanding(self) -> int:
+        return self.connections * self.window * self.batch
+
+    def seconds(self, run_seconds: int) -> int:
+        """Loads that measure latency and not capacity take half the time."""
+        return max(MIN_SECONDS, run_seconds // 2) if self.rate or self.outstanding == 1 else run_seconds
+
+
+OFFERED = {f"offered-{k}k": Load(f"{k},000 a second offered", 1, 4096, rate=1000 * k) for k in (2, 5, 20, 50)}
+# A turn keeps this order. The many topics come last because they stay in the broker's memory.
+LOADS = {
+    "one": Load("1 producer", 1),
+    **OFFERED,
+    "closed": Load("64 producers", 64),
+    "java": Load("Java producer, 64 threads", 64, java=True),
+    "pipelined": Load("512 outstanding", 8, 64),
+    "small": Load("128 B, 512 outstanding", 8, 64, size=128),
+    "batch": Load("batches", 8, 8, batch=128),
+    "deep": Load("32,768 outstanding", 8, 4096),
+    "topics": Load("10,000 topics, 512 outstanding", 8, 64, topics=10000),
+}
+FAILOVER = "failover"
+
+
+@dataclass(frozen=True)
+class System:
+    title: str
+    product: str
+    synced_copies: int  # The copies that it syncs before it answers.
+    default_loads: tuple[str, ...]
+    copies: int = 3
+    partitions: int = 8
+    failover_case: str = ""  # A case of bench/failover_case.py.
+
+    def supports(self, load: str) -> bool:
+        if load == FAILOVER:
+            return bool(self.failover_case)
+        products = {"java": ("ledgermq", "rocketmq"), "topics": ("ledgermq",)}
+        return bool(self.default_loads) and self.product in products.get(load, (self.product,))
+
+
+BASIC = ("one", "closed", "pipelined")
+DEPTHS = (*BASIC, "small", "batch", "deep")
+SYSTEMS = {
+    "bare": System("Bare synced log", "bare", 2, BASIC),
+    "ledgermq": System("LedgerMQ", "ledgermq", 2, (*BASIC, *OFFERED, "java", "small", "batch", "topics"),
+                       failover_case="floating-kill"),
+    "ledgermq-no-address": System("LedgerMQ, no group address", "ledgermq", 2, (), failover_case="none-kill"),
+    "ledgermq-groups": System("LedgerMQ, three groups", "ledgermq", 2, ("closed",)),
+    "before": System("LedgerMQ, older version", "ledgermq", 2, BASIC),
+    "ledgermq-async": System("LedgerMQ, ASYNC_FLUSH", "ledgermq", 0, DEPTHS),
+    "kafka": System("Kafka, 8 partitions", "kafka", 0, DEPTHS),
+    "kafka-1": System("Kafka, 1 partition", "kafka", 0, (*DEPTHS, *OFFERED), partitions=1),
+    "kafka-fsync": System("Kafka, 8 partitions, fsync", "kafka", 3, (*BASIC, "batch")),
+    "kafka-1-fsync": System("Kafka, 1 partition, fsync", "kafka", 3, (*BASIC, "batch"), partitions=1),
+    "nats": System("NATS JetStream", "nats", 0, (*BASIC, *OFFERED)),
+    "nats-fsync": System("NATS JetStream, fsync", "nats", 2, BASIC),
+    "dledger": System("RocketMQ DLedger", "rocketmq", 0, (*BASIC, "java", "offered-2k", "offered-5k", "offered-20k"),
+                      failover_case="rocketmq-kill"),
+    "rocketmq-single": System("RocketMQ, one async master", "rocketmq", 0, (*BASIC, "java", "batch"), copies=1),
+    "rocketmq-slave": System("RocketMQ master/slave", "rocketmq", 0, BASIC, copies=2),
+    "rocketmq-slave-fsync": System("RocketMQ master/slave, fsync", "rocketmq", 1, BASIC, copies=2),
+}
+
+
+@dataclass(frozen=True)
+class Plan:
+    loads: dict[str, list[str]]  # These are by system.
+    repetitions: int
+    run_seconds: int
+    warm_seconds: int
+    kills: int
+    before: str
+    extra: str
+
+
+def read_number(env: Mapping[str, str], variable: str, default: int, least: int, most: int) -> int:
+    text = env.get(variable) or str(default)
+    if not text.isdecimal() or not least <= int(text) <= most:
+        raise ValueError(f"{variable} must be a whole number from {least} to {most}, not {text!r}")
+    return int(text)
+
+
+def read_names(env: Mapping[str, str], variable: str, known: Collection[str]) -> list[str]:
+    names = env.get(variable, "").replace(",", " ").split()
+    for name in names:
+        if name not in known:
+            raise ValueError(f"{variable} has the unknown name {name!r}; choose from: {' '.join(known)}")
+    return names
+
+
+def read_plan(env: Mapping[str, str]) -> Plan:
+    """Raises ValueError for a variable that is wrong or would have no effect."""
+    systems, loads = read_names(env, "SYSTEMS", SYSTEMS), read_names(env, "LOADS", [*LOADS, FAILOVER, "all"])
+    repetitions = read_number(env, "REPETITIONS", 5, 1, 100)
+    kills = read_number(env, "KILLS", repetitions, 0, 100)
+    before = env.get("BEFORE", "")
+    if (before or "before" in systems) and not all(Path(before, name).is_file() for name in ("mqbroker", "mqnamesrv")):
+        raise ValueError(f"BEFORE must be a directory with mqbroker and mqnamesrv, not {before!r}")
+    available = [*LOADS, FAILOVER] if kills else list(LOADS)
+    selected = {}
+    for name, system in SYSTEMS.items():
+        wanted = available if "all" in loads else loads or [*system.default_loads, FAILOVER]
+        its_loads = [load for load in available if load in wanted and system.supports(load)]
+        if its_loads and (before if name == "before" else name in (systems or SYSTEMS)):
+            selected[name] = its_loads
+    used = {"all", *selected, *(load for its_loads in selected.values() for load in its_loads)}
+    if unused := [name for name in systems + loads if name not in used]:
+        raise ValueError(f"SYSTEMS, LOADS and KILLS leave nothing to run for: {' '.join(unused)}")
+    return Plan(selected, repetitions, read_number(env, "RUN_SECONDS", 12, MIN_SECONDS, 600),
+                read_number(env, "WARM_SECONDS", 60, 0, 600), kills, before and os.path.abspath(before), env.get("EXTRA", ""))
+
+
+def rotated(items: list[T], repetition: int, repetitions: int) -> list[T]:
+    """Spreads the starting points evenly, and reverses every other repetition so that predecessors change too."""
+    first = repetition * len(items) // repetitions
+    rest = items[first:] + items[:first]
+    return rest[::-1] if repetition % 2 and len(items) > 2 else rest

@@ -1,0 +1,118 @@
+"""Writes report.md, summary.json and the pictures from complete or partial results."""
+
+import itertools
+import json
+from collections.abc import Iterable
+from dataclasses import asdict
+from pathlib import Path
+
+from charts import pictures
+from figures import TARGETS, Figure, Results, losses, read_rows, shown
+from plan import FAILOVER, LOADS, SYSTEMS, Row
+
+METRICS = {
+    "rate": "msg/s", "p50_ms": "p50 ms", "p99_ms": "p99 ms", "server_us": "server µs/msg", "client_us": "client µs/msg",
+    "resident_mib": "resident MiB", "anonymous_mib": "anonymous MiB", "amplification": "bytes written per byte",
+    "flushes": "flushes/msg", "idle_percent": "idle %", "compiler_percent": "JIT %", "acknowledged_rate": "acknowledged msg/s",
+    "written_mib": "written MiB", "dirty_mib": "left dirty MiB", "send_gap_s": "send gap s", "consume_gap_s": "consumer gap s",
+}
+WITH_RANGE = ("rate", "p99_ms", "send_gap_s", "consume_gap_s")
+TITLES = {name: load.title for name, load in LOADS.items()} | {FAILOVER: "leader killed"}
+
+
+def table(heads: list[str], rows: Iterable[list[str]]) -> str:
+    lines = [f"| {' | '.join(cells)} |" for cells in (heads, ["---"] * len(heads), *rows)]
+    return "\n".join(lines) if len(lines) > 2 else "None."
+
+
+def cell(figure: Figure | None, with_range: bool = False) -> str:
+    if not figure:
+        return ""
+    return shown(figure.median) + (f" ({shown(figure.low)} to {shown(figure.high)})" if with_range and figure.runs > 1 else "")
+
+
+def describe_run(header: Row) -> str:
+    plan = header["plan"]
+    return (f"{header['date']}; {header['machine']}; load average {header['load_average']:.1f} at the start. "
+            f"`REPETITIONS={plan['repetitions']} RUN_SECONDS={plan['run_seconds']} WARM_SECONDS={plan['warm_seconds']} "
+            f"KILLS={plan['kills']} EXTRA={plan['extra']!r}`\n"
+            + "; ".join(f"{name}: {version}" for name, version in header["versions"].items()) + ".")
+
+
+def overview(results: Results) -> str:
+    loads = [name for name, load in LOADS.items() if not load.rate and any(results.get(s, name, "rate") for s in SYSTEMS)]
+    rows = []
+    for name, system in sorted(SYSTEMS.items(), key=lambda item: not item[1].synced_copies):
+        rates = [cell(results.get(name, load, "rate")) for load in loads]
+        if any(rates):
+            rows.append([system.title, f"{system.synced_copies} of {system.copies}", cell(results.get(name, "one", "flushes")),
+                         *rates])
+    return table(["System", "Copies synced before the answer", "Flushes/msg, 1 producer", *(TITLES[x] for x in loads)], rows)
+
+
+def target_table(results: Results) -> str:
+    rows = []
+    for target in TARGETS:
+        value, verdict = target.value(results), target.verdict(results)
+        caveat = ", but the peer's JVM was not warm" if results.is_cold(target.against, target.load) else ""
+        against = TITLES.get(target.against_load) or (SYSTEMS[target.against].title if target.against else "")
+        rows.append([SYSTEMS[target.system].title, TITLES[target.load], METRICS[target.metric], against,
+                     "" if value is None else shown(value), f"{'≥' if target.metric == 'rate' else '≤'} {target.limit}",
+                     "**missed**" if verdict == "missed" else verdict + caveat])
+    return table(["System", "Load", "Figure", "As a ratio to", "Measured", "Wanted", "Verdict"], rows)
+
+
+def loss_table(results: Results) -> str:
+    rows = []
+    for (system, load, peer), group in itertools.groupby(losses(results), lambda loss: (loss.system, loss.load, loss.peer)):
+        texts = {x.metric: f"{shown(x.ours)} against {shown(x.theirs)}{' ~' if x.ranges_overlap else ''}" for x in group}
+        rate = texts.pop("rate", "")
+        rows.append([SYSTEMS[system].title, TITLES[load], SYSTEMS[peer].title, rate,
+                     "; ".join(f"{METRICS[metric]} {text}" for metric, text in texts.items())])
+    return table(["System", "Load", "Loses to", "In msg/s", "In other figures"], rows)
+
+
+def load_section(results: Results, load: str) -> list[str]:
+    metrics = [metric for metric in METRICS if any(results.get(system, load, metric) for system in SYSTEMS)]
+    if not metrics:
+        return []
+    rows = [[system.title + (" (saturated)" if results.is_saturated(name, load) else ""), str(first.runs),
+             *(cell(results.get(name, load, metric), metric in WITH_RANGE) for metric in metrics)]
+            for name, system in SYSTEMS.items() if (first := results.get(name, load, metrics[0]))]
+    return [f"### {TITLES[load]}", table(["System", "Runs", *(METRICS[metric] for metric in metrics)], rows)]
+
+
+def markdown(results: Results, picture_names: list[str]) -> str:
+    return "\n\n".join([
+        "# LedgerMQ and its peers", *map(describe_run, results.headers),
+        "Figures are medians, with ranges in parentheses. bench/peers/README.md explains the method and the columns.",
+        "## Failed or missing runs", "\n".join(f"    {problem}" for problem in results.problems()) or "None.",
+        "## Messages a second", overview(results), *(f"![{name}]({name}.svg)" for name in picture_names),
+        "## Targets", target_table(results),
+        "## Where LedgerMQ loses", "A ~ marks ranges that overlap.", loss_table(results),
+        "## All figures", *(part for load in TITLES for part in load_section(results, load)),
+    ]) + "\n"
+
+
+def summary(results: Results) -> Row:
+    figures: Row = {}
+    for (system, load, metric), figure in results.figures.items():
+        figures.setdefault(system, {}).setdefault(load, {})[metric] = asdict(figure)
+    return {"runs": results.headers, "problems": results.problems(), "figures": figures,
+            "targets": [asdict(t) | {"value": t.value(results), "verdict": t.verdict(results)} for t in TARGETS],
+            "losses": [asdict(loss) for loss in losses(results)]}
+
+
+def write_report(sources: list[Path], out: Path) -> list[str]:
+    """Returns the failed and missing runs."""
+    results = Results([row for source in sources for row in read_rows(source)])
+    out.mkdir(parents=True, exist_ok=True)
+    drawn = pictures(results)
+    for name, svg in drawn.items():
+        if svg:
+            (out / f"{name}.svg").write_text(svg, encoding="utf-8")
+        else:
+            (out / f"{name}.svg").unlink(missing_ok=True)  # It would show an earlier run.
+    (out / "report.md").write_text(markdown(results, [name for name, svg in drawn.items() if svg]), encoding="utf-8")
+    (out / "summary.json").write_text(json.dumps(summary(results), indent=1) + "\n")
+    return results.problems()

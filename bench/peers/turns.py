@@ -1,0 +1,177 @@
+"""Gives the systems their turns and appends the results. compare.py starts it in namespaces of its own."""
+
+import contextlib
+import itertools
+import json
+import os
+import resource
+import signal
+import subprocess
+import sys
+import time
+
+from deployments import TIMEOUT_S, TOPIC, Deployment, deployments_of, java
+from fetch import CLIENT_CLASSES, JAVA_CLIENT
+from meter import KEEP_FREE_BYTES, Generator, free_bytes
+from plan import DATA, FAILOVER, GIB, HERE, LOADS, LOGS, RESULTS, SYSTEMS, Load, Plan, Row, rotated
+
+ERRORS = (RuntimeError, OSError, ValueError, subprocess.SubprocessError)
+WARM_UP_MS = 500  # Each run first sends for this long without counting.
+WARM_RUN_S = 4
+PROBE = Load("probe", 8, 8)
+# Many small requests warm a JVM fastest and store little.
+WARM_LOADS = [Load("warm-up", 16, size=128), LOADS["small"], Load("warm-up", 2)]
+
+
+def record(system: str, load: str, **row: object) -> None:
+    at = time.strftime("%H:%M:%S", time.gmtime())
+    with RESULTS.open("a") as results:
+        results.write(json.dumps({"system": system, "load": load, "at": at, **row}) + "\n")
+    if "error" in row:
+        text = f"FAILED: {row['error']!r}"
+    elif load == FAILOVER:
+        text = f"{row['send_gap_s']:9.2f} s without an acknowledgement"
+    else:
+        text = f"{row['acknowledged_rate']:9,.0f} msg/s   p99 {row['p99_ms']:7.2f} ms   {row['failed']} failed"
+    print(f"{at} {system:21}{load:12}{text}", flush=True)
+
+
+class Comparison:
+    def __init__(self, plan: Plan) -> None:
+        self.plan = plan
+        self.deployments = deployments_of(plan)
+        self.java_producer: Generator | None = None
+
+    def send_from_java(self, deployment: Deployment, load: Load, seconds: int, warm_up_ms: int) -> Row:
+        if not self.java_producer:
+            self.java_producer = Generator([*java(DATA / "producer", "512m", CLIENT_CLASSES),
+                                            "-Drocketmq.serialize.type=ROCKETMQ", "Producer"])
+            for _ in range(0, self.plan.warm_seconds // 2, WARM_RUN_S):
+                self.send_from_java(deployment, load, WARM_RUN_S, 0)
+        producer = self.java_producer
+        try:
+            print(deployment.namesrv, TOPIC, load.connections, load.size, seconds, warm_up_ms,
+                  file=producer.process.stdin, flush=True)
+            return producer.measure(deployment.pids(), seconds)
+        except ERRORS:
+            producer.process.kill()
+            self.java_producer = None
+            raise
+
+    def send(self, deployment: Deployment, system: str, load: Load, seconds: int, warm_up_ms: int = 0) -> Row:
+        os.sync()
+        free = free_bytes()
+        if load.java:
+            row = self.send_from_java(deployment, load, seconds, warm_up_ms)
+        else:
+            command = [*deployment.generator(SYSTEMS[system], load, warm_up_ms), "-d", seconds]
+            with contextlib.closing(Generator(command)) as generator:
+                row = generator.measure(deployment.pids(), seconds)
+        deployment.wait_until(deployment.is_settled, "the servers to settle")
+        deployment.stored_bytes += free - free_bytes()
+        return row
+
+    def probe(self, deployment: Deployment) -> None:
+        """A start or a pause may be followed by an election. Returns after one second of undisturbed sends."""
+        deployment.wait_until(deployment.is_settled, "a leader")
+        deadline = time.monotonic() + TIMEOUT_S
+        while time.monotonic() < deadline:
+            try:
+                row = self.send(deployment, self.deployments[deployment][0], PROBE, 1)
+            except RuntimeError as error:
+                reason = str(error)
+                time.sleep(0.2)
+                continue
+            if not row["failed"] and not row["retried"]:
+                return
+            reason = row["remark"] or "sends had to be repeated"
+        raise RuntimeError(f"it does not serve after {TIMEOUT_S} s: {reason}")
+
+    def warm(self, deployment: Deployment) -> None:
+        systems = self.deployments[deployment]
+        loads = list(WARM_LOADS)
+        if any("batch" in self.plan.loads[system] for system in systems):
+            loads.append(Load("warm-up", 2, 2, size=128, batch=8))
+        if any("java" in self.plan.loads[system] for system in systems):
+            loads.append(LOADS["java"])
+        runs = itertools.cycle(itertools.product(loads, systems))
+        for load, system in itertools.islice(runs, round(self.plan.warm_seconds * deployment.warm_share / WARM_RUN_S)):
+            row = self.send(deployment, system, load, WARM_RUN_S)
+            print(f"{'':9}{system:21}{'warm-up':12}{row['acknowledged_rate']:9,.0f} msg/s   JIT {row['compiler_share']:.0%}",
+                  flush=True)
+
+    def make_space(self) -> None:
+        """Removes the largest deployments until a run fits. They start and warm up again when they are needed."""
+        for deployment in sorted(self.deployments, key=lambda d: -d.stored_bytes):
+            if free_bytes() < KEEP_FREE_BYTES + (self.plan.run_seconds + 2) * GIB and deployment.stored_bytes > GIB:
+                print(f"         removing the data of {deployment.name} to keep the disk free", flush=True)
+                deployment.remove()
+        if free_bytes() < KEEP_FREE_BYTES + 2 * GIB:
+            raise RuntimeError(f"the disk has {free_bytes() // GIB} GiB free, and {KEEP_FREE_BYTES // GIB} must stay free")
+
+    def prepare(self, deployment: Deployment) -> None:
+        self.make_space()
+        if not deployment.started:
+            deployment.started = True
+            deployment.start()
+            self.probe(deployment)
+            self.warm(deployment)
+        elif not deployment.serving:
+            deployment.send_signal(signal.SIGCONT)
+            self.probe(deployment)
+        deployment.serving = True
+
+    def take_turn(self, deployment: Deployment, repetition: int) -> None:
+        systems = rotated(self.deployments[deployment], repetition, self.plan.repetitions)
+        runs = [(system, name) for system in systems for name in self.plan.loads[system] if name != FAILOVER]
+        start_error = ""
+        for system, name in runs:
+            if start_error:
+                record(system, name, repetition=repetition, error=start_error)
+                continue
+            try:
+                self.prepare(deployment)
+                row = self.send(deployment, system, LOADS[name], LOADS[name].seconds(self.plan.run_seconds), WARM_UP_MS)
+            except ERRORS as error:
+                row = {"error": str(error)}
+                start_error = "" if deployment.serving else str(error)
+                deployment.remove()
+            record(system, name, repetition=repetition, **row)
+        deployment.end_turn()
+
+    def run(self) -> None:
+        for repetition in range(self.plan.repetitions):
+            print(f"repetition {repetition + 1} of {self.plan.repetitions}", flush=True)
+            for deployment in rotated(list(self.deployments), repetition, self.plan.repetitions):
+                self.take_turn(deployment, repetition)
+        for deployment in self.deployments:
+            deployment.remove()
+        if self.java_producer:
+            self.java_producer.process.kill()
+        os.sync()
+
+
+def measure_failover(plan: Plan) -> None:
+    """The cases mostly wait, so they run side by side."""
+    running = {}
+    for system in (system for system, loads in plan.loads.items() if FAILOVER in loads):
+        print(f"failover of {system}, {plan.kills} times", flush=True)
+        directory, log = DATA / f"{system}-failover", LOGS / f"{system}-failover.log"
+        command = ["unshare", "--net", sys.executable, "-B", str(HERE / "leader_kills.py"), SYSTEMS[system].failover_case,
+                   str(directory), str(plan.kills), JAVA_CLIENT]
+        with log.open("w") as output:
+            running[system] = subprocess.Popen(command, stdout=output, stderr=output), directory, log
+    for system, (process, directory, log) in running.items():
+        if process.wait():
+            record(system, FAILOVER, error=f"it ended with status {process.returncode}, see {log}")
+            continue
+        for gaps in json.loads((directory / "result.json").read_text())[JAVA_CLIENT]["gaps"]:
+            record(system, FAILOVER, send_gap_s=gaps["plain"], consume_gap_s=gaps["push"])
+
+
+if __name__ == "__main__":
+    most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))  # 64 Kafka clients need more than 1,024.
+    given = Plan(**json.loads(sys.argv[1]))
+    Comparison(given).run()
+    measure_failover(given)

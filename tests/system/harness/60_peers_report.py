@@ -1,0 +1,108 @@
+#!/usr/bin/env python3
+"""The arithmetic, the report and the variables of bench/peers, on made-up results and without servers."""
+
+import json
+import sys
+from pathlib import Path
+from xml.etree import ElementTree
+
+TOP = Path(__file__).resolve().parents[3]
+sys.path[:0] = [str(TOP / "bench/peers"), str(TOP / "tests/system/lib")]
+from brokers import run  # noqa: E402 (it needs the path)
+from figures import TARGETS, Figure, Results, Target, losses, metrics_of  # noqa: E402 (it needs the path)
+from plan import read_plan, rotated  # noqa: E402 (it needs the path)
+from report import write_report  # noqa: E402 (it needs the path)
+
+MIB = 1 << 20
+
+
+def result(system, rate, load="closed", dirty_mib=(0, 0), **more):
+    begin, end = (mib * MIB for mib in dirty_mib)
+    window = {"seconds": 4, "messages": 102400, "server_cpu_s": 1.024, "client_cpu_s": 0.512, "ticks": 800, "idle_ticks": 200,
+              "device_bytes": 450 * MIB, "dirty_bytes": end - begin, "flushes": 25600}
+    return {"system": system, "load": load, "acknowledged_rate": rate, "p50_ms": 1, "p99_ms": 4, "failed": 0, "remark": "",
+            "resident_bytes": 90 * MIB, "anonymous_bytes": 60 * MIB, "compiler_share": 0, "dirty_end_bytes": end, "sync_s": 2,
+            "window": window, **more}
+
+
+def refusal(function, *arguments):
+    try:
+        function(*arguments)
+    except ValueError as error:
+        return str(error)
+    raise AssertionError(f"accepted: {arguments}")
+
+
+def costs(_):
+    found = metrics_of(result("kafka", 1000))
+    assert [found[key] for key in ("server_us", "client_us", "idle_percent", "flushes")] == [10, 5, 25, 0.25]
+    assert found["amplification"] == 1.5
+    assert metrics_of(result("rocketmq-single", 1000))["amplification"] == 4.5
+    assert metrics_of(result("kafka", 1000, "small"))["amplification"] == 12
+    assert metrics_of(result("kafka", 1000, dirty_mib=(50, 200)))["amplification"] == 2
+
+
+def page_cache(_):
+    for dirty_mib, rate in (((0, 384), 1000), ((0, 768), 800), ((500, 1000), 800), ((900, 900), 1000), ((900, 500), 1000)):
+        assert metrics_of(result("kafka", 1000, dirty_mib=dirty_mib))["rate"] == rate, dirty_mib
+
+
+def targets(_):
+    results = Results([*(result("ledgermq", rate) for rate in (900, 100, 150)), result("nats", 100, p99_ms=2),
+                       result("ledgermq", 75, "topics")])
+    assert results.get("ledgermq", "closed", "rate") == Figure(150, 100, 900, 3)
+    assert [Target("closed", limit, "nats").verdict(results) for limit in (1.5, 1.51)] == ["met", "missed"]
+    assert [Target("closed", limit, "nats", "p99_ms").verdict(results) for limit in (2, 1.99)] == ["met", "missed"]
+    assert [Target("closed", limit, metric="resident_mib").verdict(results) for limit in (90, 89)] == ["met", "missed"]
+    assert Target("topics", 1, "ledgermq", against_load="closed").value(results) == 0.5
+    assert Target("closed", 1, "kafka").verdict(results) == "not measured"
+    assert [Results([result("kafka", 1, compiler_share=x)]).is_cold("kafka", "closed") for x in (0.2, 0.21)] == [False, True]
+
+
+def lost_rows(_):
+    results = Results([result("ledgermq", 100), result("ledgermq", 200), result("kafka", 160), result("nats", 150, p99_ms=3),
+                       result("bare", 999), result("ledgermq", 1999, "offered-2k"), result("kafka", 2000, "offered-2k"),
+                       result("nats", 1899, "offered-2k", p99_ms=1), result("dledger", 1900, "offered-2k", p99_ms=1)])
+    assert {(x.load, x.peer, x.metric, x.ranges_overlap) for x in losses(results)} == {
+        ("closed", "kafka", "rate", True), ("closed", "nats", "p99_ms", False), ("offered-2k", "dledger", "p99_ms", False)}
+
+
+def partial_report(root):
+    plan = read_plan({"SYSTEMS": "ledgermq kafka nats", "LOADS": "closed offered-2k failover", "REPETITIONS": "1"})
+    rows = [{"plan": vars(plan), "versions": {}, "date": "today", "machine": "<small>", "load_average": 0},
+            result("ledgermq", 12345), result("ledgermq", 2000, "offered-2k"), result("kafka", 2000, "offered-2k"),
+            result("kafka", 10, failed=7, remark="busy"), {"system": "nats", "load": "closed", "error": "no leader"},
+            {"system": "ledgermq", "load": "failover", "send_gap_s": 0.25, "consume_gap_s": 3}]
+    out, source = Path(root), Path(root, "results.jsonl")
+    source.write_text("".join(json.dumps(row) + "\n" for row in rows) + '{"system": "na')
+    (out / "memory.svg").write_text("of an earlier run")
+    problems = write_report([source], out)
+    assert problems == ["kafka, closed: 1 of 1 runs; '7 sends failed: busy'", "nats, offered-2k: 0 of 1 runs",
+                        "nats, closed: 0 of 1 runs; 'no leader'"]
+    assert all(part in (out / "report.md").read_text(encoding="utf-8") for part in [*problems, "| 12,345 |"])
+    assert json.loads((out / "summary.json").read_text())["figures"]["ledgermq"]["closed"]["rate"]["median"] == 12345
+    labels = {path.stem: list(ElementTree.parse(path).getroot().itertext()) for path in out.glob("*.svg")}
+    assert labels.keys() == {"rate", "cpu", "latency", "failover"}
+    assert "12,345" in labels["rate"] and "0.25" in labels["failover"]
+    source.write_text(source.read_text() + "\n")
+    assert "results.jsonl:8" in refusal(write_report, [source], out)
+
+
+def variables(root):
+    assert read_plan({"SYSTEMS": "nats,dledger", "LOADS": "deep java"}).loads == {"nats": ["deep"], "dledger": ["java", "deep"]}
+    assert read_plan({"RUN_SECONDS": "2"}).run_seconds == 2
+    for name, value in (("SYSTEMS", "kafak"), ("LOADS", "x"), ("RUN_SECONDS", "1"), ("REPETITIONS", "2.5"), ("BEFORE", root)):
+        message = refusal(read_plan, {name: value})
+        assert name in message and repr(value) in message
+    assert refusal(read_plan, {"SYSTEMS": "ledgermq nats", "LOADS": "java"}).endswith(": nats")
+    assert ["".join(rotated(list("abcdef"), i, 3)) for i in range(3)] == ["abcdef", "bafedc", "efabcd"]
+
+
+def defaults_cover_targets(_):
+    planned = [result(system, 1, load) for system, loads in read_plan({"KILLS": "0"}).loads.items() for load in loads]
+    results = Results(planned)
+    assert [target for target in TARGETS if target.value(results) is None] == []
+
+
+TESTS = (costs, page_cache, targets, lost_rows, partial_report, variables, defaults_cover_targets)
+sys.exit(run([(test.__name__, test) for test in TESTS]))
