@@ -6,7 +6,7 @@ from html import escape
 from figures import Figure, Results, shown
 from plan import FAILOVER, LOADS, OFFERED, SYSTEMS
 
-WIDTH, MARGIN, LABEL_WIDTH, VALUE_WIDTH, ROW_HEIGHT = 880, 16, 215, 62, 21
+WIDTH, MARGIN, LABEL_WIDTH, VALUE_WIDTH, ROW_HEIGHT = 880, 16, 236, 62, 21
 PLOT_TOP, PLOT_WIDTH, PLOT_HEIGHT = 92, 350, 220
 COLOURS = {"ledgermq": "#2f81f7", "kafka": "#d29922", "nats": "#3aa981", "rocketmq": "#cc79a7", "bare": "#8b949e"}
 DASHES = ("none", "7 3", "2 3", "9 3 2 3")  # These tell the systems of one product apart.

@@ -35,8 +35,14 @@ def fetch_nats() -> None:
 
 
 def fetch_client() -> None:
+    sources = [HERE / "Producer.java", TOP / "tests/chaos/java/Load.java", TOP / "tests/chaos/java/pom.xml"]
+    stamp = CACHE / JAVA_CLIENT / "compiled-from"
+    wanted = foreign_load.JAVA_VERSIONS[JAVA_CLIENT] + "".join(source.read_text() for source in sources)
+    if stamp.exists() and stamp.read_text() == wanted:
+        return
     foreign_load.build(JAVA_CLIENT)
-    subprocess.run(["javac", "-proc:none", "-cp", CLIENT_CLASSES, "-d", CACHE / JAVA_CLIENT, HERE / "Producer.java"], check=True)
+    subprocess.run(["javac", "-proc:none", "-cp", CLIENT_CLASSES, "-d", CACHE / JAVA_CLIENT, sources[0]], check=True)
+    stamp.write_text(wanted)
 
 
 STEPS: dict[str, Callable[[], None]] = {
