@@ -167,6 +167,7 @@ static int make_node(struct broker *b, uint64_t seed, struct err *err)
                 .window_entries = 4096,
                 .window_bytes = 8u << 20,
                 .linger_ms = (uint32_t)s->linger_ms,
+                .commit_notice_ms = DL_COMMIT_NOTICE_MS,
             },
         .group = group_name(b),
         .store = b->store,

@@ -60,8 +60,8 @@ static uint64_t next_wake(const struct dl_core *core)
 {
     if (core->role != DL_LEADER)
         return lesser(core->election_due_ms, core->now_ms + (uint64_t)SILENCE_LOOK * core->opts.heartbeat_ms);
-    return core->handover.target == DL_NOBODY ? core->heartbeat_due_ms
-                                              : lesser(core->handover.deadline_ms, core->heartbeat_due_ms);
+    return core->handover.target == DL_NOBODY ? core->push_due_ms
+                                              : lesser(core->handover.deadline_ms, core->push_due_ms);
 }
 
 /* ---- Events ---- */

@@ -38,6 +38,8 @@
 
 struct dl_core; /* opaque; one per group; all calls from one thread */
 
+#define DL_COMMIT_NOTICE_MS 5u /* The usual dl_core_opts.commit_notice_ms. */
+
 struct dl_core_opts {
     dl_peer_t self;
     struct dl_members members; /* the first list; contains self */
@@ -53,6 +55,8 @@ struct dl_core_opts {
     uint32_t window_entries;  /* 4096: most entries in flight to one peer */
     uint32_t window_bytes;    /* 8 MiB: most bytes in flight to one peer; one push may overshoot */
     uint32_t linger_ms;       /* a leader removes a voter that answers only when it has led for so long */
+    /* The least time between two pushes to a peer that only carry a new commit index; 0 sends each at once. */
+    uint32_t commit_notice_ms;
 };
 
 /* A run of entries of one term: [first, next run's first). The log's term history, as the store

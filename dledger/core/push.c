@@ -280,16 +280,21 @@ static void flush_probe(struct dl_core *core, uint32_t slot)
 }
 
 /* The commit index rides on pushes of entries. Without any to send, news of it go in a push without entries,
- * as heartbeats do (paper 5.2). */
+ * as heartbeats do (paper 5.2). Such notices are rate-limited: under load, the next entries follow soon. */
 static void flush_stream(struct dl_core *core, uint32_t slot)
 {
     struct progress *progress = &core->progress[slot];
     bool pushable = can_push(core, progress);
-    bool news = commit_for(core, progress) > progress->told_commit;
-    if (core->heartbeat_now || (news && !pushable)) {
+    bool news = commit_for(core, progress) > progress->told_commit && !pushable;
+    bool notice_now = news && core->now_ms >= progress->next_notice_ms;
+    if (notice_now)
+        progress->next_notice_ms = core->now_ms + core->opts.commit_notice_ms;
+    if (core->heartbeat_now || notice_now) {
         /* The term of an entry below begin - 1 is forgotten; index 0 always agrees. */
         say_push(core, slot, DL_PUSH_COMMIT, progress->match + 1 >= core->trail.begin ? progress->match : 0);
         progress->told_commit = commit_for(core, progress);
+    } else if (news && progress->next_notice_ms < core->push_due_ms) {
+        core->push_due_ms = progress->next_notice_ms;
     }
     if (pushable)
         core->out->push_mask |= 1u << slot;
@@ -297,6 +302,7 @@ static void flush_stream(struct dl_core *core, uint32_t slot)
 
 void push_flush(struct dl_core *core)
 {
+    core->push_due_ms = core->heartbeat_due_ms;
     for (uint32_t i = 0; i < core->members.count; i++) {
         if ((int)i == core->self_slot)
             continue;

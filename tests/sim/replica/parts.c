@@ -246,6 +246,7 @@ static int make_node(struct replica *r, struct err *err)
                 .window_entries = t->window_entries,
                 .window_bytes = t->window_bytes,
                 .linger_ms = t->election_max_ms,
+                .commit_notice_ms = DL_COMMIT_NOTICE_MS,
             },
         .group = GROUP,
         .store = r->store,

@@ -31,7 +31,7 @@ struct one_opts {
     dl_index_t begin; /* 0: 1 */
     dl_term_t begin_prev_term;
     uint32_t window_entries, window_bytes; /* 0: 100, 1 MiB */
-    uint32_t linger_ms;
+    uint32_t linger_ms, commit_notice_ms;
     bool blank; /* it has not joined */
 };
 
@@ -41,6 +41,7 @@ static inline struct dl_core_opts one_core_opts(const struct one_opts *opts)
         .self = opts->self > 0 ? opts->self : 1,
         .preferred = opts->preferred,
         .linger_ms = opts->linger_ms,
+        .commit_notice_ms = opts->commit_notice_ms,
         .seed = 7,
         .heartbeat_ms = 50,
         .election_min_ms = 300,

@@ -146,6 +146,41 @@ START_TEST(tells_news_of_the_commit_index_once)
 }
 END_TEST
 
+/* Commits `index`, the last entry, with peer 2. */
+static void commit_last(struct one *o, dl_index_t index)
+{
+    one_pushes(o, 2, 9, 1);
+    one_log_durable(o, index);
+    one_ack(o, 2, DL_PUSH_APPEND, o->now_ms, index, index);
+    ck_assert_uint_eq(o->up.commit, index);
+}
+
+START_TEST(commit_notices_are_rate_limited_and_the_last_one_is_sent)
+{
+    struct one o =
+        one_new((struct one_opts){.hard.term = 2, .terms = old_log, .count = 6, .commit_notice_ms = 5});
+    one_lead(&o, 3);
+    uint64_t heartbeat_ms = o.up.wake_ms;
+    stream(&o, 2);
+    commit_last(&o, 7);
+    ck_assert_uint_eq(one_said(&o, DL_MSG_PUSH_REQ, 2)->push_req.commit, 7);
+    for (dl_index_t index = 7; index < 15;) {
+        uint64_t due_ms = o.now_ms + 5;
+        while (++o.now_ms < due_ms) {
+            submit(&o, 1);
+            ck_assert_uint_eq(o.up.wake_ms, heartbeat_ms); /* This entry will carry the commit index. */
+            commit_last(&o, ++index);
+            ck_assert_uint_eq(o.up.msg_count, 0);
+            ck_assert_uint_eq(o.up.wake_ms, due_ms);
+        }
+        one_wake(&o);
+        ck_assert_uint_eq(one_said(&o, DL_MSG_PUSH_REQ, 2)->push_req.commit, index);
+        ck_assert_uint_eq(o.up.wake_ms, heartbeat_ms);
+    }
+    one_free(&o);
+}
+END_TEST
+
 START_TEST(back_tracking_jumps_over_terms_and_ends_at_the_match)
 {
     struct one o = leader_of(3, 0);
@@ -436,6 +471,7 @@ END_TEST
 ONE_MAIN("push", a_new_leader_compares_at_the_end_of_its_old_log,
          commits_what_a_majority_persisted_of_its_own_term, the_leaders_own_disk_may_be_the_slow_one,
          window_in_entries_and_bytes, tells_news_of_the_commit_index_once,
+         commit_notices_are_rate_limited_and_the_last_one_is_sent,
          back_tracking_jumps_over_terms_and_ends_at_the_match, who_needs_removed_entries_is_not_pushed,
          trimming_under_a_slow_peer, absurd_answers_are_ignored, heartbeats,
          a_lost_push_is_noticed_when_nothing_moves, a_late_refusal_interrupts_nothing,
