@@ -13,6 +13,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/log.h"
 #include "common/base/mem.h"
@@ -131,7 +132,7 @@ static void carry_messages(struct dl_node *n, const struct dl_update *u)
  * moves with each heartbeat, and setting the timer each time would be for nothing. */
 static void ask_wake(struct dl_node *n)
 {
-    uint64_t wish = n->apply_more ? n->now_ms(n->clock_arg) : n->wake_ms;
+    uint64_t wish = n->apply_more ? n->now_ms(n->clock_arg) : MIN(n->wake_ms, n->idle_ms);
     if (wish >= n->asked_ms)
         return;
     n->asked_ms = wish;
@@ -261,6 +262,10 @@ static void step_tick(struct dl_node *n)
 void dl_node_tick(struct dl_node *n)
 {
     n->asked_ms = UINT64_MAX; /* this was the tick that we asked for */
+    if (n->now_ms(n->clock_arg) >= n->idle_ms) {
+        n->idle_ms = UINT64_MAX;
+        dl_store_on_idle(n->store);
+    }
     step_tick(n);
 }
 
@@ -355,6 +360,7 @@ void dl_node_on_persisted(struct dl_node *n, dl_index_t index, dl_term_t term)
     struct dl_event event = node_event(n, DL_EV_LOG_PERSISTED);
     event.index = index;
     event.term = term;
+    n->idle_ms = event.now_ms + NODE_STORE_IDLE_MS;
     node_step(n, &event, NULL);
 }
 
@@ -490,6 +496,7 @@ int dl_node_new(const struct dl_node_opts *opts, struct dl_node **out, struct er
         LOG_WARN("an empty store is trusted: take trustEmptyStore away once the group serves",
                  "self=n%u already_joined=%d", n->self - 1, start.hard.joined);
     dl_store_note(n->store, n->commit, n->applied);
+    n->idle_ms = UINT64_MAX;
     n->asked_ms = start.now_ms;
     n->wake_at(n->clock_arg, start.now_ms); /* the first tick gives the core's own wish */
     *out = n;

@@ -25,6 +25,7 @@
 #define NODE_APPLY_BYTES_MAX   (4u * 1024 * 1024) /* per turn */
 #define NODE_LOAD_BYTES        (1u * 1024 * 1024) /* one cold load: as much as one push carries */
 #define NODE_LOAD_AGAIN_MS     1000u              /* from one that failed to the next try */
+#define NODE_STORE_IDLE_MS     5u /* The store is idle after this long without a finished write. */
 #define NODE_TELL_SLEPT_MS     200u /* when the process was not run for so long, a warning says so */
 
 /* A proposal of this turn. */
@@ -121,6 +122,7 @@ struct dl_node {
     bool serving;
     bool disk_full;    /* as the owner said last */
     uint64_t wake_ms;  /* when the core wants the next tick */
+    uint64_t idle_ms;  /* When dl_store_on_idle is due, or UINT64_MAX. */
     uint64_t asked_ms; /* for when the owner was asked for one; UINT64_MAX: for none */
 
     /* node_propose.c */

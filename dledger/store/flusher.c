@@ -82,8 +82,8 @@ void flush_start(struct dl_store *s)
     if (fj->busy)
         return;
     pthread_mutex_lock(&s->shared.mutex);
-    bool wanted = (s->shared.queue.count > 0 || s->shared.sync_wanted) && !s->shared.flush_waiting &&
-                  !s->shared.failed && !s->shared.disk_full;
+    bool wanted = (s->shared.queue.count > 0 || s->shared.sync_wanted || s->shared.mark_wanted) &&
+                  !s->shared.flush_waiting && !s->shared.failed && !s->shared.disk_full;
     s->shared.flush_waiting |= wanted;
     pthread_mutex_unlock(&s->shared.mutex);
     if (!wanted)
@@ -99,6 +99,16 @@ void dl_store_sync(struct dl_store *s)
         return;
     pthread_mutex_lock(&s->shared.mutex);
     s->shared.sync_wanted = true;
+    pthread_mutex_unlock(&s->shared.mutex);
+    flush_start(s);
+}
+
+void dl_store_on_idle(struct dl_store *s)
+{
+    if (s->log.persisted < store_last(s))
+        return;
+    pthread_mutex_lock(&s->shared.mutex);
+    s->shared.mark_wanted = true;
     pthread_mutex_unlock(&s->shared.mutex);
     flush_start(s);
 }
@@ -210,22 +220,19 @@ static int write_ahead(struct dl_store *s, uint64_t end)
 
 /* ---- writing (flush worker) ---- */
 
-static int write_mark(struct dl_store *s, struct segment *seg, const struct segment_mark *mark)
+/* Rewrites the last batch's mark to say that this batch is durable, too. If the write is lost nothing is wrong, so it
+ * needs no sync of its own. */
+static int refresh_mark(struct dl_store *s)
 {
+    struct writer *w = &s->writer;
     uint8_t bytes[SEGMENT_MARK_BYTES];
-    segment_mark_encode(bytes, seg->head.secret, mark);
-    int rc = blocks_seek(&s->writer.blocks, segment_offset(seg->head.first_pos, mark->end));
-    rc = rc != 0 ? rc : blocks_put(&s->writer.blocks, bytes, sizeof bytes);
-    rc = rc != 0 ? rc : blocks_end(&s->writer.blocks);
-    return rc != 0 ? fail(s, seg, "write", rc) : 0;
-}
-
-static bool nothing_waits(struct dl_store *s)
-{
-    pthread_mutex_lock(&s->shared.mutex);
-    bool empty = s->shared.queue.count == 0;
-    pthread_mutex_unlock(&s->shared.mutex);
-    return empty;
+    if (!w->mark_is_stale)
+        return 0;
+    w->mark_is_stale = false;
+    segment_mark_encode(bytes, w->seg->head.secret, &w->mark);
+    int rc = blocks_seek(&w->blocks, segment_offset(w->seg->head.first_pos, w->mark.end));
+    rc = rc != 0 ? rc : blocks_put(&w->blocks, bytes, sizeof bytes);
+    return rc != 0 ? rc : blocks_end(&w->blocks);
 }
 
 /* Write the items (all of one segment, one behind the other) and the mark. */
@@ -330,6 +337,7 @@ static uint32_t write_batch(struct dl_store *s, struct flush_job *fj)
     for (uint32_t i = 0, n; i < count; i += n) {
         for (n = 1; items[i].buf && i + n < count && items[i + n].buf && items[i + n].seg == items[i].seg;)
             n++;
+        s->writer.mark_is_stale = false;
         if (!items[i].buf || items[i].seg != s->writer.seg)
             fj->rc = sync_written(s, fj);
         if (fj->rc == 0)
@@ -348,14 +356,6 @@ static bool may_stay_unsynced(const struct dl_store *s, const struct queue *batc
     return unsynced_bytes(s) < STORE_LAZY_BYTES;
 }
 
-/* When nothing follows, a second mark says that this batch is durable, too. If it is lost nothing is wrong, so it needs
- * no sync of its own. */
-static int sync_batch(struct dl_store *s, struct flush_job *fj)
-{
-    int rc = sync_written(s, fj);
-    return rc == 0 && nothing_waits(s) ? write_mark(s, s->writer.seg, &s->writer.mark) : rc;
-}
-
 static void flush_run(struct job *job)
 {
     struct flush_job *fj = job_of(job);
@@ -363,8 +363,8 @@ static void flush_run(struct job *job)
     if (!store_enter(s))
         return;
     pthread_mutex_lock(&s->shared.mutex);
-    bool sync_wanted = s->shared.sync_wanted;
-    s->shared.flush_waiting = s->shared.sync_wanted = false;
+    bool sync_wanted = s->shared.sync_wanted, mark_wanted = s->shared.mark_wanted;
+    s->shared.flush_waiting = s->shared.sync_wanted = s->shared.mark_wanted = false;
     queue_take(&s->shared.queue, &fj->taken);
     pthread_mutex_unlock(&s->shared.mutex);
     uint32_t done = write_batch(s, fj);
@@ -375,7 +375,10 @@ static void flush_run(struct job *job)
         pthread_mutex_unlock(&s->shared.mutex);
         fj->rc = sync_written(s, fj); /* no job runs until there is room */
     } else if (fj->rc == 0 && unsynced_bytes(s) > 0 && (sync_wanted || !may_stay_unsynced(s, &fj->taken))) {
-        fj->rc = sync_batch(s, fj);
+        fj->rc = sync_written(s, fj);
+        s->writer.mark_is_stale = fj->rc == 0;
+    } else if (fj->rc == 0 && mark_wanted && (fj->rc = refresh_mark(s)) != 0) {
+        fail(s, s->writer.seg, "write", fj->rc);
     }
     fj->synced = fj->rc == 0 && unsynced_bytes(s) == 0;
     for (uint32_t i = 0; i < fj->taken.count; i++)
@@ -463,6 +466,8 @@ void flush_close(struct dl_store *s)
     /* If the file stays, the replica is fenced without need after the machine's next start. */
     if (s->lazy && !s->shared.failed && sync_written(s, &last) == 0)
         (void)unsynced_remove(s->disk);
+    if (!s->shared.failed)
+        (void)refresh_mark(s);
     if (s->writer.blocks.fd >= 0)
         s->disk->ops->close(s->disk, s->writer.blocks.fd);
 }

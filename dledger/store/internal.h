@@ -213,6 +213,7 @@ struct shared {
     struct queue queue; /* what waits for the flush worker */
     bool flush_waiting; /* a flush job is submitted and has not begun */
     bool sync_wanted;   /* the next flush job syncs, whatever it writes */
+    bool mark_wanted;   /* The next flush job refreshes the flush mark if it has nothing else to write. */
     bool disk_full;     /* the head of the queue waits for room */
     struct hard_wish hard_wanted;
     struct spare spares[STORE_SPARES_MAX];
@@ -225,6 +226,7 @@ struct writer {
     struct segment *seg;      /* the one being written */
     struct blocks blocks;     /* has its file open: direct, unless the store is lazy */
     struct segment_mark mark; /* behind the newest record: from its start to its end nothing is synced yet */
+    bool mark_is_stale;       /* The mark in the file was written before the last sync. */
     uint64_t written; /* how far the blocks of that file have been written: by us, or by an earlier use */
 };
 

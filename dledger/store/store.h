@@ -121,7 +121,7 @@ struct dl_store_opts {
  * (ERR_VERSION), a directory that another process uses (ERR_LOCKED) and foreign data (ERR_FOREIGN). Blocks; at start
  * only. */
 int dl_store_open(const struct dl_store_opts *opts, struct dl_store **out, struct err *err) MUSTCHECK;
-/* Waits for the jobs that run, syncs lazy entries and writes no more: what was not reported persisted may be there at
+/* Waits for the jobs that run, syncs lazy entries and writes no more records: what was not reported persisted may be there at
  * the next open, or not. Loads and reads under way get their callback with ERR_CLOSED from within this call; no other
  * callback follows. Jobs still in a queue do nothing. The memory goes when the last of them has come back, so free the
  * workers and run the loop's posted work after this. */
@@ -145,6 +145,11 @@ void dl_store_append(struct dl_store *s, dl_index_t index, dl_term_t term, uint3
 
 /* Begin to sync the lazy entries that were reported, if there are any. The owner calls it at regular times. */
 void dl_store_sync(struct dl_store *s);
+
+/* The owner calls this a few milliseconds after the last on_persisted. Each batch records that those before it were
+ * synced, which lets recovery tell corruption from a torn write. This call, and dl_store_close, record it for the last
+ * batch. That takes a write, for which no commit should wait. */
+void dl_store_on_idle(struct dl_store *s);
 
 /* Follower: check the records that came with a push, before the core sees the message: they must be exactly
  * first..last, whole, with right checksums, each behind the one before it. Fills terms[0..last - first].

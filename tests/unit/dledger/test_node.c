@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "dledger/store/record.h"
+#include "dledger/store/segment.h"
 #include "tests/unit/dledger/cluster.h"
 
 START_TEST(commits_on_all)
@@ -28,6 +29,34 @@ START_TEST(commits_on_all)
     dl_node_status(replicas[l].node, &s);
     ck_assert_uint_eq(s.proposals_waiting, 0);
     ck_assert_uint_eq(s.waiting_bytes, 0);
+}
+END_TEST
+
+static bool flush_mark_covers_the_log(struct replica *r)
+{
+    struct dl_store_view view;
+    uint8_t mark[SEGMENT_MARK_BYTES];
+    char path[SEGMENT_PATH_MAX];
+    dl_store_view(r->store, &view);
+    segment_path(path, 0);
+    int fd = r->disk.ops->open(&r->disk, path, false);
+    ck_assert_int_eq(r->disk.ops->pread(&r->disk, fd, mark, sizeof mark, segment_offset(0, view.end_pos)),
+                     sizeof mark);
+    r->disk.ops->close(&r->disk, fd);
+    return get_le64(mark + 16) == view.end_pos;
+}
+
+START_TEST(each_replica_refreshes_its_flush_mark_after_five_idle_milliseconds)
+{
+    int l = await_leader();
+    for (int round = 0; round < 3; round++) {
+        ck_assert_int_eq(propose(l, NULL, "x"), 0);
+        for (int ms = 0; ms <= 5; ms++, now_ms++) {
+            pump();
+            for (int i = 0; i < REPLICAS; i++)
+                ck_assert_int_eq(flush_mark_covers_the_log(&replicas[i]), ms == 5);
+        }
+    }
 }
 END_TEST
 
@@ -1105,6 +1134,7 @@ int main(void)
     tcase_set_timeout(t, 120);
     tcase_add_checked_fixture(t, cluster_begin, cluster_end);
     tcase_add_test(t, commits_on_all);
+    tcase_add_test(t, each_replica_refreshes_its_flush_mark_after_five_idle_milliseconds);
     tcase_add_test(t, a_follower_replays_until_it_has_what_was_committed_at_its_start);
     tcase_add_test(t, followers_refuse_proposals);
     tcase_add_test(t, not_committed_without_a_majority);

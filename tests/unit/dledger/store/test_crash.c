@@ -277,6 +277,10 @@ static void one_run(uint64_t seed)
             if (rng_chance(&rng, 0.2))
                 restart(seed, step);
             break;
+        case 11:
+            dl_store_on_idle(k.s);
+            run_some();
+            break;
         default:
             run_some();
         }
