@@ -16,6 +16,7 @@
 #include <errno.h>
 #include <event2/event.h>
 #include <event2/event_struct.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -59,6 +60,7 @@ struct loop {
     bool in_turn;
     bool again;
     atomic_bool stopping;
+    atomic_uint wakers;    /* Threads that are writing to wake_fd; loop_free waits for them. */
     pthread_mutex_t mutex; /* guards the rest of this block */
     struct call *posted;   /* ring; capacity is a power of two */
     uint32_t posted_cap, posted_first, posted_count;
@@ -122,6 +124,8 @@ void loop_free(struct loop *loop)
     event_del(&loop->wait_ev);
     event_del(&loop->wake_ev);
     event_base_free(loop->base);
+    while (atomic_load(&loop->wakers) > 0)
+        (void)poll(NULL, 0, 1);
     close(loop->wake_fd);
     pthread_mutex_destroy(&loop->mutex);
     free(loop->posted);
@@ -219,29 +223,28 @@ void loop_turn(struct loop *loop, uint32_t max_wait_ms)
     turn(loop, true, max_wait_ms);
 }
 
-/* With the mutex held: true when the loop sleeps or is about to, and nobody has woken it yet. */
-static bool must_wake(struct loop *loop)
+/* Releases the mutex, and wakes the loop if it sleeps and nobody has woken it yet. In the other order, the loop would
+ * often wake only to block on the mutex. */
+static void unlock_and_wake(struct loop *loop)
 {
-    bool wake = loop->waiting;
+    if (!loop->waiting) {
+        pthread_mutex_unlock(&loop->mutex);
+        return;
+    }
     loop->waiting = false;
-    return wake;
-}
-
-/* With the mutex held, so that the loop cannot be freed meanwhile. */
-static void wake(struct loop *loop)
-{
+    atomic_fetch_add(&loop->wakers, 1);
+    pthread_mutex_unlock(&loop->mutex);
     uint64_t one = 1;
     ssize_t n = write(loop->wake_fd, &one, sizeof one);
     ENSURE(n == (ssize_t)sizeof one || errno == EAGAIN || errno == EINTR);
+    atomic_fetch_sub(&loop->wakers, 1);
 }
 
 void loop_stop(struct loop *loop)
 {
     pthread_mutex_lock(&loop->mutex);
     atomic_store(&loop->stopping, true);
-    if (must_wake(loop))
-        wake(loop);
-    pthread_mutex_unlock(&loop->mutex);
+    unlock_and_wake(loop);
 }
 
 static void grow_posted(struct loop *loop)
@@ -264,9 +267,7 @@ void loop_post(struct loop *loop, void (*fn)(void *arg), void *arg)
         grow_posted(loop);
     loop->posted[(loop->posted_first + loop->posted_count) & (loop->posted_cap - 1)] = (struct call){fn, arg};
     loop->posted_count++;
-    if (must_wake(loop))
-        wake(loop);
-    pthread_mutex_unlock(&loop->mutex);
+    unlock_and_wake(loop);
 }
 
 uint64_t loop_now_ms(const struct loop *loop)

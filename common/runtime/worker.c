@@ -138,9 +138,10 @@ int worker_submit(struct worker *w, struct job *job)
         w->first = job;
     w->last = job;
     w->waiting++;
-    if (w->idle > 0)
-        pthread_cond_signal(&w->more);
+    bool has_idle = w->idle > 0;
     pthread_mutex_unlock(&w->mutex);
+    if (has_idle) /* A thread that was woken before the unlock would only block on the mutex. */
+        pthread_cond_signal(&w->more);
     if (w->on_submit)
         w->on_submit(w->on_submit_arg);
     return 0;
