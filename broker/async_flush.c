@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
+#include <sys/sysmacros.h>
+
+#include "common/files/volume.h"
 
 #ifndef STATX_MNT_ID_UNIQUE
 #define STATX_MNT_ID_UNIQUE 0x4000u /* Linux 6.8; older kernels ignore it. */
@@ -37,13 +39,11 @@ void async_flush_init(struct async_flush *a, struct loop *loop)
 static bool find_superblock_id(const struct statx *store, uint64_t *id)
 {
     static const char *const types[] = {"ext4", "xfs", "f2fs"};
-    char path[PATH_MAX], device[PATH_MAX] = "";
-    snprintf(path, sizeof path, "/sys/dev/block/%u:%u", store->stx_dev_major, store->stx_dev_minor);
-    const char *name = readlink(path, device, sizeof device - 1) > 0 ? strrchr(device, '/') : NULL;
-    for (size_t i = 0; name && i < sizeof types / sizeof types[0]; i++) {
+    dev_t device = makedev(store->stx_dev_major, store->stx_dev_minor);
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        char path[PATH_MAX];
         struct stat st;
-        snprintf(path, sizeof path, "/sys/fs/%s%.*s", types[i], NAME_MAX, name);
-        if (stat(path, &st) == 0) {
+        if (volume_sysfs_path(device, types[i], "", path) && stat(path, &st) == 0) {
             *id = st.st_ino;
             return true;
         }

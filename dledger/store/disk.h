@@ -67,6 +67,7 @@ struct disk_ops {
 struct disk {
     const struct disk_ops *ops;
     char root[512];
+    bool no_journal; /* The file system is known to have none, so syncing a new block is cheap. */
 };
 
 /* The real one (disk_posix.c); `root` must exist or be creatable (parents too). Returns 0 or -errno. */

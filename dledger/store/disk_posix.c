@@ -14,6 +14,7 @@
 
 #include "common/base/ensure.h"
 #include "common/files/folders.h"
+#include "common/files/volume.h"
 #include "dledger/store/disk.h"
 
 #define PATH_BYTES (sizeof(((struct disk *)0)->root) + 64)
@@ -299,5 +300,6 @@ int disk_posix_init(struct disk *d, const char *root)
     struct stat st;
     if (stat(d->root, &st) != 0)
         return -errno;
+    d->no_journal = volume_lacks_journal(st.st_dev);
     return S_ISDIR(st.st_mode) ? 0 : -ENOTDIR;
 }

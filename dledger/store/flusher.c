@@ -205,7 +205,7 @@ static int write_ahead(struct dl_store *s, uint64_t end)
     end = blocks_round_up(end);
     if (end <= s->writer.written)
         return 0;
-    if (s->shared.bytes_per_sync >= STORE_BULK_BYTES) {
+    if (store_skips_zeros(s)) {
         s->writer.written = end;
         return 0;
     }

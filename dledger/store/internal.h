@@ -43,7 +43,7 @@
 #define STORE_AHEAD_BYTES (256u * 1024)       /* zeros written along with records that need new blocks */
 #define STORE_BULK_BYTES  (64u * 1024)       /* while a sync covers so much, no zeros are written (spare.c) */
 #define STORE_BULK_SYNCS  64u                /* ... on the average of about so many */
-#define STORE_FILL_BYTES  (4u * 1024 * 1024) /* zeros written to a spare file at a time */
+#define STORE_FILL_BYTES  (256u * 1024) /* Zeros written to a spare file at a time; commits queue behind them. */
 #define STORE_FIRST_BYTES (8u * 1024 * 1024) /* size of a log's first segment */
 #define STORE_SPARSE_GAP  (64u * 1024)       /* bytes between the marks of a sparse index */
 #define STORE_HINT_BYTES  (8u * 1024 * 1024) /* committed bytes until the known commit point is saved again */
@@ -275,6 +275,11 @@ static inline uint64_t store_segment_bytes(const struct dl_store *s, const struc
 {
     bool small = seg->head.first_index == 1 && s->opts.segment_bytes > STORE_FIRST_BYTES;
     return small ? STORE_FIRST_BYTES : s->opts.segment_bytes;
+}
+/* Whether zero-filling would cost more bandwidth than it saves in syncs. Without a journal, it saves far less. */
+static inline bool store_skips_zeros(const struct dl_store *s)
+{
+    return s->shared.bytes_per_sync >= (s->disk->no_journal ? STORE_BULK_BYTES / 8 : STORE_BULK_BYTES);
 }
 /* Free bytes without which no segment gets a new file. */
 static inline uint64_t store_file_needs(const struct dl_store *s)

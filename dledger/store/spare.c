@@ -9,7 +9,7 @@
  * Records faster than we can write zeros: the flusher finds no spare file, takes an empty one, and writes zeros
  * itself, a stretch at a time (flusher.c). That costs some speed; nobody waits for this file.
  *
- * Large batches (STORE_BULK_BYTES): nobody writes zeros, and the spare file only holds its room. Zeros would take half
+ * Large batches (store_skips_zeros): nobody writes zeros, and the spare file only holds its room. Zeros would take half
  * of the disk's bandwidth to save one small write for each sync.
  *
  * A full disk: no other file can be made, and the one kept ready becomes the reserve. As soon as that is known the
@@ -116,7 +116,7 @@ static void fill_run(struct job *job)
     if (!store_enter(s))
         return;
     int rc = file->fd >= 0 ? 0 : spare_make(s, s->opts.segment_bytes, file);
-    if (rc == 0 && s->shared.bytes_per_sync >= STORE_BULK_BYTES) {
+    if (rc == 0 && store_skips_zeros(s)) {
         spare_give_back(s, file);
         file->fd = -1;
     } else if (rc == 0) {
