@@ -43,6 +43,8 @@ struct disk_ops {
     /* Writes all, or returns an error; then nobody knows how much was written. */
     int64_t (*pwritev)(struct disk *d, int fd, const struct iovec *iov, int count, uint64_t offset);
     int (*fdatasync)(struct disk *d, int fd);
+    /* Starts writing this range of the page cache to the medium. It promises nothing; fdatasync reports errors. */
+    void (*start_writeback)(struct disk *d, int fd, uint64_t offset, uint64_t len);
     int (*truncate)(struct disk *d, int fd, uint64_t size);
     int (*rename)(struct disk *d, const char *from, const char *to);
     int (*unlink)(struct disk *d, const char *path);

@@ -137,6 +137,13 @@ static int posix_fdatasync(struct disk *d, int fd)
     return result(fdatasync(fd));
 }
 
+/* The flags that wait must not be added: they would consume a write error that fdatasync has to report. */
+static void posix_start_writeback(struct disk *d, int fd, uint64_t offset, uint64_t len)
+{
+    (void)d;
+    (void)sync_file_range(fd, (off_t)offset, (off_t)len, SYNC_FILE_RANGE_WRITE);
+}
+
 static int posix_truncate(struct disk *d, int fd, uint64_t size)
 {
     (void)d;
@@ -262,6 +269,7 @@ static const struct disk_ops posix_ops = {
     .pread_nowait = posix_pread_nowait,
     .pwritev = posix_pwritev,
     .fdatasync = posix_fdatasync,
+    .start_writeback = posix_start_writeback,
     .truncate = posix_truncate,
     .rename = posix_rename,
     .unlink = posix_unlink,

@@ -29,6 +29,8 @@
 #include "common/base/mem.h"
 #include "dledger/store/internal.h"
 
+#define WRITEBACK_BYTES (1024u * 1024)
+
 /* ---- the queue (shared.mutex held) ---- */
 
 static void queue_reserve(struct queue *q, uint32_t count)
@@ -253,6 +255,16 @@ static uint64_t unsynced_bytes(const struct dl_store *s)
     return s->writer.mark.end - s->writer.mark.start;
 }
 
+/* ASYNC_FLUSH: hands each completed chunk between these file offsets to the disk. Otherwise the disk would idle until
+ * the next sync, and all writes would then wait for it. */
+static void start_writeback(struct dl_store *s, uint64_t begin, uint64_t end)
+{
+    begin -= begin % WRITEBACK_BYTES;
+    end -= end % WRITEBACK_BYTES;
+    if (begin < end)
+        s->disk->ops->start_writeback(s->disk, s->writer.blocks.fd, begin, end - begin);
+}
+
 static int write_run(struct dl_store *s, const struct item *items, uint32_t count)
 {
     struct segment *seg = items[0].seg;
@@ -273,6 +285,8 @@ static int write_run(struct dl_store *s, const struct item *items, uint32_t coun
     if (rc != 0)
         return fail(s, seg, "write", rc);
     s->writer.mark = mark;
+    if (s->lazy)
+        start_writeback(s, segment_offset(seg->head.first_pos, items[0].pos), end - SEGMENT_MARK_BYTES);
     return 0;
 }
 

@@ -695,6 +695,12 @@ static int fake_drop_cache(struct disk *d, int fd)
     return 0;
 }
 
+/* A crash may keep or lose any unsynced sector, whether or not its writeback has started. */
+static void fake_start_writeback(struct disk *d, int fd, uint64_t offset, uint64_t len)
+{
+    (void)d, (void)fd, (void)offset, (void)len;
+}
+
 static int fake_links(struct disk *d, int fd)
 {
     return count_names(fake(d)->root, handle_inode(fake(d), fd), false);
@@ -719,6 +725,7 @@ static const struct disk_ops fake_ops = {
     .allocate = fake_allocate,
     .space = fake_space,
     .links = fake_links,
+    .start_writeback = fake_start_writeback,
     .drop_cache = fake_drop_cache,
 };
 

@@ -142,12 +142,41 @@ START_TEST(one_entry_anywhere_in_a_batch_has_it_synced)
 }
 END_TEST
 
+static uint64_t written_back;
+
+static void note_writeback(struct disk *d, int fd, uint64_t offset, uint64_t len)
+{
+    (void)d, (void)fd;
+    ck_assert_uint_eq(offset, written_back);
+    ck_assert_uint_gt(len, 0); /* For the kernel, 0 means the rest of the file. */
+    written_back += len;
+}
+
+START_TEST(each_full_mebibyte_is_written_back_once_and_stays_unsynced)
+{
+    static struct disk_ops ops;
+    storekit_close(&k);
+    ops = *fakedisk_disk(k.fake)->ops;
+    ops.start_writeback = note_writeback;
+    fakedisk_disk(k.fake)->ops = &ops;
+    k.segment_bytes = 8 << 20;
+    ck_assert_int_eq(storekit_open(&k), 0);
+    for (struct dl_store_view view = {0}; view.end_pos < 3 << 20;) {
+        append(true);
+        dl_store_view(k.s, &view);
+        ck_assert_uint_eq(written_back, (DISK_BLOCK + view.end_pos) >> 20 << 20);
+    }
+    ck_assert_uint_eq(synced(), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("store/lazy");
     TCase *t = tcase_create("all");
     tcase_set_timeout(t, 120);
     tcase_add_checked_fixture(t, begin, end);
+    tcase_add_test(t, each_full_mebibyte_is_written_back_once_and_stays_unsynced);
     tcase_add_test(t, synced_by_the_next_other_entry_or_on_demand);
     tcase_add_test(t, a_kill_or_a_clean_end_costs_nothing);
     tcase_add_test(t, a_failed_sync_counts_as_a_power_cut);
