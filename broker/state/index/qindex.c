@@ -9,8 +9,6 @@
 #include "broker/state/internal.h"
 #include "common/base/crc.h"
 
-#define JOURNAL_FROM_ROWS 8u /* a shorter tail is simply written again */
-
 /* Rows for which the tail has room when its queue has had so many messages. */
 static uint32_t tail_room(uint64_t messages)
 {
@@ -36,7 +34,7 @@ static void mark_dirty(struct state *s, const struct topic_rec *t, uint32_t queu
     if (q->dirty)
         return;
     q->dirty = true;
-    if (q->saved_rows < JOURNAL_FROM_ROWS || s->journal.full || s->level < LEVEL_SEARCH)
+    if (s->journal.full || s->level < LEVEL_SEARCH)
         q->saved_rows = 0;
     s->dirty_bytes += QUEUE_RECORD_FIXED + (tail_rows(q) - q->saved_rows) * ROW_BYTES;
     if (s->dirty_count == s->dirty_cap) {

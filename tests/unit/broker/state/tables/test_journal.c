@@ -62,6 +62,19 @@ START_TEST(old_rows_are_not_written_again)
 }
 END_TEST
 
+/* Rewriting a record dirties a whole page of LMDB, however short the record is. */
+START_TEST(a_tail_of_one_row_is_continued_in_the_journal)
+{
+    raise_level(LEVEL_SEARCH);
+    ck_assert_int_eq(put_topic("T", QUEUES, QUEUES), 0);
+    flush_rows(QUEUES, 1);
+    ck_assert_uint_eq(pages(), 0);
+    flush_rows(QUEUES, 1);
+    ck_assert_uint_eq(pages(), 1);
+    restart_changes_nothing();
+}
+END_TEST
+
 /* A program that knows no journal would take the queue for shorter than it is. */
 START_TEST(there_is_none_while_an_older_program_may_come_back)
 {
@@ -122,6 +135,7 @@ int main(void)
     TCase *tc = tcase_create("journal");
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, old_rows_are_not_written_again);
+    tcase_add_test(tc, a_tail_of_one_row_is_continued_in_the_journal);
     tcase_add_test(tc, there_is_none_while_an_older_program_may_come_back);
     tcase_add_loop_test(tc, no_row_is_lost_and_pages_are_bounded, 0, 3);
     tcase_add_loop_test(tc, a_missing_page_is_damage, 0, 2);
