@@ -4,7 +4,9 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
+#define SMALL_STAGE_BYTES (64u * 1024)
 #define ZERO_PIECE_BYTES (64u * 1024)
 #define ZERO_PIECES      16
 
@@ -43,8 +45,10 @@ int blocks_seek(struct blocks *b, uint64_t offset)
 {
     uint64_t first = offset / DISK_BLOCK * DISK_BLOCK;
     ENSURE(b->used == 0 || b->known > 0); /* nothing staged is left behind */
-    if (!b->stage)
-        b->stage = aligned_alloc(DISK_BLOCK, BLOCKS_STAGE_BYTES);
+    if (!b->stage) {
+        b->size = SMALL_STAGE_BYTES;
+        b->stage = aligned_alloc(DISK_BLOCK, b->size);
+    }
     ENSURE(b->stage != NULL);
     int rc = first == offset ? 0 : load_block(b, first);
     b->at = first;
@@ -60,9 +64,24 @@ static int write_stage(struct blocks *b)
     return rc < 0 ? (int)rc : 0;
 }
 
+/* Moves the stage to a huge page, where the kernel allows it. A direct write from contiguous memory needs one DMA
+ * segment instead of one for each 4 KiB. A store that only makes small writes never pays for that page. */
+static void grow_stage(struct blocks *b)
+{
+    uint8_t *large = aligned_alloc(BLOCKS_STAGE_BYTES, BLOCKS_STAGE_BYTES);
+    ENSURE(large != NULL);
+    (void)madvise(large, BLOCKS_STAGE_BYTES, MADV_HUGEPAGE);
+    memcpy(large, b->stage, b->used);
+    free(b->stage);
+    b->stage = large;
+    b->size = BLOCKS_STAGE_BYTES;
+}
+
 int blocks_put(struct blocks *b, const void *data, size_t len)
 {
     const uint8_t *p = data;
+    if (b->size < BLOCKS_STAGE_BYTES && b->used + len > b->size)
+        grow_stage(b);
     while (len > 0) {
         if (b->used == BLOCKS_STAGE_BYTES) {
             int rc = write_stage(b);

@@ -14,12 +14,13 @@
 #include "common/base/ensure.h"
 #include "dledger/store/disk.h"
 
-#define BLOCKS_STAGE_BYTES (1u * 1024 * 1024) /* most bytes in one write */
+#define BLOCKS_STAGE_BYTES (2u * 1024 * 1024) /* The most bytes in one write, and the size of a huge page. */
 
 struct blocks {
     struct disk *disk;
     int fd;         /* of the file being written, -1: none */
     uint8_t *stage; /* aligned; allocated at first use */
+    size_t size;    /* of the stage */
     uint64_t at;    /* file offset of stage[0]: a multiple of DISK_BLOCK */
     size_t used;    /* bytes staged; the next one goes to at + used */
     size_t known;   /* bytes of the stage that are also in the file; 0 while bytes are staged */
