@@ -53,6 +53,8 @@ enum { POP_INIT_MIN = 0, POP_INIT_MAX = 1 };
 /* In the response to a batch ack: the number of handles that were stale or foreign. */
 #define FIELD_REFUSED "lmqRefused"
 
+#define PROP_FIRST_POP "1ST_POP_TIME" /* RocketMQ adds this property to each retry copy. */
+
 /* A receipt handle. Only broker, queue_id, offset and pop_time_ms identify the delivery. */
 struct pop_handle {
     struct str broker; /* The broker group's name is lent. */

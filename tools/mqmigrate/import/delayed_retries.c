@@ -2,9 +2,8 @@
 #include "tools/mqmigrate/import/delayed_retries.h"
 
 #include "common/base/mem.h"
+#include "common/protocol/pop.h"
 #include "tools/mqmigrate/import/job.h"
-
-#define PROP_FIRST_POP "1ST_POP_TIME" /* RocketMQ adds it to each retry copy. */
 
 void delayed_retries_add(struct delayed_retry **table, const struct message *m, uint64_t due_ms)
 {

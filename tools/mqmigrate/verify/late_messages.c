@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/protocol/pop.h"
 #include "tools/mqmigrate/import/job.h"
 #include "tools/mqmigrate/live/master_queues.h"
 #include "tools/mqmigrate/live/master_tables.h"
@@ -28,7 +29,7 @@ bool late_messages_is_derived(const struct message *m)
         return false;
     return table_snapshot_is_internal(m->topic) || str_is(m->topic, TOPIC_GIVEN_UP) ||
            has(m, PROP_TIMER_OUT) || (m->sys_flag & SYS_TRANSACTION) == SYS_COMMIT ||
-           (str_starts(m->topic, RETRY_PREFIX) && has(m, "1ST_POP_TIME"));
+           (str_starts(m->topic, RETRY_PREFIX) && has(m, PROP_FIRST_POP));
 }
 
 static int count_in_queue(struct master *rocketmq, const struct source_queue *queue, uint64_t *count,
