@@ -25,7 +25,7 @@
 #define NODE_APPLY_BYTES_MAX   (4u * 1024 * 1024) /* per turn */
 #define NODE_LOAD_BYTES        (1u * 1024 * 1024) /* one cold load: as much as one push carries */
 #define NODE_LOAD_AGAIN_MS     1000u              /* from one that failed to the next try */
-#define NODE_STORE_IDLE_MS     5u /* The store is idle after this long without a finished write. */
+#define NODE_STORE_IDLE_MS     5u   /* The store is idle after this long without a finished write. */
 #define NODE_TELL_SLEPT_MS     200u /* when the process was not run for so long, a warning says so */
 
 /* A proposal of this turn. */

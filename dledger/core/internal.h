@@ -114,7 +114,7 @@ struct dl_core {
     uint64_t elected_ms;
     uint64_t heartbeat_due_ms;
     uint64_t push_due_ms; /* The time of the next heartbeat or deferred commit notice. */
-    bool heartbeat_now; /* heartbeats leave in this step */
+    bool heartbeat_now;   /* heartbeats leave in this step */
     struct progress progress[DL_PEERS_MAX];
     struct handover handover;
 

@@ -7,8 +7,8 @@
 #include <sys/mman.h>
 
 #define SMALL_STAGE_BYTES (64u * 1024)
-#define ZERO_PIECE_BYTES (64u * 1024)
-#define ZERO_PIECES      16
+#define ZERO_PIECE_BYTES  (64u * 1024)
+#define ZERO_PIECES       16
 
 void blocks_init(struct blocks *b, struct disk *disk)
 {

@@ -17,7 +17,7 @@
 
 #define RUN_HEAD_BYTES    15u
 #define PAGE_BYTES        (RUN_HEAD_BYTES + (ROWS_PER_BLOCK - 1) * ROW_BYTES) /* fits one page of LMDB */
-#define PAGES_KEPT_MAX    16384u /* 64 MiB, all of which a start reads. */
+#define PAGES_KEPT_MAX    16384u     /* 64 MiB, all of which a start reads. */
 #define REWRITE_BYTES_MAX (2u << 20) /* in one flush, to get rid of pages */
 
 /* What is remembered of a page: the queues whose first run it had. */

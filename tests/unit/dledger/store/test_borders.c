@@ -26,8 +26,8 @@ static void quiet(void *arg, enum log_level level, const char *line)
 
 /* File offsets in the first segment. Around each the log ends at every place that a head or a mark can straddle. */
 static const uint32_t borders[] = {DISK_BLOCK * 2,
-                                   64 * KIB, /* sparse index */
-                                   MIB, /* stage, zeros written ahead, window of a scan, items of one push */
+                                   64 * KIB, /* sparse index, small stage */
+                                   MIB,      /* zeros written ahead, window of a scan, items of one push */
                                    MIB + SEGMENT_HEAD_BYTES,
                                    SEGMENT - SEGMENT_MARK_BYTES,
                                    SEGMENT};
@@ -163,6 +163,18 @@ START_TEST(zeros_are_written_for_small_batches_only)
 }
 END_TEST
 
+START_TEST(without_a_journal_medium_batches_need_no_zeros)
+{
+    begin_with_large_batches();
+    fakedisk_disk(k.fake)->no_journal = _i;
+    append_batches(400, 30 * KIB);
+    ck_assert_int_eq(bytes_behind_records() < 2 * DISK_BLOCK, _i);
+    append_batches(200, KIB);
+    ck_assert_uint_gt(bytes_behind_records(), 2 * DISK_BLOCK);
+    storekit_release(&k);
+}
+END_TEST
+
 /* The power goes at each step of three batches, of which one begins a segment. */
 START_TEST(a_file_without_zeros_survives_a_power_cut)
 {
@@ -189,6 +201,7 @@ int main(void)
     tcase_add_loop_test(tc, logs_that_end_at_a_border, 0, sizeof borders / sizeof borders[0]);
     tcase_add_test(tc, positions_run_over_4_gib);
     tcase_add_test(tc, zeros_are_written_for_small_batches_only);
+    tcase_add_loop_test(tc, without_a_journal_medium_batches_need_no_zeros, 0, 2);
     tcase_add_loop_test(tc, a_file_without_zeros_survives_a_power_cut, 1, 20);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
