@@ -196,6 +196,7 @@ static int switch_to(struct dl_store *s, struct segment *seg)
         s->disk->ops->close(s->disk, s->writer.blocks.fd);
     blocks_use(&s->writer.blocks, file.fd);
     s->writer.seg = seg;
+    s->writer.mark_is_stale = false;
     s->writer.written = file.size;
     return 0;
 }
@@ -223,7 +224,7 @@ static int write_ahead(struct dl_store *s, uint64_t end)
 /* ---- writing (flush worker) ---- */
 
 /* Rewrites the last batch's mark to say that this batch is durable, too. If the write is lost nothing is wrong, so it
- * needs no sync of its own. */
+ * needs no sync of its own, and a full disk is no error. */
 static int refresh_mark(struct dl_store *s)
 {
     struct writer *w = &s->writer;
@@ -234,7 +235,11 @@ static int refresh_mark(struct dl_store *s)
     segment_mark_encode(bytes, w->seg->head.secret, &w->mark);
     int rc = blocks_seek(&w->blocks, segment_offset(w->seg->head.first_pos, w->mark.end));
     rc = rc != 0 ? rc : blocks_put(&w->blocks, bytes, sizeof bytes);
-    return rc != 0 ? rc : blocks_end(&w->blocks);
+    rc = rc != 0 ? rc : blocks_end(&w->blocks);
+    if (!disk_is_full(rc))
+        return rc;
+    blocks_use(&w->blocks, w->blocks.fd);
+    return 0;
 }
 
 /* Write the items (all of one segment, one behind the other) and the mark. */
@@ -285,6 +290,7 @@ static int write_run(struct dl_store *s, const struct item *items, uint32_t coun
     if (rc != 0)
         return fail(s, seg, "write", rc);
     s->writer.mark = mark;
+    s->writer.mark_is_stale = false;
     if (s->lazy)
         start_writeback(s, segment_offset(seg->head.first_pos, items[0].pos), end - SEGMENT_MARK_BYTES);
     return 0;
@@ -306,6 +312,7 @@ static int sync_written(struct dl_store *s, struct flush_job *fj)
     s->shared.bytes_per_sync =
         (s->shared.bytes_per_sync * (STORE_BULK_SYNCS - 1) + unsynced_bytes(s)) / STORE_BULK_SYNCS;
     s->writer.mark.start = s->writer.mark.end;
+    s->writer.mark_is_stale = true;
     return 0;
 }
 
@@ -319,6 +326,7 @@ static int run_cut(struct dl_store *s, const struct item *item)
     int rc = switch_to(s, seg);
     if (rc != 0)
         return rc;
+    s->writer.mark_is_stale = false; /* The truncation writes a mark of its own. */
     dl_pos_t dead[cut->dead_count + 1];
     uint32_t count = 0;
     for (uint32_t i = 0; i < cut->dead_count; i++)
@@ -351,7 +359,6 @@ static uint32_t write_batch(struct dl_store *s, struct flush_job *fj)
     for (uint32_t i = 0, n; i < count; i += n) {
         for (n = 1; items[i].buf && i + n < count && items[i + n].buf && items[i + n].seg == items[i].seg;)
             n++;
-        s->writer.mark_is_stale = false;
         if (!items[i].buf || items[i].seg != s->writer.seg)
             fj->rc = sync_written(s, fj);
         if (fj->rc == 0)
@@ -388,12 +395,13 @@ static void flush_run(struct job *job)
         s->shared.disk_full = true;
         pthread_mutex_unlock(&s->shared.mutex);
         fj->rc = sync_written(s, fj); /* no job runs until there is room */
+        mark_wanted = true;
     } else if (fj->rc == 0 && unsynced_bytes(s) > 0 && (sync_wanted || !may_stay_unsynced(s, &fj->taken))) {
         fj->rc = sync_written(s, fj);
-        s->writer.mark_is_stale = fj->rc == 0;
-    } else if (fj->rc == 0 && mark_wanted && (fj->rc = refresh_mark(s)) != 0) {
-        fail(s, s->writer.seg, "write", fj->rc);
+        mark_wanted = false;
     }
+    if (fj->rc == 0 && mark_wanted && (fj->rc = refresh_mark(s)) != 0)
+        fail(s, s->writer.seg, "write", fj->rc);
     fj->synced = fj->rc == 0 && unsynced_bytes(s) == 0;
     for (uint32_t i = 0; i < fj->taken.count; i++)
         buf_unref(fj->taken.items[i].buf);

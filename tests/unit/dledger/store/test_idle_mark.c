@@ -81,6 +81,28 @@ START_TEST(a_failed_refresh_is_a_disk_failure)
 }
 END_TEST
 
+START_TEST(a_refresh_may_meet_a_full_disk)
+{
+    fakedisk_fail(k.fake, FAKEDISK_WRITE, 1, ENOSPC, false);
+    idle();
+    append();
+    ck_assert_uint_eq(k.persisted, 2);
+    ck_assert_uint_eq(k.failures, 0);
+}
+END_TEST
+
+START_TEST(the_mark_is_refreshed_when_the_next_batch_finds_no_room)
+{
+    fakedisk_fail(k.fake, FAKEDISK_WRITE, 1, ENOSPC, false);
+    storekit_append(&k, 2, 1, _i ? 2 * (uint32_t)k.segment_bytes : SIZE);
+    storekit_run(&k);
+    ck_assert_uint_eq(k.persisted, 1);
+    storekit_kill(&k);
+    fakedisk_flip(k.fake, FIRST_SEGMENT, segment_offset(0, DL_RECORD_HEAD), 1);
+    ck_assert_int_eq(storekit_open(&k), ERR_DAMAGED);
+}
+END_TEST
+
 /* A refreshed mark behind the truncated entries would claim that they were lost. */
 START_TEST(a_truncation_cancels_the_refresh)
 {
@@ -106,13 +128,29 @@ static bool always(uint32_t kind)
     return true;
 }
 
-START_TEST(with_async_flush_only_synced_entries_are_marked)
+static void append_unsynced(void)
 {
     storekit_close(&k);
     k.is_lazy = always;
     k.boot_id = "boot";
     ck_assert_int_eq(storekit_open(&k), 0);
     append();
+}
+
+START_TEST(closing_marks_the_entries_that_it_syncs)
+{
+    struct dl_store_view view;
+    append_unsynced();
+    dl_store_view(k.s, &view);
+    storekit_close(&k);
+    fakedisk_flip(k.fake, FIRST_SEGMENT, segment_offset(0, view.end_pos - 1), 1);
+    ck_assert_int_eq(storekit_open(&k), ERR_DAMAGED);
+}
+END_TEST
+
+START_TEST(with_async_flush_only_synced_entries_are_marked)
+{
+    append_unsynced();
     if (_i)
         dl_store_sync(k.s);
     storekit_run(&k);
@@ -132,6 +170,9 @@ int main(void)
     tcase_add_test(tc, a_failed_refresh_is_a_disk_failure);
     tcase_add_loop_test(tc, a_truncation_cancels_the_refresh, 0, 2);
     tcase_add_loop_test(tc, with_async_flush_only_synced_entries_are_marked, 0, 2);
+    tcase_add_test(tc, closing_marks_the_entries_that_it_syncs);
+    tcase_add_test(tc, a_refresh_may_meet_a_full_disk);
+    tcase_add_loop_test(tc, the_mark_is_refreshed_when_the_next_batch_finds_no_room, 0, 2);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
