@@ -269,6 +269,14 @@ void dl_node_tick(struct dl_node *n)
     step_tick(n);
 }
 
+static bool is_all_bulk(const struct dl_node *n, const struct gathering *g)
+{
+    for (uint32_t i = 0; i < g->count; i++)
+        if (!n->is_bulk || !n->is_bulk(g->items[i].kind))
+            return false;
+    return true;
+}
+
 void dl_node_turn_end(struct dl_node *n)
 {
     n->apply_entries_left = NODE_APPLY_ENTRIES_MAX;
@@ -284,6 +292,7 @@ void dl_node_turn_end(struct dl_node *n)
     n->counters.submits++;
     struct dl_event event = node_event(n, DL_EV_SUBMIT);
     event.count = n->submitting.count;
+    event.is_bulk = is_all_bulk(n, &n->submitting);
     node_step(n, &event, NULL);
     ENSURE(n->submitting.count == 0);
     /* Hooks have proposed entries meanwhile. Nothing else may happen for long, so ask for a turn that takes them. */
@@ -476,6 +485,7 @@ int dl_node_new(const struct dl_node_opts *opts, struct dl_node **out, struct er
     n->trust_empty = opts->trust_empty;
     n->began_empty = start.end_index == 0;
     n->members = start.members ? *start.members : opts->core.members;
+    n->is_bulk = opts->is_bulk;
     n->wake_at = opts->wake_at;
     n->waiting_max_bytes = opts->waiting_max_bytes;
     n->catch_up_bytes_per_s = opts->catch_up_bytes_per_s;

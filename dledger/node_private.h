@@ -107,6 +107,7 @@ struct dl_node {
     uint64_t (*now_ms)(void *arg);
     void (*wake_at)(void *arg, uint64_t ms);
     void *clock_arg;
+    bool (*is_bulk)(uint32_t kind);
     uint64_t waiting_max_bytes, catch_up_bytes_per_s;
 
     void (*resume)(struct dl_node *n); /* steps the node when a cold load, which a step began, has ended */

@@ -100,10 +100,14 @@ static void on_message(struct dl_core *core, const struct dl_event *event)
 static void on_submit(struct dl_core *core, const struct dl_event *event)
 {
     if (core->role != DL_LEADER || core->handover.target != DL_NOBODY || event->count == 0 ||
-        event->count > DL_SUBMIT_MAX || core->trail.last > CORE_INDEX_MAX - event->count)
+        event->count > DL_SUBMIT_MAX || core->trail.last > CORE_INDEX_MAX - event->count) {
         core->out->refused = true;
-    else
-        core_append_own(core, event->count);
+        return;
+    }
+    dl_index_t last_urgent = core->last_urgent;
+    core_append_own(core, event->count);
+    if (event->is_bulk)
+        core->last_urgent = last_urgent;
 }
 
 /* The report may be late: its entry was removed meanwhile, or another one stands in its place. Then it says

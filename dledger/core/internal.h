@@ -110,7 +110,8 @@ struct dl_core {
     struct blank blank;
 
     /* Leader. */
-    dl_index_t term_start; /* our NOOP; 0 when not leading */
+    dl_index_t term_start;  /* our NOOP; 0 when not leading */
+    dl_index_t last_urgent; /* Our newest entry that is not bulk. Commits up to it are announced at once. */
     uint64_t elected_ms;
     uint64_t heartbeat_due_ms;
     uint64_t push_due_ms; /* The time of the next heartbeat or deferred commit notice. */

@@ -280,13 +280,14 @@ static void flush_probe(struct dl_core *core, uint32_t slot)
 }
 
 /* The commit index rides on pushes of entries. Without any to send, news of it go in a push without entries,
- * as heartbeats do (paper 5.2). Such notices are rate-limited: under load, the next entries follow soon. */
+ * as heartbeats do (paper 5.2). Notices of bulk entries are rate-limited: under load, more entries follow soon. */
 static void flush_stream(struct dl_core *core, uint32_t slot)
 {
     struct progress *progress = &core->progress[slot];
     bool pushable = can_push(core, progress);
     bool news = commit_for(core, progress) > progress->told_commit && !pushable;
-    bool notice_now = news && core->now_ms >= progress->next_notice_ms;
+    bool urgent = progress->told_commit < core->last_urgent;
+    bool notice_now = news && (urgent || core->now_ms >= progress->next_notice_ms);
     if (notice_now)
         progress->next_notice_ms = core->now_ms + core->opts.commit_notice_ms;
     if (core->heartbeat_now || notice_now) {

@@ -49,7 +49,7 @@ void core_append_own(struct dl_core *core, uint64_t count)
 {
     core->out->append_first = core->trail.last + 1;
     trail_append(&core->trail, core->hard.term, count);
-    core->out->append_last = core->trail.last;
+    core->out->append_last = core->last_urgent = core->trail.last;
     core->out->append_term = core->hard.term;
 }
 

@@ -19,6 +19,7 @@
 #define REPLICAS 3
 #define GROUP    "test"
 #define KIND     DL_KIND_FIRST_APP
+#define BULK     (KIND + 1)
 #define LOG_MAX  20000
 
 struct applied {
@@ -69,6 +70,11 @@ static uint64_t clock_now(void *arg)
 {
     (void)arg;
     return now_ms;
+}
+
+static bool is_bulk(uint32_t kind)
+{
+    return kind == BULK;
 }
 
 static void wake_at(void *arg, uint64_t ms)
@@ -201,6 +207,7 @@ static void replica_start(int i, dl_index_t applied)
                  .heartbeat_ms = 50,
                  .election_min_ms = 300,
                  .election_max_ms = 600,
+                 .commit_notice_ms = DL_COMMIT_NOTICE_MS,
                  .window_entries = 4096,
                  .window_bytes = 8 << 20},
         .group = GROUP,
@@ -210,6 +217,7 @@ static void replica_start(int i, dl_index_t applied)
         .applied = applied,
         .waiting_max_bytes = waiting_max,
         .catch_up_bytes_per_s = catch_up_bytes_per_s,
+        .is_bulk = is_bulk,
         .now_ms = clock_now,
         .wake_at = wake_at,
         .clock_arg = r};

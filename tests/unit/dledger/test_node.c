@@ -60,6 +60,30 @@ START_TEST(each_replica_refreshes_its_flush_mark_after_five_idle_milliseconds)
 }
 END_TEST
 
+/* Commits three entries in one turn, all bulk but the one at `urgent`. Returns how far a follower is behind then. */
+static dl_index_t lag_after_three(int l, int urgent)
+{
+    static const uint8_t record[DL_RECORD_HEAD + 1];
+    for (int i = 0; i < 3; i++) {
+        struct buf *buf = buf_copy(record, sizeof record);
+        ck_assert_int_eq(dl_node_propose(replicas[l].node, i == urgent ? KIND : BULK, buf, NULL), 0);
+    }
+    pump();
+    return replicas[l].applied - replicas[(l + 1) % REPLICAS].applied;
+}
+
+START_TEST(followers_learn_late_only_of_bulk_entries)
+{
+    int l = await_leader();
+    for (int urgent = 0; urgent < 3; urgent++) {
+        ck_assert_uint_eq(lag_after_three(l, urgent), 0);
+        ck_assert_uint_eq(lag_after_three(l, -1), 3);
+    }
+    advance(DL_COMMIT_NOTICE_MS);
+    same_state();
+}
+END_TEST
+
 START_TEST(followers_refuse_proposals)
 {
     int l = await_leader();
@@ -1134,6 +1158,7 @@ int main(void)
     tcase_set_timeout(t, 120);
     tcase_add_checked_fixture(t, cluster_begin, cluster_end);
     tcase_add_test(t, commits_on_all);
+    tcase_add_test(t, followers_learn_late_only_of_bulk_entries);
     tcase_add_test(t, each_replica_refreshes_its_flush_mark_after_five_idle_milliseconds);
     tcase_add_test(t, a_follower_replays_until_it_has_what_was_committed_at_its_start);
     tcase_add_test(t, followers_refuse_proposals);
