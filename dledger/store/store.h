@@ -121,10 +121,10 @@ struct dl_store_opts {
  * (ERR_VERSION), a directory that another process uses (ERR_LOCKED) and foreign data (ERR_FOREIGN). Blocks; at start
  * only. */
 int dl_store_open(const struct dl_store_opts *opts, struct dl_store **out, struct err *err) MUSTCHECK;
-/* Waits for the jobs that run, syncs lazy entries and writes no more records: what was not reported persisted may be there at
- * the next open, or not. Loads and reads under way get their callback with ERR_CLOSED from within this call; no other
- * callback follows. Jobs still in a queue do nothing. The memory goes when the last of them has come back, so free the
- * workers and run the loop's posted work after this. */
+/* Waits for the jobs that run, syncs lazy entries and writes no more records: what was not reported persisted may be
+ * there at the next open, or not. Loads and reads under way get their callback with ERR_CLOSED from within this call;
+ * no other callback follows. Jobs still in a queue do nothing. The memory goes when the last of them has come back,
+ * so free the workers and run the loop's posted work after this. */
 void dl_store_close(struct dl_store *s);
 
 /* What was found at the start, for dl_core_new; `commit` and `now_ms` are for the caller to fill in. `runs` is lent
