@@ -1,7 +1,7 @@
 /*
  * kafkaload.c - mqperf's loads for Kafka, through librdkafka with acks=all. It creates its topic and deletes it.
  *
- * With at least as many producers as partitions, each keeps to one partition, which gives the largest batches. Otherwise
+ * With at least as many producers as partitions, each keeps to one partition, for the largest batches. Otherwise
  * they take the partitions in turns or, with a wide window, leave the choice to the library's sticky partitioner.
  */
 #include <librdkafka/rdkafka.h>
@@ -45,7 +45,7 @@ static rd_kafka_t *open_client(void)
     configure(conf, "topic.metadata.refresh.fast.interval.ms", "20");
     configure(conf, "acks", "all");
     configure(conf, "linger.ms", linger);
-    /* This is Java's limit. Idempotence stays off, because with it librdkafka spins while five requests are in flight. */
+    /* This is Java's limit. Idempotence stays off: with it, librdkafka spins while five requests are in flight. */
     configure(conf, "max.in.flight", "5");
     rd_kafka_conf_set_events(conf, RD_KAFKA_EVENT_DR);
     rd_kafka_t *client = rd_kafka_new(RD_KAFKA_PRODUCER, conf, why, sizeof why);

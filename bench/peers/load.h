@@ -30,9 +30,9 @@ void load_count_request(void);
 /* Counts the answer to a request. `error` is NULL if it succeeded. */
 void load_count_answer(uint64_t sent_us, const char *error);
 /*
- * Waits for the requests sent so far, warms up, measures and prints. `poll_answers` waits for answers, and `fill_windows`
- * sends while load_may_send(). Returns at the end of standard input, so that the driver can sync the data before the
- * caller deletes it.
+ * Waits for the requests sent so far, warms up, measures and prints. `poll_answers` waits for answers, and
+ * `fill_windows` sends while load_may_send(). Returns at the end of standard input, so that the driver can sync the
+ * data before the caller deletes it.
  */
 void load_run(void (*poll_answers)(int wait_ms), void (*fill_windows)(void));
 

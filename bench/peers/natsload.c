@@ -1,6 +1,7 @@
 /*
- * natsload.c - mqperf's loads for NATS JetStream. Like mqperf, it is one thread that speaks the wire protocol and writes
- * to each connection once a turn. It creates a file stream with three replicas, sends to its leader, and deletes it.
+ * natsload.c - mqperf's loads for NATS JetStream. Like mqperf, it is one thread that speaks the wire protocol and
+ * writes to each connection once a turn. It creates a file stream with three replicas, sends to its leader, and
+ * deletes it.
  *
  * -a is the port of server n0 on 127.0.0.1; n1 and n2 have the next two. -b uses fast batch publishing.
  */
