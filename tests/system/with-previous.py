@@ -201,7 +201,8 @@ def other_members(root):
 def as_written(root):
     """The commands of docs/operate/runbook.md."""
     test = os.path.join(TOP, "tests", "system", "operations", "55_operations.py")
-    subprocess.run([test, "Rolling upgrade and rollback"], env=os.environ | {"OLD_MQBROKER": previous()}, check=True)
+    old = {"OLD_MQBROKER": previous(), "OLD_LEVEL": str(OLD_LEVEL)}
+    subprocess.run([test, "Rolling upgrade and rollback"], env=os.environ | old, check=True)
 
 
 sys.exit(run([(f.__name__, f) for f in (upgrade, newcomer, snapshots, unsynced, other_members, as_written)]))
