@@ -344,6 +344,18 @@ START_TEST(limits_of_a_topic)
 }
 END_TEST
 
+START_TEST(system_topics_are_proposed_again_after_a_refusal)
+{
+    rig_end();
+    rig_open();
+    rig_role(true, SELF);
+    rig_lose(ERR_NOT_LEADER);
+    ck_assert(!front_has_templates(&rig.f));
+    rig_settle_until(front_has_templates(&rig.f));
+    ck_assert_ptr_nonnull(state_topic(rig.f.state, STR(TOPIC_HALVES)));
+}
+END_TEST
+
 /* Operators can neither change nor delete what clients and other brokers count on. */
 START_TEST(system_topics_stay)
 {
@@ -433,6 +445,7 @@ int main(void)
     tcase_add_test(t, a_topic_is_as_it_was_made);
     tcase_add_loop_test(t, limits_of_a_topic, 0, sizeof topic_limits / sizeof topic_limits[0]);
     tcase_add_test(t, system_topics_stay);
+    tcase_add_test(t, system_topics_are_proposed_again_after_a_refusal);
     tcase_add_test(t, limit_of_a_group);
     tcase_add_test(t, lists_are_taken_whole_or_not_at_all);
     tcase_add_test(t, a_topic_made_has_a_route);
