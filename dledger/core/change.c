@@ -69,7 +69,7 @@ static void append(struct dl_core *core, struct dl_members *next)
         else if (was != slot)
             core->progress[slot] = core->progress[was];
     }
-    core_append_own(core, 1);
+    core_append_own(core, 1, false);
     next->index = core->trail.last;
     next->highest = members_highest(&core->members);
     next->origin = members_origin(&core->members);

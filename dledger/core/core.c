@@ -104,10 +104,7 @@ static void on_submit(struct dl_core *core, const struct dl_event *event)
         core->out->refused = true;
         return;
     }
-    dl_index_t last_urgent = core->last_urgent;
-    core_append_own(core, event->count);
-    if (event->is_bulk)
-        core->last_urgent = last_urgent;
+    core_append_own(core, event->count, event->is_bulk);
 }
 
 /* The report may be late: its entry was removed meanwhile, or another one stands in its place. Then it says

@@ -138,7 +138,7 @@ void core_become_follower(struct dl_core *core, dl_term_t term, dl_peer_t leader
 /* Add a message of `type` to `to` in our term; the caller fills in the rest. */
 struct dl_msg *core_say(struct dl_core *core, enum dl_msg_type type, dl_peer_t to);
 /* Append `count` entries of our term as leader. */
-void core_append_own(struct dl_core *core, uint64_t count);
+void core_append_own(struct dl_core *core, uint64_t count, bool is_bulk);
 static inline dl_peer_t core_peer(const struct dl_core *core, uint32_t slot)
 {
     return core->members.id[slot];

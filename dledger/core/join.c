@@ -202,7 +202,7 @@ void join_advance(struct dl_core *core)
     if (!core->heartbeat_now || core->handover.target != DL_NOBODY || core->trail.last == CORE_INDEX_MAX)
         return;
     if (core->members.index == 0 && join_needs_barrier(core)) {
-        core_append_own(core, 1);
+        core_append_own(core, 1, false);
         core->out->append_noop = true;
     }
 }

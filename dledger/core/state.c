@@ -45,12 +45,14 @@ void core_become_follower(struct dl_core *core, dl_term_t term, dl_peer_t leader
     core->conflict_waits = false;
 }
 
-void core_append_own(struct dl_core *core, uint64_t count)
+void core_append_own(struct dl_core *core, uint64_t count, bool is_bulk)
 {
     core->out->append_first = core->trail.last + 1;
     trail_append(&core->trail, core->hard.term, count);
-    core->out->append_last = core->last_urgent = core->trail.last;
+    core->out->append_last = core->trail.last;
     core->out->append_term = core->hard.term;
+    if (!is_bulk)
+        core->last_urgent = core->trail.last;
 }
 
 struct dl_msg *core_say(struct dl_core *core, enum dl_msg_type type, dl_peer_t to)

@@ -63,7 +63,7 @@ static void become_leader(struct dl_core *core)
     push_start(core);
     transfer_reset(core);
     core->term_start = core->trail.last + 1;
-    core_append_own(core, 1);
+    core_append_own(core, 1, false);
     core->out->append_noop = true;
 }
 

@@ -41,10 +41,9 @@
 #define STORE_BATCH_MAX   (STORE_FLUSH_MAX + DL_RECORD_MAX) /* the last item may be a single big record */
 #define STORE_LAZY_BYTES  (32u * 1024 * 1024) /* with so much unsynced, a batch is synced though it is lazy */
 #define STORE_AHEAD_BYTES (256u * 1024)       /* zeros written along with records that need new blocks */
-#define STORE_BULK_BYTES  (64u * 1024) /* while a sync covers so much, no zeros are written (spare.c) */
-#define STORE_BULK_SYNCS  64u          /* ... on the average of about so many */
-#define STORE_FILL_BYTES \
-    (256u * 1024) /* Zeros written to a spare file at a time; commits queue behind them. */
+#define STORE_BULK_BYTES  (64u * 1024)       /* while a sync covers so much, no zeros are written (spare.c) */
+#define STORE_BULK_SYNCS  64u                /* ... on the average of about so many */
+#define STORE_FILL_BYTES  (256u * 1024)      /* Zeros in one write; commits queue behind it. */
 #define STORE_FIRST_BYTES (8u * 1024 * 1024) /* size of a log's first segment */
 #define STORE_SPARSE_GAP  (64u * 1024)       /* bytes between the marks of a sparse index */
 #define STORE_HINT_BYTES  (8u * 1024 * 1024) /* committed bytes until the known commit point is saved again */
