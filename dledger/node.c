@@ -132,7 +132,7 @@ static void carry_messages(struct dl_node *n, const struct dl_update *u)
  * moves with each heartbeat, and setting the timer each time would be for nothing. */
 static void ask_wake(struct dl_node *n)
 {
-    uint64_t wish = n->apply_more ? n->now_ms(n->clock_arg) : MIN(n->wake_ms, n->idle_ms);
+    uint64_t wish = n->apply_more ? n->now_ms(n->clock_arg) : MIN(n->wake_ms, n->idle_due_ms);
     if (wish >= n->asked_ms)
         return;
     n->asked_ms = wish;
@@ -262,17 +262,17 @@ static void step_tick(struct dl_node *n)
 void dl_node_tick(struct dl_node *n)
 {
     n->asked_ms = UINT64_MAX; /* this was the tick that we asked for */
-    if (n->now_ms(n->clock_arg) >= n->idle_ms) {
-        n->idle_ms = UINT64_MAX;
+    if (n->now_ms(n->clock_arg) >= n->idle_due_ms) {
+        n->idle_due_ms = UINT64_MAX;
         dl_store_on_idle(n->store);
     }
     step_tick(n);
 }
 
-static bool is_all_bulk(const struct dl_node *n, const struct gathering *g)
+static bool all_may_delay_notice(const struct dl_node *n, const struct gathering *g)
 {
     for (uint32_t i = 0; i < g->count; i++)
-        if (!n->is_bulk || !n->is_bulk(g->items[i].kind))
+        if (!n->may_delay_notice || !n->may_delay_notice(g->items[i].kind))
             return false;
     return true;
 }
@@ -292,7 +292,7 @@ void dl_node_turn_end(struct dl_node *n)
     n->counters.submits++;
     struct dl_event event = node_event(n, DL_EV_SUBMIT);
     event.count = n->submitting.count;
-    event.is_bulk = is_all_bulk(n, &n->submitting);
+    event.may_delay_notice = all_may_delay_notice(n, &n->submitting);
     node_step(n, &event, NULL);
     ENSURE(n->submitting.count == 0);
     /* Hooks have proposed entries meanwhile. Nothing else may happen for long, so ask for a turn that takes them. */
@@ -369,7 +369,7 @@ void dl_node_on_persisted(struct dl_node *n, dl_index_t index, dl_term_t term)
     struct dl_event event = node_event(n, DL_EV_LOG_PERSISTED);
     event.index = index;
     event.term = term;
-    n->idle_ms = event.now_ms + NODE_STORE_IDLE_MS;
+    n->idle_due_ms = event.now_ms + NODE_STORE_IDLE_MS;
     node_step(n, &event, NULL);
 }
 
@@ -485,7 +485,7 @@ int dl_node_new(const struct dl_node_opts *opts, struct dl_node **out, struct er
     n->trust_empty = opts->trust_empty;
     n->began_empty = start.end_index == 0;
     n->members = start.members ? *start.members : opts->core.members;
-    n->is_bulk = opts->is_bulk;
+    n->may_delay_notice = opts->may_delay_notice;
     n->wake_at = opts->wake_at;
     n->waiting_max_bytes = opts->waiting_max_bytes;
     n->catch_up_bytes_per_s = opts->catch_up_bytes_per_s;
@@ -506,7 +506,7 @@ int dl_node_new(const struct dl_node_opts *opts, struct dl_node **out, struct er
         LOG_WARN("an empty store is trusted: take trustEmptyStore away once the group serves",
                  "self=n%u already_joined=%d", n->self - 1, start.hard.joined);
     dl_store_note(n->store, n->commit, n->applied);
-    n->idle_ms = UINT64_MAX;
+    n->idle_due_ms = UINT64_MAX;
     n->asked_ms = start.now_ms;
     n->wake_at(n->clock_arg, start.now_ms); /* the first tick gives the core's own wish */
     *out = n;

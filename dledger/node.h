@@ -59,7 +59,7 @@ struct dl_node_opts {
     /* How fast a replica that is far behind gains on a group that works without it; 0: as fast as it can. */
     uint64_t catch_up_bytes_per_s;
     /* True for kinds of entries that followers may apply up to core.commit_notice_ms late. NULL means none. */
-    bool (*is_bulk)(uint32_t kind);
+    bool (*may_delay_notice)(uint32_t kind);
     /* Monotonic, and read from the clock at each call. A value kept from the beginning of a turn is not good
      * enough: a process stopped within the turn would lead, or promise loyalty, by a time long past. */
     uint64_t (*now_ms)(void *arg);

@@ -107,7 +107,7 @@ struct dl_node {
     uint64_t (*now_ms)(void *arg);
     void (*wake_at)(void *arg, uint64_t ms);
     void *clock_arg;
-    bool (*is_bulk)(uint32_t kind);
+    bool (*may_delay_notice)(uint32_t kind);
     uint64_t waiting_max_bytes, catch_up_bytes_per_s;
 
     void (*resume)(struct dl_node *n); /* steps the node when a cold load, which a step began, has ended */
@@ -123,7 +123,7 @@ struct dl_node {
     bool serving;
     bool disk_full;    /* as the owner said last */
     uint64_t wake_ms;  /* when the core wants the next tick */
-    uint64_t idle_ms;  /* When dl_store_on_idle is due, or UINT64_MAX. */
+    uint64_t idle_due_ms;  /* When dl_store_on_idle is due, or UINT64_MAX. */
     uint64_t asked_ms; /* for when the owner was asked for one; UINT64_MAX: for none */
 
     /* node_propose.c */

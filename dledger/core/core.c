@@ -104,7 +104,7 @@ static void on_submit(struct dl_core *core, const struct dl_event *event)
         core->out->refused = true;
         return;
     }
-    core_append_own(core, event->count, event->is_bulk);
+    core_append_own(core, event->count, event->may_delay_notice);
 }
 
 /* The report may be late: its entry was removed meanwhile, or another one stands in its place. Then it says

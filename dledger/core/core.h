@@ -55,7 +55,7 @@ struct dl_core_opts {
     uint32_t window_entries;  /* 4096: most entries in flight to one peer */
     uint32_t window_bytes;    /* 8 MiB: most bytes in flight to one peer; one push may overshoot */
     uint32_t linger_ms;       /* a leader removes a voter that answers only when it has led for so long */
-    /* The least time between two pushes to a peer that only announce the commit of bulk entries. */
+    /* The least time between two pushes to a peer that only announce a commit, if that may be delayed. */
     uint32_t commit_notice_ms;
 };
 
@@ -127,7 +127,7 @@ struct dl_event {
     const struct dl_msg *msg; /* MESSAGE; lent for the call */
     const dl_term_t *terms;   /* MESSAGE with APPEND: term of each entry first..last; lent for the call */
     uint32_t count;           /* SUBMIT: 1..DL_SUBMIT_MAX */
-    bool is_bulk;             /* SUBMIT: Followers may learn of the commit late; see commit_notice_ms. */
+    bool may_delay_notice;             /* SUBMIT: Followers may learn of the commit late; see commit_notice_ms. */
     dl_index_t index;         /* LOG_PERSISTED */
     dl_term_t term;           /* LOG_PERSISTED */
     struct dl_hard hard;      /* HARD_PERSISTED */

@@ -111,7 +111,7 @@ struct dl_core {
 
     /* Leader. */
     dl_index_t term_start;  /* our NOOP; 0 when not leading */
-    dl_index_t last_urgent; /* Our newest entry that is not bulk. Commits up to it are announced at once. */
+    dl_index_t last_urgent; /* Commits up to this entry of ours are announced at once. */
     uint64_t elected_ms;
     uint64_t heartbeat_due_ms;
     uint64_t push_due_ms; /* The time of the next heartbeat or deferred commit notice. */
@@ -138,7 +138,7 @@ void core_become_follower(struct dl_core *core, dl_term_t term, dl_peer_t leader
 /* Add a message of `type` to `to` in our term; the caller fills in the rest. */
 struct dl_msg *core_say(struct dl_core *core, enum dl_msg_type type, dl_peer_t to);
 /* Append `count` entries of our term as leader. */
-void core_append_own(struct dl_core *core, uint64_t count, bool is_bulk);
+void core_append_own(struct dl_core *core, uint64_t count, bool may_delay_notice);
 static inline dl_peer_t core_peer(const struct dl_core *core, uint32_t slot)
 {
     return core->members.id[slot];

@@ -46,7 +46,7 @@ struct progress {
     dl_index_t seen;        /* how far its log followed ours by its newest word, on disk or not */
     dl_index_t told_commit; /* commit index that it was last sent */
 
-    uint64_t next_notice_ms; /* Before this time, no commit notice is sent for bulk entries. */
+    uint64_t next_notice_ms; /* Before this time, only urgent commit notices are sent. */
 
     uint64_t match_ms;    /* when match last rose; the start of the term if it has not */
     uint64_t moved_ms;    /* when something was last sent, or seen or match rose. Invariant: >= match_ms */

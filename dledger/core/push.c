@@ -280,7 +280,7 @@ static void flush_probe(struct dl_core *core, uint32_t slot)
 }
 
 /* The commit index rides on pushes of entries. Without any to send, news of it go in a push without entries,
- * as heartbeats do (paper 5.2). Notices of bulk entries are rate-limited: under load, more entries follow soon. */
+ * as heartbeats do (paper 5.2). Notices that may be delayed are rate-limited: under load, more entries follow soon. */
 static void flush_stream(struct dl_core *core, uint32_t slot)
 {
     struct progress *progress = &core->progress[slot];

@@ -45,13 +45,13 @@ void core_become_follower(struct dl_core *core, dl_term_t term, dl_peer_t leader
     core->conflict_waits = false;
 }
 
-void core_append_own(struct dl_core *core, uint64_t count, bool is_bulk)
+void core_append_own(struct dl_core *core, uint64_t count, bool may_delay_notice)
 {
     core->out->append_first = core->trail.last + 1;
     trail_append(&core->trail, core->hard.term, count);
     core->out->append_last = core->trail.last;
     core->out->append_term = core->hard.term;
-    if (!is_bulk)
+    if (!may_delay_notice)
         core->last_urgent = core->trail.last;
 }
 

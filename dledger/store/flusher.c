@@ -223,8 +223,8 @@ static int write_ahead(struct dl_store *s, uint64_t end)
 
 /* ---- writing (flush worker) ---- */
 
-/* Rewrites the last batch's mark to say that this batch is durable, too. If the write is lost nothing is wrong, so it
- * needs no sync of its own, and a full disk is no error. */
+/* Rewrites the last batch's mark to say that this batch is durable, too. It is not synced, and a full disk is no
+ * error. If it is lost, recovery takes corruption in that batch for a torn write. */
 static int refresh_mark(struct dl_store *s)
 {
     struct writer *w = &s->writer;
@@ -238,7 +238,7 @@ static int refresh_mark(struct dl_store *s)
     rc = rc != 0 ? rc : blocks_end(&w->blocks);
     if (!disk_is_full(rc))
         return rc;
-    blocks_use(&w->blocks, w->blocks.fd);
+    blocks_use(&w->blocks, w->blocks.fd); /* This discards the staged bytes. */
     return 0;
 }
 
@@ -395,10 +395,10 @@ static void flush_run(struct job *job)
         s->shared.disk_full = true;
         pthread_mutex_unlock(&s->shared.mutex);
         fj->rc = sync_written(s, fj); /* no job runs until there is room */
-        mark_wanted = true;
+        mark_wanted = true; /* No later batch will mark this one. */
     } else if (fj->rc == 0 && unsynced_bytes(s) > 0 && (sync_wanted || !may_stay_unsynced(s, &fj->taken))) {
         fj->rc = sync_written(s, fj);
-        mark_wanted = false;
+        mark_wanted = false; /* The report must not wait for a second write. */
     }
     if (fj->rc == 0 && mark_wanted && (fj->rc = refresh_mark(s)) != 0)
         fail(s, s->writer.seg, "write", fj->rc);

@@ -253,7 +253,7 @@ static int make_node(struct replica *r, struct err *err)
         .transport = &r->transport,
         .hooks = {.apply = on_apply, .applied = on_applied, .changed = on_changed, .arg = r},
         .applied = state_applied(r->state),
-        .is_bulk = command_is_messages,
+        .may_delay_notice = command_is_messages,
         .waiting_max_bytes = 4u << 20,
         .now_ms = now_ms,
         .wake_at = wake_at,

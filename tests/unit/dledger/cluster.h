@@ -72,7 +72,7 @@ static uint64_t clock_now(void *arg)
     return now_ms;
 }
 
-static bool is_bulk(uint32_t kind)
+static bool may_delay_notice(uint32_t kind)
 {
     return kind == BULK;
 }
@@ -217,7 +217,7 @@ static void replica_start(int i, dl_index_t applied)
         .applied = applied,
         .waiting_max_bytes = waiting_max,
         .catch_up_bytes_per_s = catch_up_bytes_per_s,
-        .is_bulk = is_bulk,
+        .may_delay_notice = may_delay_notice,
         .now_ms = clock_now,
         .wake_at = wake_at,
         .clock_arg = r};

@@ -167,7 +167,7 @@ START_TEST(commit_notices_are_rate_limited_and_the_last_one_is_sent)
     for (dl_index_t index = 7; index < 15;) {
         uint64_t due_ms = o.now_ms + 5;
         while (++o.now_ms < due_ms) {
-            one_step(&o, (struct dl_event){.type = DL_EV_SUBMIT, .count = 1, .is_bulk = true});
+            one_step(&o, (struct dl_event){.type = DL_EV_SUBMIT, .count = 1, .may_delay_notice = true});
             ck_assert_uint_eq(o.up.wake_ms, heartbeat_ms); /* This entry will carry the commit index. */
             commit_last(&o, ++index);
             ck_assert_uint_eq(o.up.msg_count, 0);
