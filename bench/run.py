@@ -21,6 +21,7 @@ import grpc_rates
 import imports
 import kills
 import later
+import limited
 import lists
 import lite
 import pops
@@ -324,7 +325,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "sql": filters.sql, "batching": filters.batching, "lists": lists.lists, "console": watching.console,
             "relay": cures.relay, "waiting": cures.waiting, "scaling": cures.scaling, "spool": spools.spool,
             "sdk-failover": sdk_failover.section, "grpc": grpc_rates.grpc, "grpc-idle": grpc_rates.idle,
-            "tls": secured.tls, "storm": secured.storm,
+            "tls": secured.tls, "storm": secured.storm, "limited": limited.section,
             "signatures": signatures.signatures, "backup": backups.backup, "switch": switches.section,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before}
 

@@ -367,8 +367,7 @@ static int build(struct broker *b, uint64_t seed, struct err *err)
     rc = rc != 0 ? rc : follow_nameservers(b, err);
     if (rc == 0)
         open_routing(b);
-    rc = rc != 0 ? rc : listen_for_clients(b, err);
-    return rc != 0 ? rc : open_health(b, err);
+    return rc != 0 ? rc : listen_for_clients(b, err);
 }
 
 int broker_new(struct conf *conf, struct damage *damage, uint64_t seed, struct broker **out, struct err *err)
@@ -410,6 +409,9 @@ int broker_run(struct broker *b, struct err *err)
         return rescue_run(
             &(struct rescue_opts){b->loop, b->settings, b->front.damage, &b->store_opts, b->bad_record}, err);
     }
+    int rc = open_health(b, err);
+    if (rc != 0)
+        return rc;
     timer_start(&b->checkpoint_timer, (uint32_t)b->settings->checkpoint_ms);
     async_flush_start(&b->async_flush, b->settings, b->store);
     dl_node_tick(b->node);

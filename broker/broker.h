@@ -16,8 +16,8 @@ struct broker;
 int broker_new(struct conf *conf, struct damage *damage, uint64_t seed, struct broker **out,
                struct err *err) MUSTCHECK;
 /* Serve until stopped (SIGTERM, SIGINT: leadership is handed over first, the state is checkpointed,
- * nameservers are told). One whose store is too damaged for that seeks help instead (rescue.h), and only that can
- * fail. */
+ * nameservers are told). One whose store is too damaged for that seeks help instead (rescue.h). That can fail, and so
+ * can opening the HTTP port, which broker_new leaves to startup_probes.h. */
 int broker_run(struct broker *b, struct err *err) MUSTCHECK;
 /* What the process does when broker_run has returned. */
 enum broker_next {

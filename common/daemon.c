@@ -7,13 +7,15 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
-#include "common/base/escape.h"
+#include "common/base/log_format.h"
 #include "common/base/mem.h"
 #include "common/base/version.h"
 #include "common/http/http_server.h"
 #include "common/net/addr.h"
 #include "common/net/resolve.h"
+#include "common/runtime/cgroup.h"
 #include "common/text/secret.h"
 #include "common/tls/tls_settings.h"
 
@@ -22,7 +24,7 @@
 struct command_line {
     int argc;
     char **argv;
-    const char *usage, *namesrv_key;
+    const char *env_prefix, *namesrv_key;
     const char *tls_file; /* from -D */
     struct conf *conf;
     bool print, help, version, has_settings;
@@ -106,14 +108,25 @@ static int read_tls_file(struct command_line *c, struct err *err)
     return rc == 0 ? 0 : err_set(err, rc, TLS_CONFIG_FILE_KEY ": %s", err->text);
 }
 
+static int read_environment(struct command_line *c, struct err *err)
+{
+    int rc = conf_read_environment(c->conf, c->env_prefix, err);
+    for (uint32_t i = 0; i < c->conf->count; i++)
+        c->has_settings |= conf_variable_of(c->conf, &c->conf->rows[i]) != NULL;
+    return rc;
+}
+
 static int read_all(struct command_line *c, struct err *err)
 {
     const char *env = getenv("NAMESRV_ADDR");
-    int rc = 0;
-    if (c->namesrv_key && env)
+    /* The format comes first, so that it also applies to an error in another setting. */
+    int rc = conf_read_variable(c->conf, c->env_prefix, DAEMON_LOG_FORMAT_KEY, err);
+    if (rc == 0 && c->namesrv_key && env)
         rc = conf_set(c->conf, "NAMESRV_ADDR", str_of(c->namesrv_key), str_of(env), err);
     rc = rc != 0 ? rc : read_pass(c, 'c', err);
+    rc = rc != 0 ? rc : conf_read_variable(c->conf, c->env_prefix, TLS_CONFIG_FILE_KEY, err);
     rc = rc != 0 ? rc : read_tls_file(c, err);
+    rc = rc != 0 ? rc : read_environment(c, err);
     rc = rc != 0 ? rc : read_pass(c, 'n', err);
     return rc != 0 ? rc : read_pass(c, 'D', err);
 }
@@ -130,7 +143,7 @@ static void raise_file_limit(void)
 int daemon_fail(const char *name, const struct conf *conf, const struct err *err)
 {
     const char *where = conf_locate(conf, err);
-    escape_fprintf(stderr, "%s: %s%s%s\n", name, where ? where : "", where ? ": " : "", err->text);
+    log_print(LOG_LEVEL_ERROR, "%s: %s%s%s", name, where ? where : "", where ? ": " : "", err->text);
     return 1;
 }
 
@@ -200,27 +213,73 @@ static int print_and_check(const char *name, const struct command_line *c)
     return 0;
 }
 
-int daemon_start(const char *name, const char *usage, int argc, char **argv, struct conf *conf,
-                 const char *namesrv_key)
+static enum log_format chosen_format(const struct conf *conf)
 {
-    struct command_line c = {
-        .argc = argc, .argv = argv, .usage = usage, .namesrv_key = namesrv_key, .conf = conf};
+    struct buf *value = conf_value(conf, STR(DAEMON_LOG_FORMAT_KEY));
+    bool is_json = str_is(buf_str(value), "json");
+    buf_unref(value);
+    return is_json ? LOG_FORMAT_JSON : LOG_FORMAT_TEXT;
+}
+
+static int follow_cgroup(const struct daemon *daemon, const struct command_line *c, struct err *err)
+{
+    struct cgroup_limits limits = cgroup_limits();
+    struct memory_plan plan = daemon->memory_plan(c->conf);
+    int rc = budgets_fit(c->conf, &plan, limits.memory_bytes, err);
+    if (rc != 0 || c->print)
+        return rc;
+    if (limits.memory_bytes != CGROUP_UNLIMITED)
+        budgets_log(c->conf, &plan, limits.memory_bytes);
+    if (limits.cpus != CGROUP_UNLIMITED)
+        LOG_INFO("the cgroup has a CPU quota", "usable_cpus=%u", cgroup_usable_cpus());
+    return 0;
+}
+
+static void exit_by_signal(int number)
+{
+    _exit(128 + number);
+}
+
+static void prepare_signals(void)
+{
+    signal(SIGPIPE, SIG_IGN); /* whoever reads our log or asks our HTTP port may go at any time */
+    /* Linux drops a signal to a container's first process unless that has a handler, and the loop installs its own
+     * only after the recovery. */
+    if (getpid() == 1) {
+        signal(SIGTERM, exit_by_signal);
+        signal(SIGINT, exit_by_signal);
+    }
+}
+
+int daemon_start(const struct daemon *daemon, int argc, char **argv, struct conf *conf)
+{
+    struct command_line c = {.argc = argc,
+                             .argv = argv,
+                             .env_prefix = daemon->env_prefix,
+                             .namesrv_key = daemon->namesrv_key,
+                             .conf = conf};
     struct err err;
     secret_guard_process();
-    if (read_all(&c, &err) != 0) {
-        escape_fprintf(stderr, "%s: %s\n", name, err.text);
-        fputs(c.misused ? usage : "", stderr);
+    log_hold();
+    int rc = read_all(&c, &err);
+    log_set_format(daemon->memory_plan && !c.misused ? chosen_format(conf) : LOG_FORMAT_TEXT);
+    if (rc != 0) {
+        log_print(LOG_LEVEL_ERROR, "%s: %s", daemon->name, err.text);
+        fputs(c.misused ? daemon->usage : "", stderr);
         return 2;
     }
     if (c.help) {
-        fputs(usage, stdout);
+        fputs(daemon->usage, stdout);
         return 0;
     }
     if (c.version)
-        return version_print(name);
+        return version_print(daemon->name);
+    if ((daemon->complete && daemon->complete(conf, &err) != 0) ||
+        (daemon->memory_plan && follow_cgroup(daemon, &c, &err) != 0))
+        return daemon_fail(daemon->name, conf, &err);
     if (c.print)
-        return print_and_check(name, &c);
+        return print_and_check(daemon->name, &c);
     raise_file_limit();
-    signal(SIGPIPE, SIG_IGN); /* whoever reads our log or asks our HTTP port may go at any time */
+    prepare_signals();
     return DAEMON_GO_ON;
 }

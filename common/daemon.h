@@ -1,24 +1,38 @@
 /*
- * daemon.h - what the mains of our daemons share: settings from files and options, and the limit of
- * descriptors. Main thread, at start.
+ * daemon.h - what the mains of our daemons share: settings from files, the environment and options, and the limits of
+ * memory and descriptors. Main thread, at start.
  */
 #ifndef COMMON_DAEMON_H
 #define COMMON_DAEMON_H
 
 #include "common/config/conf.h"
+#include "common/runtime/budgets.h"
 
 struct tls_settings;
 
 #define DAEMON_GO_ON (-1)
 
-/* Read `-c FILE`, then the file of tls.config.file, then `-n LIST` (into setting `namesrv_key`; NULL: accepted and
- * ignored), then `-D key=value`, wherever they stand; the environment's NAMESRV_ADDR when none of them names
- * nameservers. -p prints all settings and calls conf->check, -h the usage, -v the version. Returns DAEMON_GO_ON, or the
+#define DAEMON_LOG_FORMAT_KEY "logFormat"
+#define DAEMON_LOG_FORMAT_ROW(field) \
+    {DAEMON_LOG_FORMAT_KEY, CONF_ENUM, CONF_AT(field), "text", 0, 0, "text|json", NULL, "format of the log"}
+
+struct daemon {
+    const char *name, *usage;
+    const char *env_prefix;  /* Its variables begin with this, such as "MQBROKER_". */
+    const char *namesrv_key; /* -n and NAMESRV_ADDR go into this setting. NULL ignores them. */
+    /* It derives settings from others when all are read. May be NULL. */
+    int (*complete)(struct conf *conf, struct err *err);
+    /* It is NULL for a tool that borrows a daemon's settings. A tool ignores the cgroup and logFormat. */
+    struct memory_plan (*memory_plan)(const struct conf *conf);
+};
+
+/* Reads NAMESRV_ADDR, `-c FILE`, the file of tls.config.file, the environment, `-n LIST` and `-D key=value`. Later ones
+ * in this list win, wherever the options stand. Then it fits the memory budgets to the cgroup.
+ * -p prints all settings and calls conf->check, -h the usage, -v the version. Returns DAEMON_GO_ON, or the
  * status to exit with; what is wrong has been printed, with the usage after a bad option. Raises the limit of open
  * files, of which each connection needs one, and ignores SIGPIPE. A secret is refused behind -D, and once the process
  * holds one it leaves no core dump (secret.h). */
-int daemon_start(const char *name, const char *usage, int argc, char **argv, struct conf *conf,
-                 const char *namesrv_key) MUSTCHECK;
+int daemon_start(const struct daemon *daemon, int argc, char **argv, struct conf *conf) MUSTCHECK;
 /* Prints why the daemon cannot start, with file and line if a setting is the cause. Returns the status to exit with. */
 int daemon_fail(const char *name, const struct conf *conf, const struct err *err);
 

@@ -8,6 +8,7 @@
 #include "common/auth/credentials.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/base/log_format.h"
 #include "common/base/mem.h"
 #include "common/daemon.h"
 #include "common/text/secret.h"
@@ -28,7 +29,7 @@ static const char usage[] =
     "       mqconsole user NAME viewer|operator|admin|none [-c console.conf] [-D key=value]...\n"
     "  -c FILE   settings, key=value\n"
     "  -n LIST   the nameservers; without it: the setting namesrvAddr, or NAMESRV_ADDR\n"
-    "  -D K=V    one setting, over the file\n"
+    "  -D K=V    one setting, over the file and variables such as MQCONSOLE_LISTEN_PORT\n"
     "  -p        print every setting with value, default and meaning, check them, and end\n"
     "  user      add or change a user, with the password from standard input; none removes the user\n"
     "  -h, --help, -v, --version\n";
@@ -61,8 +62,8 @@ static int make_first_user(const struct settings *s, struct err *err)
     secret_draw(password);
     int rc = users_put(s->users_file, "admin", ROLE_ADMIN, password, err);
     if (rc == 0)
-        fprintf(stderr, "mqconsole: made %s. This is shown once: user admin, password %s\n", s->users_file,
-                password);
+        log_print(LOG_LEVEL_INFO, "mqconsole: made %s. This is shown once: user admin, password %s",
+                  s->users_file, password);
     return rc;
 }
 
@@ -165,6 +166,20 @@ static int check(struct conf *conf, struct err *err)
                : rc;
 }
 
+static struct memory_plan memory_plan(const struct conf *conf)
+{
+    (void)conf;
+    return (struct memory_plan){.start_mib = 8,
+                                .reserved_mib = 32,
+                                .budgets = {{"mirrorMaxBytes", 40, 4}, {"historyMaxBytes", 10, 1}}};
+}
+
+static const struct daemon program = {.name = "mqconsole",
+                                      .usage = usage,
+                                      .env_prefix = "MQCONSOLE_",
+                                      .namesrv_key = "namesrvAddr",
+                                      .memory_plan = memory_plan};
+
 int main(int argc, char **argv)
 {
     int verb_words = argc > 3 && strcmp(argv[1], "user") == 0 ? 3 : 0;
@@ -172,7 +187,7 @@ int main(int argc, char **argv)
     struct conf conf;
     conf_init(&conf, settings_rows, settings_row_count, &settings);
     conf.check = check;
-    int status = daemon_start("mqconsole", usage, argc - verb_words, argv + verb_words, &conf, "namesrvAddr");
+    int status = daemon_start(&program, argc - verb_words, argv + verb_words, &conf);
     if (status == DAEMON_GO_ON) {
         secret_held(); /* passwords and sessions */
         struct err err;

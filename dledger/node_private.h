@@ -121,10 +121,10 @@ struct dl_node {
     uint32_t held_first, held_count;
 
     bool serving;
-    bool disk_full;    /* as the owner said last */
-    uint64_t wake_ms;  /* when the core wants the next tick */
-    uint64_t idle_due_ms;  /* When dl_store_on_idle is due, or UINT64_MAX. */
-    uint64_t asked_ms; /* for when the owner was asked for one; UINT64_MAX: for none */
+    bool disk_full;       /* as the owner said last */
+    uint64_t wake_ms;     /* when the core wants the next tick */
+    uint64_t idle_due_ms; /* When dl_store_on_idle is due, or UINT64_MAX. */
+    uint64_t asked_ms;    /* for when the owner was asked for one; UINT64_MAX: for none */
 
     /* node_propose.c */
     struct gathering gathering;  /* of this turn */

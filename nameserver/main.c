@@ -8,7 +8,7 @@
 static const char usage[] =
     "usage: mqnamesrv [-c namesrv.conf] [-D key=value]... [-p] [-h] [-v]\n"
     "  -c FILE   settings, RocketMQ's properties syntax and spellings\n"
-    "  -D K=V    one setting, over the file\n"
+    "  -D K=V    one setting, over the file and variables such as MQNAMESRV_LISTEN_PORT\n"
     "  -n LIST   accepted for RocketMQ's scripts; a nameserver asks no other one\n"
     "  -p        print every setting with value, default and meaning, check them, and end\n"
     "  -h, --help, -v, --version\n";
@@ -39,13 +39,23 @@ static int run(struct conf *conf)
     return 0;
 }
 
+static struct memory_plan memory_plan(const struct conf *conf)
+{
+    (void)conf;
+    return (struct memory_plan){
+        .start_mib = 8, .reserved_mib = 16, .budgets = {{"connectionsMaxBytes", 30, 16}}};
+}
+
+static const struct daemon program = {
+    .name = "mqnamesrv", .usage = usage, .env_prefix = "MQNAMESRV_", .memory_plan = memory_plan};
+
 int main(int argc, char **argv)
 {
     struct settings settings = {0};
     struct conf conf;
     conf_init(&conf, settings_rows, settings_row_count, &settings);
     conf.check = check;
-    int status = daemon_start("mqnamesrv", usage, argc, argv, &conf, NULL);
+    int status = daemon_start(&program, argc, argv, &conf);
     if (status == DAEMON_GO_ON)
         status = run(&conf);
     conf_release(&conf);

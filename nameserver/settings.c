@@ -1,6 +1,7 @@
 /* settings.c - the table of mqnamesrv's settings (NamesrvConfig.java, NettyServerConfig.java). */
 #include "nameserver/settings.h"
 
+#include "common/daemon.h"
 #include "common/net/net_threads.h"
 
 #include <string.h>
@@ -37,6 +38,7 @@ const struct conf_row settings_rows[] = {
                   "delete a broker's topics that are missing from its changed registration"),
     CONF_INT_ROW("scanNotActiveBrokerInterval", scan_ms, "500", 100, 600000, "ms",
                  "interval of the check for inactive brokers"),
+    DAEMON_LOG_FORMAT_ROW(log_format),
     CONF_INT_ROW("connectionsMax", conns_max, "16384", 1, 1000000, "connections", "connections at a time"),
     CONF_SIZE_ROW("connectionOutMaxBytes", conn_out_max_bytes, "64m", 1 * MIB, 1024 * MIB,
                   "unread responses at which a connection is closed"),

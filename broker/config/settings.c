@@ -7,6 +7,7 @@
 
 #include "broker/access/judge.h"
 #include "broker/message/parking.h"
+#include "common/daemon.h"
 #include "common/net/addr.h"
 #include "common/net/net_threads.h"
 #include "common/protocol/codes.h"
@@ -67,6 +68,7 @@ const struct conf_row settings_rows[] = {
     CONF_WORDS_ROW("httpHost", http_host, NULL, "address of the HTTP port; unset: all"),
     CONF_INT_ROW("metricsSeriesMax", metrics_series_max, "10000", 0, 100000, NULL,
                  "topic, group and queue series per metrics response; the least active are omitted"),
+    DAEMON_LOG_FORMAT_ROW(log_format),
     CONF_STRING_ROW("storePathRootDir", store_dir, "./store", "directory of log and state; one per replica"),
     CONF_STRING_ROW(
         "storePathBackup", backup_dir, NULL,
@@ -88,7 +90,8 @@ const struct conf_row settings_rows[] = {
     CONF_BOOL_ROW("enableDLegerCommitLog", several, "false",
                   "true: dLegerPeers must be set (the log is always replicated, without dLegerPeers by a "
                   "group of one)"),
-    CONF_WORDS_ROW("dLegerSelfId", self_id, "n0", "which of dLegerPeers this is"),
+    CONF_WORDS_ROW("dLegerSelfId", self_id, "n0",
+                   "which of dLegerPeers this is; hostname: n2 on a host such as broker-2"),
     {"dLegerTls", CONF_ENUM, CONF_AT(replica_tls), "auto", 0, 0, "auto|disabled|permissive|calling|enforcing",
      NULL,
      "mutual TLS between replicas, changed one step at a time; auto follows tls.server.mode and tls.enable"},
@@ -215,6 +218,8 @@ const struct conf_row settings_rows[] = {
                  "most messages in one pull"),
     CONF_SIZE_ROW("maxTransferBytesOnMessageInMemory", pull_bytes_max, "262144", 1 * KIB, 8 * MIB,
                   "most bytes in one pull; one message always goes"),
+    CONF_SIZE_ROW("readsMaxBytes", reads_max_bytes, "1g", 1 * MIB, 1024 * 1024 * MIB,
+                  "responses being read from disk or built; beyond it, reads are refused as busy"),
     CONF_INT_ROW("parkSendMs", park_send_ms, "2500", 0, 60000, "ms",
                  "how long a send waits for a leader, or for room (proposalsMaxBytes)"),
     CONF_INT_ROW("parkReadMs", park_read_ms, "2500", 0, 60000, "ms",

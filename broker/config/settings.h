@@ -79,7 +79,7 @@ struct settings {
     int64_t max_message_bytes;
     bool long_polling;
     int64_t short_polling_ms;
-    int64_t pull_count_max, pull_bytes_max;
+    int64_t pull_count_max, pull_bytes_max, reads_max_bytes;
     bool follower_reads;
     int64_t far_behind_bytes;
     int64_t park_send_ms, park_read_ms, park_max_bytes;
@@ -96,6 +96,7 @@ struct settings {
     int64_t conns_max, conns_max_bytes, conn_out_max_bytes, conn_idle_s, net_threads;
     struct tls_settings tls;
     int64_t shutdown_handover_ms, shutdown_drain_ms, linger_ms;
+    int64_t log_format; /* enum log_format */
 };
 
 extern const struct conf_row settings_rows[];
@@ -115,6 +116,13 @@ static inline bool settings_authenticates(const struct settings *s)
 static inline const char *settings_group_listeners(const struct settings *s)
 {
     return s->group_advertised ? s->group_advertised : s->advertised;
+}
+
+/* Returns the most unread output that one connection can have without being closed. */
+static inline uint64_t settings_backlog_max(const struct settings *s)
+{
+    return (uint64_t)(s->conn_out_max_bytes < s->conns_max_bytes ? s->conn_out_max_bytes
+                                                                 : s->conns_max_bytes);
 }
 
 /* The mode that is in force; never REPLICA_TLS_AUTO. */

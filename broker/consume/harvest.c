@@ -21,6 +21,8 @@
 #define NEAR_GAP_MAX 8192u  /* copying so much takes as long as a call of the kernel */
 #define ROWS_AT_ONCE 64u
 
+#define SMALL_READ_BYTES 65536u /* See fits_budget. */
+
 #define SQL_ROUND_MIN    8u    /* candidates of a round, though fewer would fill the answer */
 #define SQL_PIECE_BUDGET 32768 /* see sql_judge: some tenths of a millisecond at worst */
 #define SQL_PIECES_MAX   256u  /* then the message that is being judged is the last one for this answer */
@@ -258,6 +260,13 @@ static bool read_near(struct harvest *h, uint32_t i, uint32_t n, uint32_t len)
     return true;
 }
 
+static void on_cold_read(void *arg, int err)
+{
+    struct harvest *h = arg;
+    h->f->counters->cold_read_bytes -= h->crop.body->cap;
+    on_bytes_read(h, err);
+}
+
 /* Copy all messages. Those that are not in memory are read by the read worker, all together. */
 static void read_bytes(struct harvest *h)
 {
@@ -278,8 +287,9 @@ static void read_bytes(struct harvest *h)
     }
     h->from_file = true;
     h->last_round = true; /* an answer waits for the disk once */
-    if (dl_store_read_async(h->f->store, cold, cold_count, on_bytes_read, h) != 0)
-        on_bytes_read(h, ERR_BUSY);
+    h->f->counters->cold_read_bytes += h->crop.body->cap;
+    if (dl_store_read_async(h->f->store, cold, cold_count, on_cold_read, h) != 0)
+        on_cold_read(h, ERR_BUSY);
     free(cold);
 }
 
@@ -323,6 +333,19 @@ static int find_candidates(struct harvest *h, uint32_t *bytes)
     return 0;
 }
 
+/* The client's unread responses count, so that it is slowed down before its connection is closed. One read always
+ * fits, however large it is. A small one, as at a queue's end, may exceed the budget by a quarter: otherwise lagging
+ * consumers would delay those that keep up. */
+static bool fits_budget(const struct harvest *h, uint32_t bytes)
+{
+    const struct front_counters *counters = h->f->counters;
+    uint64_t used = counters->cold_read_bytes + counters->sql_waiting_bytes;
+    if (h->order.handle.id != 0)
+        used += client_handle_backlog(&h->order.handle);
+    uint64_t budget = (uint64_t)h->f->settings->reads_max_bytes;
+    return used == 0 || used + bytes <= budget + (bytes <= SMALL_READ_BYTES ? budget / 4 : 0);
+}
+
 static void begin_round(struct harvest *h)
 {
     const struct buf *body = h->crop.body;
@@ -331,6 +354,10 @@ static void begin_round(struct harvest *h)
     int rc = find_candidates(h, &bytes);
     if (h->count == 0) {
         finish(h, h->read_bytes > 0 ? 0 : rc); /* a pull that started over would have its limits anew */
+        return;
+    }
+    if (!fits_budget(h, bytes)) {
+        fail(h, "too many messages are being read (readsMaxBytes)", ERR_BUSY);
         return;
     }
     if (!body || body->cap < bytes)

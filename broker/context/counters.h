@@ -10,6 +10,7 @@ struct front_counters {
     metric_t pulls_too_late;             /* for messages that the log has forgotten */
     metric_t sql_mismatches;             /* see SQL_MISMATCH */
     uint64_t sql_waiting_bytes;          /* see HARVEST_SQL_BYTES_MAX */
+    uint64_t cold_read_bytes;            /* It counts the bodies that wait for the disk; see readsMaxBytes. */
     metric_t acknowledged[DURABILITIES]; /* messages, by the class that they reached */
     metric_t traces_dropped;             /* trace messages beyond their share */
     metric_t unauthenticated, forbidden, unjudged, strangers_closed; /* by admission.c */

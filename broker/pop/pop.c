@@ -149,7 +149,8 @@ static void serve(struct dispatcher *d)
 {
     const struct front *f = d->pops->f;
     bool leads = gate_role(f->gate)->serving;
-    if (d->pops->round_bytes > ROUND_BYTES_MAX || (leads && !gate_can_write(f->gate)))
+    uint64_t max_bytes = MIN(ROUND_BYTES_MAX, (uint64_t)f->settings->reads_max_bytes);
+    if (d->pops->round_bytes > max_bytes || (leads && !gate_can_write(f->gate)))
         dispatcher_pause(d);
     if (d->is_paused || d->is_building)
         return;

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "broker/config/container.h"
 #include "broker/identity.h"
 #include "broker/recovery/commands.h"
 #include "common/base/escape.h"
@@ -28,7 +29,7 @@ static const char usage[] =
     "  rejoin          begin with an empty store, and get the log from the group\n"
     "  force-quorum    go on with this replica's log alone, after a majority is lost for good\n"
     "\n"
-    "  -c FILE         the broker's settings; -D KEY=VALUE overrides one, as for mqbroker\n"
+    "  -c FILE         the broker's settings; -D KEY=VALUE and MQBROKER_ variables work as for mqbroker\n"
     "  -i BACKUP       a directory or tar file of mqadmin backup, or - for standard input\n"
     "  --yes           do it. Without this, the command only checks and says what would be lost\n"
     "  --peers LIST    all replicas of the group from now on, in the syntax of dLegerPeers\n"
@@ -128,8 +129,6 @@ static int take_verb(struct arguments *a, const char *name, struct err *err)
             return err_set(err, ERR_INVALID, "%s does not take --%s", name, o->name);
     if (stray != '\0')
         return err_set(err, ERR_INVALID, "%s does not take -%c", name, stray);
-    if (!a->has_settings)
-        return err_set(err, ERR_INVALID, "give the broker's settings with -c");
     if (strchr(a->verb->takes, 'i') && !a->options.input)
         return err_set(err, ERR_INVALID, "give the backup with -i");
     return 0;
@@ -183,6 +182,12 @@ static int fail(const struct err *err, int status)
 static int run(const struct arguments *a, struct conf *conf)
 {
     struct err err;
+    if (!a->has_settings && conf_given(conf, "storePathRootDir").len == 0) {
+        fputs("mqrecover: give the broker's settings with -c, or its variables with " BROKER_ENV_PREFIX
+              "STORE_PATH_ROOT_DIR\n",
+              stderr);
+        return STATUS_MISUSED;
+    }
     struct identity own, wanted;
     if (read_identity(conf, &own, &err) != 0)
         return fail(&err, STATUS_MISUSED);
@@ -203,6 +208,12 @@ static int run(const struct arguments *a, struct conf *conf)
     return 0;
 }
 
+static const struct daemon program = {.name = "mqrecover",
+                                      .usage = usage,
+                                      .env_prefix = BROKER_ENV_PREFIX,
+                                      .namesrv_key = "namesrvAddr",
+                                      .complete = container_resolve_self_id};
+
 int main(int argc, char **argv)
 {
     /* Each letter of an argument can become a word of the command line that is passed on. */
@@ -219,7 +230,7 @@ int main(int argc, char **argv)
     if (parse(&a, argc, argv, &err) != 0)
         escape_fprintf(stderr, "mqrecover: %s\nmqrecover --help lists the commands and options.\n", err.text);
     else
-        status = daemon_start("mqrecover", usage, a.settings_count, a.settings, &conf, "namesrvAddr");
+        status = daemon_start(&program, a.settings_count, a.settings, &conf);
     if (status == DAEMON_GO_ON && a.verb)
         status = run(&a, &conf);
     conf_release(&conf);

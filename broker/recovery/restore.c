@@ -13,7 +13,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/statvfs.h>
 
 #include "broker/recovery/commands.h"
 #include "broker/recovery/owner.h"
@@ -21,6 +20,7 @@
 #include "broker/recovery/survey.h"
 #include "broker/recovery_notes.h"
 #include "broker/snapshot/install.h"
+#include "common/files/volume.h"
 #include "common/runtime/progress.h"
 #include "dledger/core/members.h"
 #include "dledger/snapshot/reader.h"
@@ -170,12 +170,10 @@ static bool can_read_twice(const char *input)
 static int check_room(struct restore *r, struct err *err)
 {
     const struct stopped_store *t = r->target;
-    struct statvfs disk;
-    if (statvfs(t->nearest_dir, &disk) != 0)
+    uint64_t used, available;
+    if (!volume_space(t->nearest_dir, &used, &available))
         return err_set(err, ERR_IO, "%s: %s", t->nearest_dir, strerror(errno));
-    uint64_t available = (uint64_t)disk.f_bavail * disk.f_frsize;
-    uint64_t used = (uint64_t)(disk.f_blocks - disk.f_bfree) * disk.f_frsize,
-             freed = stopped_store_erasable_bytes(t);
+    uint64_t freed = stopped_store_erasable_bytes(t);
     uint64_t needed = snapshot_bytes(r->backup) + SPARE_SEGMENTS * (uint64_t)t->settings->segment_bytes;
     if (needed > available + freed)
         return err_set(err, ERR_NO_SPACE,

@@ -1,5 +1,7 @@
 #include "broker/service/answer.h"
 
+#include <sys/param.h>
+
 #include "broker/clients/forms.h"
 #include "broker/context/counters.h"
 #include "broker/request/gate.h"
@@ -23,7 +25,7 @@ static bool count_bytes(struct answer *a)
     size_t bytes = sizeof *a + a->request->frame_len + (a->body.b ? a->body.b->cap : 0);
     a->f->counters->answer_bytes += bytes - a->counted_bytes;
     a->counted_bytes = bytes;
-    return a->f->counters->answer_bytes <= ANSWERS_BYTES_MAX;
+    return a->f->counters->answer_bytes <= MIN(ANSWERS_BYTES_MAX, (uint64_t)a->f->settings->reads_max_bytes);
 }
 
 static bool write_piece(void *arg)

@@ -68,7 +68,7 @@ static uint64_t export_rate(const struct front *f)
 /* All pieces that are under way take at most half of what a connection may have unread. */
 static uint32_t piece_bytes(const struct backup *b)
 {
-    uint64_t bytes = (uint64_t)b->opts.settings->conn_out_max_bytes / 2 / READS_MAX;
+    uint64_t bytes = settings_backlog_max(b->opts.settings) / 2 / READS_MAX;
     return bytes < PIECE_MAX_BYTES ? (uint32_t)bytes : PIECE_MAX_BYTES;
 }
 

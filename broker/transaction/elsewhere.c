@@ -148,7 +148,7 @@ static void pass_on(const struct front *f, const struct remoting_cmd *cmd, struc
     const struct client_group *g = clients_group(f->clients, CLIENT_PRODUCER, remoting_str(cmd, PRODUCER));
     const struct client_handle *member = g ? admission_next_producer(f, g, remoting_str(cmd, "topic")) : NULL;
     /* Who does not read must not be cut off for questions. */
-    if (member && client_handle_backlog(member) <= (uint64_t)f->settings->conn_out_max_bytes / 2)
+    if (member && client_handle_backlog(member) <= settings_backlog_max(f->settings) / 2)
         client_handle_notify(member, buf_copy(frame.p, frame.len));
 }
 

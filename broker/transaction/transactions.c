@@ -98,7 +98,7 @@ static uint64_t absent_ms(const struct checks *c, const struct half *h, uint64_t
 /* A new leader may have much to ask at once. Who does not read it so fast must not be cut off for that. */
 static bool is_busy(const struct front *f, const struct client_handle *whom, const struct half *h)
 {
-    return client_handle_backlog(whom) > (uint64_t)f->settings->conn_out_max_bytes / 2 ||
+    return client_handle_backlog(whom) > settings_backlog_max(f->settings) / 2 ||
            !questions_ask(f->questions, whom->id, h->position, loop_now_ms(f->loop));
 }
 

@@ -12,11 +12,27 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/log_format.h"
+
 #define FATAL_STATUS   70 /* EX_SOFTWARE of sysexits.h */
 #define FATAL_LINE_MAX 1024
 
-static void write_stderr(const char *line)
+static void (*printer)(const char *text);
+
+void fatal_set_printer(void (*print)(const char *text))
 {
+    printer = print;
+}
+
+static void write_stderr(const char *text)
+{
+    if (printer) {
+        printer(text);
+        return;
+    }
+    char whole[FATAL_LINE_MAX + sizeof "FATAL \n"];
+    snprintf(whole, sizeof whole, "FATAL %s\n", text);
+    const char *line = whole;
     size_t left = strlen(line);
     while (left > 0) {
         ssize_t n = write(STDERR_FILENO, line, left);
@@ -30,20 +46,19 @@ static void write_stderr(const char *line)
 void ensure_failed(const char *cond, const char *file, int line)
 {
     char text[FATAL_LINE_MAX];
-    snprintf(text, sizeof text, "FATAL %s:%d: invariant does not hold: %s\n", file, line, cond);
+    snprintf(text, sizeof text, "%s:%d: invariant does not hold: %s", file, line, cond);
     write_stderr(text);
     abort();
 }
 
 void fatal(const char *fmt, ...)
 {
-    char text[FATAL_LINE_MAX - 16], line[FATAL_LINE_MAX];
+    char text[FATAL_LINE_MAX];
     va_list args;
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    snprintf(line, sizeof line, "FATAL %s\n", text);
-    write_stderr(line);
+    write_stderr(text);
     fflush(NULL);
     _exit(FATAL_STATUS);
 }

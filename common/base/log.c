@@ -18,17 +18,29 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/buf.h"
 #include "common/base/clock.h"
 #include "common/base/escape.h"
+#include "common/base/log_format.h"
+#include "common/base/log_json.h"
 
 #define LINE_MAX_BYTES 2048 /* with newline; longer lines are cut */
-_Static_assert(LINE_MAX_BYTES <= PIPE_BUF, "a line must fit into one atomic write");
+_Static_assert(LINE_MAX_BYTES <= LOG_JSON_SIZE && LOG_JSON_SIZE <= PIPE_BUF,
+               "a line must fit into one atomic write");
 
 static atomic_int min_level = LOG_LEVEL_INFO;
 static void (*custom_sink)(void *arg, enum log_level level, const char *line);
 static void *custom_sink_arg;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static uint64_t dropped; /* under lock */
+static enum log_format line_format;
+static bool is_holding;
+static struct bld held; /* It has a struct held_line and its text for each line since log_hold. */
+
+struct held_line {
+    enum log_level level;
+    size_t event_len;
+};
 
 static const char *const level_names[] = {"DEBUG", "INFO ", "WARN ", "ERROR"};
 
@@ -54,27 +66,83 @@ static bool stderr_ready(void)
     return poll(&pfd, 1, 0) == 1 && (pfd.revents & POLLOUT) != 0;
 }
 
-static void write_line(const char *prefix, const char *text)
-{
-    char line[LINE_MAX_BYTES];
-    int len = snprintf(line, sizeof line - 1, "%s%s", prefix, text);
-    if (len > (int)sizeof line - 2)
-        len = (int)sizeof line - 2;
-    line[len++] = '\n';
-    if (!stderr_ready() || write(STDERR_FILENO, line, (size_t)len) != len)
-        dropped++;
-}
-
-static void format_prefix(char *dst, size_t size, enum log_level level)
+/* The first `event_len` bytes of `text` are the event, and the fields follow. Returns the length of the line. */
+static size_t format_line(const char *level, const char *text, size_t event_len, char line[LOG_JSON_SIZE])
 {
     char time[CLOCK_TEXT_SIZE];
     clock_text(clock_wall_ms(), time);
-    snprintf(dst, size, "%s %s ", time, level_names[level]);
+    if (line_format == LOG_FORMAT_JSON)
+        return log_json_format(time, str_trim(str_of(level)), (struct str){text, event_len},
+                               text + event_len + (text[event_len] == ' '), line);
+    int len = snprintf(line, LINE_MAX_BYTES - 1, "%s %s %s", time, level, text);
+    if (len > LINE_MAX_BYTES - 2)
+        len = LINE_MAX_BYTES - 2;
+    line[len++] = '\n';
+    return (size_t)len;
+}
+
+static void write_line(enum log_level level, const char *text, size_t event_len)
+{
+    if (is_holding) {
+        bld_bytes(&held, &(struct held_line){level, event_len}, sizeof(struct held_line));
+        bld_bytes(&held, text, strlen(text) + 1);
+        return;
+    }
+    char line[LOG_JSON_SIZE];
+    size_t len = format_line(level_names[level], text, event_len, line);
+    if (!stderr_ready() || write(STDERR_FILENO, line, len) != (ssize_t)len)
+        dropped++;
+}
+
+static void print_json(const char *level, const char *text)
+{
+    char shown[LINE_MAX_BYTES], line[LOG_JSON_SIZE];
+    escape_copy(str_of(text), shown, sizeof shown);
+    fwrite(line, 1, format_line(level, shown, strlen(shown), line), stderr);
+}
+
+static void print_fatal(const char *text)
+{
+    print_json("FATAL", text);
+}
+
+void log_print(enum log_level level, const char *fmt, ...)
+{
+    char text[LINE_MAX_BYTES];
+    va_list args;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    if (line_format == LOG_FORMAT_JSON)
+        print_json(level_names[level], text);
+    else
+        escape_fprintf(stderr, "%s\n", text);
+}
+
+void log_hold(void)
+{
+    is_holding = true;
+    held = bld_of(SIZE_MAX);
+}
+
+void log_set_format(enum log_format format)
+{
+    line_format = format;
+    fatal_set_printer(format == LOG_FORMAT_JSON ? print_fatal : NULL);
+    is_holding = false;
+    struct str lines = buf_str(held.b);
+    for (const char *p = lines.p; p < lines.p + lines.len; p += strlen(p) + 1) {
+        struct held_line line;
+        memcpy(&line, p, sizeof line);
+        p += sizeof line;
+        write_line(line.level, p, line.event_len);
+    }
+    bld_drop(&held);
 }
 
 void log_write(enum log_level level, const char *event, const char *fmt, ...)
 {
-    char text[LINE_MAX_BYTES], prefix[64];
+    char text[LINE_MAX_BYTES];
     int used = snprintf(text, sizeof text, "%s ", event);
     if (used < 0 || used >= (int)sizeof text)
         used = (int)sizeof text - 1;
@@ -90,15 +158,14 @@ void log_write(enum log_level level, const char *event, const char *fmt, ...)
         custom_sink(custom_sink_arg, level, shown);
         return;
     }
-    format_prefix(prefix, sizeof prefix, level);
     pthread_mutex_lock(&lock);
     if (dropped > 0 && stderr_ready()) {
         char lost[64];
         snprintf(lost, sizeof lost, "log lines dropped count=%llu", (unsigned long long)dropped);
         dropped = 0;
-        write_line(prefix, lost);
+        write_line(level, lost, strlen("log lines dropped"));
     }
-    write_line(prefix, shown);
+    write_line(level, shown, strnlen(shown, escape_len(str_of(event))));
     pthread_mutex_unlock(&lock);
 }
 

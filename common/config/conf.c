@@ -216,8 +216,7 @@ static uint32_t distance(struct str a, const char *b)
     return row[b_len];
 }
 
-/* The known key that was probably meant, or NULL when none is near. */
-static const char *nearest_key(const struct conf *c, struct str key)
+const char *conf_nearest_key(const struct conf *c, struct str key)
 {
     const char *nearest = NULL;
     uint32_t best = (uint32_t)(key.len < CONF_KEY_MAX ? key.len : CONF_KEY_MAX) / 3 + 2;
@@ -244,7 +243,7 @@ int conf_check_key(const struct conf *c, struct str key, struct err *err)
 {
     uint32_t i = row_number(c, key);
     if (i == c->count) {
-        const char *nearest = nearest_key(c, key);
+        const char *nearest = conf_nearest_key(c, key);
         return err_set(err, ERR_INVALID, "there is no setting %.*s%s%s",
                        key.len < CONF_KEY_MAX ? (int)key.len : (int)CONF_KEY_MAX, key.p,
                        nearest ? "; the nearest is " : "", nearest ? nearest : "");
@@ -252,7 +251,8 @@ int conf_check_key(const struct conf *c, struct str key, struct err *err)
     if (c->rows[i].kind == CONF_IGNORED)
         return err_set(err, ERR_INVALID, "%s has no effect here: %s", c->rows[i].key, c->rows[i].meaning);
     if (c->rows[i].kind == CONF_SECRET)
-        return err_set(err, ERR_NO_PERMISSION, "%s is a secret: only a file of settings can set it",
+        return err_set(err, ERR_NO_PERMISSION,
+                       "%s is a secret: only a file of settings or the environment can set it",
                        c->rows[i].key);
     return 0;
 }
@@ -274,7 +274,7 @@ int conf_set(struct conf *c, const char *where, struct str key, struct str value
     uint32_t i = row_number(c, key);
     int key_len = key.len < CONF_KEY_MAX ? (int)key.len : (int)CONF_KEY_MAX;
     if (i == c->count) {
-        const char *nearest = nearest_key(c, key);
+        const char *nearest = conf_nearest_key(c, key);
         if (!nearest && value.len == 0) /* perhaps a password that has slipped onto a line of its own */
             LOG_WARN("unknown setting without a value", "at=%s", where);
         else
@@ -302,6 +302,19 @@ int conf_set(struct conf *c, const char *where, struct str key, struct str value
     return ERR_OK;
 }
 
+void conf_replace(struct conf *c, const char *key, struct str value)
+{
+    const struct conf_row *row = conf_row_of(c, str_of(key));
+    bool is_valid = row && store(c, row, value);
+    ENSURE(is_valid);
+}
+
+const char *conf_variable_of(const struct conf *c, const struct conf_row *row)
+{
+    const char *where = c->origins[row - c->rows].where;
+    return where && where[0] == '$' && !strchr(where, ':') ? where + 1 : NULL;
+}
+
 struct str conf_given(const struct conf *c, const char *key)
 {
     uint32_t i = row_number(c, str_of(key));
@@ -312,7 +325,7 @@ struct str conf_given(const struct conf *c, const char *key)
 static const char *file_and_line(const struct conf *c, uint32_t i)
 {
     const char *where = i < c->count ? c->origins[i].where : NULL;
-    return where && strchr(where, ':') ? where : NULL;
+    return where && (strchr(where, ':') || where[0] == '$') ? where : NULL;
 }
 
 static uint32_t row_of_path(const struct conf *c, struct str path)
@@ -414,11 +427,12 @@ void conf_print(const struct conf *c, FILE *out)
             continue;
         char range[128];
         describe_range(row, range, sizeof range);
-        bld_fmt(&w, "# default %s, %s, %s%s\n", row->def ? row->def : "unset", range, row->meaning,
-                !c->origins[i].where       ? ""
-                : row->kind == CONF_SECRET ? " (set, not shown)"
-                                           : " (set)");
-        bld_fmt(&w, "%s%s=", has_value_to_show(c, row) ? "" : "#", row->key);
+        bld_fmt(&w, "# default %s, %s, %s", row->def ? row->def : "unset", range, row->meaning);
+        const char *variable = conf_variable_of(c, row);
+        if (c->origins[i].where)
+            bld_fmt(&w, " (set%s%s%s)", variable ? " by $" : "", variable ? variable : "",
+                    row->kind == CONF_SECRET ? ", not shown" : "");
+        bld_fmt(&w, "\n%s%s=", has_value_to_show(c, row) ? "" : "#", row->key);
         append_value(c, row, &w);
         bld_bytes(&w, "\n", 1);
     }

@@ -61,7 +61,7 @@ struct conf_row {
 
 /* How a row was last set. Both are NULL while it has its default. */
 struct conf_origin {
-    char *where; /* "broker.conf:12", or "-D" */
+    char *where; /* "broker.conf:12", "$MQBROKER_LISTEN_PORT" or "-D" */
     char *text;  /* the value as it was given; NULL for a secret */
 };
 
@@ -81,6 +81,15 @@ void conf_release(struct conf *c); /* frees the strings it stored */
  * Unknown keys are logged as warnings. */
 int conf_read_file(struct conf *c, const char *path, struct err *err) MUSTCHECK;
 int conf_read_text(struct conf *c, const char *name, struct str text, struct err *err) MUSTCHECK;
+/* Reads the environment variables that begin with `prefix`, such as MQBROKER_LISTEN_PORT, with the checks and warnings
+ * of a file. Secrets are then removed from the environment, so that no child inherits them. Before threads start. */
+int conf_read_environment(struct conf *c, const char *prefix, struct err *err) MUSTCHECK;
+/* Reads only the variable of `key`, if there is one. It is for settings that affect how the others are read. */
+int conf_read_variable(struct conf *c, const char *prefix, const char *key, struct err *err) MUSTCHECK;
+/* Returns the name of the variable from which the row has its value, or NULL. Lent. */
+const char *conf_variable_of(const struct conf *c, const struct conf_row *row);
+/* Replaces a value with a valid one that the program has derived from it. Its origin stays. */
+void conf_replace(struct conf *c, const char *key, struct str value);
 /* One value from the command line: a number may have a unit, as in a file. */
 int conf_set_typed(struct conf *c, const char *where, struct str key, struct str value,
                    struct err *err) MUSTCHECK;
@@ -90,12 +99,14 @@ int conf_set(struct conf *c, const char *where, struct str key, struct str value
  * ERR_NO_PERMISSION: it is a secret. */
 int conf_check_key(const struct conf *c, struct str key, struct err *err) MUSTCHECK;
 const struct conf_row *conf_row_of(const struct conf *c, struct str key); /* NULL: there is none */
+/* Returns the known key that was probably meant, or NULL when none is near. */
+const char *conf_nearest_key(const struct conf *c, struct str key);
 bool conf_is_secret(const struct conf *c, struct str key);
 /* The value that was given for a key of the table, also for one without effect. Lent; empty if there was none. */
 struct str conf_given(const struct conf *c, const char *key);
-/* File and line of the setting that an error is about, or NULL. Such an error begins with a key; if no file has set
- * that one, the next key that it names counts. Or the word before its first colon or comma is a setting's path.
- * Lent. */
+/* File and line, or variable, of the setting that an error is about, or NULL. Such an error begins with a key; if
+ * neither has set that one, the next key that it names counts. Or the word before its first colon or comma is a
+ * setting's path. Lent. */
 const char *conf_locate(const struct conf *c, const struct err *err);
 /* The value of a key of the table that is no secret, as conf_set takes it; one reference for the caller. */
 struct buf *conf_value(const struct conf *c, struct str key);
@@ -118,5 +129,8 @@ struct conf_property {
 };
 /* The same with what it takes to tell a comment behind a value. */
 int conf_each_line(struct str text, int (*fn)(void *arg, const struct conf_property *p), void *arg);
+/* Sets one value as a line of a file would. */
+int conf_set_property(struct conf *c, const char *where, const struct conf_property *p,
+                      struct err *err) MUSTCHECK;
 
 #endif

@@ -67,7 +67,7 @@ static bool has_control(struct str s)
 static const char *find_surprise(struct str value)
 {
     return is_quoted(value)                    ? "the quotes around it"
-           : has_control(value)                ? "a control character; write \\\\ for a backslash"
+           : has_control(value)                ? "a control character; in a file, write \\\\ for a backslash"
            : user_trim(value).len != value.len ? "an invisible space at its start or end"
            : !jsonstr_is_utf8(value)           ? "bytes that are not UTF-8"
                                                : NULL;
@@ -104,20 +104,30 @@ static struct str bare_value(const struct conf_row *row, const struct conf_prope
     return is_quoted(value) ? user_trim((struct str){value.p + 1, value.len - 2}) : value;
 }
 
-static int set_bare_value(const struct reading *r, const struct conf_row *row, const char *where,
-                          const struct conf_property *p)
+static int set_bare_value(struct conf *c, const struct conf_row *row, const char *where,
+                          const struct conf_property *p, struct err *err)
 {
     if (p->comment_goes_on)
         return err_set(
-            r->err, ERR_INVALID,
+            err, ERR_INVALID,
             "%s: the comment behind %s ends in a backslash, which makes the next line a part of it", where,
             row->key);
     struct str value = bare_value(row, p);
     if (value.len > 0 || !is_number(row))
-        return conf_set_typed(r->conf, where, p->key, value, r->err);
+        return conf_set_typed(c, where, p->key, value, err);
     /* RocketMQ skips such a line too. An empty switch it reads as false, so that one is refused here. */
     LOG_WARN("a setting without a number is skipped", "at=%s key=%s", where, row->key);
     return 0;
+}
+
+int conf_set_property(struct conf *c, const char *where, const struct conf_property *p, struct err *err)
+{
+    const struct conf_row *row = conf_row_of(c, p->key);
+    if (row && row->kind != CONF_STRING && row->kind != CONF_SECRET)
+        return set_bare_value(c, row, where, p, err);
+    if (row)
+        warn_of_text(row, where, p);
+    return conf_set(c, where, p->key, p->value, err);
 }
 
 /* ---- Files ---- */
@@ -142,14 +152,7 @@ static int set_property(void *arg, const struct conf_property *p)
     char where[WHERE_MAX_BYTES];
     snprintf(where, sizeof where, "%.240s:%" PRIu32, r->name, p->line);
     int rc = check_sign(r, where, p);
-    if (rc != 0)
-        return rc;
-    const struct conf_row *row = conf_row_of(r->conf, p->key);
-    if (row && row->kind != CONF_STRING && row->kind != CONF_SECRET)
-        return set_bare_value(r, row, where, p);
-    if (row)
-        warn_of_text(row, where, p);
-    return conf_set(r->conf, where, p->key, p->value, r->err);
+    return rc != 0 ? rc : conf_set_property(r->conf, where, p, r->err);
 }
 
 /* Frees the text. */

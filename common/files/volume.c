@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
@@ -23,4 +24,14 @@ bool volume_lacks_journal(dev_t device)
     bool none = fgets(task, sizeof task, file) && strcmp(task, "<none>\n") == 0;
     fclose(file);
     return none;
+}
+
+bool volume_space(const char *path, uint64_t *used, uint64_t *available)
+{
+    struct statvfs st;
+    if (statvfs(path, &st) != 0)
+        return false;
+    *used = st.f_blocks > st.f_bfree ? (uint64_t)(st.f_blocks - st.f_bfree) * st.f_frsize : 0;
+    *available = st.f_blocks > 0 ? (uint64_t)st.f_bavail * st.f_frsize : VOLUME_UNSIZED_BYTES;
+    return true;
 }

@@ -6,12 +6,11 @@
  */
 #include "common/net/net_threads.h"
 
-#include <sched.h>
-
 #include "common/base/mem.h"
 #include "common/net/acceptor.h"
 #include "common/net/stand_in.h"
 #include "common/protocol/remoting_note.h"
+#include "common/runtime/cgroup.h"
 
 #define NET_THREADS_CORES_MAX 8u /* used by default: four carriers bring more than one loop can take */
 #define CARRIER_CORES_MIN     3u /* with fewer, a carrier takes its time from the loop and the disk's thread */
@@ -131,10 +130,8 @@ struct net_threads *net_threads_new(struct loop *loop, const struct net_threads_
 
 static uint32_t cores_up_to(uint32_t max)
 {
-    cpu_set_t cores;
-    if (sched_getaffinity(0, sizeof cores, &cores) != 0) /* more cores than the set can hold */
-        return max;
-    return (uint32_t)CPU_COUNT(&cores) < max ? (uint32_t)CPU_COUNT(&cores) : max;
+    uint32_t cores = cgroup_usable_cpus();
+    return cores < max ? cores : max;
 }
 
 /* Acceptors sleep until all clients come at once, and then every core helps. */

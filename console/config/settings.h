@@ -34,6 +34,7 @@ struct settings {
     /* towards browsers, and towards a closed cluster */
     struct tls_settings tls;
     char *key_file;
+    int64_t log_format; /* enum log_format */
 };
 
 extern const struct conf_row settings_rows[];

@@ -127,7 +127,7 @@ struct dl_event {
     const struct dl_msg *msg; /* MESSAGE; lent for the call */
     const dl_term_t *terms;   /* MESSAGE with APPEND: term of each entry first..last; lent for the call */
     uint32_t count;           /* SUBMIT: 1..DL_SUBMIT_MAX */
-    bool may_delay_notice;             /* SUBMIT: Followers may learn of the commit late; see commit_notice_ms. */
+    bool may_delay_notice;    /* SUBMIT: Followers may learn of the commit late; see commit_notice_ms. */
     dl_index_t index;         /* LOG_PERSISTED */
     dl_term_t term;           /* LOG_PERSISTED */
     struct dl_hard hard;      /* HARD_PERSISTED */

@@ -9,7 +9,6 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/base/ensure.h"
@@ -239,12 +238,7 @@ static int posix_allocate(struct disk *d, int fd, uint64_t size)
 
 static int posix_space(struct disk *d, struct disk_space *space)
 {
-    struct statvfs st;
-    if (statvfs(d->root, &st) != 0)
-        return -errno;
-    *space = (struct disk_space){.used = (uint64_t)(st.f_blocks - st.f_bfree) * st.f_frsize,
-                                 .available = (uint64_t)st.f_bavail * st.f_frsize};
-    return 0;
+    return volume_space(d->root, &space->used, &space->available) ? 0 : -errno;
 }
 
 static int posix_links(struct disk *d, int fd)

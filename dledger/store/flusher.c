@@ -395,7 +395,7 @@ static void flush_run(struct job *job)
         s->shared.disk_full = true;
         pthread_mutex_unlock(&s->shared.mutex);
         fj->rc = sync_written(s, fj); /* no job runs until there is room */
-        mark_wanted = true; /* No later batch will mark this one. */
+        mark_wanted = true;           /* No later batch will mark this one. */
     } else if (fj->rc == 0 && unsynced_bytes(s) > 0 && (sync_wanted || !may_stay_unsynced(s, &fj->taken))) {
         fj->rc = sync_written(s, fj);
         mark_wanted = false; /* The report must not wait for a second write. */

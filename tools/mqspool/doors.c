@@ -40,7 +40,7 @@ static int open_door(struct doors *d, struct str broker, uint16_t port, struct e
                                        .out_max_bytes = 128 * MIB,
                                        .idle_ms = 120000, /* as a broker's */
                                        .conns_max = (uint32_t)s->conns_max,
-                                       .all_max_bytes = 256 * MIB};
+                                       .all_max_bytes = (uint64_t)s->conns_max_bytes};
     if (d->count == DOORS_MAX)
         return err_set(err, ERR_BUSY, "more than %u broker groups", CLIENT_GROUPS_MAX);
     struct door *door = &d->at[d->count];

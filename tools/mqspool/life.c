@@ -10,6 +10,7 @@
 #include "common/base/mem.h"
 #include "common/files/folders.h"
 #include "common/http/http.h"
+#include "common/http/startup_probes.h"
 #include "tools/mqspool/absent.h"
 #include "tools/mqspool/doors.h"
 #include "tools/mqspool/health.h"
@@ -78,6 +79,20 @@ static void close_ports(void *arg)
 
 /* ---- on the main thread ---- */
 
+static int recover(struct mqspool *m, struct err *err)
+{
+    const struct settings *s = m->settings;
+    const struct tls_settings tls = settings_https(s);
+    struct startup_probes *probes = startup_probes_start(s->http_host, (uint16_t)s->http_port, &tls);
+    int rc = start_library(m, err);
+    if (rc == 0) {
+        m->worker = worker_new(m->client->loop, "files", 1);
+        m->seen = seen_open(m->dir_fd, (uint32_t)s->keys_kept, m->worker);
+    }
+    startup_probes_stop(probes);
+    return rc;
+}
+
 int life_begin(const struct settings *settings, struct mqspool **out, struct err *err)
 {
     struct mqspool *m = mem_new(1, sizeof *m);
@@ -86,12 +101,9 @@ int life_begin(const struct settings *settings, struct mqspool **out, struct err
     TAILQ_INIT(&m->passages);
     struct opening o = {m, err, settings_check(settings, err)};
     o.rc = o.rc != 0 ? o.rc : lock_directory(m, err);
-    o.rc = o.rc != 0 ? o.rc : start_library(m, err);
-    if (o.rc == 0) {
-        m->worker = worker_new(m->client->loop, "files", 1);
-        m->seen = seen_open(m->dir_fd, (uint32_t)settings->keys_kept, m->worker);
+    o.rc = o.rc != 0 ? o.rc : recover(m, err);
+    if (o.rc == 0)
         client_run(m->client, open_ports, &o);
-    }
     if (o.rc != 0)
         life_end(m);
     else

@@ -10,11 +10,13 @@
 #include "common/rpc/namesrv_list.h"
 #include "tools/mqspool/life.h"
 
+#define UNIQUE_KEY_BYTES 16 /* seen.c has two generations of digests, in tables that are half full. */
+
 static const char usage[] =
     "usage: mqspool [-c spool.conf] [-n host:port] [-D key=value]... [-p] [-h] [-v]\n"
     "  -c FILE   settings, in properties syntax\n"
     "  -n LIST   nameservers of the cluster, host:port;host:port\n"
-    "  -D K=V    one setting, over the file\n"
+    "  -D K=V    one setting, over the file and variables such as MQSPOOL_LISTEN_PORT\n"
     "  -p        print every setting with value, default and meaning, check them, and end\n"
     "  -h, --help, -v, --version\n";
 
@@ -68,13 +70,28 @@ static int run(const struct conf *conf)
     return 0;
 }
 
+static struct memory_plan memory_plan(const struct conf *conf)
+{
+    const struct settings *s = conf->settings;
+    return (struct memory_plan){.start_mib = 8,
+                                .reserved_mib = 16 + (s->keys_kept * UNIQUE_KEY_BYTES >> 20),
+                                .reserved_by = "uniqueKeysKept",
+                                .budgets = {{"connectionsMaxBytes", 30, 32}}};
+}
+
+static const struct daemon program = {.name = "mqspool",
+                                      .usage = usage,
+                                      .env_prefix = "MQSPOOL_",
+                                      .namesrv_key = "namesrvAddr",
+                                      .memory_plan = memory_plan};
+
 int main(int argc, char **argv)
 {
     struct settings settings = {0};
     struct conf conf;
     conf_init(&conf, settings_rows, settings_row_count, &settings);
     conf.check = check;
-    int status = daemon_start("mqspool", usage, argc, argv, &conf, "namesrvAddr");
+    int status = daemon_start(&program, argc, argv, &conf);
     if (status == DAEMON_GO_ON)
         status = run(&conf);
     conf_release(&conf);

@@ -15,7 +15,6 @@
 #define LINGER_MS         200u   /* for what a client writes just before it closes: Go's last offsets */
 #define GREET_MS          1000u  /* between looks for replicas that do not know the client */
 #define HEARTBEAT_GOOD_MS 60000u /* an older one is not repeated: its client hangs, and brokers must notice */
-#define PASSING_MAX_BYTES (128u << 20)
 #define QUESTIONS_MAX \
     256u /* of brokers, that the application has not answered yet; then the oldest is dropped */
 
@@ -311,9 +310,10 @@ void passage_take(struct guest *g, const struct request *req, uint32_t flags)
                    g->broker);
         return;
     }
-    if (m->passing_bytes + req->frame.len > PASSING_MAX_BYTES) {
-        reply_code(&req->reply, RC_SYSTEM_BUSY, "mqspool: %u bytes of requests wait for the cluster",
-                   PASSING_MAX_BYTES);
+    size_t max_bytes = (size_t)m->settings->conns_max_bytes / 2;
+    if (m->passing_bytes + req->frame.len > max_bytes) {
+        reply_code(&req->reply, RC_SYSTEM_BUSY, "mqspool: %zu bytes of requests wait for the cluster",
+                   max_bytes);
         return;
     }
     struct remoting_out out;

@@ -23,7 +23,7 @@
 #define BATCH_PARTS_MAX 30000u
 /* A connection is not read while it has so much without an answer. Nothing else holds back one-way sends. */
 #define GUEST_SENDS_MAX 4096u
-#define GUEST_MAX_BYTES (32u << 20)
+#define GUEST_SHARE     8u /* It divides connectionsMaxBytes. */
 /* So long after the start, a message may be the repetition of one that our predecessor took and could not answer. */
 #define AFTERMATH_MS 120000u
 #define NO_OFFSET_ID "00000000000000000000000000000000"
@@ -212,7 +212,8 @@ static int32_t code_of(const lmq_error *error)
 
 static void regulate(struct guest *g)
 {
-    bool full = g->sends >= GUEST_SENDS_MAX || g->send_bytes >= GUEST_MAX_BYTES;
+    bool full = g->sends >= GUEST_SENDS_MAX ||
+                g->send_bytes >= (uint64_t)g->m->settings->conns_max_bytes / GUEST_SHARE;
     if (full == g->paused || g->m->ending)
         return;
     g->paused = full;

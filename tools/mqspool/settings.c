@@ -6,6 +6,7 @@
 
 #include "client/message/wire.h"
 #include "common/base/cut.h"
+#include "common/daemon.h"
 #include "common/net/addr.h"
 #include "common/tls/tls.h"
 
@@ -50,7 +51,10 @@ const struct conf_row settings_rows[] = {
                   "larger bodies are refused; set it as on the brokers, or the spool takes what they refuse"),
     CONF_INT_ROW("uniqueKeysKept", keys_kept, "1000000", 1, 100000000, "messages",
                  "recent messages among which a deliberate resend is recognized and stored again"),
+    DAEMON_LOG_FORMAT_ROW(log_format),
     CONF_INT_ROW("connectionsMax", conns_max, "1024", 1, 65536, "connections", "to each port at a time"),
+    CONF_SIZE_ROW("connectionsMaxBytes", conns_max_bytes, "256m", 32ll << 20, 1ll << 40,
+                  "buffers of all connections of a port; forwarded requests may take half as much"),
     CONF_BOOL_ROW("enableReconciliation", reconciliation, "false",
                   "count the application's sends, and report them for mqadmin reconcile"),
     CONF_WORDS_ROW("clientOptions", client_options, NULL,

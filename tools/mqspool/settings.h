@@ -11,11 +11,12 @@ struct settings {
     char *namesrv, *data_dir, *listen_host, *http_host, *given_up, *client_options, *key_file, *tls_file;
     bool beyond_loopback, reconciliation;
     int64_t listen_port, http_port, spool_after_ms, poll_ms, message_max_bytes, keys_kept, conns_max;
-    int64_t spool_mib, spool_age_s, replay_rate;
+    int64_t spool_mib, spool_age_s, replay_rate, conns_max_bytes;
     struct {
         int64_t mode; /* disabled, permissive, enforcing */
         char *cert_path, *key_path;
     } https;
+    int64_t log_format; /* enum log_format */
 };
 
 extern const struct conf_row settings_rows[];

@@ -328,7 +328,7 @@ def lost_directory(root):
         shutil.rmtree(b.dir)
         b.start()
         c.start()
-        until(lambda: b.get("/livez")[0] == c.get("/livez")[0] == 200, "both run")
+        until(lambda: b.get("/metrics")[0] == c.get("/metrics")[0] == 200, "both run")
         try:
             c.client().put("T", b"b and c are no majority")
             raise AssertionError("acknowledged by one that lags and one that is new")

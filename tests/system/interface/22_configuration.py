@@ -23,8 +23,9 @@ Settings have RocketMQ's names, and its `broker.conf` and `namesrv.conf` are acc
 1. `mqadmin updateBrokerConfig`
 2. `-D key=value`
 3. `-n`, for `namesrvAddr`
-4. the file named by `tls.config.file`, then the file given with `-c`
-5. the environment variable `NAMESRV_ADDR`
+4. [environment variables](../operate/containers.md) such as `MQBROKER_LISTEN_PORT`
+5. the file named by `tls.config.file`, then the file given with `-c`
+6. the environment variable `NAMESRV_ADDR`
 
 `updateBrokerConfig` changes the broker settings marked † on all replicas of a running group. The value is replicated and survives restarts,
 until `-v default` removes it. Other settings need a rolling restart. `mqadmin getBrokerConfig` shows the values in force.

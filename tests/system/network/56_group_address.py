@@ -134,7 +134,7 @@ def planned_restarts(root):
 def not_before_it_can_serve(root):
     group = mqadmin.new_group(root, **SHARED)
     first = group.replicas[0].start()
-    until(lambda: first.get("/livez")[0] == 200, "it runs")
+    until(lambda: first.get("/metrics")[0] == 200, "it runs")
     assert not accepts(PORT)
     assert first.get("/groupz") == (503, "this replica has not caught up with a leader yet\n")
     group.start()

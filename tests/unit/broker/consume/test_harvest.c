@@ -145,6 +145,19 @@ START_TEST(the_condition_counts_as_waiting)
 }
 END_TEST
 
+START_TEST(cold_reads_keep_to_their_budget)
+{
+    rig.cold = true;
+    rig.settings.reads_max_bytes = 1;
+    ask("199", AT_ONCE, "TRUE");
+    rig_ask(2, PULL_MESSAGE, PULL_FIELDS("T", "0", "0", AT_ONCE, "*"));
+    rig_expect(2, RC_SYSTEM_BUSY);
+    expect(RC_SUCCESS, MESSAGES, 199, 0, 1);
+    ask("199", AT_ONCE, "TRUE");
+    expect(RC_SUCCESS, MESSAGES, 199, 0, 1);
+}
+END_TEST
+
 START_TEST(refusals)
 {
     ask("0", AT_ONCE, "n >");
@@ -171,6 +184,7 @@ int main(void)
     tcase_add_test(t, a_slow_condition_takes_many_turns_and_few_messages);
     tcase_add_test(t, the_process_ends_meanwhile);
     tcase_add_test(t, the_condition_counts_as_waiting);
+    tcase_add_test(t, cold_reads_keep_to_their_budget);
     tcase_add_test(t, refusals);
     suite_add_tcase(s, t);
     return rig_main(s);

@@ -4,9 +4,12 @@
 #include <pthread.h>
 #include <regex.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base/jsonstr.h"
 #include "common/base/log.h"
+#include "common/base/log_format.h"
 
 static char captured[65536];
 
@@ -156,6 +159,55 @@ START_TEST(test_lines_of_threads_do_not_mix)
 }
 END_TEST
 
+START_TEST(test_json_fields)
+{
+    static const char *const cases[][2] = {
+        {"", "{}}\n"},
+        {"a=1 b= c=two words", "{\"a\":\"1\",\"b\":\"\",\"c\":\"two words\"}}\n"},
+        {"why=\"x=1 y=2\" n=3", "{\"why\":\"x=1 y=2\",\"n\":\"3\"}}\n"},
+        {"user=a topic=t user=b", "{\"user\":\"a\",\"topic\":\"t user=b\"}}\n"},
+        {"no key a=\"", "{\"detail\":\"no key\",\"a\":\"\\\"\"}}\n"},
+        {"a=\n\xff\\", "{\"a\":\"\\\\n\\\\xff\\\\\"}}\n"},
+    };
+    int fd = divert_stderr();
+    log_set_format(LOG_FORMAT_JSON);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        LOG_WARN("event", "%s", cases[i][0]);
+        ck_assert_pstr_eq(strchr(read_all(fd) + 1, '{'), cases[i][1]);
+    }
+}
+END_TEST
+
+START_TEST(test_long_json_lines_stay_valid)
+{
+    char quotes[2100];
+    memset(quotes, '"', sizeof quotes);
+    int fd = divert_stderr();
+    log_set_format(LOG_FORMAT_JSON);
+    for (int len = 1900; len < (int)sizeof quotes; len++) {
+        LOG_WARN("e", "a=x%.*s\u5e97\u5e97 %048d=\u5e97\u5e97", len, quotes, 0);
+        struct str line = str_of(read_all(fd));
+        ck_assert(line.len < 4096 && jsonstr_is_utf8(line));
+        const char *rest = line.p;
+        for (bool escaped; rest && strchr(rest + 1, '"');)
+            rest = jsonstr_end(strchr(rest + 1, '"') + 1, line.p + line.len, &escaped);
+        ck_assert_pstr_eq(rest, "\"}}\n");
+    }
+}
+END_TEST
+
+START_TEST(test_the_last_message_is_json)
+{
+    int fd = divert_stderr();
+    log_set_format(LOG_FORMAT_JSON);
+    if (fork() == 0)
+        fatal("disk %d", 7);
+    ck_assert_int_gt(wait(NULL), 0);
+    ck_assert_pstr_eq(strchr(read_all(fd), ','),
+                      ",\"level\":\"FATAL\",\"message\":\"disk 7\",\"fields\":{}}\n");
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("log");
@@ -168,6 +220,9 @@ int main(void)
     tcase_add_test(tc, test_every_lets_the_first_through_and_counts_the_rest);
     tcase_add_test(tc, test_every_macro_prints_once);
     tcase_add_test(tc, test_lines_of_threads_do_not_mix);
+    tcase_add_test(tc, test_json_fields);
+    tcase_add_test(tc, test_long_json_lines_stay_valid);
+    tcase_add_test(tc, test_the_last_message_is_json);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);

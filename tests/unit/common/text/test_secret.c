@@ -21,6 +21,7 @@ static const struct conf_row rows[] = {
 
 static struct settings settings;
 static struct conf conf;
+static const struct daemon program = {.name = "x", .usage = "", .env_prefix = "MQTEST_"};
 static struct err err;
 static char log_text[4096];
 
@@ -93,7 +94,7 @@ START_TEST(test_no_request_and_no_command_line_sets_it)
 {
     ck_assert_int_eq(conf_check_key(&conf, STR("password"), &err), ERR_NO_PERMISSION);
     char *argv[] = {(char[]){"x"}, (char[]){"-Dpassword=hunter2"}, NULL};
-    ck_assert_int_eq(daemon_start("x", "", 2, argv, &conf, NULL), 2);
+    ck_assert_int_eq(daemon_start(&program, 2, argv, &conf), 2);
     ck_assert_ptr_null(settings.password);
 }
 END_TEST
@@ -101,7 +102,7 @@ END_TEST
 START_TEST(test_a_daemon_is_dumpable_until_it_holds_one)
 {
     char *argv[] = {(char[]){"x"}, (char[]){"-Dname=y"}, NULL};
-    ck_assert_int_eq(daemon_start("x", "", 2, argv, &conf, NULL), DAEMON_GO_ON);
+    ck_assert_int_eq(daemon_start(&program, 2, argv, &conf), DAEMON_GO_ON);
     read_text("password=");
     ck_assert(is_dumpable());
     read_text("password=hunter2");

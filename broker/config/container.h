@@ -1,0 +1,15 @@
+/* container.h - the settings that a broker derives from its host name and its memory limit. Main thread, at the start. */
+#ifndef BROKER_CONFIG_CONTAINER_H
+#define BROKER_CONFIG_CONTAINER_H
+
+#include "common/runtime/budgets.h"
+
+#define BROKER_ENV_PREFIX "MQBROKER_"
+
+/* Replaces dLegerSelfId=hostname with the id in the host name: mq-broker-2.example.com is n2. Returns ERR_INVALID if
+ * the name has no such number. */
+int container_resolve_self_id(struct conf *conf, struct err *err) MUSTCHECK;
+/* Returns how the broker divides a memory limit. */
+struct memory_plan container_memory_plan(const struct conf *conf);
+
+#endif

@@ -1,0 +1,20 @@
+/* log_format.h - lets a daemon choose the format of its log. log.c implements it. */
+#ifndef COMMON_LOG_FORMAT_H
+#define COMMON_LOG_FORMAT_H
+
+#include "common/base/log.h"
+
+enum log_format { LOG_FORMAT_TEXT, LOG_FORMAT_JSON };
+
+/* Keeps lines back until log_set_format, because reading the settings can cause warnings before the format is known.
+ * Call both before other threads start. */
+void log_hold(void);
+void log_set_format(enum log_format format);
+
+/* Prints a line that must not be dropped, and waits for stderr if need be. As text it has no time and no level. */
+void log_print(enum log_level level, const char *fmt, ...) PRINTF_LIKE(2, 3);
+
+/* ensure.c passes its last message to this function instead of printing it. The function must not allocate. */
+void fatal_set_printer(void (*print)(const char *text));
+
+#endif
