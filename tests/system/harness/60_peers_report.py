@@ -11,7 +11,7 @@ sys.path[:0] = [str(TOP / "bench/peers"), str(TOP / "tests/system/lib")]
 from brokers import run  # noqa: E402 (it needs the path)
 from figures import TARGETS, Figure, Results, Target, losses, metrics_of  # noqa: E402 (it needs the path)
 from plan import read_plan, rotated  # noqa: E402 (it needs the path)
-from report import write_report  # noqa: E402 (it needs the path)
+from report import load_section, loss_table, overview, target_table, write_report  # noqa: E402 (it needs the path)
 
 MIB = 1 << 20
 
@@ -67,6 +67,30 @@ def lost_rows(_):
         ("closed", "kafka", "rate", True), ("closed", "nats", "p99_ms", False), ("offered-2k", "dledger", "p99_ms", False)}
 
 
+def body(table):
+    return [[cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines()[2:]]
+
+
+def every_configuration_shows_its_losses(_):
+    kills = [{"system": system, "load": "failover", "send_gap_s": gap, "consume_gap_s": 1}
+             for system, gap in (("ledgermq-no-address", 9), ("dledger", 8))]
+    results = Results([result("ledgermq", 100), result("before", 110), result("ledgermq-async", 200, "deep"),
+                       result("kafka", 300, "deep", p99_ms=3), *kills])
+    assert body(loss_table(results)) == [
+        ["LedgerMQ", "64 producers", "LedgerMQ, older version", "100 against 110", ""],
+        ["LedgerMQ, ASYNC_FLUSH", "32,768 outstanding", "Kafka, 8 partitions", "200 against 300", "p99 ms 4 against 3"],
+        ["LedgerMQ, no group address", "leader killed", "RocketMQ DLedger", "", "send gap s 9 against 8"]]
+
+
+def tables_state_their_caveats(_):
+    for rate, share, verdict in ((1, 0, "met"), (1, 0.5, "met, but the peer's JVM was not warm"), (900, 0, "**missed**")):
+        results = Results([result("ledgermq", 900, "java"), result("dledger", rate, "java", compiler_share=share)])
+        assert [row[-1] for row in body(target_table(results)) if row[-1] != "not measured"] == [verdict]
+        assert [row[:2] for row in body(overview(results))] == [["LedgerMQ", "2 of 3"], ["RocketMQ DLedger", "0 of 3"]]
+    results = Results([result("ledgermq", 1000, "offered-2k"), result("nats", 2000, "offered-2k")])
+    assert [row[0] for row in body(load_section(results, "offered-2k")[1])] == ["LedgerMQ (saturated)", "NATS JetStream"]
+
+
 def partial_report(root):
     plan = read_plan({"SYSTEMS": "ledgermq kafka nats", "LOADS": "closed offered-2k failover", "REPETITIONS": "1"})
     rows = [{"plan": vars(plan), "versions": {}, "date": "today", "machine": "<small>", "load_average": 0},
@@ -104,5 +128,6 @@ def defaults_cover_targets(_):
     assert [target for target in TARGETS if target.value(results) is None] == []
 
 
-TESTS = (costs, page_cache, targets, lost_rows, partial_report, variables, defaults_cover_targets)
+TESTS = (costs, page_cache, targets, lost_rows, every_configuration_shows_its_losses, tables_state_their_caveats,
+         partial_report, variables, defaults_cover_targets)
 sys.exit(run([(test.__name__, test) for test in TESTS]))

@@ -60,6 +60,19 @@ START_TEST(each_replica_refreshes_its_flush_mark_after_five_idle_milliseconds)
 }
 END_TEST
 
+START_TEST(a_busy_replica_does_not_refresh_its_flush_mark)
+{
+    int l = await_leader();
+    for (int ms = 0; ms < 20; ms++, now_ms++) {
+        if (ms % 4 == 0)
+            ck_assert_int_eq(propose(l, NULL, "x"), 0);
+        pump();
+        for (int i = 0; i < REPLICAS; i++)
+            ck_assert(!flush_mark_covers_the_log(&replicas[i]));
+    }
+}
+END_TEST
+
 /* Commits three entries in one turn, all bulk but the one at `urgent`. Returns how far a follower is behind then. */
 static dl_index_t lag_after_three(int l, int urgent)
 {
@@ -1202,6 +1215,7 @@ int main(void)
     tcase_add_exit_test(t, an_entry_of_the_log_that_is_not_known_stops_the_process, 70);
     tcase_add_test(t, trim_forgets_and_a_blank_follower_is_told);
     tcase_add_test(t, a_list_of_members_gives_way_to_another_at_the_same_index);
+    tcase_add_test(t, a_busy_replica_does_not_refresh_its_flush_mark);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);

@@ -136,6 +136,26 @@ START_TEST(direct_handles_go_buffered_where_blocks_are_larger)
 }
 END_TEST
 
+static unsigned writebacks;
+
+int sync_file_range(int fd, off_t offset, off_t len, unsigned flags)
+{
+    ck_assert(fd == 7 && offset == INT64_C(5) << 30 && len == 1 << 20);
+    ck_assert_uint_eq(flags, SYNC_FILE_RANGE_WRITE);
+    writebacks++;
+    return 0;
+}
+
+/* A call that waits would consume a write error, and the next fdatasync would report success. */
+START_TEST(writeback_is_started_without_waiting)
+{
+    struct disk d;
+    ck_assert_int_eq(disk_posix_init(&d, dir), 0);
+    d.ops->start_writeback(&d, 7, UINT64_C(5) << 30, 1 << 20);
+    ck_assert_uint_eq(writebacks, 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("disk");
@@ -144,6 +164,7 @@ int main(void)
     tcase_add_test(tc, directories_found_are_made_durable_like_those_made);
     tcase_add_test(tc, a_listing_does_not_report_the_errors_of_others);
     tcase_add_test(tc, direct_handles_go_buffered_where_blocks_are_larger);
+    tcase_add_test(tc, writeback_is_started_without_waiting);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

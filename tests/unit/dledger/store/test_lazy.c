@@ -159,7 +159,7 @@ START_TEST(each_full_mebibyte_is_written_back_once_and_stays_unsynced)
     ops = *fakedisk_disk(k.fake)->ops;
     ops.start_writeback = note_writeback;
     fakedisk_disk(k.fake)->ops = &ops;
-    k.segment_bytes = 8 << 20;
+    k.segment_bytes = 4 << 20;
     ck_assert_int_eq(storekit_open(&k), 0);
     for (struct dl_store_view view = {0}; view.end_pos < 3 << 20;) {
         append(true);
@@ -167,6 +167,10 @@ START_TEST(each_full_mebibyte_is_written_back_once_and_stays_unsynced)
         ck_assert_uint_eq(written_back, (DISK_BLOCK + view.end_pos) >> 20 << 20);
     }
     ck_assert_uint_eq(synced(), 0);
+    written_back = 0; /* The next full mebibyte is in the second segment's file. */
+    for (struct dl_store_view view = {0}; view.end_pos < 13 << 19; dl_store_view(k.s, &view))
+        append(true);
+    ck_assert_uint_eq(written_back, 2 << 20);
 }
 END_TEST
 

@@ -129,6 +129,32 @@ START_TEST(a_missing_page_is_damage)
 }
 END_TEST
 
+/* Deleting a wide topic lowers the limit by more pages than one flush may retire. */
+START_TEST(a_full_journal_takes_no_rows_until_it_has_shrunk)
+{
+    enum { LONG_TAILS = 640, FULL_PAGES = LONG_TAILS + KEY_BUCKETS };
+    raise_level(LEVEL_SEARCH);
+    ck_assert_int_eq(put_topic("T", LONG_TAILS, LONG_TAILS), 0);
+    ck_assert_int_eq(put_topic("wide", 2 * FULL_PAGES, 2 * FULL_PAGES), 0);
+    flush_rows(LONG_TAILS, ROWS_PER_BLOCK - 5);
+    flush_rows(LONG_TAILS, 1);
+    for (int i = 0; i < FULL_PAGES + 20; i++) {
+        send_rows("wide", 0, 1);
+        rig_flush(&rig);
+    }
+    ck_assert_int_eq(delete_topic("wide"), 0);
+    rig_flush(&rig);
+    ck_assert_uint_ge(pages(), FULL_PAGES);
+    uint64_t next_page = rig.state->journal.next_number;
+    flush_rows(LONG_TAILS, 1);
+    ck_assert_uint_eq(rig.state->journal.next_number, next_page);
+    ck_assert_uint_eq(pages(), FULL_PAGES / 2);
+    flush_rows(1, 1);
+    ck_assert_uint_eq(rig.state->journal.next_number, next_page + 1);
+    restart_changes_nothing();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("journal");
@@ -139,6 +165,7 @@ int main(void)
     tcase_add_test(tc, there_is_none_while_an_older_program_may_come_back);
     tcase_add_loop_test(tc, no_row_is_lost_and_pages_are_bounded, 0, 3);
     tcase_add_loop_test(tc, a_missing_page_is_damage, 0, 2);
+    tcase_add_test(tc, a_full_journal_takes_no_rows_until_it_has_shrunk);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
 }
