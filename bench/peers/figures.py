@@ -15,7 +15,7 @@ KEEPS_UP = 0.95  # Below this share of the offered rate, a system is saturated a
 
 
 def sustained_rate(row: Row) -> float:
-    """Adds the time that the disk needed for the growth of the backlog, so that the page cache earns nothing."""
+    """Adds the time to sync the backlog's growth beyond ALLOWED_DIRTY_BYTES."""
     window, dirty = row["window"], row["dirty_end_bytes"]
     growth = min(window["dirty_bytes"], dirty - ALLOWED_DIRTY_BYTES)
     share = window["seconds"] / (window["seconds"] + row["sync_s"] * growth / dirty) if growth > 0 else 1
