@@ -117,8 +117,7 @@ static void on_second(void *arg)
     char why[FORMING_TEXT_MAX];
     if (f->rates->put.count > 1 && forming_is_stalled(f->node, why))
         LOG_WARN_EVERY(10000, "stalled", "self=n%u why=\"%s\"", f->self - 1, why);
-    /* A new leader's proposals are refused during a leadership transfer, and that transfer may fail. */
-    if (gate_role(f->gate)->serving && !front_has_templates(f))
+    if (gate_role(f->gate)->serving) /* An earlier proposal of one may have been refused. */
         front_ensure_system_topics(f);
     level_look(f);
     resizer_look(f);

@@ -353,6 +353,13 @@ START_TEST(system_topics_are_proposed_again_after_a_refusal)
     ck_assert(!front_has_templates(&rig.f));
     rig_settle_until(front_has_templates(&rig.f));
     ck_assert_ptr_nonnull(state_topic(rig.f.state, STR(TOPIC_HALVES)));
+
+    struct str traces = str_of(rig.settings.trace_topic_name);
+    ck_assert_ptr_null(state_topic(rig.f.state, traces));
+    rig.settings.trace_topic = true;
+    front_ensure_system_topics(&rig.f);
+    rig_lose(ERR_NOT_LEADER);
+    rig_settle_until(state_topic(rig.f.state, traces) != NULL);
 }
 END_TEST
 
