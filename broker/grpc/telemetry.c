@@ -12,6 +12,7 @@
 #include "broker/grpc/core/status.h"
 #include "broker/grpc/core/values.h"
 #include "broker/grpc/registration.h"
+#include "broker/request/gate.h"
 #include "common/base/clock.h"
 #include "common/base/crc.h"
 #include "common/base/mem.h"
@@ -139,22 +140,12 @@ static void write_status(struct call *call, Mq__Status *status)
     (void)call_write(call, &command.base);
 }
 
-static struct str group_config(const struct telemetry *t, struct arena *arena, const Mq__Settings *settings)
-{
-    struct str name;
-    if (is_producer(settings) || resource_check_group(arena, settings->subscription->group, &name))
-        return STR("");
-    const struct group *group = state_group(t->call->gateway->front->state, name);
-    return str_of(group ? group->config_json : "");
-}
-
 /* A refused client gets the cause, and then default settings: without any, SDKs hang or report only a timeout. With
  * them its next call fails, and names the cause to the application. */
-static void answer(struct telemetry *t, struct arena *arena, Mq__Status *status)
+static void answer(struct telemetry *t, struct arena *arena, Mq__Status *status, struct str config)
 {
     bool is_refused = status->code != MQ__CODE__OK;
     Mq__Settings *settings = stored_settings(t, arena);
-    struct str config = is_refused ? STR("") : group_config(t, arena, settings);
     uint32_t config_crc = crc32c(0, config.p, config.len);
     if (t->answers_owed == 0 && (is_refused || config_crc == t->config_crc))
         return;
@@ -201,18 +192,21 @@ static void finish_if_done(struct telemetry *t)
         finish(t);
 }
 
-static void tell_leader(struct telemetry *t, struct arena *arena)
+/* Returns false, and tells nothing, if the client is no consumer. */
+static bool tell_leader(struct telemetry *t, struct arena *arena)
 {
     const Mq__Settings *settings = stored_settings(t, arena);
     struct str group;
     struct bld text = bld_of(HEARTBEAT_MAX_BYTES);
-    if (!is_producer(settings) && !write_heartbeat(t, arena, &text) &&
-        !resource_check_group(arena, settings->subscription->group, &group)) {
+    bool is_consumer = !is_producer(settings) && !write_heartbeat(t, arena, &text) &&
+                       !resource_check_group(arena, settings->subscription->group, &group);
+    if (is_consumer) {
         free(t->group);
         t->group = mem_copy(group.p, group.len);
         registration_tell_leader(t->call->session, buf_str(text.b));
     }
     bld_drop(&text);
+    return is_consumer;
 }
 
 static uint32_t refresh_ms(const struct telemetry *t)
@@ -220,24 +214,59 @@ static uint32_t refresh_ms(const struct telemetry *t)
     return (uint32_t)t->call->gateway->front->settings->channel_expired_ms / REFRESHES;
 }
 
-static void on_registered(void *arg, const struct remoting_cmd *response)
+/* `status` is NULL if the registration could not be decided. */
+static void end_registration(struct telemetry *t, Mq__Status *status, struct str config)
 {
-    struct telemetry *t = arg;
     t->registering = false;
     uint32_t next_ms = refresh_ms(t);
     if (t->has_news) { /* The settings that are stored now were not the authorized ones. */
         next_ms = 0;
-    } else if (response->code == RC_SERVICE_NOT_AVAILABLE) {
+    } else if (!status) {
         next_ms = RETRY_MS;
     } else if (!t->call->cancelled) {
         struct arena arena = {0};
-        if (response->code == RC_SUCCESS && !t->call->session->ended)
-            tell_leader(t, &arena);
-        answer(t, &arena, status_of_response(&arena, response));
+        answer(t, &arena, status, config);
         arena_release(&arena);
     }
     timer_start(&t->refresh, next_ms);
     finish_if_done(t);
+}
+
+/* Without a response from another leader, this replica's copy serves. Only a leader knows that a group is absent. */
+static void on_group_config(void *arg, const struct remoting_cmd *response)
+{
+    struct telemetry *t = arg;
+    const struct front *front = t->call->gateway->front;
+    const struct group *copy = front->stopped ? NULL : state_group(front->state, str_of(t->group));
+    if (response->code == RC_SUCCESS || response->code == RC_SUBSCRIPTION_GROUP_NOT_EXIST)
+        end_registration(t, status_ok(), response->body);
+    else if (copy)
+        end_registration(t, status_ok(), str_of(copy->config_json));
+    else
+        end_registration(t, !front->stopped && gate_can_read(front->gate) ? status_ok() : NULL, STR(""));
+}
+
+/* A push consumer keeps the first FIFO flag that it gets, so that must not come from a lagging follower's state. */
+static void ask_for_group_config(struct telemetry *t)
+{
+    struct remoting_out out;
+    bridge_begin(&out, GET_SUBSCRIPTIONGROUP_CONFIG);
+    remoting_put_str(&out, "group", str_of(t->group));
+    bridge_ask_leader(t->call->session, &out, on_group_config, t);
+}
+
+static void on_registered(void *arg, const struct remoting_cmd *response)
+{
+    struct telemetry *t = arg;
+    struct arena arena = {0};
+    bool is_current = !t->has_news && !t->call->cancelled && !t->call->session->ended;
+    if (response->code == RC_SERVICE_NOT_AVAILABLE || !is_current)
+        end_registration(t, NULL, STR(""));
+    else if (response->code == RC_SUCCESS && tell_leader(t, &arena))
+        ask_for_group_config(t);
+    else
+        end_registration(t, status_of_response(&arena, response), STR(""));
+    arena_release(&arena);
 }
 
 static void fail_stream(const struct call *call, enum grpc_status status, const char *why)

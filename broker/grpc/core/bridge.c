@@ -7,6 +7,7 @@
 #include "broker/grpc/core/bridge.h"
 
 #include "broker/grpc/core/usage.h"
+#include "broker/request/gate.h"
 #include "broker/service/admission.h"
 #include "common/auth/signature.h"
 #include "common/base/mem.h"
@@ -14,6 +15,7 @@
 #include "common/rpc/lines.h"
 
 #define REMOTE_TIMEOUT_MS 2500u /* SDKs give a call 3 s. */
+#define LEADER_WAIT_MS    3000u /* A new leader may keep a request waiting this long. */
 #define REMOTE_IDLE_MS    60000u
 #define REQUEST_BYTES     1024u /* A request's record and header count as so much memory. */
 
@@ -289,6 +291,57 @@ void bridge_send_for(struct session *session, struct remoting_out *request, stru
                      void *arg)
 {
     submit(open_request(session, done, arg), &session->signer, request, body);
+}
+
+/* ---- this replica's own requests to its leader ---- */
+
+/* `arg` is a reply_to to free, or NULL. */
+static void on_leader_response(void *arg, int err, const uint8_t *frame, uint32_t len)
+{
+    struct reply_to *reply = arg;
+    if (reply && err != 0)
+        reply_code(reply, RC_SERVICE_NOT_AVAILABLE, "the leader did not respond: %s", err_text(err));
+    else if (reply)
+        on_response(reply->arg, reply->conn_id, buf_copy(frame, len), NULL);
+    free(reply);
+}
+
+static int relay_to_leader(const struct session *session, const struct remoting_out *out, struct str body,
+                           struct reply_to *reply)
+{
+    const struct front *front = session->gateway->front;
+    const struct gate_role *role = gate_role(front->gate);
+    if (front->stopped || role->leader == DL_NOBODY || role->leader == front->self)
+        return ERR_NOT_LEADER;
+    struct buf *frame;
+    int rc = remoting_encode(out, body.p, body.len, &frame);
+    if (rc != 0)
+        return rc;
+    struct dl_relay relay = {.term = role->term,
+                             .client = session->peer,
+                             .user = str_of(session->signer.user),
+                             .connection = session->handle.id,
+                             .left_ms = LEADER_WAIT_MS,
+                             .frame = buf_str(frame)};
+    const struct dl_transport *transport = front->transport;
+    rc = transport->relay(transport->impl, role->leader, &relay, 2 * LEADER_WAIT_MS, on_leader_response,
+                          reply);
+    buf_unref(frame);
+    return rc;
+}
+
+void bridge_tell_leader(const struct session *session, const struct remoting_out *request, struct str body)
+{
+    (void)relay_to_leader(session, request, body, NULL);
+}
+
+void bridge_ask_leader(struct session *session, const struct remoting_out *request, bridge_fn done, void *arg)
+{
+    struct reply_to *reply = mem_new(1, sizeof *reply);
+    *reply = reply_for(session->gateway->bridge, open_request(session, done, arg)->id);
+    int rc = session->closed ? ERR_CLOSED : relay_to_leader(session, request, STR(""), reply);
+    if (rc != 0)
+        on_leader_response(reply, rc, NULL, 0);
 }
 
 /* ---- requests to other groups ---- */

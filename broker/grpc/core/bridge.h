@@ -22,6 +22,12 @@ void bridge_send(struct call *call, struct remoting_out *request, struct str bod
 void bridge_send_for(struct session *session, struct remoting_out *request, struct str body, bridge_fn done,
                      void *arg);
 
+/* These two send a follower's own request to its leader, which trusts it. So the caller must have authorized the client
+ * for what the request does or reveals. Without another leader, `done` gets RC_SERVICE_NOT_AVAILABLE. */
+void bridge_tell_leader(const struct session *session, const struct remoting_out *request, struct str body);
+void bridge_ask_leader(struct session *session, const struct remoting_out *request, bridge_fn done,
+                       void *arg);
+
 /* Sends a request to the remoting address of a replica of another group; see route_send. It is authorized here with
  * `credential`, and then signed in the name of that user. */
 void bridge_send_remote(struct session *session, const struct credential *credential, const char *address,

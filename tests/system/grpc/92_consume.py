@@ -5,11 +5,12 @@ import copy
 import hmac
 import json
 import os
+import signal
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import grpc_consumer as grpc
-from brokers import OFFSET_PUT, STEADY, Group, Replica, run, until
+from brokers import OFFSET_PUT, STEADY, Group, Replica, freeze, run, until
 from closed import Daemon, answers, write_secretly
 from grpc_consumer import INVALID_HANDLE, NOT_FOUND, OK, Consumer, Received, code_in
 from protobuf_wire import duration
@@ -186,10 +187,21 @@ def check_leases_follow_their_client(leader, follower, other_follower):
     assert code_in(heir.ack(*held[staying])) == OK
 
 
+def check_a_lagging_follower_announces_fifo(leader, follower):
+    client, producer = consumer(follower, "late"), leader.client()
+    freeze(follower.process)
+    for _ in range(32):
+        producer.put("ballast", bytes(1 << 20))
+    create(leader, "late", "FIFO", consumeMessageOrderly=True)
+    follower.process.send_signal(signal.SIGCONT)
+    assert client.announce(grpc.PUSH_CONSUMER).message(2).message(6).integer(3) == 1
+
+
 def three_replicas(root):
     group, leader = start(root, 3)
     follower, other_follower = (replica for replica in group.replicas if replica is not leader)
     check_leases_follow_their_client(leader, follower, other_follower)
+    check_a_lagging_follower_announces_fifo(leader, follower)
     create(leader, "jobs")
     client = consumer(follower, "jobs")
     send(client, b"before")
