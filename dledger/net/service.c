@@ -290,7 +290,9 @@ static void on_relay_answer(struct dl_peers *p, const ProtobufCMessage *msg)
 {
     const wire_relay_rsp *rsp = (const wire_relay_rsp *)msg;
     const struct wire_frame *f = p->frame;
-    int err = rsp->err == 0 && f->attached_len == 0 ? ERR_MALFORMED : rsp->err;
+    /* A relayed one-way request succeeds without a frame. */
+    bool lacks_data = f->method == WIRE_FETCH && f->attached_len == 0;
+    int err = rsp->err == 0 && lacks_data ? ERR_MALFORMED : rsp->err;
     relays_answer(&p->at->peer->relays, f->call, err, err ? NULL : f->attached, err ? 0 : f->attached_len);
 }
 

@@ -77,7 +77,7 @@ struct dl_transport_hooks {
     void *arg;
 };
 
-/* What became of a relay. 0, with the frame of the answer (lent for the call). ERR_TIMEOUT or ERR_CLOSED (the
+/* What became of a relay. 0, with the response, lent and empty if one-way. ERR_TIMEOUT or ERR_CLOSED (the
  * connection was lost): the peer may have handled the request, or not. Or what the peer says: ERR_NOT_LEADER,
  * ERR_BUSY, or ERR_TOO_LARGE (its answer does not fit into a frame). */
 typedef void (*dl_relay_fn)(void *arg, int err, const uint8_t *frame, uint32_t len);
