@@ -28,6 +28,7 @@ import pops
 import prices
 import scrapes
 import pushes
+import quotas
 import sdk_failover
 import search
 import secured
@@ -325,7 +326,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "sql": filters.sql, "batching": filters.batching, "lists": lists.lists, "console": watching.console,
             "relay": cures.relay, "waiting": cures.waiting, "scaling": cures.scaling, "spool": spools.spool,
             "sdk-failover": sdk_failover.section, "grpc": grpc_rates.grpc, "grpc-idle": grpc_rates.idle,
-            "tls": secured.tls, "storm": secured.storm, "limited": limited.section,
+            "tls": secured.tls, "storm": secured.storm, "limited": limited.section, "quotas": quotas.section,
             "signatures": signatures.signatures, "backup": backups.backup, "switch": switches.section,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before}
 

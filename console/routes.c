@@ -19,6 +19,7 @@
 #include "console/api/names.h"
 #include "console/api/overview.h"
 #include "console/api/plans.h"
+#include "console/api/quotas.h"
 #include "console/api/readings.h"
 #include "console/api/relays.h"
 #include "console/api/sample.h"
@@ -63,6 +64,7 @@ const struct endpoint routes_api[] = {
     {"GET", "/cluster/{broker}/replicas", ROLE_VIEWER, .on_loop = cluster_replicas},
     {"GET", "/cluster/{broker}/settings", ROLE_VIEWER, .on_loop = setup_prepare_broker,
      .on_worker = setup_broker},
+    {"GET", "/quotas", ROLE_VIEWER, .on_loop = quotas_prepare, .on_worker = quotas_list},
     {"GET", "/doctor", ROLE_VIEWER, .on_worker = doctor_get, .timeout_ms = DOCTOR_TIMEOUT_MS},
     {"GET", "/history", ROLE_VIEWER, .on_loop = series_from_memory, .on_worker = series_ask_prometheus,
      .after = series_from_prometheus},

@@ -6,6 +6,7 @@
 #include "admin/absent.h"
 #include "admin/plans/groups.h"
 #include "admin/plans/named.h"
+#include "admin/plans/quotas.h"
 #include "admin/plans/topics.h"
 #include "common/files/format_version.h"
 #include "common/json/json_put.h"
@@ -16,7 +17,10 @@ static const struct section {
     const char *key;
     const struct step_kind *kind;
     int (*change)(struct step *s, const struct json *settings, struct err *err);
-} sections[] = {{"topics", &topic_kind, topics_change}, {"groups", &group_kind, groups_change}, {0}};
+} sections[] = {{"topics", &topic_kind, topics_change},
+                {"groups", &group_kind, groups_change},
+                {"quotas", &quota_kind, quotas_change},
+                {0}};
 
 static bool lists(const struct json *object, const char *key, struct str name)
 {
@@ -92,8 +96,11 @@ static int gather(struct plan *p, struct err *err)
     int rc = need_brokers(p, err);
     for (uint32_t i = 0; i < p->cluster->broker_count && rc == 0; i++) {
         const struct route_broker *b = &p->cluster->brokers[i];
-        if (plan_selects_broker(p, b) && (rc = gather_topics(p, b->name, err)) == 0)
-            rc = gather_groups(p, b->name, err);
+        if (!plan_selects_broker(p, b))
+            continue;
+        rc = gather_topics(p, b->name, err);
+        rc = rc != 0 ? rc : gather_groups(p, b->name, err);
+        rc = rc != 0 ? rc : quotas_gather(p, b->name, err);
     }
     return rc;
 }
@@ -103,6 +110,7 @@ static int compare_entries(const struct step *a, const struct step *b)
 {
     int order = strcmp(a->topic, b->topic);
     order = order != 0 ? order : strcmp(a->group, b->group);
+    order = order != 0 ? order : strcmp(a->subject, b->subject);
     return order != 0 ? order : strcmp(a->before, b->before);
 }
 
@@ -218,7 +226,8 @@ int preview_import_definitions(struct plan *p, struct err *err)
     const struct json *definitions = json_get(p->args, "definitions");
     if (format_version_check_json(definitions, DEFINITIONS_FORMAT, err) != 0)
         return err_set(err, ERR_INVALID, "definitions: %s", err->text);
-    if (!json_get(definitions, "topics") && !json_get(definitions, "groups"))
+    if (!json_get(definitions, "topics") && !json_get(definitions, "groups") &&
+        !json_get(definitions, "quotas"))
         return err_set(err, ERR_INVALID,
                        "definitions: an object with the arrays topics and groups is wanted");
     int rc = need_brokers(p, err);

@@ -3,6 +3,7 @@
  *
  *     {"topics": [{"name": "orders", "settings": {...}, "brokers": ["broker-a"]}, ...], "groups": [...]}
  *
+ * The array "quotas" has the same form, with subjects as names.
  * An entry without "brokers" is for all broker groups, so that it fits a cluster whose brokers have other names.
  */
 #ifndef CLIENT_ADMIN_PLANS_DEFINITIONS_H

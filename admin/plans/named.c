@@ -10,17 +10,24 @@ static bool is_of_topics(const struct step_kind *kind)
 
 const char *named_name(const struct step *s)
 {
-    return is_of_topics(s->kind) ? s->topic : s->group;
+    return s->kind->of_subjects ? s->subject : is_of_topics(s->kind) ? s->topic : s->group;
 }
 
 struct step *named_add_one(struct plan *p, const struct step_kind *kind, const char *broker, struct str name)
 {
+    if (kind->of_subjects) {
+        struct step *s = plan_add(p, kind, broker, STR(""), STR(""));
+        step_set_subject(s, name);
+        return s;
+    }
     return is_of_topics(kind) ? plan_add(p, kind, broker, name, STR(""))
                               : plan_add(p, kind, broker, STR(""), name);
 }
 
 static const struct json *first_name(const struct plan *p, const struct step_kind *kind)
 {
+    if (kind->of_subjects)
+        return json_get(p->args, "subject");
     const struct json *list = json_get(p->args, is_of_topics(kind) ? "topics" : "groups");
     return list ? list->first : json_get(p->args, kind->name);
 }
@@ -36,8 +43,8 @@ int named_add(struct plan *p, const struct step_kind *kind, struct err *err)
     do {
         char text[PLAN_NAME_MAX + 1];
         if (!name || !str_copy(json_str(name), text, sizeof text) || !text[0])
-            return err_set(err, ERR_INVALID, "%s: a name of 1 to %u bytes is wanted", kind->name,
-                           PLAN_NAME_MAX);
+            return err_set(err, ERR_INVALID, "%s: a name of 1 to %u bytes is wanted",
+                           kind->of_subjects ? "subject" : kind->name, PLAN_NAME_MAX);
     } while ((name = next_name(name)));
     for (uint32_t i = 0; i < p->cluster->broker_count; i++)
         if (plan_selects_broker(p, &p->cluster->brokers[i]))

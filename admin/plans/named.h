@@ -1,4 +1,4 @@
-/* named.h - what plans for topics and for consumer groups have in common. `kind` is topic_kind or group_kind. */
+/* named.h - what plans for topics, consumer groups and quotas have in common. `kind` is one of their three kinds. */
 #ifndef CLIENT_ADMIN_PLANS_NAMED_H
 #define CLIENT_ADMIN_PLANS_NAMED_H
 
@@ -7,7 +7,7 @@
 const char *named_name(const struct step *s);
 struct step *named_add_one(struct plan *p, const struct step_kind *kind, const char *broker, struct str name);
 /* Into an empty plan: a step with its `before` for each name at each broker group that is meant. The argument "topic"
- * is one name, and "topics" an array of them; so are "group" and "groups". */
+ * is one name, and "topics" an array of them; so are "group" and "groups". A quota has "subject". */
 int named_add(struct plan *p, const struct step_kind *kind, struct err *err) MUSTCHECK;
 /* The same where it exists. ERR_NOT_FOUND names one that is nowhere. */
 int named_add_existing(struct plan *p, const struct step_kind *kind, struct err *err) MUSTCHECK;

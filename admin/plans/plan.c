@@ -19,7 +19,7 @@ bool step_has_before(const struct step *s)
 
 static void release_step(struct step *s)
 {
-    char *texts[] = {s->broker, s->topic, s->group, s->before, s->after, s->now};
+    char *texts[] = {s->broker, s->topic, s->group, s->subject, s->before, s->after, s->now};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
         free(texts[i]);
 }
@@ -31,6 +31,7 @@ struct step *plan_add(struct plan *p, const struct step_kind *kind, const char *
                      .broker = mem_copy(broker, strlen(broker)),
                      .topic = mem_copy(topic.p, topic.len),
                      .group = mem_copy(group.p, group.len),
+                     .subject = mem_copy("", 0),
                      .queue_id = -1};
     if (p->count == p->context.steps_max) {
         p->overflowed = true;
@@ -39,6 +40,12 @@ struct step *plan_add(struct plan *p, const struct step_kind *kind, const char *
     p->steps = mem_grow(p->steps, p->count, &p->cap, sizeof *p->steps);
     p->steps[p->count] = s;
     return &p->steps[p->count++];
+}
+
+void step_set_subject(struct step *s, struct str subject)
+{
+    free(s->subject);
+    s->subject = mem_copy(subject.p, subject.len);
 }
 
 void plan_keep(struct plan *p, bool (*keeps)(const struct step *s))
@@ -111,7 +118,8 @@ static bool same_place(const struct step *a, const struct step *b)
 
 static bool same_names(const struct step *a, const struct step *b)
 {
-    return strcmp(a->topic, b->topic) == 0 && strcmp(a->group, b->group) == 0;
+    return strcmp(a->topic, b->topic) == 0 && strcmp(a->group, b->group) == 0 &&
+           strcmp(a->subject, b->subject) == 0;
 }
 
 static uint32_t run_length(const struct plan *p, uint32_t first)
@@ -187,8 +195,8 @@ size_t plan_shrink(struct plan *p)
     size_t bytes = p->cap * sizeof *p->steps;
     for (uint32_t i = 0; i < p->count; i++) {
         const struct step *s = &p->steps[i];
-        bytes += strlen(s->broker) + strlen(s->topic) + strlen(s->group) + str_of(s->before).len +
-                 str_of(s->after).len;
+        bytes += strlen(s->broker) + strlen(s->topic) + strlen(s->group) + strlen(s->subject) +
+                 str_of(s->before).len + str_of(s->after).len;
     }
     return bytes;
 }

@@ -26,6 +26,7 @@ enum step_result { STEP_PLANNED, STEP_DONE, STEP_UNCHANGED, STEP_REFUSED, STEP_U
 struct step {
     const struct step_kind *kind;
     char *broker, *topic, *group; /* which thing; "" where it does not apply */
+    char *subject;                /* The topic or user of a quota, or "". */
     int64_t queue_id;             /* -1 where it does not apply */
     char *before, *after;         /* value.h */
     char *now;                    /* what was read last, if `was_read` */
@@ -64,6 +65,7 @@ struct step_kind {
     uint32_t run_max; /* 0 is 1 */
     bool of_queues;   /* the steps of a run have one topic and one group as well */
     bool is_object;   /* a topic or group: the value NULL deletes it */
+    bool of_subjects; /* Its steps name a subject instead of a topic or group. */
     /* Set `now`. */
     step_run_fn *read;
     /* Make `after` true for those that are STEP_PLANNED, with plan_tell. After ERR_UNSUPPORTED for several steps it
@@ -106,6 +108,8 @@ const char *step_result_name(enum step_result result);
 /* Valid until the next one is added. Beyond steps_max the last step is replaced, and plan_make will fail. */
 struct step *plan_add(struct plan *p, const struct step_kind *kind, const char *broker, struct str topic,
                       struct str group);
+/* Gives the step a copy of the subject. */
+void step_set_subject(struct step *s, struct str subject);
 /* Read `before` of the steps from number `first` on. */
 int plan_read(struct plan *p, uint32_t first, struct err *err) MUSTCHECK;
 /* Remove the steps that `keeps` does not want. */

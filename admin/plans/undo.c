@@ -6,12 +6,13 @@
 #include "admin/plans/brokers.h"
 #include "admin/plans/groups.h"
 #include "admin/plans/offsets.h"
+#include "admin/plans/quotas.h"
 #include "admin/plans/topics.h"
 #include "common/json/json_put.h"
 
 /* The kinds whose steps are undone by writing the old value. */
-static const struct step_kind *const reversible[] = {&offset_kind, &topic_kind,      &group_kind,
-                                                     &leader_kind, &permission_kind, NULL};
+static const struct step_kind *const reversible[] = {&offset_kind,     &topic_kind, &group_kind, &leader_kind,
+                                                     &permission_kind, &quota_kind, NULL};
 
 /* NULL: there is nothing to undo. "planned" is all that is known of a plan whose program ended while applying it. */
 static const struct step_kind *kind_to_undo(struct str kind, struct str result)
@@ -45,6 +46,8 @@ static void write_step(struct jw *w, const struct step *s)
     jw_put_cstr(w, "broker", s->broker);
     jw_put_cstr(w, "topic", s->topic);
     jw_put_cstr(w, "group", s->group);
+    if (s->kind->of_subjects)
+        jw_put_cstr(w, "subject", s->subject);
     put_count(w, "queueId", s->queue_id);
     value_put(w, "before", s->before);
     value_put(w, "after", s->after);
@@ -76,6 +79,7 @@ static void add_reverse(struct plan *p, const struct json *old)
     str_copy(json_get_str(old, "broker"), broker, sizeof broker);
     struct step *s =
         plan_add(p, kind_of(old), broker, json_get_str(old, "topic"), json_get_str(old, "group"));
+    step_set_subject(s, json_get_str(old, "subject"));
     s->queue_id = json_get_i64(old, "queueId", -1);
     value_set_node(&s->after, json_get(old, "before"));
 }

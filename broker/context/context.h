@@ -92,7 +92,9 @@ struct front {
     struct disk_space_watch *disk_space; /* disk_space.h: may we take more messages? */
     struct unique *unique;
     struct trace_share *trace_share;
-    struct recent *recent; /* recent.h: deliveries and commits, for the life of a message */
+    struct throttle *throttle; /* The send rates under quotas (broker/quota/throttle.h). */
+    struct slots *slots;       /* The connections of each user (broker/quota/slots.h). */
+    struct recent *recent;     /* recent.h: deliveries and commits, for the life of a message */
     struct rng *rng;
     struct wanting *wanting;         /* private to front.c */
     struct front_counters *counters; /* counters.h */

@@ -15,6 +15,7 @@ struct front_counters {
     metric_t traces_dropped;             /* trace messages beyond their share */
     metric_t unauthenticated, forbidden, unjudged, strangers_closed; /* by admission.c */
     metric_t grpc_calls, grpc_failures;
+    metric_t quota_rate_refusals, quota_connection_refusals;
     struct metric_hist send_latency, fsync_latency;
     struct metric_hist lateness; /* of messages that had to wait for their time */
     uint32_t queries;            /* searches by key that are under way */

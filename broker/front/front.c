@@ -24,6 +24,8 @@
 #include "broker/message/unique.h"
 #include "broker/pop/pop.h"
 #include "broker/produce/trace_share.h"
+#include "broker/quota/slots.h"
+#include "broker/quota/throttle.h"
 #include "broker/remoting/handlers.h"
 #include "broker/request/forming.h"
 #include "broker/retention/disk_space.h"
@@ -159,6 +161,8 @@ void front_init(struct front *f)
                              .self = f->self};
     f->gate = gate_new(&gate);
     f->freshness = freshness_new(f);
+    f->throttle = throttle_new(f);
+    f->slots = slots_new(f);
     f->admission = admission_new(f);
     admission_guard(f, &f->dispatch);
     f->unique = mem_new(1, sizeof *f->unique);
@@ -244,6 +248,8 @@ void front_release(struct front *f)
     watchers_free(f->watchers);
     questions_free(f->questions);
     admission_free(f->admission);
+    slots_free(f->slots);
+    throttle_free(f->throttle);
     freshness_free(f->freshness);
     gate_free(f->gate);
     live_settings_free(f->live_settings);
@@ -334,6 +340,8 @@ void front_on_changed(struct front *f, const struct dl_node_status *status)
 void front_on_applied(struct front *f)
 {
     struct state_changes changes = state_take_changes(f->state);
+    if (changes.quota_deleted)
+        throttle_prune(f->throttle);
     if (changes.overrides)
         live_settings_update(f->live_settings);
     if (changes.overrides && gate_role(f->gate)->serving)

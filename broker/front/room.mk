@@ -1,6 +1,6 @@
 # broker/front: requests in flight: proposes, waits, answers.
 ROOMS         += front
-front_DIRS    := $(addprefix broker/,context message config request filter clients service transaction stats delay retention produce \
+front_DIRS    := $(addprefix broker/,context message config request quota filter clients service transaction stats delay retention produce \
   scaling consume pop lite migration remoting/admin remoting front)
 front_SRCS    := $(call sources,$(front_DIRS))
 front_ARCHIVE := libmqfront.a

@@ -1,7 +1,7 @@
 /*
  * inventory.c - see inventory.h. Each function below does a piece and says which one comes next:
  *
- *   catch_up -> next_topics -> next_progress -> next_consumers -> next_producers -> (printing)
+ *   catch_up -> next_topics -> next_progress -> next_consumers -> next_producers -> next_quota -> (printing)
  *                  ^ v            ^ v               ^ v
  *               sum_topic     sum_reader <-> next_subscription
  */
@@ -9,6 +9,7 @@
 
 #include "broker/consume/lag.h"
 #include "broker/monitor/group_metrics.h"
+#include "broker/monitor/quota_rows.h"
 #include "broker/state/leases/leases.h"
 #include "broker/stats/flows.h"
 #include "common/base/clock.h"
@@ -31,6 +32,7 @@ struct inventory {
     struct topic_sums topic_sums;
     struct reader_sums reader_sums;
     struct client_sums producers;
+    char quota[QUOTA_SUBJECT_SIZE]; /* The subject of the last quota that was visited. */
 };
 
 static void next_topics(struct inventory *v);
@@ -197,6 +199,20 @@ static void next_subscription(struct inventory *v)
         begin_reader(v, s->topic, NULL);
 }
 
+/* ---- quotas ---- */
+
+static void next_quota(struct inventory *v)
+{
+    const struct quota *quota = state_quota_after(v->f->state, str_of(v->quota));
+    if (!quota) {
+        v->next = NULL;
+        return;
+    }
+    memcpy(v->quota, quota->subject, sizeof v->quota);
+    if (is_wanted(v->only_topic, quota_name(str_of(quota->subject), QUOTA_TOPIC)))
+        quota_rows_offer(&v->sheet, quota);
+}
+
 /* ---- clients ---- */
 
 static void add_members(struct inventory *v, const struct client_group *g, struct client_sums *sums)
@@ -224,7 +240,7 @@ static void next_producers(struct inventory *v)
         add_members(v, g, &v->producers);
     } else {
         inventory_rows_of_producers(&v->sheet, &v->producers);
-        v->next = NULL;
+        v->next = next_quota;
     }
 }
 

@@ -13,6 +13,7 @@
 #include "broker/produce/entry.h"
 #include "broker/produce/reply_address.h"
 #include "broker/produce/trace_share.h"
+#include "broker/quota/throttle.h"
 #include "broker/request/gate.h"
 #include "broker/retention/disk_space.h"
 #include "broker/retention/retention.h"
@@ -47,6 +48,8 @@ struct send {
     const struct topic *topic; /* begin() sets this and `m`. */
     struct message m;
     enum durability durability; /* the strongest class that one of the messages asks for */
+    struct throttle_permit permit;
+    uint32_t count; /* The number of messages. */
     bool is_dead_letter;
     char dlq_topic[TOPIC_NAME_MAX + 1]; /* in.topic points here for a dead letter. */
 };
@@ -233,7 +236,8 @@ static bool begin(struct send *s)
 {
     const struct front *f = s->f;
     const struct send_request *in = &s->in;
-    if (!is_within_limits(s) || dropped_as_trace(s))
+    if (!is_within_limits(s) || !throttle_admit(f->throttle, s->req, in->topic, &s->permit) ||
+        dropped_as_trace(s))
         return false;
     if (str_starts(in->topic, RETRY_PREFIX) && topic_name_ok(in->topic) && !find_dead_letters(s))
         return false;
@@ -377,6 +381,16 @@ static void on_applied(struct pending *p, int err, const struct dl_entry *e, con
     report(p, e, r);
 }
 
+/* Charges the send to its quotas, and proposes its entry. Without `remake` the request's frame is kept. */
+static void propose_entry(struct send *s, uint32_t kind, struct buf *entry, pending_remake_fn remake)
+{
+    throttle_charge(&s->permit, s->req, s->count, (uint32_t)(s->in.body.len + s->in.properties.len));
+    if (remake)
+        gate_propose_message(s->req, kind, entry, on_applied, remake);
+    else
+        gate_propose(s->req, kind, entry, on_applied);
+}
+
 /* ---- one message ---- */
 
 struct send_request send_request_of_entry(const struct pending *p, uint8_t *text)
@@ -472,10 +486,8 @@ static void send_one(struct send *s)
         kind = durability_prepare(s->req->kept, s->durability);
     if (!b)
         refuse_size(s);
-    else if (is_retry || !in->remake)
-        gate_propose(s->req, kind, b, on_applied);
     else
-        gate_propose_message(s->req, kind, b, on_applied, in->remake);
+        propose_entry(s, kind, b, is_retry ? NULL : in->remake);
 }
 
 /* ---- a batch: one entry, all messages in one queue, consecutive offsets ---- */
@@ -506,6 +518,7 @@ static bool batch_is_good(struct send *s)
         if (part.body.len == 0)
             return refuse(s, RC_MESSAGE_ILLEGAL, "the message body length is zero (message %u of the batch)",
                           count);
+        s->count = count;
     }
     return true;
 }
@@ -541,7 +554,7 @@ static void send_batch(struct send *s)
     struct bld out = bld_of(level_limits(state_level(s->f->state))->record_bytes);
     memset(bld_room(&out, DL_RECORD_HEAD), 0, DL_RECORD_HEAD);
     if (encode_batch(s, &out)) {
-        gate_propose(s->req, durability_prepare(s->req->kept, s->durability), bld_take(&out), on_applied);
+        propose_entry(s, durability_prepare(s->req->kept, s->durability), bld_take(&out), NULL);
     } else {
         refuse_size(s);
         bld_drop(&out);
@@ -572,7 +585,7 @@ static void send_reply(struct send *s)
     s->m.properties = complete_properties(s->req->kept, s->in.properties, s->texts->complete);
     struct buf *entry = entry_of_message(&s->m);
     if (entry)
-        gate_propose(s->req, CMD_MESSAGES, entry, on_applied);
+        propose_entry(s, CMD_MESSAGES, entry, NULL);
     else
         refuse_size(s);
 }
@@ -580,7 +593,8 @@ static void send_reply(struct send *s)
 void send_start(struct request *req, const struct send_request *in)
 {
     struct texts texts;
-    struct send s = {.req = req, .f = req->user, .in = *in, .texts = &texts, .durability = DURABILITY_ASYNC};
+    struct send s = {
+        .req = req, .f = req->user, .in = *in, .texts = &texts, .durability = DURABILITY_ASYNC, .count = 1};
     if (!begin(&s))
         return;
     if (in->is_reply)

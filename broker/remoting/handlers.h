@@ -141,6 +141,9 @@ void handle_raft_members(struct request *req); /* RAFT_MEMBERS */
 void handle_drain_change(struct request *req);
 void handle_drain_list(struct request *req);
 void handle_resize_plan(struct request *req);
+/* handle_quota.c */
+void handle_quota_update(struct request *req);
+void handle_quota_list(struct request *req);
 /* handle_backup.c */
 void handle_backup(struct request *req); /* BACKUP, BACKUP_EXPORT */
 /* handle_life.c */

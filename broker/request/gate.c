@@ -100,7 +100,7 @@ static void give_back(struct pending *p)
 
 static void refuse_behind(struct pending *p)
 {
-    reply_code(&p->reply, RC_SYSTEM_BUSY, "an earlier message of this connection was refused");
+    reply_code(&p->reply, RC_SYSTEM_BUSY, REMARK_CHAIN_REFUSED);
     gate_end(p);
 }
 
@@ -229,6 +229,13 @@ void gate_refused_before(struct gate *g, const struct request *req, const struct
 {
     struct pending *p = arrive(g, req, row->flags);
     gate_refused(p);
+    gate_end(p);
+}
+
+void gate_throttled_before(struct gate *g, const struct request *req, const struct dispatch_row *row)
+{
+    struct pending *p = arrive(g, req, row->flags);
+    gate_throttled(p);
     gate_end(p);
 }
 

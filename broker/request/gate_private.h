@@ -20,6 +20,8 @@
 
 #define GATE_RETRY_MS 20u /* for what no event announces: a connection or lease that is there again */
 
+#define REMARK_CHAIN_REFUSED "an earlier message of this connection was refused"
+
 TAILQ_HEAD(pending_list, pending);
 
 struct gate {

@@ -1,6 +1,7 @@
 /* gate_relay.c - requests that go to the leader, which is another replica (docs/internals/design/replication.md). */
 #include "broker/request/gate_private.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/quota.h"
 
 #define RELAY_SPARE_MS  3000u  /* longer than its client waits: for the leader's own answer */
 #define RELAY_LONG_MS   40000u /* pulls: longer than the leader holds one */
@@ -22,6 +23,19 @@ static bool is_refusal(const uint8_t *frame, uint32_t len)
     bool binary = len >= CODE_AT + 4 && frame[FORM_AT] == REMOTING_BINARY;
     uint32_t code = binary ? get_be32(frame + CODE_AT) >> 16 : RC_SUCCESS; /* two bytes */
     return code == RC_SYSTEM_BUSY || code == RC_SERVICE_NOT_AVAILABLE;
+}
+
+/* As at the leader, a refusal counts as a fault unless a quota or an earlier refusal has caused it. */
+static void note_refusal(struct pending *p, const uint8_t *frame, uint32_t len)
+{
+    struct remoting_cmd response = {0};
+    struct err err;
+    if (remoting_decode(frame, len, &response, &err) == 0 &&
+        (str_starts(response.remark, REMARK_QUOTA) || str_is(response.remark, REMARK_CHAIN_REFUSED)))
+        gate_throttled(p);
+    else
+        gate_refused(p);
+    remoting_release(&response);
 }
 
 /* Only responses to the few requests whose refusals can be withheld are decoded. */
@@ -51,7 +65,7 @@ static void on_relay_answer(void *arg, int err, const uint8_t *frame, uint32_t l
             (!(p->flags & ROW_LONG) || g->opts.may_pass_on(p)))
             p->reply.send(p->reply.arg, p->reply.conn_id, buf_copy(frame, len), NULL);
         if (is_refusal(frame, len))
-            gate_refused(p);
+            note_refusal(p, frame, len);
         gate_end(p);
     } else if (err == ERR_TOO_LARGE) {
         reply_code(&p->reply, RC_SYSTEM_ERROR, "the answer is too large to be relayed by a follower");

@@ -98,6 +98,11 @@ void gate_refused(struct pending *p)
     connection_refused(&p->gate->connections, p);
 }
 
+void gate_throttled(struct pending *p)
+{
+    connection_refused(&p->gate->connections, p);
+}
+
 void gate_refuse_full(struct pending *p)
 {
     reply_code(&p->reply, RC_SYSTEM_BUSY, "parkMaxBytes (%lld) of requests wait here already",

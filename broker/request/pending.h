@@ -67,6 +67,7 @@ struct pending {
     bool relayed_here;             /* it came from another replica */
     bool repeated;                 /* see struct request */
     bool traced;                   /* of a send: its TRACE_ON */
+    bool charged;                  /* The send has been counted against its quotas. */
 
     uint32_t frame_len, body_len; /* the body is at the frame's end */
     struct buf *frame;            /* the client's; may be NULL in HANDLED, and while there is `entry` */

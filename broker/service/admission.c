@@ -3,6 +3,7 @@
 
 #include "broker/clients/clients.h"
 #include "broker/context/counters.h"
+#include "broker/quota/slots.h"
 #include "broker/request/gate.h"
 #include "broker/service/freshness.h"
 #include "common/base/clock.h"
@@ -24,6 +25,7 @@ struct guest {
     union addr peer;
     char user[ACCOUNT_NAME_MAX + 1]; /* who has signed the last heartbeat that passed ... */
     uint64_t edition;                /* ... and the edition of the accounts then */
+    struct slot_holder slot;
     struct {
         bool is;
         uint64_t until_ms, refused_bytes;
@@ -307,6 +309,8 @@ static bool admit(void *arg, struct dispatch *d, struct request *req, const stru
         req->identity.user = str_of(v.user ? account_name(v.user) : "");
         if (req->cmd->code == HEART_BEAT)
             note_heartbeat(a, g, req->identity.user, passes);
+        if (passes && v.user && !v.user->super)
+            passes = slots_admit(a->f->slots, &g->slot, req, row);
     } else if (begin_to_wait(a, g, d, req)) {
         return false;
     } else {
@@ -434,6 +438,7 @@ void admission_on_close(struct admission *a, uint64_t handle_id)
         return;
     end_strangeness(a, g);
     buf_unref(end_waiting(a, g));
+    slots_release(a->f->slots, &g->slot);
     HASH_DEL(a->guests, g);
     free(g);
 }

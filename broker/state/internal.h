@@ -243,6 +243,7 @@ struct state {
     struct totals totals;
     struct accounts accounts;
     struct sorted request_modes; /* owns its items */
+    struct sorted quotas;        /* owns its items */
     struct lease_table leases;
     struct light_store light;
     struct migration_state migration;

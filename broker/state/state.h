@@ -157,6 +157,7 @@ struct state_changes {
     bool groups;
     bool overrides;
     bool migration; /* It has entered another phase. */
+    bool quota_deleted;
 };
 struct state_changes state_take_changes(struct state *s);
 /* Called by apply for each queue that got messages, once per applied entry (wakes pulls that wait). Set once at

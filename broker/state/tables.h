@@ -78,7 +78,8 @@ struct table {
     row(meta) row(migration) row(remains) row(topics) row(groups) row(blocks) row(queues) row(journal)      \
         row(offsets) row(locks) row(agenda) row(recalls) row(halves) row(needed) row(outcomes) row(repeats) \
             row(age) row(range) row(totals) row(overrides) row(bans) row(drains) row(resizes) row(accounts) \
-                row(request_modes) row(lease_queues) row(lease_pages) row(light) row(lite_subscriptions)
+                row(request_modes) row(lease_queues) row(lease_pages) row(light) row(lite_subscriptions)    \
+                    row(quotas)
 
 #define TABLE_DECLARE(name) extern const struct table name##_table;
 TABLES(TABLE_DECLARE)

@@ -42,6 +42,8 @@ void fanout_ask(struct fanout *f, const struct api_request *rq, struct remoting_
             t->why = "tooLarge";
         else if (rc == 0 && json_parse(body, (uint32_t)body.len / NODE_MIN_BYTES + 16, &t->answer, &err) == 0)
             bytes_left -= body.len;
+        else if (rc == ERR_UNSUPPORTED)
+            t->why = "notSupported";
         else if (rc != ERR_NOT_FOUND && rc != ERR_NO_ROUTE)
             t->why = rc == ERR_TIMEOUT ? "silent" : rc == ERR_CLOSED ? "unreachable" : "malformed";
         answer_release(&answer);

@@ -258,6 +258,12 @@ paths:
       responses:
         '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Settings'}}}}
         default: {$ref: '#/components/responses/Problem'}
+  /quotas:
+    get:
+      summary: The quotas of each broker group. The actions setQuota and deleteQuota change them.
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Quotas'}}}}
+        default: {$ref: '#/components/responses/Problem'}
   /doctor:
     get:
       summary: The findings of `mqadmin doctor`. Each call asks all servers anew.
@@ -969,6 +975,27 @@ components:
       properties:
         brokerId: {type: integer}  # 0 leads
         address: {type: string}
+    Quotas:
+      type: object
+      additionalProperties: false
+      minProperties: 2
+      properties:
+        rows: {type: array, items: {$ref: '#/components/schemas/Quota'}}
+        missing: {$ref: '#/components/schemas/Missing'}
+    Quota:
+      type: object
+      description: A limit of 0 is no limit.
+      additionalProperties: false
+      minProperties: 8
+      properties:
+        broker: {type: string}
+        subject: {type: string, example: 'User:billing'}
+        messagesPerSecond: {type: integer}
+        bytesPerSecond: {type: integer}
+        connections: {type: integer}
+        exists: {type: boolean, description: The broker group has this topic or user.}
+        connected: {type: integer, description: The user's counted connections to the leader.}
+        refusedSends: {type: integer, description: The sends over a rate that the present leader has refused.}
     Settings:
       type: object
       additionalProperties: false
@@ -1344,6 +1371,7 @@ components:
       required: [kind, broker, topic, group, queueId, before, after, skipped, repeated, messages, result]
       properties:
         kind: { type: string, example: offset }
+        subject: { type: string, description: Only the step of a quota has it. }
         broker: { type: string }
         topic: { type: string }
         group: { type: string }

@@ -6,6 +6,7 @@
 #include "admin/plans/groups.h"
 #include "admin/plans/messages.h"
 #include "admin/plans/offsets.h"
+#include "admin/plans/quotas.h"
 #include "admin/plans/relays.h"
 #include "admin/plans/topics.h"
 #include "admin/plans/undo.h"
@@ -37,6 +38,9 @@ const struct action actions[] = {
     {"handOver", RISK_LOW, preview_hand_over},
     {"stopWriting", RISK_MEDIUM, preview_stop_writing},
     {"resumeWriting", RISK_MEDIUM, preview_resume_writing},
+
+    {"setQuota", RISK_MEDIUM, preview_set_quota},
+    {"deleteQuota", RISK_MEDIUM, preview_delete_quota},
 
     {"sendMessage", RISK_LOW, preview_send_message},
     {"sendAgain", RISK_MEDIUM, preview_send_again},

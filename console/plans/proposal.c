@@ -15,7 +15,7 @@
 /* A group's offsets and its retry topic count as the group. */
 static const char *object_of(const struct step *s)
 {
-    return s->group[0] ? s->group : s->topic[0] ? s->topic : s->broker;
+    return s->group[0] ? s->group : s->topic[0] ? s->topic : s->subject[0] ? s->subject : s->broker;
 }
 
 static int compare_objects(const void *x, const void *y)

@@ -300,6 +300,7 @@ run_closed() {
     for client in java49 java5; do
         CLOSED_NAME=closed-$client CLOSED_CHECKS_KEYS=1 NAMESRV_ADDR=$CLOSED_NAMESRV_ADDR TLS_FILE=$CLOSED_TLS_FILE \
             run_suite "closed-$client" Closed
+        CLOSED_NAME=quota-$client NAMESRV_ADDR=$CLOSED_PLAIN_NAMESRV_ADDR run_suite "closed-quota-$client" Quotas
     done
     for client in $(foreign_clients); do
         CLOSED_NAME=closed-$client CLOSED_CHECKS_KEYS=1 NAMESRV_ADDR=$CLOSED_PLAIN_NAMESRV_ADDR run_suite "closed-$client" Closed

@@ -137,6 +137,27 @@ def every_tab_has_rows(page):
             looks_right(page)
 
 
+def a_quota_is_set_changed_and_deleted(page):
+    def limits():
+        return [(row["subject"], row["messagesPerSecond"], row["bytesPerSecond"]) for row in mqadmin.value("listQuota")["quotas"]]
+
+    page.go("/quotas")
+    page.click("Set quota")
+    page.type("[name=subject]", "Topic:orders")
+    page.type("[name=messagesPerSecond]", "500")
+    page.click("Preview")
+    apply(page, "Set quota")
+    page.click("Change", "table")
+    page.type("[name=bytesPerSecond]", "4096")
+    page.click("Preview")
+    apply(page, "Set quota")
+    assert limits() == [("Topic:orders", 500, 4096)]
+    looks_right(page)
+    page.click("Delete", "table")
+    apply(page, "Delete quota")
+    page.sees("No quotas")
+
+
 def changes_in_a_browser(root):
     group = mqadmin.start(root)
     client = group.wait().client()
@@ -147,6 +168,7 @@ def changes_in_a_browser(root):
         reset_and_undo(page, client)
         a_topic_comes_and_goes(page, client)
         definitions_are_imported(page, root)
+        a_quota_is_set_changed_and_deleted(page)
         a_relay_shows_its_progress(page)
         leaders_change_in_the_drawing(page, group)
         every_tab_has_rows(page)

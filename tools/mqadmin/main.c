@@ -48,6 +48,7 @@
     X(probe_verbs) \
     X(export_verbs) \
     X(definitions_verbs) \
+    X(quota_verbs) \
     X(users_verbs) \
     X(acl_verbs) \
     X(accounts_copy_verbs) \

@@ -74,7 +74,8 @@ static struct session *first_open(const struct session_conn *conn, const struct 
 /* Access control has given up on the client. Its connection stays only if other clients use it. */
 static void evict(const struct session *session)
 {
-    end_stream(session, GRPC_UNAUTHENTICATED, "the client has sent no valid signature");
+    end_stream(session, GRPC_UNAUTHENTICATED,
+               "the client has sent no valid signature, or exceeds a connection quota");
     struct conn *conn = conn_by_id(session->gateway->front->loop, session->conn->id);
     if (conn && !first_open(session->conn, session))
         conn_close_after_write(conn);

@@ -58,7 +58,8 @@ enum cmd_kind {
     CMD_LITE_SUBSCRIBE = 55,
     CMD_MIGRATION_CHANGE = 56,
     CMD_MIGRATION_APPEND =
-        57,      /* It carries operations (common/protocol/migration.h) instead of bare messages. */
+        57, /* It carries operations (common/protocol/migration.h) instead of bare messages. */
+    CMD_QUOTA_PUT = 58,
     CMD_UNKNOWN, /* the first number that is free */
     /* MESSAGES that a replica with ASYNC_FLUSH may acknowledge before it has synced them. From LEVEL_MEMBERS on. */
     CMD_MESSAGES_LAZY = 256 + CMD_MESSAGES,

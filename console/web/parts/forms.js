@@ -86,6 +86,16 @@ export const FORMS = {
         fields: () => labelled('file', h('input', {type: 'file', name: 'file', accept: '.json', required: true})),
         read: async ({file}) => ({definitions: JSON.parse(await textOf(file))}),
     },
+    setQuota: {             // [subject broker settings]
+        fields: ({subject, broker, settings = {}}) => [
+            !broker && input('subject', subject, {pattern: '(Topic|User):.+'}),
+            ['messagesPerSecond', 'bytesPerSecond', 'connections'].map(name => number(name, settings[name], optional)),
+        ],
+        read: ({subject, ...limits}, args) => ({
+            subject: subject ?? args.subject,
+            settings: Object.fromEntries(Object.entries(limits).filter(([, limit]) => limit !== '')),
+        }),
+    },
     sendMessage: {          // topic
         fields: args => [
             labelled('body', h('textarea.mono', {name: 'body', rows: 8, required: true, value: args.body})),

@@ -8,6 +8,7 @@
 //     deleteTopics {topics: [...]}                 pauseGroup, resumeGroup, deleteGroups {group | groups: [...]}
 //     handOver {broker [to]}                       stopWriting, resumeWriting {broker}
 //     pauseRelay, foldRelay, cancelRelay {target}  undo {change}
+//     deleteQuota {subject [broker]}
 //
 // The words of an action are `action.NAME`, its title, and `explain.NAME`; its button may have `effect.NAME`.
 
@@ -21,7 +22,7 @@ import {planBody} from './steps.js';
 import {h} from './view.js';
 import {hasWord, t} from './words.js';
 
-const GIVEN = ['topic', 'group', 'broker', 'queueId'];
+const GIVEN = ['topic', 'group', 'subject', 'broker', 'queueId'];
 
 /** `onApplied(plan)` is called with the result. `complete`: the arguments need no form. */
 export function openPlan(action, args = {}, {onApplied, complete} = {}) {

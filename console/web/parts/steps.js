@@ -10,12 +10,12 @@ const TONES = {done: 'good', unchanged: 'plain', notTried: 'plain', refused: 'ba
 // Warnings without a danger in them, and those that still matter next to a result.
 const REMARKS = ['newGroup', 'clientsOnline', 'differsNow', 'keepsOrder', 'retires', 'queueByQueue'];
 const AFTERWARDS = ['notConsumed', 'moreLetters', 'groupDown', 'notRecorded', 'differsNow', 'notReadBack',
-    'nameserverNotTold', 'keepsOrder', 'retires', 'readTarget'];
+    'nameserverNotTold', 'keepsOrder', 'retires', 'readTarget', 'subjectMissing'];
 const OWN_TITLES = {
     letters: {before: 'dead.fromOffset', after: 'dead.toOffset'},
     message: {after: 'message.offsetId'},
 };
-const NAMES = ['topic', 'group', 'broker'];
+const NAMES = ['topic', 'group', 'subject', 'broker'];
 
 // A step is still "planned" in the log when the console has ended while applying it.
 export function resultBadge(result) {
@@ -39,6 +39,9 @@ function settingsText(step, value, other) {
         return t('step.queues', {n: value.writeQueueNums});
     if (!other && step.kind === 'group')
         return t('step.exists');
+    if (step.kind === 'quota')
+        return Object.entries(value).filter(([, limit]) => limit > 0)
+            .map(([key, limit]) => `${t(`arg.${key}`)} ${count(limit)}`).join(', ');
     const others = flat(other ?? {});
     return Object.entries(flat(value)).filter(([key, own]) => plain(own) !== plain(others[key]))
         .map(([key, own]) => `${key} ${plain(own)}`).join(', ') || t('step.rest');
@@ -85,7 +88,7 @@ function outcome({result, error}) {
 export function planBody(plan) {
     const {steps, result} = plan;
     const isApplied = result !== 'planned';
-    const shared = ['group', 'topic']
+    const shared = ['group', 'topic', 'subject']
         .filter(field => steps[0]?.[field] && steps.every(step => step[field] === steps[0][field]));
     const sums = [
         ...shared.map(field => [t(`arg.${field}`), name(steps[0][field])]),

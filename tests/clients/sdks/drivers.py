@@ -17,7 +17,7 @@ CALL_S = 45  # Limits one call of an SDK. The longest poll takes 20 s.
 
 # What each SDK can do beyond sending, transactions and the simple consumer.
 FEATURES = {
-    "java": {"push", "change", "recall", "priority", "lite", "lite simple"},
+    "java": {"push", "change", "recall", "priority", "lite", "lite simple", "backoff"},
     "go": {"push", "change", "recall", "priority", "lite"},
     "python": {"push", "change", "recall", "priority", "lite", "lite simple"},
     "node": {"push", "change", "recall", "priority", "lite"},

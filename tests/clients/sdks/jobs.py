@@ -342,6 +342,25 @@ def limits(t):
     producer.send("accepted", properties={f"p{number}": "v" for number in range(128)})
 
 
+@job("backoff", cluster="secured")
+def quotas(t):
+    """The SDK's backoff carries sends over a brief refusal. A lasting one fails them, and so does a connection quota."""
+    topic, group, closed, name = t.topic(), t.group(), t.servers.closed, f"{t.sdk}-tenant"
+    closed.add_user(name, {f"Topic:{topic}": "Pub Sub", f"Group:{group}": "Sub"})
+    user = {"accessKey": name, "secret": closed.keys[name][1]}
+    producer, sent = t.producer(topic, **user), ["x" * 101000, "after a pause", "y" * 3600]
+    closed.set_quota(f"User:{name}", bytesPerSecond=100000)
+    producer.send(sent[0])  # This leaves a debt of about 12 ms, and the SDK's two pauses take 30 ms.
+    producer.send(sent[1])
+    closed.set_quota(f"User:{name}", bytesPerSecond=1, connections=1)
+    producer.send(sent[2])
+    refused("42900 TooManyRequests", producer.send, "over")
+    consumer = t.simple(topic, group, **user)
+    refused("42900 TooManyRequests", consumer.receive)
+    closed.set_quota(f"User:{name}", bytesPerSecond=1, connections=2)
+    equal(sorted(bodies(take(consumer, 3))), sorted(sent))
+
+
 @job(cluster="secured")
 def credentials(t):
     """Users may do what their rules allow. A wrong secret, a missing right and an unknown topic get their status."""

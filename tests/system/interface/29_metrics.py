@@ -40,7 +40,7 @@ QUEUES = """
 """
 # Not in the replicated state, or changing as time goes by.
 FLEETING = re.compile("_seconds|_millis|_latency|_storage_|_(in|out)_total|_connections|_inflight|_ready")
-BACK, END, POP = 36, 37, 200050
+BACK, END, POP, UPDATE_QUOTA = 36, 37, 200050, 30070
 COMMIT, ROLLBACK = 8, 12
 
 
@@ -74,6 +74,7 @@ def group_rows(replica):
 
 def live(client):
     """Something of everything that is counted."""
+    client.call(UPDATE_QUOTA, {"subject": "Topic:T", "messagesPerSecond": 1000, "bytesPerSecond": 0, "connections": 0})
     fields = {"a": "p", "b": "T", "c": "TBW102", "d": 4, "e": 0, "f": 4, "g": 1, "h": 0, "j": 0, "i": "TRAN_MSG\x01true\x02"}
     for decision in (COMMIT, COMMIT, ROLLBACK, None):
         half, _ = client.call(SEND, fields, b"half")

@@ -16,6 +16,7 @@ from brokers import Group, Refused, Replica, until
 from certificates import Authority
 
 PUT_TOPIC, ROUTE, CREATE_USER, UPDATE_USER, CREATE_ACL = 17, 105, 3001, 3002, 3006
+UPDATE_QUOTA = 30070
 
 
 def write_secretly(path, text):
@@ -101,6 +102,9 @@ class Closed:
     def set_secret(self, name, secret):
         self.change(UPDATE_USER, {"username": name}, {"username": name, "password": secret})
 
+    def set_quota(self, subject, **limits):
+        self.change(UPDATE_QUOTA, {"subject": subject, "messagesPerSecond": 0, "bytesPerSecond": 0, "connections": 0} | limits, {})
+
     def add_topics(self, *topics, queues=4):
         with self.admin() as admin, contextlib.closing(self.namesrv.client()) as namesrv:
             for topic in topics:
@@ -132,6 +136,11 @@ def run_beside_clusters(root, command):
     permissive = for_foreign_clients(root + "/permissive", 1, "permissive", 12400 + base)
     for name in ("publisher", "subscriber"):
         permissive.set_secret(*enforcing.keys[name])
+    for name in ("quota-java49", "quota-java5"):
+        permissive.add_user(name, {f"Topic:{name}": "Pub Sub", f"Group:{name}": "Sub"})
+        permissive.set_secret(name, enforcing.keys["publisher"][1])
+        permissive.add_topics(name, f"%RETRY%{name}")
+        permissive.set_quota(f"User:{name}", bytesPerSecond=1, connections=1)
     enforcing.add_user("spool", {"Topic:closed-*": "Pub Sub", "Group:closed-*": "Sub"})
     told = {
         "CLOSED_NAMESRV_ADDR": enforcing.namesrv.address,

@@ -23,7 +23,7 @@ static int export_definitions(struct admin *a, struct err *err)
 
 static const struct admin_verb export_definitions_verb = {
     "exportDefinitions",
-    "Write topics and consumer groups to definitions.json, for importDefinitions",
+    "Write topics, groups and quotas to definitions.json, for importDefinitions",
     export_definitions,
     VERB_READS | VERB_NAMESRV,
     {EXPORT_OPTION, CLUSTER_OPTION, {'t', "topic", OPT_VALUE, "this topic only"}}};
@@ -76,7 +76,7 @@ static int import_definitions(struct admin *a, struct err *err)
 
 static const struct admin_verb import_definitions_verb = {
     "importDefinitions",
-    "Create and update the topics and groups of an exported file; nothing is deleted",
+    "Create and update the topics, groups and quotas of an exported file; nothing is deleted",
     import_definitions,
     PLANNING_FLAGS | VERB_OF_CLUSTER,
     {{'f', "filename", OPT_REQUIRED, "the file"}, CLUSTER_OPTION}};

@@ -56,6 +56,7 @@ public final class Main {
         JOBS.put("LeaderKill", new LeaderKill());
         JOBS.put("Outage", new Outage());
         JOBS.put("Closed", new Closed());
+        JOBS.put("Quotas", new Quotas());
         JOBS.put("QuorumAway", new QuorumAway());
         JOBS.putAll(Production.jobs());
         JOBS.putAll(AdminTables.jobs());

@@ -1,0 +1,39 @@
+/* quotas.c - joins the brokers' lists of quotas; see quotas.h. */
+#include "console/api/quotas.h"
+
+#include "common/protocol/quota.h"
+#include "console/api/fanout.h"
+
+void quotas_prepare(struct api_request *rq)
+{
+    rq->carried = fanout_new(known_mirror(rq), NULL);
+    rq->release = fanout_free;
+}
+
+static void write_row(struct jw *w, const char *broker, const struct json *quota)
+{
+    jw_object(w);
+    jw_put_cstr(w, "broker", broker);
+    jw_put_str(w, "subject", json_get_str(quota, "subject"));
+    for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++)
+        jw_put_i64(w, quota_limit_name(i), json_get_i64(quota, quota_limit_name(i), 0));
+    jw_put_bool(w, "exists", json_get_bool(quota, "exists", true));
+    jw_put_i64(w, "connected", json_get_i64(quota, "connected", 0));
+    jw_put_i64(w, "refusedSends", json_get_i64(quota, "refusedSends", 0));
+    jw_end_object(w);
+}
+
+void quotas_list(struct api_request *rq)
+{
+    struct fanout *fanout = rq->carried;
+    struct remoting_out request;
+    remoting_request(&request, REMOTING_JSON, GET_QUOTAS, 0, false);
+    fanout_ask(fanout, rq, &request);
+    struct jw *w = reply_json(rq);
+    jw_object(w);
+    jw_put_array(w, "rows");
+    for (const struct target *t = fanout->targets; t < fanout->targets + fanout->count; t++)
+        for (const struct json *quota = site_first(t->answer, "quotas"); quota; quota = quota->next)
+            write_row(w, t->broker.name, quota);
+    fanout_end_rows(w, fanout);
+}
