@@ -472,9 +472,8 @@ struct admission *admission_new(const struct front *f)
     TAILQ_INIT(&a->waiting);
     timer_init(&a->retry, f->loop, on_retry, a);
     timer_init(&a->eviction, f->loop, on_eviction, a);
-    if (a->enforces)
-        freshness_watch(f->freshness, (uint32_t)f->settings->acl_stale_ms / QUESTIONS_PER_STALE, on_fresher,
-                        a);
+    /* With aclPermissive, admission_verdict still needs accounts that the leader has confirmed. */
+    freshness_watch(f->freshness, (uint32_t)f->settings->acl_stale_ms / QUESTIONS_PER_STALE, on_fresher, a);
     return a;
 }
 

@@ -15,8 +15,9 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from brokers import PROCESSES, SEND, STEADY, WAIT_S, Client, Group, Refused, Replica, frame, run, until  # noqa: E402
+from brokers import PROCESSES, SEND, STEADY, WAIT_S, Client, Group, Refused, Replica, frame, run, signed, until  # noqa: E402
 from certificates import EXPIRED, Authority  # noqa: E402
+from closed import Closed  # noqa: E402
 from mqadmin import MQNAMESRV, NAMESRV, NAMESRV_PORT, PEER_PORT, PORT  # noqa: E402
 
 GROUP = "broker-s"
@@ -351,6 +352,18 @@ def a_broker_judges_for_the_nameserver(root):
         a.stop()
 
 
+def permissive_followers_authorize_for_the_nameserver(root):
+    """For this a follower needs its leader to confirm the accounts, although it refuses no request itself."""
+    cluster = Closed(root, 3, aclPermissive="true")
+    operators_request = frame({"code": CONFIG_GET, "extFields": signed({}, b"", cluster.keys["admin"])})
+    question = sealed(cluster.ca, JUDGE, {"clientAddress": "127.0.0.1:1"}, operators_request)
+    for replica in cluster.group.replicas:
+        client = replica.client(key=None)
+        until(lambda c=client: succeeds(lambda: c.call(*question)), "it gives a verdict")
+        assert client.call(*question)[0]["allowed"] == "true"
+
+
 sys.exit(run([(test.__name__, test) for test in (
     one_command_and_again, plain_to_enforcing_one_replica_at_a_time, forged_relays, a_new_member_fetches_a_snapshot,
-    no_start_without_an_authority, strangers_pose_as_brokers, a_broker_judges_for_the_nameserver)]))
+    no_start_without_an_authority, strangers_pose_as_brokers, a_broker_judges_for_the_nameserver,
+    permissive_followers_authorize_for_the_nameserver)]))
