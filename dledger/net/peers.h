@@ -14,7 +14,7 @@
  *
  * On a TLS connection, the certificate of the other side must have the name URI:ledgermq://replica/GROUP/ID of the
  * replica that we have called, or that its Hello claims to be. That the authority has signed it is not enough: it signs
- * for clients and for other groups, too.
+ * for clients and for other groups, too. DNS:ID.GROUP.replica.ledgermq.invalid counts as the same name.
  */
 #ifndef DLEDGER_NET_PEERS_H
 #define DLEDGER_NET_PEERS_H

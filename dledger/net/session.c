@@ -44,9 +44,14 @@ void link_write(struct link *link, enum wire_kind kind, uint32_t method, uint32_
 
 bool link_may_be(const struct link *link, dl_peer_t id)
 {
-    char name[WIRE_GROUP_MAX + 64];
-    snprintf(name, sizeof name, "URI:ledgermq://replica/%s/n%u", link->owner->group, id - 1);
-    return !conn_is_tls(link->conn) || tls_names_have(conn_peer_names(link->conn), name);
+    if (!conn_is_tls(link->conn))
+        return true;
+    char uri[WIRE_GROUP_MAX + 64], dns[WIRE_GROUP_MAX + 64];
+    snprintf(uri, sizeof uri, "URI:ledgermq://replica/%s/n%u", link->owner->group, id - 1);
+    /* Some issuers, such as Helm, cannot write URIs. No real host has a name under .invalid (RFC 2606). */
+    snprintf(dns, sizeof dns, "DNS:n%u.%s.replica.ledgermq.invalid", id - 1, link->owner->group);
+    const char *names = conn_peer_names(link->conn);
+    return tls_names_have(names, uri) || tls_names_have(names, dns);
 }
 
 struct peer *peers_find(struct dl_peers *p, dl_peer_t id)

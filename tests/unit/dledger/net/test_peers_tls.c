@@ -195,6 +195,24 @@ START_TEST(member_poses_as_another_member)
 }
 END_TEST
 
+START_TEST(dns_name_identifies_a_replica)
+{
+    open_end(0, ENFORCING, &ca, N0);
+    open_end(1, ENFORCING, &ca, "DNS:n1.g.replica.ledgermq.invalid");
+    TURN_UNTIL(ends[0].ups == 1 && ends[1].ups == 1);
+}
+END_TEST
+
+START_TEST(dns_name_must_match_exactly)
+{
+    static const char *const names[] = {
+        "DNS:n2.g.replica.ledgermq.invalid", "DNS:n1.G.replica.ledgermq.invalid",
+        "DNS:*.g.replica.ledgermq.invalid", "DNS:n1.g.h.replica.ledgermq.invalid",
+        "DNS:n1.g.replica.ledgermq.invalid.example"};
+    refused_both_ways(ENFORCING, names[_i]);
+}
+END_TEST
+
 START_TEST(name_of_a_member_hidden_in_another_name)
 {
     static const char *const names[] = {"URI:x://y " N1, "DNS:" N1, NULL};
@@ -233,6 +251,8 @@ int main(void)
     tcase_add_loop_test(tc, foreign_replica_with_a_valid_client_certificate, 0, 2);
     tcase_add_loop_test(tc, member_of_another_group, 0, 3);
     tcase_add_loop_test(tc, member_poses_as_another_member, 0, 3);
+    tcase_add_test(tc, dns_name_identifies_a_replica);
+    tcase_add_loop_test(tc, dns_name_must_match_exactly, 0, 5);
     tcase_add_loop_test(tc, name_of_a_member_hidden_in_another_name, 0, 3);
     tcase_add_test(tc, right_name_from_another_authority);
     tcase_add_test(tc, plain_at_an_enforcing_port);
