@@ -15,6 +15,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "broker/acl_files.h"
 #include "broker/alone.h"
@@ -36,6 +37,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/rng.h"
+#include "common/net/listen.h"
 #include "common/net/net_threads.h"
 
 #define CLIENT_FRAME_MIN 8u
@@ -201,6 +203,22 @@ static void open_copies(struct broker *b)
     copies_open(&b->copies, &parts);
 }
 
+/* An external group address leads to this port. Its connections then end with a reset, like those of the other modes:
+ * a Kubernetes Service passes an orderly close on, after which Java 4.9 waits for its requests to time out. */
+static int open_client_port(struct broker *b, uint16_t port, const struct conn_limits *limits,
+                            struct listener **out, struct err *err)
+{
+    unsigned options = b->settings->group_address_mode == GROUP_ADDRESS_EXTERNAL ? LISTEN_RESETS : 0;
+    int fd;
+    int rc = listen_bind(b->settings->listen_host, port, options, &fd, err);
+    if (rc != 0)
+        return rc;
+    rc = listener_adopt(b->loop, fd, port, &hooks_for_clients, limits, &b->front, out, err);
+    if (rc != 0)
+        close(fd);
+    return rc;
+}
+
 static int listen_for_clients(struct broker *b, struct err *err)
 {
     const struct settings *s = b->settings;
@@ -215,11 +233,9 @@ static int listen_for_clients(struct broker *b, struct err *err)
         .answer_plain = dispatch_answer_plain,
         .threads = net_threads_for_remoting(b->loop, (uint32_t)s->net_threads),
     };
-    int rc = listener_open(b->loop, s->listen_host, (uint16_t)s->listen_port, &hooks_for_clients, &limits,
-                           &b->front, &b->clients, err);
+    int rc = open_client_port(b, (uint16_t)s->listen_port, &limits, &b->clients, err);
     if (rc == 0 && s->fast_port && s->listen_port > VIP_PORT_DISTANCE)
-        rc = listener_open(b->loop, s->listen_host, (uint16_t)(s->listen_port - VIP_PORT_DISTANCE),
-                           &hooks_for_clients, &limits, &b->front, &b->vip, err);
+        rc = open_client_port(b, (uint16_t)(s->listen_port - VIP_PORT_DISTANCE), &limits, &b->vip, err);
     if (rc != 0)
         return err_set(err, rc, "listenHost, listenPort: %s", err->text);
     rc = group_address_open(&b->front, &hooks_for_clients, &limits, &b->group_address, err);

@@ -2,6 +2,7 @@
 """A group address on a port that the replicas share, and one that a load balancer would keep: routes, tools, consumers
 at followers, kills and planned stops. 57_floating_address.py has the third way."""
 
+import contextlib
 import os
 import signal
 import socket
@@ -168,8 +169,12 @@ def behind_a_load_balancer(root):
     leader.process.send_signal(signal.SIGTERM)
     until(lambda: leader.get("/groupz") == (503, "this replica is stopping\n"), "the check fails")
     until(lambda: leader.get("/leaderz")[0] == 503, "it hands over")
-    send(leader.client(), b"from a balancer that has not noticed yet")
+    client = leader.client()
+    send(client, b"from a balancer that has not noticed yet")
     leader.kill()
+    with contextlib.suppress(ConnectionResetError):
+        client.sock.recv(1)
+        raise AssertionError("an orderly close would stall Java 4.9")
     group.wait().kill()
     last = group.running()[0]
     until(lambda: last.get("/groupz") == (503, "no leader can be reached from here\n"), "the last one gives up")
