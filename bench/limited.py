@@ -21,14 +21,15 @@ MIB = 1 << 20
 LIMIT_MIB = int(os.environ.get("LIMIT_MIB", "256"))
 SECONDS = int(os.environ.get("LIMITED_SECONDS", "600"))
 ROUND_S = 60  # Each round has one outage of a follower, and new consumer groups that read the whole log.
-OUTAGES_S = (5, 25)  # Rounds take these in turns, so that a follower catches up by log and by snapshot.
+OUTAGES_S = (5, 25)  # Rounds take these in turns, and the longer one may lead to a snapshot.
 SAMPLE_S = 0.05
-WINDOW_MESSAGES = 2_100_000  # So many fill the default deduplicationWindow.
+WINDOW_MESSAGES = 2_100_000  # So many single sends fill the default deduplicationWindow; a batch takes one row.
 QUEUES = 16
+LARGE_BYTES = 4 * MIB - 4096  # The limit of mqperf includes the headers.
 MIN_OFFSET = 31
 LOADS = {
     "1 KiB sends, 32,768 in flight": f"produce -t small -s 1024 -c 16 -w 2048 -q {QUEUES}",
-    "4 MiB sends, 16 in flight": f"produce -t large -s {4 * MIB} -c 4 -w 4 -q {QUEUES}",
+    "4 MiB sends, 16 in flight": f"produce -t large -s {LARGE_BYTES} -c 4 -w 4 -q {QUEUES}",
     "1 KiB reads at the end": "consume -t small --from-end",
     "1 KiB reads by lagging consumers": "subscribe -t small -c 2 -g lagging-small-{round}",
     "4 MiB reads by lagging consumers": "subscribe -t large -c 2 -g lagging-large-{round}",
@@ -68,7 +69,7 @@ class Trial:
             time.sleep(SAMPLE_S)
 
     def fill(self) -> None:
-        for arguments in (f"-t small -s 40 -c 4 -w 1024 -m {WINDOW_MESSAGES}", f"-t large -s {4 * MIB} -m 64"):
+        for arguments in (f"-t small -s 40 -c 2 -w 2048 -m {WINDOW_MESSAGES}", f"-t large -s {LARGE_BYTES} -m 64"):
             if self.mqperf(f"produce -q {QUEUES} {arguments}").wait() != 0:
                 raise RuntimeError(f"mqperf produce {arguments} failed")
 
@@ -114,7 +115,8 @@ class Trial:
         begun = time.monotonic()
         for replica in self.group.replicas:
             brokers.until(replica.ready, f"n{replica.number} catches up", 300)
-        report.figure("all replicas are ready after the load", time.monotonic() - begun, "s")
+        report.figure("all replicas are ready after the load", time.monotonic() - begun, "s",
+                      snapshots=sum(Path(r.log).read_text().count("snapshot is complete") for r in self.group.replicas))
 
     def report_load(self) -> None:
         for name, results in self.results.items():

@@ -145,7 +145,7 @@ const struct conf_row settings_rows[] = {
     CONF_SIZE_ROW("logCacheBytes", cache_bytes, "8m", 1 * MIB, 4096 * MIB,
                   "newest part of the log kept in memory"),
     CONF_SIZE_ROW("proposalsMaxBytes", waiting_max_bytes, "64m", 1 * MIB, 4096 * MIB,
-                  "limit on uncommitted messages; beyond it sends wait (parkSendMs)"),
+                  "limit on uncommitted or forwarded messages; beyond it sends wait (parkSendMs)"),
 
     CONF_BOOL_ROW("authenticationEnabled", authentication, "false",
                   "every request must be signed by a known user; see docs/security/acl.md"),

@@ -44,6 +44,7 @@ struct gate {
     bool stopped;                 /* ... and nor does anybody else */
     bool had_outage;              /* See gate_take_outage. */
     uint64_t relays, long_relays; /* under way; of these, with ROW_LONG */
+    uint64_t forwarded_bytes;     /* It counts the writes among them; proposalsMaxBytes limits it. */
     struct timer retry;
     char missing[FORMING_TEXT_MAX]; /* see gate_set_missing */
     struct gate_counters counters;

@@ -10,9 +10,17 @@
 #define FORM_AT 4u
 #define CODE_AT 8u
 
+/* A follower keeps each forwarded write until the leader answers, which takes no more than this at a time anyway. */
+static bool has_forwarded_enough(const struct gate *g)
+{
+    return g->forwarded_bytes >= (uint64_t)g->opts.settings->waiting_max_bytes;
+}
+
 static bool can_relay(const struct gate *g, uint32_t flags)
 {
     const struct dl_transport *t = g->opts.transport;
+    if (flags & ROW_WRITE && has_forwarded_enough(g))
+        return false;
     return g->role.leader != DL_NOBODY && g->role.leader != g->opts.self &&
            t->is_up(t->impl, g->role.leader) && (!(flags & ROW_LONG) || g->long_relays < LONG_RELAYS_MAX);
 }
@@ -56,6 +64,11 @@ static void on_relay_answer(void *arg, int err, const uint8_t *frame, uint32_t l
     struct pending *p = arg;
     struct gate *g = p->gate;
     g->relays--;
+    if (p->flags & ROW_WRITE) {
+        if (has_forwarded_enough(g))
+            gate_try_soon(g);
+        g->forwarded_bytes -= p->frame_len;
+    }
     if (p->flags & ROW_LONG) {
         g->long_relays--;
         TAILQ_REMOVE(&g->pulls, p, link);
@@ -115,6 +128,8 @@ static int relay(struct pending *p)
     if (p->connection)
         turns_leave(&p->turn, g->way);
     g->relays++;
+    if (p->flags & ROW_WRITE)
+        g->forwarded_bytes += p->frame_len;
     if (p->flags & ROW_LONG) {
         g->long_relays++;
         TAILQ_INSERT_TAIL(&g->pulls, p, link);

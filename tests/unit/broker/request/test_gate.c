@@ -118,6 +118,21 @@ START_TEST(parked_bytes_are_bounded)
 }
 END_TEST
 
+START_TEST(forwarded_bytes_are_bounded)
+{
+    rig.settings.waiting_max_bytes = 1;
+    rig_role(false, OTHER);
+    rig_ask(1, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));
+    rig_ask(2, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));
+    ck_assert_uint_eq(rig.relay_count, 1);
+    rig_ask(3, GET_MAX_OFFSET, "topic", "T", "queueId", "0"); /* Reads do not wait. */
+    ck_assert_uint_eq(rig.relay_count, 2);
+    rig_relay_ends_at(0, 0);
+    rig_until(rig.relay_count == 2);
+    ck_assert(!rig_answered(2));
+}
+END_TEST
+
 /* Small requests take more memory than their bytes: their records count as well. */
 START_TEST(records_of_small_requests_count)
 {
@@ -887,6 +902,7 @@ int main(void)
     tcase_add_test(t, writes_wait_for_the_end_of_a_hand_over);
     tcase_add_test(t, gives_up_at_the_deadline_with_14);
     tcase_add_test(t, parked_bytes_are_bounded);
+    tcase_add_test(t, forwarded_bytes_are_bounded);
     tcase_add_test(t, records_of_small_requests_count);
     tcase_add_test(t, only_who_waits_takes_room);
     tcase_add_test(t, parked_go_in_pieces_and_in_order);

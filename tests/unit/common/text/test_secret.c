@@ -121,6 +121,18 @@ START_TEST(test_a_host_of_the_library_and_who_asks_for_dumps_stay_dumpable)
 }
 END_TEST
 
+START_TEST(children_do_not_inherit_a_secret)
+{
+    const struct conf_row *row = rows[0].kind == CONF_SECRET ? &rows[0] : &rows[1];
+    char name[80];
+    snprintf(name, sizeof name, "MQTEST_%s", row->key);
+    ck_assert_int_eq(setenv(name, "a #b", 1), 0);
+    ck_assert_int_eq(conf_read_environment(&conf, "MQTEST_", NULL), 0);
+    ck_assert_str_eq(settings.password, "a #b");
+    ck_assert_ptr_null(getenv(name));
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("secret");
