@@ -14,6 +14,8 @@
 #include "common/runtime/loop_internal.h"
 #include "common/tls/tls.h"
 
+#define SMALL_BUDGET_BYTES      (128u << 20) /* Below this all_max_bytes, socket buffers have a fixed size. */
+#define SMALL_SOCKET_BYTES      (192 << 10)  /* Linux doubles it for its own overhead. */
 #define CONN_CONNECT_MS_DEFAULT 3000u
 
 static void on_writable(evutil_socket_t fd, short what, void *arg);
@@ -46,10 +48,22 @@ void conn_socket_options(int fd)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
 }
 
+/* Linux grows the buffers of a busy socket to megabytes, and charges them to our cgroup. With a small budget, a few
+ * dozen clients would hold more there than here. A fixed size costs throughput on links with a long delay. */
+static void limit_socket_buffers(const struct conn *conn)
+{
+    if (conn->limits.all_max_bytes == 0 || conn->limits.all_max_bytes >= SMALL_BUDGET_BYTES)
+        return;
+    int bytes = SMALL_SOCKET_BYTES;
+    (void)setsockopt(conn->fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes);
+    (void)setsockopt(conn->fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
+}
+
 static void bind_socket(struct conn *conn, int fd)
 {
     conn->fd = fd;
     conn_socket_options(fd);
+    limit_socket_buffers(conn);
     assign_events(conn);
 }
 

@@ -152,7 +152,9 @@ START_TEST(cold_reads_keep_to_their_budget)
     ask("199", AT_ONCE, "TRUE");
     rig_ask(2, PULL_MESSAGE, PULL_FIELDS("T", "0", "0", AT_ONCE, "*"));
     rig_expect(2, RC_SYSTEM_BUSY);
+    rig_read_done(0);
     expect(RC_SUCCESS, MESSAGES, 199, 0, 1);
+    rig.cold = false;
     ask("199", AT_ONCE, "TRUE");
     expect(RC_SUCCESS, MESSAGES, 199, 0, 1);
 }

@@ -121,6 +121,7 @@ END_TEST
 START_TEST(forwarded_bytes_are_bounded)
 {
     rig.settings.waiting_max_bytes = 1;
+    rig.other_up = true;
     rig_role(false, OTHER);
     rig_ask(1, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));
     rig_ask(2, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));

@@ -121,11 +121,9 @@ START_TEST(test_a_host_of_the_library_and_who_asks_for_dumps_stay_dumpable)
 }
 END_TEST
 
-START_TEST(children_do_not_inherit_a_secret)
+START_TEST(test_children_do_not_inherit_a_secret)
 {
-    const struct conf_row *row = rows[0].kind == CONF_SECRET ? &rows[0] : &rows[1];
-    char name[80];
-    snprintf(name, sizeof name, "MQTEST_%s", row->key);
+    const char *name = "MQTEST_PASSWORD";
     ck_assert_int_eq(setenv(name, "a #b", 1), 0);
     ck_assert_int_eq(conf_read_environment(&conf, "MQTEST_", NULL), 0);
     ck_assert_str_eq(settings.password, "a #b");
@@ -144,6 +142,7 @@ int main(void)
     tcase_add_test(tc, test_no_request_and_no_command_line_sets_it);
     tcase_add_test(tc, test_a_daemon_is_dumpable_until_it_holds_one);
     tcase_add_test(tc, test_a_host_of_the_library_and_who_asks_for_dumps_stay_dumpable);
+    tcase_add_test(tc, test_children_do_not_inherit_a_secret);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_set_fork_status(runner, CK_FORK);
