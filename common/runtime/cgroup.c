@@ -34,7 +34,7 @@ static struct lines open_lines(const char *dir, const char *name)
 static bool next_line(struct lines *lines, struct str *line)
 {
     if (!lines->file || getline(&lines->text, &lines->size, lines->file) < 0)
-        return false;
+        return false; /* NOLINT(clang-analyzer-unix.Stream): close_lines closes the file. */
     *line = (struct str){lines->text, strcspn(lines->text, "\n")};
     return true;
 }
