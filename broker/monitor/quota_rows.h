@@ -3,7 +3,7 @@
 #define BROKER_MONITOR_QUOTA_ROWS_H
 
 #include "broker/monitor/inventory_rows.h"
-#include "broker/state/tables/quotas.h"
+#include "broker/state/quota/quotas.h"
 
 /* Offers the limits and usage of a quota to the sheet, which may leave them out for metricsSeriesMax. */
 void quota_rows_offer(const struct sheet *sheet, const struct quota *quota);

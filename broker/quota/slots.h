@@ -14,7 +14,7 @@
 #include <sys/queue.h>
 
 #include "broker/context/context.h"
-#include "broker/state/tables/quotas.h"
+#include "broker/state/quota/quotas.h"
 
 /* The state of one connection. Its owner zeroes it, and calls slots_release before freeing it. */
 struct slot_holder {

@@ -136,7 +136,11 @@ struct throttle *throttle_new(const struct front *f)
 
 void throttle_free(struct throttle *throttle)
 {
-    while (throttle->usages)
-        remove_usage(throttle, throttle->usages);
+    struct throttle_usage *usage = throttle->usages;
+    HASH_CLEAR(hh, throttle->usages);
+    for (struct throttle_usage *next; usage; usage = next) {
+        next = usage->hh.next;
+        free(usage);
+    }
     free(throttle);
 }

@@ -11,7 +11,7 @@
 #define BROKER_QUOTA_THROTTLE_H
 
 #include "broker/context/context.h"
-#include "broker/state/tables/quotas.h"
+#include "broker/state/quota/quotas.h"
 
 /* What this process has counted for one quota while it was the leader. */
 struct throttle_totals {

@@ -81,7 +81,8 @@ def each_way_to_send(root):
     cluster.add_user("quiet", ALL_RIGHTS)
     operator, key = leader.client(), cluster.keys["noisy"]
     noisy = follower.client(key=key)
-    operator.call(PUT_TOPIC, {"topic": "L", "readQueueNums": 1, "writeQueueNums": 1, "perm": 6, "attributes": "+message.type=LITE"})
+    operator.call(PUT_TOPIC, {"topic": "L", "readQueueNums": 1, "writeQueueNums": 1, "perm": 6,
+                              "attributes": "+message.type=LITE"})
     sends = [(SEND, header("T"), b"plain"), (BATCH, header("T") | {"m": "true"}, batch(3)), (SEND, header("T", HALF), b"half"),
              (SEND, header("T", "TIMER_DELAY_MS\0011\2"), b"timed"), (SEND, header("L", "__LITE_TOPIC\1a\2"), b"lite")]
     reply = REPLY, header("R", "REPLY_TO_CLIENT\1nobody\2"), b"reply"

@@ -32,8 +32,8 @@ START_TEST(a_large_request_passes_and_is_paid_for)
     ck_assert_uint_eq(bucket_wait_ms(&bucket), 9010);
     ck_assert_uint_eq(drain(&bucket, 100, 9009, 1), 0);
     ck_assert_uint_eq(drain(&bucket, 100, 9010, 1000), 1000);
-    ck_assert_uint_eq(drain(&bucket, 3, 9010, 1),
-                      3); /* A debt from the higher rate would last for minutes. */
+    /* A debt from the higher rate would last for minutes. */
+    ck_assert_uint_eq(drain(&bucket, 3, 9010, 1), 3);
 }
 END_TEST
 

@@ -4,8 +4,8 @@
  * A quota belongs to a name, and outlives its topic or user. Otherwise a tenant could lift a quota by deleting the
  * topic and creating it again. Quotas are lent until the next entry is applied. Loop thread.
  */
-#ifndef BROKER_STATE_TABLES_QUOTAS_H
-#define BROKER_STATE_TABLES_QUOTAS_H
+#ifndef BROKER_STATE_QUOTA_QUOTAS_H
+#define BROKER_STATE_QUOTA_QUOTAS_H
 
 #include "broker/state/tables/accounts.h"
 #include "common/protocol/quota.h"

@@ -1,5 +1,5 @@
 /* quotas.c - changes, stores and loads quotas (QUOTA_PUT); see quotas.h. */
-#include "broker/state/tables/quotas.h"
+#include "broker/state/quota/quotas.h"
 
 #include <inttypes.h>
 

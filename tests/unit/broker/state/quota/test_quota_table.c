@@ -1,5 +1,5 @@
 /* test_quota_table.c - the replicated quotas: their checkpoint, digest and limit. */
-#include "broker/state/tables/quotas.h"
+#include "broker/state/quota/quotas.h"
 #include "common/protocol/codes.h"
 #include "tests/unit/broker/state/commands.h"
 
