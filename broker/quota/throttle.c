@@ -114,6 +114,7 @@ struct throttle_totals throttle_totals(const struct throttle *throttle, const st
 
 static void remove_usage(struct throttle *throttle, struct throttle_usage *usage)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc,clang-analyzer-core.NullDereference): it misreads uthash. */
     HASH_DEL(throttle->usages, usage);
     free(usage);
 }
