@@ -503,7 +503,7 @@ install_help = install -D -m 644 /dev/null $(DESTDIR)$2 && $(B)/bin/mqadmin help
 SCRIPTS    := mqshutdown mqtls
 # The pages keep their places, so that the links between them work.
 MANUAL     := LICENSE README.md README.zh-CN.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs deploy/compose/README.md \
-  client/ledgermq.h client/examples client/python/README.md bench/peers/README.md bench/peers/results
+  client/ledgermq.h client/examples client/python/README.md bench/peers/README.md bench/peers/results deploy/helm/ledgermq/values.yaml
 MONITORING := $(wildcard $(addprefix deploy/,prometheus/*.* grafana/*.* grafana/provisioning/*/*.yml notify/*.py))
 install: all $(if $(CLIENT_HEADER),$(B)/lib/ledgermq.pc) ## DESTDIR= and prefix= as usual
 	install -d $(DESTDIR)$(bindir) $(DESTDIR)$(libdir)/pkgconfig $(DESTDIR)$(includedir)

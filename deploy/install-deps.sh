@@ -8,6 +8,7 @@
 # (make check-clients, check-conformance, chaos LOAD=java), sdks (make check-sdks), peers (make bench-peers),
 # console (make check-console), lint (make lint), promtool (one test
 # of make check, which is skipped without it), image and balancer (deploy/compose/Dockerfile), deb (make deb),
+# kubernetes (tests/kubernetes/run.sh),
 # engine and bare (tests/system/containers.sh and bare-debian.sh), abi (tests/system/released-programs.py). Default: build.
 # A thing is looked for by using it - the command, the header, the pkg-config module - not by asking dpkg, so that
 # a Java, Go or Node.js from somewhere else on PATH is respected. If nothing is missing, nothing is done.
@@ -99,6 +100,13 @@ deb      dpkg-dev               cmd dpkg-buildpackage
 engine   docker.io            cmd dockerd
 engine   docker-compose       cmd docker-compose
 engine   mmdebstrap           cmd mmdebstrap
+kubernetes containerd           cmd containerd
+kubernetes containernetworking-plugins file /usr/lib/cni/bridge
+kubernetes iptables             cmd iptables
+kubernetes nftables             cmd nft
+kubernetes iproute2             cmd ip
+kubernetes procps               cmd pgrep
+kubernetes python3-yaml         py  yaml
 bare     debootstrap            cmd debootstrap
 bare     slirp4netns            cmd slirp4netns
 '
@@ -140,9 +148,9 @@ fi
 missing=
 for group; do
     case $group in
-    build | check | chaos | lint | promtool | console | demo | clients | sdks | peers | image | balancer | deb | engine | bare | abi) ;;
+    build | check | chaos | lint | promtool | console | demo | clients | sdks | peers | image | balancer | deb | engine | kubernetes | bare | abi) ;;
     *)
-        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients sdks peers image balancer deb engine bare abi" >&2
+        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients sdks peers image balancer deb engine kubernetes bare abi" >&2
         exit 2
         ;;
     esac

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The version in configure.ac is also that of the Python package, and of the first section of the changelog."""
+"""The version in configure.ac is also that of the Python package, of the Helm chart, and of the first section of the changelog."""
 
 import re
 import sys
@@ -9,6 +9,7 @@ TOP = Path(__file__).resolve().parent.parent.parent
 PLACES = {
     "configure.ac": r"^AC_INIT\(\[ledgermq\], \[(.*)\]\)",
     "client/python/ledgermq/library.py": r'^VERSION = "(.*)"',
+    "deploy/helm/ledgermq/Chart.yaml": r'^version: (.*)\nappVersion: "\1"',
     "CHANGELOG.md": r"^## (\S+)",
 }
 

@@ -1,0 +1,1 @@
+../../../prometheus/ledgermq.rules.yml

@@ -1,0 +1,106 @@
+{{/* Refusals that the schema cannot express. The checks take the result of "ledgermq.components". */}}
+
+{{- define "ledgermq.checkValues" -}}
+  {{- $values := .root.Values -}}
+  {{- $external := $values.external -}}
+  {{- if not $values.image.repository -}}
+    {{- fail "image.repository is required: push the ledgermq image to your registry, and name it here." -}}
+  {{- end -}}
+  {{- range $group, $_ := $values.groupOverrides -}}
+    {{- if not (has $group $values.groups) -}}
+      {{- fail (printf "groupOverrides names %s, which is not in groups." $group) -}}
+    {{- end -}}
+  {{- end -}}
+  {{- if and $values.backup.enabled (not $values.backup.existingClaim) -}}
+    {{- fail "backup.enabled needs backup.existingClaim, the PersistentVolumeClaim for the backups." -}}
+  {{- end -}}
+  {{- if eq $external.type "none" -}}
+    {{- if or $external.host $external.grpc -}}
+      {{- fail "external.host and external.grpc need external.type, which is NodePort or LoadBalancer." -}}
+    {{- end -}}
+  {{- else if not $external.host -}}
+    {{- fail "external.type needs external.host, by which clients outside reach the cluster." -}}
+  {{- else if and (ne $values.security.mode "enforcing") (not $external.allowInsecure) -}}
+    {{- fail "External access needs security.mode=enforcing, or else external.allowInsecure=true." -}}
+  {{- else if and (eq $external.type "LoadBalancer") (regexMatch "^[0-9.]+$" $external.host) -}}
+    {{- fail "With LoadBalancer, external.host must be a DNS domain: each Service gets a name in it." -}}
+  {{- end -}}
+  {{- if and $external.loadBalancerSourceRanges (ne $external.type "LoadBalancer") -}}
+    {{- fail "external.loadBalancerSourceRanges needs external.type=LoadBalancer." -}}
+  {{- end -}}
+{{- end -}}
+
+{{- define "ledgermq.checkNames" -}}
+  {{- $taken := list (print .root.Release.Name "-tools") -}}
+  {{- range concat (list .namesrv .console) .groups -}}
+    {{- /* A StatefulSet with a longer name is accepted, but its pods are not. */ -}}
+    {{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" .name) -}}
+      {{- fail (printf "The name %s must start with a letter, and have no dot and at most 52 characters." .name) -}}
+    {{- end -}}
+    {{- range $name := prepend .pods .name -}}
+      {{- range list $name (print $name "-external") (print $name "-repair") -}}
+        {{- if has . $taken -}}
+          {{- fail (printf "Two objects would be called %s. Choose another name in groups." .) -}}
+        {{- end -}}
+        {{- $taken = append $taken . -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+
+{{/* The annotations of a component's StatefulSet, with which the next upgrade compares its values. */}}
+{{- define "ledgermq.recorded" -}}
+ledgermq/cluster-name: {{ .root.Values.clusterName | quote }}
+ledgermq/security-mode: {{ .root.Values.security.mode }}
+ledgermq/storage: {{ list .values.storage.size .values.storage.className | compact | join " " | quote }}
+{{- if and .group (eq .root.Values.external.type "NodePort") }}
+ledgermq/node-port: {{ quote .nodePort }}
+{{- end }}
+{{- end -}}
+
+{{/* Volumes count as well as StatefulSets, because they outlive an uninstall. */}}
+{{- define "ledgermq.checkStoredGroups" -}}
+  {{- $release := .root.Release -}}
+  {{- $values := .root.Values -}}
+  {{- $sets := (lookup "apps/v1" "StatefulSet" $release.Namespace "").items | default list -}}
+  {{- $claims := (lookup "v1" "PersistentVolumeClaim" $release.Namespace "").items | default list -}}
+  {{- range concat $sets $claims -}}
+    {{- $group := dig "labels" "ledgermq/group" "" .metadata -}}
+    {{- $isOurs := eq (dig "labels" "app.kubernetes.io/instance" "" .metadata) $release.Name -}}
+    {{- if and $group $isOurs (not .metadata.deletionTimestamp) -}}
+      {{- if not (has $group $values.groups) -}}
+        {{- fail (print "groups lacks " $group ", whose messages would become unreachable. A group cannot be renamed. "
+                        "To delete it with all its messages, first run: kubectl delete statefulset,pvc -n "
+                        $release.Namespace " -l app.kubernetes.io/instance=" $release.Name ",ledgermq/group=" $group) -}}
+      {{- end -}}
+      {{- $cluster := dig "annotations" "ledgermq/cluster-name" $values.clusterName .metadata -}}
+      {{- if ne $cluster $values.clusterName -}}
+        {{- fail (printf "clusterName must stay %s: stored topics and access rules refer to it." $cluster) -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+
+{{- define "ledgermq.checkChanges" -}}
+  {{- $steps := dict "disabled" 0 "permissive" 1 "calling" 2 "enforcing" 3 -}}
+  {{- range .servers -}}
+    {{- $namespace := .root.Release.Namespace -}}
+    {{- $new := include "ledgermq.recorded" . | fromYaml -}}
+    {{- $old := merge (lookup "apps/v1" "StatefulSet" $namespace .name | dig "metadata" "annotations" dict) $new -}}
+    {{- $from := get $old "ledgermq/security-mode" -}}
+    {{- $to := .root.Values.security.mode -}}
+    {{- if not (has (sub (get $steps $to) (get $steps $from) | int) (list -1 0 1)) -}}
+      {{- fail (print "security.mode cannot go from " $from " to " $to ": old and new pods could not talk. Take one "
+                      "step of disabled, permissive, calling, enforcing in each upgrade, with --wait.") -}}
+    {{- end -}}
+    {{- if ne (get $old "ledgermq/storage") (get $new "ledgermq/storage") -}}
+      {{- fail (print "The storage of " .name " is " (get $old "ledgermq/storage") ", and Kubernetes cannot change it "
+                      "in a StatefulSet. Resize its claims yourself, and then run this, which keeps the pods: "
+                      "kubectl delete statefulset -n " $namespace " " .name " --cascade=orphan") -}}
+    {{- end -}}
+    {{- if and (hasKey $new "ledgermq/node-port") (ne (get $old "ledgermq/node-port") (toString .nodePort)) -}}
+      {{- fail (print "The node ports of " .group " would move. Keep external.firstNodePort and the order of groups, "
+                      "or turn external access off for one upgrade.") -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}

@@ -1,0 +1,6 @@
+{{- $all := dict "root" . }}
+{{- include "ledgermq.components" $all }}
+{{- include "ledgermq.checkValues" $all }}
+{{- include "ledgermq.checkNames" $all }}
+{{- include "ledgermq.checkStoredGroups" $all }}
+{{- include "ledgermq.checkChanges" $all }}

@@ -1,0 +1,152 @@
+# docs/operate/kubernetes.md has the procedures. RELEASE stands for the name of the Helm release.
+
+image:
+  # Required. The image is in no public registry, so push it to your own.
+  repository: ""
+  # The default is the chart's appVersion. A digest (sha256:...) pins the image.
+  tag: ""
+  digest: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+# brokerClusterName. It cannot be changed later. Releases that share a Prometheus need different names.
+clusterName: DefaultCluster
+
+# The brokerName of each group of three replicas. Append a name to add a group.
+groups: [broker-a]
+
+# Values of `broker` that differ for one group, such as {broker-b: {storage: {size: 500Gi}}}.
+groupOverrides: {}
+
+security:
+  # TLS, authentication and authorization. Install with `enforcing`, or change a running release by one step at a time:
+  #   disabled     Every client may do everything, in plaintext.
+  #   permissive   Servers also accept TLS, and check requests without refusing any. Create users now.
+  #   calling      Servers call each other with TLS. Give all clients their keys and TLS now.
+  #   enforcing    Everything else is refused.
+  mode: disabled
+  # The chart generates these Secrets once, and keeps them through upgrades and an uninstall:
+  #   RELEASE-keys   admin.key (the first admin of every group), cluster-key.json, console-password
+  #   RELEASE-ca     the private authority, which no pod mounts; Helm's own release Secrets contain it too
+  #   RELEASE-GROUP-tls, RELEASE-namesrv-tls, RELEASE-console-tls, RELEASE-tools-tls   tls.crt, tls.key, ca.crt
+  # With false, you provide all but RELEASE-ca. A certificate needs the usages serverAuth and clientAuth, and the
+  # DNS names in the annotation ledgermq/certificate-names of its StatefulSet.
+  generateSecrets: true
+  # The lifetime of generated certificates. Any upgrade renews those that have used a third of it, without a restart.
+  certificateDays: 730
+
+broker:
+  # Settings from docs/reference/configuration.md. Those that the chart manages, such as ports and peers, are refused.
+  settings:
+    retainUnreadMessages: true
+  # Each replica's volume. An empty className selects the default class.
+  storage: {size: 100Gi, className: ""}
+  # A broker sizes its buffers and threads by its limits. Its page cache counts as memory, too.
+  resources:
+    requests: {cpu: 500m, memory: 2Gi}
+    limits: {cpu: "4", memory: 2Gi}
+  # With true, the group does not start anew even if all three volumes are empty. Set it once the group runs.
+  joinOnly: false
+  # How long a terminating pod keeps running while its group needs it for the quorum. Then it stops regardless.
+  quorumWaitSeconds: 600
+  # How long a stopping broker keeps serving. Every node and load balancer must have dropped it by then.
+  drainSeconds: 5
+  # True stops the group, and mounts its volumes in the idle pods RELEASE-GROUP-repair-0, -1 and -2, for mqrecover.
+  maintenance: false
+  # The next eight values also exist under `nameserver`, `console` and `backup`.
+  nodeSelector: {}
+  nodeAffinity: {}
+  tolerations: []
+  priorityClassName: ""
+  podLabels: {}
+  podAnnotations: {}
+  extraVolumes: []
+  extraVolumeMounts: []
+
+nameserver:
+  replicas: 3
+  settings: {}
+  # The volume holds the key-value table and the audit trail.
+  storage: {size: 1Gi, className: ""}
+  resources:
+    requests: {cpu: 50m, memory: 256Mi}
+    limits: {cpu: "1", memory: 256Mi}
+
+console:
+  enabled: true
+  # Further host names by which browsers reach the console, such as that of your Ingress.
+  hosts: []
+  # With security, the console uses the admin's key, unless accessKeyFile names another one in an extra volume.
+  settings: {}
+  # The volume holds users and the audit log.
+  storage: {size: 1Gi, className: ""}
+  resources:
+    requests: {cpu: 50m, memory: 256Mi}
+    limits: {cpu: "1", memory: 512Mi}
+
+# Whether the replicas of a group, and the nameservers, must be kept apart: `required` or `preferred`.
+spread:
+  # `required` needs three nodes.
+  nodes: required
+  # `required` needs three zones.
+  zones: preferred
+
+# `text` or `json`.
+logFormat: json
+# The zone of deleteWhen, of mqadmin's times and of the backup schedule.
+timeZone: UTC
+
+# These satisfy the "restricted" Pod Security Standard. Set the three ids to null where the platform assigns them.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 999
+  runAsGroup: 999
+  fsGroup: 999
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+containerSecurityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
+
+# Access from outside Kubernetes. Clients must reach a nameserver, each group and each replica.
+external:
+  # none
+  # NodePort       Clients use HOST:firstNodePort as their nameserver. The first group has the ports firstNodePort
+  #                + 10, 11 and 12 (replicas), 15 (group address) and 16 (gRPC), the second + 20 to 26, and so on.
+  # LoadBalancer   Clients use RELEASE-namesrv.HOST:9876. Each group needs four more load balancers. Their annotation
+  #                for ExternalDNS has the name that must point to them.
+  type: none
+  # For NodePort, a name or IPv4 address that leads to a live node. For LoadBalancer, a DNS domain.
+  host: ""
+  firstNodePort: 30900
+  # A gRPC route has one address for all clients. With true it is the external one, also for clients inside.
+  grpc: false
+  annotations: {}
+  loadBalancerSourceRanges: []
+  # True allows external access although security.mode is not `enforcing`.
+  allowInsecure: false
+
+monitoring:
+  # These two need the Prometheus Operator. The rules cover all clusters, so enable them in one release.
+  serviceMonitor: false
+  alertRules: false
+  # A ConfigMap with the label grafana_dashboard, for Grafana's sidecar.
+  dashboards: false
+  # Labels by which your Prometheus selects these objects.
+  labels: {}
+
+# A CronJob writes and verifies RELEASE-GROUP/TIME.tar for each group. Backups contain messages and users' secrets.
+backup:
+  enabled: false
+  schedule: "0 2 * * *"
+  # Required: a PersistentVolumeClaim with room for `keep` + 1 backups of every group.
+  existingClaim: ""
+  # Older backups are deleted only after a new one has been verified.
+  keep: 7
+  # A run that takes longer fails, so that it cannot block the next one.
+  deadlineSeconds: 21600
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {cpu: "1", memory: 512Mi}

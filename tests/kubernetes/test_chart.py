@@ -1,0 +1,194 @@
+"""The chart against a real control plane, with Helm 3 and 4. The nodes exist only as objects, so no pod runs."""
+
+import json
+import sys
+
+import control_plane
+import yaml
+from control_plane import TOP, WORK, create, kubectl, refusal, run, until, write
+from release import CHART, HELM3, HELM4, REPLICAS, Release, finish, merged, passes
+
+SECURE = {"mode": "enforcing"}
+# Pods without volumes stay unscheduled, and so can be deleted without a kubelet.
+NO_VOLUMES = {part: {"storage": {"className": "none"}} for part in ("broker", "nameserver", "console")}
+BAD_VALUES = [
+    ({"image": {"repository": ""}}, "image.repository is required"),
+    ({"image": {"repository": "ledgermq:1"}}, "repository"),
+    ({"image": {"tag": 1.10}}, "string"),
+    ({"broker": {"replicas": 5}}, "replicas"),
+    ({"securty": SECURE}, "securty"),
+    ({"security": {"mode": True}}, "enforcing"),
+    ({"security": SECURE}, "every render would replace the keys"),
+    ({"groups": []}, "groups"),
+    ({"groups": ["a b"]}, "pattern"),
+    ({"groups": ["a_b", "A-b"]}, "would be called mq-a-b"),
+    ({"groups": ["a", "a-1"]}, "would be called mq-a-1"),
+    ({"groups": ["namesrv"]}, "would be called mq-namesrv"),
+    ({"groups": ["g" * 50]}, "at most 52 characters"),
+    ({"groupOverrides": {"b": {}}}, "not in groups"),
+    ({"broker": {"storage": {"size": "100GB"}}}, "size"),
+    ({"broker": {"podLabels": {"ledgermq/group": "b"}}}, "selects pods by it"),
+    ({"broker": {"settings": {"trustEmptyStore": True}}}, "second group"),
+    ({"groupOverrides": {"broker-a": {"settings": {"TRUST_EMPTY_STORE": True}}}}, "second group"),
+    ({"broker": {"settings": {"dLegerPeers": "n0-a:1"}}}, "the chart sets it"),
+    ({"broker": {"settings": {"retainunreadmessages": False}}}, "also given as"),
+    ({"nameserver": {"settings": {"listenPort": 1}}}, "Services"),
+    ({"backup": {"enabled": True}}, "backup.existingClaim"),
+    ({"external": {"type": "NodePort"}}, "needs external.host"),
+    ({"external": {"host": "mq.test"}}, "need external.type"),
+    ({"external": {"type": "NodePort", "host": "mq.test"}}, "security.mode=enforcing"),
+]
+
+
+def render(release, *options, chart=CHART, **changes):
+    """Returns the objects by kind and name."""
+    text = release.helm("template", "mq", chart, "-f", "-", *options, stdin=json.dumps(merged(release.values, changes)))
+    return {(item["kind"], item["metadata"]["name"]): item for item in yaml.load_all(text, yaml.CSafeLoader) if item}
+
+
+def environment(stateful_set):
+    return {entry["name"]: entry.get("value") for entry in stateful_set["spec"]["template"]["spec"]["containers"][0]["env"]}
+
+
+def secrets(release):
+    return {name: item["data"] for name, item in release.get("secrets", "-l", "app.kubernetes.io/name=ledgermq").items()}
+
+
+def bad_values(release):
+    for values, cause in BAD_VALUES:
+        text = refusal(render, release, **values)
+        assert cause in text, f"{values}: {text}"
+
+
+def offline_render(release):
+    """Argo CD renders without a cluster, so nothing may depend on chance, or on whether this is the first install."""
+    release.helm("lint", "--strict", CHART, "--set", "image.repository=ledgermq", "--kube-version", "1.28.0")
+    release.values["security"] = SECURE | {"generateSecrets": False}
+    objects = render(release)
+    assert objects == render(release, "--is-upgrade") == render(release, "--dry-run=server")
+    assert "Secret" not in {kind for kind, _ in objects}
+
+
+def packaged_monitoring(release):
+    release.helm("package", CHART, "-d", WORK / release.namespace)
+    (archive,) = (WORK / release.namespace).iterdir()
+    objects = render(release, chart=archive, monitoring={"serviceMonitor": True, "alertRules": True, "dashboards": True})
+    rules = yaml.safe_load((TOP / "deploy/prometheus/ledgermq.rules.yml").read_text())
+    assert objects["PrometheusRule", "mq-alerts"]["spec"] == rules
+    boards = {path.name: path.read_text() for path in TOP.glob("deploy/grafana/*.json")}
+    assert objects["ConfigMap", "mq-dashboards"]["data"] == boards
+    jobs = yaml.safe_load((TOP / "deploy/prometheus/prometheus.yml").read_text())["scrape_configs"]
+    endpoints = [one for (kind, _), item in objects.items() if kind == "ServiceMonitor" for one in item["spec"]["endpoints"]]
+    assert ({one["relabelings"][0]["replacement"]: one["path"] for one in endpoints} ==
+            {job["job_name"]: job.get("metrics_path", "/metrics") for job in jobs})
+    scraped = {name for (kind, name), item in objects.items()
+               if kind == "Service" and any(port["name"] == endpoints[0]["port"] for port in item["spec"]["ports"])}
+    assert scraped == {*REPLICAS, "mq-namesrv-0", "mq-namesrv-1", "mq-namesrv-2"}
+
+
+def every_option(release):
+    """Names that YAML would read as numbers or booleans stay strings, and every pod passes admission."""
+    text, longest = 'a: "b" #c\n---\n{{ d }} 账', "g" * 49
+    pod = {"podLabels": {"team": "007"}, "podAnnotations": {"note": text}, "nodeSelector": {"ssd": "true"},
+           "tolerations": [{"operator": "Exists"}], "extraVolumes": [{"name": "more", "emptyDir": {}}],
+           "extraVolumeMounts": [{"name": "more", "mountPath": "/more"}],
+           "nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {}}]}}
+    stored = pod | {"storage": {"className": "1e3"}}
+    release.apply(
+        clusterName="null", groups=["no", "010", longest], security=SECURE, nameserver=stored,
+        image={"pullSecrets": ["123"], "digest": "sha256:" + "0" * 64},
+        broker=stored | {"joinOnly": True, "settings": {"logMaxBytes": 2**40, "deleteWhen": "04"}},
+        groupOverrides={"010": {"maintenance": True, "joinOnly": False, "settings": {"retainUnreadMessages": False}}},
+        console=stored | {"hosts": ["mq.test"], "settings": {"notifyCommand": text}},
+        backup=pod | {"enabled": True, "existingClaim": "true", "schedule": "*/5 * * * *"},
+        external={"type": "LoadBalancer", "host": "mq.test", "grpc": True, "annotations": {"note": text},
+                  "loadBalancerSourceRanges": ["192.0.2.0/24"]},
+        monitoring={"dashboards": True, "labels": {"release": "1"}})
+    sets = {name: environment(item) for name, item in release.get("statefulsets").items()}
+    names = "BROKER_NAME", "BROKER_CLUSTER_NAME", "LOG_MAX_BYTES", "DELETE_WHEN", "DLEGER_JOIN", "RETAIN_UNREAD_MESSAGES"
+    for group, flag in ("no", "true"), ("010", "false"):
+        found = [sets[f"mq-{group}"][f"MQBROKER_{name}"] for name in names]
+        assert found == [group, "null", "1099511627776", "04", flag, flag], found
+    assert sets["mq-no"]["MQBROKER_GRPC_ADVERTISED_ADDRESS"] == "mq-no.mq.test:8081"
+    assert sets["mq-console"]["MQCONSOLE_NOTIFY_COMMAND"] == text
+    wanted = {"mq-no-2", "mq-010-repair-2", f"mq-{longest}-2", "mq-namesrv-2", "mq-console-0"}
+    until(lambda: wanted <= set(release.get("pods")), "all pods are admitted")
+    assert all(item["metadata"]["annotations"]["note"] == text for item in release.get("pods").values())
+
+
+def placement(release):
+    release.apply(spread={"zones": "required"})
+
+    def nodes():
+        found = [pod["spec"].get("nodeName") for pod in release.get("pods", *REPLICAS).values()]
+        return all(found) and found
+
+    assert sorted(name[0] for name in until(nodes, "the replicas are scheduled")) == ["a", "b", "c"]
+    ready = json.dumps({"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}})
+    for pod in REPLICAS:
+        release.kubectl("patch", "pod", pod, "--subresource=status", "-p", ready)
+    until(lambda: release.get("pdb/mq-broker-a")["status"]["disruptionsAllowed"] == 1, "one disruption is allowed")
+    release.evict(REPLICAS[0])
+    assert "disruption budget" in refusal(release.evict, REPLICAS[1])
+    release.apply(groups=["broker-a", "b"], spread={"zones": "preferred"},
+                  groupOverrides={"b": {"nodeSelector": {"topology.kubernetes.io/zone": "a"}}})
+    until(lambda: "match pod anti-affinity" in str(release.get("pods", "-l", "ledgermq/group=b")), "two nodes are too few")
+
+
+def secrets_survive(release):
+    release.namespace += "-new"
+    release.apply("--create-namespace", security=SECURE, **NO_VOLUMES)
+    first = secrets(release)
+    release.apply(logFormat="text")
+    assert secrets(release) == first
+    release.helm("rollback", "mq", "1")
+    assert secrets(release) == first
+    release.helm("uninstall", "mq")
+    release.apply(groups=["broker-a", "b"], console={"hosts": ["mq.test"]})
+    later = secrets(release)
+    assert {name for name in later if later[name] != first.get(name)} == {"mq-b-tls", "mq-console-tls"}
+    run("openssl", "verify", "-CAfile", write("ca.crt", release.secret("mq-tools-tls", "ca.crt")), "-verify_hostname", "mq.test",
+        stdin=release.secret("mq-console-tls", "tls.crt"))
+    release.kubectl("annotate", "--overwrite", "secret/mq-b-tls", "ledgermq/renew-at=1")
+    renewed = render(release, "--dry-run=server", "-s", "templates/secrets.yaml")
+    assert [name for name in later if renewed["Secret", name]["data"] != later[name]] == ["mq-b-tls"]
+    for name in "mq-ca", "mq-keys":
+        release.kubectl("delete", "secret", name)
+        assert f"{name} is missing" in refusal(release.apply)
+
+
+def refused_changes(release):
+    release.apply(groups=["a", "b"], external={"type": "NodePort", "host": "mq.test", "allowInsecure": True}, **NO_VOLUMES)
+    until(lambda: release.get("pvc/data-mq-b-2"), "the claims exist")
+    larger = {"groupOverrides": {"a": {"storage": {"size": "200Gi"}}}}
+    assert "node ports of b would move" in refusal(release.apply, groups=["b", "a"])
+    assert "from disabled to enforcing" in refusal(release.apply, security=SECURE)
+    assert "groups lacks b" in refusal(release.apply, groups=["a"])
+    kubectl(*refusal(release.apply, **larger).partition("kubectl ")[2].splitlines()[0].split())
+    release.apply(**larger)
+    release.helm("uninstall", "mq")
+    assert "must stay DefaultCluster" in refusal(release.apply, clusterName="Other")
+    kubectl(*refusal(release.apply, groups=["a", "c"]).partition("kubectl ")[2].splitlines()[0].split())
+    release.apply(groups=["a", "c"], external={"type": "none", "host": ""})
+
+
+def add_nodes():
+    """Two in each of three zones."""
+    room = {"cpu": "64", "memory": "256Gi", "pods": "110"}
+    create(*({"apiVersion": "v1", "kind": "Node", "status": {"capacity": room, "allocatable": room},
+              "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name, "topology.kubernetes.io/zone": name[0]}}}
+             for name in ("a1", "a2", "b1", "b2", "c1", "c2")))
+
+
+def main():
+    tests = bad_values, offline_render, packaged_monitoring, refused_changes, every_option, placement, secrets_survive
+    control_plane.start()
+    add_nodes()
+    # refused_changes needs fixed node ports, so it runs before load balancers take random ones.
+    finish([passes(f"{test.__name__}, Helm {version}", test, Release(f"{test.__name__}{version}".replace("_", "-"), helm))
+            for test in tests if test.__name__ in (sys.argv[1:] or [test.__name__])
+            for version, helm in ((3, HELM3), (4, HELM4))])
+
+
+if __name__ == "__main__":
+    main()

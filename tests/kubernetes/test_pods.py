@@ -1,0 +1,290 @@
+"""The chart on a real node. Each case has a release of its own and runs its steps in order; the cases run side by side."""
+
+import json
+import multiprocessing
+import os
+import shutil
+import ssl
+import sys
+import time
+from contextlib import contextmanager
+from http.client import HTTPSConnection
+
+import control_plane
+import node
+from control_plane import LOGS, NODE_IP, TOP, WORK, create, kubectl, refusal, run, until, write
+from release import HELM3, REPLICAS, WAIT, finish, passes
+from running import RunningRelease, await_traffic
+
+sys.path.insert(0, str(TOP / "tests/system/lib"))
+import grpc_client
+import releases
+
+DAEMONS = "mqbroker", "mqnamesrv", "mqconsole"
+REPAIR_PODS = [f"mq-broker-a-repair-{index}" for index in range(3)]
+AWKWARD_TEXT = '/tmp/$(POD_NAME) $$ "a": #b {{ c }} 账'
+
+
+@contextmanager
+def no_failed_sends(loads):
+    """The client retries only plain sends, so keyed and transactional ones may fail when a connection closes."""
+    await_traffic(loads)
+    begun = time.time()
+    yield
+    await_traffic(loads)
+    for load in loads:
+        failed = [event for event in load.history().streams["plain"].failed if event.at > begun]
+        assert not failed, f"{load.path.stem}: {failed[:3]}"
+
+
+def assert_no_crashes(release):
+    for name, pod in release.get("pods").items():
+        assert not any(status["restartCount"] for status in pod["status"]["containerStatuses"]), name
+
+
+# ---- Restarts and lost pods under load ----
+
+
+def install_plain(release):
+    release.upgrade(broker={"settings": {"storePathBackup": AWKWARD_TEXT, "maxMessageSize": 8388608}})
+    assert_no_crashes(release)
+    assert release.admin("clusterList").count("broker-a ") == 3
+    assert f"={AWKWARD_TEXT}\n" in release.execute(REPLICAS[0], "env")
+    status = release.execute(REPLICAS[0], "cat", "/proc/1/status")
+    for line in "Uid:\t999", "CapEff:\t0000000000000000", "NoNewPrivs:\t1", "Seccomp:\t2":
+        assert line in status, line
+    assert "Read-only" in refusal(release.execute, REPLICAS[0], "touch", "/file")
+    for pod in REPLICAS[0], "mq-namesrv-0":
+        lines = [json.loads(line) for line in release.kubectl("logs", pod).splitlines()]
+        assert lines and "unknown" not in str(lines), lines
+
+
+def roll_while_a_replica_is_away(release):
+    """Kubernetes deletes the last pod at once. It must keep voting until the first one is back."""
+    first, _, last = REPLICAS
+    address = release.addresses()[last]
+    with node.partitioned(release.addresses()[first]):
+        until(lambda: "n0 does not answer" in release.probe(last, "/stopz"), "the group misses n0")
+        release.kubectl("rollout", "restart", "statefulset/mq-broker-a")
+        until(lambda: "sleep 1" in release.execute(last, "ps", "-o", "args").splitlines(), "the preStop hook waits")
+        assert release.probe(last, "/groupz") == "ok" and release.addresses()[last] == address
+        assert "disruption budget" in refusal(release.evict, REPLICAS[1])
+    release.settle()
+
+
+def faults_under_load(release):
+    with release.java_load("java5", "java49") as loads:
+        before = release.addresses()
+        with no_failed_sends(loads):
+            release.restart()
+        assert not set(before.values()) & set(release.addresses().values())
+        with no_failed_sends(loads):
+            leader = release.leader()
+            release.kubectl("delete", "pod", leader)
+            release.await_ready(leader)
+        leader = release.leader()
+        release.lose_volumes(leader)
+        release.await_ready(leader)
+        roll_while_a_replica_is_away(release)
+    assert_no_crashes(release)
+
+
+# ---- From the last release to a secured cluster ----
+
+
+def import_previous_image(programs):
+    root = node.image_root("previous", [programs / name for name in (*DAEMONS, "mqadmin")])
+    for name in DAEMONS:
+        (root / "usr/bin" / name).rename(root / "usr/bin" / f"{name}.real")
+        shutil.copy(TOP / "tests/kubernetes/previous-release.sh", root / "usr/bin" / name)
+    node.import_image("previous", root)
+
+
+def upgrade_from_the_last_release(release):
+    release.program = HELM3
+    release.upgrade(image={"tag": "previous"}, nameserver={"replicas": 2})
+    assert release.execute(REPLICAS[0], "cat", "/proc/1/comm") == "mqbroker.real\n"
+    with release.java_load("java5"):
+        release.upgrade(image={"tag": "current"})
+    assert [release.probe(pod, "/groupz") for pod in REPLICAS] == ["ok"] * 3
+
+
+def secure_in_steps(release):
+    release.upgrade(security={"mode": "permissive"})
+    authority = write("java-ca.crt", release.secret("mq-tools-tls", "ca.crt"))
+    os.environ["JAVA_TOOL_OPTIONS"] = ("-Dtls.enable=true -Dtls.test.mode.enable=false -Dtls.client.authServer=true "
+                                       f"-Dtls.client.trustCertPath={authority}")
+    with release.java_load("java49") as loads, no_failed_sends(loads):
+        release.upgrade(security={"mode": "calling"})
+    release.upgrade(security={"mode": "enforcing"})
+    assert "BODY" in release.admin("consumeMessage", "-t", "java5_plain", "-c", "1")
+    assert "TLS only" in refusal(run, node.BIN / "mqadmin", "clusterList", "-n", f"mq-namesrv.{release.namespace}.svc:9876")
+
+
+# ---- Disasters of a secured cluster ----
+
+
+def send(release, body):
+    assert "SEND_OK" in release.admin("sendMessage", "-t", "Payments", "-p", body)
+
+
+def bodies(release):
+    lines = release.admin("consumeMessage", "-t", "Payments").splitlines()
+    return sorted(line.rpartition("BODY: ")[2] for line in lines if "BODY: " in line)
+
+
+def backups(release):
+    return WORK / "volumes" / release.get("pvc/backups")["spec"]["volumeName"] / "mq-broker-a"
+
+
+def install_secured(release):
+    create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups", "namespace": release.namespace},
+            "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+    release.upgrade(security={"mode": "enforcing"}, external={"type": "NodePort", "host": NODE_IP}, nameserver={"replicas": 1},
+                    backup={"enabled": True, "existingClaim": "backups", "keep": 1, "schedule": "0 0 29 2 *"})
+    assert_no_crashes(release)
+    release.make_topic("Payments")
+    send(release, "first")
+
+
+def clients_outside(release):
+    authority = write("ca.crt", release.secret("mq-tools-tls", "ca.crt"))
+    key = write("admin.key", release.secret("mq-keys", "admin.key"))
+    tool = "env", f"LEDGERMQ_TLS_TRUST_CERT_PATH={authority}", f"NAMESRV_ADDR={NODE_IP}:30900", node.BIN / "mqadmin"
+    route = run(*tool, "topicRoute", "-t", "Payments")
+    assert ".svc" not in route
+    for port in 30910, 30911, 30912, 30915:
+        assert f"{NODE_IP}:{port}" in route, route
+        run(*tool, "brokerStatus", "-b", f"{NODE_IP}:{port}", "--accessKeyFile", key)
+    assert "BODY: first" in run(*tool, "consumeMessage", "-t", "Payments", "--accessKeyFile", key)
+    assert "not signed" in refusal(run, *tool, "sendMessage", "-t", "Payments", "-p", "unsigned")
+
+
+def console_login(release):
+    host, password = f"mq-console.{release.namespace}.svc:8082", release.secret("mq-keys", "console-password")
+    context = ssl.create_default_context(cadata=release.secret("mq-tools-tls", "ca.crt"))
+
+    def request(method, path, body, headers):
+        connection = HTTPSConnection(host, context=context, timeout=30)
+        connection.request(method, path, body, headers)
+        return connection.getresponse()
+
+    response = request("POST", "/api/v1/session", json.dumps({"user": "admin", "password": password}),
+                       {"Origin": f"https://{host}", "Content-Type": "application/json"})
+    assert response.status == 200, response.read()
+    cookie = {"Cookie": response.headers["Set-Cookie"].partition(";")[0]}
+    until(lambda: b"Payments" in request("GET", "/api/v1/topics", None, cookie).read(), "the console sees the topic")
+    assert "password" not in release.kubectl("logs", "mq-console-0", "--all-containers")
+
+
+def back_up(release):
+    kept = []
+    for job in "older", "newer":
+        release.kubectl("create", "job", job, "--from=cronjob/mq-backup")
+        release.kubectl("wait", f"job/{job}", "--for=condition=Complete", "--timeout=120s")
+        kept += backups(release).iterdir()
+    assert len(kept) == 2 and kept[0] < kept[1], kept
+    send(release, "second")
+
+
+@contextmanager
+def maintenance(release):
+    release.upgrade(broker={"maintenance": True})
+    until(lambda: not set(REPLICAS) & set(release.get("pods")), "the brokers have stopped")
+    yield
+    release.upgrade(broker={"maintenance": False})
+
+
+def two_volumes_lost_and_the_third_pod_away(release):
+    """The release has had no upgrade yet, so its pods have the very settings with which the group began."""
+    survivor, *others = REPLICAS
+    waiting = f"waits for n0 at {survivor}.{release.namespace}.svc:40911"
+    with node.partitioned(release.addresses()[survivor]):
+        release.lose_volumes(*others)
+        until(lambda: all(release.probe(pod, "/readyz").splitlines()[0].endswith(waiting) for pod in others),
+              "the empty replicas reach each other, and wait")
+        refusal(release.execute, others[0], "mqadmin", "waitReady", "-b", f"{others[0]}.{release.namespace}.svc:10911", "-w", "5")
+    until(lambda: all("waits for all replicas" in release.probe(pod, "/readyz") for pod in others), "they reach the survivor")
+    with maintenance(release):
+        release.execute(REPAIR_PODS[0], "mqrecover", "force-quorum", "--yes")
+    assert bodies(release) == ["first", "second"]
+
+
+def reinstall_over_kept_volumes(release):
+    release.helm("uninstall", "mq")
+    until(lambda: not release.get("pods", "-l", "statefulset.kubernetes.io/pod-name"), "the pods are gone")
+    release.upgrade(broker={"joinOnly": True})
+    assert until(lambda: bodies(release), "the Services' old addresses have expired") == ["first", "second"]
+
+
+def all_volumes_lost(release):
+    release.lose_volumes(*REPLICAS)
+    until(lambda: all("waits for a leader that knows" in release.probe(pod, "/readyz") for pod in REPLICAS), "all wait")
+    (backup,) = backups(release).iterdir()
+    with maintenance(release):
+        for pod in REPAIR_PODS:
+            release.execute(pod, "mqrecover", "restore", "-i", "-", "--yes", stdin=backup.read_bytes())
+    assert bodies(release) == ["first"]
+
+
+# ---- Growing ----
+
+
+def add_a_group(release):
+    before = release.addresses()
+    release.upgrade(groups=["broker-a", "Raft_01"])
+    assert before.items() < release.addresses().items(), "a running pod was replaced"
+    release.make_topic("Wide")
+    connection = grpc_client.Connection(8081, f"mq-broker-a.{release.namespace}.svc", metadata={"x-mq-client-id": "test"})
+    queues = connection.unary("/apache.rocketmq.v2.MessagingService/QueryRoute", {1: {2: "Wide"}}).messages(2)
+    hosts = {address.text(1) for queue in queues for address in queue.message(4).message(3).messages(2)}
+    assert hosts == {f"{name}.{release.namespace}.svc" for name in ("mq-broker-a", "mq-raft-01")}, hosts
+
+
+def roll_back_a_bad_setting(release):
+    """The rollout must stop at the first pod, and the rollback must replace that pod although it never became ready."""
+    before = release.addresses()
+    release.apply(groupOverrides={"broker-a": {"settings": {"flushDiskType": "SOMETIMES"}}})
+    until(lambda: "SOMETIMES" in json.dumps(release.get(f"pod/{REPLICAS[2]}")["status"]), "the pod's status names the cause")
+    assert "SEND_OK" in release.admin("sendMessage", "-t", "Wide", "-p", "x", "-b", "broker-a", "-i", "0")
+    release.helm("rollback", "mq", *WAIT)
+    release.settle()
+    assert [name for name, address in release.addresses().items() if address != before[name]] == [REPLICAS[2]]
+
+
+CASES = {
+    "faults": [install_plain, faults_under_load, add_a_group, roll_back_a_bad_setting],
+    "upgrades": [upgrade_from_the_last_release, secure_in_steps],
+    "disasters": [install_secured, clients_outside, console_login, back_up, two_volumes_lost_and_the_third_pod_away,
+                  reinstall_over_kept_volumes, all_volumes_lost],
+}
+
+
+def run_case(name):
+    """Returns a verdict for each step. Those after a failure count as failed."""
+    release, steps = RunningRelease(name), CASES[name]
+    for index, step in enumerate(steps):
+        if not passes(f"{name}: {step.__name__}", step, release):
+            (LOGS / f"{name}.txt").write_text(release.kubectl("describe", "pods"))
+            print(release.kubectl("get", "pods"), f"The logs are in {LOGS}.")
+            return [True] * index + [False] * (len(steps) - index)
+    return [True] * len(steps)
+
+
+def main():
+    names = sys.argv[1:] or list(CASES)
+    assert set(names) <= set(CASES), f"the cases are {list(CASES)}"
+    previous = releases.programs(releases.commits()[-1], *DAEMONS, "mqadmin")
+    control_plane.start()
+    node.start()
+    import_previous_image(previous)
+    with multiprocessing.Pool(len(names)) as pool:
+        results = pool.map_async(run_case, names, chunksize=1)
+        until(lambda: all("name not resolved" in kubectl("-n", name, "logs", pod) for name in names for pod in REPLICAS),
+              "all brokers have started without DNS")
+        node.start_dns()
+        finish([verdict for verdicts in results.get() for verdict in verdicts])
+
+
+if __name__ == "__main__":
+    main()
