@@ -13,6 +13,26 @@
 
 #include "common/base/bytes.h"
 
+/* Only functions marked HARDWARE may use the instructions, and they are called only if the CPU has them. */
+#if defined(__x86_64__)
+#define HARDWARE         __attribute__((target("sse4.2")))
+#define CPU_HAS_CRC32C() (__builtin_cpu_init(), __builtin_cpu_supports("sse4.2") != 0)
+#define CRC_WORD         __builtin_ia32_crc32di
+#define CRC_BYTE         __builtin_ia32_crc32qi
+#elif defined(__aarch64__)
+#include <sys/auxv.h>
+#define CPU_HAS_CRC32C() ((getauxval(AT_HWCAP) & HWCAP_CRC32) != 0)
+#if defined(__clang__)
+#define HARDWARE __attribute__((target("crc")))
+#define CRC_WORD __builtin_arm_crc32cd
+#define CRC_BYTE __builtin_arm_crc32cb
+#else
+#define HARDWARE __attribute__((target("+crc")))
+#define CRC_WORD __builtin_aarch64_crc32cx
+#define CRC_BYTE __builtin_aarch64_crc32cb
+#endif
+#endif
+
 #define POLYNOMIAL  0x82F63B78u /* Castagnoli, reflected */
 #define LONG_BLOCK  2048u
 #define SHORT_BLOCK 256u
@@ -20,7 +40,7 @@
 static uint32_t slice[8][256];      /* slice[k][b]: byte b followed by k zero bytes */
 static uint32_t long_shift[4][256]; /* byte k of the register, shifted over LONG_BLOCK zeros */
 static uint32_t short_shift[4][256];
-static bool have_sse42;
+static bool has_hardware;
 
 static uint32_t over_zeros(uint32_t reg, uint32_t count)
 {
@@ -52,14 +72,13 @@ __attribute__((constructor)) static void make_tables(void)
         for (uint32_t b = 0; b < 256; b++)
             slice[k][b] = slice[0][slice[k - 1][b] & 0xFF] ^ slice[k - 1][b] >> 8;
     }
-#if defined(__x86_64__)
-    __builtin_cpu_init();
-    have_sse42 = __builtin_cpu_supports("sse4.2") != 0;
-    if (have_sse42) {
+#ifdef HARDWARE
+    has_hardware = CPU_HAS_CRC32C();
+#endif
+    if (has_hardware) {
         make_shift(long_shift, LONG_BLOCK);
         make_shift(short_shift, SHORT_BLOCK);
     }
-#endif
 }
 
 uint32_t crc32c_table(uint32_t crc, const void *data, size_t len)
@@ -77,7 +96,7 @@ uint32_t crc32c_table(uint32_t crc, const void *data, size_t len)
     return ~reg;
 }
 
-#if defined(__x86_64__)
+#ifdef HARDWARE
 static uint64_t shifted(const uint32_t shift[4][256], uint64_t reg)
 {
     return shift[0][reg & 0xFF] ^ shift[1][reg >> 8 & 0xFF] ^ shift[2][reg >> 16 & 0xFF] ^
@@ -85,40 +104,40 @@ static uint64_t shifted(const uint32_t shift[4][256], uint64_t reg)
 }
 
 /* Run as many groups of three blocks as there are; moves *p and *len. */
-__attribute__((target("sse4.2"))) static uint64_t three_streams(uint64_t reg, const uint8_t **p, size_t *len,
-                                                                size_t block, const uint32_t shift[4][256])
+HARDWARE static uint64_t three_streams(uint64_t reg, const uint8_t **p, size_t *len, size_t block,
+                                       const uint32_t shift[4][256])
 {
     for (; *len >= 3 * block; *p += 3 * block, *len -= 3 * block) {
         uint64_t a = reg, b = 0, c = 0;
         for (size_t i = 0; i < block; i += 8) {
-            a = __builtin_ia32_crc32di(a, get_le64(*p + i));
-            b = __builtin_ia32_crc32di(b, get_le64(*p + block + i));
-            c = __builtin_ia32_crc32di(c, get_le64(*p + 2 * block + i));
+            a = CRC_WORD(a, get_le64(*p + i));
+            b = CRC_WORD(b, get_le64(*p + block + i));
+            c = CRC_WORD(c, get_le64(*p + 2 * block + i));
         }
         reg = shifted(shift, shifted(shift, a) ^ b) ^ c;
     }
     return reg;
 }
 
-__attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t crc, const void *data, size_t len)
+HARDWARE static uint32_t crc32c_hardware(uint32_t crc, const void *data, size_t len)
 {
     const uint8_t *p = data;
     uint64_t reg = (uint32_t)~crc;
     reg = three_streams(reg, &p, &len, LONG_BLOCK, long_shift);
     reg = three_streams(reg, &p, &len, SHORT_BLOCK, short_shift);
     for (; len >= 8; p += 8, len -= 8)
-        reg = __builtin_ia32_crc32di(reg, get_le64(p));
+        reg = CRC_WORD(reg, get_le64(p));
     for (; len > 0; p++, len--)
-        reg = __builtin_ia32_crc32qi((uint32_t)reg, *p);
+        reg = CRC_BYTE((uint32_t)reg, *p);
     return ~(uint32_t)reg;
 }
 #endif
 
 uint32_t crc32c(uint32_t crc, const void *data, size_t len)
 {
-#if defined(__x86_64__)
-    if (have_sse42)
-        return crc32c_sse42(crc, data, len);
+#ifdef HARDWARE
+    if (has_hardware)
+        return crc32c_hardware(crc, data, len);
 #endif
     return crc32c_table(crc, data, len);
 }
