@@ -1,7 +1,6 @@
 /* async_flush.c - see async_flush.h. */
 #include "broker/async_flush.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
@@ -9,11 +8,8 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
+#include "common/base/libc.h"
 #include "common/files/volume.h"
-
-#ifndef STATX_MNT_ID_UNIQUE
-#define STATX_MNT_ID_UNIQUE 0x4000u /* Linux 6.8; older kernels ignore it. */
-#endif
 
 #define INTERVAL_MAX_MS 500 /* docs/guarantees.md promises it */
 
@@ -36,10 +32,9 @@ void async_flush_init(struct async_flush *a, struct loop *loop)
 
 /* These file systems make a directory in sysfs each time a volume is mounted, and its inode number is not used again.
  * Unlike a mount id it is the same in every mount namespace, and systemd and containers make one for each start. */
-static bool find_superblock_id(const struct statx *store, uint64_t *id)
+static bool find_superblock_id(dev_t device, uint64_t *id)
 {
     static const char *const types[] = {"ext4", "xfs", "f2fs"};
-    dev_t device = makedev(store->stx_dev_major, store->stx_dev_minor);
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
         char path[PATH_MAX];
         struct stat st;
@@ -53,16 +48,16 @@ static bool find_superblock_id(const struct statx *store, uint64_t *id)
 
 void async_flush_identify_mount(struct async_flush *a, const char *store_dir)
 {
-    struct statx store;
+    struct stat store;
     size_t len = strcspn(a->boot_id, "\n");
-    if (len == 0 || statx(AT_FDCWD, store_dir, 0, STATX_MNT_ID | STATX_MNT_ID_UNIQUE, &store) != 0) {
+    if (len == 0 || stat(store_dir, &store) != 0) {
         a->boot_id[0] = '\0';
         return;
     }
-    uint64_t id = store.stx_mnt_id;
-    char kind = find_superblock_id(&store, &id) ? 's' : 'm';
-    snprintf(a->boot_id + len, sizeof a->boot_id - len, " %c%" PRIx64 " %x:%x", kind, id, store.stx_dev_major,
-             store.stx_dev_minor);
+    uint64_t id = libc_mount_id(store_dir);
+    char kind = find_superblock_id(store.st_dev, &id) ? 's' : 'm';
+    snprintf(a->boot_id + len, sizeof a->boot_id - len, " %c%" PRIx64 " %x:%x", kind, id, major(store.st_dev),
+             minor(store.st_dev));
 }
 
 void async_flush_start(struct async_flush *a, const struct settings *settings, struct dl_store *store)

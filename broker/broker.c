@@ -11,7 +11,6 @@
 #include "broker/broker.h"
 
 #include <errno.h>
-#include <malloc.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,6 +33,7 @@
 #include "broker/start_state.h"
 #include "common/auth/credentials.h"
 #include "common/base/clock.h"
+#include "common/base/libc.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/rng.h"

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/libc.h"
 #include "common/base/log.h"
 #include "common/text/secret.h"
 #include "dledger/store/segment.h"

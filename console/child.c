@@ -1,15 +1,35 @@
 /* child.c - see child.h. */
 #include "console/child.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define LOOK_MS 50u
+
+static void close_other_descriptors(posix_spawn_file_actions_t *files)
+{
+#if __GLIBC_MINOR__ >= 34
+    posix_spawn_file_actions_addclosefrom_np(files, STDERR_FILENO + 1);
+#else
+    /* A descriptor that another thread opens meanwhile is close-on-exec, like all that the console opens itself. */
+    DIR *open_files = opendir("/proc/self/fd");
+    if (!open_files)
+        return;
+    for (const struct dirent *entry; (entry = readdir(open_files));) {
+        int fd = (int)strtol(entry->d_name, NULL, 10);
+        if (fd > STDERR_FILENO)
+            posix_spawn_file_actions_addclose(files, fd);
+    }
+    closedir(open_files);
+#endif
+}
 
 /* 0 or an errno. The command gets a process group of its own, none of our sockets, and default signal handling. */
 static int spawn(const char *command, int input_fd, pid_t *pid)
@@ -17,7 +37,7 @@ static int spawn(const char *command, int input_fd, pid_t *pid)
     posix_spawn_file_actions_t files;
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, input_fd, STDIN_FILENO);
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+    close_other_descriptors(&files);
     sigset_t all;
     sigfillset(&all);
     posix_spawnattr_t how;

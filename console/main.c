@@ -1,12 +1,12 @@
 /* main.c - mqconsole: options and settings, then either the daemon or a change of the users file. */
 #include <errno.h>
 #include <limits.h>
-#include <malloc.h>
 #include <signal.h>
 #include <unistd.h>
 
 #include "common/auth/credentials.h"
 #include "common/base/clock.h"
+#include "common/base/libc.h"
 #include "common/base/log.h"
 #include "common/base/log_format.h"
 #include "common/base/mem.h"

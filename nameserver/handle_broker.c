@@ -4,9 +4,9 @@
  *
  * Follows RocketMQ's DefaultRequestProcessor and RouteInfoManager.
  */
-#include <malloc.h>
 
 #include "common/base/crc.h"
+#include "common/base/libc.h"
 #include "common/base/log.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"

@@ -4,12 +4,12 @@
  */
 #include "nameserver/nameserver.h"
 
-#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/auth/credentials.h"
+#include "common/base/libc.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/net/net_threads.h"

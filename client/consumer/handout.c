@@ -10,6 +10,7 @@
 #include "client/consumer/keys.h"
 #include "client/message/message.h"
 #include "common/base/clock.h"
+#include "common/base/libc.h"
 #include "common/base/mem.h"
 #include "common/base/thread.h"
 
@@ -225,7 +226,7 @@ static int this_thread(void)
 {
     static _Thread_local int id; /* saves a call of the kernel for each message */
     if (id == 0)
-        id = gettid();
+        id = libc_thread_id();
     return id;
 }
 

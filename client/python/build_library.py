@@ -69,7 +69,7 @@ def build(top: Path, version: str, directory: Path) -> Path:
     check_dependencies()
     compiler = [*words("CC", "cc"), "-pthread"]
     flags = ["-std=c11", "-fPIC", "-ffunction-sections", "-fstack-protector-strong", "-D_GNU_SOURCE", f"-I{top}"]
-    flags += [f'-DLEDGERMQ_VERSION="{version}"', *words("CPPFLAGS"), *words("CFLAGS", "-O2")]
+    flags += [f'-DLEDGERMQ_VERSION="{version}"', "-fsigned-char", *words("CPPFLAGS"), *words("CFLAGS", "-O2")]
     files = [path for path in sources(top) if path.suffix == ".c"]
     objects = [str(directory / f"{number}.o") for number in range(len(files))]
     commands = [[*compiler, *flags, "-c", "-o", objects[number], str(path)] for number, path in enumerate(files)]

@@ -7,6 +7,21 @@
 
 #include "common/base/ensure.h"
 
+/* A thread gets at least this much stack. The default is 128 KiB with musl, and follows `ulimit -s` with glibc. */
+#define STACK_MIN_BYTES (2u << 20)
+
+static int create_with_stack(pthread_t *thread, void *(*fn)(void *arg), void *arg)
+{
+    pthread_attr_t attr;
+    size_t stack_bytes = 0;
+    ENSURE(pthread_attr_init(&attr) == 0 && pthread_attr_getstacksize(&attr, &stack_bytes) == 0);
+    if (stack_bytes < STACK_MIN_BYTES)
+        ENSURE(pthread_attr_setstacksize(&attr, STACK_MIN_BYTES) == 0);
+    int rc = pthread_create(thread, &attr, fn, arg);
+    pthread_attr_destroy(&attr);
+    return rc;
+}
+
 int thread_start(pthread_t *thread, void *(*fn)(void *arg), void *arg)
 {
     static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP};
@@ -16,7 +31,7 @@ int thread_start(pthread_t *thread, void *(*fn)(void *arg), void *arg)
         sigdelset(&blocked, faults[i]);
     /* A thread begins with the mask of its creator. */
     ENSURE(pthread_sigmask(SIG_BLOCK, &blocked, &old) == 0);
-    int rc = pthread_create(thread, NULL, fn, arg);
+    int rc = create_with_stack(thread, fn, arg);
     ENSURE(pthread_sigmask(SIG_SETMASK, &old, NULL) == 0);
     return rc;
 }

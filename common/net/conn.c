@@ -201,7 +201,7 @@ void conn_close(struct conn *conn)
 void conn_fail(struct conn *conn, int error)
 {
     if (conn->state != CONN_CLOSED && !conn->cause)
-        conn->cause = strerrordesc_np(error);
+        conn->cause = strerror(error);
     conn_end(conn, ERR_IO);
 }
 
@@ -264,7 +264,7 @@ static void on_deadline(evutil_socket_t fd, short what, void *arg)
     if (conn->state == CONN_HANDSHAKING)
         conn->cause = "the TLS handshake took too long";
     else if (conn->state != CONN_OPEN)
-        conn->cause = strerrordesc_np(ETIMEDOUT);
+        conn->cause = strerror(ETIMEDOUT);
     conn_end(conn, conn->draining ? 0 : ERR_TIMEOUT);
 }
 

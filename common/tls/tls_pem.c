@@ -3,8 +3,10 @@
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "common/text/secret.h"
 
@@ -252,6 +254,23 @@ static int verify_mode(const struct tls_options *o)
     return o->client_auth == TLS_CLIENT_AUTH_OPTIONAL ? SSL_VERIFY_PEER : SSL_VERIFY_NONE;
 }
 
+/* The OpenSSL that `make dist` bundles does not know where this distribution keeps its CA certificates. */
+static bool use_system_authorities(SSL_CTX *ctx)
+{
+    static const char *const bundles[] = {
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* the RHEL family */
+        "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Ubuntu, Arch */
+        "/etc/ssl/ca-bundle.pem",                            /* SUSE */
+    };
+    if (!secure_getenv(X509_get_default_cert_file_env()) && access(X509_get_default_cert_file(), F_OK) != 0) {
+        for (size_t i = 0; i < sizeof bundles / sizeof bundles[0]; i++)
+            if (SSL_CTX_load_verify_file(ctx, bundles[i]))
+                break;
+        ERR_clear_error();
+    }
+    return SSL_CTX_set_default_verify_file(ctx);
+}
+
 static int set_trust(SSL_CTX *ctx, const struct tls_options *o, const struct buf *text,
                      struct tls_dates *dates, struct err *err)
 {
@@ -259,7 +278,7 @@ static int set_trust(SSL_CTX *ctx, const struct tls_options *o, const struct buf
     if (text)
         return use_authorities(ctx, o->trust_path, text, dates, err);
     /* The system's one file, not its directory: OpenSSL would search that in a handshake, on a loop. */
-    if (!o->server && !o->any_certificate && !SSL_CTX_set_default_verify_file(ctx))
+    if (!o->server && !o->any_certificate && !use_system_authorities(ctx))
         return refuse(err, "the system's authorities", "they cannot be read");
     return 0;
 }

@@ -11,6 +11,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/crc.h"
+#include "common/base/libc.h"
 #include "common/base/mem.h"
 #include "common/files/folders.h"
 

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/base/ensure.h"
+#include "common/base/libc.h"
 #include "common/files/folders.h"
 #include "common/files/volume.h"
 #include "dledger/store/disk.h"
@@ -57,7 +58,7 @@ static bool go_buffered(int fd)
     return flags >= 0 && (flags & O_DIRECT) && fcntl(fd, F_SETFL, flags & ~O_DIRECT) == 0;
 }
 
-static int posix_close(struct disk *d, int fd)
+static int posix_close_file(struct disk *d, int fd)
 {
     (void)d;
     return result(close(fd));
@@ -93,9 +94,8 @@ static int64_t posix_pread(struct disk *d, int fd, void *data, size_t len, uint6
 
 static int64_t posix_pread_nowait(struct disk *d, int fd, void *data, size_t len, uint64_t offset)
 {
-    struct iovec iov = {data, len};
     (void)d;
-    ssize_t n = preadv2(fd, &iov, 1, (off_t)offset, RWF_NOWAIT);
+    ssize_t n = libc_pread_nowait(fd, data, len, offset);
     /* Some file systems cannot tell (EOPNOTSUPP): then the caller must read where it may wait. */
     return n == (ssize_t)len ? n : -EAGAIN;
 }
@@ -257,7 +257,7 @@ static int posix_drop_cache(struct disk *d, int fd)
 static const struct disk_ops posix_ops = {
     .open = posix_open,
     .open_direct = posix_open_direct,
-    .close = posix_close,
+    .close = posix_close_file,
     .size = posix_size,
     .pread = posix_pread,
     .pread_nowait = posix_pread_nowait,

@@ -10,6 +10,7 @@
 
 #include "common/base/mem.h"
 #include "common/base/rng.h"
+#include "common/base/thread.h"
 #include "tools/mqperf/mqperf_subscribe.h"
 
 #define BATCH         32u
@@ -101,7 +102,7 @@ static void *poll_messages(void *arg)
 
 static int start_thread(struct way *w, void *(*run)(void *arg), struct err *err)
 {
-    w->has_thread = pthread_create(&w->thread, NULL, run, w) == 0;
+    w->has_thread = thread_start(&w->thread, run, w) == 0;
     return w->has_thread ? 0 : err_set(err, ERR_IO, "no thread could be started");
 }
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/ensure.h"
+#include "common/base/libc.h"
 
 int direct_io_open(int dir_fd, const char *path)
 {

@@ -18,8 +18,7 @@
 static int failed(const char *what, const char *path, struct err *err)
 {
     int code = errno == ENOENT ? ERR_NOT_FOUND : errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : ERR_IO;
-    char words[80];
-    return err_set(err, code, "cannot %s %s: %s", what, path, strerror_r(errno, words, sizeof words));
+    return err_set(err, code, "cannot %s %s: %s", what, path, strerror(errno));
 }
 
 static int open_failed(const char *path, struct err *err)

@@ -1,10 +1,10 @@
 /* growth.c - see growth.h. */
 #include "tests/sim/checks/growth.h"
 
-#include <malloc.h>
 #include <stdio.h>
 
 #include "common/base/mem.h"
+#include "tests/lib/heap.h"
 #include "tests/sim/replica/replica.h"
 #include "tests/sim/world/memory.h"
 #include "tests/sim/world/ring.h"
@@ -45,16 +45,16 @@ struct growth {
 };
 
 /* All that is allocated, so also what was leaked; but for the two things of the simulator that are known to grow. */
-static uint64_t heap_bytes(const struct world *w)
+static uint64_t unexplained_heap_bytes(const struct world *w)
 {
     memory_release_spare();
-    struct mallinfo2 heap = mallinfo2();
+    uint64_t heap = heap_bytes();
     uint64_t own = ring_bytes();
     for (dl_peer_t id = 1; id <= w->replicas; id++) {
         struct memory_checkpoint *m = state_file_of(id);
         own += m ? memory_checkpoint_door(m).next_slot(m) * sizeof(void *) : 0; /* a pointer for each slot */
     }
-    return heap.uordblks == 0 ? 0 : heap.uordblks + heap.hblkhd - own; /* a sanitizer has its own heap */
+    return heap == 0 ? 0 : heap - own; /* a sanitizer has its own heap */
 }
 
 /* The log's files, the checkpoint, and the entries that have to be applied again. */
@@ -86,7 +86,7 @@ void growth_measure(struct growth *g)
     dl_store_view(replica_store(w->replica[0]), &log);
     q->rounds++;
     add_to_mean(&q->transactions, w->count.transactions, q->rounds);
-    add_to_mean(&q->bytes[MEMORY], heap_bytes(w), q->rounds);
+    add_to_mean(&q->bytes[MEMORY], unexplained_heap_bytes(w), q->rounds);
     add_to_mean(&q->bytes[CHECKPOINT], state_file_bytes(1), q->rounds);
     add_to_mean(&q->bytes[DISK], log.disk_bytes, q->rounds);
     add_to_mean(&q->bytes[START], start_bytes(w->replica[1]), q->rounds);

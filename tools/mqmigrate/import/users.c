@@ -44,10 +44,11 @@ static void print_acl_files(struct source *source)
     const char *home = source->ops->setting(source, "rocketmqHome");
     home = home ? home : getenv("ROCKETMQ_HOME");
     glob_t files = {0};
-    if (home) {
+    static const char *const names[] = {"plain_acl.yml", "acl/*.yml", "acl/*.yaml"};
+    for (size_t i = 0; home && i < sizeof names / sizeof names[0]; i++) {
         char pattern[PATH_MAX];
-        snprintf(pattern, sizeof pattern, "%s/conf/{plain_acl.yml,acl/*.yml,acl/*.yaml}", home);
-        glob(pattern, GLOB_BRACE, NULL, &files);
+        snprintf(pattern, sizeof pattern, "%s/conf/%s", home, names[i]);
+        glob(pattern, i > 0 ? GLOB_APPEND : 0, NULL, &files);
     }
     for (size_t i = 0; i < files.gl_pathc; i++) {
         size_t count = 0;

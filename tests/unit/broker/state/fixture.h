@@ -6,7 +6,6 @@
 #define TESTS_UNIT_STATE_FIXTURE_H
 
 #include <check.h>
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -14,6 +13,7 @@
 #include "broker/state/checkpoint/checkpoint.h"
 #include "broker/state/state.h"
 #include "proto/command.pb-c.h"
+#include "tests/lib/heap.h"
 #include "tests/lib/memory_checkpoint.h"
 
 #define ENTRY_MAX (256 * 1024)
@@ -44,13 +44,6 @@ static inline void rig_log_moves(struct rig *r, dl_index_t durable)
 {
     r->durable = durable;
     state_log_moved(r->state);
-}
-
-/* Bytes in use, by malloc's own count; 0 where a sanitizer has replaced malloc. */
-static inline size_t heap_bytes(void)
-{
-    struct mallinfo2 info = mallinfo2();
-    return info.uordblks + info.hblkhd;
 }
 
 static inline void rig_run_jobs(struct rig *r)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/base/libc.h"
 #include "common/base/log.h"
 #include "common/net/conn_internal.h"
 #include "common/net/net_threads.h"
@@ -104,7 +105,7 @@ static size_t note_the_thread(const uint8_t *frame, size_t len, void *note, size
     (void)frame, (void)len, (void)cap;
     wait_while_holding(CARRIER);
     noted++;
-    *(pid_t *)note = gettid();
+    *(pid_t *)note = libc_thread_id();
     return sizeof(pid_t);
 }
 
@@ -315,7 +316,8 @@ START_TEST(test_a_connection_goes_to_the_carrier_with_fewest)
         BOTH_UNTIL(server.frames == i + 1);
     }
     ck_assert_ptr_null(conn_note(server.conn)); /* only in on_frame */
-    ck_assert(noted_by[0] != noted_by[1] && noted_by[0] != gettid() && noted_by[1] != gettid());
+    ck_assert(noted_by[0] != noted_by[1] && noted_by[0] != libc_thread_id() &&
+              noted_by[1] != libc_thread_id());
     ck_assert(noted_by[2] == noted_by[0] && noted_by[3] == noted_by[1] && noted_by[4] == noted_by[3]);
 }
 END_TEST

@@ -1,11 +1,11 @@
 /* test_tls_stream.c - our server's side of TLS against OpenSSL's own client, through memory and without a socket. */
 #include <check.h>
-#include <malloc.h>
 #include <openssl/ssl.h>
 #include <string.h>
 
 #include "common/tls/tls_stream.h"
 #include "tests/lib/certs.h"
+#include "tests/lib/heap.h"
 #include "tests/lib/scratch.h"
 
 #define RECORD_BYTES          16384u
@@ -117,13 +117,6 @@ START_TEST(test_input_that_is_left_outlives_the_memory_it_came_in)
     ck_assert_uint_eq(tls_stream_held_bytes(server), 0);
 }
 END_TEST
-
-/* Bytes in use, by malloc's own count; 0 where a sanitizer has replaced malloc, and looks for leaks itself. */
-static size_t heap_bytes(void)
-{
-    struct mallinfo2 info = mallinfo2();
-    return info.uordblks + info.hblkhd;
-}
 
 /* Connections that end while they are paused, with most of a large read left. */
 START_TEST(test_input_that_is_left_is_counted_and_freed)
