@@ -26,10 +26,12 @@ FLAVOUR ?= release
 B       ?= build/$(FLAVOUR)
 
 # ---- Configuration -----------------------------------------------------------------------------------------
+# CONFIG=DIR/config.mk selects what configure has written in another folder.
+CONFIG := config.mk
 # A fresh clone has no config.mk: make finds it missing, follows the rules below and starts over.
 # These goals do without, so that they never install or configure anything.
 ifneq ($(filter-out help clean distclean format check-release,$(or $(MAKECMDGOALS),all)),)
-include config.mk
+include $(CONFIG)
 endif
 
 # Packages are installed before anything is compiled, for all goals at once: sudo may ask for a password, and whoever
@@ -42,6 +44,7 @@ ifneq ($(filter check-clients check-conformance check-migration demo-migrate $(i
 PACKAGES += clients
 endif
 PACKAGES += $(if $(filter check-sdks,$(MAKECMDGOALS)),sdks)
+PACKAGES += $(if $(filter dist,$(MAKECMDGOALS)),dist) $(if $(filter check-arm64-%,$(MAKECMDGOALS)),dist check)
 PACKAGES += $(if $(filter bench-peers,$(MAKECMDGOALS)),peers)
 # Without it one test is skipped, which CI does not allow. Its package starts a service, so it is installed only there.
 ifeq ($(CI),true)
@@ -89,7 +92,7 @@ endif
 ALL_CPPFLAGS := -I. -I$(B)/gen -D_GNU_SOURCE -DLEDGERMQ_VERSION='"$(PACKAGE_VERSION)"' \
   $(sort $(EVENT_CFLAGS) $(PROTOBUF_C_CFLAGS) $(LMDB_CFLAGS) $(ZLIB_CFLAGS) $(LZ4_CFLAGS) \
   $(ZSTD_CFLAGS) $(CRYPT_CFLAGS) $(OPENSSL_CFLAGS) $(YAML_CFLAGS) $(NGHTTP2_CFLAGS)) $(CPPFLAGS)
-ALL_CFLAGS   := -std=c11 -pthread $(WARNINGS) -fno-omit-frame-pointer -fstack-protector-strong \
+ALL_CFLAGS   := -std=c11 -pthread $(strip $(WARNINGS) $(PLATFORM_CFLAGS)) -fno-omit-frame-pointer -fstack-protector-strong \
   $(CFLAGS) $(flavour_$(FLAVOUR))
 ALL_LDFLAGS  := -pthread -Wl,--as-needed $(flavour_$(FLAVOUR)) $(link_$(FLAVOUR)) $(LDFLAGS)
 
@@ -331,7 +334,7 @@ $(foreach t,$(EXAMPLES:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/client/exampl
 
 packages:
 	@deploy/install-deps.sh $(PACKAGES)
-ifneq ($(PACKAGES),build)
+ifneq ($(strip $(PACKAGES)),build)
 $(OBJECTS) $(PROTO_HEADERS): | packages
 endif
 
@@ -339,7 +342,7 @@ endif
 # tests/run.sh runs test programs and counts them; see there. Scripts find the programs in $BIN.
 RESULTS := $(B)/results
 BIN     := $(abspath $(B)/bin)
-export B BIN FLAVOUR NM RESULTS
+export B BIN CROSS_EMULATOR FLAVOUR NM RESULTS
 
 # Simulated seeds and seconds. `make check` runs the first 150 seeds, and .ci/run always adds the rest of the 1,000.
 SIM_CHECK_COUNT ?= $(if $(filter check,$(MAKECMDGOALS)),150,1000)
@@ -498,7 +501,7 @@ docdir  ?= $(prefix)/share/doc/ledgermq
 bashdir ?= $(prefix)/share/bash-completion/completions
 zshdir  ?= $(prefix)/share/zsh/site-functions
 # $(call install_help,page,path): what `mqadmin help page` prints.
-install_help = install -D -m 644 /dev/null $(DESTDIR)$2 && $(B)/bin/mqadmin help $1 >$(DESTDIR)$2
+install_help = install -D -m 644 /dev/null $(DESTDIR)$2 && $(CROSS_EMULATOR) $(B)/bin/mqadmin help $1 >$(DESTDIR)$2
 
 SCRIPTS    := mqshutdown mqtls
 # The pages keep their places, so that the links between them work.
@@ -509,7 +512,7 @@ install: all $(if $(CLIENT_HEADER),$(B)/lib/ledgermq.pc) ## DESTDIR= and prefix=
 	install -d $(DESTDIR)$(bindir) $(DESTDIR)$(libdir)/pkgconfig $(DESTDIR)$(includedir)
 	$(if $(PROGRAMS),install -m 755 $(PROGRAMS) deploy/mqshutdown $(DESTDIR)$(bindir))
 	install -m 755 deploy/tls.sh $(DESTDIR)$(bindir)/mqtls
-	sed -i "s/^version=.*/version='$$($(B)/bin/mqadmin --version | cut -d' ' -f2-)'/" $(SCRIPTS:%=$(DESTDIR)$(bindir)/%)
+	sed -i "s/^version=.*/version='$$($(CROSS_EMULATOR) $(B)/bin/mqadmin --version | cut -d' ' -f2-)'/" $(SCRIPTS:%=$(DESTDIR)$(bindir)/%)
 	deploy/man-pages.sh $(DESTDIR)$(bindir) $(DESTDIR)$(mandir)/man1 $(notdir $(PROGRAMS)) $(SCRIPTS)
 	install -d $(DESTDIR)$(docdir)
 	tar -c $(MANUAL) | tar -x --no-same-owner -C $(DESTDIR)$(docdir)
@@ -565,6 +568,11 @@ deb: all ## Debian packages, in B/deb
 	cd $(B)/deb/source && TOP=$(CURDIR) dpkg-buildpackage --build=binary --no-sign --no-check-builddeps
 	rm -r $(B)/deb/source
 
+# The builds that it starts must not configure themselves again.
+ifeq ($(CONFIG),config.mk)
+include $(wildcard deploy/dist/dist.mk)
+endif
+
 python: $(CLIENT_SHARED) ## a wheel with the client library in it, and an sdist; see client/python
 	@LEDGERMQ_LIBRARY=$< python3 client/python/build_wheel.py $(B)/python
 	@python3 client/python/build_wheel.py --sdist $(B)/python
@@ -585,4 +593,4 @@ distclean: ## remove all flavours and the configuration
 
 help: ## this list
 	@echo 'Goals (FLAVOUR=release|asan|tsan|fuzz, B=build directory, CC=gcc|clang, V=1 to see commands):'
-	@sed -n 's/^\([a-z-]*\):[^#]*## \(.*\)/  \1\t\2/p' Makefile | sort | expand -t 21
+	@sed -n 's/^\([a-z0-9-]*\):[^#]*## \(.*\)/  \1\t\2/p' Makefile deploy/dist/dist.mk | sort | expand -t 21

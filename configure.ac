@@ -12,11 +12,38 @@ AC_LANG([C])
 AC_CHECK_TOOL([AR], [ar], [no])
 AC_CHECK_TOOL([NM], [nm], [no])
 AC_CHECK_TOOL([OBJCOPY], [objcopy], [no])
+AC_ARG_VAR([CROSS_EMULATOR], [the command that runs cross-compiled programs, for make install and make check-unit])
+
+dnl MISSING(WHAT): configure goes on, and names all that is missing at its end.
+lmq_missing=
+AC_DEFUN([MISSING], [lmq_missing="$lmq_missing
+  $1"])
+
+dnl IF_TRUE(QUESTION, HEADERS, CONDITION, THEN, ELSE): asks the preprocessor.
+AC_DEFUN([IF_TRUE], [
+  AC_MSG_CHECKING([$1])
+  AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[$2
+#if !($3)
+#error
+#endif]])], [AC_MSG_RESULT([yes]); $4], [AC_MSG_RESULT([no]); $5])
+])
+
+dnl Replicas on different architectures must compute the same from the same bytes.
+AC_SUBST([PLATFORM_CFLAGS], [""])
+IF_TRUE([whether char is unsigned], [], [defined __CHAR_UNSIGNED__], [PLATFORM_CFLAGS=-fsigned-char])
+dnl The source is kept free of warnings from GCC 12 on. The false ones of an older GCC must not stop a build.
+IF_TRUE([whether GCC is older than 12], [], [!defined __clang__ && __GNUC__ < 12], [PLATFORM_CFLAGS="$PLATFORM_CFLAGS -Wno-error"])
+
+IF_TRUE([for glibc 2.28 or musl], [#include <stdio.h>
+#include <sys/syscall.h>], [defined SYS_statx && (!defined __GLIBC__ || __GLIBC_MINOR__ >= 28)], [],
+  [MISSING([glibc >= 2.28 or musl])])
+AC_CHECK_HEADER([sys/queue.h], [], [MISSING([sys/queue.h (bsd-compat-headers on Alpine)])])
+AC_CHECK_HEADER([linux/rtnetlink.h], [], [MISSING([the headers of Linux (linux-headers on Alpine)])])
 
 dnl NEED_PROG(VARIABLE, PROGRAM): a program without which nothing is built.
 AC_DEFUN([NEED_PROG], [
   AC_PATH_PROG([$1], [$2])
-  AS_IF([test -z "$$1"], [AC_MSG_ERROR([$2 not found; "deploy/install-deps.sh build" installs it on Debian])])
+  AS_IF([test -z "$$1"], [MISSING([$2])])
 ])
 NEED_PROG([PKG_CONFIG], [pkg-config])
 NEED_PROG([PROTOC], [protoc])
@@ -33,11 +60,10 @@ AC_DEFUN([NEED_PKG], [
       $1_CFLAGS=`$PKG_CONFIG --cflags "$2"`
       $1_LIBS=`$PKG_CONFIG --libs "$2"`
     ], [
-      AC_MSG_RESULT([no])
-      AC_MSG_ERROR([$2 not found; "deploy/install-deps.sh build" installs it on Debian])
+      MISSING([$2 (or set $1_CFLAGS and $1_LIBS)])
     ])
   ])
-  AC_MSG_RESULT([$$1_LIBS])
+  AC_MSG_RESULT([${$1_LIBS:-no}])
 ])
 NEED_PKG([EVENT], [libevent >= 2.1 libevent_pthreads >= 2.1])
 NEED_PKG([PROTOBUF_C], [libprotobuf-c >= 1.3])
@@ -51,6 +77,13 @@ NEED_PKG([YAML], [yaml-0.1 >= 0.2])
 NEED_PKG([NGHTTP2], [libnghttp2 >= 1.40])
 NEED_PKG([CHECK], [check >= 0.12])
 
+dnl The RHEL 8 family has OpenSSL 1.1.1, whose headers the compiler may find before those of a newer one.
+lmq_save_CPPFLAGS=$CPPFLAGS
+CPPFLAGS="$OPENSSL_CFLAGS $CPPFLAGS"
+IF_TRUE([for the headers of OpenSSL 3], [#include <openssl/opensslv.h>], [OPENSSL_VERSION_MAJOR >= 3], [],
+  [MISSING([the headers of OpenSSL >= 3.0 (openssl3-devel from EPEL on the RHEL 8 family)])])
+CPPFLAGS=$lmq_save_CPPFLAGS
+
 dnl Older libdeflate packages carry no .pc file, and uthash is a header only: both are asked by compiling.
 AC_ARG_VAR([DEFLATE_LIBS], [linker flags for libdeflate])
 : ${DEFLATE_LIBS=-ldeflate}
@@ -60,10 +93,10 @@ AC_MSG_CHECKING([for libdeflate])
 AC_LINK_IFELSE([AC_LANG_PROGRAM([[#include <libdeflate.h>]], [[return (int)libdeflate_crc32(0, 0, 0);]])],
   [AC_MSG_RESULT([$DEFLATE_LIBS])],
   [AC_MSG_RESULT([no])
-   AC_MSG_ERROR([libdeflate not found; "deploy/install-deps.sh build" installs it on Debian])])
+   MISSING([libdeflate])])
 LIBS=$lmq_save_LIBS
 AC_CHECK_HEADER([uthash.h], [],
-  [AC_MSG_ERROR([uthash.h not found; "deploy/install-deps.sh build" installs it on Debian])])
+  [MISSING([uthash.h])])
 
 dnl The console draws its curves with dygraphs, which is put into the program.
 AC_ARG_WITH([dygraphs], [AS_HELP_STRING([--with-dygraphs=DIR], [where dygraph.min.js and dygraph.min.css are])],
@@ -72,10 +105,13 @@ AC_SUBST([DYGRAPHS])
 AC_MSG_CHECKING([for dygraphs])
 AS_IF([test -r "$DYGRAPHS/dygraph.min.js" && test -r "$DYGRAPHS/dygraph.min.css"], [AC_MSG_RESULT([$DYGRAPHS])],
   [AC_MSG_RESULT([no])
-   AC_MSG_ERROR([dygraphs not found in $DYGRAPHS; "deploy/install-deps.sh build" installs it on Debian, or say --with-dygraphs=DIR])])
+   MISSING([dygraphs in $DYGRAPHS (or say --with-dygraphs=DIR)])])
 
 dnl Only a program in client/examples calls SQLite: without the library all else is built.
 AC_ARG_VAR([SQLITE_LIBS], [linker flags for SQLite])
 : ${SQLITE_LIBS=-lsqlite3}
+
+AS_IF([test -n "$lmq_missing"], [AC_MSG_ERROR([not found:$lmq_missing
+On Debian, "deploy/install-deps.sh build" installs them.])])
 
 AC_OUTPUT

@@ -8,7 +8,7 @@
 # (make check-clients, check-conformance, chaos LOAD=java), sdks (make check-sdks), peers (make bench-peers),
 # console (make check-console), lint (make lint), promtool (one test
 # of make check, which is skipped without it), image and balancer (deploy/compose/Dockerfile), deb (make deb),
-# kubernetes (tests/kubernetes/run.sh),
+# kubernetes (tests/kubernetes/run.sh), dist (make dist), musl (tests/system/toolchains.sh),
 # engine and bare (tests/system/containers.sh and bare-debian.sh), abi (tests/system/released-programs.py). Default: build.
 # A thing is looked for by using it - the command, the header, the pkg-config module - not by asking dpkg, so that
 # a Java, Go or Node.js from somewhere else on PATH is respected. If nothing is missing, nothing is done.
@@ -97,6 +97,10 @@ image    libsqlite3-dev         hdr sqlite3.h
 balancer haproxy                cmd haproxy
 deb      debhelper              cmd dh
 deb      dpkg-dev               cmd dpkg-buildpackage
+dist     gcc-aarch64-linux-gnu  cmd aarch64-linux-gnu-gcc
+dist     rpm                    cmd rpmbuild
+dist     python3                cmd python3
+musl     musl-tools             cmd musl-gcc
 engine   docker.io            cmd dockerd
 engine   docker-compose       cmd docker-compose
 engine   mmdebstrap           cmd mmdebstrap
@@ -148,9 +152,9 @@ fi
 missing=
 for group; do
     case $group in
-    build | check | chaos | lint | promtool | console | demo | clients | sdks | peers | image | balancer | deb | engine | kubernetes | bare | abi) ;;
+    build | check | chaos | lint | promtool | console | demo | clients | sdks | peers | image | balancer | deb | dist | musl | engine | kubernetes | bare | abi) ;;
     *)
-        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients sdks peers image balancer deb engine kubernetes bare abi" >&2
+        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients sdks peers image balancer deb dist musl engine kubernetes bare abi" >&2
         exit 2
         ;;
     esac

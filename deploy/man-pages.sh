@@ -25,13 +25,15 @@ purpose()
 
 mkdir -p "$out"
 for program; do
+    emulator=${CROSS_EMULATOR:-}
+    [ "$(head -c 2 "$bin/$program")" != '#!' ] || emulator=
     if [ "$program" = mqadmin ]; then
-        "$bin/mqadmin" help man >"$out/mqadmin.1"
+        $emulator "$bin/mqadmin" help man >"$out/mqadmin.1"
     else
         name=$(purpose "$program")
         # help2man runs this option in a shell, and finds the synopsis only in GNU's spelling.
         help2man --no-info --name="$name" --source=LedgerMQ --output="$out/$program.1" \
-            --help-option="--help | sed 's/^usage:/Usage:/; s/^       $program /  or:  $program /'" "$bin/$program"
+            --help-option="--help | sed 's/^usage:/Usage:/; s/^       $program /  or:  $program /'" "${emulator:+$emulator }$bin/$program"
     fi
     chmod 644 "$out/$program.1"
 done

@@ -7,7 +7,8 @@
 #   run.sh --total     prints "N passed, N failed, N skipped" over $RESULTS; status 1 if any failed or none passed
 #   run.sh --refused   prints a FAIL line for each SKIP line on standard input that .ci/allowed-skips.txt does not allow
 #
-# From the environment: RESULTS (a file), B (build directory, for the logs), TEST_TIMEOUT_S (default 900), TEST_JOBS, CI.
+# From the environment: RESULTS (a file), B (build directory, for the logs), TEST_TIMEOUT_S (default 900), TEST_JOBS, CI,
+# and CROSS_EMULATOR, which runs the unit tests of another architecture.
 # Tests mostly wait, so TEST_JOBS (default 7, with a sanitizer 4) of them run at a time. They use fixed ports: each gets a network
 # namespace of its own; an ordinary user makes it inside a user namespace. Where that is forbidden, they run one after another.
 # Each unit test program has a TMPDIR of its own, which goes with it: a test that fails removes nothing itself.
@@ -105,6 +106,7 @@ one()
     [ "$1" != unit ] || scratch=$(mktemp -d "${TMPDIR:-/tmp}/ledgermq-unit.XXXXXX")
     # GCC 12's ThreadSanitizer cannot live with the address randomisation of newer kernels.
     [ "${FLAVOUR:-}" = tsan ] && setarch -R true 2>/dev/null && wrap="setarch -R"
+    [ "$1" != unit ] || wrap="$wrap ${CROSS_EMULATOR:-}"
     # The simulator only computes and reads no clock, so the tests beside it go first.
     [ "$1" != sim ] || wrap="nice -n 5 $wrap"
     [ "$1 ${FLAVOUR:-}" != "system asan" ] || collect_reports

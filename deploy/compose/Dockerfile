@@ -16,33 +16,18 @@ ARG COMMIT
 RUN bin=build/release/bin; \
     make -j"$(nproc)" CFLAGS='-O2 -ffunction-sections -fdata-sections' LDFLAGS=-Wl,--gc-sections \
         $bin/mqnamesrv $bin/mqbroker $bin/mqconsole $bin/mqspool $bin/mqadmin $bin/mqperf $bin/logdump \
-        $bin/mqrecover $bin/order_payment $bin/till
-# Stripped programs, and each library in the directory where the loader looks for it.
-RUN set -e; \
-    collect() { \
-        root=$1; shift; \
-        install -s -D -t "$root/usr/bin" "$@"; \
-        ldd "$@" | grep -o '/lib[^ ]*' | sort -u | xargs cp -L --parents -t "$root"; \
-    }; \
-    cd build/release/bin; \
-    collect /image mqnamesrv mqbroker mqconsole mqspool mqadmin mqperf logdump mqrecover; \
-    collect /orders order_payment till; \
-    install -D "$(command -v busybox)" /image/bin/busybox; \
-    ln -s busybox /image/bin/sh; \
-    mkdir -p /image/etc /image/tmp /image/var/lib/ledgermq; \
-    mkdir -p /image/usr/share /image/usr/lib/ssl; \
-    cp -a /usr/share/zoneinfo /image/usr/share/; \
-    rm -rf /image/usr/share/zoneinfo/right /image/usr/share/zoneinfo/posix; \
-    install -D -m 644 -t /image/etc/ssl/certs /etc/ssl/certs/ca-certificates.crt; \
-    ln -s /etc/ssl/certs/ca-certificates.crt /image/usr/lib/ssl/cert.pem; \
-    chmod 1777 /image/tmp; \
-    echo 'ledgermq:x:999:999:LedgerMQ:/var/lib/ledgermq:/bin/sh' >/image/etc/passwd; \
-    echo 'ledgermq:x:999:' >/image/etc/group
+        $bin/mqrecover $bin/mqmigrate $bin/order_payment $bin/till
+RUN cd build/release/bin && \
+    /build/deploy/dist/image-root.sh /image mq* logdump && \
+    install -s -D -t /orders/usr/bin order_payment till && \
+    ldd order_payment till | grep -o '=> /lib[^ ]*' | cut -c 4- | sort -u | xargs cp -L --parents -t /orders
 
 FROM scratch AS ledgermq
 COPY --from=build /image/ /
-RUN /bin/busybox --install -s /bin && chown ledgermq:ledgermq /var/lib/ledgermq
-USER ledgermq
+RUN chown 999:999 /var/lib/ledgermq
+# Kubernetes can verify runAsNonRoot only for a numeric user. deploy/dist/image.json.in has the same settings.
+USER 999:999
+ENV HOME=/var/lib/ledgermq
 WORKDIR /var/lib/ledgermq
 VOLUME /var/lib/ledgermq
 # A nameserver has the port when it is started with httpPort=5557.

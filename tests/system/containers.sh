@@ -10,6 +10,11 @@
 #   nameservers, outage   the demos of these names, in short form
 #   services   the packages of `make deb` are installed, run two brokers, are upgraded and removed
 #
+# These need the files of `make dist` and run only when named. Their commands are those of docs/operate/install.md:
+#
+#   archive, rpm   it is installed and runs as services; the RPM is upgraded and removed
+#   image          it is loaded, and runs a broker on a read-only root file system
+#
 # The programs must be built. `.ci/run` runs this in one of its turns, `make check` does not: it needs Debian's packages, and 7 minutes.
 #
 # The engine runs in mount, process and network namespaces of its own, without a way out: all containers end with this script, however
@@ -41,7 +46,7 @@ make_base() {
     [ -n "$mirror" ] || fail "apt names no Debian mirror on this machine"
     eval "$(apt-config shell proxy Acquire::http::Proxy)"
     packages=$(awk '/^(build|image|balancer) / { print $2 }' deploy/install-deps.sh | paste -sd,)
-    http_proxy=${http_proxy:-${proxy:-}} mmdebstrap --variant=minbase --include="$packages,systemd,systemd-sysv,dbus" \
+    http_proxy=${http_proxy:-${proxy:-}} mmdebstrap --variant=minbase --include="$packages,systemd,systemd-sysv,dbus,rpm" \
         --customize-hook='chroot "$1" systemctl disable haproxy' \
         --aptopt='Acquire::Check-Valid-Until "false"' "$release" "$work/base.tar" "$mirror" && mv "$work/base.tar" "$1"
 }
@@ -65,10 +70,10 @@ if [ "${1:-}" != --inside ]; then
     ROOTS=${ROOTS:-$work/roots}
     mkdir -p "$ROOTS"
     # Named by what is in it: a kept image would lack a package that the build has come to need.
-    BASE_TAR=$ROOTS/base-$(grep -E '^(build|image|balancer) ' deploy/install-deps.sh | cksum | cut -d' ' -f1).tar
+    BASE_TAR=$ROOTS/base-rpm-$(grep -E '^(build|image|balancer) ' deploy/install-deps.sh | cksum | cut -d' ' -f1).tar
     export BASE_TAR
     { [ -e "$BASE_TAR" ] || make_base "$BASE_TAR"; } >"$work/base.log" 2>&1 &
-    make deb >"$work/deb.log" 2>&1 || { tail -n 20 "$work/deb.log"; fail "no packages"; }
+    [[ $# -gt 0 && " $* " != *" services "* ]] || make deb >"$work/deb.log" 2>&1 || { tail -n 20 "$work/deb.log"; fail "no packages"; }
     wait $! || { tail -n 20 "$work/base.log"; fail "no base image"; }
     unshare --mount --pid --net --uts --fork --kill-child "$0" --inside "$work" "$@" &
     inside=$!
@@ -131,6 +136,12 @@ at_most() {
     awk -v value="$2" -v max="$3" 'BEGIN { exit !(value <= max) }'
 }
 
+# documented WORDS: the block of the installation page that has these words.
+documented() {
+    awk -v words="$1" '/^```/ { if (inside && index(block, words)) { printf "%s", block; found = 1 } inside = !inside; block = ""; next }
+        { block = block $0 "\n" } END { exit !found }' docs/operate/install.md
+}
+
 readme() {
     local blocks begun_ms seconds
     # A user's first command builds the image; what is measured is the second start.
@@ -140,7 +151,7 @@ readme() {
     at_most "image, MB" "$(docker image inspect -f '{{.Size}}' ledgermq | awk '{ print $1 / 1e6 }')" "$image_max_mb"
 
     begun_ms=$(date +%s%3N)
-    docker compose -f deploy/compose/one-group.yaml up -d --wait
+    documented 'docker compose' | bash -eux
     seconds=$(awk -v ms=$(($(date +%s%3N) - begun_ms)) 'BEGIN { print ms / 1000 }')
     at_most "ready, s" "$seconds" $ready_max_s
     at_most "memory of the cluster, MiB" "$(docker stats --no-stream --format '{{.MemUsage}}' |
@@ -160,6 +171,8 @@ readme() {
     timeout $patience_s bash -c 'until docker run --rm --network host ledgermq mqadmin topicRoute -n 127.0.0.1:9876 -t Hello; do sleep 0.1; done'
     docker run --rm --network host -e TZ=Asia/Shanghai ledgermq mqadmin topicStatus -n 127.0.0.1:9876 -t Hello 2>&1 | tee "$work/shown"
     must "times are local, UTC+08:00"
+    docker run --rm ledgermq mqmigrate --version
+    test "$(docker image inspect -f '{{.Config.User}}' ledgermq)" = 999:999
     # Where OpenSSL looks when no trustCertPath is set.
     docker run --rm ledgermq grep -q 'BEGIN CERTIFICATE' /usr/lib/ssl/cert.pem
     docker compose -f deploy/compose/one-broker.yaml down -v
@@ -200,7 +213,7 @@ outage() {
     PAYMENTS=20000 AWAY_SECONDS=2 REPLAYED=500 deploy/compose/demo.sh outage
 }
 
-# on_machine: commands on standard input, in the container that services() has started.
+# on_machine: commands on standard input, in the container that start_machine() has started.
 on_machine() {
     {
         echo "is_ready() { busybox wget -q -O - http://127.0.0.1:5550/readyz && busybox wget -q -O - http://127.0.0.1:5551/readyz; }"
@@ -209,13 +222,18 @@ on_machine() {
     } | timeout $patience_s docker exec -i machine bash -euxo pipefail 2>&1
 }
 
-services() {
-    local name exposure
+start_machine() {
+    docker rm -f machine >/dev/null 2>&1 || true # A case that failed leaves it.
     # What systemd needs to be the first process of a container.
     docker run -d --name machine --cap-add SYS_ADMIN --security-opt seccomp=unconfined --security-opt apparmor=unconfined \
         --tmpfs /run --tmpfs /run/lock -v /sys/fs/cgroup:/sys/fs/cgroup -v "$top:/tree" $BASE /sbin/init
+    on_machine <<<'until systemctl is-system-running --wait; do sleep 0.1; done'
+}
+
+services() {
+    local name exposure
+    start_machine
     on_machine <<'MACHINE' | tee "$work/shown"
-until systemctl is-system-running --wait; do sleep 0.1; done
 dpkg -i $(ls /tree/build/release/deb/*.deb | grep -v dbgsym)
 for group in 0 1; do
     sed -e "s/RaftNode00/RaftNode0$group/; s/30911/3091$group/; s/5557/555$group/; s/=8081/=8${group}81/" -e '/^brokerIP1/d; /^groupAddress/d; /^dLeger/d' \
@@ -279,6 +297,65 @@ test "$(find /usr /etc -name '*ledgermq*' -not -path '*.wants/*' | paste -sd' ')
 MACHINE
     must "BODY: hello, ledger"
     docker rm -f machine
+}
+
+# install_and_serve WORDS: installs by the documented block with these words. A C program then uses the services.
+install_and_serve() {
+    start_machine
+    {
+        echo 'cd /tree/build/dist/files'
+        echo 'rpm() { command rpm --nodeps "$@"; }' # Debian's glibc and systemd are in no RPM database.
+        documented "$1"
+        cat <<'MACHINE'
+sed -i -e '/^brokerIP1/d; /^groupAddress/d; /^dLeger/d; s/^namesrvAddr=.*/namesrvAddr=localhost:9876/' /etc/ledgermq/RaftNode00.conf
+systemctl enable --now ledgermq-namesrv ledgermq-console ledgermq-spool ledgermq-broker@RaftNode00
+for port in 5557 9699 8082; do until busybox wget -q -O - http://127.0.0.1:$port/readyz; do sleep 0.1; done; done
+until journalctl -u ledgermq-console | grep -c password; do sleep 0.1; done
+sees_cluster "$(journalctl -u ledgermq-console)"
+sed -n '/^```c$/,/^```$/{/^```/!p}' /tree/docs/clients/c/README.md >/tmp/hello.c
+cc -o /tmp/hello /tmp/hello.c $(PKG_CONFIG_PATH=/usr/lib64/pkgconfig pkg-config --cflags --libs ledgermq)
+test "$(/tmp/hello)" = 'hello, ledger'
+MACHINE
+    } | on_machine
+}
+
+archive() {
+    install_and_serve 'tar -x'
+    docker rm -f machine
+}
+
+rpm() {
+    install_and_serve 'rpm -U'
+    # A reinstallation runs the scriptlets of both packages, as an upgrade does.
+    on_machine <<'MACHINE' | tee "$work/shown"
+before=$(systemctl show -p MainPID ledgermq-broker@RaftNode00)
+echo '# edited' >>/etc/ledgermq/namesrv.conf
+rpm --nodeps --reinstall /tree/build/dist/files/*.x86_64.rpm
+test "$before" != "$(systemctl show -p MainPID ledgermq-broker@RaftNode00)"
+systemctl is-enabled ledgermq-broker@RaftNode00
+grep '# edited' /etc/ledgermq/namesrv.conf
+until mqadmin consumeMessage -n 127.0.0.1:9876 -t Hello; do sleep 0.1; done
+rpm -e ledgermq
+test -z "$(pidof mqbroker mqnamesrv mqconsole mqspool)"
+test -d /var/lib/ledgermq/RaftNode00
+test "$(find /usr /etc -name '*ledgermq*' | paste -sd' ')" = /etc/ledgermq
+MACHINE
+    must "BODY: hello, ledger"
+    docker rm -f machine
+}
+
+image() {
+    local name
+    documented 'docker load' | bash -eux | tee "$work/shown"
+    name=$(sed -n 's/^Loaded image: //p' "$work/shown")
+    docker run -d --name released --read-only --cap-drop ALL -e NAMESRV_ADDR=localhost:9876 -e TZ=Asia/Shanghai "$name"
+    docker exec -d released mqnamesrv
+    timeout $patience_s bash -c 'until docker ps -f name=released | grep -F "(healthy)" &&
+        docker exec released mqadmin sendMessage -t Hello -p x && docker exec released mqadmin topicRoute -t Hello; do sleep 0.1; done'
+    docker exec released sh -c 'id && mqadmin topicStatus -t Hello' 2>&1 | tee "$work/shown"
+    must "uid=999(ledgermq) gid=999(ledgermq)"
+    must "times are local, UTC+08:00"
+    docker rm -fv released
 }
 
 [ $# -gt 0 ] || set -- readme console messages orders nameservers outage services

@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from brokers import TOP, run
 
 SCRIPTS = ["with-rocketmq.sh", "with-previous.py", "from-releases.py", "../chaos/power/migration.py", "released-programs.py",
-           "packages.py", "bare-debian.sh", "containers.sh", "../kubernetes/run.sh"]
+           "packages.py", "bare-debian.sh", "containers.sh", "../kubernetes/run.sh", "dist.py", "toolchains.sh"]
 EVERY_RUN = {"check", "lint", "conformance", "rocketmq", "previous", "chaos", "chaos-java", "asan-unit", "asan-corpus",
              "asan-sim", "asan-system", "tsan-unit", "old-stores", "migration", "old-programs"}
 
@@ -88,10 +88,10 @@ def turns_cover_everything(root):
         assert all(f"FLAVOUR={flavour} UNIT_SHARE={share} check-unit" in output for flavour in ("asan", "tsan")), output
         return set(names), share
 
-    turns = [steps(".ci/run", CI_TURN=str(turn)) for turn in range(9)]
-    assert [share for _, share in turns] == [f"{part}/9" for part in range(1, 10)]
+    turns = [steps(".ci/run", CI_TURN=str(turn)) for turn in range(11)]
+    assert [share for _, share in turns] == [f"{part}/11" for part in range(1, 12)]
     assert steps(".ci/run --all") == (set.union(*(names for names, _ in turns)) - {"clients"}, "1/1")
-    assert shell(root, ".ci/run", CI_TURN="9")[0] == shell(root, ".ci/run nonsense")[0] == 2
+    assert shell(root, ".ci/run", CI_TURN="11")[0] == shell(root, ".ci/run nonsense")[0] == 2
 
 
 sys.exit(run([(test.__name__, test) for test in (runner_counts, ci_counts, turns_cover_everything)]))

@@ -1,0 +1,75 @@
+#!/usr/bin/env python3
+"""Writes the list of third-party components in a release, libraries.tsv, and a folder of licence texts for each.
+
+    deploy/dist/components.py TOOLCHAIN BUNDLED OUT
+
+It fails if a library in the folder BUNDLED belongs to no package of the toolchain.
+"""
+
+import json
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+COMPILED_IN, IMAGE_ONLY = "compiled in", "image only"
+# Not all of Debian's copyright files are machine-readable, so this table names the licences.
+DEBIAN_PACKAGES = (
+    ("lmdb", "liblmdb-dev", "OLDAP-2.8", COMPILED_IN),
+    ("protobuf-c", "libprotobuf-c-dev", "BSD-2-Clause", COMPILED_IN),
+    ("uthash", "uthash-dev", "BSD-1-Clause", COMPILED_IN),
+    ("dygraphs", "libjs-dygraphs", "MIT", COMPILED_IN),
+    ("glibc", "libc6", "LGPL-2.1-or-later", IMAGE_ONLY),
+    ("busybox", "busybox-static", "GPL-2.0-only", IMAGE_ONLY),
+    ("tzdata", "tzdata", "LicenseRef-Public-Domain", IMAGE_ONLY),
+    ("ca-certificates", "ca-certificates", "MPL-2.0", IMAGE_ONLY),
+)
+# The copyright files refer to these texts instead of quoting them.
+COMMON_LICENCES = {"LGPL-2.1-or-later": "LGPL-2.1", "GPL-2.0-only": "GPL-2"}
+
+
+class Component(NamedTuple):
+    name: str
+    version: str
+    licence: str
+    origin: str
+    where: str
+
+
+def collect_conda(toolchain: Path, bundled: Path, out: Path) -> Iterator[Component]:
+    unlisted = {path.name for path in bundled.iterdir()}
+    for path in sorted(toolchain.glob("conda/conda-meta/*.json")):
+        package = json.loads(path.read_text())
+        files = {name for name in unlisted if f"lib/{name}" in package["files"]}
+        if files:
+            unlisted -= files
+            shutil.copytree(Path(package["link"]["source"], "info/licenses"), out / package["name"])
+            origin = f"conda-forge {path.stem}"
+            yield Component(package["name"], package["version"], package["license"], origin, " ".join(sorted(files)))
+    if unlisted:
+        sys.exit(f"components.py: no package in {toolchain} has {', '.join(sorted(unlisted))}")
+
+
+def collect_debian(toolchain: Path, from_conda: set[str], out: Path) -> Iterator[Component]:
+    for name, package, licence, where in DEBIAN_PACKAGES:
+        if name in from_conda:
+            continue
+        (deb,) = toolchain.glob(f"debs/{package}_*.deb")
+        version = subprocess.check_output(["dpkg-deb", "--field", deb, "Version"], text=True).strip()
+        (out / name).mkdir()
+        shutil.copy(toolchain / f"debian/usr/share/doc/{package}/copyright", out / name)
+        if licence in COMMON_LICENCES:
+            shutil.copy(Path("/usr/share/common-licenses", COMMON_LICENCES[licence]), out / name)
+        yield Component(name, version, licence, f"Debian {package}", where)
+
+
+def main(toolchain: Path, bundled: Path, out: Path) -> None:
+    components = list(collect_conda(toolchain, bundled, out))
+    components += collect_debian(toolchain, {component.name for component in components}, out)
+    (out / "libraries.tsv").write_text("".join("\t".join(row) + "\n" for row in (Component._fields, *components)))
+
+
+if __name__ == "__main__":
+    main(*map(Path, sys.argv[1:]))

@@ -1,0 +1,62 @@
+#!/usr/bin/env bash
+# Adds the licences to DIR/tree, which `make install` has filled, and packs that tree as an archive, an RPM and an image.
+#
+#   deploy/dist/package.sh ARCH VERSION DIR OUT
+set -euo pipefail
+umask 022
+here=$(cd "$(dirname "$0")" && pwd)
+mkdir -p "$4"
+arch=$1 version=$2 dir=$(realpath "$3") out=$(realpath "$4")
+tree=$dir/tree tools=$dir/toolchain name=ledgermq-$version-linux-$arch
+work=$(mktemp -d "$dir/package.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$here" log -1 --format=%ct 2>/dev/null || date +%s)}
+mapfile -t programs < <(grep -LI '^#!' "$tree"/usr/bin/*)
+
+# tar_as UID ARGUMENT...: the result depends neither on who runs it nor on when.
+tar_as() { tar --sort=name --mtime="@$SOURCE_DATE_EPOCH" --numeric-owner --owner="$1" --group="$1" "${@:2}"; }
+
+complete_tree() {
+    local lib=$tree/usr/lib
+    "$arch-linux-gnu-strip" --strip-debug "${programs[@]}" "$lib/libledgermq.so.$version" "$lib"/ledgermq/*
+    # The static client library would need all the others in their static form.
+    rm "$lib/libledgermq.a"
+    sed -i -e '/^Libs.private/d; /^exec_prefix=/d' -e "s|^prefix=.*|prefix=\${pcfiledir}/../..|; s|^libdir=.*|libdir=\${pcfiledir}/..|" \
+        -e "s|^includedir=/usr|includedir=\${prefix}|; s|^Libs:|& -Wl,-rpath,\${libdir}|" "$lib/pkgconfig/ledgermq.pc"
+    "$here/components.py" "$tools" "$lib/ledgermq" "$tree/usr/share/doc/ledgermq/third-party"
+    cp "$tree/usr/share/doc/ledgermq/third-party/libraries.tsv" "$out/$name.libraries.tsv"
+    chmod -R u=rwX,go=rX "$tree"
+}
+
+make_archive() {
+    cp -al "$tree/usr" "$work/$name"
+    cp -al "$tree/etc" "$work/$name"
+    tar_as 0 -C "$work" -czf "$out/$name.tar.gz" "$name"
+}
+
+make_rpm() {
+    rpmbuild --quiet -bb --target "$arch-linux" --dbpath "$work/rpmdb" --define "_topdir $work/rpm" --define "tree $tree" \
+        --define "package_version $version" --define "debian $here/../debian" "$here/ledgermq.spec"
+    mv "$work/rpm/RPMS/$arch"/*.rpm "$out"
+}
+
+# The format is that of `docker save`, so no engine is needed to write it.
+make_image() {
+    local root=$work/root layer image_arch=amd64
+    [[ $arch == x86_64 ]] || image_arch=arm64
+    DEBIAN_ROOT=$tools/debian BUNDLED=$tree/usr/lib/ledgermq IMAGE_ARCH=$arch \
+        CROSS_EMULATOR=$(sed -n 's/^CROSS_EMULATOR *= *//p' "$dir/config.mk") "$here/image-root.sh" "$root" "${programs[@]}"
+    (cd "$tree" && cp -r --parents usr/share/doc/ledgermq/{LICENSE,third-party} "$root")
+    tar_as 0 -C "$root" --exclude=./var/lib/ledgermq -cf "$work/layer.tar" .
+    tar_as 999 -C "$root" -rf "$work/layer.tar" ./var/lib/ledgermq
+    layer=$(sha256sum <"$work/layer.tar")
+    sed -e "s/@arch@/$image_arch/; s/@version@/$version/; s/@layer@/${layer%% *}/" \
+        -e "s/@created@/$(date -u -d "@$SOURCE_DATE_EPOCH" +%FT%TZ)/" "$here/image.json.in" >"$work/config.json"
+    printf '[{"Config": "config.json", "RepoTags": ["ledgermq:%s"], "Layers": ["layer.tar"]}]\n' "$version" >"$work/manifest.json"
+    tar_as 0 -C "$work" -czf "$out/$name.image.tar.gz" manifest.json config.json layer.tar
+}
+
+complete_tree
+make_archive
+make_rpm
+make_image

@@ -1,0 +1,51 @@
+#!/usr/bin/env bash
+# Downloads what the release build of one architecture needs besides the compiler. It installs nothing on this machine.
+#
+#   deploy/dist/toolchain.sh x86_64|aarch64 DIR
+#
+#   DIR/sysroot   glibc 2.28 and the kernel headers of the RHEL 8 family, from conda-forge
+#   DIR/conda     the shared libraries, which conda-forge builds for a glibc that old
+#   DIR/static    the small libraries that are linked statically, from Debian; their archives name no version of glibc
+#   DIR/debian    Debian's unpacked packages: those libraries, and the system files of the image
+#   DIR/qemu      for ARM64, the emulator; that of Debian 12 cannot map the 64 GiB that LMDB reserves
+set -euo pipefail
+arch=$1
+mkdir -p "$2"
+dir=$(realpath "$2")
+case $arch in
+# On x86-64, Debian's liblmdb.a cannot be linked into the shared client library.
+x86_64) platform=linux-64 debian_arch=amd64 more=(lmdb) ;;
+aarch64) platform=linux-aarch64 debian_arch=arm64 more=() ;;
+*) echo "toolchain.sh: the architecture is x86_64 or aarch64, not \"$arch\"" >&2 && exit 2 ;;
+esac
+[[ $(uname -m) == x86_64 ]] || { echo "toolchain.sh: releases are built on x86-64; elsewhere, use make install or make deb" >&2 && exit 1; }
+command -v micromamba >/dev/null || { echo "toolchain.sh: micromamba, the package manager for conda-forge, is not on PATH" >&2 && exit 1; }
+
+create=(micromamba create --yes --always-copy --override-channels --channel conda-forge)
+
+# OpenSSL looks for its configuration below the relocated prefix, so only root may be able to create that.
+fetch_conda() {
+    CONDA_OVERRIDE_GLIBC=2.28 "${create[@]}" --platform "$platform" --prefix "$dir/conda" --relocate-prefix /usr/lib/ledgermq \
+        "sysroot_$platform=2.28" libdeflate libevent libnghttp2 libxcrypt lz4-c openssl=3 yaml zlib zstd "${more[@]}"
+    ln -s "conda/$arch-conda-linux-gnu/sysroot" "$dir/sysroot"
+}
+
+# apt keeps its state in DIR, so that this machine need not know the architecture.
+fetch_debian() {
+    local package apt=(apt-get -qq -o "APT::Architecture=$debian_arch" -o "APT::Architectures=$debian_arch" -o "APT::Sandbox::User=$(id -un)"
+        -o "Dir::State=$dir/apt" -o Dir::State::status=/dev/null -o "Dir::Cache=$dir/apt" -o Acquire::Languages=none)
+    mkdir -p "$dir/apt/lists/partial" "$dir/debs"
+    "${apt[@]}" update
+    (cd "$dir/debs" && "${apt[@]}" download liblmdb-dev libprotobuf-c-dev uthash-dev libjs-dygraphs check libsubunit-dev \
+        libc6 busybox-static tzdata ca-certificates)
+    rm -r "$dir/apt"
+    for package in "$dir"/debs/*.deb; do dpkg-deb --extract "$package" "$dir/debian"; done
+    mkdir -p "$dir/static/lib"
+    cp -r "$dir/debian/usr/include" "$dir/static"
+    cp "$dir/debian/usr/lib/$arch-linux-gnu"/*.a "$dir/static/lib"
+}
+
+rm -rf "${dir:?}"/{sysroot,conda,static,debian,debs,qemu}
+fetch_conda
+fetch_debian
+[[ $arch == x86_64 ]] || "${create[@]}" --prefix "$dir/qemu" "qemu-execve-$arch>=9"

@@ -1,0 +1,74 @@
+#!/usr/bin/env bash
+# Builds the source with toolchains that are not Debian's, and runs system tests on the programs.
+#
+#   tests/system/toolchains.sh [CASE...]     all cases, or those named:
+#
+#   missing   configure names all that a bare musl with OpenSSL 1.1.1 lacks
+#   gcc8      GCC 8 and glibc 2.28, as in the RHEL 8 family, with the libraries of `make dist`
+#   musl      musl, with Debian's static libraries
+#
+# They are built without optimization, which is quick and needs the largest stacks.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+top=$PWD
+programs=(mqbroker mqnamesrv mqadmin mqconsole mqspool mqperf mqrecover mqmigrate logdump)
+system_tests=(tests/system/{broker/20_broker,security/90_tls,operations/31_time_zone,grpc/91_produce,migration/30_import}.py)
+
+build_and_test() {
+    make -s -j"$(nproc)" B="$dir" CONFIG="$dir/config.mk" "${programs[@]/#/$dir/bin/}"
+    rm -f "$dir/results"
+    B=$dir BIN=$top/$dir/bin RESULTS=$dir/results tests/run.sh system "${system_tests[@]}"
+}
+
+missing() {
+    cd "$dir"
+    mkdir -p openssl
+    echo '#define OPENSSL_VERSION_NUMBER 0x101010bfL' >openssl/opensslv.h
+    printf 'Name: OpenSSL\nDescription: that of RHEL 8\nVersion: 1.1.1k\n' >openssl.pc
+    if PKG_CONFIG_PATH=$PWD "$top/configure" --quiet CC=musl-gcc CPPFLAGS=-I. 2>errors; then return 1; fi
+    for what in sys/queue.h 'headers of Linux' 'openssl >= 3.0' 'headers of OpenSSL' libdeflate uthash.h; do grep -F "$what" errors; done
+}
+
+gcc8() {
+    local cc=$top/$dir/gcc/bin/x86_64-conda-linux-gnu-gcc
+    make -s build/dist/x86_64/toolchain/complete
+    [[ -x $cc ]] || micromamba create --yes --override-channels --channel conda-forge --prefix "$top/$dir/gcc" \
+        gcc_impl_linux-64=8 sysroot_linux-64=2.28
+    ln -sfn "$top/build/dist/x86_64/toolchain" "$dir/toolchain"
+    deploy/dist/configure.sh x86_64 "$dir" CC="$cc" CFLAGS='-O0 -Werror=implicit-function-declaration'
+    build_and_test
+}
+
+musl() {
+    local system=/usr/include/x86_64-linux-gnu here=$top/$dir aliases=-Wl name
+    # Only these headers and libraries are visible, so that none of glibc's fills a gap.
+    mkdir -p "$dir"/{include/sys,include/openssl,static}
+    ln -sf /usr/include/{linux,asm-generic,event2,nghttp2,protobuf-c,{crypt,libdeflate,lmdb,lz4*,uthash,utlist,yaml,zconf,zlib,zstd*}.h} \
+        "$system/asm" "$dir/include"
+    ln -sf {/usr/include,"$system"}/openssl/* "$dir/include/openssl"
+    ln -sf "$system/sys/queue.h" "$dir/include/sys"
+    printf '#define %s\n' __BEGIN_DECLS __END_DECLS __THROW '__nonnull(x)' >"$dir/include/sys/cdefs.h" # for Debian's crypt.h
+    ln -sf /usr/lib/x86_64-linux-gnu/lib{event,event_pthreads,crypto,ssl,lmdb,z,zstd,lz4,deflate,yaml,nghttp2,crypt,protobuf-c}.a "$dir/static"
+    musl-gcc -c -o "$dir/glibc_calls.o" tests/system/lib/glibc_calls.c
+    # The first only take one argument more than their plain forms, and the others are never called.
+    for name in memcpy memset strcat explicit_bzero; do aliases+=,--defsym=__${name}_chk=$name; done
+    for name in getcontext setcontext makecontext arc4random __syslog_chk; do aliases+=,--defsym=$name=abort; done
+    (cd "$dir" && "$top/configure" --quiet CC=musl-gcc CFLAGS=-O0 CPPFLAGS="-I$here/include" \
+        LDFLAGS="-static -L$here/static $aliases" LIBS="$here/glibc_calls.o")
+    build_and_test
+}
+
+deploy/install-deps.sh build check musl
+make -s configure
+(($# > 0)) || set -- missing gcc8 musl
+failed=0
+for name; do
+    dir=build/toolchains/$name verdict=PASS
+    mkdir -p "$dir"
+    # In a list with ||, the function would go on after a command that fails.
+    "$name" &
+    wait $! || verdict=FAIL failed=$((failed + 1))
+    echo "$verdict toolchains, $name"
+done
+echo "$(($# - failed)) passed, $failed failed"
+((failed == 0))
