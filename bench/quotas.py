@@ -24,6 +24,7 @@ QUOTA = int(os.environ.get("QUOTA", "2000"))  # Messages a second. The quiet ten
 OVERLOAD = 10
 WARM_UP_S = 1  # The burst that a full bucket allows is not counted.
 TICK_S = 0.001
+BURST_MAX = 500  # Limits the sends between two reads, so that a run that falls behind still ends in time.
 UNREACHED = str(10**12)
 
 
@@ -66,12 +67,13 @@ def offer(link: socket.socket, request: bytes, seconds: float) -> bytes:
     """Sends at OVERLOAD times the quota, and returns the responses that have come meanwhile."""
     began, sent, responses = time.monotonic(), 0, []
     while (elapsed := time.monotonic() - began) < seconds:
-        due = int(elapsed * OVERLOAD * QUOTA)
+        due = min(int(elapsed * OVERLOAD * QUOTA), sent + BURST_MAX)
         link.sendall(request * (due - sent))
         sent = due
         time.sleep(TICK_S)
         with contextlib.suppress(BlockingIOError):
-            responses.append(link.recv(1 << 16, socket.MSG_DONTWAIT))
+            while data := link.recv(1 << 16, socket.MSG_DONTWAIT):
+                responses.append(data)
     return b"".join(responses)
 
 
