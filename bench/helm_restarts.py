@@ -27,8 +27,10 @@ def main() -> int:
     print(f"{restarts} rolling restarts in {end - begin:.0f} s, load average {Path('/proc/loadavg').read_text().split()[1]}")
     for client, history in histories.items():
         for name, stream in history.streams.items():
+            # A transaction that was rolled back never arrives, and would count as a pause.
+            consumers = "" if name == "half" else f" and {stream.consume_gap(begin, end):.1f} s for consumers"
             print(f"{client} {name}: {len(stream.acknowledged)} acknowledged, {len(stream.failed)} failed, longest pause "
-                  f"{stream.send_gap(begin, end):.1f} s for sends and {stream.consume_gap(begin, end):.1f} s for consumers")
+                  f"{stream.send_gap(begin, end):.1f} s for sends{consumers}")
     missed = any(history.streams["plain"].failed for history in histories.values())
     if missed:
         print("WANTED 0 failed plain sends")
