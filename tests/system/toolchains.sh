@@ -35,7 +35,7 @@ gcc8() {
     [[ -x $cc ]] || micromamba create --yes --override-channels --channel conda-forge --prefix "$top/$dir/gcc" \
         gcc_impl_linux-64=8 sysroot_linux-64=2.28
     ln -sfn "$top/build/dist/x86_64/toolchain" "$dir/toolchain"
-    deploy/dist/configure.sh x86_64 "$dir" CC="$cc" CFLAGS='-O0 -Werror=implicit-function-declaration'
+    deploy/dist/configure.sh x86_64 "$dir" CC="$cc -iwithprefix include-fixed" CFLAGS='-O0 -Werror=implicit-function-declaration'
     build_and_test
 }
 

@@ -90,7 +90,7 @@ static unsigned resident_kib_of_table(void)
 {
     char line[512];
     unsigned kib = 0;
-    FILE *maps = fopen("/proc/self/smaps", "r");
+    FILE *maps = fopen("/proc/thread-self/smaps", "r"); /* QEMU replaces that of /proc/self. */
     ck_assert_ptr_nonnull(maps);
     while (fgets(line, sizeof line, maps) && !(strstr(line, strrchr(dir, '/')) && strstr(line, "data.mdb")))
         continue;
