@@ -1,4 +1,4 @@
-/* container.h - the settings that a broker derives from its host name and its memory limit. Main thread, at the start. */
+/* container.h - the settings that a broker derives from its host name and memory limit. Main thread, at the start. */
 #ifndef BROKER_CONFIG_CONTAINER_H
 #define BROKER_CONFIG_CONTAINER_H
 

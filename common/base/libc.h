@@ -1,4 +1,4 @@
-/* libc.h - the calls that glibc 2.28 or musl lacks, in a form that builds with every supported C library. Any thread. */
+/* libc.h - calls that glibc 2.28 or musl lacks, in a form that builds with every supported C library. Any thread. */
 #ifndef COMMON_LIBC_H
 #define COMMON_LIBC_H
 

@@ -1,4 +1,4 @@
-/* large_pages.c - with LD_PRELOAD, it reports the 64 KiB pages of RHEL 8 on ARM64, so LMDB lays out its file as there. */
+/* large_pages.c - with LD_PRELOAD, reports the 64 KiB pages of RHEL 8 on ARM64, so LMDB lays out its file as there. */
 #include <unistd.h>
 
 #define PAGE_BYTES 65536
