@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The version in configure.ac is also that of the Python package, of the Helm chart, and of the first section of the changelog."""
+"""The version in configure.ac is also that of the Python package, the Helm chart, and the first section of the changelog."""
 
 import re
 import sys
