@@ -66,12 +66,22 @@ def difference_tables(rows):
     return "".join(f"\n### {name}\n\n" + table(["Case", "RocketMQ", "LedgerMQ"], map(cells, part)) for name, part in sections)
 
 
-def catalog_table(entries):
-    has_owners, lines = bool(entries[0].owner), []
-    for (owner, codes, status, note), part in groupby(entries, lambda e: (e.owner, e.codes, e.status, e.note)):
+def names_cell(entries):
+    """Lists the names, each class's behind that class and its request codes."""
+    parts = []
+    for (owner, codes), part in groupby(entries, lambda e: (e.owner, e.codes)):
         names = ", ".join("`{}` {}".format(*e.name.split("=")) if "=" in e.name else f"`{e.name}`" for e in part)
-        lines.append([" ".join([f"`{owner}`", *codes])] * has_owners + [names, status, note])
-    return table(["Class, request codes"] * has_owners + ["Names", "Status", "Note"], lines)
+        parts.append(" ".join([f"`{owner}`", *codes]) + f": {names}" if owner else names)
+    return "; ".join(parts)
+
+
+def catalog_table(entries):
+    """Entries with the same status and note share a row."""
+    rows = {}
+    for entry in entries:
+        rows.setdefault((entry.status, entry.note), []).append(entry)
+    heads = ["Class, request codes: names" if entries[0].owner else "Names", "Status", "Note"]
+    return table(heads, [[names_cell(same), status, note] for (status, note), same in rows.items()])
 
 
 def is_listed(entry):
