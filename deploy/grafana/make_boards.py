@@ -69,7 +69,9 @@ def overview():
     yield [curves(title, unit, {f"{PER_BROKER} {way}": rate(f"ledgermq_{what}_{way}_total", "broker") for way in ("in", "out")})
            for title, unit, what in (("消息 Messages/s", "short", "messages"), ("流量 Bytes/s", "binBps", "bytes"))]
     yield [curves("发送耗时 Send p99", "s", {PER_BROKER: quantile(0.99, "ledgermq_send_seconds", "broker")}),
-           curves("被拒绝的发送 Sends refused/s", "short", {PER_BROKER: rate("ledgermq_sends_refused_total", "broker")}),
+           curves("被拒绝的发送 Sends refused/s", "short", {
+               PER_BROKER: rate("ledgermq_sends_refused_total", "broker"),
+               f"{PER_BROKER} over quota": rate("ledgermq_quota_rate_refusals_total", "broker")}),
            curves("最忙的主题 Busiest topics", "short", {"{{topic}}": f"topk(10, {rate('rocketmq_messages_in_total', 'topic')})"})]
     yield [curves("客户端 Clients", "short", {f"{who}s": f"sum({of(f'rocketmq_{who}_connections')})" for who in ("producer", "consumer")}),
            curves("定时消息 Waiting for their time", "short", {PER_BROKER: f"sum by (broker) ({of('rocketmq_timing_messages')})"}),
