@@ -301,7 +301,7 @@ uint64_t gate_unanswered(const struct gate *g)
     struct dl_node_status status;
     dl_node_status(g->opts.node, &status);
     return status.proposals_waiting + g->waiting_count + g->relays - g->long_relays + g->kept +
-           (g->ending ? g->kept_pulls : 0);
+           g->pacer.count + (g->ending ? g->kept_pulls : 0);
 }
 
 struct gate_counters *gate_counters(struct gate *g)
@@ -318,6 +318,7 @@ struct gate *gate_new(const struct gate_opts *opts)
     TAILQ_INIT(&g->early);
     connections_init(&g->connections);
     timer_init(&g->retry, opts->loop, on_retry, g);
+    pacer_init(&g->pacer, opts->loop);
     return g;
 }
 
@@ -329,5 +330,6 @@ void gate_free(struct gate *g)
     connections_release(&g->connections);
     forecast_clear(&g->forecast);
     timer_release(&g->retry);
+    pacer_release(&g->pacer);
     free(g);
 }

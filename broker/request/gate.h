@@ -88,6 +88,8 @@ void gate_refused_before(struct gate *g, const struct request *req, const struct
 /* These two do the same after a refusal by a quota, which does not count as a fault of the broker. */
 void gate_throttled(struct pending *p);
 void gate_throttled_before(struct gate *g, const struct request *req, const struct dispatch_row *row);
+/* Returns the way to refuse a send over a rate quota (pacer.h). */
+struct reply_to gate_paced_reply(const struct pending *p);
 /* Propose the entry a request asks for; `buf` as in propose.h. While the log has no room the request waits, and what is
  * surely not stored because the leader has changed starts over, as long as the client waits; everything else comes to
  * `done`, which answers. */

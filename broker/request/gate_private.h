@@ -16,6 +16,7 @@
 #include "broker/request/connections.h"
 #include "broker/request/forming.h"
 #include "broker/request/gate.h"
+#include "broker/request/pacer.h"
 #include "broker/state/forecast.h"
 
 #define GATE_RETRY_MS 20u /* for what no event announces: a connection or lease that is there again */
@@ -46,6 +47,7 @@ struct gate {
     uint64_t relays, long_relays; /* under way; of these, with ROW_LONG */
     uint64_t forwarded_bytes;     /* It counts the writes among them; proposalsMaxBytes limits it. */
     struct timer retry;
+    struct pacer pacer;
     char missing[FORMING_TEXT_MAX]; /* see gate_set_missing */
     struct gate_counters counters;
 };

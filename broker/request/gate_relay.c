@@ -59,6 +59,14 @@ static bool is_withheld(const struct pending *p, const uint8_t *frame, uint32_t 
     return withheld;
 }
 
+/* Searching is cheaper than decoding the response to every send, and a false match only delays a response. */
+static void pass_on(const struct pending *p, const uint8_t *frame, uint32_t len)
+{
+    bool over_quota = p->flags & ROW_SEND && memmem(frame, len, REMARK_QUOTA, strlen(REMARK_QUOTA));
+    struct reply_to to = over_quota ? gate_paced_reply(p) : p->reply;
+    to.send(to.arg, to.conn_id, buf_copy(frame, len), NULL);
+}
+
 static void on_relay_answer(void *arg, int err, const uint8_t *frame, uint32_t len)
 {
     struct pending *p = arg;
@@ -76,7 +84,7 @@ static void on_relay_answer(void *arg, int err, const uint8_t *frame, uint32_t l
     if (err == 0) {
         if (len > 0 && !p->reply.oneway && !is_withheld(p, frame, len) &&
             (!(p->flags & ROW_LONG) || g->opts.may_pass_on(p)))
-            p->reply.send(p->reply.arg, p->reply.conn_id, buf_copy(frame, len), NULL);
+            pass_on(p, frame, len);
         if (is_refusal(frame, len))
             note_refusal(p, frame, len);
         gate_end(p);

@@ -103,6 +103,11 @@ void gate_throttled(struct pending *p)
     connection_refused(&p->gate->connections, p);
 }
 
+struct reply_to gate_paced_reply(const struct pending *p)
+{
+    return pacer_reply(&p->gate->pacer, &p->reply);
+}
+
 void gate_refuse_full(struct pending *p)
 {
     reply_code(&p->reply, RC_SYSTEM_BUSY, "parkMaxBytes (%lld) of requests wait here already",
