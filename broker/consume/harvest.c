@@ -357,6 +357,8 @@ static void begin_round(struct harvest *h)
         return;
     }
     if (!fits_budget(h, bytes)) {
+        LOG_WARN_EVERY(10000, "readsMaxBytes slows consumers down", "group=%s topic=%s", h->order.group.p,
+                       h->order.topic.p);
         fail(h, "too many messages are being read (readsMaxBytes)", ERR_BUSY);
         return;
     }

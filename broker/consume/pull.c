@@ -29,6 +29,8 @@
 #define PRECEDENCE_WAIT_MS \
     200u /* no commit wakes a pull that waits for another queue: its client asks again */
 
+#define NO_QUEUE UINT32_MAX /* No new message wakes a pull that is held on this queue. */
+
 struct bounds {
     uint64_t min, max; /* offsets min..max-1 exist */
 };
@@ -44,8 +46,9 @@ struct pull {
     dl_pos_t position;    /* of the last message looked at; 0: none yet */
     struct bounds bounds; /* when the harvest began */
     uint32_t queue_id, count_max;
-    uint32_t topic_uid; /* which topic of this name: it may be deleted and made again */
-    dl_index_t reset;   /* the last one under which guard.c has let it pass; 0: none */
+    uint32_t topic_uid;   /* which topic of this name: it may be deleted and made again */
+    dl_index_t reset;     /* the last one under which guard.c has let it pass; 0: none */
+    uint64_t poll_end_ms; /* It saves held.until_ms during wait_for_capacity. */
     bool may_wait, may_lack_offset;
     bool placed; /* the group's place on the queue is in the log, or nobody needs it there */
     struct str group, topic;
@@ -198,6 +201,25 @@ static void nothing(struct pull *p, enum pull_status status, const char *reason,
     }
 }
 
+static void on_capacity_wait_end(struct held *w, enum hold_end why)
+{
+    w->wake = on_wake;
+    w->until_ms = ((struct pull *)w)->poll_end_ms;
+    on_wake(w, why == HOLD_TIME_IS_UP ? HOLD_NEWS : why);
+}
+
+/* Reads are usually busy for milliseconds, but after an error RocketMQ's clients leave the queue alone for up to 3 s.
+ * So a long poll tries again at each tick of the hold, and is refused only when its time is up. */
+static void wait_for_capacity(struct pull *p, const char *what)
+{
+    uint64_t now_ms = loop_now_ms(p->f->loop);
+    p->poll_end_ms = p->held.until_ms;
+    p->held.until_ms = now_ms;
+    p->held.wake = on_capacity_wait_end;
+    if (now_ms >= p->poll_end_ms || hold_add(p->f->hold, &p->held, p->topic, NO_QUEUE) != 0)
+        fail(p, what, ERR_BUSY);
+}
+
 /* ---- messages ---- */
 
 static bool is_same_topic(const struct pull *p)
@@ -258,6 +280,8 @@ static void on_harvested(void *arg, const struct crop *crop)
         give(p, crop);
     else if (crop->err == 0)
         none_passed(p);
+    else if (crop->err == ERR_BUSY && p->may_wait)
+        wait_for_capacity(p, crop->what);
     else if (crop->err != ERR_AGAIN)
         fail(p, crop->what, crop->err);
     else if (state_load_rows(p->f->state, p->topic, p->queue_id, crop->next, on_rows_loaded, p) != 0)

@@ -184,6 +184,9 @@ void delivery_start(struct round *r)
         dispatcher_give_back(pop);
     } else if (r->message_count > 0) {
         deliver(r);
+    } else if (r->err == ERR_BUSY && loop_now_ms(d->pops->f->loop) < pop->held.until_ms) {
+        dispatcher_pause(d); /* Its end wakes the pop. After an error, a Java consumer would pause for 3 s. */
+        dispatcher_park(pop);
     } else if (r->err != 0) {
         reply_code(&pop->request->reply, r->err == ERR_BUSY ? RC_SYSTEM_BUSY : RC_SYSTEM_ERROR, "%s: %s",
                    r->what, err_text(r->err));

@@ -140,6 +140,8 @@ static void leave_queue(struct builder *b, int err, const char *what)
     b->lease_count = 0;
     if (err == 0)
         return;
+    if (err == ERR_BUSY && b->by_priority) /* A smaller read of a lower priority might fit, and overtake. */
+        b->is_full = true;
     b->round.err = err;
     snprintf(b->round.what, sizeof b->round.what, "%s", what);
 }

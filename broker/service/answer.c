@@ -19,13 +19,14 @@ static void answer_free(struct answer *a)
     free(a);
 }
 
-/* False: there is no room for what the answer takes by now. */
+/* False: there is no room for what the answer takes by now. A lone answer always fits, since no retry would help it. */
 static bool count_bytes(struct answer *a)
 {
     size_t bytes = sizeof *a + a->request->frame_len + (a->body.b ? a->body.b->cap : 0);
     a->f->counters->answer_bytes += bytes - a->counted_bytes;
     a->counted_bytes = bytes;
-    return a->f->counters->answer_bytes <= MIN(ANSWERS_BYTES_MAX, (uint64_t)a->f->settings->reads_max_bytes);
+    uint64_t total = a->f->counters->answer_bytes;
+    return total == bytes || total <= MIN(ANSWERS_BYTES_MAX, (uint64_t)a->f->settings->reads_max_bytes);
 }
 
 static bool write_piece(void *arg)
