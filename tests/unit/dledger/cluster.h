@@ -406,7 +406,7 @@ static inline int propose(int i, struct wish *w, const char *body)
 }
 
 /* Propose n entries of about `size` bytes and see them committed by everybody who is there. */
-static void fill(int i, int n, size_t size)
+static inline void fill(int i, int n, size_t size)
 {
     char *body = malloc(size);
     memset(body, 'x', size);
@@ -424,7 +424,7 @@ static void fill(int i, int n, size_t size)
 }
 
 /* All running replicas have applied the same, up to the same entry. */
-static void same_state(void)
+static inline void same_state(void)
 {
     const struct replica *a = NULL;
     for (int i = 0; i < REPLICAS; i++) {
