@@ -231,8 +231,10 @@ def tools_and_two_groups(root):
     mqadmin.await_registered(4, 2)
     admin(*update, "--bytesPerSecond", "1", "--dry-run")
     assert listed() == []
-    admin(*update, "--bytesPerSecond", "1")
+    admin(*update, "--bytesPerSecond", "2")
     admin(*update, "--messagesPerSecond", "9", "-b", "broker-t")
+    assert listed() == [("broker-s", "Topic:T", 0, 2), ("broker-t", "Topic:T", 9, 2)]
+    admin(*update, "--bytesPerSecond", "1")  # Each group keeps its own other limits.
     both = [("broker-s", "Topic:T", 0, 1), ("broker-t", "Topic:T", 9, 1)]
     assert listed() == both
     admin("exportDefinitions", "-f", root)
