@@ -109,6 +109,8 @@ def check_probes(r, file):
         until(lambda: r.get("/livez") == (200, "ok\n"), "it is alive")
         for path in "/readyz", "/groupz", "/stopz":
             assert r.get(path) == (503, "starting: the store is being recovered\n")
+        listeners = subprocess.check_output(["ss", "-Htln", f"sport = :{r.http}"], text=True)
+        assert [line.split()[3] for line in listeners.splitlines()] == [f"127.0.0.1:{r.http}"], listeners
     until(r.ready, "it has recovered")
     r.stop()
 
