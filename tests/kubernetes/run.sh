@@ -34,6 +34,7 @@ esac
 deploy/install-deps.sh kubernetes image
 install_tools tools kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-helm=4.2.0 etcd=3.4.16 coredns=1.8.4
 install_tools helm3 kubernetes-helm=3.15.1
+[ "$*" != chart ] || /usr/bin/python3 tests/kubernetes/test_templates.py
 [ "$1" = chart ] || python3 tests/chaos/foreign_load.py java5 java49
 
 export WORK=$PWD/build/kubernetes/$1 CGROUP=ledgermq-test-$$

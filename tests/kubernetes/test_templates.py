@@ -1,0 +1,122 @@
+"""Checks that the chart's objects agree with each other. It runs only `helm template`, and needs no cluster or root.
+
+    python3 tests/kubernetes/test_templates.py [HELM]
+"""
+
+import functools
+import json
+import os
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+import yaml
+
+TOP = Path(__file__).resolve().parents[2]
+HELM = sys.argv[1] if sys.argv[1:] else TOP / "build/kubernetes/tools/bin/helm"
+GROUPS = "mq-a", "mq-b", "mq-c"
+VALUES = {
+    "image": {"repository": "images.test/ledgermq"},
+    "groups": ["a", "b", "c"],
+    "broker": {"quorumWaitSeconds": 300, "drainSeconds": 7},
+    "groupOverrides": {"b": {"quorumWaitSeconds": 2000, "drainSeconds": 60}},
+    "security": {"mode": "enforcing", "generateSecrets": False},
+    "backup": {"enabled": True, "existingClaim": "backups"},
+}
+
+
+@functools.cache
+def render(external_type):
+    values = VALUES | {"external": {"type": external_type, "host": "mq.test", "grpc": True}}
+    command = [HELM, "template", "mq", TOP / "deploy/helm/ledgermq", "--kubeconfig", os.devnull, "-f", "-"]
+    text = subprocess.check_output(command, input=json.dumps(values), text=True)
+    return [item for item in yaml.load_all(text, yaml.CSafeLoader) if item]
+
+
+def of_kind(kind, objects):
+    return {item["metadata"]["name"]: item for item in objects if item["kind"] == kind}
+
+
+def pod_specs(objects):
+    """Returns the pod specification of each StatefulSet, by its name."""
+    return {name: item["spec"]["template"]["spec"] for name, item in of_kind("StatefulSet", objects).items()}
+
+
+def setting(pod, name):
+    (value,) = (entry["value"] for entry in pod["containers"][0]["env"] if entry["name"] == f"MQBROKER_{name}")
+    return value
+
+
+def selected_pods(selector, objects):
+    return [f"{name}-{index}" for name, item in of_kind("StatefulSet", objects).items()
+            for index in range(item["spec"]["replicas"])
+            if selector.items() <= (item["spec"]["template"]["metadata"]["labels"] |
+                                    {"statefulset.kubernetes.io/pod-name": f"{name}-{index}"}).items()]
+
+
+def external_routes(objects):
+    """Returns the pods, and their port, that each address outside the cluster leads to."""
+    routes = {}
+    for service in of_kind("Service", objects).values():
+        spec = service["spec"]
+        for port in spec["ports"]:
+            target = selected_pods(spec["selector"], objects), port.get("targetPort", port["port"])
+            if spec.get("type") == "NodePort":
+                routes[f"mq.test:{port['nodePort']}"] = target
+            elif spec.get("type") == "LoadBalancer":
+                host = service["metadata"]["annotations"]["external-dns.alpha.kubernetes.io/hostname"]
+                routes[f"{host}:{port['port']}"] = target
+    return routes
+
+
+def mounted_secrets(pod):
+    """Returns the Secrets that are mounted whole, and the keys of the others."""
+    (volume,) = (volume for volume in pod["volumes"] if volume.keys() & {"projected", "secret"})
+    secrets = [source["secret"] for source in volume["projected"]["sources"]]
+    return {item["key"] for secret in secrets for item in secret.get("items", [{"key": secret["name"]}])}
+
+
+class Templates(unittest.TestCase):
+    def test_a_lost_quorum_restarts_no_pod(self):
+        for name in *GROUPS, "mq-namesrv", "mq-console":
+            container = pod_specs(render("NodePort"))[name]["containers"][0]
+            paths = [container[f"{kind}Probe"]["httpGet"]["path"] for kind in ("startup", "liveness", "readiness")]
+            assert paths == ["/livez", "/livez", "/readyz"], (name, paths)
+            # The port closes briefly around a recovery.
+            assert container["livenessProbe"]["failureThreshold"] > 1, name
+
+    def test_each_group_has_time_for_its_own_wait_and_drain(self):
+        for name, wait_s, drain_s in ("mq-a", 300, 7), ("mq-b", 2000, 60), ("mq-c", 300, 7):
+            pod = pod_specs(render("NodePort"))[name]
+            assert str(wait_s) in pod["containers"][0]["lifecycle"]["preStop"]["exec"]["command"], name
+            assert setting(pod, "SHUTDOWN_DRAIN_MS") == str(drain_s * 1000), name
+            assert pod["terminationGracePeriodSeconds"] > wait_s + drain_s, name
+
+    def test_a_pod_gets_only_the_credentials_that_it_needs(self):
+        job = of_kind("CronJob", render("NodePort"))["mq-backup"]["spec"]["jobTemplate"]
+        pods = pod_specs(render("NodePort")) | {"mq-backup": job["spec"]["template"]["spec"]}
+        found = {name: mounted_secrets(pod) for name, pod in pods.items()}
+        assert found == {name: {f"{name}-tls", "admin.key", "cluster-key.json"} for name in GROUPS} | {
+            "mq-namesrv": {"mq-namesrv-tls", "cluster-key.json"},
+            "mq-console": {"mq-console-tls", "admin.key", "console-password"},
+            "mq-backup": {"mq-tools-tls", "admin.key"}}, found
+        assert not any(pod["automountServiceAccountToken"] for pod in pods.values())
+
+    def test_each_advertised_address_leads_to_its_pods_and_nothing_else_is_exposed(self):
+        for external_type, nameserver in ("NodePort", "mq.test:30900"), ("LoadBalancer", "mq-namesrv.mq.test:9876"):
+            objects = render(external_type)
+            advertised = {nameserver: ([f"mq-namesrv-{index}" for index in range(3)], 9877)}
+            for name in GROUPS:
+                pod, replicas = pod_specs(objects)[name], [f"{name}-{index}" for index in range(3)]
+                advertised[setting(pod, "GROUP_ADVERTISED_LISTENERS").removeprefix("outside-")] = replicas, 10911
+                advertised[setting(pod, "GRPC_ADVERTISED_ADDRESS")] = replicas, 8081
+                own = setting(pod, "ADVERTISED_LISTENERS").removeprefix("outside-")
+                for index, replica in enumerate(replicas):
+                    advertised[own.replace("$(POD_INDEX)", str(index)).replace("$(POD_NAME)", replica)] = [replica], 10911
+            routes = external_routes(objects)
+            assert advertised == routes, (advertised, routes)
+
+
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1])
