@@ -63,7 +63,7 @@ END_TEST
 static void forget_neighbour(struct dl_waiter *w, int err, const struct dl_entry *e, const void *result)
 {
     wish_done(w, err, e, result);
-    struct wish *next = (struct wish *)(void *)w + 1;
+    struct wish *next = (struct wish *)w + 1;
     dl_node_forget(replicas[(dl_peer_t)(uintptr_t)next->calls].node, &next->waiter);
 }
 
