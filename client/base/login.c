@@ -52,13 +52,22 @@ static bool is_set(struct login *l, enum part part)
     return false;
 }
 
+/* Drops the line end that an env file from Windows, or a Secret written by `echo`, leaves in a value. */
+static struct str read_variable(const char *name)
+{
+    struct str value = str_of(secure_getenv(name));
+    while (value.len > 0 && strchr("\r\n", value.p[value.len - 1]))
+        value.len--;
+    return value;
+}
+
 static int read_environment(struct login *l, enum part part, struct err *err)
 {
     if (is_set(l, part))
         return 0;
     EACH_ROW(r)
     if (r->part == part && text_of(l, r)[0] == '\0' &&
-        !str_copy(str_of(secure_getenv(r->variable)), text_of(l, r), r->size))
+        !str_copy(read_variable(r->variable), text_of(l, r), r->size))
         return err_set(err, ERR_INVALID, "%s: more than %zu bytes", r->variable, r->size - 1);
     return 0;
 }

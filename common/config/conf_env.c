@@ -4,6 +4,9 @@
  * A variable is the program's prefix and a key. Case, underscores, dots and hyphens do not count, so nobody has
  * to guess where dLegerSelfId or brokerIP1 takes an underscore. The value of an unknown variable is never printed,
  * because it may be a secret under a misspelt name.
+ *
+ * Env files and Secrets pass on what an editor or `echo` has added: a byte order mark, blanks and line ends. These are
+ * dropped as in a settings file, or a broker would open a new, empty store in "/data\r".
  */
 #include <ctype.h>
 #include <strings.h>
@@ -13,6 +16,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/config/conf.h"
+#include "common/text/user_file.h"
 
 #define NAME_SIZE      256u /* Longer names are cut, and match no key. */
 #define LIBRARY_PREFIX "LEDGERMQ_"
@@ -47,13 +51,14 @@ static void spell(const char *key, char name[NAME_SIZE])
 /* Returns false if the entry does not have this prefix. */
 static bool parse_entry(const char *entry, const char *prefix, struct variable *v)
 {
-    size_t skipped = strlen(prefix);
-    if (strncasecmp(entry, prefix, skipped) != 0)
-        return false;
     v->value = str_of(entry);
     v->name = str_cut(&v->value, '=');
+    struct str name = user_trim(v->name);
+    size_t skipped = strlen(prefix);
+    if (name.len < skipped || strncasecmp(name.p, prefix, skipped) != 0)
+        return false;
     snprintf(v->where, sizeof v->where, "$%.*s", (int)v->name.len, v->name.p);
-    fold((struct str){entry + skipped, v->name.len - skipped}, v->key);
+    fold((struct str){name.p + skipped, name.len - skipped}, v->key);
     return true;
 }
 
@@ -113,17 +118,43 @@ static void warn_of_library_prefix(const struct conf *c, const char *entry, cons
         warn_of_unknown(&v, prefix, row->key);
 }
 
+/* A secret may begin or end with a blank, so it loses only its line end. conf_set_property trims all other kinds. */
+static struct str trim_value(const struct conf_row *row, struct str value)
+{
+    while (value.len > 0 && strchr("\r\n", value.p[value.len - 1]))
+        value.len--;
+    return row->kind == CONF_STRING ? user_trim(value) : value;
+}
+
+/* Returns true if one pair of quotes encloses the whole value, unlike in the command "a b" "c". */
+static bool is_one_quotation(struct str value)
+{
+    return (str_starts(value, "\"") || str_starts(value, "'")) &&
+           memchr(value.p + 1, value.p[0], value.len - 1) == value.p + value.len - 1;
+}
+
 static int set_variable(struct conf *c, const struct conf_row *row, const struct variable *v, struct err *err)
 {
     const char *earlier = conf_variable_of(c, row);
     if (earlier && !str_is(v->name, earlier))
         return err_set(err, ERR_INVALID, "$%s and %s both set %s; remove one of them", earlier, v->where,
                        row->key);
+    struct str value = trim_value(row, v->value);
+    /* `docker run --env-file` keeps quotes, which would turn a volume's path into a relative one outside the volume. */
+    if (row->kind == CONF_STRING && is_one_quotation(value))
+        return err_set(err, ERR_INVALID, "%s: the quotes around the value would be a part of %s; remove them",
+                       v->where, row->key);
+    /* Compose passes an empty value for a ${NAME} that is not defined. */
+    if ((row->kind == CONF_STRING || row->kind == CONF_WORDS) && user_trim(value).len == 0 &&
+        conf_given(c, row->key).len > 0)
+        LOG_WARN("an empty variable clears a setting", "at=%s key=%s", v->where, row->key);
     /* An env file passes a comment on as a part of the value. Paths, commands and secrets keep their #. */
-    const char *comment = row->kind == CONF_WORDS ? strstr(v->value.p, " #") : NULL;
-    struct conf_property property = {.key = str_of(row->key),
-                                     .value = v->value,
-                                     .comment_at = comment ? (size_t)(comment - v->value.p) : v->value.len};
+    struct conf_property property = {.key = str_of(row->key), .value = value, .comment_at = value.len};
+    const char *comment = value.len > 0 ? memmem(value.p, value.len, " #", 2) : NULL;
+    if (comment && row->kind == CONF_WORDS)
+        property.comment_at = (size_t)(comment - value.p);
+    else if (comment && (row->kind == CONF_STRING || row->kind == CONF_SECRET))
+        LOG_WARN("what looks like a comment is a part of the value", "at=%s key=%s", v->where, row->key);
     return conf_set_property(c, v->where, &property, err);
 }
 

@@ -80,7 +80,7 @@ def variables_of_others_change_nothing(_):
 
 
 def secrets_are_never_printed(_):
-    for name, value in ("PASSWORD", "hunter2\n"), ("PASSWORD", "hunter2" * 1000), ("PASWORD", "hunter2"):
+    for name, value in ("PASSWORD", "hunter2 \n"), ("PASSWORD", "hunter2" * 1000), ("PASWORD", "hunter2"):
         done = call("mqbroker", "-p", **{f"MQBROKER_TLS_SERVER_KEY_{name}": value})
         assert name in done.stderr and "hunter2" not in done.stdout + done.stderr, done.stderr
 
