@@ -221,16 +221,32 @@ static bool differs(const struct step *s)
     return !value_equal(s->before, s->after);
 }
 
+/* Refuses entries that the import would skip, such as those under a misspelt key. */
+static int check_sections(const struct json *definitions, struct err *err)
+{
+    bool has_section = false, is_object = definitions && definitions->type == JSON_OBJECT;
+    for (const struct json *m = is_object ? definitions->first : NULL; m; m = m->next) {
+        const struct section *section = sections;
+        while (section->key && !str_is(m->key, section->key))
+            section++;
+        if (!section->key && m->type == JSON_ARRAY && json_get(m->first, "name"))
+            return err_set(err, ERR_INVALID, "definitions: \"%.*s\" is not topics, groups or quotas",
+                           (int)m->key.len, m->key.p);
+        has_section |= section->key != NULL;
+    }
+    if (!has_section)
+        return err_set(err, ERR_INVALID,
+                       "definitions: an object with the arrays topics, groups or quotas is wanted");
+    return 0;
+}
+
 int preview_import_definitions(struct plan *p, struct err *err)
 {
     const struct json *definitions = json_get(p->args, "definitions");
     if (format_version_check_json(definitions, DEFINITIONS_FORMAT, err) != 0)
         return err_set(err, ERR_INVALID, "definitions: %s", err->text);
-    if (!json_get(definitions, "topics") && !json_get(definitions, "groups") &&
-        !json_get(definitions, "quotas"))
-        return err_set(err, ERR_INVALID,
-                       "definitions: an object with the arrays topics and groups is wanted");
-    int rc = need_brokers(p, err);
+    int rc = check_sections(definitions, err);
+    rc = rc != 0 ? rc : need_brokers(p, err);
     for (const struct section *section = sections; section->key; section++) {
         const struct json *entries = json_first(definitions, section->key);
         for (const struct json *e = entries; e && rc == 0; e = e->next)

@@ -1,9 +1,15 @@
 /* quotas.c - reads and writes the quota of a step; see quotas.h. */
 #include "admin/plans/quotas.h"
 
+#include <sys/param.h>
+
 #include "admin/plans/named.h"
 #include "common/json/json_put.h"
 #include "common/protocol/quota.h"
+#include "common/text/spelling.h"
+#include "common/text/user_file.h"
+
+#define QUOTED_MAX 40u /* An error quotes this many bytes of a wrong value. */
 
 /* ---- values ---- */
 
@@ -43,6 +49,19 @@ static void set_value_of_row(char **value, const struct json *row)
     set_value(value, limits);
 }
 
+/* Bytes take the units of a size setting. Counts take none, because 10k could mean 10,000 or 10,240. */
+static int parse_limit(enum quota_limit limit, struct str text, int64_t *out, struct err *err)
+{
+    bool is_size = limit == QUOTA_BYTES;
+    if (spelling_number(text, is_size ? "bytes" : NULL, out) && *out >= 0 && *out <= QUOTA_LIMIT_MAX)
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "%s must be a whole number from 0 (no limit) to %" PRId64
+                   " in plain digits%s, not \"%.*s\"",
+                   quota_limit_name(limit), QUOTA_LIMIT_MAX, is_size ? " or a size such as 10m" : "",
+                   (int)MIN(text.len, QUOTED_MAX), text.p ? text.p : "");
+}
+
 static int change_limit(const struct json *member, int64_t limits[QUOTA_LIMITS], struct err *err)
 {
     enum quota_limit i = 0;
@@ -51,10 +70,7 @@ static int change_limit(const struct json *member, int64_t limits[QUOTA_LIMITS],
     if (i == QUOTA_LIMITS)
         return err_set(err, ERR_INVALID, "\"%.*s\" is not messagesPerSecond, bytesPerSecond or connections",
                        (int)member->key.len, member->key.p);
-    if (!str_to_i64(json_str(member), &limits[i]) || limits[i] < 0 || limits[i] > QUOTA_LIMIT_MAX)
-        return err_set(err, ERR_INVALID, "%s must be a whole number from 0 to %" PRId64, quota_limit_name(i),
-                       QUOTA_LIMIT_MAX);
-    return 0;
+    return parse_limit(i, user_trim(json_str(member)), &limits[i], err);
 }
 
 int quotas_change(struct step *s, const struct json *settings, struct err *err)

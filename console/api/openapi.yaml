@@ -523,7 +523,7 @@ paths:
         default: { $ref: "#/components/responses/Problem" }
   /definitions:
     get:
-      summary: Topics and groups, as the action importDefinitions takes them
+      summary: Topics, groups and quotas, as the action importDefinitions takes them
       x-role: viewer
       parameters:
         - { name: cluster, in: query, schema: { type: string } }
@@ -1424,6 +1424,7 @@ components:
         formatVersion: { type: integer, description: "Left out: 1." }
         topics: { type: array, items: { $ref: "#/components/schemas/Definition" } }
         groups: { type: array, items: { $ref: "#/components/schemas/Definition" } }
+        quotas: { type: array, items: { $ref: "#/components/schemas/Definition" } }
     Definition:
       type: object
       required: [name]

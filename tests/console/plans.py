@@ -148,7 +148,7 @@ def a_quota_is_set_changed_and_deleted(page):
     page.click("Preview")
     apply(page, "Set quota")
     page.click("Change", "table")
-    page.type("[name=bytesPerSecond]", "4096")
+    page.type("[name=bytesPerSecond]", "4k")
     page.click("Preview")
     apply(page, "Set quota")
     assert limits() == [("Topic:orders", 500, 4096)]

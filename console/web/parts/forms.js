@@ -89,7 +89,8 @@ export const FORMS = {
     setQuota: {             // [subject broker settings]
         fields: ({subject, broker, settings = {}}) => [
             !broker && input('subject', subject, {pattern: '(Topic|User):.+'}),
-            ['messagesPerSecond', 'bytesPerSecond', 'connections'].map(name => number(name, settings[name], optional)),
+            // These are text fields, because a number field drops letters and so turns 10m into 10.
+            ['messagesPerSecond', 'bytesPerSecond', 'connections'].map(name => input(name, settings[name], optional)),
         ],
         read: ({subject, ...limits}, args) => ({
             subject: subject ?? args.subject,

@@ -470,7 +470,7 @@ export default {
     'action.undo': 'Undo',
     'explain.resizeTopic':
         'More queues let more clients share new messages. Queues that go are consumed to their end first.',
-    'explain.importDefinitions': 'Makes and changes the topics and groups of an exported file. Nothing is deleted.',
+    'explain.importDefinitions': 'Makes and changes an exported file’s topics, groups and quotas. Nothing is deleted.',
     'explain.skipBacklog': 'The group goes on behind these messages. They stay stored, and later ones are not skipped.',
     'explain.skipMessage': 'The group goes on with the next message of this queue. The skipped one stays stored.',
     'explain.resetOffset': 'The group goes on with the first message that was stored at the chosen time or later.',
@@ -527,6 +527,7 @@ export default {
     'hint.rate': 'Per broker group; 0: no limit',
     'hint.key': 'Empty: sharding key, else KEYS',
     'hint.subject': 'Topic:NAME or User:NAME',
+    'hint.bytesPerSecond': 'For example: 500000 or 10 MiB',
     'hint.connections': 'Of a user, to each replica',
     'plan.preview': 'Preview',
     'plan.again': 'Preview again',
@@ -584,7 +585,8 @@ export default {
     'warning.lastWritable': 'No other broker group takes sends. Every producer will get errors.',
     'warning.differsNow': 'Some values read back differently: consumers have gone on, or the change takes its time.',
     'warning.notReadBack': 'A broker did not answer when the values were read back.',
-    'warning.subjectMissing': 'A broker group has no such topic or user. The quota applies there once it exists.',
+    'warning.subjectMissing':
+        'A broker group has no such topic or user (* is not a wildcard). The quota applies there once it exists.',
     'warning.nameserverNotTold': 'A nameserver did not answer, and may still list the topic.',
     'warning.heldAtSwitch':
         'Clients of the group are online. What they have not committed at the switch is consumed twice.',

@@ -17,7 +17,8 @@ static const struct {
     {"keepsOrder",
      "Each key keeps its order: new messages wait until the groups have consumed the old ones."},
     {"retires", "The queues that go stay readable until every group has consumed them."},
-    {"subjectMissing", "A broker group has no such topic or user. The quota applies there once it exists."},
+    {"subjectMissing", "A broker group has no such topic or user (* is not a wildcard). The quota applies "
+                       "there once it exists."},
     {"differsNow",
      "Some values read back differently: consumers have gone on, or the change takes its time."},
     {"notReadBack", "A broker did not answer when the values were read back."},

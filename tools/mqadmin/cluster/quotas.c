@@ -58,7 +58,7 @@ static const struct admin_verb update_quota_verb = {
     PLANNING_FLAGS | VERB_OF_CLUSTER,
     {SUBJECT_OPTION,
      {'m', "messagesPerSecond", OPT_VALUE, "sent to each broker group"},
-     {'y', "bytesPerSecond", OPT_VALUE, "sent to each broker group"},
+     {'y', "bytesPerSecond", OPT_VALUE, "sent to each broker group; 10m is 10 MiB"},
      {'o', "connections", OPT_VALUE, "of a user to each replica"},
      BROKER_OPTIONS}};
 
