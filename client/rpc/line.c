@@ -11,6 +11,7 @@
 #include "client/rpc/line_private.h"
 #include "common/base/log.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/quota.h"
 
 #define LINE_OUT_MAX_BYTES   (256u * 1024 * 1024)
 #define LINE_FRAME_MIN_BYTES 8u
@@ -74,6 +75,8 @@ static void take_answer(struct link *k, const struct remoting_cmd *cmd)
     if (c->flags & CALL_IN_ORDER) {
         l->careful = true;
         l->chain = l->chain % REMOTING_CHAIN_MAX + 1;
+        if (str_starts(cmd->remark, REMARK_QUOTA))
+            l->window = 1;
     }
     if (cmd->code == RC_SYSTEM_BUSY || k == l->leader) {
         line_rest(l, k);

@@ -9,6 +9,9 @@
  *
  * Calls that keep their order are careful after a refusal: a single one leaves (`probe`), and the others when it was
  * taken. If two left, a Java broker could refuse the first and store the second.
+ *
+ * A refusal by a quota begins a slow start, as in TCP: each call that succeeds widens the window by one. Otherwise the
+ * whole backlog would be sent and refused after every rest, and load the broker that the quota is meant to protect.
  */
 #include <stdio.h>
 #include <sys/param.h>
@@ -63,6 +66,8 @@ void line_finish(struct line *l, struct call *c, int err, const struct remoting_
 {
     if (l->probe == c && err == 0)
         l->careful = false;
+    if (l->window > 0 && c->flags & CALL_IN_ORDER && err == 0)
+        l->window++;
     line_forget(l, c);
     c->done(c, err, answer);
 }
@@ -239,7 +244,8 @@ void line_send_waiting(struct line *l)
     while ((c = TAILQ_FIRST(&l->waiting)))
         line_put_on(k, c);
     struct turn *t;
-    while (!l->probe && (t = turns_next(&l->turns, k->way))) {
+    while (!l->probe && (l->window == 0 || l->turns.flying < l->window) &&
+           (t = turns_next(&l->turns, k->way))) {
         c = (struct call *)((char *)t - offsetof(struct call, turn));
         line_put_on(k, c);
         if (l->careful)

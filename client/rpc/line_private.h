@@ -50,6 +50,7 @@ struct line {
     uint32_t chain;           /* of those that leave from now on, see remoting.h */
     bool careful;             /* one of them was refused, and none was taken since */
     struct call *probe;       /* careful: the only one in flight, or NULL */
+    uint64_t window;          /* The most of them in flight, or 0 if no quota has refused one. */
     struct failure last;      /* since the last good answer */
     struct call_table calls;
     struct timer sweep, retry, look, rest, leader_look;

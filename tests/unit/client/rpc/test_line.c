@@ -178,6 +178,30 @@ START_TEST(test_busy_goes_to_the_next_or_is_told)
 }
 END_TEST
 
+/* The quota has room for the first message of each chain. */
+static int32_t over_quota(struct mock *m, struct remoting_out *out, struct buf **body)
+{
+    uint32_t chain = (uint32_t)m->cmd.flag >> REMOTING_CHAIN_SHIFT & REMOTING_CHAIN_MAX;
+    if (taken_count == 0 || chains[taken_count - 1] != chain)
+        return take(m, out, body);
+    out->remark = STR("quota exceeded: Topic:T");
+    return RC_SYSTEM_BUSY;
+}
+
+START_TEST(test_a_quota_begins_a_slow_start)
+{
+    const char *address = replicas[0].address;
+    line_set_replicas(line, &address, 1, 0);
+    replicas[0].script = over_quota;
+    for (int i = 0; i < CALLS; i++)
+        send_call(&ends[i], &"abcdefgh"[i], WAIT_MS, 0, CALL_IN_ORDER);
+    TURN_UNTIL(end_count == CALLS);
+    ck_assert_str_eq(taken[0], "abcdefgh");
+    /* The last one leaves with all others, twice in a window of two, and finally alone. */
+    ck_assert_uint_eq(ends[CALLS - 1].call.attempts, 4);
+}
+END_TEST
+
 static int32_t too_busy(struct mock *m, struct remoting_out *out, struct buf **body)
 {
     return m->cmd.body.p[0] == 'a' ? RC_SYSTEM_BUSY : take(m, out, body);
@@ -526,6 +550,7 @@ int main(void)
     tcase_add_test(tc, test_all_refuse_until_one_does_not);
     tcase_add_test(tc, test_other_codes_are_answers);
     tcase_add_test(tc, test_busy_goes_to_the_next_or_is_told);
+    tcase_add_test(tc, test_a_quota_begins_a_slow_start);
     tcase_add_test(tc, test_busy_brokers_are_left_alone);
     tcase_add_test(tc, test_a_leader_that_cannot_is_left_alone);
     tcase_add_loop_test(tc, test_refused_messages_keep_their_order, 0, 2);
