@@ -37,6 +37,7 @@ struct mqspool {
     uint32_t asking_count;
     TAILQ_HEAD(, passage) passages;
     uint64_t passing_bytes; /* of the requests that all passages hold */
+    uint64_t send_bytes;    /* It counts the unanswered sends of all connections. */
     uint64_t started_ms;
     bool ending;
     struct counters counters;

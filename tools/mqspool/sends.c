@@ -210,10 +210,12 @@ static int32_t code_of(const lmq_error *error)
     return error->status == LMQ_NO_ROUTE ? RC_TOPIC_NOT_EXIST : RC_SYSTEM_BUSY;
 }
 
+/* While all sends together fill half of the budget, each connection gets one at a time, whose end resumes it. */
 static void regulate(struct guest *g)
 {
-    bool full = g->sends >= GUEST_SENDS_MAX ||
-                g->send_bytes >= (uint64_t)g->m->settings->conns_max_bytes / GUEST_SHARE;
+    uint64_t budget = (uint64_t)g->m->settings->conns_max_bytes;
+    bool full = g->sends >= GUEST_SENDS_MAX || g->send_bytes >= budget / GUEST_SHARE ||
+                (g->sends > 0 && g->m->send_bytes >= budget / 2);
     if (full == g->paused || g->m->ending)
         return;
     g->paused = full;
@@ -242,6 +244,7 @@ static void on_sent(void *arg, const lmq_send_result *result, const lmq_error *e
         seen_remove(m->seen, t->digest);
     g->sends--;
     g->send_bytes -= t->bytes;
+    m->send_bytes -= t->bytes;
     free(t);
     if (g->conn)
         regulate(g);
@@ -274,6 +277,7 @@ void sends_take(struct request *req)
     f.sys_flag |= ask_for_once(t, req, &f);
     g->sends++;
     g->send_bytes += t->bytes;
+    m->send_bytes += t->bytes;
     regulate(g);
     foreign_send(m->producer, &f, req->cmd->body, g->broker, on_sent, t);
 }
