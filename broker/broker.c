@@ -445,7 +445,7 @@ enum broker_next broker_next(const struct broker *b)
     return b->restarts ? BROKER_RESTART : b->idles ? BROKER_IDLE : BROKER_EXIT;
 }
 
-void broker_free(struct broker *b)
+bool broker_free(struct broker *b)
 {
     repair_stop(&b->repair);
     rejoining_close(&b->rejoining);
@@ -514,5 +514,7 @@ void broker_free(struct broker *b)
     loop_free(b->loop);
     credentials_free(b->credentials);
     tls_unref(b->tls);
+    bool goes_on = broker_next(b) != BROKER_EXIT;
     free(b);
+    return goes_on;
 }

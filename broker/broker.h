@@ -26,6 +26,7 @@ enum broker_next {
     BROKER_IDLE,    /* removed from its group, with exitWhenRemoved=false */
 };
 enum broker_next broker_next(const struct broker *b);
-void broker_free(struct broker *b);
+/* Returns false if a stop signal has cancelled BROKER_RESTART or BROKER_IDLE meanwhile, or neither was due. */
+bool broker_free(struct broker *b);
 
 #endif

@@ -6,6 +6,7 @@
 #include "broker/broker.h"
 #include "broker/check.h"
 #include "broker/config/container.h"
+#include "broker/monitor/health.h"
 #include "broker/privacy.h"
 #include "common/base/log.h"
 #include "common/base/rng.h"
@@ -27,24 +28,57 @@ static void on_stop_signal(void *loop)
     loop_stop(loop);
 }
 
-static void wait_for_stop_signal(void)
+static void on_readyz(void *user, const struct http_query *query, struct http_answer *answer)
 {
+    (void)user;
+    (void)query;
+    answer->status = 503;
+    bld_fmt(&answer->body, "this replica was removed from its group\n");
+}
+
+/* The HTTP port stays open, or a liveness probe would restart the container again and again. */
+static void wait_for_stop_signal(const struct settings *s)
+{
+    static const struct http_route routes[] = {{"/livez", health_on_livez}, {"/readyz", on_readyz}};
     struct loop *loop = loop_new();
     loop_on_signal(loop, SIGTERM, on_stop_signal, loop);
     loop_on_signal(loop, SIGINT, on_stop_signal, loop);
+    struct http *http = NULL;
+    struct err err;
+    if (s->http_port != 0 &&
+        http_open(loop, s->http_host, (uint16_t)s->http_port, routes, sizeof routes / sizeof routes[0], NULL,
+                  &HTTP_LIMITS_DEFAULT(&s->tls), &http, &err) != 0)
+        LOG_WARN("probes are not answered", "cause=\"%s\"", err.text);
     LOG_INFO("idle until it is stopped", "exitWhenRemoved=false");
     loop_run(loop);
+    http_close(http);
+    loop_turn(loop, 0); /* This frees the connections. */
     loop_free(loop);
 }
 
-/* Frees the previous broker, if there is one, and makes the next. Both can take long. */
+/* Frees a broker that has run, and returns false if the process must end. Stop signals are blocked meanwhile, because
+ * the broker's loop would catch them without turning again. */
+static bool close_broker(struct broker *broker)
+{
+    sigset_t stops, old;
+    sigemptyset(&stops);
+    sigaddset(&stops, SIGTERM);
+    sigaddset(&stops, SIGINT);
+    ENSURE(pthread_sigmask(SIG_BLOCK, &stops, &old) == 0);
+    if (!broker_free(broker) || sigtimedwait(&stops, NULL, &(struct timespec){0}) > 0)
+        return false;
+    ENSURE(pthread_sigmask(SIG_SETMASK, &old, NULL) == 0);
+    return true;
+}
+
+/* Frees the previous broker, if there is one, and makes the next. Both can take long. A stop signal leaves NULL. */
 static int recover(struct conf *conf, struct damage *damage, struct broker **broker, struct err *err)
 {
     const struct settings *s = conf->settings;
     struct startup_probes *probes = startup_probes_start(s->http_host, (uint16_t)s->http_port, &s->tls);
-    if (*broker)
-        broker_free(*broker);
-    int rc = broker_new(conf, damage, rng_entropy(), broker, err);
+    bool goes_on = !*broker || close_broker(*broker);
+    *broker = NULL;
+    int rc = goes_on ? broker_new(conf, damage, rng_entropy(), broker, err) : 0;
     startup_probes_stop(probes);
     return rc;
 }
@@ -58,15 +92,17 @@ static int run(struct conf *conf)
         return daemon_fail("mqbroker", conf, &err);
     privacy_begin(conf->settings);
     while (recover(conf, &damage, &broker, &err) == 0) {
+        if (!broker)
+            return 0;
         int rc = broker_run(broker, &err);
         enum broker_next next = broker_next(broker);
         if (rc == 0 && next == BROKER_RESTART)
             continue;
-        broker_free(broker);
+        bool goes_on = close_broker(broker);
         if (rc != 0)
             break;
-        if (next == BROKER_IDLE)
-            wait_for_stop_signal();
+        if (goes_on && next == BROKER_IDLE)
+            wait_for_stop_signal(conf->settings);
         return 0;
     }
     return daemon_fail("mqbroker", conf, &err);

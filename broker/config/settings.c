@@ -284,7 +284,7 @@ const struct conf_row settings_rows[] = {
         "shutdownDrainMs", shutdown_drain_ms, "2000", 0, 60000, "ms",
         "on SIGTERM with groupAddressMode=external: go on serving until the load balancer has noticed"),
     CONF_BOOL_ROW("exitWhenRemoved", exit_when_removed, "true",
-                  "false: a removed replica closes ports and store, and waits for SIGTERM. For containers "
+                  "false: a removed replica only answers probes on httpPort, until SIGTERM. For containers "
                   "that are restarted whenever they end"),
     CONF_INT_ROW("removalLingerMs", linger_ms, "35000", 0, 600000, "ms",
                  "a running replica is removed only after the leader has led this long, since RocketMQ's "
