@@ -130,7 +130,8 @@ static void try_again(struct pending *p)
     } else if (connection_refuses(p)) {
         refuse_behind(p);
     } else if (loop_now_ms(g->opts.loop) >= p->deadline_ms) {
-        gate_give_up(p, !g->role.serving                 ? "waited for a leader"
+        bool has_leader = g->role.serving || gate_must_hold_back(g, p->flags);
+        gate_give_up(p, !has_leader                      ? "waited for a leader"
                         : !connection_is_next(p, g->way) ? "earlier requests of this connection took too long"
                                                          : "too much waits for commit (proposalsMaxBytes)");
     } else if (connection_is_next(p, g->way) && !gate_relayed(p) && can_handle(g, p->flags)) {
@@ -280,6 +281,9 @@ void gate_on_changed(struct gate *g, const struct gate_role *role)
         g->way++;
         forecast_clear(&g->forecast);
     }
+    /* A leader that hangs keeps its writes for seconds. They must not block those for its successor. */
+    if (g->role.term != role->term)
+        g->forwarded_bytes = 0;
     g->role = *role;
     gate_try_soon(g);
 }

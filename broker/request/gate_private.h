@@ -45,7 +45,7 @@ struct gate {
     bool stopped;                 /* ... and nor does anybody else */
     bool had_outage;              /* See gate_take_outage. */
     uint64_t relays, long_relays; /* under way; of these, with ROW_LONG */
-    uint64_t forwarded_bytes;     /* It counts the writes among them; proposalsMaxBytes limits it. */
+    uint64_t forwarded_bytes;     /* It counts this term's writes among them; proposalsMaxBytes limits it. */
     struct timer retry;
     struct pacer pacer;
     char missing[FORMING_TEXT_MAX]; /* see gate_set_missing */
@@ -76,6 +76,8 @@ bool gate_async_settle(struct pending *p, int err);
 
 /* ---- gate_relay.c ---- */
 
+/* Returns true if a request with these flags must wait until the leader has answered some forwarded writes. */
+bool gate_must_hold_back(const struct gate *g, uint32_t flags);
 /* True when the leader has it, or it can never have it and was answered. */
 bool gate_relayed(struct pending *p);
 

@@ -11,15 +11,15 @@
 #define CODE_AT 8u
 
 /* A follower keeps each forwarded write until the leader answers, which takes no more than this at a time anyway. */
-static bool has_forwarded_enough(const struct gate *g)
+bool gate_must_hold_back(const struct gate *g, uint32_t flags)
 {
-    return g->forwarded_bytes >= (uint64_t)g->opts.settings->waiting_max_bytes;
+    return flags & ROW_WRITE && g->forwarded_bytes >= (uint64_t)g->opts.settings->waiting_max_bytes;
 }
 
 static bool can_relay(const struct gate *g, uint32_t flags)
 {
     const struct dl_transport *t = g->opts.transport;
-    if (flags & ROW_WRITE && has_forwarded_enough(g))
+    if (gate_must_hold_back(g, flags))
         return false;
     return g->role.leader != DL_NOBODY && g->role.leader != g->opts.self &&
            t->is_up(t->impl, g->role.leader) && (!(flags & ROW_LONG) || g->long_relays < LONG_RELAYS_MAX);
@@ -72,8 +72,8 @@ static void on_relay_answer(void *arg, int err, const uint8_t *frame, uint32_t l
     struct pending *p = arg;
     struct gate *g = p->gate;
     g->relays--;
-    if (p->flags & ROW_WRITE) {
-        if (has_forwarded_enough(g))
+    if (p->flags & ROW_WRITE && p->term == g->role.term) {
+        if (gate_must_hold_back(g, p->flags))
             gate_try_soon(g);
         g->forwarded_bytes -= p->frame_len;
     }
@@ -133,6 +133,7 @@ static int relay(struct pending *p)
         return rc;
     gate_set_state(p, PENDING_RELAYED);
     p->repeated = true;
+    p->term = r.term;
     if (p->connection)
         turns_leave(&p->turn, g->way);
     g->relays++;

@@ -58,7 +58,7 @@ struct pending {
     pending_fn done;               /* PROPOSED */
     uint64_t began_us;             /* monotonic: when it arrived */
     uint64_t deadline_ms;          /* loop time: no longer does its client wait */
-    dl_term_t term;                /* relayed_here: the term in which its sender knows us as the leader */
+    dl_term_t term;                /* The term in which it was forwarded, by us or to us. */
     uint32_t flags;                /* of its row in requests.def */
     uint32_t chain;                /* of sends; 0: none, see gate_refused */
     uint8_t state;                 /* enum pending_state */
