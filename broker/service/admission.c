@@ -204,6 +204,13 @@ static bool begin_to_wait(struct admission *a, struct guest *g, struct dispatch 
     return true;
 }
 
+/* Returns true if the leader has confirmed the table within aclStaleMs. */
+static bool is_recent(struct admission *a)
+{
+    uint64_t now_ms = loop_now_ms(a->f->loop), stale_ms = (uint64_t)a->f->settings->acl_stale_ms;
+    return freshness_covers(a->f->freshness, now_ms > stale_ms ? (now_ms - stale_ms) * 1000 : 0);
+}
+
 /* The table is recent enough for this verdict: see admission.h. */
 static bool is_final(struct admission *a, const struct remoting_cmd *cmd, const struct access_verdict *v)
 {
@@ -212,9 +219,7 @@ static bool is_final(struct admission *a, const struct remoting_cmd *cmd, const 
         return true;
     if (v->finding != FOUND_ALLOWED)
         return gate_can_read(a->f->gate);
-    uint64_t now_ms = loop_now_ms(a->f->loop), stale_ms = (uint64_t)a->f->settings->acl_stale_ms;
-    return freshness_covers(fr, now_ms > stale_ms ? (now_ms - stale_ms) * 1000 : 0) ||
-           needs_no_leader(cmd->code);
+    return is_recent(a) || needs_no_leader(cmd->code);
 }
 
 /* ---- verdicts ---- */
@@ -411,8 +416,8 @@ bool admission_sign_for(struct admission *a, struct request *req, struct remotin
         return true;
     struct access_verdict v;
     judge_request_or_call(a->judge, req->cmd, &req->client, &v);
-    /* This request cannot wait for a fresh table, so a follower refuses by the one that it has. */
-    if (a->enforces && v.finding == FOUND_ALLOWED && !is_final(a, req->cmd, &v)) {
+    /* This request cannot wait for a fresh table, so a recent one must do for a refusal too. */
+    if (a->enforces && !is_final(a, req->cmd, &v) && !is_recent(a)) {
         refuse_unjudged(a, req);
         return false;
     }

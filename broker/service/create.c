@@ -17,6 +17,7 @@
 #include "broker/request/gate.h"
 #include "broker/service/audit_events.h"
 #include "broker/state/tables/accounts.h"
+#include "broker/state/tables/topics.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
@@ -140,10 +141,15 @@ static void propose_topic(const struct front *f, struct str name, uint32_t queue
     propose_command(f->proposals, CMD_TOPIC_PUT, &put.base, on_wish_done, w);
 }
 
+/* Callers ask again and again, so a topic that apply would refuse is kept out of the log. */
 static void want_topic(const struct front *f, const char *name, uint32_t queues, uint32_t perm)
 {
-    if (!state_topic(f->state, str_of(name)))
+    if (state_topic(f->state, str_of(name)))
+        return;
+    if (state_has_room_for_topic(f->state, queues))
         propose_topic(f, str_of(name), queues, perm, NULL);
+    else
+        LOG_WARN_EVERY(60000, "creation refused", "name=%s remark=\"no more topics or queues fit\"", name);
 }
 
 /* ---- templates ---- */

@@ -4,6 +4,8 @@
  * Everything that belongs to a topic (queues, offsets, locks) is stored under its uid, a number that is never used
  * twice. So nothing of a deleted topic can turn up in one that is created later under the same name.
  */
+#include "broker/state/tables/topics.h"
+
 #include "broker/state/internal.h"
 #include "common/json/json.h"
 
@@ -154,6 +156,11 @@ static bool config_valid(struct state *s, const Ledgermq__Command__TopicConfig *
         refuse(s, RC_INVALID_PARAMETER, "topic %s: more than %u bytes of attributes", c->name,
                s->limits->topic_attributes_bytes);
     return s->result.code == 0;
+}
+
+bool state_has_room_for_topic(const struct state *s, uint32_t queues)
+{
+    return s->topic_count < s->limits->topics && queues <= s->limits->queues - s->queue_count;
 }
 
 /* Refuse what would break a limit of the level: false. `t` is the topic as it is, NULL when it is new. */
