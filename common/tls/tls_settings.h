@@ -34,7 +34,7 @@ struct tls_settings {
 /* clang-format off */
 #define TLS_SETTINGS_ROWS(at) \
     CONF_STRING_ROW(TLS_CONFIG_FILE_KEY, at.config_file, NULL, \
-                    "a file with more of these settings, RocketMQ's tls.properties; only -D wins over it"), \
+                    "a file with more of these settings, RocketMQ's tls.properties; variables and -D win"), \
     {"tls.server.mode", CONF_ENUM, CONF_AT(at.mode), "permissive", 0, 0, "disabled|permissive|enforcing", NULL, \
      "permissive serves TLS and plain connections on one port; without a certificate it means disabled"}, \
     {"tls.http.mode", CONF_ENUM, CONF_AT(at.http_mode), "auto", 0, 0, "auto|disabled|permissive|enforcing", NULL, \
