@@ -208,12 +208,13 @@ static void open_copies(struct broker *b)
 static int open_client_port(struct broker *b, uint16_t port, const struct conn_limits *limits,
                             struct listener **out, struct err *err)
 {
-    unsigned options = b->settings->group_address_mode == GROUP_ADDRESS_EXTERNAL ? LISTEN_RESETS : 0;
+    bool is_balanced = b->settings->group_address_mode == GROUP_ADDRESS_EXTERNAL;
+    const struct conn_ops *ops = is_balanced ? &hooks_for_balanced_clients : &hooks_for_clients;
     int fd;
-    int rc = listen_bind(b->settings->listen_host, port, options, &fd, err);
+    int rc = listen_bind(b->settings->listen_host, port, is_balanced ? LISTEN_RESETS : 0, &fd, err);
     if (rc != 0)
         return rc;
-    rc = listener_adopt(b->loop, fd, port, &hooks_for_clients, limits, &b->front, out, err);
+    rc = listener_adopt(b->loop, fd, port, ops, limits, &b->front, out, err);
     if (rc != 0)
         close(fd);
     return rc;

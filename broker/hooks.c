@@ -197,6 +197,29 @@ static void on_client_close(struct conn *conn, int why)
 const struct conn_ops hooks_for_clients = {
     .on_open = on_client_open, .on_frame = on_client_frame, .on_close = on_client_close};
 
+static void on_balanced_open(struct conn *conn)
+{
+    struct broker *b = (struct broker *)((char *)conn_user(conn) - offsetof(struct broker, front));
+    disconnect_on_open(&b->stop.connections, conn);
+    on_client_open(conn);
+}
+
+static void on_balanced_frame(struct conn *conn, const uint8_t *frame, size_t len)
+{
+    struct front *f = conn_user(conn);
+    if (dispatch_frame(&f->dispatch, conn, frame, len) == 0)
+        disconnect_on_frame(conn, &f->dispatch.scratch);
+}
+
+static void on_balanced_close(struct conn *conn, int why)
+{
+    disconnect_on_close(conn);
+    on_client_close(conn, why);
+}
+
+const struct conn_ops hooks_for_balanced_clients = {
+    .on_open = on_balanced_open, .on_frame = on_balanced_frame, .on_close = on_balanced_close};
+
 /* ---- the end ---- */
 
 void hooks_stop(void *arg)

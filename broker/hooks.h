@@ -67,6 +67,8 @@ void hooks_for_store(struct broker *b, struct dl_store_opts *opts);
 void hooks_for_node(struct broker *b, struct dl_node_opts *opts);
 struct dl_transport_hooks hooks_for_transport(struct broker *b);
 extern const struct conn_ops hooks_for_clients; /* the user of such a connection is the front */
+/* The same for ports behind a load balancer, whose connections a stop ends with disconnect_all. */
+extern const struct conn_ops hooks_for_balanced_clients;
 
 /* `arg` is the broker. After hooks_stop the process ends; after hooks_restart it builds a new broker. */
 void hooks_stop(void *arg);

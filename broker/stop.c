@@ -10,6 +10,7 @@
 #define STEP_MS        10u
 #define ANSWER_STEP_MS 1u   /* a request that arrives while we do not read is lost to its client */
 #define ANSWER_MS      500u /* after the hand-over: for requests somebody waits for */
+#define CLOSE_MS       250u /* Java clients have this long to close their connections. */
 #define LOG_MS         500u /* for the log's disk, see on_log_late */
 
 static void on_last_checkpoint(void *arg)
@@ -85,6 +86,15 @@ static void disconnect_clients(const struct stop_parts *parts)
         listener_disconnect(parts->vip);
 }
 
+static void finish(void *arg)
+{
+    struct stop *s = arg;
+    disconnect_clients(&s->parts);
+    registrar_leave(s->parts.registrar);
+    timer_start(&s->log_late, LOG_MS);
+    state_flush(s->parts.front->state, on_last_checkpoint, s);
+}
+
 /* Hand over, then answer the requests that were taken. */
 static void on_step(void *arg)
 {
@@ -100,10 +110,10 @@ static void on_step(void *arg)
         timer_start(&s->step, waits ? STEP_MS : ANSWER_STEP_MS);
         return;
     }
-    disconnect_clients(&s->parts);
-    registrar_leave(s->parts.registrar);
-    timer_start(&s->log_late, LOG_MS);
-    state_flush(f->state, on_last_checkpoint, s);
+    if (disconnect_all(&s->connections))
+        timer_start(&s->finish, CLOSE_MS);
+    else
+        finish(s);
 }
 
 void stop_begin(struct stop *s, const struct stop_parts *parts)
@@ -125,11 +135,13 @@ void stop_init(struct stop *s, struct loop *loop)
 {
     *s = (struct stop){0};
     timer_init(&s->step, loop, on_step, s);
+    timer_init(&s->finish, loop, finish, s);
     timer_init(&s->log_late, loop, on_log_late, s);
 }
 
 void stop_release(struct stop *s)
 {
     timer_release(&s->step);
+    timer_release(&s->finish);
     timer_release(&s->log_late);
 }

@@ -10,6 +10,7 @@
 #ifndef BROKER_STOP_H
 #define BROKER_STOP_H
 
+#include "broker/address/disconnect.h"
 #include "broker/address/group_address.h"
 #include "broker/context/context.h"
 #include "broker/grpc/messaging.h"
@@ -26,7 +27,8 @@ struct stop_parts {
 
 struct stop {
     struct stop_parts parts;
-    struct timer step, log_late;
+    struct disconnect_list connections; /* It is empty unless groupAddressMode is external. */
+    struct timer step, finish, log_late;
     uint64_t hand_over_until_ms, answer_until_ms; /* loop time; 0: not yet */
     bool begun, paused;
 };
