@@ -77,7 +77,7 @@ def create(*objects):
 
 def add_volumes(count):
     """Offers empty directories that belong to root, as a provisioner would. None is used twice."""
-    anywhere = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}]}
+    anywhere = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "no-such-label", "operator": "DoesNotExist"}]}]}
     paths = [WORK / "volumes" / f"volume-{number}" for number in range(count)]
     for path in paths:
         (path / "lost+found").mkdir(parents=True)

@@ -12,8 +12,8 @@ sys.path.insert(0, str(TOP / "tests/chaos"))
 import chaos_java
 import foreign_load
 
-# All pods must fit on one small node.
-SMALL = {"resources": {"requests": {"cpu": "50m", "memory": "64Mi"}, "limits": {"memory": "256Mi"}}}
+# All pods must fit on one node with two cores, beside a release with the default requests.
+SMALL = {"resources": {"requests": {"cpu": "5m", "memory": "64Mi"}, "limits": {"memory": "256Mi"}}}
 ONE_NODE = {"image": {"tag": "current", "pullPolicy": "Never"}, "spread": {"nodes": "preferred"},
             "broker": SMALL, "nameserver": SMALL, "console": SMALL, "backup": SMALL}
 

@@ -27,6 +27,8 @@ BAD_VALUES = [
     ({"groups": ["g" * 50]}, "at most 52 characters"),
     ({"groupOverrides": {"b": {}}}, "not in groups"),
     ({"broker": {"storage": {"size": "100GB"}}}, "size"),
+    ({"broker": {"storage": {"size": None}}}, "size"),
+    ({"broker": {"settings": {"logMaxBytes": 2**53 + 1}}}, "needs quotes"),
     ({"broker": {"podLabels": {"ledgermq/group": "b"}}}, "selects pods by it"),
     ({"broker": {"settings": {"trustEmptyStore": True}}}, "second group"),
     ({"groupOverrides": {"broker-a": {"settings": {"TRUST_EMPTY_STORE": True}}}}, "second group"),
@@ -172,6 +174,15 @@ def refused_changes(release):
     release.apply(groups=["a", "c"], external={"type": "none", "host": ""})
 
 
+def unfinished_security_step(release):
+    """No pod becomes ready here, so the rollout never reaches the first one."""
+    release.apply(**NO_VOLUMES)
+    until(lambda: release.get("pods", *REPLICAS), "the pods exist")
+    release.apply(security={"mode": "permissive"})
+    assert "mq-broker-a-0 cannot go from disabled to calling" in refusal(release.apply, security={"mode": "calling"})
+    release.apply(security={"mode": "disabled"})
+
+
 def add_nodes():
     """Two in each of three zones."""
     room = {"cpu": "64", "memory": "256Gi", "pods": "110"}
@@ -181,7 +192,8 @@ def add_nodes():
 
 
 def main():
-    tests = bad_values, offline_render, packaged_monitoring, refused_changes, every_option, placement, secrets_survive
+    tests = (bad_values, offline_render, packaged_monitoring, refused_changes, every_option, placement, secrets_survive,
+             unfinished_security_step)
     control_plane.start()
     add_nodes()
     # refused_changes needs fixed node ports, so it runs before load balancers take random ones.

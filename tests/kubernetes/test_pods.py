@@ -12,7 +12,7 @@ from http.client import HTTPSConnection
 
 import control_plane
 import node
-from control_plane import LOGS, NODE_IP, TOP, WORK, create, kubectl, refusal, run, until, write
+from control_plane import KUBECONFIG, LOGS, NODE_IP, TOOLS, TOP, WORK, create, kubectl, refusal, run, until, write
 from release import HELM3, REPLICAS, WAIT, finish, passes
 from running import RunningRelease, await_traffic
 
@@ -40,6 +40,42 @@ def no_failed_sends(loads):
 def assert_no_crashes(release):
     for name, pod in release.get("pods").items():
         assert not any(status["restartCount"] for status in pod["status"]["containerStatuses"]), name
+
+
+# ---- The installation page ----
+
+
+def install_as_documented(release):
+    """Runs the page's lines unchanged. The image is on the node already, with the tag that `make dist` gives it."""
+    blocks = (TOP / "docs/operate/install.md").read_text().split("```")[1::2]
+    (lines,) = (block.removeprefix("sh\n") for block in blocks if "helm install" in block)
+    version = run(node.BIN / "mqbroker", "--version").split()[1]
+    node.ctr("images", "tag", f"{node.REPOSITORY}:current", f"registry.example.com/ledgermq:{version}")
+    # The default anti-affinity needs three nodes, but does not apply to a node without this label.
+    kubectl("label", "node/node", "kubernetes.io/hostname-")
+    config = shutil.copy(KUBECONFIG, WORK / "manual.kubeconfig")
+    shell = "env", "-C", TOP, f"KUBECONFIG={config}", f"PATH={TOOLS}:{os.environ['PATH']}", "bash", "-euc"
+    run(*shell, f"kubectl config set-context --current --namespace={release.namespace}")
+    shown = run(*shell, lines)
+    assert all(f"{pod}.{release.namespace}.svc:10911" in shown for pod in REPLICAS), shown
+    assert_no_crashes(release)
+
+
+def delete_a_pod_while_another_drains(release):
+    first, second, _ = REPLICAS
+    until(lambda: release.probe(first, "/stopz") == "ok", "a replica may stop")
+    release.kubectl("delete", "pod", first, "--wait=false")
+    until(lambda: "stopping" in release.probe(first, "/groupz"), "the first pod drains")
+    release.kubectl("delete", "pod", second, "--wait=false")
+    until(lambda: "stopping" in release.probe(second, "/groupz"), "the second pod drains")
+    assert "stopping" not in release.probe(first, "/groupz")
+
+
+def uninstall(release):
+    """No replica comes back, so the hooks must not wait for all of quorumWaitSeconds."""
+    until(lambda: all(release.probe(pod, path) == "ok" for pod in REPLICAS for path in ("/groupz", "/stopz")), "all are back")
+    release.helm("uninstall", "mq")
+    until(lambda: not release.get("pods"), "the pods are gone")
 
 
 # ---- Restarts and lost pods under load ----
@@ -253,6 +289,7 @@ def roll_back_a_bad_setting(release):
 
 
 CASES = {
+    "manual": [install_as_documented, delete_a_pod_while_another_drains, uninstall],
     "faults": [install_plain, faults_under_load, add_a_group, roll_back_a_bad_setting],
     "upgrades": [upgrade_from_the_last_release, secure_in_steps],
     "disasters": [install_secured, clients_outside, console_login, back_up, two_volumes_lost_and_the_third_pod_away,

@@ -46,7 +46,8 @@ broker:
   resources:
     requests: {cpu: 500m, memory: 2Gi}
     limits: {cpu: "4", memory: 2Gi}
-  # With true, the group does not start anew even if all three volumes are empty. Set it once the group runs.
+  # With true, the group does not start anew even if all three volumes are empty. Set it once the group runs,
+  # and in groupOverrides: here it would also keep a group that you add later from starting.
   joinOnly: false
   # How long a terminating pod keeps running while its group needs it for the quorum. Then it stops regardless.
   quorumWaitSeconds: 600

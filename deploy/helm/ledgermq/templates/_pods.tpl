@@ -31,7 +31,7 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: {{ .values.storage.size | quote }}
+            storage: {{ required (printf "storage.size of %s is empty." .name) .values.storage.size | quote }}
   template:
     metadata:
       {{- include "ledgermq.podMetadata" . | nindent 6 }}
@@ -48,10 +48,9 @@ labels:
     {{- end }}
   {{- end }}
   {{- merge $selector (.values.podLabels | default dict) | toYaml | nindent 2 }}
-{{- with .values.podAnnotations }}
 annotations:
-  {{- toYaml . | nindent 2 }}
-{{- end }}
+  {{- $own := dict "ledgermq/security-mode" .root.Values.security.mode }}
+  {{- merge $own (.values.podAnnotations | default dict) | toYaml | nindent 2 }}
 {{- end -}}
 
 {{/* A pod's specification without its containers. It ends with the volumes, so that the caller can append one. */}}

@@ -121,6 +121,8 @@ innerClientAuthenticationCredentialsFile: /etc/ledgermq/cluster-key.json
     {{- if kindIs "string" $value -}}
       {{- /* Kubernetes would expand $(NAME) in the user's text. */ -}}
       {{- $value = replace "$" "$$" $value -}}
+    {{- else if and (kindIs "float64" $value) (ge (float64 $value) 9007199254740992.0) -}}
+      {{- fail (printf "The setting %s of %s needs quotes: Helm rounds numbers from 2^53 on." $key $.name) -}}
     {{- end -}}
     {{- $_ := set $settings $key $value -}}
   {{- end -}}

@@ -81,18 +81,30 @@ ledgermq/node-port: {{ quote .nodePort }}
   {{- end -}}
 {{- end -}}
 
-{{- define "ledgermq.checkChanges" -}}
+{{/* Takes a component. Its pods count too, because the rollout of the previous step may not have finished. */}}
+{{- define "ledgermq.checkSecurityStep" -}}
   {{- $steps := dict "disabled" 0 "permissive" 1 "calling" 2 "enforcing" 3 -}}
+  {{- $namespace := .root.Release.Namespace -}}
+  {{- $to := .root.Values.security.mode -}}
+  {{- $objects := list (lookup "apps/v1" "StatefulSet" $namespace .name) -}}
+  {{- range .pods -}}
+    {{- $objects = append $objects (lookup "v1" "Pod" $namespace .) -}}
+  {{- end -}}
+  {{- range $objects -}}
+    {{- $from := dig "metadata" "annotations" "ledgermq/security-mode" $to . -}}
+    {{- if not (has (sub (get $steps $to) (get $steps $from) | int) (list -1 0 1)) -}}
+      {{- fail (print "security.mode of " .metadata.name " cannot go from " $from " to " $to ": old and new pods could "
+                      "not talk. Take one step of disabled, permissive, calling, enforcing in each upgrade, with --wait.") -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+
+{{- define "ledgermq.checkChanges" -}}
   {{- range .servers -}}
     {{- $namespace := .root.Release.Namespace -}}
     {{- $new := include "ledgermq.recorded" . | fromYaml -}}
     {{- $old := merge (lookup "apps/v1" "StatefulSet" $namespace .name | dig "metadata" "annotations" dict) $new -}}
-    {{- $from := get $old "ledgermq/security-mode" -}}
-    {{- $to := .root.Values.security.mode -}}
-    {{- if not (has (sub (get $steps $to) (get $steps $from) | int) (list -1 0 1)) -}}
-      {{- fail (print "security.mode cannot go from " $from " to " $to ": old and new pods could not talk. Take one "
-                      "step of disabled, permissive, calling, enforcing in each upgrade, with --wait.") -}}
-    {{- end -}}
+    {{- include "ledgermq.checkSecurityStep" . -}}
     {{- if ne (get $old "ledgermq/storage") (get $new "ledgermq/storage") -}}
       {{- fail (print "The storage of " .name " is " (get $old "ledgermq/storage") ", and Kubernetes cannot change it "
                       "in a StatefulSet. Resize its claims yourself, and then run this, which keeps the pods: "

@@ -16,7 +16,7 @@
           {{- /*
           A rolling update ignores the disruption budget, and deletes the last pod even while the first one is down.
           So a replica that serves (/groupz) waits until the quorum holds without it (/stopz). SIGTERM follows, on
-          which the broker hands over its leadership and drains. A broker that hangs is not waited for.
+          which the broker hands over its leadership and drains.
           */}}
           lifecycle:
             preStop:
@@ -27,9 +27,12 @@
                   - sh
                   - -c
                   - |
-                    get='wget -q -O /dev/null http://127.0.0.1:5557'
-                    timeout 5 $get/livez || exit 0
-                    while $get/groupz && ! $get/stopz; do sleep 1; done
+                    {{- $.Files.Get "files/pre-stop.sh" | trim | nindent 20 }}
+                  - pre-stop.sh
+                  - 127.0.0.1:5557
+                  {{- range .pods }}
+                  - {{ include "ledgermq.host" (list $ .) }}:5557
+                  {{- end }}
           {{- include "ledgermq.probes" . | nindent 10 }}
           {{- include "ledgermq.container" . | nindent 10 }}
 {{- end }}
