@@ -148,7 +148,8 @@ bool slots_admit(struct slots *slots, struct slot_holder *holder, const struct r
         return true;
     }
     refuse(slots->f, req, row, quota);
-    if (!holder->user && holder->close_ms == 0)
+    /* The Go client crashes its process if an asynchronous send gets no response. */
+    if (!holder->user && holder->close_ms == 0 && req->cmd->language != LANG_GO)
         schedule_close(slots, holder, req->handle);
     return false;
 }

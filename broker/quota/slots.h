@@ -6,7 +6,7 @@
  * others are served: a refused offset query, pull, ack or commit could skip messages or stall a queue. So tools, and
  * brokers that forward gRPC calls, need no slot. Slots are counted without a quota too, for one that is set later.
  *
- * A refused connection is closed soon, unless it has consumed. Loop thread.
+ * A refused connection is closed soon, unless it has consumed or is the Go client's. Loop thread.
  */
 #ifndef BROKER_QUOTA_SLOTS_H
 #define BROKER_QUOTA_SLOTS_H
