@@ -29,6 +29,7 @@ BAD_VALUES = [
     ({"broker": {"storage": {"size": "100GB"}}}, "size"),
     ({"broker": {"storage": {"size": None}}}, "size"),
     ({"broker": {"settings": {"logMaxBytes": 2**53 + 1}}}, "needs quotes"),
+    ({"broker": {"resources": {"limits": {"memory": "512m"}}}}, "millibytes"),
     ({"broker": {"podLabels": {"ledgermq/group": "b"}}}, "selects pods by it"),
     ({"broker": {"settings": {"trustEmptyStore": True}}}, "second group"),
     ({"groupOverrides": {"broker-a": {"settings": {"TRUST_EMPTY_STORE": True}}}}, "second group"),

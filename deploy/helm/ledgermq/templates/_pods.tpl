@@ -138,6 +138,11 @@ imagePullPolicy: {{ $values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
   {{- toYaml $values.containerSecurityContext | nindent 2 }}
+{{- range .values.resources }}
+  {{- if hasSuffix "m" (toString .memory) }}
+    {{- fail (printf "The memory %s of %s means millibytes to Kubernetes. Write Mi." .memory $.name) }}
+  {{- end }}
+{{- end }}
 resources:
   {{- toYaml .values.resources | nindent 2 }}
 volumeMounts:
