@@ -333,7 +333,7 @@ int rename(const char *from, const char *to)
 }
 
 /* The table's file is taken a few bytes at a time, and each second time a signal comes between. */
-static bool disk_is_slow;
+static _Atomic bool disk_is_slow;
 
 ssize_t write(int fd, const void *data, size_t len)
 {
