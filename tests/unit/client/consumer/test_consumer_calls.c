@@ -409,6 +409,7 @@ END_TEST
 /* Another member comes and goes. */
 static void lose_and_regain_the_queue(void)
 {
+    WAIT_UNTIL(queue_count() == 1);
     atomic_store(&members, 2);
     WAIT_UNTIL(queue_count() == 0);
     atomic_store(&members, 1);
