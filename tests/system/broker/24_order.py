@@ -8,7 +8,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from brokers import PULL, RAFT_TRANSFER, SEND, Group, Refused, pull_fields, run, until  # noqa: E402
+from brokers import PULL, RAFT_TRANSFER, SEND, STEADY, Group, Refused, pull_fields, run, until  # noqa: E402
 
 PULL_NOT_FOUND, SERVICE_NOT_AVAILABLE = 19, 14
 FIELDS = {"a": "producers", "b": "T", "c": "TBW102", "d": 4, "e": 0, "f": 0, "g": 1000, "h": 0, "i": "", "j": 0}
@@ -147,7 +147,7 @@ def leader_ends(root):
 
 def consumers_are_answered(root):
     """A leader ends while it holds thousands of pulls, and while a consumer still reads what it was given."""
-    _, leader, followers = begin(root)
+    _, leader, followers = begin(root, **STEADY)
     writer, idle, busy = (leader.client() for _ in range(3))
     writer.put("Large", b"x" * 4000000)
     idle.pull("Large", 0, 0)  # makes the group
