@@ -44,10 +44,9 @@ static void write_ids(struct clients *table, struct str group, const struct clie
     walk_end(&walk);
 }
 
-/* ali-ons, which calls itself Java 3.4.9, never starts to consume after an error here. It ignores an empty list. */
 static void refuse_offline(const struct reply_to *to, struct str group)
 {
-    if (to->library.language == LANG_JAVA && to->library.version == VERSION_3_4_9) {
+    if (client_needs_member_list(to->library)) {
         struct bld body = bld_of(FRONT_BODY_MAX);
         bld_fmt(&body, "{\"consumerIdList\":[]}");
         reply_body(to, &body);

@@ -45,8 +45,7 @@ static void send_later(void *arg, uint64_t conn_id, struct buf *head, struct buf
 struct reply_to pacer_reply(struct pacer *pacer, const struct reply_to *to)
 {
     struct reply_to paced = *to;
-    /* libledgermq, whose language is OTHER, backs off by itself. */
-    if (to->send == reply_send_to_conn && to->library.language != LANG_OTHER) {
+    if (to->send == reply_send_to_conn && !client_backs_off(to->library)) {
         paced.send = send_later;
         paced.arg = pacer;
     }

@@ -10,6 +10,12 @@ static bool is_ours(struct client_library client)
     return client.language == LANG_OTHER;
 }
 
+/* ali-ons calls itself Java 3.4.9. */
+static bool is_ali_ons(struct client_library client)
+{
+    return client.language == LANG_JAVA && client.version == VERSION_3_4_9;
+}
+
 static bool is_transient(int32_t code)
 {
     return code == RC_SYSTEM_BUSY || code == RC_SERVICE_NOT_AVAILABLE;
@@ -46,8 +52,17 @@ bool refusal_is_withheld(struct client_library client, int32_t request, int32_t 
     }
 }
 
-/* ali-ons calls itself Java 3.4.9. */
 bool client_guesses_offset(struct client_library client)
 {
-    return client.language == LANG_CPP || (client.language == LANG_JAVA && client.version == VERSION_3_4_9);
+    return client.language == LANG_CPP || is_ali_ons(client);
+}
+
+bool client_needs_member_list(struct client_library client)
+{
+    return is_ali_ons(client);
+}
+
+bool client_backs_off(struct client_library client)
+{
+    return is_ours(client);
 }
