@@ -11,6 +11,7 @@
 
 #include "common/base/log.h"
 #include "common/text/secret.h"
+#include "common/text/user_file.h"
 #include "common/tls/tls_settings.h"
 
 #define RELOAD_MS 1000u
@@ -52,13 +53,9 @@ static bool is_set(struct login *l, enum part part)
     return false;
 }
 
-/* Drops the line end that an env file from Windows, or a Secret written by `echo`, leaves in a value. */
 static struct str read_variable(const char *name)
 {
-    struct str value = str_of(secure_getenv(name));
-    while (value.len > 0 && strchr("\r\n", value.p[value.len - 1]))
-        value.len--;
-    return value;
+    return user_trim_line_end(str_of(secure_getenv(name)));
 }
 
 static int read_environment(struct login *l, enum part part, struct err *err)

@@ -121,8 +121,7 @@ static void warn_of_library_prefix(const struct conf *c, const char *entry, cons
 /* A secret may begin or end with a blank, so it loses only its line end. conf_set_property trims all other kinds. */
 static struct str trim_value(const struct conf_row *row, struct str value)
 {
-    while (value.len > 0 && strchr("\r\n", value.p[value.len - 1]))
-        value.len--;
+    value = user_trim_line_end(value);
     return row->kind == CONF_STRING ? user_trim(value) : value;
 }
 

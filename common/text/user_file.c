@@ -318,3 +318,10 @@ struct str user_trim(struct str text)
         text.len -= len;
     return text;
 }
+
+struct str user_trim_line_end(struct str text)
+{
+    while (text.len > 0 && strchr("\r\n", text.p[text.len - 1]))
+        text.len--;
+    return text;
+}

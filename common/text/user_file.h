@@ -48,5 +48,7 @@ int user_input_line(char *dst, size_t size, struct err *err) MUSTCHECK;
 size_t user_blank_len(struct str text);
 size_t user_last_blank_len(struct str text); /* the same at its end */
 struct str user_trim(struct str text);
+/* Drops only the line end that an env file from Windows, or a Secret written by `echo`, leaves in a value. */
+struct str user_trim_line_end(struct str text);
 
 #endif
