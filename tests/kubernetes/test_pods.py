@@ -42,21 +42,33 @@ def assert_no_crashes(release):
         assert not any(status["restartCount"] for status in pod["status"]["containerStatuses"]), name
 
 
+def documented_lines(page, words):
+    """Returns the one block of the page that has these words."""
+    blocks = (TOP / "docs/operate" / page).read_text().split("```")[1::2]
+    (lines,) = (block.removeprefix("sh\n") for block in blocks if words in block)
+    return lines
+
+
+def run_as_operator(release, lines):
+    """Runs shell lines beside the chart, with the release's namespace as the default."""
+    home = WORK / f"{release.namespace}-operator"
+    shutil.copytree(TOP / "deploy/helm", home / "deploy/helm", dirs_exist_ok=True)
+    config = shutil.copy(KUBECONFIG, home / "kubeconfig")
+    shell = "env", "-C", home, f"KUBECONFIG={config}", f"PATH={TOOLS}:{os.environ['PATH']}", "bash", "-euc"
+    run(*shell, f"kubectl config set-context --current --namespace={release.namespace}")
+    return run(*shell, lines)
+
+
 # ---- The installation page ----
 
 
 def install_as_documented(release):
     """Runs the page's lines unchanged. The image is on the node already, with the tag that `make dist` gives it."""
-    blocks = (TOP / "docs/operate/install.md").read_text().split("```")[1::2]
-    (lines,) = (block.removeprefix("sh\n") for block in blocks if "helm install" in block)
     version = run(node.BIN / "mqbroker", "--version").split()[1]
     node.ctr("images", "tag", f"{node.REPOSITORY}:current", f"registry.example.com/ledgermq:{version}")
     # The default anti-affinity needs three nodes, but does not apply to a node without this label.
     kubectl("label", "node/node", "kubernetes.io/hostname-")
-    config = shutil.copy(KUBECONFIG, WORK / "manual.kubeconfig")
-    shell = "env", "-C", TOP, f"KUBECONFIG={config}", f"PATH={TOOLS}:{os.environ['PATH']}", "bash", "-euc"
-    run(*shell, f"kubectl config set-context --current --namespace={release.namespace}")
-    shown = run(*shell, lines)
+    shown = run_as_operator(release, documented_lines("install.md", "helm install"))
     assert all(f"{pod}.{release.namespace}.svc:10911" in shown for pod in REPLICAS), shown
     assert_no_crashes(release)
 
@@ -241,8 +253,8 @@ def two_volumes_lost_and_the_third_pod_away(release):
               "the empty replicas reach each other, and wait")
         refusal(release.execute, others[0], "mqadmin", "waitReady", "-b", f"{others[0]}.{release.namespace}.svc:10911", "-w", "5")
     until(lambda: all("waits for all replicas" in release.probe(pod, "/readyz") for pod in others), "they reach the survivor")
-    with maintenance(release):
-        release.execute(REPAIR_PODS[0], "mqrecover", "force-quorum", "--yes")
+    lines = documented_lines("kubernetes.md", "force-quorum").splitlines()
+    run_as_operator(release, "\n".join(line for line in lines if "mqrecover restore" not in line))
     assert bodies(release) == ["first", "second"]
 
 
