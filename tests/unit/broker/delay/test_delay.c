@@ -8,6 +8,7 @@
 #include "broker/produce/entry.h"
 #include "broker/service/level.h"
 #include "proto/command.pb-c.h"
+#include "tests/lib/paused_clock.h"
 #include "tests/unit/broker/front/rig.h"
 
 #define NOW_MS 1700000000000ull
@@ -183,11 +184,13 @@ static void send_with(int32_t opaque, const char *properties)
 START_TEST(delivered_when_due_and_not_before)
 {
     uint64_t begin_ms = clock_wall_ms();
+    pause_clock();
     send_with(1, "TIMER_DELAY_MS\1"
                  "150\2");
     ck_assert_int_eq(rig_number(1, "queueId"), 2);
     ck_assert_uint_eq(state_agenda_count(rig.f.state), 1);
     ck_assert_uint_eq(rig_end_of("T", 2), 0);
+    resume_clock();
     rig_settle_until(rig_end_of("T", 2) == 1);
     ck_assert_uint_ge(clock_wall_ms(), begin_ms + 150);
     ck_assert_uint_eq(state_agenda_count(rig.f.state), 0);
@@ -221,6 +224,7 @@ END_TEST
 /* Consumers read two queues by now, and the message was for the third: it must not be lost. */
 START_TEST(delivered_to_fewer_queues)
 {
+    pause_clock();
     send_with(1, "TIMER_DELAY_MS\1"
                  "150\2");
     rig_ask(2, UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", "2", "writeQueueNums", "2", "perm",
@@ -228,6 +232,7 @@ START_TEST(delivered_to_fewer_queues)
     rig_settle();
     rig_expect(2, RC_SUCCESS);
     uint64_t before = rig_end_of("T", 0);
+    resume_clock();
     rig_settle_until(state_agenda_count(rig.f.state) == 0);
     ck_assert_uint_eq(rig_end_of("T", 0), before + 1);
 }
@@ -236,9 +241,11 @@ END_TEST
 /* The next leader finds the row where it was. */
 START_TEST(delivered_by_the_next_leader)
 {
+    pause_clock();
     send_with(1, "TIMER_DELAY_MS\1"
                  "50\2");
     rig_role(false, DL_NOBODY);
+    resume_clock();
     uint64_t until_ms = clock_mono_ms() + 100;
     while (clock_mono_ms() < until_ms)
         loop_turn(rig.f.loop, 5);
@@ -254,6 +261,7 @@ END_TEST
 START_TEST(a_damaged_message_waits_for_another_leader)
 {
     struct due row;
+    pause_clock();
     send_with(1, "TIMER_DELAY_MS\1"
                  "50\2");
     send_with(2, "TIMER_DELAY_MS\1"
@@ -262,6 +270,7 @@ START_TEST(a_damaged_message_waits_for_another_leader)
     uint8_t *body = memmem(rig.log + row.position, row.size, "body", 4);
     ck_assert_ptr_nonnull(body);
     body[0] = 'B';
+    resume_clock();
     rig_settle_until(rig_end_of("T", 2) == 1);
     ck_assert_uint_eq(state_agenda_count(rig.f.state), 1);
     rig_expect_sleep();
@@ -275,6 +284,7 @@ END_TEST
 START_TEST(two_of_many_cannot_be_read)
 {
     struct due rows[20], left[3];
+    pause_clock();
     for (int i = 0; i < 20; i++) {
         rig_again(1);
         send_with(1, "TIMER_DELAY_MS\1"
@@ -287,6 +297,7 @@ START_TEST(two_of_many_cannot_be_read)
     body[0] = 'B';
     rig.unreadable = rows[_i].position;
     rig.cold = true;
+    resume_clock();
     uint64_t until_ms = clock_mono_ms() + 10000;
     while (rig_end_of("T", 2) < 18 && clock_mono_ms() < until_ms) {
         if (rig.read_done)

@@ -10,6 +10,7 @@
 #include "common/rpc/caller.h"
 #include "common/rpc/dispatch.h"
 #include "tests/lib/descriptors.h"
+#include "tests/lib/paused_clock.h"
 
 #define DEADLINE_MS 60000u
 #define LONG_MS     60000u
@@ -300,7 +301,10 @@ START_TEST(test_late_answer_is_not_for_the_next_owner_of_its_place)
 {
     enum { TABLE = 64 };
     struct end late = {0}, owner = {0}, echo = {0};
+    pause_clock();
     ask(CODE_HOLD, "", 20, on_end, &late);
+    TURN_UNTIL(held_count == 1);
+    resume_clock();
     TURN_UNTIL(late.calls == 1);
     ck_assert_int_eq(late.err, ERR_TIMEOUT);
     ck_assert_uint_eq(held_count, 1);
