@@ -155,6 +155,11 @@ all()
     export TSAN_OPTIONS="${TSAN_OPTIONS:-second_deadlock_stack=1}"
     jobs=7
     [ "${FLAVOUR:-release}" = release ] || jobs=4
+    # Emulated code, and above all a cipher, runs at a fraction of its speed.
+    if [ -n "${CROSS_EMULATOR:-}" ]; then
+        jobs=3
+        export CK_TIMEOUT_MULTIPLIER=5
+    fi
     apart="unshare --net"
     [ "$(id -u)" = 0 ] || apart="unshare --map-current-user --keep-caps --net"
     # shellcheck disable=SC2086  # a command line, meant to be split

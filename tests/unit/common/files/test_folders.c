@@ -104,7 +104,8 @@ START_TEST(test_a_parent_that_cannot_be_read_is_synced_with_its_file_system)
     ck_assert_int_eq(chdir(root), 0);
     ck_assert_int_eq(chmod(".", 0333), 0);
     bool drops_root = geteuid() == 0 && seteuid(NOBODY) == 0;
-    bool may_read = faccessat(AT_FDCWD, ".", R_OK, AT_EACCESS) == 0; /* root, where there is no other user */
+    int parent = open(".", O_RDONLY); /* glibc 2.28's faccessat would answer for the real user. */
+    bool may_read = parent >= 0 && close(parent) == 0; /* root, where there is no other user */
     ck_assert_int_eq(folder_make("a", 0700), 0);
     ck_assert_uint_eq(may_read ? sync_count : whole_syncs, 1);
     ck_assert(!drops_root || seteuid(0) == 0);
