@@ -23,7 +23,7 @@ int32_t refusal_code(struct client_library client, int32_t request, int32_t code
 bool refusal_is_withheld(struct client_library client, int32_t request, int32_t code);
 /* Returns true if the client takes even a timeout or a broken connection for "this group has no offset". */
 bool client_guesses_offset(struct client_library client);
-/* Returns true if the client never starts to consume after an error for its group's members, but ignores an empty list. */
+/* Returns true if an error in place of its group's members stalls the client for good. It ignores an empty list. */
 bool client_needs_member_list(struct client_library client);
 /* Returns true if the client waits before it repeats a send that a quota refused. */
 bool client_backs_off(struct client_library client);
