@@ -468,13 +468,13 @@ def test_closed_while_other_threads_use_it(root):
 def test_program_ends_while_daemon_threads_use_it(root):
     start(root)
     out = run("""
-        import threading
+        import os, threading
         def work():
             try:
                 while True:
                     client.send("Busy", "x")
             except Error as error:
-                print(error.status.name + " ", end="", flush=True)
+                os.write(1, error.status.name.encode() + b" ")  # Python aborts if it exits while a daemon thread is in print.
         for _ in range(3):
             threading.Thread(target=work, daemon=True).start()
         consumer = client.consumer("Busy", group="busy")
