@@ -66,10 +66,11 @@ static inline struct buf *text_body(const char *text)
 
 static inline void take_commit(int offset, bool only_forward)
 {
-    if (!only_forward || offset > atomic_load(&committed))
-        atomic_store(&committed, offset);
     if (offset < atomic_load(&lowest))
         atomic_store(&lowest, offset);
+    /* Tests wait for `committed`, so it changes last. */
+    if (!only_forward || offset > atomic_load(&committed))
+        atomic_store(&committed, offset);
 }
 
 /* At most PULLED_MAX messages an answer. */

@@ -553,12 +553,14 @@ START_TEST(test_a_lost_connection_lowers_no_offset)
     for (int i = 5; i < 10; i++)
         finish(token_of(i));
     WAIT_UNTIL(atomic_load(&committed) == 10);
-    atomic_store(&lowest, 1000);
     int before = atomic_load(&pulls);
-    atomic_store(&lose, 1);
     atomic_store(&stored, 11); /* our broker wakes no pull that waits: so there is a new one */
     ck_assert_int_eq(lmq_consumer_seek(consumer, &queue, 10, &error), LMQ_OK);
-    finish(token_of(10));
+    lmq_token last = token_of(10);
+    commit(NULL); /* The seek is committed too, at 10. */
+    atomic_store(&lowest, 1000);
+    atomic_store(&lose, 1);
+    finish(last);
     WAIT_UNTIL(atomic_load(&lose) == 0 && atomic_load(&pulls) > before + 1 && atomic_load(&committed) == 11);
     ck_assert_int_eq(atomic_load(&lowest), 11);
 }
