@@ -381,7 +381,7 @@ def test_program_ends_during_transactions(root):
     """One runs in a daemon thread, another one is being checked. Both are waited for before the library goes."""
     start(root, transactionTimeOut=300)
     out = run("""
-        import threading
+        import os, threading
         run = threading.Semaphore(0)
         def check(message):
             run.release()
@@ -394,7 +394,7 @@ def test_program_ends_during_transactions(root):
                 while True:
                     shop.send("Busy", "x")
             except Error as error:
-                print(error.status.name + " ", end="", flush=True)
+                os.write(1, error.status.name.encode() + b" ")
             return Decision.COMMIT
         shop = Client(group="shop", check=check)
         shop.send_in_transaction("Checked", "x", lambda message_id: Decision.UNDECIDED)
