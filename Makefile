@@ -1,7 +1,7 @@
 # LedgerMQ: the whole build, one non-recursive Makefile. `make help` lists what can be asked of it.
 #
 #   make                       build/release: libraries in lib/, programs in bin/, tests in tests/
-#   make FLAVOUR=asan          the same under build/asan (also: tsan, fuzz)
+#   make FLAVOUR=asan          the same under build/asan (also: tsan, fuzz, coverage)
 #   make B=/elsewhere          the same somewhere else, e.g. for two builds of one tree at a time
 #   make CC=clang V=1          another compiler; show the command lines
 #   make check-unit ROOM=common     build and run the unit tests of one room, and nothing else
@@ -53,6 +53,7 @@ endif
 ifneq ($(filter lint,$(MAKECMDGOALS)),)
 PACKAGES += lint
 endif
+PACKAGES += $(if $(filter mutate coverage,$(MAKECMDGOALS)),check mutate)
 ifneq ($(filter check-console pictures,$(MAKECMDGOALS)),)
 PACKAGES += console
 endif
@@ -80,12 +81,15 @@ SANITIZER_CFLAGS ?= -O1 -g1 $(if $(findstring clang,$(CC)),,-Wno-error=format-tr
 flavour_asan    := $(SANITIZER_CFLAGS) -fsanitize=address,undefined -fno-sanitize-recover=all
 flavour_tsan    := $(SANITIZER_CFLAGS) -fsanitize=thread
 flavour_fuzz    := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fsanitize=fuzzer-no-link
+# The counters are in mapped files (%c), one for each program (%m), so that those of a killed process count too.
+flavour_coverage = -O1 -g0 -fprofile-instr-generate=$(abspath $(B))/profiles/%m%c.profraw -fcoverage-mapping \
+  -fprofile-update=atomic -mllvm -runtime-counter-relocation -Wno-unused-command-line-argument
 link_release    := -Wl,-z,relro,-z,now
-ifeq ($(filter $(FLAVOUR),release asan tsan fuzz),)
-$(error FLAVOUR is one of release, asan, tsan, fuzz; not "$(FLAVOUR)")
+ifeq ($(filter $(FLAVOUR),release asan tsan fuzz coverage),)
+$(error FLAVOUR is one of release, asan, tsan, fuzz, coverage; not "$(FLAVOUR)")
 endif
-# libFuzzer comes with clang only.
-ifeq ($(FLAVOUR),fuzz)
+# libFuzzer and source-based coverage come with clang only.
+ifneq ($(filter fuzz coverage,$(FLAVOUR)),)
 CC := clang
 endif
 
@@ -153,6 +157,10 @@ $(B)/$1: $2 $(call archives,$3) $(B)/flags
 	$$(call say,LINK,$$@) mkdir -p $$(@D) && \
 	$$(CC) $$(ALL_LDFLAGS) -o $$@ $2 $(call archives,$3) $(call syslibs,$3) $4
 endef
+
+# `make mutate` writes these files, in a build directory of its own. They take the place of the real ones.
+$(B)/obj/%.o: $(B)/mutated/%.c $(B)/flags
+	$(call say,CC,$<) mkdir -p $(@D) && $(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(EXTRA_CFLAGS) -w -MMD -MP -c -o $@ $<
 
 $(B)/obj/%.o: %.c $(B)/flags
 	$(call say,CC,$<) mkdir -p $(@D) && $(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(EXTRA_CFLAGS) -MMD -MP -c -o $@ $<
@@ -235,7 +243,7 @@ CLIENT_LIBRARIES := $(CLIENT_SHARED) $(CLIENT_STATIC)
 else
 # Python cannot load it either, so system tests in Python get that of a release build.
 PLAIN := $(if $(filter file,$(origin B)),build/release,$(B)/release)
-check check-system: $(B)/lib/libledgermq.so
+check system-test-programs: $(B)/lib/libledgermq.so
 $(B)/lib/libledgermq.so: FORCE
 	+$(MAKE) FLAVOUR=release B=$(PLAIN) $(PLAIN)/lib/$(notdir $(CLIENT_SHARED))
 	@mkdir -p $(@D) && ln -sf $(abspath $(PLAIN))/lib/$(@F) $@
@@ -285,9 +293,9 @@ MEMBER := $(B)/bin/member
 $(eval $(call program,bin/member,$(B)/obj/tests/system/lib/member.o,client common))
 SPOOLING := $(B)/bin/spooling
 $(eval $(call program,bin/spooling,$(B)/obj/tests/system/lib/spooling.o,client common))
-tests check-system bench: $(SPOOLING)
+tests system-test-programs bench: $(SPOOLING)
 $(eval $(call program,bin/live_reader,$(B)/obj/tests/system/lib/live_reader.o,$(call with_below,migrate)))
-tests check-system check-migration: $(B)/bin/live_reader
+tests system-test-programs check-migration: $(B)/bin/live_reader
 
 # What `make chaos` has a cluster do while it is disturbed: tests/chaos/load_<name>.c each.
 CHAOS_LOADS := $(patsubst tests/chaos/%.c,$(B)/bin/%,$(wildcard tests/chaos/load_*.c))
@@ -312,7 +320,7 @@ FRAGILE := $(B)/bin/mqbroker_fragile
 FRAGILE_WRAPS := -Wl,--wrap=fdatasync,--wrap=pwritev,--wrap=sendmsg,--wrap=clock_wall_ms
 FRAGILE_OBJECTS := $(addprefix $(B)/obj/,broker/main.o tests/system/lib/fragile.o tests/system/lib/settable_clock.o)
 $(eval $(call program,bin/mqbroker_fragile,$(FRAGILE_OBJECTS),$(BROKER_ROOMS),$$(FRAGILE_WRAPS)))
-tests check-system: $(FRAGILE)
+tests system-test-programs: $(FRAGILE)
 
 # Programs that measure: bench/<name>.c each.
 BENCHES := $(patsubst bench/%.c,$(B)/bin/%,$(wildcard bench/*.c))
@@ -370,7 +378,7 @@ begin      = @rm -f $(RESULTS)
 total      = $(RUN) --total
 
 .PHONY: all tests help packages check check-unit check-scenario check-lint check-sim check-system check-console check-clients
-.PHONY: check-sdks check-conformance check-migration check-corpus check-release lint unit-tests
+.PHONY: check-sdks check-conformance check-migration check-corpus check-release lint unit-tests system-test-programs
 .PHONY: sim sim-long chaos bench demo demo-backlog demo-orders demo-scores demo-nameservers demo-outage demo-migrate demo-secure fuzz format install install-system deb python uninstall clean distclean
 
 ifeq ($(FLAVOUR),fuzz)
@@ -413,7 +421,9 @@ check-corpus: $(FUZZ_TARGETS) ## each fuzz target once on each of its seeds
 	$(begin)
 	@$(RUN) $(corpus); $(total)
 
-check-system: all $(TRACED) $(MEMBER) $(EXAMPLES) packages ## real processes, tests/system; SYSTEM_SHARE=2/5 for a fifth of them
+system-test-programs: all $(TRACED) $(MEMBER) $(EXAMPLES)
+
+check-system: system-test-programs packages ## real processes, tests/system; SYSTEM_SHARE=2/5 for a fifth of them
 	$(begin)
 	@$(RUN) $(system); $(total)
 
@@ -491,6 +501,8 @@ else
 fuzz: packages ## every fuzz target for FUZZ_SECONDS=60
 	+$(MAKE) FLAVOUR=fuzz B=$(if $(filter file,$(origin B)),build/fuzz,$(B)/fuzz) fuzz
 endif
+
+include tests/mutation/goals.mk
 
 format: ## put all C into the shape of .clang-format
 	tests/lint/check-format.py --write
@@ -592,5 +604,5 @@ distclean: ## remove all flavours and the configuration
 	rm -rf build autom4te.cache config.mk config.log config.status configure configure~
 
 help: ## this list
-	@echo 'Goals (FLAVOUR=release|asan|tsan|fuzz, B=build directory, CC=gcc|clang, V=1 to see commands):'
-	@sed -n 's/^\([a-z0-9-]*\):[^#]*## \(.*\)/  \1\t\2/p' Makefile deploy/dist/dist.mk | sort | expand -t 21
+	@echo 'Goals (FLAVOUR=release|asan|tsan|fuzz|coverage, B=build directory, CC=gcc|clang, V=1 to see commands):'
+	@sed -n 's/^\([a-z0-9-]*\):[^#]*## \(.*\)/  \1\t\2/p' Makefile deploy/dist/dist.mk tests/mutation/goals.mk | sort | expand -t 21

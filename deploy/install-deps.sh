@@ -10,7 +10,7 @@
 # of make check, which is skipped without it), image and balancer (deploy/compose/Dockerfile), deb (make deb),
 # kubernetes (tests/kubernetes/run.sh), dist (make dist), musl (tests/system/toolchains.sh),
 # engine and bare (tests/system/containers.sh and bare-debian.sh), abi (tests/system/released-programs.py),
-# proxies (tests/system/behind-proxies.py). Default: build.
+# proxies (tests/system/behind-proxies.py), mutate (make mutate, coverage). Default: build.
 # A thing is looked for by using it - the command, the header, the pkg-config module - not by asking dpkg, so that
 # a Java, Go or Node.js from somewhere else on PATH is respected. If nothing is missing, nothing is done.
 set -eu
@@ -54,6 +54,9 @@ check    e2fsprogs              cmd mkfs.ext4
 check    libsqlite3-dev         hdr sqlite3.h
 check    g++                    cmd g++
 check    python3-yaml           py  yaml
+mutate   python3-clang-19       py  clang.cindex
+mutate   bubblewrap             cmd bwrap
+mutate   llvm                   cmd llvm-cov
 abi      abigail-tools          cmd abidiff
 lint     clang-tidy-19          cmd clang-tidy-19
 lint     shellcheck             cmd shellcheck
@@ -155,9 +158,9 @@ fi
 missing=
 for group; do
     case $group in
-    build | check | chaos | lint | promtool | console | demo | clients | sdks | peers | image | balancer | deb | dist | musl | engine | kubernetes | bare | abi | proxies) ;;
+    build | check | chaos | lint | promtool | console | demo | clients | sdks | peers | image | balancer | deb | dist | musl | engine | kubernetes | bare | abi | proxies | mutate) ;;
     *)
-        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients sdks peers image balancer deb dist musl engine kubernetes bare abi proxies" >&2
+        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients sdks peers image balancer deb dist musl engine kubernetes bare abi proxies mutate" >&2
         exit 2
         ;;
     esac
