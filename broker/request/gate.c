@@ -145,11 +145,12 @@ static void on_retry(void *arg)
     struct gate *g = arg;
     if (!g->next) {
         g->next = TAILQ_FIRST(&g->waiting);
+        g->tries_left = g->waiting_count;
         g->news = g->crowded = false;
     }
     for (uint32_t n = 0; n < TURN_MAX && g->next; n++) {
         struct pending *p = g->next;
-        g->next = TAILQ_NEXT(p, link);
+        g->next = --g->tries_left > 0 ? TAILQ_NEXT(p, link) : NULL;
         try_again(p);
     }
     if (!TAILQ_EMPTY(&g->waiting))
@@ -165,6 +166,7 @@ static void begin_to_wait(struct pending *p)
         return;
     }
     gate_wait(p);
+    g->tries_left++;
     metric_add(&g->counters.waited, 1);
 }
 
