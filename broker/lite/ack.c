@@ -84,8 +84,17 @@ void lite_propose_dead_letter(const struct front *f, Ledgermq__Command__LiteAck 
 
 /* ---- requests ---- */
 
+/* It counts the undecided changes that keep their handles, of one group in one lite topic. */
+struct renewing {
+    struct claim_key key;
+    uint32_t count;
+    UT_hash_handle hh;
+};
+
 struct ack {
     struct pending *request;
+    struct claim_key key; /* Only a change of an existing delivery has one. */
+    struct renewing *renewing;
     Ledgermq__Command__LiteAck command;
     char group[GROUP_NAME_MAX + 1], name[LITE_TOPIC_MAX + 1];
 };
@@ -101,16 +110,52 @@ static const struct lite_delivery *delivery_of(const struct front *f, const stru
                             a->command.offset);
 }
 
+static struct renewing *find_renewing(const struct lite *l, struct claim_key key)
+{
+    struct renewing *r;
+    HASH_FIND(hh, l->renewing, &key, sizeof key, r);
+    return r;
+}
+
+bool lite_is_being_renewed(const struct lite *l, struct claim_key key)
+{
+    return find_renewing(l, key) != NULL;
+}
+
+static void begin_renewal(struct lite *l, struct ack *a)
+{
+    a->renewing = find_renewing(l, a->key);
+    if (!a->renewing) {
+        a->renewing = mem_new(1, sizeof *a->renewing);
+        a->renewing->key = a->key;
+        HASH_ADD(hh, l->renewing, key, sizeof a->key, a->renewing);
+    }
+    a->renewing->count++;
+}
+
+static void end_renewal(struct lite *l, const struct ack *a)
+{
+    if (--a->renewing->count > 0)
+        return;
+    HASH_DEL(l->renewing, a->renewing);
+    free(a->renewing);
+    readers_on_change(l->readers, (struct light_name){a->command.topic_uid, str_of(a->name)},
+                      str_of(a->group));
+}
+
 static void on_applied(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
 {
     struct ack *a = arg;
     struct pending *p = a->request;
+    const struct front *f = p->user;
     (void)e;
+    if (a->renewing)
+        end_renewal(f->lite, a);
     if (!target_end_if_failed(p, err, r)) {
         struct remoting_out out;
         reply_begin(&p->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
         if (a->command.action != LITE_ACK) {
-            remoting_put_i64(&out, "popTime", (int64_t)delivery_of(p->user, a)->pop_ms);
+            remoting_put_i64(&out, "popTime", (int64_t)delivery_of(f, a)->pop_ms);
             remoting_put_i64(&out, "invisibleTime", a->command.invisible_ms);
             remoting_put_i64(&out, "reviveQid", LITE_REVIVE_QUEUE);
         }
@@ -144,17 +189,32 @@ static bool read_handle(const struct request *req, struct ack *a)
     return false;
 }
 
+static bool is_claimed(const struct lite *l, struct claim_key key)
+{
+    const struct claim *c;
+    HASH_FIND(hh, l->claims, &key, sizeof key, c);
+    return c != NULL;
+}
+
 /* Returns false if the request was refused. */
 static bool read_change(const struct request *req, const struct binding *b, struct ack *a)
 {
+    const struct front *f = req->user;
+    const struct lite_delivery *d = delivery_of(f, a);
+    if (d)
+        a->key = (struct claim_key){queue_of(f, a)->id, (uintptr_t)b->group};
     int64_t invisible_ms = remoting_i64_or(req->cmd, "invisibleTime", -1);
-    if (remoting_bool_or(req->cmd, FIELD_BACK_OFF, false)) {
-        const struct lite_delivery *d = delivery_of(req->user, a);
+    if (remoting_bool_or(req->cmd, FIELD_BACK_OFF, false))
         invisible_ms = policy_retry_delay_ms(b->group, d ? d->attempts : 1);
-    }
     if (invisible_ms < 0 || invisible_ms > POP_INVISIBLE_MAX_MS) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "invisibleTime must be 0 to %u ms",
                    POP_INVISIBLE_MAX_MS);
+        return false;
+    }
+    /* The previous holder of a lite topic must not be able to extend the rest of its batch. Apply would allow that. */
+    if (d && (d->is_left_behind || is_claimed(f->lite, a->key))) {
+        reply_code(&req->reply, RC_NO_MESSAGE,
+                   "the receipt handle is stale: another pop has taken lite topic %s", a->name);
         return false;
     }
     a->command.action = remoting_bool_or(req->cmd, FIELD_KEEP_HANDLE, false) ? LITE_RENEW : LITE_CHANGE;
@@ -190,6 +250,8 @@ static void serve(const struct request *req)
         return;
     }
     a->request = gate_keep(req);
+    if (a->command.action == LITE_RENEW)
+        begin_renewal(f->lite, a);
     const struct light_queue *q = queue_of(f, a);
     bool is_stored = a->command.offset >= light_min(f->state, q) && a->command.offset < light_end(q);
     if (a->command.action != LITE_ACK || !remoting_bool_or(req->cmd, FIELD_DEAD_LETTER, false) || !is_stored)

@@ -27,17 +27,6 @@
 
 #define POP_BODY_MAX 4096u /* Limits the body, which no client sends, but which would be held with the pop. */
 
-/* A lite topic for which an entry is on its way. Other pops of the group leave it alone, which saves void entries. */
-struct claim {
-    struct claim_key {
-        uint64_t queue_id;
-        uintptr_t group; /* It is only compared. */
-    } key;
-    UT_hash_handle hh;
-    char name[LITE_TOPIC_MAX + 1];
-    Ledgermq__Command__LiteTake take;
-};
-
 /* A pop's memory while it is not held. */
 struct round {
     struct claim claims[LITE_POP_MAX];
@@ -319,6 +308,10 @@ static bool take_ready(struct pop *p, const struct binding *b, struct reader *re
             reader_put_back(reader, q);
             break;
         }
+        /* A renewal that is applied first voids a take, but not a dead letter. */
+        if (!is_lost && is_running_out(p, b, first, 0) &&
+            lite_is_being_renewed(p->f->lite, (struct claim_key){q->id, (uintptr_t)b->group}))
+            continue;
         struct claim *c = claim(p, b, q);
         if (!c)
             continue;

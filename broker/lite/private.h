@@ -12,7 +12,23 @@ struct lite {
     struct readers *readers;
     struct sweeper *sweeper;
     struct lag_counter *lag_counter;
-    struct claim *claims; /* See pop.c. */
+    struct claim *claims;      /* See pop.c. */
+    struct renewing *renewing; /* See ack.c. */
+};
+
+/* It names one group's progress in one lite topic. */
+struct claim_key {
+    uint64_t queue_id;
+    uintptr_t group; /* It is only compared. */
+};
+
+/* A lite topic for which a pop's entry is on its way. Other pops of the group leave it alone, which saves void
+ * entries. */
+struct claim {
+    struct claim_key key;
+    UT_hash_handle hh;
+    char name[LITE_TOPIC_MAX + 1];
+    Ledgermq__Command__LiteTake take;
 };
 
 /* ---- sweep.c ---- */
@@ -22,6 +38,8 @@ void sweeper_free(struct sweeper *s);
 uint64_t sweep_time_ms(const struct front *f);
 
 /* ---- ack.c ---- */
+/* Returns true if a change is on its way that keeps its handle. readers_on_change is called when it is decided. */
+bool lite_is_being_renewed(const struct lite *l, struct claim_key key);
 /* Proposes the acknowledgement together with the dead letter of the message at `row`. The group's dead-letter topic
  * must exist, and `ack` must stay until `done`, which may be called before this returns. */
 void lite_propose_dead_letter(const struct front *f, Ledgermq__Command__LiteAck *ack, struct index_row row,

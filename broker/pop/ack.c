@@ -36,6 +36,7 @@ struct change {
     struct pending *request;
     struct pop_handle handle;
     void (*done)(struct pending *p, enum handle_verdict verdict, const struct pop_handle *handle);
+    struct dispatcher *renews_in; /* It is NULL unless the handle is kept. */
 };
 
 /* The queue of the last handle, so that a batch looks it up once. */
@@ -248,6 +249,10 @@ static void on_changed(void *arg, const struct steps_result *result)
     struct change *change = arg;
     struct pending *p = change->request;
     const struct front *f = p->user;
+    if (change->renews_in) {
+        claims_remove_renewal(&change->renews_in->claims, change->handle.queue_id, change->handle.offset);
+        change->renews_in->users--;
+    }
     if (is_lost(p, result->err)) {
         gate_again(p);
     } else {
@@ -289,7 +294,12 @@ void ack_change_invisible(struct request *req, const struct change_request *requ
                             ? policy_retry_delay_ms(state_group(f->state, message->group), lease->attempt)
                             : (uint32_t)request->invisible_ms};
     struct change *change = mem_new(1, sizeof *change);
-    *change = (struct change){gate_keep(req), message->handle, request->done};
+    *change = (struct change){gate_keep(req), message->handle, request->done, NULL};
+    if (request->keeps_handle) {
+        change->renews_in = dispatcher_get(f->pops, message->group, queue.topic);
+        change->renews_in->users++;
+        claims_add_renewal(&change->renews_in->claims, step.queue_id, step.offset);
+    }
     change->handle.broker = STR("");
     change->handle.pop_time_ms = MAX(step.pop_ms, step.new_pop_ms);
     change->handle.invisible_ms = step.invisible_ms;

@@ -4,7 +4,7 @@
 #include "common/base/mem.h"
 #include "common/base/table.h"
 
-enum claim_kind { CLAIM_LEASE, CLAIM_KEY };
+enum claim_kind { CLAIM_LEASE, CLAIM_KEY, CLAIM_RENEWAL };
 
 struct claim_name {
     uint64_t value; /* It is an offset or a FIFO key. */
@@ -22,6 +22,26 @@ static struct claim *find(const struct claims *claims, struct claim_name name)
     struct claim *claim;
     HASH_FIND(hh, claims->items, &name, sizeof name, claim);
     return claim;
+}
+
+static void add_item(struct claims *claims, struct claim_name name)
+{
+    struct claim *claim = find(claims, name);
+    if (!claim) {
+        claim = mem_new(1, sizeof *claim);
+        claim->name = name;
+        HASH_ADD(hh, claims->items, name, sizeof name, claim);
+    }
+    claim->steps++;
+}
+
+static void remove_item(struct claims *claims, struct claim_name name)
+{
+    struct claim *claim = find(claims, name);
+    if (claim && --claim->steps == 0) {
+        HASH_DEL(claims->items, claim);
+        free(claim);
+    }
 }
 
 static bool adds_leases(const struct lease_step *step)
@@ -65,15 +85,8 @@ void claims_add(struct claims *claims, const struct lease_step *step)
     if (moves_cursor(step))
         add_to_cursor(claims, step);
     struct claim_name name;
-    if (!name_of(step, &name))
-        return;
-    struct claim *claim = find(claims, name);
-    if (!claim) {
-        claim = mem_new(1, sizeof *claim);
-        claim->name = name;
-        HASH_ADD(hh, claims->items, name, sizeof name, claim);
-    }
-    claim->steps++;
+    if (name_of(step, &name))
+        add_item(claims, name);
 }
 
 void claims_remove(struct claims *claims, const struct lease_step *step, bool succeeded)
@@ -85,11 +98,23 @@ void claims_remove(struct claims *claims, const struct lease_step *step, bool su
         cursor->failed = cursor->steps > 0 && (cursor->failed || !succeeded);
     }
     struct claim_name name;
-    struct claim *claim = name_of(step, &name) ? find(claims, name) : NULL;
-    if (claim && --claim->steps == 0) {
-        HASH_DEL(claims->items, claim);
-        free(claim);
-    }
+    if (name_of(step, &name))
+        remove_item(claims, name);
+}
+
+void claims_add_renewal(struct claims *claims, uint32_t queue_id, uint64_t offset)
+{
+    add_item(claims, (struct claim_name){offset, queue_id, CLAIM_RENEWAL});
+}
+
+void claims_remove_renewal(struct claims *claims, uint32_t queue_id, uint64_t offset)
+{
+    remove_item(claims, (struct claim_name){offset, queue_id, CLAIM_RENEWAL});
+}
+
+bool claims_have_renewal(const struct claims *claims, uint32_t queue_id, uint64_t offset)
+{
+    return find(claims, (struct claim_name){offset, queue_id, CLAIM_RENEWAL}) != NULL;
 }
 
 struct cursor_claim claims_cursor(const struct claims *claims, uint32_t queue_id)

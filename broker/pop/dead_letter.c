@@ -18,7 +18,7 @@ struct dead_letter {
     struct dispatcher *d;
     struct lease_step end; /* It names the lease, and keeps rounds away from it as a claim. */
     uint32_t attempts;
-    steps_fn done;
+    steps_fn done; /* It is NULL unless a consumer has asked for the dead letter. */
     void *arg;
 };
 
@@ -90,6 +90,20 @@ static void propose_copy(struct dead_letter *letter, const struct message *origi
     propose_buf(f->proposals, CMD_LEASE_DEAD_LETTER, entry, on_decided, letter);
 }
 
+/* Returns true if the consumer of the last attempt has extended its lease since that was found due, or is about to. */
+static bool is_renewed(const struct dead_letter *letter)
+{
+    const struct dispatcher *d = letter->d;
+    const struct lease_step *end = &letter->end;
+    const struct topic *t = dispatcher_topic(d);
+    const struct lease *lease =
+        t ? state_lease_from(state_lease_queue(d->pops->f->state, d->group, t, end->queue_id), end->offset)
+          : NULL;
+    return claims_have_renewal(&d->claims, end->queue_id, end->offset) ||
+           (lease && lease->offset == end->offset &&
+            !state_lease_is_due(lease, steps_lease_time(d->pops->f)));
+}
+
 static void read_message(void *arg, int err);
 
 static void on_read(void *arg, const struct crop *crop)
@@ -107,6 +121,8 @@ static void on_read(void *arg, const struct crop *crop)
         on_decided(letter, crop->err, NULL, NULL);
     } else if (crop->count == 0) { /* Retention has deleted the message, so only its lease is left to end. */
         steps_add(d->pops->steps, d->group, d->topic_uid, &letter->end, 1, finish, letter);
+    } else if (!letter->done && is_renewed(letter)) {
+        on_decided(letter, ERR_BUSY, NULL, NULL);
     } else {
         ENSURE(message_decode(crop->body->data, crop->body->len, false, &m) == 0);
         propose_copy(letter, &m);

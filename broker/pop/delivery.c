@@ -78,7 +78,8 @@ static void on_released(void *arg, const struct steps_result *result)
     dispatcher_wake(dispatcher_find(arg, result->group, result->topic_uid));
 }
 
-/* Nobody gets the messages, so they become visible at once, and the attempt does not count. */
+/* Nobody gets the messages, so they become visible at once, and the attempt does not count. After a slow commit
+ * they may be due already. The new handle voids what has been planned meanwhile with the higher count. */
 static void release(const struct round *r)
 {
     const struct dispatcher *d = r->pop->dispatcher;
@@ -88,7 +89,8 @@ static void release(const struct round *r)
                                        .queue_id = r->messages[i].queue_id,
                                        .offset = r->messages[i].offset,
                                        .count = 1,
-                                       .pop_ms = r->pop_time_ms};
+                                       .pop_ms = r->pop_time_ms,
+                                       .new_pop_ms = r->pop_time_ms + 1};
     steps_add(d->pops->steps, d->group, d->topic_uid, steps, r->message_count, on_released, d->pops);
 }
 

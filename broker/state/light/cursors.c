@@ -226,6 +226,7 @@ int cursor_load(struct state *s, struct light_queue *q, uint64_t group_id, struc
     if (count == 0)
         return 0;
     struct lite_lease *lease = lease_new(first, (uint32_t)count);
+    uint64_t newest_pop_ms = 0; /* of the open deliveries so far */
     for (struct lite_delivery *d = lease->deliveries; d < lease->deliveries + count; d++) {
         d->pop_ms = rd_le64(value);
         d->invisible_ms = rd_le32(value);
@@ -234,6 +235,8 @@ int cursor_load(struct state *s, struct light_queue *q, uint64_t group_id, struc
         uint8_t bits = rd_u8(value);
         d->suspended = bits & SUSPENDED;
         d->unanswered = bits & UNANSWERED;
+        d->is_left_behind = d->pop_ms < newest_pop_ms;
+        newest_pop_ms = d->acked ? newest_pop_ms : MAX(newest_pop_ms, d->pop_ms);
     }
     lease->attempt_id = rest > 0 ? rd_le64(value) : 0;
     set_lease(s, c, lease);

@@ -67,6 +67,7 @@ static struct lite_lease *renewed_lease(const struct light_progress *p, uint32_t
             *d = (struct lite_delivery){.pop_ms = pop_ms, .attempts = d->attempts, .suspended = is_free};
         else
             d->unanswered = false;
+        d->is_left_behind = i >= count;
     }
     return lease;
 }

@@ -99,6 +99,9 @@ struct lite_delivery {
     bool acked;
     bool suspended;  /* The next delivery does not count as an attempt. */
     bool unanswered; /* The lease's attempt id stands for it, and its consumer has not changed it since. */
+    /* A later pop has taken an earlier message without this one. It is not replicated, so only the leader may act on
+     * it, before a proposal. After a restart it is also set if the earlier message has only been changed. */
+    bool is_left_behind;
 };
 
 /* The messages from offset `first` on that a group has been given; at most LITE_POP_MAX. */

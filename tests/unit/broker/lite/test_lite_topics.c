@@ -127,6 +127,49 @@ START_TEST(a_renewal_that_is_applied_first_voids_a_pop)
 }
 END_TEST
 
+/* Otherwise two consumers would hold the lite topic. The pop's entry is applied first, or is still on its way. */
+START_TEST(the_rest_of_a_batch_cannot_be_extended_once_its_head_is_taken_again)
+{
+    fill("a", 2);
+    subscribe("c", "a");
+    succeeds(call(POP_LITE_MESSAGE, POP_FIELDS("g", "c", "2", "1", "0")));
+    uint64_t first_ms = pop_time();
+    rig_again(2);
+    rig_ask(2, POP_LITE_MESSAGE, POP_FIELDS("g", "c", "1", LONG_MS, "30000"));
+    rig_until(rig.pending_count > 0);
+    if (_i % 2 == 0)
+        rig_settle_until(rig_answered(2));
+    ck_assert_int_eq(change(1, first_ms, LONG_MS, _i < 2 ? FIELD_KEEP_HANDLE : "none"), RC_NO_MESSAGE);
+    rig_settle_until(rig_answered(2));
+    succeeds(ack(0, (uint64_t)rig_number(2, "popTime")));
+    succeeds(pop("c", "1"));
+    expect_numbers("1");
+    succeeds(change(1, pop_time(), LONG_MS, FIELD_KEEP_HANDLE));
+}
+END_TEST
+
+START_TEST(a_last_attempt_whose_renewal_is_on_its_way_does_not_become_a_dead_letter)
+{
+    fill("a", 2);
+    subscribe("c", "a");
+    succeeds(call(UPDATE_AND_CREATE_TOPIC, "topic", "%DLQ%g"));
+    for (int32_t attempt = 0; attempt < 3; attempt++) {
+        succeeds(pop("c", "1"));
+        succeeds(change(0, pop_time(), "0", "none"));
+    }
+    uint64_t pop_ms = pop_time();
+    ask_about(2, CHANGE_MESSAGE_INVISIBLETIME, 0, pop_ms, _i ? "0" : LONG_MS, FIELD_KEEP_HANDLE);
+    nothing(pop("c", "1"));
+    rig_expect(2, RC_SUCCESS);
+    ck_assert_uint_eq(rig_end_of("%DLQ%g", 0), 0);
+    if (_i == 0)
+        succeeds(change(0, pop_ms, "0", "none"));
+    succeeds(pop("c", "1"));
+    expect_numbers("1");
+    ck_assert_uint_eq(rig_end_of("%DLQ%g", 0), 1);
+}
+END_TEST
+
 START_TEST(exhausted_and_forwarded_messages_become_dead_letters)
 {
     fill("a", 2);
@@ -265,6 +308,27 @@ START_TEST(a_held_pop_is_woken_by_a_message_or_a_subscription)
     subscribe("c", "b");
     rig_expect(2, RC_SUCCESS);
     rig_expect(3, RC_SUCCESS);
+}
+END_TEST
+
+/* Each pop comes back behind the other one. The looks at the read lease count how often they are tried. */
+START_TEST(pops_do_not_spin_during_a_leadership_transfer)
+{
+    enum { LOOKS = 1000000 };
+    fill("a", 1);
+    subscribe("c", "a");
+    rig.transferring = true;
+    for (int32_t opaque = 2; opaque <= 3; opaque++) {
+        rig_again(opaque);
+        rig_ask(opaque, POP_LITE_MESSAGE, POP_FIELDS("g", "c", "1", LONG_MS, "0"));
+    }
+    rig.lease_looks = LOOKS;
+    rig_until(rig.lease_looks <= LOOKS - 4);
+    ck_assert_int_gt(rig.lease_looks, LOOKS - 100);
+    rig.transferring = false;
+    rig_settle_until(rig_answered(2) && rig_answered(3));
+    rig_expect(2, RC_SUCCESS);
+    rig_expect(3, RC_POLLING_TIMEOUT);
 }
 END_TEST
 
@@ -488,6 +552,8 @@ int main(void)
     tcase_add_test(t, only_unacknowledged_messages_come_again_and_not_early);
     tcase_add_test(t, a_change_replaces_the_handle_and_a_renewal_keeps_it);
     tcase_add_test(t, a_renewal_that_is_applied_first_voids_a_pop);
+    tcase_add_loop_test(t, the_rest_of_a_batch_cannot_be_extended_once_its_head_is_taken_again, 0, 4);
+    tcase_add_loop_test(t, a_last_attempt_whose_renewal_is_on_its_way_does_not_become_a_dead_letter, 0, 2);
     tcase_add_test(t, exhausted_and_forwarded_messages_become_dead_letters);
     tcase_add_test(t, a_failing_message_does_not_use_up_its_followers);
     tcase_add_test(t, a_lost_response_is_repeated_also_by_the_next_leader);
@@ -495,6 +561,7 @@ int main(void)
     tcase_add_test(t, a_last_attempt_is_not_shared_with_other_lite_topics);
     tcase_add_loop_test(t, a_lite_topic_expires_only_when_no_group_awaits_it, 0, 3);
     tcase_add_test(t, a_held_pop_is_woken_by_a_message_or_a_subscription);
+    tcase_add_test(t, pops_do_not_spin_during_a_leadership_transfer);
     tcase_add_test(t, hints_are_made_anew_in_a_new_term);
     tcase_add_test(t, the_newest_subscriber_of_an_exclusive_group_wins);
     tcase_add_loop_test(t, an_exclusive_group_leaves_other_groups_alone, 0, 2);

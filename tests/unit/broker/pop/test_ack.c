@@ -216,6 +216,24 @@ START_TEST(an_exhausted_message_becomes_a_dead_letter)
 }
 END_TEST
 
+START_TEST(a_last_attempt_whose_renewal_is_on_its_way_does_not_become_a_dead_letter)
+{
+    put("0", "a", "");
+    pop_now(1, "1", FIELD_MAX_ATTEMPTS, "1");
+    struct pop_handle handle = change(RC_SUCCESS, handle_of(1, 0), "0", "none");
+    ask_with_handle(2, CHANGE_MESSAGE_INVISIBLETIME, handle, LONG_MS, FIELD_KEEP_HANDLE);
+    ask_pop(3, "1", FIELD_MAX_ATTEMPTS, "1");
+    rig_until(rig_answered(3));
+    rig_settle();
+    rig_expect(2, RC_SUCCESS);
+    ck_assert_uint_eq(rig_end_of("%DLQ%g", 0), 0);
+    nack(handle);
+    rig_again(3);
+    ask_pop(3, "1", FIELD_MAX_ATTEMPTS, "1");
+    rig_settle_until(rig_end_of("%DLQ%g", 0) == 1);
+}
+END_TEST
+
 START_TEST(a_consumer_makes_a_dead_letter_once)
 {
     put("0", "a", "");
@@ -260,6 +278,7 @@ int main(void)
     tcase_add_loop_test(tc, a_batch_keeps_groups_and_topics_apart, 0, 2);
     tcase_add_test(tc, a_batch_has_a_limit);
     tcase_add_test(tc, an_exhausted_message_becomes_a_dead_letter);
+    tcase_add_test(tc, a_last_attempt_whose_renewal_is_on_its_way_does_not_become_a_dead_letter);
     tcase_add_test(tc, a_consumer_makes_a_dead_letter_once);
     tcase_add_test(tc, request_modes_are_stored_and_listed);
     suite_add_tcase(suite, tc);

@@ -252,7 +252,7 @@ START_TEST(messages_for_a_client_that_has_gone_are_released)
     pop_now(9, "1", PLAIN); /* A new group is recorded as a reader, with an entry of its own. */
     put("0", "a", "");
     remoting_request(&out, REMOTING_BINARY, POP_MESSAGE, 1, false);
-    const char *const fields[] = {QUEUE_FIELDS, "maxMsgNums", "1", "invisibleTime", LONG_MS};
+    const char *const fields[] = {QUEUE_FIELDS, "maxMsgNums", "1", "invisibleTime", _i ? "0" : LONG_MS};
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i += 2)
         remoting_put_str(&out, fields[i], str_of(fields[i + 1]));
     ck_assert_int_eq(remoting_encode(&out, NULL, 0, &frame), 0);
@@ -262,7 +262,12 @@ START_TEST(messages_for_a_client_that_has_gone_are_released)
     buf_unref(frame);
     rig_until(rig.pending_count == 1);
     client_is_open = false;
-    pop_now(2, "1", WAITS);
+    rig_commit();
+    rig_until(rig.pending_count == 1);
+    ask_pop(2, "1", WAITS);
+    if (_i) /* The lease is over, and the next delivery is planned, before the release is committed. */
+        rig_until(rig.pending_count == 2);
+    rig_settle_until(rig_answered(2));
     expect_messages(2, "a");
     ck_assert(!rig_answered(1));
 }
@@ -459,7 +464,7 @@ int main(void)
     tcase_add_test(tc, waiting_pops_are_served_in_turn);
     tcase_add_test(tc, waiting_and_proposed_pops_go_to_the_next_leader);
     tcase_add_test(tc, a_waiting_pop_is_refused_when_it_may_read_no_longer);
-    tcase_add_test(tc, messages_for_a_client_that_has_gone_are_released);
+    tcase_add_loop_test(tc, messages_for_a_client_that_has_gone_are_released, 0, 2);
     tcase_add_test(tc, peek_and_notification_take_nothing);
     tcase_add_test(tc, a_fifo_key_blocks_only_itself);
     tcase_add_loop_test(tc, a_fifo_key_keeps_its_order_when_queues_are_added, 0, 2);
