@@ -1,5 +1,5 @@
 /*
- * main.c - runs seeds: `sim [--seed N] [--count N] [--seconds N] [--hours N] [--jobs N] [--verbose]`.
+ * main.c - runs seeds: `sim [--seed N] [--count N] [--seconds N] [--hours N] [--jobs N] [--workload NAME] [--verbose]`.
  *
  * A seed is one run: a cluster, clients and faults for the given simulated time, then everything is healed
  * and progress demanded (L1), then all replicas must be equal. A broken rule prints the seed and ends with
@@ -7,6 +7,8 @@
  * each seed runs in one thread and reads no clock. A process that ends before its time (an ENSURE, fatal(), a
  * sanitizer, or a seed that does not end) costs the seed it was at, which is named, and is replaced for the
  * rest of its share. With --verbose there is but one process, for a debugger.
+ *
+ * With --workload each seed runs that one (clients/workloads.h) instead of those that it draws.
  *
  * With --hours a run is a long one: the same cluster has such rounds until that time is over, and nothing in it may
  * grow (growth.h).
@@ -28,7 +30,7 @@
 #include "tests/sim/checks/growth.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/checks/later_history.h"
-#include "tests/sim/checks/pop_history.h"
+#include "tests/sim/checks/monitors.h"
 #include "tests/sim/checks/readers.h"
 #include "tests/sim/checks/roster.h"
 #include "tests/sim/clients/accounts.h"
@@ -37,10 +39,10 @@
 #include "tests/sim/clients/consumers.h"
 #include "tests/sim/clients/draining.h"
 #include "tests/sim/clients/later_clients.h"
-#include "tests/sim/clients/pop_clients.h"
 #include "tests/sim/clients/resets.h"
 #include "tests/sim/clients/running.h"
 #include "tests/sim/clients/spooling.h"
+#include "tests/sim/clients/workloads.h"
 #include "tests/sim/faults/disasters.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/faults/operator.h"
@@ -66,6 +68,7 @@
 struct options {
     uint64_t seed, count, seconds, hours;
     uint32_t jobs;
+    const char *workload; /* NULL: the seed draws them */
     bool verbose;
 };
 
@@ -136,13 +139,13 @@ static set_t rotten_members(struct world *w)
 static void demand_convergence(struct world *w)
 {
     uint64_t limit_us = w->now_us + SETTLE_US + catch_up_us(w);
+    char why[MONITOR_TEXT_MAX];
     w->well_us = w->now_us;
     while (!world_failed(w) && w->now_us < limit_us) {
         run_until(w, w->now_us + 500 * MS);
         w->now_us = w->end_us;
         if (checks_converged(w->checks) && later_is_settled(w->later) && spooling_is_settled(w->spooling) &&
-            consumers_are_settled(w->consumers) && pop_history_is_settled(w->pop_history) &&
-            !rotten_members(w))
+            consumers_are_settled(w->consumers) && !monitors_are_waiting(w, why) && !rotten_members(w))
             break;
     }
     if (!world_failed(w) && rotten_members(w))
@@ -157,11 +160,12 @@ static void demand_convergence(struct world *w)
         world_fail(w, "B18: the spool has not drained long after everything was healed");
     if (!world_failed(w) && !consumers_are_settled(w->consumers))
         world_fail(w, "L1: a consumer has not read its queue long after everything was healed");
+    if (!world_failed(w) && monitors_are_waiting(w, why))
+        world_fail(w, "%s long after everything was healed", why);
     if (!world_failed(w)) {
         checks_at_end(w->checks);
         history_at_end(w->history);
         later_at_end(w->later);
-        pop_history_at_end(w->pop_history);
         spooling_at_end(w->spooling);
     }
 }
@@ -247,8 +251,9 @@ static void print_failure(const struct options *o, uint64_t seed, const char *fm
     va_start(args, fmt);
     vprintf(fmt, args);
     va_end(args);
-    printf("\n     again: sim --seed %llu --seconds %llu --hours %llu --verbose\n", (unsigned long long)seed,
-           (unsigned long long)o->seconds, (unsigned long long)o->hours);
+    printf("\n     again: sim --seed %llu --seconds %llu --hours %llu%s%s --verbose\n",
+           (unsigned long long)seed, (unsigned long long)o->seconds, (unsigned long long)o->hours,
+           o->workload ? " --workload " : "", o->workload ? o->workload : "");
 }
 
 static bool run_seed(const struct options *o, uint64_t seed, bool disasters, struct totals *totals)
@@ -276,9 +281,8 @@ static bool run_seed(const struct options *o, uint64_t seed, bool disasters, str
     bool is_usual = o->hours == 0 && !disasters;
     w.draining = draining_start(&w, is_usual && seed % 4 == 3);
     w.spooling = spooling_start(&w, is_usual && seed % 4 == 1);
-    bool fifo = seed % 4 == 2;
-    w.pop_history = pop_history_new(&w, fifo);
-    struct pop_clients *pop_clients = is_usual && seed % 2 == 0 ? pop_clients_start(&w, fifo) : NULL;
+    if (is_usual)
+        workloads_start(&w, o->workload);
     struct readers *readers = readers_new(&w);
     for (uint32_t i = 0; i < w.tune.replicas; i++)
         (void)replica_add(&w);
@@ -308,8 +312,7 @@ static bool run_seed(const struct options *o, uint64_t seed, bool disasters, str
     free(w.resets);
     readers_free(readers);
     later_clients_free(later_clients);
-    free(pop_clients);
-    pop_history_free(w.pop_history);
+    monitors_release(&w);
     forgetting_free(w.forgetting);
     draining_free(w.draining);
     spooling_free(w.spooling);
@@ -332,7 +335,7 @@ static void run_share(const struct options *o, uint32_t job, struct totals *tota
         if (begun % PROGRESS_SEEDS == 0)
             fprintf(stderr, "seed %llu of %llu\n", (unsigned long long)begun, (unsigned long long)o->count);
         uint64_t seed = o->seed + i;
-        bool has_disasters = o->hours == 0 && seed % DISASTERS_EVERY == 0;
+        bool has_disasters = o->hours == 0 && !o->workload && seed % DISASTERS_EVERY == 0;
         if (!run_seed(o, seed, false, totals) || (has_disasters && !run_seed(o, seed, true, totals)))
             __atomic_fetch_add(&totals->failed, 1, __ATOMIC_RELAXED);
         fflush(stdout);
@@ -382,7 +385,7 @@ static void run_jobs(const struct options *o, struct totals *totals)
 /* False: it never happened, in so many seeds that the simulator must have lost the ability. */
 static bool print_counter(const struct options *o, const char *name, uint64_t count)
 {
-    bool good = count > 0 || o->count < BATCH_SEEDS || o->seconds < USUAL_SECONDS;
+    bool good = count > 0 || o->count < BATCH_SEEDS || o->seconds < USUAL_SECONDS || o->workload;
     printf("%s%-22s %llu\n", good ? "  " : "FAIL never happened: ", name, (unsigned long long)count);
     return good;
 }
@@ -416,13 +419,11 @@ static bool read_number(const char *text, uint64_t *out)
 
 static int read_options(int argc, char **argv, struct options *o)
 {
-    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
-                                            {"count", required_argument, NULL, 'c'},
-                                            {"seconds", required_argument, NULL, 't'},
-                                            {"jobs", required_argument, NULL, 'j'},
-                                            {"hours", required_argument, NULL, 'h'},
-                                            {"verbose", no_argument, NULL, 'v'},
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"seed", required_argument, NULL, 's'},    {"count", required_argument, NULL, 'c'},
+        {"seconds", required_argument, NULL, 't'}, {"jobs", required_argument, NULL, 'j'},
+        {"hours", required_argument, NULL, 'h'},   {"workload", required_argument, NULL, 'w'},
+        {"verbose", no_argument, NULL, 'v'},       {NULL, 0, NULL, 0}};
     uint64_t jobs = (uint64_t)sysconf(_SC_NPROCESSORS_ONLN);
     int option;
     bool good = true;
@@ -435,12 +436,14 @@ static int read_options(int argc, char **argv, struct options *o)
                                          : &jobs;
         if (option == 'v')
             o->verbose = true;
+        else if (option == 'w')
+            good = workloads_have(o->workload = optarg);
         else
             good = option != '?' && read_number(optarg, into);
     }
     if (!good || optind < argc || jobs == 0 || jobs > JOBS_MAX) {
-        fprintf(stderr,
-                "usage: sim [--seed N] [--count N] [--seconds N] [--hours N] [--jobs N] [--verbose]\n");
+        fprintf(stderr, "usage: sim [--seed N] [--count N] [--seconds N] [--hours N] [--jobs N] [--workload "
+                        "NAME] [--verbose]\n");
         return 2;
     }
     o->jobs = jobs < o->count ? (uint32_t)jobs : (uint32_t)o->count;

@@ -13,7 +13,7 @@
 #include "tests/sim/checks/checks_private.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/checks/later_history.h"
-#include "tests/sim/checks/pop_history.h"
+#include "tests/sim/checks/monitors.h"
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/clients/draining.h"
 #include "tests/sim/clients/resets.h"
@@ -401,18 +401,16 @@ static void add_canonical(struct checks *c, struct replica *r, const struct dl_e
         return;
     resets_on_apply(c->w->resets, r, e);
     draining_on_apply(c->w->draining, r, e);
-    pop_history_on_apply(c->w->pop_history, replica_state(r), e);
-    if (!command_is_messages(e->kind))
-        return;
-    if (message_decode(dl_entry_body(e), dl_entry_body_len(e), true, &m) != 0 ||
-        m.queue_id >= (int32_t)SIM_QUEUES_MAX) {
+    bool has_messages = command_is_messages(e->kind);
+    if (has_messages && (message_decode(dl_entry_body(e), dl_entry_body_len(e), true, &m) != 0 ||
+                         m.queue_id >= (int32_t)SIM_QUEUES_MAX)) {
         world_fail(c->w, "B3: n%u applies a message that cannot be read", replica_id(r) - 1);
         return;
     }
-    if (str_is(m.topic, SIM_POP_TOPIC))
-        pop_history_stored(c->w->pop_history, &m, result->queue_offset, e->pos + DL_RECORD_HEAD);
-    if (!str_is(m.topic, SIM_TOPIC)) /* a timer that was due on arrival */
+    if (!has_messages || !str_is(m.topic, SIM_TOPIC)) {
+        monitors_on_apply(c->w, r, e);
         return;
+    }
     spooling_on_stored(c->w->spooling, &m);
     history_stored(c->w->history, r, &m, result->queue_offset, e->pos + DL_RECORD_HEAD);
 }

@@ -10,6 +10,7 @@
 #include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"
 #include "tests/sim/checks/history.h"
+#include "tests/sim/checks/monitors.h"
 #include "tests/sim/checks/roster.h"
 #include "tests/sim/faults/rot.h"
 #include "tests/sim/replica/replica.h"
@@ -19,11 +20,11 @@
 
 #define AGENDA_ROWS 64u /* of those that wait, so many are read back at a time */
 
-static const struct {
-    const char *topic;
-    uint32_t queue;
-} later_queues[LATER_PLACES] = {
-    {SIM_LATER_TOPIC, 0}, {SIM_LATER_TOPIC, 1}, {TOPIC_TIMERS, 0}, {TOPIC_HALVES, 0}, {TOPIC_GIVEN_UP, 0}};
+static const struct queue_watch later_queues[LATER_PLACES] = {{SIM_LATER_TOPIC, 0, 0},
+                                                              {SIM_LATER_TOPIC, 1, 0},
+                                                              {TOPIC_TIMERS, 0, 0},
+                                                              {TOPIC_HALVES, 0, 0},
+                                                              {TOPIC_GIVEN_UP, 0, 0}};
 
 /* Where a replica's log has a message that waits. */
 struct later_row {
@@ -45,11 +46,11 @@ struct later_fate {
 
 struct later_history {
     struct world *w;
-    struct ring fates;           /* struct later_fate, by number */
-    uint64_t checked;            /* so many were sent before an earlier end */
-    struct ring rows;            /* struct later_row: all that have waited, by position */
-    uint64_t ends[LATER_PLACES]; /* of the queues */
-    uint64_t busy_until_us;      /* lateness counts from here at the earliest: see allow_for_entry */
+    struct ring fates; /* struct later_fate, by number */
+    uint64_t checked;  /* so many were sent before an earlier end */
+    struct ring rows;  /* struct later_row: all that have waited, by position */
+    struct queue_watch queues[LATER_PLACES];
+    uint64_t busy_until_us; /* lateness counts from here at the earliest: see allow_for_entry */
 };
 
 static struct later_fate *fate_of(const struct later_history *h, uint64_t number)
@@ -170,9 +171,9 @@ static void on_delivered(const struct later_history *h, uint64_t number)
         world_fail(h->w, "B11: message %llu was recalled and is delivered", (unsigned long long)number);
 }
 
-static void on_waits(struct later_history *h, uint64_t number, uint64_t offset, const struct index_row *row)
+static void on_waits(struct later_history *h, uint64_t number, const struct message *m)
 {
-    struct later_row waits = {row->position, offset, number, row->size};
+    struct later_row waits = {m->position, m->queue_offset, number, m->total_size};
     ring_add(&h->rows, &waits, sizeof waits);
     if (fate_of(h, number)->first.size == 0)
         fate_of(h, number)->first = waits;
@@ -186,8 +187,7 @@ static bool is_intact(const struct later_fate *f, uint64_t number, const struct 
            (place >= SIM_LATER_QUEUES || place == f->m.queue);
 }
 
-static void on_stored(struct later_history *h, uint32_t place, uint64_t offset, const struct index_row *row,
-                      const struct message *m)
+static void on_stored(struct later_history *h, uint32_t place, const struct message *m)
 {
     uint64_t number = m->body.len < SIM_BODY_MIN ? UINT64_MAX : get_le64(m->body.p);
     if (number >= h->fates.count) {
@@ -208,32 +208,9 @@ static void on_stored(struct later_history *h, uint32_t place, uint64_t offset, 
         on_outcome(h, number, place == LATER_GIVEN_UP ? HALF_GIVEN_UP : HALF_COMMITTED);
     f->is_at[place] = true;
     if (place == LATER_HALVES || place == LATER_TIMERS)
-        on_waits(h, number, offset, row);
+        on_waits(h, number, m);
     else if (place < SIM_LATER_QUEUES)
         on_delivered(h, number);
-}
-
-/* All rows that this entry has brought to the queue. */
-static void look_at_queue(struct later_history *h, struct replica *r, const struct dl_entry *e,
-                          uint32_t place)
-{
-    struct str topic = str_of(later_queues[place].topic);
-    uint32_t queue = later_queues[place].queue, n;
-    uint64_t min, max, *end = &h->ends[place];
-    if (state_queue_bounds(replica_state(r), topic, queue, &min, &max) != 0)
-        return;
-    for (; *end < max && !world_failed(h->w); ++*end) {
-        struct index_row row;
-        struct message m;
-        int rc = state_rows(replica_state(r), topic, queue, *end, 1, &row, &n);
-        uint64_t at = rc == 0 ? row.position - e->pos - DL_RECORD_HEAD : UINT64_MAX;
-        if (at >= dl_entry_body_len(e) ||
-            message_decode(dl_entry_body(e) + at, dl_entry_body_len(e) - at, true, &m) != 0)
-            world_fail(h->w, "B4: entry %llu brings a row to %s and no message for it",
-                       (unsigned long long)e->index, later_queues[place].topic);
-        else
-            on_stored(h, place, *end, &row, &m);
-    }
 }
 
 /* How often somebody was to be asked. */
@@ -293,7 +270,8 @@ void later_on_apply(struct later_history *h, struct replica *r, const struct dl_
     if (is_of_plain_topic(e))
         return;
     for (uint32_t place = 0; place < LATER_PLACES; place++)
-        look_at_queue(h, r, e, place);
+        for (struct message m; queue_watch_next(&h->queues[place], h->w, r, e, &m);)
+            on_stored(h, place, &m);
 }
 
 /* ---- what clients hear ---- */
@@ -425,6 +403,7 @@ struct later_history *later_history_new(struct world *w)
 {
     struct later_history *h = mem_new(1, sizeof *h);
     h->w = w;
+    memcpy(h->queues, later_queues, sizeof h->queues);
     return h;
 }
 

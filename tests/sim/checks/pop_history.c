@@ -1,76 +1,82 @@
 /* pop_history.c - compares each delivery with the earlier ones. A run has some hundreds, so searches are linear. */
 #include "tests/sim/checks/pop_history.h"
 
-#include <ctype.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <sys/param.h>
 
 #include "broker/state/base/command.h"
 #include "broker/state/leases/leases.h"
-#include "common/base/mem.h"
-#include "proto/command.pb-c.h"
-#include "tests/sim/checks/forgetting.h"
+#include "tests/sim/replica/replica.h"
 #include "tests/sim/world/ring.h"
 
 #define ROUNDING_US (2 * MS) /* The broker's clocks count whole milliseconds. */
-#define POP_TIME_AHEAD_MS \
-    (SIM_AHEAD_MS + 10)        /* A pop time is a leader's wall clock, raised to stay unique. */
-#define STALL_US (15 * SECOND) /* Once the faults have stopped, the group makes progress at least so often. */
-#define NEVER    UINT64_MAX
-
-struct message_row {
-    dl_pos_t position;
-    uint64_t stored_us;
-    uint64_t acked_us; /* A consumer first heard of a successful ack then, or NEVER. */
-    uint64_t dead_us;  /* It became a dead letter then, or NEVER. */
-    char body, key;
-    bool ack_sent;
-};
+/* A pop time is a leader's wall clock, raised to stay unique. */
+#define POP_TIME_AHEAD_MS (SIM_AHEAD_MS + 10)
 
 struct delivery {
+    uint64_t message; /* its number */
     struct pop_handle handle;
     uint64_t pop_number;
     uint64_t first_pop_time_ms; /* It orders the deliveries of one message. */
     uint64_t received_us;
     uint64_t visible_us;         /* The lease surely lasts until then, unless it is acknowledged. */
     uint64_t changed_visible_us; /* This replaces visible_us if the change succeeds. */
-    bool ack_sent, is_retry;
+    uint32_t earlier_attempts;
+    bool ack_sent, wants_dead_letter;
 };
 
 struct pop_history {
     struct world *w;
+    struct topic_history *topic;
     bool fifo;
-    struct ring queues[SIM_POP_QUEUES]; /* Each has a struct message_row for each offset. */
     struct ring deliveries;
-    uint64_t progress_us; /* A message was last delivered, or became a dead letter, then. */
+    char dead_letter_topic[32];
+    struct queue_watch dead_letters;
+    uint64_t taken[TOPIC_QUEUES_MAX]; /* Some pop has taken each message before this offset. */
 };
 
-static struct message_row *message_of(const struct pop_history *h, const struct delivery *d)
+static struct delivery *delivery_at(const struct pop_history *h, uint64_t number)
 {
-    return ring_at(&h->queues[d->handle.queue_id], d->handle.offset);
+    return ring_at(&h->deliveries, number);
 }
 
-static bool is_deleted(const struct pop_history *h, const struct message_row *message)
+static struct topic_message *message_of(const struct pop_history *h, const struct delivery *d)
 {
-    return message->position < forgetting_begin(h->w->forgetting);
+    return topic_history_at(h->topic, d->message);
+}
+
+/* Returns true if a consumer has sent an ack of this kind for the message. */
+static bool has_ack(const struct pop_history *h, const struct topic_message *m, bool wants_dead_letter)
+{
+    for (uint64_t i = h->deliveries.count; i-- > 0;) {
+        const struct delivery *d = delivery_at(h, i);
+        if (d->message == m->number && d->ack_sent && d->wants_dead_letter == wants_dead_letter)
+            return true;
+    }
+    return false;
 }
 
 /* Returns true if the broker surely still owes the group this message. */
-static bool is_open(const struct pop_history *h, const struct message_row *message)
+static bool is_open(const struct pop_history *h, const struct topic_message *m)
 {
-    return !message->ack_sent && message->dead_us == NEVER && !is_deleted(h, message);
+    return m->finished_us == NEVER && m->dead_us == NEVER && !topic_history_is_deleted(h->topic, m) &&
+           !has_ack(h, m, false);
 }
 
 static bool is_held(const struct pop_history *h, const struct delivery *d)
 {
-    return !d->ack_sent && h->w->now_us < d->visible_us && !is_deleted(h, message_of(h, d));
+    return !d->ack_sent && h->w->now_us < d->visible_us &&
+           !topic_history_is_deleted(h->topic, message_of(h, d));
 }
 
-static void fail(struct pop_history *h, const char *rule, const struct delivery *d, const char *what)
+static void fail(struct pop_history *h, const char *rule, const struct topic_message *m, const char *what)
 {
-    world_fail(h->w, "%s: offset %" PRIu64 " of POP queue %u, with pop time %" PRIu64 ", %s", rule,
-               d->handle.offset, d->handle.queue_id, d->first_pop_time_ms, what);
+    world_fail(h->w, "%s: message %" PRIu64 " of topic %s, at offset %" PRIu64 " of queue %u, %s", rule,
+               m->number, topic_history_name(h->topic), m->offset, m->queue, what);
 }
+
+/* ---- deliveries ---- */
 
 /* Responses may overtake each other, so either delivery can be the earlier one. */
 static void check_same_message(struct pop_history *h, const struct delivery *a, const struct delivery *b)
@@ -78,240 +84,211 @@ static void check_same_message(struct pop_history *h, const struct delivery *a, 
     const struct delivery *earlier = a->first_pop_time_ms < b->first_pop_time_ms ? a : b;
     const struct delivery *later = earlier == a ? b : a;
     if (a->first_pop_time_ms == b->first_pop_time_ms)
-        fail(h, "B23", later, "is delivered twice with one receipt handle");
+        fail(h, "B23", message_of(h, a), "is delivered twice with one receipt handle");
     else if (later->received_us < earlier->visible_us)
-        fail(h, "B23", later, "is delivered before its invisible time is over");
+        fail(h, "B23", message_of(h, a), "is delivered before its invisible time is over");
+    else if (later->earlier_attempts <= earlier->earlier_attempts)
+        fail(h, "B29", message_of(h, a), "is delivered again, and the delivery before has not counted");
+}
+
+static void check_same_key(struct pop_history *h, const struct delivery *d, const struct delivery *other)
+{
+    if (other->pop_number != d->pop_number && is_held(h, other) && is_held(h, d))
+        fail(h, "B24", message_of(h, d), "is held while another pop holds its key");
+    else if (other->pop_number == d->pop_number && other->earlier_attempts > 0 && d->earlier_attempts == 0)
+        fail(h, "B25", message_of(h, d), "comes for the first time behind a failing message of its key");
 }
 
 static void check_against_others(struct pop_history *h, const struct delivery *d)
 {
+    const struct topic_message *m = message_of(h, d);
     for (uint64_t i = 0; i < h->deliveries.count; i++) {
-        const struct delivery *other = ring_at(&h->deliveries, i);
-        if (other == d || other->handle.queue_id != d->handle.queue_id)
-            continue;
-        if (other->handle.offset == d->handle.offset)
+        const struct delivery *other = delivery_at(h, i);
+        if (other != d && other->message == d->message)
             check_same_message(h, d, other);
-        else if (h->fifo && other->pop_number != d->pop_number && is_held(h, other) && is_held(h, d) &&
-                 message_of(h, other)->key == message_of(h, d)->key)
-            fail(h, "B24", d, "is held while another pop holds its key");
-        else if (h->fifo && other->pop_number == d->pop_number && other->is_retry && !d->is_retry &&
-                 message_of(h, other)->key == message_of(h, d)->key)
-            fail(h, "B25", d, "comes for the first time behind a failing message of its key");
+        else if (h->fifo && (topic_history_precedes(message_of(h, other), m) ||
+                             topic_history_precedes(m, message_of(h, other))))
+            check_same_key(h, d, other);
     }
 }
 
 /* The messages of the same pop are the newest deliveries. */
-static bool came_with(const struct pop_history *h, const struct delivery *d, uint64_t offset)
+static bool came_with(const struct pop_history *h, const struct delivery *d, uint64_t message)
 {
-    for (uint64_t i = h->deliveries.count; i-- > 0;) {
-        const struct delivery *other = ring_at(&h->deliveries, i);
-        if (other->pop_number != d->pop_number)
-            break;
-        if (other->handle.queue_id == d->handle.queue_id && other->handle.offset == offset)
+    for (uint64_t i = h->deliveries.count; i-- > 0 && delivery_at(h, i)->pop_number == d->pop_number;)
+        if (delivery_at(h, i)->message == message)
             return true;
-    }
     return false;
 }
 
 static void check_order(struct pop_history *h, const struct delivery *d)
 {
-    char key = message_of(h, d)->key;
-    for (uint64_t offset = 0; offset < d->handle.offset; offset++) {
-        const struct message_row *before = ring_at(&h->queues[d->handle.queue_id], offset);
-        if (before->key == key && is_open(h, before) && !came_with(h, d, offset))
-            fail(h, "B24", d, "overtakes an unacknowledged message of its key");
+    const struct topic_message *m = message_of(h, d);
+    for (uint64_t number = 0; number < topic_history_count(h->topic); number++) {
+        const struct topic_message *before = topic_history_at(h->topic, number);
+        if (topic_history_precedes(before, m) && is_open(h, before) && !came_with(h, d, number))
+            fail(h, "B24", m, "overtakes an unacknowledged message of its key");
     }
 }
 
-void pop_history_stored(struct pop_history *h, const struct message *m, uint64_t offset, dl_pos_t position)
+static void check_priority(struct pop_history *h, const struct pop_receipt *receipt,
+                           const struct topic_message *m)
 {
-    ENSURE(m->queue_id >= 0 && m->queue_id < (int32_t)SIM_POP_QUEUES && m->body.len == 1);
-    struct message_row message = {.position = position,
-                                  .stored_us = h->w->now_us,
-                                  .acked_us = NEVER,
-                                  .dead_us = NEVER,
-                                  .body = m->body.p[0],
-                                  .key = (char)tolower(m->body.p[0])};
-    if (ring_add(&h->queues[m->queue_id], &message, sizeof message) != offset)
-        world_fail(h->w, "B4: POP queue %d has a gap before offset %" PRIu64, m->queue_id, offset);
-}
-
-void pop_history_on_apply(struct pop_history *h, const struct state *state, const struct dl_entry *e)
-{
-    if (e->kind != CMD_LEASE_DEAD_LETTER || state_lease_outcomes(state)[0] != LEASE_DONE)
-        return;
-    const uint8_t *body = dl_entry_body(e);
-    Ledgermq__Command__LeaseDeadLetter *command =
-        ledgermq__command__lease_dead_letter__unpack(NULL, get_le32(body), body + CARRYING_HEAD);
-    ENSURE(command && command->queue_id < SIM_POP_QUEUES);
-    struct message_row *message = ring_at(&h->queues[command->queue_id], command->offset);
-    if (message->dead_us != NEVER || message->acked_us != NEVER)
-        world_fail(h->w,
-                   "B22: offset %" PRIu64 " of POP queue %u becomes a dead letter after it was finished",
-                   command->offset, command->queue_id);
-    message->dead_us = h->progress_us = h->w->now_us;
-    h->w->count.pop_dead_letters++;
-    ledgermq__command__lease_dead_letter__free_unpacked(command, NULL);
-}
-
-void pop_history_check_lag(struct pop_history *h, uint64_t sent_us, uint64_t lag)
-{
-    uint64_t least = 0, most = 0;
-    for (uint32_t queue = 0; queue < SIM_POP_QUEUES; queue++) {
-        for (uint64_t offset = 0; offset < h->queues[queue].count; offset++) {
-            const struct message_row *message = ring_at(&h->queues[queue], offset);
-            least += message->stored_us < sent_us && is_open(h, message);
-            most += MIN(message->acked_us, message->dead_us) >= sent_us;
-        }
+    for (uint32_t queue = m->queue + 1; queue < TOPIC_QUEUES_MAX; queue++) {
+        const struct topic_message *higher = topic_history_next(h->topic, queue, h->taken[queue]);
+        if (higher && higher->stored_us < receipt->sent_us && !h->w->tune.rot)
+            fail(h, "B30", higher, "waits while a pop takes a message of a lower priority");
     }
-    /* A group that has not begun has no lag. */
-    const struct delivery *first = h->deliveries.count > 0 ? ring_at(&h->deliveries, 0) : NULL;
-    if (first && first->received_us < sent_us && (lag < least || lag > most))
-        world_fail(
-            h->w, "B26: the POP group's lag is %" PRIu64 ", but %" PRIu64 " to %" PRIu64 " messages are left",
-            lag, least, most);
-}
-
-static const struct message_row *find_stored(const struct pop_history *h, const struct message *m)
-{
-    if (m->queue_id < 0 || m->queue_id >= (int32_t)SIM_POP_QUEUES ||
-        m->queue_offset >= h->queues[m->queue_id].count)
-        return NULL;
-    const struct message_row *message = ring_at(&h->queues[m->queue_id], m->queue_offset);
-    return m->position == message->position && str_eq(m->body, (struct str){&message->body, 1}) ? message
-                                                                                                : NULL;
+    h->w->count.popped_by_priority++;
 }
 
 uint64_t pop_history_received(struct pop_history *h, const struct pop_receipt *receipt,
-                              const struct message *m)
+                              const struct topic_message *m, struct pop_handle handle,
+                              uint32_t earlier_attempts)
 {
-    const struct message_row *message = find_stored(h, m);
-    if (!message) {
-        world_fail(h->w, "B3: a pop gives a message for offset %" PRIu64 " that is not the one stored there",
-                   m->queue_offset);
-        return 0;
-    }
     uint64_t by_pop_time_ms =
-        MAX(receipt->pop_time_ms, SIM_EPOCH_MS + POP_TIME_AHEAD_MS) - SIM_EPOCH_MS - POP_TIME_AHEAD_MS;
-    uint64_t earliest_us = MAX(receipt->sent_us, message->stored_us);
+        MAX(handle.pop_time_ms, SIM_EPOCH_MS + POP_TIME_AHEAD_MS) - SIM_EPOCH_MS - POP_TIME_AHEAD_MS;
+    uint64_t earliest_us = MAX(receipt->sent_us, m->stored_us);
     earliest_us = MAX(earliest_us, by_pop_time_ms * MS);
+    handle.broker = STR(SIM_BROKER); /* The caller's name is only lent. */
     struct delivery row = {
-        .handle = {.queue_id = (uint32_t)m->queue_id,
-                   .offset = m->queue_offset,
-                   .pop_time_ms = receipt->pop_time_ms,
-                   .invisible_ms = receipt->invisible_ms,
-                   .fifo = h->fifo},
+        .message = m->number,
+        .handle = handle,
         .pop_number = receipt->pop_number,
-        .first_pop_time_ms = receipt->pop_time_ms,
+        .first_pop_time_ms = handle.pop_time_ms,
         .received_us = h->w->now_us,
-        .is_retry = m->reconsume_times > 0,
+        .earlier_attempts = earlier_attempts,
         .visible_us = earliest_us + receipt->invisible_ms * MS - ROUNDING_US,
     };
-    h->progress_us = h->w->now_us;
     uint64_t number = ring_add(&h->deliveries, &row, sizeof row);
-    const struct delivery *d = ring_at(&h->deliveries, number);
+    topic_history_progress(h->topic);
+    h->w->count.popped++;
+    h->w->count.popped_again += earlier_attempts > 0;
     world_note(h->w,
-               "pop %" PRIu64 " gets queue %d offset %" PRIu64 " key %c: pop time %" PRIu64
+               "%s: pop %" PRIu64 " gets message %" PRIu64 " with key %u, attempt %u: pop time %" PRIu64
                ", invisible %" PRIu64 " ms",
-               receipt->pop_number, m->queue_id, m->queue_offset, message->key, receipt->pop_time_ms,
-               receipt->invisible_ms);
-    if (earliest_us > message->acked_us)
-        fail(h, "B22", d, "is delivered after its ack has succeeded");
-    if (earliest_us > message->dead_us)
-        fail(h, "B22", d, "is delivered after it has become a dead letter");
-    check_against_others(h, d);
+               topic_history_name(h->topic), receipt->pop_number, m->number, m->key, earlier_attempts + 1,
+               handle.pop_time_ms, receipt->invisible_ms);
+    if (earliest_us > m->finished_us)
+        fail(h, "B22", m, "is delivered after its ack has succeeded");
+    if (earliest_us > m->dead_us)
+        fail(h, "B22", m, "is delivered after it has become a dead letter");
+    if (earlier_attempts >= POP_ATTEMPTS)
+        fail(h, "B29", m, "is delivered after its last attempt");
+    check_against_others(h, delivery_at(h, number));
     if (h->fifo)
-        check_order(h, d);
+        check_order(h, delivery_at(h, number));
+    if (receipt->is_by_priority)
+        check_priority(h, receipt, m);
     return number;
 }
 
-struct pop_handle pop_history_handle(const struct pop_history *h, uint64_t delivery)
+/* ---- what consumers do with them ---- */
+
+const struct topic_message *pop_history_message(const struct pop_history *h, uint64_t delivery)
 {
-    const struct delivery *d = ring_at(&h->deliveries, delivery);
-    return d->handle;
+    return message_of(h, delivery_at(h, delivery));
 }
 
-void pop_history_ack_sent(struct pop_history *h, uint64_t delivery)
+struct pop_handle pop_history_handle(const struct pop_history *h, uint64_t delivery,
+                                     char text[POP_HANDLE_MAX])
 {
-    struct delivery *d = ring_at(&h->deliveries, delivery);
-    d->ack_sent = message_of(h, d)->ack_sent = true;
+    pop_handle_format(&delivery_at(h, delivery)->handle, text);
+    return delivery_at(h, delivery)->handle;
+}
+
+void pop_history_ack_sent(struct pop_history *h, uint64_t delivery, bool wants_dead_letter)
+{
+    delivery_at(h, delivery)->ack_sent = true;
+    delivery_at(h, delivery)->wants_dead_letter = wants_dead_letter;
 }
 
 void pop_history_acked(struct pop_history *h, uint64_t delivery)
 {
-    struct message_row *message = message_of(h, ring_at(&h->deliveries, delivery));
-    message->acked_us = MIN(message->acked_us, h->w->now_us);
+    const struct delivery *d = delivery_at(h, delivery);
+    struct topic_message *m = message_of(h, d);
+    if (d->wants_dead_letter && is_open(h, m))
+        fail(h, "B29", m, "is no dead letter, although its consumer is told so");
+    m->finished_us = MIN(m->finished_us, h->w->now_us);
+    h->w->count.pop_acks++;
+    world_note(h->w, "%s: message %" PRIu64 " is acknowledged", topic_history_name(h->topic), m->number);
 }
 
 void pop_history_change_sent(struct pop_history *h, uint64_t delivery, uint64_t invisible_ms)
 {
-    struct delivery *d = ring_at(&h->deliveries, delivery);
+    struct delivery *d = delivery_at(h, delivery);
     d->changed_visible_us = h->w->now_us + invisible_ms * MS - ROUNDING_US;
     d->visible_us = MIN(d->visible_us, d->changed_visible_us);
 }
 
 void pop_history_changed(struct pop_history *h, uint64_t delivery, uint64_t pop_time_ms)
 {
-    struct delivery *d = ring_at(&h->deliveries, delivery);
+    struct delivery *d = delivery_at(h, delivery);
     d->handle.pop_time_ms = pop_time_ms;
-    d->visible_us = d->changed_visible_us;
-    check_against_others(h, d);
+    h->w->count.pop_changes++;
+    pop_history_hold_until(h, delivery, d->changed_visible_us);
 }
 
-/* Returns false if every message is acknowledged, a dead letter or deleted. */
-static bool find_unsettled(const struct pop_history *h, uint32_t *queue, uint64_t *offset)
+void pop_history_hold_until(struct pop_history *h, uint64_t delivery, uint64_t until_us)
 {
-    for (*queue = 0; *queue < SIM_POP_QUEUES; ++*queue) {
-        for (*offset = 0; *offset < h->queues[*queue].count; ++*offset) {
-            const struct message_row *message = ring_at(&h->queues[*queue], *offset);
-            if (message->acked_us == NEVER && message->dead_us == NEVER && !is_deleted(h, message))
-                return true;
-        }
+    delivery_at(h, delivery)->visible_us = until_us;
+    check_against_others(h, delivery_at(h, delivery));
+}
+
+void pop_history_check_lag(struct pop_history *h, uint64_t sent_us, uint64_t lag)
+{
+    uint64_t least = 0, most = 0;
+    for (uint64_t number = 0; number < topic_history_count(h->topic); number++) {
+        const struct topic_message *m = topic_history_at(h->topic, number);
+        least += m->stored_us < sent_us && is_open(h, m);
+        most += m->stored_us != NEVER && MIN(m->finished_us, m->dead_us) >= sent_us;
     }
-    return false;
-}
-
-bool pop_history_is_settled(const struct pop_history *h)
-{
-    uint32_t queue;
-    uint64_t offset;
-    return !find_unsettled(h, &queue, &offset);
-}
-
-void pop_history_check_progress(struct pop_history *h)
-{
-    const struct world *w = h->w;
-    uint32_t queue;
-    uint64_t offset;
-    /* A corrupt message waits for its repair, which rule D1 limits. */
-    if (w->well_us > 0 && !w->tune.rot && w->now_us > MAX(w->well_us, h->progress_us) + STALL_US &&
-        find_unsettled(h, &queue, &offset))
-        world_fail(h->w, "B22: offset %" PRIu64 " of POP queue %u waits, and nothing is delivered", offset,
-                   queue);
-}
-
-void pop_history_at_end(struct pop_history *h)
-{
-    uint32_t queue;
-    uint64_t offset;
-    if (find_unsettled(h, &queue, &offset))
+    /* A group that has not begun has no lag. */
+    if (h->deliveries.count > 0 && delivery_at(h, 0)->received_us < sent_us && (lag < least || lag > most))
         world_fail(
-            h->w, "B22: offset %" PRIu64 " of POP queue %u is not delivered long after everything was healed",
-            offset, queue);
+            h->w, "B26: the lag on topic %s is %" PRIu64 ", but %" PRIu64 " to %" PRIu64 " messages are left",
+            topic_history_name(h->topic), lag, least, most);
 }
 
-struct pop_history *pop_history_new(struct world *w, bool fifo)
+/* ---- the log ---- */
+
+static void on_dead_letter(struct pop_history *h, const struct message *copy)
 {
-    struct pop_history *h = mem_new(1, sizeof *h);
-    h->w = w;
-    h->fifo = fifo;
+    struct topic_message *m = topic_history_find(h->topic, copy->body);
+    if (!m)
+        return;
+    if (m->dead_us != NEVER || m->finished_us != NEVER)
+        fail(h, "B22", m, "becomes a dead letter after it was finished");
+    if (copy->reconsume_times != (int32_t)POP_ATTEMPTS && !has_ack(h, m, true))
+        fail(h, "B29", m, "becomes a dead letter with another number of attempts than its group has");
+    m->dead_us = h->w->now_us;
+    topic_history_progress(h->topic);
+    h->w->count.pop_dead_letters++;
+    world_note(h->w, "%s: message %" PRIu64 " is a dead letter", topic_history_name(h->topic), m->number);
+}
+
+static void on_apply(void *self, struct replica *r, const struct dl_entry *e)
+{
+    struct pop_history *h = self;
+    for (struct message copy; queue_watch_next(&h->dead_letters, h->w, r, e, &copy);)
+        on_dead_letter(h, &copy);
+    struct str name = str_of(topic_history_name(h->topic));
+    const struct topic *t = e->kind == CMD_LEASE_STEPS ? state_topic(replica_state(r), name) : NULL;
+    for (uint32_t queue = 0; t && queue < t->read_queues; queue++)
+        (void)state_lease_cursor(replica_state(r), name, t, queue, &h->taken[queue]);
+}
+
+static void release(void *self)
+{
+    ring_release(&((struct pop_history *)self)->deliveries);
+}
+
+struct pop_history *pop_history_new(struct world *w, struct topic_history *topic, bool fifo)
+{
+    static const struct monitor_ops ops = {.on_apply = on_apply, .release = release};
+    struct pop_history *h = monitor_new(w, &ops, sizeof *h);
+    *h = (struct pop_history){
+        .w = w, .topic = topic, .fifo = fifo, .dead_letters.topic = h->dead_letter_topic};
+    snprintf(h->dead_letter_topic, sizeof h->dead_letter_topic, "%%DLQ%%%s", topic_history_name(topic));
     return h;
-}
-
-void pop_history_free(struct pop_history *h)
-{
-    for (uint32_t queue = 0; queue < SIM_POP_QUEUES; queue++)
-        ring_release(&h->queues[queue]);
-    ring_release(&h->deliveries);
-    free(h);
 }

@@ -168,12 +168,21 @@ void request_begin_send(struct remoting_out *out, struct str topic, uint32_t que
     remoting_put_str(out, "i", properties);
 }
 
-void request_begin_queue(struct remoting_out *out, int32_t code, const char *group, uint32_t queue)
+void request_begin_queue(struct remoting_out *out, int32_t code, const char *group, const char *topic,
+                         int64_t queue)
 {
     request_begin(out, code);
     remoting_put_str(out, "consumerGroup", str_of(group));
-    remoting_put_str(out, "topic", STR(SIM_TOPIC));
+    remoting_put_str(out, "topic", str_of(topic));
     remoting_put_i64(out, "queueId", queue);
+}
+
+void request_begin_commit(struct remoting_out *out, const char *group, const char *topic, uint32_t queue,
+                          uint64_t offset)
+{
+    request_begin_queue(out, UPDATE_CONSUMER_OFFSET, group, topic, queue);
+    remoting_put_i64(out, "commitOffset", (int64_t)offset);
+    remoting_put_bool(out, "onlyForward", true);
 }
 
 bool answer_is_failure(const struct remoting_cmd *answer)
@@ -181,7 +190,14 @@ bool answer_is_failure(const struct remoting_cmd *answer)
     return !answer || answer->code == RC_SYSTEM_BUSY || answer->code == RC_SERVICE_NOT_AVAILABLE;
 }
 
-static bool says(const struct remoting_cmd *answer, const char *words)
+bool answer_is_success(struct world *w, const char *request, const struct remoting_cmd *answer)
+{
+    if (!answer_is_failure(answer) && answer->code != RC_SUCCESS)
+        answer_unexpected(w, request, answer);
+    return answer && answer->code == RC_SUCCESS;
+}
+
+bool answer_says(const struct remoting_cmd *answer, const char *words)
 {
     return answer->remark.p && memmem(answer->remark.p, answer->remark.len, words, strlen(words));
 }
@@ -189,12 +205,13 @@ static bool says(const struct remoting_cmd *answer, const char *words)
 /* A replica that waits for others to form a group says only that, whatever has become of the request. */
 bool answer_is_refusal(const struct remoting_cmd *answer)
 {
-    return answer && answer_is_failure(answer) && !says(answer, "unknown") && !says(answer, "and waits for");
+    return answer && answer_is_failure(answer) && !answer_says(answer, "unknown") &&
+           !answer_says(answer, "and waits for");
 }
 
 bool answer_sends_back(struct world *w, const struct remoting_cmd *answer)
 {
-    bool does = says(answer, "HISTORY_CHANGED") || says(answer, "history has changed");
+    bool does = answer_says(answer, "HISTORY_CHANGED") || answer_says(answer, "history has changed");
     if (does && w->count.majorities_fenced == 0 && !w->has_unprovable_tail)
         world_fail(w, "B27: a consumer is sent back, although the history has never changed");
     return does;

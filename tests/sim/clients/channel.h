@@ -42,12 +42,20 @@ static inline void request_begin(struct remoting_out *out, int32_t code)
 /* A send of one message, all but its body. */
 void request_begin_send(struct remoting_out *out, struct str topic, uint32_t queue, int32_t sys_flag,
                         struct str properties);
-/* A request about one queue of SIM_TOPIC, by a consumer group. */
-void request_begin_queue(struct remoting_out *out, int32_t code, const char *group, uint32_t queue);
+/* A request about one queue, by a consumer group. */
+void request_begin_queue(struct remoting_out *out, int32_t code, const char *group, const char *topic,
+                         int64_t queue);
+/* A commit with onlyForward, as our own clients send it. Otherwise one that is late may take back a newer one. */
+void request_begin_commit(struct remoting_out *out, const char *group, const char *topic, uint32_t queue,
+                          uint64_t offset);
 
 /* Returns true if there is no answer, or one that says "try again". */
 bool answer_is_failure(const struct remoting_cmd *answer);
-/* Returns true if such an answer says that nothing was stored. */
+/* Returns true for code 0. Any other answer must be such a failure, or it fails the run. */
+bool answer_is_success(struct world *w, const char *request, const struct remoting_cmd *answer);
+/* Returns true if the answer's remark has these words. */
+bool answer_says(const struct remoting_cmd *answer, const char *words);
+/* Returns true if a failure says that nothing was stored. */
 bool answer_is_refusal(const struct remoting_cmd *answer);
 /* Returns true if the broker doubts the client's offset after a change of history. Fails the run unless a majority has
  * been fenced, which is the only such change in a run without disasters. */

@@ -113,7 +113,7 @@ static void pull(void *arg, uint64_t queue, uint64_t unused)
     history_pulls(w->history, &c->pull);
     bool has_subscription = c->pull.filters || rng_chance(&w->rng, 0.5);
     struct remoting_out out;
-    request_begin_queue(&out, PULL_MESSAGE, SIM_GROUP, c->pull.queue);
+    request_begin_queue(&out, PULL_MESSAGE, SIM_GROUP, SIM_TOPIC, c->pull.queue);
     remoting_put_i64(&out, "queueOffset", (int64_t)c->pull.offset);
     remoting_put_i64(&out, "maxMsgNums", c->pull.count_max);
     remoting_put_i64(&out, "sysFlag", PULL_SUSPEND | (has_subscription ? PULL_SUBSCRIPTION : 0));
@@ -173,15 +173,12 @@ static void on_committed(void *arg, uint64_t tag, const struct remoting_cmd *ans
     on_offset_stored(all, tag, answer);
 }
 
-/* With onlyForward, as our own clients do. Otherwise a commit that is late may take back a newer one. */
 static void send_commit(struct consumers *all, struct channel *channel, uint32_t committer, answer_fn fn)
 {
     uint32_t queue = (uint32_t)rng_below(&all->w->rng, all->w->tune.queues);
     struct note n = {queue, committer, all->of_queue[queue].offset};
     struct remoting_out out;
-    request_begin_queue(&out, UPDATE_CONSUMER_OFFSET, SIM_GROUP, queue);
-    remoting_put_i64(&out, "commitOffset", (int64_t)n.offset);
-    remoting_put_bool(&out, "onlyForward", true);
+    request_begin_commit(&out, SIM_GROUP, SIM_TOPIC, queue, n.offset);
     channel_send(channel, &out, STR(""), fn, tag_of(n));
 }
 
@@ -233,7 +230,7 @@ static void observe_at(struct consumers *all, uint32_t index)
     n.queue = (uint32_t)rng_below(&w->rng, w->tune.queues);
     n.offset = n.kind ? history_end_acked(w->history, n.queue) : history_offset_known(w->history, n.queue);
     struct remoting_out out;
-    request_begin_queue(&out, n.kind ? GET_MAX_OFFSET : QUERY_CONSUMER_OFFSET, SIM_GROUP, n.queue);
+    request_begin_queue(&out, n.kind ? GET_MAX_OFFSET : QUERY_CONSUMER_OFFSET, SIM_GROUP, SIM_TOPIC, n.queue);
     remoting_put_bool(&out, "setZeroIfNotFound", false);
     channel_send(all->observers[index], &out, STR(""), on_observed, tag_of(n));
 }

@@ -94,7 +94,7 @@ static void commit(void *arg, uint64_t queue, uint64_t offset)
     struct remoting_out out;
     if (all->w->well_us > 0 || !channel_connect(all->committer))
         return;
-    request_begin_queue(&out, UPDATE_CONSUMER_OFFSET, GROUP, (uint32_t)queue);
+    request_begin_queue(&out, UPDATE_CONSUMER_OFFSET, GROUP, SIM_TOPIC, (uint32_t)queue);
     remoting_put_i64(&out, "commitOffset", (int64_t)offset);
     channel_send(all->committer, &out, STR(""), NULL, 0);
 }
@@ -125,7 +125,7 @@ static void pull(struct resets *all, uint32_t queue, bool follows)
     struct remoting_out out;
     if (!channel_connect(all->puller))
         return;
-    request_begin_queue(&out, PULL_MESSAGE, GROUP, queue);
+    request_begin_queue(&out, PULL_MESSAGE, GROUP, SIM_TOPIC, queue);
     remoting_put_i64(&out, "queueOffset", (int64_t)all->queues[queue].offset);
     remoting_put_i64(&out, "maxMsgNums", PULL_COUNT);
     remoting_put_i64(&out, "sysFlag", PULL_SUBSCRIPTION);

@@ -23,7 +23,6 @@
 #include "tests/sim/world/stand_in.h"
 #include "tests/sim/world/state_file.h"
 
-#define GROUP             "sim"
 #define STORE_IP          0x0A000000u
 #define STORE_PORT        10911
 #define CACHE_BLOCKS      16u
@@ -174,7 +173,7 @@ static int open_store(struct replica *r, struct err *err)
 {
     struct dl_store_opts opts = {
         .disk = fakedisk_disk(r->disk),
-        .group = GROUP,
+        .group = SIM_BROKER,
         .self = r->id,
         .members = r->first,
         .seed = rng_next(&r->w->rng),
@@ -215,7 +214,7 @@ static int open_state(struct replica *r, struct err *err)
     r->w->starts_in_doubt[r->id - 1] = log.hard.doubt.term != 0;
     r->w->has_unprovable_tail |= r->w->tune.replicas == 1 && log.hard.doubt.term != 0;
     struct start_state from = {.dir = r->state_dir,
-                               .group = GROUP,
+                               .group = SIM_BROKER,
                                .self = r->id,
                                .store = r->store,
                                .worker = worker_new(r->loop, "state", 1),
@@ -252,7 +251,7 @@ static int make_node(struct replica *r, struct err *err)
                 .linger_ms = t->election_max_ms,
                 .commit_notice_ms = DL_COMMIT_NOTICE_MS,
             },
-        .group = GROUP,
+        .group = SIM_BROKER,
         .store = r->store,
         .transport = &r->transport,
         .hooks = {.apply = on_apply, .applied = on_applied, .changed = on_changed, .arg = r},
@@ -270,7 +269,7 @@ static int make_node(struct replica *r, struct err *err)
 static void open_copies(struct replica *r)
 {
     struct copies_parts parts = {.settings = &r->settings,
-                                 .group = GROUP,
+                                 .group = SIM_BROKER,
                                  .state_dir = r->state_dir,
                                  .loop = r->loop,
                                  .store = r->store,
@@ -328,8 +327,8 @@ void parts_configure(struct replica *r)
     char root[16];
     snprintf(root, sizeof root, "/n%u", r->id - 1);
     conf_init(&r->conf, settings_rows, settings_row_count, s);
-    int rc = conf_set(&r->conf, GROUP, STR("brokerName"), STR(GROUP), NULL);
-    rc = rc != 0 ? rc : conf_set(&r->conf, GROUP, STR("storePathRootDir"), str_of(root), NULL);
+    int rc = conf_set(&r->conf, SIM_BROKER, STR("brokerName"), STR(SIM_BROKER), NULL);
+    rc = rc != 0 ? rc : conf_set(&r->conf, SIM_BROKER, STR("storePathRootDir"), str_of(root), NULL);
     ENSURE(rc == 0);
     s->http_port = 0; /* A replica that waits for help would open it. */
     s->heartbeat_ms = t->heartbeat_ms;

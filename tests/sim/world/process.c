@@ -8,8 +8,7 @@
 
 #define WORKERS_MAX 8u
 #define HOUR_MS     3600000u
-#define TIMERS_MAX  48u
-#define NEVER       UINT64_MAX
+#define TIMERS_MAX  256u
 
 struct worker_slot {
     struct loop *p;

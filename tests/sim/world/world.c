@@ -6,12 +6,13 @@
 
 #include "broker/state/state.h"
 #include "common/base/ensure.h"
+#include "common/base/mem.h"
 #include "tests/lib/chance.h"
 #include "tests/sim/clients/clients.h"
 
 #define HEAP_MAX          4000000u
-#define SAME_TIME_MAX     1000000u /* events */
-#define ASYNC_FLUSH_EVERY 3u       /* seeds */
+#define SAME_TIME_MAX     100000u /* events */
+#define ASYNC_FLUSH_EVERY 3u      /* seeds */
 /* Only a leader that has led for a minute puts off its questions for so long that a producer's return hastens them. */
 #define PRODUCERS_AWAY_EVERY 24u
 #define PRODUCERS_AWAY_US    (70 * SECOND)
@@ -21,6 +22,11 @@ struct event {
     event_fn fn;
     void *arg;
     uint64_t a, b;
+};
+
+struct allocation {
+    struct allocation *next;
+    max_align_t bytes[];
 };
 
 static bool earlier(const struct event *x, const struct event *y)
@@ -212,7 +218,17 @@ void world_add_disasters(struct world *w)
     t->fault_every_us *= 4;
 }
 
+void *world_alloc(struct world *w, size_t bytes)
+{
+    struct allocation *a = mem_new(1, sizeof *a + bytes);
+    a->next = w->allocations;
+    w->allocations = a;
+    return a->bytes;
+}
+
 void world_release(struct world *w)
 {
+    for (struct allocation *a; (a = w->allocations); free(a))
+        w->allocations = a->next;
     free(w->heap);
 }

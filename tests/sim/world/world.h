@@ -6,6 +6,7 @@
 #define TESTS_SIM_WORLD_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/rng.h"
@@ -17,7 +18,10 @@
 #define SIM_EPOCH_MS     3600000ull /* wall clock when a run begins: so late that the state notes the log's age */
 #define SIM_AHEAD_MS     200ull     /* the wall clocks of replicas differ by less */
 
+#define NEVER UINT64_MAX
+
 /* The names that clients and checkers share. */
+#define SIM_BROKER         "sim"
 #define SIM_TOPIC          "t"
 #define SIM_GROUP          "g"
 #define SIM_LATER_TOPIC    "later"
@@ -85,7 +89,9 @@ struct tunables {
     X(pulls) X(pulls_held) X(pulls_too_late) X(pulled) X(offset_commits) X(offset_queries) X(deposed_asked) \
     X(timers) X(recalled) X(transactions) X(decisions) X(asked) X(hastened) X(moved) X(offset_resets) X(drained) \
     X(popped) X(popped_again) X(pop_acks) X(pop_stale_acks) X(pop_changes) \
-    X(pops_repeated) X(pop_dead_letters) X(pop_shrinks) X(pop_lags) \
+    X(pops_repeated) X(pop_dead_letters) X(pop_lags) X(popped_by_priority) \
+    X(batches) X(batches_repeated) X(shrinks_at_once) X(shrinks_in_phases) X(resizes_in_order) \
+    X(lite_popped) X(lite_popped_anew) X(lite_subscriptions) X(lite_takeovers) \
     X(spooled) X(spool_replayed) X(spool_outages) X(spool_adopted) X(spool_replays_cut) \
     X(spool_power_cuts) X(spool_cut_in_write) X(spool_broken) \
     X(forgotten) X(forgotten_past_absent) X(forgotten_past_blank) X(trimmed) \
@@ -138,10 +144,11 @@ struct world {
     struct rot *rot;
     struct history *history;
     struct later_history *later;
-    struct pop_history *pop_history;
+    struct monitor *monitors;
     struct forgetting *forgetting;
     struct draining *draining;
     struct spooling *spooling;
+    struct allocation *allocations;
 };
 
 /* What a clock shows that is right. */
@@ -163,6 +170,8 @@ void world_init(struct world *w, uint64_t seed, bool is_long);
 /* After world_init: turns the run into one with disasters. */
 void world_add_disasters(struct world *w);
 void world_release(struct world *w);
+/* Returns zeroed memory, which world_release frees. */
+void *world_alloc(struct world *w, size_t bytes);
 /* Call fn(arg, a, b) at now + delay_us; things at the same time happen in the order they were asked for. */
 void world_after(struct world *w, uint64_t delay_us, event_fn fn, void *arg, uint64_t a, uint64_t b);
 /* Let the next thing happen; false when nothing is left, the end is reached or something has failed. */

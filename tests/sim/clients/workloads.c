@@ -1,0 +1,162 @@
+/* workloads.c - puts each workload together from its clients and checkers; see workloads.h. */
+#include "tests/sim/clients/workloads.h"
+
+#include <stdio.h>
+
+#include "tests/lib/chance.h"
+#include "tests/sim/clients/lite_subscribers.h"
+#include "tests/sim/clients/pop_clients.h"
+#include "tests/sim/clients/producer.h"
+
+#define PER_SEED 2u
+#define SEND_US  (700 * MS)    /* This is a producer's usual mean pause. */
+#define STALL_US (15 * SECOND) /* Once all is well, a group usually makes progress at least so often. */
+
+struct workload {
+    struct world *w;
+    struct topic_admin_opts admin;
+    struct producer_opts producer;
+    uint64_t stall_us;
+    void (*start_consumers)(struct workload *load); /* It is called when the topic and the group exist. */
+    enum lite_model lite_model;
+    char group_attributes[96];
+};
+
+/* ---- consumers ---- */
+
+static void start_pop(struct workload *load)
+{
+    pop_clients_start(load->w,
+                      &(struct pop_clients_opts){.topic = load->producer.topic,
+                                                 .route = load->producer.route,
+                                                 .fifo = load->admin.is_orderly,
+                                                 .by_priority = load->producer.key_use == KEY_IS_PRIORITY});
+}
+
+static void start_lite(struct workload *load)
+{
+    struct lite_history *history = lite_history_new(load->w, load->producer.topic, load->lite_model);
+    bool subscribes = load->lite_model != LITE_WILDCARD;
+    if (subscribes)
+        lite_subscribers_start(load->w, load->admin.name, history);
+    pop_clients_start(load->w, &(struct pop_clients_opts){.topic = load->producer.topic,
+                                                          .route = load->producer.route,
+                                                          .fifo = true,
+                                                          .lite = history,
+                                                          .changes_subscriptions = subscribes});
+}
+
+/* ---- the workloads ---- */
+
+/* A change in phases waits only for the groups that have offsets. */
+static void use_phases(struct workload *load, bool keeps_order)
+{
+    load->admin.queues = 2;
+    load->admin.resizing = keeps_order ? RESIZES_IN_ORDER : RESIZES_IN_PHASES;
+    load->admin.commits_offsets = true;
+    load->producer.key_use = KEY_CHOOSES_QUEUE;
+}
+
+static void use_lite_topics(struct workload *load, enum lite_model model)
+{
+    static const char *const attributes[LITE_MODELS] = {"", ",\"+lite.sub.model\":\"Exclusive\"",
+                                                        ",\"+lite.sub.wildcard\":\"true\""};
+    snprintf(load->group_attributes, sizeof load->group_attributes, "\"+lite.bind.topic\":\"%s\"%s",
+             load->admin.name, attributes[model]);
+    load->admin.group_attributes = load->group_attributes;
+    load->admin.type = "LITE";
+    load->producer.key_use = KEY_IS_LITE_TOPIC;
+    load->lite_model = model;
+}
+
+static void plan_pop(struct workload *load)
+{
+    load->start_consumers = start_pop;
+    load->admin.resizing = RESIZES_AT_ONCE;
+}
+
+static void plan_fifo(struct workload *load)
+{
+    plan_pop(load);
+    load->admin.is_orderly = true;
+}
+
+static void plan_priority(struct workload *load)
+{
+    load->start_consumers = start_pop;
+    load->admin.type = "PRIORITY";
+    load->producer.key_use = KEY_IS_PRIORITY;
+    load->producer.pause_us = SEND_US / 2;
+}
+
+static void plan_resize(struct workload *load)
+{
+    load->start_consumers = start_pop;
+    load->admin.is_orderly = rng_chance(&load->w->rng, 0.7);
+    use_phases(load, load->admin.is_orderly);
+}
+
+static void plan_lite(struct workload *load)
+{
+    load->start_consumers = start_lite;
+    use_lite_topics(load, (enum lite_model)rng_below(&load->w->rng, LITE_MODELS));
+}
+
+static const struct workload_kind {
+    const char *name;
+    void (*plan)(struct workload *load);
+} kinds[] = {
+    {"pop", plan_pop},       {"fifo", plan_fifo}, {"priority", plan_priority},
+    {"resize", plan_resize}, {"lite", plan_lite},
+};
+#define KINDS (sizeof kinds / sizeof kinds[0])
+
+/* ---- starting ---- */
+
+static void on_ready(void *arg)
+{
+    struct workload *load = arg;
+    load->start_consumers(load);
+    producer_start(load->w, &load->producer);
+}
+
+static void start(struct world *w, const struct workload_kind *kind)
+{
+    struct workload *load = world_alloc(w, sizeof *load);
+    *load = (struct workload){.w = w,
+                              .admin = {.name = kind->name, .queues = 3, .on_ready = on_ready, .arg = load},
+                              .producer.pause_us = SEND_US,
+                              .stall_us = STALL_US};
+    kind->plan(load);
+    world_note(w, "workload %s: orderly=%d resizing=%d %s", kind->name, load->admin.is_orderly,
+               (int)load->admin.resizing, load->group_attributes);
+    load->producer.topic = topic_history_new(w, kind->name, load->stall_us);
+    load->producer.route = topic_admin_start(w, &load->admin);
+}
+
+static const struct workload_kind *find(const char *name)
+{
+    for (size_t i = 0; i < KINDS; i++)
+        if (strcmp(kinds[i].name, name) == 0)
+            return &kinds[i];
+    return NULL;
+}
+
+bool workloads_have(const char *name)
+{
+    return find(name) != NULL;
+}
+
+void workloads_start(struct world *w, const char *only)
+{
+    if (only) {
+        start(w, find(only));
+        return;
+    }
+    for (size_t i = 0, wanted = PER_SEED; i < KINDS; i++) {
+        if (rng_below(&w->rng, KINDS - i) >= wanted)
+            continue;
+        start(w, &kinds[i]);
+        wanted--;
+    }
+}
