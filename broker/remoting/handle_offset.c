@@ -159,6 +159,32 @@ static bool asks_other_replicas(const struct request *req, const struct queue_re
     return true;
 }
 
+static void on_flushed(void *arg, int err, const struct state_result *refused)
+{
+    struct pending *p = arg;
+    p->flushed = err == 0 && !refused;
+    gate_again(p);
+}
+
+/* A query returns only a stored offset, which no failover takes back. It first waits for the commits that came before
+ * it, because a client does not wait for its one-way commits. Returns true if the request was taken over. */
+static bool waits_for_commits(const struct request *req, const struct queue_ref *q, struct str group)
+{
+    const struct front *f = req->user;
+    const struct pending *kept = req->kept;
+    uint32_t id = (uint32_t)q->queue_id;
+    uint64_t newest, stored;
+    if (kept->flushed || gather_offset(f->gather, group, q->topic, id, &newest) != 0 ||
+        (state_offset(f->state, group, q->topic, id, &stored) == 0 && stored == newest))
+        return false;
+    struct pending *p = gate_keep(req);
+    if (gather_commit(f->gather, group, q->topic, id, newest, on_flushed, p) != 0) {
+        reply_code(&p->reply, RC_SYSTEM_BUSY, "too many offsets are being committed");
+        gate_end(p);
+    }
+    return true;
+}
+
 void handle_offset_query(struct request *req)
 {
     if (light_serves_queue(req))
@@ -167,10 +193,10 @@ void handle_offset_query(struct request *req)
     struct str group = remoting_str(req->cmd, "consumerGroup");
     struct queue_ref q;
     uint64_t offset;
-    if (!queue_ref_read(req, &q))
+    if (!queue_ref_read(req, &q) || (q.queue_id >= 0 && waits_for_commits(req, &q, group)))
         return;
     int rc = q.queue_id < 0 ? ERR_NOT_FOUND
-                            : gather_offset(f->gather, group, q.topic, (uint32_t)q.queue_id, &offset);
+                            : state_offset(f->state, group, q.topic, (uint32_t)q.queue_id, &offset);
     struct offset_name name = {group, q.topic, (uint32_t)q.queue_id};
     struct rewind_reader reader;
     if (rewind_find_reader(f, req->kept, &name, &reader))

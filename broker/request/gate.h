@@ -31,6 +31,8 @@ enum {
     /* With slaveReadEnable a follower tries it first (pending.on_follower), and calls gate_again if it cannot
      * answer. */
     ROW_FOLLOWER = 1u << 5,
+    /* It is routed as a read, but like a write it is never sent a second time once it may have been stored. */
+    ROW_ONCE = 1u << 6,
 };
 
 struct gate_counters {

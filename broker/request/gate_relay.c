@@ -96,7 +96,7 @@ static void on_relay_answer(void *arg, int err, const uint8_t *frame, uint32_t l
     } else if (err == ERR_TOO_LARGE) {
         reply_code(&p->reply, RC_SYSTEM_ERROR, "the answer is too large to be relayed by a follower");
         gate_end(p);
-    } else if (err == ERR_NOT_LEADER || !(p->flags & ROW_WRITE)) {
+    } else if (err == ERR_NOT_LEADER || !(p->flags & (ROW_WRITE | ROW_ONCE))) {
         gate_come_back(p);
     } else if (err == ERR_TIMEOUT) {
         gate_give_up(p, "the leader did not answer in time, the outcome is unknown");

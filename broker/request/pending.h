@@ -68,6 +68,7 @@ struct pending {
     bool repeated;                 /* see struct request */
     bool traced;                   /* of a send: its TRACE_ON */
     bool charged;                  /* The send has been counted against its quotas. */
+    bool flushed;                  /* The commits that came before this offset query are stored. */
 
     uint32_t frame_len, body_len; /* the body is at the frame's end */
     struct buf *frame;            /* the client's; may be NULL in HANDLED, and while there is `entry` */

@@ -1,5 +1,5 @@
 /*
- * Consumer offsets: gathered, one proposal at a time, read back before they are applied; and where a
+ * Consumer offsets: gathered, one proposal at a time, and stored before a query sees them; and where a
  * new group begins.
  */
 #include "broker/context/counters.h"
@@ -51,6 +51,46 @@ START_TEST(answers_after_apply)
     rig_settle();
     rig_expect(1, RC_SUCCESS);
     ck_assert_uint_eq(now_offset(), 5);
+}
+END_TEST
+
+/* A reader must not see an offset that a failover can take back, nor miss a one-way commit that it has sent. */
+START_TEST(a_query_returns_only_stored_offsets)
+{
+    bool is_lost = _i;
+    fill("0", 9);
+    commit(1, "0", "5");
+    rig_settle();
+    rig.settings.offsets_gather_ms = 600000;
+    rig_ask_oneway(UPDATE_CONSUMER_OFFSET, "consumerGroup", "g", "topic", "T", "queueId", "0", "commitOffset",
+                   "7", NULL);
+    rig_ask(2, QUERY_CONSUMER_OFFSET, "consumerGroup", "g", "topic", "T", "queueId", "0");
+    ck_assert(!rig_answered(2));
+    rig_until(rig.pending_count == 1);
+    if (is_lost) {
+        rig_lose(ERR_LOST);
+    } else {
+        commit(3, "0", "8"); /* Later commits do not keep the query waiting. */
+        rig_commit();
+    }
+    rig_until(rig_answered(2));
+    ck_assert_int_eq(rig_number(2, "offset"), is_lost ? 5 : 7);
+    rig_settle();
+}
+END_TEST
+
+/* The old leader may have stored it. Stored again, it would undo the commits that came in between. */
+START_TEST(a_forwarded_commit_is_not_repeated)
+{
+    rig.other_up = true;
+    rig_role(false, OTHER);
+    commit(1, "0", "1");
+    rig_until(rig.relay_count == 1);
+    rig_relay_ends(ERR_CLOSED, NULL, 0);
+    rig_role(true, SELF);
+    rig_settle();
+    rig_expect(1, RC_SERVICE_NOT_AVAILABLE);
+    ck_assert_uint_eq(now_offset(), UINT64_MAX);
 }
 END_TEST
 
@@ -390,6 +430,8 @@ int main(void)
     tcase_set_timeout(t, 60);
     tcase_add_checked_fixture(t, one_message, rig_end);
     tcase_add_test(t, answers_after_apply);
+    tcase_add_loop_test(t, a_query_returns_only_stored_offsets, 0, 2);
+    tcase_add_test(t, a_forwarded_commit_is_not_repeated);
     tcase_add_test(t, one_way_commits_coalesce);
     tcase_add_test(t, many_commits_go_one_entry_after_the_other);
     tcase_add_test(t, each_commit_has_its_own_outcome);

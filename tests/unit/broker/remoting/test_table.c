@@ -384,7 +384,7 @@ START_TEST(at_a_follower)
         rig_expect(1, r->answer);
     for (uint32_t i = 0; i < handler_row_count; i++) {
         if (handler_rows[i].code == r->code)
-            ck_assert_int_eq(unknown, (handler_rows[i].flags & ROW_WRITE) != 0);
+            ck_assert_int_eq(unknown, (handler_rows[i].flags & (ROW_WRITE | ROW_ONCE)) != 0);
     }
 }
 END_TEST
