@@ -5,8 +5,9 @@
 
 The schedule - when, what, to whom, for how long - follows from seed and seconds alone; roles in it ("leader", "follower 1")
 are looked up when the time has come. mqperf sends, consumes and judges meanwhile; the programs of tests/chaos do the same for
-transactions, timers, order by key, and POP. Afterwards everything is healed and started, and the replicas must agree. Prints a
-line per fault, one PASS or FAIL per check, a JSON summary (also in RUN_DIR/summary.json) and at last "N passed, N failed".
+transactions, timers, order by key, and POP, and chaos_linearizability.py records a history for Porcupine. Afterwards everything is
+healed and started, and the replicas must agree. Prints a line per fault, one PASS or FAIL per check, a JSON summary (also in
+RUN_DIR/summary.json) and at last "N passed, N failed".
 
 With LOAD=java the load and its verdict are those of chaos_java.py instead, and the group has a group address: a floating one
 with --own-net, else a shared port.
@@ -27,6 +28,7 @@ import sys
 import time
 
 import chaos_java
+import chaos_linearizability
 import foreign_load
 from chaos_machines import BRIDGE_HOST, FLOATING_HOST, HOSTS, NODES, Disk, Net
 from replicas import Cluster, TOP
@@ -434,6 +436,12 @@ def start_java_load(run):
     return {"java": chaos_java.start(run.cluster.namesrv, run.cluster.run_dir)}
 
 
+def start_recorder(run, seed, seconds):
+    for topic, queues in chaos_linearizability.TOPICS.items():
+        run.admin("updateTopic", "-c", "RaftCluster", "-t", topic, "-r", str(queues), "-w", str(queues))
+    return chaos_linearizability.Recorder(run.cluster.namesrv, run.cluster.run_dir, seed, int(seconds))
+
+
 def heal_all(run):
     if run.net is not None:
         run.net.heal()
@@ -491,7 +499,7 @@ def main():
     java = os.environ.get("LOAD") == "java"
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
 
-    net, loads = None, {}
+    net, recorder, loads = None, None, {}
     cluster = Cluster(run_dir, extra=SETTINGS)
     try:
         if options.own_net:
@@ -507,6 +515,7 @@ def main():
         disks = [Disk(os.path.join(run_dir, name(n))) for n in cluster.members if options.own_disks]
         cluster.script("start")
         run = Run(cluster, net, disks)
+        recorder = None if java else start_recorder(run, seed, seconds)
         loads = start_java_load(run) if java else start_loads(cluster, seed, seconds)
         run.begin = time.monotonic()
         run.carry_out(faults)
@@ -514,11 +523,14 @@ def main():
         if java:
             v, p = chaos_java.judge(loads["java"], run.check), {}
         else:
+            recorder.judge(run.check)
             v, p = judge_loads(run, loads, max([f.at + f.hold for f in faults], default=0))
         judge_replicas(run)
     finally:
         for load in loads.values():
             load.kill()
+        if recorder is not None:
+            recorder.kill()
         if net is not None:
             net.heal()
         for n in cluster.members:

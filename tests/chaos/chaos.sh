@@ -10,7 +10,7 @@ export PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 command=(python3 "$top/chaos.py" "$@")
 
 case ${LOAD:-} in
-"") ;;
+"") python3 "$top/chaos_linearizability.py" ;;
 java) python3 "$top/foreign_load.py" java5 ;;
 *)
     echo "chaos: LOAD is \"$LOAD\"; it may be java, or unset for our own client" >&2

@@ -22,11 +22,12 @@
 #include "tests/chaos/topic.h"
 
 #define TOPIC          "chaos_transactions"
+#define GROUP          "chaos_transactions"
 #define BROKER         "RaftNode00" /* as deploy/cluster.sh calls it */
 #define PRODUCERS      4
 #define PAUSE_US       20000u /* of each, between two transactions */
 #define ANSWER_MS      5000u
-#define JSON_NODES_MAX 1000u
+#define JSON_NODES_MAX 1000000u
 
 enum stage {
     UNSENT,
@@ -115,7 +116,7 @@ static void produce(void)
     lmq_error error;
     lmq_producer *producer;
     prctl(PR_SET_PDEATHSIG, SIGKILL);
-    must(lmq_producer_new(load_connect(NULL), "chaos_transactions", &producer, &error), &error);
+    must(lmq_producer_new(load_connect(NULL), GROUP, &producer, &error), &error);
     must(lmq_producer_on_check(producer, answer, NULL), &error);
     do { /* at least one: who has never sent is not connected, and cannot be asked */
         send_next(producer);
@@ -156,7 +157,7 @@ static void keep_producers(void)
 /* How many transactions wait for a decision; -1: the broker does not say. */
 static int64_t count_undecided(lmq_client *client)
 {
-    const char *const fields[] = {"from", "0", "maxNums", "1", NULL};
+    const char *const fields[] = {"producerGroup", GROUP, NULL};
     lmq_answer *answer;
     struct json_doc *doc;
     struct err err;
@@ -167,7 +168,8 @@ static int64_t count_undecided(lmq_client *client)
     struct str body;
     body.p = lmq_answer_body(answer, &body.len);
     if (lmq_answer_code(answer) == RC_SUCCESS && json_parse(body, JSON_NODES_MAX, &doc, &err) == 0) {
-        count = json_get_i64(json_root(doc), "undecided", -1);
+        const struct json *list = json_get(json_root(doc), "transactions");
+        count = list ? (int64_t)json_count(list) : -1;
         json_free(doc);
     }
     lmq_answer_free(answer);
