@@ -9,7 +9,6 @@
 
 #define STEP_MS        10u
 #define ANSWER_STEP_MS 1u   /* a request that arrives while we do not read is lost to its client */
-#define ANSWER_MS      500u /* after the hand-over: for requests somebody waits for */
 #define CLOSE_MS       250u /* Java clients have this long to close their connections. */
 #define LOG_MS         500u /* for the log's disk, see on_log_late */
 
@@ -105,7 +104,7 @@ static void on_step(void *arg)
     if (!waits && !s->paused)
         take_no_more_requests(s);
     if (!waits && s->answer_until_ms == 0)
-        s->answer_until_ms = now_ms + ANSWER_MS;
+        s->answer_until_ms = now_ms + (uint64_t)f->settings->shutdown_response_ms;
     if (waits || (now_ms < s->answer_until_ms && owes_answers(&s->parts))) {
         timer_start(&s->step, waits ? STEP_MS : ANSWER_STEP_MS);
         return;

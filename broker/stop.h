@@ -34,8 +34,8 @@ struct stop {
 };
 
 void stop_init(struct stop *s, struct loop *loop);
-/* Begin; the loop stops some moments later, at most after shutdownHandoverMs or shutdownDrainMs and about a second.
- * Once is enough. */
+/* Begin; the loop stops some moments later, at most after shutdownHandoverMs or shutdownDrainMs, then
+ * shutdownResponseMs and about a second. Once is enough. */
 void stop_begin(struct stop *s, const struct stop_parts *parts);
 void stop_release(struct stop *s);
 

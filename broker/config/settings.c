@@ -301,6 +301,8 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW(
         "shutdownDrainMs", shutdown_drain_ms, "2000", 0, 60000, "ms",
         "on SIGTERM with groupAddressMode=external: go on serving until the load balancer has noticed"),
+    CONF_INT_ROW("shutdownResponseMs", shutdown_response_ms, "500", 0, 60000, "ms",
+                 "on SIGTERM, after the handover: wait until clients have their outstanding responses"),
     CONF_BOOL_ROW("exitWhenRemoved", exit_when_removed, "true",
                   "false: a removed replica only answers probes on httpPort, until SIGTERM. For containers "
                   "that are restarted whenever they end"),

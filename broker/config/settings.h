@@ -101,7 +101,7 @@ struct settings {
     int64_t stuck_after_ms, nobody_after_ms, slow_after_ms;
     int64_t conns_max, conns_max_bytes, conn_out_max_bytes, conn_idle_s, net_threads;
     struct tls_settings tls;
-    int64_t shutdown_handover_ms, shutdown_drain_ms, linger_ms;
+    int64_t shutdown_handover_ms, shutdown_drain_ms, shutdown_response_ms, linger_ms;
     int64_t log_format; /* enum log_format */
 };
 
