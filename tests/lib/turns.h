@@ -1,36 +1,29 @@
 /*
- * turns.h - is a turn of the loop short enough? A leader that is busy for longer sends its heartbeats late.
+ * turns.h - runs long work one piece at a time, so that a test can count what each piece does.
  *
- * The limit is for the program as users run it. A sanitizer or an emulator makes everything several times slower, so
- * there only the share counts: no turn may do a third of the whole work.
+ * A turn of the loop ends after the piece that uses up its time (tests/unit/common/runtime/test_pieces.c). So turns are
+ * short, and a leader's heartbeats punctual, if every piece is small.
  */
 #ifndef TESTS_LIB_TURNS_H
 #define TESTS_LIB_TURNS_H
 
 #include <stdbool.h>
-#include <stdint.h>
-#include <stdlib.h>
 
-#define TURN_MAX_US 5000u /* CPU time */
+#include "common/runtime/pieces.h"
 
-#if defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define TURNS_SANITIZED 1
-#endif
-#endif
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define TURNS_SANITIZED 1
-#endif
-
-static inline bool turn_is_short(uint64_t longest_us, uint64_t all_us)
+/* While it is set, work that is started only waits. The loop must not run meanwhile. */
+static inline void turns_set_manual(struct pieces *pieces, bool is_manual)
 {
-#ifdef TURNS_SANITIZED
-    bool slowed = true;
-#else
-    const char *emulator = getenv("CROSS_EMULATOR");
-    bool slowed = emulator && *emulator;
-#endif
-    return longest_us < TURN_MAX_US || (slowed && longest_us < all_us / 3);
+    pieces->running = is_manual;
+}
+
+/* Does the next piece, of which there must be one. */
+static inline void turns_run_piece(struct pieces *pieces)
+{
+    struct piecework *work = TAILQ_FIRST(&pieces->waiting);
+    pieces_stop(pieces, work);
+    if (work->next(work->arg))
+        pieces_start(pieces, work);
 }
 
 #endif

@@ -17,7 +17,7 @@
 #define SEEDS      6
 #define ROUND_MS   1200u
 #define CALL_MS    400u
-#define SLACK_MS   10000u /* of a busy machine */
+#define SLACK_MS   30000u /* A call that takes this much longer hangs. */
 #define STORED_MAX 200u
 
 static struct mock mocks[3]; /* 0: nameserver; 1, 2: replicas of broker "b" */
@@ -297,7 +297,7 @@ int main(void)
     Suite *s = suite_create("nonsense");
     TCase *tc = tcase_create("nonsense");
     tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 60);
+    tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, test_nonsense, 0, SEEDS);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);

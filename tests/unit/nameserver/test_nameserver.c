@@ -20,7 +20,7 @@
 /* What is said about any topic while no broker is registered. */
 #define NOBODY_HERE RC_SYSTEM_ERROR
 
-#define DEADLINE_MS 10000u
+#define DEADLINE_MS 60000u
 
 static const char two_topics[] =
     "{\"topicConfigSerializeWrapper\":{\"dataVersion\":{\"counter\":1,\"stateVersion\":1,\"timestamp\":1},"

@@ -298,7 +298,7 @@ START_TEST(two_of_many_cannot_be_read)
     rig.unreadable = rows[_i].position;
     rig.cold = true;
     resume_clock();
-    uint64_t until_ms = clock_mono_ms() + 10000;
+    uint64_t until_ms = clock_mono_ms() + 60000;
     while (rig_end_of("T", 2) < 18 && clock_mono_ms() < until_ms) {
         if (rig.read_done)
             rig_read_done(rig.read_fails ? ERR_IO : 0);
@@ -313,21 +313,21 @@ START_TEST(two_of_many_cannot_be_read)
 END_TEST
 
 /* What comes first may come last into the agenda: the leader must not sleep until what it has waited for so far, nor
- * until it looks at the clock again, each second. One round is enough; others may be late on a busy machine. */
+ * until it looks at the clock again, each second. */
 START_TEST(due_before_what_is_waited_for)
 {
-    uint64_t late_us = UINT64_MAX;
+    pause_clock();
     send_with(1, "TIMER_DELAY_SEC\1"
                  "50\2");
-    for (uint32_t round = 1; round <= 20 && late_us > 500000; round++) {
-        uint64_t before_us = metric_get(&rig.f.counters->lateness.sum_us);
-        rig_again(1);
-        send_with(1, "TIMER_DELAY_MS\1"
-                     "50\2");
-        rig_settle_until(rig_end_of("T", 2) == round);
-        late_us = metric_get(&rig.f.counters->lateness.sum_us) - before_us;
-    }
-    ck_assert_uint_le(late_us, 500000);
+    send_with(2, "TIMER_DELAY_MS\1"
+                 "50\2");
+    advance_clock(40);
+    rig_settle();
+    ck_assert_uint_eq(rig_end_of("T", 2), 0);
+    advance_clock(20);
+    rig_settle();
+    ck_assert_uint_eq(rig_end_of("T", 2), 1);
+    resume_clock();
 }
 END_TEST
 

@@ -1,7 +1,6 @@
 /*
  * What nameservers are told, and how often: a nameserver on loopback that takes registrations apart.
  */
-#include <time.h>
 #include <zlib.h>
 
 #include "broker/registration/register.h"
@@ -11,6 +10,7 @@
 #include "common/protocol/codes.h"
 #include "common/protocol/remoting.h"
 #include "common/runtime/pieces.h"
+#include "tests/lib/paused_clock.h"
 #include "tests/lib/turns.h"
 #include "tests/unit/broker/state/fixture.h"
 
@@ -129,21 +129,27 @@ static void on_close(struct conn *conn, int why)
 
 static const struct conn_ops ops = {.on_frame = on_frame, .on_close = on_close};
 
+/* The clock is paused, so that every turn takes a millisecond, however much work it has and however slow the machine is. */
+static void turn(void)
+{
+    advance_clock(1);
+    loop_turn(f.loop, 0);
+}
+
 static void turns(uint32_t ms)
 {
     for (uint64_t end_ms = loop_now_ms(f.loop) + ms; loop_now_ms(f.loop) < end_ms;)
-        loop_turn(f.loop, 1);
+        turn();
 }
 
-/* Returns the turns of the loop it took. On a busy machine a clock would say nothing: but what is done at once takes
- * about as many turns as the first registration, and what waits for its time takes many more, of a millisecond each. */
+/* Returns the turns of the loop it took. What is done at once takes about as many as the first registration. */
 static uint32_t first_turns;
 static uint32_t until_registered(uint32_t count)
 {
     uint32_t turns = 0;
     for (; registrations < count; turns++) {
         ck_assert_uint_lt(turns, 20000);
-        loop_turn(f.loop, 1);
+        turn();
     }
     return turns;
 }
@@ -168,13 +174,20 @@ static void make_topics(uint32_t count)
     }
 }
 
-static void begin(void)
+static void listen_at(uint16_t port)
 {
     struct conn_limits limits = {.frame_max_bytes = REMOTING_FRAME_MAX_BYTES,
                                  .frame_min_bytes = 8,
                                  .out_max_bytes = 1u << 20,
                                  .conns_max = 10};
     struct err err;
+    ck_assert_int_eq(listener_open(f.loop, "127.0.0.1", port, &ops, &limits, NULL, &listener, &err), 0);
+}
+
+static void begin(void)
+{
+    struct err err;
+    pause_clock();
     memory = memory_checkpoint_new();
     rig_open(&rig, memory_checkpoint_door(memory), 64);
     conf_init(&conf, settings_rows, settings_row_count, &settings);
@@ -191,7 +204,7 @@ static void begin(void)
     f.gate = gate_new(&(struct gate_opts){.loop = f.loop, .settings = &settings, .self = 1});
     gate_on_changed(f.gate, &(struct gate_role){.serving = true, .leader = 1, .term = 1});
     registrations = departures = checks = 0;
-    ck_assert_int_eq(listener_open(f.loop, "127.0.0.1", 0, &ops, &limits, NULL, &listener, &err), 0);
+    listen_at(0);
 }
 
 static void start(void)
@@ -217,6 +230,7 @@ static void end(void)
     rig_crash(&rig);
     rig.checkpoint.close(rig.checkpoint.impl);
     memory_checkpoint_free(memory);
+    resume_clock();
 }
 
 #define SOME   25000u
@@ -280,7 +294,7 @@ static void until_checked(uint32_t count)
     uint64_t give_up_ms = loop_now_ms(f.loop) + 20000;
     while (checks < count) {
         ck_assert_uint_lt(loop_now_ms(f.loop), give_up_ms);
-        loop_turn(f.loop, 10);
+        turn();
     }
 }
 
@@ -313,7 +327,7 @@ START_TEST(a_connection_that_answers_nothing_is_replaced)
     uint64_t heard_ms = loop_now_ms(f.loop);
     deaf = true;
     while (registrations < 2) {
-        loop_turn(f.loop, 10);
+        turn();
         ck_assert_uint_lt(loop_now_ms(f.loop), heard_ms + REGISTER_LIFE_MS);
     }
     ck_assert_uint_ne(registered_over, first);
@@ -356,16 +370,29 @@ START_TEST(who_is_refused_asks_again)
 }
 END_TEST
 
+/* The broker does not back off, however long the nameserver was away. */
+START_TEST(a_restarted_nameserver_is_told_within_a_second)
+{
+    start();
+    until_checked(1);
+    uint16_t port = listener_port(listener);
+    listener_close(listener);
+    turns(2500);
+    listen_at(port);
+    ck_assert_uint_le(until_registered(2), 1000);
+}
+END_TEST
+
 /* Clients must not be sent to a broker that has ended. */
 START_TEST(who_leaves_says_so_and_does_not_come_back)
 {
     settings.register_period_ms = 10;
     start();
     while (registrar_registered(registrar) == 0)
-        loop_turn(f.loop, 1);
+        turn();
     registrar_leave(registrar);
     while (departures == 0)
-        loop_turn(f.loop, 1);
+        turn();
     uint32_t before = registrations;
     make_topic("T");
     conn_close(asking);
@@ -387,7 +414,7 @@ START_TEST(of_many_topics_new_ones_are_told_together)
         char name[16];
         snprintf(name, sizeof name, "T%d", i);
         make_topic(name);
-        loop_turn(f.loop, 1);
+        turn();
     }
     until_registered(3);
     turns(2 * GAP_MS);
@@ -421,7 +448,7 @@ START_TEST(a_topic_is_waited_for)
     uint32_t done = 0;
     start();
     while (registrar_registered(registrar) == 0)
-        loop_turn(f.loop, 1);
+        turn();
     registrar_wait(registrar, count_done, &done);
     ck_assert_uint_eq(done, 1); /* nothing is new */
     silent = true;
@@ -431,12 +458,12 @@ START_TEST(a_topic_is_waited_for)
     ck_assert_uint_eq(done, 1);
     accept_registration();
     while (done == 1)
-        loop_turn(f.loop, 1);
+        turn();
     make_topic("U");
     uint64_t from_ms = loop_now_ms(f.loop);
     registrar_wait(registrar, count_done, &done);
     while (done == 2)
-        loop_turn(f.loop, 1);
+        turn();
     ck_assert_uint_ge(loop_now_ms(f.loop), from_ms + REGISTER_WAIT_MS);
 }
 END_TEST
@@ -463,45 +490,45 @@ static void on_made(void *arg, struct register_body body)
     made = body;
 }
 
-static uint64_t cpu_us(void)
+/* Returns the number of pieces in which the table is made. With `grows`, a topic is added after each. */
+static uint32_t count_pieces(bool grows)
 {
-    struct timespec t;
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+    uint32_t topics = state_topic_count(f.state), count = 0;
+    struct body_maker *m = body_maker_new(&f, state_topics_version(f.state), true, on_made, NULL);
+    made = (struct register_body){0};
+    turns_set_manual(f.pieces, true);
+    for (body_maker_start(m); !made.buf; count++) {
+        turns_run_piece(f.pieces);
+        char name[32];
+        snprintf(name, sizeof name, "%u-new", count);
+        if (grows)
+            make_topic(name);
+    }
+    turns_set_manual(f.pieces, false);
+    body_maker_free(m);
+    ck_assert(made.packed);
+    ck_assert_uint_ge(packed_topics((struct str){(const char *)made.buf->data, made.buf->len}), topics);
+    buf_unref(made.buf);
+    return count;
 }
 
-/* A leader sends heartbeats meanwhile. Topics come and go, and what is told is still well formed. */
+/* A leader sends heartbeats meanwhile, so a piece may write only so many topics, or compress so many bytes. Topics are
+ * added between the pieces, and what is told is still well formed. */
 START_TEST(a_large_table_is_made_in_short_turns)
 {
-    make_topics(50000);
-    for (int tries = 0;; tries++) { /* a busy machine may make a piece slow once, but not five times */
-        struct body_maker *m = body_maker_new(&f, state_topics_version(f.state), true, on_made, NULL);
-        uint64_t longest_us = 0, all_us = 0;
-        uint32_t turns = 0;
-        made = (struct register_body){0};
-        body_maker_start(m);
-        for (; !made.buf; turns++) {
-            static struct entry_bytes e;
-            uint64_t begun_us = cpu_us();
-            loop_turn(f.loop, 1000);
-            uint64_t us = cpu_us() - begun_us;
-            longest_us = us > longest_us ? us : longest_us;
-            all_us += us;
-            char name[32];
-            snprintf(name, sizeof name, "%u-new", turns);
-            entry_topic_put(&e, name, 1, 1);
-            ck_assert_int_eq(rig_apply(&rig, &e)->code, 0);
+    enum { TOPICS = 12000, SHORT = 6, LONG = 120, PIECE_TOPICS = 64, PIECE_BYTES = 65536 };
+    uint32_t pieces[2];
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < TOPICS; i++) {
+            char name[LONG + 1];
+            snprintf(name, sizeof name, "%0*d", round == 0 ? SHORT : LONG, i);
+            make_topic(name);
         }
-        body_maker_free(m);
-        ck_assert(made.packed);
-        ck_assert_uint_ge(packed_topics((struct str){(const char *)made.buf->data, made.buf->len}), 50000);
-        buf_unref(made.buf);
-        ck_assert_uint_gt(turns, 3);
-        if (turn_is_short(longest_us, all_us))
-            break;
-        ck_assert_msg(tries < 5, "a turn took %llu of %llu us of CPU time", (unsigned long long)longest_us,
-                      (unsigned long long)all_us);
+        pieces[round] = count_pieces(false);
     }
+    ck_assert_uint_ge(pieces[0], TOPICS / PIECE_TOPICS);
+    ck_assert_uint_ge(pieces[1], 2 * pieces[0] + TOPICS * (LONG - SHORT) / PIECE_BYTES);
+    count_pieces(true);
 }
 END_TEST
 
@@ -533,6 +560,7 @@ int main(void)
     tcase_add_test(t, a_connection_that_answers_nothing_is_replaced);
     tcase_add_test(t, a_group_has_one_mark);
     tcase_add_test(t, who_is_refused_asks_again);
+    tcase_add_test(t, a_restarted_nameserver_is_told_within_a_second);
     tcase_add_test(t, who_leaves_says_so_and_does_not_come_back);
     tcase_add_test(t, of_many_topics_new_ones_are_told_together);
     tcase_add_test(t, a_role_is_told_at_once);

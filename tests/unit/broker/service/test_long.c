@@ -1,8 +1,6 @@
 /*
  * Requests about very much: the loop must come back to its sockets meanwhile, and the answer must be whole.
  */
-#include <time.h>
-
 #include "broker/context/counters.h"
 #include "broker/service/answer.h"
 #include "common/json/json.h"
@@ -12,12 +10,7 @@
 #define QUEUES 65536u
 #define TOPICS 1000
 
-static uint64_t cpu_us(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
-}
+#define PIECE_MAX_BYTES 32768u /* Limits what one piece may add to an answer. */
 
 /* A topic of the most queues with a group that has read them all, and many small topics. */
 static void begin(void)
@@ -56,17 +49,6 @@ static const struct long_row long_rows[] = {
     {GET_SYSTEM_TOPIC_LIST_FROM_BROKER, "x", "", "topicList", TOPICS + 10},
 };
 
-static uint64_t longest_turn_us, all_turns_us;
-
-static void timed(void (*step)(void))
-{
-    uint64_t begun_us = cpu_us();
-    step();
-    uint64_t us = cpu_us() - begun_us;
-    longest_turn_us = us > longest_turn_us ? us : longest_turn_us;
-    all_turns_us += us;
-}
-
 static const struct long_row *asked;
 
 static void ask(void)
@@ -74,25 +56,22 @@ static void ask(void)
     rig_ask(2, asked->code, asked->key, asked->value);
 }
 
-static void turn(void)
-{
-    loop_turn(rig.f.loop, 1000);
-}
-
-/* Ask, and see that no turn is long. A busy machine may make a piece slow once, but not five times. */
+/* The handler's own work counts as a piece, too. */
 static void ask_in_short_turns(void)
 {
-    for (int tries = 0;; tries++) {
-        longest_turn_us = all_turns_us = 0;
-        rig_again(2);
-        timed(ask);
-        while (!rig_answered(2))
-            timed(turn);
-        if (turn_is_short(longest_turn_us, all_turns_us))
-            return;
-        ck_assert_msg(tries < 5, "%d: a turn took %llu of %llu us of CPU time", asked->code,
-                      (unsigned long long)longest_turn_us, (unsigned long long)all_turns_us);
+    size_t written = 0;
+    rig_again(2);
+    turns_set_manual(rig.f.pieces, true);
+    for (ask(); !rig_answered(2); turns_run_piece(rig.f.pieces)) {
+        ck_assert(!TAILQ_EMPTY(&rig.f.pieces->waiting));
+        const struct answer *answer = TAILQ_FIRST(&rig.f.pieces->waiting)->arg;
+        size_t now_written = answer->body.b ? answer->body.b->len : 0;
+        ck_assert_uint_le(now_written - written, PIECE_MAX_BYTES);
+        written = now_written;
     }
+    turns_set_manual(rig.f.pieces, false);
+    ck_assert_uint_gt(written, 0);
+    ck_assert_uint_le(rig_answer(2)->body.len - written, PIECE_MAX_BYTES);
 }
 
 START_TEST(long_answers_are_written_in_short_turns)
@@ -137,8 +116,12 @@ START_TEST(answers_are_dropped_with_the_process)
         ck_assert_ptr_nonnull(clients_join(rig.f.clients, CLIENT_CONSUMER, STR("many"), &who));
     }
     asked = &long_rows[0];
+    turns_set_manual(rig.f.pieces, true);
     ask();
     rig_ask(3, GET_CONSUMER_CONNECTION_LIST, "consumerGroup", "many");
+    for (int i = 0; i < 10; i++)
+        turns_run_piece(rig.f.pieces);
+    turns_set_manual(rig.f.pieces, false);
     ck_assert(!rig_answered(2) && !rig_answered(3));
 }
 END_TEST

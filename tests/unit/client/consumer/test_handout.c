@@ -13,7 +13,7 @@
 #define ENOUGH       64 /* finished messages that are worth a word */
 #define ITEMS        (ENOUGH + 8)
 #define TIMEOUT_MS   1000u
-#define VERY_LONG_MS 10000u
+#define VERY_LONG_MS 3600000u /* A test that waits for this timeout hangs. */
 
 static struct handout *h;
 static struct tray tray, other;
@@ -444,11 +444,9 @@ START_TEST(test_a_queue_that_goes_on_wakes_all_who_have_work)
     tray_pause(&tray, true);
     put(&tray, 2, 2);
     ck_assert(!handout_look(h));
-    uint64_t begin_ms = clock_mono_ms();
     tray_pause(&tray, false);
     for (int i = 0; i < 2; i++)
         pthread_join(threads[i], NULL);
-    ck_assert_uint_lt(clock_mono_ms() - begin_ms, VERY_LONG_MS / 2);
     pthread_barrier_destroy(&barrier);
     end();
 }

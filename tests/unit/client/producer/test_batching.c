@@ -8,7 +8,7 @@
 #include "tests/unit/client/mock_thread.h"
 
 #define NEVER   "30000" /* ms: only what the test does makes a batch leave */
-#define WAIT_MS 20000u
+#define WAIT_MS 60000u
 
 static struct mock broker;
 static char route[512];

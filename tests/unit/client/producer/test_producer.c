@@ -14,7 +14,7 @@
 #include "tests/unit/client/mock.h"
 #include "tests/unit/client/mock_thread.h"
 
-#define WAIT_MS       10000u
+#define WAIT_MS       60000u
 #define MESSAGE_BYTES (4u << 20) /* the largest body */
 
 static struct mock namesrv, a, b; /* a and b are broker groups of one replica each */
@@ -348,14 +348,17 @@ static void a_has_a_leader(void)
 START_TEST(test_a_group_with_a_leader_again_takes_its_turn)
 {
     lmq_send_result r;
-    uint64_t begin_ms = clock_mono_ms();
     at_mocks(a_has_no_leader);
     restart_client("pollNameServerInterval", "100");
     ck_assert_int_eq(send_to("T", &r), LMQ_OK);
     at_mocks(a_has_a_leader);
+    /* The client asks again only when it has the answer before. */
+    for (int before = atomic_load(&asked); atomic_load(&asked) < before + 3;)
+        usleep(1000);
+    int sends = 0;
     do {
+        ck_assert_int_le(++sends, 8); /* There are eight queues. */
         ck_assert_int_eq(send_to("T", &r), LMQ_OK);
-        ck_assert_uint_lt(clock_mono_ms() - begin_ms, 5000); /* before a message would try it */
     } while (strcmp(r.broker, "a") != 0);
 }
 END_TEST
@@ -476,11 +479,10 @@ static void all_are_silent(void)
 START_TEST(test_a_message_has_its_own_time)
 {
     lmq_message *m = lmq_message_new("T", "x", 1);
-    uint64_t begin_ms = clock_mono_ms();
+    restart_client("sendMsgTimeout", "3600000");
     at_mocks(all_are_silent);
     lmq_message_set_timeout(m, 100);
     ck_assert_int_eq(lmq_producer_send(producer, m, NULL, &error), LMQ_TIMEOUT);
-    ck_assert_uint_lt(clock_mono_ms() - begin_ms, 2000); /* sendMsgTimeout is 3000 */
     lmq_message_free(m);
 }
 END_TEST

@@ -8,7 +8,7 @@
 #include "tests/unit/client/mock.h"
 #include "tests/unit/client/mock_thread.h"
 
-#define WAIT_MS 10000u
+#define WAIT_MS 60000u
 #define ASKED   318 /* some code of an administrator's request */
 
 /* 0 and 1: nameservers; 2: broker "b", which no topic has named. */

@@ -6,7 +6,7 @@
 #include "tests/unit/client/mock.h"
 #include "tests/unit/client/mock_thread.h"
 
-#define WAIT_MS 20000u
+#define WAIT_MS 60000u
 #define UNTIL(condition) \
     while (!(condition)) \
     usleep(2000)

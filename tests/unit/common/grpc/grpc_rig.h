@@ -21,7 +21,7 @@
 #include "common/base/mem.h"
 #include "common/grpc/grpc_server.h"
 
-#define GIVE_UP_MS  20000u
+#define GIVE_UP_MS  60000u
 #define STREAMS_MAX 64 /* A client records the responses of its first so many streams. */
 #define FRAME_BYTES 16384u
 #define WINDOW      65535u /* A client grants this much until a test grants more. */

@@ -1,6 +1,7 @@
 /* test_conn.c - the life of a connection over real loopback sockets: opening, ends, deadlines, look-up by id. */
 #include <stdio.h>
 
+#include "tests/lib/paused_clock.h"
 #include "tests/unit/common/conn_rig.h"
 #include "tests/unit/common/net/local_port.h"
 
@@ -195,11 +196,13 @@ END_TEST
  * wrote last, and now its timer goes off. */
 static void silent_for(struct conn *conn, uint64_t read_ms, uint64_t write_ms)
 {
+    pause_clock();
     conn->last_read_ms = clock_mono_ms() - read_ms;
     conn->last_write_ms = clock_mono_ms() - write_ms;
     event_active(&conn->ev_timer, EV_TIMEOUT, 0);
     loop_turn(loop, 0);
     loop_turn(loop, 0);
+    resume_clock();
 }
 
 START_TEST(test_signs_of_life)
@@ -214,15 +217,16 @@ START_TEST(test_signs_of_life)
         ck_assert_int_eq(client.closes, 0);
         silent_for(conn, IDLE_MS / 2, 2 * IDLE_MS);
         ck_assert_int_eq(client.closes, 0);
-        conn->last_write_ms = conn->last_read_ms = clock_mono_ms() - IDLE_MS / 2;
+        uint64_t earlier_ms = clock_mono_ms() - IDLE_MS / 10;
+        conn->last_write_ms = conn->last_read_ms = earlier_ms;
         server_echoes = false;
         conn_write_buf(conn, frame_of(20, 'a'));
         TURN_UNTIL(conn_waiting_bytes(conn) == 0);
-        ck_assert_uint_gt(conn->last_write_ms, clock_mono_ms() - IDLE_MS / 4); /* written: alive */
-        ck_assert_uint_lt(conn->last_read_ms, clock_mono_ms() - IDLE_MS / 4);
+        ck_assert_uint_gt(conn->last_write_ms, earlier_ms); /* written: alive */
+        ck_assert_uint_eq(conn->last_read_ms, earlier_ms);
         conn_write_buf(server.conn, frame_of(20, 'b'));
         TURN_UNTIL(client.frames == (uint64_t)period + 1);
-        ck_assert_uint_gt(conn_last_read_ms(conn), clock_mono_ms() - IDLE_MS / 4); /* read: alive */
+        ck_assert_uint_gt(conn_last_read_ms(conn), earlier_ms); /* read: alive */
     }
     silent_for(conn, IDLE_MS + 1, IDLE_MS + 1);
     TURN_UNTIL(client.closes == 1);

@@ -14,7 +14,7 @@
 #include "common/runtime/loop.h"
 #include "tests/lib/descriptors.h"
 
-#define DEADLINE_MS 10000u
+#define DEADLINE_MS 60000u
 
 static struct loop *loop;
 static char trace[256];

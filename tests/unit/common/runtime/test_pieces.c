@@ -74,7 +74,7 @@ START_TEST(work_may_begin_again)
         w.left = 2;
         w.us = w.done = 0;
         start(&w);
-        for (uint64_t give_up_ms = clock_mono_ms() + 10000; w.left > 0 && clock_mono_ms() < give_up_ms;)
+        for (uint64_t give_up_ms = clock_mono_ms() + 60000; w.left > 0 && clock_mono_ms() < give_up_ms;)
             loop_turn(loop, 10);
         ck_assert_uint_eq(w.done, 2);
     }

@@ -14,6 +14,7 @@
 #include "dledger/net/peers.h"
 #include "dledger/net/relays.h"
 #include "dledger/net/wire.h"
+#include "tests/lib/paused_clock.h"
 
 #define WAIT_MS  60000u
 #define SEEN_MAX 64
@@ -806,16 +807,16 @@ END_TEST
 START_TEST(strangers_may_not_send_large_frames)
 {
     static uint8_t zeros[WIRE_FRAME_MAX / 4];
-    uint64_t began_ms = clock_mono_ms();
     wire_relay_req relay = LEDGERMQ__DLEDGER__RELAY_REQUEST__INIT;
     uint8_t bytes[WIRE_OUT_MAX];
     struct raw r;
     open_end(0, "g", 2);
     raw_connect(&r, addrs[0].port);
     put_be32(bytes, WIRE_STRANGER_MAX - 4 + 1);
+    pause_clock(); /* No timeout can close the connection. */
     conn_write(r.conn, bytes, WIRE_HEAD);
     TURN_UNTIL(r.closed);
-    ck_assert_uint_lt(clock_mono_ms() - began_ms, DL_PEERS_PING_MS);
+    resume_clock();
     raw_connect(&r, addrs[0].port);
     raw_hello(&r, 2, WIRE_REQUEST); /* a member may, in the same breath */
     conn_write(r.conn, bytes, wire_write(bytes, WIRE_REQUEST, WIRE_RELAY, 1, &relay.base, sizeof zeros));

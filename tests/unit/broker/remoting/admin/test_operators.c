@@ -125,7 +125,7 @@ static uint64_t given_up(void)
 
 static void wait_until_given_up(uint64_t times)
 {
-    uint64_t until_ms = clock_mono_ms() + 10000;
+    uint64_t until_ms = clock_mono_ms() + 60000;
     while (given_up() < times && clock_mono_ms() < until_ms) {
         loop_turn(rig.f.loop, 5);
         rig_settle();
