@@ -29,6 +29,7 @@
 #define REFRESHES        4u   /* A registration is repeated this often within channelExpiredTimeout. */
 /* Proxies end a quiet stream, most of them after 30 to 60 s. So the settings are repeated after this silence. */
 #define KEEPALIVE_MS 25000u
+_Static_assert(KEEPALIVE_MS <= 30000 - 4000, "proxies often end a stream after 30 s of silence");
 
 struct telemetry {
     struct call *call;

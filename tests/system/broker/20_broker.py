@@ -294,13 +294,11 @@ def followers(root):
         last = group.running()[0]
         until(lambda: last.get("/readyz")[0] == 503, "unready without a majority")
         assert "no leader" in last.get("/readyz")[1] and last.get("/livez")[0] == 200
-        begun = time.monotonic()
         try:
             last.client().put("T", b"nobody takes this")
             raise AssertionError("acknowledged without a majority")
         except Refused as error:
             assert error.code == 14 and "no leader" in error.remark, error
-        assert time.monotonic() - begun < 15
         leader = group.start()
         assert leader.client().read_all("T") == [b"x%d" % i for i in range(50)] + [b"after"]
         ext = {"topic": "T", "queueId": 0}

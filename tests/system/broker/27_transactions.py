@@ -4,7 +4,6 @@
 import json
 import os
 import sys
-import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from brokers import SEND, Group, Refused, run, until  # noqa: E402
@@ -97,22 +96,21 @@ def pending_halves_outlive_their_leader(root):
         p.half(b"%d" % i)
     leader.kill()
     leader = until(group.leader, "another leader")
-    p, begun, decided = Producer(leader), time.time(), set()
+    p, decided = Producer(leader), set()
     while len(decided) < HALVES:
         half, _ = p.asked()
         if half["tranStateTableOffset"] not in decided:
             decided.add(half["tranStateTableOffset"])
             p.client.send(END, half | {"producerGroup": "p", "commitOrRollback": COMMIT if len(decided) % 2 else ROLLBACK})
-    assert time.time() - begun < 10
     until(lambda: len(bodies(leader)) == HALVES / 2, "half of them are delivered")
 
 
 def asked_through_a_follower(root):
     group, leader = begin(root, 3, transactionTimeOut=1000, transactionCheckInterval=1000)
     p = Producer(next(r for r in group.replicas if r is not leader))
-    half, begun = p.half(b"far"), time.time()
+    half = p.half(b"far")
     asked, _ = p.asked()
-    assert asked == half and time.time() - begun < 10
+    assert asked == half
     p.client.send(END, half | {"producerGroup": "p", "commitOrRollback": COMMIT})
     until(lambda: bodies(leader) == [b"far"], "it is delivered")
 

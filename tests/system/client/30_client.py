@@ -6,13 +6,12 @@ import json
 import os
 import subprocess
 import sys
-import threading
-import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import brokers  # noqa: E402
 
 MQPERF = os.path.join(os.environ["BIN"], "mqperf")
+MQADMIN = os.path.join(os.environ["BIN"], "mqadmin")
 MQNAMESRV = os.path.join(os.environ["BIN"], "mqnamesrv")
 NAMESRV_PORT, PORT, PEER_PORT = 19490, 19400, 32450
 NAMESRV = f"127.0.0.1:{NAMESRV_PORT}"
@@ -114,30 +113,43 @@ def test_batches_and_large_messages(root):
     check(perf("run", "-t", "L", "-s", "3000000", "-m", "10", "-w", "4")["verify"])
 
 
-def kill_leaders(group, times, stopped):
+def start_perf(*args):
+    """It runs until end_perf."""
+    command = [MQPERF, *args, "-d", "3600", "--timeout", "60000", "-n", NAMESRV, "--json", "--quiet"]
+    process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+    brokers.PROCESSES.append(process)
+    return process
+
+
+def end_perf(process):
+    process.terminate()
+    printed = process.communicate(timeout=WAIT_S)[0]
+    assert process.returncode == 0, (process.args, process.returncode, printed)
+    return {v["what"]: v for v in map(json.loads, printed.splitlines())}
+
+
+def await_entries(group, count=500):
+    """Returns the leader, once so many more entries are committed."""
+    leader = brokers.until(group.leader, "a leader that all know")
+    goal = leader.status()["committedIndex"] + count
+    brokers.until(lambda: leader.status()["committedIndex"] >= goal, "the load goes on", WAIT_S)
+    return leader
+
+
+def kill_leaders(group, times):
     for _ in range(times):
-        leader = group.leader()
-        while leader is None and not stopped.is_set():
-            time.sleep(0.02)
-            leader = group.leader()
-        if stopped.is_set():
-            return
+        leader = await_entries(group)
         leader.kill()
-        time.sleep(1)
+        await_entries(group)
         leader.start()
-        brokers.until(group.leader, "a leader that all know")
+    await_entries(group)
 
 
 def test_killed_leaders_lose_nothing(root):
     _, group = start(root)
-    stopped = threading.Event()
-    killer = threading.Thread(target=kill_leaders, args=(group, 2, stopped))
-    killer.start()
-    try:
-        out = perf("run", "-t", "T", "-c", "8", "-d", "8")
-    finally:
-        stopped.set()
-        killer.join()
+    process = start_perf("run", "-t", "T", "-c", "8")
+    kill_leaders(group, 2)
+    out = end_perf(process)
     check(out["verify"])
     assert out["produce"]["failed"] == 0 and out["produce"]["messages"] > 100, out["produce"]
 
@@ -152,38 +164,38 @@ def test_consumer_group(root):
         assert again["messages"] == 0, again  # the offsets were committed
 
 
+def progress(group):
+    """Returns what mqadmin says of a consumer group; nothing while the broker does not know it."""
+    command = [MQADMIN, "consumerProgress", "-n", NAMESRV, "-g", group, "-t", "T", "-s", "true", "--json"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=WAIT_S)
+    return json.loads(done.stdout) if done.returncode == 0 else {}
+
+
+def pulling_clients(group):
+    return {queue["clientId"] for queue in progress(group).get("queues", []) if queue.get("clientId")}
+
+
 def test_killed_leaders_keep_the_order(root):
     _, group = start(root)
     perf("produce", "-t", "T", "-q", "4", "-m", "4")
-    args = [MQPERF, "subscribe", "-t", "T", "-g", "orderly", "--orderly", "-d", "14", "-n", NAMESRV, "--json"]
-    member = subprocess.Popen(args, stdout=subprocess.PIPE, text=True)
-    brokers.PROCESSES.append(member)
-    stopped = threading.Event()
-    killer = threading.Thread(target=kill_leaders, args=(group, 2, stopped))
-    killer.start()
-    try:
-        made = perf("produce", "-t", "T", "-c", "4", "-d", "7")["produce"]
-    finally:
-        stopped.set()
-        killer.join()
-    out = json.loads(member.communicate(timeout=WAIT_S)[0].splitlines()[-1])
+    member = start_perf("subscribe", "-t", "T", "-g", "orderly", "--orderly", "--to-end")
+    brokers.until(lambda: pulling_clients("orderly"), "the member pulls")
+    producer = start_perf("produce", "-t", "T", "-c", "4")
+    kill_leaders(group, 2)
+    made = end_perf(producer)["produce"]
+    out = end_perf(member)["subscribe"]
     assert out["outOfOrder"] == 0 and out["messages"] - out["duplicates"] >= made["messages"] + 4, (out, made)
 
 
 def test_two_members_share_the_queues(root):
     start(root)
     perf("produce", "-t", "T", "-q", "4", "-m", "1")
-    args = [MQPERF, "subscribe", "-t", "T", "-g", "pair", "-d", "12", "-n", NAMESRV, "--json"]
-    members = [subprocess.Popen(args, stdout=subprocess.PIPE, text=True) for _ in range(2)]
-    brokers.PROCESSES.extend(members)
-    # As many as this machine manages in half of the members' time.
-    made, until = 1, time.monotonic() + 6
-    while time.monotonic() < until:
-        perf("produce", "-t", "T", "-c", "4", "-m", "40")
-        made += 40
-        time.sleep(0.1)
-    outs = [json.loads(m.communicate(timeout=WAIT_S)[0].splitlines()[-1]) for m in members]
-    assert sum(o["messages"] for o in outs) >= made, (made, outs)
+    members = [start_perf("subscribe", "-t", "T", "-g", "pair") for _ in range(2)]
+    brokers.until(lambda: len(pulling_clients("pair")) == 2, "both pull")
+    perf("produce", "-t", "T", "-c", "4", "-m", "400")
+    brokers.until(lambda: progress("pair").get("diffTotal") == 0, "all is consumed")
+    outs = [end_perf(member)["subscribe"] for member in members]
+    assert sum(o["messages"] for o in outs) >= 401, outs
     assert all(o["messages"] > 0 for o in outs), outs
 
 

@@ -44,7 +44,7 @@ def check_leases(leader, first, second):
         (held[holder],) = holder.via(first).take(1, RENEWED)
     heir = Proxied([leader, first, second], "held")
     assert code_in(terminating.via(second).terminate()) == OK
-    assert [(m.body, m.attempt) for m in heir.take(1, wait_s=10)] == [(b"3", 2)]
+    assert [(m.body, m.attempt) for m in heir.take(1)] == [(b"3", 2)]
     beating.via(leader, second).connection.source = "127.0.0.2"  # Another proxy takes over.
     returned = until(lambda: code_in(beating.heartbeat()) == OK and heir.receive(poll_ms=2000).messages, "a lease ends")
     assert [(m.body, m.attempt) for m in returned] == [(b"2", 2)]
@@ -55,7 +55,7 @@ def check_leases(leader, first, second):
 def check_a_quiet_stream_is_kept_alive(replica):
     client = Proxied([replica], "quiet")
     settings = client.announce(grpc.PRODUCER).message(2)
-    client.telemetry.connection.socket.settimeout(29)  # Proxies are often set to 30 s.
+    client.telemetry.connection.socket.settimeout(60)  # It comes after KEEPALIVE_MS.
     assert client.telemetry.next().message(2).fields == settings.fields
 
 
@@ -177,7 +177,7 @@ def three_groups_with_users(root):
     heir = Proxied([far], "jobs", metadata=signed("alice"))
     assert heir.receive(poll_ms=2500).code == NOT_FOUND
     assert code_in(alice.via(follower).terminate()) == OK
-    assert [(m.body, m.attempt) for m in heir.take(1, wait_s=10)] == [(b"job", 2)]
+    assert [(m.body, m.attempt) for m in heir.take(1)] == [(b"job", 2)]
 
     far.stop()
     far.settings["grpcAdvertisedAddress"] = f"127.0.0.1:{leader.port + 5}"

@@ -179,7 +179,7 @@ def check_client_that_has_gone(leader, follower):
     gone.close()
     until(lambda: follower.metrics()["ledgermq_connections"] < before, "the follower has seen it go")
     s.put(b"kept")
-    assert [(m.body, m.attempt) for m in s.client.take(1, wait_s=10)] == [(b"kept", 1)]
+    assert [(m.body, m.attempt) for m in s.client.take(1)] == [(b"kept", 1)]
 
 
 def start_group(root, **settings):

@@ -34,13 +34,14 @@ PROCESSES = []  # all that were started, so that a failed test leaves none behin
 
 def until(fn, what, wait_s=WAIT_S):
     """The first true answer of fn."""
-    give_up = time.monotonic() + wait_s
+    began = time.monotonic()
     while True:
         value = fn()
         if value:
             return value
-        assert time.monotonic() < give_up, f"not within {wait_s} s: {what}"
-        time.sleep(0.01)
+        waited_s = time.monotonic() - began
+        assert waited_s < wait_s, f"not within {wait_s} s: {what}"
+        time.sleep(min(0.01 + waited_s / 20, 0.1))  # A long wait leaves the processor to the other tests.
 
 
 def frame(header, body=b""):

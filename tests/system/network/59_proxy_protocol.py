@@ -4,6 +4,7 @@
 import json
 import os
 import pathlib
+import select
 import socket
 import struct
 import subprocess
@@ -89,10 +90,15 @@ def check_bad_headers(port):
               b"PROXY UNKNOWN ".ljust(106, b"f") + b"\r\n", b"PROXZ TCP4", good[:12] + b"\x31" + good[13:],
               good[:12] + b"\x22" + good[13:], good[:13] + b"\x12" + good[14:], good[:14] + b"\0\x0b" + good[16:27],
               v2("192.0.2.7", padding=4096 - 30), good[:14] + b"\xff\xff", good + good, v1("192.0.2.7") * 2]
-    sockets = [connect(port, header) for header in broken] + [connect(port, h, STRANGER) for h in (good, v1("192.0.2.7"))]
-    for sock in sockets:
-        sock.settimeout(4)  # They are refused for what they say, and not as slow ones.
-        assert is_closed(sock)
+
+    def are_refused_before_a_slow_one():
+        """They are refused for what they say, and not for their age."""
+        with connect(port, good[:20]) as slow:
+            sockets = [connect(port, header) for header in broken] + [connect(port, h, STRANGER) for h in (good, v1("192.0.2.7"))]
+            assert all(is_closed(sock) for sock in sockets)
+            return not select.select([slow], [], [], 0.2)[0]
+
+    until(are_refused_before_a_slow_one, "bad headers are refused at once")
 
 
 def plain_ports(root):

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 import threading
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from brokers import MAX_OFFSET, RAFT_TRANSFER, Group, Refused, Replica, messages, run, until  # noqa: E402
@@ -42,6 +43,7 @@ class Load:
                 body = b"%d " % len(self.acked) + BODY
                 client.put(self.topic, body)
                 self.acked.append(body)
+                time.sleep(0.005)  # Limits the rate, and with it what has to be read back.
             except (Refused, OSError):  # sent again: it may be there twice
                 client = None
 
@@ -233,7 +235,7 @@ def fetched(root, blank):
         late.start()
         until(lambda: REPLACED in text_of(late), "the snapshot is in place")
         until(late.ready, "ready")
-    assert len(load.acked) > 10
+        until(lambda: len(load.acked) > 10, "messages are acknowledged")
     check_equal(group, late, load.acked)
 
 
