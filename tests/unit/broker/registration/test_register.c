@@ -129,7 +129,7 @@ static void on_close(struct conn *conn, int why)
 
 static const struct conn_ops ops = {.on_frame = on_frame, .on_close = on_close};
 
-/* The clock is paused, so that every turn takes a millisecond, however much work it has and however slow the machine is. */
+/* The clock is paused, so every turn takes a millisecond, however slow the machine is. */
 static void turn(void)
 {
     advance_clock(1);
