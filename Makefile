@@ -447,7 +447,7 @@ check-conformance: all packages ## the same requests to LedgerMQ and to Apache R
 check-migration: all $(FRAGILE) packages ## mqmigrate against Apache RocketMQ, all or SUBJECTS=
 	BIN=$(abspath $(B)/bin) python3 -B tests/migration/run.py $(SUBJECTS)
 
-check-release: ## everything that .ci/run can run, or its STEPS=
+check-release: ## all of CI that has not yet passed on this commit, or its STEPS=
 	.ci/run $(or $(STEPS),--all)
 
 sim: $(SIM) ## one or more simulator runs: SEED=1 COUNT=1 SIM_SECONDS=60

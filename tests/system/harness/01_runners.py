@@ -14,7 +14,7 @@ from brokers import TOP, run
 SCRIPTS = ["behind-proxies.py",
            "with-rocketmq.sh", "with-previous.py", "from-releases.py", "../chaos/power/migration.py", "released-programs.py",
            "packages.py", "bare-debian.sh", "containers.sh", "../kubernetes/run.sh", "dist.py", "toolchains.sh"]
-EVERY_RUN = {"check", "lint", "conformance", "rocketmq", "previous", "chaos", "chaos-java", "asan-unit", "asan-corpus",
+EVERY_RUN = {"check", "lint", "conformance", "rocketmq", "previous", "chaos", "chaos-java", "asan-unit",
              "asan-sim", "asan-system", "tsan-unit", "old-stores", "migration", "old-programs"}
 
 
@@ -31,6 +31,11 @@ def small_tree(root):
     Path(root, ".ci/allowed-skips.txt").write_text("# other | a comment\nknown: | a reason\nno reason: |\n")
     for name in ("deploy/install-deps.sh", *(f"tests/system/{script}" for script in SCRIPTS)):
         stub(Path(root, name), "")
+    Path(root, "tests/mutation").mkdir()
+    Path(root, "tests/mutation/test_tool.py").touch()
+    # On a busy machine the stubs would starve at these priorities.
+    for name in ("chrt", "nice"):
+        stub(Path(root, "bin", name), 'shift 2; exec "$@"')
     stub(Path(root, "bin/make"), 'echo "make $*"; case "$*" in *"${GOAL:-none}") eval "$DOES" ;; esac')
 
 
@@ -72,7 +77,7 @@ def ci_counts(root):
         result = shell(root, ".ci/run chaos", GOAL="chaos", DOES=does)
         assert result[:2] == expected, (does, result)
     for goal, step in [("check-conformance", "conformance"), ("check-corpus", "asan-corpus"), ("lint", "lint")]:
-        status, _, output = shell(root, ".ci/run", GOAL=goal, DOES="exit 1")
+        status, _, output = shell(root, ".ci/run", CI_TURN="0", GOAL=goal, DOES="exit 1")
         assert status == 1 and f"steps that failed: {step}\n" in output, output
 
 
@@ -83,16 +88,41 @@ def turns_cover_everything(root):
         status, _, output = shell(root, command, **env)
         names = re.findall(r"^---- (\S+): status 0", output, re.MULTILINE)
         assert status == 0 and len(names) == len(set(names)), output
-        assert set(names) >= EVERY_RUN and {"clients", "clients-all"} & set(names), names
         assert "clients" not in names or re.search(r"SUITES=.*java49 java5", output), output
         share = re.search(r"SYSTEM_SHARE=(\S+)", output)[1]
         assert all(f"FLAVOUR={flavour} UNIT_SHARE={share} check-unit" in output for flavour in ("asan", "tsan")), output
         return set(names), share
 
-    turns = [steps(".ci/run", CI_TURN=str(turn)) for turn in range(14)]
-    assert [share for _, share in turns] == [f"{part}/14" for part in range(1, 15)]
-    assert steps(".ci/run --all") == (set.union(*(names for names, _ in turns)) - {"clients"}, "1/1")
+    turns = []
+    for turn in range(14):
+        _, last, output = shell(root, ".ci/run --list", CI_TURN=str(turn))
+        turns.append(names := set(last.split()))
+        assert f"part {turn + 1}/14 " in output and names >= EVERY_RUN, output
+        assert len({"clients", "clients-all"} & names) == len({"asan-corpus", "fuzz"} & names) == 1, names
+    assert steps(".ci/run", CI_TURN="2") == (turns[2], "3/14")
+    assert steps(".ci/run --all") == (set.union(*turns) - {"clients", "asan-corpus"}, "1/1")
     assert shell(root, ".ci/run", CI_TURN="14")[0] == shell(root, ".ci/run nonsense")[0] == 2
 
 
-sys.exit(run([(test.__name__, test) for test in (runner_counts, ci_counts, turns_cover_everything)]))
+def the_release_check_resumes(root):
+    small_tree(root)
+    stub(Path(root, "bin/git"), 'case "$*" in *rev-parse*) echo "$COMMIT" ;; *) printf %s "${CHANGES:-}" ;; esac')
+
+    def check(**env):
+        """Returns the steps that began, and the verdict."""
+        status, _, output = shell(root, "exec setsid --wait .ci/run --all", **{"COMMIT": "aaa", **env})
+        verdict = re.findall(r"^the release check of (.*)", output, re.MULTILINE)
+        assert (status == 0) == any(line.endswith("PASSED") for line in verdict), output
+        return set(re.findall(r"^==== (\S+) begins", output, re.MULTILINE)) - {"deps"}, verdict
+
+    before, verdict = check(GOAL="check-sdks", DOES="kill -KILL 0")
+    assert {"check", "lint", "sdks"} <= before and "fuzz" not in before and not verdict, (before, verdict)
+    after, verdict = check(GOAL="check-arm64-unit", DOES="exit 1")
+    assert before & after == {"sdks"} and verdict == ["aaa: FAILED"], (after, verdict)
+    assert check() == ({"arm-unit"}, ["aaa: PASSED"])
+    assert check(FUZZ_SECONDS="600") == ({"fuzz"}, ["aaa: PASSED"])
+    assert check(COMMIT="bbb") == (before | after, ["bbb: PASSED"])
+    assert check(CHANGES=" M Makefile") == (before | after, ["a tree that is not a commit: PASSED"])
+
+
+sys.exit(run([(test.__name__, test) for test in (runner_counts, ci_counts, turns_cover_everything, the_release_check_resumes)]))
