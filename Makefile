@@ -37,7 +37,7 @@ endif
 # Packages are installed before anything is compiled, for all goals at once: sudo may ask for a password, and whoever
 # typed `make check` is still there then.
 PACKAGES := build
-ifneq ($(filter check check-lint check-system check-console check-clients check-sdks check-conformance check-migration chaos chaos-power chaos-long fuzz bench bench-peers,$(MAKECMDGOALS)),)
+ifneq ($(filter check check-lint check-system check-console check-clients check-sdks check-conformance check-migration chaos chaos-power chaos-long fuzz fuzz-seeds bench bench-peers,$(MAKECMDGOALS)),)
 PACKAGES += check
 endif
 ifneq ($(filter check-clients check-conformance check-migration demo-migrate chaos chaos-power chaos-long,$(MAKECMDGOALS)),)
@@ -379,7 +379,7 @@ total      = $(RUN) --total
 
 .PHONY: all tests help packages check check-unit check-scenario check-lint check-sim check-system check-console check-clients
 .PHONY: check-sdks check-conformance check-migration check-corpus check-release lint unit-tests system-test-programs
-.PHONY: sim sim-long chaos bench demo demo-backlog demo-orders demo-scores demo-nameservers demo-outage demo-migrate demo-secure fuzz format install install-system deb python uninstall clean distclean
+.PHONY: sim sim-long chaos bench demo demo-backlog demo-orders demo-scores demo-nameservers demo-outage demo-migrate demo-secure fuzz fuzz-seeds format install install-system deb python uninstall clean distclean
 
 ifeq ($(FLAVOUR),fuzz)
 all: $(FUZZ_TARGETS)
@@ -497,9 +497,13 @@ demo-secure: all ## a cluster is closed under load, with TLS and keys; then atte
 ifeq ($(FLAVOUR),fuzz)
 fuzz: $(FUZZ_TARGETS)
 	tests/fuzz/run.sh $(FUZZ_SECONDS) $(FUZZ_TARGETS)
+fuzz-seeds: $(FUZZ_TARGETS)
+	tests/fuzz/add-seeds.sh $(FUZZ_TARGETS)
 else
-fuzz: packages ## every fuzz target for FUZZ_SECONDS=60
-	+$(MAKE) FLAVOUR=fuzz B=$(if $(filter file,$(origin B)),build/fuzz,$(B)/fuzz) fuzz
+fuzz: ## every fuzz target for FUZZ_SECONDS=60
+fuzz-seeds: ## make seeds of the inputs with which `make fuzz` has reached new code
+fuzz fuzz-seeds: packages
+	+$(MAKE) FLAVOUR=fuzz B=$(if $(filter file,$(origin B)),build/fuzz,$(B)/fuzz) $@
 endif
 
 include tests/mutation/goals.mk
