@@ -31,7 +31,7 @@ final class Calls {
     record Half(String body, int queue, long position, long tableOffset) {}
 
     private final MQClientAPIImpl api;
-    String replica;
+    volatile String replica;
 
     /** Each instance has connections of its own. */
     Calls(String namesrv) {

@@ -8,8 +8,7 @@
 // The search for a linearization grows with a key's calls, and exponentially with its writes of unknown outcome. So
 // the clients move on to a new key before either becomes large, and keep reading the last few.
 import java.util.*;
-import java.util.concurrent.Callable;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.*;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.rocketmq.remoting.exception.RemotingConnectException;
 
@@ -22,6 +21,10 @@ public final class Recorder {
     static final int RECENT_KEYS = 3;
     static final int KINDS = 11, CALLS_OF_A_KIND = 100;
     static final int READ_PAUSE_MS = 15, WRITE_PAUSE_MS = 40, FAILURE_PAUSE_MS = 100, ROUTE_PAUSE_MS = 500;
+
+    // After this time a client makes its next call beside the one that hangs. Only a read that begins after a new
+    // leader's write can be stale, and none would while all clients wait for the old leader.
+    static final int PATIENCE_MS = 400;
 
     static final class Key {
         final String model;
@@ -86,6 +89,7 @@ public final class Recorder {
         transactions = new Keys("transaction", Integer.MAX_VALUE);
     static final Map<String, Integer> completed = new ConcurrentHashMap<>();
     static final AtomicInteger halves = new AtomicInteger();
+    static final ExecutorService pool = Executors.newCachedThreadPool();
     static Keys queues;
     static volatile List<String> replicas;
     static volatile boolean ending;
@@ -104,19 +108,20 @@ public final class Recorder {
     String record(Key key, boolean writes, String name, Object argument, Callable<String> call) throws InterruptedException {
         String result = null;
         boolean sent = true;
+        String replica = calls.replica;
         long callNs = System.nanoTime() - START_NS;
         try {
             result = call.call();
         } catch (RemotingConnectException noConnection) {
             sent = false;
         } catch (Exception failure) {
-            System.err.println(name + " at " + calls.replica + ": " + failure.toString().lines().findFirst().get());
+            System.err.println(name + " at " + replica + ": " + failure.toString().lines().findFirst().get());
         }
         long returnNs = System.nanoTime() - START_NS;
         boolean unknown = writes && sent && result == null;
         if (result != null || unknown) {
             key.calls.incrementAndGet();
-            System.out.println(key.model + " " + key.number + " " + client + " " + calls.replica + " " + callNs + " " + returnNs
+            System.out.println(key.model + " " + key.number + " " + client + " " + replica + " " + callNs + " " + returnNs
                 + " " + name + " " + argument + " " + (unknown ? "?" : result));
         }
         if (writes && !unknown)
@@ -199,10 +204,15 @@ public final class Recorder {
         while (!ending || completed.size() < KINDS || Collections.min(completed.values()) < CALLS_OF_A_KIND) {
             List<String> known = replicas;
             calls.replica = known.get(client % known.size());
-            if (reads)
-                read();
-            else
-                write();
+            CountDownLatch done = new CountDownLatch(1);
+            pool.execute(unchecked(() -> {
+                if (reads)
+                    read();
+                else
+                    write();
+                done.countDown();
+            }));
+            done.await(PATIENCE_MS, TimeUnit.MILLISECONDS);
             Thread.sleep(random.nextInt(2 * slowdown * (reads ? READ_PAUSE_MS : WRITE_PAUSE_MS)));
         }
     }
@@ -256,14 +266,18 @@ public final class Recorder {
         void run() throws InterruptedException;
     }
 
-    static Thread start(Task task) {
-        Thread thread = new Thread(() -> {
+    static Runnable unchecked(Task task) {
+        return () -> {
             try {
                 task.run();
             } catch (InterruptedException interrupted) {
                 throw new IllegalStateException(interrupted);
             }
-        });
+        };
+    }
+
+    static Thread start(Task task) {
+        Thread thread = new Thread(unchecked(task));
         thread.start();
         return thread;
     }
@@ -294,6 +308,8 @@ public final class Recorder {
         ending = true;
         for (Thread thread : threads)
             thread.join();
+        pool.shutdown();
+        pool.awaitTermination(1, TimeUnit.DAYS);
         last.readAllKeys();
         System.out.println("# end");
         System.exit(0);
