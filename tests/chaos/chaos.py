@@ -40,6 +40,7 @@ SEND_TIMEOUT_MS = 20000    # longer than any fault, so that sends outlive it
 QUIET_S = 2.0              # at begin and end of the schedule
 HOLD_S = (0.2, 3.0)        # how long a fault lasts
 PAUSE_S = (0.5, 2.5)       # between faults
+DAY_S = 86400
 CONVERGE_S = 30
 LEADER_S = 10
 BLOCK = 4096               # a slot of the hard state, a block of an index, the head of a segment
@@ -403,9 +404,9 @@ class Load:
 
 
 def start_loads(cluster, seed, seconds):
-    """By program. The first is mqperf's."""
+    """By program. The first is mqperf's, which sends until it is told to stop: it verifies at once, and faults may run late."""
     loads = {"mqperf": Load(cluster, "mqperf", "run", "-n", cluster.namesrv, "-t", "chaos", "-c", str(CONNECTIONS), "-w",
-                            str(WINDOW), "-d", str(int(seconds)), "--timeout", str(SEND_TIMEOUT_MS), "--gap-ms", "100", "--json")}
+                            str(WINDOW), "-d", str(int(seconds) + DAY_S), "--timeout", str(SEND_TIMEOUT_MS), "--gap-ms", "100", "--json")}
     for program in LOADS:
         loads[program] = Load(cluster, program, cluster.namesrv, str(seed), str(int(seconds)))
     return loads
@@ -523,8 +524,11 @@ def main():
         if java:
             v, p = chaos_java.judge(loads["java"], run.check), {}
         else:
+            healed = time.monotonic() - run.begin
+            run.sleep_until(max(seconds, healed + QUIET_S))
+            loads["mqperf"].process.terminate()
             recorder.judge(run.check)
-            v, p = judge_loads(run, loads, max([f.at + f.hold for f in faults], default=0))
+            v, p = judge_loads(run, loads, healed)
         judge_replicas(run)
     finally:
         for load in loads.values():
