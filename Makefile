@@ -40,7 +40,7 @@ PACKAGES := build
 ifneq ($(filter check check-lint check-system check-console check-clients check-sdks check-conformance check-migration chaos chaos-power chaos-long fuzz fuzz-seeds bench bench-peers,$(MAKECMDGOALS)),)
 PACKAGES += check
 endif
-ifneq ($(filter check-clients check-conformance check-migration demo-migrate chaos chaos-power chaos-long,$(MAKECMDGOALS)),)
+ifneq ($(filter check-clients check-conformance check-migration demo-migrate chaos chaos-power chaos-long check-arm64-chaos,$(MAKECMDGOALS)),)
 PACKAGES += clients
 endif
 PACKAGES += $(if $(filter check-sdks,$(MAKECMDGOALS)),sdks)
@@ -410,7 +410,7 @@ check-lint: packages all ## formatting, direction of dependencies, links, and ot
 
 # Not a part of `make check`, which needs nothing but Debian's packages: four of these tools come from PyPI and npm.
 lint: export LINT_CFLAGS = -std=c11 $(ALL_CPPFLAGS) -Iclient
-lint: packages $(PROTO_HEADERS) ## clang-tidy, ruff, shellcheck, eslint, mypy and tsc on new files, all or FILES=
+lint: packages $(PROTO_HEADERS) ## clang-tidy, ruff, shellcheck, eslint, go vet, mypy and tsc on new files, all or FILES=
 	@$(if $(FILES),,tests/lint/linters/test_run.py && )tests/lint/linters/run.py $(FILES)
 
 check-sim: $(SIM) ## SIM_CHECK_COUNT=1000 seeds from SEED=1 on, of SIM_SECONDS=60 simulated seconds each

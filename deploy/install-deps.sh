@@ -61,6 +61,7 @@ abi      abigail-tools          cmd abidiff
 lint     clang-tidy-19          cmd clang-tidy-19
 lint     shellcheck             cmd shellcheck
 lint     python3-venv           has venv
+lint     golang-go              cmd go
 lint     nodejs                 cmd node
 lint     npm                    cmd npm
 lint     libsqlite3-dev         hdr sqlite3.h

@@ -1,8 +1,8 @@
 /*
  * switches.h - lets one build hold many mutants, each of which a test run can switch on.
  *
- * All processes of a run map the file /tmp/mutants, which sandbox.py writes. It has two bytes for each mutant: the first
- * switches it on, and the second is set once a process has come to a point where the mutant would make a difference.
+ * All processes of a run map the file /tmp/mutants, which sandbox.py writes. It has two bytes for each mutant: the
+ * first switches it on, and the second is set once a process has come to where the mutant could make a difference.
  */
 #ifndef TESTS_MUTATION_SWITCHES_H
 #define TESTS_MUTATION_SWITCHES_H

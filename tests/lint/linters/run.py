@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy, ruff, shellcheck and eslint on all new files, and mypy and tsc on those that are not tests.
+"""Runs clang-tidy, ruff, shellcheck, eslint and Go's tools on all new files, and mypy and tsc on those that are not tests.
 
     make lint [FILES="a.c b.py folder"]
 
@@ -22,12 +22,13 @@ sys.path.insert(0, str(HERE.parent))
 import tree  # noqa: E402
 
 TOOLS = Path(tree.ROOT, "build", "linters").resolve()  # npm refuses its lock file behind a symbolic link.
-LANGUAGES = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell", ".js": "js", ".mjs": "js", ".cjs": "js"}
+LANGUAGES = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell", ".js": "js", ".mjs": "js", ".cjs": "js", ".go": "go"}
 
 
-def call(*command: str | Path) -> str:
+def call(*command: str | Path, folder: Path | None = None) -> str:
     """Returns the output of a command that fails, and an empty string if it succeeds."""
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
+    done = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
+                          check=False)
     return (done.stdout.strip() or f"{command[0]}: status {done.returncode}") + "\n" if done.returncode else ""
 
 
@@ -97,6 +98,14 @@ def eslint(files: list[str]) -> str:
     return call(program, "--config", config, "--max-warnings=0", *files)
 
 
+def go_vet(files: list[str]) -> str:
+    unformatted = subprocess.run(["gofmt", "-l", *files], stdout=subprocess.PIPE, text=True, check=False).stdout
+    # The gRPC SDK needs a newer Go than Debian 12 has, so its drivers are only checked for their format.
+    packages = sorted({Path(name).parent for name in files if not name.startswith("tests/clients/sdks/")})
+    return "".join([*(f"{name}: run gofmt -w on it\n" for name in unformatted.splitlines()),
+                    *(re.sub(r"(?m)^(\./)?(?=\w+\.go:)", f"{path}/", call("go", "vet", folder=path)) for path in packages)])
+
+
 def mypy(files: list[str]) -> str:
     # One run per folder, because scripts in different folders may have the same module name.
     options = [f"--config-file={HERE / 'mypy.ini'}", f"--cache-dir={TOOLS / 'mypy-cache'}"]
@@ -116,6 +125,7 @@ LINTERS: list[tuple[str, Callable[[list[str]], str], str, bool]] = [
     ("ruff", ruff, "python", True),
     ("shellcheck", shellcheck, "shell", True),
     ("eslint", eslint, "js", True),
+    ("go vet", go_vet, "go", True),
     ("mypy", mypy, "python", False),
     ("tsc", tsc, "js", False),
 ]

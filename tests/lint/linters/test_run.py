@@ -16,6 +16,8 @@ FAULTS = [
     ("ruff", "tests/a.py", "import os\n", "unused"),
     ("shellcheck", "tests/without-suffix", "#!/bin/sh\nls $1\n", "SC2086"),
     ("eslint", "tests/a.js", "missing();\n", "no-undef"),
+    ("go vet", "vetted/a.go", 'package a\n\nimport "fmt"\n\nfunc f() { fmt.Printf("%d") }\n', "reads arg #1"),
+    ("go vet", "vetted/b.go", "package  a\n", "run gofmt"),
     ("mypy", "src/a.py", "def f(x):\n    return x\n", "no-untyped-def"),
     ("tsc", "src/a.js", "export const a = Math.abs('1');\n", "TS2345"),
 ]
@@ -47,7 +49,7 @@ with tempfile.TemporaryDirectory() as folder:
     top = Path(folder)
     shutil.copytree(HERE, top / "tests/lint/linters")
     shutil.copy(HERE.parent / "tree.py", top / "tests/lint")
-    write(top, {".gitignore": "/build/\n", **{name: text for _, name, text, _ in FAULTS}})
+    write(top, {".gitignore": "/build/\n", "go.mod": "module a\n", **{name: text for _, name, text, _ in FAULTS}})
     TOOLS.mkdir(parents=True, exist_ok=True)
     (top / "build").mkdir()
     (top / "build/linters").symlink_to(TOOLS)
