@@ -24,19 +24,21 @@ static inline void rig_settle(void)
     do {                                                       \
         for (int turns_ = 0; !(cond); turns_++) {              \
             ck_assert_msg(turns_ < 20000, "never: %s", #cond); \
-            loop_turn(rig.f.loop, 1);                          \
+            loop_turn(rig.f.loop, rig.advance_clock ? 0 : 1);  \
         }                                                      \
     } while (0)
 
 /* The same by the clock, and what is proposed meanwhile is committed: for what has its time. */
-#define rig_settle_until(cond)                        \
-    do {                                              \
-        uint64_t until_ = clock_mono_ms() + 60000;    \
-        while (!(cond) && clock_mono_ms() < until_) { \
-            loop_turn(rig.f.loop, 5);                 \
-            rig_settle();                             \
-        }                                             \
-        ck_assert(cond);                              \
+#define rig_settle_until(cond)                                \
+    do {                                                      \
+        uint64_t until_ = clock_mono_ms() + 60000;            \
+        while (!(cond) && clock_mono_ms() < until_) {         \
+            loop_turn(rig.f.loop, rig.advance_clock ? 0 : 5); \
+            rig_settle();                                     \
+            if (rig.advance_clock && !(cond))                 \
+                rig.advance_clock(50);                        \
+        }                                                     \
+        ck_assert(cond);                                      \
     } while (0)
 
 /* The next offset of a queue; 0 when it is not there. */

@@ -34,17 +34,22 @@ static inline void rig_put_fields(struct remoting_out *out, va_list fields)
 
 static inline void rig_send(struct reply_to reply, struct remoting_out *out, struct str body)
 {
+    uint16_t port = (uint16_t)(4321 + (rig.client_ops ? rig.conn_id : 0));
     const union addr client = {
-        .v4 = {.sin_family = AF_INET, .sin_port = htons(4321), .sin_addr.s_addr = htonl(RIG_CLIENT)}};
+        .v4 = {.sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(RIG_CLIENT)}};
     struct buf *frame;
     out->language = rig.language;
     out->flag |= (int32_t)(rig.chain << REMOTING_CHAIN_SHIFT);
-    ck_assert_int_eq(remoting_encode(out, body.p, body.len, &frame), 0);
+    ck_assert_int_eq(rig.signer ? signature_encode(rig.signer, out, body, &frame)
+                                : remoting_encode(out, body.p, body.len, &frame),
+                     0);
     if (reply.send) {
         struct request req = {.frame = {(const char *)frame->data, frame->len},
                               .handle = client_handle_of_conn(rig.f.loop, reply.conn_id),
                               .client = client,
                               .reply = reply};
+        if (rig.client_ops)
+            req.handle.ops = rig.client_ops;
         ck_assert_int_eq(dispatch_request(&rig.f.dispatch, &req), 0);
     } else { /* as another replica's */
         struct dl_relay relay = {.term = gate_role(rig.f.gate)->term,

@@ -13,6 +13,7 @@
 #include "broker/front/front.h"
 #include "broker/remoting/handlers.h"
 #include "broker/service/damage.h"
+#include "common/auth/signature.h"
 #include "common/base/clock.h"
 #include "common/protocol/codes.h"
 #include "dledger/locate.h"
@@ -92,9 +93,13 @@ struct rig {
     uint32_t ticket_replies[RELAYS_SEEN];
     struct buf *ticket_answer[RELAYS_SEEN]; /* head of the frame */
     /* the client */
-    int32_t language; /* 0: Java */
-    uint64_t conn_id; /* over which connection it asks */
-    uint32_t chain;   /* to which its sends belong */
+    int32_t language;                    /* 0: Java */
+    uint64_t conn_id;                    /* over which connection it asks */
+    uint32_t chain;                      /* to which its sends belong */
+    const struct client_ops *client_ops; /* of its connection; NULL: that is a socket, and has closed */
+    const struct signer *signer;         /* NULL: its requests are not signed */
+    /* With a clock that stands still (clocked_rig.h), this takes the place of sleeping. */
+    void (*advance_clock)(uint64_t ms);
     /* the nameservers */
     bool nameservers_wait; /* with their answer, until the test calls told(told_ctx) */
     void (*told)(void *ctx);
