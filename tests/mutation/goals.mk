@@ -4,6 +4,8 @@
 MUTANTS ?= 200
 MINUTES ?= 60
 STAGES  ?= near unit sim system
+# $(call chosen,tests): those that match TESTS=, or all.
+chosen = $(filter $(or $(TESTS),%),$1)
 
 # Less optimization and no debug information make the build quicker.
 mutate: packages ## do the tests notice MUTANTS=200 small changes of FILES=, or of the lines changed SINCE= a commit?
@@ -13,16 +15,17 @@ mutate-here: export MUTATE_CFLAGS = -std=c11 -w $(ALL_CPPFLAGS) -Iclient
 mutate-here: $(PROTO_HEADERS)
 	+@/usr/bin/python3 -B tests/mutation/run.py --files $(FILES) $(SINCE:%=--since %) $(ONLY:%=--only %) --seed $(SEED) \
 	  --count $(MUTANTS) --minutes $(MINUTES) --stages $(STAGES) --sim $(SIM) --sim-seeds 150 \
-	  --unit $(filter $(or $(TESTS),%),$(UNIT_TESTS) $(SCENARIOS)) --system $(filter $(or $(TESTS),%),$(SYSTEM_TESTS))
+	  --unit $(call chosen,$(UNIT_TESTS) $(SCENARIOS)) --system $(call chosen,$(SYSTEM_TESTS))
 
 ifeq ($(FLAVOUR),coverage)
 coverage: SIM_CHECK_COUNT = 150
-coverage: tests system-test-programs
+coverage: system-test-programs $(call chosen,$(UNIT_TESTS) $(SCENARIOS)) $(if $(TESTS),,$(SIM) $(FUZZ_TARGETS))
 	@rm -rf $(B)/profiles $(RESULTS) && mkdir -m 1777 $(B)/profiles
-	-@umask 0 && $(RUN) $(sim) -- $(system) -- $(unit) -- $(scenario) -- $(corpus)
+	-@umask 0 && $(RUN) $(if $(TESTS),,$(sim) -- $(corpus) --) system $(call chosen,$(SYSTEM_TESTS)) -- \
+	  unit $(call chosen,$(UNIT_TESTS) $(SCENARIOS))
 	@tests/mutation/coverage.py $(B) $(PROGRAMS) -- $(or $(FILES),admin broker client common console dledger nameserver routes tools)
 	@$(total)
 else
 coverage: packages ## the branches that no test of `make check` takes, in all of the product or in FILES=
-	+@$(MAKE) --no-print-directory FLAVOUR=coverage B=$(if $(filter file,$(origin B)),build,$(B))/coverage coverage
+	+@$(MAKE) --no-print-directory FLAVOUR=coverage $(if $(filter file,$(origin B)),,B=$(B)/coverage) coverage
 endif
