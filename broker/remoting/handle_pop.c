@@ -2,8 +2,10 @@
 #include "broker/pop/pop.h"
 #include "broker/pop/reconsume_times.h"
 #include "broker/remoting/handlers.h"
+#include "broker/state/light/config.h"
 #include "common/base/clock.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/grpc_fields.h"
 #include "common/protocol/pop.h"
 
 #define BODY_MAX 4096u /* No client sends a body, and it is held with the request. */
@@ -142,6 +144,18 @@ static enum pop_order order_of(const struct remoting_cmd *cmd)
     return remoting_bool_or(cmd, "order", false) ? POP_FIFO : POP_UNORDERED;
 }
 
+/* Returns false, and refuses the request, if the gRPC listener has taken a lite group for an ordinary one. */
+static bool fits_group(const struct request *req, struct str name)
+{
+    const struct front *f = req->user;
+    const struct group *group =
+        remoting_bool_or(req->cmd, FIELD_GRPC, false) ? state_group(f->state, name) : NULL;
+    if (!group || !lite_group_config(group).topic[0])
+        return true;
+    reply_code(&req->reply, RC_ILLEGAL_OPERATION, "group %s consumes lite topics", group->name);
+    return false;
+}
+
 /* bornTime is ignored. RocketMQ shortens the poll by the request's age, which goes wrong when clocks differ. */
 void handle_pop(struct request *req)
 {
@@ -160,7 +174,7 @@ void handle_pop(struct request *req)
                                   .done = answer_pop};
     if (req->reply.oneway) /* Nobody would get the messages. */
         return;
-    if (read_queue(req, &request) &&
+    if (read_queue(req, &request) && fits_group(req, request.group) &&
         read_number(req, request.is_bulk ? FIELD_BULK_COUNT : "maxMsgNums", &request.count_max) &&
         read_number(req, "invisibleTime", &request.invisible_ms))
         pop_start(req, &request);

@@ -2,7 +2,8 @@
 #ifndef COMMON_GRPC_FIELDS_H
 #define COMMON_GRPC_FIELDS_H
 
-/* It is true in a heartbeat's body for a gRPC client, and in a route request for such a client. */
+/* It is true in a heartbeat's body for a gRPC client, and in a route request for such a client. A POP_MESSAGE with
+ * it gets RC_ILLEGAL_OPERATION if its group consumes lite topics, which the listener's replica may not know. */
 #define FIELD_GRPC "lmqGrpc"
 /* In a send without a queue: NORMAL, FIFO, DELAY, TRANSACTION, LITE or PRIORITY (broker/produce/typed_send.h). */
 #define FIELD_MESSAGE_TYPE "lmqMessageType"

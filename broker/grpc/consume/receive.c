@@ -16,6 +16,7 @@
 #include "broker/state/light/config.h"
 #include "common/base/clock.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/grpc_fields.h"
 #include "common/protocol/lite.h"
 
 #define INVISIBLE_MIN_MS 10000 /* RocketMQ's proxy refuses a receive with a shorter invisible duration. */
@@ -91,6 +92,38 @@ static bool is_abandoned(const struct receive *r)
     return r->call->cancelled || r->call->session->ended || r->call->gateway->stopping;
 }
 
+static Mq__Status *check_filter(struct arena *arena, const Mq__FilterExpression *filter, bool lite)
+{
+    if (!filter)
+        return NULL;
+    struct str text = str_trim(str_of(filter->expression));
+    bool is_sql = filter->type == MQ__FILTER_TYPE__SQL;
+    if (!is_sql && filter->type != MQ__FILTER_TYPE__TAG &&
+        filter->type != MQ__FILTER_TYPE__FILTER_TYPE_UNSPECIFIED)
+        return status_new(arena, MQ__CODE__ILLEGAL_FILTER_EXPRESSION, "filter type %d is neither TAG nor SQL",
+                          (int)filter->type);
+    if (is_sql && text.len == 0)
+        return status_new(arena, MQ__CODE__ILLEGAL_FILTER_EXPRESSION, "the SQL filter is empty");
+    if (!is_sql && text.len > 0 && filter->expression[strspn(filter->expression, "| ")] == 0)
+        return status_new(arena, MQ__CODE__ILLEGAL_FILTER_EXPRESSION, "the tag filter names no tag");
+    if (lite && (is_sql || (text.len > 0 && !str_is(text, "*"))))
+        return status_new(arena, MQ__CODE__ILLEGAL_FILTER_EXPRESSION,
+                          "lite topics cannot be filtered; use the tag *");
+    return NULL;
+}
+
+static void switch_to_lite(struct receive *r)
+{
+    const Mq__ReceiveMessageRequest *request = r->call->request;
+    Mq__Status *failure = check_filter(&r->call->arena, request->filter_expression, true);
+    r->lite = true;
+    lite_sync_remember(r->call->session, r->source.group, r->source.topic);
+    if (failure)
+        fail(r, failure);
+    else
+        timer_start(&r->pause, 0);
+}
+
 static void on_popped(void *arg, const struct remoting_cmd *response)
 {
     struct receive *r = arg;
@@ -105,6 +138,8 @@ static void on_popped(void *arg, const struct remoting_cmd *response)
         deliver(r, response);
     else if (is_abandoned(r) || (is_empty && !has_time))
         answer(r, not_found(r));
+    else if (code == RC_ILLEGAL_OPERATION && !r->lite)
+        switch_to_lite(r);
     else if (has_time && (is_empty || code == RC_SERVICE_NOT_AVAILABLE))
         timer_start(&r->pause, PAUSE_MS);
     else if (code == RC_POLLING_FULL)
@@ -145,6 +180,7 @@ static void pop(struct receive *r)
         remoting_put_i64(&out, "queueId", -1);
         remoting_put_i64(&out, "maxMsgNums", batch);
         remoting_put_i64(&out, "initMode", POP_INIT_MAX);
+        remoting_put_bool(&out, FIELD_GRPC, true);
         put_filter(&out, request->filter_expression);
     }
     r->waiting = true;
@@ -209,6 +245,7 @@ void receive_end_all(struct grpc_consume *consume)
 
 /* ---- the request ---- */
 
+/* This replica may lack the group, or lag behind. Then the leader corrects it: see switch_to_lite. */
 static bool is_lite(const struct call *call, struct str group_name)
 {
     Mq__ClientType type = call->session->type;
@@ -216,26 +253,6 @@ static bool is_lite(const struct call *call, struct str group_name)
         return true;
     const struct group *group = state_group(call->gateway->front->state, group_name);
     return group && lite_group_config(group).topic[0];
-}
-
-static Mq__Status *check_filter(struct arena *arena, const Mq__FilterExpression *filter, bool lite)
-{
-    if (!filter)
-        return NULL;
-    struct str text = str_trim(str_of(filter->expression));
-    bool is_sql = filter->type == MQ__FILTER_TYPE__SQL;
-    if (!is_sql && filter->type != MQ__FILTER_TYPE__TAG &&
-        filter->type != MQ__FILTER_TYPE__FILTER_TYPE_UNSPECIFIED)
-        return status_new(arena, MQ__CODE__ILLEGAL_FILTER_EXPRESSION, "filter type %d is neither TAG nor SQL",
-                          (int)filter->type);
-    if (is_sql && text.len == 0)
-        return status_new(arena, MQ__CODE__ILLEGAL_FILTER_EXPRESSION, "the SQL filter is empty");
-    if (!is_sql && text.len > 0 && filter->expression[strspn(filter->expression, "| ")] == 0)
-        return status_new(arena, MQ__CODE__ILLEGAL_FILTER_EXPRESSION, "the tag filter names no tag");
-    if (lite && (is_sql || (text.len > 0 && !str_is(text, "*"))))
-        return status_new(arena, MQ__CODE__ILLEGAL_FILTER_EXPRESSION,
-                          "lite topics cannot be filtered; use the tag *");
-    return NULL;
 }
 
 /* Fills in what the request asks for, and returns NULL or the reason to refuse it. */
