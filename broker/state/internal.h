@@ -115,6 +115,7 @@ struct lease_table {
     struct lease_clock {
         uint64_t applied_ms, mono_ms;
         dl_term_t leader_term;
+        bool has_news; /* An entry has stated the time since, even if the same as before. */
     } clock;
     uint8_t outcomes[LEASE_OUTCOMES]; /* Of the steps of the last entry. */
 };

@@ -23,6 +23,7 @@ void lease_import(struct state *s, struct topic_rec *t, struct str group, uint32
     if (!q || state_lease(&q->set.view, lease->offset))
         return;
     s->leases.time_ms = MAX(s->leases.time_ms, time_ms);
+    s->leases.clock.has_news = true;
     q->set.view.cursor = lease->offset; /* Leases are added at the cursor. */
     lease_table_add(s, q, *lease);
     q->set.view.cursor = cursor;

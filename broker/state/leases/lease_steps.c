@@ -325,6 +325,7 @@ static void apply_steps(struct state *s, const struct entry *e, const ProtobufCM
     }
     s->leases.time_ms = MAX(s->leases.time_ms, command->lease_ms);
     s->leases.time_ms += s->leases.time_ms == 0; /* A visible_ms of 0 has a meaning of its own. */
+    s->leases.clock.has_news = true;
     uint8_t *outcome = s->leases.outcomes;
     for (size_t i = 0; i < command->n_batches; i++) {
         const Ledgermq__Command__LeaseBatch *steps = command->batches[i];

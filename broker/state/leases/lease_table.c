@@ -325,7 +325,8 @@ uint64_t state_lease_time(struct state *s, uint64_t mono_ms, dl_term_t leader_te
     uint64_t applied_ms = MAX(s->leases.time_ms, 1);
     /* A leader must not follow its own entries: its clock would lose the time that each takes to commit. */
     bool follows = leader_term == 0 || leader_term != clock->leader_term;
-    if (clock->applied_ms == 0 || (follows && applied_ms != clock->applied_ms)) {
+    if (clock->applied_ms == 0 || (follows && clock->has_news)) {
+        clock->has_news = false;
         clock->applied_ms = applied_ms;
         clock->mono_ms = mono_ms;
     }

@@ -247,10 +247,12 @@ START_TEST(the_lease_time_runs_on_from_the_last_entry)
     ck_assert_uint_eq(state_lease_time(rig.state, 70500, 0), 1500);
     now_ms = 1200; /* The leader's clock is slower than this follower's. */
     ck_assert_int_eq(take(0, 1, 5, 0), LEASE_DONE);
+    ck_assert_uint_eq(state_lease_time(rig.state, 70520, 0), 1200);
+    ck_assert_int_eq(take(1, 1, 5, 0), LEASE_DONE); /* A new leader's first entry may repeat the time. */
     ck_assert_uint_eq(state_lease_time(rig.state, 70600, 0), 1200);
     now_ms = state_lease_time(rig.state, 70650, 2);
     ck_assert_uint_eq(now_ms, 1250);
-    ck_assert_int_eq(take(1, 1, 5, 0), LEASE_DONE); /* A leader loses no time by committing. */
+    ck_assert_int_eq(take(2, 1, 5, 0), LEASE_DONE); /* A leader loses no time by committing. */
     ck_assert_uint_eq(state_lease_time(rig.state, 70700, 2), 1300);
     restart();
     ck_assert_uint_eq(state_lease_time(rig.state, 5, 3), 1250);
