@@ -213,9 +213,12 @@ void vote_on_request(struct dl_core *core, const struct dl_event *event)
         !(voters || compare_logs(core, &msg->vote_req) > 0))
         return;
     bool loyal = is_loyal(core, &msg->vote_req);
-    /* An operator has let our empty store stand in for one that may have had more than this candidate. */
-    if (core->trusted && core->trail.last == 0 && candidate.index > 0 && !loyal)
-        core_begin_epoch(core, candidate.term);
+    /* An operator has let our empty store stand in for one that may have had more than this candidate. An epoch
+     * from before our start does not mark that loss, even if the candidate has no entry of it. */
+    dl_term_t epoch_start = dl_epoch_next_term(candidate.term, core->opts.started_wall_ms);
+    if (core->trusted && core->trail.last == 0 && candidate.index > 0 && !loyal &&
+        core->hard.term < epoch_start)
+        core_become_follower(core, epoch_start, DL_NOBODY);
     if (msg->vote_req.pre) {
         on_pre_request(core, msg, loyal);
         return;

@@ -212,6 +212,25 @@ START_TEST(a_batch_that_two_faults_may_have_taken_begins_an_epoch)
 }
 END_TEST
 
+/* The survivor was restored into epoch 5, and has got none of the entries that the lost replicas committed in it. */
+START_TEST(a_trusted_empty_store_begins_an_epoch_although_the_survivor_has_heard_of_one)
+{
+    setup();
+    only_away(leader);
+    restart_with(lagging, KEPT, (struct dl_hard){.term = 5 * DL_EPOCH_TERMS, .joined = true});
+    struct dl_core_opts opts = one_core_opts(&(struct one_opts){.voters = f.count, .self = damaged});
+    opts.started_wall_ms = 9000;
+    struct dl_core_start start = {
+        .hard = {.term = 5 * DL_EPOCH_TERMS}, .begin_index = 1, .trust_empty = true, .now_ms = f.now_ms};
+    dl_core_free(f.core[damaged]);
+    ck_assert_int_eq(dl_core_new(&opts, &start, &f.core[damaged]), 0);
+    few_step(&f, damaged, (struct dl_event){.type = DL_EV_TICK});
+    few_run(&f, 4000);
+    ck_assert_uint_eq(dl_epoch_of(dl_core_term_at(f.core[lagging], KEPT + 1)), 9);
+    few_free(&f);
+}
+END_TEST
+
 /* One replica is fenced. It makes a majority with two that are in doubt, but not with one. */
 START_TEST(five_replicas_begin_an_epoch_only_if_three_may_have_lost_the_batch)
 {
@@ -261,4 +280,5 @@ ONE_MAIN("core/doubt", nobody_leads_until_the_replica_with_the_batch_is_back,
          two_in_doubt_and_a_fenced_one_elect_the_best_log,
          a_batch_that_two_faults_may_have_taken_begins_an_epoch, torn_writes_alone_begin_no_epoch,
          five_replicas_begin_an_epoch_only_if_three_may_have_lost_the_batch,
+         a_trusted_empty_store_begins_an_epoch_although_the_survivor_has_heard_of_one,
          the_only_replica_has_nobody_to_wait_for)
