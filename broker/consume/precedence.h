@@ -21,7 +21,7 @@ struct row_name {
  * ERR_AGAIN: load the index row *missing of the same topic, and ask again. */
 int precedence_limit(const struct front *f, const struct offset_name *q, uint64_t from, uint64_t *end,
                      struct row_name *missing) MUSTCHECK;
-/* The same for a FIFO pop, whose group consumes in order without queue locks. */
+/* The same for a FIFO pop, whose group consumes in order without queue locks, and for a follower. */
 int precedence_limit_ordered(const struct front *f, const struct offset_name *q, uint64_t from, uint64_t *end,
                              struct row_name *missing) MUSTCHECK;
 

@@ -323,7 +323,10 @@ static void look(struct pull *p, struct bounds b)
     struct offset_name q = name_of(p);
     struct row_name row;
     uint64_t until = b.max;
-    if (precedence_limit(p->f, &q, (uint64_t)p->offset, &until, &row) != 0) {
+    /* A follower may not have applied the lock that shows an orderly consumer. */
+    int rc = p->request->on_follower ? precedence_limit_ordered(p->f, &q, (uint64_t)p->offset, &until, &row)
+                                     : precedence_limit(p->f, &q, (uint64_t)p->offset, &until, &row);
+    if (rc != 0) {
         if (state_load_rows(p->f->state, p->topic, row.queue_id, row.offset, on_rows_loaded, p) != 0)
             on_rows_loaded(p, ERR_BUSY);
     } else if (until > (uint64_t)p->offset) {

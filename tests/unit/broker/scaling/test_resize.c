@@ -238,6 +238,28 @@ START_TEST(order_outlasts_an_expired_lock)
 }
 END_TEST
 
+/* The follower has not applied the consumer's lock yet. */
+START_TEST(a_follower_leaves_a_pull_that_may_have_to_wait_to_the_leader)
+{
+    begin_at(LEVEL_NEWEST, 1);
+    send_number(0, 0, "");
+    succeeds(call(UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", "2", "writeQueueNums", "2",
+                  "graceMs", text(GRACE_MS), "keepOrder", "true"));
+    let_grace_pass();
+    ck_assert_uint_eq(send_number(1, 1, ""), 1);
+    succeeds(pull("g", "T", 0, 0));
+    commit("g", "T", 1, 0);
+    commit("g", "T", 0, _i);
+    rig.settings.follower_reads = rig.other_up = true;
+    rig_role(false, OTHER);
+    rig_again(2);
+    rig_ask(2, PULL_MESSAGE, PULL_FIELDS("T", "1", "0", "4", "*"));
+    rig_settle();
+    ck_assert_int_eq(rig_answered(2), _i);
+    ck_assert_uint_eq(rig.relay_count, !_i);
+}
+END_TEST
+
 START_TEST(a_queue_that_waits_is_not_stuck)
 {
     shrink_in_order();
@@ -333,6 +355,7 @@ int main(void)
     tcase_add_test(t, nobody_waits_for_what_has_expired);
     tcase_add_loop_test(t, the_oldest_of_several_old_queues_counts, 0, 3);
     tcase_add_test(t, order_outlasts_an_expired_lock);
+    tcase_add_loop_test(t, a_follower_leaves_a_pull_that_may_have_to_wait_to_the_leader, 0, 2);
     tcase_add_test(t, a_queue_that_waits_is_not_stuck);
     tcase_add_test(t, a_new_leader_grants_the_whole_grace);
     tcase_add_test(t, a_later_group_gets_nothing_of_queues_that_have_gone);
