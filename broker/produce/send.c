@@ -129,7 +129,8 @@ static bool choose_queue(struct send *s, uint32_t *queue)
     else if (asked >= 0 && (uint32_t)asked < topic_queues(t))
         *queue = resize_redirect(t, (uint32_t)asked);
     else
-        return refuse(s, RC_INVALID_PARAMETER, "queue %d of topic %s does not exist (%u queues)", asked,
+        return !front_refuse_if_stale(s->f, s->req) &&
+               refuse(s, RC_INVALID_PARAMETER, "queue %d of topic %s does not exist (%u queues)", asked,
                       t->name, topic_queues(t));
     return true;
 }
@@ -203,7 +204,8 @@ static bool find_dead_letters(struct send *s)
     struct str group = {s->in.topic.p + strlen(RETRY_PREFIX), s->in.topic.len - strlen(RETRY_PREFIX)};
     const struct group *g = state_group(s->f->state, group);
     if (!g && !front_may_use_group(s->f, group))
-        return refuse(s, RC_SUBSCRIPTION_GROUP_NOT_EXIST,
+        return !front_refuse_if_stale(s->f, s->req) &&
+               refuse(s, RC_SUBSCRIPTION_GROUP_NOT_EXIST,
                       "group %.*s does not exist and autoCreateSubscriptionGroup is false", (int)group.len,
                       group.p);
     int64_t tries = s->in.has_max_tries ? s->in.max_tries : g ? g->retry_max_times : DEFAULT_TRIES;
@@ -245,7 +247,8 @@ static bool begin(struct send *s)
     if (!t)
         return false;
     if (!((uint32_t)f->settings->broker_permission & t->perm & 2u))
-        return refuse(s, RC_NO_PERMISSION, "topic %s is not writable on broker %s%s", t->name,
+        return !front_refuse_if_stale(s->f, s->req) &&
+               refuse(s, RC_NO_PERMISSION, "topic %s is not writable on broker %s%s", t->name,
                       f->settings->broker_name, f->settings->broker_permission & 2 ? "" : REMARK_READ_ONLY);
     uint32_t queue = 0;
     if (!choose_queue(s, &queue))

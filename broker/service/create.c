@@ -247,6 +247,16 @@ static const char *template_fault(const struct front *f, const struct topic *tem
     return NULL;
 }
 
+bool front_refuse_if_stale(const struct front *f, const struct request *req)
+{
+    if (gate_can_read(f->gate))
+        return false;
+    reply_code(&req->reply, RC_SERVICE_NOT_AVAILABLE,
+               "service not available now: this replica may no longer lead");
+    gate_refused(req->kept);
+    return true;
+}
+
 const struct topic *front_find_topic(const struct front *f, struct request *req, struct str name,
                                      struct str template_name, int32_t queues)
 {
@@ -270,6 +280,8 @@ const struct topic *front_find_topic(const struct front *f, struct request *req,
     }
     const char *fault = template_fault(f, template, template_name);
     if (fault || queues <= 0) {
+        if (front_refuse_if_stale(f, req))
+            return NULL;
         reply_code(&req->reply, RC_TOPIC_NOT_EXIST,
                    "topic %.*s does not exist; not made from template \"%.*s\": %s", (int)name.len, name.p,
                    (int)template_name.len, template_name.p, fault ? fault : "no queues were asked for");
@@ -335,6 +347,8 @@ const struct group *front_find_group(const struct front *f, struct request *req,
         return NULL;
     }
     if (!front_may_use_group(f, name)) {
+        if (front_refuse_if_stale(f, req))
+            return NULL;
         reply_code(&req->reply, RC_SUBSCRIPTION_GROUP_NOT_EXIST,
                    "group %.*s does not exist and autoCreateSubscriptionGroup is false", (int)name.len,
                    name.p);

@@ -5,6 +5,9 @@
 #include "broker/context/context.h"
 #include "broker/request/pending.h"
 
+/* Call it before a write is refused for what this replica's tables say. Returns true, and tells the client to try
+ * again, if the replica has no read lease: another one may lead by now, and have changed them. */
+bool front_refuse_if_stale(const struct front *f, const struct request *req);
 /* The topic, or NULL when the request was taken over: it starts over when the topic has been made (from
  * `template_topic`; %RETRY% topics need none), or has been answered (17 with a remark). `queues`: how many its client
  * wants at most. */

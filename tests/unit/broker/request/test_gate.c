@@ -76,6 +76,22 @@ START_TEST(the_lease_runs_out_within_a_handler)
 }
 END_TEST
 
+/* Its successor may have created the topic, or have given it more queues. */
+START_TEST(a_leader_without_a_lease_does_not_say_that_something_is_missing)
+{
+    rig_ask(500, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));
+    rig_settle();
+    rig.settings.auto_create_topic = false;
+    for (int32_t opaque = 1; opaque <= 2; opaque++) {
+        rig.lease = opaque == 1;
+        rig_ask(opaque, SEND_MESSAGE, SEND_FIELDS(_i == 0 ? "Absent" : "T", "99", ""));
+        rig_settle();
+    }
+    rig_expect(1, _i == 0 ? RC_TOPIC_NOT_EXIST : RC_INVALID_PARAMETER);
+    rig_expect(2, RC_SERVICE_NOT_AVAILABLE);
+}
+END_TEST
+
 START_TEST(writes_wait_for_the_end_of_a_hand_over)
 {
     rig.transferring = true;
@@ -900,6 +916,7 @@ int main(void)
     tcase_add_test(t, parks_without_a_leader_and_goes_on_with_one);
     tcase_add_test(t, parks_while_the_lease_is_lost);
     tcase_add_loop_test(t, the_lease_runs_out_within_a_handler, 0, 2);
+    tcase_add_loop_test(t, a_leader_without_a_lease_does_not_say_that_something_is_missing, 0, 2);
     tcase_add_test(t, writes_wait_for_the_end_of_a_hand_over);
     tcase_add_test(t, gives_up_at_the_deadline_with_14);
     tcase_add_test(t, parked_bytes_are_bounded);
