@@ -217,7 +217,8 @@ void pop_history_acked(struct pop_history *h, uint64_t delivery)
 void pop_history_change_sent(struct pop_history *h, uint64_t delivery, uint64_t invisible_ms)
 {
     struct delivery *d = delivery_at(h, delivery);
-    d->changed_visible_us = h->w->now_us + invisible_ms * MS - ROUNDING_US;
+    if (d->changed_visible_us == 0)
+        d->changed_visible_us = h->w->now_us + invisible_ms * MS - ROUNDING_US;
     d->visible_us = MIN(d->visible_us, d->changed_visible_us);
 }
 
@@ -227,6 +228,12 @@ void pop_history_changed(struct pop_history *h, uint64_t delivery, uint64_t pop_
     d->handle.pop_time_ms = pop_time_ms;
     h->w->count.pop_changes++;
     pop_history_hold_until(h, delivery, d->changed_visible_us);
+}
+
+void pop_history_give_up(struct pop_history *h, uint64_t delivery)
+{
+    struct delivery *d = delivery_at(h, delivery);
+    d->visible_us = MIN(d->visible_us, h->w->now_us);
 }
 
 void pop_history_hold_until(struct pop_history *h, uint64_t delivery, uint64_t until_us)

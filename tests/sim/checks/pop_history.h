@@ -50,10 +50,12 @@ struct pop_handle pop_history_handle(const struct pop_history *h, uint64_t deliv
 void pop_history_ack_sent(struct pop_history *h, uint64_t delivery, bool wants_dead_letter);
 /* Records that an ack has succeeded. */
 void pop_history_acked(struct pop_history *h, uint64_t delivery);
-/* Records that a change of the invisible time is sent now. A delivery has one change at most. */
+/* Records that a change of the invisible time is sent now. Any further one repeats it. */
 void pop_history_change_sent(struct pop_history *h, uint64_t delivery, uint64_t invisible_ms);
 /* Records that the change has succeeded, and has given the handle this pop time. */
 void pop_history_changed(struct pop_history *h, uint64_t delivery, uint64_t pop_time_ms);
+/* Records that the consumer gives the lease up. */
+void pop_history_give_up(struct pop_history *h, uint64_t delivery);
 /* Records until when the broker has to keep the lease, in place of what was known. */
 void pop_history_hold_until(struct pop_history *h, uint64_t delivery, uint64_t until_us);
 

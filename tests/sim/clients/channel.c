@@ -3,10 +3,12 @@
 
 #include <sys/queue.h>
 
+#include "broker/hooks.h"
 #include "common/base/mem.h"
 #include "tests/lib/chance.h"
 #include "tests/sim/checks/roster.h"
 #include "tests/sim/replica/replica.h"
+#include "tests/sim/world/grpc_transport.h"
 #include "tests/sim/world/sockets.h"
 
 #define STAY_US   (8 * SECOND) /* mean time with one replica */
@@ -24,6 +26,7 @@ struct channel {
     struct channel *next; /* of the world */
     struct channel_opts opts;
     struct conn *conn; /* NULL: there is none. */
+    struct replica *replica;
     uint64_t connections;
     uint64_t leave_us; /* From then on it only waits for its answers, and then connects anew. */
     int32_t opaque;
@@ -55,7 +58,7 @@ static void on_answer(struct channel *c, const struct remoting_cmd *cmd)
         world_fail(c->w, "B19: a client gets an answer (code %d) that it does not wait for", cmd->code);
         return;
     }
-    if (answer_is_failure(cmd)) {
+    if (c->opts.is_grpc ? cmd->code != 0 : answer_is_failure(cmd)) {
         world_note(c->w, "a client hears %d: %.*s", cmd->code, (int)cmd->remark.len, cmd->remark.p);
         c->leave_us = 0;
     }
@@ -122,7 +125,9 @@ uint64_t channel_connect(struct channel *c)
     if (!r || !replica_alive(r))
         return 0;
     channel_close(c);
-    c->conn = socket_open(w->sockets, r, on_frame, c);
+    c->conn =
+        socket_open(w->sockets, r, c->opts.is_grpc ? &grpc_transport_ops : &hooks_for_clients, on_frame, c);
+    c->replica = r;
     c->leave_us = w->now_us + rng_below(&w->rng, 2 * STAY_US);
     const char *heartbeat = c->opts.heartbeat ? c->opts.heartbeat(c->opts.arg) : NULL;
     if (heartbeat) {
@@ -131,6 +136,11 @@ uint64_t channel_connect(struct channel *c)
         channel_send(c, &out, str_of(heartbeat), ignore, 0);
     }
     return ++c->connections;
+}
+
+struct replica *channel_replica(const struct channel *c)
+{
+    return c->replica;
 }
 
 void channel_send(struct channel *c, struct remoting_out *out, struct str body, answer_fn fn, uint64_t tag)

@@ -16,6 +16,7 @@ typedef void (*answer_fn)(void *arg, uint64_t tag, const struct remoting_cmd *an
 
 struct channel_opts {
     dl_peer_t only;   /* It talks to this replica alone; 0: to any. */
+    bool is_grpc;     /* It goes to the gRPC port, for grpc_channel.h. */
     uint64_t held_us; /* An answer may take so much longer than SIM_TIMEOUT_US. */
     /* Returns the body of the heartbeat with which a new connection begins, or NULL. May be NULL. */
     const char *(*heartbeat)(void *arg);
@@ -29,6 +30,8 @@ void channels_free(struct world *w);
 
 /* Returns a number that names the connection, or 0 when nothing can be sent now. */
 uint64_t channel_connect(struct channel *c);
+/* Returns the replica of the newest connection. */
+struct replica *channel_replica(const struct channel *c);
 /* After channel_connect has succeeded. Without `fn` the request is one-way. `fn` is never called inside. */
 void channel_send(struct channel *c, struct remoting_out *out, struct str body, answer_fn fn, uint64_t tag);
 /* All that wait are called with NULL inside. */

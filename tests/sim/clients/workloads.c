@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "tests/lib/chance.h"
+#include "tests/sim/clients/grpc_clients.h"
 #include "tests/sim/clients/lite_subscribers.h"
 #include "tests/sim/clients/pop_clients.h"
 #include "tests/sim/clients/producer.h"
@@ -11,6 +12,9 @@
 #define PER_SEED 2u
 #define SEND_US  (700 * MS)    /* This is a producer's usual mean pause. */
 #define STALL_US (15 * SECOND) /* Once all is well, a group usually makes progress at least so often. */
+/* These are values of renewMaxTimeMillis: its default, and one for SDKs that do not repeat attempt ids. */
+#define RENEW_LONG_MS  10800000u
+#define RENEW_SHORT_MS (GRPC_SLOW_MAX_MS + 3000)
 
 struct workload {
     struct world *w;
@@ -19,6 +23,7 @@ struct workload {
     uint64_t stall_us;
     void (*start_consumers)(struct workload *load); /* It is called when the topic and the group exist. */
     enum lite_model lite_model;
+    bool repeats_attempt_ids;
     char group_attributes[96];
 };
 
@@ -44,6 +49,16 @@ static void start_lite(struct workload *load)
                                                           .fifo = true,
                                                           .lite = history,
                                                           .changes_subscriptions = subscribes});
+}
+
+static void start_grpc(struct workload *load)
+{
+    struct grpc_clients_opts opts = {.topic = load->producer.topic,
+                                     .fifo = load->admin.is_orderly,
+                                     .repeats_attempt_ids = load->repeats_attempt_ids};
+    if (load->producer.key_use == KEY_IS_LITE_TOPIC)
+        opts.lite = lite_history_new(load->w, opts.topic, LITE_WILDCARD);
+    grpc_clients_start(load->w, &opts);
 }
 
 /* ---- the workloads ---- */
@@ -102,12 +117,29 @@ static void plan_lite(struct workload *load)
     use_lite_topics(load, (enum lite_model)rng_below(&load->w->rng, LITE_MODELS));
 }
 
+static void plan_grpc(struct workload *load)
+{
+    struct world *w = load->w;
+    load->start_consumers = start_grpc;
+    load->admin.is_orderly = rng_chance(&w->rng, 0.6);
+    if (load->admin.is_orderly && rng_chance(&w->rng, 0.5))
+        use_lite_topics(load, LITE_WILDCARD);
+    else /* A gRPC group without offsets may begin at the end. */
+        load->admin.commits_offsets = true;
+    load->repeats_attempt_ids = rng_chance(&w->rng, 0.7);
+    w->tune.renew_max_ms = load->repeats_attempt_ids ? RENEW_LONG_MS : RENEW_SHORT_MS;
+    /* A lost response may be renewed for a minute after its connection has broken, and then has its last lease. */
+    load->stall_us = 100 * SECOND;
+    /* Retention would mostly delete a message before its first lease is over. */
+    w->tune.trim = w->tune.trim && rng_chance(&w->rng, 0.5);
+}
+
 static const struct workload_kind {
     const char *name;
     void (*plan)(struct workload *load);
 } kinds[] = {
     {"pop", plan_pop},       {"fifo", plan_fifo}, {"priority", plan_priority},
-    {"resize", plan_resize}, {"lite", plan_lite},
+    {"resize", plan_resize}, {"lite", plan_lite}, {"grpc", plan_grpc},
 };
 #define KINDS (sizeof kinds / sizeof kinds[0])
 

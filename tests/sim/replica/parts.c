@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "broker/front/front.h"
+#include "broker/grpc/messaging.h"
 #include "broker/remoting/peer_requests.h"
 #include "broker/request/gate.h"
 #include "broker/snapshot/install.h"
@@ -25,6 +26,7 @@
 
 #define STORE_IP          0x0A000000u
 #define STORE_PORT        10911
+#define GRPC_PORT         8081
 #define CACHE_BLOCKS      16u
 #define SCRUB_BYTES_PER_S (1 << 20)
 
@@ -147,7 +149,7 @@ static void on_relay(void *arg, dl_peer_t from, uint64_t ticket, const struct dl
     struct replica *r = arg;
     if (relay->term != 0)
         gate_on_relay(r->front.gate, from, ticket, relay);
-    else
+    else if (!messaging_on_relay(r->messaging, ticket, relay))
         peer_request_serve(&r->front, from, ticket, relay);
 }
 
@@ -317,6 +319,9 @@ static void make_front(struct replica *r)
                        .register_now = register_now,
                        .when_registered = when_registered};
     front_init(&r->front);
+    struct err err;
+    int rc = messaging_open(&r->front, NULL, &r->messaging, &err);
+    ENSURE(rc == 0);
 }
 
 /* Numbers are not given to conf_set, whose bounds are meant for real machines. */
@@ -331,6 +336,8 @@ void parts_configure(struct replica *r)
     rc = rc != 0 ? rc : conf_set(&r->conf, SIM_BROKER, STR("storePathRootDir"), str_of(root), NULL);
     ENSURE(rc == 0);
     s->http_port = 0; /* A replica that waits for help would open it. */
+    s->grpc_port = t->renew_max_ms > 0 ? GRPC_PORT : 0;
+    s->renew_max_ms = t->renew_max_ms;
     s->heartbeat_ms = t->heartbeat_ms;
     s->election_min_ms = t->election_min_ms;
     s->election_max_ms = t->election_max_ms;
@@ -400,6 +407,7 @@ void parts_close(struct replica *r)
     dl_node_free(r->node);
     r->node = NULL;
     forwarding_on_end(r->w->forwarding, r->id);
+    messaging_close(r->messaging);
     sockets_on_end(r->w->sockets, r);
     if (r->state)
         state_stop(r->state);
@@ -410,6 +418,8 @@ void parts_close(struct replica *r)
     process_drain(r->loop, NULL);
     if (r->front.loop)
         front_release(&r->front);
+    messaging_free(r->messaging);
+    r->messaging = NULL;
     r->front = (struct front){0};
     state_close(r->state);
     r->state = NULL;

@@ -39,6 +39,8 @@ struct replica {
     struct copies copies;
     struct dl_transport_hooks hooks; /* who hears the network */
     struct front front;              /* It is made if its loop is set. */
+    struct messaging *messaging;     /* NULL in a run without gRPC */
+    struct grpc_server *grpc_server;
     struct repair repair;
     struct damage damage;
     struct dl_store_opts store_opts;

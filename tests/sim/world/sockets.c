@@ -4,8 +4,8 @@
 #include <arpa/inet.h>
 #include <sys/param.h>
 
-#include "broker/hooks.h"
 #include "common/base/mem.h"
+#include "common/net/conn.h"
 #include "tests/lib/chance.h"
 #include "tests/sim/replica/parts.h"
 #include "tests/sim/world/pipe.h"
@@ -22,7 +22,9 @@ struct conn {
     uint64_t id;
     union addr peer;
     struct replica *server; /* NULL: its side is closed. */
-    socket_fn fn;           /* NULL: the client's side is closed. */
+    const struct conn_ops *ops;
+    bool is_closing; /* The server is being told of its end. */
+    socket_fn fn;    /* NULL: the client's side is closed. */
     void *arg;
     struct pipe to_server, to_client;
     struct buf *head; /* The server has written the beginning of a frame. */
@@ -56,7 +58,9 @@ static void recycle_if_closed(struct conn *c)
 
 static void close_server_side(struct conn *c)
 {
-    hooks_for_clients.on_close(c, ERR_CLOSED);
+    c->is_closing = true;
+    c->ops->on_close(c, ERR_CLOSED);
+    c->is_closing = false;
     c->server = NULL;
     pipe_clear(&c->to_server);
     write_to(&c->to_client, NULL);
@@ -71,7 +75,7 @@ static uint64_t deliver_to_server(void *arg, const struct parcel *p)
         return replica_paused_us(r);
     replica_turn_begin(r);
     if (p->frame)
-        hooks_for_clients.on_frame(c, p->frame->data, p->frame->len);
+        c->ops->on_frame(c, p->frame->data, p->frame->len);
     else
         close_server_side(c);
     replica_turn_end(r);
@@ -114,6 +118,19 @@ struct conn *__wrap_conn_by_id(struct loop *loop, uint64_t id)
     while (c && c->id != id)
         c = LIST_NEXT(c, link);
     return c && c->server == r ? c : NULL;
+}
+
+STAND_IN(conn_is_open);
+bool __wrap_conn_is_open(const struct conn *c)
+{
+    return !c->is_closing;
+}
+
+STAND_IN(conn_is_tls);
+bool __wrap_conn_is_tls(const struct conn *c)
+{
+    (void)c;
+    return false;
 }
 
 STAND_IN(conn_id);
@@ -190,7 +207,8 @@ static struct conn *take_spare(struct sockets *s)
     return c;
 }
 
-struct conn *socket_open(struct sockets *s, struct replica *r, socket_fn fn, void *arg)
+struct conn *socket_open(struct sockets *s, struct replica *r, const struct conn_ops *ops, socket_fn fn,
+                         void *arg)
 {
     struct conn *c = take_spare(s);
     LIST_INSERT_HEAD(&s->open, c, link);
@@ -200,7 +218,9 @@ struct conn *socket_open(struct sockets *s, struct replica *r, socket_fn fn, voi
     c->server = r;
     c->fn = fn;
     c->arg = arg;
-    hooks_for_clients.on_open(c);
+    c->ops = ops;
+    if (ops->on_open)
+        ops->on_open(c);
     return c;
 }
 

@@ -64,9 +64,10 @@ struct tunables {
     uint32_t scrub_pause_ms;
     bool disasters; /* The history is replaced now and then; only the clients of running.h take part. */
     bool async_flush;
-    uint32_t sync_ms;    /* ... with this flushIntervalCommitLog */
-    double lazy;         /* ... and this share of messages that are not strict */
-    uint64_t upgrade_us; /* Until then the replicas have not told each other their levels. */
+    uint32_t sync_ms;      /* ... with this flushIntervalCommitLog */
+    double lazy;           /* ... and this share of messages that are not strict */
+    uint64_t upgrade_us;   /* Until then the replicas have not told each other their levels. */
+    uint32_t renew_max_ms; /* renewMaxTimeMillis; 0: the replicas do not serve gRPC. */
     bool follower_reads;
     uint32_t check_first_ms, check_interval_ms; /* of undecided transactions */
     uint64_t producers_away_us; /* For so long after the faults nobody can be asked about them. */
@@ -92,6 +93,7 @@ struct tunables {
     X(pops_repeated) X(pop_dead_letters) X(pop_lags) X(popped_by_priority) \
     X(batches) X(batches_repeated) X(shrinks_at_once) X(shrinks_in_phases) X(resizes_in_order) \
     X(lite_popped) X(lite_popped_anew) X(lite_subscriptions) X(lite_takeovers) \
+    X(grpc_received) X(grpc_repeated) X(grpc_outlasted) X(grpc_forwarded) X(grpc_left) \
     X(spooled) X(spool_replayed) X(spool_outages) X(spool_adopted) X(spool_replays_cut) \
     X(spool_power_cuts) X(spool_cut_in_write) X(spool_broken) \
     X(forgotten) X(forgotten_past_absent) X(forgotten_past_blank) X(trimmed) \
