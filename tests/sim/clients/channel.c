@@ -187,6 +187,17 @@ void request_begin_queue(struct remoting_out *out, int32_t code, const char *gro
     remoting_put_i64(out, "queueId", queue);
 }
 
+void request_begin_pull(struct remoting_out *out, const char *group, const char *topic, uint32_t queue,
+                        uint64_t offset, uint32_t hold_ms)
+{
+    request_begin_queue(out, PULL_MESSAGE, group, topic, queue);
+    remoting_put_i64(out, "queueOffset", (int64_t)offset);
+    remoting_put_i64(out, "maxMsgNums", SIM_PULL_MESSAGES);
+    remoting_put_i64(out, "sysFlag", SIM_PULL_SUBSCRIPTION | (hold_ms > 0 ? SIM_PULL_SUSPEND : 0));
+    remoting_put_i64(out, "suspendTimeoutMillis", hold_ms);
+    remoting_put_str(out, "subscription", STR("*"));
+}
+
 void request_begin_commit(struct remoting_out *out, const char *group, const char *topic, uint32_t queue,
                           uint64_t offset)
 {
@@ -205,6 +216,15 @@ bool answer_is_success(struct world *w, const char *request, const struct remoti
     if (!answer_is_failure(answer) && answer->code != RC_SUCCESS)
         answer_unexpected(w, request, answer);
     return answer && answer->code == RC_SUCCESS;
+}
+
+bool answer_is_pulled(struct world *w, const struct remoting_cmd *answer, bool may_lack_queue)
+{
+    if (answer_is_failure(answer) || (answer->code == RC_SYSTEM_ERROR && w->tune.rot) ||
+        (answer->code == RC_INVALID_PARAMETER && may_lack_queue))
+        return false;
+    return answer->code == RC_PULL_NOT_FOUND || answer->code == RC_PULL_RETRY_IMMEDIATELY ||
+           answer->code == RC_PULL_OFFSET_MOVED || answer_is_success(w, "a pull", answer);
 }
 
 bool answer_says(const struct remoting_cmd *answer, const char *words)

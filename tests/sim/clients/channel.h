@@ -9,7 +9,10 @@
 #include "common/protocol/remoting.h"
 #include "tests/sim/world/world.h"
 
-#define SIM_TIMEOUT_US (3 * SECOND) /* as in RocketMQ's clients */
+#define SIM_TIMEOUT_US        (3 * SECOND) /* as in RocketMQ's clients */
+#define SIM_PULL_MESSAGES     8u
+#define SIM_PULL_SUSPEND      2 /* bits of sysFlag */
+#define SIM_PULL_SUBSCRIPTION 4
 
 /* `answer` is lent. It is NULL when the connection was lost, or the time is up. */
 typedef void (*answer_fn)(void *arg, uint64_t tag, const struct remoting_cmd *answer);
@@ -48,6 +51,9 @@ void request_begin_send(struct remoting_out *out, struct str topic, uint32_t que
 /* A request about one queue, by a consumer group. */
 void request_begin_queue(struct remoting_out *out, int32_t code, const char *group, const char *topic,
                          int64_t queue);
+/* A pull of up to SIM_PULL_MESSAGES with any tag, which may be held for so long. */
+void request_begin_pull(struct remoting_out *out, const char *group, const char *topic, uint32_t queue,
+                        uint64_t offset, uint32_t hold_ms);
 /* A commit with onlyForward, as our own clients send it. Otherwise one that is late may take back a newer one. */
 void request_begin_commit(struct remoting_out *out, const char *group, const char *topic, uint32_t queue,
                           uint64_t offset);
@@ -56,6 +62,8 @@ void request_begin_commit(struct remoting_out *out, const char *group, const cha
 bool answer_is_failure(const struct remoting_cmd *answer);
 /* Returns true for code 0. Any other answer must be such a failure, or it fails the run. */
 bool answer_is_success(struct world *w, const char *request, const struct remoting_cmd *answer);
+/* Returns true if the answer to a pull says where to go on. Any other must be a failure that can be expected. */
+bool answer_is_pulled(struct world *w, const struct remoting_cmd *answer, bool may_lack_queue);
 /* Returns true if the answer's remark has these words. */
 bool answer_says(const struct remoting_cmd *answer, const char *words);
 /* Returns true if a failure says that nothing was stored. */

@@ -10,18 +10,16 @@
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/replica/replica.h"
 
-#define THINK_US          (100 * MS) /* mean pause between pulls, for each queue that there is */
-#define COMMIT_US         (300 * MS)
-#define COMMITTERS        2u /* One of them may wait at a leader that was deposed. */
-#define OBSERVE_US        (400 * MS)
-#define PRESS_US          (30 * MS) /* between questions while two replicas think that they lead */
-#define RETRY_US          (50 * MS)
-#define PULL_SUSPEND      2 /* bits of sysFlag */
-#define PULL_SUBSCRIPTION 4
-#define PULL_COUNT_MAX    200u
-#define SEEK_BACK         0.02 /* chance that a consumer reads again, which takes the index and the disk */
-#define SEEK_BACK_MAX     400u
-#define ASK_FOLLOWER      0.1 /* chance that an observer asks a replica that does not think it leads */
+#define THINK_US       (100 * MS) /* mean pause between pulls, for each queue that there is */
+#define COMMIT_US      (300 * MS)
+#define COMMITTERS     2u /* One of them may wait at a leader that was deposed. */
+#define OBSERVE_US     (400 * MS)
+#define PRESS_US       (30 * MS) /* between questions while two replicas think that they lead */
+#define RETRY_US       (50 * MS)
+#define PULL_COUNT_MAX 200u
+#define SEEK_BACK      0.02 /* chance that a consumer reads again, which takes the index and the disk */
+#define SEEK_BACK_MAX  400u
+#define ASK_FOLLOWER   0.1 /* chance that an observer asks a replica that does not think it leads */
 
 struct consumer {
     struct channel *channel;
@@ -59,26 +57,15 @@ static struct note note_of(uint64_t tag)
 
 static void pull(void *arg, uint64_t queue, uint64_t unused);
 
-/* The subscription may have reached another replica only, and a disk may have rotted. */
-static bool may_fail(const struct world *w, const struct remoting_cmd *answer)
-{
-    return answer_is_failure(answer) || answer->code == RC_SUBSCRIPTION_NOT_EXIST ||
-           (answer->code == RC_SYSTEM_ERROR && w->tune.rot);
-}
-
 static void on_pulled(void *arg, uint64_t queue, const struct remoting_cmd *answer)
 {
     struct consumers *all = arg;
     struct consumer *c = &all->of_queue[queue];
     struct world *w = all->w;
     world_after(w, rng_below(&w->rng, 2 * THINK_US * w->tune.queues), pull, all, queue, 0);
-    if (may_fail(w, answer))
+    /* The subscription may have reached another replica only. */
+    if ((answer && answer->code == RC_SUBSCRIPTION_NOT_EXIST) || !answer_is_pulled(w, answer, false))
         return;
-    if (answer->code != RC_SUCCESS && answer->code != RC_PULL_NOT_FOUND &&
-        answer->code != RC_PULL_RETRY_IMMEDIATELY && answer->code != RC_PULL_OFFSET_MOVED) {
-        answer_unexpected(w, "a pull", answer);
-        return;
-    }
     if (answer_sends_back(w, answer)) {
         c->back = c->offset - MIN(c->offset, answer_number(w, answer, "nextBeginOffset"));
         return;
@@ -116,7 +103,7 @@ static void pull(void *arg, uint64_t queue, uint64_t unused)
     request_begin_queue(&out, PULL_MESSAGE, SIM_GROUP, SIM_TOPIC, c->pull.queue);
     remoting_put_i64(&out, "queueOffset", (int64_t)c->pull.offset);
     remoting_put_i64(&out, "maxMsgNums", c->pull.count_max);
-    remoting_put_i64(&out, "sysFlag", PULL_SUSPEND | (has_subscription ? PULL_SUBSCRIPTION : 0));
+    remoting_put_i64(&out, "sysFlag", SIM_PULL_SUSPEND | (has_subscription ? SIM_PULL_SUBSCRIPTION : 0));
     remoting_put_i64(&out, "suspendTimeoutMillis", SIM_HOLD_US / MS);
     remoting_put_str(&out, "subscription", str_of(c->pull.filters ? SIM_TAG : "*"));
     channel_send(c->channel, &out, STR(""), on_pulled, queue);

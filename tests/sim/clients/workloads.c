@@ -6,6 +6,7 @@
 #include "tests/lib/chance.h"
 #include "tests/sim/clients/grpc_clients.h"
 #include "tests/sim/clients/lite_subscribers.h"
+#include "tests/sim/clients/orderly_clients.h"
 #include "tests/sim/clients/pop_clients.h"
 #include "tests/sim/clients/producer.h"
 
@@ -59,6 +60,11 @@ static void start_grpc(struct workload *load)
     if (load->producer.key_use == KEY_IS_LITE_TOPIC)
         opts.lite = lite_history_new(load->w, opts.topic, LITE_WILDCARD);
     grpc_clients_start(load->w, &opts);
+}
+
+static void start_orderly(struct workload *load)
+{
+    orderly_clients_start(load->w, load->producer.topic, load->producer.route);
 }
 
 /* ---- the workloads ---- */
@@ -134,12 +140,19 @@ static void plan_grpc(struct workload *load)
     w->tune.trim = w->tune.trim && rng_chance(&w->rng, 0.5);
 }
 
+static void plan_orderly(struct workload *load)
+{
+    load->start_consumers = start_orderly;
+    if (rng_chance(&load->w->rng, 0.7))
+        use_phases(load, true);
+}
+
 static const struct workload_kind {
     const char *name;
     void (*plan)(struct workload *load);
 } kinds[] = {
-    {"pop", plan_pop},       {"fifo", plan_fifo}, {"priority", plan_priority},
-    {"resize", plan_resize}, {"lite", plan_lite}, {"grpc", plan_grpc},
+    {"pop", plan_pop},   {"fifo", plan_fifo}, {"priority", plan_priority}, {"resize", plan_resize},
+    {"lite", plan_lite}, {"grpc", plan_grpc}, {"orderly", plan_orderly},
 };
 #define KINDS (sizeof kinds / sizeof kinds[0])
 

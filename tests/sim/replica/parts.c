@@ -347,6 +347,7 @@ void parts_configure(struct replica *r)
     s->scrub_pause_ms = t->scrub_pause_ms;
     s->flush_disk_type = t->async_flush ? ASYNC_FLUSH : SYNC_FLUSH;
     s->flush_interval_ms = t->sync_ms;
+    s->lock_expire_ms = SIM_LOCK_MS;
     s->repeats_window = t->repeats_window;
     s->follower_reads = t->follower_reads;
     s->clean_forcibly = t->trim;
