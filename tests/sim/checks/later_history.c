@@ -171,12 +171,17 @@ static void on_delivered(const struct later_history *h, uint64_t number)
         world_fail(h->w, "B11: message %llu was recalled and is delivered", (unsigned long long)number);
 }
 
-static void on_waits(struct later_history *h, uint64_t number, const struct message *m)
+void later_on_waiting(struct later_history *h, uint64_t number, const struct message *m)
 {
     struct later_row waits = {m->position, m->queue_offset, number, m->total_size};
     ring_add(&h->rows, &waits, sizeof waits);
+}
+
+static void on_waits(struct later_history *h, uint64_t number, const struct message *m)
+{
+    later_on_waiting(h, number, m);
     if (fate_of(h, number)->first.size == 0)
-        fate_of(h, number)->first = waits;
+        fate_of(h, number)->first = *row_of(h, h->rows.count - 1);
 }
 
 static bool is_intact(const struct later_fate *f, uint64_t number, const struct message *m, uint32_t place)

@@ -41,6 +41,8 @@ const struct later_message *later_message(const struct later_history *h, uint64_
 /* Some replica is the first to apply this entry. */
 void later_on_apply(struct later_history *h, struct replica *r, const struct dl_entry *e,
                     const struct state_result *result);
+/* A message of another checker, whose body begins with this number, has begun to wait. B14 holds for it too. */
+void later_on_waiting(struct later_history *h, uint64_t number, const struct message *m);
 /* This replica serves, so its log must have all that waits. */
 void later_check_waiting(struct later_history *h, struct replica *r);
 

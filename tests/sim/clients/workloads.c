@@ -9,6 +9,7 @@
 #include "tests/sim/clients/orderly_clients.h"
 #include "tests/sim/clients/pop_clients.h"
 #include "tests/sim/clients/producer.h"
+#include "tests/sim/clients/retry_clients.h"
 
 #define PER_SEED 2u
 #define SEND_US  (700 * MS)    /* This is a producer's usual mean pause. */
@@ -65,6 +66,11 @@ static void start_grpc(struct workload *load)
 static void start_orderly(struct workload *load)
 {
     orderly_clients_start(load->w, load->producer.topic, load->producer.route);
+}
+
+static void start_retries(struct workload *load)
+{
+    retry_clients_start(load->w, load->producer.topic, load->producer.route);
 }
 
 /* ---- the workloads ---- */
@@ -147,12 +153,19 @@ static void plan_orderly(struct workload *load)
         use_phases(load, true);
 }
 
+static void plan_retries(struct workload *load)
+{
+    load->start_consumers = start_retries;
+    if (rng_chance(&load->w->rng, 0.5))
+        use_phases(load, false);
+}
+
 static const struct workload_kind {
     const char *name;
     void (*plan)(struct workload *load);
 } kinds[] = {
     {"pop", plan_pop},   {"fifo", plan_fifo}, {"priority", plan_priority}, {"resize", plan_resize},
-    {"lite", plan_lite}, {"grpc", plan_grpc}, {"orderly", plan_orderly},
+    {"lite", plan_lite}, {"grpc", plan_grpc}, {"orderly", plan_orderly},   {"retries", plan_retries},
 };
 #define KINDS (sizeof kinds / sizeof kinds[0])
 

@@ -334,6 +334,7 @@ void parts_configure(struct replica *r)
     conf_init(&r->conf, settings_rows, settings_row_count, s);
     int rc = conf_set(&r->conf, SIM_BROKER, STR("brokerName"), STR(SIM_BROKER), NULL);
     rc = rc != 0 ? rc : conf_set(&r->conf, SIM_BROKER, STR("storePathRootDir"), str_of(root), NULL);
+    rc = rc != 0 ? rc : conf_set(&r->conf, SIM_BROKER, STR("messageDelayLevel"), STR(SIM_DELAY_LEVELS), NULL);
     ENSURE(rc == 0);
     s->http_port = 0; /* A replica that waits for help would open it. */
     s->grpc_port = t->renew_max_ms > 0 ? GRPC_PORT : 0;

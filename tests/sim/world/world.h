@@ -27,7 +27,8 @@
 #define SIM_LATER_TOPIC    "later"
 #define SIM_PRODUCER_GROUP "producers"
 
-#define SIM_LOCK_MS 3000u /* lockLiveTimeMs */
+#define SIM_DELAY_LEVELS "1s 1s 1s 2s" /* messageDelayLevel */
+#define SIM_LOCK_MS      3000u         /* lockLiveTimeMs */
 
 #define SIM_ROWS_ROUNDED 170u /* a queue may say that it begins up to so many offsets early, less one */
 
@@ -97,6 +98,7 @@ struct tunables {
     X(lite_popped) X(lite_popped_anew) X(lite_subscriptions) X(lite_takeovers) \
     X(grpc_received) X(grpc_repeated) X(grpc_outlasted) X(grpc_forwarded) X(grpc_left) \
     X(locks_granted) X(locks_refused) X(locks_expired) X(consumed_in_order) \
+    X(retries) X(retries_sent_as_copies) X(retry_dead_letters) \
     X(spooled) X(spool_replayed) X(spool_outages) X(spool_adopted) X(spool_replays_cut) \
     X(spool_power_cuts) X(spool_cut_in_write) X(spool_broken) \
     X(forgotten) X(forgotten_past_absent) X(forgotten_past_blank) X(trimmed) \
