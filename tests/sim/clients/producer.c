@@ -69,6 +69,8 @@ static void on_sent(void *arg, uint64_t unused, const struct remoting_cmd *answe
     struct workload_producer *p = arg;
     struct world *w = p->w;
     (void)unused;
+    if (p->opts.quota)
+        quota_history_answered(p->opts.quota, answer);
     if (!w->healing && rng_chance(&w->rng, LOSE))
         answer = NULL;
     bool lacks_queue = answer && answer->code == RC_INVALID_PARAMETER && p->opts.route->may_change;
@@ -117,6 +119,8 @@ static void send_next(void *arg, uint64_t unused, uint64_t unused_too)
     request_begin_send(&out, str_of(topic_history_name(p->opts.topic)), p->queue, MESSAGE_ONCE, head);
     out.code = p->count == 1 ? out.code : SEND_BATCH_MESSAGE;
     out.flag |= p->is_undecided ? REMOTING_AGAIN : 0;
+    if (p->opts.quota)
+        quota_history_sent(p->opts.quota, p->count, head.len + body.len);
     channel_send(p->channel, &out, body, on_sent, 0);
 }
 

@@ -5,6 +5,7 @@
 #ifndef TESTS_SIM_PRODUCER_H
 #define TESTS_SIM_PRODUCER_H
 
+#include "tests/sim/checks/quota_history.h"
 #include "tests/sim/checks/topic_history.h"
 #include "tests/sim/clients/topic_admin.h"
 
@@ -20,7 +21,8 @@ struct producer_opts {
     struct topic_history *topic;
     const struct topic_route *route;
     enum key_use key_use;
-    uint64_t pause_us; /* This is the mean pause between two sends. */
+    uint64_t pause_us;           /* This is the mean pause between two sends. */
+    struct quota_history *quota; /* It is told of each send, unless it is NULL. */
 };
 
 void producer_start(struct world *w, const struct producer_opts *opts);

@@ -9,6 +9,7 @@
 #include "tests/sim/clients/orderly_clients.h"
 #include "tests/sim/clients/pop_clients.h"
 #include "tests/sim/clients/producer.h"
+#include "tests/sim/clients/quota_admin.h"
 #include "tests/sim/clients/retry_clients.h"
 
 #define PER_SEED 2u
@@ -23,13 +24,14 @@ struct workload {
     struct topic_admin_opts admin;
     struct producer_opts producer;
     uint64_t stall_us;
-    void (*start_consumers)(struct workload *load); /* It is called when the topic and the group exist. */
+    /* It starts all but the producer, once topic and group exist. */
+    void (*start_clients)(struct workload *load);
     enum lite_model lite_model;
     bool repeats_attempt_ids;
     char group_attributes[96];
 };
 
-/* ---- consumers ---- */
+/* ---- clients ---- */
 
 static void start_pop(struct workload *load)
 {
@@ -73,6 +75,13 @@ static void start_retries(struct workload *load)
     retry_clients_start(load->w, load->producer.topic, load->producer.route);
 }
 
+static void start_quota(struct workload *load)
+{
+    bool limits_bytes = rng_chance(&load->w->rng, 0.5);
+    load->producer.quota = quota_history_new(load->w, limits_bytes);
+    quota_admin_start(load->w, load->admin.name, limits_bytes);
+}
+
 /* ---- the workloads ---- */
 
 /* A change in phases waits only for the groups that have offsets. */
@@ -98,7 +107,7 @@ static void use_lite_topics(struct workload *load, enum lite_model model)
 
 static void plan_pop(struct workload *load)
 {
-    load->start_consumers = start_pop;
+    load->start_clients = start_pop;
     load->admin.resizing = RESIZES_AT_ONCE;
 }
 
@@ -110,7 +119,7 @@ static void plan_fifo(struct workload *load)
 
 static void plan_priority(struct workload *load)
 {
-    load->start_consumers = start_pop;
+    load->start_clients = start_pop;
     load->admin.type = "PRIORITY";
     load->producer.key_use = KEY_IS_PRIORITY;
     load->producer.pause_us = SEND_US / 2;
@@ -118,21 +127,21 @@ static void plan_priority(struct workload *load)
 
 static void plan_resize(struct workload *load)
 {
-    load->start_consumers = start_pop;
+    load->start_clients = start_pop;
     load->admin.is_orderly = rng_chance(&load->w->rng, 0.7);
     use_phases(load, load->admin.is_orderly);
 }
 
 static void plan_lite(struct workload *load)
 {
-    load->start_consumers = start_lite;
+    load->start_clients = start_lite;
     use_lite_topics(load, (enum lite_model)rng_below(&load->w->rng, LITE_MODELS));
 }
 
 static void plan_grpc(struct workload *load)
 {
     struct world *w = load->w;
-    load->start_consumers = start_grpc;
+    load->start_clients = start_grpc;
     load->admin.is_orderly = rng_chance(&w->rng, 0.6);
     if (load->admin.is_orderly && rng_chance(&w->rng, 0.5))
         use_lite_topics(load, LITE_WILDCARD);
@@ -148,24 +157,32 @@ static void plan_grpc(struct workload *load)
 
 static void plan_orderly(struct workload *load)
 {
-    load->start_consumers = start_orderly;
+    load->start_clients = start_orderly;
     if (rng_chance(&load->w->rng, 0.7))
         use_phases(load, true);
 }
 
 static void plan_retries(struct workload *load)
 {
-    load->start_consumers = start_retries;
+    load->start_clients = start_retries;
     if (rng_chance(&load->w->rng, 0.5))
         use_phases(load, false);
+}
+
+static void plan_quota(struct workload *load)
+{
+    load->start_clients = start_quota;
+    load->producer.pause_us = SEND_US / 4;
+    load->stall_us = 0; /* Nobody consumes. */
 }
 
 static const struct workload_kind {
     const char *name;
     void (*plan)(struct workload *load);
 } kinds[] = {
-    {"pop", plan_pop},   {"fifo", plan_fifo}, {"priority", plan_priority}, {"resize", plan_resize},
-    {"lite", plan_lite}, {"grpc", plan_grpc}, {"orderly", plan_orderly},   {"retries", plan_retries},
+    {"pop", plan_pop},         {"fifo", plan_fifo},       {"priority", plan_priority},
+    {"resize", plan_resize},   {"lite", plan_lite},       {"grpc", plan_grpc},
+    {"orderly", plan_orderly}, {"retries", plan_retries}, {"quota", plan_quota},
 };
 #define KINDS (sizeof kinds / sizeof kinds[0])
 
@@ -174,7 +191,7 @@ static const struct workload_kind {
 static void on_ready(void *arg)
 {
     struct workload *load = arg;
-    load->start_consumers(load);
+    load->start_clients(load);
     producer_start(load->w, &load->producer);
 }
 

@@ -99,6 +99,7 @@ struct tunables {
     X(grpc_received) X(grpc_repeated) X(grpc_outlasted) X(grpc_forwarded) X(grpc_left) \
     X(locks_granted) X(locks_refused) X(locks_expired) X(consumed_in_order) \
     X(retries) X(retries_sent_as_copies) X(retry_dead_letters) \
+    X(quota_accepted) X(quota_refused) \
     X(spooled) X(spool_replayed) X(spool_outages) X(spool_adopted) X(spool_replays_cut) \
     X(spool_power_cuts) X(spool_cut_in_write) X(spool_broken) \
     X(forgotten) X(forgotten_past_absent) X(forgotten_past_blank) X(trimmed) \
