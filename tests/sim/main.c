@@ -26,6 +26,7 @@
 #include "common/base/ensure.h"
 #include "common/base/log.h"
 #include "tests/sim/checks/checks.h"
+#include "tests/sim/checks/expiry.h"
 #include "tests/sim/checks/forgetting.h"
 #include "tests/sim/checks/growth.h"
 #include "tests/sim/checks/history.h"
@@ -281,7 +282,8 @@ static bool run_seed(const struct options *o, uint64_t seed, bool disasters, str
     bool is_usual = o->hours == 0 && !disasters;
     w.draining = draining_start(&w, is_usual && seed % 4 == 3);
     w.spooling = spooling_start(&w, is_usual && seed % 4 == 1);
-    if (is_usual)
+    w.expiry = expiry_new(&w);
+    if (is_usual && !w.tune.expires)
         workloads_start(&w, o->workload);
     struct readers *readers = readers_new(&w);
     for (uint32_t i = 0; i < w.tune.replicas; i++)

@@ -11,6 +11,7 @@
 
 #include "common/base/crc.h"
 #include "tests/sim/checks/checks_private.h"
+#include "tests/sim/checks/expiry.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/checks/later_history.h"
 #include "tests/sim/checks/monitors.h"
@@ -411,6 +412,7 @@ static void add_canonical(struct checks *c, struct replica *r, const struct dl_e
         monitors_on_apply(c->w, r, e);
         return;
     }
+    expiry_on_stored(c->w->expiry, &m, e->pos + DL_RECORD_HEAD);
     spooling_on_stored(c->w->spooling, &m);
     history_stored(c->w->history, r, &m, result->queue_offset, e->pos + DL_RECORD_HEAD);
 }

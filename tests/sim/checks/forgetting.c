@@ -6,6 +6,7 @@
 #include "common/base/mem.h"
 #include "proto/command.pb-c.h"
 #include "tests/sim/checks/checks.h"
+#include "tests/sim/checks/expiry.h"
 #include "tests/sim/checks/later_history.h"
 #include "tests/sim/replica/parts.h"
 #include "tests/sim/world/network.h"
@@ -64,6 +65,7 @@ dl_pos_t __wrap_laggards_limit(const struct laggards *l, const struct front *f, 
 {
     struct replica *leader = process_owner(f->loop);
     const struct dl_members spared = {.count = 1, .id = {leader->w->tune.spared}};
+    expiry_on_decided(leader->w->expiry);
     dl_pos_t limit = __real_laggards_limit(l, f, wanted, disk_is_tight, now_ms, who);
     dl_pos_t needed = spared.id[0] ? forget_limit(f->node, f->store, &spared, f->self, who) : limit;
     limit = needed < limit ? needed : limit;
@@ -129,6 +131,7 @@ static void add_step(struct forgetting *f, const struct dl_entry *e)
     if (forget->before > step_at(f, e->index).begin) {
         ring_add(&f->steps, &(struct step){e->index, forget->before}, sizeof(struct step));
         f->w->count.forgotten++;
+        expiry_on_deleted(f->w->expiry, forget->before);
         for (uint32_t i = 0; i < f->w->replicas; i++)
             if (forget->before > f->excused[i])
                 checks_on_forgotten(f->w->checks, f->w->replica[i], forget->before);

@@ -228,7 +228,8 @@ struct later_clients *later_clients_start(struct world *w)
     for (uint32_t i = 0; i < CHANNELS; i++)
         all->channels[i] = channel_new(
             w, &(struct channel_opts){.heartbeat = heartbeat, .on_request = on_request, .arg = all});
-    world_after(w, 0, on_time, all, 0, 0);
+    if (!w->tune.expires)
+        world_after(w, 0, on_time, all, 0, 0);
     return all;
 }
 

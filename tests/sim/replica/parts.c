@@ -13,6 +13,7 @@
 #include "common/base/clock.h"
 #include "tests/lib/chance.h"
 #include "tests/sim/checks/checks.h"
+#include "tests/sim/checks/expiry.h"
 #include "tests/sim/checks/forgetting.h"
 #include "tests/sim/checks/later_history.h"
 #include "tests/sim/clients/consumers.h"
@@ -335,6 +336,11 @@ void parts_configure(struct replica *r)
     int rc = conf_set(&r->conf, SIM_BROKER, STR("brokerName"), STR(SIM_BROKER), NULL);
     rc = rc != 0 ? rc : conf_set(&r->conf, SIM_BROKER, STR("storePathRootDir"), str_of(root), NULL);
     rc = rc != 0 ? rc : conf_set(&r->conf, SIM_BROKER, STR("messageDelayLevel"), STR(SIM_DELAY_LEVELS), NULL);
+    if (t->expires) {
+        rc = rc != 0 ? rc : conf_set(&r->conf, SIM_BROKER, STR("deleteWhen"), STR(EXPIRY_WHEN), NULL);
+        s->reserved_hours = EXPIRY_HOURS;
+        s->clean_interval_ms = 1000;
+    }
     ENSURE(rc == 0);
     s->http_port = 0; /* A replica that waits for help would open it. */
     s->grpc_port = t->renew_max_ms > 0 ? GRPC_PORT : 0;

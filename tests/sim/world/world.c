@@ -8,11 +8,14 @@
 #include "common/base/ensure.h"
 #include "common/base/mem.h"
 #include "tests/lib/chance.h"
+#include "tests/sim/checks/expiry.h"
 #include "tests/sim/clients/clients.h"
 
 #define HEAP_MAX          4000000u
 #define SAME_TIME_MAX     100000u /* events */
 #define ASYNC_FLUSH_EVERY 3u      /* seeds */
+#define EXPIRES_EVERY     12u
+#define EXPIRES_AT        10u /* These seeds have no spool, relay or disasters. */
 /* Only a leader that has led for a minute puts off its questions for so long that a producer's return hastens them. */
 #define PRODUCERS_AWAY_EVERY 24u
 #define PRODUCERS_AWAY_US    (70 * SECOND)
@@ -138,6 +141,7 @@ static void draw(struct world *w)
     /* Replicas that push a few entries at a time would never serve so many at once. */
     t->send_window = odds(r, 0.5) || t->window_entries <= 4 ? 1 : (uint32_t)rng_between(r, 2, SIM_WINDOW_MAX);
     t->repeats_window = REPEATS_WINDOW;
+    t->wall_speed = 1;
     t->queues = (uint32_t)rng_between(r, 1, 4);
     t->body_max = odds(r, 0.2) ? 9000 : 200;
     t->think_us = rng_between(r, t->body_max > 200 ? 20 * MS : 2 * MS, 60 * MS) * t->send_window;
@@ -174,6 +178,14 @@ static void draw_async_flush(struct world *w)
     w->tune.lazy = odds(&w->rng, 0.5) ? 1.0 : 0.8;
 }
 
+/* A disk that fills would have expired messages deleted at any hour. */
+static void make_expiring(struct tunables *t)
+{
+    t->expires = true;
+    t->wall_speed = EXPIRY_SPEED;
+    t->trim = t->disk_full = false;
+}
+
 static void make_long(struct tunables *t)
 {
     t->replicas = 3;
@@ -204,6 +216,8 @@ void world_init(struct world *w, uint64_t seed, bool is_long)
         make_long(&w->tune);
     else if (seed % ASYNC_FLUSH_EVERY == 0)
         draw_async_flush(w);
+    if (!is_long && seed % EXPIRES_EVERY == EXPIRES_AT)
+        make_expiring(&w->tune);
     if (!is_long && seed % PRODUCERS_AWAY_EVERY == 2)
         w->tune.producers_away_us = PRODUCERS_AWAY_US;
 }

@@ -74,9 +74,12 @@ struct tunables {
     bool follower_reads;
     uint32_t check_first_ms, check_interval_ms; /* of undecided transactions */
     uint64_t producers_away_us; /* For so long after the faults nobody can be asked about them. */
-    bool trim;                  /* the log forgets its oldest part */
-    uint64_t forget_us;         /* ... and an operator asks for that after such pauses, on average */
-    double forget_all;          /* chance that logMaxBytes of a process lets all go that may */
+    /* Only age deletes the log (checks/expiry.h). There are no timers, transactions or workloads. */
+    bool expires;
+    uint32_t wall_speed; /* The wall clocks go so many times as fast as all other time. */
+    bool trim;           /* the log forgets its oldest part */
+    uint64_t forget_us;  /* ... and an operator asks for that after such pauses, on average */
+    double forget_all;   /* chance that logMaxBytes of a process lets all go that may */
 };
 
 /* What a run counts. In a batch of many seeds each of them must have happened (main.c). */
@@ -102,7 +105,7 @@ struct tunables {
     X(quota_accepted) X(quota_refused) \
     X(spooled) X(spool_replayed) X(spool_outages) X(spool_adopted) X(spool_replays_cut) \
     X(spool_power_cuts) X(spool_cut_in_write) X(spool_broken) \
-    X(forgotten) X(forgotten_past_absent) X(forgotten_past_blank) X(trimmed) \
+    X(expired) X(forgotten) X(forgotten_past_absent) X(forgotten_past_blank) X(trimmed) \
     X(snapshots_offered) X(snapshot_pieces) X(snapshots_installed) X(snapshots_cut) X(fetches_cut) X(installs_cut) \
     X(learners_added) X(learners_promoted) X(voters_removed) X(changes_refused) X(lists_cut) \
     X(rot_in_records) X(rot_in_heads) X(rot_in_index_files) X(rot_in_hard_state) \
@@ -154,6 +157,7 @@ struct world {
     struct later_history *later;
     struct monitor *monitors;
     struct forgetting *forgetting;
+    struct expiry *expiry;
     struct draining *draining;
     struct spooling *spooling;
     struct allocation *allocations;
@@ -162,7 +166,7 @@ struct world {
 /* What a clock shows that is right. */
 static inline uint64_t world_wall_ms(const struct world *w)
 {
-    return SIM_EPOCH_MS + w->now_us / 1000;
+    return SIM_EPOCH_MS + w->now_us * w->tune.wall_speed / 1000;
 }
 
 /* The longest that one window of entries takes without faults: to a follower, onto its disk, and the answer back. */
