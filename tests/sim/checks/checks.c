@@ -12,6 +12,7 @@
 #include "common/base/crc.h"
 #include "tests/sim/checks/checks_private.h"
 #include "tests/sim/checks/expiry.h"
+#include "tests/sim/checks/forgetting.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/checks/later_history.h"
 #include "tests/sim/checks/monitors.h"
@@ -139,6 +140,7 @@ void checks_on_changed(struct checks *c, struct replica *r, const struct dl_node
     if (s->core.role != DL_LEADER || row->leads == s->core.term)
         return;
     c->w->count.leaders++;
+    forgetting_on_elected(c->w->forgetting, r);
     if (*leader_of(c, s->core.term) != DL_NOBODY && *leader_of(c, s->core.term) != replica_id(r))
         world_fail(c->w, "R1: n%u and n%u both lead in term %llu", *leader_of(c, s->core.term) - 1,
                    replica_id(r) - 1, (unsigned long long)s->core.term);
@@ -479,6 +481,11 @@ set_t checks_who_has(struct checks *c, dl_index_t index, dl_term_t term)
     for (dl_peer_t id = 1; id <= c->w->replicas; id++)
         have |= has_durable(c, c->w->replica[id - 1], index, term) ? set_of(id) : 0;
     return have;
+}
+
+bool checks_has_committed(struct checks *c, struct replica *r, dl_index_t index)
+{
+    return row_of(c, r)->persisted >= index && has_durable(c, r, index, entry_at(c, index)->term);
 }
 
 bool checks_is_committed(const struct checks *c, dl_index_t index, dl_term_t term)

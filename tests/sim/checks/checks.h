@@ -60,6 +60,7 @@ void checks_on_forgotten(struct checks *c, struct replica *r, dl_pos_t before);
 /* For checkers and faults. Who has reported this entry durable; who, by its medium, counts in no majority. */
 set_t checks_who_has(struct checks *c, dl_index_t index, dl_term_t term);
 set_t checks_who_is_blank(struct checks *c);
+bool checks_has_committed(struct checks *c, struct replica *r, dl_index_t index); /* on its disk */
 bool checks_is_committed(const struct checks *c, dl_index_t index, dl_term_t term);
 dl_peer_t checks_leader_of(struct checks *c, dl_term_t term);
 struct list checks_list_of(struct checks *c, struct replica *r); /* at the end of its newest turn */

@@ -14,6 +14,9 @@
 #include "tests/sim/world/ring.h"
 #include "tests/sim/world/stand_in.h"
 
+#define STALLED_US          (30 * SECOND - MS)
+#define NEARLY_FULL_PERCENT 83u
+
 /* From this entry on the log is kept from `begin` on. */
 struct step {
     dl_index_t index;
@@ -24,24 +27,65 @@ struct forgetting {
     struct world *w;
     /* A leader that need not wait for this replica has proposed so much. */
     dl_pos_t excused[SIM_REPLICAS_MAX];
-    struct ring steps; /* struct step, as first applied by anyone */
+    /* What a leader has last heard of a follower's log, by their ids less 1. */
+    struct report {
+        dl_index_t match;
+        uint64_t changed_us;
+    } reports[SIM_REPLICAS_MAX][SIM_REPLICAS_MAX];
+    set_t unheard_snapshots[SIM_REPLICAS_MAX]; /* by a leader's id less 1: who has installed one */
+    struct ring steps;                         /* struct step, as first applied by anyone */
 };
 
 /* ---- watching the product ---- */
 
-/* The leader has found that this follower's log ends before its own begins, or that it has long stored nothing. */
-static bool is_left_behind(struct replica *leader, const struct laggards *l, dl_peer_t id)
+void forgetting_on_message(struct forgetting *f, struct replica *r, const struct dl_msg *msg)
 {
+    if (msg->type != DL_MSG_PUSH_RSP || !msg->push_rsp.success)
+        return;
+    struct report *report = &f->reports[r->id - 1][msg->from - 1];
+    if (report->match != msg->push_rsp.match)
+        *report = (struct report){msg->push_rsp.match, f->w->now_us};
+    if (!(f->unheard_snapshots[r->id - 1] & set_of(msg->from)) || !r->alive)
+        return;
     struct dl_store_view log;
-    struct dl_peer_view v;
-    dl_store_view(leader->store, &log);
-    for (uint32_t i = 0; i < DL_PEERS_MAX; i++)
-        if (l->of[i].id == id && replica_now_ms(leader) >= l->of[i].moved_ms + LAGGARD_STALLED_MS)
-            return true;
-    return dl_node_peer_view(leader->node, id, &v) && v.match + 1 < log.begin && v.next <= log.begin;
+    dl_store_view(r->store, &log);
+    if (report->match + 1 >= log.begin)
+        f->unheard_snapshots[r->id - 1] &= ~set_of(msg->from);
 }
 
-static void excuse(struct replica *leader, const struct laggards *l, dl_pos_t before, bool disk_is_tight)
+void forgetting_on_elected(struct forgetting *f, const struct replica *r)
+{
+    for (uint32_t i = 0; i < SIM_REPLICAS_MAX; i++)
+        f->reports[r->id - 1][i] = (struct report){0, f->w->now_us};
+    f->unheard_snapshots[r->id - 1] = 0;
+}
+
+void forgetting_on_installed(struct forgetting *f, const struct replica *r)
+{
+    for (uint32_t i = 0; i < SIM_REPLICAS_MAX; i++)
+        f->unheard_snapshots[i] |= set_of(r->id);
+}
+
+static bool is_nearly_full(struct replica *r)
+{
+    struct dl_space space;
+    dl_store_space(r->store, &space);
+    return space.used * 100 >= (space.used + space.available) * NEARLY_FULL_PERCENT ||
+           space.available < space.needed || !space.room;
+}
+
+static bool may_be_given_up(struct forgetting *f, struct replica *leader, dl_peer_t id)
+{
+    struct dl_store_view log;
+    dl_store_view(leader->store, &log);
+    bool needs_snapshot =
+        log.begin > 1 && (!checks_has_committed(f->w->checks, f->w->replica[id - 1], log.begin - 1) ||
+                          f->unheard_snapshots[leader->id - 1] & set_of(id));
+    bool has_stalled = f->w->now_us >= f->reports[leader->id - 1][id - 1].changed_us + STALLED_US;
+    return needs_snapshot || has_stalled || is_nearly_full(leader);
+}
+
+static void excuse(struct replica *leader, dl_pos_t before)
 {
     struct world *w = leader->w;
     struct forgetting *f = w->forgetting;
@@ -49,7 +93,7 @@ static void excuse(struct replica *leader, const struct laggards *l, dl_pos_t be
     for (dl_peer_t id = 1; id <= SIM_REPLICAS_MAX; id++) {
         bool member = members & set_of(id), follows = member && id != leader->id;
         bool away = follows && !network_is_up(w->network, leader->id, id), is_blank = blank & set_of(id);
-        bool given_up = follows && ((disk_is_tight && w->tune.disk_full) || is_left_behind(leader, l, id));
+        bool given_up = follows && may_be_given_up(f, leader, id);
         if (f->excused[id - 1] >= before || (member && !away && !is_blank && !given_up))
             continue;
         f->excused[id - 1] = before;
@@ -70,7 +114,7 @@ dl_pos_t __wrap_laggards_limit(const struct laggards *l, const struct front *f, 
     dl_pos_t needed = spared.id[0] ? forget_limit(f->node, f->store, &spared, f->self, who) : limit;
     limit = needed < limit ? needed : limit;
     if (limit > state_log_begin(f->state))
-        excuse(leader, l, limit, disk_is_tight);
+        excuse(leader, limit);
     return limit;
 }
 

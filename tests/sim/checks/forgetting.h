@@ -3,8 +3,15 @@
  * rules (tests/sim/README.md):
  *
  *   R11 replicas that have applied the same keep the log from the same position on, also after a restart
- *   B15 the log is not forgotten beyond what a replica has on its disk, unless that one is away, has lost its disk,
- *       needs a snapshot anyway or has stalled, or the leader's disk is nearly full
+ *   B15 the log is not forgotten beyond what a member has on its disk, unless one of these held at the leader's
+ *       decision:
+ *       - the leader had no connection to it, or it had lost its log
+ *       - it lacked an entry that the leader's files lacked too, or had since installed a snapshot of which the leader
+ *         had not heard
+ *       - the leader had led for 30 s, and had heard of no progress of it in that time
+ *       - the store's last measurement showed the leader's disk 83 % full, or without room for another segment
+ *
+ * The checker finds that out from the disks and the messages between replicas, and takes no verdict from retention.
  */
 #ifndef TESTS_SIM_FORGETTING_H
 #define TESTS_SIM_FORGETTING_H
@@ -23,6 +30,10 @@ dl_pos_t forgetting_on_apply(struct forgetting *f, struct replica *r, const stru
                              const struct state_result *result);
 /* The same by all entries that any replica has applied. */
 dl_pos_t forgetting_begin(const struct forgetting *f);
+/* A replica receives this message; it is elected; it has installed a snapshot. */
+void forgetting_on_message(struct forgetting *f, struct replica *r, const struct dl_msg *msg);
+void forgetting_on_elected(struct forgetting *f, const struct replica *r);
+void forgetting_on_installed(struct forgetting *f, const struct replica *r);
 /* A replica has loaded its checkpoint. */
 void forgetting_look(struct forgetting *f, struct replica *r);
 

@@ -21,16 +21,21 @@ enum fate { SENT, ACKED, REFUSED };
 
 struct message_row {
     enum fate fate;
-    uint32_t producer, queue, len;
-    uint64_t connection;
+    uint32_t queue, len;
     uint64_t sent_us, stored_us, acked_us;
-    uint64_t follows; /* the number of the one before it in its chain, plus 1; or 0 */
-    bool undecided;
-    bool again;  /* sent more than once: others may have come before it */
-    bool keyed;  /* stored at a level that has the key index */
-    bool stored; /* then at ... */
+    bool has_sends; /* A spooled message has none: B18 checks its order. */
+    bool keyed;     /* stored at a level that has the key index */
+    bool stored;    /* then at ... */
     uint64_t offset;
     dl_pos_t position;
+};
+
+struct send_row {
+    uint64_t id, connection;
+    uint64_t previous; /* The producer's send before it: its number plus 1, or 0. */
+    uint64_t given_up; /* So many sends had been made when its producer gave it up; or NEVER. */
+    uint32_t producer;
+    bool chains, stored;
 };
 
 struct queue_row {
@@ -46,8 +51,9 @@ struct history {
     struct ring messages; /* struct message_row, by number */
     uint64_t checked;     /* so many were sent before an earlier end */
     struct queue_row queues[SIM_QUEUES_MAX];
-    uint64_t newest[SIM_PRODUCERS_MAX]
-                   [SIM_QUEUES_MAX]; /* stored message of a producer in a queue; its number + 1 */
+    struct ring sends; /* struct send_row, by number */
+    /* The newest send of each producer, and the newest that is stored: their numbers plus 1, or 0. */
+    uint64_t newest_sent[SIM_PRODUCERS_MAX], newest_stored[SIM_PRODUCERS_MAX];
 };
 
 static struct message_row *message_at(const struct history *h, uint64_t id)
@@ -62,30 +68,28 @@ static uint64_t id_at(const struct queue_row *q, uint64_t offset)
 
 /* ---- sending and storing ---- */
 
-uint64_t history_sent(struct history *h, uint32_t producer, uint64_t connection, uint32_t queue,
-                      uint32_t body_len)
+static struct send_row *send_at(const struct history *h, uint64_t send)
 {
-    struct message_row row = {.producer = producer,
-                              .queue = queue,
-                              .len = body_len,
-                              .connection = connection,
-                              .sent_us = h->w->now_us};
+    return ring_at(&h->sends, send);
+}
+
+uint64_t history_message(struct history *h, uint32_t queue, uint32_t body_len)
+{
+    struct message_row row = {.queue = queue, .len = body_len, .sent_us = h->w->now_us};
     return ring_add(&h->messages, &row, sizeof row);
 }
 
-void history_chained(struct history *h, uint64_t id, uint64_t before)
+uint64_t history_sent(struct history *h, uint64_t id, uint32_t producer, uint64_t connection, bool chains)
 {
-    message_at(h, id)->follows = before + 1;
+    struct send_row row = {id, connection, h->newest_sent[producer], NEVER, producer, chains, false};
+    message_at(h, id)->has_sends = true;
+    h->newest_sent[producer] = h->sends.count + 1;
+    return ring_add(&h->sends, &row, sizeof row);
 }
 
-void history_undecided(struct history *h, uint64_t id)
+void history_undecided(struct history *h, uint64_t send)
 {
-    message_at(h, id)->undecided = true;
-}
-
-void history_sent_again(struct history *h, uint64_t id)
-{
-    message_at(h, id)->again = true;
+    send_at(h, send)->given_up = h->sends.count;
 }
 
 void history_fill_body(uint64_t id, uint8_t *body, uint32_t len)
@@ -108,9 +112,29 @@ static bool is_intact(const struct message_row *row, uint64_t id, const struct m
            row->queue == (uint32_t)m->queue_id;
 }
 
-static bool may_come_behind(const struct message_row *row, const struct message_row *newer)
+static void check_order(struct history *h, uint64_t id, uint64_t send)
 {
-    return row->again || (row->undecided && (row->connection != newer->connection || newer->again));
+    if (send >= h->sends.count || send_at(h, send)->id != id) {
+        world_fail(h->w, "B3: message %llu has another bornTimestamp than it was sent with",
+                   (unsigned long long)id);
+        return;
+    }
+    struct send_row *row = send_at(h, send);
+    uint64_t *newest = &h->newest_stored[row->producer];
+    for (uint64_t n = *newest; n > send + 1; n = send_at(h, n - 1)->previous) {
+        const struct send_row *later = send_at(h, n - 1);
+        if (later->stored && (later->connection == row->connection || n - 1 < row->given_up))
+            world_fail(h->w, "B6: producer %u: message %llu is stored behind %llu", row->producer,
+                       (unsigned long long)id, (unsigned long long)later->id);
+    }
+    const struct send_row *before = row->chains && row->previous ? send_at(h, row->previous - 1) : NULL;
+    if (before && before->connection == row->connection && before->id != id &&
+        !message_at(h, before->id)->stored)
+        world_fail(h->w, "B6: message %llu is stored without %llu, which came before it in its chain",
+                   (unsigned long long)id, (unsigned long long)before->id);
+    row->stored = true;
+    if (*newest <= send)
+        *newest = send + 1;
 }
 
 void history_stored(struct history *h, struct replica *r, const struct message *m, uint64_t offset,
@@ -123,7 +147,6 @@ void history_stored(struct history *h, struct replica *r, const struct message *
     }
     struct message_row *row = message_at(h, id);
     struct queue_row *q = &h->queues[m->queue_id];
-    uint64_t *newest = &h->newest[row->producer][m->queue_id];
     if (!is_intact(row, id, m))
         world_fail(h->w, "B3: message %llu has changed on its way", (unsigned long long)id);
     if (row->fate == REFUSED)
@@ -134,14 +157,8 @@ void history_stored(struct history *h, struct replica *r, const struct message *
         world_fail(h->w, "B4: message %llu gets offset %llu in queue %d, the next is %llu",
                    (unsigned long long)id, (unsigned long long)offset, m->queue_id,
                    (unsigned long long)q->ids.count);
-    if (*newest > id && !may_come_behind(row, message_at(h, *newest - 1)))
-        world_fail(h->w, "B6: producer %u: message %llu is stored behind %llu", row->producer,
-                   (unsigned long long)id, (unsigned long long)*newest - 1);
-    if (row->follows && !row->again && !message_at(h, row->follows - 1)->stored)
-        world_fail(h->w, "B6: message %llu is stored without %llu, which came before it in its chain",
-                   (unsigned long long)id, (unsigned long long)row->follows - 1);
-    if (*newest <= id)
-        *newest = id + 1;
+    if (row->has_sends)
+        check_order(h, id, m->born_ms);
     row->stored = true;
     row->stored_us = h->w->now_us;
     row->keyed = state_level(replica_state(r)) >= LEVEL_SEARCH;
@@ -454,5 +471,6 @@ void history_free(struct history *h)
     for (uint32_t i = 0; i < SIM_QUEUES_MAX; i++)
         ring_release(&h->queues[i].ids);
     ring_release(&h->messages);
+    ring_release(&h->sends);
     free(h);
 }

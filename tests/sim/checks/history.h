@@ -5,9 +5,10 @@
  *   B1  what was acknowledged is there          B2  nothing is stored that was not sent, or was refused
  *   B3  content is intact                       B4  queue offsets are dense; the message at an offset never changes
  *   B5  a message that was acknowledged before another one was sent has the smaller offset
- *   B6  the messages of one producer lie in the order in which it sent them, also those that waited together;
- *       only one whose fate it did not learn may come behind those that it then sent over another connection.
- *       None of a chain is stored without those before it
+ *   B6  a producer's sends are stored in the order in which it sent them, whatever their queues, also those that waited
+ *       together and those that repeat a message. There is one exception: a send whose outcome the producer did not
+ *       learn may come behind those that it made afterwards over another connection. No send of a chain is stored
+ *       before the message of the one before it
  *   B7  a message is where its acknowledgement says
  *   B8  consumer offsets that were acknowledged are there
  *   B9  a leader with a lease shows everything that was acknowledged, and so does any answer to a later question
@@ -29,13 +30,12 @@ void history_free(struct history *h);
 
 /* Messages are known by their numbers, which ascend in the order of sending and are in their bodies. */
 #define SIM_BODY_MIN 16u
-uint64_t history_sent(struct history *h, uint32_t producer, uint64_t connection, uint32_t queue,
-                      uint32_t body_len);
-/* It follows `before` in a chain, and must not be stored without it. */
-void history_chained(struct history *h, uint64_t id, uint64_t before);
-/* Its sender does not know whether it is stored; and sends it again. */
-void history_undecided(struct history *h, uint64_t id);
-void history_sent_again(struct history *h, uint64_t id);
+uint64_t history_message(struct history *h, uint32_t queue, uint32_t body_len);
+/* A message is sent now, perhaps again. Returns the number of this send, which must be the message's bornTimestamp.
+ * With `chains`, the sends over one connection are a chain. */
+uint64_t history_sent(struct history *h, uint64_t id, uint32_t producer, uint64_t connection, bool chains);
+/* Its producer has given up learning whether this send is stored. */
+void history_undecided(struct history *h, uint64_t send);
 void history_fill_body(uint64_t id, uint8_t *body, uint32_t len);
 
 #define SIM_TAG "x" /* Some consumers want only messages with this tag. */

@@ -26,13 +26,12 @@
 struct producer {
     struct channel *channel;
     uint32_t number;
-    bool chains;               /* What it sends over one connection is one chain. */
-    uint64_t connection, last; /* of its newest send, and that message */
+    bool chains; /* What it sends over one connection is one chain. */
 };
 
 struct client {
     struct producer *producer;
-    uint64_t id; /* message under way */
+    uint64_t id, send; /* message under way, and its newest send */
     uint32_t queue, len;
     bool named;     /* ... may be sent twice, and is to be stored once */
     bool undecided; /* ... was sent, and nobody knows whether it is stored: it is sent again */
@@ -60,7 +59,7 @@ static void on_failed(struct world *w, struct client *c, const struct remoting_c
         return;
     }
     w->count.undecided++;
-    history_undecided(w->history, c->id);
+    history_undecided(w->history, c->send);
     c->undecided = c->named && rng_chance(&w->rng, SEND_AGAIN);
 }
 
@@ -94,22 +93,19 @@ static uint32_t choose_queue(struct world *w)
     return queue == w->now_us / QUIET_US % queues ? (queue + 1) % queues : queue;
 }
 
-static void choose_message(struct world *w, struct client *c, uint64_t connection)
+static void choose_message(struct world *w, struct client *c)
 {
     if (c->undecided) {
         w->count.repeats++;
-        history_sent_again(w->history, c->id);
         return;
     }
     c->len = (uint32_t)rng_between(&w->rng, SIM_BODY_MIN, w->tune.body_max);
     c->queue = choose_queue(w);
-    c->id = history_sent(w->history, c->producer->number, connection, c->queue, c->len);
-    if (c->producer->chains && c->producer->connection == connection)
-        history_chained(w->history, c->id, c->producer->last);
+    c->id = history_message(w->history, c->queue, c->len);
     c->named = w->level >= LEVEL_REPEATS && rng_chance(&w->rng, NAMED);
 }
 
-static void send_message(struct world *w, const struct client *c, uint64_t number)
+static void send_message(struct world *w, const struct client *c, uint64_t number, uint64_t connection)
 {
     uint8_t body[SIM_BODY_MAX];
     char properties[96];
@@ -119,9 +115,10 @@ static void send_message(struct world *w, const struct client *c, uint64_t numbe
     snprintf(properties, sizeof properties, "TAGS\1%s\2UNIQ_KEY\1%llu\2%s", history_tag(c->id),
              (unsigned long long)c->id, strict ? PROP_DURABILITY "\1strict\2" : "");
     request_begin_send(&out, STR(SIM_TOPIC), c->queue, c->named ? MESSAGE_ONCE : 0, str_of(properties));
+    remoting_put_i64(&out, "g", (int64_t)c->send);
     out.flag |= c->undecided ? REMOTING_AGAIN : 0;
     if (c->producer->chains)
-        out.flag |= (int32_t)(1 + c->producer->connection % REMOTING_CHAIN_MAX) << REMOTING_CHAIN_SHIFT;
+        out.flag |= (int32_t)(1 + connection % REMOTING_CHAIN_MAX) << REMOTING_CHAIN_SHIFT;
     w->count.sends++;
     channel_send(c->producer->channel, &out, (struct str){(const char *)body, c->len}, on_answer, number);
 }
@@ -137,10 +134,9 @@ static void next(void *arg, uint64_t number, uint64_t unused)
         world_after(w, w->well_us > 0 ? SECOND : LOOK_US, next, all, number, 0);
         return;
     }
-    choose_message(w, c, connection);
-    c->producer->connection = connection;
-    c->producer->last = c->id;
-    send_message(w, c, number);
+    choose_message(w, c);
+    c->send = history_sent(w->history, c->id, c->producer->number, connection, c->producer->chains);
+    send_message(w, c, number, connection);
 }
 
 uint64_t clients_least_acks(const struct clients *all)

@@ -21,7 +21,6 @@
 #include "tests/sim/world/ring.h"
 
 #define SLOT          "slot-0"
-#define PRODUCER      (SIM_PRODUCERS_MAX - 1) /* its number in history.h; clients.c has fewer */
 #define LANES         2u
 #define KEYS          4u /* key k is in lane k % LANES */
 #define RUN_RECORDS   6u
@@ -188,8 +187,7 @@ static void write_message(struct spooling *s, struct lane *l, struct bld *out)
     struct world *w = s->w;
     uint32_t lane = (uint32_t)(l - s->lanes), key = lane + LANES * (uint32_t)rng_below(&w->rng, KEYS / LANES);
     uint32_t len = (uint32_t)rng_between(&w->rng, SIM_BODY_MIN, BODY_BYTES), queue = key % w->tune.queues;
-    struct given g = {.id = history_sent(w->history, PRODUCER, 0, queue, len)};
-    history_sent_again(w->history, g.id); /* keys that share a queue may overtake each other */
+    struct given g = {.id = history_message(w->history, queue, len)};
     uint64_t number = ring_add(&s->keys[key].given, &g, sizeof g);
     uint8_t body[BODY_BYTES];
     char properties[64];

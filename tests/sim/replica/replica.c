@@ -38,6 +38,7 @@ static void look_at_recovered(struct replica *r)
     } else if (r->log_dir != 0 && r->log_dir != inode_of(r, "log")) {
         r->w->count.snapshots_installed++;
         checks_on_installed(r->w->checks, r, &log);
+        forgetting_on_installed(r->w->forgetting, r);
         note_forgotten(r, log.begin_pos);
     }
     r->log_dir = inode_of(r, "log");
@@ -273,6 +274,7 @@ static void on_job_ran(void *arg)
 void replica_on_message(struct replica *r, const struct dl_msg *msg, struct buf *records)
 {
     replica_turn_begin(r);
+    forgetting_on_message(r->w->forgetting, r, msg);
     r->hooks.on_message(r->hooks.arg, msg, records, 0, records ? records->len : 0);
     replica_turn_end(r);
 }
