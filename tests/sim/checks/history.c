@@ -97,9 +97,7 @@ void history_fill_body(uint64_t id, uint8_t *body, uint32_t len)
     uint64_t x = id * 0x9E3779B97F4A7C15ull + 1;
     put_le64(body, id);
     for (uint32_t i = 8; i < len; i += 8) {
-        x ^= x << 13;
-        x ^= x >> 7;
-        x ^= x << 17;
+        x += 0xD1B54A32D192ED03ull;
         put_le64(body + (i + 8 <= len ? i : len - 8), x);
     }
 }

@@ -9,7 +9,8 @@
 #include "tests/sim/checks/history.h"
 #include "tests/sim/replica/replica.h"
 
-#define READ_US (50 * MS)
+#define READ_US      (50 * MS)
+#define IDLE_READ_US (500 * MS) /* once nothing new is sent */
 
 struct reader {
     struct readers *all;
@@ -80,7 +81,7 @@ static void on_time(void *arg, uint64_t unused, uint64_t unused_too)
         r->reader[i].at = r->w->replica[i];
         read_one(&r->reader[i]);
     }
-    world_after(r->w, READ_US, on_time, r, 0, 0);
+    world_after(r->w, r->w->well_us > 0 ? IDLE_READ_US : READ_US, on_time, r, 0, 0);
 }
 
 void readers_start(struct readers *r)

@@ -50,6 +50,15 @@ static void wake_at(void *arg, uint64_t ms)
     timer_start(&r->wake, ms > now ? (uint32_t)(ms - now) : 0);
 }
 
+/* Checkpoints keep to their period, whenever the entries come. */
+static void plan_checkpoint(struct replica *r)
+{
+    uint64_t period_ms = r->w->tune.checkpoint_us / MS;
+    if (!r->awaits_checkpoint)
+        timer_start(&r->checkpoint_timer, (uint32_t)(period_ms - replica_now_ms(r) % period_ms));
+    r->awaits_checkpoint = true;
+}
+
 /* ---- news from below ---------------------------------------------------------------------------------- */
 
 static void on_persisted(void *arg, dl_index_t index, dl_term_t term)
@@ -96,6 +105,7 @@ static void on_applied(void *arg, dl_index_t index)
     struct replica *r = arg;
     (void)index;
     front_on_applied(&r->front);
+    plan_checkpoint(r);
 }
 
 static void on_changed(void *arg, const struct dl_node_status *status)
@@ -162,12 +172,16 @@ void parts_turn_end(struct replica *r)
 
 /* ---- timers -------------------------------------------------------------------------------------------- */
 
+/* The timer rests while there is nothing to write. Its idle turns would be a quarter of all events. */
 static void on_checkpoint_time(void *arg)
 {
     struct replica *r = arg;
-    if (!state_flushing(r->state) && state_applied(r->state) > state_checkpointed(r->state))
+    r->awaits_checkpoint = false;
+    if (state_applied(r->state) <= state_checkpointed(r->state))
+        return;
+    if (!state_flushing(r->state))
         state_flush(r->state, NULL, NULL);
-    timer_start(&r->checkpoint_timer, (uint32_t)(r->w->tune.checkpoint_us / MS));
+    plan_checkpoint(r);
 }
 
 /* ---- starting ----------------------------------------------------------------------------------------- */
@@ -398,7 +412,8 @@ void parts_run(struct replica *r)
                 &(struct repair_parts){&r->front, &r->checkpoint, r->copies.worker, replica_rebuild, r});
     async_flush_start(&r->async_flush, &r->settings, r->store);
     timer_init(&r->checkpoint_timer, r->loop, on_checkpoint_time, r);
-    timer_start(&r->checkpoint_timer, (uint32_t)(r->w->tune.checkpoint_us / MS));
+    r->awaits_checkpoint = false;
+    plan_checkpoint(r);
     dl_node_tick(r->node);
 }
 

@@ -27,6 +27,7 @@ struct replica {
     struct fakedisk *disk;
     struct loop *loop;
     struct timer wake, checkpoint_timer;
+    bool awaits_checkpoint; /* Its timer runs. */
     struct conf conf;
     struct settings settings;
     char state_dir[32];
