@@ -90,12 +90,21 @@ static struct inode *inode_ref(struct inode *i)
     return i;
 }
 
+/* Most writes go over zeros, so all such sectors of the medium share these. */
+static uint8_t zero_sector[FAKEDISK_SECTOR];
+
+static void sector_free(uint8_t *sector)
+{
+    if (sector != zero_sector)
+        free(sector);
+}
+
 static void inode_unref(struct inode *i)
 {
     if (!i || --i->refs > 0)
         return;
     for (uint64_t s = i->dirty_from; s < i->dirty_end; s++)
-        free(i->medium[s]);
+        sector_free(i->medium[s]);
     names_clear(&i->seen);
     names_clear(&i->durable);
     *i->disk_used -= i->room;
@@ -143,8 +152,9 @@ static void sector_split(struct inode *i, uint64_t s)
         i->dirty_from = s;
     if (s >= i->dirty_end)
         i->dirty_end = s + 1;
-    i->medium[s] = mem_resize(NULL, 1, FAKEDISK_SECTOR);
-    memcpy(i->medium[s], i->data + s * FAKEDISK_SECTOR, FAKEDISK_SECTOR);
+    const uint8_t *data = i->data + s * FAKEDISK_SECTOR;
+    i->medium[s] =
+        memcmp(data, zero_sector, FAKEDISK_SECTOR) == 0 ? zero_sector : mem_copy(data, FAKEDISK_SECTOR);
 }
 
 static void inode_write(struct inode *i, const uint8_t *data, size_t len, uint64_t offset)
@@ -165,7 +175,7 @@ static void inode_sync(struct inode *i)
             lost_end = s + 1;
             continue;
         }
-        free(i->medium[s]);
+        sector_free(i->medium[s]);
         i->medium[s] = NULL;
     }
     i->dirty_end = lost_end;
@@ -185,7 +195,7 @@ static void inode_drop(struct inode *i)
         if (!i->lost[s])
             continue;
         memcpy(i->data + s * FAKEDISK_SECTOR, i->medium[s], FAKEDISK_SECTOR);
-        free(i->medium[s]);
+        sector_free(i->medium[s]);
         i->medium[s] = NULL;
         i->lost[s] = false;
     }
@@ -202,7 +212,7 @@ static void inode_crash(struct inode *i, struct rng *rng, double keep)
             size_t lost = torn ? rng_below(rng, FAKEDISK_SECTOR) : 0;
             memcpy(now + lost, i->medium[s] + lost, FAKEDISK_SECTOR - lost);
         }
-        free(i->medium[s]);
+        sector_free(i->medium[s]);
         i->medium[s] = NULL;
         i->lost[s] = false;
     }
@@ -855,14 +865,21 @@ void fakedisk_write_back(struct fakedisk *f)
     sync_tree(f->root);
 }
 
+static void flip_split_sector(struct inode *i, uint64_t offset, uint8_t mask)
+{
+    uint8_t **sector = &i->medium[offset / FAKEDISK_SECTOR];
+    if (*sector == zero_sector)
+        *sector = mem_new(1, FAKEDISK_SECTOR);
+    (*sector)[offset % FAKEDISK_SECTOR] ^= mask;
+}
+
 void fakedisk_flip(struct fakedisk *f, const char *path, uint64_t offset, uint8_t mask)
 {
     struct inode *i = inode_of(f, path);
     ENSURE(i && offset < i->size);
     i->data[offset] ^= mask;
-    uint8_t *medium = i->medium[offset / FAKEDISK_SECTOR];
-    if (medium)
-        medium[offset % FAKEDISK_SECTOR] ^= mask;
+    if (i->medium[offset / FAKEDISK_SECTOR])
+        flip_split_sector(i, offset, mask);
 }
 
 void fakedisk_flip_medium(struct fakedisk *f, const char *path, uint64_t offset, uint8_t mask)
@@ -872,7 +889,7 @@ void fakedisk_flip_medium(struct fakedisk *f, const char *path, uint64_t offset,
     ENSURE(i && offset < i->size);
     i->lost[s] = i->lost[s] || !i->medium[s]; /* a write that waits will put it right */
     sector_split(i, s);
-    i->medium[s][offset % FAKEDISK_SECTOR] ^= mask;
+    flip_split_sector(i, offset, mask);
 }
 
 void fakedisk_spoil(struct fakedisk *f, const char *path, uint64_t offset)
