@@ -170,8 +170,25 @@ START_TEST(records_that_contradict_each_other_are_damage)
     EXPECT_DAMAGED(copied_to(block, key_of_block('b', T, 1, 2)));
     EXPECT_DAMAGED(missing(queue));
     EXPECT(strstr(open_error.text, "q/1/1 is missing") != NULL);
+    struct record names = last_record('n');
+    EXPECT_DAMAGED(copied_to(names, key_of_position('n', 1))); /* The block before it is not full. */
+    EXPECT_DAMAGED(with_length(names, 8));
+    /* The key index has a block, and lacks the record of its queue. */
+    EXPECT_DAMAGED(copied_to(block, key_of_block('b', 0, 0, 0)));
     EXPECT_DAMAGED(copied_to(last_record('r'), key_of_position('r', 2)));
     EXPECT(strstr(open_error.text, "record r/") != NULL);
+}
+END_TEST
+
+START_TEST(the_digest_covers_each_setting_of_a_topic)
+{
+    struct record r = record_at(key_named('t', STR("T")));
+    /* These are the read and write queues, perm, flags, order and filter type. */
+    const size_t fields[] = {4, 8, 12, 16, 24, 29};
+    for (size_t i = 0; i < COUNT(fields); i++) {
+        EXPECT_SOUND(with_field(r, fields[i], 1, 1));
+        EXPECT(opened_digest != state_digest(rig.state));
+    }
 }
 END_TEST
 
@@ -225,6 +242,9 @@ START_TEST(the_text_of_a_key_is_cut_to_its_buffer)
         for (size_t i = size; i < sizeof text; i++)
             EXPECT(text[i] == '#');
     }
+    key = key_of_queue('q', 12, 3);
+    tables_key_text(key_str(&key), events, sizeof events);
+    EXPECT_EVENTS("q/12/3");
     const char *texts[][2] = {{" ", "?"}, {"\x7f", "?"}, {"l123", "l/123"}};
     for (size_t i = 0; i < COUNT(texts); i++) {
         char text[8];
@@ -244,6 +264,7 @@ int main(void)
     tcase_add_test(tc, a_record_for_something_that_does_not_exist_is_damage);
     tcase_add_test(tc, a_field_beyond_its_limit_is_damage);
     tcase_add_test(tc, records_that_contradict_each_other_are_damage);
+    tcase_add_test(tc, the_digest_covers_each_setting_of_a_topic);
     tcase_add_test(tc, a_replica_that_lacks_a_record_has_another_digest);
     tcase_add_test(tc, a_checkpoint_that_cannot_be_read_says_where);
     tcase_add_test(tc, the_text_of_a_key_is_cut_to_its_buffer);

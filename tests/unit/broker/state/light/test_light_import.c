@@ -137,6 +137,41 @@ START_TEST(an_older_level_imports_no_light_queues)
 }
 END_TEST
 
+/* Delivers a message that has waited and names the lite topic "b". */
+static void deliver(bool is_half)
+{
+    if (is_half)
+        entry_half_put(&e, "p", 5, "P");
+    else
+        entry_carry(&e, CMD_MESSAGE_LATER, PROTO(MessageLater, message_later, .due_ms = 5), "P", 0, "x");
+    const struct state_result *parked = rig_apply(&rig, &e);
+    Ledgermq__Command__DueRef *row = PROTO(DueRef, due_ref, .due_ms = 5, .position = parked->position);
+    if (is_half)
+        entry_half_end(&e, parked->position, parked->queue_offset, HALF_COMMITTED, NULL, 0, 0);
+    else
+        entry_carry(&e, CMD_MESSAGES_DUE, PROTO(MessagesDue, messages_due, .rows = &row, .n_rows = 1), "", 0,
+                    "");
+    struct message m = {
+        .topic = STR("P"), .sys_flag = is_half ? SYS_COMMIT : 0, .properties = STR(PROP_LITE_TOPIC "\1b\2")};
+    message_encode(&m, e.data + e.len);
+    e.len += (uint32_t)message_size(&m);
+    EXPECT(apply() == 0 && rig.state->result.message_count == 1);
+}
+
+/* The loop index says whether it is a transaction or a delayed message. */
+START_TEST(a_message_that_has_waited_reaches_light_queues_only_after_a_migration)
+{
+    EXPECT_OK(CHANGE(COMMIT, .epoch = 1));
+    deliver(_i);
+    ck_assert_uint_eq(light_row_at(queue("b"), 0).position,
+                      state_place(rig.state).end - light_row_at(queue("b"), 0).size);
+    teardown();
+    open_parent();
+    deliver(_i);
+    ck_assert_uint_eq(counts().queues, 0);
+}
+END_TEST
+
 START_TEST(imported_offsets_and_groups_must_fit)
 {
     import_at(0);
@@ -165,6 +200,7 @@ int main(void)
     tcase_add_loop_test(tc, an_offset_beyond_the_end_removes_the_stored_one, 0, 2);
     tcase_add_test(tc, invalid_light_operations_refuse_the_entry);
     tcase_add_test(tc, an_older_level_imports_no_light_queues);
+    tcase_add_loop_test(tc, a_message_that_has_waited_reaches_light_queues_only_after_a_migration, 0, 2);
     tcase_add_test(tc, imported_offsets_and_groups_must_fit);
     suite_add_tcase(suite, tc);
     return run_suite(suite);

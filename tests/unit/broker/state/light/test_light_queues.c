@@ -209,6 +209,21 @@ START_TEST(an_idle_queue_expires_with_its_offsets_and_begins_anew)
 }
 END_TEST
 
+/* The loop index says whether the sweep has a time of its own. */
+START_TEST(a_queue_with_a_reader_leaves_a_tombstone_with_the_time_of_the_sweep)
+{
+    fill("a", 2);
+    Ledgermq__Command__ReaderChange *reader =
+        PROTO(ReaderChange, reader_change, .topic_uid = PARENT, .light_queue = "a", .group = "g");
+    EXPECT_OK(APPLY(READERS_CHANGE, ReadersChange, .changes = &reader, .n_changes = 1));
+    Ledgermq__Command__LightSwept *one =
+        PROTO(LightSwept, light_swept, .topic_uid = PARENT, .name = "a", .idle_before_ms = 900);
+    EXPECT_OK(APPLY(LIGHT_SWEEP, LightSweep, .queues = &one, .n_queues = 1, .swept_ms = _i ? 77 : 0));
+    const struct tombstone *left = state_oldest_tombstone(rig.state);
+    EXPECT(left && left->end_offset == 2 && left->deleted_ms == (_i ? 77 : CLOCK_MS));
+}
+END_TEST
+
 START_TEST(lite_topics_go_with_their_parent_and_plain_queues_stay)
 {
     fill("a", 2);
@@ -356,6 +371,7 @@ int main(void)
     tcase_add_test(tc, every_queue_is_found_while_the_table_grows_and_shrinks);
     tcase_add_test(tc, forgotten_rows_leave_in_whole_chunks);
     tcase_add_test(tc, an_idle_queue_expires_with_its_offsets_and_begins_anew);
+    tcase_add_loop_test(tc, a_queue_with_a_reader_leaves_a_tombstone_with_the_time_of_the_sweep, 0, 2);
     tcase_add_test(tc, lite_topics_go_with_their_parent_and_plain_queues_stay);
     tcase_add_loop_test(tc, a_sweep_removes_only_the_offsets_of_deleted_groups, 0, 2);
     tcase_add_loop_test(tc, one_sweep_removes_a_limited_number_of_rows, 0, 2);

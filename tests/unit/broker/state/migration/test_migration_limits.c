@@ -427,6 +427,15 @@ START_TEST(leases_must_fit_their_queue_and_the_table)
 }
 END_TEST
 
+START_TEST(a_group_that_never_migrated_has_no_imported_message)
+{
+    teardown();
+    setup();
+    struct index_row row;
+    ck_assert_int_eq(state_find_imported(rig.state, POSITION_IMPORTED, &row, NULL, NULL), ERR_NOT_FOUND);
+}
+END_TEST
+
 START_TEST(each_client_position_names_one_table_position)
 {
     begin();
@@ -471,6 +480,7 @@ int main(void)
     tcase_add_test(tc, a_lease_has_possible_times_and_at_least_one_attempt);
     tcase_add_test(tc, leases_ascend_from_the_stored_ones_unless_an_offset_removes_those);
     tcase_add_test(tc, leases_must_fit_their_queue_and_the_table);
+    tcase_add_test(tc, a_group_that_never_migrated_has_no_imported_message);
     tcase_add_test(tc, each_client_position_names_one_table_position);
     suite_add_tcase(suite, tc);
     return run_suite(suite);

@@ -87,6 +87,8 @@ START_TEST(each_change_of_an_entry_has_its_own_records)
     EXPECT_CHANGED(apply_change(all[0], 7));
     ck_assert_uint_eq(rows_after_restart(), 6);
     EXPECT(row(ID(T, "", "g", ""))->seen_ms == 7 && row(ID(T, "", "h", ""))->seen_ms == 5);
+    /* A restart must keep the order of the rows, because tombstones are left in it. */
+    EXPECT(rig.state->readers.rows == row(ID(T, "", "g", "")));
     change(READER_SEEN, ID(T, "", "h", "d"));
     change(READER_DROP, ID(T, "", "h", ""));
     EXPECT_UNCHANGED(apply_change(change_of(READER_DROP, ID(T, "", "h", "")), 1), 0);
