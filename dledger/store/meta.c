@@ -161,7 +161,7 @@ int meta_scrub(struct meta *m, bool *remade)
 
 static int io_err(struct meta *m, const char *what, int64_t rc, struct err *err)
 {
-    int code = rc == -ENOSPC                                   ? ERR_NO_SPACE
+    int code = disk_is_full(rc)                                ? ERR_NO_SPACE
                : rc == -EACCES || rc == -EROFS || rc == -EPERM ? ERR_NO_PERMISSION
                                                                : ERR_IO;
     return err_set(err, code, "%s/" META_PATH ": %s: %s", m->disk->root, what, strerror((int)-rc));

@@ -117,8 +117,10 @@ int dl_store_replaced(const struct dl_store_opts *opts, const struct dl_place *p
 {
     struct meta meta;
     int rc = meta_open(&meta, opts->disk, opts->group, opts->self, &opts->members, false, err);
-    if (rc != 0)
+    if (rc != 0) {
+        meta_close(&meta);
         return rc;
+    }
     meta.slot.members = members && members->index > 0 ? *members : opts->members;
     meta.slot.begin = UINT64_MAX; /* the old note is of the old log */
     rc = meta_save(&meta, meta.slot.hard, place->index, place->end);
