@@ -19,6 +19,7 @@ struct sweeper {
     struct readers *readers;
     struct timer queues_timer, clients_timer;
     uint32_t bucket;
+    uint32_t unread; /* Lite topics in the undecided sweep that no group has read. */
     struct wildcard { /* The groups that consume all lite topics of a parent, when this round began. */
         uint32_t topic_uid;
         char group[GROUP_NAME_MAX + 1];
@@ -97,6 +98,9 @@ static void on_swept(void *arg, int err, const struct dl_entry *e, const struct 
     struct sweeper *s = arg;
     (void)e;
     (void)r;
+    if (err == 0 || err == ERR_TIMEOUT) /* After a timeout it may still be applied. */
+        metric_add(&s->f->counters->lite_topics_expired_unread, s->unread);
+    s->unread = 0;
     timer_start(&s->queues_timer, err ? PAUSE_MS : 0);
 }
 
@@ -127,7 +131,7 @@ static bool sweep_some(struct sweeper *s, uint32_t end)
             item->idle_before_ms = before_ms;
             list[sweep.n_queues++] = item;
             if (!q->cursors && light_row_at(q, light_end(q) - 1).store_ms < before_ms)
-                metric_add(&s->f->counters->lite_topics_expired_unread, 1);
+                s->unread++;
         }
     }
     if (sweep.n_queues > 0)

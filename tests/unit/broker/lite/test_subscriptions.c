@@ -236,6 +236,7 @@ START_TEST(a_sweep_that_fails_is_repeated_after_a_pause)
     rig.refuse = 0;
     pass_ms(3 * SECOND_MS);
     ck_assert_uint_eq(counts().queues, 0);
+    ck_assert_uint_eq(counted(lite_topics_expired_unread), 1);
     fill("new", 1);
     rig.proposed = 0;
     pass_ms(3 * SECOND_MS);
