@@ -140,13 +140,19 @@ static inline wire_hello_req hello_of(dl_peer_t from, dl_index_t list)
     return hello;
 }
 
-/* Calls replica 1, and waits for its answer to Hello. */
-static inline struct end *call(wire_hello_req hello)
+static inline struct end *connect_silently(void)
 {
     struct end *e = &callers[caller_count++];
     e->conn = conn_connect(loop, HOST, addrs[0].port, &ops, &limits, NULL);
     conn_set_data(e->conn, e);
     TURN_UNTIL(e->opened);
+    return e;
+}
+
+/* Calls replica 1, and waits for its answer to Hello. */
+static inline struct end *call(wire_hello_req hello)
+{
+    struct end *e = connect_silently();
     ck_assert(request(e, WIRE_HELLO, &hello, ""));
     return e;
 }

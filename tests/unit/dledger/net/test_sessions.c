@@ -260,6 +260,44 @@ START_TEST(a_peer_may_miss_three_pings)
 }
 END_TEST
 
+/* It gives the transport the turns that a connection of its own would take, and counts as one refusal. */
+static void round_trip(void)
+{
+    assert_refusal(hello_of(1, 0), "this is my own id");
+}
+
+START_TEST(a_caller_has_three_pings_to_say_hello)
+{
+    come_up();
+    struct end *stranger = connect_silently();
+    for (unsigned ping = 0; ping <= DL_PEERS_PINGS_MISSED; ping++) {
+        round_trip();
+        ck_assert(stranger->conn);
+        pass(DL_PEERS_PING_MS);
+    }
+    TURN_UNTIL(!stranger->conn);
+}
+END_TEST
+
+START_TEST(the_pause_between_attempts_doubles_up_to_a_limit)
+{
+    static const unsigned pauses_ms[] = {10, 20, 40, 80, 160, 320, 500, 500};
+    welcome.refusal = "no";
+    open_peers();
+    uint64_t refused = 0;
+    for (int i = 0; i < COUNT_OF(pauses_ms); i++) {
+        TURN_UNTIL(COUNTER(refused) > refused);
+        round_trip();
+        refused = COUNTER(refused) + 2;
+        pass(pauses_ms[i] - 1);
+        round_trip();
+        round_trip();
+        ck_assert_uint_eq(COUNTER(refused), refused);
+        pass(1);
+    }
+}
+END_TEST
+
 int main(void)
 {
     TCase *t = tcase_create("sessions");
@@ -277,5 +315,7 @@ int main(void)
     tcase_add_loop_test(t, relays_and_fetches_need_a_hook_and_the_data_channel, 0, 2);
     tcase_add_loop_test(t, a_bad_frame_ends_the_session_and_a_new_one_begins, 0, 6);
     tcase_add_test(t, a_peer_may_miss_three_pings);
+    tcase_add_test(t, a_caller_has_three_pings_to_say_hello);
+    tcase_add_test(t, the_pause_between_attempts_doubles_up_to_a_limit);
     return suite_run("sessions", t);
 }
