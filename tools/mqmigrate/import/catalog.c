@@ -249,6 +249,9 @@ static int list_queues_once(struct catalog *c, struct catalog_topic *only, struc
     for (struct catalog_topic *topic = only ? only : c->topics; rc == 0 && topic;
          topic = only ? NULL : topic->hh.next) {
         topic->listed_until = moves(topic) ? known_end(c) : 0;
+        /* A predecessor may have filled only queues that the topic, created again, no longer has. */
+        if (topic->is_inherited && topic->class == CLASS_ORDINARY && topic->row && topic->width > 0)
+            rc = track_queue(c, topic, topic->width - 1, err);
         for (uint32_t id = 0; rc == 0 && id < topic->queue_count; id++)
             rc = topic->queues[id].next > 0 ? probe_queue(c, topic, id, err) : 0;
         rc = rc != 0 ? rc : check_generation(c, topic, err);
