@@ -1,4 +1,4 @@
-/* test_conversions.c - each field of a delivered message and of a client's settings, and the texts and times in them. */
+/* test_conversions.c - each field of a delivered message and of a client's settings. */
 #include "broker/grpc/client_settings.h"
 #include "broker/grpc/core/delivery.h"
 #include "broker/grpc/core/resource.h"

@@ -369,8 +369,8 @@ START_TEST(test_a_call_with_a_wrong_signature_does_not_join_the_session_of_its_u
     struct sdk same = new_sdk(app.id, APP_IP), elsewhere = new_sdk(app.id, "192.0.2.2");
     same.authorization = elsewhere.authorization = app.authorization;
     ck_assert(handle_of(&same).id == handle.id && handle_of(&elsewhere).id != handle.id);
-    terminate(&app,
-              NULL); /* This ends the user's own sessions, and leaves the strangers to access control. */
+    /* This ends the user's own sessions, and leaves the strangers to access control. */
+    terminate(&app, NULL);
     pass_time(1000);
     ck_assert(!client_handle_is_open(&handle) && session_count() == 2);
     pass_time(STRANGER_MS);
