@@ -19,7 +19,7 @@ struct sweeper {
     struct readers *readers;
     struct timer queues_timer, clients_timer;
     uint32_t bucket;
-    uint32_t unread; /* Lite topics in the undecided sweep that no group has read. */
+    uint32_t unread;  /* Lite topics in the undecided sweep that no group has read. */
     struct wildcard { /* The groups that consume all lite topics of a parent, when this round began. */
         uint32_t topic_uid;
         char group[GROUP_NAME_MAX + 1];

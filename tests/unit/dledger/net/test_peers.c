@@ -815,6 +815,7 @@ START_TEST(strangers_may_not_send_large_frames)
     put_be32(bytes, WIRE_STRANGER_MAX - 4 + 1);
     pause_clock(); /* No timeout can close the connection. */
     conn_write(r.conn, bytes, WIRE_HEAD);
+    loop_turn(loop, 0); /* It sends the bytes. With the clock paused, a turn that waits would not end. */
     TURN_UNTIL(r.closed);
     resume_clock();
     raw_connect(&r, addrs[0].port);
