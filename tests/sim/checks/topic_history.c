@@ -61,6 +61,8 @@ struct topic_message *topic_history_find(struct topic_history *h, struct str bod
     struct topic_message *m = find_sent(h, body);
     if (m && m->stored_us == NEVER)
         fail(h, "B2", m->number, "is delivered or copied, but not stored");
+    if (m)
+        m->was_seen = true;
     return m && m->stored_us != NEVER ? m : NULL;
 }
 
@@ -201,6 +203,16 @@ void topic_history_pulled(struct topic_history *h, uint32_t queue, uint64_t offs
         check_skip(h, queue, offset, given.queue_offset);
     }
     check_skip(h, queue, offset, next);
+}
+
+void topic_history_check_removed(struct topic_history *h, uint32_t first_queue, uint64_t since_us)
+{
+    for (uint64_t number = 0; number < h->messages.count; number++) {
+        const struct topic_message *m = topic_history_at(h, number);
+        if (m->stored_us < since_us && m->queue >= first_queue && !m->was_seen &&
+            !topic_history_is_deleted(h, m))
+            fail(h, "B33", number, "is in a queue that has been removed before its group has got it");
+    }
 }
 
 void topic_history_progress(struct topic_history *h)

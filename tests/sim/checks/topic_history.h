@@ -30,6 +30,7 @@ struct topic_message {
     uint64_t number, sent_us, offset;
     uint64_t stored_us; /* Each of the times may be NEVER. */
     dl_pos_t position;
+    bool was_seen;   /* topic_history_find has found it: the group has got it, or it is a dead letter. */
     bool is_refused; /* Its producer knows that it is not stored. */
 
     /* The checker of its consumers sets these. */
@@ -65,6 +66,8 @@ bool topic_history_precedes(const struct topic_message *a, const struct topic_me
 /* Checks the response to a pull from `offset`, which has these messages and goes on at `next`. */
 void topic_history_pulled(struct topic_history *h, uint32_t queue, uint64_t offset, struct str messages,
                           uint64_t next);
+/* Checks that the queues from this one on, which a request from `since_us` has found removed, hide nothing (B33). */
+void topic_history_check_removed(struct topic_history *h, uint32_t first_queue, uint64_t since_us);
 /* Records that the group has made progress now. */
 void topic_history_progress(struct topic_history *h);
 

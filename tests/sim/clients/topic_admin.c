@@ -63,6 +63,7 @@ static void on_route(void *arg, uint64_t sent_us, const struct remoting_cmd *ans
         return;
     a->route.read_queues = (uint32_t)answer_number(w, answer, "readQueueNums");
     a->route.write_queues = (uint32_t)answer_number(w, answer, "writeQueueNums");
+    topic_history_check_removed(a->opts.topic, a->route.read_queues, sent_us);
     if (a->opts.resizing == RESIZES_IN_ORDER)
         a->route.ordered_until_us = sent_us + (GRACE_MS - SIM_AHEAD_MS) * MS;
     a->is_done = w->well_us > 0 && sent_us > w->well_us && str_is(remoting_str(answer, "phase"), "done");

@@ -2,14 +2,15 @@
  * topic_admin.h - the operator of a workload's topic. It creates the topic and its consumer group, may change the queue
  * count now and then, and keeps the route by which the clients go. The rule (tests/sim/README.md):
  *
- *   B33 Once the faults have stopped, a change of the queue count comes to its end.
+ *   B33 A change of the queue count in phases removes no queue with a message that the group has not got. Once the
+ *       faults have stopped, it comes to its end.
  *
- * That a change hides and reorders nothing is part of the consumers' rules L4, B24 and B35.
+ * That a change loses and reorders nothing is part of the consumers' rules L4, B24 and B35.
  */
 #ifndef TESTS_SIM_TOPIC_ADMIN_H
 #define TESTS_SIM_TOPIC_ADMIN_H
 
-#include "tests/sim/world/world.h"
+#include "tests/sim/checks/topic_history.h"
 
 enum resizing {
     RESIZES_NEVER,
@@ -27,6 +28,7 @@ struct topic_route {
 
 struct topic_admin_opts {
     const char *name; /* of topic and group */
+    struct topic_history *topic;
     uint32_t queues;
     const char *type;             /* The topic's message.type, or NULL. */
     const char *group_attributes; /* The members of a JSON object, or NULL. */
