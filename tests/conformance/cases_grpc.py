@@ -192,3 +192,11 @@ def grpc_fifo_redelivery(s):
     (first,) = client.take(1, {4: 1})
     assert code_in(client.change(first, 100)) == OK
     s.note("again", " ".join(message.body.decode() for message in client.take(1)))
+
+
+@case(settings="grpc")
+def grpc_fifo_queues(s):
+    client, _ = connect(s, "FIFO")
+    for key in "abcdefgh":
+        assert code_in(client.send(key.encode(), {TYPE: grpc.FIFO, MESSAGE_GROUP: key})) == OK
+    s.note("queues", " ".join(sorted(f"{message.body.decode()}{message.system.integer(13)}" for message in client.take(8))))

@@ -3,7 +3,7 @@
 from typing import Any
 
 from session import BROKER, Session, case, now_ms
-from wire import Frame, until
+from wire import Frame, until, write_batch
 
 DISPATCH, OFFSETS = "INNER_MULTI_DISPATCH", "INNER_MULTI_QUEUE_OFFSET"
 
@@ -74,3 +74,45 @@ def lite_topic(s: Session) -> None:
     s.see("take over", subscribe("two"))
     s.note("notice", {key: value for key, value in s.broker.pushed(200073).fields.items()
                       if key in ("liteTopic", "consumerGroup", "clientId")})
+
+
+def make_lite_parent(s: Session) -> bool:
+    """Tells whether the server has lite topics."""
+    if s.server.codes is not None and 200070 not in s.server.codes:
+        return False
+    s.put_topic(attributes="+message.type=LITE")
+    s.put_group(attributes={"+lite.bind.topic": s.name})
+    return True
+
+
+@case(settings="lite")
+def lite_batch(s: Session) -> None:
+    if not make_lite_parent(s):
+        return
+    s.send(write_batch([(0, b"part", {"UNIQ_KEY": f"u{n}", "__LITE_TOPIC": "a"}) for n in range(2)]), code=320, batch=True)
+    s.send(b"single", {"__LITE_TOPIC": "a"})
+    until(lambda: b"single" in s.pull(liteTopic="a").body, "the message behind the batch")
+    s.note("end", len(s.pull(liteTopic="a").messages()))
+
+
+@case(settings="lite")
+def lite_unsubscribe(s: Session) -> None:
+    def change(action: str, name: str) -> None:
+        entry = {"action": action, "clientId": s.name, "group": s.name, "topic": s.name, "liteTopicSet": [name]}
+        assert s.ask(200071, {"subscriptionSet": [entry]}).code == 0
+
+    def pop() -> bool:
+        fields = {"clientId": s.name, "consumerGroup": s.name, "topic": s.name, "maxMsgNum": 32, "invisibleTime": 600_000}
+        bodies.extend(m["body"] for m in s.ask(200070, **fields, pollTime=1000, bornTime=now_ms()).messages())
+        return "kept" in bodies
+
+    if not make_lite_parent(s):
+        return
+    bodies: list[str] = []
+    for name in "left", "kept":
+        change("PARTIAL_ADD", name)
+        s.send(name.encode(), {"__LITE_TOPIC": name})
+    until(lambda: s.pull(liteTopic="kept").code == 0, "the second message")
+    change("PARTIAL_REMOVE", "left")
+    until(pop, "the message of the lite topic that is kept")
+    s.note("pop", bodies.count("left"))

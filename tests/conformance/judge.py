@@ -165,9 +165,7 @@ def main(folder):
     results = [*check_all(evidence), *check_planted_faults(evidence)]
     for name, faults in results:
         print(f"{'FAIL' if faults else 'PASS'} {name}", *faults, sep="\n    ")
-    failed = sum(bool(faults) for _, faults in results)
-    print(f"{len(results) - failed} passed, {failed} failed")
-    return 1 if failed else 0
+    return int(any(faults for _, faults in results))
 
 
 if __name__ == "__main__":

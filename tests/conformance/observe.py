@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """observe.py SETTINGS FOLDER NAME:PORT:NAMESERVER_PORT...
 
-Runs the cases for these settings against each server, and writes what it saw to FOLDER/SETTINGS-NAME.json."""
+Runs the cases for these settings against each server, and writes what it saw to FOLDER/SETTINGS-NAME.json.
+With --ready in place of SETTINGS and FOLDER, it only waits until the servers take messages."""
 
+import functools
 import importlib
 import json
 import sys
@@ -70,5 +72,10 @@ def main(settings, folder, *addresses):
         list(pool.map(lambda server: observe(settings, Path(folder), server), servers))
 
 
+def await_ready(*addresses):
+    for name, port, nameserver in (address.split(":") for address in addresses):
+        until(functools.partial(is_ready, Server(name, int(port), int(nameserver), None)), f"{name} is ready")
+
+
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    await_ready(*sys.argv[2:]) if sys.argv[1] == "--ready" else main(*sys.argv[1:])

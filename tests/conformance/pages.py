@@ -47,10 +47,11 @@ def read_differences():
     sections = tomllib.loads((HERE / "differences.toml").read_text())
     rows = [row | {"section": section} for section in sections for row in sections[section]]
     for row in rows:
-        if row.keys() - {"seen", "not_compared", "minor"} != {"section", "when", "rocketmq", "ledgermq"} or (
-            bool(row.get("seen")) == bool(row.get("not_compared"))
-        ):
-            raise ValueError(f"differences.toml: when, rocketmq, ledgermq and one of seen and not_compared are wanted: {row}")
+        evidence = {key for key in ("seen", "not_compared", "histories") if row.get(key)}
+        if row.keys() - evidence - {"minor"} != {"section", "when", "rocketmq", "ledgermq"}:
+            raise ValueError(f"differences.toml: when, rocketmq and ledgermq are wanted, and no unknown key: {row}")
+        if not evidence or evidence >= {"seen", "not_compared"}:
+            raise ValueError(f"differences.toml: histories, or one of seen and not_compared is wanted: {row}")
     return rows
 
 

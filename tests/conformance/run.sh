@@ -4,6 +4,10 @@
 # Environment:
 #   BIN  where mqbroker and mqnamesrv are                  (build/release/bin)
 #   B    where jars, stores, logs and observations go      (build/conformance)
+#   ONLY             "cases" or "histories" runs only that part
+#   SEED             of the generated histories            (1)
+#   HISTORY_SECONDS  for how long new ones are begun       (60)
+#   HISTORY_SCRIPT   a file of scripts, which is played instead of the saved and the generated ones
 #
 # The last line is "N passed, N failed"; the exit status is 1 when one failed.
 set -euo pipefail
@@ -18,7 +22,7 @@ here=$suite/../clients # servers.sh finds its files there
 # shellcheck source=tests/clients/servers/servers.sh
 source "$here/servers/servers.sh"
 
-readonly profiles=(java49 java5) seen=$B/seen grpc_port_step=70
+readonly profiles=(java49 java5) seen=$B/seen venv=$B/python grpc_port_step=70
 readonly -A port=([ledgermq]=20911 [java49]=21911 [java5]=22911)
 readonly -A nameserver_port=([ledgermq]=20876 [java49]=21876 [java5]=22876)
 # Where these are not the defaults, the cases would wait for minutes.
@@ -28,6 +32,13 @@ readonly java_settings=(timerWheelEnable=true recallMessageEnable=true
     brokerFastFailureEnable=false osPageCacheBusyTimeOutMills=600000 registerBrokerTimeoutMills=60000
     authenticationMetadataProvider=org.apache.rocketmq.auth.authentication.provider.LocalAuthenticationMetadataProvider
     authorizationMetadataProvider=org.apache.rocketmq.auth.authorization.provider.LocalAuthorizationMetadataProvider)
+
+# Histories need RocketMQ to redeliver soon, to answer an empty receive at once, and to take responses of 100 MB.
+readonly history_settings=(enableLmq=true enableMultiDispatch=true enablePropertyFilter=true reviveQueueNum=1 reviveInterval=100
+    timerPrecisionMs=200 transactionCheckInterval=3600000)
+readonly history_proxy_settings=('"grpcClientConsumerMinLongPollingTimeoutMillis": 0' '"topicRouteServiceCacheRefreshSeconds": 1'
+    '"transactionDataExpireMillis": 3600000')
+readonly history_java_options="-Xmx1g -XX:MaxDirectMemorySize=1g"
 
 die() {
     echo "run.sh: $*" >&2
@@ -49,59 +60,110 @@ end_servers() { # names; their stores are thrown away, so nothing needs an order
     done 2>/dev/null
 }
 
-observe() { # name of the settings, settings
-    local profile name addresses=()
-    for profile in "${profiles[@]}"; do
-        NAMESRV_ADDR=127.0.0.1:${nameserver_port[$profile]} java_broker "$1-$profile" "$profile" "${port[$profile]}" \
-            DefaultCluster "${shared_settings[@]}" "${java_settings[@]}" "${@:2}"
-    done
+start_rocketmq() { # name of the settings, profile, settings
+    NAMESRV_ADDR=127.0.0.1:${nameserver_port[$2]} java_broker "$1-$2" "$2" "${port[$2]}" \
+        DefaultCluster "${shared_settings[@]}" "${java_settings[@]}" "${@:3}"
+}
+
+start_ledgermq() { # name of the settings, settings
     # A nameserver that knew the last broker would make the new, empty one a change of history.
     start_ours "$1-nameserver" mqnamesrv < <(printf '%s\n' listenHost=127.0.0.1 "listenPort=${nameserver_port[ledgermq]}" \
         "kvConfigPath=$servers/run/$1-nameserver.json")
     start_ours "$1-ledgermq" mqbroker < <(printf '%s\n' "${shared_settings[@]}" "${@:2}" brokerIP1=127.0.0.1 \
         listenHost=127.0.0.1 httpHost=127.0.0.1 "listenPort=${port[ledgermq]}" "grpcServerPort=$((port[ledgermq] + grpc_port_step))" \
         "namesrvAddr=127.0.0.1:${nameserver_port[ledgermq]}" "storePathRootDir=$servers/run/$1-ledgermq")
-    for name in "${profiles[@]}" "${profiles[@]/#/$1-}"; do
+}
+
+await_boot() { # names
+    local name
+    for name in "$@"; do
         server_booted "$name" || die "$name has not started: see $servers/run/$name.log"
     done
-    for name in "${!port[@]}"; do addresses+=("$name:${port[$name]}:${nameserver_port[$name]}"); done
-    python3 "$suite/observe.py" "$1" "$seen" "${addresses[@]}"
+}
+
+start_proxy() { # name, more JSON members; RocketMQ 4.9 has no gRPC
+    NAMESRV_ADDR=127.0.0.1:${nameserver_port[java5]} java_proxy "$1" $((port[java5] + grpc_port_step)) DefaultCluster "${@:2}"
+    await_boot "$1"
+}
+
+address() { # server
+    echo "$1:${port[$1]}:${nameserver_port[$1]}"
+}
+
+observe() { # name of the settings, settings
+    local profile
+    for profile in "${profiles[@]}"; do start_rocketmq "$1" "$profile" "${@:2}"; done
+    start_ledgermq "$@"
+    await_boot "${profiles[@]}" "${profiles[@]/#/$1-}"
+    python3 "$suite/observe.py" "$1" "$seen" "$(address ledgermq)" "$(address java49)" "$(address java5)"
 }
 
 end_brokers() { # name of the settings
     end_servers "$1-ledgermq" "$1-nameserver" "${profiles[@]/#/$1-}"
 }
 
-observe_grpc() { # with the brokers that are running; RocketMQ 4.9 has no gRPC
-    local name addresses=()
-    NAMESRV_ADDR=127.0.0.1:${nameserver_port[java5]} java_proxy proxy $((port[java5] + grpc_port_step)) DefaultCluster
-    server_booted proxy || die "the proxy has not started: see $servers/run/proxy.log"
-    for name in ledgermq java5; do addresses+=("$name:${port[$name]}:${nameserver_port[$name]}"); done
-    python3 "$suite/observe.py" grpc "$seen" "${addresses[@]}"
+observe_cases() {
+    local profile
+    rm -rf "$seen"
+    mkdir "$seen"
+    java_nameserver java49 java49 "${nameserver_port[java49]}"
+    for profile in "${profiles[@]}"; do
+        java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$servers/$profile/lib/*" "$suite/Catalog.java" >"$seen/catalog-$profile.txt"
+    done
+    observe default
+    end_brokers default
+    observe lite enableLmq=true enableMultiDispatch=true
+    end_brokers lite
+    observe closed autoCreateTopicEnable=false autoCreateSubscriptionGroup=false
+    start_proxy proxy
+    python3 "$suite/observe.py" grpc "$seen" "$(address ledgermq)" "$(address java5)"
+    end_brokers closed
+    end_servers proxy java49
+}
+
+start_for_histories() {
+    rm -rf "$B/histories"
+    mkdir "$B/histories"
+    _JAVA_OPTIONS=$history_java_options start_rocketmq histories java5 "${history_settings[@]}"
+    start_ledgermq histories transactionCheckInterval=3600000 proxyProtocolTrustedAddresses=127.0.0.1
+    await_boot java5 histories-java5
+    python3 "$suite/observe.py" --ready "$(address ledgermq)" "$(address java5)"
+    _JAVA_OPTIONS=$history_java_options start_proxy histories-proxy "${history_proxy_settings[@]}"
+}
+
+install_hypothesis() {
+    cmp -s "$suite/histories/requirements.txt" "$venv/installed-from" && return
+    rm -rf "$venv"
+    python3 -m venv "$venv"
+    "$venv/bin/pip" install --quiet --disable-pip-version-check -r "$suite/histories/requirements.txt"
+    cp "$suite/histories/requirements.txt" "$venv/installed-from"
 }
 
 # The jars are fetched first. Then the script runs again in a network namespace that has only loopback: the ports are
 # fixed, and RocketMQ listens on every interface.
 if [[ ${1:-} != --isolated ]]; then
+    [[ ${ONLY:-cases} =~ ^(cases|histories)$ ]] || die "ONLY is '$ONLY', not cases or histories"
     for program in java mvn unshare ip; do command -v "$program" >/dev/null || die "$program is not installed"; done
     for profile in "${profiles[@]}" proxy5; do build_servers "$profile"; done
+    install_hypothesis
     ((EUID == 0)) && exec unshare --net "$0" --isolated
     exec unshare --map-root-user --net "$0" --isolated
 fi
 ip link set lo up
 trap 'end_servers "${!server_pid[@]}"' EXIT
 server_wipe
-rm -rf "$seen"
-mkdir "$seen"
-for profile in "${profiles[@]}"; do
-    java_nameserver "$profile" "$profile" "${nameserver_port[$profile]}"
-    java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$servers/$profile/lib/*" "$suite/Catalog.java" >"$seen/catalog-$profile.txt"
-done
-observe default
-end_brokers default
-observe lite enableLmq=true enableMultiDispatch=true
-end_brokers lite
-observe closed autoCreateTopicEnable=false autoCreateSubscriptionGroup=false
-observe_grpc
-end_brokers closed
-python3 "$suite/judge.py" "$seen"
+java_nameserver java5 java5 "${nameserver_port[java5]}"
+results=$B/results.txt
+: >"$results"
+status=0
+if [[ ${ONLY:-cases} == cases ]]; then
+    observe_cases
+    python3 "$suite/judge.py" "$seen" | tee -a "$results" || status=1
+fi
+if [[ ${ONLY:-histories} == histories ]]; then
+    start_for_histories
+    HYPOTHESIS_STORAGE_DIRECTORY=$B/hypothesis "$venv/bin/python" -u "$suite/histories/run.py" "$B/histories" \
+        "$(address ledgermq)" "$(address java5)" | tee -a "$results" || status=1
+fi
+echo "$(grep -c '^PASS' "$results") passed, $(grep -c '^FAIL' "$results") failed"
+exit $status

@@ -80,8 +80,8 @@ class Server:
 class Peer:
     """One connection of a session."""
 
-    def __init__(self, session, port):
-        self.session, self.connection = session, Connection(port)
+    def __init__(self, session, port, **options):
+        self.session, self.connection = session, Connection(port, **options)
 
     def begin(self, code, body=b"", **fields):
         """Sends a request, and returns the function that waits for its answer."""
@@ -142,8 +142,8 @@ class Session:
         self.ask = self.broker.ask
         self.closing = ExitStack()  # what else the case has opened
 
-    def connect(self, port=None):
-        self.peers.append(Peer(self, port or self.server.port))
+    def connect(self, port=None, **options):
+        self.peers.append(Peer(self, port or self.server.port, **options))
         return self.peers[-1]
 
     def close(self):

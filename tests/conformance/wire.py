@@ -1,5 +1,6 @@
 """RocketMQ's wire forms, as far as the cases need them. No code is shared with the product."""
 
+import io
 import json
 import socket
 import struct
@@ -40,8 +41,11 @@ class Frame:
 
 
 class Connection:
-    def __init__(self, port):
+    def __init__(self, port, binary=False, preface=b""):
+        """`binary` selects RocketMQ's own header format instead of JSON. `preface` is sent first."""
         self.socket = socket.create_connection(("127.0.0.1", port), WAIT_S)
+        self.socket.sendall(preface)
+        self.binary = binary
         self.reader = self.socket.makefile("rb")
         self.opaque = 0
         self.unread = []
@@ -51,8 +55,9 @@ class Connection:
         header = {"code": code, "language": "JAVA", "version": VERSION, "flag": flag}
         header["opaque"] = self.opaque if opaque is None else opaque
         header["extFields"] = {k: str(v).lower() if isinstance(v, bool) else str(v) for k, v in fields.items()}
-        head = json.dumps(header).encode()
-        self.socket.sendall(struct.pack(">II", 4 + len(head) + len(body), len(head)) + head + body)
+        binary = self.binary and code < 1 << 15  # The binary format has no room for the codes of POP.
+        head = write_binary_header(header) if binary else json.dumps(header).encode()
+        self.socket.sendall(struct.pack(">II", 4 + len(head) + len(body), binary << 24 | len(head)) + head + body)
         return header["opaque"]
 
     def read(self, wanted):
@@ -62,14 +67,35 @@ class Connection:
             if len(start) < 8:
                 raise ConnectionError("the server has closed the connection")
             size, head_size = struct.unpack(">II", start)
+            binary, head_size = divmod(head_size, 1 << 24)
             data = self.reader.read(size - 4)
-            self.unread.append(Frame(json.loads(data[:head_size]), data[head_size:]))
+            self.unread.append(Frame((parse_binary_header if binary else json.loads)(data[:head_size]), data[head_size:]))
         self.unread.remove(frame)
         return frame
 
     def close(self):
         self.reader.close()
         self.socket.close()
+
+
+def write_binary_header(header):
+    pairs = [(name.encode(), value.encode()) for name, value in header["extFields"].items()]
+    fields = b"".join(struct.pack(">H", len(name)) + name + struct.pack(">I", len(value)) + value for name, value in pairs)
+    return struct.pack(">HBHiiII", header["code"], 0, VERSION, header["opaque"], header["flag"], 0, len(fields)) + fields
+
+
+def parse_binary_header(data):
+    def text(size_bytes):
+        return stream.read(int.from_bytes(stream.read(size_bytes))).decode()
+
+    stream = io.BytesIO(data)
+    code, _, _, opaque, flag = struct.unpack(">HBHii", stream.read(13))
+    header = {"code": code, "opaque": opaque, "flag": flag, "remark": text(4), "extFields": {}}
+    stream.read(4)
+    while stream.tell() < len(data):
+        name = text(2)
+        header["extFields"][name] = text(4)
+    return header
 
 
 def parse_fastjson(text, at):
