@@ -35,7 +35,9 @@ readonly java_settings=(timerWheelEnable=true recallMessageEnable=true
 
 # Histories need RocketMQ to redeliver soon, to answer an empty receive at once, and to take responses of 100 MB.
 readonly history_settings=(enableLmq=true enableMultiDispatch=true enablePropertyFilter=true reviveQueueNum=1 reviveInterval=100
-    timerPrecisionMs=200 transactionCheckInterval=3600000)
+    timerPrecisionMs=200 transactionCheckInterval=3600000
+    # With the defaults, these two services keep a processor busy.
+    transactionOpBatchInterval=86400000 timerFlushIntervalMs=600000)
 readonly history_proxy_settings=('"grpcClientConsumerMinLongPollingTimeoutMillis": 0' '"topicRouteServiceCacheRefreshSeconds": 1'
     '"transactionDataExpireMillis": 3600000')
 readonly history_java_options="-Xmx1g -XX:MaxDirectMemorySize=1g"

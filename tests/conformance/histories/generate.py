@@ -1,6 +1,7 @@
 """Draws scripts with a Hypothesis state machine. It talks to no server, so a seed always gives the same scripts."""
 
 import itertools
+from dataclasses import replace
 
 import hypothesis
 import messages
@@ -9,7 +10,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 
 TYPES = "NORMAL", "FIFO", "LITE", "PRIORITY", "DELAY", "TRANSACTION"
-RULES_MAX = 16  # In one script. A rule adds one to three steps.
+RULES_MAX = 10  # In one script. A rule adds a few steps.
 SCRIPTS_PER_ROUND = 50
 GROUPS_MAX = 2
 LOSSES_MAX = 3  # LedgerMQ counts the fourth lost response as an attempt.
@@ -66,6 +67,12 @@ FINISHES = st.builds(
     twice=rarely(6),
 )
 
+CHANGES = st.one_of(
+    st.builds(steps.Resize, queues=weighted({1: 2, 2: 1, 3: 1, 4: 1}), writes_only=rarely(5)),
+    st.builds(steps.Reset, group=GROUPS, to=st.sampled_from(["start", "end"])),
+    weighted({steps.Inspect(0): 2, steps.Inspect(1): 1, steps.Recreate(): 1}),
+)
+
 
 class Histories(RuleBasedStateMachine):
     """The state is what the script has done so far. It keeps the rules from steps that would be skipped."""
@@ -87,16 +94,18 @@ class Histories(RuleBasedStateMachine):
     def has_client(self, *names):
         return any(join.client in names for join in self.done(steps.Join))
 
-    @initialize(topic=TOPICS, join=JOINS, send=SENDS)
-    def begin(self, topic, join, send):
+    @initialize(topic=TOPICS, join=JOINS, send=SENDS, finish=st.none() | FINISHES)
+    def begin(self, topic, join, send, finish):
         self.script += [topic, join]
         self.send(send)
+        if finish:
+            self.consume(0, finish)
 
     @rule(send=SENDS)
     def send(self, send):
         stored = send.size if send.random or not messages.ENCODINGS[send.encoding].valid else send.size // 100
         stored = send.size if send.encoding == "plain" or send.via == "batch" else stored
-        self.script.append(steps.Send(**vars(send) | {"count": min(send.count, STORED_MAX // max(stored, 1))}))
+        self.script.append(replace(send, count=min(send.count, STORED_MAX // max(stored, 1))))
 
     @rule(send=SENDS, group=GROUPS)
     def send_and_receive(self, send, group):
@@ -122,13 +131,12 @@ class Histories(RuleBasedStateMachine):
 
     @rule(group=GROUPS, finish=FINISHES)
     def consume(self, group, finish):
-        self.script.append(steps.Receive(group))
-        self.finish(group, finish)
+        self.script += [steps.Receive(group), replace(finish, group=group)]
 
-    @precondition(lambda self: self.done(steps.Receive))
-    @rule(group=GROUPS, finish=FINISHES)
-    def finish(self, group, finish):
-        self.script.append(steps.Finish(**vars(finish) | {"group": group}))
+    @precondition(lambda self: isinstance(self.script[-1], steps.Receive | steps.Work))
+    @rule(finish=FINISHES)
+    def finish(self, finish):
+        self.script.append(replace(finish, group=self.done(steps.Receive)[-1].group))
 
     @precondition(lambda self: len(self.done(steps.Lose)) < LOSSES_MAX and self.has_client("pop", "simple", "push"))
     @rule(group=GROUPS)
@@ -140,38 +148,36 @@ class Histories(RuleBasedStateMachine):
     def work(self, group, seconds):
         self.script += [steps.Receive(group), steps.Work(seconds)]
 
-    @rule(group=GROUPS, kind=st.sampled_from([steps.Reconnect, steps.Inspect, steps.Inspect]))
-    def look_or_reconnect(self, group, kind):
-        self.script.append(kind(group))
+    @precondition(lambda self: not self.done(steps.Reconnect))
+    @rule(group=GROUPS)
+    def reconnect(self, group):
+        self.script.append(steps.Reconnect(group))
 
     @precondition(lambda self: self.has_type("LITE"))
     @rule(group=GROUPS, lane=LANES, add=st.booleans())
     def subscribe(self, group, lane, add):
         self.script.append(steps.Subscribe(group, lane, add))
 
-    @precondition(lambda self: self.has_client("pull", "pop"))
+    @precondition(lambda self: self.has_client("pull", "pop") and len(self.done(steps.Switch)) < 2)
     @rule(group=GROUPS)
     def switch(self, group):
         self.script.append(steps.Switch(group))
 
-    @rule(
-        change=st.one_of(
-            st.builds(steps.Resize, queues=st.integers(1, 4), writes_only=rarely(4)),
-            st.builds(steps.Reset, group=GROUPS, to=st.sampled_from(["start", "end"])),
-        )
-    )
-    def change_queues_or_offsets(self, change):
+    @rule(change=CHANGES)
+    def change(self, change):
         self.script.append(change)
 
-    @rule(
-        change=st.one_of(
-            st.builds(steps.Pause, group=GROUPS),
-            st.builds(steps.Permit, perm=st.sampled_from([6, 4, 2])),
-            st.just(steps.Recreate()),
-        )
-    )
-    def change_access(self, change):
-        self.script.append(change)
+    @rule(group=GROUPS, finish=FINISHES, change=CHANGES)
+    def change_amid_work(self, group, finish, change):
+        self.consume(group, finish)
+        self.change(change)
+
+    @precondition(lambda self: not self.done(steps.Pause | steps.Permit))
+    @rule(group=GROUPS, perm=st.sampled_from([None, 4, 2]), send=SENDS)
+    def close_for_a_while(self, group, perm, send):
+        self.script.append(steps.Permit(perm) if perm else steps.Pause(group))
+        self.send_and_receive(send, group)
+        self.script.append(steps.Permit() if perm else steps.Pause(group))
 
 
 def scripts(seed):
