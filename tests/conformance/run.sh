@@ -39,7 +39,8 @@ readonly history_settings=(enableLmq=true enableMultiDispatch=true enablePropert
     # With the defaults, these two services keep a processor busy.
     transactionOpBatchInterval=86400000 timerFlushIntervalMs=600000)
 readonly history_proxy_settings=('"grpcClientConsumerMinLongPollingTimeoutMillis": 0' '"topicRouteServiceCacheRefreshSeconds": 1'
-    '"transactionDataExpireMillis": 3600000')
+    # Nothing may expire while a history runs, however slowly.
+    '"transactionDataExpireMillis": 3600000' '"defaultInvisibleTimeMills": 3600000')
 readonly history_java_options="-Xmx1g -XX:MaxDirectMemorySize=1g"
 
 die() {

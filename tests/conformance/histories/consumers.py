@@ -207,7 +207,7 @@ class GrpcConsumer(Consumer):
         self.push = self.lite or join.client == "push"
         self.kind = grpc.LITE_PUSH_CONSUMER if self.lite else grpc.PUSH_CONSUMER if self.push else grpc.SIMPLE_CONSUMER
         self.filter = {1: grpc.SQL if is_sql(join.filter) else grpc.TAG, 2: join.filter}
-        self.subscriptions, self.reconnected = set(), False
+        self.subscriptions = set()
         self.client = GrpcClient(endpoint, group)
         self.announce()
         self.stopped = threading.Event()
@@ -241,12 +241,11 @@ class GrpcConsumer(Consumer):
     def reconnect(self):
         self.client.reconnect()
         self.announce()
-        self.reconnected = True
 
     def prompt(self):
-        if self.lite and self.reconnected:
-            self.client.sync_lite(grpc.PARTIAL_ADD, *self.subscriptions)  # An SDK does so every 30 s.
         if self.lite:
+            # An SDK repeats its subscriptions every 30 s. RocketMQ forgets them with a connection, and after a while.
+            self.client.sync_lite(grpc.PARTIAL_ADD, *self.subscriptions)
             self.endpoint.ask(DISPATCH_LITE, group=self.group, clientId=self.client.client_id)
 
     def subscribe(self, lane, add):

@@ -283,7 +283,7 @@ class Group:
         if how == "dead letter" or (how == "fail" and (self.client == "pull" or name[1] > self.join.retries)):
             self.history.sent_back.add(number)
         if how != "fail":
-            if any(other < number for other in (*self.failed, *(each.number for each in self.held.ours))):
+            if any(other < number for other in (*self.failed, *(each.number for held in self.held for each in held))):
                 self.finished_early.add(number)
             return
         self.failed.add(number)
