@@ -142,8 +142,8 @@ class Session:
         self.ask = self.broker.ask
         self.closing = ExitStack()  # what else the case has opened
 
-    def connect(self, port=None, **options):
-        self.peers.append(Peer(self, port or self.server.port, **options))
+    def connect(self, port=None):
+        self.peers.append(Peer(self, port or self.server.port))
         return self.peers[-1]
 
     def close(self):

@@ -59,8 +59,7 @@ class RemotingConsumer(Consumer):
         self.filter_type = "SQL92" if is_sql(self.join.filter) else "TAG"
 
     def reconnect(self):
-        self.peer.connection.close()
-        self.peer = self.endpoint.connect()
+        self.peer.renew()
 
     def ask(self, code, **fields):
         return self.peer.ask(code, **{"consumerGroup": self.group, "topic": self.endpoint.name, "bname": BROKER} | fields)
@@ -76,17 +75,14 @@ class Puller(RemotingConsumer):
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
-        self.begin()
+        self.positions = {}
 
     def reconnect(self):
         super().reconnect()
-        self.begin()
-
-    def begin(self):
         self.positions, self.held = {}, []
-        self.peer.heartbeat(self.group, consumer=self.group, topic=self.endpoint.name)
 
     def fetch(self, _attempt_id):
+        self.peer.heartbeat(self.group, consumer=self.group, topic=self.endpoint.name)
         config = self.endpoint.ask(351, topic=self.endpoint.name, lo=False).json()
         queues = [(self.endpoint.name, queue) for queue in range(config["readQueueNums"])]
         for topic, queue in [*queues, (f"%RETRY%{self.group}", 0)]:

@@ -10,9 +10,10 @@ from contextlib import closing
 
 import grpc_consumer as grpc
 import messages
+import wire
 from grpc_client import Connection
 from protobuf_wire import duration
-from session import BROKER, CLUSTER, Session, now_ms
+from session import BROKER, CLUSTER, Peer, Session, now_ms
 from wire import WAIT_S, until, write_batch
 
 OK = "ok"
@@ -23,7 +24,7 @@ PREFACES = {
 DELAYS_MS = {"past": -5000, "soon": 1000, "level": 1000, "far": 3_600_000 * 12}
 GRPC_TYPES = {"NORMAL": 1, "FIFO": 2, "DELAY": 3, "TRANSACTION": 4, "LITE": 5, "PRIORITY": 6}
 GRPC_PERMISSIONS = {2: 4, 3: 2, 4: 6}  # As a topic's `perm`.
-IDLE_S = 10  # An unused connection answers no pings, so it is replaced after this time.
+IDLE_S = 10  # A connection that was not used for so long is replaced, because the server may close it.
 CALL_MS = WAIT_S * 1000
 
 
@@ -66,7 +67,7 @@ class GrpcClient(grpc.Consumer):
         """Answers the server's pings, unless a call is doing so."""
         if self.lock.acquire(blocking=False):
             try:
-                while select.select([self.connection.socket], [], [], 0)[0]:
+                while self.connection.input or select.select([self.connection.socket], [], [], 0)[0]:
                     self.connection.read_frame()
             finally:
                 self.lock.release()
@@ -74,6 +75,24 @@ class GrpcClient(grpc.Consumer):
     def call(self, method, request):
         (response,) = self.responses(method, request, lambda call: call.rest())
         return response
+
+
+class RenewedPeer(Peer):
+    """A remoting connection that is replaced before a server would close it as idle."""
+
+    def __init__(self, session, port, **options):
+        super().__init__(session, port, **options)
+        self.port, self.options, self.used_at = port, options, time.monotonic()
+
+    def renew(self):
+        self.connection.close()
+        self.connection = wire.Connection(self.port, **self.options)
+
+    def begin(self, code, body=b"", **fields):
+        if time.monotonic() - self.used_at > IDLE_S:
+            self.renew()
+        self.used_at = time.monotonic()
+        return super().begin(code, body, **fields)
 
 
 class Endpoint(Session):
@@ -85,7 +104,9 @@ class Endpoint(Session):
         self.receipts = {}  # For each message's number, the response to its send.
 
     def connect(self, port=None):
-        return super().connect(port, binary=self.binary, preface=b"" if port else PREFACES.get(self.balancer, b""))
+        preface = b"" if port else PREFACES.get(self.balancer, b"")
+        self.peers.append(RenewedPeer(self, port or self.server.port, binary=self.binary, preface=preface))
+        return self.peers[-1]
 
     # ---- the operator ----
 
