@@ -30,10 +30,9 @@ This page says what LedgerMQ does with each request, header field, system proper
 "Without a case" means that the suite cannot compare it.
 - **refused**: the error names it, with code 3 for a request or field, 13 for a property and 29 for an attribute.
 - **no effect**: it is accepted, or left out of a response. A property is stored and delivered unchanged.
-"""
-FIELDS_HEAD = """The header fields of all requests that are not refused are honoured, except as noted here.
-[The catalog](../tests/conformance/catalog.txt) names every field.
 
+RocketMQ's unlisted requests are honoured, and so are the unlisted header fields of all requests that are not refused.
+[The catalog](../tests/conformance/catalog.txt) names each.
 """
 DIFFERENCES_HEAD = """
 ## Further differences
@@ -86,9 +85,9 @@ def catalog_table(entries):
 
 
 def is_listed(entry):
-    """FIELDS_HEAD speaks for the header fields about which there is nothing more to say."""
+    """REFERENCE_HEAD speaks for the requests and header fields about which there is nothing more to say."""
     plain = entry.status == "honoured without a case" or (entry.status == "honoured" and not entry.note)
-    return entry.status != "refused with its request" and not (entry.kind == "field" and plain)
+    return entry.status != "refused with its request" and not (entry.kind in ("request", "field") and plain)
 
 
 def wanted(entries, rows):
@@ -98,7 +97,7 @@ def wanted(entries, rows):
     reference = REFERENCE_HEAD
     for kind, title in TITLES.items():
         shown = [e for e in entries if e.kind == kind and is_listed(e)]
-        reference += f"\n## {title}\n\n{FIELDS_HEAD if kind == 'field' else ''}{catalog_table(shown)}"
+        reference += f"\n## {title}\n\n{catalog_table(shown)}"
     reference += DIFFERENCES_HEAD + difference_tables(r for r in rows if r not in main)
     return {OVERVIEW: overview, REFERENCE: reference}
 

@@ -26,7 +26,8 @@ from shrink import shrink  # noqa: E402
 PLAYERS = 8  # A history mostly waits for RocketMQ, so several are played at once.
 PATIENCE_S = 10  # For a message that only one server has delivered. It doubles with each replay.
 REPLAYS = 2
-SHRINK_PATIENCE_S, SHRINK_S = 1, 180
+SHRINK_PATIENCE_S = 1
+SHRINK_MIN_S = 180  # For each difference. A long run allows a tenth of its time.
 GENERATED_MIN = 8  # However slow the machine is.
 
 
@@ -89,11 +90,11 @@ class Run:
                 print(f"found: {self.save('found', result)}: {result.difference}", flush=True)
         return result
 
-    def shrunk(self, result, pool):
+    def shrunk(self, result, pool, seconds):
         def differs(script):
             return self.play(script, SHRINK_PATIENCE_S).signature == result.signature
 
-        short = self.play(shrink(result.script[: result.check.step + 1], differs, pool, PLAYERS, SHRINK_S))
+        short = self.play(shrink(result.script[: result.check.step + 1], differs, pool, PLAYERS, seconds))
         return short if short.signature == result.signature else result
 
 
@@ -144,7 +145,8 @@ def main(folder, *addresses):
         played = list(played)
         print(f"seed {seed}, {time.monotonic() - began:.0f} s")
         print_counts(run.counts)
-        shrunk = [result if only else run.shrunk(result, pool) for result in run.failures.values()]
+        shrink_s = max(SHRINK_MIN_S, seconds / 10)
+        shrunk = [result if only else run.shrunk(result, pool, shrink_s) for result in run.failures.values()]
 
     differences = [f"{run.save('shrunk', r)}: {r.difference}\n{steps.write_script(r.script)}" for r in shrunk]
     shown = {
