@@ -84,10 +84,11 @@ class Comparison:
             count += 1
             time.sleep(min(POLL_S * count, 10 * POLL_S))
 
-    def becomes_same(self, what, read):
-        """Waits until `read` returns an equal pair."""
+    def becomes_same(self, what, read, meanwhile):
+        """Waits until `read` returns an equal pair, and calls `meanwhile` after each that is not."""
         for _ in self.rounds():
             pair = read()
             if pair.ours == pair.theirs:
                 break
+            meanwhile()
         return self.same(what, pair)

@@ -310,6 +310,11 @@ class Group:
 
     # ---- the operator's view ----
 
+    def poll(self):
+        """A consumer that has had everything goes on asking. Only then does RocketMQ pass what nobody will get."""
+        if self.is_current:
+            self.receive()
+
     def inspect(self):
         def dead_letters(endpoint):
             views = [stored_view(each) for each in endpoint.dead_letters(self.name)]
@@ -318,7 +323,8 @@ class Group:
         def comparable_dead_letters():
             ours, theirs = self.history.endpoints.each(dead_letters)
             for letter in theirs - ours:
-                if self.check.listed("acknowledged behind a failure", self.ordered and letter[0] in self.finished_early):
+                early = self.check.listed("acknowledged behind a failure", self.ordered and letter[0] in self.finished_early)
+                if early or self.check.listed("last attempt of a pop", self.ordered and self.is_grpc and letter in ours):
                     theirs[letter] = ours[letter]
             return Pair(sorted(ours.elements()), sorted(theirs.elements()))
 
@@ -333,7 +339,7 @@ class Group:
         # While a queue is locked, the servers have not reached the same messages.
         if self.ordered and (self.held.ours or self.failed) and self.history.sent_back:
             return
-        self.check.becomes_same("dead letters", comparable_dead_letters)
+        self.check.becomes_same("dead letters", comparable_dead_letters, self.poll)
         # The servers pass the messages that a filter rejects at different times.
         if not self.lite and (self.join.filter == "*" or (self.is_current and not self.held.ours and not self.failed)):
-            self.check.becomes_same("lag", lags)
+            self.check.becomes_same("lag", lags, self.poll)

@@ -105,6 +105,8 @@ class History:
         if step.via == "batch":
             # Java's producer neither compresses a batch, nor takes these types into one.
             step = replace(step, encoding="plain", via="remoting" if kind in ("DELAY", "TRANSACTION", "PRIORITY") else "batch")
+        if kind == "DELAY" and self.topic.type == "FIFO":
+            step = replace(step, count=1)  # Timers that are due together fire in any order.
         batch = []
         for index in range(step.count):
             number = len(self.messages) + 1
