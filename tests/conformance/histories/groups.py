@@ -322,6 +322,8 @@ class Group:
 
         def comparable_dead_letters():
             ours, theirs = self.history.endpoints.each(dead_letters)
+            if self.check.listed("fewer queues", any(self.history.is_cut_off(number) for number, _ in ours - theirs)):
+                raise Diverged
             for letter in theirs - ours:
                 early = self.check.listed("acknowledged behind a failure", self.ordered and letter[0] in self.finished_early)
                 if early or self.check.listed("last attempt of a pop", self.ordered and self.is_grpc and letter in ours):

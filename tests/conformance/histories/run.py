@@ -13,6 +13,7 @@ import threading
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -28,6 +29,7 @@ PATIENCE_S = 10  # For a message that only one server has delivered. It doubles 
 REPLAYS = 2
 SHRINK_PATIENCE_S = 1
 SHRINK_MIN_S = 180  # For each difference. A long run allows a tenth of its time.
+PROXY_TIMEOUT = 50400  # RocketMQ's proxy has waited 3 s for its broker, which says nothing about either server.
 GENERATED_MIN = 8  # However slow the machine is.
 
 
@@ -80,6 +82,9 @@ class Run:
             self.counts["histories", "with a difference that did not repeat"] += 1
 
     def record(self, result, origin):
+        if result.difference and result.difference.theirs == PROXY_TIMEOUT:
+            self.note_unsteady(result)
+            result = replace(result, difference=None)
         with self.lock:
             self.counts.update(result.check.counts)
             self.counts["histories", origin] += 1
