@@ -114,8 +114,6 @@ class History:
             identity = self.messages[number - 1].id if again else f"{self.name.upper()}{number:020}"
             lane = (step.lane + index * step.spread) % QUEUES_MAX
             queue = (step.lane if step.via == "batch" else lane) % self.write
-            if kind == "PRIORITY" == self.topic.type:
-                queue = min(lane, self.write - 1)  # The servers do so, whatever the producer names.
             key = messages.lane_name(lane) + ("" if kind == "LITE" else self.place_of(step.via, queue))
             self.messages[number] = messages.Message(number, identity, kind, lane, key, queue, step)
             batch.append(self.messages[number])
@@ -331,8 +329,9 @@ class History:
         self.endpoints.each(lambda endpoint: endpoint.await_route(*shape))
 
     def is_cut_off(self, number):
-        """Tells whether a message was sent to a queue that the topic no longer has."""
-        return self.messages[number].queue >= self.read
+        """Tells whether a message was sent to a queue that the topic no longer has. A priority selects the queue."""
+        m = self.messages[number]
+        return (m.lane if m.type == "PRIORITY" else m.queue) >= self.read
 
     def resize(self, step):
         self.write = step.queues
