@@ -237,13 +237,18 @@ class Group:
     def kind(self):
         return f"{'lite' if self.lite else 'ordered' if self.ordered else 'unordered'} {self.client}"
 
+    def inflates(self, deliveries):
+        """Tells whether LedgerMQ may have had to give back messages that did not fit into a response once inflated."""
+        sends = [self.history.messages[each.number].send for each in deliveries]
+        return self.is_grpc and any(send.encoding != "plain" and send.size > SMALL_BYTES for send in sends)
+
     def order_of(self, fresh, undisturbed):
         """Returns the sequences of messages whose order a server promises."""
         history, sequences = self.history, {}
         if self.ordered:
             for each in fresh:
                 sequences.setdefault(self.lane(each), []).append(each.number)
-        elif undisturbed and not history.scattered:
+        elif undisturbed and not history.scattered and not self.check.listed("inflated order", self.inflates(fresh)):
             small = all(len(m.body) <= SMALL_BYTES and m.send.size <= SMALL_BYTES for m in history.messages.values())
             by_priority = history.topic.type == "PRIORITY" and self.client != "pull" and small
             for each in (each for each in fresh if each.attempt == 1):
