@@ -441,7 +441,7 @@ check-clients: all $(TRACED) packages ## unmodified RocketMQ clients against a t
 check-sdks: all packages ## RocketMQ 5's unmodified gRPC SDKs, all or SDKS= (java go python node rust)
 	BIN=$(abspath $(B)/bin) python3 -B tests/clients/sdks/run.py $(SDKS)
 
-check-conformance: all packages ## the same requests to LedgerMQ and to Apache RocketMQ, with the answers compared
+check-conformance: all packages ## the same requests to LedgerMQ and to Apache RocketMQ, with the answers compared; ONLY=histories SEED= HISTORY_SECONDS=60
 	tests/conformance/run.sh
 
 check-migration: all $(FRAGILE) packages ## mqmigrate against Apache RocketMQ, all or SUBJECTS=

@@ -81,6 +81,7 @@ demo     libsqlite3-dev         hdr sqlite3.h
 clients  curl                   cmd curl
 clients  default-jdk-headless   cmd javac
 clients  maven                  cmd mvn
+clients  python3-venv           has venv
 clients  golang-go              cmd go
 clients  nodejs                 cmd node
 clients  npm                    cmd npm
