@@ -11,7 +11,7 @@
 #define HOUR_MS      UINT64_C(3600000)
 #define RESERVED_MS  (EXPIRY_HOURS * HOUR_MS)
 #define PRECISION_MS (600000 + SIM_AHEAD_MS)
-#define TAIL_BYTES 65536u
+#define TAIL_BYTES   65536u
 
 struct stored_message {
     dl_pos_t position;

@@ -151,6 +151,8 @@ def test_a_dead_broker(root):
     server = Nameserver(root)
     group = [brokers.Replica(root, i, 3, namesrvAddr=f"127.0.0.1:{PORTS[0]}", **RARELY).start() for i in range(3)]
     address = {x: f"127.0.0.1:{x.port}" for x in group}
+    for replica in group:  # One that has not joined yet would not vote for a successor.
+        brokers.until(replica.ready, "it has joined")
 
     def are_known(replicas):
         known = server.addresses()
