@@ -4,6 +4,7 @@
 #include "broker/clients/clients.h"
 #include "broker/lite/private.h"
 #include "broker/request/gate.h"
+#include "broker/retention/reader_tracker.h"
 #include "broker/service/create.h"
 #include "broker/service/level.h"
 #include "broker/service/queue_ref.h"
@@ -137,6 +138,7 @@ static void delete_queue(const struct request *req, struct light_name name)
     sweep.queues = &list;
     sweep.n_queues = 1;
     sweep.swept_ms = sweep_time_ms(req->user);
+    reader_tracker_before_delete(req->user);
     gate_propose_command(req, CMD_LIGHT_SWEEP, &sweep.base);
 }
 

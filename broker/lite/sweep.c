@@ -3,6 +3,7 @@
 #include "broker/lite/private.h"
 #include "broker/request/gate.h"
 #include "broker/request/standby.h"
+#include "broker/retention/reader_tracker.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 
@@ -134,8 +135,10 @@ static bool sweep_some(struct sweeper *s, uint32_t end)
                 s->unread++;
         }
     }
-    if (sweep.n_queues > 0)
+    if (sweep.n_queues > 0) {
+        reader_tracker_before_delete(s->f);
         propose_command(s->f->proposals, CMD_LIGHT_SWEEP, &sweep.base, on_swept, s);
+    }
     free(items);
     return sweep.n_queues > 0;
 }

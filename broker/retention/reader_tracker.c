@@ -315,14 +315,9 @@ static void tell_leader(const struct front *f, dl_peer_t leader, const ProtobufC
     buf_unref(body);
 }
 
-static void flush(void *arg)
+static void send_batch(struct reader_tracker *t, dl_peer_t leader)
 {
-    struct reader_tracker *t = arg;
     const struct front *f = t->f;
-    dl_peer_t leader = f->stopped ? DL_NOBODY : gate_role(f->gate)->leader;
-    if (TAILQ_EMPTY(&t->queue) || t->is_proposing || leader == DL_NOBODY ||
-        (leader == f->self && !gate_can_write(f->gate)))
-        return;
     struct batch *b = mem_new(1, sizeof *b);
     fill_batch(t, b);
     t->is_proposing = leader == f->self;
@@ -340,9 +335,26 @@ static void flush(void *arg)
             free_note(t, n);
     }
     free(b);
+}
+
+static void flush(void *arg)
+{
+    struct reader_tracker *t = arg;
+    const struct front *f = t->f;
+    dl_peer_t leader = f->stopped ? DL_NOBODY : gate_role(f->gate)->leader;
+    if (TAILQ_EMPTY(&t->queue) || t->is_proposing || leader == DL_NOBODY ||
+        (leader == f->self && !gate_can_write(f->gate)))
+        return;
+    send_batch(t, leader);
     t->is_urgent = false;
     if (!TAILQ_EMPTY(&t->queue))
         flush_soon(t);
+}
+
+void reader_tracker_before_delete(const struct front *f)
+{
+    while (!TAILQ_EMPTY(&f->reader_tracker->queue) && gate_can_write(f->gate))
+        send_batch(f->reader_tracker, f->self);
 }
 
 void reader_tracker_receive(struct request *req)

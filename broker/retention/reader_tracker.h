@@ -2,7 +2,7 @@
  * reader_tracker.h - keeps the replicated readers (broker/state/readers/readers.h) up to date with what consumers do.
  *
  * A request becomes a log entry only if its reader is new, was last recorded a sixteenth of readerExpiryMs ago, or is
- * a broadcasting member that has moved. One entry carries many readers, and one is in flight at a time. A follower
+ * a broadcasting member that has moved. One entry carries many readers, and usually one is in flight. A follower
  * sends such readers to the leader (READERS_HERE). Whatever is lost on the way is noted again at the next request.
  *
  * A pull shows what a broadcasting member has fetched, not what it has handled. So its offset counts only after
@@ -38,6 +38,10 @@ bool reader_tracker_on_pull(const struct front *f, const struct pending *pull, s
                             const struct topic *topic, uint32_t queue_id, int64_t offset);
 /* The group pulls from or subscribes to a light queue or lite topic, which need not exist. */
 void reader_tracker_on_light(const struct front *f, struct str group, uint32_t topic_uid, struct str name);
+
+/* Proposes all readers that are waiting. Call it before proposing to delete a topic or light queue: only recorded
+ * readers get a tombstone, without which they would skip the first messages of its successor. */
+void reader_tracker_before_delete(const struct front *f);
 
 /* Returns the wall-clock time at which the row expires unless its reader is seen again. */
 uint64_t reader_tracker_expiry_ms(const struct front *f, const struct known_reader *r);

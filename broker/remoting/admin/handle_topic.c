@@ -9,6 +9,7 @@
 #include "broker/remoting/handlers.h"
 #include "broker/request/joint.h"
 #include "broker/request/standby.h"
+#include "broker/retention/reader_tracker.h"
 #include "broker/service/answer.h"
 #include "broker/service/create.h"
 #include "broker/state/tables/resizes.h"
@@ -206,8 +207,10 @@ void handle_topic_delete(struct request *req)
     char name[TOPIC_NAME_MAX + 1];
     Ledgermq__Command__TopicDelete del = LEDGERMQ__COMMAND__TOPIC_DELETE__INIT;
     del.name = name;
-    if (read_deletable(req, remoting_str(req->cmd, "topic"), name))
-        gate_propose_command(req, CMD_TOPIC_DELETE, &del.base);
+    if (!read_deletable(req, remoting_str(req->cmd, "topic"), name))
+        return;
+    reader_tracker_before_delete(req->user);
+    gate_propose_command(req, CMD_TOPIC_DELETE, &del.base);
 }
 
 /* One wrong name refuses the whole list. */
@@ -218,6 +221,7 @@ static void delete_list(const struct request *req, const struct json *list)
     for (const struct json *n = list->first; n; n = n->next)
         if (!read_deletable(req, json_str(n), name))
             return;
+    reader_tracker_before_delete(f);
     struct joint *joint = joint_new(req, json_count(list));
     for (const struct json *n = list->first; n; n = n->next) {
         Ledgermq__Command__TopicDelete del = LEDGERMQ__COMMAND__TOPIC_DELETE__INIT;

@@ -1,6 +1,7 @@
 /* test_reader_tracker.c - when a broadcasting consumer's offset counts as read, and when a reader may expire. */
 #include "broker/retention/reader_place.h"
 #include "broker/retention/reader_tracker.h"
+#include "broker/state/readers/tombstones.h"
 #include "tests/unit/broker/pop/pop_rig.h"
 
 #define CONFIRM_MS UINT64_C(100)
@@ -82,6 +83,21 @@ START_TEST(a_row_that_offsets_have_replaced_is_dropped_once_the_rig_allows_it)
 }
 END_TEST
 
+START_TEST(a_deletion_does_not_overtake_a_new_reader)
+{
+    pop_rig_begin();
+    put("0", "a", "");
+    reader_tracker_on_light(&rig.f, STR("g"), 0, STR("%LMQ%other"));
+    rig_until(rig.pending_count == 1); /* The next reader waits for this entry. */
+    reader_tracker_on_topic(&rig.f, STR("g"), state_topic(rig.f.state, STR("T")), STR(""));
+    rig_ask(1, DELETE_TOPIC_IN_BROKER, "topic", "T");
+    rig_until(rig.pending_count > 1);
+    rig_settle_until(rig_answered(1));
+    ck_assert_ptr_nonnull(state_tombstone(rig.f.state, (struct tombstone_name){STR("T"), STR(""), STR("g")}));
+    rig_end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("reader tracker");
@@ -91,6 +107,7 @@ int main(void)
     tcase_add_test(tc, a_consumer_that_goes_back_earns_its_marks_again);
     tcase_add_test(tc, a_new_leader_lets_nobody_expire_and_corrects_times_in_the_future);
     tcase_add_test(tc, a_row_that_offsets_have_replaced_is_dropped_once_the_rig_allows_it);
+    tcase_add_test(tc, a_deletion_does_not_overtake_a_new_reader);
     suite_add_tcase(suite, tc);
     return rig_main(suite);
 }
