@@ -115,8 +115,8 @@ static void check_against_others(struct pop_history *h, const struct delivery *d
 /* The messages of the same pop are the newest deliveries. */
 static bool came_with(const struct pop_history *h, const struct delivery *d, uint64_t message)
 {
-    for (uint64_t i = h->deliveries.count; i-- > 0 && delivery_at(h, i)->pop_number == d->pop_number;)
-        if (delivery_at(h, i)->message == message)
+    for (uint64_t i = h->deliveries.count; i > 0 && delivery_at(h, i - 1)->pop_number == d->pop_number; i--)
+        if (delivery_at(h, i - 1)->message == message)
             return true;
     return false;
 }

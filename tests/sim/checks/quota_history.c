@@ -53,9 +53,10 @@ void quota_history_sent(struct quota_history *h, uint32_t messages, size_t bytes
 static void check_accepted(struct quota_history *h)
 {
     uint64_t rate = limit_at(h, h->limits.count - 1)->rate, sum = 0;
-    for (uint64_t i = h->sends.count - 1; rate > 0 && i-- > 0 && send_at(h, i)->sent_us > h->steady_us;) {
-        uint64_t period_us = h->w->now_us - send_at(h, i)->sent_us + ROUNDING_US;
-        sum += send_at(h, i)->outcome == ACCEPTED ? send_at(h, i)->amount : 0;
+    for (uint64_t i = h->sends.count - 1; rate > 0 && i > 0 && send_at(h, i - 1)->sent_us > h->steady_us;
+         i--) {
+        uint64_t period_us = h->w->now_us - send_at(h, i - 1)->sent_us + ROUNDING_US;
+        sum += send_at(h, i - 1)->outcome == ACCEPTED ? send_at(h, i - 1)->amount : 0;
         if ((sum + 1) * SECOND > rate * (period_us + SECOND))
             world_fail(h->w,
                        "B38: a send is accepted after %" PRIu64 " in %" PRIu64 " ms, at a limit of %" PRIu64,
@@ -83,9 +84,9 @@ static bool may_be_used_up(const struct quota_history *h, uint64_t rate, uint64_
 static void check_refused(struct quota_history *h, const struct send *send, const struct remoting_cmd *answer)
 {
     h->w->count.quota_refused++;
-    for (uint64_t i = h->limits.count; i-- > 0 && limit_at(h, i)->until_us >= send->sent_us;) {
+    for (uint64_t i = h->limits.count; i > 0 && limit_at(h, i - 1)->until_us >= send->sent_us; i--) {
         char words[48];
-        uint64_t rate = limit_at(h, i)->rate;
+        uint64_t rate = limit_at(h, i - 1)->rate;
         snprintf(words, sizeof words, "%sPerSecond=%" PRIu64 " ", h->limits_bytes ? "bytes" : "messages",
                  rate);
         if (answer_says(answer, words) && may_be_used_up(h, rate, send->sent_us))

@@ -64,7 +64,7 @@ static void on_pulled(void *arg, uint64_t queue, const struct remoting_cmd *answ
     struct world *w = all->w;
     world_after(w, rng_below(&w->rng, 2 * THINK_US * w->tune.queues), pull, all, queue, 0);
     /* The subscription may have reached another replica only. */
-    if ((answer && answer->code == RC_SUBSCRIPTION_NOT_EXIST) || !answer_is_pulled(w, answer, false))
+    if (!answer || answer->code == RC_SUBSCRIPTION_NOT_EXIST || !answer_is_pulled(w, answer, false))
         return;
     if (answer_sends_back(w, answer)) {
         c->back = c->offset - MIN(c->offset, answer_number(w, answer, "nextBeginOffset"));

@@ -229,7 +229,7 @@ static void receive_message(struct grpc_clients *all, uint32_t consumer, const M
     process(all, (struct task){delivery, c->life, consumer}, m->is_poison);
 }
 
-static void send_receive(void *arg, uint64_t consumer, uint64_t unused);
+static void send_receive(void *arg, uint64_t consumer, uint64_t has_left);
 
 static void on_received(void *arg, uint64_t consumer, const struct remoting_cmd *answer)
 {
