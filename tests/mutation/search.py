@@ -14,7 +14,8 @@ from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 import sandbox
 
 PARTS = 4  # A failed group is split into this many.
-FIRST_RUN_SECONDS = 600  # The limit for a test whose time without mutants is not known yet.
+BASELINE_SECONDS = 600  # The limit for a test without mutants.
+FIRST_RUN_SECONDS = 120  # The limit with mutants until that time is known. A test that needs longer is run again.
 
 
 class Search:
@@ -34,7 +35,7 @@ class Search:
         return [test for test, outcome in self.baselines.items() if not outcome.passed]
 
     def run(self, test, group):
-        wall = cpu = FIRST_RUN_SECONDS
+        wall = cpu = FIRST_RUN_SECONDS if group else BASELINE_SECONDS
         if known := self.baselines.get(test):
             wall, cpu = 5 * known.seconds + 30, 3 * known.seconds + 2
         outcome = sandbox.run(test, self.count, group, min(wall, self.deadline - time.monotonic()), cpu)
