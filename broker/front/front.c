@@ -66,6 +66,8 @@ struct wanting {
 static void run(struct request *req, const struct dispatch_row *row)
 {
     struct front *f = req->user;
+    if (!req->kept)
+        level_raise(f);
     gate_run(f->gate, req, row);
 }
 

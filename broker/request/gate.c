@@ -24,6 +24,8 @@
 
 static bool can_handle(const struct gate *g, uint32_t flags)
 {
+    if (g->paused)
+        return false;
     if (flags & ROW_WRITE && (g->crowded || !gate_can_write(g)))
         return false;
     return (flags & ROW_WRITE && !(flags & ROW_ASKS)) || gate_can_read(g);
@@ -270,6 +272,17 @@ void gate_on_relay(struct gate *g, dl_peer_t from, uint64_t ticket, const struct
 void gate_set_missing(struct gate *g, const char *text)
 {
     snprintf(g->missing, sizeof g->missing, "%s", text);
+}
+
+void gate_pause(struct gate *g, bool paused)
+{
+    g->paused = paused;
+    gate_try_soon(g);
+}
+
+bool gate_is_paused(const struct gate *g)
+{
+    return g->paused;
 }
 
 void gate_on_close(struct gate *g, uint64_t handle_id)

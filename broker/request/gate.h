@@ -118,6 +118,9 @@ const struct gate_role *gate_role(const struct gate *g);
 bool gate_can_read(const struct gate *g);
 /* We lead and are not handing over. The log decides whether it is still true. */
 bool gate_can_write(const struct gate *g);
+/* While the gate is paused, this replica handles no request as the leader. They wait in their order. */
+void gate_pause(struct gate *g, bool paused);
+bool gate_is_paused(const struct gate *g);
 /* Requests somebody waits for. Long polls do not count, until gate_end_pulls says that they are to be answered. */
 uint64_t gate_unanswered(const struct gate *g);
 /* This process ends: answer the clients whose pulls the leader holds, or would be given to hold. RocketMQ's would ask

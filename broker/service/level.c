@@ -6,6 +6,8 @@
  */
 #include "broker/service/level.h"
 
+#include <sys/param.h>
+
 #include "broker/context/context.h"
 #include "broker/request/gate.h"
 #include "common/base/log.h"
@@ -18,7 +20,15 @@ static void on_proposed(void *ctx, int err, const struct dl_entry *e, const stru
     (void)e;
     (void)r;
     if (err)
-        LOG_INFO("new level or window not stored, to be proposed again", "reason=\"%s\"", err_text(err));
+        LOG_WARN_EVERY(1000, "new level or window not stored, to be proposed again", "reason=\"%s\"",
+                       err_text(err));
+}
+
+static void on_raised(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    const struct front *f = ctx;
+    gate_pause(f->gate, false);
+    on_proposed(NULL, err, e, r);
 }
 
 static void look_at_window(struct front *f)
@@ -42,20 +52,27 @@ uint32_t level_offered(const struct settings *s)
     return s->level_max > 0 && s->level_max < LEVEL_NEWEST ? (uint32_t)s->level_max : LEVEL_NEWEST;
 }
 
+void level_raise(struct front *f)
+{
+    uint32_t level = level_offered(f->settings);
+    if (level <= state_level(f->state) || gate_is_paused(f->gate) || !gate_can_write(f->gate))
+        return;
+    level = MIN(level, dl_node_members_level(f->node));
+    if (level <= state_level(f->state))
+        return;
+    Ledgermq__Command__Level m = LEDGERMQ__COMMAND__LEVEL__INIT;
+    m.level = level;
+    gate_pause(f->gate, true);
+    propose_command(f->proposals, CMD_LEVEL, &m.base, on_raised, f);
+}
+
 void level_look(struct front *f)
 {
     if (!gate_can_write(f->gate))
         return;
     look_at_window(f);
     look_at_outcomes(f);
-    uint32_t level = dl_node_members_level(f->node);
-    if (level > level_offered(f->settings))
-        level = level_offered(f->settings);
-    if (level <= state_level(f->state))
-        return;
-    Ledgermq__Command__Level m = LEDGERMQ__COMMAND__LEVEL__INIT;
-    m.level = level;
-    propose_command(f->proposals, CMD_LEVEL, &m.base, on_proposed, NULL);
+    level_raise(f);
 }
 
 bool level_require(const struct request *req, uint32_t level, const char *feature)

@@ -20,6 +20,10 @@ uint32_t level_offered(const struct settings *s);
  * that was lost is made again, one that comes twice changes nothing. */
 void level_look(struct front *f);
 
+/* Proposes the next level if this replica leads and all members know it. Requests wait until it is applied, so none is
+ * refused for a level that is on its way. It is cheap at the newest level: call it for each request. */
+void level_raise(struct front *f);
+
 /* The group has reached the level. If not, the request was refused with the name of its `feature`. */
 bool level_require(const struct request *req, uint32_t level, const char *feature);
 

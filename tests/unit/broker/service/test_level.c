@@ -80,6 +80,32 @@ START_TEST(the_front_looks_regularly)
 }
 END_TEST
 
+/* The request finds the level due, or already proposed. */
+START_TEST(a_request_waits_for_a_level_that_all_members_know)
+{
+    rig.members_level = LEVEL_NEWEST;
+    if (_i)
+        level_look(&rig.f);
+    rig_ask(1, QUERY_CONSUMER_OFFSET, "consumerGroup", "g", "topic", "%LMQ%a", "queueId", "0");
+    rig_ask(2, SEND_MESSAGE, SEND_FIELDS("T", "0", "DELAY\0012\2"));
+    ck_assert_uint_eq(rig.proposed, 1);
+    rig_settle();
+    ck_assert(rig_answered(1));
+    rig_expect(2, RC_SUCCESS);
+}
+END_TEST
+
+START_TEST(a_level_that_cannot_be_stored_holds_up_no_request)
+{
+    rig.members_level = LEVEL_NEWEST;
+    rig_ask(1, GET_MAX_OFFSET, "topic", "TBW102", "queueId", "0");
+    ck_assert(!rig_answered(1));
+    rig_lose(ERR_BUSY);
+    rig_until(rig_answered(1));
+    rig_expect(1, RC_SUCCESS);
+}
+END_TEST
+
 /* Programs of level 2 deliver messages later, but the first ones know nothing of transactions, and would stop. */
 START_TEST(transactions_wait_for_the_last_member)
 {
@@ -133,6 +159,8 @@ int main(void)
     tcase_add_test(t, only_a_leader_proposes_and_again_if_need_be);
     tcase_add_test(t, the_leader_says_how_many_outcomes_are_kept);
     tcase_add_test(t, the_front_looks_regularly);
+    tcase_add_loop_test(t, a_request_waits_for_a_level_that_all_members_know, 0, 2);
+    tcase_add_test(t, a_level_that_cannot_be_stored_holds_up_no_request);
     tcase_add_test(t, changes_of_members_wait_for_the_last_member);
     suite_add_tcase(s, t);
     return rig_main(s);
