@@ -162,9 +162,15 @@ static void send_to_start(const struct request *req, const struct check *c)
 static void serve(const struct request *req, const struct check *c)
 {
     const struct pull_order *o = c->o;
+    const struct topic *topic = state_topic(c->f->state, o->topic);
+    if (reader_tracker_holds_pull(req, o->group, topic->uid, STR(""))) {
+        filter_free(c->found.filter);
+        return;
+    }
+    if (o->commits && o->commit_offset >= 0 && !req->repeated)
+        commit_offset(req, o);
     if (c->found.shared ||
-        reader_tracker_on_pull(c->f, req->kept, o->group, state_topic(c->f->state, o->topic),
-                               (uint32_t)o->queue_id, o->offset))
+        reader_tracker_on_pull(c->f, req->kept, o->group, topic, (uint32_t)o->queue_id, o->offset))
         pull_serve(req, o, &c->found);
     else
         send_to_start(req, c);
@@ -196,9 +202,6 @@ void pull_start(struct request *req, const struct pull_order *o)
         return;
     }
     c.group = front_find_group(f, req, o->group);
-    if (!c.group || !is_allowed(&c) || !find_subscription(&c))
-        return;
-    if (o->commits && o->commit_offset >= 0 && !req->repeated)
-        commit_offset(req, o);
-    serve(req, &c);
+    if (c.group && is_allowed(&c) && find_subscription(&c))
+        serve(req, &c);
 }

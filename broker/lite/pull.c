@@ -210,6 +210,10 @@ bool light_serves_pull(struct request *req, const struct pull_order *o)
     }
     if (!target_read(req, &name) || !is_allowed(req, o, name, &filter))
         return true;
+    if (reader_tracker_holds_pull(req, o->group, name.topic_uid, name.name)) {
+        filter_free(filter);
+        return true;
+    }
     reader_tracker_on_light(f, o->group, name.topic_uid, name.name);
     if (o->commits && o->commit_offset >= 0 && !req->repeated && !standby_is_on(f->settings, f->state))
         light_commit(f, NULL, name, o->group,

@@ -68,6 +68,7 @@ struct pending {
     bool repeated;                 /* see struct request */
     bool traced;                   /* of a send: its TRACE_ON */
     bool charged;                  /* The send has been counted against its quotas. */
+    bool reader_proposed;          /* This pull has waited for the record of its reader. */
     bool flushed;                  /* The commits that came before this offset query are stored. */
 
     uint32_t frame_len, body_len; /* the body is at the frame's end */

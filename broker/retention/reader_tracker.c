@@ -147,15 +147,23 @@ static bool is_due(const struct front *f, const struct known_reader *r)
     return !r || MAX(now_ms, r->seen_ms) - MIN(now_ms, r->seen_ms) >= renewal_ms(f);
 }
 
+static bool may_record(const struct front *f, struct str group)
+{
+    return reader_tracker_counts_group(group) && group_name_ok(group) && front_may_use_group(f, group);
+}
+
+static bool has_room(const struct front *f, const struct reader_id *id)
+{
+    return state_reader_count(f->state) + (id->client.len > 0 ? 2 : 1) <= READER_ROWS_MAX;
+}
+
 static void note_seen(struct reader_tracker *t, const struct reader_id *id)
 {
     const struct front *f = t->f;
     const struct known_reader *r = state_reader(f->state, id);
-    if (!is_due(f, r) || !reader_tracker_counts_group(id->group) || !group_name_ok(id->group) ||
-        !front_may_use_group(f, id->group))
+    if (!is_due(f, r) || !may_record(f, id->group))
         return;
-    bool fits = r || state_reader_count(f->state) + (id->client.len > 0 ? 2 : 1) <= READER_ROWS_MAX;
-    struct note *n = fits ? get_note(t, id) : NULL;
+    struct note *n = r || has_room(f, id) ? get_note(t, id) : NULL;
     if (!n) {
         LOG_WARN_EVERY(10000, "there is no room to record a reader, so retention may not wait for it",
                        "group=%.*s readers=%u", (int)id->group.len, id->group.p,
@@ -355,6 +363,45 @@ void reader_tracker_before_delete(const struct front *f)
 {
     while (!TAILQ_EMPTY(&f->reader_tracker->queue) && gate_can_write(f->gate))
         send_batch(f->reader_tracker, f->self);
+}
+
+/* A log that takes no entry must not stop consumers, so the pull then goes on without the record. */
+static void on_first_pull_recorded(void *arg, int err, const struct dl_entry *e,
+                                   const struct state_result *result)
+{
+    struct pending *pull = arg;
+    (void)e, (void)result;
+    pull->reader_proposed = err != ERR_NOT_LEADER && err != ERR_LOST;
+    gate_again(pull);
+}
+
+bool reader_tracker_holds_pull(const struct request *req, struct str group, uint32_t topic_uid,
+                               struct str light_queue)
+{
+    const struct front *f = req->user;
+    const struct pending *pull = req->kept;
+    struct reader_id id = {topic_uid, light_queue, group, STR("")};
+    if (!is_recording(f) || pull->reader_proposed ||
+        (light_queue.len == 0 &&
+         state_has_offsets(f->state, group, state_topic_by_uid(f->state, topic_uid))) ||
+        state_reader(f->state, &id) || !may_record(f, group) || !has_room(f, &id))
+        return false;
+    uint8_t key[READER_KEY_MAX];
+    if (reader_key(&id, key) == 0)
+        return false;
+    if (pull->on_follower) {
+        gate_again(gate_keep(req));
+        return true;
+    }
+    id = reader_id_of_key(key); /* Its names end with a NUL. */
+    Ledgermq__Command__ReaderChange change, *list = &change;
+    reader_tracker_describe(&id, READER_SEEN, &change);
+    Ledgermq__Command__ReadersChange command = LEDGERMQ__COMMAND__READERS_CHANGE__INIT;
+    command.changes = &list;
+    command.n_changes = 1;
+    command.seen_ms = clock_wall_ms();
+    propose_command(f->proposals, CMD_READERS_CHANGE, &command.base, on_first_pull_recorded, gate_keep(req));
+    return true;
 }
 
 void reader_tracker_receive(struct request *req)

@@ -39,8 +39,12 @@ bool reader_tracker_on_pull(const struct front *f, const struct pending *pull, s
 /* The group pulls from or subscribes to a light queue or lite topic, which need not exist. */
 void reader_tracker_on_light(const struct front *f, struct str group, uint32_t topic_uid, struct str name);
 
-/* Proposes all readers that are waiting. Call it before proposing to delete a topic or light queue: only recorded
- * readers get a tombstone, without which they would skip the first messages of its successor. */
+/* Only recorded readers get a tombstone, without which they would skip the first messages of a deleted queue's
+ * successor. So a group gets no message before it is recorded: if this returns true, the pull starts over after that.
+ * `light_queue` is empty for a topic, which must exist. */
+bool reader_tracker_holds_pull(const struct request *req, struct str group, uint32_t topic_uid,
+                               struct str light_queue);
+/* Proposes the waiting readers, which have not pulled yet. Call it before proposing to delete a topic or light queue. */
 void reader_tracker_before_delete(const struct front *f);
 
 /* Returns the wall-clock time at which the row expires unless its reader is seen again. */
