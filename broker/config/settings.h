@@ -13,6 +13,8 @@
 
 enum flush_disk_type { SYNC_FLUSH, ASYNC_FLUSH };
 enum consume_mode { CONSUME_MODE_PULL, CONSUME_MODE_POP };
+/* grpcMessageGroupPlacement. The last two are those of RocketMQ's proxy in its two modes. */
+enum placement { PLACEMENT_MODULO, PLACEMENT_PROXY_LOCAL, PLACEMENT_PROXY_CLUSTER };
 
 enum group_address_mode {
     GROUP_ADDRESS_NONE,
@@ -42,6 +44,7 @@ struct settings {
     int64_t grpc_port, grpc_delay_max_ms;
     char *grpc_advertised, *proxy_senders;
     bool grpc_auto_create_topic;
+    int64_t grpc_placement; /* enum placement */
     int64_t http_port, metrics_series_max;
     char *http_host;
     char *store_dir, *backup_dir;

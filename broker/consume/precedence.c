@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "broker/clients/clients.h"
+#include "broker/config/settings.h"
 #include "broker/consume/gather.h"
 #include "broker/state/tables/resizes.h"
 
@@ -42,10 +43,13 @@ static int mind_old_queues(const struct front *f, const struct offset_name *q, c
                            dl_pos_t *before, struct row_name *missing)
 {
     const struct resize *r = t->resize;
-    uint32_t step = MIN(r->from, r->to), readable = MIN(r->from, t->read_queues);
+    uint32_t kept = MIN(r->from, r->to), readable = MIN(r->from, t->read_queues);
+    bool is_modulo = f->settings->grpc_placement == PLACEMENT_MODULO;
     int rc = 0;
-    for (uint32_t old = q->queue_id % step; old < readable && rc == 0; old += step)
-        if (old != q->queue_id)
+    /* Keys move only between the queues that stay and the others. */
+    for (uint32_t old = is_modulo ? q->queue_id % kept : 0; old < readable && rc == 0;
+         old += is_modulo ? kept : 1)
+        if ((old < kept) != (q->queue_id < kept))
             rc = mind_queue(f, q, old, r->fence[old], before, missing);
     return rc;
 }

@@ -5,6 +5,7 @@
  *
  *   4 -> 16   queues 5, 9 and 13 wait for queue 1           16 -> 4   queue 1 waits for 5, 9 and 13
  *
+ * With a consistent hash (grpcMessageGroupPlacement), queues 4 to 15 wait for all of 0 to 3, or the other way round.
  * A queue that is waited for never waits itself. Called by pull.c; loop thread.
  */
 #ifndef BROKER_FRONT_PRECEDENCE_H

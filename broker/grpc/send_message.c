@@ -2,7 +2,8 @@
  * send_message.c - turns SendMessage into one remoting send, so a batch is stored whole or not at all.
  *
  * The leader checks the message's type against the topic's and chooses the queue (broker/produce/typed_send.h), because
- * a follower may not know the topic yet.
+ * a follower may not know the topic yet. SDKs spread a lite topic over all broker groups, so its messages are passed
+ * on to one of them, as by RocketMQ's proxy. With PLACEMENT_PROXY_CLUSTER the same holds for a message group.
  */
 #include "broker/config/settings.h"
 #include "broker/grpc/core/resource.h"
@@ -13,11 +14,20 @@
 #include "broker/grpc/submission.h"
 #include "broker/grpc/telemetry.h"
 #include "broker/grpc/transaction.h"
+#include "broker/produce/typed_send.h"
 #include "broker/state/state.h"
 #include "common/base/clock.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/grpc_fields.h"
 #include "common/protocol/message.h"
+
+/* Where the messages of a call go. It is the call's data. */
+struct destination {
+    struct str topic;
+    struct str key;                  /* It chooses among the broker groups, unless it is empty. */
+    const struct route_group *group; /* It is NULL if the local leader chooses the queue. */
+    uint32_t queue_id;
+};
 
 static Mq__Status *failure_of(struct call *call, const struct remoting_cmd *response)
 {
@@ -72,7 +82,13 @@ static void submit(struct call *call, int32_t code, struct str topic, const stru
     remoting_put_i64(&out, "g", first->born_ms);
     remoting_put_str(&out, "i", first->properties);
     remoting_put_str(&out, FIELD_MESSAGE_TYPE, str_of(type->name));
-    bridge_send(call, &out, body, on_sent, call);
+    const struct destination *to = call->data;
+    if (to->group) {
+        remoting_put_i64(&out, FIELD_CHOSEN_QUEUE, to->queue_id);
+        route_send(call, to->group, &out, body, on_sent, call);
+    } else {
+        bridge_send(call, &out, body, on_sent, call);
+    }
 }
 
 /* The messages of a batch go to one queue, so they must agree in all that chooses it. */
@@ -136,19 +152,16 @@ static struct submission_rules rules_of(const struct settings *settings)
                                      .delay_max_ms = is_lower ? settings->grpc_delay_max_ms : timer_max_ms};
 }
 
-void send_message_handle(struct call *call)
+static void convert_and_submit(struct call *call)
 {
     const Mq__SendMessageRequest *request = call->request;
     const struct front *front = call->gateway->front;
-    if (request->n_messages == 0) {
-        call_fail(call, MQ__CODE__MESSAGE_CORRUPTED, "the request has no message");
-        return;
-    }
+    const struct destination *to = call->data;
     const Mq__Message *message = request->messages[0];
     struct submission_rules rules = rules_of(front->settings);
+    rules.topic = to->topic;
     struct submission first;
-    Mq__Status *failure = resource_topic(call, message->topic, &rules.topic);
-    failure = failure ? failure : submission_convert(&call->arena, message, &rules, &first);
+    Mq__Status *failure = submission_convert(&call->arena, message, &rules, &first);
     if (failure) {
         call_respond_status(call, failure);
     } else if (message->system_properties->message_group.len > 0 && state_level(front->state) < LEVEL_POP) {
@@ -163,4 +176,60 @@ void send_message_handle(struct call *call)
             telemetry_add_topic(call->session, rules.topic);
         submit(call, SEND_MESSAGE_V2, rules.topic, &first, first.body);
     }
+}
+
+static uint32_t write_queues(const struct route_group *group)
+{
+    return group->writable ? group->write_queues : 0;
+}
+
+/* A single broker group needs no choice, and its leader knows better how many queues there are. */
+static void choose_group(struct destination *to, const struct route *route)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < route->count; i++)
+        count += write_queues(&route->groups[i]);
+    if (route->is_template || count == 0 || (route->count == 1 && route->groups[0].is_local))
+        return;
+    to->queue_id = typed_send_consistent_hash(to->key, count);
+    for (to->group = route->groups; to->queue_id >= write_queues(to->group); to->group++)
+        to->queue_id -= write_queues(to->group);
+}
+
+static void on_route(struct call *call, const struct route *route, Mq__Status *failure)
+{
+    if (route)
+        choose_group(call->data, route);
+    if (route || failure->code == MQ__CODE__TOPIC_NOT_FOUND)
+        convert_and_submit(call);
+    else
+        call_respond_status(call, failure);
+}
+
+static struct str cluster_key(const struct settings *settings, const Mq__SystemProperties *system)
+{
+    if (!system)
+        return STR("");
+    if (system->message_group.len == 0)
+        return values_str(system->lite_topic);
+    return settings->grpc_placement == PLACEMENT_PROXY_CLUSTER ? values_str(system->message_group) : STR("");
+}
+
+void send_message_handle(struct call *call)
+{
+    const Mq__SendMessageRequest *request = call->request;
+    if (request->n_messages == 0) {
+        call_fail(call, MQ__CODE__MESSAGE_CORRUPTED, "the request has no message");
+        return;
+    }
+    const Mq__Message *message = request->messages[0];
+    struct destination *to = call->data = arena_new(&call->arena, 1, sizeof *to);
+    to->key = cluster_key(call->gateway->front->settings, message->system_properties);
+    Mq__Status *failure = resource_topic(call, message->topic, &to->topic);
+    if (failure)
+        call_respond_status(call, failure);
+    else if (to->key.len > 0)
+        route_query(call, to->topic, NULL, on_route);
+    else
+        convert_and_submit(call);
 }

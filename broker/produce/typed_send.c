@@ -1,10 +1,14 @@
 /* typed_send.c - checks a message's type, and hashes its message group; see typed_send.h. */
 #include "broker/produce/typed_send.h"
 
+#include <stdlib.h>
+
+#include "broker/config/settings.h"
 #include "broker/context/context.h"
-#include "broker/state/state.h"
+#include "broker/state/tables/resizes.h"
 #include "common/base/cut.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/grpc_fields.h"
 
 /* The attributes are JSON that the broker has written, without blanks. Parsing them for each send would be slow. */
 static struct str type_of(const struct topic *topic)
@@ -13,6 +17,34 @@ static struct str type_of(const struct topic *topic)
     const char *at = topic->attributes ? strstr(topic->attributes, member) : NULL;
     struct str rest = at ? str_of(at + strlen(member)) : STR("");
     return str_cut(&rest, '"');
+}
+
+/* Lamping and Veach's jump consistent hash, with the rounding and the overflow of Guava's version. */
+uint32_t typed_send_consistent_hash(struct str key, uint32_t count)
+{
+    uint64_t state = (uint64_t)(int64_t)message_tag_hash(key);
+    for (uint32_t bucket = 0;;) {
+        state = state * UINT64_C(2862933555777941757) + 1;
+        uint64_t random = (state >> 33) + 1;
+        double next = (bucket + 1) / ((double)random / 0x1p31);
+        if (random > INT32_MAX || next >= count)
+            return bucket;
+        bucket = (uint32_t)next;
+    }
+}
+
+/* SDKs hash a group differently in each language, so their choice is ignored. */
+static int32_t queue_of_group(const struct request *req, const struct topic *topic, struct str group)
+{
+    const struct front *f = req->user;
+    int64_t chosen = remoting_i64_or(req->cmd, FIELD_CHOSEN_QUEUE, -1);
+    if (chosen >= 0 && chosen <= INT32_MAX)
+        return (int32_t)chosen;
+    if (f->settings->grpc_placement == PLACEMENT_MODULO) /* as Java's SelectMessageQueueByHash */
+        return abs(message_tag_hash(group) % (int32_t)topic->write_queues);
+    bool is_announced = topic->resize && topic->resize->phase == RESIZE_ANNOUNCED;
+    return (int32_t)typed_send_consistent_hash(group,
+                                               is_announced ? topic->resize->from : topic->write_queues);
 }
 
 bool typed_send_prepare(const struct request *req, struct str type, struct send_request *in)
@@ -29,11 +61,8 @@ bool typed_send_prepare(const struct request *req, struct str type, struct send_
                    (int)accepted.len, accepted.p, (int)type.len, type.p);
         return false;
     }
-    /* SDKs hash a group differently in each language. This is the queue of Java's SelectMessageQueueByHash. */
     struct str group = message_property(in->properties, PROP_SHARDING_KEY);
-    if (group.len > 0 && topic->write_queues > 0) {
-        int32_t queue_id = message_tag_hash(group) % (int32_t)topic->write_queues;
-        in->queue_id = queue_id < 0 ? -queue_id : queue_id;
-    }
+    if (group.len > 0 && topic->write_queues > 0)
+        in->queue_id = queue_of_group(req, topic, group);
     return true;
 }

@@ -7,5 +7,7 @@
 #define FIELD_GRPC "lmqGrpc"
 /* In a send without a queue: NORMAL, FIFO, DELAY, TRANSACTION, LITE or PRIORITY (broker/produce/typed_send.h). */
 #define FIELD_MESSAGE_TYPE "lmqMessageType"
+/* In such a send: its queue, if the listener has chosen among those of several broker groups. */
+#define FIELD_CHOSEN_QUEUE "lmqQueueId"
 
 #endif

@@ -117,7 +117,7 @@ observe_cases() {
     end_brokers default
     observe lite enableLmq=true enableMultiDispatch=true
     end_brokers lite
-    observe closed autoCreateTopicEnable=false autoCreateSubscriptionGroup=false
+    observe closed autoCreateTopicEnable=false autoCreateSubscriptionGroup=false grpcMessageGroupPlacement=PROXY_CLUSTER
     start_proxy proxy
     python3 "$suite/observe.py" grpc "$seen" "$(address ledgermq)" "$(address java5)"
     end_brokers closed

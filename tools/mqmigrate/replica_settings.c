@@ -113,6 +113,8 @@ static void put_replica(const struct layout *l, uint32_t number, struct bld *tex
     const char *home = acl_home(l);
     if (home && !setting(l, "rocketmqHome"))
         broker_conf_put(text, "rocketmqHome", home);
+    bld_fmt(text, "# Message groups keep their queues. With proxyMode=local, this must be PROXY_LOCAL.\n"
+                  "grpcMessageGroupPlacement=PROXY_CLUSTER\n");
     bld_fmt(text, "\n# These come from RocketMQ.\n");
     bld_str(text, buf_str(l->carried.lines.b));
 }

@@ -21,6 +21,7 @@ struct route_group {
 struct route {
     struct route_group *groups;
     uint32_t count;
+    bool is_template; /* The topic does not exist yet. */
 };
 
 /* Gets the route, which lies in the call's arena, or NULL and the cause. */

@@ -1,6 +1,7 @@
 /* Pulls under special conditions: guessed offsets, unknown subscriptions, resized topics, budgets and lost clients. */
 #include "broker/consume/harvest.h"
 #include "broker/consume/young.h"
+#include "broker/state/readers/readers.h"
 #include "broker/state/tables/resizes.h"
 #include "broker/stats/recent.h"
 #include "tests/unit/broker/consume/consume_rig.h"
@@ -76,6 +77,41 @@ START_TEST(a_pull_gets_no_message_before_its_place_is_stored)
     rig_lose(rows[_i].err);
     ck_assert_int_eq(await_answer(), rows[_i].code);
     ck_assert_int_eq(offset_of("g", 0), rows[_i].code == RC_SUCCESS ? 3 : NONE);
+}
+END_TEST
+
+START_TEST(a_pull_gets_no_message_before_its_reader_is_recorded)
+{
+    static const int errors[] = {0, ERR_LOST, ERR_NOT_LEADER, ERR_BUSY, ERR_TIMEOUT};
+    const struct reader_id id = {topic_named("T")->uid, STR(""), STR("g"), STR("")};
+    ask_pull(ASKED, 3, OWN_FILTER, NULL);
+    run_loop();
+    ck_assert(!rig_answered(ASKED));
+    if (errors[_i] != 0)
+        rig_lose(errors[_i]);
+    run_loop();
+    ck_assert_int_eq(rig_answered(ASKED), errors[_i] == ERR_BUSY || errors[_i] == ERR_TIMEOUT);
+    finds(await_answer(), 8);
+    rig_settle();
+    ck_assert_ptr_nonnull(state_reader(rig.f.state, &id));
+}
+END_TEST
+
+START_TEST(a_first_pull_behind_a_deletion_gets_no_message)
+{
+    rig_ask(HELD, DELETE_TOPIC_IN_BROKER, "topic", "T");
+    rig_until(rig.pending_count > 0);
+    ck_assert_int_eq(pull_at(0, OWN_FILTER), RC_TOPIC_NOT_EXIST);
+}
+END_TEST
+
+START_TEST(a_follower_serves_only_recorded_readers)
+{
+    if (_i)
+        finds(pull_at(0, OWN_FILTER), 5);
+    become_follower();
+    ask_pull(HELD, 0, OWN_FILTER, NULL);
+    ck_assert_int_eq(is_served_here(HELD), _i);
 }
 END_TEST
 
@@ -230,6 +266,35 @@ START_TEST(a_remaining_queue_waits_for_the_older_messages_of_all_its_retired_one
         commit("g", "T", queue_id, 1);
         finds(pull_at(9 + queue_id, 0), 10 + queue_id);
     }
+}
+END_TEST
+
+START_TEST(with_a_consistent_hash_a_new_queue_waits_for_all_old_ones)
+{
+    rig.settings.grpc_placement = PLACEMENT_PROXY_LOCAL;
+    begin_in_order(PUSHES);
+    resize_to(8);
+    store_messages("T", 1, 1, "");
+    store_messages("T", 4, 1, "");
+    store_messages("T", 5, 1, "");
+    finds(pull_with(0, 0, "queueId", "1"), 1);
+    expect_next(pull_with(0, 0, "queueId", "5"), RC_PULL_NOT_FOUND, 0);
+    commit("g", "T", 0, 10);
+    finds(pull_with(0, 0, "queueId", "5"), 1);
+}
+END_TEST
+
+START_TEST(with_a_consistent_hash_a_remaining_queue_waits_for_all_retired_ones)
+{
+    rig.settings.grpc_placement = PLACEMENT_PROXY_LOCAL;
+    begin_in_order(PUSHES);
+    store_messages("T", 2, 1, "");
+    store_messages("T", 1, 1, "");
+    resize_to(2);
+    expect_next(pull_with(0, 0, "queueId", "1"), RC_PULL_NOT_FOUND, 0);
+    finds(pull_with(0, 0, "queueId", "2"), 1);
+    commit("g", "T", 2, 1);
+    finds(pull_with(0, 0, "queueId", "1"), 1);
 }
 END_TEST
 
@@ -436,12 +501,17 @@ int main(void)
     tcase_add_test(tc, a_consumer_that_has_guessed_its_start_is_sent_to_the_groups_offset);
     tcase_add_loop_test(tc, a_negative_offset_leads_to_the_groups_and_is_not_counted_as_late, 0, 2);
     tcase_add_loop_test(tc, a_pull_gets_no_message_before_its_place_is_stored, 0, 3);
+    tcase_add_loop_test(tc, a_pull_gets_no_message_before_its_reader_is_recorded, 0, 5);
+    tcase_add_test(tc, a_first_pull_behind_a_deletion_gets_no_message);
+    tcase_add_loop_test(tc, a_follower_serves_only_recorded_readers, 0, 2);
     tcase_add_loop_test(tc, only_members_that_share_their_queues_get_a_place, 0, 4);
     tcase_add_test(tc, settings_and_relays_refuse_some_groups);
     tcase_add_loop_test(tc, a_broadcasting_member_reads_a_new_queue_from_its_beginning, 0, 2);
     tcase_add_loop_test(tc, a_new_leader_filters_as_another_replica_says, 0, COUNT(remote_groups));
     tcase_add_test(tc, a_group_that_leaves_pop_gets_only_what_is_unacknowledged);
     tcase_add_test(tc, a_new_queue_waits_for_the_old_one_of_its_keys);
+    tcase_add_test(tc, with_a_consistent_hash_a_new_queue_waits_for_all_old_ones);
+    tcase_add_test(tc, with_a_consistent_hash_a_remaining_queue_waits_for_all_retired_ones);
     tcase_add_test(tc, a_remaining_queue_waits_for_the_older_messages_of_all_its_retired_ones);
     tcase_add_loop_test(tc, some_pulls_do_not_wait_for_the_old_queue, 0, BYSTANDERS);
     tcase_add_loop_test(tc, the_order_of_two_queues_is_read_from_the_index, 0, INDEX_STATES);

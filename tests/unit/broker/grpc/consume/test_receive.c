@@ -157,6 +157,20 @@ START_TEST(test_a_lite_consumer_is_known_by_its_type_or_its_group)
 }
 END_TEST
 
+START_TEST(test_the_leader_corrects_a_replica_that_does_not_know_a_lite_group)
+{
+    struct grpc_call *call = receive(filtered(MQ__FILTER_TYPE__TAG, _i ? "a" : "*"));
+    respond(next_pop(), RC_ILLEGAL_OPERATION);
+    if (_i == 0)
+        respond(take(&to_pipeline, POP_LITE_MESSAGE), RC_ILLEGAL_OPERATION); /* It switches only once. */
+    expect_after(PAUSE_MS, !call->is_open);
+    ck_assert_uint_eq(to_pipeline.count, 0);
+    ck_assert_int_eq(code_of(call) == MQ__CODE__ILLEGAL_FILTER_EXPRESSION, _i);
+    terminate(&app, NULL);
+    take(&to_pipeline, LITE_SUBSCRIPTION_CTL);
+}
+END_TEST
+
 /* ---- timing ---- */
 
 START_TEST(test_a_poll_fits_into_the_earlier_of_two_deadlines)
@@ -416,6 +430,7 @@ int main(void)
     tcase_add_test(tc, test_a_request_outside_the_limits_is_refused_after_a_pause);
     tcase_add_test(tc, test_a_filter_must_name_something_and_a_lite_group_takes_none);
     tcase_add_loop_test(tc, test_a_lite_consumer_is_known_by_its_type_or_its_group, 0, 3);
+    tcase_add_loop_test(tc, test_the_leader_corrects_a_replica_that_does_not_know_a_lite_group, 0, 2);
     tcase_add_test(tc, test_a_poll_fits_into_the_earlier_of_two_deadlines);
     tcase_add_loop_test(tc, test_a_pop_without_messages_or_leader_is_repeated_while_there_is_time, 0, 5);
     tcase_add_test(tc, test_any_other_refusal_of_a_pop_is_told_after_a_pause);

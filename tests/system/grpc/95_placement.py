@@ -1,0 +1,90 @@
+#!/usr/bin/env python3
+"""Where the messages of a message group or lite topic go: with each grpcMessageGroupPlacement, and two broker groups."""
+
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import mqadmin
+from brokers import Replica, run, until
+from grpc_cluster import PUT_TOPIC, start
+from grpc_consumer import FIFO, LITE, OK, Consumer, code_in
+
+TYPE, MESSAGE_GROUP, LITE_TOPIC = 6, 17, 21
+READ_WRITE = 4
+KEYS = [f"order-{number}" for number in range(40)]
+
+
+def put_topic(replica, name, queues, topic_type="FIFO", **fields):
+    fields |= {"topic": name, "readQueueNums": queues, "writeQueueNums": queues, "attributes": f"+message.type={topic_type}"}
+    replica.client().call(PUT_TOPIC, {"perm": 6} | fields)
+
+
+def send_keys(replica, topic, kind=FIFO):
+    producer = Consumer(replica.port + 5, topic, "unused")
+    for key in KEYS:
+        assert code_in(producer.send(key.encode(), {TYPE: kind, MESSAGE_GROUP if kind == FIFO else LITE_TOPIC: key})) == OK
+
+
+def queues_of(replica, topic, count):
+    client = replica.client()
+    return [client.read_all(topic, queue) for queue in range(count)]
+
+
+def await_route(replicas, topic, writable):
+    def count(client):
+        return sum(queue.integer(3) == READ_WRITE for queue in client.call("QueryRoute", {1: client.topic, 2: client.endpoints}).messages(2))
+
+    for replica in replicas:
+        client = Consumer(replica.port + 5, topic, "unused")
+        until(lambda client=client: count(client) == writable, f"the route has {writable} writable queues")
+
+
+def start_two(root, placement):
+    mqadmin.new_group(root)
+    settings = {"port": mqadmin.PORT, "peer_port": mqadmin.PEER_PORT, "namesrvAddr": mqadmin.NAMESRV}
+    settings |= {"grpcMessageGroupPlacement": placement, "autoCreateTopicEnable": "false"}
+    pair = [Replica(root, n, brokerName=name, grpcServerPort=mqadmin.PORT + 10 * n + 5, **settings) for n, name in enumerate("ab")]
+    for replica in pair:
+        until(replica.start().ready, "the broker serves")
+    return pair
+
+
+def two_groups_share_the_hash_of_a_cluster(root):
+    a, b = pair = start_two(root, "PROXY_CLUSTER")
+    for topic, a_queues, b_queues, b_perm in ("split", 3, 5, 6), ("closed", 8, 2, 4):
+        put_topic(a, topic, a_queues)
+        put_topic(b, topic, b_queues, perm=b_perm)
+    put_topic(b, "whole", 8)
+    for topic in "split", "closed", "whole":
+        await_route(pair, topic, 8)
+        send_keys(a, topic)
+        send_keys(b, topic)
+    whole = queues_of(b, "whole", 8)
+    assert all(whole) and sum(map(len, whole)) == 2 * len(KEYS)
+    assert queues_of(a, "split", 3) + queues_of(b, "split", 5) == whole == queues_of(a, "closed", 8)
+
+
+def a_lite_topic_stays_on_one_group(root):
+    pair = start_two(root, "MODULO")
+    for replica in pair:
+        put_topic(replica, "sessions", 1, "LITE")
+    await_route(pair, "sessions", 2)
+    for replica in pair:
+        send_keys(replica, "sessions", LITE)
+    on_a, on_b = (queues_of(replica, "sessions", 1)[0] for replica in pair)
+    assert on_a and on_b and len(on_a + on_b) == 2 * len(KEYS) and set(on_a).isdisjoint(on_b)
+
+
+def keys_keep_their_queues_while_a_resize_is_announced(root):
+    _, leader = start(root, grpcMessageGroupPlacement="PROXY_LOCAL")
+    put_topic(leader, "orders", 4)
+    send_keys(leader, "orders")
+    before = queues_of(leader, "orders", 4)
+    put_topic(leader, "orders", 8, keepOrder="true", graceMs=3600000)
+    send_keys(leader, "orders")
+    assert queues_of(leader, "orders", 8) == [2 * bodies for bodies in before] + [[]] * 4
+
+
+TESTS = two_groups_share_the_hash_of_a_cluster, a_lite_topic_stays_on_one_group, keys_keep_their_queues_while_a_resize_is_announced
+sys.exit(run([(test.__name__, test) for test in TESTS]))
