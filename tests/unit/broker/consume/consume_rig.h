@@ -3,6 +3,7 @@
 #define TESTS_UNIT_BROKER_CONSUME_CONSUME_RIG_H
 
 #include "broker/consume/guard.h"
+#include "broker/retention/reader_tracker.h"
 #include "common/protocol/pop.h"
 #include "tests/unit/broker/front/clocked_rig.h"
 
@@ -80,6 +81,13 @@ static inline void start_relay(const char *paused)
 static inline struct group_queue queue_of_t(uint32_t queue_id)
 {
     return (struct group_queue){STR("g"), topic_named("T")->uid, queue_id};
+}
+
+/* After this, group g's first pull does not wait for a commit. */
+static inline void record_reader(void)
+{
+    reader_tracker_on_topic(&rig.f, STR("g"), topic_named("T"), STR(""));
+    rig_settle();
 }
 
 static inline void become_follower(void)

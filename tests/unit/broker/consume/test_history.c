@@ -312,6 +312,7 @@ START_TEST(the_safe_offset_is_exact_also_if_the_index_is_on_disk)
     skip_wall_ms(100 * HOUR_MS); /* The first change expires. */
     change_history();
     store_messages("T", 1, 2 * ROWS_PER_BLOCK, "");
+    record_reader();
     evict_index();
     set_index(_i);
     int32_t code = pull_with(101, OWN_FILTER, "queueId", "1");
@@ -396,6 +397,7 @@ END_TEST
 
 START_TEST(a_pull_whose_topic_is_recreated_during_its_read_starts_over)
 {
+    record_reader();
     rig.settings.sql_filters = true;
     rig.cold = true;
     ask_pull(HELD, 0, OWN_FILTER, "expressionType", "SQL92", "subscription", "TAGS = 'b'");

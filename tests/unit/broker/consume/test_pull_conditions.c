@@ -108,7 +108,7 @@ END_TEST
 START_TEST(a_follower_serves_only_recorded_readers)
 {
     if (_i)
-        finds(pull_at(0, OWN_FILTER), 5);
+        record_reader();
     become_follower();
     ask_pull(HELD, 0, OWN_FILTER, NULL);
     ck_assert_int_eq(is_served_here(HELD), _i);
@@ -354,6 +354,7 @@ END_TEST
 
 START_TEST(a_long_poll_waits_for_capacity_and_then_for_messages)
 {
+    record_reader();
     rig.f.counters->cold_read_bytes = 2 * (uint64_t)rig.settings.reads_max_bytes;
     rig.settings.sql_filters = true;
     ask_pull(HELD, 5, OWN_FILTER | WAITS, "expressionType", "SQL92", "subscription", "TAGS = 'b'",
@@ -400,6 +401,7 @@ END_TEST
 START_TEST(only_a_lasting_read_error_is_a_failed_delivery)
 {
     static const int errors[] = {ERR_IO, ERR_NOT_FOUND, ERR_BUSY};
+    record_reader();
     rig.cold = true;
     ask_pull(ASKED, 0, OWN_FILTER, NULL);
     ck_assert_uint_gt(rig.f.counters->cold_read_bytes, 0);
@@ -411,6 +413,7 @@ END_TEST
 
 START_TEST(a_filtered_pull_waits_for_the_disk_only_once)
 {
+    record_reader();
     rig.settings.sql_filters = true;
     rig.cold = true;
     ask_pull(ASKED, 0, OWN_FILTER, "expressionType", "SQL92", "subscription", "TAGS = 'b'");
@@ -426,6 +429,7 @@ enum moment { WHILE_HELD, BEFORE_IT_IS_HELD, WHILE_FILTERED, MOMENTS };
 
 START_TEST(the_pull_of_a_closed_connection_ends_without_an_answer)
 {
+    record_reader();
     rig.settings.sql_filters = true;
     rig.cold = _i == WHILE_FILTERED;
     if (_i == BEFORE_IT_IS_HELD)
@@ -441,6 +445,7 @@ END_TEST
 
 START_TEST(a_closed_connection_takes_only_its_own_pulls_along)
 {
+    record_reader();
     for (int32_t opaque = 2; opaque < 6; opaque++) {
         rig.conn_id = 1 + (uint64_t)opaque % 2;
         ask_pull(opaque, 10, OWN_FILTER | WAITS, NULL);
@@ -455,6 +460,7 @@ END_TEST
 
 START_TEST(a_broker_that_ends_holds_no_pull_of_its_own_clients)
 {
+    record_reader();
     ask_pull(HELD, 10, OWN_FILTER | WAITS, NULL);
     hold_end_all(rig.f.hold);
     rig_expect(HELD, RC_PULL_NOT_FOUND);
@@ -469,6 +475,7 @@ END_TEST
 
 START_TEST(a_user_that_was_deleted_meanwhile_gets_no_message)
 {
+    record_reader();
     require_users();
     ask_pull(HELD, 10, OWN_FILTER | WAITS, NULL);
     revoke_user();

@@ -77,9 +77,23 @@ START_TEST(test_each_type_of_message_has_the_properties_of_rocketmq)
     raise_level();
     for (size_t i = 0; i < COUNT(rows); i++) {
         start_send(&app, message_of_type((Mq__MessageType)(i + 1)));
+        if (i + 1 == MQ__MESSAGE_TYPE__LITE)
+            answer_route_with(route_group("broker-a", "'192.0.2.10:8081'", TWO_QUEUES), NULL);
         expect_fields(take(&to_pipeline, SEND_MESSAGE_V2), FIELD_MESSAGE_TYPE, rows[i][0], "i",
                       quoted("UNIQ_KEY\1id\2%s", rows[i][1]));
     }
+}
+END_TEST
+
+START_TEST(test_a_lite_message_needs_its_route_unless_the_topic_is_unknown)
+{
+    rig.settings.grpc_auto_create_topic = false;
+    struct grpc_call *call = start_send(&app, message_of_type(MQ__MESSAGE_TYPE__LITE));
+    respond(take(&to_pipeline, GET_ROUTEINFO_BY_TOPIC), RC_SERVICE_NOT_AVAILABLE);
+    expect_code(call, HA_NOT_AVAILABLE);
+    start_send(&app, message_of_type(MQ__MESSAGE_TYPE__LITE));
+    respond(take(&to_pipeline, GET_ROUTEINFO_BY_TOPIC), RC_TOPIC_NOT_EXIST);
+    expect_fields(take(&to_pipeline, SEND_MESSAGE_V2), FIELD_CHOSEN_QUEUE, NULL);
 }
 END_TEST
 
@@ -336,6 +350,7 @@ int main(void)
     TCase *tc = gateway_tcase();
     tcase_add_test(tc, test_a_send_becomes_one_remoting_send);
     tcase_add_test(tc, test_each_type_of_message_has_the_properties_of_rocketmq);
+    tcase_add_test(tc, test_a_lite_message_needs_its_route_unless_the_topic_is_unknown);
     tcase_add_test(tc, test_a_refusal_keeps_its_cause_and_gets_the_status_that_sdks_expect);
     tcase_add_test(tc, test_a_wrong_message_never_reaches_the_pipeline);
     tcase_add_test(tc, test_a_fifo_send_waits_for_the_level_that_keeps_its_order);

@@ -1,5 +1,6 @@
 /* Pulls and offsets on a light queue. Message n of the first five in %LMQ%q was stored n seconds after the start. */
 #include "broker/consume/rewind.h"
+#include "broker/retention/reader_tracker.h"
 #include "tests/unit/broker/lite/lite_requests.h"
 
 #define QUEUE "consumerGroup", "g", "topic", "%LMQ%q", "queueId", "0"
@@ -41,7 +42,18 @@ static void begin(void)
         send_number(1, n, TO_Q);
         skip_ms(SECOND_MS);
     }
+    reader_tracker_on_light(&rig.f, STR("g"), 0, STR("%LMQ%q")); /* The first pull would wait for this. */
+    rig_settle();
 }
+
+START_TEST(a_first_pull_behind_a_deletion_gets_no_message)
+{
+    configure_group("new", "consumeEnable:true");
+    rig_ask(HELD, DELETE_TOPIC_IN_BROKER, "topic", "%LMQ%q");
+    rig_until(rig.pending_count > 0);
+    expect_next(pull_with(0, 0, "consumerGroup", "new"), RC_PULL_NOT_FOUND, 0);
+}
+END_TEST
 
 START_TEST(a_response_is_limited_by_count_and_by_bytes)
 {
@@ -375,6 +387,7 @@ int main(void)
 {
     Suite *suite = suite_create("lite/pulls");
     TCase *tc = clocked_case(suite, begin);
+    tcase_add_test(tc, a_first_pull_behind_a_deletion_gets_no_message);
     tcase_add_test(tc, a_response_is_limited_by_count_and_by_bytes);
     tcase_add_test(tc, a_filter_looks_at_128_messages_for_one_response);
     tcase_add_test(tc, a_lite_topic_is_pulled_under_its_full_name);
