@@ -320,7 +320,14 @@ class Group:
         if self.is_current:
             self.receive()
 
-    def inspect(self):
+    def ask_again(self):
+        """LedgerMQ makes a FIFO key's dead letters one after another, each at a pop."""
+        if self.is_current or (self.ordered and self.history.can_receive(self)):
+            self.receive()
+
+    def await_dead_letters(self):
+        """Returns False if they cannot be compared now."""
+
         def dead_letters(endpoint):
             views = [stored_view(each) for each in endpoint.dead_letters(self.name)]
             return Counter((int(view[messages.NUMBER]), view["body"]) for view in views)
@@ -335,6 +342,13 @@ class Group:
                     theirs[letter] = ours[letter]
             return Pair(sorted(ours.elements()), sorted(theirs.elements()))
 
+        # While a queue is locked, the servers have not reached the same messages.
+        if self.ordered and (self.held.ours or self.failed) and self.history.sent_back:
+            return False
+        self.check.becomes_same("dead letters", comparable_dead_letters, self.ask_again)
+        return True
+
+    def inspect(self):
         def lags():
             ours, theirs = self.history.endpoints.each(lambda endpoint: endpoint.lag(self.name, self.history.read))
             unfinished = len(self.held.ours) + len(self.failed) if self.client != "pull" else 0
@@ -343,10 +357,8 @@ class Group:
             )
             return Pair(theirs if is_listed else ours, theirs)
 
-        # While a queue is locked, the servers have not reached the same messages.
-        if self.ordered and (self.held.ours or self.failed) and self.history.sent_back:
+        if not self.await_dead_letters():
             return
-        self.check.becomes_same("dead letters", comparable_dead_letters, self.poll)
         # The servers pass the messages that a filter rejects at different times.
         if not self.lite and (self.join.filter == "*" or (self.is_current and not self.held.ours and not self.failed)):
             self.check.becomes_same("lag", lags, self.poll)

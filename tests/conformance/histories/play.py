@@ -300,6 +300,9 @@ class History:
             return SKIPPED
         if group.failed or group.lost_id:
             group.receive()
+        # A reset discards the dead letters that are still to be made.
+        if self.sent_back and not group.await_dead_letters():
+            raise Diverged
         fields = {
             "topic": self.name,
             "group": group.name,

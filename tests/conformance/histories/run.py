@@ -89,9 +89,8 @@ class Run:
             self.counts.update(result.check.counts)
             self.counts["histories", origin] += 1
             self.counts["histories", "with a difference"] += bool(result.difference)
-            is_new = result.difference and result.signature not in self.failures
-            if is_new:
-                self.failures[result.signature] = result
+            if result.difference:
+                self.failures.setdefault(result.signature, result)
                 print(f"found: {self.save('found', result)}: {result.difference}", flush=True)
         return result
 
