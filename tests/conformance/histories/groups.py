@@ -337,7 +337,8 @@ class Group:
             if self.check.listed("fewer queues", any(self.history.is_cut_off(number) for number, _ in ours - theirs)):
                 raise Diverged
             for letter in theirs - ours:
-                early = self.check.listed("acknowledged behind a failure", self.ordered and letter[0] in self.finished_early)
+                is_early = self.ordered and letter[0] in self.finished_early and self.failures[letter[0]] <= self.join.retries
+                early = self.check.listed("acknowledged behind a failure", is_early)
                 if early or self.check.listed("last attempt of a pop", self.ordered and self.is_grpc and letter in ours):
                     theirs[letter] = ours[letter]
             return Pair(sorted(ours.elements()), sorted(theirs.elements()))
