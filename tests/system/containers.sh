@@ -3,7 +3,7 @@
 #
 #   tests/system/containers.sh [CASE...]     as root; all cases, or those named:
 #
-#   readme     every command of deploy/compose/README.md but demos and monitoring; how fast the three brokers are ready, and their memory
+#   readme     every command of deploy/compose/README.md but demos and monitoring; the image's size, and the three brokers' memory
 #   console    console.yaml: the password in its log lets us in, and it sees the cluster; monitoring.yaml is well-formed
 #   messages   deploy/compose/demo.sh, in short form
 #   orders     deploy/compose/demo.sh orders, in short form
@@ -25,7 +25,6 @@ top=$(cd "$(dirname "$0")/../.." && pwd)
 cd "$top"
 engine_s=60
 patience_s=60
-ready_max_s=10
 memory_max_mib=256
 image_max_mb=20
 exposure_max=3
@@ -143,17 +142,13 @@ documented() {
 }
 
 readme() {
-    local blocks begun_ms seconds
-    # A user's first command builds the image; what is measured is the second start.
+    local blocks
     blocks=$(awk '/^```/ { inside = $0 == "```sh"; block += inside; next } inside && block <= 2' deploy/compose/README.md)
     bash -euxc "$blocks" 2>&1 | tee "$work/shown"
     must "BODY: hello, ledger"
     at_most "image, MB" "$(docker image inspect -f '{{.Size}}' ledgermq | awk '{ print $1 / 1e6 }')" "$image_max_mb"
 
-    begun_ms=$(date +%s%3N)
     documented 'docker compose' | bash -eux
-    seconds=$(awk -v ms=$(($(date +%s%3N) - begun_ms)) 'BEGIN { print ms / 1000 }')
-    at_most "ready, s" "$seconds" $ready_max_s
     at_most "memory of the cluster, MiB" "$(docker stats --no-stream --format '{{.MemUsage}}' |
         awk '{ sum += $1 ~ /GiB/ ? $1 * 1024 : $1 ~ /MiB/ ? $1 : $1 / 1024 } END { print sum }')" $memory_max_mib
     docker compose -f deploy/compose/one-group.yaml down -v

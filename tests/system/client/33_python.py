@@ -492,7 +492,7 @@ def test_interrupted(root):
     """)
     assert process.stdout.readline() == "waits\n"
     process.send_signal(signal.SIGINT)
-    err = process.communicate(timeout=10)[1]
+    err = process.communicate(timeout=WAIT_S)[1]
     assert "KeyboardInterrupt" in err, err
 
 

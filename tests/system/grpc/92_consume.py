@@ -103,7 +103,7 @@ def check_node_gets_the_retry_policy(replica):
         client.announce(kind)
         send(client, b"fails")
         assert code_in(client.change(*client.take(1), 0)) == OK
-        assert [m.attempt for m in client.receive(poll_ms=5000 if attempts else 0).messages] == attempts
+        assert [m.attempt for m in (client.take(1) if attempts else client.receive(poll_ms=0).messages)] == attempts
 
 
 def check_fifo(replica):
@@ -153,7 +153,7 @@ def one_broker(root):
 
 
 def check_leases_follow_their_client(leader, follower, other_follower):
-    """The messages of clients that have gone are back sooner than their leases of 30 s would end."""
+    """The messages of clients that have gone come back. test_renewal.c and test_gossip.c check how soon."""
     create(leader, "held")
     staying, terminating, vanishing, acking = holders = [consumer(follower, "held") for _ in range(4)]
     held = {}
@@ -163,7 +163,7 @@ def check_leases_follow_their_client(leader, follower, other_follower):
     heir = consumer(other_follower, "held")
     assert code_in(heir.ack(*held[acking])) == code_in(acking.terminate()) == code_in(terminating.terminate()) == OK
     vanishing.close()
-    assert sorted((m.body, m.attempt) for m in heir.take(10, wait_s=20)) == [(b"1", 2)] * 5 + [(b"2", 2)] * 5
+    assert sorted((m.body, m.attempt) for m in heir.take(10)) == [(b"1", 2)] * 5 + [(b"2", 2)] * 5
     assert code_in(heir.ack(*held[staying])) == OK
 
 
@@ -221,7 +221,7 @@ def two_groups_with_access_control(root):
         responses = bob.ack(first), bob.change(first, 0), bob.dead_letter(first), bob.sync_lite(grpc.PARTIAL_ADD, "chat")
         assert [code_in(response) for response in responses] == [UNAUTHORIZED] * 4
         assert code_in(client.terminate()) == OK
-        (second,) = heir.take(1, wait_s=20)
+        (second,) = heir.take(1)
         assert (first.body, second.body, second.attempt) == (name.encode(), name.encode(), 2)
         assert (code_in(heir.ack(first)), code_in(heir.ack(second))) == (INVALID_HANDLE, OK)
 

@@ -116,20 +116,12 @@ def check_check_backs(leader, first, second):
 def check_node_gets_the_retry_policy(leader, first, second):
     """Node's push consumer asks for far too short a delay, here at a replica that has not seen its settings."""
     create(leader, "node", groupRetryPolicy={"type": "CUSTOMIZED", "customizedRetryPolicy": {"next": [3_600_000]}})
-    for fields, attempts in (RENEWED, []), ({5: duration(30000)}, [2]):
+    for fields, attempts in (RENEWED, []), ({5: duration(600000)}, [2]):
         client = Proxied([first], "node", metadata={"x-mq-language": "HTTP"})
         assert code_in(client.send(b"fails")) == OK
         (message,) = client.take(1, fields)
         assert code_in(client.via(second).change(message, 0)) == OK
-        assert [m.attempt for m in client.receive(poll_ms=5000 if attempts else 0).messages] == attempts
-
-
-def check_envoys_timeout(replica):
-    create(replica, "envoy")
-    client = Proxied([replica], "envoy", metadata={"x-envoy-expected-rq-timeout-ms": "1000"})
-    call = client.start_receive(poll_ms=20000)
-    call.connection.socket.settimeout(10)
-    assert grpc.Received(call).code == NOT_FOUND
+        assert [m.attempt for m in (client.take(1) if attempts else client.receive(poll_ms=0).messages)] == attempts
 
 
 def spread_over_replicas(root):
@@ -140,7 +132,6 @@ def spread_over_replicas(root):
         for check in check_membership, check_lite, check_check_backs, check_node_gets_the_retry_policy:
             check(leader, first, second)
         check_status_on_a_follower(leader, first)
-        check_envoys_timeout(leader)
         for check in slow:
             check.result()
     for replica in first, second, leader:

@@ -121,7 +121,8 @@ def console_login_is_not_downgraded(root):
     assert "demands TLS" in login("https", None)
     with dial(c.port, ca.context()) as sock:
         sock.sendall(get("/api/v1/events?see=/session", f"Cookie: {cookie}").encode())
-        assert any(b'"role":"admin"' in line for line in sock.makefile("rb"))
+        events = sock.makefile("rb")
+        until(lambda: b'"role":"admin"' in events.readline(), "the stream names the role")
         c.stop()
 
 
@@ -137,7 +138,7 @@ def console_of_a_closed_cluster(root):
         return {x["kind"] for x in api.get("/problems")["rows"]}
 
     keyless = spawn(root, "mqconsole", {"namesrvAddr": mqadmin.NAMESRV, "dataDir": root, "accessKeyFile": f"{root}/missing.key"})
-    assert keyless.wait() == 1 and "missing.key" in Path(root, "mqconsole.log").read_text()
+    assert keyless.wait(brokers.WAIT_S) == 1 and "missing.key" in Path(root, "mqconsole.log").read_text()
     plain = Console(root, console.PORT + 1, accessKeyFile=key).start()
     own = write_key(f"{root}/console.key", ("root", f"{SECRET}wrong"))
     client = ca.client()
@@ -300,7 +301,8 @@ def secrets_are_searched_for(root):
 
     for process in processes:
         process.send_signal(signal.SIGABRT)
-        assert os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT).si_code == os.CLD_KILLED, "it has left a core dump"
+        ended = until(lambda: os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT | os.WNOHANG), "it ends")
+        assert ended.si_code == os.CLD_KILLED, "it has left a core dump"
     seen |= {path: path.read_text() for path in (*Path(root).glob("*.log"), *Path(broker.dir, "config").glob("*.json")) if path.is_file()}
     assert not [where for where, text in seen.items() if SECRET in text], seen
     assert not [path for path in Path(broker.dir).rglob("*") if path.stat().st_mode & 0o007]

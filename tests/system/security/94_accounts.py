@@ -10,7 +10,6 @@ import shutil
 import socket
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -207,14 +206,15 @@ def a_normal_user_makes_itself_super(root):
 
 
 def a_refused_change_of_replicas_ends_at_once(root):
-    """A refusal was once taken for "no leader yet", and repeated for 30 s."""
+    """mqadmin repeats a request while there is no leader, but not one that was refused."""
     broker = Replica(root, 0, **CLOSED).start()
     broker.key = key_of(broker)
     at_level(broker)
     for verb in ("addReplica", "-a", "n1-127.0.0.1:1"), ("removeReplica", "-r", "n1"):
-        begun = time.monotonic()
+        before = broker.metrics()["ledgermq_access_unauthenticated_total"]
         assert "not signed" in admin(*verb, *at(broker), want=1, namesrv=False)
-        assert time.monotonic() - begun < 25, "it has waited for NO_ANSWER_MS"
+        refused = broker.metrics()["ledgermq_access_unauthenticated_total"] - before
+        assert refused == (2 if "-r" in verb else 1), refused  # removeReplica first asks which replica -b names.
 
 
 def in_force_on_all_replicas(root):
