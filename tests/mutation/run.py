@@ -62,6 +62,8 @@ def c_files(path):
 
 def candidates(options):
     """Returns the mutants that pass all of the filters that were given."""
+    if options.only and not options.only.is_file():
+        sys.exit(f"ONLY={options.only}: no such file")
     changed = changed_lines(options.since) if options.since else None
     named = set(options.only.read_text().splitlines()) - {""} if options.only else None
     filters = [{name for path in options.files for name in c_files(Path(path))} or None, changed,
