@@ -262,7 +262,9 @@ fixtures_ARCHIVE := libfixtures.a
 fixtures_LIBS    := $(CHECK_LIBS)
 $(TEST_FIXTURES): | $(PROTO_HEADERS)
 
-# A unit test is linked with its room and those below, nothing else.
+# A unit test is linked with its room and those below, nothing else. Its own code is not optimized, which compiles
+# up to five times faster.
+$(B)/obj/tests/unit/%.o: EXTRA_CFLAGS := -O0 -U_FORTIFY_SOURCE
 define unit_tests
 UNIT_TESTS_$1 := $(patsubst %.c,$(B)/%,$(wildcard $($1_DIRS:%=tests/unit/%/test_*.c)))
 UNIT_TESTS += $$(UNIT_TESTS_$1)
