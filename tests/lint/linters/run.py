@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
 """Runs clang-tidy, ruff, shellcheck, eslint and Go's tools on all new files, and mypy and tsc on those that are not tests.
 
-    make lint [FILES="a.c b.py folder"]
+    make lint [FILES="a.c b.py folder"] [DEEP_SHARE=2/5]
+
+With DEEP_SHARE, clang's analyzer has its usual budget only for the second of every five files, and a ninth of it for
+the others. That makes the whole run about four times faster.
 
 A file is new unless exempt.txt lists it. The Makefile passes the compiler's flags in LINT_CFLAGS. The tools that Debian
 lacks are installed in build/linters at their first use, in the versions of requirements.txt and package-lock.json.
@@ -22,6 +25,7 @@ sys.path.insert(0, str(HERE.parent))
 import tree  # noqa: E402
 
 TOOLS = Path(tree.ROOT, "build", "linters").resolve()  # npm refuses its lock file behind a symbolic link.
+SHALLOW = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=25000")]
 LANGUAGES = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell", ".js": "js", ".mjs": "js", ".cjs": "js", ".go": "go"}
 
 
@@ -72,9 +76,14 @@ def without_exempt(output: str, start: str) -> str:
 
 def clang_tidy(files: list[str]) -> str:
     flags = shlex.split(os.environ["LINT_CFLAGS"])
+    share = re.fullmatch(r"([1-9]\d*)/([1-9]\d*)", os.environ.get("DEEP_SHARE") or "1/1")
+    if not share or int(share[1]) > int(share[2]):
+        sys.exit(f"DEEP_SHARE is a part such as 2/5, not {os.environ['DEEP_SHARE']}")
+    deep = set(files[int(share[1]) - 1 :: int(share[2])])
 
     def one(name: str) -> str:
-        output = call("clang-tidy-19", "--quiet", f"--config-file={HERE / 'clang-tidy.yaml'}", name, "--", "-xc", *flags)
+        options = ["--quiet", f"--config-file={HERE / 'clang-tidy.yaml'}", *([] if name in deep else SHALLOW)]
+        output = call("clang-tidy-19", *options, name, "--", "-xc", *flags)
         output = re.sub(r"(?m)^\d+ warnings? generated\.\n", "", output)
         # A file that does not compile was not checked, wherever the error lies.
         return output if "clang-diagnostic-error" in output else without_exempt(output, r"(.+?):\d+:\d+: error: ")

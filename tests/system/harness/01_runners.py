@@ -115,11 +115,11 @@ def the_release_check_resumes(root):
         assert (status == 0) == any(line.endswith("PASSED") for line in verdict), output
         return set(re.findall(r"^==== (\S+) begins", output, re.MULTILINE)) - {"deps"}, verdict
 
-    before, verdict = check(GOAL="check-sdks", DOES="kill -KILL 0")
-    assert {"check", "lint", "sdks"} <= before and "fuzz" not in before and not verdict, (before, verdict)
-    after, verdict = check(GOAL="check-arm64-unit", DOES="exit 1")
-    assert before & after == {"sdks"} and verdict == ["aaa: FAILED"], (after, verdict)
-    assert check() == ({"arm-unit"}, ["aaa: PASSED"])
+    before, verdict = check(GOAL="ARCHS=aarch64", DOES="kill -KILL 0")
+    assert {"check", "lint", "sdks", "fuzz"} <= before and "arm-chaos" not in before and not verdict, (before, verdict)
+    after, verdict = check(GOAL="check-arm64-chaos", DOES="exit 1")
+    assert before & after == {"dist-arm"} and verdict == ["aaa: FAILED"], (after, verdict)
+    assert check() == ({"arm-chaos"}, ["aaa: PASSED"])
     assert check(FUZZ_SECONDS="600") == ({"fuzz"}, ["aaa: PASSED"])
     assert check(COMMIT="bbb") == (before | after, ["bbb: PASSED"])
     assert check(CHANGES=" M Makefile") == (before | after, ["a tree that is not a commit: PASSED"])
