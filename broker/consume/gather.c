@@ -41,7 +41,7 @@ struct row {
     struct waiter_list waiters;
     TAILQ_ENTRY(row) link; /* in gather.next */
     bool is_next;          /* waits for the next entry */
-    bool is_under_way;     /* an offset of it is in the entry that was proposed */
+    struct part *part;     /* It is NULL unless an offset of the row is in the entry that was proposed. */
     uint32_t topic_uid, queue_id;
     UT_hash_handle hh;
     char key[]; /* topic uid, queue id, group, NUL */
@@ -104,7 +104,7 @@ static struct row *row_get(struct gather *g, struct str group, uint32_t topic_ui
 
 static void row_release(struct gather *g, struct row *row)
 {
-    if (row->is_under_way || row->is_next)
+    if (row->part || row->is_next)
         return;
     HASH_DEL(g->rows, row);
     free(row);
@@ -114,6 +114,15 @@ static dl_index_t last_reset(const struct gather *g, struct str group, struct st
 {
     const struct reset_mark *mark = state_reset_mark(g->f->state, group, topic, queue_id);
     return mark ? mark->entry : 0;
+}
+
+static void add_waiter(struct gather *g, struct waiter_list *list, gather_fn done, void *arg)
+{
+    struct waiter *w = mem_new(1, sizeof *w);
+    w->done = done;
+    w->arg = arg;
+    STAILQ_INSERT_TAIL(list, w, link);
+    g->waiters++;
 }
 
 static void tell(struct gather *g, struct waiter_list *list, int err, const struct state_result *refused)
@@ -149,7 +158,7 @@ static void on_decided(void *ctx, int err, const struct dl_entry *e, const struc
         if (err == 0 && !is_refused)
             metric_add(&g->f->counters->offsets_committed, 1);
         tell(g, &part->waiters, err, is_refused ? r : NULL);
-        part->row->is_under_way = false;
+        part->row->part = NULL;
         row_release(g, part->row);
     }
     bool was_full = batch->count == COMMITS_PER_ENTRY;
@@ -170,7 +179,7 @@ static struct batch *take_rows(struct gather *g, Ledgermq__Command__OffsetCommit
         struct part *part = &batch->parts[batch->count++];
         TAILQ_REMOVE(&g->next, row, link);
         row->is_next = false;
-        row->is_under_way = true;
+        row->part = part;
         part->row = row;
         STAILQ_INIT(&part->waiters);
         STAILQ_CONCAT(&part->waiters, &row->waiters);
@@ -230,13 +239,8 @@ int gather_commit(struct gather *g, struct str group, struct str topic, uint32_t
     struct row *row = row_get(g, group, q.topic_uid, queue_id);
     row->offset = offset;
     row->reset = last_reset(g, group, topic, queue_id);
-    if (done) {
-        struct waiter *w = mem_new(1, sizeof *w);
-        w->done = done;
-        w->arg = arg;
-        STAILQ_INSERT_TAIL(&row->waiters, w, link);
-        g->waiters++;
-    }
+    if (done)
+        add_waiter(g, &row->waiters, done, arg);
     bool first = TAILQ_EMPTY(&g->next);
     if (!row->is_next) {
         row->is_next = true;
@@ -247,17 +251,37 @@ int gather_commit(struct gather *g, struct str group, struct str topic, uint32_t
     return 0;
 }
 
-int gather_offset(const struct gather *g, struct str group, struct str topic, uint32_t queue_id,
-                  uint64_t *offset)
+/* Returns the row of an offset that is not stored yet, and that no reset has voided, or NULL. */
+static struct row *find_unstored(const struct gather *g, struct str group, struct str topic,
+                                 uint32_t queue_id)
 {
     char key[KEY_MAX];
     const struct topic *t = state_topic(g->f->state, topic);
     if (!t || group.len == 0 || group.len > GROUP_NAME_MAX)
-        return ERR_NOT_FOUND;
-    const struct row *row = row_find(g, key, make_key(key, group, t->uid, queue_id));
-    if (!row || row->reset < last_reset(g, group, topic, queue_id))
+        return NULL;
+    struct row *row = row_find(g, key, make_key(key, group, t->uid, queue_id));
+    return row && row->reset >= last_reset(g, group, topic, queue_id) ? row : NULL;
+}
+
+int gather_offset(const struct gather *g, struct str group, struct str topic, uint32_t queue_id,
+                  uint64_t *offset)
+{
+    const struct row *row = find_unstored(g, group, topic, queue_id);
+    if (!row)
         return state_offset(g->f->state, group, topic, queue_id, offset);
     *offset = row->offset;
+    return 0;
+}
+
+int gather_await(struct gather *g, struct str group, struct str topic, uint32_t queue_id, gather_fn done,
+                 void *arg)
+{
+    struct row *row = find_unstored(g, group, topic, queue_id);
+    ENSURE(row);
+    if (g->waiters >= WAITERS_MAX)
+        return ERR_BUSY;
+    add_waiter(g, row->is_next ? &row->waiters : &row->part->waiters, done, arg);
+    schedule(g, true);
     return 0;
 }
 

@@ -35,6 +35,10 @@ int gather_commit(struct gather *g, struct str group, struct str topic, uint32_t
  * told. ERR_NOT_FOUND: the group has none. */
 int gather_offset(const struct gather *g, struct str group, struct str topic, uint32_t queue_id,
                   uint64_t *offset) MUSTCHECK;
+/* Calls `done` like gather_commit, for the offset that gather_offset returns, which must differ from the stored one.
+ * It commits nothing a second time. ERR_BUSY: too many wait, and `done` is not called. */
+int gather_await(struct gather *g, struct str group, struct str topic, uint32_t queue_id, gather_fn done,
+                 void *arg) MUSTCHECK;
 /* This replica leads no longer. Those who wait get ERR_NOT_LEADER; the others are dropped, as consumers tell their
  * offsets again within 5 s. */
 void gather_on_not_serving(struct gather *g);

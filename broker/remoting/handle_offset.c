@@ -178,7 +178,7 @@ static bool waits_for_commits(const struct request *req, const struct queue_ref 
         (state_offset(f->state, group, q->topic, id, &stored) == 0 && stored == newest))
         return false;
     struct pending *p = gate_keep(req);
-    if (gather_commit(f->gather, group, q->topic, id, newest, on_flushed, p) != 0) {
+    if (gather_await(f->gather, group, q->topic, id, on_flushed, p) != 0) {
         reply_code(&p->reply, RC_SYSTEM_BUSY, "too many offsets are being committed");
         gate_end(p);
     }

@@ -79,6 +79,23 @@ START_TEST(a_query_returns_only_stored_offsets)
 }
 END_TEST
 
+/* Stored a second time, the commit would outlive the deletion, and a new group of that name would skip messages. */
+START_TEST(a_query_does_not_repeat_the_commit_that_it_waits_for)
+{
+    fill("0", 9);
+    commit(1, "0", "7");
+    rig_until(rig.pending_count == 1);
+    rig_ask(2, DELETE_SUBSCRIPTIONGROUP, "groupName", "g", "cleanOffset", "true");
+    rig_until(rig.pending_count == 2);
+    rig_ask(3, QUERY_CONSUMER_OFFSET, "consumerGroup", "g", "topic", "T", "queueId", "0");
+    ck_assert(!rig_answered(3));
+    rig_settle_until(rig_answered(3));
+    rig_expect(1, RC_SUCCESS);
+    rig_expect(2, RC_SUCCESS);
+    ck_assert_uint_eq(now_offset(), UINT64_MAX);
+}
+END_TEST
+
 /* The old leader may have stored it. Stored again, it would undo the commits that came in between. */
 START_TEST(a_forwarded_commit_is_not_repeated)
 {
@@ -431,6 +448,7 @@ int main(void)
     tcase_add_checked_fixture(t, one_message, rig_end);
     tcase_add_test(t, answers_after_apply);
     tcase_add_loop_test(t, a_query_returns_only_stored_offsets, 0, 2);
+    tcase_add_test(t, a_query_does_not_repeat_the_commit_that_it_waits_for);
     tcase_add_test(t, a_forwarded_commit_is_not_repeated);
     tcase_add_test(t, one_way_commits_coalesce);
     tcase_add_test(t, many_commits_go_one_entry_after_the_other);
