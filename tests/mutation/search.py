@@ -67,10 +67,10 @@ class Search:
             self.baselines[test] = outcome
             return []
         rest = group - outcome.reached
-        self.failures.update((test, number) for number in suspects)
         if len(suspects) > 1:
             return [*(set(suspects[part::PARTS]) for part in range(PARTS)), rest]
-        # One failure might be chance, so a mutant is killed by the second.
+        # One failure might be chance, so a mutant is killed by the second for which no other can be blamed.
+        self.failures[test, suspects[0]] += 1
         if self.failures[test, suspects[0]] < 2:
             return [set(suspects), rest]
         if suspects[0] in self.alive:

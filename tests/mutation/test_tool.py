@@ -6,6 +6,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from unittest import mock
 
 import mutants
 import sandbox
@@ -90,6 +91,19 @@ def the_search_credits_only_real_kills(root):
     assert search.unusable() == [broken]
 
 
+def one_failure_by_chance_kills_no_mutant(_root):
+    chances, killed = [{1}], []
+
+    def run_test(_command, _count, on, *_limits):
+        """Mutant 0 always fails. The harmless mutant 1 fails in its first run alone."""
+        by_chance = on in chances and chances.pop()
+        return sandbox.Outcome(0 not in on and not by_chance, 0, frozenset({0, 1}))
+
+    with mock.patch.object(sandbox, "run", run_test):
+        Search(2, time.monotonic() + 600, lambda number, _test: killed.append(number)).work([("test", {0, 1})], 1)
+    assert killed == [0] and not chances, killed
+
+
 def a_test_cannot_write_outside_or_run_for_ever(root):
     os.chdir(root)
     assert sandbox.run(script("writer", "touch /tmp/own && ! touch here"), 1, (), 600, 600).passed
@@ -99,5 +113,6 @@ def a_test_cannot_write_outside_or_run_for_ever(root):
 
 
 if __name__ == "__main__":
-    tests = (each_mutant_does_what_its_name_says, the_search_credits_only_real_kills, a_test_cannot_write_outside_or_run_for_ever)
+    tests = (each_mutant_does_what_its_name_says, the_search_credits_only_real_kills, one_failure_by_chance_kills_no_mutant,
+             a_test_cannot_write_outside_or_run_for_ever)
     sys.exit(run([(test.__name__, test) for test in tests]))
