@@ -116,7 +116,8 @@ static void send_message(struct world *w, const struct client *c, uint64_t numbe
              (unsigned long long)c->id, strict ? PROP_DURABILITY "\1strict\2" : "");
     request_begin_send(&out, STR(SIM_TOPIC), c->queue, c->named ? MESSAGE_ONCE : 0, str_of(properties));
     remoting_put_i64(&out, "g", (int64_t)c->send);
-    out.flag |= c->undecided ? REMOTING_AGAIN : 0;
+    /* A first attempt may never have left the client. So repeats also arrive behind other sends of a connection. */
+    out.flag |= c->undecided || (c->named && c->id % 3 == 0) ? REMOTING_AGAIN : 0;
     if (c->producer->chains)
         out.flag |= (int32_t)(1 + connection % REMOTING_CHAIN_MAX) << REMOTING_CHAIN_SHIFT;
     w->count.sends++;
