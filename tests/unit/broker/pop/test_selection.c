@@ -287,6 +287,19 @@ START_TEST(a_key_is_busy_only_in_its_own_queue)
 }
 END_TEST
 
+/* Apply would refuse b and all that follows it, so the second pop would need another entry. */
+START_TEST(a_key_is_busy_before_its_lease_is_committed)
+{
+    put_each("ab", KEY("k"));
+    put("0", "c", KEY("other"));
+    rig.proposed = 0;
+    ask_pop(HELD, "1", FIFO);
+    pops("c", "32", FIFO);
+    expect_messages(HELD, "a");
+    ck_assert_uint_eq(rig.proposed, 1);
+}
+END_TEST
+
 START_TEST(the_retries_of_several_keys_come_in_the_order_of_the_queue)
 {
     for (int i = 0; i < 2; i++) {
@@ -409,6 +422,7 @@ int main(void)
     tcase_add_test(tc, a_pop_of_one_queue_serves_its_share_of_the_hidden_ones);
     tcase_add_test(tc, a_peek_reads_all_queues_once_and_leaves_no_trace);
     tcase_add_test(tc, a_key_is_busy_only_in_its_own_queue);
+    tcase_add_test(tc, a_key_is_busy_before_its_lease_is_committed);
     tcase_add_test(tc, the_retries_of_several_keys_come_in_the_order_of_the_queue);
     tcase_add_test(tc, a_suspended_message_takes_no_new_one_of_its_key_along);
     tcase_add_test(tc, a_changed_group_or_topic_applies_to_the_next_pop);
