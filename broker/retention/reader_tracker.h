@@ -44,7 +44,7 @@ void reader_tracker_on_light(const struct front *f, struct str group, uint32_t t
  * `light_queue` is empty for a topic, which must exist. */
 bool reader_tracker_holds_pull(const struct request *req, struct str group, uint32_t topic_uid,
                                struct str light_queue);
-/* Proposes the waiting readers, which have not pulled yet. Call it before proposing to delete a topic or light queue. */
+/* Proposes the waiting readers, which have not pulled yet. Call it before a deletion of a topic or light queue. */
 void reader_tracker_before_delete(const struct front *f);
 
 /* Returns the wall-clock time at which the row expires unless its reader is seen again. */
