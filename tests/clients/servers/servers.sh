@@ -2,7 +2,7 @@
 # All listen on and register at 127.0.0.1; their data and logs are in $B/servers/run, wiped at each start.
 
 readonly servers=$B/servers
-readonly server_boot_s=90
+readonly server_boot_s=300
 declare -A server_pid=()
 
 build_servers() { # profile
