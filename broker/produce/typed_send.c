@@ -9,6 +9,7 @@
 #include "common/base/cut.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/grpc_fields.h"
+#include "common/protocol/lite.h"
 
 /* The attributes are JSON that the broker has written, without blanks. Parsing them for each send would be slow. */
 static struct str type_of(const struct topic *topic)
@@ -62,6 +63,8 @@ bool typed_send_prepare(const struct request *req, struct str type, struct send_
         return false;
     }
     struct str group = message_property(in->properties, PROP_SHARDING_KEY);
+    if (group.len == 0)
+        group = message_property(in->properties, PROP_LITE_TOPIC);
     if (group.len > 0 && topic->write_queues > 0)
         in->queue_id = queue_of_group(req, topic, group);
     return true;

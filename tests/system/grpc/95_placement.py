@@ -33,7 +33,8 @@ def queues_of(replica, topic, count):
 
 def await_route(replicas, topic, writable):
     def count(client):
-        return sum(queue.integer(3) == READ_WRITE for queue in client.call("QueryRoute", {1: client.topic, 2: client.endpoints}).messages(2))
+        queues = client.call("QueryRoute", {1: client.topic, 2: client.endpoints}).messages(2)
+        return sum(queue.integer(3) == READ_WRITE for queue in queues)
 
     for replica in replicas:
         client = Consumer(replica.port + 5, topic, "unused")
@@ -44,7 +45,8 @@ def start_two(root, placement):
     mqadmin.new_group(root)
     settings = {"port": mqadmin.PORT, "peer_port": mqadmin.PEER_PORT, "namesrvAddr": mqadmin.NAMESRV}
     settings |= {"grpcMessageGroupPlacement": placement, "autoCreateTopicEnable": "false"}
-    pair = [Replica(root, n, brokerName=name, grpcServerPort=mqadmin.PORT + 10 * n + 5, **settings) for n, name in enumerate("ab")]
+    pair = [Replica(root, n, brokerName=name, grpcServerPort=mqadmin.PORT + 10 * n + 5, **settings)
+            for n, name in enumerate("ab")]
     for replica in pair:
         until(replica.start().ready, "the broker serves")
     return pair
@@ -65,15 +67,16 @@ def two_groups_share_the_hash_of_a_cluster(root):
     assert queues_of(a, "split", 3) + queues_of(b, "split", 5) == whole == queues_of(a, "closed", 8)
 
 
-def a_lite_topic_stays_on_one_group(root):
+def a_lite_topic_stays_in_one_queue(root):
     pair = start_two(root, "MODULO")
     for replica in pair:
-        put_topic(replica, "sessions", 1, "LITE")
-    await_route(pair, "sessions", 2)
+        put_topic(replica, "sessions", 3, "LITE")
+    await_route(pair, "sessions", 6)
     for replica in pair:
         send_keys(replica, "sessions", LITE)
-    on_a, on_b = (queues_of(replica, "sessions", 1)[0] for replica in pair)
-    assert on_a and on_b and len(on_a + on_b) == 2 * len(KEYS) and set(on_a).isdisjoint(on_b)
+    queues = [bodies for replica in pair for bodies in queues_of(replica, "sessions", 3)]
+    assert all(queues) and sum(map(len, queues)) == 2 * len(KEYS)
+    assert sum(len(set(bodies)) for bodies in queues) == len(KEYS)
 
 
 def keys_keep_their_queues_while_a_resize_is_announced(root):
@@ -86,5 +89,6 @@ def keys_keep_their_queues_while_a_resize_is_announced(root):
     assert queues_of(leader, "orders", 8) == [2 * bodies for bodies in before] + [[]] * 4
 
 
-TESTS = two_groups_share_the_hash_of_a_cluster, a_lite_topic_stays_on_one_group, keys_keep_their_queues_while_a_resize_is_announced
+TESTS = (two_groups_share_the_hash_of_a_cluster, a_lite_topic_stays_in_one_queue,
+         keys_keep_their_queues_while_a_resize_is_announced)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
