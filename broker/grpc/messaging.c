@@ -11,6 +11,7 @@
 #include "broker/grpc/gossip.h"
 #include "broker/grpc/health_service.h"
 #include "broker/grpc/methods.h"
+#include "broker/grpc/route_cache.h"
 #include "broker/grpc/telemetry.h"
 #include "broker/grpc/transaction.h"
 #include "common/base/mem.h"
@@ -194,6 +195,7 @@ void messaging_free(struct messaging *messaging)
         return;
     consume_close(&messaging->gateway);
     health_service_free(messaging->health);
+    route_cache_free(&messaging->gateway);
     gossip_free(messaging->gateway.gossip);
     sessions_free(messaging->gateway.sessions);
     bridge_free(messaging->gateway.bridge);

@@ -11,6 +11,7 @@
 #include "broker/grpc/core/status.h"
 #include "broker/grpc/core/values.h"
 #include "broker/grpc/methods.h"
+#include "broker/grpc/route_cache.h"
 #include "broker/grpc/submission.h"
 #include "broker/grpc/telemetry.h"
 #include "broker/grpc/transaction.h"
@@ -24,8 +25,9 @@
 /* Where the messages of a call go. It is the call's data. */
 struct destination {
     struct str topic;
-    struct str key;                  /* It chooses among the broker groups, unless it is empty. */
-    const struct route_group *group; /* It is NULL if the local leader chooses the queue. */
+    struct str key; /* It chooses among the broker groups, unless it is empty. */
+    const struct route_group
+        *group; /* It is lent until the send, and NULL if the local leader chooses the queue. */
     uint32_t queue_id;
 };
 
@@ -40,6 +42,9 @@ static Mq__Status *failure_of(struct call *call, const struct remoting_cmd *resp
 static void on_sent(void *arg, const struct remoting_cmd *sent)
 {
     struct call *call = arg;
+    const struct destination *to = call->data;
+    if (to->group && sent->code == RC_SERVICE_NOT_AVAILABLE) /* The SDK's retry must find a new leader. */
+        route_cache_expire(call->gateway, to->topic);
     if (sent->code != RC_SUCCESS) {
         call_respond_status(call, failure_of(call, sent));
         return;
@@ -76,13 +81,14 @@ static void submit(struct call *call, int32_t code, struct str topic, const stru
     /* The producer group is named like the topic, as with RocketMQ's proxy. */
     remoting_put_str(&out, "a", topic);
     remoting_put_str(&out, "b", topic);
-    if (call->gateway->front->settings->grpc_auto_create_topic)
+    const struct destination *to = call->data;
+    /* A cached route must not bring back a topic that was deleted. */
+    if (call->gateway->front->settings->grpc_auto_create_topic && !to->group)
         remoting_put_str(&out, "c", STR(ROUTE_TEMPLATE_TOPIC));
     remoting_put_i64(&out, "d", ROUTE_TEMPLATE_QUEUES);
     remoting_put_i64(&out, "g", first->born_ms);
     remoting_put_str(&out, "i", first->properties);
     remoting_put_str(&out, FIELD_MESSAGE_TYPE, str_of(type->name));
-    const struct destination *to = call->data;
     if (to->group) {
         remoting_put_i64(&out, FIELD_CHOSEN_QUEUE, to->queue_id);
         route_send(call, to->group, &out, body, on_sent, call);
@@ -189,7 +195,7 @@ static void choose_group(struct destination *to, const struct route *route)
     uint32_t count = 0;
     for (uint32_t i = 0; i < route->count; i++)
         count += write_queues(&route->groups[i]);
-    if (route->is_template || count == 0 || (route->count == 1 && route->groups[0].is_local))
+    if (count == 0 || (route->count == 1 && route->groups[0].is_local))
         return;
     to->queue_id = typed_send_consistent_hash(to->key, count);
     for (to->group = route->groups; to->queue_id >= write_queues(to->group); to->group++)
@@ -229,7 +235,7 @@ void send_message_handle(struct call *call)
     if (failure)
         call_respond_status(call, failure);
     else if (to->key.len > 0)
-        route_query(call, to->topic, NULL, on_route);
+        route_cache_query(call, to->topic, on_route);
     else
         convert_and_submit(call);
 }

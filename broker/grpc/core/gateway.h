@@ -29,6 +29,7 @@ struct gateway {
     bool (*on_producer_request)(struct session *session, const struct remoting_cmd *request);
     struct gossip *gossip;
     struct grpc_consume *consume; /* This belongs to broker/grpc/consume. */
+    struct cached_route *routes;  /* This table belongs to route_cache.c. */
     uint32_t calls;               /* This many calls are not finished. */
     bool stopping;                /* The broker is shutting down, so nothing should begin to wait. */
 };

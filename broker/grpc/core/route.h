@@ -22,6 +22,7 @@ struct route {
     struct route_group *groups;
     uint32_t count;
     bool is_template; /* The topic does not exist yet. */
+    bool is_complete; /* Every broker group has said whether it has the topic. */
 };
 
 /* Gets the route, which lies in the call's arena, or NULL and the cause. */

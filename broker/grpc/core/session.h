@@ -48,6 +48,8 @@ struct session {
     char **topics; /* It has sent transactions to these topics; see telemetry_add_topic. */
     uint32_t topic_count, topic_cap;
 
+    LIST_HEAD(, route_waiter) route_waiters; /* These belong to route_cache.c. */
+
     bool terminated; /* The client has sent NotifyClientTermination. */
     bool ended;      /* on_session_end was called. The client's later calls get a new session. */
 
