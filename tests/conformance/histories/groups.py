@@ -80,14 +80,14 @@ class Group:
             each.response = response
         return code, found
 
-    def doomed(self):
+    def pending_dead_letters(self):
         """Returns the numbers of the messages that a server may still have to make dead letters of."""
         corrupt = {m.number for m in self.history.messages.values() if m.is_corrupt and self.is_grpc} - self.finished_early
         return corrupt | {number for number in self.failed if self.failures[number] > self.join.retries}
 
     def drain(self, consumer):
         # A call that finds only messages that become dead letters returns nothing, although others may wait.
-        empty_calls = len(self.doomed())
+        empty_calls = len(self.pending_dead_letters())
         # The limit ends the loop if a server repeats messages without end.
         while len(consumer.held) <= 4 * len(self.history.messages):
             code, found = self.fetch(consumer)
@@ -139,7 +139,7 @@ class Group:
         self.compare_held(undisturbed)
         self.is_current = codes.ours == OK
         if self.is_current and not (self.ordered and self.held.ours):
-            self.failed -= self.doomed()
+            self.failed -= self.pending_dead_letters()
 
     def agree(self):
         return names(self.held.ours) == names(self.held.theirs)

@@ -60,12 +60,12 @@ class Run:
             result = self.play(script, PATIENCE_S << replay)
             if result.signature == first.signature:
                 continue
-            if is_ours_unsteady(first, result):
+            if is_ours_flaky(first, result):
                 result = first
             elif result.difference:
                 return self.judge_other(first, result, origin)
             else:
-                self.note_unsteady(first)
+                self.note_flaky(first)
             break
         return self.record(result, origin)
 
@@ -73,17 +73,17 @@ class Run:
         """Two plays have shown different things. The third decides."""
         third = self.play(first.script, PATIENCE_S << REPLAYS)
         if not third.difference:
-            self.note_unsteady(first)
+            self.note_flaky(first)
         return self.record(third, origin)
 
-    def note_unsteady(self, result):
-        print(f"not repeated: {self.save('unsteady', result)}: {result.difference}", flush=True)
+    def note_flaky(self, result):
+        print(f"not repeated: {self.save('flaky', result)}: {result.difference}", flush=True)
         with self.lock:
             self.counts["histories", "with a difference that did not repeat"] += 1
 
     def record(self, result, origin):
         if result.difference and result.difference.theirs == PROXY_TIMEOUT:
-            self.note_unsteady(result)
+            self.note_flaky(result)
             result = replace(result, difference=None)
         with self.lock:
             self.counts.update(result.check.counts)
@@ -102,13 +102,15 @@ class Run:
         return short if short.signature == result.signature else result
 
 
-def is_ours_unsteady(first, replay):
+def is_ours_flaky(first, replay):
     """Tells whether both servers agreed, in the replay, on what RocketMQ had said the first time."""
     difference = first.difference
     if difference.what == "connection":
         return difference.theirs == "answers"
-    agreed = replay.check.agreed.get((first.check.step, difference.what), [])
-    return difference.theirs in agreed and difference.ours not in agreed
+    if difference.what in ("message", "more than was asked for"):  # No timing explains these.
+        return True
+    key = first.check.step, difference.what
+    return replay.check.agreed.get(key, [])[len(first.check.agreed.get(key, [])) :][:1] == [difference.theirs]
 
 
 def saved_scripts(paths):
