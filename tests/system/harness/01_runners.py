@@ -70,6 +70,7 @@ def ci_counts(root):
         ("echo 5 passed, 0 failed", (0, "6 passed, 0 failed, 0 skipped")),
         ("echo 5 passed, 2 failed, 0 skipped; exit 1", (1, "6 passed, 2 failed, 0 skipped")),
         ("echo 5 passed, 0 failed, 0 skipped; exit 1", (1, "6 passed, 1 failed, 0 skipped")),
+        ("echo 0 passed, 0 failed", (1, "1 passed, 1 failed, 0 skipped")),
         ("echo 5 passed, 0 failed, 1 skipped", (1, "6 passed, 1 failed, 1 skipped")),
         ("echo SKIP other: why", (1, "2 passed, 1 failed, 1 skipped")),
         ("echo SKIP known: why", (0, "2 passed, 0 failed, 1 skipped")),
@@ -113,8 +114,9 @@ def the_release_check_resumes(root):
         status, _, output = shell(root, "exec setsid --wait .ci/run --all", **{"COMMIT": "aaa", **env})
         verdict = re.findall(r"^the release check of (.*)", output, re.MULTILINE)
         assert (status == 0) == any(line.endswith("PASSED") for line in verdict), output
-        return set(re.findall(r"^==== (\S+) begins", output, re.MULTILINE)) - {"deps"}, verdict
+        return set(re.findall(r"^==== (\S+) begins", output, re.MULTILINE)) - {"deps", "build"}, verdict
 
+    assert shell(root, ".ci/run check", COMMIT="aaa")[0] == 0  # It has not built this commit, so it does not count.
     before, verdict = check(GOAL="ARCHS=aarch64", DOES="kill -KILL 0")
     assert {"check", "lint", "sdks", "fuzz"} <= before and "arm-chaos" not in before and not verdict, (before, verdict)
     after, verdict = check(GOAL="check-arm64-chaos", DOES="exit 1")
