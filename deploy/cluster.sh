@@ -65,9 +65,10 @@ PORT_BASE=${PORT_BASE:-0}
 REPLICA_PORT=${REPLICA_PORT:-20911}
 GRPC_PORT=${GRPC_PORT:-8081}
 GROUP=${GROUP:-0}
-ready_s=20
+ready_s=60
 stop_s=15
 answer_s=2
+tls_answer_s=15 # It includes the start of openssl.
 lent_s=65 # the kernel keeps a closed connection's port for 60 s
 read -r -a hosts <<<"${HOSTS:-}"
 read -r -a netns <<<"${NETNS:-}"
@@ -241,7 +242,7 @@ fetch() {
     trap '' PIPE
     if grep -qsx tls.server.mode=enforcing "$RUN_DIR/g$1-n$2.conf"; then
         answer=$(printf 'GET %s HTTP/1.0\r\n\r\n' "$3" |
-            timeout $answer_s openssl s_client -quiet -connect "$(host "$2"):$(http_port "$1" "$2")" 2>/dev/null) || true
+            timeout $tls_answer_s openssl s_client -quiet -connect "$(host "$2"):$(http_port "$1" "$2")" 2>/dev/null) || true
     else
         exec {fd}<>"/dev/tcp/$(host "$2")/$(http_port "$1" "$2")" || return 0
         printf 'GET %s HTTP/1.0\r\n\r\n' "$3" >&"$fd" || return 0

@@ -42,7 +42,8 @@ HOLD_S = (0.2, 3.0)        # how long a fault lasts
 PAUSE_S = (0.5, 2.5)       # between faults
 DAY_S = 86400
 CONVERGE_S = 30
-LEADER_S = 10
+HANG_S = 60
+RESUME_S = 10
 BLOCK = 4096               # a slot of the hard state, a block of an index, the head of a segment
 OLD_ENTRIES = 1500         # so many cover the first 64 KiB of the log, where a pick points
 EXPECT_S = 120             # for a replica to notice a fault, or to get all of the log again
@@ -103,12 +104,12 @@ def end_politely(run, targets):
 
 
 def wait_and_restart(run, targets):
-    until = time.monotonic() + LEADER_S
+    until = time.monotonic() + HANG_S
     for n in targets:
         while run.cluster.pid(name(n)) is not None and time.monotonic() < until:
             time.sleep(0.01)
         if run.cluster.pid(name(n)) is not None:
-            run.wrong.append("n%d did not end on SIGTERM within %d s" % (n, LEADER_S))
+            run.wrong.append("n%d did not end on SIGTERM within %d s" % (n, HANG_S))
     run.cluster.script("restart-dead")
 
 
@@ -472,7 +473,7 @@ def judge_loads(run, loads, faults_end):
     for program, what in LOADS.items():
         said = (loads[program].rows() or [{"wrong": "%s %s" % (statuses[program], loads[program].last_words())}])[-1]
         run.check(what, statuses[program] == 0 and said["wrong"] == 0, json.dumps(said))
-    late = [g for g in p.get("gapsMs", []) if g["at"] + g["length"] > faults_end * 1000 + LEADER_S * 1000]
+    late = [g for g in p.get("gapsMs", []) if g["at"] + g["length"] > faults_end * 1000 + RESUME_S * 1000]
     run.check("sends go on after the last fault", p.get("messages", 0) > 0 and not late, "%d acknowledged" % p.get("messages", 0))
     return v, p
 

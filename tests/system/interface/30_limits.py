@@ -11,7 +11,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import grpc_consumer as grpc
 from brokers import HEARTBEAT, PROGRAM, PULL, SEND, code_of, frame, messages, pull_fields, refusal, run, until
-from closed import Closed
+from closed import Closed, answers
 from grpc_client import PING, GrpcError
 from grpc_client import frame as http2_frame
 from grpc_cluster import create, start
@@ -80,7 +80,7 @@ def start_pops(leader, replica, count):
     request = frame({"code": POP, "opaque": 1, "flag": 0, "extFields": fields})
     for sent in range(10000, count + 1, 10000):
         waiting.sock.sendall(request * 10000)
-        until(lambda n=sent: waiting_pops(admin) == n, f"{sent} pops wait")
+        until(lambda n=sent: answers(waiting_pops, admin) == n, f"{sent} pops wait")
     return waiting
 
 
@@ -170,6 +170,7 @@ def locks(root):
     cluster.add_topics(*topics, queues=50001)
     cluster.add_user("worker", {"Topic:t*": "Sub", "Group:g": "Sub"})
     client = cluster.group.wait().client(key=cluster.keys["worker"])
+    ask_for_locks(client, UNLOCK, "c", [])  # A connection must sign soon, and the next request takes long to build.
     every = [(topic, queue) for topic in topics for queue in range(50000)]
     assert ask_for_locks(client, LOCK, "c", every) == every
     assert ask_for_locks(client, LOCK, "c", [("t0", 50000)]) == []
