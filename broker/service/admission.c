@@ -299,6 +299,11 @@ static bool admit(void *arg, struct dispatch *d, struct request *req, const stru
         return false;
     }
     const union addr *peer = &g->peer;
+    union addr forwarded_for;
+    if (req->conn && cluster_key_get_client(a->f->cluster_key, req->cmd, &forwarded_for)) {
+        req->client = forwarded_for;
+        peer = &req->client;
+    }
     struct access_verdict v;
     note_changes(a);
     if (req->conn)
@@ -438,6 +443,8 @@ bool admission_sign_for(struct admission *a, struct request *req, struct remotin
         return false;
     if (v.user) {
         struct signer signer = {.access_key = str_of(account_name(v.user))};
+        if (request_code_effect(req->cmd->code) == EFFECT_SENDS)
+            cluster_key_put_client(a->f->cluster_key, out, signer.access_key, &req->client);
         signature_key_init(&signer.key, str_of(v.user->secret));
         signature_put(&signer, out, req->cmd->body, signature);
         signature_key_wipe(&signer.key);

@@ -14,18 +14,21 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/json/json.h"
+#include "common/net/addr.h"
 #include "common/text/secret.h"
 #include "common/text/user_file.h"
 
-#define SETTING        "innerClientAuthenticationCredentials"
-#define TEXT_MAX_BYTES 4096u
-#define TEXT_NODES_MAX 16u
-#define NAME_MAX_BYTES 127u
-#define FIELD_TIME     "ClusterTime"
-#define FIELD_SEAL     "ClusterSeal"
-#define MAC_BYTES      32u
-#define SEAL_CHARS     44u   /* MAC_BYTES in Base64 */
-#define OWN_CODES_MIN  30000 /* where our own request codes begin, see requests.def */
+#define SETTING           "innerClientAuthenticationCredentials"
+#define TEXT_MAX_BYTES    4096u
+#define TEXT_NODES_MAX    16u
+#define NAME_MAX_BYTES    127u
+#define FIELD_TIME        "ClusterTime"
+#define FIELD_SEAL        "ClusterSeal"
+#define FIELD_CLIENT      "ClusterClient"
+#define FIELD_CLIENT_SEAL "ClusterClientSeal"
+#define MAC_BYTES         32u
+#define SEAL_CHARS        44u   /* MAC_BYTES in Base64 */
+#define OWN_CODES_MIN     30000 /* where our own request codes begin, see requests.def */
 
 struct secret {
     EVP_MAC_CTX *mac; /* has its key, and is copied for each request */
@@ -146,14 +149,19 @@ static void make_seal(const struct secret *secret, int32_t code, const struct re
     EVP_EncodeBlock((uint8_t *)seal, bytes, sizeof bytes);
 }
 
+static char *reserve_text(struct remoting_out *out, uint32_t bytes)
+{
+    ENSURE(sizeof out->text - out->text_len >= bytes);
+    out->text_len += bytes;
+    return out->text + out->text_len - bytes;
+}
+
 void cluster_key_seal(const struct cluster_key *key, struct remoting_out *out, struct str body)
 {
     if (!key)
         return;
     remoting_put_i64(out, FIELD_TIME, (int64_t)clock_wall_ms());
-    ENSURE(sizeof out->text - out->text_len > SEAL_CHARS);
-    char *seal = out->text + out->text_len;
-    out->text_len += SEAL_CHARS;
+    char *seal = reserve_text(out, SEAL_CHARS + 1);
     make_seal(&key->secrets[0], out->code, out->fields, out->field_count, body, seal);
     remoting_put_str(out, FIELD_SEAL, (struct str){seal, SEAL_CHARS});
 }
@@ -204,4 +212,43 @@ int cluster_key_check(const struct cluster_key *key, const struct remoting_cmd *
             return 0;
     }
     return err_set(err, ERR_NO_PERMISSION, "the request was changed, or its sender has another " SETTING);
+}
+
+/* ---- the clients of forwarded requests ---- */
+
+/* No request has code 0, so this seal fits no request. */
+static void seal_client(const struct secret *secret, struct str address, struct str time, struct str user,
+                        char seal[SEAL_CHARS + 1])
+{
+    const struct remoting_field fields[] = {{STR(FIELD_CLIENT), address}, {STR(FIELD_TIME), time}};
+    make_seal(secret, 0, fields, 2, user, seal);
+}
+
+void cluster_key_put_client(const struct cluster_key *key, struct remoting_out *out, struct str user,
+                            const union addr *client)
+{
+    if (!key)
+        return;
+    char *address = reserve_text(out, ADDR_TEXT_MAX), *seal = reserve_text(out, SEAL_CHARS + 1);
+    addr_text(client, address);
+    remoting_put_i64(out, FIELD_TIME, (int64_t)clock_wall_ms());
+    seal_client(&key->secrets[0], str_of(address), out->fields[out->field_count - 1].value, user, seal);
+    remoting_put_str(out, FIELD_CLIENT, str_of(address));
+    remoting_put_str(out, FIELD_CLIENT_SEAL, (struct str){seal, SEAL_CHARS});
+}
+
+bool cluster_key_get_client(const struct cluster_key *key, const struct remoting_cmd *cmd, union addr *client)
+{
+    struct str claimed = remoting_str(cmd, FIELD_CLIENT_SEAL);
+    if (!key || claimed.len != SEAL_CHARS || check_time(cmd, NULL) != 0)
+        return false;
+    struct str address = remoting_str(cmd, FIELD_CLIENT);
+    char seal[SEAL_CHARS + 1], host[ADDR_HOST_MAX];
+    uint16_t port;
+    for (const struct secret *secret = key->secrets; secret < key->secrets + key->count; secret++) {
+        seal_client(secret, address, remoting_str(cmd, FIELD_TIME), signature_access_key(cmd), seal);
+        if (CRYPTO_memcmp(seal, claimed.p, SEAL_CHARS) == 0)
+            return addr_split(address, host, sizeof host, &port) == 0 && addr_numeric(host, port, client);
+    }
+    return false;
 }

@@ -54,4 +54,14 @@ bool cluster_key_is_claimed(const struct cluster_key *key, const struct remoting
 int cluster_key_check(const struct cluster_key *key, const struct remoting_cmd *cmd,
                       struct err *err) MUSTCHECK;
 
+union addr;
+
+/* Adds the address of the client for which a broker forwards a request to another group, with a seal that holds for
+ * this user only. The user's signature must follow. */
+void cluster_key_put_client(const struct cluster_key *key, struct remoting_out *out, struct str user,
+                            const union addr *client);
+/* Returns true, and that address, if the request has a valid and recent one. */
+bool cluster_key_get_client(const struct cluster_key *key, const struct remoting_cmd *cmd,
+                            union addr *client);
+
 #endif

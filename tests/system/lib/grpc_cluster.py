@@ -35,9 +35,9 @@ def signed(user):
     return {"x-mq-date-time": date, "authorization": f"MQv2-HMAC-SHA1 Credential={user}, Signature={signature}"}
 
 
-def add_user(replica, name, *resources):
+def add_user(replica, name, *resources, **conditions):
     admin = replica.client()
     admin.call(CREATE_USER, {"username": name}, json.dumps({"username": name, "password": SECRET, "userType": "Normal"}).encode())
-    entries = [{"resource": resource, "actions": ["Pub", "Sub"], "decision": "Allow"} for resource in resources]
+    entries = [{"resource": resource, "actions": ["Pub", "Sub"], "decision": "Allow"} | conditions for resource in resources]
     acl = {"subject": f"User:{name}", "policies": [{"policyType": "Custom", "entries": entries}]}
     admin.call(CREATE_ACL, {"subject": acl["subject"]}, json.dumps(acl).encode())
