@@ -25,10 +25,9 @@
 /* Where the messages of a call go. It is the call's data. */
 struct destination {
     struct str topic;
-    struct str key; /* It chooses among the broker groups, unless it is empty. */
-    const struct route_group
-        *group; /* It is lent until the send, and NULL if the local leader chooses the queue. */
-    uint32_t queue_id;
+    struct str key;                  /* It chooses among the broker groups, unless it is empty. */
+    const struct route_group *group; /* It is lent until the send. NULL stands for the local one. */
+    int64_t queue_id;                /* With -1, the group's leader chooses. */
 };
 
 static Mq__Status *failure_of(struct call *call, const struct remoting_cmd *response)
@@ -89,12 +88,12 @@ static void submit(struct call *call, int32_t code, struct str topic, const stru
     remoting_put_i64(&out, "g", first->born_ms);
     remoting_put_str(&out, "i", first->properties);
     remoting_put_str(&out, FIELD_MESSAGE_TYPE, str_of(type->name));
-    if (to->group) {
+    if (to->queue_id >= 0)
         remoting_put_i64(&out, FIELD_CHOSEN_QUEUE, to->queue_id);
+    if (to->group)
         route_send(call, to->group, &out, body, on_sent, call);
-    } else {
+    else
         bridge_send(call, &out, body, on_sent, call);
-    }
 }
 
 /* The messages of a batch go to one queue, so they must agree in all that chooses it. */
@@ -189,17 +188,20 @@ static uint32_t write_queues(const struct route_group *group)
     return group->writable ? group->write_queues : 0;
 }
 
-/* A single broker group needs no choice, and its leader knows better how many queues there are. */
+/* If one group has all queues, its leader chooses among them: only it knows the phase of a resize. */
 static void choose_group(struct destination *to, const struct route *route)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < route->count; i++)
         count += write_queues(&route->groups[i]);
-    if (count == 0 || (route->count == 1 && route->groups[0].is_local))
+    if (count == 0)
         return;
-    to->queue_id = typed_send_consistent_hash(to->key, count);
-    for (to->group = route->groups; to->queue_id >= write_queues(to->group); to->group++)
-        to->queue_id -= write_queues(to->group);
+    uint32_t queue_id = typed_send_consistent_hash(to->key, count);
+    const struct route_group *group = route->groups;
+    for (; queue_id >= write_queues(group); group++)
+        queue_id -= write_queues(group);
+    to->queue_id = write_queues(group) < count ? (int64_t)queue_id : -1;
+    to->group = to->queue_id < 0 && group->is_local ? NULL : group;
 }
 
 static void on_route(struct call *call, const struct route *route, Mq__Status *failure)
@@ -212,7 +214,7 @@ static void on_route(struct call *call, const struct route *route, Mq__Status *f
         call_respond_status(call, failure);
 }
 
-static struct str cluster_key(const struct settings *settings, const Mq__SystemProperties *system)
+static struct str placement_key(const struct settings *settings, const Mq__SystemProperties *system)
 {
     if (!system)
         return STR("");
@@ -230,7 +232,8 @@ void send_message_handle(struct call *call)
     }
     const Mq__Message *message = request->messages[0];
     struct destination *to = call->data = arena_new(&call->arena, 1, sizeof *to);
-    to->key = cluster_key(call->gateway->front->settings, message->system_properties);
+    to->queue_id = -1;
+    to->key = placement_key(call->gateway->front->settings, message->system_properties);
     Mq__Status *failure = resource_topic(call, message->topic, &to->topic);
     if (failure)
         call_respond_status(call, failure);

@@ -1,17 +1,23 @@
 #!/usr/bin/env python3
 """Where the messages of a message group or lite topic go: with each grpcMessageGroupPlacement, and two broker groups."""
 
+import json
 import os
+import socket
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import mqadmin
-from brokers import Replica, run, until
-from grpc_cluster import PUT_TOPIC, start
+from brokers import SEND, Replica, code_of, run, until
+from closed import Daemon, answers, write_secretly
+from grpc_client import Connection
+from grpc_cluster import PUT_TOPIC, SECRET, add_user, signed
 from grpc_consumer import FIFO, LITE, OK, Consumer, code_in
 
 TYPE, MESSAGE_GROUP, LITE_TOPIC = 6, 17, 21
-READ_WRITE = 4
+READ_WRITE, NO_PERMISSION = 4, 16
+CLIENT_IP = "127.0.0.7"
 KEYS = [f"order-{number}" for number in range(40)]
 
 
@@ -80,15 +86,41 @@ def a_lite_topic_stays_in_one_queue(root):
 
 
 def keys_keep_their_queues_while_a_resize_is_announced(root):
-    _, leader = start(root, grpcMessageGroupPlacement="PROXY_LOCAL")
-    put_topic(leader, "orders", 4)
-    send_keys(leader, "orders")
-    before = queues_of(leader, "orders", 4)
-    put_topic(leader, "orders", 8, keepOrder="true", graceMs=3600000)
-    send_keys(leader, "orders")
-    assert queues_of(leader, "orders", 8) == [2 * bodies for bodies in before] + [[]] * 4
+    pair = owner, _ = start_two(root, "PROXY_CLUSTER")
+    put_topic(owner, "orders", 4)
+    await_route(pair, "orders", 4)
+    send_keys(owner, "orders")
+    before = queues_of(owner, "orders", 4)
+    put_topic(owner, "orders", 8, keepOrder="true", graceMs=3600000)
+    await_route(pair, "orders", 8)
+    for replica in pair:
+        send_keys(replica, "orders")
+    assert queues_of(owner, "orders", 8) == [3 * bodies for bodies in before] + [[]] * 4
+
+
+def a_forwarded_send_has_its_clients_address(root):
+    admin = write_secretly(f"{root}/admin.json", json.dumps({"username": "admin", "password": SECRET}))
+    key = write_secretly(f"{root}/key.json", json.dumps({"accessKey": "cluster", "secretKey": os.urandom(16).hex()}))
+    settings = {"authenticationEnabled": "true", "innerClientAuthenticationCredentialsFile": key}
+    settings["namesrvAddr"] = Daemon(root, "mqnamesrv", 19391, kvConfigPath=f"{root}/kv.json", **settings).start().address
+    settings |= {"authorizationEnabled": "true", "initAuthenticationUserFile": admin}
+    near, far = (Replica(root, n, brokerName=name, grpcServerPort=19305 + 10 * n, **settings).start() for n, name in enumerate("ab"))
+    for replica in near, far:
+        replica.key = "admin", SECRET
+        until(lambda r=replica: r.ready() and answers(r.status), "the first user is there")
+        add_user(replica, "app", "Topic:sessions", sourceIps=[CLIENT_IP])
+    put_topic(far, "sessions", 1, "LITE")
+    producer = Consumer(near.port + 5, "sessions", "unused")
+    sock = socket.create_connection(("127.0.0.1", near.port + 5), 60, (CLIENT_IP, 0))
+    producer.connection = Connection(near.port + 5, metadata=producer.connection.metadata | signed("app"), sock=sock)
+    request = {1: producer.topic, 2: producer.endpoints}
+    until(lambda: [queue.message(4).text(1) for queue in producer.call("QueryRoute", request).messages(2)] == ["b"], "a route")
+    assert code_in(producer.send(b"forwarded", {TYPE: LITE, LITE_TOPIC: "chat"})) == OK
+    assert socket.inet_ntoa(far.client().pull("sessions", 0, 0)[1][48:52]) == CLIENT_IP
+    claim = {"ClusterClient": f"{CLIENT_IP}:1", "ClusterClientSeal": "A" * 44, "ClusterTime": int(time.time() * 1000)}
+    assert code_of(far.client(key=("app", SECRET)).call, SEND, claim | {"b": "sessions"}, b"forged") == NO_PERMISSION
 
 
 TESTS = (two_groups_share_the_hash_of_a_cluster, a_lite_topic_stays_in_one_queue,
-         keys_keep_their_queues_while_a_resize_is_announced)
+         keys_keep_their_queues_while_a_resize_is_announced, a_forwarded_send_has_its_clients_address)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
