@@ -119,6 +119,18 @@ static bool is_abandoned(const struct pending *p)
     return p->flags & ROW_SEND && !p->reply.oneway && connection_is_closed(p->connection);
 }
 
+static const char *cause_of_wait(struct pending *p)
+{
+    const struct gate *g = p->gate;
+    if (!g->role.serving && !gate_must_hold_back(g, p->flags))
+        return "waited for a leader";
+    if (!connection_is_next(p, g->way))
+        return "earlier requests of this connection took too long";
+    if (g->role.serving && !(p->flags & ROW_WRITE))
+        return "waited for a majority to confirm the leader";
+    return "too much waits for commit (proposalsMaxBytes)";
+}
+
 static void try_again(struct pending *p)
 {
     struct gate *g = p->gate;
@@ -132,10 +144,7 @@ static void try_again(struct pending *p)
     } else if (connection_refuses(p)) {
         refuse_behind(p);
     } else if (loop_now_ms(g->opts.loop) >= p->deadline_ms) {
-        bool has_leader = g->role.serving || gate_must_hold_back(g, p->flags);
-        gate_give_up(p, !has_leader                      ? "waited for a leader"
-                        : !connection_is_next(p, g->way) ? "earlier requests of this connection took too long"
-                                                         : "too much waits for commit (proposalsMaxBytes)");
+        gate_give_up(p, cause_of_wait(p));
     } else if (connection_is_next(p, g->way) && !gate_relayed(p) && can_handle(g, p->flags)) {
         handle_again(p);
     }

@@ -32,20 +32,20 @@ struct gate {
     struct connections connections;
     struct pending_list waiting;
     uint64_t waiting_count;
-    struct pending_list pulls; /* RELAYED, with ROW_LONG: the leader may hold them */
-    struct pending_list early; /* PROPOSED and EARLY_WANTED, in the order of the log */
-    struct forecast forecast;  /* for them */
-    uint64_t held_bytes;       /* of frames and records, see is_held */
-    struct pending *next;      /* the round under way tries this one next; NULL: none is under way */
-    uint64_t tries_left;       /* It ends that round, which requests that come back would prolong for ever. */
-    bool news;                 /* since the last round began: there will be another one at once */
-    bool crowded;              /* the log had no room for one: the others need not try in this round */
-    bool paused;               /* See gate_pause. */
-    struct pending *handled;   /* whose handler runs; NULL: none, or it has ended */
-    uint64_t kept, kept_pulls; /* KEPT: short ones, and pulls of our own clients */
-    bool ending;               /* this process ends: pulls wait for nothing any more ... */
-    bool stopped;              /* ... and nor does anybody else */
-    bool had_outage;           /* See gate_take_outage. */
+    struct pending_list pulls;    /* RELAYED, with ROW_LONG: the leader may hold them */
+    struct pending_list early;    /* PROPOSED and EARLY_WANTED, in the order of the log */
+    struct forecast forecast;     /* for them */
+    uint64_t held_bytes;          /* of frames and records, see is_held */
+    struct pending *next;         /* the round under way tries this one next; NULL: none is under way */
+    uint64_t tries_left;          /* Limits the round, which returning requests could prolong for ever. */
+    bool news;                    /* since the last round began: there will be another one at once */
+    bool crowded;                 /* the log had no room for one: the others need not try in this round */
+    bool paused;                  /* See gate_pause. */
+    struct pending *handled;      /* whose handler runs; NULL: none, or it has ended */
+    uint64_t kept, kept_pulls;    /* KEPT: short ones, and pulls of our own clients */
+    bool ending;                  /* this process ends: pulls wait for nothing any more ... */
+    bool stopped;                 /* ... and nor does anybody else */
+    bool had_outage;              /* See gate_take_outage. */
     uint64_t relays, long_relays; /* under way; of these, with ROW_LONG */
     uint64_t forwarded_bytes;     /* It counts this term's writes among them; proposalsMaxBytes limits it. */
     struct timer retry;

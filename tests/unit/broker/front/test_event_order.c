@@ -40,6 +40,16 @@ START_TEST(a_follower_names_the_limit_on_forwarding)
 }
 END_TEST
 
+START_TEST(a_leader_without_a_lease_names_that_cause)
+{
+    rig.settings.park_read_ms = 1;
+    rig.lease = false;
+    rig_ask(1, GET_MAX_OFFSET, "topic", "TBW102", "queueId", "0");
+    rig_until(rig_answered(1));
+    ck_assert(str_starts(rig_answer(1)->remark, "waited for a majority"));
+}
+END_TEST
+
 static void expect_for_unknown_user(int32_t code)
 {
     struct signer signer = {.access_key = STR("newcomer")};
@@ -97,6 +107,7 @@ int main(void)
     tcase_add_checked_fixture(t, rig_begin, rig_end);
     tcase_add_test(t, writes_at_a_former_leader_do_not_block_others);
     tcase_add_test(t, a_follower_names_the_limit_on_forwarding);
+    tcase_add_test(t, a_leader_without_a_lease_names_that_cause);
     tcase_add_test(t, a_stale_table_denies_no_call_for_another_group);
     tcase_add_loop_test(t, a_system_topic_that_does_not_fit_is_not_proposed, 0, 2);
     suite_add_tcase(s, t);
