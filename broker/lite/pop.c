@@ -308,7 +308,7 @@ static bool take_ready(struct pop *p, const struct binding *b, struct reader *re
             reader_put_back(reader, q);
             break;
         }
-        /* A renewal that is applied first voids a take, but not a dead letter. */
+        /* A renewal that is applied first cancels a delivery, but not a dead letter. */
         if (!is_lost && is_running_out(p, b, first, 0) &&
             lite_is_being_renewed(p->f->lite, (struct claim_key){q->id, (uintptr_t)b->group}))
             continue;

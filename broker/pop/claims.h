@@ -31,7 +31,7 @@ void claims_add(struct claims *claims, const struct lease_step *step);
 /* Removes a step that was added, when its entry is decided. */
 void claims_remove(struct claims *claims, const struct lease_step *step, bool succeeded);
 
-/* Record a change that keeps its handle, from before it is proposed until it is decided. It takes nothing. */
+/* Record a change that keeps its handle, from before it is proposed until it is decided. It claims no message. */
 void claims_add_renewal(struct claims *claims, uint32_t queue_id, uint64_t offset);
 void claims_remove_renewal(struct claims *claims, uint32_t queue_id, uint64_t offset);
 

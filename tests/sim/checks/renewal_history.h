@@ -3,10 +3,10 @@
  * tells pop_history.h, whose rules B23 and B24 then hold for that time. The rule (tests/sim/README.md):
  *
  *   B34 Such a lease lasts until renewMaxTimeMillis is over, as long as both of these hold:
- *       - The delivering replica can reach a leader that commits. The lease outlasts its delivery by 30 s, and the end
- *         of each 8 s without a break in that by 12 s.
- *       - That replica can learn that the consumer is there. The lease outlasts its delivery by 15 s, and the end of
- *         each 2 s in which the consumer was connected to it, or to a replica that it can reach, by 10 s.
+ *       - The delivering replica can reach a leader that commits. The lease lasts 30 s from its delivery. Whenever
+ *         such a leader was reachable for 8 s in a row, it lasts another 12 s.
+ *       - That replica can learn that the consumer is there. The lease lasts 15 s from its delivery. Whenever the
+ *         consumer was connected for 2 s to it, or to a replica that it can reach, it lasts another 10 s.
  *
  * The checker looks at the simulated network and processes twice a second, and at nothing in broker/grpc.
  */

@@ -621,10 +621,13 @@ START_TEST(too_many_relays_are_refused)
     two_up();
     ends[1].hold_relays = true;
     struct told t = {0}, last = {0};
-    for (uint32_t i = 0; i < DL_PEERS_RELAYS_MAX; i++)
-        ck_assert_int_eq(relay(0, 2, "ping", 4, 60000, &t), 0);
+    for (uint32_t sent = 1; sent <= DL_PEERS_RELAYS_MAX; sent++) {
+        ck_assert_int_eq(relay(0, 2, "ping", 4, 600000, &t), 0);
+        if (sent % 512 == 0) /* A loop that stands still for long takes its peers for dead. */
+            TURN_UNTIL(ends[1].relays == sent);
+    }
     ck_assert_int_eq(relay(0, 2, "ping", 4, 60000, &last), ERR_BUSY);
-    TURN_UNTIL(ends[1].relays == DL_PEERS_RELAYS_MAX);
+    ck_assert_uint_eq(ends[1].relays, DL_PEERS_RELAYS_MAX);
     close_end(1);
     TURN_UNTIL(ends[0].downs == 1);
     ck_assert_uint_eq(t.calls, DL_PEERS_RELAYS_MAX);
