@@ -8,6 +8,7 @@
 #include "common/auth/cluster_key.h"
 #include "common/auth/signature.h"
 #include "common/base/clock.h"
+#include "common/net/addr.h"
 #include "common/protocol/codes.h"
 
 #define OLD "sixteen-old-byte"
@@ -230,6 +231,31 @@ START_TEST(bad_settings_are_named_and_not_quoted)
 }
 END_TEST
 
+enum forgery { NO_FORGERY, OTHER_USER, OTHER_ADDRESS, OTHER_TIME, OTHER_KEY, FORGERIES };
+
+START_TEST(a_clients_address_holds_for_one_user_and_time)
+{
+    struct cluster_key *other = key_of("{\"accessKey\":\"cluster\",\"secretKey\":\"" NEW "\"}");
+    union addr client, found;
+    struct remoting_out out;
+    struct buf *bytes;
+    ck_assert(addr_numeric("2001:db8::7", 4711, &client));
+    remoting_request(&out, REMOTING_JSON, SEND_MESSAGE_V2, 1, false);
+    cluster_key_put_client(_i == OTHER_KEY ? other : key, &out, STR("ann"), &client);
+    if (_i == OTHER_TIME)
+        out.text[out.fields[0].value.p - out.text + (ptrdiff_t)out.fields[0].value.len - 1] ^= 1;
+    if (_i == OTHER_ADDRESS)
+        out.fields[1].value = STR("[2001:db8::8]:4711");
+    remoting_put_str(&out, "AccessKey", _i == OTHER_USER ? STR("bob") : STR("ann"));
+    ck_assert_int_eq(remoting_encode(&out, "body", 4, &bytes), 0);
+    receive(bytes);
+    ck_assert_int_eq(cluster_key_get_client(key, &cmd, &found), _i == NO_FORGERY);
+    ck_assert(_i != NO_FORGERY || addr_same(&found, &client));
+    ck_assert(!cluster_key_get_client(NULL, &cmd, &found) && !cluster_key_is_claimed(key, &cmd));
+    cluster_key_free(other);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("cluster_key");
@@ -243,6 +269,7 @@ int main(void)
     tcase_add_loop_test(tc, a_captured_request_is_replayed_later, 0, 4);
     tcase_add_test(tc, java_brokers_sign_and_get_only_their_own_codes);
     tcase_add_test(tc, a_new_secret_in_three_rounds);
+    tcase_add_loop_test(tc, a_clients_address_holds_for_one_user_and_time, 0, FORGERIES);
     tcase_add_loop_test(tc, bad_settings_are_named_and_not_quoted, 0, 6);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
