@@ -98,6 +98,9 @@ class Group:
         return "no end"
 
     def lose(self):
+        # If a receive is repeated while RocketMQ's proxy makes dead letters of its messages, their queue stays locked.
+        if self.check.listed("last attempt of a pop", self.ordered and self.is_grpc and bool(self.pending_dead_letters())):
+            self.receive()
         self.await_retries()
         self.repeat_lost()
         self.consumers.theirs.prompt()

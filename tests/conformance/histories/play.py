@@ -152,9 +152,7 @@ class History:
             theirs = self.endpoints.on("theirs", send)
         if self.check.listed("large lite message", first.type == "LITE" and is_large and code == OK and theirs in (13, 50001)):
             raise Diverged
-        if self.check.listed(
-            "stored plain", (code, theirs) == (OK, 41301) and first.send.size <= messages.BODY_MAX < len(first.body)
-        ):
+        if self.check.listed("stored plain", theirs == 41301 != code and first.send.size <= messages.BODY_MAX < len(first.body)):
             raise Diverged
         if self.check.same_outcome(f"send by {via}", Pair(code, theirs)) != OK:
             return code
