@@ -58,6 +58,7 @@ class History:
         self.stored = 0  # How many messages the topic's queues must have.
         self.scattered = False  # A server has chosen a message's queue or place, so the two have different queues.
         self.recreated = False
+        self.reset_cut_off = False  # LedgerMQ has also reset a queue that the topic no longer has.
         self.sent_back = set()  # The messages that a group has made a dead letter or a puller's retry of.
         self.open_at_switch = defaultdict(set)
 
@@ -311,6 +312,7 @@ class History:
         self.check.same_outcome("reset", self.endpoints.each(lambda endpoint: outcome(endpoint.ask(222, **fields).code)))
         for consumer in group.consumers:
             consumer.held = []
+        self.reset_cut_off |= any(map(self.is_cut_off, self.messages))
         group.finished_early.clear()
         group.failed.clear()
         group.failures.clear()
@@ -335,6 +337,8 @@ class History:
         return (m.lane if m.type == "PRIORITY" else m.queue) >= self.read
 
     def resize(self, step):
+        if self.check.listed("fewer queues", self.reset_cut_off and step.queues > self.read):
+            raise Diverged
         self.write = step.queues
         self.read = max(self.read, step.queues) if step.writes_only or self.scattered else step.queues
         self.configure()
