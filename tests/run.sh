@@ -107,8 +107,6 @@ one()
     # GCC 12's ThreadSanitizer cannot live with the address randomisation of newer kernels.
     [ "${FLAVOUR:-}" = tsan ] && setarch -R true 2>/dev/null && wrap="setarch -R"
     [ "$1" != unit ] || wrap="$wrap ${CROSS_EMULATOR:-}"
-    # The simulator only computes and reads no clock, so the tests beside it go first.
-    [ "$1" != sim ] || wrap="nice -n 5 $wrap"
     [ "$1 ${FLAVOUR:-}" != "system asan" ] || collect_reports
     begun=$(date +%s.%N)
     # shellcheck disable=SC2086  # a command line, meant to be split
