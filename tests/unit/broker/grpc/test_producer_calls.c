@@ -97,6 +97,57 @@ START_TEST(test_a_lite_message_needs_its_route_unless_the_topic_is_unknown)
 }
 END_TEST
 
+#define QUEUES(count) "'perm':6,'writeQueueNums':" #count
+#define READ_ONLY     "'perm':4,'writeQueueNums':4"
+
+/* Among 4 or 8 queues, Guava's consistentHash puts the key "chat" at 3. */
+static const struct {
+    const char *near, *far; /* The topic in this broker group and in another, or NULL. */
+    bool goes_far;
+    const char *queue; /* It is NULL if the group's leader chooses. */
+} placements[] = {{QUEUES(4), QUEUES(4), false, "3"},  {QUEUES(3), QUEUES(5), true, "0"},
+                  {QUEUES(1), QUEUES(3), true, "2"},   {READ_ONLY, QUEUES(2), true, NULL},
+                  {QUEUES(2), READ_ONLY, false, NULL}, {NULL, QUEUES(4), true, NULL},
+                  {QUEUES(4), NULL, false, NULL},      {READ_ONLY, READ_ONLY, false, NULL}};
+
+START_TEST(test_a_key_is_placed_among_the_writable_queues_of_all_broker_groups)
+{
+    const char *near = placements[_i / 2].near, *far = placements[_i / 2].far;
+    near = near ? route_group("broker-a", "'192.0.2.10:8081'", near) : NULL;
+    far = far ? route_group("far", "'192.0.2.20:8081'", far) : NULL;
+    Mq__Message *message = message_of_type(_i % 2 ? MQ__MESSAGE_TYPE__FIFO : MQ__MESSAGE_TYPE__LITE);
+    if (_i % 2) {
+        rig.settings.grpc_placement = PLACEMENT_PROXY_CLUSTER;
+        message->system_properties->message_group = bytes_of("chat");
+    }
+    raise_level();
+    struct grpc_call *call = start_send(&app, message);
+    answer_route_with(near ? near : far, near ? far : NULL);
+    struct sent *sent = take(placements[_i / 2].goes_far ? &to_groups : &to_pipeline, SEND_MESSAGE_V2);
+    expect_fields(sent, FIELD_CHOSEN_QUEUE, placements[_i / 2].queue);
+    succeed_with(sent, STR(""), "queueOffset", "9");
+    ck_assert_int_eq(only_entry(call)->offset, 9);
+}
+END_TEST
+
+START_TEST(test_a_message_group_needs_no_route_if_it_is_placed_within_one_broker_group)
+{
+    rig.settings.grpc_placement = _i ? PLACEMENT_PROXY_LOCAL : PLACEMENT_MODULO;
+    raise_level();
+    start_send(&app, message_of_type(MQ__MESSAGE_TYPE__FIFO));
+    expect_fields(take(&to_pipeline, SEND_MESSAGE_V2), FIELD_CHOSEN_QUEUE, NULL);
+}
+END_TEST
+
+START_TEST(test_the_route_of_the_template_places_no_key)
+{
+    start_send(&app, message_of_type(MQ__MESSAGE_TYPE__LITE));
+    respond(take(&to_pipeline, GET_ROUTEINFO_BY_TOPIC), RC_TOPIC_NOT_EXIST);
+    answer_route();
+    expect_fields(take(&to_pipeline, SEND_MESSAGE_V2), FIELD_CHOSEN_QUEUE, NULL, "c", "TBW102");
+}
+END_TEST
+
 START_TEST(test_a_refusal_keeps_its_cause_and_gets_the_status_that_sdks_expect)
 {
     static const int rows[][2] = {{RC_ILLEGAL_OPERATION, MQ__CODE__MESSAGE_PROPERTY_CONFLICT_WITH_TYPE},
@@ -351,6 +402,11 @@ int main(void)
     tcase_add_test(tc, test_a_send_becomes_one_remoting_send);
     tcase_add_test(tc, test_each_type_of_message_has_the_properties_of_rocketmq);
     tcase_add_test(tc, test_a_lite_message_needs_its_route_unless_the_topic_is_unknown);
+    tcase_add_loop_test(tc, test_a_key_is_placed_among_the_writable_queues_of_all_broker_groups, 0,
+                        2 * COUNT(placements));
+    tcase_add_loop_test(tc, test_a_message_group_needs_no_route_if_it_is_placed_within_one_broker_group, 0,
+                        2);
+    tcase_add_test(tc, test_the_route_of_the_template_places_no_key);
     tcase_add_test(tc, test_a_refusal_keeps_its_cause_and_gets_the_status_that_sdks_expect);
     tcase_add_test(tc, test_a_wrong_message_never_reaches_the_pipeline);
     tcase_add_test(tc, test_a_fifo_send_waits_for_the_level_that_keeps_its_order);

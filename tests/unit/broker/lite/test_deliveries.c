@@ -283,6 +283,19 @@ START_TEST(a_suspended_message_does_not_join_the_retry_of_an_earlier_one)
 }
 END_TEST
 
+START_TEST(a_renewal_holds_back_no_message_that_has_attempts_left)
+{
+    fill("a", 1);
+    uint64_t pop_ms = pops("0", NULL);
+    nack(0, pop_ms);
+    ask_about(CHANGE_MESSAGE_INVISIBLETIME, 0, pop_ms - 1, "invisibleTime", "60000", FIELD_KEEP_HANDLE,
+              "true");
+    ask_pop(HELD, NULL);
+    ck_assert_int_eq(await_answer(), RC_NO_MESSAGE);
+    rig_expect(HELD, RC_SUCCESS);
+}
+END_TEST
+
 START_TEST(a_last_attempt_takes_no_other_lite_topic_along)
 {
     fill("a", 1);
@@ -452,6 +465,7 @@ int main(void)
     tcase_add_test(tc, a_user_that_is_deleted_during_the_read_gets_no_message);
     tcase_add_test(tc, a_pop_may_set_its_own_number_of_attempts);
     tcase_add_loop_test(tc, a_suspended_message_does_not_join_the_retry_of_an_earlier_one, 0, 2);
+    tcase_add_test(tc, a_renewal_holds_back_no_message_that_has_attempts_left);
     tcase_add_test(tc, a_last_attempt_takes_no_other_lite_topic_along);
     tcase_add_test(tc, a_last_attempt_that_is_put_back_wakes_the_next_pop);
     tcase_add_test(tc, a_dead_letter_names_its_origin_and_its_attempts);

@@ -391,13 +391,13 @@ START_TEST(a_group_reads_only_the_parent_that_it_is_bound_to)
 }
 END_TEST
 
-/* It would get every lite topic of the parent, out of order and once more. */
+/* It would get every lite topic of the parent, out of order and once more. A remoting client may pop the parent. */
 START_TEST(a_grpc_listener_that_does_not_know_a_lite_group_cannot_pop_its_parent)
 {
     fill("a", 1);
-    const char *group = _i == 0 ? "g" : "ordinary";
+    const char *group = _i == 1 ? "ordinary" : "g";
     ck_assert_int_eq(call(POP_MESSAGE, "consumerGroup", group, "topic", "T", "queueId", "-1", "maxMsgNums",
-                          "1", "invisibleTime", LONG_MS, FIELD_GRPC, "true"),
+                          "1", "invisibleTime", LONG_MS, _i < 2 ? FIELD_GRPC : "none", "true"),
                      _i == 0 ? RC_ILLEGAL_OPERATION : RC_SUCCESS);
 }
 END_TEST
@@ -578,7 +578,7 @@ int main(void)
     tcase_add_test(t, the_newest_subscriber_of_an_exclusive_group_wins);
     tcase_add_loop_test(t, an_exclusive_group_leaves_other_groups_alone, 0, 2);
     tcase_add_test(t, a_group_reads_only_the_parent_that_it_is_bound_to);
-    tcase_add_loop_test(t, a_grpc_listener_that_does_not_know_a_lite_group_cannot_pop_its_parent, 0, 2);
+    tcase_add_loop_test(t, a_grpc_listener_that_does_not_know_a_lite_group_cannot_pop_its_parent, 0, 3);
     tcase_add_test(t, subscriptions_follow_the_actions_and_the_quota);
     tcase_add_loop_test(t, an_offset_option_says_where_to_begin, 0, sizeof options / sizeof options[0]);
     tcase_add_test(t, a_wildcard_group_gets_more_lite_topics_than_it_has_hints);

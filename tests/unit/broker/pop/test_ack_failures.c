@@ -251,6 +251,31 @@ START_TEST(a_dead_letter_that_is_being_read_is_not_delivered)
 }
 END_TEST
 
+enum renewal { NO_RENEWAL, IS_APPLIED, IS_DUE_AGAIN, IS_NOT_STORED, RENEWALS };
+
+START_TEST(a_renewal_during_the_read_of_a_dead_letter_keeps_the_message)
+{
+    pop_one();
+    struct pop_handle handle = handle_of(POPPED, 0);
+    skip_ms(10 * MINUTE_MS + STEPS_GRACE_MS);
+    rig.cold = true;
+    pops("", "1", FIELD_MAX_ATTEMPTS, "1");
+    rig.cold = false;
+    if (_i != NO_RENEWAL)
+        ask_with_handle(HELD, CHANGE_MESSAGE_INVISIBLETIME, handle, "5000", FIELD_KEEP_HANDLE);
+    run_loop();
+    if (_i == IS_NOT_STORED)
+        rig_lose(ERR_BUSY);
+    rig_settle();
+    if (_i == IS_DUE_AGAIN)
+        skip_ms(5000 + STEPS_GRACE_MS);
+    rig_read_done(0);
+    rig_settle();
+    ck_assert_uint_eq(rig_end_of("%DLQ%g", 0), _i != IS_APPLIED);
+    ck_assert_uint_eq(leases_of(0)->count, _i == IS_APPLIED);
+}
+END_TEST
+
 START_TEST(a_deleted_message_leaves_no_dead_letter)
 {
     pop_one();
@@ -323,6 +348,7 @@ int main(void)
     tcase_add_test(tc, a_dead_letter_without_room_for_its_origin_keeps_its_properties);
     tcase_add_loop_test(tc, a_dead_letter_is_read_through_the_index, 0, INDEX_STATES);
     tcase_add_loop_test(tc, a_dead_letter_that_is_being_read_is_not_delivered, 0, 3);
+    tcase_add_loop_test(tc, a_renewal_during_the_read_of_a_dead_letter_keeps_the_message, 0, RENEWALS);
     tcase_add_test(tc, a_deleted_message_leaves_no_dead_letter);
     tcase_add_test(tc, only_64_dead_letters_are_under_way_and_the_others_follow);
     tcase_add_loop_test(tc, an_entry_is_filled_up_to_its_limits, 0, 6);

@@ -1,8 +1,11 @@
 /* Where a send goes, and in which form: typed, prioritized, delayed, half, retried, repeated or dispatched. */
 #include "broker/delay/recall.h"
 #include "broker/produce/dispatch.h"
+#include "broker/produce/typed_send.h"
 #include "broker/state/internal.h"
+#include "broker/state/tables/resizes.h"
 #include "common/protocol/grpc_fields.h"
+#include "common/protocol/lite.h"
 #include "common/protocol/send_header.h"
 #include "tests/unit/broker/front/clocked_rig.h"
 
@@ -98,6 +101,53 @@ START_TEST(a_message_group_has_the_queue_that_java_would_choose)
     for (int i = 0; i < 12; i++)
         succeeds(send_with("", "queueId", "-1", FIELD_MESSAGE_TYPE, "NORMAL"));
     ck_assert_uint_lt(rig_end_of("T", 0), 12);
+}
+END_TEST
+
+/* The places are those of Guava's Hashing.consistentHash(key.hashCode(), count). The first random number of the last
+ * two keys is the highest that fits into a Java int, and the one that overflows. */
+START_TEST(the_consistent_hash_is_that_of_guava)
+{
+    static const uint32_t counts[] = {1, 2, 7, 8, 1000};
+    static const struct {
+        const char *key;
+        uint32_t places[COUNT(counts)];
+    } rows[] = {{"a", {0, 0, 0, 0, 346}},       {"key", {0, 0, 2, 7, 478}},
+                {"order-3", {0, 1, 3, 7, 666}}, {"polygenelubricants", {0, 1, 2, 2, 185}},
+                {"DFRLXFU", {0, 1, 5, 5, 506}}, {"CYIJTDW", {0, 0, 0, 0, 0}}};
+    for (int i = 0; i < COUNT(rows); i++)
+        for (int k = 0; k < COUNT(counts); k++)
+            ck_assert_uint_eq(typed_send_consistent_hash(str_of(rows[i].key), counts[k]), rows[i].places[k]);
+}
+END_TEST
+
+#define send_fifo(key, ...) send_with(KEY(key), "queueId", "-1", FIELD_MESSAGE_TYPE, "FIFO", __VA_ARGS__)
+
+START_TEST(the_queue_that_a_listener_has_chosen_overrides_the_hash)
+{
+    ck_assert_int_eq(queue_of(send_fifo("a", FIELD_CHOSEN_QUEUE, "0")), 0);
+    ck_assert_int_eq(queue_of(send_fifo("a", FIELD_CHOSEN_QUEUE, "3")), 3);
+    refused(send_fifo("a", FIELD_CHOSEN_QUEUE, "4"), "does not exist");
+    refused(send_fifo("a", FIELD_CHOSEN_QUEUE, "2147483647"), "does not exist");
+    ck_assert_int_eq(queue_of(send_fifo("a", FIELD_CHOSEN_QUEUE, "4294967296")), 1);
+    create_topic("Parent", 4, "+message.type=LITE");
+    for (uint32_t id = 0; id < 4; id++)
+        ck_assert_int_eq(queue_of(send_with(PROPERTY(PROP_LITE_TOPIC, "a"), "topic", "Parent", "queueId",
+                                            "-1", FIELD_MESSAGE_TYPE, "LITE", FIELD_CHOSEN_QUEUE, text(id))),
+                         id);
+}
+END_TEST
+
+/* The consistent hash puts "key" at 2 among 4 queues, and at 7 among 8. */
+START_TEST(a_message_group_moves_only_after_the_grace_of_a_resize)
+{
+    rig.settings.grpc_placement = PLACEMENT_PROXY_LOCAL;
+    ck_assert_int_eq(queue_of(send_fifo("key", NULL)), 2);
+    succeeds(call(UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", "8", "writeQueueNums", "8",
+                  "graceMs", "5000", "keepOrder", "true"));
+    ck_assert_int_eq(queue_of(send_fifo("key", NULL)), 2);
+    rig_settle_until(topic_named("T")->resize->phase >= RESIZE_FENCED);
+    ck_assert_int_eq(queue_of(send_fifo("key", NULL)), 7);
 }
 END_TEST
 
@@ -407,6 +457,9 @@ int main(void)
     tcase_add_test(tc, a_refusal_says_whether_the_broker_is_read_only);
     tcase_add_test(tc, a_typed_send_needs_a_topic_that_accepts_its_type);
     tcase_add_test(tc, a_message_group_has_the_queue_that_java_would_choose);
+    tcase_add_test(tc, the_consistent_hash_is_that_of_guava);
+    tcase_add_test(tc, the_queue_that_a_listener_has_chosen_overrides_the_hash);
+    tcase_add_test(tc, a_message_group_moves_only_after_the_grace_of_a_resize);
     tcase_add_test(tc, a_priority_chooses_the_queue_of_a_plain_message);
     tcase_add_loop_test(tc, a_delayed_message_can_be_recalled_and_comes_at_its_time, 0, 2);
     tcase_add_test(tc, a_half_message_waits_for_its_producers_group);

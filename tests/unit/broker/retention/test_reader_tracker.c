@@ -83,6 +83,22 @@ START_TEST(a_row_that_offsets_have_replaced_is_dropped_once_the_rig_allows_it)
 }
 END_TEST
 
+/* A record without its time would be due for renewal at once, or expire if its group never pulls again. */
+START_TEST(a_first_pull_is_recorded_with_its_time)
+{
+    pop_rig_begin();
+    put("0", "a", "");
+    uint64_t before_ms = clock_wall_ms();
+    rig_ask(1, PULL_MESSAGE, PULL_FIELDS("T", "0", "0", "4", "*"));
+    rig_until(rig.pending_count > 0);
+    rig_commit();
+    const struct reader_id id = {state_topic(rig.f.state, STR("T"))->uid, STR(""), STR("g"), STR("")};
+    ck_assert_uint_ge(state_reader(rig.f.state, &id)->seen_ms, before_ms);
+    rig_settle_until(rig_answered(1));
+    rig_end();
+}
+END_TEST
+
 START_TEST(a_deletion_does_not_overtake_a_new_reader)
 {
     pop_rig_begin();
@@ -107,6 +123,7 @@ int main(void)
     tcase_add_test(tc, a_consumer_that_goes_back_earns_its_marks_again);
     tcase_add_test(tc, a_new_leader_lets_nobody_expire_and_corrects_times_in_the_future);
     tcase_add_test(tc, a_row_that_offsets_have_replaced_is_dropped_once_the_rig_allows_it);
+    tcase_add_test(tc, a_first_pull_is_recorded_with_its_time);
     tcase_add_test(tc, a_deletion_does_not_overtake_a_new_reader);
     suite_add_tcase(suite, tc);
     return rig_main(suite);

@@ -67,7 +67,7 @@ START_TEST(test_a_receive_becomes_a_pop_of_all_queues)
     struct sent *pop = next_pop();
     expect_fields(pop, "consumerGroup", "g", "topic", "T", "queueId", "-1", "maxMsgNums", "32",
                   "invisibleTime", "60000", "pollTime", "5000", "initMode", "1", "expType", "TAG", "exp", "*",
-                  "clientId", "app@1", "order", NULL, "attemptId", NULL, "bornTime",
+                  "clientId", "app@1", "order", NULL, "attemptId", NULL, FIELD_GRPC, "true", "bornTime",
                   quoted("%llu", (unsigned long long)clock_wall_ms()));
     struct message message = {.topic = STR("%RETRY%g"), .body = STR("job"), .queue_id = 3, .queue_offset = 9};
     succeed_with(pop, stored_form(&message), "popTime", "7", "reviveQid", "999");
