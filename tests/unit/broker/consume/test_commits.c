@@ -54,6 +54,15 @@ START_TEST(a_full_entry_is_followed_by_the_next_at_once)
 }
 END_TEST
 
+START_TEST(a_pull_commits_any_offset_that_is_not_negative)
+{
+    static const int64_t offsets[] = {-1, 0, 1};
+    int64_t before = offset_of("g", 0);
+    succeeds(pull_with(1, COMMITS | OWN_FILTER, "commitOffset", formatted("%d", (int)offsets[_i])));
+    ck_assert_int_eq(offset_of("g", 0), offsets[_i] < 0 ? before : offsets[_i]);
+}
+END_TEST
+
 START_TEST(a_commit_that_is_refused_is_not_counted)
 {
     rig.apply_refuses = true;
@@ -152,6 +161,7 @@ int main(void)
     tcase_add_test(tc, one_way_commits_are_gathered_for_100_ms);
     tcase_add_loop_test(tc, a_commit_waits_for_the_entry_before_it_and_then_for_its_own_time, 0, 2);
     tcase_add_loop_test(tc, a_full_entry_is_followed_by_the_next_at_once, 0, 2);
+    tcase_add_loop_test(tc, a_pull_commits_any_offset_that_is_not_negative, 0, 3);
     tcase_add_test(tc, a_commit_that_is_refused_is_not_counted);
     tcase_add_test(tc, the_longest_group_name_has_offsets);
     tcase_add_loop_test(tc, a_note_holds_only_for_its_offset_and_until_anything_happens, 0, EVENTS);

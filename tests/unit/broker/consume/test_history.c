@@ -221,6 +221,20 @@ START_TEST(a_stale_offset_is_remembered_for_later_connections)
 }
 END_TEST
 
+START_TEST(a_member_that_has_read_up_to_its_stale_offset_is_confirmed_for_good)
+{
+    heartbeat("c", "g", PUSHES, "T", "*");
+    moves_to(pull_at(STALE, 0), 0);
+    int next = STALE - 1 + _i;
+    finds(pull_with(SAFE, 0, "maxMsgNums", text(next - SAFE)), next);
+    skip_ms(2 * SECOND_MS);
+    finds(pull_at(next, 0), next + 5);
+    skip_ms(SECOND_MS);
+    reconnect("c", PUSHES);
+    ck_assert_int_eq(pull_at(20, 0), _i ? RC_SUCCESS : RC_PULL_OFFSET_MOVED);
+}
+END_TEST
+
 START_TEST(a_member_that_started_anew_keeps_no_stale_offset)
 {
     heartbeat("c", "g", PUSHES, "T", "*");
@@ -429,6 +443,7 @@ int main(void)
     tcase_add_test(tc, a_member_that_shares_its_queues_is_confirmed_for_good);
     tcase_add_test(tc, a_member_with_its_own_offsets_is_confirmed_as_far_as_it_has_read);
     tcase_add_loop_test(tc, a_stale_offset_is_remembered_for_later_connections, 0, 2);
+    tcase_add_loop_test(tc, a_member_that_has_read_up_to_its_stale_offset_is_confirmed_for_good, 0, 2);
     tcase_add_loop_test(tc, a_member_that_started_anew_keeps_no_stale_offset, 0, 2);
     tcase_add_loop_test(tc, an_unnamed_connection_waits_35_s_for_its_heartbeat, 0, 3);
     tcase_add_test(tc, a_follower_serves_only_confirmed_members);

@@ -139,6 +139,46 @@ START_TEST(test_a_message_group_needs_no_route_if_it_is_placed_within_one_broker
 }
 END_TEST
 
+START_TEST(test_a_key_keeps_its_queue_when_the_route_is_renewed)
+{
+    for (int round = 0; round < 3; round++) {
+        start_send(&app, message_of_type(MQ__MESSAGE_TYPE__LITE));
+        answer_route();
+        expect_fields(take(&to_groups, SEND_MESSAGE_V2), FIELD_CHOSEN_QUEUE, "1");
+        pass_time(1000);
+    }
+}
+END_TEST
+
+START_TEST(test_each_route_reaches_the_send_that_waits_for_it)
+{
+    Mq__Message *message = message_of_type(MQ__MESSAGE_TYPE__LITE);
+    start_send(&app, message);
+    message->topic = named("U");
+    start_send(&app, message);
+    answer_route();
+    expect_fields(take(&to_groups, SEND_MESSAGE_V2), "b", "T");
+    answer_route();
+    expect_fields(take(&to_groups, SEND_MESSAGE_V2), "b", "U");
+}
+END_TEST
+
+START_TEST(test_the_route_of_a_deleted_topic_does_not_replace_a_failed_query)
+{
+    rig.settings.grpc_auto_create_topic = false;
+    Mq__Message *message = message_of_type(MQ__MESSAGE_TYPE__LITE);
+    start_send(&app, message);
+    answer_route();
+    pass_time(1000);
+    start_send(&app, message);
+    respond(take(&to_pipeline, GET_ROUTEINFO_BY_TOPIC), RC_TOPIC_NOT_EXIST);
+    take(&to_pipeline, SEND_MESSAGE_V2);
+    struct grpc_call *call = start_send(&app, message);
+    respond(take(&to_pipeline, GET_ROUTEINFO_BY_TOPIC), RC_SERVICE_NOT_AVAILABLE);
+    expect_code(call, HA_NOT_AVAILABLE);
+}
+END_TEST
+
 START_TEST(test_the_route_of_the_template_places_no_key)
 {
     start_send(&app, message_of_type(MQ__MESSAGE_TYPE__LITE));
@@ -406,6 +446,9 @@ int main(void)
                         2 * COUNT(placements));
     tcase_add_loop_test(tc, test_a_message_group_needs_no_route_if_it_is_placed_within_one_broker_group, 0,
                         2);
+    tcase_add_test(tc, test_a_key_keeps_its_queue_when_the_route_is_renewed);
+    tcase_add_test(tc, test_each_route_reaches_the_send_that_waits_for_it);
+    tcase_add_test(tc, test_the_route_of_a_deleted_topic_does_not_replace_a_failed_query);
     tcase_add_test(tc, test_the_route_of_the_template_places_no_key);
     tcase_add_test(tc, test_a_refusal_keeps_its_cause_and_gets_the_status_that_sdks_expect);
     tcase_add_test(tc, test_a_wrong_message_never_reaches_the_pipeline);

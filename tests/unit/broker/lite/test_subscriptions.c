@@ -1,4 +1,6 @@
 /* How subscriptions to lite topics are changed, taken over and given up, and when clients and lite topics expire. */
+#include "broker/retention/reader_tracker.h"
+#include "broker/state/readers/tombstones.h"
 #include "tests/unit/broker/lite/lite_requests.h"
 
 #define EXCLUSIVE ",\"+lite.sub.model\":\"Exclusive\""
@@ -227,6 +229,27 @@ START_TEST(a_wildcard_group_holds_only_the_unread_lite_topics_of_its_parent)
 }
 END_TEST
 
+enum deletion { BY_EXPIRY, BY_NAME, WITH_ITS_PARENT, DELETIONS };
+
+START_TEST(no_deletion_of_a_lite_topic_overtakes_a_new_reader)
+{
+    put_parent("+lite.topic.expiration=60");
+    store_many(PROP_LITE_TOPIC, "a", 1, 1, clock_wall_ms() - (_i == BY_EXPIRY ? 2 * HOUR_MS : 0));
+    reader_tracker_on_light(&rig.f, STR("g"), 0, STR("%LMQ%other"));
+    rig_until(rig.pending_count == 1); /* The next reader waits for this entry. */
+    reader_tracker_on_light(&rig.f, STR("g"), topic_named("T")->uid, STR("a0"));
+    if (_i == BY_NAME)
+        rig_ask(HELD, DELETE_TOPIC_IN_BROKER, "topic", "%LMQ%$T$a0");
+    if (_i == WITH_ITS_PARENT)
+        rig_ask_body(HELD, DELETE_TOPIC_IN_BROKER_LIST, STR("{topicList:[\"T\"]}"), NULL);
+    move_clock(2 * SECOND_MS);
+    run_loop();
+    rig_settle_until(counts().queues == 0);
+    ck_assert_ptr_nonnull(
+        state_tombstone(rig.f.state, (struct tombstone_name){STR("T"), STR("a0"), STR("")}));
+}
+END_TEST
+
 START_TEST(a_sweep_that_fails_is_repeated_after_a_pause)
 {
     put_parent("+lite.topic.expiration=60");
@@ -327,6 +350,7 @@ int main(void)
     tcase_add_test(tc, a_new_leader_gives_all_clients_three_minutes);
     tcase_add_test(tc, a_lite_topic_expires_after_its_last_send_by_its_own_parents_time);
     tcase_add_test(tc, a_wildcard_group_holds_only_the_unread_lite_topics_of_its_parent);
+    tcase_add_loop_test(tc, no_deletion_of_a_lite_topic_overtakes_a_new_reader, 0, DELETIONS);
     tcase_add_test(tc, a_sweep_that_fails_is_repeated_after_a_pause);
     tcase_add_test(tc, a_wildcard_group_finds_the_lite_topics_of_its_parent_in_a_large_table);
     tcase_add_test(tc, a_wildcard_group_misses_no_lite_topic_of_a_burst);

@@ -276,6 +276,21 @@ START_TEST(a_renewal_during_the_read_of_a_dead_letter_keeps_the_message)
 }
 END_TEST
 
+START_TEST(an_ack_during_the_read_of_a_dead_letter_voids_it)
+{
+    pop_one();
+    struct pop_handle handle = handle_of(POPPED, 0);
+    skip_ms(10 * MINUTE_MS + STEPS_GRACE_MS);
+    rig.cold = true;
+    pops("", "1", FIELD_MAX_ATTEMPTS, "1");
+    rig.cold = false;
+    ack(RC_SUCCESS, handle);
+    rig_read_done(0);
+    rig_settle();
+    ck_assert_uint_eq(rig_end_of("%DLQ%g", 0), 0);
+}
+END_TEST
+
 START_TEST(a_deleted_message_leaves_no_dead_letter)
 {
     pop_one();
@@ -349,6 +364,7 @@ int main(void)
     tcase_add_loop_test(tc, a_dead_letter_is_read_through_the_index, 0, INDEX_STATES);
     tcase_add_loop_test(tc, a_dead_letter_that_is_being_read_is_not_delivered, 0, 3);
     tcase_add_loop_test(tc, a_renewal_during_the_read_of_a_dead_letter_keeps_the_message, 0, RENEWALS);
+    tcase_add_test(tc, an_ack_during_the_read_of_a_dead_letter_voids_it);
     tcase_add_test(tc, a_deleted_message_leaves_no_dead_letter);
     tcase_add_test(tc, only_64_dead_letters_are_under_way_and_the_others_follow);
     tcase_add_loop_test(tc, an_entry_is_filled_up_to_its_limits, 0, 6);

@@ -67,6 +67,23 @@ START_TEST(sends_are_counted_by_their_outcome)
 }
 END_TEST
 
+/* The gate tries 512 requests in one turn of the loop. The clock stands still, so no later round begins. */
+START_TEST(a_send_that_arrives_while_a_backlog_is_worked_off_joins_it)
+{
+    enum { BACKLOG = 600 };
+    gate_pause(rig.f.gate, true);
+    for (int i = 0; i < BACKLOG; i++)
+        rig_ask_oneway(SEND_MESSAGE, SEND_FIELDS("T", "1", ""), NULL);
+    gate_pause(rig.f.gate, false);
+    rig_until(rig.pending_count > 0);
+    ck_assert_uint_lt(rig.pending_count, BACKLOG);
+    rig_ask_oneway(SEND_MESSAGE, SEND_FIELDS("T", "1", ""), NULL);
+    run_loop();
+    rig_commit();
+    ck_assert_uint_eq(rig_end_of("T", 1), BACKLOG + 1);
+}
+END_TEST
+
 START_TEST(a_refusal_says_whether_the_broker_is_read_only)
 {
     rig.settings.broker_permission = 4;
@@ -454,6 +471,7 @@ int main(void)
     Suite *suite = suite_create("produce/kinds");
     TCase *tc = clocked_case(suite, begin_clocked);
     tcase_add_test(tc, sends_are_counted_by_their_outcome);
+    tcase_add_test(tc, a_send_that_arrives_while_a_backlog_is_worked_off_joins_it);
     tcase_add_test(tc, a_refusal_says_whether_the_broker_is_read_only);
     tcase_add_test(tc, a_typed_send_needs_a_topic_that_accepts_its_type);
     tcase_add_test(tc, a_message_group_has_the_queue_that_java_would_choose);

@@ -2,6 +2,7 @@
 #include "broker/retention/reader_place.h"
 #include "broker/retention/reader_tracker.h"
 #include "broker/state/readers/tombstones.h"
+#include "tests/lib/paused_clock.h"
 #include "tests/unit/broker/pop/pop_rig.h"
 
 #define CONFIRM_MS UINT64_C(100)
@@ -99,6 +100,42 @@ START_TEST(a_first_pull_is_recorded_with_its_time)
 }
 END_TEST
 
+static void begin_without_periodic_entries(void)
+{
+    pop_rig_begin();
+    pause_clock();
+    rig_settle();
+    rig.proposed = 0;
+}
+
+START_TEST(new_readers_share_the_entry_after_the_one_that_is_under_way)
+{
+    static const char *const names[] = {"%LMQ%a", "%LMQ%b", "%LMQ%c"};
+    begin_without_periodic_entries();
+    for (int i = 0; i < 3; i++) {
+        reader_tracker_on_light(&rig.f, STR("g"), 0, str_of(names[i]));
+        for (int turn = 0; turn < 4; turn++)
+            loop_turn(rig.f.loop, 0);
+        ck_assert_uint_eq(rig.pending_count, 1);
+    }
+    rig_settle();
+    ck_assert(row("%LMQ%b") && row("%LMQ%c"));
+    ck_assert_uint_eq(rig.proposed, 2);
+    rig_end();
+}
+END_TEST
+
+START_TEST(admin_tools_and_groups_that_may_not_exist_are_not_recorded)
+{
+    begin_without_periodic_entries();
+    rig.settings.auto_create_group = _i == 0;
+    reader_tracker_on_light(&rig.f, _i == 0 ? STR("TOOLS_CONSUMER") : STR("absent"), 0, STR("%LMQ%a"));
+    rig_settle();
+    ck_assert_uint_eq(rig.proposed, 0);
+    rig_end();
+}
+END_TEST
+
 START_TEST(a_deletion_does_not_overtake_a_new_reader)
 {
     pop_rig_begin();
@@ -124,6 +161,8 @@ int main(void)
     tcase_add_test(tc, a_new_leader_lets_nobody_expire_and_corrects_times_in_the_future);
     tcase_add_test(tc, a_row_that_offsets_have_replaced_is_dropped_once_the_rig_allows_it);
     tcase_add_test(tc, a_first_pull_is_recorded_with_its_time);
+    tcase_add_test(tc, new_readers_share_the_entry_after_the_one_that_is_under_way);
+    tcase_add_loop_test(tc, admin_tools_and_groups_that_may_not_exist_are_not_recorded, 0, 2);
     tcase_add_test(tc, a_deletion_does_not_overtake_a_new_reader);
     suite_add_tcase(suite, tc);
     return rig_main(suite);

@@ -1,4 +1,5 @@
 /* test_failed_calls.c - whichever call of the disk fails, the store says so, and loses nothing that it has reported. */
+#include "dledger/store/blocks.h"
 #include "dledger/store/unsynced.h"
 #include "tests/unit/dledger/store/rig.h"
 
@@ -273,12 +274,32 @@ START_TEST(a_change_of_a_closed_store_reports_each_failure)
 }
 END_TEST
 
+/* The file has one block. A read of more than a block fails. */
+static int64_t read_single_blocks(struct disk *d, int fd, void *data, size_t len, uint64_t offset)
+{
+    (void)d, (void)fd, (void)data;
+    if (len > DISK_BLOCK)
+        return -EIO;
+    return offset == 0 ? (int64_t)len : 0;
+}
+
+START_TEST(a_read_that_is_repeated_in_pieces_keeps_them_at_the_end_of_the_file)
+{
+    static const struct disk_ops ops = {.pread = read_single_blocks};
+    uint8_t data[2 * DISK_BLOCK];
+    bool is_bad = true;
+    ck_assert_int_eq(blocks_read(&(struct disk){.ops = &ops}, 0, data, sizeof data, 0, &is_bad), DISK_BLOCK);
+    ck_assert(!is_bad);
+}
+END_TEST
+
 int main(void)
 {
     TCase *t = tcase_create("failed calls");
     tcase_add_loop_test(t, a_start_names_the_failure_and_the_next_one_succeeds, 0, COUNT_OF(starts));
     tcase_add_test(t, a_failure_ends_the_store_unless_the_work_was_optional);
     tcase_add_test(t, handle_0_is_no_failure);
+    tcase_add_test(t, a_read_that_is_repeated_in_pieces_keeps_them_at_the_end_of_the_file);
     tcase_add_loop_test(t, a_change_of_a_closed_store_reports_each_failure, 0, COUNT_OF(changes));
     return suite_run("failed calls", t);
 }

@@ -130,6 +130,18 @@ START_TEST(a_lock_makes_room_only_when_it_has_expired)
 END_TEST
 
 /* What does not exist any more does not keep what stands behind it in the list. */
+START_TEST(a_lock_that_was_taken_after_a_sweep_is_swept_in_its_turn)
+{
+    struct limits few = *rig.state->limits;
+    few.locks = 1;
+    rig.state->limits = &few;
+    put_topic("T", 1, 1);
+    ck_assert(lock("G", "a", "T", 0, 10000));
+    ck_assert(lock("H", "a", "T", 0, 80000));
+    ck_assert(lock("I", "a", "T", 0, 150000));
+}
+END_TEST
+
 START_TEST(any_queue_of_an_unlock_may_be_gone)
 {
     put_topic("T", 3, 3);
@@ -169,6 +181,7 @@ int main(void)
     tcase_add_test(tc, a_lock_command_answers_queue_by_queue);
     tcase_add_test(tc, expired_locks_make_room);
     tcase_add_test(tc, a_lock_makes_room_only_when_it_has_expired);
+    tcase_add_test(tc, a_lock_that_was_taken_after_a_sweep_is_swept_in_its_turn);
     tcase_add_test(tc, any_queue_of_an_unlock_may_be_gone);
     suite_add_tcase(suite, tc);
     return run_suite(suite);

@@ -130,6 +130,15 @@ START_TEST(moved_once_for_each_part_of_the_log)
 }
 END_TEST
 
+START_TEST(a_message_that_begins_at_the_limit_is_not_moved)
+{
+    struct due a = put(900, false), b = put(800, false);
+    uint64_t at = move(&a, &b, b.position);
+    ck_assert_uint_eq(state_lies_at(rig.state, a.position), at);
+    ck_assert_uint_eq(state_lies_at(rig.state, b.position), b.position);
+}
+END_TEST
+
 START_TEST(what_cannot_be_moved)
 {
     struct due a = put(900, false), gone = put(800, true), other = a, half = put(700, true);
@@ -249,6 +258,7 @@ int main(void)
     tcase_add_checked_fixture(tc, begin, teardown);
     tcase_add_test(tc, a_moved_message_keeps_its_name);
     tcase_add_test(tc, moved_once_for_each_part_of_the_log);
+    tcase_add_test(tc, a_message_that_begins_at_the_limit_is_not_moved);
     tcase_add_test(tc, what_cannot_be_moved);
     tcase_add_test(tc, a_transaction_is_resumed);
     tcase_add_loop_test(tc, the_first_is_always_known, 0, 5);

@@ -450,6 +450,20 @@ START_TEST(test_restart_after_each_entry)
 }
 END_TEST
 
+START_TEST(test_a_larger_window_brings_no_forgotten_name_back)
+{
+    ck_assert_int_eq(set_window(10), 0);
+    for (uint32_t i = 0; i < 20; i++)
+        put_number(i);
+    ck_assert_int_eq(set_window(15), 0);
+    if (_i == 1)
+        restart();
+    ck_assert(put_number(10).repeated);
+    ck_assert(!put_number(9).repeated);
+    ck_assert(put_number(10).repeated);
+}
+END_TEST
+
 START_TEST(test_memory_and_records_are_bounded)
 {
     ck_assert_int_eq(set_window(300), 0);
@@ -529,6 +543,7 @@ int main(void)
     tcase_add_test(tc, test_window);
     tcase_add_loop_test(tc, test_old_names_do_not_matter, 0, 2);
     tcase_add_test(tc, test_restart_after_each_entry);
+    tcase_add_loop_test(tc, test_a_larger_window_brings_no_forgotten_name_back, 0, 2);
     tcase_add_test(tc, test_memory_and_records_are_bounded);
     tcase_add_test(tc, test_attribute_of_a_topic);
     suite_add_tcase(suite, tc);
