@@ -411,6 +411,22 @@ START_TEST(only_a_lasting_read_error_is_a_failed_delivery)
 }
 END_TEST
 
+START_TEST(a_read_that_a_second_reset_overtakes_lets_no_commit_undo_it)
+{
+    record_reader();
+    reset_queue(0, 4);
+    rig.cold = true;
+    ask_pull(HELD, 4, OWN_FILTER, NULL);
+    rig.cold = false;
+    reset_queue(0, 0);
+    rig_read_done(0);
+    rig_settle();
+    finds(pull_at(0, OWN_FILTER), 5);
+    ck_assert_int_eq(commit_one_way(9), 0);
+    ck_assert_int_eq(commit_one_way(5), 5);
+}
+END_TEST
+
 START_TEST(a_filtered_pull_waits_for_the_disk_only_once)
 {
     record_reader();
@@ -528,6 +544,7 @@ int main(void)
     tcase_add_loop_test(tc, sql_filters_have_a_budget_of_their_own, 0, 2);
     tcase_add_test(tc, a_response_is_filled_up_to_its_byte_limit);
     tcase_add_loop_test(tc, only_a_lasting_read_error_is_a_failed_delivery, 0, 3);
+    tcase_add_test(tc, a_read_that_a_second_reset_overtakes_lets_no_commit_undo_it);
     tcase_add_test(tc, a_filtered_pull_waits_for_the_disk_only_once);
     tcase_add_loop_test(tc, the_pull_of_a_closed_connection_ends_without_an_answer, 0, MOMENTS);
     tcase_add_test(tc, a_closed_connection_takes_only_its_own_pulls_along);

@@ -345,6 +345,21 @@ END_TEST
 
 enum meanwhile { TOPIC_GOES, LEADER_CHANGES, LEADER_IS_LOST, MEANWHILES };
 
+START_TEST(a_pop_waits_for_the_read_of_the_one_before_it)
+{
+    put_each("ab", "");
+    rig.cold = true;
+    start_pop(HELD, "1", PLAIN);
+    rig.cold = false;
+    start_pop(HELD + 1, "1", PLAIN);
+    ck_assert(!rig_answered(HELD + 1));
+    rig_read_done(0);
+    rig_settle();
+    expect_messages(HELD, "a");
+    expect_messages(HELD + 1, "b");
+}
+END_TEST
+
 START_TEST(anything_may_happen_during_a_read)
 {
     bool is_peek = _i >= MEANWHILES;
@@ -480,6 +495,7 @@ int main(void)
     tcase_add_test(tc, a_read_error_is_told_unless_another_queue_has_messages);
     tcase_add_loop_test(tc, the_index_is_loaded_for_new_and_for_expired_messages, 0, 2 * INDEX_STATES);
     tcase_add_loop_test(tc, the_index_is_read_ahead_only_while_further_pops_wait, 0, 2);
+    tcase_add_test(tc, a_pop_waits_for_the_read_of_the_one_before_it);
     tcase_add_loop_test(tc, anything_may_happen_during_a_read, 0, 2 * MEANWHILES);
     tcase_add_loop_test(tc, a_client_that_goes_or_loses_its_right_uses_up_no_attempt, 0, 2 * MOMENTS);
     tcase_add_loop_test(tc, a_follower_gives_back_the_messages_of_a_client_that_has_gone, 0, COUNT(dropped));
