@@ -104,7 +104,8 @@ def a_forwarded_send_has_its_clients_address(root):
     settings = {"authenticationEnabled": "true", "innerClientAuthenticationCredentialsFile": key}
     settings["namesrvAddr"] = Daemon(root, "mqnamesrv", 19391, kvConfigPath=f"{root}/kv.json", **settings).start().address
     settings |= {"authorizationEnabled": "true", "initAuthenticationUserFile": admin}
-    near, far = (Replica(root, n, brokerName=name, grpcServerPort=19305 + 10 * n, **settings).start() for n, name in enumerate("ab"))
+    near, far = (Replica(root, n, brokerName=name, grpcServerPort=19305 + 10 * n, **settings).start()
+                 for n, name in enumerate("ab"))
     for replica in near, far:
         replica.key = "admin", SECRET
         until(lambda r=replica: r.ready() and answers(r.status), "the first user is there")
