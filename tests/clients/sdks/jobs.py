@@ -358,7 +358,13 @@ def quotas(t):
     consumer = t.simple(topic, group, **user)
     refused("42900 TooManyRequests", consumer.receive)
     closed.set_quota(f"User:{name}", bytesPerSecond=1, connections=2)
-    equal(sorted(bodies(take(consumer, 3))), sorted(sent))
+    try:
+        got = take(consumer, 3)
+    except SdkError as error:  # The broker closes a refused connection once, and a call may meet that.
+        if "UNAVAILABLE" not in str(error).upper():
+            raise
+        got = take(consumer, 3)
+    equal(sorted(bodies(got)), sorted(sent))
 
 
 @job(cluster="secured")
