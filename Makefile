@@ -375,7 +375,7 @@ scenario   = scenario $(SCENARIOS)
 lint       = lint $(LINTS)
 sim        = sim $(if $(SIM),'$(SIM) --seed $(SEED) --count $(SIM_CHECK_COUNT) --seconds $(SIM_SECONDS)')
 system     = system $(SYSTEM_TESTS)
-corpus     = corpus $(foreach t,$(FUZZ_TARGETS),'$t $(wildcard tests/fuzz/corpus/$(notdir $t)/*)')
+corpus     = corpus $(foreach t,$(FUZZ_TARGETS),'$t tests/fuzz/corpus/$(notdir $t)/*')
 begin      = @rm -f $(RESULTS)
 total      = $(RUN) --total
 
