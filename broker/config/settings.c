@@ -197,9 +197,8 @@ const struct conf_row settings_rows[] = {
                   "RocketMQ's proxy"),
     {"grpcMessageGroupPlacement", CONF_ENUM, CONF_AT(grpc_placement), "MODULO", 0, 0,
      "MODULO|PROXY_LOCAL|PROXY_CLUSTER", NULL,
-     "queue of a message group: `hash % queues`, or that of RocketMQ's proxy in this proxyMode; the same on "
-     "all "
-     "brokers"},
+     "queue of a message group: `hash % queues`, or that of RocketMQ's proxy in this proxyMode; "
+     "the same on all brokers"},
     CONF_INT_ROW("renewMaxTimeMillis", renew_max_ms, "10800000", 1000, 604800000, "ms",
                  "how long a gRPC push consumer may work on a message"),
     CONF_BOOL_ROW("autoCreateSubscriptionGroup", auto_create_group, "true",
