@@ -82,7 +82,8 @@ static void remove_hint(struct reader *r, struct hint *h)
 {
     set_attempt(h, 0);
     unready(h);
-    HASH_DEL(r->hints, h); /* NOLINT(clang-analyzer-unix.Malloc): HASH_DEL moves the head. */
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc,clang-analyzer-core.NullDereference): HASH_DEL moves the head. */
+    HASH_DEL(r->hints, h);
     timer_release(&h->timer);
     free(h);
 }

@@ -77,7 +77,7 @@ void replies_on_sent(void *request, const lmq_send_result *result, const lmq_err
     (void)result;
     if (!r->ended && error)
         end_request(r, NULL, error);
-    if (r->ended) {
+    if (r->ended) { /* NOLINT(clang-analyzer-unix.Malloc): end_request frees only a request that is stored. */
         free(r);
         return;
     }

@@ -75,6 +75,7 @@ static void queue_free(struct state *s, struct lease_queue_rec *q)
     }
     set_fifo(q, false);
     DL_DELETE2(q->topic->leases, q, topic_prev, topic_next);
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the table holds `q`, so it is not empty. */
     HASH_DELETE(hh, s->leases.queues, q);
     s->leases.count -= q->set.view.count;
     lease_set_clear(&q->set);
