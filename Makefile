@@ -508,7 +508,7 @@ fuzz fuzz-seeds: packages
 	+$(MAKE) FLAVOUR=fuzz B=$(if $(filter file,$(origin B)),build/fuzz,$(B)/fuzz) $@
 endif
 
-include tests/mutation/goals.mk
+include $(wildcard tests/mutation/goals.mk)
 
 format: ## put all C into the shape of .clang-format
 	tests/lint/check-format.py --write

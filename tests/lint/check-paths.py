@@ -54,6 +54,14 @@ def unnamed_sources(folder):
             yield f"{readme}: no line says what `{os.path.basename(source)}` does"
 
 
+def includes_missing_in_image():
+    """The container image is built without what .dockerignore lists."""
+    left_out = tuple(line.strip("/*\n") + "/" for _, line in tree.lines(".dockerignore") if line.startswith("/"))
+    for number, line in tree.lines("Makefile"):
+        if line.startswith("include ") and line.split()[1].startswith(left_out):
+            yield f"Makefile:{number}: the image's build lacks this file, so include it through $(wildcard)"
+
+
 everything = tree.files()
 existing = set(partial_paths(everything))
 top_folders = {n.split("/")[0] for n in everything if "/" in n}
@@ -61,4 +69,5 @@ product_sources = [n for n in everything if n.endswith(".c") and not n.startswit
 product_folders = {os.path.dirname(n) for n in product_sources}
 
 tree.verdict([c for d in tree.files(".md") for c in missing_paths(d)] +
-             [c for f in sorted(product_folders) for c in unnamed_sources(f)])
+             [c for f in sorted(product_folders) for c in unnamed_sources(f)] +
+             list(includes_missing_in_image()))
