@@ -152,7 +152,11 @@ all()
     export UBSAN_OPTIONS="${UBSAN_OPTIONS:-print_stacktrace=1}"
     export TSAN_OPTIONS="${TSAN_OPTIONS:-second_deadlock_stack=1}"
     jobs=7
-    [ "${FLAVOUR:-release}" = release ] || jobs=4
+    # A sanitizer slows a test as much as emulation does, and CI gives it only the time that other steps leave.
+    if [ "${FLAVOUR:-release}" != release ]; then
+        jobs=4
+        export CK_TIMEOUT_MULTIPLIER=5
+    fi
     # Emulated code, and above all a cipher, runs at a fraction of its speed.
     if [ -n "${CROSS_EMULATOR:-}" ]; then
         jobs=3
