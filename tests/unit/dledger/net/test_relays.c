@@ -60,11 +60,12 @@ START_TEST(who_waits_long_is_not_taken_for_another)
     for (uint32_t i = 0; i < 3 * DL_PEERS_RELAYS_MAX; i++) {
         struct told t = {0};
         uint32_t call = relays_add(&relays, 3600000, on_answer, &t);
-        ck_assert_uint_ne(call, 0);
-        ck_assert_uint_ne(call, waits);
         answer(call, "short");
         answer(call, "twice");
-        check_told(&t, "short");
+        /* An assertion that holds costs a system call, too. */
+        if (call == 0 || call == waits || t.calls != 1 || t.err != 0 || t.len != 5 ||
+            memcmp(t.frame, "short", 5) != 0)
+            ck_abort_msg("call %u was told %u times, with error %d", call, t.calls, t.err);
     }
     ck_assert_uint_eq(patient.calls, 0);
     answer(waits, "long");
