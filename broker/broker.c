@@ -198,7 +198,7 @@ static int make_node(struct broker *b, uint64_t seed, struct err *err)
         .applied = state_applied(b->state),
         .trust_empty = s->trust_empty_store && !repair_awaits_refill(s),
         .waiting_max_bytes = (uint64_t)s->waiting_max_bytes,
-        .may_delay_notice = command_is_messages, /* Followers must learn of other changes at once. */
+        .may_delay_notice = command_has_only_messages, /* Followers must learn of other changes at once. */
         .catch_up_bytes_per_s = (uint64_t)s->snapshot_bytes_per_s,
     };
     hooks_for_node(b, &opts);

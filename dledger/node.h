@@ -108,6 +108,11 @@ struct dl_waiter {
 int dl_node_propose(struct dl_node *n, uint32_t kind, struct buf *buf, struct dl_waiter *w) MUSTCHECK;
 /* Whether an entry whose `buf` has this length would be taken now, as far as waiting_max_bytes goes. */
 bool dl_node_has_room(const struct dl_node *n, uint32_t len);
+/* Returns true if the entry that `w` waits for was the last one proposed, and is not submitted yet. */
+bool dl_node_can_amend(const struct dl_node *n, const struct dl_waiter *w);
+/* That entry is now of this kind, and has the bytes of `buf`: the same buffer with more in it, or another one, to which
+ * the node takes a reference. The caller has asked dl_node_has_room for the growth. */
+void dl_node_amend(struct dl_node *n, struct dl_waiter *w, uint32_t kind, struct buf *buf);
 /* The owner no longer waits; done will not be called. */
 void dl_node_forget(struct dl_node *n, struct dl_waiter *w);
 
@@ -135,6 +140,7 @@ const struct dl_members *dl_node_members(const struct dl_node *n);
 
 /* True when local applied state is linearizable now: serving leader with a valid lease. */
 bool dl_node_can_read(struct dl_node *n);
+bool dl_node_is_transferring(const struct dl_node *n); /* It hands its leadership over. */
 void dl_node_status(const struct dl_node *n, struct dl_node_status *status);
 bool dl_node_peer_view(const struct dl_node *n, dl_peer_t peer, struct dl_peer_view *view);
 

@@ -117,6 +117,25 @@ int dl_node_propose(struct dl_node *n, uint32_t kind, struct buf *buf, struct dl
     return 0;
 }
 
+bool dl_node_can_amend(const struct dl_node *n, const struct dl_waiter *w)
+{
+    const struct gathering *g = &n->gathering;
+    return g->count > 0 && g->items[g->count - 1].waiter == w;
+}
+
+void dl_node_amend(struct dl_node *n, struct dl_waiter *w, uint32_t kind, struct buf *buf)
+{
+    ENSURE(dl_node_can_amend(n, w) && buf->len >= w->bytes && buf->len <= DL_RECORD_MAX);
+    struct gathered *item = &n->gathering.items[n->gathering.count - 1];
+    if (item->buf != buf) {
+        buf_unref(item->buf);
+        item->buf = buf_ref(buf);
+    }
+    item->kind = kind;
+    n->gathered_bytes += buf->len - w->bytes;
+    w->bytes = buf->len;
+}
+
 /* ---- submitting ---- */
 
 static void submitted(struct dl_node *n)

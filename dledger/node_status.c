@@ -23,6 +23,11 @@ bool dl_node_can_read(struct dl_node *n)
     return n->serving && dl_core_lease_valid(n->core, n->now_ms(n->clock_arg));
 }
 
+bool dl_node_is_transferring(const struct dl_node *n)
+{
+    return dl_core_is_transferring(n->core);
+}
+
 void dl_node_status(const struct dl_node *n, struct dl_node_status *status)
 {
     *status = (struct dl_node_status){

@@ -197,11 +197,12 @@ static int take_light_queues(const struct reading *r, struct str properties)
 /* A send also writes to the light queues that its messages name, unless it is a retry. */
 static int take_dispatch(const struct reading *r)
 {
-    bool has_long_names = send_has_long_names(r->cmd);
-    if (str_starts(remoting_str(r->cmd, has_long_names ? "topic" : "b"), RETRY_PREFIX))
+    struct send_header header;
+    (void)send_header_read(r->cmd, &header);
+    if (str_starts(header.topic, RETRY_PREFIX))
         return 0;
-    int rc = take_light_queues(r, remoting_str(r->cmd, has_long_names ? "properties" : "i"));
-    struct rd left = rd_of(r->cmd->body.p, send_is_batch(r->cmd) ? r->cmd->body.len : 0);
+    int rc = take_light_queues(r, header.properties);
+    struct rd left = rd_of(r->cmd->body.p, header.is_batch ? r->cmd->body.len : 0);
     struct message part;
     while (rc == 0 && rd_left(&left) > 0 && message_batch_next(&left, &part) == 0)
         rc = take_light_queues(r, part.properties);

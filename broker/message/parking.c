@@ -57,23 +57,25 @@ struct delay delay_of_level(const struct delay_levels *levels, uint32_t level, u
 
 /* ---- what a sender wants ---- */
 
-static int timer_read(struct str properties, uint64_t now_ms, uint64_t *due_ms, struct err *err)
+static int timer_read(const struct known_properties *properties, uint64_t now_ms, uint64_t *due_ms,
+                      struct err *err)
 {
     static const struct {
-        const char *name;
+        enum known_property which;
         int64_t unit_ms;
         bool from_now;
-    } rows[] = {{"TIMER_DELAY_SEC", 1000, true}, {"TIMER_DELAY_MS", 1, true}, {"TIMER_DELIVER_MS", 1, false}};
+    } rows[] = {
+        {KNOWN_TIMER_SECONDS, 1000, true}, {KNOWN_TIMER_MS, 1, true}, {KNOWN_TIMER_DELIVER_MS, 1, false}};
     *due_ms = 0;
-    if (message_property(properties, PROP_TIMER_OUT).len > 0)
+    if (known_has(properties, KNOWN_TIMER_OUT))
         return 0; /* it was delivered, and somebody passes it on */
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct str value = message_property(properties, rows[i].name);
+        struct str value = known_value(properties, rows[i].which);
         int64_t n;
         if (value.len == 0)
             continue;
         if (!str_to_i64(value, &n))
-            return err_set(err, ERR_INVALID, "%s=%.*s is no number", rows[i].name,
+            return err_set(err, ERR_INVALID, "%s=%.*s is no number", known_property_name(rows[i].which),
                            (int)(value.len < 40 ? value.len : 40), value.p);
         if (n < 0) /* in the past */
             n = 0;
@@ -86,10 +88,10 @@ static int timer_read(struct str properties, uint64_t now_ms, uint64_t *due_ms, 
     return 0;
 }
 
-int delay_read(const struct delay_levels *levels, int64_t timer_max_s, struct str properties, uint64_t now_ms,
-               struct delay *out, struct err *err)
+int delay_read(const struct delay_levels *levels, int64_t timer_max_s,
+               const struct known_properties *properties, uint64_t now_ms, struct delay *out, struct err *err)
 {
-    struct str value = message_property(properties, PROP_DELAY);
+    struct str value = known_value(properties, KNOWN_DELAY);
     int64_t level = 0;
     *out = (struct delay){0, 0};
     if (value.len > 0 && !str_to_i64(value, &level))

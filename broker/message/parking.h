@@ -15,6 +15,7 @@
 #define BROKER_FRONT_PARKING_H
 
 #include "broker/state/state.h"
+#include "common/protocol/known_properties.h"
 
 /* What messageDelayLevel says: "1s 5s 10s 30s 1m ...". Level 1 is ms[0]. */
 struct delay_levels {
@@ -28,9 +29,16 @@ struct delay {
     uint64_t due_ms; /* wall clock; 0: deliver at once */
     uint32_t level;  /* 0: a timer */
 };
+/* Returns false if the message has no property that could delay it. */
+static inline bool delay_is_named(const struct known_properties *properties)
+{
+    return known_has(properties, KNOWN_DELAY) || known_has(properties, KNOWN_TIMER_SECONDS) ||
+           known_has(properties, KNOWN_TIMER_MS) || known_has(properties, KNOWN_TIMER_DELIVER_MS);
+}
 /* When the sender wants the message to be delivered. ERR_INVALID: a time that is no number, or too far away. */
-int delay_read(const struct delay_levels *levels, int64_t timer_max_s, struct str properties, uint64_t now_ms,
-               struct delay *out, struct err *err) MUSTCHECK;
+int delay_read(const struct delay_levels *levels, int64_t timer_max_s,
+               const struct known_properties *properties, uint64_t now_ms, struct delay *out,
+               struct err *err) MUSTCHECK;
 /* Returns true if the sender of a parked message asked for a duration, and false if for a point in time. */
 bool delay_is_relative(const struct message *parked);
 /* A level of this number, from 1 on; greater ones are the last. */

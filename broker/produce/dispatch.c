@@ -6,10 +6,9 @@
 #include "common/base/cut.h"
 #include "common/protocol/codes.h"
 
-bool dispatch_is_wanted(const struct topic *t, struct str properties)
+bool dispatch_is_wanted(const struct topic *t, const struct known_properties *properties)
 {
-    return (message_property(properties, PROP_LITE_TOPIC).len > 0 ||
-            message_property(properties, PROP_DISPATCH).len > 0) &&
+    return (known_has(properties, KNOWN_LITE_TOPIC) || known_has(properties, KNOWN_DISPATCH)) &&
            !str_starts(str_of(t->name), RETRY_PREFIX);
 }
 
@@ -53,10 +52,10 @@ static int32_t check_list(const struct state *s, struct str names, struct err *e
     return code;
 }
 
-int32_t dispatch_check(const struct state *s, const struct topic *t, struct str properties, bool is_deferred,
-                       struct err *err)
+int32_t dispatch_check(const struct state *s, const struct topic *t,
+                       const struct known_properties *properties, bool is_deferred, struct err *err)
 {
-    struct str lite_topic = message_property(properties, PROP_LITE_TOPIC);
+    struct str lite_topic = known_value(properties, KNOWN_LITE_TOPIC);
     const char *property = lite_topic.len > 0 ? PROP_LITE_TOPIC : PROP_DISPATCH;
     if (is_deferred)
         return refuse_property(property, "a delayed or transactional message cannot go to a light queue",
@@ -71,7 +70,7 @@ int32_t dispatch_check(const struct state *s, const struct topic *t, struct str 
         return RC_SERVICE_NOT_AVAILABLE;
     }
     if (lite_topic.len == 0)
-        return check_list(s, message_property(properties, PROP_DISPATCH), err);
+        return check_list(s, known_value(properties, KNOWN_DISPATCH), err);
     if (!lite_topic_name_ok(lite_topic))
         return refuse_property(property, LITE_TOPIC_RULE, err);
     if (!lite_is_parent(t))

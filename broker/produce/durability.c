@@ -4,9 +4,10 @@
 #include "broker/config/settings.h"
 #include "common/protocol/codes.h"
 
-enum durability durability_asked(const struct front *f, const struct topic *t, struct str properties)
+enum durability durability_asked(const struct front *f, const struct topic *t,
+                                 const struct known_properties *properties)
 {
-    struct str name = message_property(properties, PROP_DURABILITY);
+    struct str name = known_value(properties, KNOWN_DURABILITY);
     if (name.len > 0)
         return durability_named(name);
     if (t->durability != DURABILITY_UNSET)

@@ -14,10 +14,12 @@
 
 #include "broker/context/context.h"
 #include "broker/request/pending.h"
+#include "common/protocol/known_properties.h"
 
 /* The class that the message's properties name; if none, its topic's; if none, the group's. DURABILITY_UNSET: the
  * message names an unknown class. */
-enum durability durability_asked(const struct front *f, const struct topic *t, struct str properties);
+enum durability durability_asked(const struct front *f, const struct topic *t,
+                                 const struct known_properties *properties);
 /* The request is about to propose messages of this class. Returns the kind for their entry. */
 uint32_t durability_prepare(struct pending *p, enum durability asked);
 /* For the answer that is given now, about an entry of this kind. */

@@ -115,7 +115,8 @@ static void write_header(struct remoting_out *out, struct str producer_group, co
 void reply_push(const struct front *f, const struct reply_to *responder, struct str producer_group,
                 const struct send_result *stored)
 {
-    const struct message *reply = &stored->first;
+    struct message message, *reply = &message;
+    ENSURE(message_decode((const uint8_t *)stored->messages.p, stored->messages.len, false, reply) == 0);
     struct delivery *d = mem_new(1, sizeof *d);
     *d = (struct delivery){.f = f, .responder = *responder, .stored = *stored};
     (void)client_id_shorten(reply_address_client(reply->properties), d->requester);

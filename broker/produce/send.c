@@ -37,6 +37,7 @@
 /* Room for a message's properties after each step that rewrites them. */
 struct texts {
     uint8_t bound[MESSAGE_PROPERTIES_MAX], complete[MESSAGE_PROPERTIES_MAX], buried[MESSAGE_PROPERTIES_MAX];
+    char dlq_topic[TOPIC_NAME_MAX + 1]; /* in.topic points here for a dead letter. */
 };
 
 /* One call of send_start. */
@@ -51,7 +52,6 @@ struct send {
     struct throttle_permit permit;
     uint32_t count; /* The number of messages. */
     bool is_dead_letter;
-    char dlq_topic[TOPIC_NAME_MAX + 1]; /* in.topic points here for a dead letter. */
 };
 
 /* Returns false, as do all checks below when they have refused the request. */
@@ -137,39 +137,35 @@ static bool choose_queue(struct send *s, uint32_t *queue)
 
 /* ---- the stored message ---- */
 
-static void put_property(struct wr *w, const char *key, struct str value)
+static inline void put_property(struct wr *w, struct str key_and_separator, struct str value)
 {
-    wr_bytes(w, key, strlen(key));
-    wr_u8(w, 1);
+    wr_bytes(w, key_and_separator.p, key_and_separator.len);
     wr_bytes(w, value.p, value.len);
     wr_u8(w, 2);
 }
 
 /* The sender's properties and what the broker adds to them (SendMessageProcessor), written to `text`, which has
  * MESSAGE_PROPERTIES_MAX bytes; {NULL,0} when they are too long. */
-static struct str complete_properties(const struct pending *p, struct str properties, uint8_t *text)
+static struct str complete_properties(const struct pending *p, const struct known_properties *known,
+                                      uint8_t *text)
 {
     const struct front *f = p->user;
     struct wr w = wr_of(text, MESSAGE_PROPERTIES_MAX);
-    const struct {
-        const char *key;
-        struct str value;
-    } rows[] = {
-        {PROP_REGION, str_of(f->settings->region_id)},
-        {PROP_TRACE_ON, p->traced ? STR("true") : STR("false")},
-        {PROP_CLUSTER, str_of(f->settings->cluster_name)},
-    };
-    wr_bytes(&w, properties.p, properties.len);
-    if (properties.len > 0 && properties.p[properties.len - 1] != 2)
+    wr_bytes(&w, known->text.p, known->text.len);
+    if (known->text.len > 0 && known->text.p[known->text.len - 1] != 2)
         wr_u8(&w, 2); /* 4.9 clients leave the last separator out */
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        if (message_property(properties, rows[i].key).len == 0)
-            put_property(&w, rows[i].key, rows[i].value);
-    }
-    if (message_property(properties, PROP_UNIQ_KEY).len == 0) {
+    if (!known_has(known, KNOWN_REGION))
+        put_property(&w, STR(PROP_REGION "\1"), str_of(f->settings->region_id));
+    if (!known_has(known, KNOWN_TRACE_ON) && p->traced)
+        put_property(&w, STR(PROP_TRACE_ON "\1"), STR("true"));
+    else if (!known_has(known, KNOWN_TRACE_ON))
+        put_property(&w, STR(PROP_TRACE_ON "\1"), STR("false"));
+    if (!known_has(known, KNOWN_CLUSTER))
+        put_property(&w, STR(PROP_CLUSTER "\1"), str_of(f->settings->cluster_name));
+    if (!known_has(known, KNOWN_UNIQ_KEY)) {
         char name[UNIQUE_CHARS + 1];
         unique_next(f->unique, name);
-        put_property(&w, PROP_UNIQ_KEY, str_of(name));
+        put_property(&w, STR(PROP_UNIQ_KEY "\1"), str_of(name));
     }
     return w.full ? (struct str){NULL, 0} : (struct str){(const char *)text, (size_t)(w.p - text)};
 }
@@ -214,8 +210,8 @@ static bool find_dead_letters(struct send *s)
         (!s->in.from_consumer ||
          !state_locked(s->f->state, retried_topic(s->f, s->in.properties, group, name), group)))
         return true;
-    snprintf(s->dlq_topic, sizeof s->dlq_topic, "%s%.*s", DLQ_PREFIX, (int)group.len, group.p);
-    s->in.topic = str_of(s->dlq_topic);
+    snprintf(s->texts->dlq_topic, sizeof s->texts->dlq_topic, "%s%.*s", DLQ_PREFIX, (int)group.len, group.p);
+    s->in.topic = str_of(s->texts->dlq_topic);
     s->is_dead_letter = true;
     return front_find_topic(s->f, s->req, s->in.topic, (struct str){NULL, 0}, 1) != NULL;
 }
@@ -276,7 +272,7 @@ static void refuse_size(const struct send *s)
 }
 
 /* Raises s->durability to the class that this message asks for. */
-static bool find_durability(struct send *s, struct str properties)
+static bool find_durability(struct send *s, const struct known_properties *properties)
 {
     enum durability own = durability_asked(s->f, s->topic, properties);
     if (own == DURABILITY_UNSET)
@@ -287,33 +283,34 @@ static bool find_durability(struct send *s, struct str properties)
 }
 
 /* False: the request was refused, because a retry of this message could not be stored. */
-static bool leaves_room_for_retries(struct send *s, struct str properties)
+static bool leaves_room_for_retries(struct send *s, const struct known_properties *properties)
 {
-    if (properties.len <= NEW_PROPERTIES_MAX || s->is_dead_letter || str_starts(s->in.topic, RETRY_PREFIX))
+    if (properties->text.len <= NEW_PROPERTIES_MAX || s->is_dead_letter ||
+        str_starts(s->in.topic, RETRY_PREFIX))
         return true;
     /* A send that starts over after a change of leader already has what the broker adds. */
-    if (properties.len <= NEW_PROPERTIES_MAX + BROKER_PROPERTIES_BYTES &&
-        message_property(properties, PROP_CLUSTER).len > 0)
+    if (properties->text.len <= NEW_PROPERTIES_MAX + BROKER_PROPERTIES_BYTES &&
+        known_has(properties, KNOWN_CLUSTER))
         return true;
     return refuse(s, RC_MESSAGE_ILLEGAL, "properties of %zu bytes are over %u, which leaves room for retries",
-                  properties.len, NEW_PROPERTIES_MAX);
+                  properties->text.len, NEW_PROPERTIES_MAX);
 }
 
 /* False: a property asks for a feature that we lack, and the request was answered. */
-static bool is_supported(struct send *s, struct str properties)
+static bool is_supported(struct send *s, const struct known_properties *properties)
 {
     const char *why = s->is_dead_letter ? NULL : unsupported_property(s->in.topic, properties);
     return !why || refuse(s, RC_MESSAGE_ILLEGAL, "%s", why);
 }
 
 /* Returns the stored message's flag for light queues, or 0. */
-static int32_t dispatch_flag(const struct send *s, struct str properties)
+static int32_t dispatch_flag(const struct send *s, const struct known_properties *properties)
 {
     return !s->is_dead_letter && dispatch_is_wanted(s->topic, properties) ? SYS_DISPATCH : 0;
 }
 
 /* Returns false if the message cannot go to the light queues that it names, and the request was refused. */
-static bool may_dispatch(struct send *s, struct str properties, bool is_deferred)
+static bool may_dispatch(struct send *s, const struct known_properties *properties, bool is_deferred)
 {
     struct err err;
     int32_t code = dispatch_check(s->f->state, s->topic, properties, is_deferred, &err);
@@ -336,38 +333,51 @@ static struct buf *batch_ids(const struct front *f, struct str messages, dl_pos_
     return bld_take(&out);
 }
 
+/* Clients want the queue that they asked for, and the handle with which they can recall a timer. */
+static void describe_parked(const struct front *f, const struct dl_entry *e, const struct state_result *r,
+                            struct send_result *out, char handle[RECALL_HANDLE_MAX])
+{
+    struct message m;
+    ENSURE(message_decode((const uint8_t *)out->messages.p, out->messages.len, false, &m) == 0);
+    if (unpark_message(&m))
+        out->queue_id = m.queue_id;
+    if (e->kind != CMD_MESSAGE_LATER || r->repeated) /* When the first one is due is not known here. */
+        return;
+    struct recall_handle h = {
+        .topic = m.topic,
+        .broker = str_of(f->settings->broker_name),
+        .id = message_property(m.properties, PROP_UNIQ_KEY),
+        .row = {.due_ms = entry_due_ms(dl_entry_body(e)), .position = r->position},
+    };
+    recall_handle_write(&h, handle);
+    out->recall_handle = str_of(handle);
+}
+
 static void report(struct pending *p, const struct dl_entry *e, const struct state_result *r)
 {
     const struct front *f = p->user;
     struct str messages = entry_messages(e->kind, dl_entry_body(e), dl_entry_body_len(e));
     char one_id[MESSAGE_ID_CHARS + 1], handle[RECALL_HANDLE_MAX];
-    uint64_t position = state_client_position(f->state, r->position);
-    struct send_result out = {.queue_id = (int32_t)r->queue_id,
+    struct send_result out = {.ids = {one_id, MESSAGE_ID_CHARS},
+                              .messages = messages,
+                              .is_single = get_be32(messages.p) == messages.len,
+                              .queue_id = (int32_t)r->queue_id,
                               .queue_offset = r->queue_offset,
-                              .position = position,
+                              .position = state_client_position(f->state, r->position),
                               .durability = durability_reached(p, e->kind),
                               .repeated = r->repeated,
                               .traced = p->traced};
-    ENSURE(message_decode((const uint8_t *)messages.p, messages.len, false, &out.first) == 0);
-    out.is_single = out.first.total_size == messages.len;
-    struct buf *ids = out.is_single ? NULL : batch_ids(f, messages, position);
-    if (!ids)
-        message_id_format(&f->store_host, position, one_id);
-    out.ids = ids ? (struct str){(const char *)ids->data, ids->len} : (struct str){one_id, MESSAGE_ID_CHARS};
-    if (!command_is_messages(e->kind) && unpark_message(&out.first))
-        out.queue_id = out.first.queue_id;              /* Clients want the queue that they asked for. */
-    if (e->kind == CMD_MESSAGE_LATER && !r->repeated) { /* when the first one is due is not known here */
-        struct recall_handle h = {
-            .topic = out.first.topic,
-            .broker = str_of(f->settings->broker_name),
-            .id = message_property(out.first.properties, PROP_UNIQ_KEY),
-            .row = {.due_ms = entry_due_ms(dl_entry_body(e)), .position = r->position},
-        };
-        recall_handle_write(&h, handle);
-        out.recall_handle = str_of(handle);
+    if (!out.is_single) {
+        struct buf *ids = batch_ids(f, messages, out.position);
+        out.ids = buf_str(ids);
+        p->sent(p, &out);
+        buf_unref(ids);
+        return;
     }
+    message_id_format(&f->store_host, out.position, one_id);
+    if (!command_is_messages(e->kind))
+        describe_parked(f, e, r, &out, handle);
     p->sent(p, &out);
-    buf_unref(ids);
 }
 
 static void on_applied(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r)
@@ -384,27 +394,33 @@ static void on_applied(struct pending *p, int err, const struct dl_entry *e, con
     report(p, e, r);
 }
 
-/* Charges the send to its quotas, and proposes its entry. Without `remake` the request's frame is kept. */
-static void propose_entry(struct send *s, uint32_t kind, struct buf *entry, pending_remake_fn remake)
+static void charge(struct send *s)
 {
     throttle_charge(&s->permit, s->req, s->count, (uint32_t)(s->in.body.len + s->in.properties.len));
-    if (remake)
-        gate_propose_message(s->req, kind, entry, on_applied, remake);
-    else
-        gate_propose(s->req, kind, entry, on_applied);
+}
+
+/* Refuses the send if `entry` is NULL. Without `remake` the request's frame is kept. */
+static void propose_entry(struct send *s, uint32_t kind, struct buf *entry, pending_remake_fn remake)
+{
+    if (!entry) {
+        refuse_size(s);
+        return;
+    }
+    charge(s);
+    gate_propose_remakable(s->req, kind, entry, on_applied, remake);
 }
 
 /* ---- one message ---- */
 
 struct send_request send_request_of_entry(const struct pending *p, uint8_t *text)
 {
-    struct str messages =
-        entry_messages(p->entry_kind, p->entry->data + DL_RECORD_HEAD, p->entry->len - DL_RECORD_HEAD);
+    uint32_t kind = p->proposal.kind;
+    struct str messages = entry_messages(kind, (const uint8_t *)p->proposal.body.p, p->proposal.body.len);
     struct message m;
     ENSURE(message_decode((const uint8_t *)messages.p, messages.len, false, &m) == 0);
-    if (!command_is_messages(p->entry_kind))
-        (void)unpark_message(&m);           /* it is parked anew, by the properties it came with */
-    if (p->entry_kind == CMD_MESSAGE_LATER) /* else it would pass for a timer that was delivered */
+    if (!command_is_messages(kind))
+        (void)unpark_message(&m);  /* it is parked anew, by the properties it came with */
+    if (kind == CMD_MESSAGE_LATER) /* else it would pass for a timer that was delivered */
         m.properties = properties_with(m.properties, (const char *[]){PROP_TIMER_OUT, NULL}, STR(""), text);
     return (struct send_request){.group = message_property(m.properties, PROP_PRODUCER_GROUP),
                                  .topic = m.topic,
@@ -426,12 +442,15 @@ static struct str properties_buried(struct str properties, uint8_t *text)
 }
 
 /* Finds out when the message is to be delivered. */
-static bool find_delay(struct send *s, struct delay *delay)
+static bool find_delay(struct send *s, const struct known_properties *properties, struct delay *delay)
 {
     struct err err;
-    if (delay_read(s->f->delays, s->f->settings->timer_max_s, s->in.properties, clock_wall_ms(), delay, &err))
+    bool half = is_half(properties, s->in.reconsume_times);
+    *delay = (struct delay){0, 0};
+    if (!half && !delay_is_named(properties))
+        return true;
+    if (delay_read(s->f->delays, s->f->settings->timer_max_s, properties, s->m.store_ms, delay, &err))
         return refuse(s, RC_MESSAGE_ILLEGAL, "%s", err.text);
-    bool half = is_half(s->in.properties, s->in.reconsume_times);
     if (half && s->in.group.len > GROUP_NAME_MAX)
         return refuse(s, RC_MESSAGE_ILLEGAL, "the producer group of a transaction: %s", GROUP_NAME_RULE);
     /* All members must know such messages. The first programs of level 2 know no transactions. */
@@ -443,54 +462,73 @@ static bool find_delay(struct send *s, struct delay *delay)
     return true;
 }
 
+static void replace_properties(struct send *s, struct known_properties *known, struct str text)
+{
+    s->in.properties = text;
+    known_properties_read(known, text);
+}
+
 /* A priority selects the queue, whatever the topic's type. As in RocketMQ, a message that is delayed, part of a
  * transaction or in a FIFO group loses its priority. A retry keeps the property, and its queue. */
-static void apply_priority(struct send *s, bool waits)
+static void apply_priority(struct send *s, struct known_properties *properties, bool waits)
 {
     int64_t priority;
-    if (!str_to_i64(message_property(s->in.properties, PROP_PRIORITY), &priority) || priority < 0 ||
+    if (!known_has(properties, KNOWN_PRIORITY) ||
+        !str_to_i64(known_value(properties, KNOWN_PRIORITY), &priority) || priority < 0 ||
         s->is_dead_letter || str_starts(s->in.topic, RETRY_PREFIX))
         return;
-    if (waits || message_property(s->in.properties, PROP_SHARDING_KEY).len > 0)
-        s->in.properties = properties_with(s->in.properties, (const char *[]){PROP_PRIORITY, NULL}, STR(""),
-                                           s->texts->buried);
+    if (waits || known_has(properties, KNOWN_SHARDING_KEY))
+        replace_properties(s, properties,
+                           properties_with(properties->text, (const char *[]){PROP_PRIORITY, NULL}, STR(""),
+                                           s->texts->buried));
     else if (s->topic->write_queues > 0)
         s->m.queue_id = (int32_t)(priority < s->topic->write_queues ? priority : s->topic->write_queues - 1);
+}
+
+/* Proposes a message that goes to its queue at once. */
+static void propose_plain(struct send *s, bool is_retry, pending_remake_fn remake)
+{
+    struct pending *p = s->req->kept;
+    uint32_t kind = is_retry ? CMD_MESSAGES : durability_prepare(p, s->durability); /* Retries are strict. */
+    if (p->early != EARLY_NO || !s->m.properties.p || message_size(&s->m) == 0) {
+        propose_entry(s, kind, entry_of_message(&s->m), remake);
+        return;
+    }
+    charge(s);
+    gate_propose_message(s->req, kind, &s->m, on_applied, remake);
 }
 
 static void send_one(struct send *s)
 {
     struct send_request *in = &s->in;
     struct message *m = &s->m;
+    struct known_properties known;
     struct delay delay;
-    struct str user = s->req->identity.user.len > 0 ? s->req->identity.user : in->claimed_user;
-    in->properties = reply_address_bind(s->f, user, in->properties, s->texts->bound);
-    if (!is_supported(s, in->properties) || !leaves_room_for_retries(s, in->properties) ||
-        !find_delay(s, &delay) || !find_durability(s, in->properties))
+    known_properties_read(&known, in->properties);
+    if (known_has(&known, KNOWN_REPLY_TO_CLIENT)) {
+        struct str user = s->req->identity.user.len > 0 ? s->req->identity.user : in->claimed_user;
+        replace_properties(s, &known, reply_address_bind(s->f, user, in->properties, s->texts->bound));
+    }
+    if (!is_supported(s, &known) || !leaves_room_for_retries(s, &known) || !find_delay(s, &known, &delay) ||
+        !find_durability(s, &known))
         return;
-    apply_priority(s, delay.due_ms > 0 || is_half(in->properties, in->reconsume_times));
-    m->sys_flag |= dispatch_flag(s, in->properties);
-    if ((m->sys_flag & SYS_DISPATCH) &&
-        !may_dispatch(s, in->properties, delay.due_ms > 0 || is_half(in->properties, in->reconsume_times)))
+    bool half = is_half(&known, in->reconsume_times), waits = half || delay.due_ms > 0;
+    apply_priority(s, &known, waits);
+    m->sys_flag |= dispatch_flag(s, &known);
+    if ((m->sys_flag & SYS_DISPATCH) && !may_dispatch(s, &known, waits))
         return;
-    m->properties = complete_properties(s->req->kept, in->properties, s->texts->complete);
+    m->properties = complete_properties(s->req->kept, &known, s->texts->complete);
     if (s->is_dead_letter)
         m->properties = properties_buried(m->properties, s->texts->buried);
-    uint32_t kind = s->is_dead_letter || !m->properties.p          ? CMD_MESSAGES
-                    : is_half(in->properties, in->reconsume_times) ? CMD_HALF_PUT
-                    : delay.due_ms > 0                             ? CMD_MESSAGE_LATER
-                                                                   : CMD_MESSAGES;
-    struct buf *b = kind == CMD_HALF_PUT        ? entry_of_half(s->f, m, in->group)
-                    : kind == CMD_MESSAGE_LATER ? entry_of_delayed(s->f, m, &delay)
-                                                : entry_of_message(m);
-    /* The entry does not say how often it may be tried; send_request_of_entry would need that. */
+    /* The entry does not say how often a retry may be tried; send_request_of_entry would need that. */
     bool is_retry = s->is_dead_letter || str_starts(in->topic, RETRY_PREFIX);
-    if (kind == CMD_MESSAGES && !is_retry) /* all others are strict */
-        kind = durability_prepare(s->req->kept, s->durability);
-    if (!b)
-        refuse_size(s);
+    pending_remake_fn remake = is_retry ? NULL : in->remake;
+    if (s->is_dead_letter || !waits)
+        propose_plain(s, is_retry, remake);
+    else if (half)
+        propose_entry(s, CMD_HALF_PUT, entry_of_half(s->f, m, in->group), remake);
     else
-        propose_entry(s, kind, b, is_retry ? NULL : in->remake);
+        propose_entry(s, CMD_MESSAGE_LATER, entry_of_delayed(s->f, m, &delay), remake);
 }
 
 /* ---- a batch: one entry, all messages in one queue, consecutive offsets ---- */
@@ -505,18 +543,18 @@ static bool batch_is_good(struct send *s)
             return refuse(s, RC_MESSAGE_ILLEGAL,
                           "batch body is malformed or has over %u messages (at message %u)",
                           BATCH_MESSAGES_MAX, count);
+        struct known_properties known;
         struct delay delay;
-        if (delay_read(s->f->delays, s->f->settings->timer_max_s, part.properties, clock_wall_ms(), &delay,
-                       NULL) != 0 ||
-            delay.due_ms > 0 || is_half(part.properties, 0))
+        known_properties_read(&known, part.properties);
+        if (delay_read(s->f->delays, s->f->settings->timer_max_s, &known, s->m.store_ms, &delay, NULL) != 0 ||
+            delay.due_ms > 0 || is_half(&known, 0))
             return refuse(s, RC_MESSAGE_ILLEGAL,
                           "delayed and transaction messages cannot be sent in a batch");
-        if (message_property(part.properties, PROP_PRIORITY).len > 0)
+        if (known_has(&known, KNOWN_PRIORITY))
             return refuse(s, RC_MESSAGE_ILLEGAL, UNSUPPORTED_BATCH_PRIORITY);
-        if (!is_supported(s, part.properties) || !leaves_room_for_retries(s, part.properties) ||
-            !find_durability(s, part.properties))
+        if (!is_supported(s, &known) || !leaves_room_for_retries(s, &known) || !find_durability(s, &known))
             return false;
-        if (dispatch_flag(s, part.properties) && !may_dispatch(s, part.properties, false))
+        if (dispatch_flag(s, &known) && !may_dispatch(s, &known, false))
             return false;
         if (part.body.len == 0)
             return refuse(s, RC_MESSAGE_ILLEGAL, "the message body length is zero (message %u of the batch)",
@@ -533,10 +571,12 @@ static bool encode_batch(struct send *s, struct bld *out)
     while (rd_left(&left) > 0) {
         struct message part = {0};
         ENSURE(s->in.batch_next(&left, &part) == 0);
+        struct known_properties known;
+        known_properties_read(&known, part.properties);
         s->m.flag = part.flag;
-        s->m.sys_flag = (s->m.sys_flag & ~SYS_DISPATCH) | dispatch_flag(s, part.properties);
+        s->m.sys_flag = (s->m.sys_flag & ~SYS_DISPATCH) | dispatch_flag(s, &known);
         s->m.body = part.body;
-        s->m.properties = complete_properties(s->req->kept, part.properties, s->texts->complete);
+        s->m.properties = complete_properties(s->req->kept, &known, s->texts->complete);
         size_t size = s->m.properties.p ? message_size(&s->m) : 0;
         uint8_t *room = size > 0 ? bld_room(out, size) : NULL;
         if (!room)
@@ -566,15 +606,15 @@ static void send_batch(struct send *s)
 
 /* ---- the reply of request-reply ---- */
 
-static bool is_deliverable_reply(struct send *s)
+static bool is_deliverable_reply(struct send *s, const struct known_properties *known)
 {
     char requester[CLIENT_ID_MAX + 1];
     struct delay delay;
-    if (!leaves_room_for_retries(s, s->in.properties) || !find_delay(s, &delay))
+    if (!leaves_room_for_retries(s, known) || !find_delay(s, known, &delay))
         return false;
     if (!client_id_shorten(reply_address_client(s->in.properties), requester))
         return refuse(s, RC_SYSTEM_ERROR, "a reply needs a client id in the property " PROP_REPLY_TO_CLIENT);
-    if (s->in.batch_next || delay.due_ms > 0 || is_half(s->in.properties, 0) || s->is_dead_letter ||
+    if (s->in.batch_next || delay.due_ms > 0 || is_half(known, 0) || s->is_dead_letter ||
         str_starts(s->in.topic, RETRY_PREFIX))
         return refuse(s, RC_MESSAGE_ILLEGAL,
                       "a reply cannot be a batch, a retry, delayed or part of a transaction");
@@ -583,14 +623,12 @@ static bool is_deliverable_reply(struct send *s)
 
 static void send_reply(struct send *s)
 {
-    if (!is_deliverable_reply(s))
+    struct known_properties known;
+    known_properties_read(&known, s->in.properties);
+    if (!is_deliverable_reply(s, &known))
         return;
-    s->m.properties = complete_properties(s->req->kept, s->in.properties, s->texts->complete);
-    struct buf *entry = entry_of_message(&s->m);
-    if (entry)
-        propose_entry(s, CMD_MESSAGES, entry, NULL);
-    else
-        refuse_size(s);
+    s->m.properties = complete_properties(s->req->kept, &known, s->texts->complete);
+    propose_entry(s, CMD_MESSAGES, entry_of_message(&s->m), NULL);
 }
 
 void send_start(struct request *req, const struct send_request *in)

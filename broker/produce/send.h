@@ -14,7 +14,7 @@
 /* The result and its strings are valid only during the call of `done`. */
 struct send_result {
     struct str ids;             /* the ids of all stored messages, separated by commas */
-    struct message first;       /* the first of them */
+    struct str messages;        /* as they are stored, back to back */
     bool is_single;             /* The send had one message. */
     int32_t queue_id;           /* for a delayed or half message, the queue that it will go to */
     uint64_t queue_offset;      /* of the first message; the others follow it */
@@ -47,7 +47,7 @@ struct send_request {
 /* Stores the messages of a send. Call it from the request's handler. Exactly one of three things follows: `done`
  * is called; req->reply gets a refusal (reply_to.refuse); or the request starts over, here or at another leader. */
 void send_start(struct request *req, const struct send_request *in);
-/* Returns the request for the message in p->entry, which was not stored. Its strings point into the entry or into
+/* Returns the request for the message in p->proposal, which was not stored. Its strings point into the entry or into
  * `text`, which has MESSAGE_PROPERTIES_MAX bytes. It names no template, so a topic deleted since is not created. */
 struct send_request send_request_of_entry(const struct pending *p, uint8_t *text);
 

@@ -78,7 +78,7 @@ static void note_record(void *arg, const struct record_head *head, const uint8_t
     if (head->kind == DL_KIND_MEMBERSHIP && head->index > t->hard.commit &&
         record_members(record, head, &members))
         t->members = members;
-    if (command_is_messages(head->kind) &&
+    if (command_has_only_messages(head->kind) &&
         message_decode(record + DL_RECORD_HEAD, head->len - DL_RECORD_HEAD, false, &message) == 0)
         t->newest_message_ms = message.store_ms;
 }

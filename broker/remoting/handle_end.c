@@ -83,7 +83,9 @@ static void deliver(struct pending *p, const struct half *h, const struct messag
     m.store_ms = clock_wall_ms();
     m.store = f->store_host;
     /* The delay that its sender wants was checked when the half message came. It counts from the commit on. */
-    if (delay_read(f->delays, f->settings->timer_max_s, m.properties, m.store_ms, &delay, NULL) != 0)
+    struct known_properties known;
+    known_properties_read(&known, m.properties);
+    if (delay_read(f->delays, f->settings->timer_max_s, &known, m.store_ms, &delay, NULL) != 0)
         delay.due_ms = 0;
     if (delay.due_ms > 0)
         park_message(&m, &delay, properties);

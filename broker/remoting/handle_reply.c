@@ -2,13 +2,16 @@
 #include "broker/produce/reply_push.h"
 #include "broker/remoting/handle_send.h"
 #include "broker/remoting/handlers.h"
+#include "common/protocol/send_header.h"
 
 static void on_stored(struct pending *p, const struct send_result *r)
 {
     struct remoting_cmd cmd = {0};
     struct err why;
     ENSURE(remoting_decode(p->frame->data, p->frame->len, &cmd, &why) == 0);
-    reply_push(p->user, &p->reply, send_decode_group(&cmd), r);
+    struct send_header header;
+    (void)send_header_read(&cmd, &header);
+    reply_push(p->user, &p->reply, header.group, r);
     remoting_release(&cmd);
 }
 

@@ -6,6 +6,5 @@
 
 /* Fills in all of `in` but is_reply, remake and done. Returns false if it has refused a malformed request. */
 bool send_decode(const struct request *req, struct send_request *in);
-struct str send_decode_group(const struct remoting_cmd *cmd);
 
 #endif

@@ -34,7 +34,9 @@ static struct connection *connection_of(const struct connections *cs, uint64_t f
 
 void connection_join(struct connections *cs, struct pending *p, uint64_t from, uint64_t id)
 {
-    struct connection *c = connection_of(cs, from, id);
+    struct connection *c = cs->latest;
+    if (!c || c->key.from != from || c->key.id != id)
+        c = connection_of(cs, from, id);
     if (!c) {
         c = mem_new(1, sizeof *c);
         turns_init(&c->turns);
@@ -42,7 +44,7 @@ void connection_join(struct connections *cs, struct pending *p, uint64_t from, u
         c->open = from == DL_NOBODY;
         HASH_ADD(hh, cs->all, key, sizeof c->key, c);
     }
-    p->connection = c;
+    p->connection = cs->latest = c;
     turns_join(&c->turns, &p->turn);
 }
 
@@ -50,6 +52,8 @@ static void connection_release(struct connections *cs, struct connection *c)
 {
     if (c->open || c->refused || !turns_is_empty(&c->turns))
         return;
+    if (cs->latest == c)
+        cs->latest = NULL;
     HASH_DEL(cs->all, c);
     free(c);
 }

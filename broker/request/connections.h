@@ -13,6 +13,7 @@ struct connections {
     struct connection *all;
     TAILQ_HEAD(, connection) refusals; /* at other replicas, with a refused chain; the oldest first */
     uint32_t refusal_count;
+    struct connection *latest; /* The next write probably comes over it, too. It may be NULL. */
 };
 
 void connections_init(struct connections *cs);

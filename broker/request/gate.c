@@ -193,7 +193,7 @@ static struct pending *arrive(struct gate *g, const struct request *req, uint32_
 {
     const struct settings *s = g->opts.settings;
     const struct arrival *via = req->origin;
-    struct pending *p = pending_new(g, req, flags);
+    struct pending *p = pending_new(&g->records, g, req, flags);
     int64_t left_ms = flags & ROW_SEND ? s->park_send_ms : s->park_read_ms;
     if (via) {
         p->relayed_here = true;
@@ -359,5 +359,6 @@ void gate_free(struct gate *g)
     forecast_clear(&g->forecast);
     timer_release(&g->retry);
     pacer_release(&g->pacer);
+    pool_release(&g->records);
     free(g);
 }

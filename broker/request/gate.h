@@ -98,8 +98,11 @@ struct reply_to gate_paced_reply(const struct pending *p);
  * surely not stored because the leader has changed starts over, as long as the client waits; everything else comes to
  * `done`, which answers. */
 void gate_propose(const struct request *req, uint32_t kind, struct buf *buf, pending_fn done);
-/* The same for a message. While it is under way its frame is not kept: `remake` would make one from the entry. */
-void gate_propose_message(const struct request *req, uint32_t kind, struct buf *buf, pending_fn done,
+/* The same for a send. While it is under way its frame is not kept, if `remake` can make one from the entry. */
+void gate_propose_remakable(const struct request *req, uint32_t kind, struct buf *buf, pending_fn done,
+                            pending_remake_fn remake);
+/* The same for one message that is answered after its commit. It may share an entry: see propose_message. */
+void gate_propose_message(const struct request *req, uint32_t kind, const struct message *m, pending_fn done,
                           pending_remake_fn remake);
 /* The same for a kept request. From now on the next write of its connection need not wait for it: the clients of
  * RocketMQ send everything of a process over one connection, and one after another would take a disk's time each. */

@@ -30,6 +30,7 @@ struct gate {
     struct gate_role role;
     uint64_t way; /* changes with leader and term, see turns.h */
     struct connections connections;
+    struct pool records;
     struct pending_list waiting;
     uint64_t waiting_count;
     struct pending_list pulls;    /* RELAYED, with ROW_LONG: the leader may hold them */

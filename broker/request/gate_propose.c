@@ -4,13 +4,12 @@
 
 /* Too much waits for commit already (proposalsMaxBytes). Then the request waits as well, as the oldest of all, and is
  * handled anew when something was applied. If it were refused, the next of its connection could find room, and would
- * be stored before it. True when its entry can be proposed; else `buf` is gone. */
-static bool finds_room(struct pending *p, struct buf *buf, pending_fn done)
+ * be stored before it. True when its entry of `len` bytes can be proposed. */
+static bool finds_room(struct pending *p, size_t len, pending_fn done)
 {
     struct gate *g = p->gate;
-    if (dl_node_has_room(g->opts.node, buf->len))
+    if (dl_node_has_room(g->opts.node, (uint32_t)len))
         return true;
-    buf_unref(buf);
     if (gate_is_full(g, p->frame_len)) {
         done(p, ERR_BUSY, NULL, NULL);
         gate_refused(p);
@@ -45,7 +44,7 @@ static void on_proposed(void *ctx, int err, const struct dl_entry *e, const stru
     gate_end(p);
 }
 
-static void propose_now(struct pending *p, uint32_t kind, struct buf *buf, pending_fn done)
+static void begin_proposal(struct pending *p, pending_fn done)
 {
     struct gate *g = p->gate;
     gate_set_state(p, PENDING_PROPOSED);
@@ -53,15 +52,23 @@ static void propose_now(struct pending *p, uint32_t kind, struct buf *buf, pendi
     turns_leave(&p->turn, g->way);
     if (p->early == EARLY_WANTED)
         TAILQ_INSERT_TAIL(&g->early, p, link);
-    propose(g->opts.proposals, &p->proposal, kind, buf, on_proposed, p);
+}
+
+/* Returns false if there is no room. `buf` is taken over in any case. */
+static bool try_to_propose(struct pending *p, uint32_t kind, struct buf *buf, pending_fn done)
+{
+    if (!finds_room(p, buf->len, done)) {
+        buf_unref(buf);
+        return false;
+    }
+    begin_proposal(p, done);
+    propose(p->gate->opts.proposals, &p->proposal, kind, buf, on_proposed, p);
+    return true;
 }
 
 void gate_propose(const struct request *req, uint32_t kind, struct buf *buf, pending_fn done)
 {
-    struct pending *p = req->kept;
-    ENSURE(p->state == PENDING_HANDLED);
-    if (finds_room(p, buf, done))
-        propose_now(p, kind, buf, done);
+    gate_propose_remakable(req, kind, buf, done, NULL);
 }
 
 void gate_propose_kept(struct pending *p, uint32_t kind, struct buf *buf, pending_fn done)
@@ -70,26 +77,31 @@ void gate_propose_kept(struct pending *p, uint32_t kind, struct buf *buf, pendin
     if (!connection_is_next(p, p->gate->way)) { /* the leader has changed meanwhile, and others came back */
         buf_unref(buf);
         gate_come_back(p);
-    } else if (finds_room(p, buf, done)) {
-        propose_now(p, kind, buf, done);
-    } else if (p->state == PENDING_KEPT) { /* refused, and no handler returns that would end it */
-        gate_end(p);
+    } else if (!try_to_propose(p, kind, buf, done) && p->state == PENDING_KEPT) {
+        gate_end(p); /* It was refused, and no handler returns that would end it. */
     }
 }
 
-void gate_propose_message(const struct request *req, uint32_t kind, struct buf *buf, pending_fn done,
-                          pending_remake_fn remake)
+void gate_propose_remakable(const struct request *req, uint32_t kind, struct buf *buf, pending_fn done,
+                            pending_remake_fn remake)
 {
     struct pending *p = req->kept;
     ENSURE(p->state == PENDING_HANDLED);
-    if (!finds_room(p, buf, done))
-        return;
-    if (!p->frame) {
-        p->entry = buf_ref(buf);
-        p->entry_kind = kind;
+    if (try_to_propose(p, kind, buf, done) && !p->frame)
         p->remake = remake;
-    }
-    propose_now(p, kind, buf, done);
+}
+
+void gate_propose_message(const struct request *req, uint32_t kind, const struct message *m, pending_fn done,
+                          pending_remake_fn remake)
+{
+    struct pending *p = req->kept;
+    ENSURE(p->state == PENDING_HANDLED && p->early == EARLY_NO);
+    if (!finds_room(p, DL_RECORD_HEAD + message_size(m), done))
+        return;
+    if (!p->frame)
+        p->remake = remake;
+    begin_proposal(p, done);
+    propose_message(p->gate->opts.proposals, &p->proposal, kind, m, on_proposed, p);
 }
 
 void gate_reply_failed(const struct reply_to *to, int err)

@@ -11,11 +11,7 @@ const struct gate_role *gate_role(const struct gate *g)
 
 bool gate_can_write(const struct gate *g)
 {
-    if (!g->role.serving)
-        return false;
-    struct dl_node_status status;
-    dl_node_status(g->opts.node, &status);
-    return !status.core.transferring;
+    return g->role.serving && !dl_node_is_transferring(g->opts.node);
 }
 
 bool gate_can_read(const struct gate *g)
@@ -130,7 +126,7 @@ void gate_forget(struct pending *p)
         g->handled = NULL;
     if (p->connection && connection_quit(&g->connections, p))
         gate_try_soon(g);
-    pending_free(p);
+    pending_free(&g->records, p);
 }
 
 void gate_end(struct pending *p)

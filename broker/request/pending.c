@@ -7,10 +7,14 @@
 #include "common/base/crc.h"
 #include "common/base/mem.h"
 
-struct pending *pending_new(struct gate *gate, const struct request *req, uint32_t flags)
+#define POOLED_USER_MAX 64u /* A record from the pool has room for a user's name of so many bytes. */
+
+struct pending *pending_new(struct pool *pool, struct gate *gate, const struct request *req, uint32_t flags)
 {
-    struct str user = req->identity.user;
-    struct pending *p = mem_new(1, sizeof *p + user.len); /* The user's name follows the record. */
+    struct str user = req->identity.user; /* It follows the record. */
+    struct pending *p = user.len <= POOLED_USER_MAX ? pool_take(pool, sizeof *p + POOLED_USER_MAX)
+                                                    : mem_new(1, sizeof *p + user.len);
+    memset(p, 0, sizeof *p);
     if (user.len > 0)
         p->identity.user = (struct str){memcpy(p + 1, user.p, user.len), user.len};
     p->identity.admitted = req->identity.admitted;
@@ -27,12 +31,13 @@ struct pending *pending_new(struct gate *gate, const struct request *req, uint32
     return p;
 }
 
-void pending_free(struct pending *p)
+void pending_free(struct pool *pool, struct pending *p)
 {
-    buf_unref(p->frame);
-    buf_unref(p->entry);
-    free(p->client_id);
-    free(p);
+    if (p->frame)
+        buf_unref(p->frame);
+    if (p->client_id)
+        free(p->client_id);
+    pool_give(pool, p, sizeof *p + POOLED_USER_MAX);
 }
 
 uint64_t pending_client(const struct pending *p)
@@ -45,16 +50,15 @@ uint64_t pending_client(const struct pending *p)
 
 void pending_keep_frame(struct pending *p, const struct request *req)
 {
-    if (!p->frame && !p->entry)
-        p->frame = buf_copy(req->frame.p, req->frame.len);
+    if (!p->frame && !p->remake)
+        p->frame = request_copy_frame(req);
 }
 
 void pending_remake_frame(struct pending *p)
 {
-    if (!p->entry) /* there is a frame; or its handler still runs, and gate.c keeps the frame when it returns */
+    if (!p->remake) /* there is a frame; or its handler still runs, and gate.c keeps the frame when it returns */
         return;
     p->frame = p->remake(p);
     p->frame_len = p->frame->len;
-    buf_unref(p->entry);
-    p->entry = NULL;
+    p->remake = NULL;
 }

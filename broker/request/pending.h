@@ -23,6 +23,7 @@
 #define BROKER_FRONT_PENDING_H
 
 #include "broker/request/propose.h"
+#include "common/base/pool.h"
 #include "common/rpc/dispatch.h"
 #include "common/rpc/turns.h"
 
@@ -40,7 +41,7 @@ enum pending_early { EARLY_NO, EARLY_WANTED, EARLY_ANSWERED };
  * Answers the client. The request ends when this returns. */
 typedef void (*pending_fn)(struct pending *p, int err, const struct dl_entry *e,
                            const struct state_result *r);
-/* A frame that asks for the same as the entry p->entry, which was not stored; one reference for the caller. */
+/* A frame that asks for the same as p->proposal, which was not stored; one reference for the caller. */
 typedef struct buf *(*pending_remake_fn)(const struct pending *p);
 
 struct pending {
@@ -72,17 +73,16 @@ struct pending {
     bool flushed;                  /* The commits that came before this offset query are stored. */
 
     uint32_t frame_len, body_len; /* the body is at the frame's end */
-    struct buf *frame;            /* the client's; may be NULL in HANDLED, and while there is `entry` */
-    struct buf *entry;            /* PROPOSED: the log entry ... */
-    uint32_t entry_kind;          /* ... its kind ... */
-    pending_remake_fn remake;     /* ... and who makes a frame of it */
+    struct buf *frame;            /* the client's; may be NULL in HANDLED, and while there is `remake` */
+    pending_remake_fn remake;     /* PROPOSED: it makes a frame of the proposal */
 
     void (*sent)(struct pending *p, const struct send_result *r); /* of a send: send_request.done */
 };
 
-struct pending *pending_new(struct gate *gate, const struct request *req, uint32_t flags);
-void pending_free(struct pending *p);
-/* The request's frame, lent to its handler, is about to go: copy it, unless `entry` stands for it. */
+/* The records come from `pool`, and go back there. */
+struct pending *pending_new(struct pool *pool, struct gate *gate, const struct request *req, uint32_t flags);
+void pending_free(struct pool *pool, struct pending *p);
+/* The request's frame, lent to its handler, is about to go: copy it, unless its proposal stands for it. */
 void pending_keep_frame(struct pending *p, const struct request *req);
 /* The entry was not stored: have a frame again. */
 void pending_remake_frame(struct pending *p);

@@ -6,14 +6,18 @@
  */
 #include "broker/request/propose.h"
 
+#include <sys/param.h>
+
 #include "broker/request/stamp.h"
 #include "broker/state/base/levels.h"
+#include "broker/state/messages.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "common/protocol/message.h"
 #include "common/runtime/loop.h"
 
 #define PROPOSALS_CHECK_MS 200u
+/* A shared entry is at most so long. Its header then costs nothing, and a damaged record still takes little. */
+#define SHARED_MAX_BYTES (32u * 1024)
 
 TAILQ_HEAD(proposal_list, proposal);
 
@@ -24,13 +28,52 @@ struct proposals {
     struct stamp stamp;
     struct proposal_list waiting, refused;
     struct timer check, report;
+    struct proposal *open,
+        *open_last;        /* The first and the last in the entry that a message may be able to join. */
+    uint32_t shared_bytes; /* The next shared entry will probably be as long as the last one. */
 };
+
+static void tell_shared(struct proposal *p, const struct dl_entry *e, const struct state_result *r)
+{
+    struct shared_walk walk;
+    shared_walk_begin(&walk, e, r);
+    for (struct proposal *next; shared_walk_next(&walk); p = next) {
+        next = p->next;
+        p->done(p->ctx, 0, &walk.entry, &walk.result);
+    }
+}
+
+static void tell_failure(struct proposal *p, int err)
+{
+    struct str rest = {(const char *)p->entry->data + DL_RECORD_HEAD, p->entry->len - DL_RECORD_HEAD};
+    for (struct proposal *next; p; p = next) {
+        next = p->next;
+        p->body = (struct str){rest.p, next ? get_be32(rest.p) : rest.len};
+        rest = (struct str){rest.p + p->body.len, rest.len - p->body.len};
+        p->done(p->ctx, err, NULL, NULL);
+    }
+}
+
+/* Tells all that share the entry of `p`, in their order. Each may be freed by its `done`. */
+static void finish(struct proposal *p, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    struct buf *entry = p->entry;
+    if (p->of->open == p)
+        p->of->open = NULL;
+    if (err)
+        tell_failure(p, err);
+    else if (p->next)
+        tell_shared(p, e, r);
+    else
+        p->done(p->ctx, 0, e, r);
+    buf_unref(entry);
+}
 
 static void on_done(struct dl_waiter *w, int err, const struct dl_entry *e, const void *result)
 {
     struct proposal *p = (struct proposal *)w;
     TAILQ_REMOVE(&p->of->waiting, p, link);
-    p->done(p->ctx, err, e, result);
+    finish(p, err, e, result);
 }
 
 static void on_check(void *arg)
@@ -41,7 +84,7 @@ static void on_check(void *arg)
     while ((p = TAILQ_FIRST(&ps->waiting)) && now_ms >= p->deadline_ms) {
         TAILQ_REMOVE(&ps->waiting, p, link);
         dl_node_forget(ps->node, &p->waiter);
-        p->done(p->ctx, ERR_TIMEOUT, NULL, NULL);
+        finish(p, ERR_TIMEOUT, NULL, NULL);
     }
     if (!TAILQ_EMPTY(&ps->waiting))
         timer_start(&ps->check, PROPOSALS_CHECK_MS);
@@ -56,7 +99,7 @@ static void on_report(void *arg)
     TAILQ_CONCAT(&now, &ps->refused, link);
     while ((p = TAILQ_FIRST(&now))) {
         TAILQ_REMOVE(&now, p, link);
-        p->done(p->ctx, p->refused, NULL, NULL);
+        finish(p, p->refused, NULL, NULL);
     }
 }
 
@@ -77,6 +120,8 @@ void propose(struct proposals *ps, struct proposal *p, uint32_t kind, struct buf
 {
     *p = (struct proposal){.waiter.done = on_done,
                            .of = ps,
+                           .entry = buf_ref(buf),
+                           .kind = kind,
                            .done = done,
                            .ctx = ctx,
                            .deadline_ms = loop_now_ms(ps->loop) + PROPOSAL_TIMEOUT_MS};
@@ -91,6 +136,54 @@ void propose(struct proposals *ps, struct proposal *p, uint32_t kind, struct buf
     if (TAILQ_EMPTY(&ps->waiting))
         timer_start(&ps->check, PROPOSALS_CHECK_MS);
     TAILQ_INSERT_TAIL(&ps->waiting, p, link);
+}
+
+/* ---- messages ---- */
+
+static bool can_join(const struct proposals *ps, uint32_t kind, size_t size)
+{
+    const struct proposal *first = ps->open;
+    return first && first->kind == kind && first->entry->len + size <= SHARED_MAX_BYTES &&
+           dl_node_can_amend(ps->node, &first->waiter);
+}
+
+/* Returns room for `size` more bytes in the open entry. */
+static uint8_t *extend(struct proposals *ps, uint32_t size)
+{
+    struct proposal *first = ps->open;
+    struct buf *entry = first->entry;
+    if (entry->len + size > entry->cap) {
+        uint32_t cap = MAX(ps->shared_bytes, entry->len + entry->len / 2 + size);
+        first->entry = buf_new(MIN(cap, SHARED_MAX_BYTES));
+        first->entry->len = entry->len;
+        memcpy(first->entry->data, entry->data, entry->len);
+        buf_unref(entry);
+        entry = first->entry;
+    }
+    ps->shared_bytes = entry->len += size;
+    dl_node_amend(ps->node, &first->waiter, first->kind | CMD_SHARED_BIT, entry);
+    return entry->data + entry->len - size;
+}
+
+void propose_message(struct proposals *ps, struct proposal *p, uint32_t kind, const struct message *m,
+                     proposed_fn done, void *ctx)
+{
+    size_t size = message_size(m);
+    if (can_join(ps, kind, size)) {
+        message_encode_sealed(m, extend(ps, (uint32_t)size));
+        p->done = done;
+        p->ctx = ctx;
+        p->kind = kind;
+        p->next = NULL;
+        ps->open_last->next = p;
+        ps->open_last = p;
+        return;
+    }
+    struct buf *entry = buf_new(DL_RECORD_HEAD + size);
+    entry->len = entry->cap;
+    message_encode(m, entry->data + DL_RECORD_HEAD);
+    propose(ps, p, kind, entry, done, ctx);
+    ps->open = ps->open_last = state_level(ps->state) >= LEVEL_SHARED ? p : NULL;
 }
 
 /* ---- commands ---- */

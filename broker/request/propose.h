@@ -18,6 +18,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "broker/state/state.h"
+#include "common/protocol/message.h"
 #include "dledger/node.h"
 
 #define PROPOSAL_TIMEOUT_MS 5000u
@@ -31,10 +32,14 @@ struct proposal {
     struct dl_waiter waiter; /* first: the node gives it back */
     TAILQ_ENTRY(proposal) link;
     struct proposals *of;
+    uint64_t deadline_ms;
+    int refused;       /* why the node did not take it */
+    struct buf *entry; /* Of those that share an entry, only the first has this and the members above. */
     proposed_fn done;
     void *ctx;
-    uint64_t deadline_ms;
-    int refused; /* why the node did not take it */
+    struct proposal *next; /* It shares the entry, and its message follows this one's. */
+    uint32_t kind;         /* It is never a shared kind. */
+    struct str body;       /* What was proposed. It is set for the call of `done`, if that gets an error. */
 };
 
 struct proposals *proposals_new(struct loop *loop, struct dl_node *node, const struct state *state);
@@ -45,7 +50,12 @@ void proposals_free(struct proposals *ps);
  * caller's memory and must stay until done. */
 void propose(struct proposals *ps, struct proposal *p, uint32_t kind, struct buf *buf, proposed_fn done,
              void *ctx);
-/* The same without any memory of the caller's. */
+/* The same for one message that is within its limits, as an entry of a kind for which command_is_messages holds. It
+ * joins the entry of the proposal before it if that came this way too, in the same turn of the loop. `done` cannot
+ * tell. The caller has asked dl_node_has_room. */
+void propose_message(struct proposals *ps, struct proposal *p, uint32_t kind, const struct message *m,
+                     proposed_fn done, void *ctx);
+/* The same as `propose`, without any memory of the caller's. */
 void propose_buf(struct proposals *ps, uint32_t kind, struct buf *buf, proposed_fn done, void *ctx);
 /* The same for a message of proto/command.proto. Its time is filled in. */
 void propose_command(struct proposals *ps, uint32_t kind, ProtobufCMessage *m, proposed_fn done, void *ctx);

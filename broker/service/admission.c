@@ -191,7 +191,7 @@ static bool begin_to_wait(struct admission *a, struct guest *g, struct dispatch 
     if (a->resumed || g->waiting.frame || a->f->stopped || until_ms <= loop_now_ms(a->f->loop) ||
         a->waiting_bytes + req->frame.len > (uint64_t)a->f->settings->park_max_bytes)
         return false;
-    g->waiting.frame = buf_copy(req->frame.p, req->frame.len);
+    g->waiting.frame = request_copy_frame(req);
     g->waiting.dispatch = d;
     g->waiting.request = *req;
     g->waiting.came_us = clock_mono_us();

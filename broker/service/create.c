@@ -53,6 +53,7 @@ static const struct system_topic system_topics[] = {
 
 bool front_is_unsendable_topic(struct str name)
 {
+#pragma GCC unroll 8 /* The lengths of the names then are constants. */
     for (size_t i = 0; i < SYSTEM_TOPICS; i++)
         if (str_is(name, system_topics[i].name))
             return system_topics[i].unsendable;

@@ -23,7 +23,7 @@ static void note_message(struct pass *p, uint32_t kind, const uint8_t *body, siz
     size_t at = 0;
     if ((kind == CMD_MESSAGE_LATER || kind == CMD_HALF_PUT) && len >= CARRYING_HEAD)
         at = CARRYING_HEAD + (size_t)get_le32(body);
-    else if (!command_is_messages(kind))
+    else if (!command_has_only_messages(kind))
         return;
     if (at < len && message_decode(body + at, len - at, false, &m) == 0)
         p->newest_ms = m.store_ms;

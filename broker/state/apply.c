@@ -1,5 +1,5 @@
 /*
- * apply.c - takes each log entry to the table whose command it is; messages go to their queue here.
+ * apply.c - takes each log entry to the table whose command it is, and sends to messages.c.
  *
  * Replicas stay equal because the outcome depends on nothing but the state and the entry: not on a clock, not on
  * chance, not on the order of a hash table. An entry whose body cannot be read, or that asks for something impossible,
@@ -9,67 +9,9 @@
 #include <inttypes.h>
 
 #include "broker/state/internal.h"
+#include "broker/state/messages.h"
 #include "broker/state/old_commits.h"
 #include "common/base/log.h"
-
-/* Are the messages behind the first one well formed, and for the same queue? */
-static bool messages_agree(const struct entry *e, const struct message *first)
-{
-    const uint8_t *body = (const uint8_t *)e->messages.p;
-    for (uint32_t at = first->total_size; at < e->messages.len;) {
-        struct message m;
-        if (message_decode(body + at, e->messages.len - at, false, &m) != 0 ||
-            m.queue_id != first->queue_id || !str_eq(m.topic, first->topic))
-            return false;
-        at += m.total_size;
-    }
-    return true;
-}
-
-static void store_message(struct state *s, const struct entry *e, uint32_t at, const struct message *m,
-                          struct topic_rec *t)
-{
-    append_message(s, e, at, m, t);
-    if (m->sys_flag & SYS_DISPATCH)
-        light_dispatch(s, &t->t, m, e->messages_pos + at);
-}
-
-static void apply_messages(struct state *s, const struct entry *e)
-{
-    const uint8_t *body = (const uint8_t *)e->messages.p;
-    struct message m;
-    if (message_decode(body, e->messages.len, false, &m) != 0) {
-        refuse(s, RC_MESSAGE_ILLEGAL, "entry %" PRIu64 " holds no well-formed message", e->index);
-        return;
-    }
-    struct topic_rec *t = topics_find(s, m.topic);
-    if (!t) {
-        refuse(s, RC_TOPIC_NOT_EXIST, "topic %.*s does not exist", (int)m.topic.len, m.topic.p);
-        return;
-    }
-    uint32_t queue_id = (uint32_t)m.queue_id;
-    if (queue_id >= topic_queues(&t->t)) {
-        refuse(s, RC_INVALID_PARAMETER, "queue %d of topic %s does not exist, it has %u", m.queue_id,
-               t->t.name, topic_queues(&t->t));
-        return;
-    }
-    if (m.total_size < e->messages.len && !messages_agree(e, &m)) {
-        refuse(s, RC_MESSAGE_ILLEGAL, "a batch must hold well-formed messages to one queue only");
-        return;
-    }
-    s->result.queue_id = queue_id;
-    s->result.queue_offset = t->queues[queue_id].max;
-    s->result.position = e->messages_pos;
-    if (repeat_found(s, e, &m, t, false))
-        return;
-    store_message(s, e, 0, &m, t);
-    for (uint32_t at = m.total_size; at < e->messages.len; at += m.total_size) {
-        int rc = message_decode(body + at, e->messages.len - at, false, &m);
-        ENSURE(rc == 0);
-        store_message(s, e, at, &m, t);
-    }
-    tell_arrival(s, t, queue_id);
-}
 
 /* Tell the command from the messages that follow it. */
 static bool find_messages(struct entry *e)
@@ -112,7 +54,7 @@ static void apply_command(struct state *s, struct entry *e, const struct command
 
 static bool is_send(uint32_t kind)
 {
-    return command_is_messages(kind) || kind == CMD_MESSAGE_LATER || kind == CMD_HALF_PUT;
+    return command_has_only_messages(kind) || kind == CMD_MESSAGE_LATER || kind == CMD_HALF_PUT;
 }
 
 static void apply_entry(struct state *s, struct entry *e)
@@ -122,8 +64,8 @@ static void apply_entry(struct state *s, struct entry *e)
         refuse(s, RC_SERVICE_NOT_AVAILABLE, "this broker group is on standby: a migration has begun");
         return;
     }
-    if (command_is_messages(e->kind)) { /* nearly all: they need no search for their table */
-        apply_messages(s, e);
+    if (command_has_only_messages(e->kind)) { /* nearly all: they need no search for their table */
+        messages_apply(s, e);
         return;
     }
     const struct command *c = tables_command(e->kind);

@@ -1,4 +1,4 @@
-/* forecast.c - see forecast.h. It must agree with apply_messages in apply.c. */
+/* forecast.c - see forecast.h. It must agree with messages.c. */
 #include "broker/state/forecast.h"
 
 #include "broker/state/internal.h"
@@ -63,6 +63,18 @@ static bool take_messages(struct forecast *f, const struct state *s, const struc
     return true;
 }
 
+/* Nobody waits for a forecast of these, but those behind them must count them. */
+static bool take_shared(struct forecast *f, const struct state *s, struct str messages)
+{
+    struct state_result unused;
+    for (uint32_t at = 0, size; at < messages.len; at += size) {
+        size = get_be32(messages.p + at);
+        if (!take_messages(f, s, &(struct entry){.messages = {messages.p + at, size}}, &unused))
+            return false;
+    }
+    return true;
+}
+
 /* Frequent entries that touch neither queues nor topics. A kind that is missing here costs time, never a wrong
  * offset. */
 static bool is_harmless(uint32_t kind)
@@ -78,6 +90,6 @@ bool forecast_take(struct forecast *f, const struct state *s, struct dl_place pl
     struct entry e = {.messages = {(const char *)body, len}, .messages_pos = place.end - len};
     bool known = command_is_messages(kind) && take_messages(f, s, &e, result);
     f->index = place.index;
-    f->stopped = !known && !is_harmless(kind);
+    f->stopped = command_is_shared(kind) ? !take_shared(f, s, e.messages) : !known && !is_harmless(kind);
     return known;
 }

@@ -189,6 +189,14 @@ struct remains;
 struct piece;
 struct load;
 
+/* Of the sends in the shared entry that was applied last (messages.c). */
+struct shared_results {
+    struct shared_result *list;
+    uint32_t count, cap;
+    char *remarks; /* Those of refused sends, each with its NUL. */
+    uint32_t remark_bytes;
+};
+
 struct state {
     struct checkpoint *checkpoint;
     struct worker *worker;             /* NULL after state_stop */
@@ -272,6 +280,7 @@ struct state {
     uint32_t load_count;
 
     struct state_result result;
+    struct shared_results shared;
     char remark[512];
     void (*on_arrival)(void *arg, const struct topic *t, uint32_t queue_id, uint64_t max_offset);
     void *on_arrival_arg;

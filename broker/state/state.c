@@ -68,6 +68,8 @@ void state_close(struct state *s)
     tables_release(s);
     delta_release(&s->delta);
     free(s->dirty_queues);
+    free(s->shared.list);
+    free(s->shared.remarks);
     free(s->traffic.rows);
     free(s->traffic.notices);
     block_cache_free(s->cache);

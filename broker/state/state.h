@@ -119,6 +119,8 @@ struct state_result {
     /* CMD_QUEUES_LOCK: bit i is set when the client now holds the lock of queues[i].
      * CMD_OFFSETS_COMMIT: bit i is set when commits[i] was refused. */
     uint64_t mask[16];
+    /* CMD_SHARED, unless it was refused as a whole: what became of each send (messages.h). */
+    const struct shared_results *shared;
 };
 /* Apply the next committed entry: `place` is the one behind it, and its body ends there. The result is lent until the
  * next call. Ends the process when the entry is from a newer program (levels.h). */

@@ -18,12 +18,6 @@
 #define NEW_TERM_MS    60000u /* RocketMQ's clients ask for routes, and send heartbeats, every 30 s */
 #define NEW_TERM_WAIT  5000u  /* ms */
 
-bool is_half(struct str properties, int32_t reconsume_times)
-{
-    return str_is(message_property(properties, PROP_HALF), "true") &&
-           (reconsume_times == 0 || message_property(properties, PROP_DELAY).len == 0);
-}
-
 struct buf *half_end_pack(const struct front *f, const struct half *h, enum half_outcome outcome,
                           const struct message *m, uint64_t due_ms)
 {

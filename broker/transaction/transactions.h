@@ -15,6 +15,7 @@
 #define BROKER_FRONT_TRANSACTIONS_H
 
 #include "broker/request/propose.h"
+#include "common/protocol/known_properties.h"
 #include "common/rpc/client_handle.h"
 
 #define CHECKS_AT_ONCE 512u /* as many as deliver.c looks at */
@@ -44,7 +45,11 @@ struct checks {
 };
 
 /* "true" in TRAN_MSG. One that a consumer gives back still says so, and is no new one. */
-bool is_half(struct str properties, int32_t reconsume_times);
+static inline bool is_half(const struct known_properties *properties, int32_t reconsume_times)
+{
+    return str_is(known_value(properties, KNOWN_HALF), "true") &&
+           (reconsume_times == 0 || !known_has(properties, KNOWN_DELAY));
+}
 /* A decision as an entry of kind CMD_HALF_END, with the message as it goes to its queue; `m` NULL: rolled back. */
 struct buf *half_end_pack(const struct front *f, const struct half *h, enum half_outcome outcome,
                           const struct message *m, uint64_t due_ms);

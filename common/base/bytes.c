@@ -3,11 +3,7 @@
  */
 #include "common/base/bytes.h"
 
-bool str_starts(struct str s, const char *prefix)
-{
-    size_t len = strlen(prefix);
-    return s.len >= len && (len == 0 || memcmp(s.p, prefix, len) == 0);
-}
+#define I64_DIGITS_MAX 19u
 
 struct str str_trim(struct str s)
 {
@@ -20,37 +16,38 @@ struct str str_trim(struct str s)
 
 bool str_to_i64(struct str s, int64_t *out)
 {
-    size_t i = 0;
     bool negative = s.len > 0 && s.p[0] == '-';
-    if (negative)
-        i++;
-    if (i == s.len)
+    const char *p = negative ? s.p + 1 : s.p;
+    size_t digits = s.len - negative;
+    for (; digits > I64_DIGITS_MAX && *p == '0'; digits--)
+        p++;
+    if (digits == 0 || digits > I64_DIGITS_MAX)
         return false;
-    /* Gathered below zero, because there are more negative numbers than positive ones. */
-    int64_t v = 0;
-    for (; i < s.len; i++) {
-        unsigned digit = (unsigned)(unsigned char)s.p[i] - '0';
-        if (digit > 9 || __builtin_mul_overflow(v, 10, &v) || __builtin_sub_overflow(v, (int64_t)digit, &v))
+    uint64_t v = 0; /* It holds any number of that length. */
+    for (size_t i = 0; i < digits; i++) {
+        unsigned digit = (unsigned)(unsigned char)p[i] - '0';
+        if (digit > 9)
             return false;
+        v = v * 10 + digit;
     }
-    if (!negative && v == INT64_MIN)
+    if (v > (uint64_t)INT64_MAX + negative)
         return false;
-    *out = negative ? v : -v;
+    *out = (int64_t)(negative ? 0 - v : v);
     return true;
 }
 
 size_t i64_text(int64_t v, char dst[I64_TEXT_MAX])
 {
-    char digits[I64_TEXT_MAX], *p = digits + sizeof digits;
     uint64_t left = v < 0 ? 0 - (uint64_t)v : (uint64_t)v;
+    size_t len = 1 + (v < 0);
+    for (uint64_t bound = 10; left >= bound; bound *= 10) /* 10^19 fits, and ends the loop. */
+        len++;
+    dst[0] = '-';
+    char *p = dst + len;
     do {
         *--p = (char)('0' + left % 10);
         left /= 10;
     } while (left > 0);
-    if (v < 0)
-        *--p = '-';
-    size_t len = (size_t)(digits + sizeof digits - p);
-    memcpy(dst, p, len);
     return len;
 }
 

@@ -32,7 +32,11 @@ static inline bool str_is(struct str a, const char *cstr)
 {
     return str_eq(a, str_of(cstr));
 }
-bool str_starts(struct str s, const char *prefix);
+static inline bool str_starts(struct str s, const char *prefix)
+{
+    size_t len = strlen(prefix);
+    return s.len >= len && (len == 0 || memcmp(s.p, prefix, len) == 0);
+}
 /* Without blanks and control characters at its ends, as Java's String.trim. */
 struct str str_trim(struct str s);
 /* Whole text as a decimal number; false (and *out untouched) on anything else, including overflow and blanks. */
@@ -44,6 +48,12 @@ size_t i64_text(int64_t v, char dst[I64_TEXT_MAX]);
 bool str_copy(struct str s, char *dst, size_t dst_size);
 
 /* Unchecked loads and stores for fixed offsets inside memory already known to be large enough. */
+static inline uint16_t get_be16(const void *p)
+{
+    uint16_t v;
+    memcpy(&v, p, 2);
+    return __builtin_bswap16(v);
+}
 static inline uint32_t get_be32(const void *p)
 {
     uint32_t v;
@@ -55,6 +65,11 @@ static inline uint64_t get_be64(const void *p)
     uint64_t v;
     memcpy(&v, p, 8);
     return __builtin_bswap64(v);
+}
+static inline void put_be16(void *p, uint16_t v)
+{
+    v = __builtin_bswap16(v);
+    memcpy(p, &v, 2);
 }
 static inline void put_be32(void *p, uint32_t v)
 {
@@ -91,6 +106,14 @@ static inline void put_le32(void *p, uint32_t v)
 static inline void put_le64(void *p, uint64_t v)
 {
     memcpy(p, &v, 8);
+}
+
+/* Copies `s` to `p`, and returns the place behind the copy. */
+static inline uint8_t *copy_to(uint8_t *p, struct str s)
+{
+    if (s.len > 0)
+        memcpy(p, s.p, s.len);
+    return p + s.len;
 }
 
 struct rd {

@@ -18,6 +18,7 @@
 #define HARDWARE         __attribute__((target("sse4.2")))
 #define CPU_HAS_CRC32C() (__builtin_cpu_init(), __builtin_cpu_supports("sse4.2") != 0)
 #define CRC_WORD         __builtin_ia32_crc32di
+#define CRC_HALF         __builtin_ia32_crc32si
 #define CRC_BYTE         __builtin_ia32_crc32qi
 #elif defined(__aarch64__)
 #include <sys/auxv.h>
@@ -25,10 +26,12 @@
 #if defined(__clang__)
 #define HARDWARE __attribute__((target("crc")))
 #define CRC_WORD __builtin_arm_crc32cd
+#define CRC_HALF __builtin_arm_crc32cw
 #define CRC_BYTE __builtin_arm_crc32cb
 #else
 #define HARDWARE __attribute__((target("+crc")))
 #define CRC_WORD __builtin_aarch64_crc32cx
+#define CRC_HALF __builtin_aarch64_crc32cw
 #define CRC_BYTE __builtin_aarch64_crc32cb
 #endif
 #endif
@@ -119,23 +122,42 @@ HARDWARE static uint64_t three_streams(uint64_t reg, const uint8_t **p, size_t *
     return reg;
 }
 
-HARDWARE static uint32_t crc32c_hardware(uint32_t crc, const void *data, size_t len)
+/* The few bytes of a header or a small message take no loop but the first. */
+HARDWARE static inline uint64_t one_stream(uint64_t reg, const uint8_t *p, size_t len)
 {
-    const uint8_t *p = data;
-    uint64_t reg = (uint32_t)~crc;
-    if (len >= 3 * SHORT_BLOCK) {
-        reg = three_streams(reg, &p, &len, LONG_BLOCK, long_shift);
-        reg = three_streams(reg, &p, &len, SHORT_BLOCK, short_shift);
-    }
-    for (; len >= 32; p += 32, len -= 32) {
+    for (const uint8_t *end = p + (len & ~(size_t)31); p != end; p += 32) {
         reg = CRC_WORD(CRC_WORD(reg, get_le64(p)), get_le64(p + 8));
         reg = CRC_WORD(CRC_WORD(reg, get_le64(p + 16)), get_le64(p + 24));
     }
-    for (; len >= 8; p += 8, len -= 8)
+    if (len & 16) {
+        reg = CRC_WORD(CRC_WORD(reg, get_le64(p)), get_le64(p + 8));
+        p += 16;
+    }
+    if (len & 8) {
         reg = CRC_WORD(reg, get_le64(p));
-    for (; len > 0; p++, len--)
-        reg = CRC_BYTE((uint32_t)reg, *p);
-    return ~(uint32_t)reg;
+        p += 8;
+    }
+    if (len & 4) {
+        reg = CRC_HALF((uint32_t)reg, get_le32(p));
+        p += 4;
+    }
+    for (size_t i = 0; i < (len & 3); i++)
+        reg = CRC_BYTE((uint32_t)reg, p[i]);
+    return reg;
+}
+
+HARDWARE __attribute__((noinline)) static uint32_t crc32c_long(uint32_t crc, const uint8_t *p, size_t len)
+{
+    uint64_t reg = three_streams((uint32_t)~crc, &p, &len, LONG_BLOCK, long_shift);
+    reg = three_streams(reg, &p, &len, SHORT_BLOCK, short_shift);
+    return ~(uint32_t)one_stream(reg, p, len);
+}
+
+HARDWARE static uint32_t crc32c_hardware(uint32_t crc, const void *data, size_t len)
+{
+    if (len >= 3 * SHORT_BLOCK)
+        return crc32c_long(crc, data, len);
+    return len > 0 ? ~(uint32_t)one_stream((uint32_t)~crc, data, len) : crc;
 }
 #endif
 

@@ -5,22 +5,15 @@
 
 #define REPLACEMENT 0xFFFDu /* stands for what is not a character */
 
-#define ONES  0x0101010101010101u
-#define HIGHS 0x8080808080808080u
+#define ONES  JSONSTR_ONES
+#define HIGHS (ONES * 0x80)
 
-/* High bits at the bytes of `word` that equal `byte`. Bits above the lowest one may be wrong: only that one
- * is looked at. */
-static uint64_t word_has(uint64_t word, uint8_t byte)
-{
-    uint64_t x = word ^ (ONES * byte);
-    return (x - ONES) & ~x & HIGHS;
-}
-
-/* The same for bytes that cannot stand in every string as they are: control, quote, backslash, DEL and beyond. */
+/* Like jsonstr_word_has, for bytes that cannot stand in every string as they are: control, quote, backslash, DEL and beyond. */
 static uint64_t word_special(uint64_t word)
 {
     uint64_t control = (word - ONES * 0x20) & ~word & HIGHS;
-    return control | (word & HIGHS) | word_has(word, '"') | word_has(word, '\\') | word_has(word, 0x7F);
+    return control | (word & HIGHS) | jsonstr_word_has(word, '"') | jsonstr_word_has(word, '\\') |
+           jsonstr_word_has(word, 0x7F);
 }
 
 static bool is_special(unsigned char c)
@@ -31,13 +24,7 @@ static bool is_special(unsigned char c)
 const char *jsonstr_end(const char *p, const char *end, bool *escaped)
 {
     for (;;) {
-        uint64_t found = 0;
-        for (; end - p >= 8 && found == 0; p += found != 0 ? __builtin_ctzll(found) / 8 : 8) {
-            uint64_t word = get_le64(p);
-            found = word_has(word, '"') | word_has(word, '\\');
-        }
-        while (p < end && *p != '"' && *p != '\\')
-            p++;
+        p = jsonstr_stop(p, end);
         if (p >= end)
             return NULL;
         if (*p == '"')
@@ -146,12 +133,17 @@ static char simple_escape(char c)
 char *jsonstr_unescape(const char *p, const char *end, char *dst)
 {
     while (p < end) {
-        if (*p != '\\') {
+        for (; end - p >= 8 && !jsonstr_word_has(get_le64(p), '\\'); p += 8, dst += 8)
+            put_le64(dst, get_le64(p));
+        while (p < end && *p != '\\')
             *dst++ = *p++;
+        if (end - p < 2)
+            return p == end ? dst : NULL;
+        if (end - p >= 6 && memcmp(p + 1, "u000", 4) == 0 && (p[5] == '1' || p[5] == '2')) {
+            *dst++ = (char)(p[5] - '0'); /* Every send has these separators of properties. */
+            p += 6;
             continue;
         }
-        if (end - p < 2)
-            return NULL;
         char c = p[1];
         p += 2;
         if (c == 'u') {
@@ -233,8 +225,11 @@ static size_t utf8_at(const unsigned char *p, size_t left, uint32_t *c)
 bool jsonstr_is_utf8(struct str s)
 {
     uint32_t c;
-    for (size_t at = 0, len; at < s.len; at += len) {
-        len = utf8_at((const unsigned char *)s.p + at, s.len - at, &c);
+    size_t at = 0;
+    while (s.len - at >= 8 && !(get_le64(s.p + at) & HIGHS))
+        at += 8;
+    for (size_t len; at < s.len; at += len) {
+        len = (unsigned char)s.p[at] < 0x80 ? 1 : utf8_at((const unsigned char *)s.p + at, s.len - at, &c);
         if (len == 0)
             return false;
     }
@@ -285,6 +280,19 @@ static void quote_plain(struct bld *out, struct str s)
     if (s.len > 0)
         memcpy(room + 1, s.p, s.len);
     room[s.len + 1] = '"';
+}
+
+uint8_t *jsonstr_write(uint8_t *dst, struct str s)
+{
+    const unsigned char *p = (const unsigned char *)s.p;
+    if (s.len == 0 || plain_end(p, p + s.len) == p + s.len)
+        return copy_to(copy_to(copy_to(dst, STR("\"")), s), STR("\""));
+    struct bld quoted = bld_of(JSONSTR_QUOTED_MAX(s.len));
+    jsonstr_quote(&quoted, s, false);
+    ENSURE(!quoted.full);
+    dst = copy_to(dst, buf_str(quoted.b));
+    bld_drop(&quoted);
+    return dst;
 }
 
 void jsonstr_quote(struct bld *out, struct str s, bool ascii)

@@ -10,6 +10,28 @@
 
 #include "common/base/buf.h"
 
+#define JSONSTR_ONES UINT64_C(0x0101010101010101)
+
+/* Sets the high bit of the first byte of `word` that equals `byte`. The bits above that one may be wrong. */
+static inline uint64_t jsonstr_word_has(uint64_t word, uint8_t byte)
+{
+    uint64_t x = word ^ (JSONSTR_ONES * byte);
+    return (x - JSONSTR_ONES) & ~x & JSONSTR_ONES * 0x80;
+}
+
+/* Returns the first quote or backslash from `p` on, or `end`. */
+static inline const char *jsonstr_stop(const char *p, const char *end)
+{
+    for (; end - p >= 8; p += 8) {
+        uint64_t found = jsonstr_word_has(get_le64(p), '"') | jsonstr_word_has(get_le64(p), '\\');
+        if (found != 0)
+            return p + (unsigned)__builtin_ctzll(found) / 8;
+    }
+    while (p < end && *p != '"' && *p != '\\')
+        p++;
+    return p;
+}
+
 /* `p` stands behind an opening quote: find the closing one, NULL when there is none before `end`. *escaped is
  * set when a backslash was seen and left alone otherwise. */
 const char *jsonstr_end(const char *p, const char *end, bool *escaped);
@@ -29,5 +51,8 @@ static inline const char *jsonstr_blanks(const char *p, const char *end)
 bool jsonstr_is_utf8(struct str s);
 /* Append `s` with quotes and escapes. ascii: everything beyond ASCII as \uXXXX. */
 void jsonstr_quote(struct bld *out, struct str s, bool ascii);
+/* Writes what jsonstr_quote appends without `ascii`, and returns its end. */
+#define JSONSTR_QUOTED_MAX(len) (6 * (len) + 2)
+uint8_t *jsonstr_write(uint8_t *dst, struct str s);
 
 #endif

@@ -18,6 +18,24 @@
 #define PORT_MAX         65535u
 #define CRC_MASK         0x7FFFFFFFu
 
+/* Where the fields lie. Those behind an IPv6 host come V6_MORE_BYTES later. */
+enum {
+    AT_MAGIC = 4,
+    AT_BODY_CRC = 8,
+    AT_QUEUE_ID = 12,
+    AT_FLAG = 16,
+    AT_SYS_FLAG = 36,
+    AT_BORN_MS = 40,
+    AT_BORN_HOST = 48,
+    AT_STORE_MS = 56,
+    AT_STORE_HOST = 64,
+    AT_RECONSUME_TIMES = 72,
+    AT_PREPARED_OFFSET = 76,
+    AT_BODY_LEN = 84,
+    AT_BODY = 88,
+    V6_MORE_BYTES = 12
+};
+
 static bool is_within_limits(struct str topic, struct str properties, struct str body)
 {
     return topic.len <= TOPIC_MAX && properties.len <= MESSAGE_PROPERTIES_MAX && body.len <= MESSAGE_BODY_MAX;
@@ -31,10 +49,10 @@ size_t message_size(const struct message *m)
     return MESSAGE_FIXED_BYTES + v2 + m->body.len + m->topic.len + m->properties.len;
 }
 
-static void host_write(struct wr *w, const struct sockaddr_in *host)
+static void host_write(uint8_t *p, const struct sockaddr_in *host)
 {
-    wr_bytes(w, &host->sin_addr, 4);
-    wr_be32(w, ntohs(host->sin_port));
+    memcpy(p, &host->sin_addr, 4);
+    put_be32(p + 4, ntohs(host->sin_port));
 }
 
 void message_encode(const struct message *m, uint8_t *dst)
@@ -42,62 +60,74 @@ void message_encode(const struct message *m, uint8_t *dst)
     size_t size = message_size(m);
     ENSURE(size > 0);
     bool v2 = m->topic.len > TOPIC_V1_MAX;
-    struct wr w = wr_of(dst, size);
-    wr_be32(&w, (uint32_t)size);
-    wr_be32(&w, v2 ? MESSAGE_MAGIC_V2 : MESSAGE_MAGIC_V1);
-    wr_be32(&w, crc32_zlib(m->body.p, m->body.len) & CRC_MASK);
-    wr_be32(&w, (uint32_t)m->queue_id);
-    wr_be32(&w, (uint32_t)m->flag);
-    wr_be64(&w, m->queue_offset);
-    wr_be64(&w, m->position);
+    put_be32(dst, (uint32_t)size);
+    put_be32(dst + AT_MAGIC, v2 ? MESSAGE_MAGIC_V2 : MESSAGE_MAGIC_V1);
+    put_be32(dst + AT_BODY_CRC, crc32_zlib(m->body.p, m->body.len) & CRC_MASK);
+    put_be32(dst + AT_QUEUE_ID, (uint32_t)m->queue_id);
+    put_be32(dst + AT_FLAG, (uint32_t)m->flag);
+    message_patch(dst, m->queue_offset, m->position);
     /* A client's IPv6 bits would announce host fields of another length than those written here. */
-    wr_be32(&w, (uint32_t)(m->sys_flag & ~SYSFLAG_V6));
-    wr_be64(&w, m->born_ms);
-    host_write(&w, &m->born);
-    wr_be64(&w, m->store_ms);
-    host_write(&w, &m->store);
-    wr_be32(&w, (uint32_t)m->reconsume_times);
-    wr_be64(&w, m->prepared_offset);
-    wr_be32(&w, (uint32_t)m->body.len);
-    wr_bytes(&w, m->body.p, m->body.len);
+    put_be32(dst + AT_SYS_FLAG, (uint32_t)(m->sys_flag & ~SYSFLAG_V6));
+    put_be64(dst + AT_BORN_MS, m->born_ms);
+    host_write(dst + AT_BORN_HOST, &m->born);
+    put_be64(dst + AT_STORE_MS, m->store_ms);
+    host_write(dst + AT_STORE_HOST, &m->store);
+    put_be32(dst + AT_RECONSUME_TIMES, (uint32_t)m->reconsume_times);
+    put_be64(dst + AT_PREPARED_OFFSET, m->prepared_offset);
+    put_be32(dst + AT_BODY_LEN, (uint32_t)m->body.len);
+    uint8_t *p = copy_to(dst + AT_BODY, m->body);
     if (v2)
-        wr_be16(&w, (uint16_t)m->topic.len);
-    else
-        wr_u8(&w, (uint8_t)m->topic.len);
-    wr_bytes(&w, m->topic.p, m->topic.len);
-    wr_be16(&w, (uint16_t)m->properties.len);
-    wr_bytes(&w, m->properties.p, m->properties.len);
-    ENSURE(!w.full);
-    ENSURE(w.p == w.end);
+        *p++ = 0;
+    *p++ = (uint8_t)m->topic.len;
+    p = copy_to(p, m->topic);
+    put_be16(p, (uint16_t)m->properties.len);
+    copy_to(p + 2, m->properties);
 }
 
-static inline void host_read(struct rd *r, bool v6, const uint8_t **ip, uint32_t *len, uint32_t *port)
+static inline void host_read(const uint8_t *p, uint32_t more_bytes, const uint8_t **ip, uint32_t *len,
+                             uint32_t *port)
 {
-    *len = v6 ? 16 : 4;
-    *ip = rd_take(r, *len);
-    *port = rd_be32(r);
+    *ip = p;
+    *len = 4 + more_bytes;
+    *port = get_be32(p + *len);
 }
 
-/* Reads all that follows the magic. False: the parts do not fill `r` exactly. It is inlined so that apply, which wants
- * a struct message, pays for no second struct. */
-__attribute__((always_inline)) static inline bool fields_read(struct rd r, uint32_t magic, struct stored *m)
+/* Reads all that follows the magic. False: the parts do not fill `size` exactly. It is inlined so that apply, which
+ * wants a struct message, pays for no second struct. */
+__attribute__((always_inline)) static inline bool fields_read(const uint8_t *data, size_t size,
+                                                              struct stored *m)
 {
-    m->body_crc = rd_be32(&r);
-    m->queue_id = (int32_t)rd_be32(&r);
-    m->flag = (int32_t)rd_be32(&r);
-    m->queue_offset = (int64_t)rd_be64(&r);
-    m->physical_offset = (int64_t)rd_be64(&r);
-    m->sys_flag = (int32_t)rd_be32(&r);
-    m->born_ms = (int64_t)rd_be64(&r);
-    host_read(&r, m->sys_flag & SYSFLAG_BORN_V6, &m->born_ip, &m->born_ip_len, &m->born_port);
-    m->store_ms = (int64_t)rd_be64(&r);
-    host_read(&r, m->sys_flag & SYSFLAG_STORE_V6, &m->store_ip, &m->store_ip_len, &m->store_port);
-    m->reconsume_times = (int32_t)rd_be32(&r);
-    m->prepared_offset = (int64_t)rd_be64(&r);
-    m->body = rd_str(&r, rd_be32(&r));
-    m->topic = rd_str(&r, magic == MESSAGE_MAGIC_V2 ? rd_be16(&r) : rd_u8(&r));
-    m->properties = rd_str(&r, rd_be16(&r));
-    return !r.bad && rd_left(&r) == 0;
+    if (size < MESSAGE_FIXED_BYTES)
+        return false;
+    m->sys_flag = (int32_t)get_be32(data + AT_SYS_FLAG);
+    uint32_t born_more = m->sys_flag & SYSFLAG_BORN_V6 ? V6_MORE_BYTES : 0;
+    uint32_t store_more = m->sys_flag & SYSFLAG_STORE_V6 ? V6_MORE_BYTES : 0;
+    bool v2 = get_be32(data + AT_MAGIC) == MESSAGE_MAGIC_V2;
+    size_t used = MESSAGE_FIXED_BYTES + born_more + store_more + v2;
+    if (size < used)
+        return false;
+    const uint8_t *middle = data + born_more, *rest = middle + store_more;
+    m->body = (struct str){(const char *)rest + AT_BODY, get_be32(rest + AT_BODY_LEN)};
+    if (size < (used += m->body.len))
+        return false;
+    const char *p = m->body.p + m->body.len;
+    m->topic = (struct str){p + 1 + v2, v2 ? get_be16(p) : (uint8_t)*p};
+    if (size < (used += m->topic.len))
+        return false;
+    p = m->topic.p + m->topic.len;
+    m->properties = (struct str){p + 2, get_be16(p)};
+    m->body_crc = get_be32(data + AT_BODY_CRC);
+    m->queue_id = (int32_t)get_be32(data + AT_QUEUE_ID);
+    m->flag = (int32_t)get_be32(data + AT_FLAG);
+    m->queue_offset = (int64_t)get_be64(data + MESSAGE_QUEUE_OFFSET_AT);
+    m->physical_offset = (int64_t)get_be64(data + MESSAGE_POSITION_AT);
+    m->born_ms = (int64_t)get_be64(data + AT_BORN_MS);
+    host_read(data + AT_BORN_HOST, born_more, &m->born_ip, &m->born_ip_len, &m->born_port);
+    m->store_ms = (int64_t)get_be64(middle + AT_STORE_MS);
+    host_read(middle + AT_STORE_HOST, store_more, &m->store_ip, &m->store_ip_len, &m->store_port);
+    m->reconsume_times = (int32_t)get_be32(rest + AT_RECONSUME_TIMES);
+    m->prepared_offset = (int64_t)get_be64(rest + AT_PREPARED_OFFSET);
+    return size == used + m->properties.len;
 }
 
 static inline struct sockaddr_in host_v4(const uint8_t *ip, uint32_t ip_len, uint32_t port)
@@ -108,13 +138,17 @@ static inline struct sockaddr_in host_v4(const uint8_t *ip, uint32_t ip_len, uin
         .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr = {htonl(get_be32(ip))}};
 }
 
+static uint64_t seal_around(const uint8_t *data, size_t size, struct str body)
+{
+    const uint8_t *middle = data + AT_SYS_FLAG, *rest = (const uint8_t *)body.p + body.len;
+    uint32_t crc = crc32c(0, data, MESSAGE_QUEUE_OFFSET_AT);
+    crc = crc32c(crc, middle, (size_t)((const uint8_t *)body.p - middle));
+    return (uint64_t)UINT32_MAX << 32 | crc32c(crc, rest, (size_t)(data + size - rest));
+}
+
 static uint64_t seal_of(const uint8_t *data, const struct message *m)
 {
-    const uint8_t *middle = data + MESSAGE_POSITION_AT + 8, *body = (const uint8_t *)m->body.p,
-                  *rest = body + m->body.len;
-    uint32_t crc = crc32c(0, data, MESSAGE_QUEUE_OFFSET_AT);
-    crc = crc32c(crc, middle, (size_t)(body - middle));
-    return (uint64_t)UINT32_MAX << 32 | crc32c(crc, rest, (size_t)(data + m->total_size - rest));
+    return seal_around(data, m->total_size, m->body);
 }
 
 static uint64_t imported_seal_of(const uint8_t *data, const struct message *m)
@@ -146,26 +180,31 @@ int message_decode(const uint8_t *data, size_t len, bool check_crc, struct messa
     if (magic != MESSAGE_MAGIC_V1 && magic != MESSAGE_MAGIC_V2)
         return ERR_MALFORMED;
     struct stored s;
-    if (!fields_read(rd_of(data + 8, m->total_size - 8), magic, &s) ||
-        !is_within_limits(s.topic, s.properties, s.body))
+    if (!fields_read(data, m->total_size, &s) || !is_within_limits(s.topic, s.properties, s.body))
         return ERR_MALFORMED;
-    *m = (struct message){.total_size = m->total_size,
-                          .body_crc = s.body_crc,
-                          .queue_id = s.queue_id,
-                          .flag = s.flag,
-                          .sys_flag = s.sys_flag,
-                          .reconsume_times = s.reconsume_times,
-                          .queue_offset = (uint64_t)s.queue_offset,
-                          .position = (uint64_t)s.physical_offset,
-                          .prepared_offset = (uint64_t)s.prepared_offset,
-                          .born_ms = (uint64_t)s.born_ms,
-                          .store_ms = (uint64_t)s.store_ms,
-                          .born = host_v4(s.born_ip, s.born_ip_len, s.born_port),
-                          .store = host_v4(s.store_ip, s.store_ip_len, s.store_port),
-                          .body = s.body,
-                          .topic = s.topic,
-                          .properties = s.properties};
+    m->body_crc = s.body_crc;
+    m->queue_id = s.queue_id;
+    m->flag = s.flag;
+    m->sys_flag = s.sys_flag;
+    m->reconsume_times = s.reconsume_times;
+    m->queue_offset = (uint64_t)s.queue_offset;
+    m->position = (uint64_t)s.physical_offset;
+    m->prepared_offset = (uint64_t)s.prepared_offset;
+    m->born_ms = (uint64_t)s.born_ms;
+    m->store_ms = (uint64_t)s.store_ms;
+    m->born = host_v4(s.born_ip, s.born_ip_len, s.born_port);
+    m->store = host_v4(s.store_ip, s.store_ip_len, s.store_port);
+    m->body = s.body;
+    m->topic = s.topic;
+    m->properties = s.properties;
     return !check_crc || (message_body_is_intact(m) && message_seal_holds(data, m)) ? 0 : ERR_MALFORMED;
+}
+
+struct str message_properties(const uint8_t *data)
+{
+    struct stored s;
+    ENSURE(fields_read(data, get_be32(data), &s));
+    return s.properties;
 }
 
 int stored_next(struct rd *left, struct stored *m, struct err *err)
@@ -173,12 +212,12 @@ int stored_next(struct rd *left, struct stored *m, struct err *err)
     uint32_t size = rd_left(left) >= 4 ? get_be32(left->p) : 0;
     if (size < 8 || size > rd_left(left))
         return err_set(err, ERR_MALFORMED, "message of %u bytes where %zu are left", size, rd_left(left));
-    struct rd r = rd_of(rd_take(left, size), size);
-    m->size = rd_be32(&r);
-    uint32_t magic = rd_be32(&r);
+    const uint8_t *data = rd_take(left, size);
+    m->size = size;
+    uint32_t magic = get_be32(data + AT_MAGIC);
     if (magic != MESSAGE_MAGIC_V1 && magic != MESSAGE_MAGIC_V2)
         return err_set(err, ERR_MALFORMED, "message with unknown magic 0x%08x", magic);
-    if (!fields_read(r, magic, m))
+    if (!fields_read(data, size, m))
         return err_set(err, ERR_MALFORMED, "message of %u bytes whose parts do not fit it", size);
     if (m->queue_offset < 0 || m->queue_offset == INT64_MAX)
         return err_set(err, ERR_MALFORMED, "message at offset %lld of its queue", (long long)m->queue_offset);
@@ -191,6 +230,13 @@ void messages_seal(uint8_t *data, size_t len)
     struct message m;
     for (size_t at = 0; message_decode(data + at, len - at, false, &m) == 0; at += m.total_size)
         put_be64(data + at + MESSAGE_POSITION_AT, seal_of(data + at, &m));
+}
+
+void message_encode_sealed(const struct message *m, uint8_t *dst)
+{
+    message_encode(m, dst);
+    struct str body = {(const char *)dst + AT_BODY, m->body.len};
+    put_be64(dst + MESSAGE_POSITION_AT, seal_around(dst, get_be32(dst), body));
 }
 
 void message_seal_imported(uint8_t *data, size_t len)
@@ -325,12 +371,24 @@ int32_t message_tag_hash(struct str tag)
     return (int32_t)hash;
 }
 
+/* Spreads the eight digits over the bytes of a word, and adds '0' or 'A' - 10 to all of them at once. */
+static void hex_put_32(char *out, uint32_t v)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    uint64_t digits = (v | (uint64_t)v << 16) & UINT64_C(0x0000FFFF0000FFFF);
+    digits = (digits | digits << 8) & UINT64_C(0x00FF00FF00FF00FF);
+    digits = (digits | digits << 4) & ones * 0x0F;
+    uint64_t letters = (digits + ones * 6) >> 4 & ones;
+    put_be64(out, digits + ones * '0' + letters * ('A' - 10 - '0'));
+}
+
 void offset_id_format(const uint8_t *ip, uint32_t ip_len, uint32_t port, uint64_t offset, char *out)
 {
     for (uint32_t i = 0; i < ip_len; i += 4, out += 8)
-        hex_put(out, get_be32(ip + i), 8);
-    hex_put(out, port, 8);
-    hex_put(out + 8, offset, 16);
+        hex_put_32(out, get_be32(ip + i));
+    hex_put_32(out, port);
+    hex_put_32(out + 8, (uint32_t)(offset >> 32));
+    hex_put_32(out + 16, (uint32_t)offset);
     out[24] = '\0';
 }
 

@@ -64,6 +64,8 @@ struct message {
 size_t message_size(const struct message *m);
 /* Write it to dst, message_size bytes. total_size and body_crc are computed. */
 void message_encode(const struct message *m, uint8_t *dst);
+/* The same, with its seal. */
+void message_encode_sealed(const struct message *m, uint8_t *dst);
 /* Seal messages that stand back to back. */
 void messages_seal(uint8_t *data, size_t len);
 /* Seals one well-formed message as an imported one. Its queue offset is overwritten with its position. */
@@ -80,6 +82,8 @@ static inline uint64_t message_source_position(const uint8_t *data)
 /* Read the message at the beginning of data, which may be any bytes; total_size says how far it goes. With check_crc
  * the checksum of its body and its seal are compared, too. ERR_MALFORMED. */
 int message_decode(const uint8_t *data, size_t len, bool check_crc, struct message *m) MUSTCHECK;
+/* Returns only the properties, of a message that is known to be well formed. */
+struct str message_properties(const uint8_t *data);
 /* The two comparisons of check_crc, for a message that was decoded from `data` without. */
 bool message_seal_holds(const uint8_t *data, const struct message *m);
 bool message_body_is_intact(const struct message *m);

@@ -46,9 +46,10 @@ static int scan_bad(struct scan *s, const char *what)
 }
 
 /* Take `c` after blanks. */
-static bool scan_char(struct scan *s, char c)
+static inline bool scan_char(struct scan *s, char c)
 {
-    s->p = jsonstr_blanks(s->p, s->end);
+    if (s->p < s->end && *s->p != c)
+        s->p = jsonstr_blanks(s->p, s->end);
     if (s->p >= s->end || *s->p != c)
         return false;
     s->p++;
@@ -151,34 +152,93 @@ static int scan_value(struct scan *s, struct str *out, enum value_kind *kind)
     return scan_scalar(s, out);
 }
 
-/* Members of an object; s->p stands behind its brace. `member` is called with s->p behind
- * the colon and takes the value. */
-static int scan_members(struct scan *s, int (*member)(struct scan *s, struct str key))
+/* `take_value` is called with s->p behind the colon. */
+static int scan_member(struct scan *s, int (*take_value)(struct scan *s, struct str key))
+{
+    struct str key;
+    if (!scan_char(s, '"'))
+        return scan_bad(s, "expected a key");
+    int rc = scan_string(s, &key);
+    if (rc != 0)
+        return rc;
+    return scan_char(s, ':') ? take_value(s, key) : scan_bad(s, "expected a colon");
+}
+
+/* Members of an object; s->p stands behind its brace. `take_usual` takes a member that is written as clients write it,
+ * at a fifth of the cost. For any other it returns false, and leaves `s` as it is. */
+__attribute__((always_inline)) static inline int
+scan_members(struct scan *s, bool (*take_usual)(struct scan *s),
+             int (*take_value)(struct scan *s, struct str key))
 {
     if (scan_char(s, '}'))
         return ERR_OK;
     do {
-        struct str key;
-        if (!scan_char(s, '"'))
-            return scan_bad(s, "expected a key");
-        int rc = scan_string(s, &key);
-        if (rc != 0)
-            return rc;
-        if (!scan_char(s, ':'))
-            return scan_bad(s, "expected a colon");
-        rc = member(s, key);
+        int rc = take_usual(s) ? ERR_OK : scan_member(s, take_value);
         if (rc != 0)
             return rc;
     } while (scan_char(s, ','));
     return scan_char(s, '}') ? ERR_OK : scan_bad(s, "expected a comma or a closing brace");
 }
 
-static int add_field(struct remoting_cmd *cmd, struct str key, struct str value, struct err *err)
+static inline bool take_text(struct scan *s, struct str text)
 {
-    if (cmd->field_count == REMOTING_FIELDS_MAX)
-        return err_set(err, ERR_TOO_LARGE, "remoting header: more than %d fields", REMOTING_FIELDS_MAX);
-    cmd->fields[cmd->field_count++] = (struct remoting_field){key, value};
-    return ERR_OK;
+    if ((size_t)(s->end - s->p) < text.len || memcmp(s->p, text.p, text.len) != 0)
+        return false;
+    s->p += text.len;
+    return true;
+}
+
+/* Takes "k":"value": a field of a send, without blanks and escapes. */
+static inline bool take_usual_field(struct scan *s)
+{
+    const char *p = s->p;
+    if (s->end - p < 6 || p[0] != '"' || p[1] < 'a' || memcmp(p + 2, "\":\"", 3) != 0 ||
+        s->cmd->field_count == REMOTING_FIELDS_MAX)
+        return false;
+    const char *value = p + 5, *stop = jsonstr_stop(value, s->end);
+    if (stop == s->end || *stop != '"')
+        return false;
+    s->cmd->fields[s->cmd->field_count++] =
+        (struct remoting_field){{p + 1, 1}, {value, (size_t)(stop - value)}};
+    s->p = stop + 1;
+    return true;
+}
+
+/* Takes `key` and a number that is not negative, if a comma or the closing brace follows. */
+static inline bool take_usual_number(struct scan *s, struct str key, int32_t *out)
+{
+    const char *start = s->p;
+    if (!take_text(s, key))
+        return false;
+    const char *p = s->p;
+    int64_t number = 0;
+    for (; p < s->end && *p >= '0' && *p <= '9' && number <= INT32_MAX; p++)
+        number = number * 10 + (*p - '0');
+    bool is_usual = p > s->p && p < s->end && (*p == ',' || *p == '}') && number <= INT32_MAX &&
+                    (*s->p != '0' || p == s->p + 1);
+    s->p = is_usual ? p : start;
+    if (is_usual)
+        *out = (int32_t)number;
+    return is_usual;
+}
+
+static inline bool take_usual_member(struct scan *s)
+{
+    struct remoting_cmd *cmd = s->cmd;
+    if (take_text(s, STR("\"language\":\"JAVA\""))) {
+        cmd->language = LANG_JAVA;
+        return true;
+    }
+    return take_usual_number(s, STR("\"code\":"), &cmd->code) ||
+           take_usual_number(s, STR("\"flag\":"), &cmd->flag) ||
+           take_usual_number(s, STR("\"opaque\":"), &cmd->opaque) ||
+           take_usual_number(s, STR("\"version\":"), &cmd->version) ||
+           take_text(s, STR("\"serializeTypeCurrentRPC\":\"JSON\""));
+}
+
+static int too_many_fields(struct err *err)
+{
+    return err_set(err, ERR_TOO_LARGE, "remoting header: more than %d fields", REMOTING_FIELDS_MAX);
 }
 
 static int ext_member(struct scan *s, struct str key)
@@ -188,7 +248,10 @@ static int ext_member(struct scan *s, struct str key)
     int rc = scan_value(s, &value, &kind);
     if (rc != 0 || kind == VALUE_NULL)
         return rc;
-    return add_field(s->cmd, key, value, s->err);
+    if (s->cmd->field_count == REMOTING_FIELDS_MAX)
+        return too_many_fields(s->err);
+    s->cmd->fields[s->cmd->field_count++] = (struct remoting_field){key, value};
+    return ERR_OK;
 }
 
 /* A number, also as a string; null leaves *out alone. */
@@ -242,7 +305,7 @@ static int scan_remark(struct scan *s)
 static int scan_ext(struct scan *s)
 {
     if (scan_char(s, '{'))
-        return scan_members(s, ext_member);
+        return scan_members(s, take_usual_field, ext_member);
     struct str ignored;
     enum value_kind kind;
     int rc = scan_value(s, &ignored, &kind);
@@ -278,7 +341,7 @@ static int decode_json(struct str header, struct remoting_cmd *cmd, struct err *
     struct scan s = {header.p, header.p, header.p + header.len, cmd, 0, err};
     if (!scan_char(&s, '{'))
         return scan_bad(&s, "expected an object");
-    int rc = scan_members(&s, header_member);
+    int rc = scan_members(&s, take_usual_member, header_member);
     if (rc != 0)
         return rc;
     s.p = jsonstr_blanks(s.p, s.end);
@@ -296,6 +359,28 @@ static int decode_json(struct str header, struct remoting_cmd *cmd, struct err *
 static bool is_wide_code(int32_t code)
 {
     return code >= WIDE_CODE_FIRST && code <= WIDE_CODE_LAST;
+}
+
+/* Each field is a key with a length of 16 bits, and a value with one of 32. */
+static int decode_map(const uint8_t *p, int64_t left, struct remoting_cmd *cmd, struct err *err)
+{
+    struct remoting_field *field = cmd->fields;
+    for (; left > 0; field++) {
+        if (field == cmd->fields + REMOTING_FIELDS_MAX)
+            return too_many_fields(err);
+        if ((left -= 6) < 0 || (left -= get_be16(p)) < 0)
+            break;
+        struct str key = {(const char *)p + 2, get_be16(p)};
+        struct str value = {key.p + key.len + 4, get_be32(key.p + key.len)};
+        if ((left -= (int64_t)value.len) < 0)
+            break;
+        *field = (struct remoting_field){key, value};
+        p = (const uint8_t *)value.p + value.len;
+    }
+    if (left < 0)
+        return err_set(err, ERR_MALFORMED, "binary remoting header: a field runs past the end of the map");
+    cmd->field_count = (uint32_t)(field - cmd->fields);
+    return ERR_OK;
 }
 
 static int decode_binary(struct str header, struct remoting_cmd *cmd, struct err *err)
@@ -316,18 +401,7 @@ static int decode_binary(struct str header, struct remoting_cmd *cmd, struct err
     const uint8_t *map_bytes = rd_take(&r, map_len);
     if (!map_bytes)
         return err_set(err, ERR_MALFORMED, "binary remoting header: a length runs past its end");
-    struct rd map = rd_of(map_bytes, map_len);
-    while (rd_left(&map) > 0) {
-        struct str key = rd_str(&map, rd_be16(&map));
-        struct str value = rd_str(&map, rd_be32(&map));
-        if (map.bad)
-            return err_set(err, ERR_MALFORMED,
-                           "binary remoting header: a field runs past the end of the map");
-        int rc = add_field(cmd, key, value, err);
-        if (rc != 0)
-            return rc;
-    }
-    return ERR_OK;
+    return decode_map(map_bytes, map_len, cmd, err);
 }
 
 /* ---- Decoding, both ----------------------------------------------------------------------------------- */
@@ -367,8 +441,8 @@ void remoting_release(struct remoting_cmd *cmd)
 
 /* ---- Fields ------------------------------------------------------------------------------------------- */
 
-/* Both searches go from the back: of two fields with one name the last holds, as in Java's map. */
-static const struct remoting_field *find_by_name(const struct remoting_cmd *cmd, const char *key)
+/* It searches from the back: of two fields with one name the last holds, as in Java's map. */
+static const struct remoting_field *find_field(const struct remoting_cmd *cmd, const char *key)
 {
     size_t len = strlen(key);
     for (uint32_t i = cmd->field_count; i-- > 0;) {
@@ -376,17 +450,6 @@ static const struct remoting_field *find_by_name(const struct remoting_cmd *cmd,
         if (k.len == len && (len == 0 || (k.p[0] == key[0] && memcmp(k.p, key, len) == 0)))
             return &cmd->fields[i];
     }
-    return NULL;
-}
-
-/* The names of a send have one letter each, and are found without a call. */
-static inline const struct remoting_field *find_field(const struct remoting_cmd *cmd, const char *key)
-{
-    if (!key[0] || key[1])
-        return find_by_name(cmd, key);
-    for (uint32_t i = cmd->field_count; i-- > 0;)
-        if (cmd->fields[i].key.len == 1 && cmd->fields[i].key.p[0] == key[0])
-            return &cmd->fields[i];
     return NULL;
 }
 
@@ -521,8 +584,7 @@ static void encode_json(const struct remoting_out *out, struct bld *w)
     bld_bytes(w, "}", 1);
 }
 
-/* `copied_bytes` of body will follow: the frame is allocated once, with room for them. */
-static int encode_binary(const struct remoting_out *out, size_t copied_bytes, struct bld *b)
+static int binary_header_size(const struct remoting_out *out, size_t *size)
 {
     if (out->code < INT16_MIN || (out->code > INT16_MAX && !is_wide_code(out->code)) ||
         out->version < INT16_MIN || out->version > INT16_MAX)
@@ -537,7 +599,18 @@ static int encode_binary(const struct remoting_out *out, size_t copied_bytes, st
     }
     if (out->remark.len > REMOTING_FRAME_MAX_BYTES || map_len > REMOTING_FRAME_MAX_BYTES)
         return ERR_TOO_LARGE;
-    size_t size = BINARY_FIXED_BYTES + out->remark.len + map_len;
+    *size = BINARY_FIXED_BYTES + out->remark.len + map_len;
+    return ERR_OK;
+}
+
+/* `copied_bytes` of body will follow: the frame is allocated once, with room for them. */
+static int encode_binary(const struct remoting_out *out, size_t copied_bytes, struct bld *b)
+{
+    size_t size;
+    int rc = binary_header_size(out, &size);
+    if (rc != 0)
+        return rc;
+    size_t map_len = size - BINARY_FIXED_BYTES - out->remark.len;
     if (copied_bytes > REMOTING_FRAME_MAX_BYTES || !bld_room(b, HEAD_BYTES + size + copied_bytes))
         return ERR_TOO_LARGE;
     b->b->len = (uint32_t)(HEAD_BYTES + size);
@@ -585,5 +658,33 @@ int remoting_encode(const struct remoting_out *out, const void *body, size_t bod
     put_be32(b->data, (uint32_t)(head_len + body_len - 4));
     put_be32(b->data + 4, (uint32_t)out->form << 24 | (uint32_t)(head_len - HEAD_BYTES));
     *frame = b;
+    return ERR_OK;
+}
+
+int remoting_view(const struct remoting_out *out, struct str body, struct remoting_cmd *cmd,
+                  size_t *frame_len)
+{
+    ENSURE(out->form == REMOTING_BINARY);
+    size_t size;
+    int rc = binary_header_size(out, &size);
+    if (rc != 0)
+        return rc;
+    if (size > HEADER_MAX_BYTES || body.len > REMOTING_FRAME_MAX_BYTES - HEAD_BYTES - size)
+        return ERR_TOO_LARGE;
+    *frame_len = HEAD_BYTES + size + body.len;
+    cmd->form = REMOTING_BINARY;
+    cmd->code = out->code;
+    cmd->version = out->version;
+    cmd->opaque = out->opaque;
+    cmd->flag = out->flag;
+    cmd->language = language_of(out->language);
+    cmd->remark = out->remark.len > 0 ? out->remark : (struct str){NULL, 0};
+    cmd->body = body.p ? body : STR("");
+    cmd->field_count = out->field_count;
+    for (uint32_t i = 0; i < out->field_count; i++) {
+        cmd->fields[i] = out->fields[i];
+        if (!cmd->fields[i].value.p) /* That would read as an absent field. */
+            cmd->fields[i].value.p = "";
+    }
     return ERR_OK;
 }

@@ -91,5 +91,9 @@ void remoting_put_bool(struct remoting_out *out, const char *key, bool value);
  * REMOTING_FRAME_MAX_BYTES; binary form with a code over 32767 other than POP's: ERR_INVALID. */
 int remoting_encode(const struct remoting_out *out, const void *body, size_t body_len,
                     struct buf **frame) MUSTCHECK;
+/* Fills `cmd` as encoding and decoding a binary `out` would, with the same errors, but without the frame. Its strings
+ * are those of `out`. */
+int remoting_view(const struct remoting_out *out, struct str body, struct remoting_cmd *cmd,
+                  size_t *frame_len) MUSTCHECK;
 
 #endif

@@ -1,4 +1,4 @@
-/* send_header.h - what the broker and mqspool must read alike in the header of a send. Pure. */
+/* send_header.h - the header of a send, which the broker and mqspool must read alike. Pure. */
 #ifndef COMMON_SEND_HEADER_H
 #define COMMON_SEND_HEADER_H
 
@@ -15,12 +15,19 @@ static inline bool send_has_long_names(const struct remoting_cmd *cmd)
     return cmd->code == SEND_MESSAGE || cmd->code == SEND_REPLY_MESSAGE;
 }
 
-/* Returns true if the body is a batch. The C++ client says so only in a field, where some builds write 1. */
-static inline bool send_is_batch(const struct remoting_cmd *cmd)
-{
-    const char *field = send_has_long_names(cmd) ? "batch" : "m";
-    return cmd->code == SEND_BATCH_MESSAGE || remoting_bool_or(cmd, field, false) ||
-           str_is(remoting_str(cmd, field), "1");
-}
+/* The strings are those of the command. */
+struct send_header {
+    struct str group, topic, properties;
+    struct str template_topic; /* A missing topic is created from it, with at most `queues` queues. */
+    int32_t queues, queue_id;  /* Without a queue_id, which then is -1, the broker chooses. */
+    int32_t sys_flag, flag, reconsume_times;
+    int64_t born_ms;
+    struct str max_tries; /* Only consumers have this field. Its `p` is NULL if it is absent. */
+    bool is_batch;        /* The body is a batch. */
+};
+
+/* Reads the fields in one pass. Returns NULL, or the name of a field that must be a number and is none; the other
+ * members are filled even then. */
+const char *send_header_read(const struct remoting_cmd *cmd, struct send_header *header);
 
 #endif

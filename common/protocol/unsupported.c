@@ -3,7 +3,6 @@
 
 #include <stddef.h>
 
-#include "common/base/cut.h"
 #include "common/protocol/codes.h"
 
 #define NO_HANDLER "RocketMQ's brokers and nameservers do not answer it either"
@@ -67,24 +66,12 @@ const char *unsupported_field(const struct remoting_cmd *cmd)
     }
 }
 
-#define REFUSED(name, why) {{name, sizeof(name) - 1}, "property " name " is not supported: " why}
-
-static const struct {
-    struct str name;
-    const char *reason;
-} refused_properties[] = {
-    REFUSED("INNER_NUM", "this version has no batch queues (BatchCQ)"),
-    REFUSED("TIMER_DEL_UNIQKEY", "cancel a timer with its recall handle"),
-};
-
-const char *unsupported_property(struct str topic, struct str properties)
+const char *unsupported_property(struct str topic, const struct known_properties *properties)
 {
-    while (properties.len > 0) {
-        struct str value = str_cut(&properties, 2);
-        struct str name = str_cut(&value, 1);
-        for (size_t i = 0; i < sizeof refused_properties / sizeof refused_properties[0]; i++)
-            if (str_eq(name, refused_properties[i].name) && value.len > 0 && !str_starts(topic, RETRY_PREFIX))
-                return refused_properties[i].reason;
-    }
-    return NULL;
+    const char *reason = NULL;
+    if (known_has(properties, KNOWN_BATCH_QUEUE))
+        reason = "property INNER_NUM is not supported: this version has no batch queues (BatchCQ)";
+    else if (known_has(properties, KNOWN_TIMER_CANCEL))
+        reason = "property TIMER_DEL_UNIQKEY is not supported: cancel a timer with its recall handle";
+    return reason && !str_starts(topic, RETRY_PREFIX) ? reason : NULL;
 }

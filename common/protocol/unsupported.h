@@ -5,6 +5,7 @@
 #ifndef COMMON_UNSUPPORTED_H
 #define COMMON_UNSUPPORTED_H
 
+#include "common/protocol/known_properties.h"
 #include "common/protocol/remoting.h"
 
 #define UNSUPPORTED_BATCH_PRIORITY \
@@ -18,6 +19,6 @@ const char *unsupported_field(const struct remoting_cmd *cmd);
 /* For a message to `topic` whose properties ask for such a feature; the send is refused with RC_MESSAGE_ILLEGAL. The
  * text names the property. A message to a retry topic always passes: it may have been stored by an earlier release,
  * and its consumer must be able to give it back. */
-const char *unsupported_property(struct str topic, struct str properties);
+const char *unsupported_property(struct str topic, const struct known_properties *properties);
 
 #endif

@@ -18,6 +18,7 @@
 #define DISPATCH_INDEX        ((int32_t)(sizeof(((struct dispatch *)0)->index) / sizeof(int16_t)))
 #define DISPATCH_NO_ROW       (-1)
 #define DISPATCH_LOG_EVERY_MS 1000u
+#define DISPATCH_SMALL_BYTES  2048u /* A response up to this size is encoded on the stack. */
 /* A frame begins with its length, and then the form and length of its header. */
 #define DISPATCH_PREFIX_BYTES       8u
 #define DISPATCH_HEADER_LENGTH_MASK 0xFFFFFFu
@@ -158,6 +159,26 @@ int dispatch_request(struct dispatch *d, struct request *req)
     return 0;
 }
 
+int dispatch_unencoded(struct dispatch *d, struct request *req, const struct remoting_out *out,
+                       struct str body)
+{
+    int rc = remoting_view(out, body, &d->scratch, &req->frame.len);
+    if (rc != 0)
+        return rc;
+    req->unencoded = out;
+    handle(d, req);
+    return 0;
+}
+
+struct buf *request_copy_frame(const struct request *req)
+{
+    if (req->frame.p)
+        return buf_copy(req->frame.p, req->frame.len);
+    struct buf *frame;
+    ENSURE(remoting_encode(req->unencoded, req->cmd->body.p, req->cmd->body.len, &frame) == 0);
+    return frame;
+}
+
 /* ---- answers ---- */
 
 /* The frame that `bytes` begin with, as if it had no body: that may be long, and still on its way. */
@@ -246,6 +267,27 @@ void reply_out(const struct reply_to *to, const struct remoting_out *out, struct
     reply_begin(to, &plain, RC_SYSTEM_ERROR, STR("the answer is over a size limit"));
     ENSURE(remoting_encode(&plain, NULL, 0, &head) == 0);
     to->send(to->arg, to->conn_id, head, NULL);
+}
+
+void reply_stored(const struct reply_to *to, const struct send_response *response)
+{
+    if (to->oneway)
+        return;
+    if (to->stored) {
+        to->stored(to, response);
+        return;
+    }
+    size_t max_bytes = send_response_max_bytes(response);
+    if (to->send != reply_send_to_conn || max_bytes > DISPATCH_SMALL_BYTES) {
+        struct buf *frame = buf_new(max_bytes);
+        frame->len = (uint32_t)send_response_encode(response, to->form, to->opaque, frame->data);
+        to->send(to->arg, to->conn_id, frame, NULL);
+        return;
+    }
+    uint8_t frame[DISPATCH_SMALL_BYTES];
+    struct conn *conn = conn_by_id(to->arg, to->conn_id);
+    if (conn)
+        conn_write(conn, frame, send_response_encode(response, to->form, to->opaque, frame));
 }
 
 static void reply_text(const struct reply_to *to, int32_t code, struct str remark, struct buf *body)

@@ -12,6 +12,7 @@
 #include "common/net/conn.h"
 #include "common/protocol/refusal.h"
 #include "common/protocol/remoting.h"
+#include "common/protocol/send_response.h"
 #include "common/rpc/client_handle.h"
 
 /* Where and how to answer one request. May be copied and kept. */
@@ -21,6 +22,8 @@ struct reply_to {
     void (*send)(void *arg, uint64_t conn_id, struct buf *frame_head, struct buf *body);
     /* If it is set, it gets each refusal (reply_code, reply_err) as a code and a lent text, in place of a frame. */
     void (*refuse)(const struct reply_to *to, int32_t code, struct str text);
+    /* If it is set, it gets the lent result of a send that this process has stored, in place of a frame. */
+    void (*stored)(const struct reply_to *to, const struct send_response *response);
     void *arg;
     uint64_t conn_id; /* It is only for `send`. The client is named by request.handle. */
     int32_t opaque;   /* the client's number for this request */
@@ -40,7 +43,8 @@ struct request_identity {
 
 struct request {
     const struct remoting_cmd *cmd; /* lent for the handler call */
-    struct str frame;               /* the whole frame, lent for the handler call */
+    struct str frame; /* the whole frame, lent for the handler call; only its length with `unencoded` */
+    const struct remoting_out *unencoded; /* See dispatch_unencoded. */
     struct conn *conn;           /* For code that serves only the remoting protocol; else it may be NULL. */
     struct client_handle handle; /* It is all zeros if the client is connected to another process. */
     struct request_identity identity;
@@ -96,6 +100,12 @@ int dispatch_frame(struct dispatch *d, struct conn *conn, const uint8_t *frame, 
  * waited. The caller fills in frame, handle, client, identity, reply (send, arg, conn_id), repeated, origin and kept;
  * the rest is read from the frame. Returns 0, or ERR_MALFORMED when nothing was called. Not from inside a handler. */
 int dispatch_request(struct dispatch *d, struct request *req) MUSTCHECK;
+/* The same for a binary request that this process has built. It is encoded only if it has to wait or to be forwarded.
+ * The caller leaves req->frame empty. Returns the errors of remoting_encode. */
+int dispatch_unencoded(struct dispatch *d, struct request *req, const struct remoting_out *out,
+                       struct str body) MUSTCHECK;
+/* Returns a new buffer with the request's frame. */
+struct buf *request_copy_frame(const struct request *req);
 
 /* The usual reply_to.send: to the connection the request came from, if it is still there. */
 void reply_send_to_conn(void *loop, uint64_t conn_id, struct buf *frame_head, struct buf *body);
@@ -120,6 +130,8 @@ void reply_body(const struct reply_to *to, struct bld *body);
  * out when its p is NULL; body is taken over and may be NULL. */
 void reply_begin(const struct reply_to *to, struct remoting_out *out, int32_t code, struct str remark);
 void reply_out(const struct reply_to *to, const struct remoting_out *out, struct buf *body);
+/* Answers a send that was stored. */
+void reply_stored(const struct reply_to *to, const struct send_response *response);
 
 /* Returns how many one-way sends this process has refused. It fits struct metric_row. Any thread. */
 uint64_t reply_oneway_sends_refused(void *unused);

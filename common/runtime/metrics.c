@@ -12,10 +12,8 @@
 
 void metric_hist_add(struct metric_hist *h, uint64_t us)
 {
-    uint32_t i = 0;
-    while (i < METRIC_BUCKETS - 1 && us >= (uint64_t)FIRST_BOUND_US << i)
-        i++;
-    metric_add(&h->bucket[i], 1);
+    uint32_t i = us < FIRST_BOUND_US ? 0 : 64 - (uint32_t)__builtin_clzll(us / FIRST_BOUND_US);
+    metric_add(&h->bucket[i < METRIC_BUCKETS ? i : METRIC_BUCKETS - 1], 1);
     metric_add(&h->count, 1);
     metric_add(&h->sum_us, us);
 }

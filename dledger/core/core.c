@@ -359,6 +359,11 @@ void dl_core_free(struct dl_core *core)
 
 /* ---- Facts for the host ---- */
 
+bool dl_core_is_transferring(const struct dl_core *core)
+{
+    return core->role == DL_LEADER && core->handover.target != DL_NOBODY;
+}
+
 void dl_core_view(const struct dl_core *core, struct dl_core_view *view)
 {
     *view = (struct dl_core_view){
@@ -377,7 +382,7 @@ void dl_core_view(const struct dl_core *core, struct dl_core_view *view)
         .fenced = core->hard.fenced,
         .in_doubt = doubt_holds(core),
         .unheard = doubt_holds(core) ? doubt_unheard(core) : fenced_unheard(core),
-        .transferring = core->role == DL_LEADER && core->handover.target != DL_NOBODY,
+        .transferring = dl_core_is_transferring(core),
         .elections = core->elections,
     };
 }

@@ -218,6 +218,7 @@ struct dl_core_view {
     bool transferring;
     uint64_t elections; /* times this replica became candidate */
 };
+bool dl_core_is_transferring(const struct dl_core *core); /* as in the view */
 void dl_core_view(const struct dl_core *core, struct dl_core_view *view);
 
 /* Term of entry `index`; 0 when it is not in begin-1..last. */

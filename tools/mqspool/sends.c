@@ -41,35 +41,20 @@ struct taken {
 
 /* ---- reading ---- */
 
-/* Code 10 has long names for its fields, the others have letters. */
-static const char *name_of(const struct remoting_cmd *cmd, const char *word, const char *letter)
-{
-    return send_has_long_names(cmd) ? word : letter;
-}
-
 static int read_fields(const struct remoting_cmd *cmd, struct send_fields *f, struct err *err)
 {
-    *f = (struct send_fields){
-        .group = remoting_str(cmd, name_of(cmd, "producerGroup", "a")),
-        .topic = remoting_str(cmd, name_of(cmd, "topic", "b")),
-        .properties = remoting_str(cmd, name_of(cmd, "properties", "i")),
-        .born_ms = (uint64_t)remoting_i64_or(cmd, name_of(cmd, "bornTimestamp", "g"), 0),
-        .queue_id = -1,
-        .batch = send_is_batch(cmd),
-    };
-    const struct {
-        const char *name;
-        int32_t *out;
-    } numbers[] = {
-        {name_of(cmd, "queueId", "e"), &f->queue_id},
-        {name_of(cmd, "sysFlag", "f"), &f->sys_flag},
-        {name_of(cmd, "flag", "h"), &f->flag},
-        {name_of(cmd, "reconsumeTimes", "j"), &f->reconsume_times},
-    };
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
-        if (remoting_i32(cmd, numbers[i].name, numbers[i].out) == ERR_INVALID)
-            return err_set(err, ERR_INVALID, "field %s is no number", numbers[i].name);
-    return 0;
+    struct send_header header;
+    const char *bad = send_header_read(cmd, &header);
+    *f = (struct send_fields){.group = header.group,
+                              .topic = header.topic,
+                              .properties = header.properties,
+                              .born_ms = (uint64_t)header.born_ms,
+                              .queue_id = header.queue_id,
+                              .sys_flag = header.sys_flag,
+                              .flag = header.flag,
+                              .reconsume_times = header.reconsume_times,
+                              .batch = header.is_batch};
+    return bad ? err_set(err, ERR_INVALID, "field %s is no number", bad) : 0;
 }
 
 static bool is_never_spooled(const struct send_fields *f)
@@ -81,7 +66,9 @@ static bool is_never_spooled(const struct send_fields *f)
 
 static int check_message(struct str topic, struct str properties, struct str body, struct err *err)
 {
-    const char *unsupported = unsupported_property(topic, properties);
+    struct known_properties known;
+    known_properties_read(&known, properties);
+    const char *unsupported = unsupported_property(topic, &known);
     if (unsupported) /* ERR_TOO_LARGE is answered with RC_MESSAGE_ILLEGAL */
         return err_set(err, ERR_TOO_LARGE, "%s", unsupported);
     if (body.len == 0)

@@ -41,7 +41,7 @@ static struct asking *asking_new(const struct request *req, struct pending *kept
     a->f->counters->askings++;
     a->request = kept;
     a->reply = req->reply;
-    a->frame = buf_copy(req->frame.p, req->frame.len);
+    a->frame = request_copy_frame(req);
     ENSURE(remoting_decode(a->frame->data, a->frame->len, &a->cmd, &err) == 0); /* it was read before */
     return a;
 }

@@ -6,6 +6,7 @@
  *   16    MESSAGES, one or more stored messages back to back (message.h)
  *   17..  commands, a protobuf message of proto/command.proto each. Those that carry messages (struct command) have
  *         its length before it, u32 little-endian, and stored messages behind it
+ *   528   SHARED, stored messages back to back, each of which is a send of its own
  */
 #ifndef BROKER_STATE_COMMAND_H
 #define BROKER_STATE_COMMAND_H
@@ -14,6 +15,8 @@
 
 #include "common/base/buf.h"
 #include "dledger/core/types.h"
+
+#define CMD_SHARED_BIT 512u
 
 enum cmd_kind {
     CMD_MESSAGES = DL_KIND_FIRST_APP,
@@ -67,6 +70,9 @@ enum cmd_kind {
     CMD_UNKNOWN, /* the first number that is free */
     /* MESSAGES that a replica with ASYNC_FLUSH may acknowledge before it has synced them. From LEVEL_MEMBERS on. */
     CMD_MESSAGES_LAZY = 256 + CMD_MESSAGES,
+    /* Each message is applied as if it were an entry of the kind without CMD_SHARED_BIT. From LEVEL_SHARED on. */
+    CMD_SHARED = CMD_SHARED_BIT + CMD_MESSAGES,
+    CMD_SHARED_LAZY = CMD_SHARED_BIT + CMD_MESSAGES_LAZY,
 };
 
 static inline bool command_is_messages(uint32_t kind)
@@ -74,11 +80,22 @@ static inline bool command_is_messages(uint32_t kind)
     return kind == CMD_MESSAGES || kind == CMD_MESSAGES_LAZY;
 }
 
+static inline bool command_is_shared(uint32_t kind)
+{
+    return kind == CMD_SHARED || kind == CMD_SHARED_LAZY;
+}
+
+/* Returns true if the body is nothing but stored messages, of one send or of many. */
+static inline bool command_has_only_messages(uint32_t kind)
+{
+    return command_is_messages(kind & ~CMD_SHARED_BIT);
+}
+
 /* What ASYNC_FLUSH syncs later. A consumer offset that is lost only makes messages come again. Topics, locks,
  * transactions and timers are synced first in every group. */
 static inline bool command_is_lazy(uint32_t kind)
 {
-    return kind == CMD_MESSAGES_LAZY || kind == CMD_OFFSETS_COMMIT;
+    return kind == CMD_MESSAGES_LAZY || kind == CMD_SHARED_LAZY || kind == CMD_OFFSETS_COMMIT;
 }
 
 struct ProtobufCMessage;

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
 
@@ -31,9 +32,11 @@ static inline uint64_t digest_bytes(uint64_t h, const void *data, size_t len)
         memcpy(&v, p, 8);
         h = digest_u64(h, v);
     }
-    uint64_t rest = 0;
-    if (len > 0)
-        memcpy(&rest, p, len);
+    uint64_t rest = 0; /* The last bytes as a little-endian number. Loads that overlap agree. */
+    if (len >= 4)
+        rest = get_le32(p) | (uint64_t)get_le32(p + len - 4) << 8 * (len - 4);
+    else if (len > 0)
+        rest = p[0] | (uint64_t)p[len / 2] << 8 * (len / 2) | (uint64_t)p[len - 1] << 8 * (len - 1);
     return digest_u64(h, rest);
 }
 

@@ -31,7 +31,8 @@
 #define LEVEL_MIGRATION 10u /* Messages and progress can be imported from RocketMQ. */
 #define LEVEL_QUOTAS    11u /* Topics and users can have quotas. */
 #define LEVEL_READERS   12u /* Readers are replicated state, and changes of history are recorded. */
-#define LEVEL_NEWEST    12u /* that this program knows */
+#define LEVEL_SHARED    13u /* The sends of one turn share an entry. */
+#define LEVEL_NEWEST    13u /* that this program knows */
 
 /* What apply refuses to go beyond, so that no client can fill the memory of all replicas. */
 struct limits {

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "broker/state/messages.h"
 #include "common/base/crc.h"
 #include "tests/sim/checks/checks_private.h"
 #include "tests/sim/checks/expiry.h"
@@ -388,17 +389,11 @@ void checks_after_turn(struct checks *c, struct replica *r)
 
 /* ---- what is applied ---------------------------------------------------------------------------------- */
 
-/* First to apply this index: it becomes canonical. */
-static void add_canonical(struct checks *c, struct replica *r, const struct dl_entry *e,
-                          const struct state_result *result, uint32_t crc)
+/* `e` is a whole entry, or one send of a shared one. */
+static void tell_histories(struct checks *c, struct replica *r, const struct dl_entry *e,
+                           const struct state_result *result)
 {
     struct message m;
-    struct dl_node_status first;
-    dl_node_status(replica_node(r), &first);
-    struct entry_row row = {e->term, e->pos, e->kind, e->len, crc, first.core.term};
-    c->applied = ring_add(&c->entries, &row, sizeof row) + 1;
-    roster_on_apply(c->w->roster, e);
-    c->w->level = state_level(replica_state(r));
     later_on_apply(c->w->later, r, e, result);
     if (!result || result->code != 0 || result->repeated)
         return;
@@ -417,6 +412,26 @@ static void add_canonical(struct checks *c, struct replica *r, const struct dl_e
     expiry_on_stored(c->w->expiry, &m, e->pos + DL_RECORD_HEAD);
     spooling_on_stored(c->w->spooling, &m);
     history_stored(c->w->history, r, &m, result->queue_offset, e->pos + DL_RECORD_HEAD);
+}
+
+/* First to apply this index: it becomes canonical. */
+static void add_canonical(struct checks *c, struct replica *r, const struct dl_entry *e,
+                          const struct state_result *result, uint32_t crc)
+{
+    struct dl_node_status first;
+    dl_node_status(replica_node(r), &first);
+    struct entry_row row = {e->term, e->pos, e->kind, e->len, crc, first.core.term};
+    c->applied = ring_add(&c->entries, &row, sizeof row) + 1;
+    roster_on_apply(c->w->roster, e);
+    c->w->level = state_level(replica_state(r));
+    if (!command_is_shared(e->kind)) {
+        tell_histories(c, r, e, result);
+        return;
+    }
+    struct shared_walk walk;
+    c->w->count.shared_entries++;
+    for (shared_walk_begin(&walk, e, result); shared_walk_next(&walk);)
+        tell_histories(c, r, &walk.entry, &walk.result);
 }
 
 /* At the end the replicas may be equal again, because what they differed in is gone. */

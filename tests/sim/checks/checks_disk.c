@@ -52,7 +52,8 @@ static void check_lazy(struct checks *c, struct replica *r, dl_index_t index)
     int rc = dl_store_entry(replica_store(r), index, &e);
     ENSURE(rc == 0);
     c->w->count.lazy_reports++;
-    if (!c->w->tune.async_flush || (e.kind != CMD_MESSAGES_LAZY && e.kind != CMD_OFFSETS_COMMIT))
+    if (!c->w->tune.async_flush ||
+        (e.kind != CMD_MESSAGES_LAZY && e.kind != CMD_SHARED_LAZY && e.kind != CMD_OFFSETS_COMMIT))
         world_fail(c->w, "A1: n%u reports index %llu of kind %u before it is synced", replica_id(r) - 1,
                    (unsigned long long)index, e.kind);
     buf_unref(e.buf);

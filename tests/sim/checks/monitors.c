@@ -53,6 +53,8 @@ bool queue_watch_next(struct queue_watch *watch, struct world *w, struct replica
     struct index_row row;
     uint32_t count;
     int rc = state_rows(replica_state(r), topic, watch->queue, watch->end, 1, &row, &count);
+    if (rc == 0 && row.position >= e->pos + e->len && row.position < state_place(replica_state(r)).end)
+        return false; /* A later send of the same shared entry has brought it. */
     uint64_t at = rc == 0 ? row.position - e->pos - DL_RECORD_HEAD : UINT64_MAX;
     if (at >= dl_entry_body_len(e) ||
         message_decode(dl_entry_body(e) + at, dl_entry_body_len(e) - at, true, m) != 0) {

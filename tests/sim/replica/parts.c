@@ -274,7 +274,7 @@ static int make_node(struct replica *r, struct err *err)
         .hooks = {.apply = on_apply, .applied = on_applied, .changed = on_changed, .arg = r},
         .applied = state_applied(r->state),
         .trust_empty = r->settings.trust_empty_store,
-        .may_delay_notice = command_is_messages,
+        .may_delay_notice = command_has_only_messages,
         .waiting_max_bytes = 4u << 20,
         .now_ms = now_ms,
         .wake_at = wake_at,

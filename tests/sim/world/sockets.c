@@ -104,6 +104,12 @@ void __wrap_conn_write_buf(struct conn *c, struct buf *b)
         buf_unref(b);
 }
 
+STAND_IN(conn_write);
+void __wrap_conn_write(struct conn *conn, const void *data, size_t len)
+{
+    __wrap_conn_write_buf(conn, buf_copy(data, len));
+}
+
 STAND_IN(conn_close);
 void __wrap_conn_close(struct conn *c)
 {

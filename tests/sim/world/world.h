@@ -92,7 +92,7 @@ struct tunables {
     X(partitions) X(one_way_cuts) X(pauses) X(transfers) X(hang_ups) \
     X(disk_slow) X(disk_hangs) X(disks_full) X(disks_lost) \
     X(requests) X(forwarded) X(forwards_returned) X(forwards_lost) \
-    X(sends) X(acks) X(refused) X(replaced) X(undecided) X(repeats) X(applied) X(reads) \
+    X(sends) X(acks) X(refused) X(replaced) X(undecided) X(repeats) X(applied) X(shared_entries) X(reads) \
     X(pulls) X(pulls_held) X(pulls_too_late) X(pulled) X(offset_commits) X(offset_queries) X(deposed_asked) \
     X(timers) X(recalled) X(transactions) X(decisions) X(asked) X(hastened) X(moved) X(offset_resets) X(drained) \
     X(popped) X(popped_again) X(pop_acks) X(pop_stale_acks) X(pop_changes) \

@@ -50,6 +50,31 @@ START_TEST(a_turn_takes_one_submit_of_entries)
 }
 END_TEST
 
+START_TEST(only_the_last_entry_of_a_turn_can_grow)
+{
+    struct wish first = {.waiter.done = on_done}, last = {.waiter.done = on_done};
+    start_leading();
+    ck_assert(propose(100, &first.waiter) == 0 && propose(100, &last.waiter) == 0);
+    ck_assert(!dl_node_can_amend(node, &first.waiter) && dl_node_can_amend(node, &last.waiter));
+    struct buf *longer = buf_new(400);
+    memset(longer->data, 0, longer->cap);
+    for (longer->len = 200; longer->len < 400; longer->len += 100) {
+        dl_node_amend(node, &last.waiter, KIND + 1, longer);
+        ck_assert_uint_eq(status().waiting_bytes, 100 + longer->len);
+    }
+    dl_node_amend(node, &last.waiter, KIND + 1, longer);
+    buf_unref(longer);
+    dl_node_turn_end(node);
+    ck_assert(!dl_node_can_amend(node, &last.waiter) && status().waiting_bytes == 500);
+    struct dl_entry e;
+    ck_assert_int_eq(dl_store_entry(k.s, last.waiter.index, &e), 0);
+    ck_assert(e.kind == KIND + 1 && e.len == 400);
+    buf_unref(e.buf);
+    commit_all();
+    ck_assert(last.calls == 1 && last.rc == 0 && status().waiting_bytes == 0);
+}
+END_TEST
+
 START_TEST(bytes_wait_until_they_are_both_applied_and_on_disk)
 {
     opts.waiting_max_bytes = 1000;
@@ -409,6 +434,7 @@ int main(void)
     tcase_add_checked_fixture(t, scripted_setup, scripted_teardown);
     tcase_add_test(t, an_entry_may_be_as_large_as_a_record);
     tcase_add_test(t, a_turn_takes_one_submit_of_entries);
+    tcase_add_test(t, only_the_last_entry_of_a_turn_can_grow);
     tcase_add_loop_test(t, bytes_wait_until_they_are_both_applied_and_on_disk, 0, 2);
     tcase_add_test(t, a_waiter_may_come_with_any_content_and_learns_its_place);
     tcase_add_test(t, the_counters_add_up);

@@ -107,7 +107,9 @@ START_TEST(what_senders_want)
     const struct wish_row *w = &wishes[_i];
     struct delay delay;
     struct err err;
-    int rc = delay_read(&levels, 100, str_of(w->properties), NOW_MS, &delay, &err);
+    struct known_properties known;
+    known_properties_read(&known, str_of(w->properties));
+    int rc = delay_read(&levels, 100, &known, NOW_MS, &delay, &err);
     ck_assert_int_eq(rc, w->after_ms < 0 ? ERR_INVALID : 0);
     if (rc != 0)
         return;

@@ -44,6 +44,28 @@ int dl_node_propose(struct dl_node *n, uint32_t kind, struct buf *buf, struct dl
     return 0;
 }
 
+bool dl_node_can_amend(const struct dl_node *n, const struct dl_waiter *w)
+{
+    (void)n;
+    return rig.is_one_turn && rig.pending_count > 0 && rig.pending[rig.pending_count - 1].waiter == w;
+}
+
+void dl_node_amend(struct dl_node *n, struct dl_waiter *w, uint32_t kind, struct buf *buf)
+{
+    ck_assert(dl_node_can_amend(n, w));
+    struct proposed *last = &rig.pending[rig.pending_count - 1];
+    buf_ref(buf);
+    buf_unref(last->buf);
+    *last = (struct proposed){kind, buf, w};
+}
+
+bool dl_node_is_transferring(const struct dl_node *n)
+{
+    (void)n;
+    ck_assert_msg(!rig.gone, "the node is asked after it was freed");
+    return rig.transferring;
+}
+
 bool dl_node_has_room(const struct dl_node *n, uint32_t len)
 {
     (void)n;

@@ -420,7 +420,9 @@ static int32_t check_with(uint32_t queues, uint64_t rows, const char *properties
     struct light_counts *counts = &rig.f.state->light.counts, real = *counts;
     counts->queues = queues;
     counts->rows = rows;
-    int32_t code = dispatch_check(rig.f.state, topic_named("T"), str_of(properties), false, err);
+    struct known_properties known;
+    known_properties_read(&known, str_of(properties));
+    int32_t code = dispatch_check(rig.f.state, topic_named("T"), &known, false, err);
     *counts = real;
     return code;
 }

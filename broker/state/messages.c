@@ -1,0 +1,172 @@
+/* messages.c - puts the messages of sends into their queues; see messages.h. */
+#include "broker/state/messages.h"
+
+#include <inttypes.h>
+
+#include "broker/state/internal.h"
+#include "broker/state/prefetch.h"
+
+/* What is kept of a state_result for one send. */
+struct shared_result {
+    uint64_t queue_offset, position;
+    uint32_t queue_id;
+    int32_t code;
+    uint32_t remark_at; /* With a code, its text begins here in shared_results.remarks. */
+    bool repeated;
+};
+
+/* ---- one send ---- */
+
+/* Are the messages behind the first one well formed, and for the same queue? */
+static bool messages_agree(const struct entry *e, const struct message *first)
+{
+    const uint8_t *body = (const uint8_t *)e->messages.p;
+    for (uint32_t at = first->total_size; at < e->messages.len;) {
+        struct message m;
+        if (message_decode(body + at, e->messages.len - at, false, &m) != 0 ||
+            m.queue_id != first->queue_id || !str_eq(m.topic, first->topic))
+            return false;
+        at += m.total_size;
+    }
+    return true;
+}
+
+static void store_message(struct state *s, const struct entry *e, uint32_t at, const struct message *m,
+                          struct topic_rec *t)
+{
+    append_message(s, e, at, m, t);
+    if (m->sys_flag & SYS_DISPATCH)
+        light_dispatch(s, &t->t, m, e->messages_pos + at);
+}
+
+static void apply_send(struct state *s, const struct entry *e)
+{
+    const uint8_t *body = (const uint8_t *)e->messages.p;
+    struct message m;
+    if (message_decode(body, e->messages.len, false, &m) != 0) {
+        refuse(s, RC_MESSAGE_ILLEGAL, "entry %" PRIu64 " holds no well-formed message", e->index);
+        return;
+    }
+    struct topic_rec *t = topics_find(s, m.topic);
+    if (!t) {
+        refuse(s, RC_TOPIC_NOT_EXIST, "topic %.*s does not exist", (int)m.topic.len, m.topic.p);
+        return;
+    }
+    uint32_t queue_id = (uint32_t)m.queue_id;
+    if (queue_id >= topic_queues(&t->t)) {
+        refuse(s, RC_INVALID_PARAMETER, "queue %d of topic %s does not exist, it has %u", m.queue_id,
+               t->t.name, topic_queues(&t->t));
+        return;
+    }
+    if (m.total_size < e->messages.len && !messages_agree(e, &m)) {
+        refuse(s, RC_MESSAGE_ILLEGAL, "a batch must hold well-formed messages to one queue only");
+        return;
+    }
+    s->result.queue_id = queue_id;
+    s->result.queue_offset = t->queues[queue_id].max;
+    s->result.position = e->messages_pos;
+    if (repeat_found(s, e, &m, t, false))
+        return;
+    store_message(s, e, 0, &m, t);
+    for (uint32_t at = m.total_size; at < e->messages.len; at += m.total_size) {
+        int rc = message_decode(body + at, e->messages.len - at, false, &m);
+        ENSURE(rc == 0);
+        store_message(s, e, at, &m, t);
+    }
+    tell_arrival(s, t, queue_id);
+}
+
+/* ---- the sends of a turn ---- */
+
+/* Takes the next message off `rest`. Bytes that cannot be one are taken all together, and are refused. */
+static struct str cut_message(struct str *rest)
+{
+    size_t size = rest->len >= MESSAGE_FIXED_BYTES ? get_be32(rest->p) : 0;
+    struct str message = {rest->p, size >= MESSAGE_FIXED_BYTES && size <= rest->len ? size : rest->len};
+    *rest = (struct str){rest->p + message.len, rest->len - message.len};
+    return message;
+}
+
+static void prefetch_next(const struct state *s, struct str rest)
+{
+    struct str messages[PREFETCH_ENTRIES_MAX];
+    uint32_t count = 0;
+    while (count < PREFETCH_ENTRIES_MAX && rest.len > 0)
+        messages[count++] = cut_message(&rest);
+    state_prefetch(s, messages, count);
+}
+
+/* Moves the result of the send that was just applied to the list. */
+static void keep_result(struct shared_results *all, struct state_result *r)
+{
+    all->list = mem_grow(all->list, all->count, &all->cap, sizeof *all->list);
+    struct shared_result *kept = &all->list[all->count++];
+    *kept = (struct shared_result){r->queue_offset, r->position, r->queue_id, r->code, 0, r->repeated};
+    r->repeated = false;
+    if (r->code == 0)
+        return;
+    size_t size = strlen(r->remark) + 1;
+    all->remarks = mem_resize(all->remarks, all->remark_bytes + size, 1);
+    memcpy(all->remarks + all->remark_bytes, r->remark, size);
+    kept->remark_at = all->remark_bytes;
+    all->remark_bytes += (uint32_t)size;
+    r->code = 0;
+    r->remark = "";
+}
+
+static void apply_shared(struct state *s, const struct entry *e)
+{
+    struct shared_results *all = &s->shared;
+    struct entry send = *e;
+    all->count = all->remark_bytes = 0;
+    for (struct str rest = e->messages; rest.len > 0; send.messages_pos += send.messages.len) {
+        if (all->count % PREFETCH_ENTRIES_MAX == 0 && state_prefetch_pays(s))
+            prefetch_next(s, rest);
+        send.messages = cut_message(&rest);
+        apply_send(s, &send);
+        keep_result(all, &s->result);
+    }
+    s->result.shared = all;
+}
+
+void messages_apply(struct state *s, const struct entry *e)
+{
+    if (!command_is_shared(e->kind))
+        apply_send(s, e);
+    else if (s->level >= LEVEL_SHARED)
+        apply_shared(s, e);
+    else
+        refuse(s, RC_NOT_SUPPORTED, "sends share entries from level %u on, and this group is at level %u",
+               LEVEL_SHARED, s->level);
+}
+
+void shared_walk_begin(struct shared_walk *walk, const struct dl_entry *whole,
+                       const struct state_result *result)
+{
+    *walk = (struct shared_walk){.entry = *whole, .result = *result, .left_bytes = dl_entry_body_len(whole)};
+    walk->entry.kind &= ~CMD_SHARED_BIT;
+    walk->entry.len = DL_RECORD_HEAD;
+}
+
+bool shared_walk_next(struct shared_walk *walk)
+{
+    if (walk->left_bytes == 0)
+        return false;
+    struct dl_entry *e = &walk->entry;
+    e->pos += dl_entry_body_len(e);
+    e->offset += dl_entry_body_len(e);
+    e->len = DL_RECORD_HEAD + get_be32(dl_entry_body(e));
+    walk->left_bytes -= dl_entry_body_len(e);
+    struct state_result *r = &walk->result;
+    if (!r->shared)
+        return true;
+    const struct shared_result *kept = &r->shared->list[walk->index++];
+    r->code = kept->code;
+    r->remark = kept->code != 0 ? r->shared->remarks + kept->remark_at : "";
+    r->queue_id = kept->queue_id;
+    r->queue_offset = kept->queue_offset;
+    r->position = kept->position;
+    r->repeated = kept->repeated;
+    r->message_count = kept->code == 0 && !kept->repeated;
+    return true;
+}
