@@ -199,6 +199,8 @@ void messaging_free(struct messaging *messaging)
     gossip_free(messaging->gateway.gossip);
     sessions_free(messaging->gateway.sessions);
     bridge_free(messaging->gateway.bridge);
+    pool_release(&messaging->gateway.call_records);
+    pool_release(&messaging->gateway.arena_blocks);
     free(messaging);
 }
 

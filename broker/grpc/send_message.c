@@ -38,18 +38,10 @@ static Mq__Status *failure_of(struct call *call, const struct remoting_cmd *resp
     return failure;
 }
 
-static void on_sent(void *arg, const struct remoting_cmd *sent)
+static void on_stored(void *arg, const struct send_response *sent)
 {
     struct call *call = arg;
-    const struct destination *to = call->data;
-    if (to->group && sent->code == RC_SERVICE_NOT_AVAILABLE) /* The SDK's retry must find a new leader. */
-        route_cache_expire(call->gateway, to->topic);
-    if (sent->code != RC_SUCCESS) {
-        call_respond_status(call, failure_of(call, sent));
-        return;
-    }
     const Mq__SendMessageRequest *request = call->request;
-    int64_t offset = remoting_i64_or(sent, "queueOffset", 0);
     Mq__SendMessageResponse response = MQ__SEND_MESSAGE_RESPONSE__INIT;
     response.status = status_ok();
     response.n_entries = request->n_messages;
@@ -61,13 +53,30 @@ static void on_sent(void *arg, const struct remoting_cmd *sent)
             arena_message(&call->arena, &mq__send_result_entry__descriptor);
         entry->status = status_ok();
         entry->message_id = arena_copy(&call->arena, values_str(system->message_id));
-        entry->offset = offset + (int64_t)i;
+        entry->offset = (int64_t)(sent->queue_offset + i);
         if (system->delivery_timestamp)
-            entry->recall_handle = arena_copy(&call->arena, remoting_str(sent, "recallHandle"));
+            entry->recall_handle = arena_copy(&call->arena, sent->recall_handle);
         if (system->message_type == MQ__MESSAGE_TYPE__TRANSACTION)
             entry->transaction_id = transaction_id_of_send(call, sent);
     }
     call_respond(call, &response.base);
+}
+
+/* Gets a refusal, or the response of another broker. */
+static void on_response(void *arg, const struct remoting_cmd *response)
+{
+    struct call *call = arg;
+    const struct destination *to = call->data;
+    if (to->group && response->code == RC_SERVICE_NOT_AVAILABLE) /* The SDK's retry must find a new leader. */
+        route_cache_expire(call->gateway, to->topic);
+    if (response->code != RC_SUCCESS) {
+        call_respond_status(call, failure_of(call, response));
+        return;
+    }
+    on_stored(call,
+              &(struct send_response){.ids = remoting_str(response, "msgId"),
+                                      .recall_handle = remoting_str(response, "recallHandle"),
+                                      .queue_offset = (uint64_t)remoting_i64_or(response, "queueOffset", 0)});
 }
 
 static void submit(struct call *call, int32_t code, struct str topic, const struct submission *first,
@@ -91,9 +100,9 @@ static void submit(struct call *call, int32_t code, struct str topic, const stru
     if (to->queue_id >= 0)
         remoting_put_i64(&out, FIELD_CHOSEN_QUEUE, to->queue_id);
     if (to->group)
-        route_send(call, to->group, &out, body, on_sent, call);
+        route_send(call, to->group, &out, body, on_response, call);
     else
-        bridge_send(call, &out, body, on_sent, call);
+        bridge_send_messages(call, &out, body, on_stored, on_response);
 }
 
 /* The messages of a batch go to one queue, so they must agree in all that chooses it. */

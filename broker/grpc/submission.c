@@ -19,15 +19,18 @@
 /* Returns true if the text is UTF-8 without control characters, which include the stored form's separators. */
 static bool is_printable(ProtobufCBinaryData text)
 {
-    bool is_ascii = true;
-    for (size_t i = 0; i < text.len; i++) {
+    size_t i = 0;
+    while (i < text.len && text.data[i] >= ' ' && text.data[i] < DELETE)
+        i++;
+    if (i == text.len)
+        return true;
+    for (; i < text.len; i++) {
         uint8_t byte = text.data[i];
         if (byte < ' ' || byte == DELETE ||
             (byte == C1_LEAD && i + 1 < text.len && text.data[i + 1] <= C1_LAST))
             return false;
-        is_ascii &= byte < DELETE;
     }
-    return is_ascii || values_is_utf8(values_str(text));
+    return values_is_utf8(values_str(text));
 }
 
 /* Returns true if the text is absent, or printable and not only blanks. */

@@ -22,13 +22,13 @@ static char *format_id(struct arena *arena, const struct gateway *gateway, int64
     return id;
 }
 
-char *transaction_id_of_send(struct call *call, const struct remoting_cmd *sent)
+char *transaction_id_of_send(struct call *call, const struct send_response *sent)
 {
     struct sockaddr_in store;
     uint64_t position;
-    if (message_id_parse(remoting_str(sent, "msgId"), &store, &position) != 0)
+    if (message_id_parse(sent->ids, &store, &position) != 0)
         return "";
-    return format_id(&call->arena, call->gateway, (int64_t)position, remoting_i64_or(sent, "queueOffset", 0));
+    return format_id(&call->arena, call->gateway, (int64_t)position, (int64_t)sent->queue_offset);
 }
 
 static void on_ended(void *arg, const struct remoting_cmd *response)

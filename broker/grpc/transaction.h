@@ -9,7 +9,7 @@
 #include "broker/grpc/core/call.h"
 
 /* Returns the id, in the call's arena, of the half message whose send got this response. */
-char *transaction_id_of_send(struct call *call, const struct remoting_cmd *sent);
+char *transaction_id_of_send(struct call *call, const struct send_response *sent);
 /* Handles EndTransaction. */
 void transaction_handle_end(struct call *call);
 /* Sends a check-back on the session's Telemetry stream. Returns false if `request` is something else. */

@@ -12,8 +12,10 @@
 
 #define CALL_OVERHEAD_BYTES \
     2048u /* Each call is charged this much for its structures, here and in nghttp2. */
-#define CALL_ID_BASE (UINT64_C(1) << 62)
-#define HEADERS_MAX  5 /* No header block of a response has more fields. */
+#define CALL_ID_BASE         (UINT64_C(1) << 62)
+#define METADATA_FIRST_BYTES 1000u /* This holds the headers of any SDK. */
+#define FIELD_HEAD_BYTES     4u
+#define HEADERS_MAX          5 /* No header block of a response has more fields. */
 
 /* ---- memory ---- */
 
@@ -38,9 +40,18 @@ static bool has_room(const struct grpc_connection *connection, size_t more_bytes
 
 /* ---- the response ---- */
 
-static nghttp2_nv header(const char *name, const char *value)
+static inline nghttp2_nv copied_header(const char *name, const char *value)
 {
-    return (nghttp2_nv){(uint8_t *)name, (uint8_t *)value, strlen(name), strlen(value), NGHTTP2_NV_FLAG_NONE};
+    return (nghttp2_nv){(uint8_t *)name, (uint8_t *)value, strlen(name), strlen(value),
+                        NGHTTP2_NV_FLAG_NO_COPY_NAME};
+}
+
+/* The value is a static text, like every name. */
+static inline nghttp2_nv header(const char *name, const char *value)
+{
+    nghttp2_nv field = copied_header(name, value);
+    field.flags |= NGHTTP2_NV_FLAG_NO_COPY_VALUE;
+    return field;
 }
 
 /* nghttp2 refuses a frame only if it lacks memory. The client then must not wait for the frame. */
@@ -72,9 +83,9 @@ static void submit_trailers(struct grpc_call *call, const char *http_status)
     }
     char number[I64_TEXT_MAX + 1];
     number[i64_text(call->status, number)] = 0;
-    fields[count++] = header("grpc-status", number);
+    fields[count++] = copied_header("grpc-status", number);
     if (call->status_text)
-        fields[count++] = header("grpc-message", call->status_text);
+        fields[count++] = copied_header("grpc-message", call->status_text);
     if (call->status == GRPC_UNIMPLEMENTED)
         fields[count++] = header("grpc-accept-encoding", "identity");
     call->headers_submitted = call->trailers_submitted = true;
@@ -158,10 +169,12 @@ void grpc_call_accept_stream(struct grpc_call *call)
 
 static void queue_message(struct grpc_call *call, const void *message, size_t len)
 {
-    uint8_t prefix[GRPC_PREFIX_BYTES] = {0};
-    put_be32(prefix + 1, (uint32_t)len);
-    outq_copy(&call->output, prefix, sizeof prefix);
-    outq_copy(&call->output, message, len);
+    struct buf *framed = buf_new(GRPC_PREFIX_BYTES + len);
+    framed->len = framed->cap;
+    framed->data[0] = 0; /* It is not compressed. */
+    put_be32(framed->data + 1, (uint32_t)len);
+    copy_to(framed->data + GRPC_PREFIX_BYTES, (struct str){message, len});
+    outq_ref(&call->output, framed, 0, framed->len);
     update_held_bytes(call);
     submit_headers(call);
     if (call->data_submitted)
@@ -172,14 +185,29 @@ static void queue_message(struct grpc_call *call, const void *message, size_t le
                                               call->stream_id, &provider));
 }
 
-void grpc_call_send(struct grpc_call *call, const void *message, size_t len)
+static void try_to_queue(struct grpc_call *call, const void *message, size_t len)
 {
-    if (!grpc_call_is_open(call))
-        return;
     if (has_room(call->connection, GRPC_PREFIX_BYTES + len))
         queue_message(call, message, len);
     else
         fail_for_memory(call);
+}
+
+void grpc_call_send(struct grpc_call *call, const void *message, size_t len)
+{
+    if (!grpc_call_is_open(call))
+        return;
+    try_to_queue(call, message, len);
+    grpc_connection_flush(call->connection);
+}
+
+void grpc_call_respond(struct grpc_call *call, const void *message, size_t len)
+{
+    if (!grpc_call_is_open(call))
+        return;
+    try_to_queue(call, message, len);
+    if (grpc_call_is_open(call))
+        set_status(call, GRPC_OK, NULL);
     grpc_connection_flush(call->connection);
 }
 
@@ -197,31 +225,52 @@ void grpc_call_finish(struct grpc_call *call, enum grpc_status status, const cha
 
 struct grpc_call *grpc_call_new(struct grpc_connection *connection, int32_t stream_id)
 {
-    struct grpc_call *call = mem_new(1, sizeof *call);
-    call->connection = connection;
-    call->stream_id = stream_id;
-    call->metadata = bld_of(GRPC_METADATA_MAX_BYTES);
-    call->deadline_ms = UINT64_MAX;
+    struct grpc_call *call = pool_take(&connection->server->call_records, sizeof *call);
+    *call = (struct grpc_call){.connection = connection,
+                               .stream_id = stream_id,
+                               .metadata = {buf_new(METADATA_FIRST_BYTES), GRPC_METADATA_MAX_BYTES, false},
+                               .deadline_ms = UINT64_MAX};
     TAILQ_INSERT_TAIL(&connection->calls, call, link);
     return call;
 }
 
 void grpc_call_add_metadata(struct grpc_call *call, struct str name, struct str value)
 {
-    uint8_t *field = bld_room(&call->metadata, name.len + value.len + 2);
+    call->metadata.max_bytes +=
+        FIELD_HEAD_BYTES - 1; /* A field counts two bytes besides its name and value. */
+    uint8_t *field = bld_room(&call->metadata, FIELD_HEAD_BYTES + name.len + value.len + 1);
     if (!field)
         return;
-    memcpy(field, name.p, name.len);
-    field[name.len] = 0;
-    memcpy(field + name.len + 1, value.p, value.len);
-    field[name.len + 1 + value.len] = 0;
+    put_le32(field, (uint32_t)(name.len | value.len << 16));
+    *copy_to(copy_to(field + FIELD_HEAD_BYTES, name), value) = 0;
 }
 
-static void on_deadline(void *arg)
+/* Nearly all calls end in time, so they share one timer, which is not stopped for them. */
+static void watch_deadline(struct grpc_connection *connection, uint64_t deadline_ms, uint64_t now_ms)
 {
-    struct grpc_call *call = arg;
-    fail(call, GRPC_DEADLINE_EXCEEDED, "the call's deadline has passed");
-    grpc_connection_flush(call->connection);
+    if (deadline_ms >= connection->next_deadline_ms)
+        return;
+    connection->next_deadline_ms = deadline_ms;
+    timer_start(&connection->deadline_timer, (uint32_t)(deadline_ms - now_ms));
+}
+
+void grpc_call_check_deadlines(void *connection_arg)
+{
+    struct grpc_connection *connection = connection_arg;
+    uint64_t now_ms = loop_now_ms(connection->server->loop), next_ms = UINT64_MAX;
+    bool has_failed = false;
+    for (struct grpc_call *call = TAILQ_FIRST(&connection->calls); call; call = TAILQ_NEXT(call, link)) {
+        if (call->deadline_ms <= now_ms) {
+            fail(call, GRPC_DEADLINE_EXCEEDED, "the call's deadline has passed");
+            has_failed = true;
+        } else if (call->deadline_ms < next_ms) {
+            next_ms = call->deadline_ms;
+        }
+    }
+    connection->next_deadline_ms = UINT64_MAX;
+    watch_deadline(connection, next_ms, now_ms);
+    if (has_failed)
+        grpc_connection_flush(connection);
 }
 
 /* Returns false if grpc-timeout is malformed. A timeout beyond a timer's range of 49 days counts as none. */
@@ -233,10 +282,9 @@ static bool start_deadline(struct grpc_call *call)
         return false;
     if (timeout_ms > UINT32_MAX)
         return true;
-    struct loop *loop = call->connection->server->loop;
-    call->deadline_ms = loop_now_ms(loop) + timeout_ms;
-    timer_init(&call->deadline_timer, loop, on_deadline, call);
-    timer_start(&call->deadline_timer, (uint32_t)timeout_ms);
+    uint64_t now_ms = loop_now_ms(call->connection->server->loop);
+    call->deadline_ms = now_ms + timeout_ms;
+    watch_deadline(call->connection, call->deadline_ms, now_ms);
     return true;
 }
 
@@ -343,7 +391,7 @@ static void free_call(struct grpc_call *call)
     grpc_reader_reset(&call->reader);
     outq_release(&call->output);
     free(call->status_text);
-    free(call);
+    pool_give(&call->connection->server->call_records, call, sizeof *call);
 }
 
 /* A call that an on_close closes waits for the timer's next run. */
@@ -367,11 +415,12 @@ void grpc_call_report_closed(void *server_arg)
 struct str grpc_call_metadata(const struct grpc_call *call, const char *name)
 {
     struct str all = buf_str(call->metadata.b), wanted = str_of(name);
-    for (size_t at = 0; at < all.len;) {
-        struct str key = str_of(all.p + at), value = str_of(all.p + at + key.len + 1);
+    for (const char *field = all.p; field < all.p + all.len;) {
+        struct str key = {field + FIELD_HEAD_BYTES, get_le16(field)};
+        struct str value = {key.p + key.len, get_le16(field + 2)};
         if (str_eq(key, wanted))
             return value;
-        at += key.len + value.len + 2;
+        field = value.p + value.len + 1;
     }
     return (struct str){0};
 }

@@ -79,6 +79,7 @@ void grpc_connection_free(struct grpc_connection *connection)
     if (server->ops->on_disconnect)
         server->ops->on_disconnect(server->user, conn_id(connection->conn));
     timer_release(&connection->ping_timer);
+    timer_release(&connection->deadline_timer);
     nghttp2_session_del(grpc_connection_session(connection));
     timer_release(&connection->pack_timer);
     grpc_arena_release(&connection->arena);
@@ -321,6 +322,8 @@ static void on_open(struct conn *conn)
     server->connection_count++;
     conn_set_data(conn, connection);
     grpc_connection_start_pack_timer(connection);
+    connection->next_deadline_ms = UINT64_MAX;
+    timer_init(&connection->deadline_timer, server->loop, grpc_call_check_deadlines, connection);
     timer_init(&connection->ping_timer, server->loop, on_ping_timer, connection);
     timer_start(&connection->ping_timer, server->limits.ping_ms);
 

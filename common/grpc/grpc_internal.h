@@ -12,6 +12,7 @@
 #include <sys/queue.h>
 
 #include "common/base/outq.h"
+#include "common/base/pool.h"
 #include "common/grpc/grpc_arena.h"
 #include "common/grpc/grpc_server.h"
 #include "common/grpc/grpc_wire.h"
@@ -32,6 +33,7 @@ struct grpc_server {
     uint32_t call_count; /* It counts the calls between on_call and on_close. */
     struct grpc_call_list closed_calls;
     struct timer report_timer; /* It runs while closed_calls is not empty. */
+    struct pool call_records;
     uint64_t held_bytes;
     bool draining;
 };
@@ -47,6 +49,8 @@ struct grpc_connection {
     LIST_ENTRY(grpc_connection) link;
     uint64_t held_bytes;
     struct timer ping_timer;
+    struct timer deadline_timer; /* It is due at next_deadline_ms, unless that is UINT64_MAX. */
+    uint64_t next_deadline_ms;   /* No call has an earlier deadline. */
     uint64_t last_input_ms;
     uint64_t refilled_ms;
     uint32_t control_budget; /* The client may send this many more frames that carry no request. */
@@ -66,12 +70,11 @@ struct grpc_call {
     enum grpc_status status;
     char *status_text; /* It is percent-encoded, or NULL. */
     void *data;
-    struct bld metadata; /* Names and values alternate, each followed by a NUL. */
+    struct bld metadata; /* For each header: two lengths of 16 bits, the name, the value and a NUL. */
     struct grpc_reader reader;
     struct outq output; /* These response bytes wait for the client's flow-control window. */
     size_t held_bytes;  /* The totals of its connection and server include this much for it. */
     uint64_t deadline_ms;
-    struct timer deadline_timer; /* It is initialized only if there is a deadline. */
     bool is_stream;
     bool headers_submitted, data_submitted, trailers_submitted;
     bool trailers_sent;
@@ -111,6 +114,8 @@ void grpc_call_start(struct grpc_call *call);
 void grpc_call_receive(struct grpc_call *call, const uint8_t *bytes, size_t len);
 /* Takes the end of the client's side of the stream. */
 void grpc_call_half_close(struct grpc_call *call);
+/* Fails the calls of a connection whose deadline has passed. It is the callback of deadline_timer. */
+void grpc_call_check_deadlines(void *connection_arg);
 /* Moves the first `len` bytes of the call's output to the socket's queue. */
 void grpc_call_write_output(struct grpc_call *call, size_t len);
 /* Runs on_close for each closed call of the server, and frees those calls. */

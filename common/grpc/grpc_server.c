@@ -122,6 +122,7 @@ void grpc_server_free(struct grpc_server *server)
         grpc_connection_free(LIST_FIRST(&server->connections));
     listener_close(server->listener);
     timer_release(&server->report_timer);
+    pool_release(&server->call_records);
     free(server);
 }
 

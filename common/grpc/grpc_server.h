@@ -127,6 +127,8 @@ void grpc_call_accept_stream(struct grpc_call *call);
 void grpc_call_send(struct grpc_call *call, const void *message, size_t len);
 /* Sends the status behind all messages. The text may be NULL; it is copied, percent-encoded and cut to 1 KiB. */
 void grpc_call_finish(struct grpc_call *call, enum grpc_status status, const char *text);
+/* Sends a last message, and GRPC_OK behind it. */
+void grpc_call_respond(struct grpc_call *call, const void *message, size_t len);
 /* Returns how many bytes wait for the client: those of this call, and those that its connection has not written. */
 size_t grpc_call_backlog(const struct grpc_call *call);
 

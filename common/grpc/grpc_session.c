@@ -42,8 +42,6 @@ void grpc_call_close(struct grpc_call *call)
     call->state = GRPC_CALL_CLOSED;
     if (!call->trailers_sent)
         call->status = GRPC_CANCELLED;
-    if (call->deadline_ms != UINT64_MAX)
-        timer_release(&call->deadline_timer);
     TAILQ_REMOVE(&call->connection->calls, call, link);
     if (TAILQ_EMPTY(&server->closed_calls))
         timer_start(&server->report_timer, 0);

@@ -9,13 +9,17 @@
 
 struct arena_block {
     struct arena_block *next;
+    bool is_pooled;
     alignas(max_align_t) uint8_t data[];
 };
 
 static uint8_t *add_block(struct arena *arena, size_t size)
 {
-    struct arena_block *block = mem_resize(NULL, 1, sizeof *block + size);
+    bool is_pooled = size == BLOCK_BYTES && arena->pool;
+    struct arena_block *block =
+        is_pooled ? pool_take(arena->pool, sizeof *block + size) : mem_resize(NULL, 1, sizeof *block + size);
     block->next = arena->blocks;
+    block->is_pooled = is_pooled;
     arena->blocks = block;
     return block->data;
 }
@@ -99,7 +103,10 @@ void arena_release(struct arena *arena)
     while (arena->blocks) {
         struct arena_block *block = arena->blocks;
         arena->blocks = block->next;
-        free(block);
+        if (block->is_pooled)
+            pool_give(arena->pool, block, sizeof *block + BLOCK_BYTES);
+        else
+            free(block);
     }
-    *arena = (struct arena){0};
+    *arena = (struct arena){.pool = arena->pool};
 }

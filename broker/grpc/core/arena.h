@@ -5,12 +5,14 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "common/base/bytes.h"
+#include "common/base/pool.h"
 
 /* Two bytes on the wire can become a struct of hundreds. Decoding may use twice the input, and this much more. */
 #define ARENA_SPARE_BYTES (2u << 20)
 
-/* All zeros is an empty arena. The fields are private. */
+/* All zeros is an empty arena. All fields but the first are private. */
 struct arena {
+    struct pool *pool; /* If it is not NULL, blocks come from it and go back to it. */
     struct arena_block *blocks;
     uint8_t *next;
     size_t left_bytes, used_bytes;

@@ -11,6 +11,7 @@
 #include "broker/service/admission.h"
 #include "common/auth/signature.h"
 #include "common/base/mem.h"
+#include "common/base/pool.h"
 #include "common/protocol/codes.h"
 #include "common/rpc/lines.h"
 
@@ -18,6 +19,7 @@
 #define LEADER_WAIT_MS    3000u /* A new leader may keep a request waiting this long. */
 #define REMOTE_IDLE_MS    60000u
 #define REQUEST_BYTES     1024u /* A request's record and header count as so much memory. */
+#define TOO_LARGE         "the call is too large for a remoting request"
 
 /* A client's request with its response, or a request of the broker for a client. */
 struct bridge_request {
@@ -28,6 +30,7 @@ struct bridge_request {
     struct session_conn *charged; /* Its limits count charged_bytes. It is NULL without a call. */
     size_t charged_bytes;
     bridge_fn done;
+    bridge_stored_fn on_stored; /* It may be NULL. */
     void *arg;
     struct buf *frame;       /* The request, while it waits for its paused session. */
     struct buf *head, *body; /* What has come for the client. */
@@ -40,6 +43,7 @@ struct bridge_request {
 struct bridge {
     struct gateway *gateway;
     struct bridge_request *unanswered;
+    struct pool records;
     TAILQ_HEAD(request_queue, bridge_request) paused, ready;
     bool has_resumed;
     uint64_t last_id;
@@ -69,23 +73,55 @@ static struct buf *unpause(struct bridge *bridge, struct bridge_request *request
     return frame;
 }
 
+/* Returns the request, which from now on counts as answered, or NULL if it was before. */
+static struct bridge_request *take_unanswered(struct bridge *bridge, uint64_t id)
+{
+    struct bridge_request *request;
+    HASH_FIND_BYHASHVALUE(hh, bridge->unanswered, &id, sizeof id, (unsigned)id, request);
+    if (!request)
+        return NULL;
+    buf_unref(unpause(bridge, request));
+    HASH_DEL(bridge->unanswered, request);
+    LIST_REMOVE(request, session_link);
+    request->session = NULL;
+    return request;
+}
+
 static void on_response(void *arg, uint64_t id, struct buf *head, struct buf *body)
 {
     struct bridge *bridge = arg;
-    struct bridge_request *request;
-    HASH_FIND(hh, bridge->unanswered, &id, sizeof id, request);
+    struct bridge_request *request = take_unanswered(bridge, id);
     if (!request) {
         buf_unref(head);
         buf_unref(body);
         return;
     }
-    buf_unref(unpause(bridge, request));
-    HASH_DEL(bridge->unanswered, request);
-    LIST_REMOVE(request, session_link);
-    request->session = NULL;
     request->head = head;
     request->body = body;
     enqueue(bridge, request);
+}
+
+/* Does what follows from any response, before the caller gets it. */
+static void settle(struct bridge *bridge, const struct bridge_request *request, int32_t code)
+{
+    if (request->credential && code != RC_NO_PERMISSION && code != RC_SERVICE_NOT_AVAILABLE) {
+        struct session *session = request->handle.ops->find(request->handle.listener, request->handle.id);
+        if (session)
+            session->signer = *request->credential;
+    }
+    if (request->charged)
+        (void)usage_resize(bridge->gateway->sessions, request->charged, request->charged_bytes, 0);
+}
+
+static void on_stored(const struct reply_to *to, const struct send_response *response)
+{
+    struct bridge *bridge = to->arg;
+    struct bridge_request *request = take_unanswered(bridge, to->conn_id);
+    if (!request)
+        return;
+    settle(bridge, request, RC_SUCCESS);
+    request->on_stored(request->arg, response);
+    pool_give(&bridge->records, request, sizeof *request);
 }
 
 static struct reply_to reply_for(struct bridge *bridge, uint64_t id)
@@ -151,22 +187,15 @@ static void deliver_notice(const struct gateway *gateway, struct session *sessio
 static void deliver(struct bridge *bridge, struct bridge_request *request)
 {
     const struct client_handle *handle = &request->handle;
-    struct session *session = NULL;
-    if (request->is_notice || request->credential)
-        session = handle->ops->find(handle->listener, handle->id);
     decode(bridge, request);
-    int32_t code = bridge->scratch.code;
-    if (session && request->credential && code != RC_NO_PERMISSION && code != RC_SERVICE_NOT_AVAILABLE)
-        session->signer = *request->credential;
-    if (request->charged)
-        (void)usage_resize(bridge->gateway->sessions, request->charged, request->charged_bytes, 0);
+    settle(bridge, request, bridge->scratch.code);
     if (request->is_notice)
-        deliver_notice(bridge->gateway, session, &bridge->scratch);
+        deliver_notice(bridge->gateway, handle->ops->find(handle->listener, handle->id), &bridge->scratch);
     else if (request->done)
         request->done(request->arg, &bridge->scratch);
     buf_unref(request->head);
     buf_unref(request->body);
-    free(request);
+    pool_give(&bridge->records, request, sizeof *request);
 }
 
 /* What the callbacks add to the queue waits for the next turn. */
@@ -182,18 +211,23 @@ static void deliver_ready(struct bridge *bridge)
 
 /* ---- requests ---- */
 
-static void dispatch(struct bridge *bridge, const struct session *session, uint64_t id, struct buf *frame)
+/* Dispatches `frame` if it is not NULL, and else `out`. */
+static void dispatch(const struct bridge_request *request, const struct buf *frame,
+                     const struct remoting_out *out, struct str body)
 {
+    const struct session *session = request->session;
+    struct bridge *bridge = session->gateway->bridge;
     struct front *front = bridge->gateway->front;
-    struct request req = {.frame = buf_str(frame),
-                          .handle = session->handle,
-                          .client = session->peer,
-                          .reply = reply_for(bridge, id)};
+    uint64_t id = request->id;
+    struct request req = {.handle = session->handle, .client = session->peer, .reply = reply_for(bridge, id)};
+    req.reply.stored = request->on_stored ? on_stored : NULL;
+    if (frame)
+        req.frame = buf_str(frame);
     if (front->stopped)
         fail(bridge, id, RC_SERVICE_NOT_AVAILABLE, "this broker is shutting down");
-    else if (dispatch_request(&front->dispatch, &req) != 0)
-        fail(bridge, id, RC_INVALID_PARAMETER, "the call does not fit into a remoting request");
-    buf_unref(frame);
+    else if (frame ? dispatch_request(&front->dispatch, &req)
+                   : dispatch_unencoded(&front->dispatch, &req, out, body))
+        fail(bridge, id, RC_INVALID_PARAMETER, TOO_LARGE);
 }
 
 static void on_turn(void *arg)
@@ -203,8 +237,11 @@ static void on_turn(void *arg)
     bridge->has_resumed = false;
     while (request) {
         struct bridge_request *next = TAILQ_NEXT(request, link);
-        if (!request->session->paused)
-            dispatch(bridge, request->session, request->id, unpause(bridge, request));
+        if (!request->session->paused) {
+            struct buf *frame = unpause(bridge, request);
+            dispatch(request, frame, NULL, STR(""));
+            buf_unref(frame);
+        }
         request = next;
     }
     deliver_ready(bridge);
@@ -213,13 +250,11 @@ static void on_turn(void *arg)
 static struct bridge_request *open_request(struct session *session, bridge_fn done, void *arg)
 {
     struct bridge *bridge = session->gateway->bridge;
-    struct bridge_request *request = mem_new(1, sizeof *request);
-    request->id = ++bridge->last_id;
-    request->session = session;
-    request->handle = session->handle;
-    request->done = done;
-    request->arg = arg;
-    HASH_ADD(hh, bridge->unanswered, id, sizeof request->id, request);
+    struct bridge_request *request = pool_take(&bridge->records, sizeof *request);
+    *request = (struct bridge_request){
+        .id = ++bridge->last_id, .session = session, .handle = session->handle, .done = done, .arg = arg};
+    /* Consecutive numbers need no hash function. */
+    HASH_ADD_BYHASHVALUE(hh, bridge->unanswered, id, sizeof request->id, (unsigned)request->id, request);
     LIST_INSERT_HEAD(&session->requests, request, session_link);
     return request;
 }
@@ -241,7 +276,7 @@ static struct buf *encode(const struct bridge_request *request, const struct cre
     out->field_count = field_count;
     if (rc == 0)
         return frame;
-    fail(bridge, request->id, RC_INVALID_PARAMETER, "the call is too large for a remoting request");
+    fail(bridge, request->id, RC_INVALID_PARAMETER, TOO_LARGE);
     return NULL;
 }
 
@@ -250,26 +285,29 @@ static void submit(struct bridge_request *request, const struct credential *cred
 {
     struct session *session = request->session;
     struct bridge *bridge = session->gateway->bridge;
-    struct buf *frame = encode(request, credential, out, body);
-    if (!frame)
-        return;
-    if (!session->paused && session->queued_requests == 0) {
-        dispatch(bridge, session, request->id, frame);
+    if (!session->closed && !session->paused && session->queued_requests == 0) {
+        uint32_t field_count = out->field_count;
+        if (bridge->gateway->front->admission)
+            credential_put(credential, out);
+        dispatch(request, NULL, out, body);
+        out->field_count = field_count;
         return;
     }
-    request->frame = frame;
+    request->frame = encode(request, credential, out, body);
+    if (!request->frame)
+        return;
     session->queued_requests++;
     TAILQ_INSERT_TAIL(&bridge->paused, request, link);
 }
 
 void bridge_begin(struct remoting_out *request, int32_t code)
 {
-    remoting_request(request, code <= INT16_MAX ? REMOTING_BINARY : REMOTING_JSON, code, 0, false);
+    remoting_request(request, REMOTING_BINARY, code, 0, false);
 }
 
-void bridge_send(struct call *call, struct remoting_out *request, struct str body, bridge_fn done, void *arg)
+static void submit_for_call(struct call *call, struct bridge_request *record, struct remoting_out *request,
+                            struct str body)
 {
-    struct bridge_request *record = open_request(call->session, done, arg);
     /* A small call can become thousands of requests, or one with a large body if that was compressed. */
     size_t bytes = REQUEST_BYTES + (body.len > call->held_bytes ? body.len - call->held_bytes : 0);
     if (!usage_resize(call->gateway->sessions, call->conn, 0, bytes)) {
@@ -285,6 +323,19 @@ void bridge_send(struct call *call, struct remoting_out *request, struct str bod
             call->session->signer = call->credential;
     }
     submit(record, &call->credential, request, body);
+}
+
+void bridge_send(struct call *call, struct remoting_out *request, struct str body, bridge_fn done, void *arg)
+{
+    submit_for_call(call, open_request(call->session, done, arg), request, body);
+}
+
+void bridge_send_messages(struct call *call, struct remoting_out *request, struct str body,
+                          bridge_stored_fn stored, bridge_fn done)
+{
+    struct bridge_request *record = open_request(call->session, done, call);
+    record->on_stored = stored;
+    submit_for_call(call, record, request, body);
 }
 
 void bridge_send_for(struct session *session, struct remoting_out *request, struct str body, bridge_fn done,
@@ -442,5 +493,6 @@ void bridge_free(struct bridge *bridge)
     ENSURE(!bridge->unanswered && TAILQ_EMPTY(&bridge->ready));
     timer_release(&bridge->turn);
     remoting_release(&bridge->scratch);
+    pool_release(&bridge->records);
     free(bridge);
 }

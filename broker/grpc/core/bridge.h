@@ -2,7 +2,7 @@
  * bridge.h - hands remoting requests of gRPC clients to the broker's dispatch, and returns the responses.
  *
  * Each request carries its client's handle, address and credential, so it is authorized, audited, ordered and forwarded
- * to the leader like one from a remoting connection. Loop thread, and never from inside a remoting handler.
+ * to the leader like one from a remoting connection. It becomes a frame only if it waits or is forwarded. Loop thread, and never from inside a remoting handler.
  */
 #ifndef BROKER_GRPC_CORE_BRIDGE_H
 #define BROKER_GRPC_CORE_BRIDGE_H
@@ -13,10 +13,16 @@
  * further requests. When the session closes first, the response is RC_SERVICE_NOT_AVAILABLE. */
 typedef void (*bridge_fn)(void *arg, const struct remoting_cmd *response);
 
+/* Gets the lent result of a send that this replica has stored, at once. It must not send further requests. */
+typedef void (*bridge_stored_fn)(void *arg, const struct send_response *response);
+
 /* Begins a request. The caller adds its fields with remoting_put_*. */
 void bridge_begin(struct remoting_out *request, int32_t code);
 /* Sends a request with the credential of `call`. Fields and body are copied. */
 void bridge_send(struct call *call, struct remoting_out *request, struct str body, bridge_fn done, void *arg);
+/* The same for a send. Either `stored` or `done` is called, with the call. */
+void bridge_send_messages(struct call *call, struct remoting_out *request, struct str body,
+                          bridge_stored_fn stored, bridge_fn done);
 /* Sends a request that belongs to no call, such as the renewal of a lease, with the session's last accepted credential.
  * `done` may be NULL. It may be called after on_session_end, so `arg` must not depend on the session. */
 void bridge_send_for(struct session *session, struct remoting_out *request, struct str body, bridge_fn done,

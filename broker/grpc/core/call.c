@@ -14,12 +14,12 @@
 
 #define SMALL_RESPONSE_BYTES 2048u /* A response up to this size is encoded on the stack. */
 
-static void send_message(struct grpc_call *stream, const ProtobufCMessage *message)
+static void send_message(struct grpc_call *stream, const ProtobufCMessage *message, bool is_last)
 {
     uint8_t small[SMALL_RESPONSE_BYTES];
     size_t len = protobuf_c_message_get_packed_size(message);
     uint8_t *bytes = len <= sizeof small ? small : mem_resize(NULL, len, 1);
-    grpc_call_send(stream, bytes, protobuf_c_message_pack(message, bytes));
+    (is_last ? grpc_call_respond : grpc_call_send)(stream, bytes, protobuf_c_message_pack(message, bytes));
     if (bytes != small)
         free(bytes);
 }
@@ -32,8 +32,7 @@ void call_refuse_stream(const struct gateway *gateway, struct grpc_call *stream,
     status.message = text;
     response.status = &status;
     metric_add(&gateway->front->counters->grpc_failures, 1);
-    send_message(stream, &response.base);
-    grpc_call_finish(stream, GRPC_OK, NULL);
+    send_message(stream, &response.base, true);
 }
 
 /* Envoy ends a call when its route's timeout has passed, 15 s by default, and announces that time in a header. */
@@ -51,14 +50,15 @@ struct call *call_new(struct session *session, struct grpc_call *stream, const s
                       size_t request_bytes)
 {
     struct gateway *gateway = session->gateway;
-    struct call *call = mem_new(1, sizeof *call);
-    call->gateway = gateway;
-    call->session = session;
-    call->stream = stream;
-    call->held_bytes = request_bytes;
-    call->conn = session->conn;
-    call->deadline_ms = deadline_of(gateway, stream);
-    call->credential = *credential;
+    struct call *call = pool_take(&gateway->call_records, sizeof *call);
+    *call = (struct call){.gateway = gateway,
+                          .session = session,
+                          .arena.pool = &gateway->arena_blocks,
+                          .deadline_ms = deadline_of(gateway, stream),
+                          .credential = *credential,
+                          .stream = stream,
+                          .conn = session->conn,
+                          .held_bytes = request_bytes};
     usage_add(session, call->conn, request_bytes);
     session->awaited_calls++;
     session->seen_ms = loop_now_ms(gateway->front->loop);
@@ -104,7 +104,7 @@ bool call_write(struct call *call, const ProtobufCMessage *response)
 {
     if (!call->stream || !grpc_call_is_open(call->stream))
         return false;
-    send_message(call->stream, response);
+    send_message(call->stream, response, false);
     return grpc_call_is_open(call->stream);
 }
 
@@ -123,12 +123,13 @@ void call_finish(struct call *call)
     call->gateway->calls--;
     usage_release(call->session, call->conn, call->held_bytes);
     arena_release(&call->arena);
-    free(call);
+    pool_give(&call->gateway->call_records, call, sizeof *call);
 }
 
 void call_respond(struct call *call, const ProtobufCMessage *response)
 {
-    (void)call_write(call, response);
+    if (call->stream && grpc_call_is_open(call->stream))
+        send_message(call->stream, response, true);
     call_finish(call);
 }
 

@@ -8,6 +8,7 @@
 #define BROKER_GRPC_CORE_GATEWAY_H
 
 #include "broker/context/context.h"
+#include "common/base/pool.h"
 
 struct session;
 
@@ -30,8 +31,9 @@ struct gateway {
     struct gossip *gossip;
     struct grpc_consume *consume; /* This belongs to broker/grpc/consume. */
     struct cached_route *routes;  /* This table belongs to route_cache.c. */
-    uint32_t calls;               /* This many calls are not finished. */
-    bool stopping;                /* The broker is shutting down, so nothing should begin to wait. */
+    struct pool call_records, arena_blocks;
+    uint32_t calls; /* This many calls are not finished. */
+    bool stopping;  /* The broker is shutting down, so nothing should begin to wait. */
 };
 
 #endif

@@ -157,6 +157,13 @@ void __wrap_grpc_call_send(struct grpc_call *call, const void *message, size_t l
     bld_bytes(&call->responses, message, len);
 }
 
+STAND_IN(grpc_call_respond);
+void __wrap_grpc_call_respond(struct grpc_call *call, const void *message, size_t len)
+{
+    __wrap_grpc_call_send(call, message, len);
+    __wrap_grpc_call_finish(call, GRPC_OK, NULL);
+}
+
 STAND_IN(grpc_call_accept_stream);
 void __wrap_grpc_call_accept_stream(struct grpc_call *call)
 {

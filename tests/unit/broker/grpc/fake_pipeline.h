@@ -68,7 +68,10 @@ static void keep_request(struct request *req, const struct dispatch_row *row)
         run_in_broker(req, row);
         return;
     }
-    struct sent *sent = keep_sent(&to_pipeline, req->frame);
+    struct buf *frame = request_copy_frame(req);
+    ck_assert_uint_eq(frame->len, req->frame.len);
+    struct sent *sent = keep_sent(&to_pipeline, buf_str(frame));
+    buf_unref(frame);
     sent->request.handle = req->handle;
     sent->request.client = req->client;
     sent->request.reply = req->reply;

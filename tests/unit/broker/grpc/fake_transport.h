@@ -256,4 +256,10 @@ void grpc_call_finish(struct grpc_call *call, enum grpc_status status, const cha
     TAILQ_INSERT_TAIL(&server.finished, call, link);
 }
 
+void grpc_call_respond(struct grpc_call *call, const void *message, size_t len)
+{
+    grpc_call_send(call, message, len);
+    grpc_call_finish(call, GRPC_OK, NULL);
+}
+
 #endif

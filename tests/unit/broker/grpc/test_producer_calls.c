@@ -38,6 +38,21 @@ static Mq__Message *message_of_type(Mq__MessageType type)
     return message;
 }
 
+/* The leader's own result is no frame, and does not wait for the next turn. */
+START_TEST(test_a_send_that_is_stored_here_is_answered_at_once_and_only_once)
+{
+    struct grpc_call *call = start_send(&app, message_of_type(MQ__MESSAGE_TYPE__DELAY));
+    const struct reply_to *reply = &take(&to_pipeline, SEND_MESSAGE_V2)->request.reply;
+    struct send_response stored = {.ids = STR(OFFSET_ID), .recall_handle = STR("handle"), .queue_offset = 9};
+    reply_stored(reply, &stored);
+    ck_assert(!call->is_open);
+    reply_stored(reply, &stored);
+    const Mq__SendResultEntry *entry = only_entry(call);
+    ck_assert_int_eq(entry->offset, 9);
+    ck_assert_str_eq(entry->recall_handle, "handle");
+}
+END_TEST
+
 START_TEST(test_a_send_becomes_one_remoting_send)
 {
     Mq__Message *message = new_message("hello");
@@ -440,6 +455,7 @@ int main(void)
 {
     TCase *tc = gateway_tcase();
     tcase_add_test(tc, test_a_send_becomes_one_remoting_send);
+    tcase_add_test(tc, test_a_send_that_is_stored_here_is_answered_at_once_and_only_once);
     tcase_add_test(tc, test_each_type_of_message_has_the_properties_of_rocketmq);
     tcase_add_test(tc, test_a_lite_message_needs_its_route_unless_the_topic_is_unknown);
     tcase_add_loop_test(tc, test_a_key_is_placed_among_the_writable_queues_of_all_broker_groups, 0,

@@ -96,6 +96,24 @@ START_TEST(test_a_deadline_ends_only_its_call)
 }
 END_TEST
 
+/* They share a timer, which the call that ends first has set. */
+START_TEST(test_each_call_of_a_connection_has_its_own_deadline)
+{
+    start();
+    uint32_t hour = start_call(client, "/hold", "grpc-timeout", "1H");
+    uint32_t later = start_call(client, "/hold", "grpc-timeout", "60m");
+    uint32_t sooner = start_call(client, "/hold", "grpc-timeout", "30m");
+    write_number(client, NGHTTP2_RST_STREAM, start_call(client, "/hold", "grpc-timeout", "10m"),
+                 NGHTTP2_CANCEL);
+    ck_assert_int_eq(await_status(client, sooner), GRPC_DEADLINE_EXCEEDED);
+    ck_assert_int_eq(await_status(client, later), GRPC_DEADLINE_EXCEEDED);
+    ck_assert_int_eq(await_status(client, start_call(client, "/hold", "grpc-timeout", "1m")),
+                     GRPC_DEADLINE_EXCEEDED);
+    ck_assert_int_eq(response_of(client, hour)->status, NONE);
+    finish();
+}
+END_TEST
+
 START_TEST(test_a_deadline_ends_a_response_that_has_no_window)
 {
     start();
@@ -239,6 +257,7 @@ static void add_tests(TCase *tc)
     tcase_add_test(tc, test_an_early_status_has_its_text_and_stops_the_request);
     tcase_add_test(tc, test_a_reset_cancels_the_call);
     tcase_add_test(tc, test_a_deadline_ends_only_its_call);
+    tcase_add_test(tc, test_each_call_of_a_connection_has_its_own_deadline);
     tcase_add_test(tc, test_a_deadline_ends_a_response_that_has_no_window);
     tcase_add_test(tc, test_a_response_obeys_flow_control);
     tcase_add_test(tc, test_both_sides_of_the_message_limit);
