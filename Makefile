@@ -328,6 +328,9 @@ tests system-test-programs: $(FRAGILE)
 BENCHES := $(patsubst bench/%.c,$(B)/bin/%,$(wildcard bench/*.c))
 $(foreach t,$(BENCHES:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/bench/$(notdir $t).o,client $(BROKER_ROOMS))))
 
+$(B)/bin/small_map.so: bench/preload/small_map.c $(B)/flags
+	$(call say,LINK,$@) mkdir -p $(@D) && $(CC) -std=c11 $(ALL_CPPFLAGS) $(WARNINGS) $(CFLAGS) -shared -fPIC -o $@ $<
+
 # Only bench-peers builds these, because one needs librdkafka.
 PEER_PROGRAMS := $(addprefix $(B)/bin/,barelog natsload kafkaload)
 $(eval $(call program,bin/barelog,$(B)/obj/bench/peers/barelog.o,common))
@@ -465,7 +468,7 @@ include $(wildcard tests/chaos/power.mk)
 chaos-power: packages ## only the power cuts and operating procedures: CUTS= PROCEDURES= CLUSTERS= SEED= ONLY= OPEN=
 chaos-long: packages ## 1,000 power cuts and 200 procedures
 
-bench: all packages $(BENCHES) ## measure, with the raw disk figure of the same minute
+bench: all packages $(BENCHES) $(B)/bin/small_map.so ## measure, with the raw disk figure of the same minute
 	bench/run.sh
 
 .PHONY: bench-peers

@@ -19,6 +19,7 @@ import failover
 import filters
 import grpc_rates
 import imports
+import instructions
 import kills
 import later
 import limited
@@ -328,7 +329,8 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "sdk-failover": sdk_failover.section, "grpc": grpc_rates.grpc, "grpc-idle": grpc_rates.idle,
             "tls": secured.tls, "storm": secured.storm, "limited": limited.section, "quotas": quotas.section,
             "signatures": signatures.signatures, "backup": backups.backup, "switch": switches.section,
-            "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before}
+            "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before,
+            "instructions": instructions.section}
 
 
 def main():
