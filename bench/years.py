@@ -58,8 +58,9 @@ def under_load(c, work, *options, rate=JOIN_RATE):
 def has_caught_up(c, n):
     """It counts in majorities, and has applied what was committed a moment ago."""
     committed = c.metrics((n + 1) % NODES).get("ledgermq_log_committed_index", float("inf"))
+    time.sleep(0.1)  # the moment
     m = c.metrics(n)
-    return m.get("ledgermq_joined") == 1 and m["ledgermq_log_applied_index"] >= committed - JOIN_RATE / 10
+    return m.get("ledgermq_joined") == 1 and m["ledgermq_log_applied_index"] >= committed
 
 
 def join_once(c, way, disk_mb_per_s):

@@ -54,14 +54,14 @@ static struct buf *ask_again(const struct pending *p)
     struct buf *frame;
     remoting_request(&out, p->reply.form, SEND_MESSAGE_V2, p->reply.opaque, p->reply.oneway);
     out.flag |= (int32_t)(p->chain << REMOTING_CHAIN_SHIFT);
-    remoting_put_str(&out, "a", in.group);
-    remoting_put_str(&out, "b", in.topic);
-    remoting_put_i64(&out, "e", in.queue_id);
-    remoting_put_i64(&out, "f", in.sys_flag);
-    remoting_put_i64(&out, "g", in.born_ms);
-    remoting_put_i64(&out, "h", in.flag);
-    remoting_put_str(&out, "i", in.properties);
-    remoting_put_i64(&out, "j", in.reconsume_times);
+    send_header_put(&out, &(struct send_header){.group = in.group,
+                                                .topic = in.topic,
+                                                .properties = in.properties,
+                                                .queue_id = in.queue_id,
+                                                .sys_flag = in.sys_flag,
+                                                .flag = in.flag,
+                                                .reconsume_times = in.reconsume_times,
+                                                .born_ms = in.born_ms});
     ENSURE(remoting_encode(&out, in.body.p, in.body.len, &frame) == 0);
     return frame;
 }

@@ -8,16 +8,17 @@
 
 #include <sys/param.h>
 
+#include "broker/request/shared_walk.h"
 #include "broker/request/stamp.h"
 #include "broker/state/base/levels.h"
-#include "broker/state/messages.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/runtime/loop.h"
 
 #define PROPOSALS_CHECK_MS 200u
-/* A shared entry is at most so long. Its header then costs nothing, and a damaged record still takes little. */
-#define SHARED_MAX_BYTES (32u * 1024)
+/* A shared entry is no longer than an ordinary message may be, because the limits on a follower's lag count entries. A
+ * hand-over that begins with too much lag makes sends wait. */
+#define SHARED_MAX_BYTES (8u * 1024)
 
 TAILQ_HEAD(proposal_list, proposal);
 
@@ -28,15 +29,14 @@ struct proposals {
     struct stamp stamp;
     struct proposal_list waiting, refused;
     struct timer check, report;
-    struct proposal *open,
-        *open_last;        /* The first and the last in the entry that a message may be able to join. */
-    uint32_t shared_bytes; /* The next shared entry will probably be as long as the last one. */
+    struct proposal *open;      /* The first in the entry that a message may be able to join, or NULL. */
+    struct proposal *open_last; /* The last in it. */
+    uint32_t shared_bytes;      /* The next shared entry will probably be as long as the last one. */
 };
 
 static void tell_shared(struct proposal *p, const struct dl_entry *e, const struct state_result *r)
 {
-    struct shared_walk walk;
-    shared_walk_begin(&walk, e, r);
+    struct shared_walk walk = shared_walk_of(e, r);
     for (struct proposal *next; shared_walk_next(&walk); p = next) {
         next = p->next;
         p->done(p->ctx, 0, &walk.entry, &walk.result);
@@ -160,7 +160,8 @@ static uint8_t *extend(struct proposals *ps, uint32_t size)
         buf_unref(entry);
         entry = first->entry;
     }
-    ps->shared_bytes = entry->len += size;
+    entry->len += size;
+    ps->shared_bytes = entry->len;
     dl_node_amend(ps->node, &first->waiter, first->kind | CMD_SHARED_BIT, entry);
     return entry->data + entry->len - size;
 }
@@ -171,10 +172,7 @@ void propose_message(struct proposals *ps, struct proposal *p, uint32_t kind, co
     size_t size = message_size(m);
     if (can_join(ps, kind, size)) {
         message_encode_sealed(m, extend(ps, (uint32_t)size));
-        p->done = done;
-        p->ctx = ctx;
-        p->kind = kind;
-        p->next = NULL;
+        *p = (struct proposal){.done = done, .ctx = ctx, .kind = kind};
         ps->open_last->next = p;
         ps->open_last = p;
         return;

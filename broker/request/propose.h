@@ -50,9 +50,9 @@ void proposals_free(struct proposals *ps);
  * caller's memory and must stay until done. */
 void propose(struct proposals *ps, struct proposal *p, uint32_t kind, struct buf *buf, proposed_fn done,
              void *ctx);
-/* The same for one message that is within its limits, as an entry of a kind for which command_is_messages holds. It
- * joins the entry of the proposal before it if that came this way too, in the same turn of the loop. `done` cannot
- * tell. The caller has asked dl_node_has_room. */
+/* The same for one message that is within its limits, as an entry of a kind for which command_is_messages holds. From
+ * LEVEL_SHARED on it joins the entry before it, if that came this way in the same turn, is of the same kind, and has
+ * room. `done` cannot tell. The caller has asked dl_node_has_room. */
 void propose_message(struct proposals *ps, struct proposal *p, uint32_t kind, const struct message *m,
                      proposed_fn done, void *ctx);
 /* The same as `propose`, without any memory of the caller's. */

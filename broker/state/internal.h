@@ -307,7 +307,7 @@ void refuse(struct state *s, int32_t code, const char *fmt, ...) PRINTF_LIKE(3, 
 /* Append the message, which begins `at` bytes behind the first of the entry, to its queue. The queue exists. */
 void append_message(struct state *s, const struct entry *e, uint32_t at, const struct message *m,
                     struct topic_rec *t);
-/* Wake who waits for messages of the queue: after the last one of an entry. */
+/* Wake who waits for messages of the queue: after the last one of a send. */
 void tell_arrival(struct state *s, const struct topic_rec *t, uint32_t queue_id);
 
 /* ---- agenda.c ---- */

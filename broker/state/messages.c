@@ -140,27 +140,11 @@ void messages_apply(struct state *s, const struct entry *e)
                LEVEL_SHARED, s->level);
 }
 
-void shared_walk_begin(struct shared_walk *walk, const struct dl_entry *whole,
-                       const struct state_result *result)
+void messages_select_result(struct state_result *r, uint32_t index)
 {
-    *walk = (struct shared_walk){.entry = *whole, .result = *result, .left_bytes = dl_entry_body_len(whole)};
-    walk->entry.kind &= ~CMD_SHARED_BIT;
-    walk->entry.len = DL_RECORD_HEAD;
-}
-
-bool shared_walk_next(struct shared_walk *walk)
-{
-    if (walk->left_bytes == 0)
-        return false;
-    struct dl_entry *e = &walk->entry;
-    e->pos += dl_entry_body_len(e);
-    e->offset += dl_entry_body_len(e);
-    e->len = DL_RECORD_HEAD + get_be32(dl_entry_body(e));
-    walk->left_bytes -= dl_entry_body_len(e);
-    struct state_result *r = &walk->result;
     if (!r->shared)
-        return true;
-    const struct shared_result *kept = &r->shared->list[walk->index++];
+        return;
+    const struct shared_result *kept = &r->shared->list[index];
     r->code = kept->code;
     r->remark = kept->code != 0 ? r->shared->remarks + kept->remark_at : "";
     r->queue_id = kept->queue_id;
@@ -168,5 +152,4 @@ bool shared_walk_next(struct shared_walk *walk)
     r->position = kept->position;
     r->repeated = kept->repeated;
     r->message_count = kept->code == 0 && !kept->repeated;
-    return true;
 }

@@ -13,7 +13,7 @@
 
 /* Whether so many queues are being written that it is worth reading each message twice. */
 bool state_prefetch_pays(const struct state *s);
-/* `bodies`: of up to PREFETCH_ENTRIES_MAX entries that will be applied next; any bytes. */
+/* `bodies`: of up to PREFETCH_ENTRIES_MAX sends that will be applied next; any bytes. */
 void state_prefetch(const struct state *s, const struct str *bodies, uint32_t count);
 
 #endif

@@ -108,7 +108,7 @@ bool state_command_carries(uint32_t kind);
 struct state_result {
     int32_t code;       /* 0, or why it was refused: one of RocketMQ's response codes (codes.h) ... */
     const char *remark; /* ... and the reason in words. With code 0: why there was nothing to do, or "" */
-    /* CMD_MESSAGES. All messages of an entry go to one queue, and have offsets one after the other. */
+    /* CMD_MESSAGES. All messages of a send go to one queue, and have offsets one after the other. */
     uint32_t queue_id;
     uint64_t queue_offset; /* of the first */
     uint64_t position;     /* of the first in the log */

@@ -8,7 +8,8 @@
 #define ONES  JSONSTR_ONES
 #define HIGHS (ONES * 0x80)
 
-/* Like jsonstr_word_has, for bytes that cannot stand in every string as they are: control, quote, backslash, DEL and beyond. */
+/* Like jsonstr_word_has, for bytes that not every string can hold as they are: control, quote, backslash, DEL and
+ * beyond. */
 static uint64_t word_special(uint64_t word)
 {
     uint64_t control = (word - ONES * 0x20) & ~word & HIGHS;

@@ -236,8 +236,8 @@ struct grpc_call *grpc_call_new(struct grpc_connection *connection, int32_t stre
 
 void grpc_call_add_metadata(struct grpc_call *call, struct str name, struct str value)
 {
-    call->metadata.max_bytes +=
-        FIELD_HEAD_BYTES - 1; /* A field counts two bytes besides its name and value. */
+    /* The limit counts two bytes for a field besides its name and value, and the record below has three more. */
+    call->metadata.max_bytes += 3;
     uint8_t *field = bld_room(&call->metadata, FIELD_HEAD_BYTES + name.len + value.len + 1);
     if (!field)
         return;

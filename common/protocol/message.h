@@ -91,7 +91,7 @@ bool message_body_is_intact(const struct message *m);
 void message_patch(uint8_t *data, uint64_t queue_offset, uint64_t position);
 /* The value of one property; the text is: key 0x01 value 0x02, and so on. {NULL, 0} when there is none. */
 struct str message_property_named(struct str properties, struct str key);
-/* Inline, so that the compiler counts the letters of a constant key: a send asks for a dozen properties. */
+/* Inline, so that the compiler counts the letters of a constant key. */
 static inline struct str message_property(struct str properties, const char *key)
 {
     return message_property_named(properties, str_of(key));

@@ -89,3 +89,15 @@ const char *send_header_read(const struct remoting_cmd *cmd, struct send_header 
         return NULL;
     return send_has_long_names(cmd) ? names[bad].word : names[bad].letter;
 }
+
+void send_header_put(struct remoting_out *out, const struct send_header *header)
+{
+    remoting_put_str(out, names[GROUP].letter, header->group);
+    remoting_put_str(out, names[TOPIC].letter, header->topic);
+    remoting_put_i64(out, names[QUEUE_ID].letter, header->queue_id);
+    remoting_put_i64(out, names[SYS_FLAG].letter, header->sys_flag);
+    remoting_put_i64(out, names[BORN_MS].letter, header->born_ms);
+    remoting_put_i64(out, names[FLAG].letter, header->flag);
+    remoting_put_str(out, names[PROPERTIES].letter, header->properties);
+    remoting_put_i64(out, names[RECONSUME_TIMES].letter, header->reconsume_times);
+}

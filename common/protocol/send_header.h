@@ -29,5 +29,7 @@ struct send_header {
 /* Reads the fields in one pass. Returns NULL, or the name of a field that must be a number and is none; the other
  * members are filled even then. */
 const char *send_header_read(const struct remoting_cmd *cmd, struct send_header *header);
+/* Adds the fields of one message to an existing topic, under their short names. */
+void send_header_put(struct remoting_out *out, const struct send_header *header);
 
 #endif

@@ -17,6 +17,7 @@
 
 #define ENTRIES_MAX  64
 #define WELL_FORMED  255
+#define SHARED       254 /* The bytes follow a well-formed message in a shared entry. */
 #define MESSAGE_ROOM 70000
 
 static void try_message(const uint8_t *data, size_t size)
@@ -95,7 +96,7 @@ static bool of_newer_program(uint32_t kind, const uint8_t *body, size_t len)
 {
     const struct command *c = tables_command(kind);
     if (!c)
-        return kind != DL_KIND_NOOP && kind != DL_KIND_MEMBERSHIP && !command_is_messages(kind);
+        return kind != DL_KIND_NOOP && kind != DL_KIND_MEMBERSHIP && !command_has_only_messages(kind);
     if (c->carries) { /* the command's length, the command, messages */
         struct rd r = rd_of(body, len);
         len = rd_le32(&r);
@@ -135,10 +136,16 @@ static void try_log(const uint8_t *data, size_t size, uint8_t level)
         if (len > rd_left(&r))
             len = rd_left(&r);
         const uint8_t *body = rd_take(&r, len);
-        static uint8_t made[MESSAGE_ROOM];
+        static uint8_t made[2 * MESSAGE_ROOM];
         if (kind == WELL_FORMED) {
             kind = CMD_MESSAGES;
             len = make_message(body, len, made);
+            body = made;
+        } else if (kind == SHARED) {
+            kind = CMD_SHARED;
+            uint8_t *end =
+                copy_to(made + make_message(body, len, made), (struct str){(const char *)body, len});
+            len = (size_t)(end - made);
             body = made;
         }
         if (of_newer_program(kind, body, len))

@@ -2,7 +2,8 @@
  * bridge.c - dispatches the requests of gRPC clients, and queues what comes back; see bridge.h.
  *
  * The pipeline responds from inside its handlers, where no request may be dispatched. So responses and the broker's own
- * requests wait in one queue until the next turn. A response names its request by a number, and may come too late.
+ * requests wait in one queue until the next turn; only the result of a send that was stored here does not. A response
+ * names its request by a number, and may come too late.
  */
 #include "broker/grpc/core/bridge.h"
 
@@ -211,23 +212,37 @@ static void deliver_ready(struct bridge *bridge)
 
 /* ---- requests ---- */
 
-/* Dispatches `frame` if it is not NULL, and else `out`. */
-static void dispatch(const struct bridge_request *request, const struct buf *frame,
-                     const struct remoting_out *out, struct str body)
+/* Fills `req`. Returns false if it has failed the request instead. */
+static bool prepare(const struct bridge_request *request, struct request *req)
 {
     const struct session *session = request->session;
     struct bridge *bridge = session->gateway->bridge;
-    struct front *front = bridge->gateway->front;
-    uint64_t id = request->id;
-    struct request req = {.handle = session->handle, .client = session->peer, .reply = reply_for(bridge, id)};
-    req.reply.stored = request->on_stored ? on_stored : NULL;
-    if (frame)
+    *req = (struct request){
+        .handle = session->handle, .client = session->peer, .reply = reply_for(bridge, request->id)};
+    req->reply.stored = request->on_stored ? on_stored : NULL;
+    if (bridge->gateway->front->stopped)
+        fail(bridge, request->id, RC_SERVICE_NOT_AVAILABLE, "this broker is shutting down");
+    return !bridge->gateway->front->stopped;
+}
+
+static void dispatch_now(struct bridge *bridge, const struct bridge_request *request,
+                         const struct remoting_out *out, struct str body)
+{
+    struct request req;
+    if (prepare(request, &req) && dispatch_unencoded(&bridge->gateway->front->dispatch, &req, out, body) != 0)
+        fail(bridge, request->id, RC_INVALID_PARAMETER, TOO_LARGE);
+}
+
+static void dispatch_paused(struct bridge *bridge, struct bridge_request *request)
+{
+    struct buf *frame = unpause(bridge, request);
+    struct request req;
+    if (prepare(request, &req)) {
         req.frame = buf_str(frame);
-    if (front->stopped)
-        fail(bridge, id, RC_SERVICE_NOT_AVAILABLE, "this broker is shutting down");
-    else if (frame ? dispatch_request(&front->dispatch, &req)
-                   : dispatch_unencoded(&front->dispatch, &req, out, body))
-        fail(bridge, id, RC_INVALID_PARAMETER, TOO_LARGE);
+        if (dispatch_request(&bridge->gateway->front->dispatch, &req) != 0)
+            fail(bridge, request->id, RC_INVALID_PARAMETER, TOO_LARGE);
+    }
+    buf_unref(frame);
 }
 
 static void on_turn(void *arg)
@@ -237,11 +252,8 @@ static void on_turn(void *arg)
     bridge->has_resumed = false;
     while (request) {
         struct bridge_request *next = TAILQ_NEXT(request, link);
-        if (!request->session->paused) {
-            struct buf *frame = unpause(bridge, request);
-            dispatch(request, frame, NULL, STR(""));
-            buf_unref(frame);
-        }
+        if (!request->session->paused)
+            dispatch_paused(bridge, request);
         request = next;
     }
     deliver_ready(bridge);
@@ -289,7 +301,7 @@ static void submit(struct bridge_request *request, const struct credential *cred
         uint32_t field_count = out->field_count;
         if (bridge->gateway->front->admission)
             credential_put(credential, out);
-        dispatch(request, NULL, out, body);
+        dispatch_now(bridge, request, out, body);
         out->field_count = field_count;
         return;
     }

@@ -2,7 +2,8 @@
  * bridge.h - hands remoting requests of gRPC clients to the broker's dispatch, and returns the responses.
  *
  * Each request carries its client's handle, address and credential, so it is authorized, audited, ordered and forwarded
- * to the leader like one from a remoting connection. It becomes a frame only if it waits or is forwarded. Loop thread, and never from inside a remoting handler.
+ * to the leader like one from a remoting connection. It becomes a frame only if it waits or is forwarded.
+ * Loop thread, and never from inside a remoting handler.
  */
 #ifndef BROKER_GRPC_CORE_BRIDGE_H
 #define BROKER_GRPC_CORE_BRIDGE_H

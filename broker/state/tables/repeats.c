@@ -69,7 +69,7 @@ static uint64_t known(const struct repeats *r)
     return there < r->window ? there : r->window;
 }
 
-/* The UNIQ_KEYs of the messages of an entry, one after the other. */
+/* The UNIQ_KEYs of the messages of a send, one after the other. */
 struct unique_keys {
     struct str rest; /* the messages that are still to come, `m` first */
     struct message m;
@@ -117,7 +117,7 @@ static struct name safe_name(struct unique_keys *keys, uint64_t where)
     return (struct name){{get_le32(bytes), get_le32(bytes + 4), get_le32(bytes + 8)}};
 }
 
-/* One name for all messages of the entry together, so a batch repeats only the same batch: in another one the message
+/* One name for all messages of the send together, so a batch repeats only the same batch: in another one the message
  * may be among others that are new and must be stored. False: a message has no UNIQ_KEY. */
 static bool name_of(const struct entry *e, const struct message *first, uint64_t where, bool safe,
                     struct name *name)

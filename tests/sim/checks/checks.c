@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "broker/state/messages.h"
+#include "broker/request/shared_walk.h"
 #include "common/base/crc.h"
 #include "tests/sim/checks/checks_private.h"
 #include "tests/sim/checks/expiry.h"
@@ -428,9 +428,8 @@ static void add_canonical(struct checks *c, struct replica *r, const struct dl_e
         tell_histories(c, r, e, result);
         return;
     }
-    struct shared_walk walk;
     c->w->count.shared_entries++;
-    for (shared_walk_begin(&walk, e, result); shared_walk_next(&walk);)
+    for (struct shared_walk walk = shared_walk_of(e, result); shared_walk_next(&walk);)
         tell_histories(c, r, &walk.entry, &walk.result);
 }
 

@@ -1,6 +1,5 @@
 /* test_shared.c - the sends of one turn share a log entry, and no sender can tell. */
 #include "broker/context/counters.h"
-#include "broker/state/messages.h"
 #include "tests/unit/broker/front/backlog_rig.h"
 #include "tests/unit/broker/front/clocked_rig.h"
 
@@ -135,13 +134,13 @@ END_TEST
 
 START_TEST(a_shared_entry_has_a_limit)
 {
-    enum { SENDS = 400 };
+    enum { SENDS = 100 };
     begin_turn_at(LEVEL_SHARED);
     for (int32_t i = 0; i < SENDS; i++)
         send_to(i, "T", "0", "");
     ck_assert_uint_eq(rig.pending_count, 3);
     for (uint32_t i = 0; i < rig.pending_count; i++)
-        ck_assert_uint_le(rig.pending[i].buf->cap, 32 * 1024);
+        ck_assert_uint_le(rig.pending[i].buf->cap, 8 * 1024);
     rig_settle();
     for (int32_t i = 0; i < SENDS; i++)
         expect_stored(i, "T", 0, (uint64_t)i);
