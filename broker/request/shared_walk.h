@@ -6,7 +6,7 @@
 #define BROKER_REQUEST_SHARED_WALK_H
 
 #include "broker/state/messages.h"
-#include "dledger/store/store.h"
+#include "dledger/node.h"
 
 struct shared_walk {
     struct dl_entry entry;
