@@ -13,6 +13,7 @@
 #include "common/base/clock.h"
 #include "common/runtime/loop.h"
 #include "tests/lib/descriptors.h"
+#include "tests/lib/paused_clock.h"
 
 #define DEADLINE_MS 60000u
 
@@ -167,17 +168,26 @@ static void start(struct fired *f, char name, uint32_t after_ms)
     timer_start(&f->timer, after_ms);
 }
 
+/* A timer that is very late lets others by, so the order of timers is certain only on a paused clock. */
+static void pass_100_ms(void)
+{
+    for (int ms = 0; ms < 100; ms++) {
+        loop_turn(loop, 0);
+        advance_clock(1);
+    }
+    resume_clock();
+}
+
 START_TEST(test_timers_fire_in_order_never_early)
 {
     struct fired f[4] = {0};
+    pause_clock();
     start(&f[0], 'c', 60);
     start(&f[1], 'a', 0);
     start(&f[2], 'b', 25);
     start(&f[3], 'z', 5);
     timer_stop(&f[3].timer);
-    uint64_t give_up_ms = clock_mono_ms() + DEADLINE_MS;
-    while (trace_len < 3 && clock_mono_ms() < give_up_ms)
-        loop_turn(loop, 100);
+    pass_100_ms();
     ck_assert_str_eq(trace, "abc");
     for (int i = 0; i < 4; i++) {
         ck_assert(!f[i].early);
@@ -189,13 +199,12 @@ END_TEST
 START_TEST(test_timer_restart_moves_it)
 {
     struct fired a = {0}, b = {0};
+    pause_clock();
     start(&a, 'a', 10);
     start(&b, 'b', 40);
     timer_start(&a.timer, 80);
     a.due_ms = loop_now_ms(loop) + 80;
-    uint64_t give_up_ms = clock_mono_ms() + DEADLINE_MS;
-    while (trace_len < 2 && clock_mono_ms() < give_up_ms)
-        loop_turn(loop, 100);
+    pass_100_ms();
     ck_assert_str_eq(trace, "ba");
     ck_assert(!a.early);
     timer_release(&a.timer);
