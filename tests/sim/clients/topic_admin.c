@@ -152,7 +152,9 @@ const struct topic_route *topic_admin_start(struct world *w, const struct topic_
     *a = (struct topic_admin){.w = w,
                               .opts = *opts,
                               .channel = channel_new(w, &(struct channel_opts){.arg = a}),
-                              .route = {opts->queues, opts->queues, opts->resizing != RESIZES_NEVER}};
+                              .route = {.read_queues = opts->queues,
+                                        .write_queues = opts->queues,
+                                        .may_change = opts->resizing != RESIZES_NEVER}};
     world_after(w, 0, create, a, CREATE_TOPIC, 0);
     return &a->route;
 }
