@@ -23,7 +23,11 @@ struct backup_file {
 
 struct disasters {
     struct world *w;
-    struct replica *source; /* of the backup that is being made */
+    /* A slow backup may still be under way when the next one begins on another replica. */
+    struct backup_source {
+        struct disasters *disasters;
+        struct replica *replica;
+    } sources[SIM_REPLICAS_MAX];
     struct backup_file *files;
     uint32_t file_count;
     dl_index_t backup_index;
@@ -89,10 +93,10 @@ static void drop_backup(struct disasters *d)
     d->file_count = 0;
 }
 
-static void fetch_file(struct disasters *d, const char *name)
+static void fetch_file(struct disasters *d, struct replica *source, const char *name)
 {
     struct backup_file *file = &d->files[d->file_count++];
-    struct disk *disk = fakedisk_disk(replica_disk(d->source));
+    struct disk *disk = fakedisk_disk(replica_disk(source));
     char path[2 * PATH_BYTES];
     snprintf(file->path, sizeof file->path, "%s", name);
     snprintf(path, sizeof path, SIM_BACKUP_DIR "/%s", name);
@@ -107,15 +111,16 @@ static void fetch_file(struct disasters *d, const char *name)
 
 static void on_backup(void *arg, const struct snapshot *s, const struct err *err)
 {
-    struct disasters *d = arg;
+    const struct backup_source *source = arg;
+    struct disasters *d = source->disasters;
     (void)err;
-    if (!s || replica_is_dying(d->source))
+    if (!s || replica_is_dying(source->replica))
         return;
     drop_backup(d);
     d->files = mem_new(s->count + 1, sizeof *d->files);
     for (uint32_t i = 0; i < s->count; i++)
-        fetch_file(d, s->files[i].path);
-    fetch_file(d, SNAPSHOT_MANIFEST);
+        fetch_file(d, source->replica, s->files[i].path);
+    fetch_file(d, source->replica, SNAPSHOT_MANIFEST);
     d->backup_index = s->place.index;
 }
 
@@ -220,8 +225,9 @@ static void on_time(void *arg, uint64_t unused, uint64_t unused_too)
     } else if (d->files && w->replicas > 1) {
         let_one_lag(d);
     } else {
-        d->source = w->replica[rng_below(&w->rng, w->replicas)];
-        replica_make_backup(d->source, on_backup, d);
+        uint64_t i = rng_below(&w->rng, w->replicas);
+        d->sources[i] = (struct backup_source){d, w->replica[i]};
+        replica_make_backup(w->replica[i], on_backup, &d->sources[i]);
         world_after(w, rng_between(&w->rng, 1 * SECOND, PAUSE_US), on_time, d, 0, 0);
     }
 }
