@@ -1,6 +1,7 @@
 """Counts with Callgrind the instructions that one broker's event loop spends on a message.
 
-The count repeats within 2 % on a busy machine. The profiles stay in OUT/run-instructions, for callgrind_annotate.
+The counts of sends repeat within 2 % on a busy machine. That of a pull varies threefold, and only its worst has a budget.
+The profiles stay in OUT/run-instructions, for callgrind_annotate.
 """
 import contextlib
 import json
