@@ -13,6 +13,10 @@
  *
  *   logs end with entry    n0: 90    n1: 97    n2: 95      n1 joins at once, and is elected by the others
  *
+ * The best log may be on a blank replica that was being refilled. If only a minority is blank, the others have every
+ * term and NOOP that it has forgotten. So once all have answered, it gives up its vote in the highest term, and is
+ * fenced like them.
+ *
  * An operator who gives an empty replica a vote has declared that a majority of the disks is gone. Then those that do
  * not answer are not waited for.
  *
@@ -70,6 +74,27 @@ bool fenced_accepts(const struct dl_core *core, dl_term_t last_term, dl_index_t 
     }
     /* Replicas in doubt vote for the best log of all (doubt.c), so they need us only if none of theirs is that. */
     return !members_majority(members, one_can_lead ? joined_or_in_doubt : joined);
+}
+
+bool fenced_need_our_log(const struct dl_core *core)
+{
+    const struct dl_members *members = &core->members;
+    const struct dl_log_end own = {trail_last_term(&core->trail), core->trail.last};
+    bool joined[DL_PEERS_MAX] = {false}, has_its_disk[DL_PEERS_MAX] = {false};
+    for (int slot = 0; slot < (int)members->count; slot++) {
+        const struct told *told = &core->blank.told[slot];
+        if (slot == core->self_slot || !members->voter[slot])
+            continue;
+        if (told->peer != members->id[slot])
+            return false;
+        joined[slot] = told->joined;
+        has_its_disk[slot] = told->joined || told->in_doubt || told->fenced;
+        if (has_its_disk[slot] &&
+            !dl_log_is_ahead(own, (struct dl_log_end){told->last_term, told->last_index}))
+            return false;
+    }
+    return core->leader == DL_NOBODY && members_majority(members, has_its_disk) &&
+           !members_majority(members, joined);
 }
 
 void fenced_advance(struct dl_core *core)

@@ -65,7 +65,7 @@ struct blank {
     struct told {
         dl_peer_t peer; /* who had this slot when it answered, since our start ... */
         bool joined;    /* ... and this is its newest answer, see dl_have_rsp */
-        bool trusted, in_doubt;
+        bool trusted, in_doubt, fenced;
         dl_index_t last_index;
         dl_term_t last_term;
     } told[DL_PEERS_MAX];
@@ -231,6 +231,8 @@ void change_advance(struct dl_core *core);
 /* May a fenced replica back a log with this last entry? Only if the joined voters are no majority, and every other
  * voter has reported a log that is no better. */
 bool fenced_accepts(const struct dl_core *core, dl_term_t last_term, dl_index_t last_index);
+/* Returns true if this blank replica has a better log than any that is not blank, and no leader can admit it. */
+bool fenced_need_our_log(const struct dl_core *core);
 /* A fenced replica's step: join, if no leader can admit us and our log is as good as any. */
 void fenced_advance(struct dl_core *core);
 dl_peer_t fenced_unheard(const struct dl_core *core); /* see dl_core_view */

@@ -6,7 +6,7 @@
  * were acknowledged long ago. One lost disk, lost messages. From inside, a lost disk and a new one look the
  * same. So a replica with an empty store is blank: it follows and writes like any other, but has no vote, and
  * leaders do not count what it has on disk, until it has joined. That is part of the hard state and holds until
- * the replica is fenced (fenced.c) or gives up a damaged log. It happens in one of two ways.
+ * the replica is fenced (fenced.c) or gives up a damaged log. It happens in one of two ways; fenced.c has a third.
  *
  *   The group begins. All other voters have answered since our start, and none has an entry. Then nothing was
  *   ever committed with our help: somebody else would have it on disk. We may have forgotten a vote, but
@@ -34,6 +34,8 @@
  * that a message to or from a former life does not arrive in the next one, because connections end with the process.
  * Answers to our questions carry the number of the life that asked.
  */
+#include <string.h>
+
 #include "dledger/core/internal.h"
 
 bool join_has_vote(const struct dl_core *core)
@@ -112,13 +114,19 @@ void join_on_question(struct dl_core *core, const struct dl_event *event)
         join_on_up(core, msg->from);
 }
 
-/* Nobody has anything: begin. Those who join in the same moment stand for election one after another. */
-static void begin(struct dl_core *core)
+/* Our former self may have voted in any term up to the highest that the others have. */
+static void spend_vote(struct dl_core *core)
 {
     if (core->blank.heard_term > core->hard.term)
         core_become_follower(core, core->blank.heard_term, DL_NOBODY);
     if (core->hard.term > 0)
         core->hard.vote = core->opts.self;
+}
+
+/* Nobody has anything: begin. Those who join in the same moment stand for election one after another. */
+static void begin(struct dl_core *core)
+{
+    spend_vote(core);
     core->hard.joined = true;
     core->election_due_ms =
         core->now_ms + (uint64_t)core->opts.heartbeat_ms * (1 + (uint64_t)core->self_slot) / 4;
@@ -144,13 +152,18 @@ void join_on_answer(struct dl_core *core, const struct dl_event *event)
         (struct told){.peer = msg->from,
                       .joined = msg->have_rsp.joined,
                       .in_doubt = msg->have_rsp.in_doubt,
+                      .fenced = msg->have_rsp.fenced,
                       .trusted = msg->have_rsp.trusted,
                       .last_index = msg->have_rsp.last_index,
                       .last_term = msg->have_rsp.last_term};
     if (msg->term > core->blank.heard_term)
         core->blank.heard_term = msg->term;
-    if (nobody_has_an_entry(core))
+    if (nobody_has_an_entry(core)) {
         begin(core);
+    } else if (msg->have_rsp.fenced && !core->hard.fenced && fenced_need_our_log(core)) {
+        spend_vote(core);
+        core->hard.fenced = true;
+    }
 }
 
 /* ---- A group that lives: the leader ---- */
@@ -226,6 +239,9 @@ void join_on_admission(struct dl_core *core, const struct dl_msg *msg)
 {
     const struct dl_push_req *req = &msg->push_req;
     dl_index_t has = core->persisted < core->verified ? core->persisted : core->verified;
+    /* Our log grows, so it must not be compared with what the others had before (fenced_need_our_log). */
+    if (!core->hard.joined && !core->hard.fenced)
+        memset(core->blank.told, 0, sizeof core->blank.told);
     /* The leader knows what we had on disk up to prev_index. If that is no longer there, we have restarted since. */
     if (!req->admit || core->hard.joined || req->prev_index == 0 || has < req->prev_index)
         return;

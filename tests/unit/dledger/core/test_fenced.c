@@ -1,4 +1,5 @@
 /* test_fenced.c - whole groups in which power cuts take the ends of logs: no entry goes that any replica still has. */
+#include "dledger/core/epoch.h"
 #include "tests/unit/dledger/core/few.h"
 
 #define LAST 4u /* entry, committed on all replicas */
@@ -119,6 +120,89 @@ START_TEST(an_empty_replica_can_stand_in_for_one_that_is_gone)
 }
 END_TEST
 
+/* It has been refilled up to entry `left`, and has not been admitted. */
+static void start_refilled(dl_peer_t id, dl_index_t left)
+{
+    struct dl_core_opts opts = one_core_opts(&(struct one_opts){.voters = f.count, .self = id});
+    struct dl_core_start start = {.hard = {.term = term},
+                                  .begin_index = 1,
+                                  .end_index = left,
+                                  .runs = &(struct dl_term_run){1, term},
+                                  .run_count = 1,
+                                  .now_ms = f.now_ms};
+    opts.seed = ++f.seed;
+    dl_core_free(f.core[id]);
+    ck_assert_int_eq(dl_core_new(&opts, &start, &f.core[id]), 0);
+    few_step(&f, id, (struct dl_event){.type = DL_EV_TICK});
+}
+
+/* The first `blank` replicas keep up to LAST entries, and the others lose power and keep fewer. */
+static void refill_and_cut_power(uint32_t count, uint32_t blank)
+{
+    group(count, blank);
+    for (dl_peer_t id = 1; id <= count; id++) {
+        if (id <= blank)
+            start_refilled(id, id == 1 ? LAST : LAST - 1);
+        else
+            cut_power(id, 2);
+    }
+}
+
+START_TEST(the_best_log_wins_on_a_replica_that_is_being_refilled)
+{
+    for (uint32_t count = 3; count <= 5; count++) {
+        for (uint32_t blank = 1; 2 * blank < count; blank++) {
+            refill_and_cut_power(count, blank);
+            few_run(&f, 4000);
+            ck_assert_uint_ne(dl_epoch_of(few_view(&f, 1).term), dl_epoch_of(term));
+            all_end_up_with(LAST);
+        }
+    }
+}
+END_TEST
+
+START_TEST(it_does_not_if_half_of_the_disks_are_lost)
+{
+    for (uint32_t count = 2; count <= 5; count++) {
+        refill_and_cut_power(count, (count + 1) / 2);
+        few_run(&f, 4000);
+        ck_assert_uint_eq(few_leader(&f), DL_NOBODY);
+        ck_assert(!few_view(&f, 1).joined && !f.up[1].hard.fenced);
+        few_free(&f);
+    }
+}
+END_TEST
+
+START_TEST(nor_while_a_replica_is_away)
+{
+    refill_and_cut_power(5, 1);
+    isolate(5, true);
+    start_refilled(1, LAST);
+    few_run(&f, 4000);
+    ck_assert(!few_view(&f, 1).joined && !f.up[1].hard.fenced);
+    isolate(5, false);
+    all_end_up_with(LAST);
+}
+END_TEST
+
+/* The leader has answered, has then refilled the blank replica with more than it had, and is cut off. */
+START_TEST(nor_by_an_answer_from_before_the_refill)
+{
+    dl_peer_t leader = group(3, 1), blank = leader % 3 + 1, fenced = blank % 3 + 1;
+    isolate(fenced, true);
+    few_start_blank(&f, blank);
+    few_run(&f, 200);
+    ck_assert_uint_gt(few_view(&f, blank).last, LAST);
+    isolate(fenced, false);
+    isolate(leader, true);
+    cut_power(fenced, 2);
+    few_run(&f, 3000);
+    ck_assert(!few_view(&f, blank).joined && !f.up[blank].hard.fenced);
+    isolate(leader, false);
+    all_end_up_with(LAST);
+}
+END_TEST
+
 START_TEST(so_can_one_that_is_told_to_join)
 {
     struct dl_core_opts opts = one_core_opts(&(struct one_opts){.voters = 3, .self = 1});
@@ -227,6 +311,8 @@ END_TEST
 
 ONE_MAIN("core/fenced", the_best_log_wins, a_later_term_beats_a_longer_log,
          an_empty_replica_can_stand_in_for_one_that_is_gone, so_can_one_that_is_told_to_join,
+         the_best_log_wins_on_a_replica_that_is_being_refilled, it_does_not_if_half_of_the_disks_are_lost,
+         nor_while_a_replica_is_away, nor_by_an_answer_from_before_the_refill,
          a_trusted_empty_replica_ends_the_wait_for_one_that_is_gone,
          nobody_leads_while_one_is_away_that_may_have_more, the_only_replica_goes_on_and_says_so,
          a_small_group_that_grows_finds_a_leader, a_leader_waits_for_its_fenced_voters_to_catch_up)
