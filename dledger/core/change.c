@@ -9,7 +9,7 @@
  *
  *   the list has               the leader waits until                        and then
  *   a learner                  it has joined (join.c) and caught up          makes it a voter
- *   no learner, one `leaving`  a majority of the other voters is healthy     removes it (itself: hands over)
+ *   no learner, one `leaving`  a majority of the other voters has caught up  removes it (itself: hands over)
  *
  * So a change outlives the leader and the operator's command, and a leader is always a voter of its own list. A new
  * replica gets an id above all earlier ones, so what a removed one says can never be taken for a member's word.
@@ -197,19 +197,24 @@ void change_on_request(struct dl_core *core, const struct dl_event *event)
 
 /* ---- The steps that follow ---- */
 
-/* While messages flow a learner always lacks the newest. In each round it gets what our log held when the round began;
+/* While messages flow a follower always lacks the newest. In each round it gets what our log held when the round began;
  * once that takes less than an election time-out, it will not keep the group waiting (dissertation 4.2.1). */
-static bool promote_when_caught_up(struct dl_core *core, int slot)
+static bool has_caught_up(struct dl_core *core, int slot)
 {
     struct progress *progress = &core->progress[slot];
     if (!is_healthy(core, slot) || progress->match < progress->round.end)
         return false;
-    if (progress->round.since_ms == 0 ||
-        core->now_ms >= progress->round.since_ms + core->opts.election_min_ms) {
-        progress->round.since_ms = core->now_ms;
-        progress->round.end = core->trail.last;
+    if (progress->round.since_ms != 0 && core->now_ms < progress->round.since_ms + core->opts.election_min_ms)
+        return true;
+    progress->round.since_ms = core->now_ms;
+    progress->round.end = core->trail.last;
+    return false;
+}
+
+static bool promote_when_caught_up(struct dl_core *core, int slot)
+{
+    if (!has_caught_up(core, slot))
         return false;
-    }
     struct dl_members next = core->members;
     next.voter[slot] = true;
     append(core, &next);
@@ -230,6 +235,18 @@ static bool lingers(const struct dl_core *core)
 {
     return core->now_ms < core->elected_ms + core->opts.linger_ms &&
            push_is_answered(core, members_slot(&core->members, core->members.leaving));
+}
+
+/* Without the one that is leaving, commits may need a voter that lags. Nothing would be committed until it is level. */
+static bool others_keep_up(struct dl_core *core)
+{
+    const struct dl_members *members = &core->members;
+    uint32_t level = 0;
+    for (int slot = 0; slot < (int)members->count; slot++)
+        if (members->id[slot] != members->leaving && is_healthy(core, slot))
+            level += slot == core->self_slot || core->progress[slot].match >= core->commit ||
+                     has_caught_up(core, slot);
+    return level > (members->count - 1) / 2;
 }
 
 static void remove_leaving(struct dl_core *core)
@@ -262,6 +279,6 @@ void change_advance(struct dl_core *core)
         repeat_list(core);
     else if (learner_slot(&core->members) != MEMBERS_NO_SLOT)
         promote_one(core);
-    else if (core->members.leaving != DL_NOBODY && can_do_without_leaving(core, &core->members))
+    else if (core->members.leaving != DL_NOBODY && others_keep_up(core))
         remove_leaving(core);
 }

@@ -131,6 +131,30 @@ START_TEST(a_majority_that_is_well_must_be_left)
 }
 END_TEST
 
+START_TEST(a_voter_leaves_when_those_who_stay_keep_up)
+{
+    struct one o = leader();
+    ck_assert_int_eq(ask(&o, 0, 2), DL_CHANGE_UNDER_WAY);
+    for (int round = 0; round < 3; round++) { /* Each takes replica 3 400 ms. */
+        dl_index_t has = one_view(&o).last;
+        one_step(&o, (struct dl_event){.type = DL_EV_SUBMIT, .count = 5});
+        for (int i = 0; i < 8; i++) {
+            one_ack(&o, 3, DL_PUSH_COMPARE, o.now_ms, has, has);
+            beats(&o, 1, "2");
+        }
+    }
+    ck_assert_uint_eq(list.count, 3);
+    for (int i = 0; i < 3 && list.count == 3; i++) { /* Now it lacks only the entries of one heartbeat. */
+        dl_index_t has = one_view(&o).last;
+        one_step(&o, (struct dl_event){.type = DL_EV_SUBMIT, .count = 5});
+        one_ack(&o, 3, DL_PUSH_COMPARE, o.now_ms, has, has);
+        beats(&o, 1, "2");
+    }
+    ck_assert_uint_eq(list.count, 2);
+    one_free(&o);
+}
+END_TEST
+
 START_TEST(a_removal_is_taken_back_and_a_silent_member_moves)
 {
     struct one o = leader();
@@ -173,10 +197,13 @@ START_TEST(nobody_inherits_what_a_removed_one_had)
 {
     struct one o = leader();
     ask(&o, 0, 2);
-    dl_index_t has = list.index;
-    one_step(&o, (struct dl_event){.type = DL_EV_SUBMIT, .count = 5});
-    one_ack(&o, 3, DL_PUSH_APPEND, o.now_ms, has, has);
-    beats(&o, 1, "2");
+    dl_index_t has = 0;
+    for (int round = 0; round < 2; round++) {
+        has = one_view(&o).last;
+        one_step(&o, (struct dl_event){.type = DL_EV_SUBMIT, .count = 5});
+        one_ack(&o, 3, DL_PUSH_APPEND, o.now_ms, has, has);
+        beats(&o, 1, "2");
+    }
     ck_assert_uint_eq(list.count, 2);
     ck_assert_uint_eq(one_peer(&o, 3).match, has);
     one_free(&o);
@@ -269,10 +296,11 @@ START_TEST(a_learner_gets_nothing_before_the_first_entry_is_committed)
 END_TEST
 
 ONE_MAIN("change", nothing_changes_before_the_leader_has_committed_in_its_term, one_change_at_a_time,
-         a_learner_votes_when_it_keeps_up, a_learner_that_is_away_does_not_hold_up_another,
-         a_majority_that_is_well_must_be_left, a_removal_is_taken_back_and_a_silent_member_moves,
-         nine_are_enough, who_answers_lingers_until_clients_know_the_new_leader,
-         nobody_inherits_what_a_removed_one_had, who_was_removed_ends_no_term_and_gives_no_lease,
-         a_learner_votes_for_a_stranger_who_is_ahead, a_newcomer_begins_no_group_and_helps_none_to_begin,
+         a_voter_leaves_when_those_who_stay_keep_up, a_learner_votes_when_it_keeps_up,
+         a_learner_that_is_away_does_not_hold_up_another, a_majority_that_is_well_must_be_left,
+         a_removal_is_taken_back_and_a_silent_member_moves, nine_are_enough,
+         who_answers_lingers_until_clients_know_the_new_leader, nobody_inherits_what_a_removed_one_had,
+         who_was_removed_ends_no_term_and_gives_no_lease, a_learner_votes_for_a_stranger_who_is_ahead,
+         a_newcomer_begins_no_group_and_helps_none_to_begin,
          a_trusted_newcomer_does_not_lead_alone_by_a_list_of_long_ago,
          a_learner_gets_nothing_before_the_first_entry_is_committed)
