@@ -1,6 +1,7 @@
 /* channel.c - see channel.h. */
 #include "tests/sim/clients/channel.h"
 
+#include <sys/param.h>
 #include <sys/queue.h>
 
 #include "broker/hooks.h"
@@ -143,6 +144,21 @@ struct replica *channel_replica(const struct channel *c)
     return c->replica;
 }
 
+/* The longest that a leader may need for its uncommitted entries. With a window of one entry and a slow network, the
+ * clients keep it busy for longer than their timeout. After the faults they wait for that, so that each is served. */
+static uint64_t backlog_us(struct world *w)
+{
+    uint64_t entries = 0;
+    for (uint32_t i = 0; w->healing && i < w->replicas; i++) {
+        struct dl_node_status status;
+        if (!replica_leads(w->replica[i]))
+            continue;
+        dl_node_status(replica_node(w->replica[i]), &status);
+        entries = MAX(entries, status.core.last - status.core.commit);
+    }
+    return entries / w->tune.window_entries * world_window_us(w);
+}
+
 void channel_send(struct channel *c, struct remoting_out *out, struct str body, answer_fn fn, uint64_t tag)
 {
     struct world *w = c->w;
@@ -155,7 +171,7 @@ void channel_send(struct channel *c, struct remoting_out *out, struct str body, 
     w->count.requests++;
     if (!fn)
         return;
-    uint64_t timeout_us = SIM_TIMEOUT_US + c->opts.held_us;
+    uint64_t timeout_us = SIM_TIMEOUT_US + c->opts.held_us + backlog_us(w);
     struct question *q = mem_new(1, sizeof *q);
     *q =
         (struct question){.opaque = out->opaque, .deadline_us = w->now_us + timeout_us, .tag = tag, .fn = fn};

@@ -30,7 +30,8 @@ struct retry_consumer {
         uint32_t retries;
     } failures[SIM_PULL_MESSAGES]; /* These are still to be sent back, the last one first. */
     uint32_t failure_count;
-    bool sends_copy; /* The last request for that one has failed. */
+    bool sends_copy;    /* The last request for that one has failed. */
+    bool was_sent_back; /* Like a push consumer, it then drops its own offset and asks for its group's. */
 };
 
 struct retry_clients {
@@ -123,7 +124,8 @@ static void on_pulled(void *arg, uint64_t unused, const struct remoting_cmd *ans
     if (answer && !(is_of_retries && answer->code == RC_TOPIC_NOT_EXIST) &&
         answer_is_pulled(all->w, answer, all->route->may_change)) {
         uint64_t next = answer_number(all->w, answer, "nextBeginOffset");
-        if (!answer_sends_back(all->w, answer) && !is_of_retries)
+        c->was_sent_back = answer_sends_back(all->w, answer);
+        if (!c->was_sent_back && !is_of_retries)
             topic_history_pulled(all->topic, c->queue, c->offset, answer->body, next);
         c->offset = next;
         struct str left = answer->body;
@@ -143,6 +145,18 @@ static void on_committed(void *arg, uint64_t unused, const struct remoting_cmd *
     world_after(w, 0, send_request, c, true, 0);
 }
 
+static void on_offset_told(void *arg, uint64_t unused, const struct remoting_cmd *answer)
+{
+    struct retry_consumer *c = arg;
+    (void)unused;
+    bool has_none = answer && answer->code == RC_QUERY_NOT_FOUND;
+    if (has_none || answer_is_success(c->all->w, "a question for an offset", answer)) {
+        c->offset = c->committed = has_none ? 0 : answer_number(c->all->w, answer, "offset");
+        c->was_sent_back = false;
+    }
+    go_on(c);
+}
+
 static void send_request(void *arg, uint64_t has_committed, uint64_t unused)
 {
     struct retry_consumer *c = arg;
@@ -153,6 +167,9 @@ static void send_request(void *arg, uint64_t has_committed, uint64_t unused)
         go_on(c);
     } else if (c->failure_count > 0) {
         send_back(c);
+    } else if (c->was_sent_back) {
+        request_begin_queue(&out, QUERY_CONSUMER_OFFSET, group, c->topic, c->queue);
+        channel_send(c->channel, &out, STR(""), on_offset_told, 0);
     } else if (c->committed < c->offset && !has_committed) {
         request_begin_commit(&out, group, c->topic, c->queue, c->offset);
         channel_send(c->channel, &out, STR(""), on_committed, 0);
