@@ -9,7 +9,7 @@
 #
 # From the environment: RESULTS (a file), B (build directory, for the logs), TEST_TIMEOUT_S (default 900), TEST_JOBS, CI,
 # and CROSS_EMULATOR, which runs the unit tests of another architecture.
-# Tests mostly wait, so TEST_JOBS (default 7, with a sanitizer 4) of them run at a time. They use fixed ports: each gets a network
+# Tests mostly wait, so TEST_JOBS (default 9, with a sanitizer 4) of them run at a time. They use fixed ports: each gets a network
 # namespace of its own; an ordinary user makes it inside a user namespace. Where that is forbidden, they run one after another.
 # Each unit test program has a TMPDIR of its own, which goes with it: a test that fails removes nothing itself.
 # On a terminal the last line that the simulator printed is shown, so that it can be seen to move.
@@ -151,7 +151,7 @@ all()
     export ASAN_OPTIONS="${ASAN_OPTIONS:-detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1}"
     export UBSAN_OPTIONS="${UBSAN_OPTIONS:-print_stacktrace=1}"
     export TSAN_OPTIONS="${TSAN_OPTIONS:-second_deadlock_stack=1}"
-    jobs=7
+    jobs=9
     # A sanitizer slows a test as much as emulation does, and CI gives it only the time that other steps leave.
     if [ "${FLAVOUR:-release}" != release ]; then
         jobs=4
