@@ -273,6 +273,11 @@ $(call program,$t,$(B)/obj/$t.o,fixtures $(call with_below,$1)))
 endef
 UNIT_TESTS :=
 $(foreach r,$(ROOMS),$(eval $(call unit_tests,$r)))
+# The code of these folders starts no thread, so ThreadSanitizer needs only those of their tests that do.
+ifeq ($(FLAVOUR),tsan)
+UNIT_TESTS := $(filter-out $(patsubst %.c,$(B)/%,$(shell grep -rLE 'worker_new[^_]|thread_start|pthread_create' \
+  tests/unit/dledger/core tests/unit/dledger/store tests/unit/broker/state)),$(UNIT_TESTS))
+endif
 # $(call share,2/5,words): the second of every five words. With an empty share, all of them.
 share = $(if $1,$(shell printf '%s\n' $2 | sed -n '$(subst /,~,$1)p'),$2)
 UNIT_TESTS := $(call share,$(UNIT_SHARE),$(UNIT_TESTS))
