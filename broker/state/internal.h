@@ -41,6 +41,7 @@ struct lease_queue_rec;
 struct half_rec;
 struct half_group;
 struct outcome_block;
+struct packed_rows;
 struct repeat_row;
 
 #define HALF_TABLES    64u
@@ -69,10 +70,11 @@ struct recalls {
     uint64_t end;        /* behind the newest one */
 };
 
-/* See repeats.c. Rows first..end-1 are in `blocks`. */
+/* See repeats.c. Rows first..end-1 are in the full `blocks`, and then in `open`. */
 struct repeats {
     uint32_t *newest; /* NULL: there was never a row */
-    struct repeat_row **blocks;
+    struct packed_rows **blocks;
+    struct repeat_row *open;
     uint64_t first, end;
     uint64_t since;        /* rows before it do not count, however large the window has become */
     uint64_t digest;       /* of all rows there ever were */

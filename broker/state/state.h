@@ -33,7 +33,7 @@
 
 #define QUEUES_MAX         65536u /* queues in one topic */
 #define REPEATS_WINDOW     2000000u /* messages that are known by name, unless a leader wants more or fewer ... */
-#define REPEATS_WINDOW_MAX 16000000u /* ... of 32 bytes of memory each */
+#define REPEATS_WINDOW_MAX 16000000u /* ... of about 15 bytes of memory each */
 
 #define OUTCOMES_KEPT     1000000u /* decided transactions that are known, unless a leader wants otherwise */
 #define OUTCOMES_KEPT_MAX 16000000u

@@ -25,12 +25,15 @@
  * not asked, and the rows are searched.
  *
  * Rows lie in blocks, in the order of the log. They are found by a hash table: `newest` has the newest row of each
- * bucket, and each row knows the next older one of its bucket, by the last 32 bits of its number. Rows enter it when
- * their block is full, so that the processor fetches the buckets of a whole block from memory together; the rows of the
- * open block are searched one by one. Rows that are forgotten are not taken out of their buckets. Who follows a bucket
- * stops at the first row that is too old, or that is not older than the one before: its place has been used again. The
- * checkpoint has a record for each block, not for each row.
+ * bucket, and each row knows how much older the next one of its bucket is. Rows enter it when their block is full, so
+ * that the processor fetches the buckets of a whole block from memory together; the rows of the open block are searched
+ * one by one. Rows that are forgotten are not taken out of their buckets: who follows a bucket stops at the first row
+ * that is too old. The checkpoint has a record for each block, not for each row.
+ *
+ * A full block is packed. It keeps 64 bits of a name, and the bucket stands for 18 more. So with the default window,
+ * one search in 2^61 takes a new message for a repetition.
  */
+#include "broker/state/base/packed_rows.h"
 #include "broker/state/internal.h"
 #include "common/auth/sha256.h"
 
@@ -52,14 +55,47 @@ struct name {
 
 struct repeat_row {
     struct name name;
-    uint32_t older;    /* the row before it in the bucket */
     uint64_t position; /* of the message in the log */
     uint64_t place;    /* queue id << QUEUE_SHIFT | PLACE_AGAIN, or 0 | PLACE_SAFE, or 0 | queue offset */
 };
 
-static struct repeat_row *row_at(const struct repeats *r, uint64_t number)
+/* Of a packed row. COLUMN_OLDER is 0 if its bucket has no older row that counts. */
+enum column {
+    COLUMN_NAME,
+    COLUMN_OLDER,
+    COLUMN_POSITION,
+    COLUMN_QUEUE,
+    COLUMN_FLAGS,
+    COLUMN_OFFSET,
+    COLUMNS
+};
+
+static uint64_t packed_name(const struct name *name)
 {
-    return &r->blocks[number / BLOCK_ROWS % BLOCKS_MAX][number % BLOCK_ROWS];
+    return (uint64_t)name->parts[2] << 32 | name->parts[1];
+}
+
+static bool is_open(const struct repeats *r, uint64_t number)
+{
+    return number >= r->end - r->end % BLOCK_ROWS;
+}
+
+static uint64_t column_at(const struct repeats *r, uint64_t number, enum column column)
+{
+    return packed_rows_get(r->blocks[number / BLOCK_ROWS % BLOCKS_MAX], number % BLOCK_ROWS, column);
+}
+
+/* Returns the part of a row's name that the Bloom filters use. */
+static uint32_t filter_key_at(const struct repeats *r, uint64_t number)
+{
+    return is_open(r, number) ? r->open[number % BLOCK_ROWS].name.parts[1]
+                              : (uint32_t)column_at(r, number, COLUMN_NAME);
+}
+
+static bool has_flag(const struct repeats *r, uint64_t number, uint64_t flag)
+{
+    return flag & (is_open(r, number) ? r->open[number % BLOCK_ROWS].place
+                                      : column_at(r, number, COLUMN_FLAGS) * PLACE_SAFE);
 }
 
 /* How many of the newest rows count. */
@@ -149,43 +185,50 @@ static bool makes_safe_names(const struct state *s)
 static bool has_quick_names_left(const struct state *s)
 {
     const struct repeats *r = &s->repeats;
-    return makes_safe_names(s) && known(r) > 0 && !(row_at(r, r->end - known(r))->place & PLACE_SAFE);
+    return makes_safe_names(s) && known(r) > 0 && !has_flag(r, r->end - known(r), PLACE_SAFE);
 }
 
 /* One of the two must say that it may be a repetition. The Bloom filter alone must not decide that: its wrong answers
  * depend on when a replica was started, so replicas would differ. */
-static bool is_first(const struct repeat_row *row, const struct name *name, bool again)
+static bool is_first(const struct repeats *r, uint64_t number, bool again)
 {
-    return memcmp(&row->name, name, sizeof *name) == 0 && (again || row->place & PLACE_AGAIN);
+    return again || has_flag(r, number, PLACE_AGAIN);
 }
 
-static const struct repeat_row *find_linked(const struct repeats *r, const struct name *name, bool again)
+static bool find_linked(const struct repeats *r, const struct name *name, bool again, struct repeat_row *row)
 {
-    uint32_t age = 0, link = r->newest[name->parts[0] % BUCKETS];
-    for (uint32_t i = 0; i < BUCKET_ROWS; i++) {
-        uint32_t next = (uint32_t)r->end - link;
-        if (next <= age || next > known(r))
-            return NULL;
-        const struct repeat_row *row = row_at(r, r->end - next);
-        if (is_first(row, name, again))
-            return row;
-        age = next;
-        link = row->older;
+    uint64_t age = (uint32_t)((uint32_t)r->end - r->newest[name->parts[0] % BUCKETS]);
+    if (age <= r->end % BLOCK_ROWS) /* The bucket was never used, or not in the last 2^32 rows. */
+        return false;
+    for (uint32_t i = 0; i < BUCKET_ROWS && age <= known(r); i++) {
+        uint64_t number = r->end - age;
+        if (column_at(r, number, COLUMN_NAME) == packed_name(name) && is_first(r, number, again)) {
+            row->position = column_at(r, number, COLUMN_POSITION);
+            row->place =
+                column_at(r, number, COLUMN_QUEUE) << QUEUE_SHIFT | column_at(r, number, COLUMN_OFFSET);
+            return true;
+        }
+        uint64_t older = column_at(r, number, COLUMN_OLDER);
+        if (older == 0)
+            return false;
+        age += older;
     }
-    return NULL;
+    return false;
 }
 
-static const struct repeat_row *find(const struct repeats *r, const struct name *name, bool again)
+/* Returns true, and in *row the position, queue and offset of the first message with this name. */
+static bool find(const struct repeats *r, const struct name *name, bool again, struct repeat_row *row)
 {
     if (!r->newest)
-        return NULL;
+        return false;
     uint64_t open = r->end % BLOCK_ROWS;
     for (uint64_t age = 1; age <= open && age <= known(r); age++) {
-        const struct repeat_row *row = row_at(r, r->end - age);
-        if (is_first(row, name, again))
-            return row;
+        if (memcmp(&r->open[open - age].name, name, sizeof *name) == 0 && is_first(r, r->end - age, again)) {
+            *row = r->open[open - age];
+            return true;
+        }
     }
-    return find_linked(r, name, again);
+    return find_linked(r, name, again, row);
 }
 
 /* Add the oldest missing rows to the filter of all names. Rows that have left the window are skipped. */
@@ -194,7 +237,7 @@ static void catch_up(struct repeats *r)
     if (r->all_end < r->end - known(r))
         r->all_end = r->end - known(r);
     for (uint32_t i = 0; i < CATCH_UP_ROWS && r->all_end < r->end; i++)
-        bloom_add(&r->all, row_at(r, r->all_end++)->name.parts[1], r->window);
+        bloom_add(&r->all, filter_key_at(r, r->all_end++), r->window);
 }
 
 /* Asks the Bloom filters. False is certain: `find` would find nothing, so the caller need not search. */
@@ -205,13 +248,14 @@ static bool may_be_known(const struct repeats *r, const struct name *name, bool 
     return bloom_maybe(&r->repeated, name->parts[1]);
 }
 
+/* Records the newest block, whose rows are still in `open`. */
 static void block_put(struct state *s, uint64_t number, uint32_t rows)
 {
     const struct repeats *r = &s->repeats;
     uint8_t fields[8 + BLOCK_ROWS * NAME_ROW_BYTES], *p = fields + 8;
     put_le64(fields, r->digest);
     for (uint32_t i = 0; i < rows; i++, p += NAME_ROW_BYTES) {
-        const struct repeat_row *row = row_at(r, number * BLOCK_ROWS + i);
+        const struct repeat_row *row = &r->open[i];
         for (uint32_t part = 0; part < 3; part++)
             put_le32(p + 4 * part, row->name.parts[part]);
         put_le64(p + 12, row->position);
@@ -236,29 +280,36 @@ static void forget_blocks(struct state *s)
     }
 }
 
-/* The rows of the block that has just become full. */
-static void link_block(const struct repeats *r)
+/* Enters the rows of the block that has just become full into their buckets, and packs them. */
+static void close_block(const struct repeats *r)
 {
-    struct repeat_row *rows = row_at(r, r->end - BLOCK_ROWS);
+    uint64_t values[BLOCK_ROWS * COLUMNS], number = r->end - BLOCK_ROWS;
+    struct packed_rows **block = &r->blocks[number / BLOCK_ROWS % BLOCKS_MAX];
     for (uint32_t i = 0; i < BLOCK_ROWS; i++)
-        __builtin_prefetch(&r->newest[rows[i].name.parts[0] % BUCKETS], 1);
-    for (uint32_t i = 0; i < BLOCK_ROWS; i++) {
-        uint32_t *newest = &r->newest[rows[i].name.parts[0] % BUCKETS];
-        rows[i].older = *newest;
-        *newest = (uint32_t)(r->end - BLOCK_ROWS + i);
+        __builtin_prefetch(&r->newest[r->open[i].name.parts[0] % BUCKETS], 1);
+    for (uint32_t i = 0; i < BLOCK_ROWS; i++, number++) {
+        const struct repeat_row *row = &r->open[i];
+        uint32_t *newest = &r->newest[row->name.parts[0] % BUCKETS], older = (uint32_t)number - *newest;
+        uint64_t *columns = &values[(size_t)i * COLUMNS];
+        *newest = (uint32_t)number;
+        columns[COLUMN_NAME] = packed_name(&row->name);
+        columns[COLUMN_OLDER] = older <= number - r->first ? older : 0;
+        columns[COLUMN_POSITION] = row->position;
+        columns[COLUMN_QUEUE] = row->place >> QUEUE_SHIFT;
+        columns[COLUMN_FLAGS] = (row->place & (PLACE_AGAIN | PLACE_SAFE)) / PLACE_SAFE;
+        columns[COLUMN_OFFSET] = row->place & PLACE_OFFSET;
     }
+    free(*block);
+    *block = packed_rows_new(values, BLOCK_ROWS, COLUMNS);
 }
 
 static void append(struct repeats *r, const struct repeat_row *row)
 {
-    struct repeat_row **block = &r->blocks[r->end / BLOCK_ROWS % BLOCKS_MAX];
-    if (!*block)
-        *block = mem_new(BLOCK_ROWS, sizeof **block);
-    (*block)[r->end++ % BLOCK_ROWS] = *row;
+    r->open[r->end++ % BLOCK_ROWS] = *row;
     if (row->place & PLACE_AGAIN)
         bloom_add(&r->repeated, row->name.parts[1], r->window);
     if (r->end % BLOCK_ROWS == 0)
-        link_block(r);
+        close_block(r);
 }
 
 static void make_tables(struct repeats *r)
@@ -266,7 +317,8 @@ static void make_tables(struct repeats *r)
     if (r->newest)
         return;
     r->newest = mem_new(BUCKETS, sizeof *r->newest);
-    r->blocks = mem_new(BLOCKS_MAX, sizeof(struct repeat_row *));
+    r->blocks = mem_new(BLOCKS_MAX, sizeof(struct packed_rows *));
+    r->open = mem_new(BLOCK_ROWS, sizeof *r->open);
 }
 
 static void add(struct state *s, const struct repeat_row *row)
@@ -308,20 +360,19 @@ bool repeat_found(struct state *s, const struct entry *e, const struct message *
         return false;
     if (again)
         catch_up(&s->repeats);
-    const struct repeat_row *row = may_be_known(r, &name, again) ? find(r, &name, again) : NULL;
-    if (!row && has_quick_names_left(s) && name_of(e, m, where, false, &other) &&
-        may_be_known(r, &other, again))
-        row = find(r, &other, again);
+    struct repeat_row row;
+    bool found = may_be_known(r, &name, again) && find(r, &name, again, &row);
+    if (!found && has_quick_names_left(s) && name_of(e, m, where, false, &other))
+        found = may_be_known(r, &other, again) && find(r, &other, again, &row);
     /* The first attempt may have been stored below LEVEL_READERS. */
-    if (!row && again && where != plain_where && name_of(e, m, plain_where, safe, &other) &&
-        may_be_known(r, &other, again))
-        row = find(r, &other, again);
-    if (row && !(half && is_over(s, row))) {
+    if (!found && again && where != plain_where && name_of(e, m, plain_where, safe, &other))
+        found = may_be_known(r, &other, again) && find(r, &other, again, &row);
+    if (found && !(half && is_over(s, &row))) {
         result->repeated = true;
         total_add(s, TOTAL_REPEATS);
-        result->position = row->position;
-        result->queue_id = (uint32_t)(row->place >> QUEUE_SHIFT);
-        result->queue_offset = row->place & PLACE_OFFSET;
+        result->position = row.position;
+        result->queue_id = (uint32_t)(row.place >> QUEUE_SHIFT);
+        result->queue_offset = row.place & PLACE_OFFSET;
         return true;
     }
     uint64_t place = (uint64_t)result->queue_id << QUEUE_SHIFT | (again ? PLACE_AGAIN : 0) |
@@ -423,6 +474,7 @@ static void release(struct state *s)
     for (uint64_t number = r->first / BLOCK_ROWS; number * BLOCK_ROWS < r->end; number++)
         free(r->blocks[number % BLOCKS_MAX]);
     free(r->blocks);
+    free(r->open);
     free(r->newest);
     bloom_release(&r->repeated);
     bloom_release(&r->all);

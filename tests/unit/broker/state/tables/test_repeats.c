@@ -1,4 +1,5 @@
 /* test_repeats.c - a message that is sent twice is stored once, as far back as names are remembered. */
+#include "broker/state/base/packed_rows.h"
 #include "broker/state/forecast.h"
 #include "broker/state/tables/accounts.h"
 #include "tests/unit/broker/state/commands.h"
@@ -340,6 +341,27 @@ START_TEST(test_each_is_found_at_once_and_later)
 }
 END_TEST
 
+/* Ten thousand names share some buckets. Every third first attempt says that it may be a repetition. */
+START_TEST(test_full_blocks_give_the_first_answer_in_few_bytes)
+{
+    enum { COUNT = 10000 };
+    static uint64_t positions[COUNT];
+    char name[16];
+    for (uint32_t round = 0; round < 2; round++) {
+        for (uint32_t i = 0; i < COUNT; i++) {
+            snprintf(name, sizeof name, "%u", i);
+            struct state_result r = put_with((i % 3 == 0) == (round == 0) ? SECOND : FIRST, "T",
+                                             (int32_t)((i + round) % 4), name);
+            positions[i] = round == 0 ? r.position : positions[i];
+            ck_assert(r.repeated == (round == 1) && r.position == positions[i]);
+            ck_assert(r.queue_id == i % 4 && r.queue_offset == i / 4);
+        }
+        restart();
+    }
+    ck_assert_uint_le(packed_rows_bytes(rig.state->repeats.blocks[COUNT / 145 - 1]), 145 * 14);
+}
+END_TEST
+
 /* A spool is replayed after many plain sends. Its first messages find the filter of all names far behind. */
 START_TEST(test_each_is_found_while_the_filter_of_all_names_catches_up)
 {
@@ -540,6 +562,7 @@ int main(void)
     tcase_add_loop_test(tc, test_the_filters_remember_a_whole_window, 1, 3);
     tcase_add_loop_test(tc, test_no_offset_is_foretold_for_what_may_be_a_repetition, 0, 3);
     tcase_add_test(tc, test_the_same_letters_in_other_keys_are_no_repetition);
+    tcase_add_test(tc, test_full_blocks_give_the_first_answer_in_few_bytes);
     tcase_add_test(tc, test_window);
     tcase_add_loop_test(tc, test_old_names_do_not_matter, 0, 2);
     tcase_add_test(tc, test_restart_after_each_entry);
