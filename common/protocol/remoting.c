@@ -361,6 +361,11 @@ static bool is_wide_code(int32_t code)
     return code >= WIDE_CODE_FIRST && code <= WIDE_CODE_LAST;
 }
 
+static int32_t code_of_bits(uint16_t bits)
+{
+    return is_wide_code(bits + WIDE_CODE_HIGH) ? bits + WIDE_CODE_HIGH : (int16_t)bits;
+}
+
 /* Each field is a key with a length of 16 bits, and a value with one of 32. */
 static int decode_map(const uint8_t *p, int64_t left, struct remoting_cmd *cmd, struct err *err)
 {
@@ -386,9 +391,7 @@ static int decode_map(const uint8_t *p, int64_t left, struct remoting_cmd *cmd, 
 static int decode_binary(struct str header, struct remoting_cmd *cmd, struct err *err)
 {
     struct rd r = rd_of(header.p, header.len);
-    cmd->code = (int16_t)rd_be16(&r);
-    if (is_wide_code(cmd->code + WIDE_CODE_HIGH))
-        cmd->code += WIDE_CODE_HIGH;
+    cmd->code = code_of_bits(rd_be16(&r));
     cmd->language = language_of(rd_u8(&r));
     cmd->version = (int16_t)rd_be16(&r);
     cmd->opaque = (int32_t)rd_be32(&r);
@@ -586,8 +589,8 @@ static void encode_json(const struct remoting_out *out, struct bld *w)
 
 static int binary_header_size(const struct remoting_out *out, size_t *size)
 {
-    if (out->code < INT16_MIN || (out->code > INT16_MAX && !is_wide_code(out->code)) ||
-        out->version < INT16_MIN || out->version > INT16_MAX)
+    if (code_of_bits((uint16_t)out->code) != out->code || out->version < INT16_MIN ||
+        out->version > INT16_MAX)
         return ERR_INVALID;
     size_t map_len = 0;
     for (uint32_t i = 0; i < out->field_count; i++) {

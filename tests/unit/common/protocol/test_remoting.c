@@ -437,6 +437,25 @@ START_TEST(test_binary_answers_binary)
 }
 END_TEST
 
+/* 3442 to 3591 are the lower 16 bits of POP's codes. */
+START_TEST(test_binary_code_is_kept_or_refused)
+{
+    for (int32_t code = -40000; code <= 210000; code++) {
+        struct remoting_out out;
+        struct buf *frame;
+        remoting_request(&out, REMOTING_BINARY, code, 0, false);
+        bool fits = (code >= INT16_MIN && code <= INT16_MAX && (code < 3442 || code > 3591)) ||
+                    (code >= 200050 && code <= 200199);
+        int rc = remoting_encode(&out, NULL, 0, &frame);
+        bool is_kept =
+            rc == 0 && remoting_decode(frame->data, frame->len, &cmd, NULL) == 0 && cmd.code == code;
+        if (fits ? !is_kept : rc != ERR_INVALID)
+            ck_abort_msg("code %d: result %d", code, rc);
+        buf_unref(frame);
+    }
+}
+END_TEST
+
 START_TEST(test_encode_limits)
 {
     struct remoting_out out;
@@ -513,6 +532,7 @@ int main(void)
     tcase_add_test(tc, test_absent_and_empty_fields);
     tcase_add_test(tc, test_output_is_valid_utf8);
     tcase_add_test(tc, test_binary_answers_binary);
+    tcase_add_test(tc, test_binary_code_is_kept_or_refused);
     tcase_add_test(tc, test_encode_limits);
     tcase_add_test(tc, test_longest_header);
     suite_add_tcase(s, tc);
