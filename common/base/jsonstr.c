@@ -12,9 +12,8 @@
  * beyond. */
 static uint64_t word_special(uint64_t word)
 {
-    uint64_t control = (word - ONES * 0x20) & ~word & HIGHS;
-    return control | (word & HIGHS) | jsonstr_word_has(word, '"') | jsonstr_word_has(word, '\\') |
-           jsonstr_word_has(word, 0x7F);
+    uint64_t outside = (word | (word + ONES) | (word - ONES * 0x20)) & HIGHS;
+    return outside | jsonstr_word_has(word, '"') | jsonstr_word_has(word, '\\');
 }
 
 static bool is_special(unsigned char c)
@@ -140,11 +139,6 @@ char *jsonstr_unescape(const char *p, const char *end, char *dst)
             *dst++ = *p++;
         if (end - p < 2)
             return p == end ? dst : NULL;
-        if (end - p >= 6 && memcmp(p + 1, "u000", 4) == 0 && (p[5] == '1' || p[5] == '2')) {
-            *dst++ = (char)(p[5] - '0'); /* Every send has these separators of properties. */
-            p += 6;
-            continue;
-        }
         char c = p[1];
         p += 2;
         if (c == 'u') {
@@ -283,10 +277,21 @@ static void quote_plain(struct bld *out, struct str s)
     room[s.len + 1] = '"';
 }
 
-uint8_t *jsonstr_write(uint8_t *dst, struct str s)
+/* The last word may overlap the one before it. */
+static inline bool is_plain(struct str s)
 {
     const unsigned char *p = (const unsigned char *)s.p;
-    if (s.len == 0 || plain_end(p, p + s.len) == p + s.len)
+    if (s.len < 8)
+        return s.len == 0 || plain_end(p, p + s.len) == p + s.len;
+    uint64_t found = word_special(get_le64(p + s.len - 8));
+    for (size_t at = 0; at + 8 < s.len; at += 8)
+        found |= word_special(get_le64(p + at));
+    return found == 0;
+}
+
+uint8_t *jsonstr_write(uint8_t *dst, struct str s)
+{
+    if (is_plain(s))
         return copy_to(copy_to(copy_to(dst, STR("\"")), s), STR("\""));
     struct bld quoted = bld_of(JSONSTR_QUOTED_MAX(s.len));
     jsonstr_quote(&quoted, s, false);

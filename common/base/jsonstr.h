@@ -8,6 +8,10 @@
 #ifndef COMMON_JSONSTR_H
 #define COMMON_JSONSTR_H
 
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
+
 #include "common/base/buf.h"
 
 #define JSONSTR_ONES UINT64_C(0x0101010101010101)
@@ -22,6 +26,15 @@ static inline uint64_t jsonstr_word_has(uint64_t word, uint8_t byte)
 /* Returns the first quote or backslash from `p` on, or `end`. */
 static inline const char *jsonstr_stop(const char *p, const char *end)
 {
+#ifdef __SSE2__
+    for (; end - p >= 16; p += 16) {
+        __m128i bytes = _mm_loadu_si128((const void *)p);
+        unsigned found = (unsigned)_mm_movemask_epi8(_mm_or_si128(
+            _mm_cmpeq_epi8(bytes, _mm_set1_epi8('"')), _mm_cmpeq_epi8(bytes, _mm_set1_epi8('\\'))));
+        if (found != 0)
+            return p + (unsigned)__builtin_ctz(found);
+    }
+#endif
     for (; end - p >= 8; p += 8) {
         uint64_t found = jsonstr_word_has(get_le64(p), '"') | jsonstr_word_has(get_le64(p), '\\');
         if (found != 0)

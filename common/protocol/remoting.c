@@ -188,20 +188,45 @@ static inline bool take_text(struct scan *s, struct str text)
     return true;
 }
 
-/* Takes "k":"value": a field of a send, without blanks and escapes. */
-static inline bool take_usual_field(struct scan *s)
+/* Reads a value whose only escapes are the separators of properties, from behind its opening quote up to `stop`, its
+ * first backslash, and on. Returns its closing quote, or NULL for any other value. */
+static const char *read_properties(struct scan *s, const char *p, const char *stop, struct str *value)
 {
-    const char *p = s->p;
-    if (s->end - p < 6 || p[0] != '"' || p[1] < 'a' || memcmp(p + 2, "\":\"", 3) != 0 ||
-        s->cmd->field_count == REMOTING_FIELDS_MAX)
-        return false;
-    const char *value = p + 5, *stop = jsonstr_stop(value, s->end);
+    scratch_reserve(s);
+    uint8_t *begin = (uint8_t *)s->cmd->scratch + s->scratch_used, *to = begin;
+    for (; s->end - stop >= 6 && memcmp(stop, "\\u000", 5) == 0 && (stop[5] == '1' || stop[5] == '2');
+         p = stop + 6, stop = jsonstr_stop(p, s->end)) {
+        to = copy_to(to, (struct str){p, (size_t)(stop - p)});
+        *to++ = (uint8_t)(stop[5] - '0');
+    }
     if (stop == s->end || *stop != '"')
-        return false;
-    s->cmd->fields[s->cmd->field_count++] =
-        (struct remoting_field){{p + 1, 1}, {value, (size_t)(stop - value)}};
-    s->p = stop + 1;
-    return true;
+        return NULL;
+    to = copy_to(to, (struct str){p, (size_t)(stop - p)});
+    *value = (struct str){(const char *)begin, (size_t)(to - begin)};
+    s->scratch_used += (uint32_t)value->len;
+    return stop;
+}
+
+/* Takes as many "k":"value" as follow each other: the fields of a send, without blanks. */
+static inline bool take_usual_fields(struct scan *s)
+{
+    const char *p = s->p, *end = s->end, *taken = NULL;
+    struct remoting_field *field = s->cmd->fields + s->cmd->field_count;
+    const struct remoting_field *last = s->cmd->fields + REMOTING_FIELDS_MAX;
+    for (; end - p >= 6 && field < last && p[0] == '"' && p[1] >= 'a' && memcmp(p + 2, "\":\"", 3) == 0;
+         p = taken + 1) {
+        const char *stop = jsonstr_stop(p + 5, end);
+        *field = (struct remoting_field){{p + 1, 1}, {p + 5, (size_t)(stop - p - 5)}};
+        if (end - stop < 2 || (*stop != '"' && !(stop = read_properties(s, p + 5, stop, &field->value))))
+            break;
+        field++;
+        taken = stop + 1;
+        if (taken == end || *taken != ',')
+            break;
+    }
+    s->cmd->field_count = (uint32_t)(field - s->cmd->fields);
+    s->p = taken ? taken : s->p;
+    return taken;
 }
 
 /* Takes `key` and a number that is not negative, if a comma or the closing brace follows. */
@@ -225,15 +250,23 @@ static inline bool take_usual_number(struct scan *s, struct str key, int32_t *ou
 static inline bool take_usual_member(struct scan *s)
 {
     struct remoting_cmd *cmd = s->cmd;
-    if (take_text(s, STR("\"language\":\"JAVA\""))) {
+    switch (s->end - s->p > 1 ? s->p[1] : 0) {
+    case 'c':
+        return take_usual_number(s, STR("\"code\":"), &cmd->code);
+    case 'f':
+        return take_usual_number(s, STR("\"flag\":"), &cmd->flag);
+    case 'l':
+        if (!take_text(s, STR("\"language\":\"JAVA\"")))
+            return false;
         cmd->language = LANG_JAVA;
         return true;
+    case 'o':
+        return take_usual_number(s, STR("\"opaque\":"), &cmd->opaque);
+    case 'v':
+        return take_usual_number(s, STR("\"version\":"), &cmd->version);
+    default:
+        return take_text(s, STR("\"serializeTypeCurrentRPC\":\"JSON\""));
     }
-    return take_usual_number(s, STR("\"code\":"), &cmd->code) ||
-           take_usual_number(s, STR("\"flag\":"), &cmd->flag) ||
-           take_usual_number(s, STR("\"opaque\":"), &cmd->opaque) ||
-           take_usual_number(s, STR("\"version\":"), &cmd->version) ||
-           take_text(s, STR("\"serializeTypeCurrentRPC\":\"JSON\""));
 }
 
 static int too_many_fields(struct err *err)
@@ -305,7 +338,7 @@ static int scan_remark(struct scan *s)
 static int scan_ext(struct scan *s)
 {
     if (scan_char(s, '{'))
-        return scan_members(s, take_usual_field, ext_member);
+        return scan_members(s, take_usual_fields, ext_member);
     struct str ignored;
     enum value_kind kind;
     int rc = scan_value(s, &ignored, &kind);

@@ -88,7 +88,7 @@ void remoting_put_i64(struct remoting_out *out, const char *key, int64_t value);
 void remoting_put_bool(struct remoting_out *out, const char *key, bool value);
 /* One buffer with length word, header and (copied) body; body_len extra bytes may be announced with body
  * NULL: the caller then writes them right behind the returned head (by reference). ERR_TOO_LARGE over
- * REMOTING_FRAME_MAX_BYTES; binary form with a code over 32767 other than POP's: ERR_INVALID. */
+ * REMOTING_FRAME_MAX_BYTES; binary form with a code that would be read as another: ERR_INVALID. */
 int remoting_encode(const struct remoting_out *out, const void *body, size_t body_len,
                     struct buf **frame) MUSTCHECK;
 /* Fills `cmd` as encoding and decoding a binary `out` would, with the same errors, but without the frame. Its strings

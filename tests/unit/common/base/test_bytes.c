@@ -1,5 +1,6 @@
 /* test_bytes.c - numbers from text, bounded reading and writing. */
 #include <check.h>
+#include <stdio.h>
 
 #include "common/base/bytes.h"
 
@@ -54,6 +55,27 @@ START_TEST(test_i64_text)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         char text[I64_TEXT_MAX];
         ck_assert(str_is((struct str){text, i64_text(cases[i].value, text)}, cases[i].text));
+    }
+}
+END_TEST
+
+/* Both work on several digits at a time. */
+START_TEST(test_numbers_of_every_length)
+{
+    for (int64_t number = 1; number <= INT64_MAX / 10; number = number * 10 + (number + 7) % 10) {
+        char text[I64_TEXT_MAX], expected[I64_TEXT_MAX + 1];
+        int64_t value = _i ? -number : number, back;
+        struct str written = {text, i64_text(value, text)};
+        snprintf(expected, sizeof expected, "%lld", (long long)value);
+        ck_assert(str_is(written, expected) && str_to_i64(written, &back) && back == value);
+        for (size_t at = 1; at < written.len; at++) {
+            for (int byte = 0; byte <= UINT8_MAX; byte++) {
+                text[at] = (char)byte;
+                if (str_to_i64(written, &back) != (byte >= '0' && byte <= '9'))
+                    ck_abort_msg("byte %d at %zu of %s", byte, at, expected);
+            }
+            text[at] = expected[at];
+        }
     }
 }
 END_TEST
@@ -184,6 +206,7 @@ int main(void)
     TCase *tc = tcase_create("bytes");
     tcase_add_test(tc, test_str_to_i64);
     tcase_add_test(tc, test_i64_text);
+    tcase_add_loop_test(tc, test_numbers_of_every_length, 0, 2);
     tcase_add_test(tc, test_str_helpers);
     tcase_add_test(tc, test_reader_orders);
     tcase_add_test(tc, test_reader_stays_bad);
