@@ -115,8 +115,7 @@ static uint16_t serve(struct loop *loop, struct dispatch *d, bool on_threads)
 {
     static const struct dispatch_row row = ROW(SEND_MESSAGE_V2, on_send, 0);
     static const struct conn_ops ops = {.on_frame = on_request, .on_close = on_close};
-    struct net_threads_options options = {
-        .acceptors = 1, .carriers = 1, .plain_too = true, .write_note = remoting_note_write};
+    struct net_threads_options options = {.acceptors = 1, .carriers = 1, .write_note = remoting_note_write};
     struct conn_limits own = limits;
     own.threads = on_threads ? net_threads_new(loop, &options) : NULL;
     dispatch_init(d, &row, 1, NULL);

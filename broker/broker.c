@@ -6,7 +6,7 @@
  *
  * Threads (docs/internals/architecture.md): the loop, and workers that own one thing each: flush (records), meta (term
  * and vote), state (LMDB and index files), read (cold bytes, preparing segments), copy (snapshots, see copies.c).
- * With TLS, network threads (common/net/net_threads.h).
+ * With TLS or more than two cores, network threads (common/net/net_threads.h).
  */
 #include "broker/broker.h"
 
@@ -255,7 +255,7 @@ static int listen_for_clients(struct broker *b, struct err *err)
         .proxy_senders = s->proxy_senders,
         .tls = b->tls,
         .answer_plain = dispatch_answer_plain,
-        .threads = net_threads_for_remoting(b->loop, (uint32_t)s->net_threads),
+        .threads = net_threads_for_remoting(b->loop, (int32_t)s->net_threads),
     };
     int rc = open_client_port(b, (uint16_t)s->listen_port, &limits, &b->clients, err);
     if (rc == 0 && s->fast_port && s->listen_port > VIP_PORT_DISTANCE)

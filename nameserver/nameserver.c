@@ -156,7 +156,7 @@ int nameserver_new(struct conf *conf, struct nameserver **out, struct err *err)
      * allocates, so a second one would only cost memory. Network threads need their own. */
     if (tls_server_mode(&ns->settings->tls) == TLS_DISABLED)
         (void)mallopt(M_ARENA_MAX, 1);
-    ns->threads = net_threads_for_remoting(ns->loop, (uint32_t)ns->settings->net_threads);
+    ns->threads = net_threads_for_remoting(ns->loop, (int32_t)ns->settings->net_threads);
     ns->worker = worker_new(ns->loop, "kv", 1);
     ns->routes = routes_new();
     dispatch_init(&ns->dispatch, handler_rows, handler_row_count, ns);

@@ -48,8 +48,9 @@ const struct conf_row settings_rows[] = {
                   "buffers of all connections of a port; beyond it, those above their share are closed"),
     CONF_INT_ROW("serverChannelMaxIdleTimeSeconds", conn_idle_s, "120", 10, 86400, "s",
                  "silent connections are closed"),
-    CONF_INT_ROW("serverSelectorThreads", net_threads, "0", 0, NET_THREADS_MAX, "threads",
-                 "TLS handshake threads, and as many encryption threads; 0: by the number of cores"),
+    CONF_INT_ROW(
+        "serverSelectorThreads", net_threads, "0", -1, NET_THREADS_MAX, "threads",
+        "network threads, and as many for TLS handshakes; 0: by the number of cores; -1: only the latter"),
     TLS_SETTINGS_ROWS(tls),
 
     CONF_IGNORED_ROW("rocketmqHome", "nothing is read from there"),

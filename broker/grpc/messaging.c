@@ -12,6 +12,7 @@
 #include "broker/grpc/health_service.h"
 #include "broker/grpc/methods.h"
 #include "broker/grpc/route_cache.h"
+#include "broker/grpc/send_wire.h"
 #include "broker/grpc/telemetry.h"
 #include "broker/grpc/transaction.h"
 #include "common/base/mem.h"
@@ -41,6 +42,12 @@ static struct health_service *health_of(const struct grpc_call *stream)
     return messaging->health;
 }
 
+static bool is_stream(struct str path)
+{
+    const struct method *method = methods_find(path);
+    return method && !method->request;
+}
+
 static void on_call(struct grpc_call *stream)
 {
     struct gateway *gateway = gateway_of(stream);
@@ -51,7 +58,6 @@ static void on_call(struct grpc_call *stream)
     if (!method) {
         grpc_call_finish(stream, GRPC_UNIMPLEMENTED, "this broker does not serve the method");
     } else if (!method->request) {
-        grpc_call_accept_stream(stream);
         struct call *call = sessions_open_call(gateway, stream, 0);
         if (call)
             method->handle(call);
@@ -62,6 +68,12 @@ static void on_call(struct grpc_call *stream)
 static void decode(struct call *call, const ProtobufCMessageDescriptor *type, struct str bytes)
 {
     bool is_too_large;
+    if (type == &mq__send_message_request__descriptor) {
+        call->request = send_wire_read_usual(&call->arena, bytes);
+        if (call->request)
+            return;
+        arena_release(&call->arena);
+    }
     call->request = arena_unpack_within(&call->arena, type, bytes, ARENA_SPARE_BYTES, &is_too_large);
     if (is_too_large && call_resize(call, bytes.len + LARGE_SPARE_BYTES)) {
         arena_release(&call->arena);
@@ -125,7 +137,8 @@ static void on_disconnect(void *user, uint64_t conn_id)
 
 int messaging_open(struct front *front, struct net_threads *threads, struct messaging **out, struct err *err)
 {
-    static const struct grpc_ops ops = {on_call, on_message, on_half_close, on_close, on_disconnect};
+    static const struct grpc_ops ops = {on_call,  on_message,    on_half_close,
+                                        on_close, on_disconnect, is_stream};
     const struct settings *settings = front->settings;
     if (settings->grpc_port == 0)
         return 0;

@@ -7,7 +7,7 @@
 #define METHODS_SERVICE "apache.rocketmq.v2.MessagingService"
 
 struct method {
-    const char *name;
+    struct str name;
     const ProtobufCMessageDescriptor *request; /* It is NULL for Telemetry, whose requests are a stream. */
     void (*handle)(struct call *call);         /* It takes over the call; see call.h. */
 };

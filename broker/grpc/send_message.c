@@ -12,6 +12,7 @@
 #include "broker/grpc/core/values.h"
 #include "broker/grpc/methods.h"
 #include "broker/grpc/route_cache.h"
+#include "broker/grpc/send_wire.h"
 #include "broker/grpc/submission.h"
 #include "broker/grpc/telemetry.h"
 #include "broker/grpc/transaction.h"
@@ -42,24 +43,17 @@ static void on_stored(void *arg, const struct send_response *sent)
 {
     struct call *call = arg;
     const Mq__SendMessageRequest *request = call->request;
-    Mq__SendMessageResponse response = MQ__SEND_MESSAGE_RESPONSE__INIT;
-    response.status = status_ok();
-    response.n_entries = request->n_messages;
-    response.entries =
-        (Mq__SendResultEntry **)arena_new(&call->arena, response.n_entries, sizeof(Mq__SendResultEntry *));
-    for (size_t i = 0; i < response.n_entries; i++) {
+    struct send_wire_entry *entries = arena_new(&call->arena, request->n_messages, sizeof *entries);
+    for (size_t i = 0; i < request->n_messages; i++) {
         const Mq__SystemProperties *system = request->messages[i]->system_properties;
-        Mq__SendResultEntry *entry = response.entries[i] =
-            arena_message(&call->arena, &mq__send_result_entry__descriptor);
-        entry->status = status_ok();
-        entry->message_id = arena_copy(&call->arena, values_str(system->message_id));
-        entry->offset = (int64_t)(sent->queue_offset + i);
+        entries[i].message_id = values_str(system->message_id);
+        entries[i].offset = sent->queue_offset + i;
         if (system->delivery_timestamp)
-            entry->recall_handle = arena_copy(&call->arena, sent->recall_handle);
+            entries[i].recall_handle = sent->recall_handle;
         if (system->message_type == MQ__MESSAGE_TYPE__TRANSACTION)
-            entry->transaction_id = transaction_id_of_send(call, sent);
+            entries[i].transaction_id = str_of(transaction_id_of_send(call, sent));
     }
-    call_respond(call, &response.base);
+    call_respond_encoded(call, send_wire_write(&call->arena, entries, request->n_messages));
 }
 
 /* Gets a refusal, or the response of another broker. */

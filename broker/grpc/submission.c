@@ -19,7 +19,14 @@
 /* Returns true if the text is UTF-8 without control characters, which include the stored form's separators. */
 static bool is_printable(ProtobufCBinaryData text)
 {
+    const uint64_t ones = UINT64_C(0x0101010101010101);
     size_t i = 0;
+    /* Eight at a time: only a byte from the blank to the tilde keeps its top bit clear in all three terms. */
+    for (; i + 8 <= text.len; i += 8) {
+        uint64_t word = get_le64(text.data + i);
+        if ((word | (word + ones) | (word - ones * ' ')) & ones * 0x80)
+            break;
+    }
     while (i < text.len && text.data[i] >= ' ' && text.data[i] < DELETE)
         i++;
     if (i == text.len)

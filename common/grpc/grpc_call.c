@@ -1,42 +1,13 @@
 /*
- * grpc_call.c - one call: its metadata, deadline, memory, messages and status.
+ * grpc_call.c - one call on an HTTP/2 stream: its deadline, messages and status.
  *
  * A response is HEADERS, DATA frames whenever output waits, and trailers once the call is finished and its output is
  * written. Trailers are not subject to flow control, so a call that fails can always drop its output and end at once.
  */
-#include <stdatomic.h>
-
-#include "common/base/log.h"
-#include "common/base/mem.h"
 #include "common/grpc/grpc_internal.h"
 
-#define CALL_OVERHEAD_BYTES \
-    2048u /* Each call is charged this much for its structures, here and in nghttp2. */
-#define CALL_ID_BASE         (UINT64_C(1) << 62)
-#define METADATA_FIRST_BYTES 1000u /* This holds the headers of any SDK. */
-#define FIELD_HEAD_BYTES     4u
-#define HEADERS_MAX          5 /* No header block of a response has more fields. */
-
-/* ---- memory ---- */
-
-static void update_held_bytes(struct grpc_call *call)
-{
-    size_t metadata_bytes = call->metadata.b ? call->metadata.b->cap : 0;
-    size_t bytes = CALL_OVERHEAD_BYTES + metadata_bytes + call->reader.cap + call->output.bytes;
-    call->connection->held_bytes += (uint64_t)bytes - call->held_bytes;
-    call->connection->server->held_bytes += (uint64_t)bytes - call->held_bytes;
-    call->held_bytes = bytes;
-}
-
-static bool has_room(const struct grpc_connection *connection, size_t more_bytes)
-{
-    const struct grpc_server *server = connection->server;
-    uint64_t bytes = connection->held_bytes + more_bytes;
-    if (bytes + conn_waiting_bytes(connection->conn) > server->limits.connection_max_bytes)
-        return false;
-    return server->held_bytes + more_bytes <= server->limits.all_max_bytes ||
-           bytes * server->connection_count <= server->limits.all_max_bytes;
-}
+#define CALL_ID_BASE (UINT64_C(1) << 62)
+#define HEADERS_MAX  5 /* No header block of a response has more fields. */
 
 /* ---- the response ---- */
 
@@ -110,19 +81,8 @@ static void fail(struct grpc_call *call, enum grpc_status status, const char *te
     set_status(call, status, text);
     outq_release(&call->output);
     call->output = (struct outq){0};
-    update_held_bytes(call);
+    grpc_call_update_held_bytes(call);
     submit_trailers(call, "200");
-}
-
-static void fail_for_memory(struct grpc_call *call)
-{
-    const struct grpc_connection *connection = call->connection;
-    LOG_WARN_EVERY(GRPC_LOG_EVERY_MS, "gRPC call refused: a memory limit is reached",
-                   "peer=%s connection_bytes=%llu unsent_bytes=%zu all_bytes=%llu",
-                   conn_peer(connection->conn), (unsigned long long)connection->held_bytes,
-                   conn_waiting_bytes(connection->conn), (unsigned long long)connection->server->held_bytes);
-    fail(call, GRPC_RESOURCE_EXHAUSTED,
-         "this connection's unfinished requests and unread responses exceed its memory limit");
 }
 
 /* Tells nghttp2 the length of the next DATA frame. grpc_call_write_output then supplies its bytes. */
@@ -146,36 +106,28 @@ void grpc_call_write_output(struct grpc_call *call, size_t len)
         size_t part_len;
         ENSURE(outq_vectors(&call->output, &part, 1, &part_len) == 1);
         size_t count = part_len < len ? part_len : len;
-        conn_write(call->connection->conn, part.iov_base, count);
+        grpc_connection_write(call->connection, part.iov_base, count);
         outq_written(&call->output, count);
         len -= count;
     }
     if (call->output.bytes == 0) /* A stream may be idle for a long time now. */
         outq_release(&call->output);
-    update_held_bytes(call);
+    grpc_call_update_held_bytes(call);
+    if (call->backlog_bytes > 0)
+        call->connection->worker->on_backlog(call);
     if (call->output.bytes == 0 && call->state == GRPC_CALL_FINISHED && !call->trailers_submitted)
         submit_trailers(call, "200");
 }
 
-void grpc_call_accept_stream(struct grpc_call *call)
+static void queue_message(struct grpc_call *call, struct str message)
 {
-    if (!grpc_call_is_open(call))
-        return;
-    ENSURE(call->connection->server->ops->on_half_close);
-    call->is_stream = true;
-    submit_headers(call);
-    grpc_connection_flush(call->connection);
-}
-
-static void queue_message(struct grpc_call *call, const void *message, size_t len)
-{
-    struct buf *framed = buf_new(GRPC_PREFIX_BYTES + len);
+    struct buf *framed = buf_new(GRPC_PREFIX_BYTES + message.len);
     framed->len = framed->cap;
     framed->data[0] = 0; /* It is not compressed. */
-    put_be32(framed->data + 1, (uint32_t)len);
-    copy_to(framed->data + GRPC_PREFIX_BYTES, (struct str){message, len});
+    put_be32(framed->data + 1, (uint32_t)message.len);
+    copy_to(framed->data + GRPC_PREFIX_BYTES, message);
     outq_ref(&call->output, framed, 0, framed->len);
-    update_held_bytes(call);
+    grpc_call_update_held_bytes(call);
     submit_headers(call);
     if (call->data_submitted)
         return;
@@ -185,65 +137,24 @@ static void queue_message(struct grpc_call *call, const void *message, size_t le
                                               call->stream_id, &provider));
 }
 
-static void try_to_queue(struct grpc_call *call, const void *message, size_t len)
+void grpc_call_submit_message(struct grpc_call *call, struct str message, bool is_last)
 {
-    if (has_room(call->connection, GRPC_PREFIX_BYTES + len))
-        queue_message(call, message, len);
-    else
-        fail_for_memory(call);
-}
-
-void grpc_call_send(struct grpc_call *call, const void *message, size_t len)
-{
-    if (!grpc_call_is_open(call))
-        return;
-    try_to_queue(call, message, len);
-    grpc_connection_flush(call->connection);
-}
-
-void grpc_call_respond(struct grpc_call *call, const void *message, size_t len)
-{
-    if (!grpc_call_is_open(call))
-        return;
-    try_to_queue(call, message, len);
-    if (grpc_call_is_open(call))
+    queue_message(call, message);
+    if (is_last)
         set_status(call, GRPC_OK, NULL);
     grpc_connection_flush(call->connection);
 }
 
-void grpc_call_finish(struct grpc_call *call, enum grpc_status status, const char *text)
+void grpc_call_submit_status(struct grpc_call *call, enum grpc_status status, const char *text, bool at_once)
 {
-    if (!grpc_call_is_open(call))
-        return;
-    set_status(call, status, text);
-    if (call->output.bytes == 0)
-        submit_trailers(call, "200");
+    if (at_once || call->output.bytes == 0)
+        fail(call, status, text);
+    else
+        set_status(call, status, text);
     grpc_connection_flush(call->connection);
 }
 
 /* ---- the request ---- */
-
-struct grpc_call *grpc_call_new(struct grpc_connection *connection, int32_t stream_id)
-{
-    struct grpc_call *call = pool_take(&connection->server->call_records, sizeof *call);
-    *call = (struct grpc_call){.connection = connection,
-                               .stream_id = stream_id,
-                               .metadata = {buf_new(METADATA_FIRST_BYTES), GRPC_METADATA_MAX_BYTES, false},
-                               .deadline_ms = UINT64_MAX};
-    TAILQ_INSERT_TAIL(&connection->calls, call, link);
-    return call;
-}
-
-void grpc_call_add_metadata(struct grpc_call *call, struct str name, struct str value)
-{
-    /* The limit counts two bytes for a field besides its name and value, and the record below has three more. */
-    call->metadata.max_bytes += 3;
-    uint8_t *field = bld_room(&call->metadata, FIELD_HEAD_BYTES + name.len + value.len + 1);
-    if (!field)
-        return;
-    put_le32(field, (uint32_t)(name.len | value.len << 16));
-    *copy_to(copy_to(field + FIELD_HEAD_BYTES, name), value) = 0;
-}
 
 /* Nearly all calls end in time, so they share one timer, which is not stopped for them. */
 static void watch_deadline(struct grpc_connection *connection, uint64_t deadline_ms, uint64_t now_ms)
@@ -257,7 +168,7 @@ static void watch_deadline(struct grpc_connection *connection, uint64_t deadline
 void grpc_call_check_deadlines(void *connection_arg)
 {
     struct grpc_connection *connection = connection_arg;
-    uint64_t now_ms = loop_now_ms(connection->server->loop), next_ms = UINT64_MAX;
+    uint64_t now_ms = loop_now_ms(connection->worker->loop), next_ms = UINT64_MAX;
     bool has_failed = false;
     for (struct grpc_call *call = TAILQ_FIRST(&connection->calls); call; call = TAILQ_NEXT(call, link)) {
         if (call->deadline_ms <= now_ms) {
@@ -282,7 +193,7 @@ static bool start_deadline(struct grpc_call *call)
         return false;
     if (timeout_ms > UINT32_MAX)
         return true;
-    uint64_t now_ms = loop_now_ms(call->connection->server->loop);
+    uint64_t now_ms = loop_now_ms(call->connection->worker->loop);
     call->deadline_ms = now_ms + timeout_ms;
     watch_deadline(call->connection, call->deadline_ms, now_ms);
     return true;
@@ -294,59 +205,51 @@ static void refuse_http(struct grpc_call *call, const char *http_status, const c
     submit_trailers(call, http_status);
 }
 
-/* A stream keeps its metadata for as long as its client lives, so the spare room is given back. */
-static void shrink_metadata(struct grpc_call *call)
-{
-    struct buf *spacious = call->metadata.b;
-    if (spacious)
-        call->metadata.b = buf_copy(spacious->data, spacious->len);
-    buf_unref(spacious);
-}
-
 void grpc_call_start(struct grpc_call *call)
 {
     static _Atomic uint64_t last_serial;
-    struct grpc_server *server = call->connection->server;
-    shrink_metadata(call);
-    update_held_bytes(call);
-    if (call->metadata.full) {
+    const struct grpc_server *server = call->connection->server;
+    grpc_call_update_held_bytes(call);
+    if (call->header_bytes > GRPC_METADATA_MAX_BYTES) {
         fail(call, GRPC_RESOURCE_EXHAUSTED, "the request's metadata exceeds 16 KiB");
     } else if (!str_is(grpc_call_metadata(call, ":method"), "POST")) {
         refuse_http(call, "405", "this is a gRPC port, and the method must be POST");
     } else if (!str_starts(grpc_call_metadata(call, "content-type"), "application/grpc")) {
         refuse_http(call, "415", "this is a gRPC port, and the content-type must be application/grpc");
-    } else if (!has_room(call->connection, 0)) {
-        fail_for_memory(call);
+    } else if (!grpc_connection_has_room(call->connection, 0)) {
+        grpc_call_fail_for_memory(call);
     } else if (!start_deadline(call)) {
         fail(call, GRPC_INTERNAL,
              "grpc-timeout must be 1 to 8 digits and one of the units H, M, S, m, u and n");
     } else {
-        call->id = CALL_ID_BASE + atomic_fetch_add(&last_serial, 1) + 1;
-        server->call_count++;
-        server->ops->on_call(call);
+        call->path = grpc_call_metadata(call, ":path");
+        call->is_stream = server->is_stream && server->is_stream(call->path);
+        if (call->is_stream)
+            submit_headers(call);
+        grpc_call_announce(call, CALL_ID_BASE + atomic_fetch_add(&last_serial, 1) + 1);
     }
 }
 
 static void deliver_message(struct grpc_call *call)
 {
-    call->connection->server->ops->on_message(call, call->reader.message, call->reader.len);
+    call->connection->worker->ops->on_message(call, call->reader.message, call->reader.len);
     grpc_reader_reset(&call->reader);
-    update_held_bytes(call);
+    grpc_call_update_held_bytes(call);
 }
 
 static void read_message(struct grpc_call *call, struct rd *input)
 {
     struct err err;
     int rc = grpc_reader_feed(&call->reader, input, call->connection->server->limits.message_max_bytes, &err);
-    update_held_bytes(call);
+    grpc_call_update_held_bytes(call);
     if (rc == ERR_TOO_LARGE)
         fail(call, GRPC_RESOURCE_EXHAUSTED, err.text);
     else if (rc == ERR_INVALID)
         fail(call, GRPC_UNIMPLEMENTED, err.text);
     else if (rc == ERR_MALFORMED)
         fail(call, GRPC_INTERNAL, err.text);
-    else if (!has_room(call->connection, 0))
-        fail_for_memory(call);
+    else if (!grpc_connection_has_room(call->connection, 0))
+        grpc_call_fail_for_memory(call);
     else if (rc == 0 && call->is_stream)
         deliver_message(call);
 }
@@ -363,7 +266,7 @@ void grpc_call_receive(struct grpc_call *call, const uint8_t *bytes, size_t len)
     }
     if (!grpc_call_is_open(call)) {
         grpc_reader_reset(&call->reader);
-        update_held_bytes(call);
+        grpc_call_update_held_bytes(call);
     }
 }
 
@@ -376,96 +279,7 @@ void grpc_call_half_close(struct grpc_call *call)
     else if (call->reader.prefix_len > 0)
         fail(call, GRPC_INTERNAL, "the request ended in the middle of a message");
     else if (call->is_stream)
-        call->connection->server->ops->on_half_close(call);
+        call->connection->worker->ops->on_half_close(call);
     else
         fail(call, GRPC_INTERNAL, "this method takes one request message, but none was sent");
-}
-
-/* ---- the end ---- */
-
-static void free_call(struct grpc_call *call)
-{
-    call->connection->held_bytes -= call->held_bytes;
-    call->connection->server->held_bytes -= call->held_bytes;
-    bld_drop(&call->metadata);
-    grpc_reader_reset(&call->reader);
-    outq_release(&call->output);
-    free(call->status_text);
-    pool_give(&call->connection->server->call_records, call, sizeof *call);
-}
-
-/* A call that an on_close closes waits for the timer's next run. */
-void grpc_call_report_closed(void *server_arg)
-{
-    struct grpc_server *server = server_arg;
-    struct grpc_call_list calls = TAILQ_HEAD_INITIALIZER(calls);
-    TAILQ_CONCAT(&calls, &server->closed_calls, link);
-    for (struct grpc_call *call = TAILQ_FIRST(&calls), *next; call; call = next) {
-        next = TAILQ_NEXT(call, link);
-        if (call->id != 0) {
-            server->call_count--;
-            server->ops->on_close(call, call->status);
-        }
-        free_call(call);
-    }
-}
-
-/* ---- accessors ---- */
-
-struct str grpc_call_metadata(const struct grpc_call *call, const char *name)
-{
-    struct str all = buf_str(call->metadata.b), wanted = str_of(name);
-    for (const char *field = all.p; field < all.p + all.len;) {
-        struct str key = {field + FIELD_HEAD_BYTES, get_le16(field)};
-        struct str value = {key.p + key.len, get_le16(field + 2)};
-        if (str_eq(key, wanted))
-            return value;
-        field = value.p + value.len + 1;
-    }
-    return (struct str){0};
-}
-
-struct str grpc_call_path(const struct grpc_call *call)
-{
-    return grpc_call_metadata(call, ":path");
-}
-
-uint64_t grpc_call_deadline_ms(const struct grpc_call *call)
-{
-    return call->deadline_ms;
-}
-
-uint64_t grpc_call_id(const struct grpc_call *call)
-{
-    return call->id;
-}
-
-const struct conn *grpc_call_conn(const struct grpc_call *call)
-{
-    return call->connection->conn;
-}
-
-void *grpc_call_user(const struct grpc_call *call)
-{
-    return call->connection->server->user;
-}
-
-void *grpc_call_data(const struct grpc_call *call)
-{
-    return call->data;
-}
-
-void grpc_call_set_data(struct grpc_call *call, void *data)
-{
-    call->data = data;
-}
-
-bool grpc_call_is_open(const struct grpc_call *call)
-{
-    return call->state == GRPC_CALL_OPEN;
-}
-
-size_t grpc_call_backlog(const struct grpc_call *call)
-{
-    return call->output.bytes + conn_waiting_bytes(call->connection->conn);
 }

@@ -57,7 +57,7 @@ static void abort_connection(struct grpc_connection *connection, uint32_t code, 
     conn_close_after_write(connection->conn);
 }
 
-void grpc_connection_drain(struct grpc_connection *connection)
+static void drain(struct grpc_connection *connection)
 {
     if (connection->ended)
         return;
@@ -68,16 +68,9 @@ void grpc_connection_drain(struct grpc_connection *connection)
     grpc_connection_flush(connection);
 }
 
-void grpc_connection_free(struct grpc_connection *connection)
+static void free_connection(struct grpc_connection *connection)
 {
-    struct grpc_server *server = connection->server;
-    grpc_connection_cancel_calls(connection);
-    grpc_call_report_closed(server);
-    LIST_REMOVE(connection, link);
-    server->connection_count--;
-    conn_set_data(connection->conn, NULL);
-    if (server->ops->on_disconnect)
-        server->ops->on_disconnect(server->user, conn_id(connection->conn));
+    grpc_connection_close(connection);
     timer_release(&connection->ping_timer);
     timer_release(&connection->deadline_timer);
     nghttp2_session_del(grpc_connection_session(connection));
@@ -141,13 +134,15 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
                : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
+/* The headers of a call arrive without other frames between them, so their call is the newest, unless it was closed. */
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
-                     size_t name_len, const uint8_t *value, size_t value_len, uint8_t flags, void *connection)
+                     size_t name_len, const uint8_t *value, size_t value_len, uint8_t flags, void *arg)
 {
-    (void)flags, (void)connection;
-    struct grpc_call *call = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+    (void)session, (void)flags;
+    struct grpc_connection *connection = arg;
+    struct grpc_call *call = TAILQ_LAST(&connection->calls, grpc_call_list);
     /* nghttp2 has validated the field, so neither part contains a NUL. */
-    if (call && begins_call(frame))
+    if (call && call->stream_id == frame->hd.stream_id && begins_call(frame))
         grpc_call_add_metadata(call, (struct str){(const char *)name, name_len},
                                (struct str){(const char *)value, value_len});
     return 0;
@@ -187,7 +182,7 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     return 0;
 }
 
-static void on_bytes(struct conn *conn, const uint8_t *bytes, size_t len)
+void grpc_connection_on_bytes(struct conn *conn, const uint8_t *bytes, size_t len)
 {
     struct grpc_connection *connection = conn_data(conn);
     if (!connection || connection->ended)
@@ -219,7 +214,7 @@ static ssize_t write_bytes(nghttp2_session *session, const uint8_t *bytes, size_
 {
     (void)session, (void)flags;
     struct grpc_connection *connection = arg;
-    conn_write(connection->conn, bytes, len);
+    grpc_connection_write(connection, bytes, len);
     return conn_is_open(connection->conn) ? (ssize_t)len : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
@@ -229,7 +224,7 @@ static int write_data_frame(nghttp2_session *session, nghttp2_frame *frame, cons
 {
     (void)session, (void)frame;
     struct grpc_connection *connection = arg;
-    conn_write(connection->conn, frame_header, FRAME_HEADER_BYTES);
+    grpc_connection_write(connection, frame_header, FRAME_HEADER_BYTES);
     grpc_call_write_output(source->ptr, len);
     earn_budget(connection, CONTROL_FRAMES_PER_DATA);
     return conn_is_open(connection->conn) ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
@@ -258,7 +253,7 @@ static void on_ping_timer(void *arg)
 {
     struct grpc_connection *connection = arg;
     uint32_t ping_ms = connection->server->limits.ping_ms;
-    uint64_t silent_ms = loop_now_ms(connection->server->loop) - connection->last_input_ms;
+    uint64_t silent_ms = loop_now_ms(connection->worker->loop) - connection->last_input_ms;
     if (connection->ended)
         return;
     if (silent_ms < ping_ms) {
@@ -308,23 +303,19 @@ static nghttp2_session *new_session(struct grpc_connection *connection)
     return session;
 }
 
-static void on_open(struct conn *conn)
+void grpc_connection_open(struct conn *conn, struct grpc_worker *worker)
 {
-    struct grpc_server *server = conn_user(conn);
-    struct grpc_connection *connection = mem_new(1, sizeof *connection);
-    connection->server = server;
-    connection->conn = conn;
+    static const struct grpc_transport http2 = {grpc_call_submit_message, grpc_call_submit_status, drain,
+                                                free_connection, false};
+    struct grpc_connection *connection = grpc_connection_new(conn, worker, &http2);
+    const struct grpc_server *server = connection->server;
     connection->private_session = new_session(connection);
     connection->control_budget = CONTROL_FRAMES_MAX;
-    connection->last_input_ms = connection->refilled_ms = loop_now_ms(server->loop);
-    TAILQ_INIT(&connection->calls);
-    LIST_INSERT_HEAD(&server->connections, connection, link);
-    server->connection_count++;
-    conn_set_data(conn, connection);
+    connection->last_input_ms = connection->refilled_ms = loop_now_ms(worker->loop);
     grpc_connection_start_pack_timer(connection);
     connection->next_deadline_ms = UINT64_MAX;
-    timer_init(&connection->deadline_timer, server->loop, grpc_call_check_deadlines, connection);
-    timer_init(&connection->ping_timer, server->loop, on_ping_timer, connection);
+    timer_init(&connection->deadline_timer, worker->loop, grpc_call_check_deadlines, connection);
+    timer_init(&connection->ping_timer, worker->loop, on_ping_timer, connection);
     timer_start(&connection->ping_timer, server->limits.ping_ms);
 
     nghttp2_settings_entry settings[] = {
@@ -338,15 +329,22 @@ static void on_open(struct conn *conn)
                                               CONNECTION_WINDOW_BYTES) != 0)
         conn_close(conn);
     grpc_connection_flush(connection);
-    if (server->draining)
-        grpc_connection_drain(connection);
+    if (worker->draining)
+        drain(connection);
 }
 
-static void on_close(struct conn *conn, int why)
+static void on_open(struct conn *conn)
+{
+    struct grpc_server *server = conn_user(conn);
+    grpc_connection_open(conn, &server->worker);
+}
+
+void grpc_connection_on_close(struct conn *conn, int why)
 {
     (void)why;
-    if (conn_data(conn))
-        grpc_connection_free(conn_data(conn));
+    struct grpc_connection *connection = conn_data(conn);
+    if (connection)
+        connection->transport->free(connection);
 }
 
-const struct conn_ops grpc_connection_ops = {.on_frame = on_bytes, .on_open = on_open, .on_close = on_close};
+const struct conn_ops grpc_connection_ops = {grpc_connection_on_bytes, on_open, grpc_connection_on_close};

@@ -3,7 +3,7 @@
 
 #include "common/base/log.h"
 #include "common/base/mem.h"
-#include "common/grpc/grpc_internal.h"
+#include "common/grpc/grpc_relay.h"
 #include "common/net/net_threads.h"
 #include "common/tls/tls_settings.h"
 
@@ -59,13 +59,11 @@ static struct buf *refuse_plain(const uint8_t *bytes, size_t len)
 struct grpc_server *grpc_server_new(struct loop *loop, const struct grpc_server_options *options)
 {
     struct grpc_server *server = mem_new(1, sizeof *server);
-    server->loop = loop;
-    server->ops = options->ops;
+    grpc_worker_init(&server->worker, loop, options->ops);
     server->user = options->user;
+    server->is_stream = options->ops->is_stream;
     server->limits = with_defaults(options->limits);
-    LIST_INIT(&server->connections);
-    TAILQ_INIT(&server->closed_calls);
-    timer_init(&server->report_timer, loop, grpc_call_report_closed, server);
+    server->references = 1;
     return server;
 }
 
@@ -87,11 +85,13 @@ int grpc_server_open(struct loop *loop, const struct grpc_server_options *option
         .tls = tls,
         .answer_plain = refuse_plain,
         .threads = options->threads,
+        .thread_ops = &grpc_relay_ops,
     };
     if (tls && !limits.threads)
         limits.threads = net_threads_new(loop, &(struct net_threads_options){.acceptors = 1});
-    rc = listener_open(loop, options->host, options->port, &grpc_connection_ops, &limits, server,
-                       &server->listener, err);
+    const struct conn_ops *ops =
+        net_threads_have_carriers(limits.threads) ? &grpc_proxy_ops : &grpc_connection_ops;
+    rc = listener_open(loop, options->host, options->port, ops, &limits, server, &server->listener, err);
     if (rc == 0 && tls && tls_options_of(tls)->self_signed)
         LOG_INFO("the gRPC port uses a generated self-signed certificate, which clients cannot verify",
                  "port=%u remedy=\"set tls.server.certPath and tls.server.keyPath\"",
@@ -106,11 +106,11 @@ int grpc_server_open(struct loop *loop, const struct grpc_server_options *option
 
 void grpc_server_drain(struct grpc_server *server)
 {
-    if (server->draining)
+    if (server->worker.draining)
         return;
-    server->draining = true;
-    for (struct grpc_connection *c = LIST_FIRST(&server->connections); c; c = LIST_NEXT(c, link))
-        grpc_connection_drain(c);
+    server->worker.draining = true;
+    for (struct grpc_connection *c = LIST_FIRST(&server->worker.connections); c; c = LIST_NEXT(c, link))
+        c->transport->drain(c);
     listener_stop_accepting(server->listener);
 }
 
@@ -118,12 +118,11 @@ void grpc_server_free(struct grpc_server *server)
 {
     if (!server)
         return;
-    while (!LIST_EMPTY(&server->connections))
-        grpc_connection_free(LIST_FIRST(&server->connections));
+    for (struct grpc_connection *c; (c = LIST_FIRST(&server->worker.connections));)
+        c->transport->free(c);
     listener_close(server->listener);
-    timer_release(&server->report_timer);
-    pool_release(&server->call_records);
-    free(server);
+    grpc_worker_release(&server->worker);
+    grpc_server_unref(server);
 }
 
 uint16_t grpc_server_port(const struct grpc_server *server)
@@ -135,7 +134,7 @@ struct grpc_stats grpc_server_stats(const struct grpc_server *server)
 {
     return (struct grpc_stats){
         .connections = server->connection_count,
-        .calls = server->call_count,
+        .calls = server->worker.call_count,
         .held_bytes = server->held_bytes,
         .unsent_bytes = listener_waiting_bytes(server->listener),
     };

@@ -3,11 +3,11 @@
  *
  * The handler of a call sees these events, in this order:
  *
- *     on_call -> on_message (once, or any number of times after grpc_call_accept_stream) -> on_close
+ *     on_call -> on_message (once, or any number of times for a stream) -> on_close
  *
  * It answers at any time after on_call, with any number of messages and then grpc_call_finish. A call's pointer is
  * valid until its on_close returns. No callback ever runs inside a function of this header, except grpc_server_free.
- * All functions and callbacks run on the loop's thread.
+ * All functions and callbacks but is_stream run on the loop's thread, even if network threads do the rest.
  */
 #ifndef COMMON_GRPC_SERVER_H
 #define COMMON_GRPC_SERVER_H
@@ -45,7 +45,7 @@ struct grpc_ops {
     /* One whole request message has arrived, and is lent for this callback. None arrives after the call is finished.
      * Unless the call is a stream, the server itself fails it if the client sends no message or a second one. */
     void (*on_message)(struct grpc_call *call, const uint8_t *message, size_t len);
-    /* The client of an open stream will send no more messages. This may be NULL if no call becomes a stream. */
+    /* The client of an open stream will send no more messages. This may be NULL if is_stream is. */
     void (*on_half_close)(struct grpc_call *call);
     /* The call is over. This is the last callback, and comes exactly once for each on_call. The status is the one that
      * the client was sent, by the handler or by the server (a deadline, a limit). It is GRPC_CANCELLED if the client
@@ -53,6 +53,9 @@ struct grpc_ops {
     void (*on_close)(struct grpc_call *call, enum grpc_status status);
     /* The connection with this conn_id has ended, and all its calls have had their on_close. This may be NULL. */
     void (*on_disconnect)(void *user, uint64_t conn_id);
+    /* Returns true if calls to this path are bidirectional streams, whose response headers are sent at once. Any thread
+     * may call it. It may be NULL if none are. */
+    bool (*is_stream)(struct str path);
 };
 
 /* A limit of 0 selects the default in parentheses. */
@@ -69,7 +72,7 @@ struct grpc_limits {
 struct grpc_server_options {
     const char *host; /* The host and port are those of listener_open. */
     uint16_t port;
-    const struct grpc_ops *ops; /* The callbacks must outlive the server. */
+    const struct grpc_ops *ops; /* The callbacks must outlive the loop. */
     void *user;
     struct grpc_limits limits;
     const char *proxy_senders; /* This is as in struct conn_limits. */
@@ -77,7 +80,7 @@ struct grpc_server_options {
     const struct tls_settings *tls;
     /* If the mode is permissive and no certificate is set, the server generates a self-signed one, and logs that. */
     bool may_self_sign;
-    /* These threads do the TLS handshakes, and may be those of another listener. With NULL, the server starts one. */
+    /* These threads do TLS and HTTP/2, and may be those of another listener. With NULL, one does the handshakes. */
     struct net_threads *threads;
 };
 
@@ -121,8 +124,6 @@ void grpc_call_set_data(struct grpc_call *call, void *data);
 /* Returns false once the call is finished or cancelled. From then on, the functions below do nothing. */
 bool grpc_call_is_open(const struct grpc_call *call);
 
-/* In on_call, makes the call a bidirectional stream, and sends the response headers at once. */
-void grpc_call_accept_stream(struct grpc_call *call);
 /* Sends a copy of one response message. If that exceeds a memory limit, the call fails with GRPC_RESOURCE_EXHAUSTED. */
 void grpc_call_send(struct grpc_call *call, const void *message, size_t len);
 /* Sends the status behind all messages. The text may be NULL; it is copied, percent-encoded and cut to 1 KiB. */

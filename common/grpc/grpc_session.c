@@ -1,10 +1,10 @@
 /*
- * grpc_session.c - what calls and their connection both need of the HTTP/2 session: access to it, its output, and
- * closing the calls whose streams are gone.
+ * grpc_session.c - what calls and their connection both need of the HTTP/2 session: access to it, and its output.
  */
 #include "common/grpc/grpc_internal.h"
 
 #define PACK_AFTER_MS 100u /* A session is packed after one to two such periods without use. */
+#define GATHER_BYTES  1024u
 
 /* ---- idle sessions ---- */
 
@@ -30,29 +30,29 @@ static void on_pack_timer(void *arg)
 
 void grpc_connection_start_pack_timer(struct grpc_connection *connection)
 {
-    timer_init(&connection->pack_timer, connection->server->loop, on_pack_timer, connection);
+    timer_init(&connection->pack_timer, connection->worker->loop, on_pack_timer, connection);
     timer_start(&connection->pack_timer, PACK_AFTER_MS);
 }
 
-/* ---- closing and flushing ---- */
+/* ---- output ---- */
 
-void grpc_call_close(struct grpc_call *call)
+static void write_gathered(struct grpc_connection *connection)
 {
-    struct grpc_server *server = call->connection->server;
-    call->state = GRPC_CALL_CLOSED;
-    if (!call->trailers_sent)
-        call->status = GRPC_CANCELLED;
-    TAILQ_REMOVE(&call->connection->calls, call, link);
-    if (TAILQ_EMPTY(&server->closed_calls))
-        timer_start(&server->report_timer, 0);
-    TAILQ_INSERT_TAIL(&server->closed_calls, call, link);
+    uint8_t *begin = connection->gathered.end - GATHER_BYTES;
+    if (connection->gathered.p > begin)
+        conn_write(connection->conn, begin, (size_t)(connection->gathered.p - begin));
+    connection->gathered.p = begin;
 }
 
-void grpc_connection_cancel_calls(struct grpc_connection *connection)
+void grpc_connection_write(struct grpc_connection *connection, const void *bytes, size_t len)
 {
-    connection->ended = true;
-    while (!TAILQ_EMPTY(&connection->calls))
-        grpc_call_close(TAILQ_FIRST(&connection->calls));
+    struct wr *gathered = &connection->gathered;
+    if (len <= (size_t)(gathered->end - gathered->p)) {
+        gathered->p = copy_to(gathered->p, (struct str){bytes, len});
+        return;
+    }
+    write_gathered(connection);
+    conn_write(connection->conn, bytes, len);
 }
 
 void grpc_connection_flush(struct grpc_connection *connection)
@@ -60,7 +60,12 @@ void grpc_connection_flush(struct grpc_connection *connection)
     nghttp2_session *session = grpc_connection_session(connection);
     if (connection->receiving || connection->ended)
         return;
-    if (nghttp2_session_send(session) == 0 &&
+    uint8_t bytes[GATHER_BYTES];
+    connection->gathered = wr_of(bytes, sizeof bytes);
+    int rc = nghttp2_session_send(session);
+    write_gathered(connection);
+    connection->gathered = (struct wr){0};
+    if (rc == 0 && conn_is_open(connection->conn) &&
         (nghttp2_session_want_read(session) || nghttp2_session_want_write(session)))
         return;
     grpc_connection_cancel_calls(connection);

@@ -14,29 +14,39 @@ static struct report *report_on(const struct carried *c, enum report_kind kind, 
     return report;
 }
 
-static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
+static void report_frame(struct carried *c, struct str note, struct str head, struct str rest)
 {
-    struct carried *c = conn_data(conn);
-    struct carrier *carrier = c->carrier;
-    bool has_note = carrier->write_note && !conn->limits.unframed;
-    size_t note_len = has_note ? carrier->write_note(frame, len, carrier->note, sizeof carrier->note) : 0;
-    struct report *report = report_on(c, REPORT_FRAME, note_len + len);
-    report->frame.note_len = (uint32_t)note_len;
-    report->frame.len = (uint32_t)len;
-    memcpy(report->data, carrier->note, note_len);
-    memcpy(report->data + note_len, frame, len);
-    c->told_read_ms = conn_last_read_ms(conn);
+    struct report *report = report_on(c, REPORT_FRAME, note.len + head.len + rest.len);
+    report->frame.note_len = (uint32_t)note.len;
+    report->frame.len = (uint32_t)(head.len + rest.len);
+    copy_to(copy_to(copy_to(report->data, note), head), rest);
+    c->told_frames++;
+    c->told_read_ms = conn_last_read_ms(c->conn);
 }
 
+static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
+{
+    struct carrier *carrier = conn->link->carrier;
+    bool has_note = carrier->write_note && !conn->limits.unframed;
+    size_t note_len = has_note ? carrier->write_note(frame, len, carrier->note, sizeof carrier->note) : 0;
+    report_frame(conn->link, (struct str){(const char *)carrier->note, note_len},
+                 (struct str){(const char *)frame, len}, STR(""));
+}
+
+static void pass_up(struct conn *conn, struct str head, struct str rest)
+{
+    if (conn->link)
+        report_frame(conn->link, STR(""), head, rest);
+}
+
+/* Tasks may write more or less than they were given, so the count of taken bytes may fall, and even wrap around. */
 static void on_progress(struct conn *conn)
 {
-    struct carried *c = conn_data(conn);
-    size_t waiting_bytes = conn_waiting_bytes(conn);
-    uint64_t taken_bytes = c->given_bytes > waiting_bytes ? c->given_bytes - waiting_bytes : 0;
-    if (taken_bytes <= c->told_taken_bytes && conn_last_read_ms(conn) == c->told_read_ms)
+    struct carried *c = conn->link;
+    uint64_t taken_bytes = c->given_bytes - conn_waiting_bytes(conn);
+    if (conn->dirty || (taken_bytes == c->told_taken_bytes && conn_last_read_ms(conn) == c->told_read_ms))
         return;
-    if (taken_bytes > c->told_taken_bytes)
-        c->told_taken_bytes = taken_bytes;
+    c->told_taken_bytes = taken_bytes;
     c->told_read_ms = conn_last_read_ms(conn);
     struct report *report = side_notice(c->carrier->side, REPORT_PROGRESS, sizeof *report);
     report->id = c->id;
@@ -46,15 +56,19 @@ static void on_progress(struct conn *conn)
 
 static void on_too_long(struct conn *conn)
 {
-    struct carried *c = conn_data(conn);
+    struct carried *c = conn->link;
     c->awaits_raise = true;
     conn_pause(conn, true);
-    report_on(c, REPORT_TOO_LONG, 0)->frame_max_bytes = conn->limits.frame_max_bytes;
+    struct report *report = report_on(c, REPORT_TOO_LONG, 0);
+    report->too_long.frame_max_bytes = conn->limits.frame_max_bytes;
+    report->too_long.cause = conn_other_protocol(conn);
 }
 
 static void on_close(struct conn *conn, int why)
 {
-    struct carried *c = conn_data(conn);
+    if (conn->limits.thread_ops)
+        conn->limits.thread_ops->on_close(conn, why);
+    struct carried *c = conn->link;
     if (!c)
         return; /* by ORDER_CLOSE */
     c->conn = NULL;
@@ -63,15 +77,27 @@ static void on_close(struct conn *conn, int why)
     report->closed.cause = conn->cause;
 }
 
+static void on_layer_open(struct conn *conn)
+{
+    conn->limits.thread_ops->on_open(conn);
+}
+
+static void on_layer_input(struct conn *conn, const uint8_t *bytes, size_t len)
+{
+    conn->limits.thread_ops->on_frame(conn, bytes, len);
+}
+
 /* ---- orders ---- */
 
 static void carry(struct carried *c)
 {
+    static const struct carried_ops carried_ops = {on_progress, on_too_long, pass_up};
     static const struct conn_ops ops = {.on_frame = on_frame, .on_close = on_close};
-    static const struct carried_ops carried_ops = {.on_progress = on_progress, .on_too_long = on_too_long};
-    c->conn->ops = &ops;
+    static const struct conn_ops layered_ops = {on_layer_input, on_layer_open, on_close};
+    c->conn->ops = c->conn->limits.thread_ops ? &layered_ops : &ops;
     c->conn->carried = &carried_ops;
-    conn_set_data(c->conn, c);
+    c->conn->link = c;
+    c->conn->limits.threads = NULL;
     conn_enter(c->conn, net_of(side_loop_loop(c->carrier->side)));
 }
 
@@ -84,14 +110,30 @@ static void write_all(struct carried *c, struct outq *out)
         outq_release(out);
 }
 
-/* What the program wrote in an earlier turn must be offered to the kernel, as on its own loop, also when both orders
- * reach the thread together. */
-static void close_for_good(struct carried *c)
+static void run_task(const struct task_order *order, size_t len)
 {
-    if (c->conn) {
-        conn_flush(c->conn);
-        conn_close(c->conn);
-        conn_set_data(c->conn, NULL);
+    struct carried *c = order->carried;
+    if (c->conn && conn_is_open(c->conn))
+        order->task(c->conn, order->data, len);
+    c->given_bytes += len;
+    if (c->conn && c->conn->state == CONN_OPEN)
+        on_progress(c->conn);
+}
+
+/* What the program wrote in an earlier turn must be offered to the kernel, as on its own loop, also when both orders
+ * reach the thread together.
+ *
+ * On the loop, requests that come during a pause stay with the kernel, which then resets the connection. Java 4.9
+ * depends on that, because it does not notice an orderly close. So the same happens if this thread has read them. */
+static void close_for_good(struct carried *c, uint64_t taken_frames)
+{
+    struct conn *conn = c->conn;
+    if (conn) {
+        conn_flush(conn);
+        if (conn->fd >= 0 && c->paused && (c->told_frames > taken_frames || conn->in.len > 0))
+            conn_reset_on_close(conn->fd);
+        conn_close(conn);
+        conn->link = NULL;
     }
     free(c);
 }
@@ -114,12 +156,14 @@ void carrier_obey(void *arg, struct letter *letter)
     (void)arg;
     struct order *order = (void *)letter->data;
     struct carried *c = order->carried;
-    if (letter->kind == ORDER_WRITE)
+    if (letter->kind == ORDER_TASK)
+        run_task((const void *)letter->data, letter->len - sizeof(struct task_order));
+    else if (letter->kind == ORDER_WRITE)
         write_all(c, &order->out);
     else if (letter->kind == ORDER_CARRY)
         carry(c);
     else if (letter->kind == ORDER_CLOSE)
-        close_for_good(c);
+        close_for_good(c, order->taken_frames);
     else if (c->conn)
         steer(c, letter->kind, order);
 }

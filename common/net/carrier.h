@@ -14,7 +14,7 @@
 
 #define CARRIER_NOTE_MAX_BYTES 8192u
 
-enum order_kind { ORDER_CARRY, ORDER_WRITE, ORDER_PAUSE, ORDER_RAISE, ORDER_DRAIN, ORDER_CLOSE };
+enum order_kind { ORDER_CARRY, ORDER_WRITE, ORDER_TASK, ORDER_PAUSE, ORDER_RAISE, ORDER_DRAIN, ORDER_CLOSE };
 
 struct order {
     struct carried *carried;
@@ -22,7 +22,15 @@ struct order {
         struct outq out;          /* ORDER_WRITE; the thread takes it over */
         bool paused;              /* ORDER_PAUSE */
         uint32_t frame_max_bytes; /* ORDER_RAISE, the answer to REPORT_TOO_LONG */
+        uint64_t taken_frames;    /* ORDER_CLOSE: how many the program has got */
     };
+};
+
+/* ORDER_TASK */
+struct task_order {
+    struct carried *carried;
+    conn_task_fn task;
+    uint8_t data[];
 };
 
 enum report_kind {
@@ -41,10 +49,13 @@ struct report {
             uint32_t note_len, len; /* `data` has the note and then the frame */
         } frame;
         struct {
-            uint64_t taken_bytes; /* by the peer, since the beginning */
+            uint64_t taken_bytes; /* all that the thread was given, less what still waits */
             uint64_t last_read_ms;
         } progress;
-        uint32_t frame_max_bytes; /* REPORT_TOO_LONG: the limit that the thread knows */
+        struct {
+            uint32_t frame_max_bytes; /* the limit that the thread knows */
+            const char *cause;
+        } too_long;
         struct {
             int why;
             const char *cause;
@@ -66,6 +77,7 @@ struct carried {
     struct carrier *carrier;
     struct conn *conn; /* it has left its loop (conn_leave); NULL after its end */
     uint64_t id;       /* of the stand-in */
+    uint64_t told_frames;
     uint64_t given_bytes, told_taken_bytes, told_read_ms;
     bool paused;       /* by the program */
     bool awaits_raise; /* since REPORT_TOO_LONG */

@@ -76,9 +76,11 @@ struct conn_limits {
      * accepted but not open yet. When there are so many, the oldest is closed for the next one, if it has had a second;
      * until then the next one waits with the kernel. */
     uint32_t handshakes_max;
-    /* Listeners with TLS; may be NULL. These accept, shake hands and encrypt instead of the loop: net_threads.h.
-     * Then conns_max counts open connections only, and input and output each have the share of all_max_bytes. */
+    /* Listeners; may be NULL. These shake hands, read and write instead of the loop: net_threads.h. Then conns_max
+     * counts open TLS connections only, and input and output each have the share of all_max_bytes. */
     struct net_threads *threads;
+    /* Listeners; may be NULL. These serve a socket on its thread, in the place of `ops`: conn_thread.h. */
+    const struct conn_ops *thread_ops;
 };
 
 /* Listen on host:port. host: a numeric address, a name, or NULL for all addresses, of IPv4 and IPv6; port 0: any
@@ -151,7 +153,8 @@ bool conn_is_tls(const struct conn *conn);
  * "DNS:a.example IP:10.0.0.1 URI:ledgermq://group/n0"; else "", also beyond 8 KiB.
  * See tls_names_have. From on_open on, as long as `conn` lives. */
 const char *conn_peer_names(const struct conn *conn);
-/* In on_frame: what a network thread has found out about this frame (net_note_fn), lent for the call; or NULL. */
+/* In on_frame: what a network thread has found out about this frame (net_note_fn), lent for the call; or NULL.
+ * The frame follows it directly. */
 const void *conn_note(const struct conn *conn);
 
 /* Take longer frames from the next one on. Example: a stranger may send little until it has said

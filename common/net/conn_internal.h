@@ -32,6 +32,7 @@
 
 #include "common/base/outq.h"
 #include "common/net/conn.h"
+#include "common/net/conn_thread.h"
 #include "common/net/framer.h"
 #include "common/net/resolve.h"
 #include "common/net/source.h"
@@ -48,6 +49,7 @@ enum conn_state { CONN_RESOLVING, CONN_CONNECTING, CONN_HANDSHAKING, CONN_OPEN, 
 /* What a stand-in does instead of using a socket. */
 struct stand_in_ops {
     void (*flush)(struct conn *conn); /* take conn->out */
+    void *(*submit)(struct conn *conn, conn_task_fn task, size_t len);
     void (*steer)(struct conn *conn); /* `paused` or `draining` has changed */
     void (*end)(struct conn *conn);
     void (*release)(struct conn *conn); /* after on_close */
@@ -65,12 +67,15 @@ struct stand_in_base {
 struct carried_ops {
     void (*on_progress)(struct conn *conn); /* it may have read or written */
     void (*on_too_long)(struct conn *conn); /* instead of ending with ERR_TOO_LARGE; the callee pauses it */
+    void (*pass_up)(struct conn *conn, struct str head, struct str rest);
 };
 
 /* The beginning of a struct net_threads. */
 struct net_threads_base {
     void (*begin_accepting)(struct listener *l); /* sets l->threads_accept, if they do */
     void (*end_accepting)(struct listener *l);
+    /* Returns true if a thread takes this connection, which the loop has accepted. It then has left the loop. */
+    bool (*take)(struct conn *conn);
     void (*send_orders)(struct net_threads *threads); /* last in each turn */
     void (*release)(struct net_threads *threads);
     struct net_threads *next; /* of this loop */
@@ -109,7 +114,8 @@ struct conn {
     /* Set while it lives on a carrier. Of its listener, which is another thread's, it then uses only held_bytes, conns
      * and limits. */
     const struct carried_ops *carried;
-    size_t weighed; /* of what it holds, in its listener's sum */
+    struct carried *link; /* With `carried`, its record in carrier.c; NULL once the stand-in has ended. */
+    size_t weighed;       /* of what it holds, in its listener's sum */
     struct event ev_read, ev_write, ev_timer;
     TAILQ_ENTRY(conn) dirty_link, closed_link, unreported_link;
     union addr peer;        /* With a PROXY header, this is the client that it names. */
@@ -147,6 +153,7 @@ struct listener {
     uint32_t unreported_count;
     bool paused;         /* by listener_pause, for good */
     bool threads_accept; /* and ev_accept is not added */
+    bool had_acceptors;  /* threads_accept has been true */
     bool kept;           /* by network threads, which may still point to it */
     uint16_t port;
     struct event ev_accept;
@@ -161,6 +168,7 @@ void conn_end(struct conn *conn, int why);
 /* Its connections count themselves in it, so a closed listener is freed with the last of them. */
 void listener_free_when_done(struct listener *l);
 void conn_socket_options(int fd);
+void conn_reset_on_close(int fd);
 
 /* ---- conn.c, for conn_*.c ---- */
 
@@ -210,8 +218,11 @@ void conn_enter(struct conn *conn, struct net *net);
 struct conn *conn_new_like(const struct conn *model, struct listener *l);
 
 void conn_write_queue(struct conn *conn, struct outq *q); /* takes all that is in it */
-void conn_flush(struct conn *conn);                /* write now what would be written at the turn's end */
-void conn_check_weight(struct conn *conn);         /* it holds more or less; may end it with ERR_BUSY */
-void conn_refuse_frame(struct conn *conn, int rc); /* log, and end it */
+void conn_flush(struct conn *conn);        /* write now what would be written at the turn's end */
+void conn_check_weight(struct conn *conn); /* it holds more or less; may end it with ERR_BUSY */
+/* Returns a static text if the bytes of a bad frame show another protocol, or NULL. */
+const char *conn_other_protocol(const struct conn *conn);
+void conn_refuse_frame(struct conn *conn, int rc,
+                       const char *cause); /* log, and end it; `cause` may be NULL */
 
 #endif

@@ -32,12 +32,18 @@ static bool take_frame(void *arg, const uint8_t *frame, size_t len)
     return conn->state == CONN_OPEN && !conn->paused && !conn->draining;
 }
 
-void conn_refuse_frame(struct conn *conn, int rc)
+const char *conn_other_protocol(const struct conn *conn)
 {
     if (!conn->is_tls && conn->in.len > 0 && conn->in.held[0] == TLS_FIRST_BYTE)
-        conn->cause = "the peer speaks TLS, which is disabled here";
-    if (proxy_header_begins((struct str){(const char *)conn->in.held, conn->in.len}))
-        conn->cause = PROXY_UNEXPECTED;
+        return "the peer speaks TLS, which is disabled here";
+    return proxy_header_begins((struct str){(const char *)conn->in.held, conn->in.len}) ? PROXY_UNEXPECTED
+                                                                                        : NULL;
+}
+
+void conn_refuse_frame(struct conn *conn, int rc, const char *cause)
+{
+    if (cause)
+        conn->cause = cause;
     LOG_WARN_EVERY(CONN_LOG_EVERY_MS, "frame refused", "peer=%s cause=\"%s\" min=%u max=%u", conn->peer_text,
                    conn->cause ? conn->cause : err_text(rc), conn->limits.frame_min_bytes,
                    conn->limits.frame_max_bytes);
@@ -53,7 +59,7 @@ static void frames_cut(struct conn *conn, int rc)
         conn->in.stopped = true;
         conn->carried->on_too_long(conn);
     } else if (rc != 0) {
-        conn_refuse_frame(conn, rc);
+        conn_refuse_frame(conn, rc, conn_other_protocol(conn));
     }
     conn_check_weight(conn);
 }
@@ -287,6 +293,24 @@ void conn_write_queue(struct conn *conn, struct outq *q)
     }
     outq_move(&conn->out, q);
     conn_queued(conn);
+}
+
+bool conn_has_thread(const struct conn *conn)
+{
+    return conn->stand_in;
+}
+
+/* The limits are checked once in a turn, and not after the task is queued: closing would move its data. */
+void *conn_submit(struct conn *conn, conn_task_fn task, size_t len)
+{
+    if (!conn->dirty && takes_output(conn))
+        conn_queued(conn);
+    return takes_output(conn) ? conn->stand_in->ops->submit(conn, task, len) : NULL;
+}
+
+void conn_pass_up(struct conn *socket, struct str head, struct str rest)
+{
+    socket->carried->pass_up(socket, head, rest);
 }
 
 void conn_close_after_write(struct conn *conn)

@@ -49,6 +49,11 @@ void conn_socket_options(int fd)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
 }
 
+void conn_reset_on_close(int fd)
+{
+    (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
+}
+
 /* Linux grows the buffers of a busy socket to megabytes, and charges them to our cgroup. With a small budget, a few
  * dozen clients would hold more there than here. A fixed size costs throughput on links with a long delay. */
 static void limit_socket_buffers(const struct conn *conn)
@@ -84,6 +89,8 @@ static void open_now(struct conn *conn)
     if (!conn->draining) {
         conn_handshake_over(conn);
         conn->unreported = false;
+        if (conn->listener && conn->limits.threads && net_threads_base(conn->limits.threads)->take(conn))
+            return;
     }
     if (conn->ops->on_open && !conn->draining)
         conn->ops->on_open(conn);

@@ -48,7 +48,7 @@ bool listener_has_room(const struct listener *l, int fd, const union addr *peer)
     addr_text(peer, text);
     descriptors_count_refusal();
     /* Java 4.9 does not notice an orderly close. Its send would time out instead of trying another broker. */
-    (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
+    conn_reset_on_close(fd);
     if (is_full)
         LOG_WARN_EVERY(LISTENER_LOG_EVERY_MS, "connection refused", "port=%u peer=%s conns=%u max=%u",
                        l->port, text, (uint32_t)l->conns, l->limits.conns_max);
@@ -239,7 +239,7 @@ void listener_close(struct listener *l)
     ENSURE(l->fd >= 0);
     end_accepting(l);
     timer_release(&l->pause);
-    if (l->kept) /* an acceptor may not have closed its descriptor yet, but the port must be free now */
+    if (l->had_acceptors) /* an acceptor may not have closed its descriptor yet, but the port must be free now */
         (void)shutdown(l->fd, SHUT_RDWR);
     close(l->fd);
     l->fd = -1;

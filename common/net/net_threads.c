@@ -1,8 +1,8 @@
 /*
  * net_threads.c - starts the threads, and decides where an accepted connection lives. All on the program's loop.
  *
- *     acceptor.c --arrival--> here --+--> the program's loop, as an ordinary connection
- *                                    +--> carrier.c <--letters--> stand_in.c
+ *     with TLS: acceptor.c --+--> here --+--> carrier.c <--letters--> stand_in.c
+ *     without:  listener.c --+           +--> without carriers: the program's loop, as an ordinary connection
  */
 #include "common/net/net_threads.h"
 
@@ -20,8 +20,8 @@ struct net_threads {
     struct net_threads_base base; /* what conn.c and listener.c know of it */
     struct loop *loop;
     struct net_threads_options options;
-    struct acceptor **acceptors; /* NULL until the first listener */
-    struct carrier *carriers;
+    struct acceptor **acceptors; /* NULL until the first listener with TLS */
+    struct carrier *carriers;    /* NULL until the first listener, and if there are none */
     /* The threads point to these, so a closed one is kept until they have ended. */
     struct listener **listeners;
     uint32_t listener_count, listener_cap;
@@ -41,10 +41,21 @@ static void on_arrival(struct listener *l, struct conn *conn)
     const struct net_threads *t = l->limits.threads;
     if (!l->threads_accept || !listener_has_room(l, conn->fd, &conn->peer))
         conn_discard(conn);
-    else if (t->options.carriers > 0 && (conn_is_tls(conn) || t->options.plain_too))
+    else if (t->carriers)
         stand_in_open(l, conn, least_busy(t));
     else
         conn_adopt(l, conn);
+}
+
+static bool take(struct conn *conn)
+{
+    struct listener *l = conn->listener;
+    const struct net_threads *t = l->limits.threads;
+    if (!t->carriers)
+        return false;
+    conn_leave(conn);
+    stand_in_open(l, conn, least_busy(t));
+    return true;
 }
 
 static void on_report(void *arg, struct letter *report)
@@ -53,12 +64,9 @@ static void on_report(void *arg, struct letter *report)
     stand_in_hear(c->home, report);
 }
 
-static void start(struct net_threads *t)
+static void start_carriers(struct net_threads *t)
 {
     static const struct side_ops carrier_ops = {"carrier", CARRIER_REPORTS_MAX, carrier_obey, on_report};
-    t->acceptors = mem_new(t->options.acceptors, sizeof(struct acceptor *));
-    for (uint32_t i = 0; i < t->options.acceptors; i++)
-        t->acceptors[i] = acceptor_start(t->loop, on_arrival);
     t->carriers = mem_new(t->options.carriers, sizeof *t->carriers);
     for (struct carrier *c = t->carriers; c < t->carriers + t->options.carriers; c++) {
         c->home = t->loop;
@@ -67,17 +75,29 @@ static void start(struct net_threads *t)
     }
 }
 
+static void start_acceptors(struct net_threads *t)
+{
+    t->acceptors = mem_new(t->options.acceptors, sizeof(struct acceptor *));
+    for (uint32_t i = 0; i < t->options.acceptors; i++)
+        t->acceptors[i] = acceptor_start(t->loop, on_arrival);
+}
+
 static void begin_accepting(struct listener *l)
 {
     struct net_threads *t = l->limits.threads;
     ENSURE(l->net->loop == t->loop);
-    if (!l->limits.tls && !t->options.plain_too)
+    if (!l->limits.tls && t->options.carriers == 0)
         return;
-    if (!t->acceptors)
-        start(t);
+    if (!t->carriers && t->options.carriers > 0)
+        start_carriers(t);
     t->listeners = mem_grow(t->listeners, t->listener_count, &t->listener_cap, sizeof(struct listener *));
     t->listeners[t->listener_count++] = l;
-    l->kept = l->threads_accept = true;
+    l->kept = true;
+    if (!l->limits.tls)
+        return;
+    if (!t->acceptors)
+        start_acceptors(t);
+    l->threads_accept = l->had_acceptors = true;
     for (uint32_t i = 0; i < t->options.acceptors; i++)
         acceptor_listen(t->acceptors[i], l, t->options.acceptors);
 }
@@ -121,11 +141,17 @@ struct net_threads *net_threads_new(struct loop *loop, const struct net_threads_
     ENSURE(options->carriers <= NET_THREADS_MAX);
     struct net *net = net_of(loop);
     struct net_threads *t = mem_new(1, sizeof *t);
-    t->base = (struct net_threads_base){begin_accepting, end_accepting, send_orders, release, net->threads};
+    t->base =
+        (struct net_threads_base){begin_accepting, end_accepting, take, send_orders, release, net->threads};
     t->loop = loop;
     t->options = *options;
     net->threads = t;
     return t;
+}
+
+bool net_threads_have_carriers(const struct net_threads *threads)
+{
+    return threads && threads->options.carriers > 0;
 }
 
 static uint32_t cores_up_to(uint32_t max)
@@ -135,12 +161,12 @@ static uint32_t cores_up_to(uint32_t max)
 }
 
 /* Acceptors sleep until all clients come at once, and then every core helps. */
-struct net_threads *net_threads_for_remoting(struct loop *loop, uint32_t count)
+struct net_threads *net_threads_for_remoting(struct loop *loop, int32_t count)
 {
     uint32_t cores = cores_up_to(NET_THREADS_CORES_MAX);
-    uint32_t carriers = cores < CARRIER_CORES_MIN ? 0 : (cores + 1) / 2;
-    struct net_threads_options options = {.acceptors = count ? count : cores,
-                                          .carriers = count ? count : carriers,
+    uint32_t carriers = cores < CARRIER_CORES_MIN || count < 0 ? 0 : (cores + 1) / 2;
+    struct net_threads_options options = {.acceptors = count > 0 ? (uint32_t)count : cores,
+                                          .carriers = count > 0 ? (uint32_t)count : carriers,
                                           .write_note = remoting_note_write};
     return net_threads_new(loop, &options);
 }

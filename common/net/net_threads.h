@@ -1,16 +1,15 @@
 /*
- * net_threads.h - threads that keep the work of TLS away from a server's loop (docs/internals/design/network.md).
+ * net_threads.h - threads that take sockets, TLS and decoding from a server's loop (docs/internals/design/network.md).
  *
  * Put them into conn_limits.threads of a listener. Nothing else changes for the program: it gets its `struct conn` on
  * its own loop, with all that conn.h promises.
  *
- *     acceptors   accept, tell TLS from plain, and shake hands. Then they give the connection away
+ *     acceptors   accept for listeners with TLS, tell it from plain, and shake hands. Then they pass it on
  *     carriers    read, decrypt, cut and decode; encrypt and write. A connection stays with the one that had fewest
  *
- * So no open connection ever waits for a stranger's handshake. A plain connection goes from its acceptor to the
- * program's loop, where it is cheapest; without carriers, TLS connections do so too.
+ * So no open connection ever waits for a stranger's handshake. Without carriers, connections live on the loop.
  *
- * The threads start with the first listener that has TLS, and end in loop_free. A listener without TLS ignores them.
+ * The threads start with the first listener that needs them, and end in loop_free.
  */
 #ifndef COMMON_NET_THREADS_H
 #define COMMON_NET_THREADS_H
@@ -27,13 +26,15 @@ struct net_threads_options {
     uint32_t acceptors;     /* at least 1 */
     uint32_t carriers;      /* may be 0 */
     net_note_fn write_note; /* may be NULL */
-    bool plain_too; /* plain listeners and connections use the threads as well; for tests and bench/ */
 };
 
 /* For listeners of `loop`, which owns the result. Listeners that share it share its threads. */
 struct net_threads *net_threads_new(struct loop *loop, const struct net_threads_options *options);
+/* Returns true if the connections of its listeners are on threads. NULL is allowed. */
+bool net_threads_have_carriers(const struct net_threads *threads);
 /* For ports that speak RocketMQ's protocol: `count` acceptors, and as many carriers, which decode. 0: an acceptor
- * for each core that this process may use, at most 8, and half as many carriers; none on one or two cores. */
-struct net_threads *net_threads_for_remoting(struct loop *loop, uint32_t count);
+ * for each core that this process may use, at most 8, and half as many carriers; none on one or two cores. -1: the same
+ * without carriers. */
+struct net_threads *net_threads_for_remoting(struct loop *loop, int32_t count);
 
 #endif

@@ -20,6 +20,7 @@ struct stand_in {
     struct carrier *carrier;
     struct carried *carried; /* only a name for orders: it is the thread's */
     uint64_t given_bytes;    /* to the thread, since the beginning */
+    uint64_t taken_frames;   /* by the program */
     bool socket_paused, socket_closed;
     struct letters held; /* reports that wait for the end of a pause */
     size_t held_at;      /* the next of them */
@@ -50,6 +51,21 @@ static void flush(struct conn *conn)
     conn->stand_in->away_bytes += conn->out.bytes;
     order_for(s, ORDER_WRITE)->out = conn->out;
     conn->out = (struct outq){0};
+}
+
+static void *submit(struct conn *conn, conn_task_fn task, size_t len)
+{
+    struct stand_in *s = stand_in_of(conn);
+    if (s->socket_closed)
+        return NULL;
+    if (conn->out.bytes > 0)
+        flush(conn);
+    s->given_bytes += len;
+    s->base.away_bytes += len;
+    struct task_order *order = side_order(s->carrier->side, ORDER_TASK, sizeof *order + len);
+    order->carried = s->carried;
+    order->task = task;
+    return order->data;
 }
 
 static bool takes_reports(const struct conn *conn)
@@ -86,7 +102,7 @@ static void end(struct conn *conn)
 {
     struct stand_in *s = stand_in_of(conn);
     event_del(&conn->ev_read);
-    order_for(s, ORDER_CLOSE);
+    order_for(s, ORDER_CLOSE)->taken_frames = s->taken_frames;
     s->base.away_bytes = 0;
     s->carrier->conns--;
 }
@@ -111,13 +127,14 @@ static void deliver(struct conn *conn, const struct letter *letter)
     } else if (conn->draining) {
         return;
     } else if (letter->kind == REPORT_FRAME) {
+        s->taken_frames++;
         s->base.note = report->frame.note_len > 0 ? report->data : NULL;
         conn->ops->on_frame(conn, report->data + report->frame.note_len, report->frame.len);
         s->base.note = NULL;
-    } else if (conn->limits.frame_max_bytes > report->frame_max_bytes) {
+    } else if (conn->limits.frame_max_bytes > report->too_long.frame_max_bytes) {
         order_for(s, ORDER_RAISE)->frame_max_bytes = conn->limits.frame_max_bytes;
     } else {
-        conn_refuse_frame(conn, ERR_TOO_LARGE);
+        conn_refuse_frame(conn, ERR_TOO_LARGE, report->too_long.cause);
     }
 }
 
@@ -186,12 +203,13 @@ void stand_in_hear(struct loop *loop, struct letter *letter)
 
 void stand_in_open(struct listener *l, struct conn *socket, struct carrier *carrier)
 {
-    static const struct stand_in_ops ops = {.flush = flush, .steer = steer, .end = end, .release = release};
+    static const struct stand_in_ops ops = {flush, submit, steer, end, release};
     struct conn *conn = conn_new_like(socket, l);
     struct stand_in *s = mem_new(1, sizeof *s);
     *s = (struct stand_in){.base.ops = &ops, .carrier = carrier, .carried = mem_new(1, sizeof *s->carried)};
     *s->carried = (struct carried){.carrier = carrier, .conn = socket, .id = conn_id(conn)};
     socket->listener = l; /* for all_max_bytes */
+    socket->user = l->user;
     conn->stand_in = &s->base;
     ENSURE(event_assign(&conn->ev_read, loop_base(conn_loop(conn)), -1, 0, on_resumed, conn) == 0);
     carrier->conns++;

@@ -18,7 +18,6 @@
 #define DISPATCH_INDEX        ((int32_t)(sizeof(((struct dispatch *)0)->index) / sizeof(int16_t)))
 #define DISPATCH_NO_ROW       (-1)
 #define DISPATCH_LOG_EVERY_MS 1000u
-#define DISPATCH_SMALL_BYTES  2048u /* A response up to this size is encoded on the stack. */
 /* A frame begins with its length, and then the form and length of its header. */
 #define DISPATCH_PREFIX_BYTES       8u
 #define DISPATCH_HEADER_LENGTH_MASK 0xFFFFFFu
@@ -134,18 +133,22 @@ static int decode(struct dispatch *d, const char *peer, const uint8_t *frame, si
 int dispatch_frame(struct dispatch *d, struct conn *conn, const uint8_t *frame, size_t len)
 {
     const void *note = conn_note(conn);
+    struct send_header send;
+    bool is_send = false;
     if (note) { /* a network thread has decoded it */
-        remoting_note_read(frame, len, note, &d->scratch);
+        is_send = remoting_note_read(note, &d->scratch, &send);
     } else if (decode(d, conn_peer(conn), frame, len) != 0) {
         conn_close(conn);
         return ERR_MALFORMED;
     }
+    struct client_handle client = client_handle_of_conn(conn_loop(conn), conn_id(conn));
     struct request req = {
         .frame = {(const char *)frame, len},
+        .send = is_send ? &send : NULL,
         .conn = conn,
-        .handle = client_handle_of_conn(conn_loop(conn), conn_id(conn)),
+        .handle = client,
         .client = *conn_peer_address(conn),
-        .reply = {.send = reply_send_to_conn, .arg = conn_loop(conn), .conn_id = conn_id(conn)}};
+        .reply = {.send = reply_send_to_conn, .arg = client.listener, .conn_id = client.id}};
     handle(d, &req);
     return 0;
 }
@@ -155,6 +158,7 @@ int dispatch_request(struct dispatch *d, struct request *req)
     if (decode(d, "another process", (const uint8_t *)req->frame.p, req->frame.len) != 0 ||
         (d->scratch.flag & REMOTING_FLAG_RESPONSE && !req->handle.ops))
         return ERR_MALFORMED;
+    req->send = NULL;
     handle(d, req);
     return 0;
 }
@@ -267,27 +271,6 @@ void reply_out(const struct reply_to *to, const struct remoting_out *out, struct
     reply_begin(to, &plain, RC_SYSTEM_ERROR, STR("the answer is over a size limit"));
     ENSURE(remoting_encode(&plain, NULL, 0, &head) == 0);
     to->send(to->arg, to->conn_id, head, NULL);
-}
-
-void reply_stored(const struct reply_to *to, const struct send_response *response)
-{
-    if (to->oneway)
-        return;
-    if (to->stored) {
-        to->stored(to, response);
-        return;
-    }
-    size_t max_bytes = send_response_max_bytes(response);
-    if (to->send != reply_send_to_conn || max_bytes > DISPATCH_SMALL_BYTES) {
-        struct buf *frame = buf_new(max_bytes);
-        frame->len = (uint32_t)send_response_encode(response, to->form, to->opaque, frame->data);
-        to->send(to->arg, to->conn_id, frame, NULL);
-        return;
-    }
-    uint8_t frame[DISPATCH_SMALL_BYTES];
-    struct conn *conn = conn_by_id(to->arg, to->conn_id);
-    if (conn)
-        conn_write(conn, frame, send_response_encode(response, to->form, to->opaque, frame));
 }
 
 static void reply_text(const struct reply_to *to, int32_t code, struct str remark, struct buf *body)

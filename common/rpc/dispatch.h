@@ -12,6 +12,7 @@
 #include "common/net/conn.h"
 #include "common/protocol/refusal.h"
 #include "common/protocol/remoting.h"
+#include "common/protocol/send_header.h"
 #include "common/protocol/send_response.h"
 #include "common/rpc/client_handle.h"
 
@@ -44,6 +45,7 @@ struct request_identity {
 struct request {
     const struct remoting_cmd *cmd; /* lent for the handler call */
     struct str frame; /* the whole frame, lent for the handler call; only its length with `unencoded` */
+    const struct send_header *send; /* If a network thread has read the header of a send, this is it; lent. */
     const struct remoting_out *unencoded; /* See dispatch_unencoded. */
     struct conn *conn;           /* For code that serves only the remoting protocol; else it may be NULL. */
     struct client_handle handle; /* It is all zeros if the client is connected to another process. */

@@ -16,12 +16,15 @@ static bool path_ends_with(const struct grpc_call *call, char letter)
     return path.len > 0 && path.p[path.len - 1] == letter;
 }
 
+static bool is_stream(struct str path)
+{
+    return path.len > 0 && path.p[path.len - 1] == 's';
+}
+
 static void on_call(struct grpc_call *call)
 {
     open_calls++;
-    if (path_ends_with(call, 's'))
-        grpc_call_accept_stream(call);
-    else if (path_ends_with(call, 'x'))
+    if (path_ends_with(call, 'x'))
         grpc_call_finish(call, GRPC_UNIMPLEMENTED, grpc_call_path(call).p);
 }
 
@@ -60,8 +63,8 @@ static void do_nothing(struct conn *conn)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct grpc_ops ops = {on_call, on_message, on_half_close, on_close, NULL};
-    static const struct stand_in_ops no_socket = {drop_output, do_nothing, do_nothing, do_nothing};
+    static const struct grpc_ops ops = {on_call, on_message, on_half_close, on_close, NULL, is_stream};
+    static const struct stand_in_ops no_socket = {drop_output, NULL, do_nothing, do_nothing, do_nothing};
     static const char preface[] = NGHTTP2_CLIENT_MAGIC "\0\0\0\4\0\0\0\0\0";
     if (size == 0)
         return 0;

@@ -2,12 +2,14 @@
  * fuzz_grpc_messages.c - message conversions, settings and credentials of gRPC over arbitrary bytes.
  *
  * Whatever is stored, the delivered message has only UTF-8 in its texts. Whatever a producer may send is delivered with
- * the same body, id, tag and message group.
+ * the same body, id, tag and message group. What send_wire.h reads and writes, protobuf-c does alike.
  */
 #include "broker/grpc/client_settings.h"
 #include "broker/grpc/core/credential.h"
 #include "broker/grpc/core/delivery.h"
+#include "broker/grpc/core/status.h"
 #include "broker/grpc/core/values.h"
+#include "broker/grpc/send_wire.h"
 #include "broker/grpc/submission.h"
 #include "common/base/cut.h"
 #include "common/protocol/compress.h"
@@ -19,10 +21,52 @@ static void ensure_utf8(ProtobufCBinaryData text)
     ENSURE(values_is_utf8(values_str(text)));
 }
 
-static void ensure_encodes(struct arena *arena, const ProtobufCMessage *message)
+static struct str encode(struct arena *arena, const ProtobufCMessage *message)
 {
     size_t len = protobuf_c_message_get_packed_size(message);
-    ENSURE(protobuf_c_message_pack(message, arena_new(arena, len, 1)) == len);
+    uint8_t *bytes = arena_new(arena, len, 1);
+    ENSURE(protobuf_c_message_pack(message, bytes) == len);
+    return (struct str){(const char *)bytes, len};
+}
+
+/* The bytes are the request, and then its only message. */
+static void read_both_ways(struct arena *arena, struct str bytes)
+{
+    char *wrapped = arena_new(arena, bytes.len + 4, 1);
+    put_le32(wrapped, 0x0A | (0x80 | (bytes.len & 0x7F)) << 8 | (0x80 | (bytes.len >> 7 & 0x7F)) << 16 |
+                          (uint32_t)(bytes.len >> 14) << 24);
+    copy_to((uint8_t *)wrapped + 4, bytes);
+    const struct str requests[] = {bytes, {wrapped, bytes.len + 4}};
+    for (size_t i = 0; i < 2; i++) {
+        const Mq__SendMessageRequest *usual = send_wire_read_usual(arena, requests[i]);
+        if (!usual)
+            continue;
+        const ProtobufCMessage *general =
+            arena_unpack(arena, &mq__send_message_request__descriptor, requests[i]);
+        ENSURE(general && str_eq(encode(arena, &usual->base), encode(arena, general)));
+    }
+}
+
+/* The bytes are an offset, and three strings that end with a NUL. */
+static void write_both_ways(struct arena *arena, struct str bytes)
+{
+    struct rd left = rd_of(bytes.p, bytes.len);
+    struct send_wire_entry entry = {.offset = rd_le64(&left)};
+    bytes = rd_str(&left, rd_left(&left));
+    entry.message_id = str_cut(&bytes, '\0');
+    entry.transaction_id = str_cut(&bytes, '\0');
+    entry.recall_handle = str_cut(&bytes, '\0');
+    Mq__SendResultEntry result = MQ__SEND_RESULT_ENTRY__INIT, *results[] = {&result, &result};
+    Mq__SendMessageResponse response = MQ__SEND_MESSAGE_RESPONSE__INIT;
+    response.status = result.status = status_ok();
+    response.entries = results;
+    response.n_entries = 2;
+    result.offset = (int64_t)entry.offset;
+    result.message_id = arena_copy(arena, entry.message_id);
+    result.transaction_id = arena_copy(arena, entry.transaction_id);
+    result.recall_handle = arena_copy(arena, entry.recall_handle);
+    ENSURE(str_eq(send_wire_write(arena, (struct send_wire_entry[]){entry, entry}, 2),
+                  encode(arena, &response.base)));
 }
 
 static const Mq__Message *deliver(struct arena *arena, const struct stored *stored)
@@ -40,7 +84,7 @@ static const Mq__Message *deliver(struct arena *arena, const struct stored *stor
         ensure_utf8(message->user_properties[i]->value);
     }
     ENSURE(values_is_utf8(str_of(message->topic->name)) && system->delivery_attempt >= 1);
-    ensure_encodes(arena, &message->base);
+    (void)encode(arena, &message->base);
     return message;
 }
 
@@ -88,7 +132,7 @@ static void complete_settings(struct arena *arena, struct str config)
     client_settings_for_consumer(arena, settings, config);
     ENSURE(settings->backoff_policy->max_attempts >= 1 &&
            settings->subscription->lite_subscription_quota >= 1);
-    ensure_encodes(arena, &settings->base);
+    (void)encode(arena, &settings->base);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -96,6 +140,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct str bytes = {(const char *)data, size};
     struct arena arena = {0};
     send_and_deliver(&arena, bytes);
+    read_both_ways(&arena, bytes);
+    write_both_ways(&arena, bytes);
     deliver_any(&arena, bytes);
     complete_settings(&arena, bytes);
     struct credential credential;

@@ -133,6 +133,13 @@ void call_respond(struct call *call, const ProtobufCMessage *response)
     call_finish(call);
 }
 
+void call_respond_encoded(struct call *call, struct str response)
+{
+    if (call->stream)
+        grpc_call_respond(call->stream, response.p, response.len);
+    call_finish(call);
+}
+
 void call_respond_status(struct call *call, Mq__Status *status)
 {
     Mq__StatusResponse response = MQ__STATUS_RESPONSE__INIT;

@@ -50,6 +50,8 @@ void call_end(struct call *call);
 void call_finish(struct call *call);
 /* Writes `response`, which may lie in the call's arena, and finishes the call. */
 void call_respond(struct call *call, const ProtobufCMessage *response);
+/* The same for a response that is encoded already. */
+void call_respond_encoded(struct call *call, struct str response);
 /* Responds with nothing but a status, which fits every method, and finishes the call. */
 void call_respond_status(struct call *call, Mq__Status *status);
 /* The same with a new status. */

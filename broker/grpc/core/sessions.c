@@ -152,7 +152,8 @@ void session_terminate(struct session *session)
 static struct session_conn *find_conn(const struct sessions *sessions, uint64_t id)
 {
     struct session_conn *conn;
-    HASH_FIND(hh, sessions->conns, &id, sizeof id, conn);
+    /* The low bits of an id count up, and need no hash function. */
+    HASH_FIND_BYHASHVALUE(hh, sessions->conns, &id, sizeof id, (unsigned)id, conn);
     return conn;
 }
 
@@ -281,9 +282,15 @@ static bool is_same_ip(const union addr *a, const union addr *b)
                                         : a->v4.sin_addr.s_addr == b->v4.sin_addr.s_addr;
 }
 
-static struct session *find_caller(const struct sessions *sessions, const struct caller *caller)
+/* Most connections have one client, which is found without hashing its name. */
+static struct session *find_caller(const struct sessions *sessions, const struct session_conn *conn,
+                                   const struct caller *caller)
 {
-    const struct session_client *client = find_client(sessions, caller->key);
+    const struct session *known = TAILQ_FIRST(&conn->sessions);
+    const struct session_client *client =
+        known && str_eq(caller->key, (struct str){known->client->key, known->client->hh.keylen})
+            ? known->client
+            : find_client(sessions, caller->key);
     struct session *session = client ? LIST_FIRST(&client->sessions) : NULL;
     while (session && (session->ended || session->only_conn_id != caller->only_conn_id ||
                        !is_same_ip(&session->peer, caller->peer)))
@@ -322,7 +329,7 @@ static struct session_conn *conn_of(struct sessions *sessions, const struct grpc
         conn = mem_new(1, sizeof *conn);
         conn->id = id;
         TAILQ_INIT(&conn->sessions);
-        HASH_ADD(hh, sessions->conns, id, sizeof conn->id, conn);
+        HASH_ADD_BYHASHVALUE(hh, sessions->conns, id, sizeof conn->id, (unsigned)id, conn);
     }
     return conn;
 }
@@ -347,7 +354,7 @@ static struct session *acquire(struct sessions *sessions, struct grpc_call *stre
     struct session_conn *conn = conn_of(sessions, stream);
     if (usage_check(sessions, conn, bytes, err) != 0)
         return NULL;
-    struct session *session = find_caller(sessions, caller);
+    struct session *session = find_caller(sessions, conn, caller);
     if (!session && sessions_count(sessions) >=
                         SESSIONS_PER_CONN * (uint64_t)sessions->gateway->front->settings->conns_max) {
         (void)err_set(err, ERR_BUSY, "this broker has %u times connectionsMax clients", SESSIONS_PER_CONN);

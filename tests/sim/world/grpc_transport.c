@@ -164,12 +164,6 @@ void __wrap_grpc_call_respond(struct grpc_call *call, const void *message, size_
     __wrap_grpc_call_finish(call, GRPC_OK, NULL);
 }
 
-STAND_IN(grpc_call_accept_stream);
-void __wrap_grpc_call_accept_stream(struct grpc_call *call)
-{
-    ENSURE(call->request.flag & REMOTING_FLAG_ONEWAY);
-}
-
 STAND_IN(grpc_call_backlog);
 size_t __wrap_grpc_call_backlog(const struct grpc_call *call)
 {

@@ -5,7 +5,7 @@
 #include <sys/param.h>
 
 #include "common/base/mem.h"
-#include "common/net/conn.h"
+#include "common/net/conn_thread.h"
 #include "tests/lib/chance.h"
 #include "tests/sim/replica/parts.h"
 #include "tests/sim/world/pipe.h"
@@ -162,6 +162,13 @@ const void *__wrap_conn_note(const struct conn *c)
 {
     (void)c;
     return NULL;
+}
+
+STAND_IN(conn_has_thread);
+bool __wrap_conn_has_thread(const struct conn *c)
+{
+    (void)c;
+    return false;
 }
 
 STAND_IN(conn_waiting_bytes);

@@ -10,6 +10,8 @@ ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."
 PAGE = os.path.join(ROOT, "docs", "reference", "configuration.md")
 BIN = os.environ.get("BIN", os.path.join(ROOT, "build", "release", "bin"))
 PROGRAMS = ("mqbroker", "mqnamesrv", "mqconsole", "mqspool")
+for variable in [name for name in os.environ if name.startswith(tuple(p.upper() + "_" for p in PROGRAMS))]:
+    del os.environ[variable]  # The page shows the defaults.
 SETTING = re.compile(
     r"^# default (?P<default>[^,]*), "
     r"(?P<allowed>(?:secret )?text up to \d+ bytes(?:: \w+)?|-?\d+\.\.-?\d+(?: bytes, k m g allowed| \w+)?|[\w|]+), (?P<meaning>.*)\n#?(?P<key>[\w.]+)=.*$"

@@ -162,10 +162,14 @@ def test_one_core_has_no_carrier(root):
     assert network_threads(broker.process) == (1, 0)
 
 
-def test_threads_are_there_with_tls_only(root):
+def test_acceptors_are_there_with_tls_only(root):
     plain = brokers.Group(root, 1, serverSelectorThreads=3).start()
-    assert network_threads(plain.process) == (0, 0)
+    brokers.until(lambda: network_threads(plain.process) == (0, 3), "a plain port has three carriers")
     plain.stop()
+    on_the_loop = closed_group(root, 1, serverSelectorThreads=-1).start()
+    on_the_loop.client().put("orders", b"on the loop")
+    assert network_threads(on_the_loop.process)[1] == 0
+    on_the_loop.stop()
     broker = closed_group(root, 1, serverSelectorThreads=3, fastPortEnable="true").start()
     brokers.until(lambda: network_threads(broker.process) == (3, 3), "both ports share three of each kind")
 

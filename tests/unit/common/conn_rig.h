@@ -93,7 +93,7 @@ static void set_up(bool on_threads)
     descriptors = descriptors_open();
     log_set_sink(drop_line, NULL);
     loop = loop_new();
-    struct net_threads_options threads = {.acceptors = 1, .carriers = 2, .plain_too = true};
+    struct net_threads_options threads = {.acceptors = 1, .carriers = 2};
     limits.threads = on_threads ? net_threads_new(loop, &threads) : NULL;
     server = client = (struct seen){.why = NOT_CLOSED};
     server_echoes = true;

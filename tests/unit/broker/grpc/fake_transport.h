@@ -120,6 +120,7 @@ static inline struct grpc_call *open_path(const struct sdk *sdk, const char *pat
     call->deadline_ms = sdk->timeout_ms ? loop_now_ms(server.loop) + sdk->timeout_ms : UINT64_MAX;
     call->path = arena_copy(&memory, str_of(path));
     call->is_open = true;
+    call->is_stream = server.options.ops->is_stream(str_of(path));
     call->room = RESPONSES_MAX;
     TAILQ_INSERT_TAIL(&server.open, call, link);
     server.options.ops->on_call(call);
@@ -225,11 +226,6 @@ void grpc_call_set_data(struct grpc_call *call, void *data)
 bool grpc_call_is_open(const struct grpc_call *call)
 {
     return call->is_open;
-}
-
-void grpc_call_accept_stream(struct grpc_call *call)
-{
-    call->is_stream = true;
 }
 
 size_t grpc_call_backlog(const struct grpc_call *call)

@@ -20,6 +20,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/grpc/grpc_server.h"
+#include "common/net/net_threads.h"
 
 #define GIVE_UP_MS  60000u
 #define STREAMS_MAX 64 /* A client records the responses of its first so many streams. */
@@ -47,10 +48,12 @@ struct client {
 
 static struct loop *loop;
 static struct grpc_server *server;
+static struct net_threads *threads; /* Each test runs without them, and with them. */
 static struct {
     struct grpc_call *call; /* This is the newest call, until its on_close. */
     uint32_t calls, messages, closes, disconnects;
     enum grpc_status status;
+    void (*before_close)(const struct grpc_call *call);
 } service;
 static atomic_bool logged_self_signed;
 
@@ -63,14 +66,17 @@ static atomic_bool logged_self_signed;
         ck_assert_msg((condition), "%s", #condition);        \
     } while (0)
 
+static bool is_stream(struct str path)
+{
+    return str_is(path, "/stream");
+}
+
 static void on_call(struct grpc_call *call)
 {
     struct str path = grpc_call_path(call);
     service.call = call;
     service.calls++;
-    if (str_is(path, "/stream"))
-        grpc_call_accept_stream(call);
-    else if (!str_is(path, "/echo") && !str_is(path, "/hold"))
+    if (!is_stream(path) && !str_is(path, "/echo") && !str_is(path, "/hold"))
         grpc_call_finish(call, GRPC_UNIMPLEMENTED, "100% unknown\n");
 }
 
@@ -91,6 +97,8 @@ static void on_half_close(struct grpc_call *call)
 static void on_close(struct grpc_call *call, enum grpc_status status)
 {
     ck_assert(!grpc_call_is_open(call));
+    if (service.before_close)
+        service.before_close(call);
     if (service.call == call)
         service.call = NULL;
     service.closes++;
@@ -112,10 +120,12 @@ static void on_log(void *arg, enum log_level level, const char *line)
 
 static inline void start_server(struct grpc_server_options options)
 {
-    static const struct grpc_ops ops = {on_call, on_message, on_half_close, on_close, on_disconnect};
+    static const struct grpc_ops ops = {on_call,  on_message,    on_half_close,
+                                        on_close, on_disconnect, is_stream};
     struct err err;
     options.host = "127.0.0.1";
     options.ops = &ops;
+    options.threads = threads;
     ck_assert_msg(grpc_server_open(loop, &options, &server, &err) == 0, "%s", err.text);
 }
 
@@ -215,9 +225,8 @@ static inline void take_frame(struct client *client, const uint8_t *frame, size_
     }
 }
 
-static inline void run_once(struct client *client)
+static inline void read_frames(struct client *client)
 {
-    loop_turn(loop, 1);
     while (client && !client->closed) {
         uint8_t *end = client->input + client->input_len;
         size_t room = sizeof client->input - client->input_len, len;
@@ -234,6 +243,12 @@ static inline void run_once(struct client *client)
             memmove(client->input, client->input + 9 + len, client->input_len);
         }
     }
+}
+
+static inline void run_once(struct client *client)
+{
+    loop_turn(loop, 1);
+    read_frames(client);
 }
 
 /* Returns a connected client that has said nothing yet. */
@@ -367,6 +382,13 @@ static void setup(void)
     logged_self_signed = false;
     loop = loop_new();
     server = NULL;
+    threads = NULL;
+}
+
+static void setup_with_threads(void)
+{
+    setup();
+    threads = net_threads_for_remoting(loop, 2);
 }
 
 /* Every test closes its clients, after which the server must hold nothing. */
@@ -374,7 +396,7 @@ static void teardown(void)
 {
     if (server) {
         RUN_UNTIL(NULL, grpc_server_stats(server).connections == 0);
-        ck_assert_uint_eq(grpc_server_stats(server).held_bytes, 0);
+        RUN_UNTIL(NULL, grpc_server_stats(server).held_bytes == 0);
     }
     ck_assert_uint_eq(service.closes, service.calls);
     grpc_server_free(server);
@@ -383,12 +405,14 @@ static void teardown(void)
 
 static int run_tests(const char *name, void (*add_tests)(TCase *tc))
 {
-    TCase *tc = tcase_create(name);
-    tcase_add_checked_fixture(tc, setup, teardown);
-    tcase_set_timeout(tc, 60);
-    add_tests(tc);
     Suite *suite = suite_create(name);
-    suite_add_tcase(suite, tc);
+    for (int with_threads = 0; with_threads < 2; with_threads++) {
+        TCase *tc = tcase_create(with_threads ? "threads" : "loop");
+        tcase_add_checked_fixture(tc, with_threads ? setup_with_threads : setup, teardown);
+        tcase_set_timeout(tc, 60);
+        add_tests(tc);
+        suite_add_tcase(suite, tc);
+    }
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
     int failed = srunner_ntests_failed(runner);

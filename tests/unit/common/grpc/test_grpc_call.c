@@ -138,7 +138,7 @@ START_TEST(test_a_response_obeys_flow_control)
     grpc_call_finish(service.call, GRPC_OK, NULL);
     grpc_call_send(service.call, message, 10); /* A finished call ignores this. */
     RUN_UNTIL(client, data_len(client, stream) == WINDOW);
-    ck_assert_uint_eq(grpc_call_backlog(service.call), 20);
+    RUN_UNTIL(client, grpc_call_backlog(service.call) == 20);
     ck_assert_int_eq(response_of(client, stream)->status, NONE);
     write_number(client, NGHTTP2_WINDOW_UPDATE, 0, 1000);
     write_number(client, NGHTTP2_WINDOW_UPDATE, stream, 20); /* The trailers need no window. */

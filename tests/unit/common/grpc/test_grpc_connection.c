@@ -90,9 +90,10 @@ START_TEST(test_calls_beyond_the_limit_are_refused)
     request(client, "/hold", 0);
     uint32_t third = start_call(client, "/hold", NULL, NULL);
     RUN_UNTIL(client, response_of(client, third)->reset == NGHTTP2_REFUSED_STREAM);
-    ck_assert_uint_eq(service.calls, 2);
+    RUN_UNTIL(client, service.calls == 2);
     write_number(client, NGHTTP2_RST_STREAM, first, NGHTTP2_CANCEL);
     assert_served(client);
+    ck_assert_uint_eq(service.calls, 3);
     close_client(client);
 }
 END_TEST
@@ -139,13 +140,16 @@ START_TEST(test_a_client_that_never_reads_stays_within_its_limit)
         write_number(client, NGHTTP2_WINDOW_UPDATE, stream, 1 << 30);
     }
     RUN_UNTIL(NULL, service.call);
-    for (int i = 0; i < 1000 && service.call; i++) {
+    for (int i = 0; i < 1000 && service.call && grpc_call_is_open(service.call); i++) {
         grpc_call_send(service.call, message, sizeof message);
+        ck_assert_uint_le(grpc_call_backlog(service.call), LIMIT_BYTES);
         struct grpc_stats stats = grpc_server_stats(server);
-        ck_assert_uint_le(stats.held_bytes + stats.unsent_bytes, LIMIT_BYTES + 1024);
+        /* While a thread has taken a message and the loop has not heard so, both count it. */
+        ck_assert_uint_le(threads ? stats.held_bytes : stats.held_bytes + stats.unsent_bytes,
+                          LIMIT_BYTES + 1024);
         loop_turn(loop, 0);
     }
-    ck_assert_uint_eq(service.closes, 1);
+    RUN_UNTIL(NULL, service.closes == 1);
     ck_assert_int_eq(service.status, GRPC_RESOURCE_EXHAUSTED);
     assert_another_client_is_served();
     ck_assert_int_eq(await_status(client, stream), GRPC_RESOURCE_EXHAUSTED);
@@ -171,6 +175,7 @@ END_TEST
 /* A packed session is woken by the client's bytes, by the service, and by its own end. */
 START_TEST(test_an_idle_session_is_packed_and_works_on)
 {
+    threads = NULL; /* The test looks into the session. */
     start_with_limits((struct grpc_limits){0});
     struct client *client = connect_client();
     assert_served(client);
@@ -206,6 +211,51 @@ START_TEST(test_draining_finishes_open_calls_and_takes_no_new_ones)
 }
 END_TEST
 
+static bool was_open_at_close;
+
+static void note_connection(const struct grpc_call *call)
+{
+    was_open_at_close = conn_is_open(grpc_call_conn(call));
+}
+
+/* The broker takes responses for lost only if a connection has broken. */
+START_TEST(test_a_handler_can_tell_a_reset_from_a_broken_connection)
+{
+    start_with_limits((struct grpc_limits){0});
+    struct client *client = connect_client();
+    uint32_t stream = start_call(client, "/hold", NULL, NULL);
+    RUN_UNTIL(client, service.call);
+    service.before_close = note_connection;
+    if (_i == 0)
+        write_number(client, NGHTTP2_RST_STREAM, stream, NGHTTP2_CANCEL);
+    else if (_i == 1)
+        write_frame(client, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, 3, "\xff\xff\xff\xff\xff\xff\xff", 7);
+    else
+        ck_assert_int_eq(shutdown(client->fd, SHUT_RDWR), 0);
+    RUN_UNTIL(NULL, service.closes == 1);
+    ck_assert_int_eq(service.status, GRPC_CANCELLED);
+    ck_assert(was_open_at_close == (_i == 0));
+    close_client(client);
+}
+END_TEST
+
+/* A broker stops when the server has neither calls nor output. A call that GOAWAY has admitted must be among them. */
+START_TEST(test_a_draining_server_is_busy_until_it_has_announced_its_calls)
+{
+    start_with_limits((struct grpc_limits){0});
+    struct client *client = connect_client();
+    assert_served(client);
+    RUN_UNTIL(client, service.closes == 1);
+    uint32_t stream = start_call(client, "/stream", NULL, NULL);
+    while (threads && response_of(client, stream)->http_status == NONE)
+        read_frames(client);
+    grpc_server_drain(server);
+    RUN_UNTIL(client, grpc_server_stats(server).unsent_bytes == 0);
+    ck_assert_uint_eq(grpc_server_stats(server).calls, threads ? 1 : 0);
+    close_client(client);
+}
+END_TEST
+
 START_TEST(test_freeing_the_server_closes_its_calls)
 {
     start_with_limits((struct grpc_limits){0});
@@ -232,6 +282,8 @@ static void add_tests(TCase *tc)
     tcase_add_test(tc, test_a_client_is_dropped_when_it_stops_answering_pings);
     tcase_add_test(tc, test_an_idle_session_is_packed_and_works_on);
     tcase_add_test(tc, test_draining_finishes_open_calls_and_takes_no_new_ones);
+    tcase_add_test(tc, test_a_draining_server_is_busy_until_it_has_announced_its_calls);
+    tcase_add_loop_test(tc, test_a_handler_can_tell_a_reset_from_a_broken_connection, 0, 3);
     tcase_add_test(tc, test_freeing_the_server_closes_its_calls);
     tcase_add_loop_test(tc, test_a_flood_ends_its_connection, 0, FLOODS);
     tcase_add_loop_test(tc, test_a_client_that_never_reads_stays_within_its_limit, 0, 2);

@@ -1,7 +1,6 @@
 /* test_grpc_tls.c - the TLS modes of a gRPC port, ALPN, and the self-signed certificate. */
 #include <openssl/err.h>
 
-#include "common/net/net_threads.h"
 #include "common/tls/tls_settings.h"
 #include "tests/lib/certs.h"
 #include "tests/lib/scratch.h"
@@ -41,12 +40,10 @@ static void assert_served_and_close(struct client *client)
     close_client(client);
 }
 
-/* The second run shares the threads of a remoting port, whose I/O threads must not decode these bytes. */
 START_TEST(test_a_self_signed_port_serves_tls_and_plain_text)
 {
     struct tls_settings settings = {.mode = TLS_PERMISSIVE};
-    struct net_threads *threads = _i == 1 ? net_threads_for_remoting(loop, 1) : NULL;
-    start_server((struct grpc_server_options){.tls = &settings, .may_self_sign = true, .threads = threads});
+    start_server((struct grpc_server_options){.tls = &settings, .may_self_sign = true});
     ck_assert(logged_self_signed);
     struct client *client = connect_tls("\x08grpc-exp\x02h2", NULL, NULL);
     ENSURE(client);
@@ -122,7 +119,7 @@ static void add_tests(TCase *tc)
 {
     tcase_add_test(tc, test_an_enforcing_port_does_not_open_without_a_certificate);
     tcase_add_test(tc, test_an_enforcing_port_demands_tls_and_a_client_certificate);
-    tcase_add_loop_test(tc, test_a_self_signed_port_serves_tls_and_plain_text, 0, 2);
+    tcase_add_test(tc, test_a_self_signed_port_serves_tls_and_plain_text);
     tcase_add_loop_test(tc, test_no_certificate_is_generated_unless_mode_and_caller_allow_it, 0, 2);
 }
 

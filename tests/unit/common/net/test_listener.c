@@ -264,8 +264,7 @@ START_TEST(test_a_paused_listener_takes_nothing_more)
     listener_close(listener);
     listener = NULL;
     TURN_UNTIL(client.closes == 1);
-    /* A thread may have read the request before it heard of the pause, and then the kernel sees no reason to reset. */
-    ck_assert(client.why == ERR_IO || (limits.threads && client.why == ERR_CLOSED));
+    ck_assert_int_eq(client.why, ERR_IO);
     char byte;
     ck_assert_int_le(recv(late, &byte, 1, 0), 0);
     close(late);

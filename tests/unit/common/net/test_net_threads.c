@@ -160,7 +160,7 @@ static void teardown(void)
 
 static void listen_with(uint32_t acceptors, uint32_t carriers)
 {
-    struct net_threads_options options = {acceptors, carriers, note_the_thread, false};
+    struct net_threads_options options = {acceptors, carriers, note_the_thread};
     struct err err;
     serving.threads = net_threads_new(server.loop, &options);
     ck_assert_int_eq(listener_open(server.loop, "127.0.0.1", 0, &ops, &serving, &server, &listener, &err), 0);
@@ -268,29 +268,30 @@ START_TEST(test_tls_is_carried_or_comes_to_the_loop)
 }
 END_TEST
 
-START_TEST(test_plain_on_a_permissive_port_comes_to_the_loop)
+START_TEST(test_plain_on_a_permissive_port_is_carried_or_comes_to_the_loop)
 {
     serve_with((struct tls_options){.permissive = true});
-    listen_with(1, 1);
+    listen_with(1, _i);
     struct conn_limits plain = calling;
     plain.tls = NULL;
     write_frames(conn_connect(client.loop, "127.0.0.1", listener_port(listener), &ops, &plain, &client), 0, 1,
                  20);
     BOTH_UNTIL(client.frames == 1);
     ck_assert(!conn_is_tls(server.conn));
-    ck_assert_int_ge(server.conn->fd, 0);
+    ck_assert(conn_has_thread(server.conn) == (_i == 1));
 }
 END_TEST
 
-START_TEST(test_no_thread_without_tls)
+START_TEST(test_no_acceptor_without_tls)
 {
     int before = thread_count();
     tls_unref(serving.tls);
     serving.tls = NULL;
-    listen_with(2, 2);
+    listen_with(2, _i);
     int fd = raw_connect("");
     BOTH_UNTIL(server.opens == 1);
-    ck_assert_int_eq(thread_count(), before);
+    ck_assert(conn_has_thread(server.conn) == (_i > 0));
+    ck_assert_int_eq(thread_count(), before + _i);
     close(fd);
 }
 END_TEST
@@ -319,6 +320,71 @@ START_TEST(test_a_connection_goes_to_the_carrier_with_fewest)
     ck_assert(noted_by[0] != noted_by[1] && noted_by[0] != libc_thread_id() &&
               noted_by[1] != libc_thread_id());
     ck_assert(noted_by[2] == noted_by[0] && noted_by[3] == noted_by[1] && noted_by[4] == noted_by[3]);
+}
+END_TEST
+
+/* ---- tasks ---- */
+
+struct frames_task {
+    uint32_t first, count, len;
+};
+
+static void write_on_the_thread(struct conn *socket, const void *data, size_t len)
+{
+    const struct frames_task *task = data;
+    ENSURE(len == sizeof *task && conn_loop(socket) != server.loop);
+    write_frames(socket, task->first, task->count, task->len);
+}
+
+static void submit_frames(uint32_t first, uint32_t count, uint32_t len)
+{
+    struct frames_task *task = conn_submit(server.conn, write_on_the_thread, sizeof *task);
+    ENSURE(task);
+    *task = (struct frames_task){first, count, len};
+}
+
+START_TEST(test_tasks_and_writes_keep_their_order)
+{
+    listen_with(1, 1);
+    call();
+    BOTH_UNTIL(server.opens == 1);
+    for (uint32_t number = 0; number < 300; number += 3) {
+        write_frames(server.conn, number, 1, 20);
+        submit_frames(number + 1, 2, 20);
+    }
+    submit_frames(300, 0, 20); /* One that writes nothing must not count for ever. */
+    BOTH_UNTIL(client.frames == 300 && conn_waiting_bytes(server.conn) == 0);
+    conn_close(server.conn);
+    ck_assert_ptr_null(conn_submit(server.conn, write_on_the_thread, 0));
+}
+END_TEST
+
+START_TEST(test_what_tasks_write_counts_as_waiting)
+{
+    listen_with(1, 1);
+    struct conn *conn = call();
+    BOTH_UNTIL(server.opens == 1 && client.opens == 1);
+    conn_pause(conn, true);
+    submit_frames(0, 64, 1u << 20);
+    BOTH_UNTIL(conn_waiting_bytes(server.conn) > 16u << 20);
+    conn_pause(conn, false);
+    BOTH_UNTIL(client.frames == 64 && conn_waiting_bytes(server.conn) == 0);
+}
+END_TEST
+
+/* On the loop they would have stayed with the kernel. */
+START_TEST(test_requests_that_a_pause_has_held_reset_the_connection)
+{
+    tls_unref(serving.tls);
+    tls_unref(calling.tls);
+    serving.tls = calling.tls = NULL;
+    listen_with(1, 1);
+    on_request = pause_now;
+    write_frames(call(), 0, 2, 20);
+    BOTH_UNTIL(server.frames == 1 && noted == 2);
+    conn_close(server.conn);
+    BOTH_UNTIL(client.closes == 1);
+    ck_assert_int_eq(client.why, ERR_IO);
 }
 END_TEST
 
@@ -612,8 +678,11 @@ int main(void)
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_set_timeout(tc, 120);
     tcase_add_loop_test(tc, test_tls_is_carried_or_comes_to_the_loop, 0, 4);
-    tcase_add_test(tc, test_plain_on_a_permissive_port_comes_to_the_loop);
-    tcase_add_test(tc, test_no_thread_without_tls);
+    tcase_add_loop_test(tc, test_plain_on_a_permissive_port_is_carried_or_comes_to_the_loop, 0, 2);
+    tcase_add_loop_test(tc, test_no_acceptor_without_tls, 0, 3);
+    tcase_add_test(tc, test_tasks_and_writes_keep_their_order);
+    tcase_add_test(tc, test_what_tasks_write_counts_as_waiting);
+    tcase_add_test(tc, test_requests_that_a_pause_has_held_reset_the_connection);
     tcase_add_test(tc, test_a_connection_goes_to_the_carrier_with_fewest);
     tcase_add_loop_test(tc, test_handshakes_need_no_turn_of_the_loop, 0, 3);
     tcase_add_test(tc, test_open_connections_do_not_wait_for_a_busy_acceptor);

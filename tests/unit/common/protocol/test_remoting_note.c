@@ -4,7 +4,7 @@
 #include "common/base/mem.h"
 #include "common/protocol/remoting_note.h"
 
-static uint32_t note[2048];
+static uint64_t note[1024];
 
 static struct buf *json_frame(const char *header, const char *body)
 {
@@ -22,6 +22,20 @@ static void expect_same_text(struct str a, struct str b)
     ck_assert(str_eq(a, b));
 }
 
+static void expect_same_send(const struct remoting_cmd *cmd, const struct send_header *noted)
+{
+    struct send_header read;
+    ck_assert((noted != NULL) == ((cmd->code == 10 || cmd->code == 310) && !send_header_read(cmd, &read)));
+    if (!noted)
+        return;
+    expect_same_text(noted->group, read.group);
+    expect_same_text(noted->topic, read.topic);
+    expect_same_text(noted->properties, read.properties);
+    expect_same_text(noted->template_topic, read.template_topic);
+    expect_same_text(noted->max_tries, read.max_tries);
+    ck_assert(noted->queue_id == read.queue_id && noted->born_ms == read.born_ms);
+}
+
 /* Returns the length of the note. */
 static size_t expect_same_command(struct buf *frame)
 {
@@ -29,10 +43,12 @@ static size_t expect_same_command(struct buf *frame)
     struct buf *original = buf_copy(frame->data, frame->len);
     size_t len = remoting_note_write(original->data, original->len, note, sizeof note);
     ck_assert_uint_gt(len, 0);
-    void *moved = mem_copy(note, len);
+    uint8_t *moved = mem_resize(NULL, len + frame->len, 1);
+    copy_to(copy_to(moved, (struct str){(const char *)note, len}), buf_str(frame));
     memset(note, 0, sizeof note);
     memset(original->data, 0, original->len);
-    remoting_note_read(frame->data, frame->len, moved, &noted);
+    struct send_header send;
+    bool is_send = remoting_note_read(moved, &noted, &send);
 
     ck_assert_int_eq(remoting_decode(frame->data, frame->len, &decoded, NULL), 0);
     ck_assert(noted.form == decoded.form && noted.code == decoded.code && noted.version == decoded.version);
@@ -45,6 +61,7 @@ static size_t expect_same_command(struct buf *frame)
         expect_same_text(noted.fields[i].key, decoded.fields[i].key);
         expect_same_text(noted.fields[i].value, decoded.fields[i].value);
     }
+    expect_same_send(&decoded, is_send ? &send : NULL);
     remoting_release(&decoded);
     buf_unref(original);
     free(moved);
@@ -59,6 +76,10 @@ START_TEST(test_json)
         {"{\"code\":310,\"version\":7,\"opaque\":-5,\"flag\":2,\"language\":\"GO\",\"remark\":\"a\\nb\","
          "\"extFields\":{\"b\":\"orders\",\"i\":\"KEYS\\u0001k\\u0002\",\"\\u0065\":3,\"n\":null}}",
          "x"},
+        {"{\"code\":10,\"extFields\":{\"producerGroup\":\"g\",\"topic\":\"t\\n\",\"defaultTopic\":\"d\","
+         "\"bornTimestamp\":\"17\",\"maxReconsumeTimes\":\"\"}}",
+         "x"},
+        {"{\"code\":310,\"extFields\":{\"b\":\"orders\",\"e\":\"no number\"}}", "x"},
     };
     struct buf *frame = json_frame(rows[_i][0], rows[_i][1]);
     expect_same_command(frame);
@@ -104,7 +125,7 @@ int main(void)
 {
     Suite *s = suite_create("remoting_note");
     TCase *tc = tcase_create("remoting_note");
-    tcase_add_loop_test(tc, test_json, 0, 3);
+    tcase_add_loop_test(tc, test_json, 0, 5);
     tcase_add_test(tc, test_binary_with_all_fields);
     tcase_add_test(tc, test_no_note_where_it_does_not_fit);
     tcase_add_test(tc, test_no_note_of_a_malformed_frame);
