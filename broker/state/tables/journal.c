@@ -15,10 +15,10 @@
  */
 #include "broker/state/internal.h"
 
-#define RUN_HEAD_BYTES    15u
-#define PAGE_BYTES        (RUN_HEAD_BYTES + (ROWS_PER_BLOCK - 1) * ROW_BYTES) /* fits one page of LMDB */
-#define PAGES_KEPT_MAX    16384u     /* 64 MiB, all of which a start reads. */
-#define REWRITE_BYTES_MAX (2u << 20) /* in one flush, to get rid of pages */
+#define RUN_HEAD_BYTES 15u
+#define PAGE_BYTES     (RUN_HEAD_BYTES + (ROWS_PER_BLOCK - 1) * ROW_BYTES) /* fits one page of LMDB */
+#define PAGES_KEPT_MAX 65536u     /* 256 MiB, all of which a start reads. */
+#define REWRITE_BYTES  (2u << 20) /* Any flush may write so much to get rid of pages. */
 
 /* What is remembered of a page: the queues whose first run it had. */
 struct journal_page {
@@ -98,33 +98,44 @@ static void put_run(struct state *s, struct filling *f, uint64_t uid, struct que
     page_note(&s->journal, uid, q);
 }
 
-static void retire_oldest_page(struct state *s)
+/* Returns how many records it has rewritten. */
+static uint32_t retire_oldest_page(struct state *s)
 {
+    uint32_t records = 0;
     const struct journal_page *page = s->journal.oldest;
     for (uint32_t i = 0; i < page->count; i++) {
         struct queue *q = queue_of(s, page->queues[i]);
-        if (q && q->in_journal && q->journal_page == (uint32_t)page->number)
+        if (q && q->in_journal && q->journal_page == (uint32_t)page->number) {
             queue_put(s, page->queues[i], q);
+            records++;
+        }
     }
     struct key key = key_of_position(journal_table.letter, page->number);
     delta_delete(&s->delta, &key);
     page_forget_oldest(&s->journal);
+    return records;
 }
 
-/* The journal may be about as large as the tails that it stands for: half a page for each queue. */
-static void retire_pages(struct state *s)
+/* The journal may be about as large as the tails that it stands for: half a page for each queue.
+ *
+ * Under an even load, all queues depend on the same few pages. Their records are rewritten at the pace of the new
+ * pages, all of them while the journal grows by a half. If it became full, every flush would rewrite them all. */
+static void retire_pages(struct state *s, uint64_t new_pages)
 {
     uint32_t queues = s->queue_count + (s->keys ? s->keys->t.queue_count : 0);
     uint32_t kept = queues / 2 < PAGES_KEPT_MAX ? queues / 2 : PAGES_KEPT_MAX;
     size_t before = s->delta.queues_len;
-    while (s->journal.page_count > kept && s->delta.queues_len - before < REWRITE_BYTES_MAX)
-        retire_oldest_page(s);
+    uint64_t records = 0;
+    while (s->journal.page_count > kept &&
+           (s->delta.queues_len - before < REWRITE_BYTES || records * kept < 2 * new_pages * queues))
+        records += retire_oldest_page(s);
     s->journal.full = s->journal.page_count >= 2 * kept;
 }
 
 static void flush(struct state *s)
 {
     struct filling f = {0};
+    uint64_t first_page = s->journal.next_number;
     for (uint32_t i = 0; i < s->dirty_count; i++) {
         struct queue *q = queue_of(s, s->dirty_queues[i]);
         if (!q)
@@ -137,7 +148,7 @@ static void flush(struct state *s)
     }
     if (f.len > 0)
         put_page(s, &f);
-    retire_pages(s);
+    retire_pages(s, s->journal.next_number - first_page);
     free(s->dirty_queues);
     s->dirty_queues = NULL;
     s->dirty_count = s->dirty_cap = 0;

@@ -155,6 +155,24 @@ START_TEST(a_full_journal_takes_no_rows_until_it_has_shrunk)
 }
 END_TEST
 
+/* All queues depend on the first pages, and their tails are far more than a flush would rewrite by itself. */
+START_TEST(retiring_keeps_pace_with_an_even_load)
+{
+    enum { TOPICS = 10, WIDTH = 1000, ROWS = 12 };
+    raise_level(LEVEL_SEARCH);
+    for (int t = 0; t < TOPICS; t++)
+        ck_assert_int_eq(put_topic((char[]){(char)('a' + t), 0}, WIDTH, WIDTH), 0);
+    for (int round = 0; round < 12; round++) {
+        for (int i = 0; i < TOPICS * WIDTH * ROWS; i++)
+            ENSURE(rig_send(&rig, (char[]){(char)('a' + i % TOPICS), 0}, i / TOPICS % WIDTH, NULL, 1)->code ==
+                   0);
+        rig_flush(&rig);
+        ck_assert_uint_le(rig.state->journal.page_count, (TOPICS * WIDTH + KEY_BUCKETS) * 3 / 4);
+    }
+    restart_changes_nothing();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("journal");
@@ -166,6 +184,8 @@ int main(void)
     tcase_add_loop_test(tc, no_row_is_lost_and_pages_are_bounded, 0, 3);
     tcase_add_loop_test(tc, a_missing_page_is_damage, 0, 2);
     tcase_add_test(tc, a_full_journal_takes_no_rows_until_it_has_shrunk);
+    tcase_add_test(tc, retiring_keeps_pace_with_an_even_load);
+    tcase_set_timeout(tc, 120);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
 }
