@@ -34,6 +34,7 @@ struct rot {
     struct spots {
         struct spot at[SPOTS_MAX];
         uint32_t count;
+        struct spot last_gone; /* A power cut may undo the removal of its file. */
     } spots[SIM_REPLICAS_MAX];
 };
 
@@ -89,9 +90,12 @@ set_t rot_who(struct rot *rot)
         struct spots *spots = &rot->spots[id - 1];
         if (!replica_alive(r))
             continue;
-        for (uint32_t i = spots->count; i-- > 0;)
-            if (!is_there(r, &spots->at[i]))
-                spots->at[i] = spots->at[--spots->count];
+        for (uint32_t i = spots->count; i-- > 0;) {
+            if (is_there(r, &spots->at[i]))
+                continue;
+            spots->last_gone = spots->at[i];
+            spots->at[i] = spots->at[--spots->count];
+        }
         bool rotten = spots->count > 0 || state_file_is_rotten(id) || has_rotten_block(r);
         rot->who = rotten ? rot->who | set_of(id) : rot->who & ~set_of(id);
     }
@@ -100,7 +104,9 @@ set_t rot_who(struct rot *rot)
 
 bool rot_may_have(const struct rot *rot, const struct replica *r)
 {
-    return rot->who & set_of(replica_id(r));
+    const struct spot *gone = &rot->spots[replica_id(r) - 1].last_gone;
+    return rot->who & set_of(replica_id(r)) ||
+           (gone->path[0] && is_there(rot->w->replica[replica_id(r) - 1], gone));
 }
 
 /* ---- files ---- */
