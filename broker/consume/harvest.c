@@ -2,7 +2,7 @@
  * harvest.c - see harvest.h.
  *
  * The body begins with the messages that have passed. A round reads its candidates into the room behind them, and
- * moves up those that pass.
+ * moves up those that pass. It leaves a gap in front of the candidates, into which the compact ones can grow.
  */
 #include "broker/consume/harvest.h"
 
@@ -12,6 +12,7 @@
 #include "broker/config/settings.h"
 #include "broker/consume/failures.h"
 #include "broker/context/counters.h"
+#include "broker/state/base/compact.h"
 #include "broker/state/leases/leases.h"
 #include "broker/state/migration/migration.h"
 #include "common/base/log.h"
@@ -105,10 +106,18 @@ static void fail(struct harvest *h, const char *what, int err)
 /* Decodes it, and checks all that a filter looks at. A message without a seal has a checksum of its body only. With a
  * damaged tag it would look like one that the consumer does not want, and nobody would ever get it: the index knows the
  * tag as well. */
-static bool can_be_judged(struct harvest *h, const struct candidate *c)
+static bool can_be_judged(struct harvest *h, struct candidate *c)
 {
     struct message *m = &h->message;
-    const uint8_t *data = h->crop.body->data + c->at;
+    struct buf *body = h->crop.body;
+    const uint8_t *data = body->data + c->at;
+    if (compact_is(data)) {
+        if (compact_expand(data, c->size, body->data + body->len, m) != 0)
+            return false;
+        c->at = body->len;
+        c->size = m->total_size;
+        return true;
+    }
     if (message_decode(data, c->size, false, m) != 0 || m->total_size != c->size)
         return false;
     return !h->from_file || (message_seal_holds(data, m) &&
@@ -141,7 +150,8 @@ static void keep(struct harvest *h, const struct candidate *c)
     struct buf *body = h->crop.body;
     message_patch(body->data + c->at, c->offset,
                   state_client_position_of(h->f->state, body->data + c->at, c->position));
-    memmove(body->data + body->len, body->data + c->at, c->size);
+    if (c->at != body->len)
+        memmove(body->data + body->len, body->data + c->at, c->size);
     body->len += c->size;
     h->crop.count++;
 }
@@ -158,9 +168,13 @@ static int judge(struct harvest *h)
 {
     int64_t budget = SQL_PIECE_BUDGET;
     while (h->judged < h->count) {
-        const struct candidate *c = &h->candidates[h->judged];
+        struct candidate *c = &h->candidates[h->judged];
         if (!h->halfway && !can_be_judged(h, c))
             return report_damage(h, c);
+        if (h->crop.count > 0 && h->crop.body->len + c->size > h->f->settings->pull_bytes_max) {
+            h->last_round = true; /* It was chosen by its compact size. */
+            break;
+        }
         enum sql_verdict verdict = verdict_on(h, &budget);
         h->halfway = verdict == SQL_UNFINISHED;
         if (h->halfway)
@@ -372,6 +386,17 @@ static bool fits_budget(const struct harvest *h, uint32_t bytes)
     return used == 0 || used + bytes <= budget + (bytes <= SMALL_READ_BYTES ? budget / 4 : 0);
 }
 
+/* Moves the candidates back by as much as they may grow, and returns that. */
+static uint32_t leave_gap(struct harvest *h)
+{
+    uint32_t gap = 0;
+    for (uint32_t i = 0; i < h->count; i++)
+        gap += h->candidates[i].size <= COMPACT_MAX_BYTES ? COMPACT_GROWTH_MAX : 0;
+    for (uint32_t i = 0; i < h->count; i++)
+        h->candidates[i].at += gap;
+    return gap;
+}
+
 static void begin_round(struct harvest *h)
 {
     const struct buf *body = h->crop.body;
@@ -382,6 +407,7 @@ static void begin_round(struct harvest *h)
         finish(h, h->read_bytes > 0 ? 0 : rc); /* a pull that started over would have its limits anew */
         return;
     }
+    bytes += leave_gap(h);
     if (!fits_budget(h, bytes)) {
         LOG_WARN_EVERY(10000, "readsMaxBytes slows consumers down", "group=%s topic=%s", h->order.group.p,
                        h->order.topic.p);

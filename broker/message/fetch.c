@@ -7,6 +7,7 @@
  */
 #include "broker/message/fetch.h"
 
+#include "broker/state/base/compact.h"
 #include "broker/state/migration/migration.h"
 #include "common/base/mem.h"
 
@@ -118,20 +119,34 @@ static void prove(struct fetch *f)
     finish(f, rc, &m);
 }
 
+static void expand(struct fetch *f)
+{
+    struct buf *stored = f->bytes;
+    struct message m;
+    if (stored->len >= COMPACT_FIXED_BYTES && stored->len <= COMPACT_MAX_BYTES && compact_is(stored->data)) {
+        f->bytes = buf_new(stored->len + COMPACT_GROWTH_MAX);
+        if (compact_expand(stored->data, stored->len, f->bytes->data, &m) ==
+            0) /* Else nothing is left to prove. */
+            f->bytes->len = m.total_size;
+        buf_unref(stored);
+    }
+    prove(f);
+}
+
 static void read_whole(struct fetch *f)
 {
     uint32_t size = get_be32(f->bytes->data);
-    if (size < MESSAGE_FIXED_BYTES || size > DL_RECORD_MAX)
+    if (size < COMPACT_FIXED_BYTES || size > DL_RECORD_MAX)
         no_message(f);
     else
-        read_bytes(f, size, prove);
+        read_bytes(f, size, expand);
 }
 
 static void begin(struct fetch *f, dl_pos_t lies_at)
 {
     f->lies_at = lies_at;
     if (f->size > 0 && f->lies_at == f->indexed_at)
-        read_bytes(f, f->size, prove);
+        read_bytes(f, f->size, expand);
     else
         read_bytes(f, 4, read_whole);
 }

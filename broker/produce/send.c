@@ -48,7 +48,8 @@ struct send {
     struct texts *texts;
     const struct topic *topic; /* begin() sets this and `m`. */
     struct message m;
-    enum durability durability; /* the strongest class that one of the messages asks for */
+    struct added_properties added; /* For `m` in the compact form. */
+    enum durability durability;    /* the strongest class that one of the messages asks for */
     struct throttle_permit permit;
     uint32_t count; /* The number of messages. */
     bool is_dead_letter;
@@ -168,6 +169,25 @@ static struct str complete_properties(const struct pending *p, const struct know
         put_property(&w, STR(PROP_UNIQ_KEY "\1"), str_of(name));
     }
     return w.full ? (struct str){NULL, 0} : (struct str){(const char *)text, (size_t)(w.p - text)};
+}
+
+/* Completes s->m with these properties. The size of the result is 0 if it is over a limit. */
+static struct new_message build_message(struct send *s, const struct known_properties *known)
+{
+    const uint32_t added = 1u << KNOWN_REGION | 1u << KNOWN_TRACE_ON | 1u << KNOWN_CLUSTER;
+    const uint32_t id = 1u << KNOWN_UNIQ_KEY;
+    const struct pending *p = s->req->kept;
+    if ((known->present & (added | id)) == id && !(s->m.sys_flag & SYS_DISPATCH) &&
+        state_level(s->f->state) >= LEVEL_COMPACT) {
+        s->m.properties = known->text;
+        s->added = (struct added_properties){str_of(s->f->settings->region_id),
+                                             str_of(s->f->settings->cluster_name), p->traced};
+        size_t size = compact_size(&s->m, &s->added);
+        if (size > 0)
+            return (struct new_message){&s->m, &s->added, size};
+    }
+    s->m.properties = complete_properties(p, known, s->texts->complete);
+    return (struct new_message){&s->m, NULL, s->m.properties.p ? message_size(&s->m) : 0};
 }
 
 /* Returns the topic that a retry was first sent to, written to `name` if need be. Clients cut their namespace off
@@ -417,7 +437,7 @@ struct send_request send_request_of_entry(const struct pending *p, uint8_t *text
     uint32_t kind = p->proposal.kind;
     struct str messages = entry_messages(kind, (const uint8_t *)p->proposal.body.p, p->proposal.body.len);
     struct message m;
-    ENSURE(message_decode((const uint8_t *)messages.p, messages.len, false, &m) == 0);
+    ENSURE(compact_decode_either((const uint8_t *)messages.p, messages.len, &m) == 0);
     if (!command_is_messages(kind))
         (void)unpark_message(&m);  /* it is parked anew, by the properties it came with */
     if (kind == CMD_MESSAGE_LATER) /* else it would pass for a timer that was delivered */
@@ -486,16 +506,27 @@ static void apply_priority(struct send *s, struct known_properties *properties, 
 }
 
 /* Proposes a message that goes to its queue at once. */
-static void propose_plain(struct send *s, bool is_retry, pending_remake_fn remake)
+static void propose_plain(struct send *s, const struct new_message *message, bool is_retry)
 {
     struct pending *p = s->req->kept;
     uint32_t kind = is_retry ? CMD_MESSAGES : durability_prepare(p, s->durability); /* Retries are strict. */
-    if (p->early != EARLY_NO || !s->m.properties.p || message_size(&s->m) == 0) {
-        propose_entry(s, kind, entry_of_message(&s->m), remake);
-        return;
+    /* The entry does not say how often a retry may be tried; send_request_of_entry would need that. */
+    pending_remake_fn remake = is_retry ? NULL : s->in.remake;
+    if (message->size == 0) {
+        refuse_size(s);
+    } else if (p->early != EARLY_NO) {
+        propose_entry(s, kind, new_message_entry(message), remake);
+    } else {
+        charge(s);
+        gate_propose_message(s->req, kind, message, on_applied, remake);
     }
-    charge(s);
-    gate_propose_message(s->req, kind, &s->m, on_applied, remake);
+}
+
+static void propose_dead_letter(struct send *s, const struct known_properties *known)
+{
+    s->m.properties =
+        properties_buried(complete_properties(s->req->kept, known, s->texts->complete), s->texts->buried);
+    propose_plain(s, &(struct new_message){&s->m, NULL, s->m.properties.p ? message_size(&s->m) : 0}, true);
 }
 
 static void send_one(struct send *s)
@@ -517,15 +548,19 @@ static void send_one(struct send *s)
     m->sys_flag |= dispatch_flag(s, &known);
     if ((m->sys_flag & SYS_DISPATCH) && !may_dispatch(s, &known, waits))
         return;
+    bool is_retry = str_starts(in->topic, RETRY_PREFIX);
+    if (s->is_dead_letter) {
+        propose_dead_letter(s, &known);
+        return;
+    }
+    if (!waits) {
+        struct new_message message = build_message(s, &known);
+        propose_plain(s, &message, is_retry);
+        return;
+    }
     m->properties = complete_properties(s->req->kept, &known, s->texts->complete);
-    if (s->is_dead_letter)
-        m->properties = properties_buried(m->properties, s->texts->buried);
-    /* The entry does not say how often a retry may be tried; send_request_of_entry would need that. */
-    bool is_retry = s->is_dead_letter || str_starts(in->topic, RETRY_PREFIX);
-    pending_remake_fn remake = is_retry ? NULL : in->remake;
-    if (s->is_dead_letter || !waits)
-        propose_plain(s, is_retry, remake);
-    else if (half)
+    pending_remake_fn remake = is_retry ? NULL : in->remake; /* See propose_plain. */
+    if (half)
         propose_entry(s, CMD_HALF_PUT, entry_of_half(s->f, m, in->group), remake);
     else
         propose_entry(s, CMD_MESSAGE_LATER, entry_of_delayed(s->f, m, &delay), remake);
@@ -576,12 +611,11 @@ static bool encode_batch(struct send *s, struct bld *out)
         s->m.flag = part.flag;
         s->m.sys_flag = (s->m.sys_flag & ~SYS_DISPATCH) | dispatch_flag(s, &known);
         s->m.body = part.body;
-        s->m.properties = complete_properties(s->req->kept, &known, s->texts->complete);
-        size_t size = s->m.properties.p ? message_size(&s->m) : 0;
-        uint8_t *room = size > 0 ? bld_room(out, size) : NULL;
+        struct new_message message = build_message(s, &known);
+        uint8_t *room = message.size > 0 ? bld_room(out, message.size) : NULL;
         if (!room)
             return false;
-        message_encode(&s->m, room);
+        new_message_encode(&message, false, room);
     }
     return true;
 }
@@ -634,8 +668,14 @@ static void send_reply(struct send *s)
 void send_start(struct request *req, const struct send_request *in)
 {
     struct texts texts;
-    struct send s = {
-        .req = req, .f = req->user, .in = *in, .texts = &texts, .durability = DURABILITY_ASYNC, .count = 1};
+    struct send s; /* The steps below set its other members, which are most of it. */
+    s.req = req;
+    s.f = req->user;
+    s.in = *in;
+    s.texts = &texts;
+    s.durability = DURABILITY_ASYNC;
+    s.count = 1;
+    s.is_dead_letter = false;
     if (!begin(&s))
         return;
     if (in->is_reply)

@@ -14,7 +14,7 @@
 /* The result and its strings are valid only during the call of `done`. */
 struct send_result {
     struct str ids;             /* the ids of all stored messages, separated by commas */
-    struct str messages;        /* as they are stored, back to back */
+    struct str messages;        /* as they are stored, back to back; see compact_decode_either */
     bool is_single;             /* The send had one message. */
     int32_t queue_id;           /* for a delayed or half message, the queue that it will go to */
     uint64_t queue_offset;      /* of the first message; the others follow it */

@@ -9,6 +9,7 @@
 #include "broker/recovery/owner.h"
 #include "broker/recovery_notes.h"
 #include "broker/state/base/command.h"
+#include "broker/state/base/compact.h"
 #include "common/base/clock.h"
 #include "common/protocol/message.h"
 #include "dledger/core/epoch.h"
@@ -79,7 +80,7 @@ static void note_record(void *arg, const struct record_head *head, const uint8_t
         record_members(record, head, &members))
         t->members = members;
     if (command_has_only_messages(head->kind) &&
-        message_decode(record + DL_RECORD_HEAD, head->len - DL_RECORD_HEAD, false, &message) == 0)
+        compact_decode_either(record + DL_RECORD_HEAD, head->len - DL_RECORD_HEAD, &message) == 0)
         t->newest_message_ms = message.store_ms;
 }
 

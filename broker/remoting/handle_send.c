@@ -13,7 +13,11 @@ bool send_decode(const struct request *req, struct send_request *in)
     const struct front *f = req->user;
     const struct remoting_cmd *cmd = req->cmd;
     struct send_header header;
-    const char *bad = send_header_read(cmd, &header);
+    const char *bad = NULL;
+    if (req->send)
+        header = *req->send;
+    else
+        bad = send_header_read(cmd, &header);
     if (header.topic.len == 0) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "field %s (topic) is missing",
                    send_has_long_names(cmd) ? "topic" : "b");
@@ -78,8 +82,7 @@ static void answer(struct pending *p, const struct send_result *r)
                                      .traced = r->traced,
                                      .repeated = r->repeated};
     if (r->is_single)
-        response.unique_key =
-            message_property(message_properties((const uint8_t *)r->messages.p), PROP_UNIQ_KEY);
+        response.unique_key = message_property(compact_properties_of_either(r->messages), PROP_UNIQ_KEY);
     reply_stored(&p->reply, &response);
 }
 

@@ -102,8 +102,8 @@ void gate_propose(const struct request *req, uint32_t kind, struct buf *buf, pen
 void gate_propose_remakable(const struct request *req, uint32_t kind, struct buf *buf, pending_fn done,
                             pending_remake_fn remake);
 /* The same for one message that is answered after its commit. It may share an entry: see propose_message. */
-void gate_propose_message(const struct request *req, uint32_t kind, const struct message *m, pending_fn done,
-                          pending_remake_fn remake);
+void gate_propose_message(const struct request *req, uint32_t kind, const struct new_message *message,
+                          pending_fn done, pending_remake_fn remake);
 /* The same for a kept request. From now on the next write of its connection need not wait for it: the clients of
  * RocketMQ send everything of a process over one connection, and one after another would take a disk's time each. */
 void gate_propose_kept(struct pending *p, uint32_t kind, struct buf *buf, pending_fn done);

@@ -91,17 +91,17 @@ void gate_propose_remakable(const struct request *req, uint32_t kind, struct buf
         p->remake = remake;
 }
 
-void gate_propose_message(const struct request *req, uint32_t kind, const struct message *m, pending_fn done,
-                          pending_remake_fn remake)
+void gate_propose_message(const struct request *req, uint32_t kind, const struct new_message *message,
+                          pending_fn done, pending_remake_fn remake)
 {
     struct pending *p = req->kept;
     ENSURE(p->state == PENDING_HANDLED && p->early == EARLY_NO);
-    if (!finds_room(p, DL_RECORD_HEAD + message_size(m), done))
+    if (!finds_room(p, DL_RECORD_HEAD + message->size, done))
         return;
     if (!p->frame)
         p->remake = remake;
     begin_proposal(p, done);
-    propose_message(p->gate->opts.proposals, &p->proposal, kind, m, on_proposed, p);
+    propose_message(p->gate->opts.proposals, &p->proposal, kind, message, on_proposed, p);
 }
 
 void gate_reply_failed(const struct reply_to *to, int err)

@@ -112,7 +112,11 @@ static void seal(const struct proposals *ps, uint32_t kind, struct buf *buf)
     if (kind == CMD_MIGRATION_APPEND) /* Its handler has sealed the records as imported ones. */
         return;
     uint32_t at = DL_RECORD_HEAD + (plain ? 0 : CARRYING_HEAD + get_le32(buf->data + DL_RECORD_HEAD));
-    messages_seal(buf->data + at, buf->len - at);
+    /* One at a time, because messages_seal stops at a compact message, which has its seal. */
+    for (uint32_t size; buf->len - at >= COMPACT_FIXED_BYTES; at += size) {
+        size = MIN(MAX(get_be32(buf->data + at), COMPACT_FIXED_BYTES), buf->len - at);
+        messages_seal(buf->data + at, size);
+    }
 }
 
 void propose(struct proposals *ps, struct proposal *p, uint32_t kind, struct buf *buf, proposed_fn done,
@@ -166,21 +170,17 @@ static uint8_t *extend(struct proposals *ps, uint32_t size)
     return entry->data + entry->len - size;
 }
 
-void propose_message(struct proposals *ps, struct proposal *p, uint32_t kind, const struct message *m,
-                     proposed_fn done, void *ctx)
+void propose_message(struct proposals *ps, struct proposal *p, uint32_t kind,
+                     const struct new_message *message, proposed_fn done, void *ctx)
 {
-    size_t size = message_size(m);
-    if (can_join(ps, kind, size)) {
-        message_encode_sealed(m, extend(ps, (uint32_t)size));
+    if (can_join(ps, kind, message->size)) {
+        new_message_encode(message, true, extend(ps, (uint32_t)message->size));
         *p = (struct proposal){.done = done, .ctx = ctx, .kind = kind};
         ps->open_last->next = p;
         ps->open_last = p;
         return;
     }
-    struct buf *entry = buf_new(DL_RECORD_HEAD + size);
-    entry->len = entry->cap;
-    message_encode(m, entry->data + DL_RECORD_HEAD);
-    propose(ps, p, kind, entry, done, ctx);
+    propose(ps, p, kind, new_message_entry(message), done, ctx);
     ps->open = ps->open_last = state_level(ps->state) >= LEVEL_SHARED ? p : NULL;
 }
 

@@ -17,8 +17,8 @@
 
 #include <protobuf-c/protobuf-c.h>
 
+#include "broker/request/new_message.h"
 #include "broker/state/state.h"
-#include "common/protocol/message.h"
 #include "dledger/node.h"
 
 #define PROPOSAL_TIMEOUT_MS 5000u
@@ -50,11 +50,11 @@ void proposals_free(struct proposals *ps);
  * caller's memory and must stay until done. */
 void propose(struct proposals *ps, struct proposal *p, uint32_t kind, struct buf *buf, proposed_fn done,
              void *ctx);
-/* The same for one message that is within its limits, as an entry of a kind for which command_is_messages holds. From
+/* The same for one message, as an entry of a kind for which command_is_messages holds. From
  * LEVEL_SHARED on it joins the entry before it, if that came this way in the same turn, is of the same kind, and has
  * room. `done` cannot tell. The caller has asked dl_node_has_room. */
-void propose_message(struct proposals *ps, struct proposal *p, uint32_t kind, const struct message *m,
-                     proposed_fn done, void *ctx);
+void propose_message(struct proposals *ps, struct proposal *p, uint32_t kind,
+                     const struct new_message *message, proposed_fn done, void *ctx);
 /* The same as `propose`, without any memory of the caller's. */
 void propose_buf(struct proposals *ps, uint32_t kind, struct buf *buf, proposed_fn done, void *ctx);
 /* The same for a message of proto/command.proto. Its time is filled in. */

@@ -11,10 +11,13 @@
 #define MIB     ((uint64_t)1 << 20)
 
 struct disk_space_watch {
+    struct loop *loop;
     const struct settings *settings;
     struct dl_store *store;
     struct dl_node *node;
     struct timer timer;
+    /* There was room at this loop time. Asking the store for each message would take its lock. */
+    uint64_t roomy_ms;
     bool told; /* the log says that messages are refused */
     char why[SETTINGS_DIR_MAX + 256];
 };
@@ -43,7 +46,7 @@ uint64_t disk_space_headroom(const struct disk_space_watch *w)
     return space.available > bytes ? space.available - bytes : 0;
 }
 
-bool disk_space_is_short(struct disk_space_watch *w, const char **why)
+static bool is_short_now(struct disk_space_watch *w, const char **why)
 {
     struct dl_space space;
     dl_store_space(w->store, &space);
@@ -57,11 +60,19 @@ bool disk_space_is_short(struct disk_space_watch *w, const char **why)
     return true;
 }
 
+bool disk_space_is_short(struct disk_space_watch *w, const char **why)
+{
+    uint64_t now_ms = loop_now_ms(w->loop);
+    bool is_short = now_ms != w->roomy_ms && is_short_now(w, why);
+    w->roomy_ms = is_short ? UINT64_MAX : now_ms;
+    return is_short;
+}
+
 static void on_time(void *arg)
 {
     struct disk_space_watch *w = arg;
     const char *why = "";
-    bool is_short = disk_space_is_short(w, &why);
+    bool is_short = is_short_now(w, &why);
     if (is_short && !w->told)
         LOG_ERROR("disk is full: no more messages are taken", "why=\"%s\"", why);
     else if (!is_short && w->told)
@@ -76,6 +87,8 @@ struct disk_space_watch *disk_space_new(struct loop *loop, const struct settings
                                         struct dl_store *store, struct dl_node *node)
 {
     struct disk_space_watch *w = mem_new(1, sizeof *w);
+    w->loop = loop;
+    w->roomy_ms = UINT64_MAX;
     w->settings = settings;
     w->store = store;
     w->node = node;

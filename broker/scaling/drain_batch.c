@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "broker/state/base/compact.h"
 #include "common/base/crc.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
@@ -152,15 +153,30 @@ static struct buf *pack_copies(struct drain_batch *b, const struct topic *target
     return entry;
 }
 
+/* A compact message is expanded at the end of `expanded`. Returns false if the message is damaged. */
+static bool read_row(const struct drain_batch *b, const struct drain_row *row, struct buf *expanded,
+                     struct message *m)
+{
+    const uint8_t *data = b->read->data + row->at;
+    if (!compact_is(data))
+        return message_decode(data, row->size, true, m) == 0 && m->total_size == row->size;
+    if (compact_expand(data, row->size, expanded->data + expanded->len, m) != 0)
+        return false;
+    expanded->len += m->total_size;
+    return message_body_is_intact(m);
+}
+
 struct buf *drain_batch_pack(struct drain_batch *b, const struct state *s, const struct drain *d,
                              const struct sockaddr_in *store_host, uint64_t now_ms, dl_pos_t *damaged)
 {
     struct message *copies = mem_resize(NULL, b->count + 1, sizeof *copies);
+    struct buf *expanded = buf_new(b->bytes + b->count * COMPACT_GROWTH_MAX);
     for (uint32_t i = 0; i < b->count; i++) {
         const struct drain_row *row = &b->rows[i];
         struct message *m = &copies[i];
-        if (message_decode(b->read->data + row->at, row->size, true, m) != 0 || m->total_size != row->size) {
+        if (!read_row(b, row, expanded, m)) {
             *damaged = row->position;
+            buf_unref(expanded);
             free(copies);
             return NULL;
         }
@@ -169,6 +185,7 @@ struct buf *drain_batch_pack(struct drain_batch *b, const struct state *s, const
         m->store = *store_host;
     }
     struct buf *entry = pack_copies(b, state_topic(s, str_of(d->target)), d, copies);
+    buf_unref(expanded);
     free(copies);
     return entry;
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "broker/state/base/command.h"
+#include "broker/state/base/compact.h"
 #include "common/base/crc.h"
 #include "common/protocol/message.h"
 #include "dledger/store/segment.h"
@@ -25,7 +26,7 @@ static void note_message(struct pass *p, uint32_t kind, const uint8_t *body, siz
         at = CARRYING_HEAD + (size_t)get_le32(body);
     else if (!command_has_only_messages(kind))
         return;
-    if (at < len && message_decode(body + at, len - at, false, &m) == 0)
+    if (at < len && compact_decode_either(body + at, len - at, &m) == 0)
         p->newest_ms = m.store_ms;
 }
 

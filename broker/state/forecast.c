@@ -1,6 +1,7 @@
 /* forecast.c - see forecast.h. It must agree with messages.c. */
 #include "broker/state/forecast.h"
 
+#include "broker/state/base/compact.h"
 #include "broker/state/internal.h"
 
 struct forecast_queue {
@@ -48,7 +49,7 @@ static bool take_messages(struct forecast *f, const struct state *s, const struc
 {
     const uint8_t *body = (const uint8_t *)e->messages.p;
     struct message m;
-    ENSURE(message_decode(body, e->messages.len, false, &m) == 0);
+    ENSURE(compact_decode_either(body, e->messages.len, &m) == 0);
     const struct topic_rec *t = topics_find(s, m.topic);
     if (!t || (uint32_t)m.queue_id >= topic_queues(&t->t) || repeat_is_possible(s, e, &m, t))
         return false;

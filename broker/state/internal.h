@@ -309,6 +309,9 @@ void refuse(struct state *s, int32_t code, const char *fmt, ...) PRINTF_LIKE(3, 
 /* Append the message, which begins `at` bytes behind the first of the entry, to its queue. The queue exists. */
 void append_message(struct state *s, const struct entry *e, uint32_t at, const struct message *m,
                     struct topic_rec *t);
+/* The same for a caller that has read the labels. */
+void append_labelled(struct state *s, const struct entry *e, uint32_t at, const struct message *m,
+                     const struct message_labels *labels, struct topic_rec *t);
 /* Wake who waits for messages of the queue: after the last one of a send. */
 void tell_arrival(struct state *s, const struct topic_rec *t, uint32_t queue_id);
 
@@ -360,10 +363,10 @@ void outcome_set(struct state *s, uint64_t queue_offset, enum half_outcome outco
 /* ---- repeats.c ---- */
 /* To be called before messages are stored: did the same ones come before? True: they must not be stored again, and the
  * result now says where they lie. Else they are remembered, if their sender wants that, at the place that the result
- * names. `m`: the first message of the entry. `t`: the topic to which they were sent, though they may wait in another
- * one. `half`: of a transaction. */
-bool repeat_found(struct state *s, const struct entry *e, const struct message *m, const struct topic_rec *t,
-                  bool half);
+ * names. `m`: the first message of the entry, and `id` its UNIQ_KEY. `t`: the topic to which they were sent, though
+ * they may wait in another one. `half`: of a transaction. */
+bool repeat_found(struct state *s, const struct entry *e, const struct message *m, struct str id,
+                  const struct topic_rec *t, bool half);
 /* False: repeat_found will not find these messages, nor will they make it find later ones. That holds as long as it is
  * false for all that are applied before them, too. */
 bool repeat_is_possible(const struct state *s, const struct entry *e, const struct message *m,
@@ -423,7 +426,7 @@ struct topic_rec *owner_find_uid(const struct state *s, uint32_t uid);
 void keys_open(struct state *s); /* unless it is */
 /* Index a message of the topic by its UNIQ_KEY and its KEYS; `row` is the one that it has in its queue. */
 void keys_add(struct state *s, const struct topic *t, const struct message_labels *labels,
-              struct index_row row);
+              struct index_row row, uint32_t full_size);
 /* Put all rows into their buckets: before these are searched, flushed or compared. */
 void keys_settle(struct state *s);
 

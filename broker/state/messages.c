@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "broker/state/base/compact.h"
 #include "broker/state/internal.h"
 #include "broker/state/prefetch.h"
 
@@ -17,14 +18,20 @@ struct shared_result {
 
 /* ---- one send ---- */
 
-/* Are the messages behind the first one well formed, and for the same queue? */
-static bool messages_agree(const struct entry *e, const struct message *first)
+/* A compact message is not dispatched: light queues take their ids from the positions within its larger form. */
+static inline bool read_message(const struct state *s, const struct entry *e, uint32_t at, struct message *m)
 {
-    const uint8_t *body = (const uint8_t *)e->messages.p;
+    const uint8_t *data = (const uint8_t *)e->messages.p + at;
+    return compact_decode_either(data, e->messages.len - at, m) == 0 &&
+           (!compact_is(data) || (s->level >= LEVEL_COMPACT && !(m->sys_flag & SYS_DISPATCH)));
+}
+
+/* Are the messages behind the first one well formed, and for the same queue? */
+static bool messages_agree(const struct state *s, const struct entry *e, const struct message *first)
+{
     for (uint32_t at = first->total_size; at < e->messages.len;) {
         struct message m;
-        if (message_decode(body + at, e->messages.len - at, false, &m) != 0 ||
-            m.queue_id != first->queue_id || !str_eq(m.topic, first->topic))
+        if (!read_message(s, e, at, &m) || m.queue_id != first->queue_id || !str_eq(m.topic, first->topic))
             return false;
         at += m.total_size;
     }
@@ -32,22 +39,24 @@ static bool messages_agree(const struct entry *e, const struct message *first)
 }
 
 static void store_message(struct state *s, const struct entry *e, uint32_t at, const struct message *m,
-                          struct topic_rec *t)
+                          const struct message_labels *labels, struct topic_rec *t)
 {
-    append_message(s, e, at, m, t);
+    append_labelled(s, e, at, m, labels, t);
     if (m->sys_flag & SYS_DISPATCH)
         light_dispatch(s, &t->t, m, e->messages_pos + at);
 }
 
-static void apply_send(struct state *s, const struct entry *e)
+/* *topic is that of the entry's previous send, or NULL. */
+static void apply_send(struct state *s, const struct entry *e, struct topic_rec **topic)
 {
-    const uint8_t *body = (const uint8_t *)e->messages.p;
     struct message m;
-    if (message_decode(body, e->messages.len, false, &m) != 0) {
+    if (!read_message(s, e, 0, &m)) {
         refuse(s, RC_MESSAGE_ILLEGAL, "entry %" PRIu64 " holds no well-formed message", e->index);
         return;
     }
-    struct topic_rec *t = topics_find(s, m.topic);
+    struct topic_rec *t = *topic;
+    if (!t || !str_eq(m.topic, (struct str){t->t.name, t->t.name_len}))
+        t = *topic = topics_find(s, m.topic);
     if (!t) {
         refuse(s, RC_TOPIC_NOT_EXIST, "topic %.*s does not exist", (int)m.topic.len, m.topic.p);
         return;
@@ -58,20 +67,22 @@ static void apply_send(struct state *s, const struct entry *e)
                t->t.name, topic_queues(&t->t));
         return;
     }
-    if (m.total_size < e->messages.len && !messages_agree(e, &m)) {
+    if (m.total_size < e->messages.len && !messages_agree(s, e, &m)) {
         refuse(s, RC_MESSAGE_ILLEGAL, "a batch must hold well-formed messages to one queue only");
         return;
     }
     s->result.queue_id = queue_id;
     s->result.queue_offset = t->queues[queue_id].max;
     s->result.position = e->messages_pos;
-    if (repeat_found(s, e, &m, t, false))
+    struct message_labels labels = message_labels(m.properties);
+    if (repeat_found(s, e, &m, labels.id, t, false))
         return;
-    store_message(s, e, 0, &m, t);
+    store_message(s, e, 0, &m, &labels, t);
     for (uint32_t at = m.total_size; at < e->messages.len; at += m.total_size) {
-        int rc = message_decode(body + at, e->messages.len - at, false, &m);
-        ENSURE(rc == 0);
-        store_message(s, e, at, &m, t);
+        bool is_read = read_message(s, e, at, &m);
+        ENSURE(is_read);
+        labels = message_labels(m.properties);
+        store_message(s, e, at, &m, &labels, t);
     }
     tell_arrival(s, t, queue_id);
 }
@@ -81,8 +92,8 @@ static void apply_send(struct state *s, const struct entry *e)
 /* Takes the next message off `rest`. Bytes that cannot be one are taken all together, and are refused. */
 static struct str cut_message(struct str *rest)
 {
-    size_t size = rest->len >= MESSAGE_FIXED_BYTES ? get_be32(rest->p) : 0;
-    struct str message = {rest->p, size >= MESSAGE_FIXED_BYTES && size <= rest->len ? size : rest->len};
+    size_t size = rest->len >= COMPACT_FIXED_BYTES ? get_be32(rest->p) : 0;
+    struct str message = {rest->p, size >= COMPACT_FIXED_BYTES && size <= rest->len ? size : rest->len};
     *rest = (struct str){rest->p + message.len, rest->len - message.len};
     return message;
 }
@@ -118,12 +129,13 @@ static void apply_shared(struct state *s, const struct entry *e)
 {
     struct shared_results *all = &s->shared;
     struct entry send = *e;
+    struct topic_rec *topic = NULL;
     all->count = all->remark_bytes = 0;
     for (struct str rest = e->messages; rest.len > 0; send.messages_pos += send.messages.len) {
         if (all->count % PREFETCH_ENTRIES_MAX == 0 && state_prefetch_pays(s))
             prefetch_next(s, rest);
         send.messages = cut_message(&rest);
-        apply_send(s, &send);
+        apply_send(s, &send, &topic);
         keep_result(all, &s->result);
     }
     s->result.shared = all;
@@ -132,7 +144,7 @@ static void apply_shared(struct state *s, const struct entry *e)
 void messages_apply(struct state *s, const struct entry *e)
 {
     if (!command_is_shared(e->kind))
-        apply_send(s, e);
+        apply_send(s, e, &(struct topic_rec *){NULL});
     else if (s->level >= LEVEL_SHARED)
         apply_shared(s, e);
     else

@@ -1,6 +1,7 @@
 /* prefetch.c - see prefetch.h. */
 #include "broker/state/prefetch.h"
 
+#include "broker/state/base/compact.h"
 #include "broker/state/internal.h"
 
 #define BUSY_QUEUES_MIN 512u /* changed since the last flush; the buckets of the key index are half of that */
@@ -35,7 +36,7 @@ void state_prefetch(const struct state *s, const struct str *bodies, uint32_t co
     struct message m;
     ENSURE(count <= PREFETCH_ENTRIES_MAX);
     for (uint32_t i = 0; i < count; i++)
-        if (message_decode((const uint8_t *)bodies[i].p, bodies[i].len, false, &m) == 0)
+        if (compact_decode_either((const uint8_t *)bodies[i].p, bodies[i].len, &m) == 0)
             *end++ = (struct target){.hash = topic_index_hash(m.topic), .queue_id = (uint32_t)m.queue_id};
     for (struct target *to = all; to < end; to++)
         to->topic = topic_index_guess(&s->topics_by_name, to->hash);

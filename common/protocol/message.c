@@ -16,7 +16,6 @@
 #define TOPIC_MAX        255u
 #define TOPIC_V1_MAX     127u
 #define PORT_MAX         65535u
-#define CRC_MASK         0x7FFFFFFFu
 
 /* Where the fields lie. Those behind an IPv6 host come V6_MORE_BYTES later. */
 enum {
@@ -55,14 +54,14 @@ static void host_write(uint8_t *p, const struct sockaddr_in *host)
     put_be32(p + 4, ntohs(host->sin_port));
 }
 
-void message_encode(const struct message *m, uint8_t *dst)
+void message_write(const struct message *m, uint8_t *dst)
 {
     size_t size = message_size(m);
     ENSURE(size > 0);
     bool v2 = m->topic.len > TOPIC_V1_MAX;
     put_be32(dst, (uint32_t)size);
     put_be32(dst + AT_MAGIC, v2 ? MESSAGE_MAGIC_V2 : MESSAGE_MAGIC_V1);
-    put_be32(dst + AT_BODY_CRC, crc32_zlib(m->body.p, m->body.len) & CRC_MASK);
+    put_be32(dst + AT_BODY_CRC, m->body_crc);
     put_be32(dst + AT_QUEUE_ID, (uint32_t)m->queue_id);
     put_be32(dst + AT_FLAG, (uint32_t)m->flag);
     message_patch(dst, m->queue_offset, m->position);
@@ -82,6 +81,12 @@ void message_encode(const struct message *m, uint8_t *dst)
     p = copy_to(p, m->topic);
     put_be16(p, (uint16_t)m->properties.len);
     copy_to(p + 2, m->properties);
+}
+
+void message_encode(const struct message *m, uint8_t *dst)
+{
+    message_write(m, dst);
+    put_be32(dst + AT_BODY_CRC, crc32_zlib(m->body.p, m->body.len) & MESSAGE_CRC_MASK);
 }
 
 static inline void host_read(const uint8_t *p, uint32_t more_bytes, const uint8_t **ip, uint32_t *len,
@@ -166,14 +171,14 @@ bool message_seal_holds(const uint8_t *data, const struct message *m)
 
 bool message_body_is_intact(const struct message *m)
 {
-    return (crc32_zlib(m->body.p, m->body.len) & CRC_MASK) == m->body_crc;
+    return (crc32_zlib(m->body.p, m->body.len) & MESSAGE_CRC_MASK) == m->body_crc;
 }
 
 int message_decode(const uint8_t *data, size_t len, bool check_crc, struct message *m)
 {
     if (len < MESSAGE_FIXED_BYTES)
         return ERR_MALFORMED;
-    m->total_size = get_be32(data);
+    m->total_size = m->full_size = get_be32(data);
     uint32_t magic = get_be32(data + 4);
     if (m->total_size < MESSAGE_FIXED_BYTES || m->total_size > len)
         return ERR_MALFORMED;
@@ -200,13 +205,6 @@ int message_decode(const uint8_t *data, size_t len, bool check_crc, struct messa
     return !check_crc || (message_body_is_intact(m) && message_seal_holds(data, m)) ? 0 : ERR_MALFORMED;
 }
 
-struct str message_properties(const uint8_t *data)
-{
-    struct stored s;
-    ENSURE(fields_read(data, get_be32(data), &s));
-    return s.properties;
-}
-
 int stored_next(struct rd *left, struct stored *m, struct err *err)
 {
     uint32_t size = rd_left(left) >= 4 ? get_be32(left->p) : 0;
@@ -221,7 +219,7 @@ int stored_next(struct rd *left, struct stored *m, struct err *err)
         return err_set(err, ERR_MALFORMED, "message of %u bytes whose parts do not fit it", size);
     if (m->queue_offset < 0 || m->queue_offset == INT64_MAX)
         return err_set(err, ERR_MALFORMED, "message at offset %lld of its queue", (long long)m->queue_offset);
-    m->damaged = m->body_crc != 0 && (crc32_zlib(m->body.p, m->body.len) & CRC_MASK) != m->body_crc;
+    m->damaged = m->body_crc != 0 && (crc32_zlib(m->body.p, m->body.len) & MESSAGE_CRC_MASK) != m->body_crc;
     return ERR_OK;
 }
 
@@ -372,7 +370,7 @@ int32_t message_tag_hash(struct str tag)
 }
 
 /* Spreads the eight digits over the bytes of a word, and adds '0' or 'A' - 10 to all of them at once. */
-static void hex_put_32(char *out, uint32_t v)
+static inline void hex_put_32(char *out, uint32_t v)
 {
     const uint64_t ones = UINT64_C(0x0101010101010101);
     uint64_t digits = (v | (uint64_t)v << 16) & UINT64_C(0x0000FFFF0000FFFF);

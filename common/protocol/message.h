@@ -37,7 +37,8 @@
 #define MESSAGE_MAGIC_V2        0xDAA320ABu
 #define MESSAGE_BODY_MAX        (15u * 1024 * 1024) /* With its header it fits a frame of RocketMQ, 16 MiB. */
 #define MESSAGE_PROPERTIES_MAX  32767u
-#define MESSAGE_FIXED_BYTES     91u /* without body, topic, properties; V1, IPv4 */
+#define MESSAGE_FIXED_BYTES     91u         /* without body, topic, properties; V1, IPv4 */
+#define MESSAGE_CRC_MASK        0x7FFFFFFFu /* body_crc is the CRC-32 without its top bit. */
 #define MESSAGE_QUEUE_OFFSET_AT 20u
 #define MESSAGE_POSITION_AT     28u
 #define MESSAGE_ID_CHARS        32u /* offsetMsgId of an IPv4 store host */
@@ -51,6 +52,7 @@
 
 struct message {
     uint32_t total_size;
+    uint32_t full_size; /* Consumers get so many bytes. That is more only for broker/state/base/compact.h. */
     uint32_t body_crc;
     int32_t queue_id, flag, sys_flag, reconsume_times;
     uint64_t queue_offset, position, prepared_offset;
@@ -64,7 +66,9 @@ struct message {
 size_t message_size(const struct message *m);
 /* Write it to dst, message_size bytes. total_size and body_crc are computed. */
 void message_encode(const struct message *m, uint8_t *dst);
-/* The same, with its seal. */
+/* The same with the body_crc that it has. */
+void message_write(const struct message *m, uint8_t *dst);
+/* The same as message_encode, with its seal. */
 void message_encode_sealed(const struct message *m, uint8_t *dst);
 /* Seal messages that stand back to back. */
 void messages_seal(uint8_t *data, size_t len);
@@ -82,8 +86,6 @@ static inline uint64_t message_source_position(const uint8_t *data)
 /* Read the message at the beginning of data, which may be any bytes; total_size says how far it goes. With check_crc
  * the checksum of its body and its seal are compared, too. ERR_MALFORMED. */
 int message_decode(const uint8_t *data, size_t len, bool check_crc, struct message *m) MUSTCHECK;
-/* Returns only the properties, of a message that is known to be well formed. */
-struct str message_properties(const uint8_t *data);
 /* The two comparisons of check_crc, for a message that was decoded from `data` without. */
 bool message_seal_holds(const uint8_t *data, const struct message *m);
 bool message_body_is_intact(const struct message *m);

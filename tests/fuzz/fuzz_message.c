@@ -9,8 +9,10 @@
  */
 #include <stdlib.h>
 
+#include "broker/state/base/compact.h"
 #include "broker/state/state.h"
 #include "broker/state/tables.h"
+#include "common/base/crc.h"
 #include "common/base/log.h"
 #include "common/protocol/message.h"
 #include "tests/lib/memory_checkpoint.h"
@@ -20,9 +22,27 @@
 #define SHARED       254 /* The bytes follow a well-formed message in a shared entry. */
 #define MESSAGE_ROOM 70000
 
+/* The fuzzer would not find the seal, so it is mended. */
+static void try_compact(const uint8_t *data, size_t size)
+{
+    struct message m, expanded, again;
+    if (compact_decode_either(data, size, &m) != 0 || !compact_is(data))
+        return;
+    uint8_t *copy = malloc(m.total_size + COMPACT_GROWTH_MAX);
+    ENSURE(copy != NULL);
+    size_t seal_at = m.total_size - m.body.len - 4;
+    put_le32((uint8_t *)memcpy(copy, data, m.total_size) + seal_at, crc32c(0, data, seal_at));
+    ENSURE(compact_expand(copy, m.total_size, copy, &expanded) == 0 && expanded.total_size == m.full_size);
+    ENSURE(message_decode(copy, m.full_size, false, &again) == 0 && again.total_size == m.full_size);
+    ENSURE(str_eq(again.body, m.body) && str_eq(again.topic, m.topic) &&
+           again.properties.p == expanded.properties.p);
+    free(copy);
+}
+
 static void try_message(const uint8_t *data, size_t size)
 {
     struct message m;
+    try_compact(data, size);
     if (message_decode(data, size, false, &m) != 0)
         return;
     ENSURE(m.total_size <= size);

@@ -32,7 +32,8 @@
 #define LEVEL_QUOTAS    11u /* Topics and users can have quotas. */
 #define LEVEL_READERS   12u /* Readers are replicated state, and changes of history are recorded. */
 #define LEVEL_SHARED    13u /* The sends of one turn share an entry. */
-#define LEVEL_NEWEST    13u /* that this program knows */
+#define LEVEL_COMPACT   14u /* Small messages are stored in the form of compact.h. */
+#define LEVEL_NEWEST    14u /* that this program knows */
 
 /* What apply refuses to go beyond, so that no client can fill the memory of all replicas. */
 struct limits {

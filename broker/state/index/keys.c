@@ -48,12 +48,12 @@ static void add(struct state *s, const struct topic *t, struct str key, struct i
 }
 
 void keys_add(struct state *s, const struct topic *t, const struct message_labels *labels,
-              struct index_row row)
+              struct index_row row, uint32_t full_size)
 {
     if (labels->id.len > 0)
         add(s, t, labels->id, row);
     struct str keys = labels->keys, key;
-    for (uint32_t rows = 1; rows < row.size / KEY_BYTES_PER_ROW && message_next_key(&keys, &key); rows++)
+    for (uint32_t rows = 1; rows < full_size / KEY_BYTES_PER_ROW && message_next_key(&keys, &key); rows++)
         add(s, t, key, row);
 }
 

@@ -28,11 +28,8 @@ bool block_valid(const uint8_t *data, uint64_t uid, uint32_t number)
            get_le32(data + BLOCK_TRAILER_AT + 12) == crc32c(0, data, BLOCK_TRAILER_AT + 12);
 }
 
-static void mark_dirty(struct state *s, const struct topic_rec *t, uint32_t queue_id, struct queue *q)
+static void add_dirty(struct state *s, const struct topic_rec *t, uint32_t queue_id, struct queue *q)
 {
-    s->dirty_bytes += ROW_BYTES;
-    if (q->dirty)
-        return;
     q->dirty = true;
     if (s->journal.full || s->level < LEVEL_SEARCH)
         q->saved_rows = 0;
@@ -42,6 +39,13 @@ static void mark_dirty(struct state *s, const struct topic_rec *t, uint32_t queu
         s->dirty_queues = mem_resize(s->dirty_queues, s->dirty_cap, sizeof *s->dirty_queues);
     }
     s->dirty_queues[s->dirty_count++] = queue_uid(t->t.uid, queue_id);
+}
+
+static inline void mark_dirty(struct state *s, const struct topic_rec *t, uint32_t queue_id, struct queue *q)
+{
+    s->dirty_bytes += ROW_BYTES;
+    if (!q->dirty)
+        add_dirty(s, t, queue_id, q);
 }
 
 void queue_forget(struct state *s, const struct topic_rec *t, uint32_t queue_id, struct queue *q,
@@ -96,16 +100,24 @@ static void tail_to_block(struct state *s, const struct topic_rec *t, uint32_t q
     delta_block(&s->delta, ref.slot, data);
 }
 
+/* Returns how many rows the tail has now. */
+static inline uint32_t add_row(struct queue *q, struct index_row row)
+{
+    uint32_t at = tail_rows(q);
+    if (!q->tail || (q->max < ROWS_PER_BLOCK && tail_room(q->max + 1) > tail_room(q->max)))
+        q->tail = mem_resize(q->tail, tail_room(q->max + 1), sizeof *q->tail);
+    q->tail[at] = row;
+    q->store_ms = row.store_ms;
+    q->max++;
+    uint64_t digest = digest_u64(q->digest, row.position);
+    digest = digest_u64(digest, (uint64_t)row.size << 32 | (uint32_t)row.tag_hash);
+    q->digest = digest_u64(digest, row.store_ms);
+    return at + 1;
+}
+
 void tail_add(struct queue *q, struct index_row row)
 {
-    q->store_ms = row.store_ms;
-    if (!q->tail || tail_room(q->max + 1) > tail_room(q->max))
-        q->tail = mem_resize(q->tail, tail_room(q->max + 1), sizeof *q->tail);
-    q->tail[tail_rows(q)] = row;
-    q->max++;
-    q->digest = digest_u64(q->digest, row.position);
-    q->digest = digest_u64(q->digest, (uint64_t)row.size << 32 | (uint32_t)row.tag_hash);
-    q->digest = digest_u64(q->digest, row.store_ms);
+    (void)add_row(q, row);
 }
 
 void queue_append(struct state *s, struct topic_rec *t, uint32_t queue_id, struct index_row row)
@@ -113,8 +125,7 @@ void queue_append(struct state *s, struct topic_rec *t, uint32_t queue_id, struc
     struct queue *q = &t->queues[queue_id];
     if (s->level < LEVEL_SEARCH && row.store_ms < q->store_ms)
         row.store_ms = q->store_ms;
-    tail_add(q, row);
-    if (tail_rows(q) == ROWS_PER_BLOCK) {
+    if (add_row(q, row) == ROWS_PER_BLOCK) {
         tail_to_block(s, t, queue_id, q);
         /* At most two, because this is on the way of a message; that is enough, since they are made one at a time. */
         uint32_t blocks = 2;

@@ -140,15 +140,18 @@ const struct quota *state_quota(const struct state *s, struct str subject)
     return (const struct quota *)sorted_find(&s->quotas, subject);
 }
 
-const struct quota *state_quota_of(const struct state *s, const char *prefix, struct str name)
+static const struct quota *find_by_parts(const struct state *s, const char *prefix, struct str name)
 {
-    if (s->quotas.count == 0 || name.len == 0)
-        return NULL;
     char subject[QUOTA_SUBJECT_SIZE];
     struct wr w = wr_of(subject, sizeof subject);
     wr_bytes(&w, prefix, strlen(prefix));
     wr_bytes(&w, name.p, name.len);
     return w.full ? NULL : state_quota(s, (struct str){subject, strlen(prefix) + name.len});
+}
+
+const struct quota *state_quota_of(const struct state *s, const char *prefix, struct str name)
+{
+    return s->quotas.count > 0 && name.len > 0 ? find_by_parts(s, prefix, name) : NULL;
 }
 
 const struct quota *state_quota_after(const struct state *s, struct str subject)

@@ -33,6 +33,7 @@
  * A full block is packed. It keeps 64 bits of a name, and the bucket stands for 18 more. So with the default window,
  * one search in 2^61 takes a new message for a repetition.
  */
+#include "broker/state/base/compact.h"
 #include "broker/state/base/packed_rows.h"
 #include "broker/state/internal.h"
 #include "common/auth/sha256.h"
@@ -107,27 +108,37 @@ static uint64_t known(const struct repeats *r)
 
 /* The UNIQ_KEYs of the messages of a send, one after the other. */
 struct unique_keys {
-    struct str rest; /* the messages that are still to come, `m` first */
-    struct message m;
+    struct str rest; /* the messages that are still to come; the next three are of the first of them */
+    struct str key;
+    uint32_t size, body_crc;
 };
+
+static struct unique_keys keys_of(struct str messages, const struct message *first, struct str key)
+{
+    return (struct unique_keys){messages, key, first->total_size, first->body_crc};
+}
+
+static struct unique_keys read_keys(struct str messages)
+{
+    struct message m;
+    int rc = compact_decode_either((const uint8_t *)messages.p, messages.len, &m);
+    ENSURE(rc == 0);
+    return keys_of(messages, &m, message_property(m.properties, PROP_UNIQ_KEY));
+}
 
 /* False: there are no more, or a message has none; then `rest` is not empty. */
 static inline bool next_key(struct unique_keys *keys, struct str *key)
 {
-    if (keys->rest.len == 0)
+    if (keys->rest.len == 0 || keys->key.len == 0)
         return false;
-    *key = message_property(keys->m.properties, PROP_UNIQ_KEY);
-    if (key->len == 0)
-        return false;
-    keys->rest = (struct str){keys->rest.p + keys->m.total_size, keys->rest.len - keys->m.total_size};
-    if (keys->rest.len > 0) {
-        int rc = message_decode((const uint8_t *)keys->rest.p, keys->rest.len, false, &keys->m);
-        ENSURE(rc == 0);
-    }
+    *key = keys->key;
+    keys->rest = (struct str){keys->rest.p + keys->size, keys->rest.len - keys->size};
+    if (keys->rest.len > 0)
+        *keys = read_keys(keys->rest);
     return true;
 }
 
-static struct name quick_name(struct unique_keys *keys, uint64_t where)
+static inline struct name quick_name(struct unique_keys *keys, uint64_t where)
 {
     uint64_t a = digest_u64(DIGEST_SEED, where), b = digest_u64(~DIGEST_SEED, where);
     for (struct str key; next_key(keys, &key);) {
@@ -155,23 +166,22 @@ static struct name safe_name(struct unique_keys *keys, uint64_t where)
 
 /* One name for all messages of the send together, so a batch repeats only the same batch: in another one the message
  * may be among others that are new and must be stored. False: a message has no UNIQ_KEY. */
-static bool name_of(const struct entry *e, const struct message *first, uint64_t where, bool safe,
-                    struct name *name)
+static bool name_of(const struct unique_keys *all, uint64_t where, bool safe, struct name *name)
 {
-    struct unique_keys keys = {e->messages, *first};
+    struct unique_keys keys = *all;
     *name = safe ? safe_name(&keys, where) : quick_name(&keys, where);
     return keys.rest.len == 0;
 }
 
 /* Returns what the bodies add to the `where` of a name: bits that its topic and kind leave free, or 0. */
-static uint64_t body_part(const struct state *s, const struct entry *e, const struct message *first)
+static uint64_t body_part(const struct state *s, const struct unique_keys *all, const struct message *first)
 {
     if (!(first->sys_flag & MESSAGE_BY_BODY) || s->level < LEVEL_READERS)
         return 0;
-    struct unique_keys keys = {e->messages, *first};
+    struct unique_keys keys = *all;
     uint64_t digest = DIGEST_SEED;
-    uint32_t crc = keys.m.body_crc;
-    for (struct str key; next_key(&keys, &key); crc = keys.m.body_crc)
+    uint32_t crc = keys.body_crc;
+    for (struct str key; next_key(&keys, &key); crc = keys.body_crc)
         digest = digest_u64(digest, crc);
     return (digest | 1) << 33;
 }
@@ -342,8 +352,8 @@ static bool is_over(const struct state *s, const struct repeat_row *half)
     return outcome == HALF_ROLLED_BACK || outcome == HALF_GIVEN_UP;
 }
 
-bool repeat_found(struct state *s, const struct entry *e, const struct message *m, const struct topic_rec *t,
-                  bool half)
+bool repeat_found(struct state *s, const struct entry *e, const struct message *m, struct str id,
+                  const struct topic_rec *t, bool half)
 {
     struct state_result *result = &s->result;
     struct name name, other;
@@ -354,18 +364,19 @@ bool repeat_found(struct state *s, const struct entry *e, const struct message *
         return false;
     }
     const struct repeats *r = &s->repeats;
-    uint64_t plain_where = (uint64_t)half << 32 | t->t.uid, where = plain_where | body_part(s, e, m);
+    const struct unique_keys keys = keys_of(e->messages, m, id);
+    uint64_t plain_where = (uint64_t)half << 32 | t->t.uid, where = plain_where | body_part(s, &keys, m);
     bool again = m->sys_flag & MESSAGE_AGAIN, safe = makes_safe_names(s);
-    if (!name_of(e, m, where, safe, &name))
+    if (!name_of(&keys, where, safe, &name))
         return false;
     if (again)
         catch_up(&s->repeats);
     struct repeat_row row;
     bool found = may_be_known(r, &name, again) && find(r, &name, again, &row);
-    if (!found && has_quick_names_left(s) && name_of(e, m, where, false, &other))
+    if (!found && has_quick_names_left(s) && name_of(&keys, where, false, &other))
         found = may_be_known(r, &other, again) && find(r, &other, again, &row);
     /* The first attempt may have been stored below LEVEL_READERS. */
-    if (!found && again && where != plain_where && name_of(e, m, plain_where, safe, &other))
+    if (!found && again && where != plain_where && name_of(&keys, plain_where, safe, &other))
         found = may_be_known(r, &other, again) && find(r, &other, again, &row);
     if (found && !(half && is_over(s, &row))) {
         result->repeated = true;
@@ -385,14 +396,15 @@ bool repeat_is_possible(const struct state *s, const struct entry *e, const stru
                         const struct topic_rec *t)
 {
     struct name name;
-    uint64_t where = t->t.uid | body_part(s, e, m);
-    if (!(m->sys_flag & MESSAGE_ONCE) || !name_of(e, m, where, makes_safe_names(s), &name))
+    const struct unique_keys keys = keys_of(e->messages, m, message_property(m->properties, PROP_UNIQ_KEY));
+    uint64_t where = t->t.uid | body_part(s, &keys, m);
+    if (!(m->sys_flag & MESSAGE_ONCE) || !name_of(&keys, where, makes_safe_names(s), &name))
         return false;
     /* The first attempt may be in an entry that is not applied yet. No filter knows it then. */
     if (m->sys_flag & MESSAGE_AGAIN)
         return true;
     return may_be_known(&s->repeats, &name, false) ||
-           (has_quick_names_left(s) && name_of(e, m, where, false, &name) &&
+           (has_quick_names_left(s) && name_of(&keys, where, false, &name) &&
             may_be_known(&s->repeats, &name, false));
 }
 

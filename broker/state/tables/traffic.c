@@ -27,8 +27,8 @@ void traffic_note(struct state *s, struct topic_rec *t, const struct message *m)
     if (m && m->store_ms >= list->from_ms) {
         struct traffic *row = &list->rows[t->traffic_at - 1];
         row->messages++;
-        row->bytes += m->total_size;
-        for (uint32_t i = 0; i < TRAFFIC_SIZES && m->total_size > traffic_sizes[i]; i++)
+        row->bytes += m->full_size;
+        for (uint32_t i = 0; i < TRAFFIC_SIZES && m->full_size > traffic_sizes[i]; i++)
             row->larger[i]++;
     }
 }

@@ -16,6 +16,7 @@
 #include "tests/sim/checks/forgetting.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/checks/later_history.h"
+#include "tests/sim/checks/logged.h"
 #include "tests/sim/checks/monitors.h"
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/clients/draining.h"
@@ -400,7 +401,7 @@ static void tell_histories(struct checks *c, struct replica *r, const struct dl_
     resets_on_apply(c->w->resets, r, e);
     draining_on_apply(c->w->draining, r, e);
     bool has_messages = command_is_messages(e->kind);
-    if (has_messages && (message_decode(dl_entry_body(e), dl_entry_body_len(e), true, &m) != 0 ||
+    if (has_messages && (logged_read(dl_entry_body(e), dl_entry_body_len(e), &m) != 0 ||
                          m.queue_id >= (int32_t)SIM_QUEUES_MAX)) {
         world_fail(c->w, "B3: n%u applies a message that cannot be read", replica_id(r) - 1);
         return;

@@ -9,6 +9,7 @@
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "tests/sim/checks/forgetting.h"
+#include "tests/sim/checks/logged.h"
 #include "tests/sim/checks/roster.h"
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/faults/rot.h"
@@ -381,8 +382,8 @@ static void check_is_there(struct history *h, struct replica *r, uint64_t id, co
     int rc = dl_store_read(replica_store(r), row->position, row->size, b->data, &from_file);
     if (from_file && rot_may_have(h->w->rot, r)) /* a pull must refuse such bytes: B3 */
         rc = ERR_AGAIN;
-    if ((rc != 0 && rc != ERR_AGAIN) || (rc == 0 && (message_decode(b->data, row->size, true, &m) != 0 ||
-                                                     !is_intact(message_at(h, id), id, &m))))
+    if ((rc != 0 && rc != ERR_AGAIN) ||
+        (rc == 0 && (logged_read(b->data, row->size, &m) != 0 || !is_intact(message_at(h, id), id, &m))))
         world_fail(h->w, "B4: n%u shows message %llu at position %llu, and cannot read it there: %s",
                    replica_id(r) - 1, (unsigned long long)id, (unsigned long long)row->position,
                    err_text(rc));

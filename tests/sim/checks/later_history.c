@@ -10,6 +10,7 @@
 #include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"
 #include "tests/sim/checks/history.h"
+#include "tests/sim/checks/logged.h"
 #include "tests/sim/checks/monitors.h"
 #include "tests/sim/checks/roster.h"
 #include "tests/sim/faults/rot.h"
@@ -255,8 +256,7 @@ static void count_moved(struct later_history *h, const struct dl_entry *e)
 static bool is_of_plain_topic(const struct dl_entry *e)
 {
     struct message m;
-    return command_is_messages(e->kind) &&
-           message_decode(dl_entry_body(e), dl_entry_body_len(e), false, &m) == 0 &&
+    return command_is_messages(e->kind) && logged_read(dl_entry_body(e), dl_entry_body_len(e), &m) == 0 &&
            str_is(m.topic, SIM_TOPIC);
 }
 

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "tests/sim/checks/logged.h"
 #include "tests/sim/replica/replica.h"
 
 struct monitor {
@@ -56,8 +57,7 @@ bool queue_watch_next(struct queue_watch *watch, struct world *w, struct replica
     if (rc == 0 && row.position >= e->pos + e->len && row.position < state_place(replica_state(r)).end)
         return false; /* A later send of the same shared entry has brought it. */
     uint64_t at = rc == 0 ? row.position - e->pos - DL_RECORD_HEAD : UINT64_MAX;
-    if (at >= dl_entry_body_len(e) ||
-        message_decode(dl_entry_body(e) + at, dl_entry_body_len(e) - at, true, m) != 0) {
+    if (at >= dl_entry_body_len(e) || logged_read(dl_entry_body(e) + at, dl_entry_body_len(e) - at, m) != 0) {
         world_fail(w, "B4: entry %" PRIu64 " brings a row to %s and no message for it", e->index,
                    watch->topic);
         return false;

@@ -3,6 +3,7 @@
 
 #include "common/base/mem.h"
 #include "tests/lib/chance.h"
+#include "tests/sim/checks/logged.h"
 #include "tests/sim/clients/channel.h"
 #include "tests/sim/world/ring.h"
 
@@ -47,7 +48,7 @@ void draining_on_apply(struct draining *d, struct replica *r, const struct dl_en
     struct message m;
     for (uint32_t at = copies ? CARRYING_HEAD + get_le32(body) : 0; at < dl_entry_body_len(e);
          at += m.total_size) {
-        if (message_decode(body + at, dl_entry_body_len(e) - at, true, &m) != 0) {
+        if (logged_read(body + at, dl_entry_body_len(e) - at, &m) != 0) {
             world_fail(d->w, "B3: n%u applies a message that cannot be read", replica_id(r) - 1);
             return;
         }

@@ -436,7 +436,10 @@ static void newest(const char *topic, uint32_t queue_id, char text[24], struct m
     ck_assert_int_eq(
         state_rows(rig.f.state, str_of(topic), queue_id, rig_end_of(topic, queue_id) - 1, 1, &row, &n), 0);
     snprintf(text, 24, "%llu", (unsigned long long)row.position);
-    ck_assert_int_eq(message_decode(rig.log + row.position, row.size, true, m), 0);
+    static uint8_t expanded[COMPACT_MAX_BYTES + COMPACT_GROWTH_MAX];
+    const uint8_t *data = rig.log + row.position;
+    ck_assert(compact_is(data) ? compact_expand(data, row.size, expanded, m) == 0 && message_body_is_intact(m)
+                               : message_decode(data, row.size, true, m) == 0);
     m->position = row.position;
 }
 

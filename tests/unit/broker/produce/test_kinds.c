@@ -22,7 +22,7 @@
 #define send_with(properties, ...) (ask_send(properties, __VA_ARGS__), await_answer())
 #define queue_of(code)             ((code) == RC_SUCCESS ? rig_number(ASKED, "queueId") : -1)
 
-/* Returns the last message of a queue. It is lent from the log. */
+/* Returns the last message of a queue. It is lent until the next call. */
 static struct message last_of(const char *topic, uint32_t queue_id)
 {
     struct index_row row;
@@ -30,7 +30,11 @@ static struct message last_of(const char *topic, uint32_t queue_id)
     uint32_t count;
     ck_assert(state_rows(rig.f.state, str_of(topic), queue_id, rig_end_of(topic, queue_id) - 1, 1, &row,
                          &count) == 0);
-    ck_assert_int_eq(message_decode(rig.log + row.position, row.size, true, &m), 0);
+    static uint8_t expanded[COMPACT_MAX_BYTES + COMPACT_GROWTH_MAX];
+    const uint8_t *data = rig.log + row.position;
+    ck_assert(compact_is(data)
+                  ? compact_expand(data, row.size, expanded, &m) == 0 && message_body_is_intact(&m)
+                  : message_decode(data, row.size, true, &m) == 0);
     return m;
 }
 

@@ -1,0 +1,160 @@
+/* test_compact_sends.c - from LEVEL_COMPACT on small messages take less of the log, and no client can tell. */
+#include "common/protocol/lite.h"
+#include "tests/unit/broker/front/backlog_rig.h"
+#include "tests/unit/broker/front/clocked_rig.h"
+
+#define ID "UNIQ_KEY\1A1\2"
+
+static const struct {
+    const char *properties;
+    size_t body_bytes;
+    bool is_compact;
+} sends[] = {
+    {ID, 1, true},
+    {ID "TAGS\1a\2KEYS\1k", 3000, true},
+    {ID, 5000, false},
+    {ID "CLUSTER\1other\2", 1, false},
+    {ID PROP_DURABILITY "\1async\2", 200, true},
+};
+
+static void send_all(void)
+{
+    static const char body[5000];
+    for (int i = 0; i < COUNT(sends); i++) {
+        rig_again(ASKED);
+        rig_ask_body(ASKED, SEND_MESSAGE, (struct str){body, sends[i].body_bytes},
+                     SEND_FIELDS("T", "0", sends[i].properties), NULL);
+        succeeds(await_answer());
+        expect_field(rig_answer(ASKED), "transactionId", "A1");
+    }
+    rig_settle();
+}
+
+static void raise_level(void)
+{
+    rig.members_level = LEVEL_COMPACT;
+    level_look(&rig.f);
+    rig_settle();
+    ck_assert_uint_eq(state_level(rig.f.state), LEVEL_COMPACT);
+}
+
+static struct index_row row_at(uint64_t offset)
+{
+    struct index_row row;
+    uint32_t count;
+    ck_assert_int_eq(state_rows(rig.f.state, STR("T"), 0, offset, 1, &row, &count), 0);
+    return row;
+}
+
+/* The queue has each of `sends` in RocketMQ's form, and then again as the newer level stores it. */
+static void begin(void)
+{
+    begin_clocked_at(LEVEL_COMPACT - 1, 1);
+    send_all();
+    raise_level();
+    send_all();
+}
+
+static struct str pulled_message(uint32_t number)
+{
+    struct str all = rig_answer(ASKED)->body;
+    for (; number > 0; number--)
+        all = (struct str){all.p + get_be32(all.p), all.len - get_be32(all.p)};
+    ck_assert_uint_gt(all.len, 0);
+    return (struct str){all.p, get_be32(all.p)};
+}
+
+START_TEST(a_pull_gets_the_same_bytes_from_both_forms)
+{
+    rig.cold = _i;
+    rig_again(ASKED);
+    rig_ask(ASKED, PULL_MESSAGE, PULL_FIELDS("T", "0", "0", "4", "*"));
+    rig_settle();
+    if (_i)
+        rig_read_done(0);
+    succeeds(await_answer());
+    for (uint32_t i = 0; i < COUNT(sends); i++) {
+        struct str old = pulled_message(i), new = pulled_message(COUNT(sends) + i);
+        struct index_row row = row_at(COUNT(sends) + i);
+        ck_assert(!compact_is(rig.log + row_at(i).position));
+        ck_assert(compact_is(rig.log + row.position) == sends[i].is_compact);
+        ck_assert_uint_eq(new.len, old.len);
+        ck_assert(sends[i].is_compact ? row.size + 70 < new.len : row.size == new.len);
+        ck_assert_mem_eq(new.p, old.p, MESSAGE_QUEUE_OFFSET_AT);
+        ck_assert_uint_eq(get_be64(new.p + MESSAGE_QUEUE_OFFSET_AT), COUNT(sends) + i);
+        ck_assert_uint_eq(get_be64(new.p + MESSAGE_POSITION_AT), row.position);
+        ck_assert_mem_eq(new.p + MESSAGE_POSITION_AT + 8, old.p + MESSAGE_POSITION_AT + 8,
+                         new.len - MESSAGE_POSITION_AT - 8);
+    }
+}
+END_TEST
+
+START_TEST(a_message_is_found_by_its_position)
+{
+    succeeds(pull("g", "T", 0, COUNT(sends)));
+    struct buf *pulled_bytes = buf_copy(pulled_message(0).p, pulled_message(0).len);
+    succeeds(call(VIEW_MESSAGE_BY_ID, "offset", text(row_at(COUNT(sends)).position)));
+    ck_assert(str_eq(rig_answer(ASKED)->body, buf_str(pulled_bytes)));
+    buf_unref(pulled_bytes);
+}
+END_TEST
+
+START_TEST(the_byte_limit_of_a_pull_counts_what_is_delivered)
+{
+    succeeds(pull("g", "T", 0, COUNT(sends)));
+    rig.settings.pull_bytes_max = (int64_t)(pulled_message(0).len + pulled_message(1).len) - _i;
+    succeeds(pull("g", "T", 0, COUNT(sends)));
+    ck_assert_int_eq(rig_number(ASKED, "nextBeginOffset"), COUNT(sends) + 2 - _i);
+    ck_assert_int_le(rig_answer(ASKED)->body.len, rig.settings.pull_bytes_max);
+}
+END_TEST
+
+START_TEST(a_damaged_compact_message_is_not_delivered)
+{
+    struct index_row row = row_at(COUNT(sends));
+    rig.log[row.position + (_i ? row.size - 1 : COMPACT_FIXED_BYTES)] ^= 1;
+    rig.cold = true;
+    rig_again(ASKED);
+    rig_ask(ASKED, PULL_MESSAGE, PULL_FIELDS("T", "0", text(COUNT(sends)), "4", "*"));
+    rig_settle();
+    rig_read_done(0);
+    refused(await_answer(), "damaged");
+}
+END_TEST
+
+static void keep_code(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    (void)e;
+    ck_assert_int_eq(err, 0);
+    *(int32_t *)ctx = r->code;
+}
+
+/* An older program takes it for malformed, and all replicas must agree. */
+START_TEST(apply_refuses_the_form_below_its_level_and_for_light_queues)
+{
+    begin_clocked_at(_i == 0 ? LEVEL_COMPACT - 1 : LEVEL_COMPACT, 1);
+    const struct message m = {.topic = STR("T"), .body = STR("x"), .sys_flag = _i == 1 ? SYS_DISPATCH : 0};
+    const struct added_properties added = {STR("r"), STR("c"), false};
+    int32_t code = -1;
+    propose_buf(rig.f.proposals, CMD_MESSAGES,
+                new_message_entry(&(struct new_message){&m, &added, compact_size(&m, &added)}), keep_code,
+                &code);
+    rig_settle();
+    ck_assert_int_eq(code, _i == 2 ? 0 : RC_MESSAGE_ILLEGAL);
+    end_clocked();
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("compact_sends");
+    TCase *tc = clocked_case(suite, begin);
+    tcase_add_loop_test(tc, a_pull_gets_the_same_bytes_from_both_forms, 0, 2);
+    tcase_add_test(tc, a_message_is_found_by_its_position);
+    tcase_add_loop_test(tc, the_byte_limit_of_a_pull_counts_what_is_delivered, 0, 2);
+    tcase_add_loop_test(tc, a_damaged_compact_message_is_not_delivered, 0, 2);
+    tc = tcase_create("apply");
+    tcase_add_loop_test(tc, apply_refuses_the_form_below_its_level_and_for_light_queues, 0, 3);
+    suite_add_tcase(suite, tc);
+    return rig_main(suite);
+}
