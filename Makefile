@@ -74,7 +74,9 @@ WARNINGS := -Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototy
 
 # Assertions (common/base/ensure.h) are on in every flavour.
 # _FORTIFY_SOURCE warns when nothing is optimised; some compilers define it themselves.
-flavour_release := $(if $(filter -O1 -O2 -O3 -Os,$(CFLAGS)),-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+flavour_release := $(if $(filter -O1 -O2 -O3 -Os,$(CFLAGS)),-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2) -fno-plt
+# GCC for x86 would clear and copy structs with `rep` instructions, which are slow for a few hundred bytes.
+flavour_release += $(shell $(CC) -mstringop-strategy=libcall -E - </dev/null >/dev/null 2>&1 && echo -mstringop-strategy=libcall)
 # -O1 -g1 compiles a third faster than -O2 -g, and reports still name files and lines. For a debugger, say -Og -g.
 # At -O1 GCC knows less about values and gives false warnings, so two kinds are errors in the release build only.
 SANITIZER_CFLAGS ?= -O1 -g1 $(if $(findstring clang,$(CC)),,-Wno-error=format-truncation -Wno-error=restrict)
@@ -182,13 +184,20 @@ COMMIT ?= $(shell { test -e .git && git rev-parse HEAD || cat deploy/archive-com
 $(B)/gen/commit.c: FORCE
 	$(if $(or $(COMMIT),$(if $(wildcard $@),,none)),$(call remember,const char version_commit[] = "$(or $(COMMIT),unknown)";))
 
-# $(call installed,name,main.c and friends,rooms): a program that `make install` installs, if its source is there.
+# $(call installed,name,main.c and friends,rooms,more link flags): a program that `make install` installs, if its source is there.
 define installed
 PROGRAMS += $(B)/bin/$1
-$(call program,bin/$1,$(2:%.c=$(B)/obj/%.o) $(B)/obj/gen/commit.o,$3)
+$(call program,bin/$1,$(2:%.c=$(B)/obj/%.o) $(B)/obj/gen/commit.o,$3,$4)
 endef
 $(if $(wildcard nameserver/main.c),$(eval $(call installed,mqnamesrv,nameserver/main.c,$(call with_below,nameserver))))
-$(if $(wildcard broker/main.c),$(eval $(call installed,mqbroker,broker/main.c,$(BROKER_ROOMS))))
+# Objects come before archives, so these take the place of the usual ones. clang would need another linker.
+include broker/send_path.mk
+NO_LTO := $(filter-out release,$(FLAVOUR))$(wildcard $(B)/mutated)$(findstring clang,$(shell $(CC) --version))
+BROKER_LTO := $(if $(NO_LTO),,$(if $(filter -O2 -O3,$(CFLAGS)),$(SEND_PATH:%.c=$(B)/lto/%.o)))
+LTO_CFLAGS := $(ALL_CFLAGS) -w -O3 -flto=2 --param max-inline-insns-auto=100 --param inline-unit-growth=100
+$(B)/lto/%.o: %.c $(B)/flags
+	$(call say,CC,$<) mkdir -p $(@D) && $(CC) $(ALL_CPPFLAGS) $(LTO_CFLAGS) -MMD -MP -c -o $@ $<
+$(eval $(call installed,mqbroker,broker/main.c $(BROKER_LTO),$(BROKER_ROOMS),$(if $(BROKER_LTO),$$(LTO_CFLAGS))))
 $(eval $(call installed,mqrecover,$(wildcard broker/recovery/*.c),$(BROKER_ROOMS)))
 $(eval $(call installed,mqconsole,console/main.c,$(call with_below,console)))
 $(eval $(call installed,mqmigrate,$(wildcard tools/mqmigrate/*.c),$(call with_below,migrate)))
@@ -331,7 +340,7 @@ tests system-test-programs: $(FRAGILE)
 
 # Programs that measure: bench/<name>.c each.
 BENCHES := $(patsubst bench/%.c,$(B)/bin/%,$(wildcard bench/*.c))
-$(foreach t,$(BENCHES:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/bench/$(notdir $t).o,client $(BROKER_ROOMS))))
+$(foreach t,$(BENCHES:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/bench/$(notdir $t).o,tools client $(BROKER_ROOMS))))
 
 $(B)/bin/small_map.so: bench/preload/small_map.c $(B)/flags
 	$(call say,LINK,$@) mkdir -p $(@D) && $(CC) -std=c11 $(ALL_CPPFLAGS) $(WARNINGS) $(CFLAGS) -shared -fPIC -o $@ $<
@@ -477,7 +486,7 @@ bench: all packages $(BENCHES) $(B)/bin/small_map.so ## measure, with the raw di
 	bench/run.sh
 
 .PHONY: bench-peers
-bench-peers: packages $(addprefix $(B)/bin/,mqbroker mqnamesrv mqadmin mqperf) $(PEER_PROGRAMS) ## compare with RocketMQ, Kafka and NATS: SYSTEMS= LOADS= REPETITIONS=5 RUN_SECONDS=12
+bench-peers: packages $(addprefix $(B)/bin/,mqbroker mqnamesrv mqadmin mqperf grpcload) $(PEER_PROGRAMS) ## compare with RocketMQ, Kafka and NATS: SYSTEMS= LOADS= REPETITIONS=5 RUN_SECONDS=12
 	python3 -B bench/peers/compare.py
 
 demo: all ## cluster up, leader killed under load, verdict; with KEEP=1 cluster and console stay up

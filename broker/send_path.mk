@@ -1,0 +1,15 @@
+# The files that every send passes. mqbroker gets them optimized across each other, which saves a tenth of a send's
+# instructions. Doing that for all its files would gain little more, and make each link take over a minute.
+SEND_PATH := $(call sources,broker/request broker/produce broker/state/base) \
+  $(addprefix broker/,hooks.c front/front.c quota/throttle.c remoting/handle_send.c retention/disk_space.c \
+    retention/retention.c service/admission.c service/create.c service/level.c) \
+  $(addprefix broker/state/,messages.c state.c index/keys.c index/qindex.c quota/quotas.c tables/age.c tables/append.c \
+    tables/repeats.c tables/topics.c tables/traffic.c) \
+  $(addprefix broker/grpc/,messaging.c methods.c send_message.c send_wire.c submission.c core/arena.c core/bridge.c \
+    core/call.c core/sessions.c core/usage.c core/values.c) \
+  $(addprefix common/base/,bytes.c clock.c crc.c jsonstr.c outq.c) \
+  $(addprefix common/protocol/,known_properties.c message.c remoting.c remoting_note.c send_header.c send_response.c unsupported.c) \
+  $(addprefix common/net/,conn.c conn_io.c conn_net.c stand_in.c) \
+  $(addprefix common/rpc/,client_handle.c dispatch.c stored_reply.c turns.c) \
+  $(addprefix common/grpc/,grpc_call.c grpc_connection.c grpc_proxy.c grpc_record.c grpc_session.c grpc_wire.c) \
+  common/audit/audit.c common/audit/audit_codes.c dledger/node_propose.c
