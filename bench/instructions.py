@@ -93,15 +93,17 @@ def await_service(broker: subprocess.Popen[bytes], log: Path) -> None:
         time.sleep(0.5)
 
 
-def instructions(name: str, load: Callable[[int], None], stored: int) -> float:
-    """Returns the loop's instructions for each message of `load`, on a new broker that has `stored` messages."""
+def instructions(name: str, load: Callable[[int], None], stored: int, threads: int) -> float:
+    """Returns the loop's instructions for each message of `load`, on a new broker that has `stored` messages.
+
+    `threads` is its serverSelectorThreads."""
     folder = ROOT / name
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     (folder / "namesrv.conf").write_text(f"listenPort={NAMESRV_PORT}\n")
     (folder / "broker.conf").write_text(
         f"brokerName=b\nbrokerIP1=127.0.0.1\nlistenPort={PORT}\ngrpcServerPort={GRPC_PORT}\nhttpPort={HTTP_PORT}\n"
-        f"namesrvAddr={ADDRESS}\nstorePathRootDir={folder / 'store'}\n")
+        f"namesrvAddr={ADDRESS}\nstorePathRootDir={folder / 'store'}\nserverSelectorThreads={threads}\n")
     with (started(folder / "namesrv.log", program("mqnamesrv"), "-c", folder / "namesrv.conf", HOME=str(folder)),
           started(folder / "broker.log", "valgrind", "--tool=callgrind", "--separate-threads=yes", "--instr-atstart=no",
                   f"--callgrind-out-file={folder / 'profile'}", program("mqbroker"), "-c", folder / "broker.conf",
@@ -123,10 +125,13 @@ def section() -> None:
     if not shutil.which("valgrind"):
         report.miss("valgrind is not installed")
         return
-    for name, title, load, stored, budget in (
-        ("send", "send of 128 B", send, WARM_UP, 8500),
-        ("json", "the same with Java's JSON header", send_as_java, WARM_UP, 10800),
-        ("grpc", "gRPC send of 1 KiB", grpc_send, WARM_UP, 40900),
-        ("pull", "pull of 128 B", pull, MESSAGES, 3300),
+    for name, title, load, stored, threads, budget in (
+        ("send", "send of 128 B", send, WARM_UP, -1, 6000),
+        ("json", "the same with Java's JSON header", send_as_java, WARM_UP, -1, 7400),
+        ("grpc", "gRPC send of 1 KiB", grpc_send, WARM_UP, -1, 28700),
+        ("pull", "pull of 128 B", pull, MESSAGES, -1, 3300),
+        ("send-thread", "send of 128 B, with a network thread", send, WARM_UP, 1, 5200),
+        ("json-thread", "JSON header, with a network thread", send_as_java, WARM_UP, 1, 4900),
+        ("grpc-thread", "gRPC send, with a network thread", grpc_send, WARM_UP, 1, 10900),
     ):
-        report.figure(title, instructions(name, load, stored), "a message", most=budget)
+        report.figure(title, instructions(name, load, stored, threads), "a message", most=budget)
