@@ -7,6 +7,7 @@
  * the topic's name. A run ends after SECONDS or COUNT messages, and prints one line of JSON.
  *
  *     send       sends 1 KiB in each call
+ *     send-timed does the same, and prints a line each second, as mqperf does
  *     receive    receives batches and acknowledges each message in a call of its own, as the SDKs do
  *     redeliver  receives COUNT messages one by one, acknowledges none, and times their second delivery
  *     idle       prints its line when all clients are announced, and keeps them connected for SECONDS
@@ -27,6 +28,7 @@
 #include "common/base/buf.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "tools/common_hist.h"
 
 #define SERVICE        "/apache.rocketmq.v2.MessagingService/"
 #define BODY_BYTES     1024
@@ -71,6 +73,7 @@ static struct {
     uint64_t start_us, end_us, last_done_us;
     uint64_t *due_us; /* For each message of a redelivery run, this is the earliest end of its lease. */
     double *late_ms;
+    struct hist latency_us;
 } load;
 
 /* ---- requests ---- */
@@ -283,6 +286,7 @@ static int on_stream_close(nghttp2_session *session, int32_t stream, uint32_t er
     } else if (code == CODE_OK) {
         load.done++;
         load.last_done_us = clock_mono_us();
+        hist_add(&load.latency_us, load.last_done_us - call->started_us);
     }
     bld_drop(&call->response);
     if (call->open_acks > 0)
@@ -400,11 +404,23 @@ static void await_server(int poller)
         fatal("the server has not answered for a minute");
 }
 
+static void print_progress(void)
+{
+    static uint64_t second = 1, done_before;
+    if (clock_mono_us() < load.start_us + second * US_PER_S)
+        return;
+    fprintf(stderr, "%4" PRIu64 " s  %8" PRIu64 " msg/s\n", second++, load.done - done_before);
+    done_before = load.done;
+}
+
 static void print_result(void)
 {
     double seconds = load.last_done_us ? (double)(load.last_done_us - load.start_us) / US_PER_S : 1;
-    printf("{\"messages\": %" PRIu64 ", \"failed\": %" PRIu64 ", \"messagesPerSecond\": %.1f, \"lateMs\": [",
-           load.done, load.failed, (double)load.done / seconds);
+    printf("{\"messages\": %" PRIu64 ", \"failed\": %" PRIu64 ", \"messagesPerSecond\": %.1f, ", load.done,
+           load.failed, (double)load.done / seconds);
+    printf("\"latencyMs\": {\"p50\": %.3f, \"p99\": %.3f}, \"lateMs\": [",
+           (double)hist_quantile(&load.latency_us, 0.5) / 1e3,
+           (double)hist_quantile(&load.latency_us, 0.99) / 1e3);
     for (uint64_t i = 0; load.late_ms && i < load.done; i++)
         printf("%s%.1f", i > 0 ? ", " : "", load.late_ms[i]);
     printf("]}\n");
@@ -422,12 +438,15 @@ static enum mode mode_named(const char *name)
 
 int main(int argc, char **argv)
 {
-    if (argc != 8 || mode_named(argv[1]) == MODES) {
-        fprintf(stderr, "usage: grpcload send|receive|redeliver|idle|idle-tls PORT TOPIC CONNECTIONS WINDOW "
-                        "SECONDS COUNT\n");
+    bool is_timed = argc == 8 && strcmp(argv[1], "send-timed") == 0;
+    if (argc != 8 || (!is_timed && mode_named(argv[1]) == MODES)) {
+        fprintf(
+            stderr,
+            "usage: grpcload send|send-timed|receive|redeliver|idle|idle-tls PORT TOPIC CONNECTIONS WINDOW "
+            "SECONDS COUNT\n");
         return 2;
     }
-    load.mode = mode_named(argv[1]);
+    load.mode = is_timed ? SEND : mode_named(argv[1]);
     load.topic = argv[3];
     load.count = strtoull(argv[7], NULL, 10);
     load.run_id = clock_wall_ms();
@@ -458,8 +477,11 @@ int main(int argc, char **argv)
             start_next(&clients[i]);
         flush(&clients[i]);
     }
-    while (load.open_calls > 0)
+    while (load.open_calls > 0) {
         await_server(poller);
+        if (is_timed)
+            print_progress();
+    }
     print_result();
     while ((load.mode == IDLE || load.mode == IDLE_TLS) && clock_mono_us() < load.end_us)
         serve(poller, 100);

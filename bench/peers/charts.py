@@ -39,7 +39,7 @@ def bar(x: float, y: int, figure: Figure | None, scale: float, colour: str) -> s
 
 
 def bar_chart(results: Results, title: str, note: str, panels: list[Panel]) -> str:
-    names = [name for name in SYSTEMS if name != "ledgermq-groups"]
+    names = [name for name in SYSTEMS if name != "ledgermq-groups" and not SYSTEMS[name].journal]
     columns = {heading: found for heading, load, metric in panels
                if (found := {name: figure for name in names if (figure := results.get(name, load, metric))})}
     if not columns:
@@ -112,7 +112,7 @@ def latency_chart(results: Results) -> str:
 def pictures(results: Results) -> dict[str, str]:
     """Returns each picture by name, or an empty string if the results have nothing for it."""
     def panels(metric: str) -> list[Panel]:
-        return [(LOADS[load].title, load, metric) for load in ("one", "closed", "pipelined", "batch")]
+        return [(LOADS[load].title, load, metric) for load in ("one", "closed", "pipelined", "e2e")]
 
     shared = f"Servers and client share {results.headers[0]['machine']} and one disk."
     return {

@@ -4,6 +4,7 @@ Native servers begin each turn with empty directories. JVMs are warmed once and 
 they keep their compiled code and take no processor time. Their failure detectors are slowed to survive the pause."""
 
 import itertools
+import json
 import os
 import shutil
 import signal
@@ -15,13 +16,14 @@ from dataclasses import replace
 from pathlib import Path
 
 from fetch import KAFKA_CLASSES, NATS_SERVER, ROCKETMQ_CLASSES
-from plan import BIN, DATA, LOGS, SYSTEMS, Load, Plan, System
+from plan import BIN, DATA, GIB, LOGS, SYSTEMS, Load, Plan, System
 from replicas import Cluster
 
 TIMEOUT_S = 90  # The longest wait for a server.
 DAY_S = 86400
 HOST, TOPIC = "127.0.0.1", "load"
 TOPIC_NUMBERS = itertools.count()
+JOURNAL, JOURNAL_BYTES = DATA / "journal", 32 * GIB
 
 
 def write(path: Path, text: str) -> Path:
@@ -47,6 +49,26 @@ def children_of(pid: int) -> list[int]:
     return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
 
+def mount_journal() -> None:
+    """The mount and its loop device end with our namespace. Direct I/O keeps the image out of the page cache."""
+    if JOURNAL.is_mount():
+        return
+    image = DATA / "journal.img"
+    with image.open("wb") as file:
+        file.truncate(JOURNAL_BYTES)
+    JOURNAL.mkdir(exist_ok=True)
+    subprocess.run(["mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-T", "largefile", image], check=True)
+    device = subprocess.check_output(["losetup", "--find", "--show", "--direct-io=on", image], text=True).strip()
+    try:
+        subprocess.run(["mount", "-o", "discard", device, JOURNAL], check=True)
+    finally:
+        subprocess.run(["losetup", "--detach", device], check=True)
+
+
+def new_topic() -> str:
+    return f"{TOPIC}{next(TOPIC_NUMBERS)}"
+
+
 def load_flags(load: Load) -> list[object]:
     return ["-c", load.connections, "-w", load.window, "-s", load.size, "-b", load.batch, "-r", load.rate]
 
@@ -56,7 +78,7 @@ class Deployment(ABC):
     namesrv = ""
 
     def __init__(self, name: str) -> None:
-        self.name, self.dir = name, DATA / name
+        self.name, self.dir = name, (JOURNAL if SYSTEMS[name].journal else DATA) / name
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.started = self.serving = False
         self.stored_bytes = 0
@@ -64,10 +86,30 @@ class Deployment(ABC):
     @abstractmethod
     def start(self) -> None: ...
 
-    def generator(self, system: System, load: Load, warm_up_ms: int) -> list[object]:
-        """Returns the command that sends the load, without its duration."""
-        return [BIN / "mqperf", "produce", "-n", self.namesrv, "-t", TOPIC, "--json", "--warm-up", warm_up_ms,
+    def generator(self, system: System, load: Load, warm_up_ms: int, topic: str = "", shared: bool = False) -> list[object]:
+        """Returns the command that sends the load, without its duration. A shared topic is another generator's."""
+        return [BIN / "mqperf", "produce", "-n", self.namesrv, "-t", topic or TOPIC, "--json", "--warm-up", warm_up_ms,
                 "--topics", load.topics, *load_flags(load)]
+
+    def consumer(self, system: System, topic: str, group: str) -> list[object]:
+        """Returns the command that reads a topic from its beginning, until SIGINT."""
+        return [BIN / "mqperf", "subscribe", "-n", self.namesrv, "-t", topic, "-g", group, "--json", "-d", DAY_S]
+
+    def has_joined(self, group: str, output: str) -> bool:
+        return self.admin("consumerConnection", "-g", group).returncode == 0
+
+    def grpc_port(self) -> int:
+        raise NotImplementedError
+
+    def grpc_generator(self, load: Load, seconds: int) -> list[object]:
+        topic = f"{TOPIC}-grpc"
+        if self.admin("topicRoute", "-t", topic).returncode != 0:
+            self.admin("updateTopic", "-c", "DefaultCluster", "-t", topic, "-a", "+message.type=NORMAL").check_returncode()
+            self.wait_until(lambda: self.admin("topicRoute", "-t", topic).returncode == 0, "the topic's route")
+        return [BIN / "grpcload", "send-timed", self.grpc_port(), topic, load.connections, load.window, seconds, 10**12]
+
+    def admin(self, verb: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([BIN / "mqadmin", verb, "-n", self.namesrv, *arguments], capture_output=True, text=True)
 
     def is_settled(self) -> bool:
         """Leaders are in their places, and the previous run's topic is deleted."""
@@ -131,6 +173,9 @@ class LedgerMQ(Deployment):
 
     def start(self) -> None:
         self.cluster.script("start", "--groups", str(self.groups))
+
+    def grpc_port(self) -> int:
+        return 8081 + 10 * int(self.cluster.leader())
 
     def pids(self) -> list[int]:
         return [int(path.read_text()) for path in sorted(self.dir.glob("g*.pid"))]
@@ -202,16 +247,27 @@ class RocketMQ(Deployment):
             if self.name != "dledger":  # A slave learns of its master when it registers.
                 self.wait_for_logs("boot success")
         self.wait_for_logs("boot success")
+        if self.system.proxy:
+            self.start_proxy()
+
+    def grpc_port(self) -> int:
+        return self.port + 80
+
+    def start_proxy(self) -> None:
+        home = self.dir / "proxy"
+        settings = {"namesrvAddr": self.namesrv, "localServeAddr": HOST, "grpcServerPort": self.grpc_port(),
+                    "remotingListenPort": self.grpc_port() + 1}
+        self.spawn("proxy", [*java(home, "1g", ROCKETMQ_CLASSES), *self.JVM, f"-Drocketmq.home.dir={home}",
+                             "org.apache.rocketmq.proxy.ProxyStartup", "-pc", write(home / "settings", json.dumps(settings))])
+        self.wait_until(lambda: b"startup success" in self.log("proxy").read_bytes(), "the proxy")
 
     def is_settled(self) -> bool:
         """Only n0 has compiled the leader's code."""
-        route = subprocess.run([BIN / "mqadmin", "topicRoute", "-n", self.namesrv, "-t", "TBW102", "-l"],
-                               capture_output=True, text=True).stdout
-        return f"0={HOST}:{self.broker_port(0)}" in route
+        return f"0={HOST}:{self.broker_port(0)}" in self.admin("topicRoute", "-t", "TBW102", "-l").stdout
 
 
 class Kafka(Deployment):
-    """One cluster serves all four systems, which differ only in their topic."""
+    """One cluster serves all systems of a file system, which differ only in their topic."""
 
     # These are the heap-independent flags of kafka-run-class.sh.
     JVM = ("-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35", "-XX:MaxInlineLevel=15")
@@ -219,17 +275,22 @@ class Kafka(Deployment):
     CLUSTER_ID = "bGVkZ2VybXEtYmVuY2gtMQ"
     warm_share = 3.0
 
+    def __init__(self, name: str) -> None:
+        super().__init__(name)
+        self.port = 9290 if SYSTEMS[name].journal else 9090
+        self.addresses = ",".join(f"{HOST}:{self.port + n}" for n in range(3))
+
     def settings(self, n: int) -> Path:
         return write_properties(self.dir / f"n{n}.properties", {
             "process.roles": "broker,controller", "node.id": n, "log.dirs": self.dir / f"n{n}",
-            "controller.quorum.voters": ",".join(f"{i}@{HOST}:{9190 + i}" for i in range(3)),
-            "listeners": f"PLAINTEXT://{HOST}:{9090 + n},CONTROLLER://{HOST}:{9190 + n}",
-            "advertised.listeners": f"PLAINTEXT://{HOST}:{9090 + n}", "controller.listener.names": "CONTROLLER",
+            "controller.quorum.voters": ",".join(f"{i}@{HOST}:{self.port + 100 + i}" for i in range(3)),
+            "listeners": f"PLAINTEXT://{HOST}:{self.port + n},CONTROLLER://{HOST}:{self.port + 100 + n}",
+            "advertised.listeners": f"PLAINTEXT://{HOST}:{self.port + n}", "controller.listener.names": "CONTROLLER",
             "socket.send.buffer.bytes": -1, "socket.receive.buffer.bytes": -1, "replica.socket.receive.buffer.bytes": -1,
             "broker.session.timeout.ms": DAY_S * 1000, "controller.quorum.fetch.timeout.ms": DAY_S * 1000,
             # These make a topic quick to create and to delete.
             "auto.create.topics.enable": "false", "log.segment.delete.delay.ms": 100, "log.initial.task.delay.ms": 1000,
-            "replica.fetch.backoff.ms": 50})
+            "replica.fetch.backoff.ms": 50, "offsets.topic.num.partitions": 3})
 
     def start(self) -> None:
         for n in range(3):
@@ -242,13 +303,18 @@ class Kafka(Deployment):
             self.spawn(f"n{n}", [*java(self.dir, "1g", KAFKA_CLASSES), *self.JVM, *self.LOGGING, "kafka.Kafka", self.settings(n)])
         self.wait_for_logs("Kafka Server started")
 
-    def generator(self, system: System, load: Load, warm_up_ms: int) -> list[object]:
+    def generator(self, system: System, load: Load, warm_up_ms: int, topic: str = "", shared: bool = False) -> list[object]:
         if load.window > 1 and (system.partitions == 1 or load.batch > 1):  # One producer makes the largest batches.
             load = replace(load, connections=1, window=load.outstanding, batch=1)
         linger_ms = 0 if load.window == 1 else 1 if load.rate or load.outstanding <= 512 else 5
-        return [BIN / "kafkaload", "-a", ",".join(f"{HOST}:{9090 + n}" for n in range(3)), "-t", f"{TOPIC}{next(TOPIC_NUMBERS)}",
-                "-W", warm_up_ms, "-q", system.partitions, "-l", linger_ms, *(["-f"] if system.synced_copies else []),
-                *load_flags(load)]
+        return [BIN / "kafkaload", "-a", self.addresses, "-t", topic or new_topic(), "-W", warm_up_ms, "-q", system.partitions,
+                "-l", linger_ms, *(["-f"] if system.synced_copies else []), *(["-k"] if shared else []), *load_flags(load)]
+
+    def consumer(self, system: System, topic: str, group: str) -> list[object]:
+        return [BIN / "kafkaload", "-a", self.addresses, "-t", topic, "-q", system.partitions, "-g", group]
+
+    def has_joined(self, group: str, output: str) -> bool:
+        return "ready" in output
 
     def is_settled(self) -> bool:
         return not any(self.dir.glob(f"n?/{TOPIC}*"))
@@ -267,8 +333,15 @@ class Nats(Deployment):
             self.spawn(f"n{n}", [NATS_SERVER, "-c", write(self.dir / f"n{n}.conf", settings)])
         self.wait_for_logs("metadata leader")
 
-    def generator(self, system: System, load: Load, warm_up_ms: int) -> list[object]:
-        return [BIN / "natsload", "-a", self.PORT, "-t", f"{TOPIC}{next(TOPIC_NUMBERS)}", "-W", warm_up_ms, *load_flags(load)]
+    def generator(self, system: System, load: Load, warm_up_ms: int, topic: str = "", shared: bool = False) -> list[object]:
+        return [BIN / "natsload", "-a", self.PORT, "-t", topic or new_topic(), "-W", warm_up_ms, *(["-k"] if shared else []),
+                *load_flags(load)]
+
+    def consumer(self, system: System, topic: str, group: str) -> list[object]:
+        return [BIN / "natsload", "-a", self.PORT, "-t", topic, "-g", group]
+
+    def has_joined(self, group: str, output: str) -> bool:
+        return "ready" in output
 
     def is_settled(self) -> bool:
         return not any(self.dir.glob(f"n?/jetstream/*/streams/*{TOPIC}*"))
@@ -276,10 +349,10 @@ class Nats(Deployment):
 
 def deployments_of(plan: Plan) -> dict[Deployment, list[str]]:
     """Returns each deployment with the systems that it serves."""
-    kafka = Kafka("kafka")
+    kafkas = {False: Kafka("kafka"), True: Kafka("kafka-1-fsync-journal")}
     makers: dict[str, Callable[[str], Deployment]] = {
-        "ledgermq": lambda name: LedgerMQ(name, plan), "kafka": lambda _: kafka, "rocketmq": RocketMQ, "nats": Nats,
-        "bare": BareLog}
+        "ledgermq": lambda name: LedgerMQ(name, plan), "kafka": lambda name: kafkas[SYSTEMS[name].journal],
+        "rocketmq": RocketMQ, "nats": Nats, "bare": BareLog}
     found: dict[Deployment, list[str]] = {}
     for name in plan.loads:
         found.setdefault(makers[SYSTEMS[name].product](name), []).append(name)

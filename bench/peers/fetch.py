@@ -21,7 +21,7 @@ CLIENT_CLASSES = f"{CACHE / JAVA_CLIENT}:{CACHE / JAVA_CLIENT}/lib/*"
 
 
 def fetch_rocketmq() -> None:
-    foreign_load.copy_jars(TOP / "tests/clients/servers/pom.xml", CACHE / "rocketmq")
+    foreign_load.copy_jars(TOP / "tests/clients/servers/pom.xml", CACHE / "rocketmq", "-Pproxy5")
 
 
 def fetch_kafka() -> None:

@@ -7,7 +7,7 @@ from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
 
-from plan import DEPTHS, FAILOVER, LOADS, MIB, SYSTEMS, Row
+from plan import FAILOVER, LOADS, MIB, PACED, SYNCED_PEERS, SYSTEMS, Row
 
 ALLOWED_DIRTY_BYTES = 384 * MIB  # A disk that keeps up with the writeback stays below this backlog.
 COLD_PERCENT = 20  # A JVM whose compilers take more of its processor time is not warm.
@@ -37,6 +37,8 @@ def metrics_of(row: Row) -> dict[str, float]:
         written = window["device_bytes"] + window["dirty_bytes"]
         bodies = messages * LOADS[row["load"]].size * SYSTEMS[row["system"]].copies
         found |= {"written_mib": written / MIB, "amplification": written / bodies}
+    if "read_bytes" in window:
+        found["read_mib"] = window["read_bytes"] / MIB
     if "flushes" in window:
         found["flushes"] = window["flushes"] / messages
     return found
@@ -81,7 +83,13 @@ class Results:
 
     def is_saturated(self, system: str, load: str) -> bool:
         rate = self.get(system, load, "rate")
-        return rate is not None and rate.median < KEEPS_UP * LOADS[load].rate
+        return rate is not None and rate.median < KEEPS_UP * self.offered(load)
+
+    def offered(self, load: str) -> int:
+        """Returns 0 unless the load's own rate is a fixed one."""
+        if load == PACED:
+            return max((row.get("offered", 0) for row in self.rows if row["load"] == load), default=0)
+        return 0 if LOADS[load].backlog else LOADS[load].rate
 
     def is_cold(self, system: str, load: str) -> bool:
         compilers = self.get(system, load, "compiler_percent")
@@ -130,13 +138,12 @@ class Target:
 
 
 TARGETS = [
-    *(Target(load, 0.95, "bare") for load in ("one", "closed", "pipelined")),
-    Target("closed", 2, "bare", "p99_ms"),
-    Target("pipelined", 1.8, "kafka-fsync"), Target("batch", 1.5, "kafka-fsync"),
-    Target("pipelined", 1.8, "kafka-1-fsync"), Target("batch", 1.5, "kafka-1-fsync"),
-    Target("pipelined", 1.1, "kafka"), Target("batch", 1.0, "kafka"),
-    *(Target(load, 1.2, kafka, system="ledgermq-async") for kafka in ("kafka", "kafka-1") for load in DEPTHS),
-    Target("closed", 1.6, "nats"), Target("pipelined", 1.5, "nats"),
+    *(Target(load, 0.95, "bare") for load in ("one", "closed", "pipelined", "small")),
+    Target("closed", 1.5, "bare", "p99_ms"),
+    Target("small", 1.0, "kafka-1"),
+    *(Target(load, limit, kafka) for kafka in ("kafka", "kafka-1") for load, limit in (("pipelined", 1.2), ("batch", 1.0), ("deep", 1.0))),
+    *(Target("e2e", 1.5, peer) for peer in SYNCED_PEERS),
+    *(Target(PACED, 0.5, peer, "p99_ms") for peer in SYNCED_PEERS),
     Target("java", 6, "dledger"), Target("java", 1.0, "rocketmq-single"),
     *(Target(load, limit, metric="amplification") for load, limit in (("closed", 1.7), ("pipelined", 1.25), ("small", 2.5))),
     Target("topics", 0.9, "ledgermq", against_load="pipelined"),
@@ -159,16 +166,18 @@ class Loss:
 def comparable_metrics(results: Results, system: str, peer: str, load: str) -> list[str]:
     if load == FAILOVER:
         return ["send_gap_s", "consume_gap_s"]
-    has_rate = not LOADS[load].rate or results.is_saturated(system, load)
-    latencies = [] if results.is_saturated(peer, load) else ["p50_ms", "p99_ms"]
-    return [*(["rate"] if has_rate else []), *latencies, "server_us", "resident_mib", "amplification"]
+    has_rate = not results.offered(load) or results.is_saturated(system, load)
+    return [*(["rate"] if has_rate else []), *([] if results.is_saturated(peer, load) else ["p99_ms"])]
 
 
 def losses(results: Results) -> list[Loss]:
-    """Returns every median in which another broker, or the older version, is better. The bare log is no broker."""
+    """Returns every rate, p99 and pause in which another broker, or the older version, is better. The bare log is no broker."""
     peers = [name for name, system in SYSTEMS.items() if system.product not in ("ledgermq", "bare") or name == "before"]
     found = []
-    for system, load, peer in itertools.product(("ledgermq", "ledgermq-async", "ledgermq-no-address"), (*LOADS, FAILOVER), peers):
+    ours_names = ("ledgermq", "ledgermq-journal", "ledgermq-async", "ledgermq-no-address")
+    for system, load, peer in itertools.product(ours_names, (*LOADS, FAILOVER), peers):
+        if SYSTEMS[system].journal != SYSTEMS[peer].journal:
+            continue
         for metric in comparable_metrics(results, system, peer, load):
             ours, theirs = results.get(system, load, metric), results.get(peer, load, metric)
             if ours and theirs and (ours.median < theirs.median if metric == "rate" else ours.median > theirs.median):

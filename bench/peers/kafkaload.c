@@ -1,5 +1,6 @@
 /*
  * kafkaload.c - mqperf's loads for Kafka, through librdkafka with acks=all. It creates its topic and deletes it.
+ * As a consumer it is the only member of its group, and commits offsets as the library does by default.
  *
  * With at least as many producers as partitions, each keeps to one partition, for the largest batches. Otherwise
  * they take the partitions in turns or, with a wide window, leave the choice to the library's sticky partitioner.
@@ -33,16 +34,22 @@ static void configure(rd_kafka_conf_t *conf, const char *key, const char *value)
         fatal("%s: %s", key, why);
 }
 
-static rd_kafka_t *open_client(void)
+static rd_kafka_conf_t *new_configuration(void)
 {
-    char why[256], linger[16];
-    snprintf(linger, sizeof linger, "%u", options->linger_ms);
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     configure(conf, "bootstrap.servers", options->address);
     configure(conf, "socket.nagle.disable", "true");
     configure(conf, "log_level", "3");
-    configure(conf, "retry.backoff.ms", "20");
     configure(conf, "topic.metadata.refresh.fast.interval.ms", "20");
+    return conf;
+}
+
+static rd_kafka_t *open_client(void)
+{
+    char why[256], linger[16];
+    snprintf(linger, sizeof linger, "%u", options->linger_ms);
+    rd_kafka_conf_t *conf = new_configuration();
+    configure(conf, "retry.backoff.ms", "20");
     configure(conf, "acks", "all");
     configure(conf, "linger.ms", linger);
     /* This is Java's limit. Idempotence stays off: with it, librdkafka spins while five requests are in flight. */
@@ -156,20 +163,55 @@ static void start_producer(struct producer *p, unsigned number)
         send_one(p, false);
 }
 
+static rd_kafka_t *consumer;
+
+static void poll_messages(int wait_ms)
+{
+    rd_kafka_message_t *m = rd_kafka_consumer_poll(consumer, wait_ms);
+    if (!m)
+        return;
+    if (m->err)
+        fatal("cannot consume: %s", rd_kafka_message_errstr(m));
+    load_count_receipt(m->payload);
+    rd_kafka_message_destroy(m);
+}
+
+static void consume(void)
+{
+    char why[256];
+    rd_kafka_conf_t *conf = new_configuration();
+    configure(conf, "group.id", options->group);
+    consumer = rd_kafka_new(RD_KAFKA_CONSUMER, conf, why, sizeof why);
+    if (!consumer)
+        fatal("cannot create a consumer: %s", why);
+    rd_kafka_topic_partition_list_t *all = rd_kafka_topic_partition_list_new((int)options->partitions);
+    for (unsigned i = 0; i < options->partitions; i++)
+        rd_kafka_topic_partition_list_add(all, options->topic, (int)i)->offset = RD_KAFKA_OFFSET_BEGINNING;
+    if (rd_kafka_assign(consumer, all) != 0)
+        fatal("cannot assign the partitions");
+    load_consume(poll_messages);
+    _exit(0);
+}
+
 int main(int argc, char **argv)
 {
     options = load_init(argc, argv);
     if (options->batch != 1)
         fatal("librdkafka makes its own batches: use -w and -l instead of -b");
+    if (options->group)
+        consume();
     body = mem_new(options->size_bytes, 1);
     rd_kafka_t *admin = open_client();
     rd_kafka_queue_t *answers = rd_kafka_queue_new(admin);
-    create_topic(admin, answers);
+    if (!options->shares_topic)
+        create_topic(admin, answers);
     poller = epoll_create1(0);
     producers = mem_new(options->connections, sizeof *producers);
     for (unsigned i = 0; i < options->connections; i++)
         start_producer(&producers[i], i);
     load_run(poll_answers, fill_windows);
+    if (options->shares_topic)
+        _exit(0);
     rd_kafka_DeleteTopic_t *topic = rd_kafka_DeleteTopic_new(options->topic);
     rd_kafka_DeleteTopics(admin, &topic, 1, NULL, answers);
     await_admin(answers, "delete");

@@ -2,6 +2,7 @@
 #include "bench/peers/load.h"
 
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -15,7 +16,8 @@
 #define OPTION_MAX     10000000u
 #define USAGE                                                                                    \
     "usage: -a ADDRESS [-t TOPIC] [-c CONNECTIONS] [-w WINDOW] [-s BYTES] [-b BATCH] [-r RATE] " \
-    "[-d SECONDS] [-W WARM_UP_MS] [-q PARTITIONS] [-l LINGER_MS] [-f (fsync)]"
+    "[-d SECONDS] [-W WARM_UP_MS] [-q PARTITIONS] [-l LINGER_MS] [-f (fsync)] "                  \
+    "[-m MESSAGES] [-g GROUP] [-k (shared topic)]"
 
 static struct load_options options = {.topic = "load",
                                       .connections = 1,
@@ -41,7 +43,7 @@ static unsigned parse_number(const char *text)
 const struct load_options *load_init(int argc, char **argv)
 {
     struct load_options *o = &options;
-    for (int c; (c = getopt(argc, argv, "a:t:c:w:s:b:r:d:W:q:l:f")) != -1;) {
+    for (int c; (c = getopt(argc, argv, "a:t:c:w:s:b:r:d:W:q:l:fm:g:k")) != -1;) {
         switch (c) {
         case 'a':
             o->address = optarg;
@@ -79,6 +81,15 @@ const struct load_options *load_init(int argc, char **argv)
         case 'f':
             o->fsync = true;
             break;
+        case 'm':
+            o->messages = parse_number(optarg);
+            break;
+        case 'g':
+            o->group = optarg;
+            break;
+        case 'k':
+            o->shares_topic = true;
+            break;
         default:
             fatal(USAGE);
         }
@@ -98,8 +109,15 @@ void load_fill_body(char *to, uint64_t sent_us)
     memcpy(to, &sent_us, sizeof sent_us);
 }
 
+static bool has_all(uint64_t count)
+{
+    return options.messages > 0 && count >= options.messages;
+}
+
 bool load_may_send(void)
 {
+    if (has_all(sent))
+        return false;
     return !options.rate || sent * 1000000u <= (clock_mono_us() - begin_us) * options.rate;
 }
 
@@ -138,10 +156,19 @@ static void reset_figures(void)
 
 static void send_until(uint64_t elapsed_us, void (*poll_answers)(int wait_ms), void (*fill_windows)(void))
 {
-    while (clock_mono_us() < begin_us + elapsed_us) {
+    while (clock_mono_us() < begin_us + elapsed_us && !has_all(sent)) {
         fill_windows();
         poll_answers(options.rate ? PACED_TURN_MS : LOAD_TURN_MS);
     }
+}
+
+static void print_figures(void)
+{
+    printf("{\"messages\":%" PRIu64 ",\"messagesPerSecond\":%.1f,\"failed\":%" PRIu64
+           ",\"latencyMs\":{\"p50\":%.3f,\"p99\":%.3f}}\n",
+           acknowledged, (double)acknowledged * 1e6 / (double)(clock_mono_us() - begin_us), failed,
+           (double)hist_quantile(&latency_us, 0.5) / 1e3, (double)hist_quantile(&latency_us, 0.99) / 1e3);
+    fflush(stdout);
 }
 
 void load_run(void (*poll_answers)(int wait_ms), void (*fill_windows)(void))
@@ -150,16 +177,41 @@ void load_run(void (*poll_answers)(int wait_ms), void (*fill_windows)(void))
     reset_figures();
     send_until(options.warm_up_ms * 1000ull, poll_answers, fill_windows);
     reset_figures();
-    for (unsigned second = 1; second <= options.seconds; second++) {
+    for (unsigned second = 1; second <= options.seconds && !has_all(sent); second++) {
         uint64_t before = acknowledged;
         send_until(second * 1000000ull, poll_answers, fill_windows);
         fprintf(stderr, "%4u s  %8" PRIu64 " msg/s\n", second, acknowledged - before);
     }
     drain(poll_answers);
-    printf("{\"messagesPerSecond\":%.1f,\"failed\":%" PRIu64 ",\"latencyMs\":{\"p50\":%.3f,\"p99\":%.3f}}\n",
-           (double)acknowledged * 1e6 / (double)(clock_mono_us() - begin_us), failed,
-           (double)hist_quantile(&latency_us, 0.5) / 1e3, (double)hist_quantile(&latency_us, 0.99) / 1e3);
-    fflush(stdout);
+    print_figures();
     while (getchar() != EOF) {
     }
+}
+
+/* A message from before the start has no latency worth knowing. */
+void load_count_receipt(const void *body)
+{
+    uint64_t sent_us;
+    memcpy(&sent_us, body, sizeof sent_us);
+    if (sent_us >= begin_us)
+        hist_add(&latency_us, clock_mono_us() - sent_us);
+    if (acknowledged++ == 0)
+        fputs("ready\n", stderr);
+}
+
+static volatile sig_atomic_t is_interrupted;
+
+static void on_signal(int number)
+{
+    (void)number;
+    is_interrupted = true;
+}
+
+void load_consume(void (*poll_messages)(int wait_ms))
+{
+    (void)signal(SIGINT, on_signal);
+    begin_us = clock_mono_us();
+    while (!is_interrupted && !has_all(acknowledged))
+        poll_messages(LOAD_TURN_MS);
+    print_figures();
 }

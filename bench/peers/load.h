@@ -13,6 +13,9 @@
 
 struct load_options {
     const char *address, *topic;
+    const char *group; /* With a group, the program consumes. */
+    bool shares_topic; /* Another process creates and deletes the topic. */
+    unsigned messages; /* Unless it is 0, a run ends after so many. */
     unsigned connections, window, size_bytes, batch, rate, seconds, warm_up_ms;
     /* These are for Kafka only. */
     unsigned partitions, linger_ms;
@@ -35,5 +38,10 @@ void load_count_answer(uint64_t sent_us, const char *error);
  * data before the caller deletes it.
  */
 void load_run(void (*poll_answers)(int wait_ms), void (*fill_windows)(void));
+
+/* Counts a message that a consumer has received. */
+void load_count_receipt(const void *body);
+/* Consumes until SIGINT, or until it has `messages`, and prints. It prints "ready" after the first message. */
+void load_consume(void (*poll_messages)(int wait_ms));
 
 #endif

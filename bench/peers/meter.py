@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from plan import GIB, MIB, OUT, Row
@@ -56,7 +56,8 @@ def device_counters() -> dict[str, int]:
         return {}
     disk = device.parent if (device / "partition").exists() else device  # Partitions do not count flushes.
     fields = [int(field) for field in (disk / "stat").read_text().split()]
-    return {"device_bytes": fields[6] * 512, **({"flushes": fields[15]} if len(fields) > 15 else {})}
+    return {"device_bytes": fields[6] * 512, "read_bytes": fields[2] * 512,
+            **({"flushes": fields[15]} if len(fields) > 15 else {})}
 
 
 def counters(servers: list[int], client: int) -> dict[str, float]:
@@ -116,10 +117,11 @@ class Generator:
             raise RuntimeError(f"no send succeeded: {remark}")
         return {"acknowledged_rate": result["messagesPerSecond"], "p50_ms": result["latencyMs"]["p50"],
                 "p99_ms": result["latencyMs"]["p99"], "failed": int(result["failed"]), "retried": int(result.get("retried", 0)),
-                "remark": remark, "each_second": counts, "dirty_end_bytes": samples[-1]["dirty_bytes"], **memory(servers),
+                "sent": result.get("messages", 0), "remark": remark, "each_second": counts,
+                "dirty_end_bytes": samples[-1]["dirty_bytes"], **memory(servers),
                 "window": {"messages": sum(counts[1:])} | {key: samples[-1][key] - first for key, first in samples[0].items()}}
 
-    def measure(self, servers: list[int], seconds: int) -> Row:
+    def measure(self, servers: list[int], seconds: int, at_end: Callable[[], None] = lambda: None) -> Row:
         """Returns the raw figures of the run that has just been started, after syncing what it wrote."""
         self.output = []
         compiling, working = compiler_seconds(servers), sum(map(cpu_seconds, servers))
@@ -128,6 +130,7 @@ class Generator:
         threading.Thread(target=self.write_back, args=(done,), daemon=True).start()
         try:
             row = self.read(servers, seconds)
+            at_end()
         finally:
             done.set()
         begin = time.monotonic()
@@ -136,6 +139,15 @@ class Generator:
         compiled = sum(now - compiling.get(thread, 0) for thread, now in compiler_seconds(servers).items())
         row["compiler_share"] = compiled / (sum(map(cpu_seconds, servers)) - working)
         return row
+
+    def await_result(self) -> None:
+        """Waits for a run that is not measured."""
+        assert self.process.stdout
+        for line in self.process.stdout:
+            if line.startswith("{"):
+                return
+            self.output.append(line.strip())
+        raise self.failure()
 
     def close(self) -> None:
         """Ends the generator's input, upon which it deletes its topic and exits."""

@@ -4,6 +4,7 @@
  * deletes it.
  *
  * -a is the port of server n0 on 127.0.0.1; n1 and n2 have the next two. -b uses fast batch publishing.
+ * A consumer is a durable push consumer, which acknowledges many messages at once, as the others commit an offset.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -21,6 +22,7 @@
 #define IN_BYTES   (256u << 10)
 #define TEXT_BYTES 1024u /* The longest protocol line or API request. */
 #define EVENTS_MAX 256
+#define ACK_EVERY  1000u
 #define RETRY_US   1000000u /* An API request without an answer is repeated after this time. */
 
 enum batch_operation { BATCH_START, BATCH_APPEND, BATCH_COMMIT };
@@ -37,6 +39,7 @@ static struct connection *connections; /* The first is for the API, and the othe
 static unsigned connection_count;
 static int poller;
 static char api_answer[8192];
+static char inbox[32]; /* It begins the reply subjects of this process. A connection's number follows. */
 
 static char *reserve(struct connection *c, size_t bytes)
 {
@@ -88,7 +91,8 @@ static struct connection *dial(long port)
         fatal("cannot connect to port %ld: %s", port, strerror(errno));
     setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     epoll_ctl(poller, EPOLL_CTL_ADD, c->fd, &(struct epoll_event){EPOLLIN, {c}});
-    put_text(c, "CONNECT {\"verbose\":false,\"protocol\":1,\"headers\":true}\r\nSUB r%u.> 1\r\n", c->number);
+    put_text(c, "CONNECT {\"verbose\":false,\"protocol\":1,\"headers\":true}\r\nSUB %s%u.> 1\r\n", inbox,
+             c->number);
     return c;
 }
 
@@ -102,9 +106,9 @@ static void send_one(struct connection *c)
     for (unsigned i = 1; i <= batch; i++) {
         enum batch_operation operation = i == 1 ? BATCH_START : i < batch ? BATCH_APPEND : BATCH_COMMIT;
         if (batch == 1)
-            put_text(c, "PUB %s r%u.%" PRIu64 " %u\r\n", options->topic, c->number, now_us, size);
+            put_text(c, "PUB %s %s%u.%" PRIu64 " %u\r\n", options->topic, inbox, c->number, now_us, size);
         else
-            put_text(c, "PUB %s r%u.%" PRIu64 ".%" PRIu64 ".%u.fail.%u.%d.$FI %u\r\n", options->topic,
+            put_text(c, "PUB %s %s%u.%" PRIu64 ".%" PRIu64 ".%u.fail.%u.%d.$FI %u\r\n", options->topic, inbox,
                      c->number, now_us, batch_id, batch, i, operation, size);
         char *body = reserve(c, size + 2);
         load_fill_body(body, now_us);
@@ -123,10 +127,26 @@ static void fill_windows(void)
             send_one(&connections[i]);
 }
 
+/* The line is "MSG subject id reply length". */
+static void on_delivery(struct connection *c, const char *line, const char *body)
+{
+    static uint64_t count;
+    load_count_receipt(body);
+    if (++count % ACK_EVERY != 0)
+        return;
+    const char *reply = strstr(line, "$JS.ACK.");
+    ENSURE(reply);
+    put_text(c, "PUB %.*s 0\r\n\r\n", (int)strcspn(reply, " "), reply);
+}
+
 static void on_message(struct connection *c, const char *line, const char *body)
 {
     if (c->number == 0) {
         snprintf(api_answer, sizeof api_answer, "%s", body);
+        return;
+    }
+    if (options->group) {
+        on_delivery(c, line, body);
         return;
     }
     bool is_flow_control = options->batch > 1 && strstr(body, "\"type\":\"ack\"");
@@ -177,11 +197,11 @@ static void poll_answers(int wait_ms)
 }
 
 /* Repeats the request until the answer contains `wanted`, and returns the text after that. */
-static const char *call_api(const char *action, const char *json, const char *wanted)
+static const char *call_api(const char *action, const char *name, const char *json, const char *wanted)
 {
     for (uint64_t end_us = clock_mono_us() + LOAD_TIMEOUT_US; clock_mono_us() < end_us; usleep(50000)) {
         api_answer[0] = '\0';
-        put_text(connections, "PUB $JS.API.%s.%s r0.a %zu\r\n%s\r\n", action, options->topic, strlen(json),
+        put_text(connections, "PUB $JS.API.%s.%s %s0.a %zu\r\n%s\r\n", action, name, inbox, strlen(json),
                  json);
         for (uint64_t retry_us = clock_mono_us() + RETRY_US; !api_answer[0] && clock_mono_us() < retry_us;)
             poll_answers(LOAD_TURN_MS);
@@ -192,21 +212,40 @@ static const char *call_api(const char *action, const char *json, const char *wa
     fatal("%s failed: %s", action, api_answer[0] ? api_answer : "no answer");
 }
 
+static void consume(long first_port)
+{
+    char name[TEXT_BYTES], json[TEXT_BYTES];
+    dial(first_port + strtol(call_api("STREAM.INFO", options->topic, "", "\"leader\":\"n"), NULL, 10));
+    snprintf(name, sizeof name, "%s.%s", options->topic, options->group);
+    snprintf(json, sizeof json,
+             "{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"%s\",\"deliver_subject\":\"%s1.d\","
+             "\"ack_policy\":\"all\",\"max_ack_pending\":%u}}",
+             options->topic, options->group, inbox, 20 * ACK_EVERY);
+    call_api("CONSUMER.CREATE", name, json, "\"created\"");
+    load_consume(poll_answers);
+}
+
 int main(int argc, char **argv)
 {
     options = load_init(argc, argv);
+    snprintf(inbox, sizeof inbox, "r%d-", (int)getpid());
     poller = epoll_create1(0);
     connections = mem_new(options->connections + 1, sizeof *connections);
     long first_port = strtol(options->address, NULL, 10);
     dial(first_port);
+    if (options->group) {
+        consume(first_port);
+        return 0;
+    }
     char json[TEXT_BYTES];
     snprintf(json, sizeof json,
              "{\"name\":\"%s\",\"subjects\":[\"%s\"],\"storage\":\"file\",\"num_replicas\":3%s}",
              options->topic, options->topic, options->batch > 1 ? ",\"allow_batched\":true" : "");
-    long leader = strtol(call_api("STREAM.CREATE", json, "\"leader\":\"n"), NULL, 10);
+    long leader = strtol(call_api("STREAM.CREATE", options->topic, json, "\"leader\":\"n"), NULL, 10);
     for (unsigned i = 0; i < options->connections; i++)
         send_one(dial(first_port + leader));
     load_run(poll_answers, fill_windows);
-    call_api("STREAM.DELETE", "", "\"type\"");
+    if (!options->shares_topic)
+        call_api("STREAM.DELETE", options->topic, "", "\"type\"");
     return 0;
 }

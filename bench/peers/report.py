@@ -10,13 +10,8 @@ from charts import pictures
 from figures import TARGETS, Figure, Results, losses, read_rows, shown
 from plan import FAILOVER, LOADS, SYSTEMS, Row
 
-METRICS = {
-    "rate": "msg/s", "p50_ms": "p50 ms", "p99_ms": "p99 ms", "server_us": "server µs/msg", "client_us": "client µs/msg",
-    "resident_mib": "resident MiB", "anonymous_mib": "anonymous MiB", "amplification": "bytes written per byte",
-    "flushes": "flushes/msg", "idle_percent": "idle %", "compiler_percent": "JIT %", "acknowledged_rate": "acknowledged msg/s",
-    "written_mib": "written MiB", "dirty_mib": "left dirty MiB", "send_gap_s": "send gap s", "consume_gap_s": "consumer gap s",
-}
-WITH_RANGE = ("rate", "p99_ms", "send_gap_s", "consume_gap_s")
+METRICS = {"rate": "msg/s", "p50_ms": "p50 ms", "p99_ms": "p99 ms", "resident_mib": "resident MiB", "read_mib": "read from disk MiB",
+           "amplification": "bytes written per byte", "send_gap_s": "send gap s", "consume_gap_s": "consumer gap s"}
 TITLES = {name: load.title for name, load in LOADS.items()} | {FAILOVER: "leader killed"}
 
 
@@ -40,7 +35,7 @@ def describe_run(header: Row) -> str:
 
 
 def overview(results: Results) -> str:
-    loads = [name for name, load in LOADS.items() if not load.rate and any(results.get(s, name, "rate") for s in SYSTEMS)]
+    loads = [name for name, load in LOADS.items() if not (load.rate or load.groups) and any(results.get(s, name, "rate") for s in SYSTEMS)]
     rows = []
     for name, system in sorted(SYSTEMS.items(), key=lambda item: not item[1].synced_copies):
         rates = [cell(results.get(name, load, "rate")) for load in loads]
@@ -69,28 +64,31 @@ def loss_table(results: Results) -> str:
         rate = texts.pop("rate", "")
         rows.append([SYSTEMS[system].title, TITLES[load], SYSTEMS[peer].title, rate,
                      "; ".join(f"{METRICS[metric]} {text}" for metric, text in texts.items())])
-    return table(["System", "Load", "Loses to", "In msg/s", "In other figures"], rows)
+    return table(["System", "Load", "Loses to", "In msg/s", "In latency"], rows)
 
 
-def load_section(results: Results, load: str) -> list[str]:
-    metrics = [metric for metric in METRICS if any(results.get(system, load, metric) for system in SYSTEMS)]
-    if not metrics:
-        return []
-    rows = [[system.title + (" (saturated)" if results.is_saturated(name, load) else ""), str(first.runs),
-             *(cell(results.get(name, load, metric), metric in WITH_RANGE) for metric in metrics)]
-            for name, system in SYSTEMS.items() if (first := results.get(name, load, metrics[0]))]
-    return [f"### {TITLES[load]}", table(["System", "Runs", *(METRICS[metric] for metric in metrics)], rows)]
+def consumer_table(results: Results) -> str:
+    rows = []
+    for key, load in LOADS.items():
+        metrics = ["rate", "p50_ms", "p99_ms"]
+        for name, system in SYSTEMS.items() if load.groups or load.backlog else ():
+            if results.get(name, key, "rate"):
+                rows.append([load.title, system.title + (" (saturated)" if results.is_saturated(name, key) else ""),
+                             *(cell(results.get(name, key, metric), metric == "rate") for metric in metrics),
+                             cell(results.get(name, key, "read_mib")) if load.backlog else ""])
+    return table(["Load", "System", *(METRICS[metric] for metric in ("rate", "p50_ms", "p99_ms", "read_mib"))], rows)
 
 
 def markdown(results: Results, picture_names: list[str]) -> str:
     return "\n\n".join([
         "# LedgerMQ and its peers", *map(describe_run, results.headers),
-        "Figures are medians, with ranges in parentheses. bench/peers/README.md explains the method and the columns.",
+        "Figures are medians, with ranges in parentheses. bench/peers/README.md explains the method, and summary.json has all figures.",
         "## Failed or missing runs", "\n".join(f"    {problem}" for problem in results.problems()) or "None.",
-        "## Messages a second", overview(results), *(f"![{name}]({name}.svg)" for name in picture_names),
+        "## Messages a second", overview(results),
+        "## With consumers", "Latency is from send to receipt. For the backlog, it is that of the producer beside it.",
+        consumer_table(results), *(f"![{name}]({name}.svg)" for name in picture_names),
         "## Targets", target_table(results),
         "## Where LedgerMQ loses", "A ~ marks ranges that overlap.", loss_table(results),
-        "## All figures", *(part for load in TITLES for part in load_section(results, load)),
     ]) + "\n"
 
 

@@ -9,11 +9,15 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Mapping
+from dataclasses import replace
 
-from deployments import TIMEOUT_S, TOPIC, Deployment, deployments_of, java
+import consumers
+from deployments import TIMEOUT_S, TOPIC, Deployment, deployments_of, java, mount_journal
 from fetch import CLIENT_CLASSES, JAVA_CLIENT
+from figures import Results, read_rows
 from meter import KEEP_FREE_BYTES, Generator, free_bytes
-from plan import DATA, FAILOVER, GIB, HERE, LOADS, LOGS, RESULTS, SYSTEMS, Load, Plan, Row, rotated
+from plan import DATA, FAILOVER, GIB, HERE, LOADS, LOGS, PACED, RESULTS, SYNCED_PEERS, SYSTEMS, Load, Plan, Row, rotated
 
 ERRORS = (RuntimeError, OSError, ValueError, subprocess.SubprocessError)
 WARM_UP_MS = 500  # Each run first sends for this long without counting.
@@ -44,8 +48,7 @@ class Comparison:
 
     def send_from_java(self, deployment: Deployment, load: Load, seconds: int, warm_up_ms: int) -> Row:
         if not self.java_producer:
-            self.java_producer = Generator([*java(DATA / "producer", "512m", CLIENT_CLASSES),
-                                            "-Drocketmq.serialize.type=ROCKETMQ", "Producer"])
+            self.java_producer = Generator([*java(DATA / "producer", "512m", CLIENT_CLASSES), "Producer"])
             for _ in range(0, self.plan.warm_seconds // 2, WARM_RUN_S):
                 self.send_from_java(deployment, load, WARM_RUN_S, 0)
         producer = self.java_producer
@@ -63,8 +66,11 @@ class Comparison:
         free = free_bytes()
         if load.java:
             row = self.send_from_java(deployment, load, seconds, warm_up_ms)
+        elif load.groups or load.backlog:
+            row = consumers.measure(deployment, SYSTEMS[system], load, seconds)
         else:
-            command = [*deployment.generator(SYSTEMS[system], load, warm_up_ms), "-d", seconds]
+            command = (deployment.grpc_generator(load, seconds) if load.grpc
+                       else [*deployment.generator(SYSTEMS[system], load, warm_up_ms), "-d", seconds])
             with contextlib.closing(Generator(command)) as generator:
                 row = generator.measure(deployment.pids(), seconds)
         deployment.wait_until(deployment.is_settled, "the servers to settle")
@@ -92,8 +98,9 @@ class Comparison:
         loads = list(WARM_LOADS)
         if any("batch" in self.plan.loads[system] for system in systems):
             loads.append(Load("warm-up", 2, 2, size=128, batch=8))
-        if any("java" in self.plan.loads[system] for system in systems):
-            loads.append(LOADS["java"])
+        loads += [LOADS[name] for name in ("java", "e2e") if any(name in self.plan.loads[system] for system in systems)]
+        if SYSTEMS[deployment.name].proxy:
+            loads = [LOADS["grpc"]]
         runs = itertools.cycle(itertools.product(loads, systems))
         for load, system in itertools.islice(runs, round(self.plan.warm_seconds * deployment.warm_share / WARM_RUN_S)):
             row = self.send(deployment, system, load, WARM_RUN_S)
@@ -113,6 +120,8 @@ class Comparison:
         self.make_space()
         if not deployment.started:
             deployment.started = True
+            if SYSTEMS[deployment.name].journal:
+                mount_journal()
             deployment.start()
             self.probe(deployment)
             self.warm(deployment)
@@ -121,9 +130,9 @@ class Comparison:
             self.probe(deployment)
         deployment.serving = True
 
-    def take_turn(self, deployment: Deployment, repetition: int) -> None:
+    def take_turn(self, deployment: Deployment, repetition: int, loads: Mapping[str, Load]) -> None:
         systems = rotated(self.deployments[deployment], repetition, self.plan.repetitions)
-        runs = [(system, name) for system in systems for name in self.plan.loads[system] if name != FAILOVER]
+        runs = [(system, name) for system in systems for name in self.plan.loads[system] if name in loads]
         start_error = ""
         for system, name in runs:
             if start_error:
@@ -131,19 +140,26 @@ class Comparison:
                 continue
             try:
                 self.prepare(deployment)
-                row = self.send(deployment, system, LOADS[name], LOADS[name].seconds(self.plan.run_seconds), WARM_UP_MS)
+                row = self.send(deployment, system, loads[name], loads[name].seconds(self.plan.run_seconds), WARM_UP_MS)
             except ERRORS as error:
                 row = {"error": str(error)}
                 start_error = "" if deployment.serving else str(error)
                 deployment.remove()
-            record(system, name, repetition=repetition, **row)
+            record(system, name, repetition=repetition, offered=loads[name].rate, **row)
         deployment.end_turn()
 
-    def run(self) -> None:
+    def repeat(self, loads: Mapping[str, Load]) -> None:
         for repetition in range(self.plan.repetitions):
             print(f"repetition {repetition + 1} of {self.plan.repetitions}", flush=True)
             for deployment in rotated(list(self.deployments), repetition, self.plan.repetitions):
-                self.take_turn(deployment, repetition)
+                self.take_turn(deployment, repetition, loads)
+
+    def run(self) -> None:
+        self.repeat({name: load for name, load in LOADS.items() if name != PACED})
+        results = Results(read_rows(RESULTS))
+        rates = [rate.median for name in SYNCED_PEERS if (rate := results.get(name, "e2e", "rate"))]
+        if rates and any(PACED in loads for loads in self.plan.loads.values()):
+            self.repeat({PACED: replace(LOADS[PACED], rate=round(max(rates) / 2))})
         for deployment in self.deployments:
             deployment.remove()
         if self.java_producer:

@@ -9,9 +9,10 @@ from xml.etree import ElementTree
 TOP = Path(__file__).resolve().parents[3]
 sys.path[:0] = [str(TOP / "bench/peers"), str(TOP / "tests/system/lib")]
 from brokers import run  # noqa: E402 (it needs the path)
+from consumers import figures_of  # noqa: E402 (it needs the path)
 from figures import TARGETS, Figure, Results, Target, losses, metrics_of  # noqa: E402 (it needs the path)
-from plan import read_plan, rotated  # noqa: E402 (it needs the path)
-from report import load_section, loss_table, overview, target_table, write_report  # noqa: E402 (it needs the path)
+from plan import LOADS, read_plan, rotated  # noqa: E402 (it needs the path)
+from report import consumer_table, loss_table, overview, target_table, write_report  # noqa: E402 (it needs the path)
 
 MIB = 1 << 20
 
@@ -87,8 +88,17 @@ def tables_state_their_caveats(_):
         results = Results([result("ledgermq", 900, "java"), result("dledger", rate, "java", compiler_share=share)])
         assert [row[-1] for row in body(target_table(results)) if row[-1] != "not measured"] == [verdict]
         assert [row[:2] for row in body(overview(results))] == [["LedgerMQ", "2 of 3"], ["RocketMQ DLedger", "0 of 3"]]
-    results = Results([result("ledgermq", 1000, "offered-2k"), result("nats", 2000, "offered-2k")])
-    assert [row[0] for row in body(load_section(results, "offered-2k")[1])] == ["LedgerMQ (saturated)", "NATS JetStream"]
+    results = Results([result("ledgermq", 1000, "e2e-half", offered=2000), result("nats-fsync", 1900, "e2e-half", offered=2000)])
+    assert [row[1] for row in body(consumer_table(results))] == ["LedgerMQ (saturated)", "NATS JetStream, fsync"]
+
+
+def the_slowest_group_counts(_):
+    sent = {"acknowledged_rate": 1000, "sent": 8000}
+    groups = [{"messages": count, "messagesPerSecond": 7, "latencyMs": {"p50": p50, "p99": p99}}
+              for count, p50, p99 in ((8009, 2, 3), (6000, 1, 9))]
+    assert figures_of(LOADS["e2e"], sent, groups[:1]) == {"acknowledged_rate": 1000, "p50_ms": 2, "p99_ms": 3}
+    assert figures_of(LOADS["e2e-5"], sent, groups) == {"acknowledged_rate": 750, "p50_ms": 2, "p99_ms": 9}
+    assert figures_of(LOADS["backlog"], sent, groups[:1]) == {"acknowledged_rate": 7}
 
 
 def partial_report(root):
@@ -119,6 +129,8 @@ def variables(root):
         message = refusal(read_plan, {name: value})
         assert name in message and repr(value) in message
     assert refusal(read_plan, {"SYSTEMS": "ledgermq nats", "LOADS": "java"}).endswith(": nats")
+    assert "needs the load e2e" in refusal(read_plan, {"SYSTEMS": "ledgermq kafka", "LOADS": "e2e e2e-half"})
+    assert "e2e-half" not in read_plan({"SYSTEMS": "ledgermq"}).loads["ledgermq"]
     assert ["".join(rotated(list("abcdef"), i, 3)) for i in range(3)] == ["abcdef", "bafedc", "efabcd"]
 
 
@@ -129,5 +141,5 @@ def defaults_cover_targets(_):
 
 
 TESTS = (costs, page_cache, targets, lost_rows, every_configuration_shows_its_losses, tables_state_their_caveats,
-         partial_report, variables, defaults_cover_targets)
+         the_slowest_group_counts, partial_report, variables, defaults_cover_targets)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
