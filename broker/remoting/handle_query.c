@@ -12,6 +12,7 @@
 #include "broker/message/fetch.h"
 #include "broker/remoting/handlers.h"
 #include "broker/request/gate.h"
+#include "broker/state/base/compact.h"
 #include "broker/state/index/keys.h"
 #include "broker/state/migration/migration.h"
 #include "common/base/clock.h"
@@ -66,7 +67,7 @@ static void answer(const struct query *q, dl_pos_t before)
                                       "with " FIELD_BEFORE ", or with an earlier endTimestamp"
                          : q->count == 0 ? "no message has this key in this range of time"
                                          : NULL;
-    struct bld body = bld_of(PAGE_MAX_BYTES);
+    struct bld body = bld_of(PAGE_MAX_BYTES + PAGE_MESSAGES * COMPACT_GROWTH_MAX);
     for (uint32_t i = q->count; i-- > 0;)
         bld_bytes(&body, q->found[i]->data, q->found[i]->len);
     struct remoting_out out;

@@ -93,6 +93,28 @@ START_TEST(large_messages_end_a_page)
 }
 END_TEST
 
+/* As stored, they just fit the limit of a page. Expanded, they do not. */
+START_TEST(compact_messages_may_grow_beyond_the_limit_of_a_page)
+{
+    enum { SMALL = 100, SMALL_BYTES = 2530, LIMIT_BYTES = MESSAGE_BODY_MAX + (256 << 10) };
+    static char body[MESSAGE_BODY_MAX];
+    store("KEYS\1full\2", 50, (struct str){body, sizeof body});
+    for (int32_t i = 0; i < SMALL; i++) {
+        char properties[64];
+        snprintf(properties, sizeof properties, "KEYS\1full\2UNIQ_KEY\1%03d\2", i);
+        rig_ask_body(2, SEND_MESSAGE, (struct str){body, SMALL_BYTES}, SEND_FIELDS("T", "0", properties),
+                     NULL);
+        rig_settle_until(rig_answered(2));
+        rig_expect(2, RC_SUCCESS);
+        rig_again(2);
+    }
+    rig_ask(1, QUERY_MESSAGE, QUERY("full", "256", "0", FOREVER));
+    rig_settle_until(rig_answered(1));
+    rig_expect(1, RC_SUCCESS);
+    ck_assert_uint_gt(rig_answer(1)->body.len, LIMIT_BYTES);
+}
+END_TEST
+
 /* 800,000 rows of another key lie in the bucket, in front of those that are wanted. */
 START_TEST(a_long_bucket_ends_a_page)
 {
@@ -170,6 +192,7 @@ int main(void)
     tcase_add_test(t, by_key_id_and_time);
     tcase_add_test(t, pages_do_not_shift_when_more_comes);
     tcase_add_test(t, large_messages_end_a_page);
+    tcase_add_test(t, compact_messages_may_grow_beyond_the_limit_of_a_page);
     tcase_add_test(t, a_long_bucket_ends_a_page);
     tcase_add_loop_test(t, a_bad_request_is_told_its_field, 0, sizeof bad / sizeof bad[0]);
     tcase_add_test(t, a_rotten_message_is_not_called_absent);
