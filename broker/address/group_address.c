@@ -323,6 +323,7 @@ void group_address_close(struct group_address *g)
         return;
     g->closed = true;
     timer_release(&g->look);
+    group_address_disconnect(g);
     for (struct port *p = g->ports; p < g->ports + g->port_count; p++) {
         listener_close(p->listener);
         if (p->fd >= 0)

@@ -100,7 +100,7 @@ uint32_t listener_conns(const struct listener *l); /* how many are open now */
 void listener_each_peer(const struct listener *l, void (*fn)(void *arg, const union addr *peer), void *arg);
 /* Give up the port for good, and go on serving the connections that are open. */
 void listener_stop_accepting(struct listener *l);
-/* Close all its connections; their on_close calls follow. */
+/* Close all its connections, and wait until network threads have closed their sockets. The on_close calls follow. */
 void listener_disconnect(struct listener *l);
 /* Take nothing more: no connections, and no requests over those there are, which can still be written to. For a
  * process that ends: it closes them when it has answered everything it has taken. What comes meanwhile stays with the

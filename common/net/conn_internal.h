@@ -77,6 +77,7 @@ struct net_threads_base {
     /* Returns true if a thread takes this connection, which the loop has accepted. It then has left the loop. */
     bool (*take)(struct conn *conn);
     void (*send_orders)(struct net_threads *threads); /* last in each turn */
+    void (*sync)(struct net_threads *threads);        /* waits until the carriers have obeyed */
     void (*release)(struct net_threads *threads);
     struct net_threads *next; /* of this loop */
 };

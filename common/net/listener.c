@@ -199,11 +199,18 @@ void listener_stop_accepting(struct listener *l)
     (void)shutdown(l->fd, SHUT_RDWR);
 }
 
-void listener_disconnect(struct listener *l)
+static void end_connections(struct listener *l)
 {
     for (uint32_t slot = 0; slot < l->net->slot_cap; slot++)
         if (l->net->slots[slot] && l->net->slots[slot]->listener == l)
             conn_end(l->net->slots[slot], 0);
+}
+
+void listener_disconnect(struct listener *l)
+{
+    end_connections(l);
+    if (l->limits.threads)
+        net_threads_base(l->limits.threads)->sync(l->limits.threads);
 }
 
 void listener_each_peer(const struct listener *l, void (*fn)(void *arg, const union addr *peer), void *arg)
@@ -243,6 +250,6 @@ void listener_close(struct listener *l)
         (void)shutdown(l->fd, SHUT_RDWR);
     close(l->fd);
     l->fd = -1;
-    listener_disconnect(l);
+    end_connections(l);
     listener_free_when_done(l);
 }

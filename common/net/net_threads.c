@@ -116,6 +116,12 @@ static void send_orders(struct net_threads *t)
         side_send_orders(t->carriers[i].side);
 }
 
+static void sync_carriers(struct net_threads *t)
+{
+    for (uint32_t i = 0; t->carriers && i < t->options.carriers; i++)
+        side_sync(t->carriers[i].side);
+}
+
 /* The loop is being freed, and all its connections have ended. */
 static void release(struct net_threads *t)
 {
@@ -141,8 +147,8 @@ struct net_threads *net_threads_new(struct loop *loop, const struct net_threads_
     ENSURE(options->carriers <= NET_THREADS_MAX);
     struct net *net = net_of(loop);
     struct net_threads *t = mem_new(1, sizeof *t);
-    t->base =
-        (struct net_threads_base){begin_accepting, end_accepting, take, send_orders, release, net->threads};
+    t->base = (struct net_threads_base){begin_accepting, end_accepting, take,        send_orders,
+                                        sync_carriers,   release,       net->threads};
     t->loop = loop;
     t->options = *options;
     net->threads = t;

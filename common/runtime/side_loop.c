@@ -25,9 +25,10 @@ struct side_loop {
     pthread_t thread;
     struct direction orders, reports;
 
-    pthread_mutex_t mutex; /* guards both `sent`, and `ending` */
+    pthread_mutex_t mutex; /* guards both `sent`, and `home_waits` */
     pthread_cond_t taken;  /* home has taken the reports that were sent */
-    bool ending; /* home reads no more until the thread has ended, so the thread must not wait for it */
+    pthread_cond_t synced; /* `home_waits` has been cleared */
+    bool home_waits;       /* for the thread, which therefore must not wait for home */
 
     /* The thread's own. */
     bool urgent; /* there is more than notices in reports.written */
@@ -79,6 +80,35 @@ void side_send_orders(struct side_loop *side)
         loop_post(side->loop, read_orders, side);
 }
 
+/* Posts `fn` behind all orders. */
+static void begin_waiting(struct side_loop *side, void (*fn)(void *side))
+{
+    pthread_mutex_lock(&side->mutex);
+    side->home_waits = true;
+    pthread_mutex_unlock(&side->mutex);
+    pthread_cond_signal(&side->taken);
+    side_send_orders(side);
+    loop_post(side->loop, fn, side);
+}
+
+static void end_waiting(void *arg)
+{
+    struct side_loop *side = arg;
+    pthread_mutex_lock(&side->mutex);
+    side->home_waits = false;
+    pthread_mutex_unlock(&side->mutex);
+    pthread_cond_signal(&side->synced);
+}
+
+void side_sync(struct side_loop *side)
+{
+    begin_waiting(side, end_waiting);
+    pthread_mutex_lock(&side->mutex);
+    while (side->home_waits)
+        pthread_cond_wait(&side->synced, &side->mutex);
+    pthread_mutex_unlock(&side->mutex);
+}
+
 /* ---- reports ---- */
 
 static void read_reports(void *arg)
@@ -104,7 +134,7 @@ static void send_reports(struct side_loop *side)
     if (side->reports.written.count == 0)
         return;
     pthread_mutex_lock(&side->mutex);
-    while (!fits_behind_sent(side) && !side->ending)
+    while (!fits_behind_sent(side) && !side->home_waits)
         pthread_cond_wait(&side->taken, &side->mutex);
     bool first = hand_over(&side->reports);
     pthread_mutex_unlock(&side->mutex);
@@ -168,6 +198,7 @@ struct side_loop *side_loop_start(struct loop *home, const struct side_ops *ops,
     side->loop = loop_new();
     ENSURE(pthread_mutex_init(&side->mutex, NULL) == 0);
     thread_cond_init(&side->taken);
+    thread_cond_init(&side->synced);
     timer_init(&side->notices_due, side->loop, on_notices_due, side);
     loop_on_turn_end(side->loop, on_turn_end, side);
     int rc = thread_start(&side->thread, run, side);
@@ -181,9 +212,9 @@ struct loop *side_loop_loop(const struct side_loop *side)
     return side->loop;
 }
 
-static void stop(void *loop)
+static void stop(void *side)
 {
-    loop_stop(loop);
+    loop_stop(side_loop_loop(side));
 }
 
 static void release_direction(struct direction *d)
@@ -195,12 +226,7 @@ static void release_direction(struct direction *d)
 
 void side_loop_free(struct side_loop *side)
 {
-    pthread_mutex_lock(&side->mutex);
-    side->ending = true;
-    pthread_mutex_unlock(&side->mutex);
-    pthread_cond_signal(&side->taken);
-    side_send_orders(side);
-    loop_post(side->loop, stop, side->loop); /* behind the orders */
+    begin_waiting(side, stop);
     ENSURE(pthread_join(side->thread, NULL) == 0);
 
     letters_move(&side->reports.sent, &side->reports.written);
@@ -211,6 +237,7 @@ void side_loop_free(struct side_loop *side)
     release_direction(&side->orders);
     release_direction(&side->reports);
     pthread_cond_destroy(&side->taken);
+    pthread_cond_destroy(&side->synced);
     pthread_mutex_destroy(&side->mutex);
     free(side);
 }

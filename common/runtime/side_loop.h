@@ -4,8 +4,8 @@
  * the turn's end, so a lock is taken once a turn and not once a letter. Letters arrive in their order.
  *
  * Home reads one batch of reports a turn, and a batch is limited, so that no turn is long. If home is behind, the
- * thread waits for it and reads no socket meanwhile. Home never waits. Its orders have no limit here: their writers
- * count what they have under way.
+ * thread waits for it and reads no socket meanwhile. Home waits only in side_sync. Its orders have no limit here:
+ * their writers count what they have under way.
  *
  * For the network threads (net_threads.h).
  */
@@ -35,6 +35,8 @@ struct side_loop *side_loop_start(struct loop *home, const struct side_ops *ops,
 /* Write an order; returns where its `len` bytes are to be put, at once. */
 void *side_order(struct side_loop *side, uint32_t kind, size_t len);
 void side_send_orders(struct side_loop *side);
+/* Sends the orders, and waits until the thread has carried them out. That takes at most one more of its turns. */
+void side_sync(struct side_loop *side);
 /* The thread carries out all orders and ends; its last reports are read inside this call, and must not lead to
  * orders. Only while `home` is being freed: work that was posted to it still points here. */
 void side_loop_free(struct side_loop *side);

@@ -587,6 +587,20 @@ START_TEST(test_the_last_answer_is_sent_though_the_carrier_is_late)
 }
 END_TEST
 
+/* The carrier has more frames than the loop has taken, and waits for it. */
+START_TEST(test_the_sockets_are_closed_when_a_disconnect_returns)
+{
+    listen_with(1, 1);
+    struct conn *conn = call();
+    BOTH_UNTIL(server.opens == 1 && client.opens == 1);
+    write_frames(conn, 0, 10000, 20);
+    CLIENT_UNTIL(noted > 1024);
+    int open_before = descriptors_open();
+    listener_disconnect(listener);
+    ck_assert_int_eq(descriptors_open(), open_before - 1);
+}
+END_TEST
+
 START_TEST(test_a_closed_listener_frees_its_port_though_the_acceptor_is_late)
 {
     listen_with(1, 1);
@@ -694,6 +708,7 @@ int main(void)
     tcase_add_loop_test(tc, test_the_peer_closes_behind_frames_that_are_held, 0, 2);
     tcase_add_test(tc, test_a_part_of_a_frame_is_a_sign_of_life);
     tcase_add_test(tc, test_the_last_answer_is_sent_though_the_carrier_is_late);
+    tcase_add_test(tc, test_the_sockets_are_closed_when_a_disconnect_returns);
     tcase_add_test(tc, test_a_closed_listener_frees_its_port_though_the_acceptor_is_late);
     tcase_add_test(tc, test_slow_handshakes_make_room_oldest_first);
     tcase_add_test(tc, test_many_come_and_go);
