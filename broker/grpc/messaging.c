@@ -118,6 +118,15 @@ static void on_half_close(struct grpc_call *stream)
         telemetry_on_half_close(call);
 }
 
+/* A reset or a deadline can overtake a response that its handler has finished. */
+static bool has_lost_messages(const struct grpc_call *stream, enum grpc_status status)
+{
+    if (status != GRPC_CANCELLED && status != GRPC_DEADLINE_EXCEEDED)
+        return false;
+    const struct method *method = methods_find(grpc_call_path(stream));
+    return method && method->request == &mq__receive_message_request__descriptor;
+}
+
 static void on_close(struct grpc_call *stream, enum grpc_status status)
 {
     if (status != GRPC_OK && status != GRPC_CANCELLED)
@@ -125,6 +134,8 @@ static void on_close(struct grpc_call *stream, enum grpc_status status)
     struct call *call = grpc_call_data(stream);
     if (call)
         call_on_close(call);
+    else if (has_lost_messages(stream, status))
+        sessions_on_lost_response(gateway_of(stream), stream);
     else
         health_service_on_close(health_of(stream), stream);
 }

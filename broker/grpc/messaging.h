@@ -11,7 +11,7 @@
 struct dl_relay;
 struct messaging;
 
-/* Listens on grpcServerPort. `threads` do the TLS handshakes, and may be NULL. After an error *out may be set, and is
+/* Listens on grpcServerPort. `threads` do TLS and HTTP/2, and may be NULL. After an error *out may be set, and is
  * closed and freed as usual. */
 int messaging_open(struct front *front, struct net_threads *threads, struct messaging **out,
                    struct err *err) MUSTCHECK;

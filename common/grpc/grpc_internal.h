@@ -78,7 +78,8 @@ struct grpc_connection {
     struct grpc_call_list calls; /* These calls are not closed. */
     LIST_ENTRY(grpc_connection) link;
     uint64_t held_bytes;
-    bool ended; /* Its calls are closed, and it gets no more. */
+    uint64_t queued_bytes; /* It is the sum over its calls. */
+    bool ended;            /* Its calls are closed, and it gets no more. */
 
     /* A proxy does not use the rest. */
     nghttp2_session *private_session; /* Only grpc_connection_session may read this. */
@@ -114,6 +115,7 @@ struct grpc_call {
     struct grpc_reader reader;
     struct outq output;   /* These response bytes wait for the client's flow-control window. */
     size_t backlog_bytes; /* The proxy has been told that so much waits in `output`. */
+    size_t queued_bytes;  /* A proxy has sent so much since it last heard from the thread. */
     size_t held_bytes;    /* The totals of its connection and server include this much for it. */
     uint64_t deadline_ms;
     bool is_stream;
@@ -130,6 +132,9 @@ void grpc_worker_init(struct grpc_worker *worker, struct loop *loop, const struc
 void grpc_worker_release(struct grpc_worker *worker);
 /* Frees the server with its last reference. Any thread. */
 void grpc_server_unref(struct grpc_server *server);
+
+/* Charges the server for the messages that a proxy has sent, until the thread has taken them. */
+void grpc_call_set_queued_bytes(struct grpc_call *call, size_t bytes);
 
 /* Creates the connection of a socket whose user is a server. */
 struct grpc_connection *grpc_connection_new(struct conn *conn, struct grpc_worker *worker,

@@ -24,6 +24,7 @@ static void send_message(struct grpc_call *call, struct str message, bool is_las
 {
     if (is_last)
         call->state = GRPC_CALL_FINISHED;
+    grpc_call_set_queued_bytes(call, call->queued_bytes + message.len);
     submit(call->connection, grpc_relay_send,
            (struct grpc_command){.stream_id = call->stream_id, .is_last = is_last}, message);
 }
@@ -71,6 +72,7 @@ static void continue_call(struct grpc_connection *connection, const struct grpc_
         grpc_call_close(call);
     } else if (event->kind == GRPC_EVENT_BACKLOG) {
         call->backlog_bytes = event->number;
+        grpc_call_set_queued_bytes(call, 0);
         grpc_call_update_held_bytes(call);
     } else if (grpc_call_is_open(call) && event->kind == GRPC_EVENT_MESSAGE) {
         ops->on_message(call, (const uint8_t *)rest.p, rest.len);

@@ -37,6 +37,17 @@ void grpc_call_update_held_bytes(struct grpc_call *call)
     set_held_bytes(call, CALL_OVERHEAD_BYTES + call->metadata_len + call->reader.cap + waiting_output(call));
 }
 
+void grpc_call_set_queued_bytes(struct grpc_call *call, size_t bytes)
+{
+    uint64_t change = (uint64_t)bytes - call->queued_bytes;
+    if (change == 0)
+        return;
+    call->queued_bytes = bytes;
+    call->connection->queued_bytes += change;
+    atomic_fetch_add_explicit(&call->connection->server->held_bytes, change, memory_order_relaxed);
+}
+
+/* The waiting bytes of a connection include its queued ones. */
 bool grpc_connection_has_room(const struct grpc_connection *connection, size_t more_bytes)
 {
     const struct grpc_server *server = connection->server;
@@ -44,7 +55,7 @@ bool grpc_connection_has_room(const struct grpc_connection *connection, size_t m
     if (bytes + conn_waiting_bytes(connection->conn) > server->limits.connection_max_bytes)
         return false;
     return server->held_bytes + more_bytes <= server->limits.all_max_bytes ||
-           bytes * server->connection_count <= server->limits.all_max_bytes;
+           (bytes + connection->queued_bytes) * server->connection_count <= server->limits.all_max_bytes;
 }
 
 void grpc_call_fail_for_memory(struct grpc_call *call)
@@ -134,6 +145,7 @@ void grpc_call_close(struct grpc_call *call)
 static void free_call(struct grpc_call *call)
 {
     set_held_bytes(call, 0);
+    grpc_call_set_queued_bytes(call, 0);
     if (call->metadata != call->usual_metadata)
         free(call->metadata);
     if (call->reader.message)
@@ -301,5 +313,5 @@ bool grpc_call_is_open(const struct grpc_call *call)
 
 size_t grpc_call_backlog(const struct grpc_call *call)
 {
-    return waiting_output(call) + conn_waiting_bytes(call->connection->conn);
+    return waiting_output(call);
 }

@@ -63,7 +63,8 @@ void grpc_relay_send(struct conn *socket, const void *data, size_t len)
         return;
     grpc_call_submit_message(call, (struct str){(const char *)(command + 1), len - sizeof *command},
                              command->is_last);
-    if (call->output.bytes != call->backlog_bytes)
+    /* Either this event or the end of the call tells the proxy that the message has been taken. */
+    if (!command->is_last || call->output.bytes > 0 || call->backlog_bytes > 0)
         on_backlog(call);
 }
 

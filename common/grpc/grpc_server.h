@@ -130,7 +130,7 @@ void grpc_call_send(struct grpc_call *call, const void *message, size_t len);
 void grpc_call_finish(struct grpc_call *call, enum grpc_status status, const char *text);
 /* Sends a last message, and GRPC_OK behind it. */
 void grpc_call_respond(struct grpc_call *call, const void *message, size_t len);
-/* Returns how many bytes wait for the client: those of this call, and those that its connection has not written. */
+/* Returns how many bytes of this call wait for the client's flow-control window. */
 size_t grpc_call_backlog(const struct grpc_call *call);
 
 #endif

@@ -113,9 +113,9 @@ static void write_all(struct carried *c, struct outq *out)
 static void run_task(const struct task_order *order, size_t len)
 {
     struct carried *c = order->carried;
+    c->given_bytes += len;
     if (c->conn && conn_is_open(c->conn))
         order->task(c->conn, order->data, len);
-    c->given_bytes += len;
     if (c->conn && c->conn->state == CONN_OPEN)
         on_progress(c->conn);
 }

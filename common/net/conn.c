@@ -71,7 +71,7 @@ struct conn *conn_new(struct net *net, const struct conn_ops *ops, const struct 
     return conn;
 }
 
-/* The output of a carried connection is counted by its stand-in. */
+/* The output of a carried connection is counted once, on the side that speaks the protocol. */
 static size_t bytes_held(const struct conn *conn)
 {
     if (conn->state == CONN_CLOSED || conn->state == CONN_MOVING)
@@ -79,7 +79,8 @@ static size_t bytes_held(const struct conn *conn)
     size_t in = conn->stand_in ? conn->stand_in->held_bytes : conn->in.cap;
     if (conn->stream)
         in += conn_tls_held_bytes(conn);
-    return conn->carried ? in : in + conn_waiting_bytes(conn);
+    bool counts_output = conn->limits.thread_ops ? !conn->stand_in : !conn->carried;
+    return counts_output ? in + conn_waiting_bytes(conn) : in;
 }
 
 bool conn_weigh(struct conn *conn)

@@ -152,7 +152,7 @@ void session_terminate(struct session *session)
 static struct session_conn *find_conn(const struct sessions *sessions, uint64_t id)
 {
     struct session_conn *conn;
-    /* The low bits of an id count up, and need no hash function. */
+    /* The low bits of an id are a dense index, and need no hash function. */
     HASH_FIND_BYHASHVALUE(hh, sessions->conns, &id, sizeof id, (unsigned)id, conn);
     return conn;
 }
@@ -211,8 +211,9 @@ static void notify_session(void *session, struct buf *frame)
 static size_t session_backlog(void *client)
 {
     const struct session *session = client;
-    if (session->telemetry && session->telemetry->stream)
-        return grpc_call_backlog(session->telemetry->stream);
+    const struct grpc_call *stream = session->telemetry ? session->telemetry->stream : NULL;
+    if (stream)
+        return grpc_call_backlog(stream) + conn_waiting_bytes(grpc_call_conn(stream));
     const struct conn *conn = socket_of(session);
     return conn ? conn_waiting_bytes(conn) : 0;
 }
@@ -383,12 +384,18 @@ static bool proves_user(const struct gateway *gateway, const struct credential *
     return admission_knows_caller(gateway->front->admission, &fields, peer);
 }
 
+static void read_credential(const struct gateway *gateway, const struct grpc_call *stream,
+                            struct credential *out)
+{
+    if (gateway->front->admission)
+        credential_read(grpc_call_metadata(stream, "authorization"),
+                        grpc_call_metadata(stream, "x-mq-date-time"), out);
+}
+
 struct call *sessions_open_call(struct gateway *gateway, struct grpc_call *stream, size_t request_bytes)
 {
     struct credential credential = {0};
-    if (gateway->front->admission)
-        credential_read(grpc_call_metadata(stream, "authorization"),
-                        grpc_call_metadata(stream, "x-mq-date-time"), &credential);
+    read_credential(gateway, stream, &credential);
     struct err err;
     char key[KEY_MAX_BYTES];
     struct str client_id = grpc_call_metadata(stream, "x-mq-client-id");
@@ -408,6 +415,18 @@ struct call *sessions_open_call(struct gateway *gateway, struct grpc_call *strea
         return NULL;
     }
     return call_new(session, stream, &credential, request_bytes);
+}
+
+void sessions_on_lost_response(struct gateway *gateway, const struct grpc_call *stream)
+{
+    struct credential credential = {0};
+    read_credential(gateway, stream, &credential);
+    if (!proves_user(gateway, &credential, conn_peer_address(grpc_call_conn(stream))))
+        return;
+    struct session *session = sessions_first_of(gateway->sessions, str_of(credential.user),
+                                                grpc_call_metadata(stream, "x-mq-client-id"));
+    for (; session; session = LIST_NEXT(session, client_link))
+        session->broken_ms = loop_now_ms(gateway->front->loop);
 }
 
 /* ---- queries ---- */

@@ -11,6 +11,8 @@ void sessions_free(struct sessions *sessions);
 /* Returns the call for a stream of the transport. Returns NULL if it has refused the stream: the client has no id, or
  * is over a limit. */
 struct call *sessions_open_call(struct gateway *gateway, struct grpc_call *stream, size_t request_bytes);
+/* Notes that the client of a finished call has not got all of its response; see renewal.h. */
+void sessions_on_lost_response(struct gateway *gateway, const struct grpc_call *stream);
 /* Closes the sessions that lasted only because of this connection. */
 void sessions_on_disconnect(struct sessions *sessions, uint64_t conn_id);
 /* Closes the remaining sessions, after every connection has been reported as closed. */

@@ -127,6 +127,32 @@ START_TEST(test_beyond_the_total_only_a_large_holder_is_refused)
 }
 END_TEST
 
+START_TEST(test_the_responses_of_one_turn_stay_within_the_total)
+{
+    static const uint8_t message[1 << 20];
+    enum { CLIENTS = 12, FITTING = 4 };
+    start_with_limits((struct grpc_limits){.all_max_bytes = FITTING * sizeof message + 100000});
+    struct client *clients[CLIENTS];
+    struct grpc_call *calls[CLIENTS];
+    for (uint32_t i = 0; i < CLIENTS; i++) {
+        clients[i] = connect_client();
+        start_call(clients[i], "/stream", NULL, NULL);
+        RUN_UNTIL(clients[i], service.calls == i + 1);
+        calls[i] = service.call;
+    }
+    for (uint32_t i = 0; i < CLIENTS; i++) {
+        grpc_call_send(calls[i], message, sizeof message);
+        ck_assert(grpc_call_is_open(calls[i]) == (i < FITTING));
+    }
+    RUN_UNTIL(NULL, service.closes == CLIENTS - FITTING && grpc_call_backlog(calls[FITTING - 1]) > 0);
+    ck_assert_int_eq(service.status, GRPC_RESOURCE_EXHAUSTED);
+    ck_assert_uint_eq(service.disconnects, 0);
+    for (uint32_t i = 0; i < CLIENTS; i++)
+        close_client(clients[i]);
+    RUN_UNTIL(NULL, grpc_server_stats(server).held_bytes == 0);
+}
+END_TEST
+
 /* The first client grants no more window. The second grants a huge one, and leaves the bytes in the socket. */
 START_TEST(test_a_client_that_never_reads_stays_within_its_limit)
 {
@@ -142,10 +168,12 @@ START_TEST(test_a_client_that_never_reads_stays_within_its_limit)
     RUN_UNTIL(NULL, service.call);
     for (int i = 0; i < 1000 && service.call && grpc_call_is_open(service.call); i++) {
         grpc_call_send(service.call, message, sizeof message);
-        ck_assert_uint_le(grpc_call_backlog(service.call), LIMIT_BYTES);
+        ck_assert_uint_le(grpc_call_backlog(service.call) + conn_waiting_bytes(grpc_call_conn(service.call)),
+                          LIMIT_BYTES);
         struct grpc_stats stats = grpc_server_stats(server);
         /* While a thread has taken a message and the loop has not heard so, both count it. */
-        ck_assert_uint_le(threads ? stats.held_bytes : stats.held_bytes + stats.unsent_bytes,
+        ck_assert_uint_le(threads ? stats.held_bytes - service.call->connection->queued_bytes
+                                  : stats.held_bytes + stats.unsent_bytes,
                           LIMIT_BYTES + 1024);
         loop_turn(loop, 0);
     }
@@ -279,6 +307,7 @@ static void add_tests(TCase *tc)
     tcase_add_test(tc, test_calls_beyond_the_limit_are_refused);
     tcase_add_test(tc, test_partial_requests_count_by_their_bytes_and_not_by_their_claims);
     tcase_add_test(tc, test_beyond_the_total_only_a_large_holder_is_refused);
+    tcase_add_test(tc, test_the_responses_of_one_turn_stay_within_the_total);
     tcase_add_test(tc, test_a_client_is_dropped_when_it_stops_answering_pings);
     tcase_add_test(tc, test_an_idle_session_is_packed_and_works_on);
     tcase_add_test(tc, test_draining_finishes_open_calls_and_takes_no_new_ones);

@@ -1,5 +1,6 @@
 /* test_sessions.c - which calls belong to one session, how long it lasts, its limits, and its handle. */
 #include "broker/grpc/core/session_table.h"
+#include "broker/grpc/core/sessions.h"
 #include "broker/grpc/core/usage.h"
 #include "broker/service/admission.h"
 #include "broker/service/create.h"
@@ -298,6 +299,27 @@ START_TEST(test_an_evicted_client_loses_its_stream_and_a_connection_that_no_othe
 }
 END_TEST
 
+/* The transport closes a call with another status than its handler has given. */
+START_TEST(test_a_receive_that_ends_before_its_response_is_sent_puts_leases_in_doubt)
+{
+    static const struct {
+        const char *method;
+        enum grpc_status status;
+        bool is_doubted;
+    } rows[] = {{"ReceiveMessage", GRPC_CANCELLED, true},
+                {"ReceiveMessage", GRPC_DEADLINE_EXCEEDED, true},
+                {"ReceiveMessage", GRPC_OK, false},
+                {"AckMessage", GRPC_CANCELLED, false}};
+    const struct sdk other = neighbour("other");
+    handle_of(&other);
+    const struct sessions *sessions = handle_of(&app).listener;
+    grpc_call_finish(open_call(&app, rows[_i].method), rows[_i].status, NULL);
+    close_finished_calls();
+    ck_assert((sessions_first_of(sessions, STR(""), str_of(app.id))->broken_ms != 0) == rows[_i].is_doubted);
+    ck_assert_uint_eq(sessions_first_of(sessions, STR(""), STR("other"))->broken_ms, 0);
+}
+END_TEST
+
 START_TEST(test_the_backlog_of_a_client_is_that_of_its_stream)
 {
     const struct client_handle handle = handle_of(&app);
@@ -449,6 +471,7 @@ int main(void)
     tcase_add_test(tc, test_a_paused_session_keeps_its_requests_in_order);
     tcase_add_loop_test(tc, test_an_evicted_client_loses_its_stream_and_a_connection_that_no_other_uses, 0,
                         3);
+    tcase_add_loop_test(tc, test_a_receive_that_ends_before_its_response_is_sent_puts_leases_in_doubt, 0, 4);
     tcase_add_test(tc, test_the_backlog_of_a_client_is_that_of_its_stream);
     tcase_add_test(tc, test_an_operators_request_is_declined_if_it_awaits_a_response);
     tcase_add_test(tc, test_a_malformed_response_fails_its_call);
