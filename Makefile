@@ -191,11 +191,15 @@ $(call program,bin/$1,$(2:%.c=$(B)/obj/%.o) $(B)/obj/gen/commit.o,$3,$4)
 endef
 $(if $(wildcard nameserver/main.c),$(eval $(call installed,mqnamesrv,nameserver/main.c,$(call with_below,nameserver))))
 # Objects come before archives, so these take the place of the usual ones. clang would need another linker.
+# `make LTO=` does without.
 include broker/send_path.mk
 NO_LTO := $(filter-out release,$(FLAVOUR))$(wildcard $(B)/mutated)$(findstring clang,$(shell $(CC) --version))
-BROKER_LTO := $(if $(NO_LTO),,$(if $(filter -O2 -O3,$(CFLAGS)),$(SEND_PATH:%.c=$(B)/lto/%.o)))
+LTO ?= $(filter -O2 -O3,$(CFLAGS))
+BROKER_LTO := $(if $(NO_LTO),,$(if $(LTO),$(SEND_PATH:%.c=$(B)/lto/%.o)))
 LTO_CFLAGS := $(ALL_CFLAGS) -w -O3 -flto=2 --param max-inline-insns-auto=100 --param inline-unit-growth=100
-$(B)/lto/%.o: %.c $(B)/flags
+$(B)/lto/flags: FORCE
+	$(call remember,$(CC) $(ALL_CPPFLAGS) $(LTO_CFLAGS) $(BROKER_LTO))
+$(B)/lto/%.o: %.c $(B)/lto/flags
 	$(call say,CC,$<) mkdir -p $(@D) && $(CC) $(ALL_CPPFLAGS) $(LTO_CFLAGS) -MMD -MP -c -o $@ $<
 $(eval $(call installed,mqbroker,broker/main.c $(BROKER_LTO),$(BROKER_ROOMS),$(if $(BROKER_LTO),$$(LTO_CFLAGS))))
 $(eval $(call installed,mqrecover,$(wildcard broker/recovery/*.c),$(BROKER_ROOMS)))

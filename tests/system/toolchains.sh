@@ -7,7 +7,7 @@
 #   gcc8      GCC 8 and glibc 2.28, as in the RHEL 8 family, with the libraries of `make dist`
 #   musl      musl, with Debian's static libraries
 #
-# They are built without optimization, which is quick and needs the largest stacks.
+# All but the broker's send path is built without optimization, which is quick and needs the largest stacks.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 top=$PWD
@@ -15,7 +15,7 @@ programs=(mqbroker mqnamesrv mqadmin mqconsole mqspool mqperf mqrecover mqmigrat
 system_tests=(tests/system/{broker/20_broker,security/90_tls,operations/31_time_zone,grpc/91_produce,migration/30_import}.py)
 
 build_and_test() {
-    make -s -j"$(nproc)" B="$dir" CONFIG="$dir/config.mk" "${programs[@]/#/$dir/bin/}"
+    make -s -j"$(nproc)" LTO=yes B="$dir" CONFIG="$dir/config.mk" "${programs[@]/#/$dir/bin/}"
     rm -f "$dir/results"
     B=$dir BIN=$top/$dir/bin RESULTS=$dir/results tests/run.sh system "${system_tests[@]}"
 }
