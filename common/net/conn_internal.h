@@ -223,7 +223,7 @@ void conn_flush(struct conn *conn);        /* write now what would be written at
 void conn_check_weight(struct conn *conn); /* it holds more or less; may end it with ERR_BUSY */
 /* Returns a static text if the bytes of a bad frame show another protocol, or NULL. */
 const char *conn_other_protocol(const struct conn *conn);
-void conn_refuse_frame(struct conn *conn, int rc,
-                       const char *cause); /* log, and end it; `cause` may be NULL */
+/* Logs the refusal, and ends the connection. `cause` may be NULL. */
+void conn_refuse_frame(struct conn *conn, int rc, const char *cause);
 
 #endif

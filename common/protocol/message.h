@@ -21,7 +21,7 @@
  * A message that was imported from RocketMQ has its source position in the place of queueOffset. Its seal begins with
  * 0xFE, and covers that field too. A copy of it is sealed like any other message.
  *
- * Apply refuses messages of any other layout, so a new one needs a level of its own (levels.h).
+ * Apply refuses any layout but this and the broker's compact one, so a new one needs a level of its own (levels.h).
  *
  * Pure functions; any thread.
  */

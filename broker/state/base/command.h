@@ -3,7 +3,7 @@
  *
  * What each does is in the table that it changes (tables.h). Numbers are on disk: never reused, never renumbered.
  *
- *   16    MESSAGES, one or more stored messages back to back (message.h)
+ *   16    MESSAGES, one or more stored messages back to back (message.h, compact.h)
  *   17..  commands, a protobuf message of proto/command.proto each. Those that carry messages (struct command) have
  *         its length before it, u32 little-endian, and stored messages behind it
  *   528   SHARED, stored messages back to back, each of which is a send of its own

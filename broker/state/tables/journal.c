@@ -17,7 +17,7 @@
 
 #define RUN_HEAD_BYTES 15u
 #define PAGE_BYTES     (RUN_HEAD_BYTES + (ROWS_PER_BLOCK - 1) * ROW_BYTES) /* fits one page of LMDB */
-#define PAGES_KEPT_MAX 65536u     /* 256 MiB, all of which a start reads. */
+#define PAGES_KEPT_MAX 65536u     /* 256 MiB. A start reads up to twice as much. */
 #define REWRITE_BYTES  (2u << 20) /* Any flush may write so much to get rid of pages. */
 
 /* What is remembered of a page: the queues whose first run it had. */
