@@ -102,11 +102,19 @@ set_t rot_who(struct rot *rot)
     return rot->who;
 }
 
+void rot_on_start(struct rot *rot, struct replica *r)
+{
+    struct spots *spots = &rot->spots[replica_id(r) - 1];
+    if (!spots->last_gone.path[0] || spots->count == SPOTS_MAX || !is_there(r, &spots->last_gone))
+        return;
+    spots->at[spots->count++] = spots->last_gone;
+    spots->last_gone = (struct spot){0};
+    rot->who |= set_of(replica_id(r));
+}
+
 bool rot_may_have(const struct rot *rot, const struct replica *r)
 {
-    const struct spot *gone = &rot->spots[replica_id(r) - 1].last_gone;
-    return rot->who & set_of(replica_id(r)) ||
-           (gone->path[0] && is_there(rot->w->replica[replica_id(r) - 1], gone));
+    return rot->who & set_of(replica_id(r));
 }
 
 /* ---- files ---- */

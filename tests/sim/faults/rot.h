@@ -24,5 +24,7 @@ void rot_last_batch(struct rot *rot, struct replica *r, double keep, uint64_t do
 set_t rot_who(struct rot *rot);
 /* The same for one, as of the newest call of rot_who; costs nothing. */
 bool rot_may_have(const struct rot *rot, const struct replica *r);
+/* Notes rot that is back, because a power cut has undone the removal of its file. */
+void rot_on_start(struct rot *rot, struct replica *r);
 
 #endif

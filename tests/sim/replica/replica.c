@@ -77,6 +77,7 @@ void replica_start(struct replica *r)
     r->newcomer |= r->first.count == 1 && roster_committed(r->w->roster).index > 0;
     posix_mount(r->id, r->disk, on_renamed, r);
     faults_on_start(r->w, r, installs);
+    rot_on_start(r->w->rot, r);
     int rc = parts_open(r, &err);
     bool needs_help = rc != 0 && rot_may_have(r->w->rot, r) &&
                       rescue_can_help(&r->store_opts, r->newcomer, &r->store, &r->damage, rc, &err);
