@@ -67,7 +67,8 @@ def measure(deployment: Deployment, system: System, load: Load, seconds: int) ->
             command = [*deployment.consumer(system, topic, group), *(["-m", load.backlog] if load.backlog else [])]
             consumers[group] = stack.enter_context(contextlib.closing(Consumer(command, number)))
         if load.groups:
-            deployment.wait_until(lambda: all(deployment.has_joined(g, c.output()) for g, c in consumers.items()), "the consumers")
+            deployment.wait_until(lambda: all(deployment.has_joined(g, c.output()) for g, c in consumers.items()),
+                                  "the consumers")
 
         def stop_consumers() -> None:
             for consumer in consumers.values():

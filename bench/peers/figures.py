@@ -141,7 +141,8 @@ TARGETS = [
     *(Target(load, 0.95, "bare") for load in ("one", "closed", "pipelined", "small")),
     Target("closed", 1.5, "bare", "p99_ms"),
     Target("small", 1.0, "kafka-1"),
-    *(Target(load, limit, kafka) for kafka in ("kafka", "kafka-1") for load, limit in (("pipelined", 1.2), ("batch", 1.0), ("deep", 1.0))),
+    *(Target(load, limit, kafka) for kafka in ("kafka", "kafka-1")
+      for load, limit in (("pipelined", 1.2), ("batch", 1.0), ("deep", 1.0))),
     *(Target("e2e", 1.5, peer) for peer in SYNCED_PEERS),
     *(Target(PACED, 0.5, peer, "p99_ms") for peer in SYNCED_PEERS),
     Target("java", 6, "dledger"), Target("java", 1.0, "rocketmq-single"),

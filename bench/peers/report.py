@@ -10,8 +10,9 @@ from charts import pictures
 from figures import TARGETS, Figure, Results, losses, read_rows, shown
 from plan import FAILOVER, LOADS, SYSTEMS, Row
 
-METRICS = {"rate": "msg/s", "p50_ms": "p50 ms", "p99_ms": "p99 ms", "resident_mib": "resident MiB", "read_mib": "read from disk MiB",
-           "amplification": "bytes written per byte", "send_gap_s": "send gap s", "consume_gap_s": "consumer gap s"}
+METRICS = {"rate": "msg/s", "p50_ms": "p50 ms", "p99_ms": "p99 ms", "resident_mib": "resident MiB",
+           "read_mib": "read from disk MiB", "amplification": "bytes written per byte",
+           "send_gap_s": "send gap s", "consume_gap_s": "consumer gap s"}
 TITLES = {name: load.title for name, load in LOADS.items()} | {FAILOVER: "leader killed"}
 
 
@@ -35,7 +36,8 @@ def describe_run(header: Row) -> str:
 
 
 def overview(results: Results) -> str:
-    loads = [name for name, load in LOADS.items() if not (load.rate or load.groups) and any(results.get(s, name, "rate") for s in SYSTEMS)]
+    loads = [name for name, load in LOADS.items()
+             if not (load.rate or load.groups) and any(results.get(s, name, "rate") for s in SYSTEMS)]
     rows = []
     for name, system in sorted(SYSTEMS.items(), key=lambda item: not item[1].synced_copies):
         rates = [cell(results.get(name, load, "rate")) for load in loads]
@@ -82,7 +84,8 @@ def consumer_table(results: Results) -> str:
 def markdown(results: Results, picture_names: list[str]) -> str:
     return "\n\n".join([
         "# LedgerMQ and its peers", *map(describe_run, results.headers),
-        "Figures are medians, with ranges in parentheses. bench/peers/README.md explains the method, and summary.json has all figures.",
+        "Figures are medians, with ranges in parentheses. "
+        "bench/peers/README.md explains the method, and summary.json has all figures.",
         "## Failed or missing runs", "\n".join(f"    {problem}" for problem in results.problems()) or "None.",
         "## Messages a second", overview(results),
         "## With consumers", "Latency is from send to receipt. For the backlog, it is that of the producer beside it.",
