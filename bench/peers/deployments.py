@@ -76,6 +76,7 @@ def load_flags(load: Load) -> list[object]:
 class Deployment(ABC):
     warm_share = 0.0  # Its warm-up in units of WARM_SECONDS. Only JVMs have one.
     namesrv = ""
+    cluster_name = "DefaultCluster"
 
     def __init__(self, name: str) -> None:
         self.name, self.dir = name, (JOURNAL if SYSTEMS[name].journal else DATA) / name
@@ -104,7 +105,7 @@ class Deployment(ABC):
     def grpc_generator(self, load: Load, seconds: int) -> list[object]:
         topic = f"{TOPIC}-grpc"
         if self.admin("topicRoute", "-t", topic).returncode != 0:
-            self.admin("updateTopic", "-c", "DefaultCluster", "-t", topic, "-a", "+message.type=NORMAL").check_returncode()
+            self.admin("updateTopic", "-c", self.cluster_name, "-t", topic, "-a", "+message.type=NORMAL").check_returncode()
             self.wait_until(lambda: self.admin("topicRoute", "-t", topic).returncode == 0, "the topic's route")
         return [BIN / "grpcload", "send-timed", self.grpc_port(), topic, load.connections, load.window, seconds, 10**12]
 
@@ -163,6 +164,8 @@ class Deployment(ABC):
 
 
 class LedgerMQ(Deployment):
+    cluster_name = "RaftCluster"
+
     def __init__(self, name: str, plan: Plan) -> None:
         super().__init__(name)
         self.groups = 3 if name == "ledgermq-groups" else 1

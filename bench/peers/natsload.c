@@ -215,10 +215,11 @@ static const char *call_api(const char *action, const char *name, const char *js
 static void consume(long first_port)
 {
     char name[TEXT_BYTES], json[TEXT_BYTES];
-    dial(first_port + strtol(call_api("STREAM.INFO", options->topic, "", "\"leader\":\"n"), NULL, 10));
+    long leader = strtol(call_api("STREAM.INFO", options->topic, "", "\"leader\":\"n"), NULL, 10);
+    put_text(dial(first_port + leader), "SUB %sd 2\r\n", inbox); /* A push consumer ignores wildcards. */
     snprintf(name, sizeof name, "%s.%s", options->topic, options->group);
     snprintf(json, sizeof json,
-             "{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"%s\",\"deliver_subject\":\"%s1.d\","
+             "{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"%s\",\"deliver_subject\":\"%sd\","
              "\"ack_policy\":\"all\",\"max_ack_pending\":%u}}",
              options->topic, options->group, inbox, 20 * ACK_EVERY);
     call_api("CONSUMER.CREATE", name, json, "\"created\"");
