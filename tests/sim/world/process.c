@@ -279,6 +279,10 @@ void process_end(struct loop *p)
 void process_pause(struct loop *p, uint64_t us)
 {
     p->paused_until_us = p->w->now_us + us;
+    /* If this ends a pause early, the timers that waited for its end are due earlier too. */
+    for (struct timer_slot *s = p->timers; s < p->timers + TIMERS_MAX; s++)
+        if (s->timer && s->due_us <= p->w->now_us && s->event_us > p->paused_until_us + 1)
+            schedule(s, p->paused_until_us);
 }
 
 uint64_t process_paused_us(const struct loop *p)
