@@ -339,13 +339,31 @@ static bool may_dispatch(struct send *s, const struct known_properties *properti
 
 /* ---- the result ---- */
 
+/* The first attempt of a repeated batch may have had messages of other sizes: the feature level, or whether it is
+ * traced, may have changed since. Its index rows are recent, and so in memory. Returns `otherwise` if not. */
+static dl_pos_t position_of_repeated(const struct front *f, const struct send_result *r, uint32_t index,
+                                     dl_pos_t otherwise)
+{
+    struct message m;
+    struct index_row row;
+    uint32_t count;
+    ENSURE(compact_decode_either((const uint8_t *)r->messages.p, r->messages.len, &m) == 0);
+    if (state_rows(f->state, m.topic, (uint32_t)r->queue_id, r->queue_offset + index, 1, &row, &count) != 0)
+        return otherwise;
+    return state_client_position(f->state, row.position);
+}
+
 /* Returns the ids of all messages, separated by commas. */
-static struct buf *batch_ids(const struct front *f, struct str messages, dl_pos_t position)
+static struct buf *batch_ids(const struct front *f, const struct send_result *r)
 {
     struct bld out = bld_of(BATCH_MESSAGES_MAX * (MESSAGE_ID_CHARS + 1));
-    for (uint32_t at = 0; at < messages.len; at += get_be32((const uint8_t *)messages.p + at)) {
+    const uint8_t *messages = (const uint8_t *)r->messages.p;
+    for (uint32_t at = 0, index = 0; at < r->messages.len; at += get_be32(messages + at), index++) {
         char id[MESSAGE_ID_CHARS + 1];
-        message_id_format(&f->store_host, position + at, id);
+        dl_pos_t position = r->position + at;
+        if (r->repeated)
+            position = position_of_repeated(f, r, index, position);
+        message_id_format(&f->store_host, position, id);
         if (at > 0)
             bld_bytes(&out, ",", 1);
         bld_bytes(&out, id, MESSAGE_ID_CHARS);
@@ -388,7 +406,7 @@ static void report(struct pending *p, const struct dl_entry *e, const struct sta
                               .repeated = r->repeated,
                               .traced = p->traced};
     if (!out.is_single) {
-        struct buf *ids = batch_ids(f, messages, out.position);
+        struct buf *ids = batch_ids(f, &out);
         out.ids = buf_str(ids);
         p->sent(p, &out);
         buf_unref(ids);

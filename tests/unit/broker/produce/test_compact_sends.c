@@ -122,6 +122,34 @@ START_TEST(a_damaged_compact_message_is_not_delivered)
 }
 END_TEST
 
+static char *send_batch_once(void)
+{
+    struct bld batch = bld_of(1024);
+    batch_put(&batch, 0, STR("UNIQ_KEY\1B1\2"), STR("one"));
+    batch_put(&batch, 0, STR("UNIQ_KEY\1B2\2"), STR("two"));
+    rig_again(ASKED);
+    rig_ask_body(ASKED, SEND_BATCH_MESSAGE, buf_str(batch.b), "b", "T", "e", "0", "f",
+                 text(MESSAGE_ONCE | MESSAGE_AGAIN), "m", "true", NULL);
+    bld_drop(&batch);
+    succeeds(await_answer());
+    struct str ids = remoting_str(rig_answer(ASKED), "msgId");
+    return strndup(ids.p, ids.len);
+}
+
+START_TEST(a_batch_repeated_after_the_upgrade_gets_the_ids_of_the_first)
+{
+    begin_clocked_at(LEVEL_COMPACT - 1, 1);
+    char *first = send_batch_once();
+    raise_level();
+    char *second = send_batch_once();
+    ck_assert_uint_eq(strlen(first), 2 * MESSAGE_ID_CHARS + 1);
+    ck_assert_str_eq(second, first);
+    free(first);
+    free(second);
+    end_clocked();
+}
+END_TEST
+
 static void keep_code(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
 {
     (void)e;
@@ -155,6 +183,7 @@ int main(void)
     tcase_add_loop_test(tc, a_damaged_compact_message_is_not_delivered, 0, 2);
     tc = tcase_create("apply");
     tcase_add_loop_test(tc, apply_refuses_the_form_below_its_level_and_for_light_queues, 0, 3);
+    tcase_add_test(tc, a_batch_repeated_after_the_upgrade_gets_the_ids_of_the_first);
     suite_add_tcase(suite, tc);
     return rig_main(suite);
 }
