@@ -150,7 +150,7 @@ all()
     export CK_DEFAULT_TIMEOUT="${CK_DEFAULT_TIMEOUT:-120}"
     export ASAN_OPTIONS="${ASAN_OPTIONS:-detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1}"
     export UBSAN_OPTIONS="${UBSAN_OPTIONS:-print_stacktrace=1}"
-    export TSAN_OPTIONS="${TSAN_OPTIONS:-second_deadlock_stack=1}"
+    export TSAN_OPTIONS="${TSAN_OPTIONS:-second_deadlock_stack=1:halt_on_error=1}"
     jobs=9
     # A sanitizer slows a test as much as emulation does, and CI gives it only the time that other steps leave.
     if [ "${FLAVOUR:-release}" != release ]; then
