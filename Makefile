@@ -190,7 +190,7 @@ PROGRAMS += $(B)/bin/$1
 $(call program,bin/$1,$(2:%.c=$(B)/obj/%.o) $(B)/obj/gen/commit.o,$3,$4)
 endef
 $(if $(wildcard nameserver/main.c),$(eval $(call installed,mqnamesrv,nameserver/main.c,$(call with_below,nameserver))))
-# Objects come before archives, so these take the place of the usual ones. clang would need another linker.
+# The LTO objects precede the archives, and so replace their members. clang would need another linker.
 # `make LTO=` does without.
 include broker/send_path.mk
 NO_LTO := $(filter-out release,$(FLAVOUR))$(wildcard $(B)/mutated)$(findstring clang,$(shell $(CC) --version))

@@ -50,7 +50,7 @@ const struct conf_row settings_rows[] = {
                  "silent connections are closed"),
     CONF_INT_ROW(
         "serverSelectorThreads", net_threads, "0", -1, NET_THREADS_MAX, "threads",
-        "network threads, and as many for TLS handshakes; 0: by the number of cores; -1: only the latter"),
+        "network threads, and as many for TLS handshakes; 0: by the number of cores; -1: no network threads"),
     TLS_SETTINGS_ROWS(tls),
 
     CONF_IGNORED_ROW("rocketmqHome", "nothing is read from there"),

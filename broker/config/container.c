@@ -12,8 +12,9 @@
 
 #include "broker/config/settings.h"
 
-#define PROGRAM_MIB             32 /* It covers the code, the log's write buffers, indexes and Bloom filters. */
-#define DEDUPLICATION_ROW_BYTES 32
+#define PROGRAM_MIB 32 /* It covers the code, the log's write buffers, indexes and Bloom filters. */
+#define DEDUPLICATION_ROW_BYTES \
+    32 /* A row has 15 to 20. The rest is for its Bloom filters and checkpoints. */
 
 int container_resolve_self_id(struct conf *conf, struct err *err)
 {

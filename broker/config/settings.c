@@ -299,7 +299,7 @@ const struct conf_row settings_rows[] = {
                  "silent connections are closed"),
     CONF_INT_ROW(
         "serverSelectorThreads", net_threads, "0", -1, NET_THREADS_MAX, "threads",
-        "network threads, and as many for TLS handshakes; 0: by the number of cores; -1: only the latter"),
+        "network threads, and as many for TLS handshakes; 0: by the number of cores; -1: no network threads"),
     TLS_SETTINGS_ROWS(tls),
     CONF_INT_ROW("shutdownHandoverMs", shutdown_handover_ms, "2000", 0, 60000, "ms",
                  "on SIGTERM: wait for a new leader"),

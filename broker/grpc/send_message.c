@@ -80,7 +80,8 @@ static void submit(struct call *call, int32_t code, struct str topic, const stru
         protobuf_c_enum_descriptor_get_value(&mq__message_type__descriptor, first->type);
     struct remoting_out out;
     bridge_begin(&out, code);
-    /* The producer group is named like the topic, as with RocketMQ's proxy. */
+    /* send_header_put would add a queue, which the leader is to choose. The producer group is named like the topic, as
+     * with RocketMQ's proxy. */
     remoting_put_str(&out, "a", topic);
     remoting_put_str(&out, "b", topic);
     const struct destination *to = call->data;

@@ -125,8 +125,8 @@ static void expand(struct fetch *f)
     struct message m;
     if (stored->len >= COMPACT_FIXED_BYTES && stored->len <= COMPACT_MAX_BYTES && compact_is(stored->data)) {
         f->bytes = buf_new(stored->len + COMPACT_GROWTH_MAX);
-        if (compact_expand(stored->data, stored->len, f->bytes->data, &m) ==
-            0) /* Else nothing is left to prove. */
+        /* On failure the buffer stays empty, and prove() refuses it. */
+        if (compact_expand(stored->data, stored->len, f->bytes->data, &m) == 0)
             f->bytes->len = m.total_size;
         buf_unref(stored);
     }

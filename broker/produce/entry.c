@@ -2,6 +2,7 @@
 #include "broker/produce/entry.h"
 
 #include "broker/context/context.h"
+#include "broker/request/new_message.h"
 #include "broker/transaction/transactions.h"
 #include "common/base/clock.h"
 #include "proto/command.pb-c.h"
@@ -9,12 +10,7 @@
 struct buf *entry_of_message(const struct message *m)
 {
     size_t size = m->properties.p ? message_size(m) : 0;
-    if (size == 0)
-        return NULL;
-    struct buf *b = buf_new(DL_RECORD_HEAD + size);
-    message_encode(m, b->data + DL_RECORD_HEAD);
-    b->len = (uint32_t)(DL_RECORD_HEAD + size);
-    return b;
+    return size > 0 ? new_message_entry(&(struct new_message){m, NULL, size}) : NULL;
 }
 
 /* A command with the message behind it. */

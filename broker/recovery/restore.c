@@ -196,7 +196,8 @@ static void report_loss(const struct restore *r)
     dl_index_t end = r->backup->place.index;
     printf("Will be lost: all that the group stored after entry %" PRIu64, end);
     if (t->last_index > end)
-        printf(", which is %" PRIu64 " entries in this replica's log", t->last_index - end);
+        printf(", which is %" PRIu64 " entries in this replica's log, where one may hold many messages",
+               t->last_index - end);
     puts(". Topics, consumer offsets, users and rules go back to the backup, too.");
     if (t->has_log)
         puts("This replica's log and state are deleted.");

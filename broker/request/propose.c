@@ -16,8 +16,8 @@
 #include "common/runtime/loop.h"
 
 #define PROPOSALS_CHECK_MS 200u
-/* A shared entry is no longer than an ordinary message may be, because the limits on a follower's lag count entries. A
- * hand-over that begins with too much lag makes sends wait. */
+/* Limits on a follower's lag count entries, so shared entries stay small. Otherwise a hand-over could begin far behind,
+ * and stall sends. */
 #define SHARED_MAX_BYTES (8u * 1024)
 
 TAILQ_HEAD(proposal_list, proposal);

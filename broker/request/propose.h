@@ -50,9 +50,9 @@ void proposals_free(struct proposals *ps);
  * caller's memory and must stay until done. */
 void propose(struct proposals *ps, struct proposal *p, uint32_t kind, struct buf *buf, proposed_fn done,
              void *ctx);
-/* The same for one message, as an entry of a kind for which command_is_messages holds. From
- * LEVEL_SHARED on it joins the entry before it, if that came this way in the same turn, is of the same kind, and has
- * room. `done` cannot tell. The caller has asked dl_node_has_room. */
+/* Proposes one message, in an entry of a kind for which command_is_messages holds. From LEVEL_SHARED on, consecutive
+ * calls of one turn and kind share an entry while it has room; `done` sees only its own message. The caller has asked
+ * dl_node_has_room. */
 void propose_message(struct proposals *ps, struct proposal *p, uint32_t kind,
                      const struct new_message *message, proposed_fn done, void *ctx);
 /* The same as `propose`, without any memory of the caller's. */

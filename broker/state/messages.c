@@ -18,7 +18,7 @@ struct shared_result {
 
 /* ---- one send ---- */
 
-/* A compact message is not dispatched: light queues take their ids from the positions within its larger form. */
+/* A compact message may not name light queues, whose ids are positions in the expanded form. */
 static inline bool read_message(const struct state *s, const struct entry *e, uint32_t at, struct message *m)
 {
     const uint8_t *data = (const uint8_t *)e->messages.p + at;

@@ -6,7 +6,7 @@
  * connection is freed only after all of its calls.
  *
  * With network threads, each connection and call exists twice. The one on the thread speaks HTTP/2, and its handler is
- * grpc_relay.c. The one on the server's loop is a proxy (grpc_proxy.c), which the program's handler sees.
+ * grpc_thread.c. The one on the server's loop is a proxy (grpc_proxy.c), which the program's handler sees.
  */
 #ifndef COMMON_GRPC_INTERNAL_H
 #define COMMON_GRPC_INTERNAL_H
@@ -31,7 +31,7 @@ TAILQ_HEAD(grpc_call_list, grpc_call);
 
 struct grpc_connection;
 
-/* It has the connections of one loop. */
+/* The connections and calls of one loop. */
 struct grpc_worker {
     struct loop *loop;
     const struct grpc_ops *ops;

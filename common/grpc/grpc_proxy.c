@@ -1,10 +1,10 @@
 /*
- * grpc_proxy.c - the calls that the handler sees when a network thread speaks HTTP/2; see grpc_relay.h.
+ * grpc_proxy.c - the calls that the handler sees when a network thread speaks HTTP/2; see grpc_thread.h.
  *
  * The thread checks the memory limits for requests, and the proxy those for responses. So a handler learns at once that
  * a message will not be sent. Of a reset or a deadline it learns later than the thread, as if the network were slower.
  */
-#include "common/grpc/grpc_relay.h"
+#include "common/grpc/grpc_thread.h"
 
 /* ---- tasks ---- */
 
@@ -25,21 +25,21 @@ static void send_message(struct grpc_call *call, struct str message, bool is_las
     if (is_last)
         call->state = GRPC_CALL_FINISHED;
     grpc_call_set_queued_bytes(call, call->queued_bytes + message.len);
-    submit(call->connection, grpc_relay_send,
+    submit(call->connection, grpc_thread_send,
            (struct grpc_command){.stream_id = call->stream_id, .is_last = is_last}, message);
 }
 
 static void finish(struct grpc_call *call, enum grpc_status status, const char *text, bool at_once)
 {
     call->state = GRPC_CALL_FINISHED;
-    submit(call->connection, grpc_relay_finish,
+    submit(call->connection, grpc_thread_finish,
            (struct grpc_command){.stream_id = call->stream_id, .status = status, .at_once = at_once},
            text ? (struct str){text, strlen(text) + 1} : (struct str){"", 1});
 }
 
 static void drain(struct grpc_connection *connection)
 {
-    submit(connection, grpc_relay_drain, (struct grpc_command){0}, STR(""));
+    submit(connection, grpc_thread_drain, (struct grpc_command){0}, STR(""));
 }
 
 /* ---- events ---- */

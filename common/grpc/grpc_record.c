@@ -21,7 +21,7 @@ static size_t waiting_output(const struct grpc_call *call)
     return call->connection->transport->is_proxy ? call->backlog_bytes : call->output.bytes;
 }
 
-/* The server's total has a call once, where its memory is. */
+/* Proxies are left out of the server's total: the thread's call holds the memory. */
 static void set_held_bytes(struct grpc_call *call, size_t bytes)
 {
     struct grpc_connection *connection = call->connection;
@@ -47,7 +47,7 @@ void grpc_call_set_queued_bytes(struct grpc_call *call, size_t bytes)
     atomic_fetch_add_explicit(&call->connection->server->held_bytes, change, memory_order_relaxed);
 }
 
-/* The waiting bytes of a connection include its queued ones. */
+/* conn_waiting_bytes already includes queued_bytes. */
 bool grpc_connection_has_room(const struct grpc_connection *connection, size_t more_bytes)
 {
     const struct grpc_server *server = connection->server;

@@ -3,7 +3,7 @@
 
 #include "common/base/log.h"
 #include "common/base/mem.h"
-#include "common/grpc/grpc_relay.h"
+#include "common/grpc/grpc_thread.h"
 #include "common/net/net_threads.h"
 #include "common/tls/tls_settings.h"
 
@@ -85,7 +85,7 @@ int grpc_server_open(struct loop *loop, const struct grpc_server_options *option
         .tls = tls,
         .answer_plain = refuse_plain,
         .threads = options->threads,
-        .thread_ops = &grpc_relay_ops,
+        .thread_ops = &grpc_thread_ops,
     };
     if (tls && !limits.threads)
         limits.threads = net_threads_new(loop, &(struct net_threads_options){.acceptors = 1});

@@ -1,5 +1,5 @@
-/* grpc_relay.c - the handler of calls on a network thread, which passes them to their proxies; see grpc_relay.h. */
-#include "common/grpc/grpc_relay.h"
+/* grpc_thread.c - the handler of calls on a network thread, which passes them to their proxies; see grpc_thread.h. */
+#include "common/grpc/grpc_thread.h"
 
 #include "common/base/mem.h"
 
@@ -55,7 +55,7 @@ static struct grpc_call *open_call(const struct conn *socket, const struct grpc_
     return call && grpc_call_is_open(call) ? call : NULL;
 }
 
-void grpc_relay_send(struct conn *socket, const void *data, size_t len)
+void grpc_thread_send(struct conn *socket, const void *data, size_t len)
 {
     const struct grpc_command *command = data;
     struct grpc_call *call = open_call(socket, command);
@@ -68,7 +68,7 @@ void grpc_relay_send(struct conn *socket, const void *data, size_t len)
         on_backlog(call);
 }
 
-void grpc_relay_finish(struct conn *socket, const void *data, size_t len)
+void grpc_thread_finish(struct conn *socket, const void *data, size_t len)
 {
     (void)len;
     const struct grpc_command *command = data;
@@ -77,7 +77,7 @@ void grpc_relay_finish(struct conn *socket, const void *data, size_t len)
         grpc_call_submit_status(call, command->status, (const char *)(command + 1), command->at_once);
 }
 
-void grpc_relay_drain(struct conn *socket, const void *data, size_t len)
+void grpc_thread_drain(struct conn *socket, const void *data, size_t len)
 {
     (void)data, (void)len;
     struct grpc_connection *connection = conn_data(socket);
@@ -112,4 +112,4 @@ static void on_socket_close(struct conn *socket, int why)
     own_worker = NULL;
 }
 
-const struct conn_ops grpc_relay_ops = {grpc_connection_on_bytes, on_socket_open, on_socket_close};
+const struct conn_ops grpc_thread_ops = {grpc_connection_on_bytes, on_socket_open, on_socket_close};

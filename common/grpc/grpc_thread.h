@@ -1,11 +1,11 @@
 /*
- * grpc_relay.h - what passes between a connection on a network thread and its proxy on the server's loop.
+ * grpc_thread.h - what passes between a connection on a network thread and its proxy on the server's loop.
  *
  * The thread passes up an event for each callback of struct grpc_ops. The proxy submits tasks, whose data begins with a
  * grpc_command. A task for a call that has ended on the thread does nothing.
  */
-#ifndef COMMON_GRPC_RELAY_H
-#define COMMON_GRPC_RELAY_H
+#ifndef COMMON_GRPC_THREAD_H
+#define COMMON_GRPC_THREAD_H
 
 #include "common/grpc/grpc_internal.h"
 #include "common/net/conn_thread.h"
@@ -32,11 +32,11 @@ struct grpc_command {
 };
 
 /* These are the thread_ops of the listener. Each connection takes over a reference to the server. */
-extern const struct conn_ops grpc_relay_ops;
+extern const struct conn_ops grpc_thread_ops;
 
 /* These are the tasks. A message follows the command of the first, and a text with its NUL that of the second. */
-void grpc_relay_send(struct conn *socket, const void *data, size_t len);
-void grpc_relay_finish(struct conn *socket, const void *data, size_t len);
-void grpc_relay_drain(struct conn *socket, const void *data, size_t len);
+void grpc_thread_send(struct conn *socket, const void *data, size_t len);
+void grpc_thread_finish(struct conn *socket, const void *data, size_t len);
+void grpc_thread_drain(struct conn *socket, const void *data, size_t len);
 
 #endif

@@ -52,7 +52,7 @@
 
 struct message {
     uint32_t total_size;
-    uint32_t full_size; /* Consumers get so many bytes. That is more only for broker/state/base/compact.h. */
+    uint32_t full_size; /* The size that consumers get. It exceeds total_size only for a compact message. */
     uint32_t body_crc;
     int32_t queue_id, flag, sys_flag, reconsume_times;
     uint64_t queue_offset, position, prepared_offset;

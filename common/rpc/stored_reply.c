@@ -4,7 +4,7 @@
 
 #define SMALL_BYTES 2048u /* A response up to this size is encoded on the stack. */
 
-/* The four strings of the response follow it. Of their old pointers, only NULL still means something. */
+/* The four strings are copied to `texts`. Their pointers are stale, but a NULL unique_key still marks a batch. */
 struct task {
     struct send_response response;
     enum remoting_form form;

@@ -2,7 +2,7 @@
  * bridge.c - dispatches the requests of gRPC clients, and queues what comes back; see bridge.h.
  *
  * The pipeline responds from inside its handlers, where no request may be dispatched. So responses and the broker's own
- * requests wait in one queue until the next turn; only the result of a send that was stored here does not. A response
+ * requests wait in one queue until the next turn. A locally stored send is answered at once. A response
  * names its request by a number, and may come too late.
  */
 #include "broker/grpc/core/bridge.h"
