@@ -1,6 +1,7 @@
 /* test_send_wire.c - which requests are of the usual form. fuzz_grpc_messages compares the rest with protobuf-c. */
 #include <check.h>
 
+#include "broker/grpc/core/status.h"
 #include "broker/grpc/send_wire.h"
 
 static struct arena arena;
@@ -101,6 +102,24 @@ START_TEST(test_a_request_that_is_cut_off_is_not_usual)
 }
 END_TEST
 
+/* A varint grows by a byte at each seventh power of two. */
+START_TEST(test_a_response_has_the_bytes_of_protobuf_c_around_each_power_of_two)
+{
+    for (uint32_t i = 0; i < 3 * 63; i++) {
+        struct send_wire_entry entry = {.message_id = STR("id"),
+                                        .offset = (UINT64_C(1) << i / 3) + i % 3 - 1};
+        Mq__SendResultEntry result = MQ__SEND_RESULT_ENTRY__INIT, *results[] = {&result};
+        Mq__SendMessageResponse response = MQ__SEND_MESSAGE_RESPONSE__INIT;
+        response.status = result.status = status_ok();
+        response.entries = results;
+        response.n_entries = 1;
+        result.offset = (int64_t)entry.offset;
+        result.message_id = "id";
+        ck_assert(str_eq(send_wire_write(&arena, &entry, 1), encode(&response.base)));
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("send_wire");
@@ -109,6 +128,7 @@ int main(void)
     tcase_add_test(tc, test_a_usual_request_keeps_every_field_after_its_bytes_are_gone);
     tcase_add_loop_test(tc, test_any_other_request_is_left_to_protobuf_c, 0, 5);
     tcase_add_test(tc, test_a_request_that_is_cut_off_is_not_usual);
+    tcase_add_test(tc, test_a_response_has_the_bytes_of_protobuf_c_around_each_power_of_two);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

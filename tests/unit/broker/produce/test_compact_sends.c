@@ -1,4 +1,5 @@
 /* test_compact_sends.c - from LEVEL_COMPACT on small messages take less of the log, and no client can tell. */
+#include "broker/state/migration/migration.h"
 #include "common/protocol/lite.h"
 #include "tests/unit/broker/front/backlog_rig.h"
 #include "tests/unit/broker/front/clocked_rig.h"
@@ -122,13 +123,13 @@ START_TEST(a_damaged_compact_message_is_not_delivered)
 }
 END_TEST
 
-static char *send_batch_once(void)
+static char *send_batch_once(const char *queue)
 {
     struct bld batch = bld_of(1024);
     batch_put(&batch, 0, STR("UNIQ_KEY\1B1\2"), STR("one"));
     batch_put(&batch, 0, STR("UNIQ_KEY\1B2\2"), STR("two"));
     rig_again(ASKED);
-    rig_ask_body(ASKED, SEND_BATCH_MESSAGE, buf_str(batch.b), "b", "T", "e", "0", "f",
+    rig_ask_body(ASKED, SEND_BATCH_MESSAGE, buf_str(batch.b), "b", "T", "e", queue, "f",
                  text(MESSAGE_ONCE | MESSAGE_AGAIN), "m", "true", NULL);
     bld_drop(&batch);
     succeeds(await_answer());
@@ -136,16 +137,40 @@ static char *send_batch_once(void)
     return strndup(ids.p, ids.len);
 }
 
+/* The retry goes to another queue. In a group that took over from RocketMQ, ids are not positions in the log. */
 START_TEST(a_batch_repeated_after_the_upgrade_gets_the_ids_of_the_first)
 {
-    begin_clocked_at(LEVEL_COMPACT - 1, 1);
-    char *first = send_batch_once();
+    begin_clocked_at(LEVEL_COMPACT - 1, 2);
+    struct migration_state *migration = (struct migration_state *)state_migration(rig.f.state);
+    migration->position_base = (uint64_t)_i << 40;
+    char *first = send_batch_once("1");
     raise_level();
-    char *second = send_batch_once();
+    char *second = send_batch_once("0");
+    migration->position_base = 0;
     ck_assert_uint_eq(strlen(first), 2 * MESSAGE_ID_CHARS + 1);
     ck_assert_str_eq(second, first);
     free(first);
     free(second);
+    end_clocked();
+}
+END_TEST
+
+START_TEST(a_large_message_behind_a_compact_one_is_sealed)
+{
+    static const char body[5000];
+    begin_clocked_at(LEVEL_COMPACT, 1);
+    struct bld batch = bld_of(2 * sizeof body);
+    batch_put(&batch, 0, STR("UNIQ_KEY\1B1\2"), STR("small"));
+    batch_put(&batch, 0, STR("UNIQ_KEY\1B2\2"), (struct str){body, sizeof body});
+    rig_again(ASKED);
+    rig_ask_body(ASKED, SEND_BATCH_MESSAGE, buf_str(batch.b), "b", "T", "e", "0", NULL);
+    bld_drop(&batch);
+    succeeds(await_answer());
+    const uint8_t *large = rig.log + row_at(1).position;
+    struct message m;
+    ck_assert(compact_is(rig.log + row_at(0).position) && !compact_is(large));
+    ck_assert_uint_eq(large[MESSAGE_POSITION_AT], 0xFF);
+    ck_assert_int_eq(message_decode(large, row_at(1).size, true, &m), 0);
     end_clocked();
 }
 END_TEST
@@ -183,7 +208,8 @@ int main(void)
     tcase_add_loop_test(tc, a_damaged_compact_message_is_not_delivered, 0, 2);
     tc = tcase_create("apply");
     tcase_add_loop_test(tc, apply_refuses_the_form_below_its_level_and_for_light_queues, 0, 3);
-    tcase_add_test(tc, a_batch_repeated_after_the_upgrade_gets_the_ids_of_the_first);
+    tcase_add_loop_test(tc, a_batch_repeated_after_the_upgrade_gets_the_ids_of_the_first, 0, 2);
+    tcase_add_test(tc, a_large_message_behind_a_compact_one_is_sealed);
     suite_add_tcase(suite, tc);
     return rig_main(suite);
 }

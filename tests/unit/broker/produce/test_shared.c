@@ -258,6 +258,25 @@ START_TEST(apply_takes_any_bytes_and_only_from_the_level_on)
 }
 END_TEST
 
+/* The memory of a finished proposal is used again, here for an entry of the same kind that takes no further message. */
+START_TEST(a_finished_proposal_is_not_joined)
+{
+    begin_turn_at(LEVEL_SHARED);
+    const struct message m = {.topic = STR("T"), .body = STR("x")};
+    const struct new_message message = {&m, NULL, message_size(&m)};
+    struct proposal reused, other;
+    int32_t code = -1;
+    propose_message(rig.f.proposals, &reused, CMD_MESSAGES, &message, keep_code, &code);
+    rig_settle();
+    propose(rig.f.proposals, &reused, CMD_MESSAGES, new_message_entry(&message), keep_code, &code);
+    propose_message(rig.f.proposals, &other, CMD_MESSAGES, &message, keep_code, &code);
+    ck_assert_uint_eq(rig.pending_count, 2);
+    rig_settle();
+    ck_assert_uint_eq(rig_end_of("T", 0), 3);
+    rig_end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("shared");
@@ -273,6 +292,7 @@ int main(void)
     tcase_add_loop_test(tc, the_sends_of_a_lost_entry_start_over_in_their_order, 0, 2);
     tcase_add_test(tc, all_sends_of_an_undecided_entry_time_out);
     tcase_add_loop_test(tc, apply_takes_any_bytes_and_only_from_the_level_on, 0, 3);
+    tcase_add_test(tc, a_finished_proposal_is_not_joined);
     suite_add_tcase(suite, tc);
     return rig_main(suite);
 }

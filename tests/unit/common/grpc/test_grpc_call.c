@@ -1,4 +1,5 @@
 /* test_grpc_call.c - calls: their messages, metadata, deadlines, cancellation, flow control and malformed requests. */
+#include "common/grpc/grpc_internal.h"
 #include "common/grpc/grpc_wire.h"
 #include "tests/unit/common/grpc/grpc_rig.h"
 
@@ -123,6 +124,46 @@ START_TEST(test_a_deadline_ends_a_response_that_has_no_window)
     ck_assert_int_eq(await_status(client, stream), GRPC_DEADLINE_EXCEEDED);
     ck_assert_uint_eq(data_len(client, stream), 0);
     write_frame(client, NGHTTP2_SETTINGS, 0, 0, "\0\4\0\0\xff\xff", 6);
+    finish();
+}
+END_TEST
+
+START_TEST(test_the_backlog_counts_each_waiting_message_once)
+{
+    static const uint8_t message[100];
+    const size_t framed = 5 + sizeof message;
+    start();
+    write_frame(client, NGHTTP2_SETTINGS, 0, 0, "\0\4\0\0\0\0", 6); /* The client grants no window. */
+    request(client, "/hold", 0);
+    RUN_UNTIL(client, service.messages == 1);
+    grpc_call_send(service.call, message, sizeof message);
+    grpc_call_send(service.call, message, sizeof message);
+    ck_assert_uint_eq(service.call->connection->queued_bytes, threads ? 2 * sizeof message : 0);
+    RUN_UNTIL(client, grpc_call_backlog(service.call) == 2 * framed);
+    ck_assert_uint_eq(service.call->connection->queued_bytes, 0);
+
+    request(client, "/hold", 0);
+    RUN_UNTIL(client, service.messages == 2);
+    grpc_call_respond(service.call, message, sizeof message);
+    RUN_UNTIL(client, grpc_call_backlog(service.call) == framed);
+    close_client(client);
+}
+END_TEST
+
+/* A network thread has passed the message on when it acknowledges the ping. */
+START_TEST(test_no_message_arrives_after_the_handler_has_finished)
+{
+    start();
+    uint32_t stream = start_call(client, "/stream", NULL, NULL);
+    RUN_UNTIL(client, service.call);
+    send_part(client, stream, 1, 1);
+    write_frame(client, NGHTTP2_PING, 0, 0, "12345678", 8);
+    while (threads && client->ping_acks == 0)
+        read_frames(client);
+    grpc_call_finish(service.call, GRPC_ABORTED, NULL);
+    ck_assert_int_eq(await_status(client, stream), GRPC_ABORTED);
+    RUN_UNTIL(client, service.closes == 1);
+    ck_assert_uint_eq(service.messages, 0);
     finish();
 }
 END_TEST
@@ -259,6 +300,8 @@ static void add_tests(TCase *tc)
     tcase_add_test(tc, test_a_deadline_ends_only_its_call);
     tcase_add_test(tc, test_each_call_of_a_connection_has_its_own_deadline);
     tcase_add_test(tc, test_a_deadline_ends_a_response_that_has_no_window);
+    tcase_add_test(tc, test_the_backlog_counts_each_waiting_message_once);
+    tcase_add_test(tc, test_no_message_arrives_after_the_handler_has_finished);
     tcase_add_test(tc, test_a_response_obeys_flow_control);
     tcase_add_test(tc, test_both_sides_of_the_message_limit);
     tcase_add_test(tc, test_both_sides_of_the_metadata_limit);

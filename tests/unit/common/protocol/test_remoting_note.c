@@ -80,6 +80,8 @@ START_TEST(test_json)
          "\"bornTimestamp\":\"17\",\"maxReconsumeTimes\":\"\"}}",
          "x"},
         {"{\"code\":310,\"extFields\":{\"b\":\"orders\",\"e\":\"no number\"}}", "x"},
+        {"{\"extFields\":{\"a\":\"1\\n2\"},\"remark\":\"the last\\nescape\"}", "x"},
+        {"{\"extFields\":{\"the last\\nescape\":\"1\"}}", "x"},
     };
     struct buf *frame = json_frame(rows[_i][0], rows[_i][1]);
     expect_same_command(frame);
@@ -125,7 +127,7 @@ int main(void)
 {
     Suite *s = suite_create("remoting_note");
     TCase *tc = tcase_create("remoting_note");
-    tcase_add_loop_test(tc, test_json, 0, 5);
+    tcase_add_loop_test(tc, test_json, 0, 7);
     tcase_add_test(tc, test_binary_with_all_fields);
     tcase_add_test(tc, test_no_note_where_it_does_not_fit);
     tcase_add_test(tc, test_no_note_of_a_malformed_frame);

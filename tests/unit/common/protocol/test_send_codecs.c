@@ -275,6 +275,19 @@ START_TEST(numbers_and_ids_are_written_as_printf_writes_them)
 }
 END_TEST
 
+START_TEST(a_batch_is_marked_by_true_or_by_1)
+{
+    static const char *const values[] = {"true", "1", "false", "0", "10", "truer", ""};
+    for (size_t v = 0; v < sizeof values / sizeof values[0]; v++) {
+        struct remoting_cmd cmd = {.code = SEND_MESSAGE_V2, .field_count = 1};
+        struct send_header h;
+        cmd.fields[0] = (struct remoting_field){STR("m"), str_of(values[v])};
+        ck_assert_ptr_null(send_header_read(&cmd, &h));
+        ck_assert(h.is_batch == (v < 2));
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("send_codecs");
@@ -283,6 +296,7 @@ int main(void)
     tcase_add_test(tc, known_properties_are_those_that_a_search_finds);
     tcase_add_loop_test(tc, a_header_is_read_under_the_names_of_its_code, 0, 2);
     tcase_add_loop_test(tc, a_field_that_is_no_number_is_named, 0, 2);
+    tcase_add_test(tc, a_batch_is_marked_by_true_or_by_1);
     tcase_add_loop_test(tc, a_view_is_what_encoding_and_decoding_give, 0, 2);
     tcase_add_test(tc, a_usual_json_member_is_read_like_any_other);
     tcase_add_test(tc, numbers_and_ids_are_written_as_printf_writes_them);

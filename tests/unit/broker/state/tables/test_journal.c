@@ -159,6 +159,7 @@ END_TEST
 START_TEST(retiring_keeps_pace_with_an_even_load)
 {
     enum { TOPICS = 10, WIDTH = 1000, ROWS = 12 };
+    bool was_spread = false;
     raise_level(LEVEL_SEARCH);
     for (int t = 0; t < TOPICS; t++)
         ck_assert_int_eq(put_topic((char[]){(char)('a' + t), 0}, WIDTH, WIDTH), 0);
@@ -168,7 +169,9 @@ START_TEST(retiring_keeps_pace_with_an_even_load)
                    0);
         rig_flush(&rig);
         ck_assert_uint_le(rig.state->journal.page_count, (TOPICS * WIDTH + KEY_BUCKETS) * 3 / 4);
+        was_spread |= rig.state->journal.page_count > (TOPICS * WIDTH + KEY_BUCKETS) / 2;
     }
+    ck_assert_msg(was_spread, "one flush has retired all pages that were due");
     restart_changes_nothing();
 }
 END_TEST

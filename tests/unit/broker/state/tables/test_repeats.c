@@ -541,6 +541,48 @@ START_TEST(test_attribute_of_a_topic)
 }
 END_TEST
 
+static void put_first_attempts(uint32_t from, uint32_t count)
+{
+    char name[16];
+    for (uint32_t i = from; i < from + count; i++) {
+        snprintf(name, sizeof name, "%u", i);
+        ck_assert(!put_with(FIRST, "T", 0, name).repeated);
+    }
+}
+
+/* The filter still has the name from a repetition that has left the window, so the full block is searched. */
+START_TEST(test_two_first_attempts_are_both_stored_whatever_the_filter_says)
+{
+    ck_assert_int_eq(set_window(200), 0);
+    put("T", 0, "a");
+    put_first_attempts(0, 200);
+    ck_assert(!put_with(FIRST, "T", 0, "a").repeated);
+    put_first_attempts(200, 145);
+    ck_assert(!put_with(FIRST, "T", 0, "a").repeated);
+}
+END_TEST
+
+static int copy_two_rows(void *rows, struct str key, struct str value)
+{
+    if (key.len > 1)
+        memcpy(rows, value.p + 8, 56);
+    return 0;
+}
+
+START_TEST(test_the_oldest_row_is_found_behind_another_of_its_bucket)
+{
+    uint8_t rows[56] = {0};
+    put("T", 0, "a");
+    put("T", 0, "n66417");
+    rig_flush(&rig);
+    struct checkpoint c = memory_checkpoint_door(store);
+    ck_assert_int_eq(c.scan(c.impl, (struct str){&repeats_table.letter, 1}, copy_two_rows, rows), 0);
+    ck_assert(get_le32(rows) != 0 && (get_le32(rows) ^ get_le32(rows + 28)) % (1u << 18) == 0);
+    put_first_attempts(0, 145);
+    ck_assert(put("T", 0, "a").repeated);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("repeats");
@@ -563,6 +605,8 @@ int main(void)
     tcase_add_loop_test(tc, test_no_offset_is_foretold_for_what_may_be_a_repetition, 0, 3);
     tcase_add_test(tc, test_the_same_letters_in_other_keys_are_no_repetition);
     tcase_add_test(tc, test_full_blocks_give_the_first_answer_in_few_bytes);
+    tcase_add_test(tc, test_two_first_attempts_are_both_stored_whatever_the_filter_says);
+    tcase_add_test(tc, test_the_oldest_row_is_found_behind_another_of_its_bucket);
     tcase_add_test(tc, test_window);
     tcase_add_loop_test(tc, test_old_names_do_not_matter, 0, 2);
     tcase_add_test(tc, test_restart_after_each_entry);
