@@ -102,22 +102,27 @@ static int compare_names(struct str a, struct str b)
     return (a.len > b.len) - (a.len < b.len);
 }
 
-/* Returns a field whose name occurs twice, or NULL. */
+/* Keeps one field for each name: in a binary header, Java writes each field of a signed send or pull twice, and signs
+ * it once. Returns a field whose name also occurs with another value, or NULL. */
 static const struct remoting_field *sort(const struct remoting_field *fields, uint32_t count,
                                          struct sorted *s)
 {
-    const struct remoting_field *twice = NULL;
-    for (s->count = 0; s->count < count; s->count++) {
-        const struct remoting_field *f = &fields[s->count];
+    const struct remoting_field *conflict = NULL;
+    s->count = 0;
+    for (const struct remoting_field *f = fields; f < fields + count; f++) {
         uint32_t at = s->count;
         int order = -1;
-        for (; at > 0 && (order = compare_names(s->at[at - 1]->key, f->key)) > 0; at--)
-            s->at[at] = s->at[at - 1];
-        s->at[at] = f;
-        if (order == 0)
-            twice = f;
+        while (at > 0 && (order = compare_names(s->at[at - 1]->key, f->key)) > 0)
+            at--;
+        if (order != 0) {
+            for (uint32_t i = s->count++; i > at; i--)
+                s->at[i] = s->at[i - 1];
+            s->at[at] = f;
+        } else if (!str_eq(s->at[at - 1]->value, f->value)) {
+            conflict = f;
+        }
     }
-    return twice;
+    return conflict;
 }
 
 static void compute(const struct signature_key *key, const struct sorted *s, unsigned left_out,
@@ -159,10 +164,10 @@ static unsigned may_be_unsigned(const struct remoting_cmd *cmd)
 int signature_verify(const struct signature_key *key, const struct remoting_cmd *cmd, struct err *err)
 {
     struct sorted sorted;
-    const struct remoting_field *twice = sort(cmd->fields, cmd->field_count, &sorted);
-    if (twice)
-        return err_set(err, ERR_MALFORMED, "the request has two fields named \"%.*s\"",
-                       (int)MIN(twice->key.len, NAME_SHOWN_MAX), twice->key.p);
+    const struct remoting_field *conflict = sort(cmd->fields, cmd->field_count, &sorted);
+    if (conflict)
+        return err_set(err, ERR_MALFORMED, "the request has two different fields named \"%.*s\"",
+                       (int)MIN(conflict->key.len, NAME_SHOWN_MAX), conflict->key.p);
     struct str given = remoting_str(cmd, SIGNATURE);
     if (given.len == 0)
         return err_set(err, ERR_NO_PERMISSION, "the request has no signature");

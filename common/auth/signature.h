@@ -28,8 +28,8 @@ void signature_key_wipe(struct signature_key *key);
 /* Who the request says it is from. Empty: it is not signed (C++ clients without a key send empty fields). */
 struct str signature_access_key(const struct remoting_cmd *cmd);
 /* 0 if the request was signed with this key. ERR_NO_PERMISSION: it has no signature, or another one. ERR_MALFORMED: two
- * fields have one name. The text in `err` (may be NULL) can be told to the sender. The comparison takes the same time
- * wherever the difference is; a body is read twice at most. */
+ * fields have one name and different values. The text in `err` (may be NULL) can be told to the sender. The comparison
+ * takes the same time wherever the difference is; a body is read twice at most. */
 int signature_verify(const struct signature_key *key, const struct remoting_cmd *cmd,
                      struct err *err) MUSTCHECK;
 

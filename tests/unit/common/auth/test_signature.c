@@ -146,6 +146,22 @@ START_TEST(test_smuggling_a_second_field_of_one_name)
 }
 END_TEST
 
+/* In a binary header, Java writes each field of a signed send or pull twice, and signs it once. */
+START_TEST(test_a_field_repeated_with_its_value_is_signed_once)
+{
+    setup();
+    a_signed_request();
+    for (uint32_t i = 0, count = cmd.field_count; i < count; i++) {
+        cmd.fields[cmd.field_count++] = cmd.fields[i];
+        ck_assert_int_eq(verify(), 0);
+    }
+    add("a", "2");
+    ck_assert_int_eq(verify(), ERR_MALFORMED);
+    add("a", "1");
+    ck_assert_int_eq(verify(), ERR_MALFORMED);
+}
+END_TEST
+
 static int verify_with(int32_t code, int32_t language, const char *name, const char *signature)
 {
     setup();
@@ -238,6 +254,7 @@ int main(void)
     tcase_add_test(tc, test_tampering_anywhere_in_a_large_body);
     tcase_add_test(tc, test_wrong_secret_and_no_signature);
     tcase_add_test(tc, test_smuggling_a_second_field_of_one_name);
+    tcase_add_test(tc, test_a_field_repeated_with_its_value_is_signed_once);
     tcase_add_test(tc, test_fields_that_some_clients_do_not_sign);
     tcase_add_loop_test(tc, test_signing_and_signing_again_with_another_key, REMOTING_JSON,
                         REMOTING_BINARY + 1);
