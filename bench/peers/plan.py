@@ -45,6 +45,7 @@ class Load:
 OFFERED = {f"offered-{k}k": Load(f"{k},000 a second offered", 1, 4096, rate=1000 * k) for k in (2, 5, 20, 50)}
 PACED = "e2e-half"  # Its rate depends on the results of "e2e", so it runs after all others.
 # A turn keeps this order. The many topics come last because they stay in the broker's memory.
+# End to end precedes batches, after which RocketMQ's consume queues lag behind its log for seconds.
 LOADS = {
     "one": Load("1 producer", 1),
     **OFFERED,
@@ -53,10 +54,10 @@ LOADS = {
     "grpc": Load("gRPC, 512 outstanding", 8, 64, grpc=True),
     "pipelined": Load("512 outstanding", 8, 64),
     "small": Load("128 B, 512 outstanding", 8, 64, size=128),
-    "batch": Load("batches", 8, 8, batch=128),
-    "deep": Load("32,768 outstanding", 8, 4096),
     "e2e": Load("end to end", 8, 64, groups=1),
     "e2e-5": Load("end to end, 5 groups", 8, 64, groups=5),
+    "batch": Load("batches", 8, 8, batch=128),
+    "deep": Load("32,768 outstanding", 8, 4096),
     PACED: Load("end to end, at half the best synced peer's rate", 1, 4096, groups=1),
     "backlog": Load("cold backlog", 1, 4096, rate=5000, backlog=1_000_000),
     "topics": Load("10,000 topics, 512 outstanding", 8, 64, topics=10000),
