@@ -44,6 +44,9 @@ COREFILE = f""".:53 {{
 def isolate_files():
     for directory in "/run", "/var/lib":
         run("mount", "-t", "tmpfs", "node", directory)
+    # Otherwise the first `ip netns add` binds this directory onto itself. That hides the mounts of the pods that exist
+    # by then, and containerd can never remove them.
+    run("mount", "--mkdir", "--make-shared", "-t", "tmpfs", "netns", "/run/netns")
     run("mount", "--bind", LOGS, "/var/log")
     for name, value in KERNEL_SETTINGS.items():
         run("mount", "--bind", write(f"kernel/{name}", value), f"/proc/sys/{name}")
