@@ -29,11 +29,10 @@ static bool stays_here(const struct send_request *in, const struct logical_queue
     return is_half(&known, in->reconsume_times);
 }
 
-bool static_serves_send(struct request *req, struct send_request *in)
+/* Not inlined, so that ordinary sends do not pay for its stack frame. */
+__attribute__((noinline)) static bool serve_send(struct request *req, struct send_request *in)
 {
     const struct front *f = req->user;
-    if (is_ordinary(req))
-        return false;
     const struct topic *t = state_topic(f->state, in->topic);
     bool is_static = t && t->static_topic;
     /* typed_send.h chooses a logical queue for a gRPC client, whose request names none. */
@@ -64,6 +63,11 @@ bool static_serves_send(struct request *req, struct send_request *in)
     }
     in->queue_id = ((const struct pending *)req->kept)->logical.physical_id;
     return false;
+}
+
+bool static_serves_send(struct request *req, struct send_request *in)
+{
+    return !is_ordinary(req) && serve_send(req, in);
 }
 
 void static_describe_send(const struct pending *p, const struct send_result *result,

@@ -368,17 +368,32 @@ static void on_tick(void *arg)
 
 /* ---- for the program ---- */
 
+static bool is_recorded(const struct audit *a, enum audit_kind kind)
+{
+    return kind == AUDIT_CHANGE || (kind == AUDIT_SEND && a->sends) || (kind == AUDIT_PULL && a->pulls);
+}
+
+/* Not inlined, so that the many requests that get no record do not pay for its stack frame. */
+__attribute__((noinline)) static void record_request(struct audit *a, struct request *req,
+                                                     const struct audit_judgement *j, enum audit_kind kind)
+{
+    if (j->verdict == AUDIT_REFUSED || j->verdict == AUDIT_TOLERATED)
+        record_refusal(a, req, j);
+    if (j->verdict == AUDIT_REFUSED || !is_recorded(a, kind))
+        return;
+    if (kind == AUDIT_CHANGE)
+        record_change(a, req, j);
+    else
+        write_and_forget(a, AUDIT_TRAFFIC, note_request(a, req, j, false));
+}
+
 void audit_request(struct audit *a, struct request *req, const struct audit_judgement *j)
 {
     if (!a)
         return;
-    if (j->verdict == AUDIT_REFUSED || j->verdict == AUDIT_TOLERATED)
-        record_refusal(a, req, j);
-    enum audit_kind kind = j->verdict == AUDIT_REFUSED ? AUDIT_NOTHING : audit_kind_of(req->cmd);
-    if (kind == AUDIT_CHANGE)
-        record_change(a, req, j);
-    else if ((kind == AUDIT_SEND && a->sends) || (kind == AUDIT_PULL && a->pulls))
-        write_and_forget(a, AUDIT_TRAFFIC, note_request(a, req, j, false));
+    enum audit_kind kind = audit_kind_of(req->cmd);
+    if (j->verdict == AUDIT_REFUSED || j->verdict == AUDIT_TOLERATED || is_recorded(a, kind))
+        record_request(a, req, j, kind);
 }
 
 struct jw *audit_begin_event(struct audit *a, const char *event)

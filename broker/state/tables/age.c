@@ -19,16 +19,21 @@ static bool mark_add(struct state *s, dl_pos_t position, uint64_t store_ms)
     return timeline_add(&s->age.marks, &(struct due){.due_ms = position, .position = store_ms});
 }
 
-void age_note(struct state *s, uint64_t store_ms, dl_pos_t position)
+/* Not inlined, so that the many messages that get no mark do not pay for its stack frame. */
+__attribute__((noinline)) static void mark_put(struct state *s, dl_pos_t position, uint64_t store_ms)
 {
-    uint64_t marked_ms = s->age.marked_ms;
-    if (store_ms < marked_ms + MARK_MS && store_ms + WRONG_MS >= marked_ms)
-        return;
     uint8_t fields[8];
     put_le64(fields, store_ms);
     struct key key = key_of_position(age_table.letter, position);
     delta_put(&s->delta, &key, fields, sizeof fields);
     (void)mark_add(s, position, store_ms);
+}
+
+void age_note(struct state *s, uint64_t store_ms, dl_pos_t position)
+{
+    uint64_t marked_ms = s->age.marked_ms;
+    if (store_ms >= marked_ms + MARK_MS || store_ms + WRONG_MS < marked_ms)
+        mark_put(s, position, store_ms);
 }
 
 /* The newest mark stays: it says when the next one is due, also after a restart. */
