@@ -58,6 +58,15 @@ static bool has_topic(const struct view *view, uint32_t i)
     return view_is_speaker(view, i) && view->reports[i].queues;
 }
 
+/* A member of our own group has an entry, but no address until it has spoken. */
+static bool has_unknown_replicas(const struct roster *roster)
+{
+    for (uint32_t i = 0; i < roster->count; i++)
+        if (roster_is_own(roster, &roster->at[i]->card) && roster->at[i]->card.address.len == 0)
+            return true;
+    return false;
+}
+
 bool grpc_route_write(const struct view *view, struct bld *out)
 {
     uint32_t i = 0;
@@ -68,6 +77,7 @@ bool grpc_route_write(const struct view *view, struct bld *out)
     struct jw w = jw_of(out);
     jw_object(&w);
     jw_put_bool(&w, "hasOtherGroups", roster_has_other_groups(view->roster));
+    jw_put_bool(&w, "hasUnknownReplicas", has_unknown_replicas(view->roster));
     jw_put_array(&w, "groups");
     for (; i < view->count; i++)
         if (has_topic(view, i))

@@ -21,6 +21,7 @@ struct query {
     Mq__Endpoints *access_point; /* It is NULL unless it is valid. */
     route_fn done;
     bool may_use_template, is_template;
+    bool is_only_group, has_unknown_replicas; /* These come with the response. */
 };
 
 static Mq__AddressScheme scheme_of(const char *host)
@@ -100,15 +101,41 @@ static bool omits_target_scheme(const char *version)
            strcmp(version, "1.0.8") <= 0;
 }
 
-static Mq__Endpoints *choose_endpoints(const struct query *query, const struct json *group,
-                                       bool is_only_group)
+/* Returns true if the access point may be a replica that is down and has never told this one its address. SDKs ask
+ * only their access point for routes, so then it is up. They ask the endpoints of a route for assignments. */
+static bool may_be_unknown_replica(const struct query *query, const Mq__Endpoints *replicas)
+{
+    const ProtobufCMessage *request = query->call->request;
+    return query->has_unknown_replicas && request->descriptor != &mq__query_route_request__descriptor &&
+           replicas && query->access_point->n_addresses == 1 &&
+           replicas->scheme == scheme_of(query->access_point->addresses[0]->host);
+}
+
+/* Puts a copy of `address` first, and returns it. */
+static Mq__Address *prepend(struct arena *arena, Mq__Endpoints *endpoints, const Mq__Address *address)
+{
+    Mq__Address **all = (Mq__Address **)arena_new(arena, endpoints->n_addresses + 1, sizeof(Mq__Address *));
+    all[0] = arena_message(arena, &mq__address__descriptor);
+    all[0]->host = address->host;
+    all[0]->port = address->port;
+    for (size_t i = 0; i < endpoints->n_addresses; i++)
+        all[i + 1] = endpoints->addresses[i];
+    endpoints->addresses = all;
+    endpoints->n_addresses++;
+    return all[0];
+}
+
+static Mq__Endpoints *choose_endpoints(const struct query *query, const struct json *group)
 {
     Mq__Address *called;
     Mq__Endpoints *endpoints = read_replicas(query, group, &called);
-    /* The client came through a port mapping, a load balancer or an alias, and may not reach the replicas. */
-    if (is_only_group && query->access_point && !called &&
-        !query->call->gateway->front->settings->grpc_advertised)
-        return query->access_point;
+    if (query->is_only_group && query->access_point && !called &&
+        !query->call->gateway->front->settings->grpc_advertised) {
+        /* The client came through a port mapping, a load balancer or an alias, and may not reach the replicas. */
+        if (!may_be_unknown_replica(query, endpoints))
+            return query->access_point;
+        called = prepend(&query->call->arena, endpoints, query->access_point->addresses[0]);
+    }
     if (!endpoints)
         return NULL;
     const struct session *session = query->call->session;
@@ -209,13 +236,14 @@ static void on_route(void *arg, const struct remoting_cmd *response)
         return;
     }
     const struct json *groups = json_get(json_root(doc), "groups");
-    bool is_only_group = !json_get_bool(json_root(doc), "hasOtherGroups", true);
+    query->is_only_group = !json_get_bool(json_root(doc), "hasOtherGroups", true);
+    query->has_unknown_replicas = json_get_bool(json_root(doc), "hasUnknownReplicas", false);
     struct route *route = arena_new(&call->arena, 1, sizeof *route);
     route->is_template = query->is_template;
     route->is_complete = remoting_bool_or(response, FIELD_WHOLE, false);
     route->groups = arena_new(&call->arena, json_count(groups), sizeof *route->groups);
     for (const struct json *group = groups ? groups->first : NULL; group; group = group->next) {
-        Mq__Endpoints *endpoints = choose_endpoints(query, group, is_only_group);
+        Mq__Endpoints *endpoints = choose_endpoints(query, group);
         if (!endpoints)
             continue;
         route->groups[route->count] = read_group(call, group, endpoints);

@@ -266,7 +266,10 @@ def operators_see_failing_deliveries(root):
 
 
 def configured_replica_is_down(root):
-    """A replica that has restarted meanwhile still names all three to a client that was configured with the dead one."""
+    """A replica that starts meanwhile names all three to a client that was configured with the dead one.
+
+    It does so whether or not it remembers the address of that one.
+    """
     group = Group(root, 3, **STEADY)
     for replica in group.replicas:
         replica.settings["grpcServerPort"] = replica.port + 5
@@ -285,9 +288,12 @@ def configured_replica_is_down(root):
     saved = Path(restarted.dir, "roster.json")
     until(lambda: saved.exists() and all(f":{port}" in saved.read_text() for port in ports), "the addresses are saved")
     dead.kill()
-    restarted.kill()
-    until(restarted.start().ready, "it has restarted")
-    assert until(assigned_ports, "it has a route") == ports
+    for forgets in False, True:
+        restarted.kill()
+        if forgets:
+            saved.unlink()
+        until(restarted.start().ready, "it has restarted")
+        until(lambda: assigned_ports() == ports, "it names all replicas")
 
 
 if __name__ == "__main__":

@@ -270,6 +270,42 @@ START_TEST(test_only_a_fifo_group_is_assigned_single_queues)
 }
 END_TEST
 
+static void answer_with_unknown_replicas(void)
+{
+    const char *route =
+        quoted("{'hasOtherGroups':false,'hasUnknownReplicas':true,'groups':[{'brokerName':'a',"
+               "'grpcAddresses':[" TWO "],'topic':{" TWO_QUEUES "}}]}");
+    succeed_with(take(&to_pipeline, GET_ROUTEINFO_BY_TOPIC), str_of(route), NULL);
+}
+
+static const char *assigned_with_unknown_replicas(const char *host)
+{
+    Mq__QueryAssignmentRequest *request = NEW(query_assignment_request);
+    request->topic = named("T");
+    request->group = named("g");
+    request->endpoints = access_point(host, 8081, 1);
+    struct grpc_call *call = start(&app, "QueryAssignment", request);
+    answer_with_unknown_replicas();
+    expect_code(call, OK);
+    const Mq__QueryAssignmentResponse *response = next_response(call, query_assignment_response);
+    return shown(response->assignments[0]->message_queue->broker->endpoints);
+}
+
+START_TEST(test_an_access_point_that_may_be_a_dead_replica_is_not_assigned_alone)
+{
+    ck_assert_str_eq(assigned_with_unknown_replicas("10.0.0.3"),
+                     "IPv4 10.0.0.3:8081 10.0.0.1:8081 10.0.0.2:8081");
+    ck_assert_str_eq(assigned_with_unknown_replicas("10.0.0.2"), BOTH);
+    ck_assert_str_eq(assigned_with_unknown_replicas(BALANCER), "name " BALANCER ":8081");
+
+    struct grpc_call *call = start_query("T", access_point("10.0.0.3", 8081, 1));
+    answer_with_unknown_replicas();
+    expect_code(call, OK);
+    const Mq__QueryRouteResponse *response = next_response(call, query_route_response);
+    ck_assert_uint_eq(response->message_queues[0]->broker->endpoints->n_addresses, 1);
+}
+END_TEST
+
 START_TEST(test_an_assignment_needs_valid_names_and_a_readable_queue)
 {
     ck_assert_str_eq(assignments_of(group_with("a", 2, 1, 1), group_with("b", 6, 1, 1)), "b/-1:rw");
@@ -297,6 +333,7 @@ int main(void)
     tcase_add_test(tc, test_a_missing_topic_has_the_route_of_the_template_if_a_send_creates_it);
     tcase_add_test(tc, test_groups_without_a_grpc_port_are_left_out);
     tcase_add_test(tc, test_only_a_fifo_group_is_assigned_single_queues);
+    tcase_add_test(tc, test_an_access_point_that_may_be_a_dead_replica_is_not_assigned_alone);
     tcase_add_test(tc, test_an_assignment_needs_valid_names_and_a_readable_queue);
     return run_tcase("routes", tc);
 }
