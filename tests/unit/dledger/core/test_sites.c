@@ -43,7 +43,11 @@ static void fetch(dl_peer_t id, dl_peer_t from)
     struct dl_msg msg = {.type = DL_MSG_PUSH_REQ,
                          .term = few_view(&f, from).term,
                          .promoted = list_at[from] ? list_at[from]->promotion.term : 0,
-                         .push_req = {DL_PUSH_APPEND, has, dl_core_term_at(f.core[id], has), has + 1, last}};
+                         .push_req = {.push = DL_PUSH_APPEND,
+                                      .prev_index = has,
+                                      .prev_term = dl_core_term_at(f.core[id], has),
+                                      .first = has + 1,
+                                      .last = last}};
     few_step(&f, id, (struct dl_event){.type = DL_EV_FETCHED, .msg = &msg, .terms = terms});
 }
 
