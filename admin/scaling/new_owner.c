@@ -155,15 +155,34 @@ static int ask_list(struct new_owner *n, const struct inventory *at, int32_t cod
 
 /* ---- shared by all topics ---- */
 
+/* `defines` says whether the target has, or will have, these settings. Otherwise it keeps others. */
+static int check_order(struct new_owner *n, const struct inventory *at, const struct json *group,
+                       bool defines, struct err *err)
+{
+    if (!json_get_bool(group, "consumeMessageOrderly", false))
+        return 0;
+    bool target_is_unordered = is_new(n, &copy_group_kind, "orderly", group->key) && !defines;
+    if (!target_is_unordered)
+        return 0;
+    return err_set(
+        err, ERR_INVALID,
+        "consumer group %.*s is orderly on %s, and would not be on %s: make its consumeMessageOrderly "
+        "the same on all broker groups, with updateSubGroup",
+        (int)group->key.len, group->key.p, at->group->name, n->target->group->name);
+}
+
 static int add_groups(struct new_owner *n, const struct inventory *at, struct err *err)
 {
     struct json_doc *doc;
     int rc = plan_ask_list(n->plan, at->group->name, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &doc, err);
     for (const struct json *g = site_first(doc, "subscriptionGroupTable"); g && rc == 0; g = g->next) {
-        struct step *s =
-            definitions_is_users_group(g->key) ? add_copy(n, at, &copy_group_kind, "", g->key) : NULL;
+        if (!definitions_is_users_group(g->key))
+            continue;
+        struct step *s = add_copy(n, at, &copy_group_kind, "", g->key);
         if (s && !value_set_node(&s->after, g))
             rc = err_set(err, ERR_TOO_LARGE, "the settings of group %s are too long", s->group);
+        else
+            rc = check_order(n, at, g, s || at == n->target, err);
     }
     json_free(doc);
     return rc;

@@ -103,6 +103,24 @@ def a_new_group_gets_what_clients_need(root):
         assert b.call(code, fields)[1] == a.call(code, fields)[1]
 
 
+def queues_do_not_move_to_where_a_group_loses_its_order(root):
+    """The target has created the consumer group with default settings, on some client's first use."""
+    cluster = Cluster(root)
+    create(2, "a")
+
+    def define(at, **settings):
+        cluster.at(at).call(GROUP_PUT, {}, json.dumps({"groupName": "billing", **settings}).encode())
+
+    define("a", consumeMessageOrderly=True)
+    define("b")
+    for command in ("rebalance",), ("remappingStaticTopic", "-t", "T", "-b", "b"), ("retireGroup", "-g", "a", "-w", "0"):
+        assert "billing is orderly on a, and would not be on b" in admin(*command, want=1)
+    assert cluster.config("b") is None
+    define("b", consumeMessageOrderly=True)
+    admin("rebalance")
+    assert sorted(owners(cluster)) == ["a", "b"]
+
+
 def impossible_targets_are_refused_before_any_change(root):
     full = {"diskSpaceWarningLevelRatio": 1, "diskSpaceWarningFreeBytes": "1024g"}
     cluster = Cluster(root, "abcdef", of={"c": {"levelMax": 16}, "d": full, "e": {"brokerPermission": 4}})
@@ -142,6 +160,7 @@ def a_move_goes_on_when_a_leader_dies(root):
 
 TESTS = (a_topic_is_created_completed_and_remapped, an_ordinary_topic_is_converted_in_place,
          rebalance_goes_by_load_with_few_moves, a_new_group_gets_what_clients_need,
+         queues_do_not_move_to_where_a_group_loses_its_order,
          impossible_targets_are_refused_before_any_change, a_move_goes_on_when_a_leader_dies)
 
 if __name__ == "__main__":
