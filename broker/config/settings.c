@@ -245,7 +245,7 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("renewMaxTimeMillis", renew_max_ms, "10800000", 1000, 604800000, "ms",
                  "how long a gRPC push consumer may work on a message"),
     CONF_BOOL_ROW("autoCreateSubscriptionGroup", auto_create_group, "true",
-                  "first heartbeat or pull creates a group"),
+                  "first heartbeat, pull or query of its settings creates a group"),
     CONF_BOOL_ROW("clusterTopicEnable", cluster_topic, "true", "topic named like the cluster is a template"),
     CONF_BOOL_ROW("brokerTopicEnable", broker_topic, "true", "topic named like the broker is a template"),
     CONF_BOOL_ROW("traceTopicEnable", trace_topic, "false", "make the trace topic at start"),

@@ -59,11 +59,14 @@ static bool has_topic(const struct view *view, uint32_t i)
 }
 
 /* A member of our own group has an entry, but no address until it has spoken. */
-static bool has_unknown_replicas(const struct roster *roster)
+static bool has_unknown_replicas(const struct roster *roster, const struct report *speaker)
 {
-    for (uint32_t i = 0; i < roster->count; i++)
-        if (roster_is_own(roster, &roster->at[i]->card) && roster->at[i]->card.address.len == 0)
+    for (uint32_t i = 0; i < roster->count; i++) {
+        const struct card *card = &roster->at[i]->card;
+        if (str_eq(card->broker, speaker->card.broker) && card->address.len == 0 &&
+            !is_standby(speaker, card->id))
             return true;
+    }
     return false;
 }
 
@@ -77,7 +80,7 @@ bool grpc_route_write(const struct view *view, struct bld *out)
     struct jw w = jw_of(out);
     jw_object(&w);
     jw_put_bool(&w, "hasOtherGroups", roster_has_other_groups(view->roster));
-    jw_put_bool(&w, "hasUnknownReplicas", has_unknown_replicas(view->roster));
+    jw_put_bool(&w, "hasUnknownReplicas", has_unknown_replicas(view->roster, &view->reports[i]));
     jw_put_array(&w, "groups");
     for (; i < view->count; i++)
         if (has_topic(view, i))

@@ -243,6 +243,20 @@ START_TEST(grpc_clients_are_told_of_no_standby)
 }
 END_TEST
 
+START_TEST(a_member_that_has_never_spoken_is_unknown_unless_it_is_a_standby)
+{
+    static const char *const expected[] = {"\"hasUnknownReplicas\":true", "\"hasUnknownReplicas\":false"};
+    hear("a", 1, 5, _i == 0 ? LEADS HAS(4) : LEADS ",\"standbys\":[2]" HAS(4));
+    roster_set_members(&roster, STR("a"), (uint32_t[]){1, 2}, 2);
+    look(0);
+    struct bld out = bld_of(4096);
+    ck_assert(grpc_route_write(&view, &out));
+    bld_bytes(&out, "", 1);
+    ck_assert_ptr_nonnull(strstr((const char *)out.b->data, expected[_i]));
+    bld_drop(&out);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("routing/roster");
@@ -261,6 +275,7 @@ int main(void)
     tcase_add_loop_test(t, a_group_is_left_out_when_a_nameserver_would, 0, sizeof losses / sizeof losses[0]);
     tcase_add_loop_test(t, a_bad_card_is_refused, 0, 3);
     tcase_add_test(t, grpc_clients_are_told_of_no_standby);
+    tcase_add_loop_test(t, a_member_that_has_never_spoken_is_unknown_unless_it_is_a_standby, 0, 2);
     suite_add_tcase(s, t);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_NORMAL);
