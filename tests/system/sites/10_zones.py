@@ -8,7 +8,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import mqadmin
 from archives import make_topic, refused_start
-from brokers import PULL, Client, Group, Replica, pull_fields, run, until
+from brokers import PULL, Client, Group, Refused, Replica, pull_fields, run, until
 from sites import ROUTE
 
 ZONES = ("a", "b", "c")
@@ -26,6 +26,15 @@ def groups_for(port, **fields):
     names = {broker["brokerName"]: broker.get("zoneName") for broker in route["brokerDatas"]}
     assert sorted(names) == sorted(queues["brokerName"] for queues in route["queueDatas"]), route
     return names
+
+
+def groups_if_known(port):
+    """Returns None while a broker refuses the route, as it does if it meets a group during its survey."""
+    try:
+        return groups_for(port)
+    except Refused as refused:
+        assert "just now" in refused.remark, refused
+        return None
 
 
 def the_preferred_zone_leads_and_a_barred_one_does_not(root):
@@ -59,7 +68,7 @@ def routes_are_filtered_by_zone(root):
         make_topic(leader.client(), "T")
     for port in mqadmin.NAMESRV_PORT, group.replicas[0].port:
         everything = {"broker-s": "b", "broker-t": "a"}
-        until(lambda port=port, wanted=everything: groups_for(port) == wanted, "both groups are listed")
+        until(lambda port=port, wanted=everything: groups_if_known(port) == wanted, "both groups are listed")
         assert groups_for(port, __ZONE_NAME="a") == groups_for(port, __ZONE_MODE="true", __ZONE_NAME=" ") == everything
         assert groups_for(port, __ZONE_MODE="true", __ZONE_NAME="A") == {"broker-t": "a"}
         assert groups_for(port, __ZONE_MODE="true", __ZONE_NAME="b") == {"broker-s": "b"}
