@@ -24,6 +24,16 @@ booted() { # server
     exit 1
 }
 
+# A broker boots even if its first registration has timed out, and tries again 10 s later.
+registered() { # broker
+    local until=$((SECONDS + server_boot_s))
+    booted "$1"
+    until [[ $("$build/bin/mqadmin" topicRoute -n "$NAMESRV_ADDR" -t TBW102 2>/dev/null) == *"$1"* ]]; do
+        ((SECONDS < until)) || { echo "with-rocketmq.sh: $1 does not register: $servers/run/$1.log" >&2 && exit 1; }
+        sleep 0.1
+    done
+}
+
 build_servers java5
 server_wipe
 trap 'server_stop "${!server_pid[@]}"' EXIT
@@ -33,7 +43,7 @@ booted namesrv
 # By default it refuses a send that has waited for 200 ms, as the thousand of send.c do on a busy machine.
 java_broker rocketmq java5 19590 RocketMQ timerWheelEnable=true recallMessageEnable=true transactionCheckInterval=1000 \
     enablePropertyFilter=true brokerFastFailureEnable=false
-booted rocketmq
+registered rocketmq
 
 # client/examples/shared is left out: a shared consumer works only with LedgerMQ's brokers.
 [ $# -gt 0 ] || set -- docs/clients/c/*.md client/examples/{consuming,general,producing}/README.md
@@ -69,7 +79,7 @@ key_file=$servers/run/admin.key secret=$(od -An -N8 -tx8 /dev/urandom | tr -d ' 
 java_broker closed java5 19590 RocketMQ brokerFastFailureEnable=false authenticationEnabled=true \
     authenticationMetadataProvider=org.apache.rocketmq.auth.authentication.provider.LocalAuthenticationMetadataProvider \
     "initAuthenticationUser={\"username\":\"admin\",\"password\":\"$secret\"}"
-booted closed
+registered closed
 if NAMESRV_ADDR=$NAMESRV_ADDR BIN=$build/bin KEY_FILE=$key_file python3 -B tests/system/lib/foreign_keys.py; then
     passed=$((passed + 1))
 else
