@@ -119,7 +119,10 @@ START_TEST(test_beyond_the_total_only_a_large_holder_is_refused)
     struct client *large = connect_client(), *small = connect_client();
     acknowledge_settings(large);
     send_part(large, start_call(large, "/hold", NULL, NULL), 96500, 96499);
-    RUN_UNTIL(large, grpc_server_stats(server).held_bytes > 98000);
+    /* The buffer has its full size when half has arrived. A part that came during the small call would be refused. */
+    write_frame(large, NGHTTP2_PING, 0, 0, "12345678", 8);
+    RUN_UNTIL(large, large->ping_acks == 1);
+    ck_assert_uint_gt(grpc_server_stats(server).held_bytes, 98000);
     assert_served(small);
     ck_assert_int_eq(await_status(large, request(large, "/echo", 3)), GRPC_RESOURCE_EXHAUSTED);
     close_client(large);
