@@ -33,25 +33,38 @@ static void on_frame(struct conn *conn, const uint8_t *frame, size_t len)
                  (struct str){(const char *)frame, len}, STR(""));
 }
 
-static void pass_up(struct conn *conn, struct str head, struct str rest)
+/* Tasks may write more or less than they were given, so the count of taken bytes may fall, and even wrap around. */
+static uint64_t taken_bytes(const struct carried *c)
 {
-    if (conn->link)
-        report_frame(conn->link, STR(""), head, rest);
+    return c->given_bytes - conn_waiting_bytes(c->conn);
 }
 
-/* Tasks may write more or less than they were given, so the count of taken bytes may fall, and even wrap around. */
-static void on_progress(struct conn *conn)
+static void report_progress(struct carried *c)
 {
-    struct carried *c = conn->link;
-    uint64_t taken_bytes = c->given_bytes - conn_waiting_bytes(conn);
-    if (conn->dirty || (taken_bytes == c->told_taken_bytes && conn_last_read_ms(conn) == c->told_read_ms))
-        return;
-    c->told_taken_bytes = taken_bytes;
-    c->told_read_ms = conn_last_read_ms(conn);
+    c->told_taken_bytes = taken_bytes(c);
+    c->told_read_ms = conn_last_read_ms(c->conn);
     struct report *report = side_notice(c->carrier->side, REPORT_PROGRESS, sizeof *report);
     report->id = c->id;
     report->progress.taken_bytes = c->told_taken_bytes;
     report->progress.last_read_ms = c->told_read_ms;
+}
+
+/* A layer may report that it holds what a task was given. The loop must not count those bytes as waiting, too. */
+static void pass_up(struct conn *conn, struct str head, struct str rest)
+{
+    struct carried *c = conn->link;
+    if (!c)
+        return;
+    if (taken_bytes(c) != c->told_taken_bytes)
+        report_progress(c);
+    report_frame(c, STR(""), head, rest);
+}
+
+static void on_progress(struct conn *conn)
+{
+    struct carried *c = conn->link;
+    if (!conn->dirty && (taken_bytes(c) != c->told_taken_bytes || conn_last_read_ms(conn) != c->told_read_ms))
+        report_progress(c);
 }
 
 static void on_too_long(struct conn *conn)

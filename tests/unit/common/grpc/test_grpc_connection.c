@@ -188,6 +188,25 @@ START_TEST(test_a_client_that_never_reads_stays_within_its_limit)
 }
 END_TEST
 
+/* A network thread reports the backlog, and that the bytes have left its queue. Between the two they count twice. */
+START_TEST(test_a_burst_within_the_limit_counts_once)
+{
+    static const uint8_t message[100000];
+    enum { LIMIT_BYTES = 1 << 20, BURST = 9 };
+    start_with_limits((struct grpc_limits){.connection_max_bytes = LIMIT_BYTES});
+    struct client *client = connect_client();
+    start_call(client, "/stream", NULL, NULL);
+    RUN_UNTIL(NULL, service.call);
+    for (int i = 0; i < BURST; i++)
+        grpc_call_send(service.call, message, sizeof message);
+    while (grpc_call_backlog(service.call) < (BURST - 1) * sizeof message)
+        loop_turn(loop, 0);
+    grpc_call_send(service.call, message, sizeof message);
+    ck_assert(grpc_call_is_open(service.call));
+    close_client(client);
+}
+END_TEST
+
 START_TEST(test_a_client_is_dropped_when_it_stops_answering_pings)
 {
     start_with_limits((struct grpc_limits){.ping_ms = 20});
@@ -311,6 +330,7 @@ static void add_tests(TCase *tc)
     tcase_add_test(tc, test_partial_requests_count_by_their_bytes_and_not_by_their_claims);
     tcase_add_test(tc, test_beyond_the_total_only_a_large_holder_is_refused);
     tcase_add_test(tc, test_the_responses_of_one_turn_stay_within_the_total);
+    tcase_add_test(tc, test_a_burst_within_the_limit_counts_once);
     tcase_add_test(tc, test_a_client_is_dropped_when_it_stops_answering_pings);
     tcase_add_test(tc, test_an_idle_session_is_packed_and_works_on);
     tcase_add_test(tc, test_draining_finishes_open_calls_and_takes_no_new_ones);
