@@ -293,6 +293,8 @@ def configured_replica_is_down(root):
         if forgets:
             saved.unlink()
         until(restarted.start().ready, "it has restarted")
+        first = until(assigned_ports, "it has a route")
+        assert first in ((ports, ports[:2]) if forgets else (ports,)), "at most the third may still be unheard"
         until(lambda: assigned_ports() == ports, "it names all replicas")
 
 
