@@ -149,7 +149,22 @@ static int check_target(const struct moves *m, const struct moved_topic *t, uint
     return inventory_check_target(&m->all->of[target], err);
 }
 
-/* Users and consumer groups are copied before the topic, so a group that has the topic has them too. */
+/* Each source may have its own consumer groups, and they may have changed since the target got the topic. */
+static int add_consumer_groups(struct moves *m, const struct moved_topic *t, struct new_owner *n,
+                               struct err *err)
+{
+    uint32_t target = (uint32_t)(n->target - m->all->of);
+    int rc = 0;
+    for (uint32_t i = t->first; i < t->end && rc == 0; i++) {
+        const struct spread_queue *q = &m->spread.queues[i];
+        if (q->to == target && q->from != target)
+            rc = new_owner_add_groups(
+                n, q->from == SPREAD_NOWHERE ? find_source(m, t, target) : &m->all->of[q->from], err);
+    }
+    return rc;
+}
+
+/* Users are copied before the topic, so a group that has the topic has them too. */
 static int prepare_target(struct moves *m, const struct moved_topic *t, struct new_owner *n, struct err *err)
 {
     uint32_t target = (uint32_t)(n->target - m->all->of);
@@ -161,6 +176,8 @@ static int prepare_target(struct moves *m, const struct moved_topic *t, struct n
     }
     const struct inventory *source = find_source(m, t, target);
     int rc = gains ? check_target(m, t, target, err) : 0;
+    if (rc == 0 && source)
+        rc = add_consumer_groups(m, t, n, err);
     if (rc != 0 || !gains || owns || !source)
         return rc;
     if (!static_layout_config(&t->layout, target)) {

@@ -173,6 +173,8 @@ static int check_order(struct new_owner *n, const struct inventory *at, const st
 
 static int add_groups(struct new_owner *n, const struct inventory *at, struct err *err)
 {
+    if (!is_new(n, &group_kind, "groups", str_of(at->group->name))) /* It has been asked. */
+        return 0;
     struct json_doc *doc;
     int rc = plan_ask_list(n->plan, at->group->name, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &doc, err);
     for (const struct json *g = site_first(doc, "subscriptionGroupTable"); g && rc == 0; g = g->next) {
@@ -186,6 +188,12 @@ static int add_groups(struct new_owner *n, const struct inventory *at, struct er
     }
     json_free(doc);
     return rc;
+}
+
+int new_owner_add_groups(struct new_owner *n, const struct inventory *source, struct err *err)
+{
+    int rc = add_groups(n, n->target, err);
+    return rc != 0 ? rc : add_groups(n, source, err);
 }
 
 static int check_secret(struct new_owner *n, const struct inventory *at, const char *user, struct err *err)
@@ -247,10 +255,9 @@ static int add_quotas(struct new_owner *n, const struct inventory *at, struct er
 
 static int add_shared(struct new_owner *n, const struct inventory *at, struct err *err)
 {
-    if (!is_new(n, &group_kind, "", str_of(at->group->name))) /* It has been asked. */
+    if (!is_new(n, &group_kind, "shared", str_of(at->group->name))) /* It has been asked. */
         return 0;
     int rc = add_accounts(n, at, err);
-    rc = rc != 0 ? rc : add_groups(n, at, err);
     return rc != 0 ? rc : add_quotas(n, at, err);
 }
 

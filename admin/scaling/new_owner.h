@@ -17,7 +17,9 @@ struct new_owner {
     struct known_name *known; /* private */
 };
 
-/* Adds the source's consumer groups, users, rules and quotas. ERR_NO_PERMISSION names a user whose secret is hidden. */
+/* Adds the source's consumer groups. ERR_INVALID names an orderly one that would not be orderly on the target. */
+int new_owner_add_groups(struct new_owner *n, const struct inventory *source, struct err *err) MUSTCHECK;
+/* Adds the source's users, rules and quotas. ERR_NO_PERMISSION names a user whose secret is hidden. */
 int new_owner_add_shared(struct new_owner *n, const struct inventory *source, struct err *err) MUSTCHECK;
 /* Adds the source's request modes and bans of a topic, which the target must have by then. */
 int new_owner_add_topic(struct new_owner *n, const struct inventory *source, const char *topic,

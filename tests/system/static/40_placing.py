@@ -103,22 +103,48 @@ def a_new_group_gets_what_clients_need(root):
         assert b.call(code, fields)[1] == a.call(code, fields)[1]
 
 
+def define_billing(broker, **settings):
+    broker.call(GROUP_PUT, {}, json.dumps({"groupName": "billing", **settings}).encode())
+
+
 def queues_do_not_move_to_where_a_group_loses_its_order(root):
     """The target has created the consumer group with default settings, on some client's first use."""
     cluster = Cluster(root)
     create(2, "a")
-
-    def define(at, **settings):
-        cluster.at(at).call(GROUP_PUT, {}, json.dumps({"groupName": "billing", **settings}).encode())
-
-    define("a", consumeMessageOrderly=True)
-    define("b")
+    define_billing(cluster.at("a"), consumeMessageOrderly=True)
+    define_billing(cluster.at("b"))
     for command in ("rebalance",), ("remappingStaticTopic", "-t", "T", "-b", "b"), ("retireGroup", "-g", "a", "-w", "0"):
         assert "billing is orderly on a, and would not be on b" in admin(*command, want=1)
     assert cluster.config("b") is None
-    define("b", consumeMessageOrderly=True)
+    define_billing(cluster.at("b"), consumeMessageOrderly=True)
     admin("rebalance")
     assert sorted(owners(cluster)) == ["a", "b"]
+
+
+def order_is_checked_when_the_target_has_the_topic(root):
+    cluster = Cluster(root)
+    create(2, "ab")
+    define_billing(cluster.at("a"), consumeMessageOrderly=True)
+    admin("remappingStaticTopic", "-t", "T", "-b", "b")
+    assert json.loads(cluster.at("b").call(GROUP_GET, {"group": "billing"})[1])["consumeMessageOrderly"]
+    define_billing(cluster.at("a"))
+    assert "billing is orderly on b, and would not be on a" in admin("rebalance", want=1)
+    define_billing(cluster.at("b"))
+    admin("rebalance")
+    define_billing(cluster.at("a"), consumeMessageOrderly=True)
+    assert "billing is orderly on a, and would not be on b" in admin("retireGroup", "-g", "a", "-w", "0", want=1)
+    assert sorted(owners(cluster)) == ["a", "b"]
+
+
+def order_is_checked_for_each_source(root):
+    cluster = Cluster(root, "abc")
+    create(2, "ab")
+    define_billing(cluster.at("c"))
+    for orderly in "ab":
+        for source in "ab":
+            define_billing(cluster.at(source), consumeMessageOrderly=source == orderly)
+        refusal = admin("remappingStaticTopic", "-t", "T", "-b", "c", want=1)
+        assert f"billing is orderly on {orderly}, and would not be on c" in refusal
 
 
 def impossible_targets_are_refused_before_any_change(root):
@@ -160,7 +186,8 @@ def a_move_goes_on_when_a_leader_dies(root):
 
 TESTS = (a_topic_is_created_completed_and_remapped, an_ordinary_topic_is_converted_in_place,
          rebalance_goes_by_load_with_few_moves, a_new_group_gets_what_clients_need,
-         queues_do_not_move_to_where_a_group_loses_its_order,
+         queues_do_not_move_to_where_a_group_loses_its_order, order_is_checked_when_the_target_has_the_topic,
+         order_is_checked_for_each_source,
          impossible_targets_are_refused_before_any_change, a_move_goes_on_when_a_leader_dies)
 
 if __name__ == "__main__":
