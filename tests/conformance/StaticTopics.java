@@ -92,10 +92,10 @@ public final class StaticTopics {
         }
     }
 
-    /** RocketMQ's brokers learn each other's addresses only every 5 s. */
+    /** RocketMQ's brokers learn each other's addresses only every 5 s. A search asks every broker that has a piece. */
     private boolean knowsOtherBroker() {
         try {
-            puller.minOffset(QUEUE);
+            puller.searchOffset(QUEUE, 1);
             return true;
         } catch (Exception e) {
             return !(e.getCause() instanceof MQBrokerException cause && cause.getMessage().contains("cannot find addr for broker"));
@@ -208,6 +208,7 @@ public final class StaticTopics {
         System.setProperty("rocketmq.namesrv.addr", args[0]);
         StaticTopics scenario = new StaticTopics();
         scenario.producer.setPollNameServerInterval(3600000);
+        scenario.puller.setPersistConsumerOffsetInterval(3600000); // A periodic commit could overtake the scenario's own.
         try {
             scenario.run();
         } catch (Exception e) {

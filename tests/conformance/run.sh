@@ -29,7 +29,7 @@ readonly -A nameserver_port=([ledgermq]=20876 [java49]=21876 [java5]=22876)
 readonly shared_settings=(brokerName=broker-a "messageDelayLevel=1s 1s 1s 1s" transactionCheckInterval=1000 transactionTimeOut=1000)
 readonly java_settings=(timerWheelEnable=true recallMessageEnable=true
     # A busy machine must not change the answers.
-    brokerFastFailureEnable=false osPageCacheBusyTimeOutMills=600000 registerBrokerTimeoutMills=60000
+    brokerFastFailureEnable=false osPageCacheBusyTimeOutMills=600000 registerBrokerTimeoutMills=60000 forwardTimeout=60000
     authenticationMetadataProvider=org.apache.rocketmq.auth.authentication.provider.LocalAuthenticationMetadataProvider
     authorizationMetadataProvider=org.apache.rocketmq.auth.authorization.provider.LocalAuthorizationMetadataProvider)
 
