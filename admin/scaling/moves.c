@@ -154,12 +154,14 @@ static int add_consumer_groups(struct moves *m, const struct moved_topic *t, str
                                struct err *err)
 {
     uint32_t target = (uint32_t)(n->target - m->all->of);
+    bool gets_new_queue = false; /* It takes keys from every owner. */
+    for (uint32_t i = t->first; i < t->end; i++)
+        gets_new_queue |= m->spread.queues[i].to == target && m->spread.queues[i].from == SPREAD_NOWHERE;
     int rc = 0;
     for (uint32_t i = t->first; i < t->end && rc == 0; i++) {
         const struct spread_queue *q = &m->spread.queues[i];
-        if (q->to == target && q->from != target)
-            rc = new_owner_add_groups(
-                n, q->from == SPREAD_NOWHERE ? find_source(m, t, target) : &m->all->of[q->from], err);
+        if (q->from != SPREAD_NOWHERE && q->from != target && (q->to == target || gets_new_queue))
+            rc = new_owner_add_groups(n, &m->all->of[q->from], err);
     }
     return rc;
 }
@@ -176,7 +178,7 @@ static int prepare_target(struct moves *m, const struct moved_topic *t, struct n
     }
     const struct inventory *source = find_source(m, t, target);
     int rc = gains ? check_target(m, t, target, err) : 0;
-    if (rc == 0 && source)
+    if (rc == 0)
         rc = add_consumer_groups(m, t, n, err);
     if (rc != 0 || !gains || owns || !source)
         return rc;

@@ -143,8 +143,9 @@ def order_is_checked_for_each_source(root):
     for orderly in "ab":
         for source in "ab":
             define_billing(cluster.at(source), consumeMessageOrderly=source == orderly)
-        refusal = admin("remappingStaticTopic", "-t", "T", "-b", "c", want=1)
-        assert f"billing is orderly on {orderly}, and would not be on c" in refusal
+        for command in ("remappingStaticTopic",), ("updateStaticTopic", "-qn", "3"):
+            refusal = admin(*command, "-t", "T", "-b", "c", want=1)
+            assert f"billing is orderly on {orderly}, and would not be on c" in refusal
 
 
 def impossible_targets_are_refused_before_any_change(root):
