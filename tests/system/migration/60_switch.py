@@ -220,8 +220,10 @@ def unknown_outcome_is_not_awaited(s):
     producer = s.client()
     producer.send(END_TRANSACTION, {"commitOrRollback": 0})
     assert s.takes_send(producer)
+    forwarded = s.at("committed", lambda: s.takes_send(producer))  # Soon afterwards the proxy ends.
     s.run("switch")
-    assert s.takes_send(producer)
+    assert forwarded.result(0)
+    s.check_switched()
 
 
 def idle_routes_are_awaited(s):

@@ -39,7 +39,8 @@ def routes_follow_a_move(root):
     assert [x["messageQueue"] for x in assigned] == [{"topic": "T", "brokerName": LOGICAL_BROKER, "queueId": q} for q in range(3)]
 
     many = [{"topicName": f"t{i}", "readQueueNums": 1, "writeQueueNums": 1} for i in range(10001)]
-    cluster.at("b").call(TOPIC_LIST_PUT, body=json.dumps({"topicConfigList": many}).encode())
+    for at in range(0, len(many), 1000):  # Each request must commit within 5 s, also with a sanitizer.
+        cluster.at("b").call(TOPIC_LIST_PUT, body=json.dumps({"topicConfigList": many[at : at + 1000]}).encode())
     cluster.move(0, "a", "b")
     until(lambda: owners(nameserver) == {"a": {}, "b": {"1": 0, "2": 1, "0": 2}}, "a compressed registration has them too")
 
