@@ -27,7 +27,8 @@
 #define ROUND_BYTES_MAX (64u << 20) /* It limits the messages that were read for pops and await a commit. */
 #define OVERDUE_MS \
     50u /* A queue's overdue lease hides its later ones from the timer, which then runs so often. */
-#define PERM_READ 4u
+#define PERM_READ  4u
+#define IDLE_SLOTS 64u
 
 /* Returns false, and refuses the request, if the group may not read this queue. The group and topic may be NULL. */
 static bool is_allowed(const struct front *f, const struct reply_to *to, const struct group *group,
@@ -65,12 +66,21 @@ static bool is_still_allowed(const struct pop *pop)
                       pop->queue_id);
 }
 
+/* Pops of one dispatcher that have the same key are all allowed, and all find work, or none. It is never 0. */
+static uint64_t work_key(const struct pop *pop)
+{
+    return (uint64_t)pop->queue_id << 32 | (uint64_t)pop->kind << 2 | (uint64_t)pop->fifo << 1 | 1;
+}
+
 /* Returns the oldest waiting pop that has something to do, which no longer waits then; or NULL. */
 static struct pop *take_waiting(struct dispatcher *d)
 {
+    uint64_t idle[IDLE_SLOTS] = {0}; /* keys that have found nothing, by queue id */
     d->checked_ms = steps_lease_time(d->pops->f);
     for (struct pop *pop = TAILQ_FIRST(&d->waiting), *next; pop; pop = next) {
         next = TAILQ_NEXT(pop, link);
+        if (idle[pop->queue_id % IDLE_SLOTS] == work_key(pop))
+            continue;
         if (!is_still_allowed(pop)) {
             dispatcher_unpark(pop);
             dispatcher_end(pop);
@@ -79,6 +89,8 @@ static struct pop *take_waiting(struct dispatcher *d)
             return pop;
         } else if (pop->queue_id == POP_ANY_QUEUE) {
             break; /* The pops behind it would find nothing either. */
+        } else {
+            idle[pop->queue_id % IDLE_SLOTS] = work_key(pop);
         }
     }
     d->has_news = false;

@@ -76,6 +76,20 @@ START_TEST(a_message_wakes_the_pops_of_its_queue_in_each_group)
 }
 END_TEST
 
+START_TEST(a_waiting_pop_passes_those_of_idle_queues)
+{
+    static const char *const queues[] = {"0", "0", "64", "0", "64"};
+    force_queues(65);
+    for (int32_t i = 0; i < COUNT(queues); i++)
+        start_pop(HELD + i, "1", WAITS, "queueId", queues[i]);
+    put("64", "a", "");
+    expect_messages(HELD + 2, "a");
+    put("64", "b", "");
+    expect_messages(HELD + 4, "b");
+    ck_assert(!rig_answered(HELD) && !rig_answered(HELD + 1) && !rig_answered(HELD + 3));
+}
+END_TEST
+
 START_TEST(a_waiting_pop_starts_its_group_in_a_new_queue)
 {
     start_pop(HELD, "1", WAITS, "initMode", "1");
@@ -480,6 +494,7 @@ int main(void)
     tcase_add_test(tc, an_overdue_lease_of_another_queue_delays_no_expiry_for_long);
     tcase_add_loop_test(tc, a_waiting_fifo_pop_is_served_when_its_key_is_free, 0, NEWS);
     tcase_add_test(tc, a_message_wakes_the_pops_of_its_queue_in_each_group);
+    tcase_add_test(tc, a_waiting_pop_passes_those_of_idle_queues);
     tcase_add_test(tc, a_waiting_pop_starts_its_group_in_a_new_queue);
     tcase_add_test(tc, an_empty_response_comes_after_the_poll_time);
     tcase_add_loop_test(tc, a_waiting_pop_is_refused_within_a_second_of_a_ban, 0, BANS);
