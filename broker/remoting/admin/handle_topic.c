@@ -20,6 +20,7 @@
 #include "proto/command.pb-c.h"
 
 #define LIST_NODES_MAX 400000u
+#define TOPICS_AT_ONCE 64u
 
 /* Tools read a topic's settings, change one and send all back. Masked by brokerPermission, as in routes, the topic
  * would stay read-only when the broker takes sends again. */
@@ -307,12 +308,19 @@ void handle_topics_all(struct request *req)
     answer_start(a);
 }
 
+/* Passes over users' topics in batches, and writes at most one name. */
 static bool write_system_topic(struct answer *a)
 {
-    const struct topic *t = next_topic(a);
-    if (t && front_is_system_topic(a->f, str_of(t->name)))
-        jw_cstr(&a->w, t->name);
-    if (t)
+    const struct topic *topics[TOPICS_AT_ONCE];
+    uint32_t count = state_topics_after(a->f->state, str_of(a->last), topics, TOPICS_AT_ONCE);
+    for (uint32_t i = 0; i < count; i++) {
+        memcpy(a->last, topics[i]->name, topics[i]->name_len + 1);
+        if (front_is_system_topic(a->f, str_of(a->last))) {
+            jw_cstr(&a->w, a->last);
+            break;
+        }
+    }
+    if (count > 0)
         return true;
     jw_end_array(&a->w);
     jw_end_object(&a->w);
