@@ -184,7 +184,7 @@ def check_client_that_has_gone(leader, follower):
 
 def start_group(root, **settings):
     """The tests read the leader's counters, and its large bodies can hold it for seconds on a busy machine."""
-    group = Group(root, 3, dLegerElectionMinMs=20000, dLegerElectionMaxMs=20400, **settings)
+    group = Group(root, 3, dLegerElectionMinMs=10000, dLegerElectionMaxMs=10400, **settings)
     for replica in group.replicas:
         replica.settings["grpcServerPort"] = replica.port + 5
     leader = group.start()
