@@ -199,10 +199,22 @@ void dispatcher_enqueue(struct pop *pop)
     dispatcher_schedule(d);
 }
 
+static void add_waiting(struct pop *pop)
+{
+    TAILQ_INSERT_TAIL(&pop->dispatcher->waiting, pop, link);
+    pop->dispatcher->waiting_in_class[pop_class(pop)]++;
+}
+
+static void remove_waiting(struct pop *pop)
+{
+    TAILQ_REMOVE(&pop->dispatcher->waiting, pop, link);
+    pop->dispatcher->waiting_in_class[pop_class(pop)]--;
+}
+
 static void on_hold_end(struct held *held, enum hold_end why)
 {
     struct pop *pop = (struct pop *)held;
-    TAILQ_REMOVE(&pop->dispatcher->waiting, pop, link);
+    remove_waiting(pop);
     if (why == HOLD_NOBODY_WAITS)
         dispatcher_end(pop);
     else if (why == HOLD_TIME_IS_UP)
@@ -224,7 +236,7 @@ void dispatcher_park(struct pop *pop)
     bool may_wait = loop_now_ms(f->loop) < pop->held.until_ms;
     int rc = may_wait ? hold_add(f->hold, &pop->held, d->topic, HOLD_QUEUE) : ERR_TIMEOUT;
     if (rc == 0)
-        TAILQ_INSERT_TAIL(&d->waiting, pop, link);
+        add_waiting(pop);
     else if (rc == ERR_CLOSED)
         dispatcher_end(pop);
     else
@@ -234,6 +246,6 @@ void dispatcher_park(struct pop *pop)
 
 void dispatcher_unpark(struct pop *pop)
 {
-    TAILQ_REMOVE(&pop->dispatcher->waiting, pop, link);
+    remove_waiting(pop);
     hold_remove(pop->dispatcher->pops->f->hold, &pop->held);
 }

@@ -38,11 +38,19 @@ struct pop {
 };
 TAILQ_HEAD(pop_list, pop);
 
+/* In a given queue, the pops of one class all find work, or none does. */
+#define POP_CLASSES (2 * (POP_NOTIFY + 1))
+static inline uint32_t pop_class(const struct pop *pop)
+{
+    return 2 * (uint32_t)pop->kind + pop->fifo;
+}
+
 struct dispatcher {
     struct pops *pops;
     struct str group, topic; /* Both have a NUL behind them. */
     uint32_t topic_uid;
     struct pop_list arrived, waiting;
+    uint32_t waiting_in_class[POP_CLASSES];
     struct claims claims;
     struct group_filters filters; /* They keep it alive, too. */
     uint32_t users;               /* Its pops, rounds and dead letters keep it alive. */

@@ -69,17 +69,29 @@ static bool is_still_allowed(const struct pop *pop)
 /* Pops of one dispatcher that have the same key are all allowed, and all find work, or none. It is never 0. */
 static uint64_t work_key(const struct pop *pop)
 {
-    return (uint64_t)pop->queue_id << 32 | (uint64_t)pop->kind << 2 | (uint64_t)pop->fifo << 1 | 1;
+    return (uint64_t)pop->queue_id << 32 | (pop_class(pop) + 1);
+}
+
+/* Returns a bit for each class that has waiting pops. */
+static uint32_t waiting_classes(const struct dispatcher *d)
+{
+    uint32_t classes = 0;
+    for (uint32_t i = 0; i < POP_CLASSES; i++)
+        if (d->waiting_in_class[i] > 0)
+            classes |= 1u << i;
+    return classes;
 }
 
 /* Returns the oldest waiting pop that has something to do, which no longer waits then; or NULL. */
 static struct pop *take_waiting(struct dispatcher *d)
 {
-    uint64_t idle[IDLE_SLOTS] = {0}; /* keys that have found nothing, by queue id */
+    uint64_t idle[IDLE_SLOTS] = {0};       /* keys that have found nothing, by queue id */
+    uint32_t classes = waiting_classes(d); /* those that may still find something */
     d->checked_ms = steps_lease_time(d->pops->f);
-    for (struct pop *pop = TAILQ_FIRST(&d->waiting), *next; pop; pop = next) {
+    for (struct pop *pop = TAILQ_FIRST(&d->waiting), *next; pop && classes; pop = next) {
         next = TAILQ_NEXT(pop, link);
-        if (idle[pop->queue_id % IDLE_SLOTS] == work_key(pop))
+        uint32_t class_bit = 1u << pop_class(pop);
+        if (!(classes & class_bit) || idle[pop->queue_id % IDLE_SLOTS] == work_key(pop))
             continue;
         if (!is_still_allowed(pop)) {
             dispatcher_unpark(pop);
@@ -88,7 +100,7 @@ static struct pop *take_waiting(struct dispatcher *d)
             dispatcher_unpark(pop);
             return pop;
         } else if (pop->queue_id == POP_ANY_QUEUE) {
-            break; /* The pops behind it would find nothing either. */
+            classes &= ~class_bit;
         } else {
             idle[pop->queue_id % IDLE_SLOTS] = work_key(pop);
         }

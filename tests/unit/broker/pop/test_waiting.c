@@ -90,6 +90,23 @@ START_TEST(a_waiting_pop_passes_those_of_idle_queues)
 }
 END_TEST
 
+START_TEST(a_waiting_pop_passes_a_fifo_pop_that_is_held_back)
+{
+    static struct limits limits;
+    limits = *rig.f.state->limits;
+    limits.leases = 2 * FIFO_LOOKAHEAD_MAX;
+    rig.f.state->limits = &limits;
+    store_messages("T", 0, FIFO_LOOKAHEAD_MAX, KEY("k"));
+    pops("0", "1", FIFO);
+    start_pop(HELD, "32", FIFO, WAITS);
+    start_pop(HELD + 1, "32", WAITS);
+    ck_assert(leases_of(0)->count == FIFO_LOOKAHEAD_MAX && !rig_answered(HELD + 1));
+    put("0", "a", "");
+    expect_messages(HELD + 1, "a");
+    ck_assert(!rig_answered(HELD));
+}
+END_TEST
+
 START_TEST(a_waiting_pop_starts_its_group_in_a_new_queue)
 {
     start_pop(HELD, "1", WAITS, "initMode", "1");
@@ -495,6 +512,7 @@ int main(void)
     tcase_add_loop_test(tc, a_waiting_fifo_pop_is_served_when_its_key_is_free, 0, NEWS);
     tcase_add_test(tc, a_message_wakes_the_pops_of_its_queue_in_each_group);
     tcase_add_test(tc, a_waiting_pop_passes_those_of_idle_queues);
+    tcase_add_test(tc, a_waiting_pop_passes_a_fifo_pop_that_is_held_back);
     tcase_add_test(tc, a_waiting_pop_starts_its_group_in_a_new_queue);
     tcase_add_test(tc, an_empty_response_comes_after_the_poll_time);
     tcase_add_loop_test(tc, a_waiting_pop_is_refused_within_a_second_of_a_ban, 0, BANS);
