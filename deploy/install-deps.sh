@@ -202,7 +202,9 @@ if [ "$(id -u)" -ne 0 ]; then
 fi
 
 # The package lists may be missing or too old to name files that still exist: refresh them once, when needed.
-install="$as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends"
+# After an installation that was interrupted, apt-get also refuses to work until dpkg has finished it.
+unattended="$as_root env DEBIAN_FRONTEND=noninteractive"
+install="$unattended apt-get install -y -q --no-install-recommends"
 quietly()
 {
     "$@" </dev/null >"$log" 2>&1
@@ -210,12 +212,16 @@ quietly()
 failed()
 {
     tail -n 20 "$log" >&2
-    by_hand "apt-get failed, see above"
+    by_hand "${1:-apt-get} failed, see above"
 }
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 echo "install-deps: installing with apt-get; this takes a minute or two"
 if ! quietly $install $missing; then
+    if grep -qF 'dpkg --configure -a' "$log"; then
+        echo "install-deps: finishing an installation that was interrupted"
+        quietly $unattended dpkg --configure -a || failed "dpkg --configure -a"
+    fi
     echo "install-deps: refreshing the package lists"
     quietly $as_root apt-get update -q || failed
     quietly $install $missing || failed

@@ -3,6 +3,7 @@
 
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -128,4 +129,17 @@ def the_release_check_resumes(root):
     assert check(CHANGES=" M Makefile") == (before | after, ["a tree that is not a commit: PASSED"])
 
 
-sys.exit(run([(test.__name__, test) for test in (runner_counts, ci_counts, turns_cover_everything, the_release_check_resumes)]))
+def an_interrupted_installation_is_finished(root):
+    stub(Path(root, "bin/id"), "echo 0")
+    stub(Path(root, "bin/pkg-config"), "exit 1")
+    stub(Path(root, "bin/dpkg"), '[ "$*" = "--configure -a" ] && [ -z "${DPKG_FAILS:-}" ] && rm interrupted')
+    stub(Path(root, "bin/apt-get"), """[ ! -e interrupted ] || { echo "E: run 'dpkg --configure -a'"; exit 100; }""")
+    Path(root, "interrupted").touch()
+    command = f"{shlex.quote(TOP)}/deploy/install-deps.sh chaos"
+    status, _, output = shell(root, command, DPKG_FAILS="1")
+    assert status == 1 and "dpkg --configure -a failed" in output, output
+    assert shell(root, command)[:2] == (0, "install-deps: done") and not Path(root, "interrupted").exists()
+
+
+TESTS = (runner_counts, ci_counts, turns_cover_everything, the_release_check_resumes, an_interrupted_installation_is_finished)
+sys.exit(run([(test.__name__, test) for test in TESTS]))
