@@ -191,6 +191,7 @@ by_hand()
 {
     echo "install-deps: $1. Ask somebody who may install packages here to run this, then run make again:" >&2
     echo "    apt-get update && apt-get install -y --no-install-recommends $missing" >&2
+    echo "If an earlier installation was interrupted, this comes first: dpkg --configure -a; apt-get install --fix-broken" >&2
     exit 1
 }
 as_root=
@@ -202,7 +203,6 @@ if [ "$(id -u)" -ne 0 ]; then
 fi
 
 # The package lists may be missing or too old to name files that still exist: refresh them once, when needed.
-# After an installation that was interrupted, apt-get also refuses to work until dpkg has finished it.
 unattended="$as_root env DEBIAN_FRONTEND=noninteractive"
 install="$unattended apt-get install -y -q --no-install-recommends"
 quietly()
@@ -212,18 +212,18 @@ quietly()
 failed()
 {
     tail -n 20 "$log" >&2
-    by_hand "${1:-apt-get} failed, see above"
+    by_hand "apt-get failed, see above"
 }
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 echo "install-deps: installing with apt-get; this takes a minute or two"
 if ! quietly $install $missing; then
-    if grep -qF 'dpkg --configure -a' "$log"; then
-        echo "install-deps: finishing an installation that was interrupted"
-        quietly $unattended dpkg --configure -a || failed "dpkg --configure -a"
-    fi
     echo "install-deps: refreshing the package lists"
     quietly $as_root apt-get update -q || failed
+    # After an installation that was interrupted, apt-get refuses to work until that is finished. dpkg fails if
+    # packages had not been unpacked yet; apt-get then adds them.
+    quietly $unattended dpkg --configure -a || true
+    quietly $install --fix-broken --no-remove || failed
     quietly $install $missing || failed
 fi
 echo "install-deps: done"

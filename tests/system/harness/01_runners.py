@@ -132,13 +132,15 @@ def the_release_check_resumes(root):
 def an_interrupted_installation_is_finished(root):
     stub(Path(root, "bin/id"), "echo 0")
     stub(Path(root, "bin/pkg-config"), "exit 1")
-    stub(Path(root, "bin/dpkg"), '[ "$*" = "--configure -a" ] && [ -z "${DPKG_FAILS:-}" ] && rm interrupted')
-    stub(Path(root, "bin/apt-get"), """[ ! -e interrupted ] || { echo "E: run 'dpkg --configure -a'"; exit 100; }""")
-    Path(root, "interrupted").touch()
-    command = f"{shlex.quote(TOP)}/deploy/install-deps.sh chaos"
-    status, _, output = shell(root, command, DPKG_FAILS="1")
-    assert status == 1 and "dpkg --configure -a failed" in output, output
-    assert shell(root, command)[:2] == (0, "install-deps: done") and not Path(root, "interrupted").exists()
+    stub(Path(root, "bin/dpkg"), '[ "$*" = "--configure -a" ] && rm -f interrupted && [ ! -e half-unpacked ]')
+    stub(Path(root, "bin/apt-get"), """case "$*" in update*) exit 0 ;; esac
+        [ ! -e interrupted ] || exit 100
+        case "$*" in *--fix-broken*--no-remove*) rm -f half-unpacked ;; *) [ ! -e half-unpacked ] && touch installed ;; esac""")
+    for damage in (["interrupted"], ["interrupted", "half-unpacked"], ["half-unpacked"]):
+        for name in damage:
+            Path(root, name).touch()
+        result = shell(root, f"{shlex.quote(TOP)}/deploy/install-deps.sh chaos && rm installed")
+        assert result[:2] == (0, "install-deps: done"), (damage, result)
 
 
 TESTS = (runner_counts, ci_counts, turns_cover_everything, the_release_check_resumes, an_interrupted_installation_is_finished)
