@@ -31,28 +31,43 @@ void drain_batch_end(struct drain_batch *b)
 
 /* ---- which messages ---- */
 
-/* The next row of a queue, behind those that the index has forgotten. ERR_AGAIN. */
-static int peek(struct drain_batch *b, struct state *s, struct str source, uint32_t queue_id,
-                struct index_row *head)
+/* Skips the rows that the index has forgotten. Returns false at the end of the queue. */
+static bool has_next(struct drain_batch *b, struct state *s, struct str source, uint32_t queue_id)
 {
     uint64_t min, max;
-    uint32_t n;
     ENSURE(state_queue_bounds(s, source, queue_id, &min, &max) == 0);
     b->to[queue_id] = MAX(b->to[queue_id], min);
-    head->position = FINISHED;
-    return b->to[queue_id] < max ? state_rows(s, source, queue_id, b->to[queue_id], 1, head, &n) : 0;
+    return b->to[queue_id] < max;
 }
 
-static bool is_in_archive(const struct state *s, const struct drain *d, const struct index_row *row)
+/* Finds the position of a queue's next row. The archive remembers it, so not every batch loads every queue. */
+static int find_head(struct drain_batch *b, struct state *s, struct str source, uint32_t queue_id)
 {
-    return row->size > 0 && row->position < state_local_begin(s, d->source);
+    b->heads[queue_id] = FINISHED;
+    if (!has_next(b, s, source, queue_id))
+        return 0;
+    return state_row_position(s, source, queue_id, b->to[queue_id], &b->heads[queue_id]);
 }
 
-static uint32_t oldest(const struct index_row *heads, uint32_t count)
+static int next_row(struct drain_batch *b, struct state *s, struct str source, uint32_t queue_id,
+                    struct index_row *row)
+{
+    uint32_t n;
+    *row = (struct index_row){.position = FINISHED};
+    return has_next(b, s, source, queue_id) ? state_rows(s, source, queue_id, b->to[queue_id], 1, row, &n)
+                                            : 0;
+}
+
+static bool is_in_archive(const struct state *s, const struct drain *d, dl_pos_t position)
+{
+    return position > 0 && position < state_local_begin(s, d->source);
+}
+
+static uint32_t oldest(const dl_pos_t *heads, uint32_t count)
 {
     uint32_t found = 0;
     for (uint32_t i = 1; i < count; i++)
-        if (heads[i].position < heads[found].position)
+        if (heads[i] < heads[found])
             found = i;
     return found;
 }
@@ -91,30 +106,31 @@ int drain_batch_choose(struct drain_batch *b, struct state *s, const struct drai
                        uint32_t *queue_id)
 {
     struct str source = {d->source->name, d->source->name_len};
-    struct index_row *heads = b->heads;
-    /* The archive's cache may not hold the first message of every queue at once, so their rows are remembered. */
+    /* Other readers of these queues can make the archive forget a position, so the batch keeps those that it has. */
     for (*queue_id = 0; *queue_id < b->queues; ++*queue_id)
-        if (!is_in_archive(s, d, &heads[*queue_id]) && peek(b, s, source, *queue_id, &heads[*queue_id]) != 0)
+        if (!is_in_archive(s, d, b->heads[*queue_id]) && find_head(b, s, source, *queue_id) != 0)
             return ERR_AGAIN;
     while (b->looked < MIN(most, DRAIN_BATCH_ROWS) && b->bytes < DRAIN_BATCH_BYTES) {
-        *queue_id = oldest(heads, b->queues);
-        struct index_row *head = &heads[*queue_id], known = *head;
-        if (head->position == FINISHED)
+        *queue_id = oldest(b->heads, b->queues);
+        if (b->heads[*queue_id] == FINISHED)
             break;
-        bool is_archived = is_in_archive(s, d, head);
-        if (is_archived && peek(b, s, source, *queue_id, head) != 0)
+        struct index_row row;
+        if (next_row(b, s, source, *queue_id, &row) != 0)
             return ERR_AGAIN;
-        if (head->position != known.position) /* It has expired, or been compacted. */
+        if (row.position != b->heads[*queue_id]) { /* It has expired, or been compacted. */
+            b->heads[*queue_id] = row.position;
             continue;
+        }
+        bool is_archived = row.size > 0 && is_in_archive(s, d, row.position);
         if (is_archived && b->range_count > 0) /* The log was trimmed while rows were loaded. */
             break;
         if (is_archived)
-            take_archived(b, head, state_archived_bytes(s, d->source, *queue_id, b->to[*queue_id]));
-        else if (head->size > 0)
-            take(b, head);
+            take_archived(b, &row, state_archived_bytes(s, d->source, *queue_id, b->to[*queue_id]));
+        else if (row.size > 0)
+            take(b, &row);
         b->looked++;
         b->to[*queue_id]++;
-        if (peek(b, s, source, *queue_id, head) != 0)
+        if (find_head(b, s, source, *queue_id) != 0)
             return ERR_AGAIN;
     }
     if (memcmp(b->from, b->to, sizeof b->to) == 0)

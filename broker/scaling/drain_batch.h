@@ -24,8 +24,8 @@
 struct drain_batch {
     uint32_t queues;
     uint64_t from[DRAIN_QUEUES_MAX], to[DRAIN_QUEUES_MAX];
-    struct index_row heads[DRAIN_QUEUES_MAX]; /* the rows at `to`, as far as they are known */
-    uint32_t looked;                          /* at so many rows; the log may have forgotten their messages */
+    dl_pos_t heads[DRAIN_QUEUES_MAX]; /* the positions of the rows at `to`; 0 if unknown */
+    uint32_t looked;                  /* at so many rows; the log may have forgotten their messages */
     uint32_t count;
     struct drain_row {
         dl_pos_t position;

@@ -147,6 +147,9 @@ def a_relay_needs_little_cache(root):
     mqadmin.await_registered(1, leaders=1)
     mqadmin.admin("relayTopic", "-s", "T", "-t", "wide", "-q", "32")
     until(lambda: sum(bounds(group.client, "wide", queue)[1] for queue in range(32)) == len(sent), "all are copied")
+    # A message is loaded for its position, and once more to be copied. A batch that the log refuses is loaded again.
+    misses = group.leader().metrics()["ledgermq_archive_cache_misses_total"]
+    assert 0 < misses <= 3 * len(sent), misses
     assert [body for queue in range(32) for body in group.client.read_all("wide", queue)] == sent
 
 
