@@ -1,18 +1,13 @@
 /* reader.c - see reader.h. An operation repeats its lookup after each fetch, until nothing is missing. */
 #include "broker/archive/reader.h"
 
+#include "broker/archive/position_cache.h"
 #include "broker/archive/streams.h"
 #include "common/base/mem.h"
 
 #define OPERATIONS_MAX 4096u
 #define BACKGROUND_MAX 4u    /* concurrent lookups of store times for statistics */
 #define ATTEMPTS_MAX   4096u /* More would mean that the cache is too small to hold one lookup. */
-#define POSITION_SLOTS 4096u /* The queues of a topic never share one. */
-
-struct known_position {
-    uint64_t queue, offset;
-    dl_pos_t position;
-};
 
 struct operation {
     struct cache_waiter waiter; /* first */
@@ -39,7 +34,7 @@ struct archive_reader {
     struct timer timer;
     uint32_t operation_count, background_count;
     const char *failure;
-    struct known_position positions[POSITION_SLOTS];
+    struct position_cache positions;
 };
 
 static struct lookup lookup_of(const struct archive_reader *r)
@@ -92,15 +87,15 @@ static int get_position(void *impl, const struct topic *t, uint32_t queue_id, ui
                         dl_pos_t *position)
 {
     struct archive_reader *r = impl;
-    struct known_position *known = &r->positions[(t->uid * 31 + queue_id) % POSITION_SLOTS];
-    if (known->queue != archive_queue(t->uid, queue_id) || known->offset != offset) {
-        struct index_row row = {0};
-        uint32_t count;
-        if (get_rows(r, t, queue_id, offset, 1, &row, &count) != 0)
-            return ERR_AGAIN;
-        *known = (struct known_position){archive_queue(t->uid, queue_id), offset, row.position};
-    }
-    *position = known->position;
+    uint64_t queue = archive_queue(t->uid, queue_id);
+    if (position_cache_find(&r->positions, queue, offset, position))
+        return 0;
+    struct index_row row = {0};
+    uint32_t count;
+    if (get_rows(r, t, queue_id, offset, 1, &row, &count) != 0)
+        return ERR_AGAIN;
+    position_cache_add(&r->positions, queue, offset, row.position);
+    *position = row.position;
     return 0;
 }
 
@@ -318,6 +313,7 @@ void archive_reader_free(struct archive_reader *r)
     state_set_archive_source(r->a->f->state, NULL);
     timer_release(&r->timer);
     streams_free(r->streams);
+    position_cache_release(&r->positions);
     page_cache_free(r->cache);
     free(r);
 }

@@ -106,7 +106,7 @@ int drain_batch_choose(struct drain_batch *b, struct state *s, const struct drai
                        uint32_t *queue_id)
 {
     struct str source = {d->source->name, d->source->name_len};
-    /* Other readers of these queues can make the archive forget a position, so the batch keeps those that it has. */
+    /* Other readers can make the archive forget a position, so the batch keeps those that it has. */
     for (*queue_id = 0; *queue_id < b->queues; ++*queue_id)
         if (!is_in_archive(s, d, b->heads[*queue_id]) && find_head(b, s, source, *queue_id) != 0)
             return ERR_AGAIN;

@@ -154,7 +154,7 @@ def a_relay_needs_little_cache(root):
 
 
 def order_after_a_resize_needs_little_cache(root):
-    """A pull compares the first messages of all old queues."""
+    """A pull compares the first messages of all old queues. Groups at other offsets do not make it load them again."""
     mqadmin.new_group(root)
     group = Archived(root, port=mqadmin.PORT, namesrvAddr=mqadmin.NAMESRV, archiveCacheBytes="4m", archiveObjectBytes="16m",
                      logMaxBytes="8m")
@@ -166,8 +166,16 @@ def order_after_a_resize_needs_little_cache(root):
     mqadmin.admin("updateTopic", "-b", f"127.0.0.1:{mqadmin.PORT}", "-t", "T", "-r", "16", "-w", "1", "--keepOrder")
     group.push_out()
     queue = {"topic": "T", "brokerName": "broker-s", "queueId": 0}
-    group.client.call(LOCK, body=json.dumps({"consumerGroup": "g", "clientId": "c", "mqSet": [queue]}).encode())
-    assert [m["body"][:2] for m in messages(group.client.pull("T", 0, 0, group="g")[1])] == [b"0 "]
+    for name in "gh":
+        group.client.call(LOCK, body=json.dumps({"consumerGroup": name, "clientId": "c", "mqSet": [queue]}).encode())
+    for old in range(16):
+        group.client.call(OFFSET_PUT, {"consumerGroup": "h", "topic": "T", "queueId": old, "commitOffset": 1})
+    misses = []
+    for _ in range(2):
+        for name, offset, expected in ("g", 0, b"0"), ("h", 1, b"16"):
+            assert [m["body"].split()[0] for m in messages(group.client.pull("T", 0, offset, group=name)[1])] == [expected]
+        misses.append(group.leader().metrics()["ledgermq_archive_cache_misses_total"])
+    assert misses[1] - misses[0] < 8 < misses[0], misses
 
 
 def old_messages_are_exported(root):
