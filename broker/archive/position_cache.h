@@ -1,6 +1,6 @@
 /*
- * position_cache.h - the log positions of archived rows that were looked up lately. They never change, and outlast the
- * rows' blocks in the cache. The least recently used goes first. Loop thread.
+ * position_cache.h - the log positions of archived rows that were looked up lately. They outlast the rows' blocks in
+ * the cache, and a row that was compacted keeps its former position. The least recently used goes first. Loop thread.
  */
 #ifndef BROKER_ARCHIVE_POSITION_CACHE_H
 #define BROKER_ARCHIVE_POSITION_CACHE_H
