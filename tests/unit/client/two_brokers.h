@@ -30,6 +30,28 @@ static lmq_client *client;
 static lmq_consumer *consumer;
 static lmq_error error;
 
+/* The brokers read a copy of the client's id, because they may answer a request after the client was freed. */
+static struct client_id {
+    char text[128];
+} latest_id;
+static pthread_mutex_t id_lock = PTHREAD_MUTEX_INITIALIZER;
+
+static inline struct client_id client_id(void)
+{
+    pthread_mutex_lock(&id_lock);
+    struct client_id id = latest_id;
+    pthread_mutex_unlock(&id_lock);
+    return id;
+}
+
+static inline void make_client(const lmq_options *o)
+{
+    ck_assert_int_eq(lmq_client_new(o, &client, &error), LMQ_OK);
+    pthread_mutex_lock(&id_lock);
+    snprintf(latest_id.text, sizeof latest_id.text, "%s", lmq_client_id(client));
+    pthread_mutex_unlock(&id_lock);
+}
+
 /* What the brokers know. Set by tests at any time. */
 static atomic_bool refuse_commits;
 static atomic_int stored, members, committed, pulls, unlocks, asked[2], locks, refusals;
@@ -120,7 +142,7 @@ static inline int32_t answer_members(struct buf **body)
 {
     char text[400];
     const char *others = atomic_load(&members) == 1 ? "" : ",\"!\"";
-    snprintf(text, sizeof text, "{\"consumerIdList\":[\"%s\"%s]}", lmq_client_id(client), others);
+    snprintf(text, sizeof text, "{\"consumerIdList\":[\"%s\"%s]}", client_id().text, others);
     *body = text_body(text);
     return 0;
 }
@@ -250,7 +272,7 @@ static inline lmq_options *options(void)
 /* Takes over the options. */
 static inline void make_consumer(lmq_options *o, lmq_model model)
 {
-    ck_assert_int_eq(lmq_client_new(o, &client, &error), LMQ_OK);
+    make_client(o);
     ck_assert_int_eq(lmq_consumer_new(client, "g", model, &consumer, &error), LMQ_OK);
     ck_assert_int_eq(lmq_consumer_subscribe(consumer, "T", "*", &error), LMQ_OK);
     lmq_options_free(o);

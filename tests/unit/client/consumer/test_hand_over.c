@@ -31,9 +31,9 @@ static int32_t answer_share(struct mock *m, struct buf **body)
     atomic_store(&said, body_has(m, "\"keeps\":[0]")    ? SAID_KEEPS
                         : body_has(m, "\"leaves\":[0]") ? SAID_LEAVES
                                                         : SAID_NOTHING);
-    snprintf(
-        text, sizeof text, "{\"consumerIdList\":[\"%s\",\"!\"],\"%s\":{\"b\":[%s],\"c\":[0],\"a\":[7,-1]}}",
-        lmq_client_id(client), atomic_load(&averaged) ? "other" : "share", atomic_load(&ours) ? "0" : "");
+    snprintf(text, sizeof text,
+             "{\"consumerIdList\":[\"%s\",\"!\"],\"%s\":{\"b\":[%s],\"c\":[0],\"a\":[7,-1]}}",
+             client_id().text, atomic_load(&averaged) ? "other" : "share", atomic_load(&ours) ? "0" : "");
     *body = text_body(text);
     return 0;
 }

@@ -164,7 +164,7 @@ static void make_shared(const char *tags, const char *name, const char *value)
     if (name)
         set(o, name, value);
     lmq_options_on_error(o, on_trouble, NULL);
-    ck_assert_int_eq(lmq_client_new(o, &client, &error), LMQ_OK);
+    make_client(o);
     lmq_options_free(o);
     ck_assert_int_eq(lmq_consumer_new(client, "g", LMQ_SHARED, &consumer, &error), LMQ_OK);
     ck_assert_int_eq(lmq_consumer_subscribe(consumer, "T", tags, &error), LMQ_OK);
