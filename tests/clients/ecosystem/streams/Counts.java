@@ -21,7 +21,7 @@ public final class Counts {
     private static final int IDLE_MS = 3_600_000;
 
     public static void main(String[] args) throws Exception {
-        warmUp(args[0]);
+        DefaultMQAdminExt admin = warmUp(args[0]);
         StreamBuilder totals = new StreamBuilder("totals");
         clicks(totals).keyBy(Counts::key).count().toRStream().print();
         StreamBuilder windows = new StreamBuilder("windows");
@@ -30,20 +30,31 @@ public final class Counts {
 
         List<RocketMQStream> jobs =
             List.of(job(totals, args[0], TimeType.PROCESS_TIME), job(windows, args[0], TimeType.EVENT_TIME));
-        jobs.forEach(RocketMQStream::start);
+        jobs.get(0).start();
+        awaitShuffleTopic(admin, "totals");
+        admin.shutdown();
+        jobs.get(1).start();
         System.in.readAllBytes();
         jobs.forEach(RocketMQStream::stop);
         System.exit(0);
     }
 
     /** A job gives its first call one second, in which a busy machine cannot load the client's classes. */
-    private static void warmUp(String namesrv) throws Exception {
+    private static DefaultMQAdminExt warmUp(String namesrv) throws Exception {
         DefaultMQAdminExt admin = new DefaultMQAdminExt(60_000);
         admin.setNamesrvAddr(namesrv);
         admin.start();
         admin.examineTopicRouteInfo("clicks");
         admin.examineBrokerClusterInfo();
-        admin.shutdown();
+        return admin;
+    }
+
+    /** A job creates it through a client that is named after the millisecond, so of two that do so at once, one fails. */
+    private static void awaitShuffleTopic(DefaultMQAdminExt admin, String job) throws Exception {
+        while (admin.fetchAllTopicList().getTopicList().stream()
+            .noneMatch(topic -> topic.startsWith(job + "-") && topic.endsWith("-shuffleTopic"))) {
+            Thread.sleep(20);
+        }
     }
 
     private static RStream<String> clicks(StreamBuilder builder) {
