@@ -279,8 +279,10 @@ START_TEST(test_close_after_write_delivers_first)
     call("127.0.0.1");
     if (_i > 0)
         TURN_UNTIL(client.opens == 1);
+    /* With a small buffer, little data is enough to make writes wait. The peer has only 5 s to take it. */
+    ck_assert_int_eq(setsockopt(client.conn->fd, SOL_SOCKET, SO_SNDBUF, &(int){64 << 10}, sizeof(int)), 0);
     for (int i = 0; i < (_i == 2 ? 0 : 6); i++)
-        send_frame(&client, 1u << 20);
+        send_frame(&client, 96u << 10);
     conn_close_after_write(client.conn);
     TURN_UNTIL(server.closes == 1 && client.closes == 1);
     ck_assert_uint_eq(server.frames, client.sent);
