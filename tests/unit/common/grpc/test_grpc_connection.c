@@ -209,7 +209,8 @@ END_TEST
 
 START_TEST(test_a_client_is_dropped_when_it_stops_answering_pings)
 {
-    start_with_limits((struct grpc_limits){.ping_ms = 20});
+    /* A network thread's timer runs on while this thread, which answers the pings, waits for a processor. */
+    start_with_limits((struct grpc_limits){.ping_ms = threads ? 1000 : 20});
     struct client *client = connect_client();
     start_call(client, "/stream", NULL, NULL);
     RUN_UNTIL(client, client->pings == 3);
