@@ -263,6 +263,10 @@ int main(void)
     tcase_add_test(tc, test_what_came_before_the_goodbye_is_read_first);
     tcase_add_test(tc, test_tampered_record_in_every_byte);
     tcase_add_test(tc, test_flood_of_key_updates);
+    suite_add_tcase(s, tc);
+    tc = tcase_create("key_limit");
+    tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_set_timeout(tc, 160); /* It encrypts and decrypts 1 GiB, which takes minutes under emulation. */
     tcase_add_test(tc, test_a_key_is_not_used_for_ever);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
