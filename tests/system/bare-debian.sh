@@ -8,6 +8,7 @@
 #   run12, run13   nothing but the packages of `make deb`, installed as docs/operate/install.md says
 #
 # The whole of `make check` takes long, so only root13 runs it: on Debian 13 and as an ordinary user, both unlike the run of CI itself.
+# UNIT_SHARE and SYSTEM_SHARE narrow it, as they do for make.
 # What is committed is tested. `.ci/run` runs this in two of its turns, `make check` does not: it needs Debian's packages, and 10 to 15 minutes.
 #
 # Each case has a root of its own, made by debootstrap, and everything runs in new mount, process and network namespaces: whatever was
@@ -168,8 +169,8 @@ root13() {
     # Root runs the lints in a clone that belongs to somebody else. That also installs the packages for the newcomer's `make check`.
     echo "useradd -m -s /bin/bash newcomer && chown -R newcomer: ledgermq && cd ledgermq && make check-lint" | as root
     echo "chown -R newcomer: ledgermq && chmod a+x ." | as root
-    echo "cd ~root/ledgermq && make -j$(nproc) check SIM_CHECK_COUNT=$seeds" | as newcomer |
-        sed -u 's/^ *SKIP /SKIP bare Debian, make check: /' | tee "$work/checked"
+    echo "cd ~root/ledgermq && make -j$(nproc) check SIM_CHECK_COUNT=$seeds UNIT_SHARE=${UNIT_SHARE:-} SYSTEM_SHARE=${SYSTEM_SHARE:-}" |
+        as newcomer | sed -u 's/^ *SKIP /SKIP bare Debian, make check: /' | tee "$work/checked"
 }
 
 user12() {
