@@ -9,7 +9,7 @@
 #
 # The whole of `make check` takes long, so only root13 runs it: on Debian 13 and as an ordinary user, both unlike the run of CI itself.
 # UNIT_SHARE and SYSTEM_SHARE narrow it, as they do for make.
-# What is committed is tested. `.ci/run` runs this in two of its turns, `make check` does not: it needs Debian's packages, and 10 to 15 minutes.
+# What is committed is tested. `.ci/run` runs this in two of its turns, `make check` does not: it needs Debian's packages, and 15 to 40 minutes each.
 #
 # Each case has a root of its own, made by debootstrap, and everything runs in new mount, process and network namespaces: whatever was
 # started or mounted ends with this script, however that ends. slirp4netns lets apt-get out. Mirror and proxy are those that apt
