@@ -10,7 +10,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import grpc_consumer as grpc
-from brokers import HEARTBEAT, PROGRAM, PULL, SEND, code_of, frame, messages, pull_fields, refusal, run, until
+from brokers import HEARTBEAT, PROGRAM, PULL, SEND, Refused, code_of, frame, messages, pull_fields, refusal, run, until
 from closed import Closed, answers
 from grpc_client import PING, GrpcError
 from grpc_client import frame as http2_frame
@@ -164,6 +164,19 @@ def locks_through_a_follower(root):
     assert ask_for_locks(client, LOCK, "other", every) == every
 
 
+def lock_until_decided(client, wanted):
+    """Repeats the request while its outcome is unknown, as a consumer does. A large one can miss the commit deadline."""
+    def attempt():
+        try:
+            return [ask_for_locks(client, LOCK, "c", wanted)]
+        except Refused as refused:
+            if "the outcome is unknown" not in refused.remark:
+                raise
+            return None
+
+    return until(attempt, "the lock request is decided", 120)[0]
+
+
 def locks(root):
     cluster = Closed(root, mappedFileSizeCommitLog="64m")
     topics = [f"t{number}" for number in range(4)]
@@ -172,8 +185,8 @@ def locks(root):
     client = cluster.group.wait().client(key=cluster.keys["worker"])
     ask_for_locks(client, UNLOCK, "c", [])  # A connection must sign soon, and the next request takes long to build.
     every = [(topic, queue) for topic in topics for queue in range(50000)]
-    assert ask_for_locks(client, LOCK, "c", every) == every
-    assert ask_for_locks(client, LOCK, "c", [("t0", 50000)]) == []
+    assert lock_until_decided(client, every) == every
+    assert lock_until_decided(client, [("t0", 50000)]) == []
     assert "200000" in refusal(ask_for_locks, client, LOCK, "c", [*every, ("t0", 50000)]).remark
 
 
