@@ -2,7 +2,8 @@
 """A cluster grows from one group to three and shrinks back, under RocketMQ's keyed Java producers and orderly consumers.
 
 It needs a JDK and Maven, so `make check` does not run it. GROW_ROUNDS says in how many rounds leaders are killed; two more come
-first without kills. ROUTE_POLL_S is the clients' pollNameServerInterval. One line of output has the figures as JSON."""
+first without kills. ROUTE_POLL_S is the clients' pollNameServerInterval, and SEND_PAUSE_MS the pause between a key's
+sends. One line of output has the figures as JSON."""
 
 import json
 import os
@@ -23,7 +24,8 @@ from scaling import create, owners
 from static_topics import Cluster
 
 ROUNDS, POLL_S = int(os.environ.get("GROW_ROUNDS", "2")), int(os.environ.get("ROUTE_POLL_S", "1"))
-QUEUES, KEYS, PAUSE_MS, PATIENCE_S = 6, 12, 20, 150
+PAUSE_MS = int(os.environ.get("SEND_PAUSE_MS", "20"))
+QUEUES, KEYS, PATIENCE_S = 6, 12, 150
 
 
 class Load:
