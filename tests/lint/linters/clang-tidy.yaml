@@ -14,6 +14,9 @@ Checks:
   - -bugprone-unsafe-functions
   - -cert-msc24-c
   - -cert-msc33-c
+  # These are other names of bugprone-reserved-identifier, the slowest check, which would run three times.
+  - -cert-dcl37-c
+  - -cert-dcl51-cpp
   # These report ordinary C: two int parameters in a row, `if ((rc = f()))`, `4 * 1024` as a size_t, `T **` as a
   # `void *`, a size_t as an int, `sizeof *array` for an array of pointers, and an unchecked snprintf or fprintf.
   - -bugprone-easily-swappable-parameters
