@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Runs clang-tidy, ruff, shellcheck, eslint and Go's tools on all new files, and mypy and tsc on those that are not tests.
 
-    make lint [FILES="a.c b.py folder"] [DEEP_SHARE=2/5]
+    make lint [FILES="a.c b.py folder"] [DEEP_SHARE=2/5 [ANALYZE_SINCE=HEAD~100]]
 
 With DEEP_SHARE, clang's analyzer has its usual budget only for the second of every five files, and a ninth of it for
-the others. That makes the whole run about four times faster.
+the others. That makes the whole run about four times faster. With ANALYZE_SINCE too, the analyzer leaves out those of
+the others that have not changed since that commit. All other checks of clang-tidy always run on every file.
 
 A file is new unless exempt.txt lists it. The Makefile passes the compiler's flags in LINT_CFLAGS. The tools that Debian
 lacks are installed in build/linters at their first use, in the versions of requirements.txt and package-lock.json.
@@ -26,6 +27,7 @@ import tree  # noqa: E402
 
 TOOLS = Path(tree.ROOT, "build", "linters").resolve()  # npm refuses its lock file behind a symbolic link.
 SHALLOW = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=25000")]
+NO_ANALYZER = ["--checks=-clang-analyzer-*"]
 LANGUAGES = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell", ".js": "js", ".mjs": "js", ".cjs": "js", ".go": "go"}
 
 
@@ -74,15 +76,30 @@ def without_exempt(output: str, start: str) -> str:
     return kept
 
 
+def unchanged_since(commit: str) -> set[str]:
+    """Returns the files that are the same as in this commit. A tree without that commit has none."""
+
+    def git(*words: str) -> set[str]:
+        done = subprocess.run(["git", "-c", "safe.directory=*", *words], capture_output=True, text=True, check=True)
+        return set(done.stdout.split("\0"))
+
+    try:
+        return git("ls-tree", "-rz", "--name-only", commit) - git("diff", "-z", "--name-only", "--relative", commit, "--")
+    except (FileNotFoundError, subprocess.CalledProcessError):
+        return set()
+
+
 def clang_tidy(files: list[str]) -> str:
     flags = shlex.split(os.environ["LINT_CFLAGS"])
     share = re.fullmatch(r"([1-9]\d*)/([1-9]\d*)", os.environ.get("DEEP_SHARE") or "1/1")
     if not share or int(share[1]) > int(share[2]):
         sys.exit(f"DEEP_SHARE is a part such as 2/5, not {os.environ['DEEP_SHARE']}")
     deep = set(files[int(share[1]) - 1 :: int(share[2])])
+    unchanged = unchanged_since(since) if (since := os.environ.get("ANALYZE_SINCE")) else set()
 
     def one(name: str) -> str:
-        options = ["--quiet", f"--config-file={HERE / 'clang-tidy.yaml'}", *([] if name in deep else SHALLOW)]
+        analyzer = [] if name in deep else NO_ANALYZER if name in unchanged else SHALLOW
+        options = ["--quiet", f"--config-file={HERE / 'clang-tidy.yaml'}", *analyzer]
         output = call("clang-tidy-19", *options, name, "--", "-xc", *flags)
         output = re.sub(r"(?m)^\d+ warnings? generated\.\n", "", output)
         # A file that does not compile was not checked, wherever the error lies.

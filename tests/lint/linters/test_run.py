@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Each tool of run.py reports a fault in a new file, and none in an exempt one. The tree is a small one without git."""
+"""Each tool of run.py reports a fault in a new file, and none in an exempt one. The tree is a small one, at first without git."""
 
+import os
 import shutil
 import subprocess
 import tempfile
@@ -13,6 +14,7 @@ TOOLS = HERE.parents[2] / "build" / "linters"
 FAULTS = [
     ("clang-tidy", "tests/a.c", "int f(void)\n{\n    int *p = 0;\n    return *p;\n}\n", "core.NullDereference"),
     ("clang-tidy", "src/a.h", "#define TWICE(x) x * 2\n", "bugprone-macro-parentheses"),
+    ("clang-tidy", "src/c.h", "int __reserved(void);\n", "bugprone-reserved-identifier"),
     ("ruff", "tests/a.py", "import os\n", "unused"),
     ("shellcheck", "tests/without-suffix", "#!/bin/sh\nls $1\n", "SC2086"),
     ("eslint", "tests/a.js", "missing();\n", "no-undef"),
@@ -39,6 +41,14 @@ def lint(root, exempt):
     return subprocess.run([linters / "run.py"], stdout=subprocess.PIPE, text=True, check=False)
 
 
+def analyzed(root, names, since):
+    """Returns the files in which the analyzer finds their fault. Only the first of them is in the deep share."""
+    env = os.environ | {"DEEP_SHARE": "1/9", "ANALYZE_SINCE": since}
+    done = subprocess.run([root / "tests/lint/linters/run.py", *names], env=env, stdout=subprocess.PIPE, text=True, check=False)
+    assert done.stdout.count("[bugprone-macro-parentheses") == len(names), done.stdout
+    return [name for name in names if f"{name}:4:12: error: Dereference of null pointer" in done.stdout]
+
+
 def write(root, files):
     for name, text in files.items():
         (root / name).parent.mkdir(exist_ok=True)
@@ -62,4 +72,14 @@ with tempfile.TemporaryDirectory() as folder:
     write(top, CLEAN)
     done = lint(top, ["src/old.h", *(name for _, name, _, _ in FAULTS)])
     assert done.returncode == 0 and done.stdout.count("PASS lint") == 6, done.stdout
+
+    faulty = FAULTS[0][2] + FAULTS[1][2]
+    deep, changed, same, untracked = every = [f"since/{letter}.c" for letter in "abcd"]
+    write(top, dict.fromkeys([deep, changed, same], faulty))
+    for words in ["init"], ["add", "since"], ["commit", "--no-gpg-sign", "-m", "first"]:
+        subprocess.run(["git", "-c", "user.name=a", "-c", "user.email=a@example.com", *words], cwd=top, capture_output=True,
+                       check=True)
+    write(top, dict.fromkeys([changed, untracked], faulty + "int other(void);\n"))
+    assert analyzed(top, every, "HEAD") == [deep, changed, untracked]
+    assert analyzed(top, every, "HEAD~1") == analyzed(top, every, "") == every
 print("PASS lint: each tool reports a planted fault")
