@@ -377,7 +377,7 @@ RESULTS := $(B)/results
 BIN     := $(abspath $(B)/bin)
 export B BIN CROSS_EMULATOR FLAVOUR NM RESULTS
 
-# Simulated seeds and seconds. `make check` runs the first 150 seeds, and .ci/run always adds the rest of the 1,000.
+# Simulated seeds and seconds. `make check` runs the first 150 seeds, and a turn of .ci/run adds the rest of the 1,000.
 SIM_CHECK_COUNT ?= $(if $(filter check,$(MAKECMDGOALS)),150,1000)
 SIM_SECONDS     ?= 60
 SIM_HOURS       ?= 72

@@ -16,7 +16,7 @@ SCRIPTS = ["behind-proxies.py",
            "with-rocketmq.sh", "with-previous.py", "from-releases.py", "../chaos/power/migration.py", "released-programs.py",
            "packages.py", "bare-debian.sh", "containers.sh", "../kubernetes/run.sh", "dist.py", "toolchains.sh",
            "archive/real_stores.py", "sites/real_clients.py", "static/real_clients.py", "../clients/ecosystem/run.py"]
-EVERY_RUN = {"check", "lint", "conformance", "rocketmq", "previous", "chaos", "chaos-java", "asan-unit",
+EVERY_RUN = {"check", "lint", "previous", "chaos", "chaos-java", "asan-unit",
              "asan-sim", "asan-system", "tsan-unit", "old-stores", "migration", "old-programs"}
 
 
@@ -79,7 +79,7 @@ def ci_counts(root):
     ]:
         result = shell(root, ".ci/run chaos", GOAL="chaos", DOES=does)
         assert result[:2] == expected, (does, result)
-    for goal, step in [("check-conformance", "conformance"), ("check-corpus", "asan-corpus"), ("lint", "lint")]:
+    for goal, step in [("ONLY=histories", "histories"), ("check-corpus", "asan-corpus"), ("lint", "lint")]:
         status, _, output = shell(root, ".ci/run", CI_TURN="0", GOAL=goal, DOES="exit 1")
         assert status == 1 and f"steps that failed: {step}\n" in output, output
 
@@ -94,7 +94,7 @@ def turns_cover_everything(root):
         assert "clients" not in names or re.search(r"SUITES=.*java49 java5", output), output
         share = re.search(r"SYSTEM_SHARE=(\S+)", output)[1]
         assert all(f"FLAVOUR={flavour} UNIT_SHARE={share} check-unit" in output for flavour in ("asan", "tsan")), output
-        return set(names), share
+        return set(names), share, re.search(r"ANALYZE_SINCE=(\S*)", output)[1]
 
     turns = []
     for turn in range(14):
@@ -102,8 +102,10 @@ def turns_cover_everything(root):
         turns.append(names := set(last.split()))
         assert f"part {turn + 1}/14 " in output and names >= EVERY_RUN, output
         assert len({"clients", "clients-all"} & names) == len({"asan-corpus", "fuzz"} & names) == 1, names
-    assert steps(".ci/run", CI_TURN="2") == (turns[2], "3/14")
-    assert steps(".ci/run --all") == (set.union(*turns) - {"clients", "asan-corpus"}, "1/1")
+        assert {"histories", "conformance"} & names == {"conformance" if turn % 2 else "histories"}, names
+    assert steps(".ci/run", CI_TURN="2") == (turns[2], "3/14", "HEAD~100")
+    assert steps(".ci/run --all") == (set.union(*turns) - {"histories", "clients", "asan-corpus"}, "1/1", "")
+    assert set.union(*turns) == set(re.findall(r"^    \[(\S+)\]=", Path(root, ".ci/run").read_text(), re.MULTILINE))
     assert shell(root, ".ci/run", CI_TURN="14")[0] == shell(root, ".ci/run nonsense")[0] == 2
 
 
