@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """mqadmin backup and verifyBackup: a backup has all that was acknowledged, or fails and leaves nothing behind."""
 
+import glob
 import io
 import json
 import os
@@ -166,7 +167,8 @@ def interrupted(root):
         assert "interrupted" in alone("verifyBackup", "-i", target, want=DAMAGED)
 
     kill_when(lambda: pinned(replica), "the broker makes the backup")
-    kill_when(lambda: list(Path(target).glob("log/*")), "files are copied")
+    # The command replaces this folder meanwhile, which Path.glob would not survive.
+    kill_when(lambda: glob.glob(f"{target}/log/*"), "files are copied")
     assert last_backup_ms(replica) == 0
     again = subprocess.run([MQADMIN, "backup", *at(replica), "-o", target], capture_output=True, text=True, check=True)
     assert "copying: " in again.stderr
