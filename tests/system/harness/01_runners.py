@@ -79,8 +79,9 @@ def ci_counts(root):
     ]:
         result = shell(root, ".ci/run chaos", GOAL="chaos", DOES=does)
         assert result[:2] == expected, (does, result)
-    for goal, step in [("ONLY=histories", "histories"), ("check-corpus", "asan-corpus"), ("lint", "lint")]:
-        status, _, output = shell(root, ".ci/run", CI_TURN="0", GOAL=goal, DOES="exit 1")
+    for turn, goal, step in [("0", "ONLY=histories", "histories"), ("1", "check-conformance", "conformance"),
+                             ("0", "check-corpus", "asan-corpus"), ("0", "lint", "lint")]:
+        status, _, output = shell(root, ".ci/run", CI_TURN=turn, GOAL=goal, DOES="exit 1")
         assert status == 1 and f"steps that failed: {step}\n" in output, output
 
 
