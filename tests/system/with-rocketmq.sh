@@ -5,7 +5,8 @@
 #
 #   tests/system/with-rocketmq.sh [PAGE...]     the pages of docs/clients/c and client/examples, or only those named
 #
-# `.ci/run` runs this, `make check` does not: it needs Java and Maven. `make` comes first. Ports: 19580, 19581, and 19588 to 19591.
+# `.ci/run` runs this in one of its turns, `make check` does not: it needs Java and Maven. `make` comes first.
+# Ports: 19580, 19581, and 19588 to 19591.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 build=${B:-build/release}

@@ -4,7 +4,7 @@
     tests/chaos/power/migration.py
 
 The sweep ends with the first start that serves, raises the level and stops without meeting its cut. After each cut the next
-start must serve all messages and offsets. `.ci/run` runs this in the step `previous`.
+start must serve all messages and offsets. `.ci/run` runs this in the step `migration`.
 """
 
 import itertools
