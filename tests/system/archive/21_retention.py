@@ -102,13 +102,12 @@ def orphans_are_collected(root):
     group.client.put("T", b"first")
     group.push_out()
     model = group.objects()[0]
-    content = model.read_bytes()
     begin, series, term, _ = model.name.split("-")
     orphan, unpublished = (model.with_name(f"{begin}-{series}-{term}-{serial:016x}") for serial in (0, (1 << 64) - 1))
     stranger = model.with_name("notes.txt")
     # The broker may delete the orphan at any moment. It comes last, so that the listing which has it has the others too.
     for path in unpublished, stranger, orphan:
-        path.write_bytes(content)
+        path.write_bytes(b"only the name counts")
     until(lambda: group.client.put("T", b"more", 1) >= 0 and not orphan.exists(), "the orphan is deleted")
     assert unpublished.exists() and stranger.exists()
     assert group.client.read_all("T") == [b"first"]
