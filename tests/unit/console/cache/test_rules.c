@@ -144,7 +144,11 @@ START_TEST(a_backlog_that_shrinks_but_is_old)
     struct source source = {.name = "b"};
     struct census_page page = {.census = &census, .source = &source};
     const struct change records[] = {
-        {CHANGE_BEGIN, .begin = {now_ms, 60000, 1, 120000, 600000, false}},
+        {CHANGE_BEGIN, .begin = {.now_ms = now_ms,
+                                 .stuck_after_ms = 60000,
+                                 .anew = 1,
+                                 .nobody_after_ms = 120000,
+                                 .slow_after_ms = 600000}},
         {CHANGE_TOPIC, STR("T"), .topic.queues = 1},
         {CHANGE_QUEUE, .queue.max = 9},
         {CHANGE_READER, .name = STR("g")},
