@@ -175,7 +175,7 @@ int command_force_quorum(struct stopped_store *t, const struct command_options *
     report_members(members);
     puts("\nUntil another replica has rejoined, new messages are stored on this disk alone.");
     if (options->peers)
-        report_promoted_standbys(options->peers, &t->members, NULL);
+        report_promoted_standbys(options->peers, &t->members, NULL, t->self);
     puts("Make sure that the lost replicas do not start with their old stores: a majority of them would be a "
          "second group.");
     return options->confirmed ? take_over(t, options->peers, &survey, err) : 0;

@@ -51,14 +51,16 @@ void report_members(const struct dl_members *members)
 }
 
 void report_promoted_standbys(const struct dl_members *named, const struct dl_members *stored,
-                              const struct dl_members *backed_up)
+                              const struct dl_members *backed_up, dl_peer_t self)
 {
     for (uint32_t i = 0; i < named->count; i++) {
         dl_peer_t id = named->id[i];
-        if (members_is_standby(stored, id) || (backed_up && members_is_standby(backed_up, id)))
-            printf(
-                "n%u was a standby, and will be a voter. To avoid that, name only the voters with --peers, "
-                "and add the standby again afterwards.\n",
-                id - 1);
+        if (!members_is_standby(stored, id) && !(backed_up && members_is_standby(backed_up, id)))
+            continue;
+        printf("n%u was a standby, and will be a voter.", id - 1);
+        if (id != self) /* The list must name the replica that is recovered. */
+            printf(" To avoid that, name only the voters with --peers, "
+                   "and add the standby again afterwards.");
+        puts("");
     }
 }

@@ -12,7 +12,7 @@ void report_time(const char *label, uint64_t wall_ms);
 void report_members(const struct dl_members *members);
 /* That syntax cannot mark a standby. This names those of the store's or the backup's list (or NULL) that will vote. */
 void report_promoted_standbys(const struct dl_members *named, const struct dl_members *stored,
-                              const struct dl_members *backed_up);
+                              const struct dl_members *backed_up, dl_peer_t self);
 /* Says for how long a restored group expires nothing in its archive. */
 void report_grace(void);
 

@@ -121,7 +121,7 @@ static int choose_members(struct restore *r, struct err *err)
         printf("The restored group will be ");
         report_members(&r->members);
         puts("");
-        report_promoted_standbys(&r->members, &r->target->members, &r->backup->members);
+        report_promoted_standbys(&r->members, &r->target->members, &r->backup->members, r->target->self);
     }
     return 0;
 }

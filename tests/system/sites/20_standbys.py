@@ -117,11 +117,12 @@ def a_recovery_says_that_a_named_standby_will_vote(root):
     sites.admin("backup", "-g", GROUP, "-o", f"{root}/backup")
     for replica in sites.replicas:
         replica.stop()
-    for named, survivor, promoted in (sites.east.replicas, 1, []), (sites.replicas, 2, ["n3"]):
+    for named, survivor, promoted in (sites.east.replicas, 1, []), (sites.replicas, 2, ["n3"]), (sites.replicas, 3, ["n3"]):
         for at, command in (0, ("restore", "-i", f"{root}/backup")), (survivor, ("force-quorum",)):
             said = sites.run("mqrecover", *command, "-c", sites.settings_file(named[at]), "--yes", "--wait", "1",
                              "--peers", ";".join(replica.peer for replica in named))
             assert re.findall(r"(n\d) was a standby, and will be a voter", said) == promoted, said
+            assert ("name only the voters" in said) == bool(promoted and at != 3), said
 
 
 TESTS = (the_log_crosses_once_and_compressed, frozen_standbys_delay_nothing_and_their_lag_shows, the_rate_limit_holds,
