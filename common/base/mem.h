@@ -39,6 +39,7 @@ static inline void *mem_resize(void *old, size_t count, size_t size)
  * `data` may be NULL when len is 0. */
 static inline void *mem_copy(const void *data, size_t len)
 {
+    ENSURE(len < SIZE_MAX);
     char *p = mem_resize(NULL, len + 1, 1);
     if (len > 0)
         memcpy(p, data, len);
