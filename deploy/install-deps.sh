@@ -57,6 +57,7 @@ check    e2fsprogs              cmd mkfs.ext4
 check    libsqlite3-dev         hdr sqlite3.h
 check    g++                    cmd g++
 check    python3-yaml           py  yaml
+check    ca-certificates        file /etc/ssl/certs/ca-certificates.crt
 mutate   python3-clang-19       py  clang.cindex
 mutate   bubblewrap             cmd bwrap
 mutate   llvm                   cmd llvm-cov
