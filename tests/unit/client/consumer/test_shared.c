@@ -62,7 +62,9 @@ static int32_t answer_batch(struct pop_broker *p, const struct remoting_cmd *cmd
     static struct pop_batch_ack acks[POP_BATCH_ACKS_MAX];
     if (lost_batches > 0) {
         lost_batches--;
-        return MOCK_CLOSE;
+        /* The responses to earlier pops must arrive, because the mock's leases never expire. */
+        conn_close_after_write(brokers[p - pop_brokers].conn);
+        return MOCK_SILENT;
     }
     struct json_doc *doc;
     struct err err;
