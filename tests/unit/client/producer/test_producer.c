@@ -483,6 +483,7 @@ START_TEST(test_a_message_has_its_own_time)
 {
     lmq_message *m = lmq_message_new("T", "x", 1);
     restart_client("sendMsgTimeout", "3600000");
+    ck_assert_int_eq(send_to("T", NULL), LMQ_OK); /* The short timeout must not cover the route lookup. */
     at_mocks(all_are_silent);
     lmq_message_set_timeout(m, 100);
     ck_assert_int_eq(lmq_producer_send(producer, m, NULL, &error), LMQ_TIMEOUT);
@@ -493,8 +494,9 @@ END_TEST
 START_TEST(test_no_time_is_lost_on_a_group_without_leader)
 {
     lmq_message *m = lmq_message_new("T", "x", 1);
-    at_mocks(all_are_silent);
     at_mocks(a_has_no_leader);
+    ck_assert_int_eq(send_to("T", NULL), LMQ_OK); /* The short timeout must not cover the route lookup. */
+    at_mocks(all_are_silent);
     lmq_message_set_timeout(m, 300);
     ck_assert_int_eq(lmq_producer_send(producer, m, NULL, &error), LMQ_TIMEOUT);
     at_mocks(count_sends_at_a);
