@@ -38,7 +38,7 @@ CLUSTER, BROKER_NAME = "DefaultCluster", "broker-a"
 ADMIN = ("rocketadmin", "secret-of-the-test")
 BOOT_S = guard(180)
 MEMORY = ["-Xms128m", "-Xmx384m", "-XX:MaxDirectMemorySize=2g"]  # Each thread that stores keeps a large buffer.
-PUT_TOPIC, GET_CONFIG, PUT_GROUP = 17, 26, 200
+PUT_TOPIC, GET_CONFIG, CLUSTER_INFO, PUT_GROUP = 17, 26, 106, 200
 
 
 def is_at_least(version, *number):
@@ -58,6 +58,13 @@ def java(home, version, main, *options):
 def until(fn, what, wait_s=BOOT_S):
     """The first true result of fn. A refused request or connection counts as false."""
     return brokers.until(lambda: answers(fn) or time.sleep(0.1), what, wait_s)
+
+
+def registered_at(port, name):
+    """The addresses of a broker name at the nameserver on this port, by id."""
+    with contextlib.closing(brokers.Client(port)) as client:
+        table = parse_java_json(client.call(CLUSTER_INFO)[1])["brokerAddrTable"]
+    return {int(key): address for key, address in table.get(name, {}).get("brokerAddrs", {}).items()}
 
 
 class Server(launcher.Server):
@@ -138,6 +145,9 @@ class Broker(Server):
         if namesrv:
             own["namesrvAddr"] = namesrv.address
         super().__init__(root, version, name, "broker", own | settings)
+        # The other kinds register only after an election.
+        is_elected = "true" in (settings.get("enableDLegerCommitLog"), settings.get("enableControllerMode"))
+        self.awaits_registration = "namesrvAddr" in self.settings and not is_elected
 
     def options(self):
         return super().options() + (launcher.HOT_LOOPS if is_at_least(self.version, 5) else [])
@@ -147,7 +157,14 @@ class Broker(Server):
         self.archive_classes()
         if not is_at_least(self.version, 5):  # It fails this request in its first second.
             until(self.runtime, f"{self.name} has statistics")
+        if self.awaits_registration:  # RocketMQ 5 may boot before it has found its nameservers, and registers 10 s later.
+            until(self.is_registered, f"{self.name} has registered")
+            self.awaits_registration = False  # After a restart, a migration may have taken its place in the route.
         return self
+
+    def is_registered(self):
+        ports = (int(address.rpartition(":")[2]) for address in self.settings["namesrvAddr"].split(";"))
+        return all(self.address in registered_at(port, self.settings["brokerName"]).values() for port in ports)
 
     def slave(self, number=1, **settings):
         """A slave of this master, not started. It needs a nameserver: RocketMQ 5.5 does not connect by haMasterAddress."""

@@ -22,7 +22,7 @@ from jvm import locked
 
 GO_LOAD = servers.TOP / "build/migration/switchload"
 STREAMS = ("plain", "keyed", "delayed", "half")
-CLUSTER_INFO, MIGRATION_STATUS = 106, 30060
+MIGRATION_STATUS = 30060
 QUEUES, PAUSE_MS = 4, 100
 FLOW_S = guard(300)  # RocketMQ leaves a queue unread for two minutes if a consumer has connected twice.
 ARRIVAL_S = guard(100)  # A transaction may have to wait for a heartbeat and for two checks.
@@ -73,10 +73,7 @@ def create_topics(master, namespace):
 
 
 def route_of(namesrv, name=servers.BROKER_NAME):
-    """The addresses of a broker name, by id."""
-    with contextlib.closing(brokers.Client(namesrv.port)) as client:
-        table = servers.parse_java_json(client.call(CLUSTER_INFO)[1])["brokerAddrTable"]
-    return {int(key): address for key, address in table.get(name, {}).get("brokerAddrs", {}).items()}
+    return servers.registered_at(namesrv.port, name)
 
 
 class CommandLoad:
