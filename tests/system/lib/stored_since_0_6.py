@@ -106,7 +106,9 @@ def promotion(root):
     assert not is_stored(leader.client(), "T", b"refused")
     sites.west.start()
     promoted = until(sites.west.leader, "the west serves")
-    assert len(sites.take_back(leader)) == 1
+    # Only a majority must have the message, and the killed leader need not be among them.
+    exports = sorted([line["body"] for line in sites.take_back(replica)] for replica in sites.east.replicas)
+    assert exports in ([["lost"]] * 3, [[], ["lost"], ["lost"]]), exports
     code_of(promoted.client().pull, "T", 0, 0)  # The first pull after a promotion may be sent back.
     assert read_all(promoted, "T") == [b"shared", b"promoted", b"lost"]
 
