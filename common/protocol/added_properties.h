@@ -19,6 +19,8 @@ enum added_kind {
 
 /* Of a relative timer: when its delay began, in ms. */
 #define PROP_TIMER_ENQUEUED "TIMER_ENQUEUE_MS"
+/* mqspool sets this. With MESSAGE_BY_BODY, a message is a duplicate only of one with the same value. */
+#define PROP_DEDUP_SCOPE "LMQ_DEDUP_SCOPE"
 
 /* Returns the kind of the property with this name. */
 enum added_kind added_kind_of(struct str name);

@@ -72,11 +72,15 @@ static void take_no_more(void *arg)
     passages_end(m);
 }
 
+static void write_last_keys(void *arg)
+{
+    key_log_stop(arg);
+}
+
 static void close_ports(void *arg)
 {
     struct mqspool *m = arg;
     doors_close(m->doors);
-    seen_stop(m->seen);
 }
 
 /* ---- on the main thread ---- */
@@ -89,7 +93,8 @@ static int recover(struct mqspool *m, struct err *err)
     int rc = start_library(m, err);
     if (rc == 0) {
         m->worker = worker_new(m->client->loop, "files", 1);
-        m->seen = seen_open(m->dir_fd, (uint32_t)s->keys_kept, m->worker);
+        m->key_log = key_log_new(m->dir_fd, (uint32_t)s->keys_kept, m->client->loop, m->worker);
+        m->seen = seen_open(m->key_log, (uint32_t)s->keys_kept);
     }
     startup_probes_stop(probes);
     return rc;
@@ -118,12 +123,15 @@ void life_end(struct mqspool *m)
 {
     if (m->doors)
         client_run(m->client, take_no_more, m);
-    lmq_producer_free(m->producer); /* waits until every send is stored or spooled, and so answered */
+    lmq_producer_free(m->producer); /* waits until every send is stored or spooled */
+    if (m->key_log)
+        client_run(m->client, write_last_keys, m->key_log);
+    worker_free(m->worker); /* Its last jobs release the last responses. */
     if (m->doors)
         client_run(m->client, close_ports, m);
-    worker_free(m->worker);
     lmq_client_free(m->client);
     seen_close(m->seen);
+    key_log_free(m->key_log);
     free(m->absent);
     doors_free(m->doors);
     dispatch_release(&m->dispatch);

@@ -27,11 +27,12 @@ struct mqspool {
     int dir_fd; /* dataDir, locked */
     struct lmq_client *client;
     struct lmq_producer *producer;
-    struct worker *worker; /* writes the files of doors.c and seen.c */
+    struct worker *worker; /* writes the files of doors.c and key_log.c */
     struct dispatch dispatch;
     struct doors *doors;
     struct absent *absent;
     struct seen *seen;
+    struct key_log *key_log;
     struct http *http;
     TAILQ_HEAD(, asking) askings; /* for routes */
     uint32_t asking_count;

@@ -7,12 +7,15 @@
  */
 #include "tools/mqspool/sends.h"
 
+#include <inttypes.h>
+
 #include "client/producer/foreign.h"
 #include "client/route/directory.h"
 #include "client/route/logical.h"
 #include "client/route/route_cache.h"
 #include "client/spool/spooling.h"
 #include "common/base/mem.h"
+#include "common/protocol/added_properties.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/compressed_batch.h"
 #include "common/protocol/send_header.h"
@@ -23,8 +26,9 @@
 #define TOPIC_MAX       127u
 #define TOPIC_LETTERS   "%|_-0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define GROUP_MAX       255u
-#define OWN_PROPERTIES  64u /* bytes of the unique key that we may add */
+#define OWN_PROPERTIES  64u /* bytes of the unique key or the scope that we may add */
 #define BATCH_PARTS_MAX 30000u
+#define BATCH_FLAG_AT   12u /* A message of a batch has its flag at this offset. */
 /* A connection is not read while it has so much without an answer. Nothing else holds back one-way sends. */
 #define GUEST_SENDS_MAX 4096u
 #define GUEST_SHARE     8u /* It divides connectionsMaxBytes. */
@@ -34,13 +38,15 @@
 
 /* A send without an answer. */
 struct taken {
+    struct key_waiter waiter; /* It must come first. */
     struct guest *guest;
     struct reply_to reply;
     size_t bytes;
     int32_t queue_id;
     bool keyed; /* m->seen has `digest` ... */
     bool first; /* ... and did not have it before */
-    uint64_t digest;
+    uint64_t digest, scope;
+    struct buf *response; /* It waits until the key is written. */
     char topic[TOPIC_MAX + 1];
     struct timer withhold;
     TAILQ_ENTRY(taken) link; /* in m->withheld */
@@ -199,32 +205,73 @@ static int32_t ask_for_once(struct taken *t, const struct request *req, const st
         m->counters.repeated++;
         return 0;
     }
-    /* We may have forgotten the key. If its body has changed, the broker stores the message all the same. */
+    t->scope = seen_take_scope(m->seen, t->digest);
+    /* The application may have changed the body since an attempt that failed. */
     return MESSAGE_ONCE | MESSAGE_BY_BODY |
            (loop_now_ms(m->client->loop) - m->started_ms < AFTERMATH_MS ? MESSAGE_AGAIN : 0);
 }
 
+/* The scope comes first, so that it hides one that the application has copied from a received message. */
+static struct buf *properties_with_scope(struct str properties, uint64_t scope)
+{
+    struct bld out = bld_of(NEW_PROPERTIES_MAX);
+    bld_fmt(&out, PROP_DEDUP_SCOPE "\1%016" PRIx64 "\2", scope);
+    bld_str(&out, properties);
+    ENSURE(!out.full); /* check_message has left room. */
+    return bld_take(&out);
+}
+
+/* Brokers read the scope of a batch from its first message. Returns NULL if the batch would grow beyond max_bytes. */
+static struct buf *batch_with_scope(struct str batch, uint64_t scope, size_t max_bytes)
+{
+    struct rd left = rd_of(batch.p, batch.len);
+    struct str properties, body;
+    ENSURE(batch_next(&left, &properties, &body));
+    struct buf *scoped = properties_with_scope(properties, scope);
+    struct bld out = bld_of(max_bytes);
+    batch_put(&out, (int32_t)get_be32(batch.p + BATCH_FLAG_AT), buf_str(scoped), body);
+    bld_str(&out, rd_str(&left, rd_left(&left)));
+    buf_unref(scoped);
+    return bld_take(&out);
+}
+
+/* Replaces f->properties or *body, and returns the buffer that holds the new text. A batch without room for the scope
+ * is not deduplicated, and NULL is returned. */
+static struct buf *add_scope(const struct taken *t, struct send_fields *f, struct str *body)
+{
+    size_t max_bytes = (size_t)t->guest->m->settings->message_max_bytes;
+    struct buf *text = f->batch ? batch_with_scope(*body, t->scope, max_bytes)
+                                : properties_with_scope(f->properties, t->scope);
+    if (!text)
+        f->sys_flag &= ~(MESSAGE_ONCE | MESSAGE_AGAIN);
+    else if (f->batch)
+        *body = buf_str(text);
+    else
+        f->properties = buf_str(text);
+    return text;
+}
+
 /* ---- the answer ---- */
 
-static void reply_as_broker(const struct taken *t, const struct remoting_cmd *answer)
+static void reply_as_broker(const struct reply_to *to, const struct remoting_cmd *answer)
 {
     struct remoting_out out;
-    reply_begin(&t->reply, &out, answer->code, answer->remark);
+    reply_begin(to, &out, answer->code, answer->remark);
     out.with_fields = true;
     out.field_count = answer->field_count;
     memcpy(out.fields, answer->fields, answer->field_count * sizeof answer->fields[0]);
-    reply_out(&t->reply, &out, NULL);
+    reply_out(to, &out, NULL);
 }
 
 /* Clients know no status for this, and take all others for a reason to send again or to roll back. */
-static void reply_spooled(const struct taken *t)
+static void reply_spooled(const struct reply_to *to, int32_t queue_id)
 {
     struct remoting_out out;
-    reply_begin(&t->reply, &out, RC_SUCCESS, STR("spooled"));
+    reply_begin(to, &out, RC_SUCCESS, STR("spooled"));
     remoting_put_str(&out, "msgId", STR(NO_OFFSET_ID));
-    remoting_put_i64(&out, "queueId", t->queue_id);
+    remoting_put_i64(&out, "queueId", queue_id);
     remoting_put_i64(&out, "queueOffset", -1);
-    reply_out(&t->reply, &out, NULL);
+    reply_out(to, &out, NULL);
 }
 
 static int32_t code_of(const lmq_error *error)
@@ -246,24 +293,28 @@ static void regulate(struct guest *g)
     conn_pause(g->conn, full);
 }
 
-/* With neither an answer nor an error, the message is spooled. */
-static void finish(struct taken *t, const struct remoting_cmd *answer, const lmq_error *error)
+static void keep_response(void *arg, uint64_t conn_id, struct buf *head, struct buf *body)
+{
+    (void)conn_id;
+    struct taken *t = arg;
+    ENSURE(!t->response && !body);
+    t->response = head;
+}
+
+/* An application that has not heard the answer may try again, unless it wanted none. */
+static bool may_be_retried(const struct taken *t)
+{
+    return !t->guest->conn && !t->reply.oneway;
+}
+
+static void respond_and_free(struct taken *t, bool has_failed)
 {
     struct guest *g = t->guest;
     struct mqspool *m = g->m;
-    if (error)
-        reply_code(&t->reply, code_of(error), "mqspool: %s", error->text);
-    else if (answer)
-        reply_as_broker(t, answer);
-    else
-        reply_spooled(t);
-    m->counters.refused += error != NULL;
-    m->counters.forwarded += answer != NULL;
-    /* An application that has not heard the answer may try again, unless it wanted none. */
-    if (t->keyed && !error && (g->conn || t->reply.oneway))
-        seen_confirm(m->seen, t->digest);
-    else if (t->first)
-        seen_remove(m->seen, t->digest);
+    if (t->response)
+        t->reply.send(t->reply.arg, t->reply.conn_id, t->response, NULL);
+    if (t->first && (has_failed || may_be_retried(t)))
+        seen_remove(m->seen, t->digest, t->scope);
     g->sends--;
     g->send_bytes -= t->bytes;
     m->send_bytes -= t->bytes;
@@ -272,6 +323,33 @@ static void finish(struct taken *t, const struct remoting_cmd *answer, const lmq
         regulate(g);
     else if (g->sends == 0)
         free(g);
+}
+
+static void on_key_written(struct key_waiter *waiter)
+{
+    respond_and_free((struct taken *)waiter, false);
+}
+
+/* With neither an answer nor an error, the message is spooled. Its key is written before the application hears of it,
+ * so a kill in between duplicates a retry. In the other order, a kill would drop a deliberate second send. */
+static void finish(struct taken *t, const struct remoting_cmd *answer, const lmq_error *error)
+{
+    struct mqspool *m = t->guest->m;
+    struct reply_to later = t->reply;
+    later.send = keep_response;
+    later.arg = t;
+    if (error)
+        reply_code(&later, code_of(error), "mqspool: %s", error->text);
+    else if (answer)
+        reply_as_broker(&later, answer);
+    else
+        reply_spooled(&later, t->queue_id);
+    m->counters.refused += error != NULL;
+    m->counters.forwarded += answer != NULL;
+    if (t->keyed && !error && !may_be_retried(t))
+        key_log_append(m->key_log, t->digest, &t->waiter);
+    else
+        respond_and_free(t, error != NULL);
 }
 
 static void finish_withheld(void *arg)
@@ -334,16 +412,19 @@ void sends_take(struct request *req)
         return;
     }
     struct taken *t = mem_new(1, sizeof *t);
-    *t = (struct taken){.guest = g,
+    *t = (struct taken){.waiter = {.done = on_key_written},
+                        .guest = g,
                         .reply = req->reply,
                         .bytes = req->frame.len + buf_str(plain).len,
                         .queue_id = f.queue_id};
     (void)str_copy(f.topic, t->topic, sizeof t->topic);
     f.sys_flag |= ask_for_once(t, req, &f, body);
+    struct buf *scoped = t->scope != 0 ? add_scope(t, &f, &body) : NULL;
     g->sends++;
     g->send_bytes += t->bytes;
     m->send_bytes += t->bytes;
     regulate(g);
     foreign_send(m->producer, &f, body, g->broker, on_sent, t);
+    buf_unref(scoped);
     buf_unref(plain);
 }

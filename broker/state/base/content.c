@@ -13,7 +13,7 @@ static bool varies_between_attempts(struct str name)
         "CLUSTER",       "MSG_REGION",   "TRACE_ON",         "REAL_TOPIC",
         "REAL_QID",      "TIMER_OUT_MS", "TIMER_ENQUEUE_MS", "REPLY_TO_CLIENT",
         "TRACE_CONTEXT", "traceparent",  "tracestate",       "uber-trace-id",
-        "sw8",           "sw8-x",        "LMQ_RESENT_FROM"};
+        "sw8",           "sw8-x",        "LMQ_RESENT_FROM",  "LMQ_DEDUP_SCOPE"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
         if (str_is(name, names[i]))
             return true;

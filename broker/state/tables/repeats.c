@@ -8,7 +8,8 @@
  *
  * A Java program may change a Message object and send it again under its old key. So with MESSAGE_BY_BODY, which
  * mqspool sets, the checksums of the bodies are part of the name. So is PROP_RESENT, which resendLost sets. With
- * MESSAGE_BY_CONTENT the properties count too (content.h).
+ * MESSAGE_BY_CONTENT the properties count too (content.h). PROP_DEDUP_SCOPE separates the sends of a key that mqspool
+ * has forgotten in between, except in a topic that deduplicates all sends.
  *
  * Where all may write everything, a quick hash makes the name. But a sender can find a key whose quick hash is that of
  * somebody else's next message, which would then be acknowledged and not stored. So a group that has a Super user makes
@@ -39,6 +40,7 @@
 #include "broker/state/base/packed_rows.h"
 #include "broker/state/internal.h"
 #include "common/auth/sha256.h"
+#include "common/protocol/added_properties.h"
 #include "common/protocol/copies.h"
 
 #define BUCKETS        (1u << 18) /* 1 MiB: more would push out of the processor's cache what all messages need */
@@ -177,7 +179,8 @@ static bool name_of(const struct unique_keys *all, uint64_t where, bool safe, st
 }
 
 /* Returns what the bodies add to the `where` of a name: bits that its topic and kind leave free, or 0. */
-static uint64_t body_part(const struct state *s, const struct unique_keys *all, const struct message *first)
+static uint64_t body_part(const struct state *s, const struct topic *t, const struct unique_keys *all,
+                          const struct message *first)
 {
     if (!(first->sys_flag & MESSAGE_BY_BODY) || s->level < LEVEL_READERS)
         return 0;
@@ -193,6 +196,10 @@ static uint64_t body_part(const struct state *s, const struct unique_keys *all, 
         digest = digest_u64(digest_u64(digest, first->prepared_offset), (uint32_t)first->queue_id);
     if (s->level >= LEVEL_CATALOGUE && first->sys_flag & MESSAGE_BY_CONTENT)
         digest = digest_u64(digest, content_digest(all->rest));
+    if (s->level >= LEVEL_CATALOGUE && !t->once) {
+        struct str scope = message_property(first->properties, PROP_DEDUP_SCOPE);
+        digest = scope.len > 0 ? digest_bytes(digest, scope.p, scope.len) : digest;
+    }
     return (digest | 1) << 33;
 }
 
@@ -370,13 +377,13 @@ static bool is_copy(const struct state *s, const struct message *m)
 }
 
 /* A producer may have repeated by itself a message that mqspool or resendLost now brings. */
-static bool find_by_content(const struct state *s, const struct unique_keys *keys, const struct message *m,
-                            uint64_t plain_where, struct repeat_row *row)
+static bool find_by_content(const struct state *s, const struct topic *t, const struct unique_keys *keys,
+                            const struct message *m, uint64_t plain_where, struct repeat_row *row)
 {
     static const struct message as_sent = {.sys_flag = MESSAGE_BY_BODY | MESSAGE_BY_CONTENT};
     struct name name;
     return s->level >= LEVEL_CATALOGUE && !(m->sys_flag & MESSAGE_BY_CONTENT) && !is_copy(s, m) &&
-           name_of(keys, plain_where | body_part(s, keys, &as_sent), makes_safe_names(s), &name) &&
+           name_of(keys, plain_where | body_part(s, t, keys, &as_sent), makes_safe_names(s), &name) &&
            find(&s->repeats, &name, true, row);
 }
 
@@ -393,7 +400,8 @@ bool repeat_found(struct state *s, const struct entry *e, const struct message *
     }
     const struct repeats *r = &s->repeats;
     const struct unique_keys keys = keys_of(e->messages, m, id);
-    uint64_t plain_where = (uint64_t)half << 32 | t->t.uid, where = plain_where | body_part(s, &keys, m);
+    uint64_t plain_where = (uint64_t)half << 32 | t->t.uid,
+             where = plain_where | body_part(s, &t->t, &keys, m);
     bool again = m->sys_flag & MESSAGE_AGAIN, safe = makes_safe_names(s);
     if (!name_of(&keys, where, safe, &name))
         return false;
@@ -408,7 +416,7 @@ bool repeat_found(struct state *s, const struct entry *e, const struct message *
         name_of(&keys, plain_where, safe, &other))
         found = may_be_known(r, &other, again) && find(r, &other, again, &row);
     if (!found && again && t->t.once)
-        found = find_by_content(s, &keys, m, plain_where, &row);
+        found = find_by_content(s, &t->t, &keys, m, plain_where, &row);
     if (found && !(half && is_over(s, &row))) {
         result->repeated = true;
         total_add(s, TOTAL_REPEATS);
@@ -428,7 +436,7 @@ bool repeat_is_possible(const struct state *s, const struct entry *e, const stru
 {
     struct name name;
     const struct unique_keys keys = keys_of(e->messages, m, message_property(m->properties, PROP_UNIQ_KEY));
-    uint64_t where = t->t.uid | body_part(s, &keys, m);
+    uint64_t where = t->t.uid | body_part(s, &t->t, &keys, m);
     if (!(m->sys_flag & MESSAGE_ONCE) || !name_of(&keys, where, makes_safe_names(s), &name))
         return false;
     /* The first attempt may be in an entry that is not applied yet. No filter knows it then. */
@@ -445,7 +453,7 @@ bool state_find_repeat(const struct state *s, const struct topic *t, struct str 
     struct message m;
     ENSURE(compact_decode_either((const uint8_t *)messages.p, messages.len, &m) == 0);
     const struct unique_keys keys = read_keys(messages);
-    uint64_t where = t->uid | body_part(s, &keys, &m);
+    uint64_t where = t->uid | body_part(s, t, &keys, &m);
     struct name name;
     struct repeat_row row;
     bool found = name_of(&keys, where, makes_safe_names(s), &name) && find(&s->repeats, &name, true, &row);
