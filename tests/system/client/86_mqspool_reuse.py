@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
 """A message that is sent again after its acknowledgement is stored again, whatever mqspool has forgotten since."""
 
+import fcntl
 import os
 import signal
 import struct
 import sys
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from brokers import SEND, Client, freeze, run, until
+from brokers import ONEWAY, SEND, WAIT_S, Client, code_of, freeze, run, until
 from library_client import properties, send_fields
 from spooled_cluster import CREATE_TOPIC, NAMESRV, ROUTE, SPOOL, Cluster, route, start_daemon
 
@@ -22,7 +24,7 @@ class Application:
         until(lambda: self.broker.status()["level"] >= settings.get("levelMax", 19), "the level has risen")
 
     def start(self, **settings):
-        own = {"namesrvAddr": f"127.0.0.1:{NAMESRV}", "dataDir": self.dir, "uniqueKeysKept": KEPT, "spoolAfterMs": 20000}
+        own = {"namesrvAddr": f"127.0.0.1:{NAMESRV}", "dataDir": self.dir, "uniqueKeysKept": KEPT, "spoolAfterMs": 60000}
         self.spool = start_daemon(self.root, "mqspool", SPOOL, **own | settings)
         self.port = until(lambda: route(self.spool, "T").get("a"), "mqspool knows the route")
         self.client = Client(self.port)
@@ -32,21 +34,47 @@ class Application:
         self.spool.kill()
         self.start(**settings)
 
-    def send(self, **more):
-        self.client.put("T", b"tick", properties=properties(**more, UNIQ_KEY="reused"))
+    def read(self, name):
+        try:
+            return (self.dir / name).read_bytes()
+        except FileNotFoundError:
+            return b""
 
-    def send_others(self, count=2 * KEPT):
+    def put(self, key="reused", body=b"tick", queue=0, **more):
+        self.client.put("T", body, queue, properties(**more, UNIQ_KEY=key))
+
+    @contextmanager
+    def writing_a_key(self):
+        """Waits for the key's write, which the response overtakes on a slow machine."""
+        before = self.read("keys")
+        yield
+        until(lambda: self.read("keys") not in (before, b""), "the key is written")
+
+    def send(self, *args, **more):
+        with self.writing_a_key():
+            self.put(*args, **more)
+
+    @contextmanager
+    def hanging_disk(self):
+        """A lease blocks mqspool when it opens the file for its first key."""
+        signal.signal(signal.SIGIO, signal.SIG_IGN)
+        (self.dir / "keys").touch()
+        with open(self.dir / "keys", "rb") as file:
+            fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+            yield
+
+    def send_others(self, count=2 * KEPT, key=None):
         for _ in range(count):
             self.others += 1
-            self.client.put("T", b"other", 1, properties(UNIQ_KEY=self.others))
+            self.send(key or self.others, b"other", 1)
 
     def has_metric(self, name, value):
         return f"ledgermq_spool_{name} {value}\n" in self.spool.get("/metrics")[1]
 
-    def send_and_leave(self):
+    def send_and_leave(self, flag=0):
         """The broker stores the message, and the application does not hear of it."""
         freeze(self.broker.process)
-        self.client.send(SEND, send_fields("T", UNIQ_KEY="reused"), b"tick")
+        self.client.send(SEND, send_fields("T", UNIQ_KEY="reused"), b"tick", flag)
         self.client.send(ROUTE, {})  # Its response shows that the send has been read.
         self.client.receive()
         self.client.close()
@@ -75,8 +103,7 @@ def after_one_other_object_has_filled_the_files(root):
     app = Application(root).start()
     app.send_others(KEPT + 1)
     app.send()
-    for _ in range(3 * KEPT):
-        app.client.put("T", b"other", 1, properties(UNIQ_KEY="constant"))
+    app.send_others(3 * KEPT, "constant")
     app.restart()
     app.send()
     assert app.stored() == [b"tick"] * 2
@@ -89,6 +116,8 @@ def during_an_outage(root):
     for _ in range(2):
         app.send_others()
         app.send()
+    response = app.client.call(SEND, send_fields("T", 2), b"without a key")[0]
+    assert (response["queueId"], response["queueOffset"]) == ("2", "-1")
     app.broker.process.send_signal(signal.SIGCONT)
     assert app.stored() == [b"tick"] * 3
     assert len(app.broker.client().read_all("T", 1)) == app.others
@@ -118,15 +147,103 @@ def after_a_write_has_hung_and_failed(root):
     """Opening a FIFO waits for a reader, and writing to it at an offset fails."""
     app = Application(root).start()
     os.mkfifo(app.dir / "keys")
-    app.send()
+    app.put()
     assert "the disk is slow" in Path(app.spool.log).read_text(), "the response has waited for the write"
-    app.send_others(1)
+    app.put("other", queue=1)
     reader = os.open(app.dir / "keys", os.O_RDONLY | os.O_NONBLOCK)
     app.spool.stop()
     os.close(reader)
     (app.dir / "keys").unlink()
     app.start().send()
     assert app.stored() == [b"tick"] * 2
+
+
+def after_a_hung_write_has_succeeded(root):
+    app = Application(root).start()
+    with app.hanging_disk():
+        app.put("other", queue=1)
+        app.put()
+    until(lambda: len(app.read("keys")) == 16, "both keys are written without a further send")
+    app.restart()
+    app.send()
+    assert app.stored() == [b"tick"] * 2
+
+
+def after_a_stop_during_a_hung_write(root):
+    app = Application(root).start()
+    with app.hanging_disk():
+        app.put("other", queue=1)
+        app.put()
+        app.spool.process.terminate()
+        until(lambda: app.spool.get("/livez")[0] == 0, "mqspool is stopping")
+    assert app.spool.process.wait(WAIT_S) == 0
+    app.start().send()
+    assert app.stored() == [b"tick"] * 2
+
+
+def with_unreadable_files(root):
+    """A directory cannot be read, and a link to itself cannot be opened."""
+    app, wanted = Application(root), []
+    for name in "keys", "keys.old", "keys.scope":
+        for damage in Path.mkdir, lambda path: path.symlink_to(path):
+            key = f"{name}-{len(wanted)}"
+            app.dir = Path(root, key)
+            app.start().send(key, key.encode())
+            app.spool.kill()
+            (app.dir / "keys").unlink()
+            (app.dir / name).unlink(missing_ok=True)
+            damage(app.dir / name)
+            app.start().put(key, key.encode())
+            wanted += [key.encode()] * 2
+            assert app.stored() == wanted
+            app.spool.stop()
+
+
+def after_refused_sends(root):
+    """They push keys out of the memory, and do not fill the files."""
+    app = Application(root, maxMessageSize=4096).start()
+    app.send()
+    for key in range(2 * KEPT):
+        assert code_of(app.put, key, bytes(4097)) != 0
+    app.send()
+    assert app.stored() == [b"tick"] * 2
+    assert (len(app.read("keys")), app.read("keys.old")) == (16, b"")
+    assert app.has_metric("sends_refused_total", 2 * KEPT)
+
+
+def after_a_refused_repetition(root):
+    app = Application(root, maxMessageSize=4096).start()
+    app.send()
+    assert code_of(app.put, body=bytes(4097)) != 0
+    app.send()
+    assert app.stored() == [b"tick"] * 2
+
+
+def after_a_one_way_send(root):
+    app = Application(root).start()
+    with app.writing_a_key():
+        app.send_and_leave(ONEWAY)
+    app.send()
+    assert app.stored() == [b"tick"] * 2
+
+
+def the_files_rotate_when_full(root):
+    app, digests, scope = Application(root).start(), [], bytes(8)
+    for count in range(4 * KEPT):
+        if count == KEPT + 2:
+            app.restart()
+        app.send_others(1)
+        digests.append(app.read("keys")[-8:])
+        first = count - count % KEPT
+        assert app.read("keys") == b"".join(digests[first:])
+        assert app.read("keys.old") == b"".join(digests[:first][-KEPT:])
+        previous, scope = scope, app.read("keys.scope")
+        assert len(scope) == 8 and (scope != previous) == (count == first > 0)
+    opened = []
+    for link in Path(f"/proc/{app.spool.process.pid}/fd").iterdir():
+        with suppress(FileNotFoundError):  # A connection may just have closed.
+            opened.append(link.readlink().name)
+    assert sorted(name for name in opened if name.startswith("keys")) == ["keys", "keys.scope"]
 
 
 def batch_of(bodies):
@@ -142,7 +259,8 @@ def batches_up_to_the_size_limit(root):
         bodies = [b"first", bytes(limit - room - len(batch_of([b"first", b""])))]
         for _ in range(2):
             app.send_others()
-            app.client.call(SEND_BATCH, send_fields("T") | {"m": "true"}, batch_of(bodies))
+            with app.writing_a_key():
+                app.client.call(SEND_BATCH, send_fields("T") | {"m": "true"}, batch_of(bodies))
             pulled = app.broker.client().pull("T", 0, len(wanted))[1]
             assert struct.unpack_from(">I", pulled, 16) == (FLAG,)
             assert (b"LMQ_DEDUP_SCOPE" in pulled) == (room == SCOPE_BYTES)
@@ -169,6 +287,24 @@ def a_retry_after_a_kill_is_stored_once(root):
     assert app.stored() == [b"tick"]
 
 
+def a_retry_in_the_first_scope_is_stored_once(root):
+    """A file that is just full has lost no key."""
+    app = Application(root).start()
+    app.send_others(KEPT, "constant")
+    app.send_and_leave()
+    app.restart()
+    app.send()
+    assert app.stored() == [b"tick"]
+
+
+def a_retry_after_a_refusal_is_stored_once(root):
+    app = Application(root, maxMessageSize=4096).start()
+    app.send_and_leave()
+    assert code_of(app.put, body=bytes(4097)) != 0
+    app.send()
+    assert app.stored() == [b"tick"]
+
+
 def a_deduplicating_topic_ignores_the_scope(root):
     app = Application(root).start()
     direct = app.broker.client()
@@ -178,7 +314,7 @@ def a_deduplicating_topic_ignores_the_scope(root):
     for _ in range(2):
         app.send_others()
         app.send()
-        app.client.put("T", b"direct", properties=properties(UNIQ_KEY="direct"))
+        app.send("direct", b"direct")
     assert app.stored() == [b"direct", b"tick"]
 
 
@@ -193,6 +329,9 @@ def an_older_level_ignores_the_scope(root):
 
 TESTS = (after_any_number_of_others, after_one_other_object_has_filled_the_files, during_an_outage,
          after_the_setting_was_lowered, with_the_files_of_an_older_release, after_a_write_has_hung_and_failed,
+         after_a_hung_write_has_succeeded, after_a_stop_during_a_hung_write, with_unreadable_files,
+         after_refused_sends, after_a_refused_repetition, after_a_one_way_send, the_files_rotate_when_full,
          batches_up_to_the_size_limit, a_late_retry_is_stored_once, a_retry_after_a_kill_is_stored_once,
+         a_retry_in_the_first_scope_is_stored_once, a_retry_after_a_refusal_is_stored_once,
          a_deduplicating_topic_ignores_the_scope, an_older_level_ignores_the_scope)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
