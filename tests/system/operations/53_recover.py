@@ -36,7 +36,8 @@ def filled(root, count=3, **settings):
     for body in BODIES:
         leader.client().put("T", body)
     end = leader.status()["ledgerEndIndex"]
-    until(lambda: all(r.status()["appliedIndex"] >= end for r in group.replicas), "all have all messages")
+    until(lambda: all(r.status()[index] >= end for r in group.replicas for index in ("appliedIndex", "persistedIndex")),
+          "all have applied and written all messages")
     return group
 
 
@@ -190,7 +191,7 @@ def a_longer_log_of_an_older_term_is_not_the_better_one(root):
     clients, end = [old.client() for _ in range(8)], old.status()["ledgerEndIndex"]
     for count, client in enumerate(clients, 1):
         client.send(PUT_TOPIC, {"topic": f"Lost{count}", "readQueueNums": 1, "writeQueueNums": 1, "perm": 6})
-        until(lambda count=count: old.status()["ledgerEndIndex"] >= end + count, "the leader has appended it")
+        until(lambda count=count: old.status()["persistedIndex"] >= end + count, "the leader has written it")
     group.end()
     for r in (newer, empty):
         r.settings = {k: v for k, v in r.settings.items() if k not in patient}
