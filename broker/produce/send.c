@@ -25,6 +25,7 @@
 #include "broker/transaction/transactions.h"
 #include "common/base/clock.h"
 #include "common/base/rng.h"
+#include "common/protocol/added_properties.h"
 #include "common/protocol/compressed_batch.h"
 #include "common/protocol/copies.h"
 #include "common/protocol/internal_names.h"
@@ -663,6 +664,19 @@ static void send_one(struct send *s)
 
 /* ---- a batch: one entry, all messages in one queue, consecutive offsets ---- */
 
+bool send_add_batch_scope(const struct send_request *in, struct str *properties, uint8_t *text)
+{
+    struct str scope =
+        in->sys_flag & MESSAGE_BY_BODY ? message_property(in->properties, PROP_DEDUP_SCOPE) : STR("");
+    if (scope.len == 0)
+        return true;
+    struct wr w = wr_of(text, NEW_PROPERTIES_MAX);
+    int rc = props_put(&w, STR(PROP_DEDUP_SCOPE), scope);
+    wr_bytes(&w, properties->p, properties->len);
+    *properties = (struct str){(const char *)text, (size_t)(w.p - text)};
+    return rc == 0 && !w.full;
+}
+
 /* Look at all elements; false when the request was answered: the body is malformed, or one asks for what cannot be. */
 static bool batch_is_good(struct send *s, bool was_compressed)
 {
@@ -703,9 +717,11 @@ static bool batch_is_good(struct send *s, bool was_compressed)
 static bool encode_batch(struct send *s, struct bld *out)
 {
     struct rd left = rd_of(s->in.body.p, s->in.body.len);
-    while (rd_left(&left) > 0) {
+    for (bool is_first = true; rd_left(&left) > 0; is_first = false) {
         struct message part = {0};
         ENSURE(s->in.batch_next(&left, &part) == 0);
+        if (is_first && !send_add_batch_scope(&s->in, &part.properties, s->texts->bound))
+            return false;
         struct known_properties known;
         known_properties_read(&known, part.properties);
         clean_if_received(s, &known);

@@ -7,6 +7,7 @@
  */
 #include "broker/message/parking.h"
 #include "broker/produce/received.h"
+#include "broker/produce/send.h"
 #include "broker/state/base/content.h"
 #include "broker/state/migration/migration.h"
 #include "broker/static/private.h"
@@ -71,14 +72,17 @@ static struct buf *pack_messages(const struct front *f, const struct send_reques
 {
     struct bld out = bld_of(QUESTION_BYTES_MAX);
     struct rd left = rd_of(in->body.p, in->body.len);
+    uint8_t text[NEW_PROPERTIES_MAX];
     do {
+        bool begins_batch = in->batch_next && rd_left(&left) == in->body.len;
         struct message m = {.flag = in->flag, .properties = in->properties, .body = in->body};
         int rc = in->batch_next ? in->batch_next(&left, &m) : 0;
         m.topic = in->topic;
         m.queue_id = (int32_t)q->id;
         m.sys_flag = (in->sys_flag & (MESSAGE_BY_BODY | MESSAGE_BY_CONTENT)) |
                      content_flags(in->sys_flag, state_level(f->state));
-        if (rc != 0 || !add_message(&out, in, m)) {
+        if (rc != 0 || (begins_batch && !send_add_batch_scope(in, &m.properties, text)) ||
+            !add_message(&out, in, m)) {
             bld_drop(&out);
             return NULL;
         }

@@ -72,3 +72,17 @@ enum added_kind added_kind_of(struct str name)
             return added[i].kind;
     return ADDED_NONE;
 }
+
+/* Apply depends on this list, so a change needs a new feature level. */
+bool added_varies_between_attempts(struct str name)
+{
+    static const char *const names[] = {
+        "CLUSTER",       "MSG_REGION",   "TRACE_ON",         "REAL_TOPIC",
+        "REAL_QID",      "TIMER_OUT_MS", "TIMER_ENQUEUE_MS", "REPLY_TO_CLIENT",
+        "TRACE_CONTEXT", "traceparent",  "tracestate",       "uber-trace-id",
+        "sw8",           "sw8-x",        "LMQ_RESENT_FROM",  "LMQ_DEDUP_SCOPE"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (str_is(name, names[i]))
+            return true;
+    return false;
+}

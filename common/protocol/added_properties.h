@@ -24,5 +24,7 @@ enum added_kind {
 
 /* Returns the kind of the property with this name. */
 enum added_kind added_kind_of(struct str name);
+/* Returns true if the broker, a tool or a tracing hook writes this property anew for each attempt of a send. */
+bool added_varies_between_attempts(struct str name);
 
 #endif

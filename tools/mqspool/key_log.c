@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
@@ -16,7 +17,8 @@
 #define SCOPE_NAME          "keys.scope"
 #define NUMBER_BYTES        8u         /* A digest and a scope have this size. */
 #define UNWRITTEN_MAX_BYTES (8u << 20) /* Further digests are not written. */
-#define WAIT_MAX_MS         500u       /* A disk that hangs must not stop the sends that the cluster takes. */
+#define HANG_MS             1000u /* After this time without a finished write, the disk counts as hanging. */
+#define SCOPE_LASTS         UINT64_C(1) /* A scope without this bit is temporary. */
 
 /* After the start, only the worker uses this. */
 struct files {
@@ -28,8 +30,9 @@ struct key_log {
     struct loop *loop;
     struct worker *worker;
     struct files files;
-    uint64_t scope;
-    uint64_t file_bytes, file_max_bytes; /* These count all submitted batches. */
+    uint64_t scope, submitted_scope;
+    uint64_t file_bytes; /* NEW_NAME has this size once all submitted batches are written. */
+    uint64_t file_max_bytes;
     struct bld unwritten;
     uint64_t submitted, finished; /* Batches are numbered from 1. */
     bool hangs;
@@ -52,7 +55,7 @@ uint64_t key_log_scope(const struct key_log *log)
 
 void key_log_renew_scope(struct key_log *log)
 {
-    log->scope = rng_entropy() | 1;
+    log->scope = (rng_entropy() & ~SCOPE_LASTS) | (log->hangs ? 0 : SCOPE_LASTS);
 }
 
 /* ---- On the worker ---- */
@@ -103,7 +106,7 @@ static void write_batch(struct job *job)
 static void call_waiters(struct key_log *log)
 {
     struct key_waiter *w;
-    while ((w = STAILQ_FIRST(&log->waiters)) && (log->hangs || w->batch <= log->finished)) {
+    while ((w = STAILQ_FIRST(&log->waiters)) && w->batch <= log->finished) {
         STAILQ_REMOVE_HEAD(&log->waiters, link);
         w->done(w);
     }
@@ -114,7 +117,7 @@ static void on_timeout(void *arg)
     struct key_log *log = arg;
     LOG_WARN_EVERY(60000, "unique keys not saved", "file=%s cause=\"the disk is slow\"", NEW_NAME);
     log->hangs = true;
-    call_waiters(log);
+    key_log_renew_scope(log);
 }
 
 static void submit_unwritten(struct key_log *log);
@@ -127,16 +130,19 @@ static void on_written(struct job *job)
     buf_unref(b->digests);
     free(b);
     log->finished++;
-    log->hangs = false;
+    if (log->hangs) {
+        log->hangs = false;
+        key_log_renew_scope(log);
+    }
     submit_unwritten(log);
     call_waiters(log);
 }
 
 static void submit_unwritten(struct key_log *log)
 {
-    if (!log->unwritten.b)
+    if (!log->worker || (!log->unwritten.b && log->scope == log->submitted_scope))
         return;
-    bool begins_file = log->file_bytes >= log->file_max_bytes;
+    bool begins_file = log->unwritten.b && log->file_bytes >= log->file_max_bytes;
     if (begins_file) {
         key_log_renew_scope(log);
         log->file_bytes = 0;
@@ -150,24 +156,32 @@ static void submit_unwritten(struct key_log *log)
                         .begins_file = begins_file};
     log->unwritten = bld_of(UNWRITTEN_MAX_BYTES);
     log->file_bytes += b->digests->len;
+    log->submitted_scope = log->scope;
     log->submitted++;
     timer_init(&b->timeout, log->loop, on_timeout, log);
-    timer_start(&b->timeout, WAIT_MAX_MS);
+    timer_start(&b->timeout, HANG_MS);
     ENSURE(worker_submit(log->worker, &b->job) == 0);
 }
 
-void key_log_append(struct key_log *log, uint64_t digest, struct key_waiter *waiter)
+void key_log_append(struct key_log *log, uint64_t digest)
 {
     ENSURE(log->worker);
     if (buf_str(log->unwritten.b).len < UNWRITTEN_MAX_BYTES)
         put_le64(bld_room(&log->unwritten, NUMBER_BYTES), digest);
     else
         key_log_renew_scope(log);
-    waiter->batch = log->submitted + 1;
-    STAILQ_INSERT_TAIL(&log->waiters, waiter, link);
     if (log->finished == log->submitted)
         submit_unwritten(log);
-    call_waiters(log);
+}
+
+bool key_log_await(struct key_log *log, uint64_t scope, struct key_waiter *waiter)
+{
+    ENSURE(log->finished < log->submitted);
+    if (!(scope & SCOPE_LASTS))
+        return false;
+    waiter->batch = log->submitted + (log->unwritten.b ? 1 : 0);
+    STAILQ_INSERT_TAIL(&log->waiters, waiter, link);
+    return true;
 }
 
 void key_log_stop(struct key_log *log)
@@ -190,7 +204,7 @@ struct key_log *key_log_new(int dir_fd, uint32_t count, struct loop *loop, struc
     return log;
 }
 
-/* *bytes gets the size of the whole digests that were read. Returns false if the file exists and cannot be read. */
+/* Sets *bytes to the size without a partial last digest. Returns false if the file exists and cannot be read. */
 static bool read_digests(int dir_fd, const char *name, void (*take)(void *, uint64_t), void *arg,
                          uint64_t *bytes)
 {
@@ -206,28 +220,38 @@ static bool read_digests(int dir_fd, const char *name, void (*take)(void *, uint
     return is_read;
 }
 
-/* Opens or creates the scope's file. Returns false if the scope was erased or cannot be read. */
+/* Releases before 0.7.0 replace OLD_NAME without changing the scope. */
+static bool is_scope_outdated(const struct files *f)
+{
+    struct stat old, scope;
+    if (fstatat(f->dir_fd, OLD_NAME, &old, 0) != 0 || fstat(f->scope_fd, &scope) != 0)
+        return errno != ENOENT;
+    return old.st_mtim.tv_sec != scope.st_mtim.tv_sec ? old.st_mtim.tv_sec > scope.st_mtim.tv_sec
+                                                      : old.st_mtim.tv_nsec > scope.st_mtim.tv_nsec;
+}
+
+/* Opens or creates the scope's file. Returns false if it has no scope that may be continued. */
 static bool read_scope(struct files *f, uint64_t *scope)
 {
-    uint8_t bytes[NUMBER_BYTES] = {0};
-    bool is_new = faccessat(f->dir_fd, SCOPE_NAME, F_OK, 0) != 0;
+    uint8_t bytes[NUMBER_BYTES];
     f->scope_fd = openat(f->dir_fd, SCOPE_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0666);
-    bool is_read = f->scope_fd >= 0 && (is_new || read(f->scope_fd, bytes, sizeof bytes) == sizeof bytes);
+    if (f->scope_fd < 0 || read(f->scope_fd, bytes, sizeof bytes) != sizeof bytes)
+        return false;
     *scope = get_le64(bytes);
-    return is_read;
+    return (*scope & SCOPE_LASTS) && !is_scope_outdated(f);
 }
 
 void key_log_load(struct key_log *log, void (*take)(void *arg, uint64_t digest), void *arg)
 {
     struct files *f = &log->files;
-    uint64_t old_bytes;
-    bool is_read = read_digests(f->dir_fd, OLD_NAME, take, arg, &old_bytes);
-    is_read &= read_digests(f->dir_fd, NEW_NAME, take, arg, &log->file_bytes);
-    is_read &= read_scope(f, &log->scope);
-    /* Releases before 0.7.0 stayed in scope 0 when they replaced a file. */
-    if (!is_read || log->file_bytes > log->file_max_bytes || (log->scope == 0 && old_bytes > 0))
+    (void)read_digests(f->dir_fd, OLD_NAME, take, arg,
+                       &log->file_bytes); /* Its keys are of earlier scopes. */
+    bool has_all_keys = read_digests(f->dir_fd, NEW_NAME, take, arg, &log->file_bytes) &&
+                        log->file_bytes <= log->file_max_bytes;
+    if (!read_scope(f, &log->scope) || !has_all_keys)
         key_log_renew_scope(log);
     write_scope(f, log->scope);
+    log->submitted_scope = log->scope;
 }
 
 void key_log_free(struct key_log *log)

@@ -5,7 +5,8 @@
  * mqspool: a power cut also ends the application and its Message objects.
  *
  * A restart continues a scope only if the files have every key that was acknowledged in it. So the scope changes
- * before a file is replaced, and a failed write erases the stored scope.
+ * before a file is replaced, and a failed write erases the stored scope. While the disk hangs, new sends get a
+ * temporary scope, which no restart continues, and need not wait.
  */
 #ifndef TOOLS_MQSPOOL_KEY_LOG_H
 #define TOOLS_MQSPOOL_KEY_LOG_H
@@ -33,9 +34,12 @@ void key_log_stop(struct key_log *log);
 /* Call it after the worker and the loop have ended. NULL is allowed. */
 void key_log_free(struct key_log *log);
 
-/* Calls the waiter when the digest is written, or when the disk has failed or hangs. That may be inside. */
-void key_log_append(struct key_log *log, uint64_t digest, struct key_waiter *waiter);
-/* Returns the current scope. The first one of a dataDir is 0. */
+/* Has the worker write the digest. */
+void key_log_append(struct key_log *log, uint64_t digest);
+/* Call this right after key_log_append, with the scope of that send. Returns false if it may be acknowledged at once.
+ * Otherwise the waiter is called when it may. */
+bool key_log_await(struct key_log *log, uint64_t scope, struct key_waiter *waiter);
+/* Returns the current scope. */
 uint64_t key_log_scope(const struct key_log *log);
 /* Begins a scope that no message has had. */
 void key_log_renew_scope(struct key_log *log);

@@ -77,6 +77,11 @@ static void write_last_keys(void *arg)
     key_log_stop(arg);
 }
 
+static void do_nothing(void *arg)
+{
+    (void)arg;
+}
+
 static void close_ports(void *arg)
 {
     struct mqspool *m = arg;
@@ -126,9 +131,12 @@ void life_end(struct mqspool *m)
     lmq_producer_free(m->producer); /* waits until every send is stored or spooled */
     if (m->key_log)
         client_run(m->client, write_last_keys, m->key_log);
-    worker_free(m->worker); /* Its last jobs release the last responses. */
-    if (m->doors)
+    worker_free(m->worker); /* It finishes the writes for which responses wait. */
+    if (m->doors) {
+        client_run(m->client, do_nothing,
+                   NULL); /* Responses leave at the end of a turn, so close in the next. */
         client_run(m->client, close_ports, m);
+    }
     lmq_client_free(m->client);
     seen_close(m->seen);
     key_log_free(m->key_log);

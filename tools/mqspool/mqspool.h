@@ -39,7 +39,7 @@ struct mqspool {
     TAILQ_HEAD(, taken) withheld; /* These sends are spooled, and will be answered soon. */
     TAILQ_HEAD(, passage) passages;
     uint64_t passing_bytes; /* of the requests that all passages hold */
-    uint64_t send_bytes;    /* It counts the unanswered sends of all connections. */
+    uint64_t send_bytes;    /* It counts the sends of all connections that are not yet stored or spooled. */
     uint64_t started_ms;
     bool ending;
     struct counters counters;

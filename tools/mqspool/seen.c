@@ -1,6 +1,6 @@
 /*
  * seen.c - see seen.h. A generation is a hash table with linear probing, at most half full. The low half of a digest
- * chooses the slot, and the slot holds the high half. So about one new key in 10^9 is taken for an old one; that
+ * chooses the slot, and the slot holds the high half. So about two new keys in 10^9 are taken for old ones; such a
  * message is stored, too, and only lacks the protection against duplicates.
  */
 #include "tools/mqspool/seen.h"
@@ -10,6 +10,7 @@
 #define FAILED_SLOTS 4096u /* A retry whose slot was overwritten gets the current scope. */
 
 enum { SLOT_EMPTY, SLOT_REMOVED, SLOT_FIRST_MARK };
+#define SLOT_REPEATED 0x80000000u /* This bit says that the key has come more than once. */
 
 struct failed_send {
     uint64_t digest, scope;
@@ -36,7 +37,7 @@ uint64_t seen_digest(uint64_t digest, struct str text)
 
 static uint32_t mark_of(uint64_t digest)
 {
-    uint32_t mark = (uint32_t)(digest >> 32);
+    uint32_t mark = (uint32_t)(digest >> 32) & ~SLOT_REPEATED;
     return mark < SLOT_FIRST_MARK ? SLOT_FIRST_MARK : mark;
 }
 
@@ -44,7 +45,7 @@ static uint32_t mark_of(uint64_t digest)
 static uint32_t *slot_of(const struct seen *s, uint32_t *table, uint64_t digest)
 {
     uint32_t i = (uint32_t)digest % s->slots, mark = mark_of(digest);
-    while (table[i] != SLOT_EMPTY && table[i] != mark)
+    while (table[i] != SLOT_EMPTY && (table[i] & ~SLOT_REPEATED) != mark)
         i = (i + 1) % s->slots;
     return &table[i];
 }
@@ -61,12 +62,15 @@ static void begin_generation(struct seen *s)
 /* A key of the older generation enters the newer one: a program may send one object for ever. */
 bool seen_add(struct seen *s, uint64_t digest)
 {
-    if (*slot_of(s, s->newer, digest) != SLOT_EMPTY)
+    uint32_t *slot = slot_of(s, s->newer, digest);
+    if (*slot != SLOT_EMPTY) {
+        *slot |= SLOT_REPEATED;
         return false;
+    }
     bool is_new = *slot_of(s, s->older, digest) == SLOT_EMPTY;
     if (s->used == s->count)
         begin_generation(s);
-    *slot_of(s, s->newer, digest) = mark_of(digest);
+    *slot_of(s, s->newer, digest) = mark_of(digest) | (is_new ? 0 : SLOT_REPEATED);
     s->used++;
     return is_new;
 }
@@ -82,11 +86,13 @@ uint64_t seen_take_scope(struct seen *s, uint64_t digest)
 
 void seen_remove(struct seen *s, uint64_t digest, uint64_t scope)
 {
+    uint32_t *slot = slot_of(s, s->newer, digest);
+    if (*slot == SLOT_EMPTY)
+        slot = slot_of(s, s->older, digest);
+    if (*slot != mark_of(digest))
+        return;
+    *slot = SLOT_REMOVED;
     s->failed[digest % FAILED_SLOTS] = (struct failed_send){digest, scope};
-    uint32_t *slots[] = {slot_of(s, s->newer, digest), slot_of(s, s->older, digest)};
-    for (size_t i = 0; i < 2; i++)
-        if (*slots[i] != SLOT_EMPTY)
-            *slots[i] = SLOT_REMOVED;
 }
 
 static void add_loaded(void *arg, uint64_t digest)

@@ -17,7 +17,7 @@
 
 struct seen;
 
-/* Loads the log, on the caller's thread, and borrows it. */
+/* Loads the log on the caller's thread. The log must outlive the result. */
 struct seen *seen_open(struct key_log *log, uint32_t count);
 /* NULL is allowed. */
 void seen_close(struct seen *s);
@@ -26,9 +26,10 @@ void seen_close(struct seen *s);
 uint64_t seen_digest(uint64_t digest, struct str text);
 /* A message has come. False: its key was there already. */
 bool seen_add(struct seen *s, uint64_t digest);
-/* Call this once after a seen_add that was true. Returns the scope of the key's failed attempt, or the current one. */
+/* Call this once after each seen_add. Returns the scope of the key's failed attempt, or the current one. */
 uint64_t seen_take_scope(struct seen *s, uint64_t digest);
-/* Undo a seen_add that was true: the application is not told that the message is taken, and may well try again. */
+/* Undo a seen_add that was true: the application is not told that the message is taken, and may well try again.
+ * A key that has come again meanwhile stays, because that send may be acknowledged. */
 void seen_remove(struct seen *s, uint64_t digest, uint64_t scope);
 
 #endif

@@ -28,7 +28,6 @@
 #define GROUP_MAX       255u
 #define OWN_PROPERTIES  64u /* bytes of the unique key or the scope that we may add */
 #define BATCH_PARTS_MAX 30000u
-#define BATCH_FLAG_AT   12u /* A message of a batch has its flag at this offset. */
 /* A connection is not read while it has so much without an answer. Nothing else holds back one-way sends. */
 #define GUEST_SENDS_MAX 4096u
 #define GUEST_SHARE     8u /* It divides connectionsMaxBytes. */
@@ -46,7 +45,7 @@ struct taken {
     bool keyed; /* m->seen has `digest` ... */
     bool first; /* ... and did not have it before */
     uint64_t digest, scope;
-    struct buf *response; /* It waits until the key is written. */
+    struct buf *response; /* It is held back until the key is written. */
     char topic[TOPIC_MAX + 1];
     struct timer withhold;
     TAILQ_ENTRY(taken) link; /* in m->withheld */
@@ -104,14 +103,14 @@ static int check_batch(struct str topic, struct str batch, struct err *err)
     struct rd left = rd_of(batch.p, batch.len);
     int rc = 0;
     for (uint32_t n = 1; rc == 0 && rd_left(&left) > 0; n++) {
-        struct str properties, body;
-        if (!batch_next(&left, &properties, &body) || n > BATCH_PARTS_MAX)
+        struct message part;
+        if (message_batch_next(&left, &part) != 0 || n > BATCH_PARTS_MAX)
             return err_set(err, ERR_TOO_LARGE,
                            "the batch is malformed or has over %u messages (at message %u)", BATCH_PARTS_MAX,
                            n);
-        if (message_property(properties, PROP_PRIORITY).len > 0)
+        if (message_property(part.properties, PROP_PRIORITY).len > 0)
             return err_set(err, ERR_TOO_LARGE, UNSUPPORTED_BATCH_PRIORITY);
-        rc = check_message(topic, properties, body, err);
+        rc = check_message(topic, part.properties, part.body, err);
     }
     return rc;
 }
@@ -201,54 +200,43 @@ static int32_t ask_for_once(struct taken *t, const struct request *req, const st
     if (!t->keyed)
         return MESSAGE_ONCE; /* the library gives it a key, unless it is a batch */
     t->first = seen_add(m->seen, t->digest);
+    t->scope = seen_take_scope(m->seen, t->digest);
     if (!t->first) {
         m->counters.repeated++;
         return 0;
     }
-    t->scope = seen_take_scope(m->seen, t->digest);
     /* The application may have changed the body since an attempt that failed. */
     return MESSAGE_ONCE | MESSAGE_BY_BODY |
            (loop_now_ms(m->client->loop) - m->started_ms < AFTERMATH_MS ? MESSAGE_AGAIN : 0);
 }
 
-/* The scope comes first, so that it hides one that the application has copied from a received message. */
-static struct buf *properties_with_scope(struct str properties, uint64_t scope)
+/* It is a sum, because Go's client writes the properties in another order each time. */
+static uint64_t digest_content(const struct message *m)
 {
+    uint64_t sum = (uint32_t)m->flag;
+    for (struct str left = m->properties, name, value; props_next(&left, &name, &value);)
+        if (!added_varies_between_attempts(name))
+            sum += seen_digest(seen_digest(0, name), value);
+    return sum;
+}
+
+/* Returns the request's properties with the scope. Flags and properties are mixed into it, because an object that was
+ * changed after a failed send is no retry. MESSAGE_BY_CONTENT would not do: the replay shortens a timer's delay. */
+static struct buf *properties_with_scope(const struct send_fields *f, struct str body, uint64_t scope)
+{
+    struct rd left = rd_of(body.p, f->batch ? body.len : 0);
+    do {
+        struct message m = {.flag = f->flag, .properties = f->properties};
+        if (f->batch)
+            ENSURE(message_batch_next(&left, &m) == 0);
+        scope = seen_digest(scope + digest_content(&m), STR(""));
+    } while (rd_left(&left) > 0);
+    /* It comes first, so that it hides one that the application has copied from a received message. */
     struct bld out = bld_of(NEW_PROPERTIES_MAX);
     bld_fmt(&out, PROP_DEDUP_SCOPE "\1%016" PRIx64 "\2", scope);
-    bld_str(&out, properties);
+    bld_str(&out, f->properties);
     ENSURE(!out.full); /* check_message has left room. */
     return bld_take(&out);
-}
-
-/* Brokers read the scope of a batch from its first message. Returns NULL if the batch would grow beyond max_bytes. */
-static struct buf *batch_with_scope(struct str batch, uint64_t scope, size_t max_bytes)
-{
-    struct rd left = rd_of(batch.p, batch.len);
-    struct str properties, body;
-    ENSURE(batch_next(&left, &properties, &body));
-    struct buf *scoped = properties_with_scope(properties, scope);
-    struct bld out = bld_of(max_bytes);
-    batch_put(&out, (int32_t)get_be32(batch.p + BATCH_FLAG_AT), buf_str(scoped), body);
-    bld_str(&out, rd_str(&left, rd_left(&left)));
-    buf_unref(scoped);
-    return bld_take(&out);
-}
-
-/* Replaces f->properties or *body, and returns the buffer that holds the new text. A batch without room for the scope
- * is not deduplicated, and NULL is returned. */
-static struct buf *add_scope(const struct taken *t, struct send_fields *f, struct str *body)
-{
-    size_t max_bytes = (size_t)t->guest->m->settings->message_max_bytes;
-    struct buf *text = f->batch ? batch_with_scope(*body, t->scope, max_bytes)
-                                : properties_with_scope(f->properties, t->scope);
-    if (!text)
-        f->sys_flag &= ~(MESSAGE_ONCE | MESSAGE_AGAIN);
-    else if (f->batch)
-        *body = buf_str(text);
-    else
-        f->properties = buf_str(text);
-    return text;
 }
 
 /* ---- the answer ---- */
@@ -286,7 +274,7 @@ static void regulate(struct guest *g)
 {
     uint64_t budget = (uint64_t)g->m->settings->conns_max_bytes;
     bool full = g->sends >= GUEST_SENDS_MAX || g->send_bytes >= budget / GUEST_SHARE ||
-                (g->sends > 0 && g->m->send_bytes >= budget / 2);
+                (g->send_bytes > 0 && g->m->send_bytes >= budget / 2);
     if (full == g->paused || g->m->ending)
         return;
     g->paused = full;
@@ -316,8 +304,6 @@ static void respond_and_free(struct taken *t, bool has_failed)
     if (t->first && (has_failed || may_be_retried(t)))
         seen_remove(m->seen, t->digest, t->scope);
     g->sends--;
-    g->send_bytes -= t->bytes;
-    m->send_bytes -= t->bytes;
     free(t);
     if (g->conn)
         regulate(g);
@@ -346,10 +332,15 @@ static void finish(struct taken *t, const struct remoting_cmd *answer, const lmq
         reply_spooled(&later, t->queue_id);
     m->counters.refused += error != NULL;
     m->counters.forwarded += answer != NULL;
-    if (t->keyed && !error && !may_be_retried(t))
-        key_log_append(m->key_log, t->digest, &t->waiter);
-    else
+    t->guest->send_bytes -= t->bytes;
+    m->send_bytes -= t->bytes;
+    bool records_key = t->keyed && !error && !may_be_retried(t);
+    if (records_key)
+        key_log_append(m->key_log, t->digest);
+    if (!records_key || t->reply.oneway || !key_log_await(m->key_log, t->scope, &t->waiter))
         respond_and_free(t, error != NULL);
+    else
+        regulate(t->guest);
 }
 
 static void finish_withheld(void *arg)
@@ -419,7 +410,9 @@ void sends_take(struct request *req)
                         .queue_id = f.queue_id};
     (void)str_copy(f.topic, t->topic, sizeof t->topic);
     f.sys_flag |= ask_for_once(t, req, &f, body);
-    struct buf *scoped = t->scope != 0 ? add_scope(t, &f, &body) : NULL;
+    struct buf *scoped = t->first ? properties_with_scope(&f, body, t->scope) : NULL;
+    if (scoped)
+        f.properties = buf_str(scoped);
     g->sends++;
     g->send_bytes += t->bytes;
     m->send_bytes += t->bytes;

@@ -50,7 +50,7 @@ const struct conf_row settings_rows[] = {
     CONF_SIZE_ROW("maxMessageSize", message_max_bytes, "4m", 1, LARGE_BODY_MAX,
                   "larger bodies are refused; set it as on the brokers, or the spool takes what they refuse"),
     CONF_INT_ROW("uniqueKeysKept", keys_kept, "1000000", 1, 100000000, "messages",
-                 "recent messages among which a deliberate resend is recognized and stored again"),
+                 "recent sends whose ids are remembered, to tell a retry from a deliberate resend"),
     DAEMON_LOG_FORMAT_ROW(log_format),
     DAEMON_LOG_LEVEL_ROW(log_level),
     CONF_INT_ROW("connectionsMax", conns_max, "1024", 1, 65536, "connections", "to each port at a time"),

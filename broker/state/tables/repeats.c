@@ -8,8 +8,8 @@
  *
  * A Java program may change a Message object and send it again under its old key. So with MESSAGE_BY_BODY, which
  * mqspool sets, the checksums of the bodies are part of the name. So is PROP_RESENT, which resendLost sets. With
- * MESSAGE_BY_CONTENT the properties count too (content.h). PROP_DEDUP_SCOPE separates the sends of a key that mqspool
- * has forgotten in between, except in a topic that deduplicates all sends.
+ * MESSAGE_BY_CONTENT the properties count too (content.h). So does PROP_DEDUP_SCOPE (tools/mqspool/seen.h), unless the
+ * topic has deduplicate=true.
  *
  * Where all may write everything, a quick hash makes the name. But a sender can find a key whose quick hash is that of
  * somebody else's next message, which would then be acknowledged and not stored. So a group that has a Super user makes

@@ -13,6 +13,7 @@ import struct
 import subprocess
 import sys
 import threading
+from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from brokers import HEARTBEAT, ONEWAY, PULL, SEND, STEADY, Client, Group, Refused, Replica  # noqa: E402
@@ -321,12 +322,11 @@ def repetitions_that_are_meant_are_stored(root):
 
     # It dies with a message on its disk, before it can answer; the application tries again.
     spool.stop()
-    with open(root + "/spool/keys", "rb") as f:
-        acknowledged = f.read()
+    acknowledged = {path: path.read_bytes() for path in sorted(Path(root, "spool").glob("keys*"))}
     put(spool.start().to(), "retried")
     spool.kill()
-    with open(root + "/spool/keys", "wb") as f:
-        f.write(acknowledged)
+    for path, content in acknowledged.items():
+        path.write_bytes(content)
     put(spool.start().to(), "retried")
     cluster.start()
     spool.drained()
@@ -373,7 +373,7 @@ def repetitions_that_are_not_meant_are_stored_once(root):
 
 
 def the_last_keys_outlive_a_restart(root):
-    """Wherever the last one stands in its generation. A restart after each send keeps two from being written at once."""
+    """Wherever the last one stands in its generation."""
     spool = Spool(root, uniqueKeysKept=4, spoolAfterMs=100)
     keys = [f"m{i}" for i in range(6)]
     for key in keys:
@@ -533,6 +533,7 @@ def bad_input_is_refused(root):
         (SEND, head("k"), b"x" * 1001, ILLEGAL, "maxMessageSize"),
         (SEND, head("k" * 33000), b"x", ILLEGAL, "properties"),
         (BATCH, head(""), batch_of("a", "b")[:-1], ILLEGAL, "message 2"),
+        (BATCH, head(""), bytes(4) + batch_of("a")[4:], ILLEGAL, "message 1"),
         (BATCH, head(""), batch_of("a", ""), ILLEGAL, "zero"),
         (ROUTE, {}, b"", NOT_EXIST, "topic"),
         (ROUTE, {"topic": "t" * 256}, b"", NOT_EXIST, "255"),

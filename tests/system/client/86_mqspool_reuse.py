@@ -3,6 +3,7 @@
 
 import fcntl
 import os
+import select
 import signal
 import struct
 import sys
@@ -14,7 +15,7 @@ from brokers import ONEWAY, SEND, WAIT_S, Client, code_of, freeze, run, until
 from library_client import properties, send_fields
 from spooled_cluster import CREATE_TOPIC, NAMESRV, ROUTE, SPOOL, Cluster, route, start_daemon
 
-SEND_BATCH, KEPT, SCOPE_BYTES, FLAG = 320, 4, 33, 7
+SEND_BATCH, KEPT, FLAG = 320, 4, 7
 
 
 class Application:
@@ -56,12 +57,22 @@ class Application:
 
     @contextmanager
     def hanging_disk(self):
-        """A lease blocks mqspool when it opens the file for its first key."""
+        """A lease blocks mqspool when it opens the file for its first key. Yields the client that waits for this."""
         signal.signal(signal.SIGIO, signal.SIG_IGN)
         (self.dir / "keys").touch()
         with open(self.dir / "keys", "rb") as file:
             fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_RDLCK)
-            yield
+            yield self.send_into_hang()
+
+    def has_hung(self):
+        return "the disk is slow" in Path(self.spool.log).read_text()
+
+    def send_into_hang(self):
+        waiting = Client(self.port)
+        waiting.send(SEND, send_fields("T", 1, UNIQ_KEY="waiting"), b"waiting")
+        until(self.has_hung, "mqspool notices the hang")
+        assert not select.select([waiting.sock], [], [], 0)[0], "the response waits for the write"
+        return waiting
 
     def send_others(self, count=2 * KEPT, key=None):
         for _ in range(count):
@@ -71,10 +82,10 @@ class Application:
     def has_metric(self, name, value):
         return f"ledgermq_spool_{name} {value}\n" in self.spool.get("/metrics")[1]
 
-    def send_and_leave(self, flag=0):
+    def send_and_leave(self, flag=0, **more):
         """The broker stores the message, and the application does not hear of it."""
         freeze(self.broker.process)
-        self.client.send(SEND, send_fields("T", UNIQ_KEY="reused"), b"tick", flag)
+        self.client.send(SEND, send_fields("T", UNIQ_KEY="reused", **more), b"tick", flag)
         self.client.send(ROUTE, {})  # Its response shows that the send has been read.
         self.client.receive()
         self.client.close()
@@ -136,34 +147,48 @@ def with_the_files_of_an_older_release(root):
     app = Application(root).start()
     app.send()
     app.spool.stop()
-    (app.dir / "keys.scope").unlink(missing_ok=True)
+    os.utime(app.dir / "keys.scope", (1, 1))
     (app.dir / "keys.old").write_bytes(bytes(range(8 * KEPT)))
     (app.dir / "keys").write_bytes(b"12345678")
     app.start().send()
     assert app.stored() == [b"tick"] * 2
 
 
-def after_a_write_has_hung_and_failed(root):
-    """Opening a FIFO waits for a reader, and writing to it at an offset fails."""
+def through_another_data_directory(root):
     app = Application(root).start()
-    os.mkfifo(app.dir / "keys")
+    app.send()
+    app.dir = Path(root, "another")
+    app.restart()
+    app.send()
+    assert app.stored() == [b"tick"] * 2
+
+
+def after_a_failed_write(root):
+    app = Application(root).start()
+    (app.dir / "keys").mkdir()
     app.put()
-    assert "the disk is slow" in Path(app.spool.log).read_text(), "the response has waited for the write"
-    app.put("other", queue=1)
-    reader = os.open(app.dir / "keys", os.O_RDONLY | os.O_NONBLOCK)
-    app.spool.stop()
-    os.close(reader)
-    (app.dir / "keys").unlink()
+    (app.dir / "keys").rmdir()
+    app.restart()
+    app.send()
+    assert app.stored() == [b"tick"] * 2
+
+
+def after_a_kill_during_a_hung_write(root):
+    app = Application(root).start()
+    with app.hanging_disk():
+        app.put()
+        app.spool.kill()
     app.start().send()
     assert app.stored() == [b"tick"] * 2
 
 
 def after_a_hung_write_has_succeeded(root):
     app = Application(root).start()
-    with app.hanging_disk():
-        app.put("other", queue=1)
+    with app.hanging_disk() as waiting:
         app.put()
+    assert waiting.receive()[0]["code"] == 0
     until(lambda: len(app.read("keys")) == 16, "both keys are written without a further send")
+    assert app.read("keys.scope")[0] % 2 == 1, "the scope is no longer temporary"
     app.restart()
     app.send()
     assert app.stored() == [b"tick"] * 2
@@ -171,11 +196,11 @@ def after_a_hung_write_has_succeeded(root):
 
 def after_a_stop_during_a_hung_write(root):
     app = Application(root).start()
-    with app.hanging_disk():
-        app.put("other", queue=1)
+    with app.hanging_disk() as waiting:
         app.put()
         app.spool.process.terminate()
         until(lambda: app.spool.get("/livez")[0] == 0, "mqspool is stopping")
+    assert waiting.receive()[0]["code"] == 0
     assert app.spool.process.wait(WAIT_S) == 0
     app.start().send()
     assert app.stored() == [b"tick"] * 2
@@ -184,7 +209,7 @@ def after_a_stop_during_a_hung_write(root):
 def with_unreadable_files(root):
     """A directory cannot be read, and a link to itself cannot be opened."""
     app, wanted = Application(root), []
-    for name in "keys", "keys.old", "keys.scope":
+    for name in "keys", "keys.scope":
         for damage in Path.mkdir, lambda path: path.symlink_to(path):
             key = f"{name}-{len(wanted)}"
             app.dir = Path(root, key)
@@ -197,6 +222,29 @@ def with_unreadable_files(root):
             wanted += [key.encode()] * 2
             assert app.stored() == wanted
             app.spool.stop()
+
+
+def with_another_tag_after_a_failed_send(root):
+    app = Application(root).start()
+    app.send_and_leave(TAGS="first")
+    app.send(TAGS="second")
+    assert app.stored() == [b"tick"] * 2
+
+
+def after_a_retry_has_overlapped_its_first_attempt(root):
+    app = Application(root).start()
+    impatient = Client(app.port)
+    freeze(app.broker.process)
+    for client in impatient, app.client:
+        client.send(SEND, send_fields("T", UNIQ_KEY="reused"), b"tick")
+        code_of(client.call, ROUTE, {})  # Its response shows that the send has been read.
+    impatient.close()
+    until(lambda: app.has_metric("connections", 1), "mqspool has seen it leave")
+    app.broker.process.send_signal(signal.SIGCONT)
+    assert app.client.receive()[0]["code"] == 0
+    before = app.stored()
+    app.send()
+    assert app.stored() == [*before, b"tick"]
 
 
 def after_refused_sends(root):
@@ -228,7 +276,8 @@ def after_a_one_way_send(root):
 
 
 def the_files_rotate_when_full(root):
-    app, digests, scope = Application(root).start(), [], bytes(8)
+    app, digests = Application(root).start(), []
+    scope = app.read("keys.scope")
     for count in range(4 * KEPT):
         if count == KEPT + 2:
             app.restart()
@@ -238,7 +287,8 @@ def the_files_rotate_when_full(root):
         assert app.read("keys") == b"".join(digests[first:])
         assert app.read("keys.old") == b"".join(digests[:first][-KEPT:])
         previous, scope = scope, app.read("keys.scope")
-        assert len(scope) == 8 and (scope != previous) == (count == first > 0)
+        assert len(scope) == 8
+        assert scope != previous if count == first > 0 else scope == previous or app.has_hung()
     opened = []
     for link in Path(f"/proc/{app.spool.process.pid}/fd").iterdir():
         with suppress(FileNotFoundError):  # A connection may just have closed.
@@ -253,19 +303,22 @@ def batch_of(bodies):
 
 
 def batches_up_to_the_size_limit(root):
-    limit, wanted = 4096, []
-    app = Application(root, maxMessageSize=limit).start(maxMessageSize=limit)
-    for room in 0, SCOPE_BYTES - 1, SCOPE_BYTES:
-        bodies = [b"first", bytes(limit - room - len(batch_of([b"first", b""])))]
-        for _ in range(2):
-            app.send_others()
-            with app.writing_a_key():
-                app.client.call(SEND_BATCH, send_fields("T") | {"m": "true"}, batch_of(bodies))
-            pulled = app.broker.client().pull("T", 0, len(wanted))[1]
-            assert struct.unpack_from(">I", pulled, 16) == (FLAG,)
-            assert (b"LMQ_DEDUP_SCOPE" in pulled) == (room == SCOPE_BYTES)
-            wanted += bodies
-    assert app.stored() == wanted
+    limit = 4096
+    app = Application(root, maxMessageSize=limit).start()
+    bodies = [b"first", bytes(limit - len(batch_of([b"first", b""])))]
+    for _ in range(2):
+        app.send_others()
+        with app.writing_a_key():
+            app.client.call(SEND_BATCH, send_fields("T") | {"m": "true"}, batch_of(bodies))
+    assert app.stored() == bodies * 2
+    assert struct.unpack_from(">I", app.broker.client().pull("T", 0, 0)[1], 16) == (FLAG,)
+
+
+def a_retry_may_reorder_its_properties_and_be_traced_anew(root):
+    app = Application(root).start()
+    app.send_and_leave(TAGS="tag", KEYS="key", traceparent="first")
+    app.send(traceparent="second", KEYS="key", TAGS="tag")
+    assert app.stored() == [b"tick"]
 
 
 def a_late_retry_is_stored_once(root):
@@ -328,7 +381,9 @@ def an_older_level_ignores_the_scope(root):
 
 
 TESTS = (after_any_number_of_others, after_one_other_object_has_filled_the_files, during_an_outage,
-         after_the_setting_was_lowered, with_the_files_of_an_older_release, after_a_write_has_hung_and_failed,
+         after_the_setting_was_lowered, with_the_files_of_an_older_release, through_another_data_directory,
+         after_a_failed_write, after_a_kill_during_a_hung_write, with_another_tag_after_a_failed_send,
+         after_a_retry_has_overlapped_its_first_attempt, a_retry_may_reorder_its_properties_and_be_traced_anew,
          after_a_hung_write_has_succeeded, after_a_stop_during_a_hung_write, with_unreadable_files,
          after_refused_sends, after_a_refused_repetition, after_a_one_way_send, the_files_rotate_when_full,
          batches_up_to_the_size_limit, a_late_retry_is_stored_once, a_retry_after_a_kill_is_stored_once,

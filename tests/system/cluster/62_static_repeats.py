@@ -20,9 +20,9 @@ def place(response):
     return [response[field] for field in ("queueId", "queueOffset", "msgId")]
 
 
-def send_batch(client, names, flags):
+def send_batch(client, names, flags, properties=""):
     parts = [struct.pack(">12xI1sH", 1, name.encode(), len(key(name))) + key(name).encode() for name in names]
-    fields = {"a": "p", "b": "T", "e": 1, "f": flags, "g": 1000, "h": 0, "m": "true"}
+    fields = {"a": "p", "b": "T", "e": 1, "f": flags, "g": 1000, "h": 0, "i": properties, "m": "true"}
     return client.call(SEND_BATCH, fields, b"".join(struct.pack(">I", len(part) + 4) + part for part in parts))[0]
 
 
@@ -61,7 +61,20 @@ def a_topic_that_deduplicates_needs_no_flags_and_no_earlier_group(root):
     assert [b.produce(b"new", 0, key(name))["queueOffset"] for name in (2, 3, 2)] == ["10002", "10003", "10002"]
 
 
-TESTS = (a_repetition_gets_the_place_of_the_first_attempt,
+def a_batch_repeats_only_within_its_scope(root):
+    cluster = Cluster(root)
+    cluster.create("aa")
+
+    def send(scope):
+        return place(send_batch(cluster.at("a"), "12", ONCE | AGAIN | BY_BODY, f"LMQ_DEDUP_SCOPE\1{scope}\2"))
+
+    first = send("one")
+    cluster.move(1, "a", "b")
+    assert send("one") == first != send("another")
+    assert b"".join(body for _, body in cluster.at("b").read_from(0, 1)) == b"1212"
+
+
+TESTS = (a_repetition_gets_the_place_of_the_first_attempt, a_batch_repeats_only_within_its_scope,
          a_topic_that_deduplicates_needs_no_flags_and_no_earlier_group)
 
 if __name__ == "__main__":
