@@ -244,8 +244,8 @@ static bool read_scope(struct files *f, uint64_t *scope)
 void key_log_load(struct key_log *log, void (*take)(void *arg, uint64_t digest), void *arg)
 {
     struct files *f = &log->files;
-    (void)read_digests(f->dir_fd, OLD_NAME, take, arg,
-                       &log->file_bytes); /* Its keys are of earlier scopes. */
+    /* The old file has only keys of earlier scopes, so it need not be readable. */
+    (void)read_digests(f->dir_fd, OLD_NAME, take, arg, &log->file_bytes);
     bool has_all_keys = read_digests(f->dir_fd, NEW_NAME, take, arg, &log->file_bytes) &&
                         log->file_bytes <= log->file_max_bytes;
     if (!read_scope(f, &log->scope) || !has_all_keys)

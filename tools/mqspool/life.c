@@ -133,8 +133,8 @@ void life_end(struct mqspool *m)
         client_run(m->client, write_last_keys, m->key_log);
     worker_free(m->worker); /* It finishes the writes for which responses wait. */
     if (m->doors) {
-        client_run(m->client, do_nothing,
-                   NULL); /* Responses leave at the end of a turn, so close in the next. */
+        /* Responses leave at the end of a turn, so close in the next. */
+        client_run(m->client, do_nothing, NULL);
         client_run(m->client, close_ports, m);
     }
     lmq_client_free(m->client);

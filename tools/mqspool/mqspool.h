@@ -52,6 +52,7 @@ struct guest {
     const char *broker;      /* the group whose port it came to; NULL: listenPort */
     struct passage *passage; /* NULL until the first request passes through */
     uint32_t sends;          /* without an answer */
+    uint32_t awaiting_keys;  /* So many of those wait only for their key's write. */
     uint64_t send_bytes;
     bool paused;
 };

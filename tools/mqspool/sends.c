@@ -273,7 +273,7 @@ static int32_t code_of(const lmq_error *error)
 static void regulate(struct guest *g)
 {
     uint64_t budget = (uint64_t)g->m->settings->conns_max_bytes;
-    bool full = g->sends >= GUEST_SENDS_MAX || g->send_bytes >= budget / GUEST_SHARE ||
+    bool full = g->sends - g->awaiting_keys >= GUEST_SENDS_MAX || g->send_bytes >= budget / GUEST_SHARE ||
                 (g->send_bytes > 0 && g->m->send_bytes >= budget / 2);
     if (full == g->paused || g->m->ending)
         return;
@@ -313,7 +313,9 @@ static void respond_and_free(struct taken *t, bool has_failed)
 
 static void on_key_written(struct key_waiter *waiter)
 {
-    respond_and_free((struct taken *)waiter, false);
+    struct taken *t = (struct taken *)waiter;
+    t->guest->awaiting_keys--;
+    respond_and_free(t, false);
 }
 
 /* With neither an answer nor an error, the message is spooled. Its key is written before the application hears of it,
@@ -337,10 +339,12 @@ static void finish(struct taken *t, const struct remoting_cmd *answer, const lmq
     bool records_key = t->keyed && !error && !may_be_retried(t);
     if (records_key)
         key_log_append(m->key_log, t->digest);
-    if (!records_key || t->reply.oneway || !key_log_await(m->key_log, t->scope, &t->waiter))
+    if (!records_key || t->reply.oneway || !key_log_await(m->key_log, t->scope, &t->waiter)) {
         respond_and_free(t, error != NULL);
-    else
-        regulate(t->guest);
+        return;
+    }
+    t->guest->awaiting_keys++;
+    regulate(t->guest);
 }
 
 static void finish_withheld(void *arg)

@@ -57,12 +57,12 @@ class Application:
 
     @contextmanager
     def hanging_disk(self):
-        """A lease blocks mqspool when it opens the file for its first key. Yields the client that waits for this."""
+        """A lease blocks mqspool when it opens the file for its first key."""
         signal.signal(signal.SIGIO, signal.SIG_IGN)
         (self.dir / "keys").touch()
         with open(self.dir / "keys", "rb") as file:
             fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_RDLCK)
-            yield self.send_into_hang()
+            yield
 
     def has_hung(self):
         return "the disk is slow" in Path(self.spool.log).read_text()
@@ -176,6 +176,7 @@ def after_a_failed_write(root):
 def after_a_kill_during_a_hung_write(root):
     app = Application(root).start()
     with app.hanging_disk():
+        app.send_into_hang()
         app.put()
         app.spool.kill()
     app.start().send()
@@ -184,7 +185,8 @@ def after_a_kill_during_a_hung_write(root):
 
 def after_a_hung_write_has_succeeded(root):
     app = Application(root).start()
-    with app.hanging_disk() as waiting:
+    with app.hanging_disk():
+        waiting = app.send_into_hang()
         app.put()
     assert waiting.receive()[0]["code"] == 0
     until(lambda: len(app.read("keys")) == 16, "both keys are written without a further send")
@@ -196,7 +198,8 @@ def after_a_hung_write_has_succeeded(root):
 
 def after_a_stop_during_a_hung_write(root):
     app = Application(root).start()
-    with app.hanging_disk() as waiting:
+    with app.hanging_disk():
+        waiting = app.send_into_hang()
         app.put()
         app.spool.process.terminate()
         until(lambda: app.spool.get("/livez")[0] == 0, "mqspool is stopping")
@@ -204,6 +207,15 @@ def after_a_stop_during_a_hung_write(root):
     assert app.spool.process.wait(WAIT_S) == 0
     app.start().send()
     assert app.stored() == [b"tick"] * 2
+
+
+def a_hung_write_does_not_block_a_busy_connection(root):
+    app, count = Application(root).start(uniqueKeysKept=100000), 6000  # A connection may have 4096 sends under way.
+    with app.hanging_disk():
+        for key in range(count):
+            app.client.send(SEND, send_fields("T", UNIQ_KEY=key), b"m")
+        until(lambda: app.has_metric("sends_forwarded_total", count), "all are stored")
+    assert all(app.client.receive()[0]["code"] == 0 for _ in range(count))
 
 
 def with_unreadable_files(root):
@@ -388,5 +400,6 @@ TESTS = (after_any_number_of_others, after_one_other_object_has_filled_the_files
          after_refused_sends, after_a_refused_repetition, after_a_one_way_send, the_files_rotate_when_full,
          batches_up_to_the_size_limit, a_late_retry_is_stored_once, a_retry_after_a_kill_is_stored_once,
          a_retry_in_the_first_scope_is_stored_once, a_retry_after_a_refusal_is_stored_once,
-         a_deduplicating_topic_ignores_the_scope, an_older_level_ignores_the_scope)
+         a_deduplicating_topic_ignores_the_scope, an_older_level_ignores_the_scope,
+         a_hung_write_does_not_block_a_busy_connection)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
