@@ -38,7 +38,8 @@
 #define LEVEL_STATIC    17u /* Static topics; light queues and their groups may have any name. */
 #define LEVEL_RETENTION 18u /* Messages age by a replicated clock. */
 #define LEVEL_CATALOGUE 19u /* The groups of a cluster share a catalogue. */
-#define LEVEL_NEWEST    19u /* that this program knows */
+#define LEVEL_IDENTITY  20u /* The cluster has an id, and so has each writer of the archive. */
+#define LEVEL_NEWEST    20u /* that this program knows */
 
 /* What apply refuses to go beyond, so that no client can fill the memory of all replicas. */
 struct limits {
