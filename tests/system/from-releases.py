@@ -18,6 +18,7 @@ import releases
 import stored
 import stored_since_0_5  # noqa: F401 - it adds its features to those of stored
 import stored_since_0_6
+import stored_since_0_7
 from brokers import TOP, run, until
 from installation import NAMESRV, TODAY, Installation, released
 from manual import expect_lines, steps_of
@@ -130,8 +131,9 @@ UPGRADES = [
     for name, replicas in (("single", 1), ("group", 3))
 ]
 ROLLBACKS = [(f"{release[:8]}_going_back", functools.partial(going_back, release)) for release in LATER]
-for commit in (c for c, level in releases.levels().items() if level >= stored_since_0_6.LEVEL):
-    UPGRADES += [(f"{commit[:8]}_{f.__name__}", functools.partial(own_cluster, f, commit)) for f in stored_since_0_6.FEATURES]
-    archive_back = functools.partial(own_cluster, stored_since_0_6.archive, commit, back=True)
-    ROLLBACKS.append((f"{commit[:8]}_archive_going_back", archive_back))
+for commit, level in releases.levels().items():
+    for since in (module for module in (stored_since_0_6, stored_since_0_7) if level >= module.LEVEL):
+        UPGRADES += [(f"{commit[:8]}_{f.__name__}", functools.partial(own_cluster, f, commit)) for f in since.FEATURES]
+        back = functools.partial(own_cluster, since.GOES_BACK, commit, back=True)
+        ROLLBACKS.append((f"{commit[:8]}_{since.GOES_BACK.__name__}_going_back", back))
 sys.exit(run(UPGRADES + ROLLBACKS + [(f.__name__, f) for f in (one_after_another, rebuilt_again, upgrade_page)]))

@@ -23,7 +23,7 @@ sys.path.insert(0, os.path.join(TOP, "tests", "system", "lib"))
 import releases  # noqa: E402
 from archives import Archived, read  # noqa: E402
 from brokers import PROCESSES, PROGRAM, RAFT_TRANSFER, WAIT_S, Group, Refused, code_of, run, until  # noqa: E402
-from catalogue import ADMIN, closed_cluster, send_code, share  # noqa: E402
+from catalogue import ADMIN, CREATE_USER, closed_cluster, send_code, share  # noqa: E402
 from closed import write_secretly  # noqa: E402
 from hang_guard import guard  # noqa: E402
 from mqadmin import admin, value  # noqa: E402
@@ -31,9 +31,9 @@ from mqadmin import admin, value  # noqa: E402
 SECONDS = 300  # of load at most; the replacing has to be done by then
 LEVEL_LOOKS_S = 2.5  # in this time a leader looks twice whether the level can be raised
 VERIFY_S = guard(60)
-LEVEL_ARCHIVE = 15
+LEVEL_ARCHIVE, LEVEL_CATALOGUE = 15, 19
 BEFORE_CATALOGUE = next(release for release in releases.commits() if release.startswith("534f467a"))
-NO_PERMISSION = 16
+NO_PERMISSION, LIST_USERS = 16, 3005
 MESSAGES = 300  # acknowledged in each mixture, at least
 
 
@@ -286,10 +286,36 @@ def upgrade_disagreeing(cluster):
     assert cluster.at("b").read_all("Onlyb") == [b"kept"]
 
 
+def mixed_cluster(root, old, _old_level):
+    """Three groups are upgraded one by one. In each mixture, a change that any group shares reaches the others."""
+    cluster = closed_cluster(root, "abc", program=old)
+    users = {ADMIN[0]}
+
+    def users_of(name):
+        return {user["username"] for user in json.loads(cluster.at(name).call(LIST_USERS)[1])}
+
+    for upgraded, group in cluster.groups.items():
+        cluster.at(upgraded).put(f"Only{upgraded}", b"kept")
+        replace(group, group.replicas[0], PROGRAM)
+        cluster.wait()
+        for name in cluster.groups:
+            user = f"from-{name}-after-{upgraded}"
+            cluster.at(name).call(CREATE_USER, {"username": user}, b'{"password": "a-long-secret"}')
+            until(lambda n=name, u=user: code_of(share, cluster.at(n), f"User:{u}", "*") == 0, f"{name} shares its user")
+            users.add(user)
+        until(lambda: all(users_of(name) == users for name in cluster.groups), "all groups have all users")
+        assert cluster.at(upgraded).read_all(f"Only{upgraded}") == [b"kept"]
+
+
 TESTS = [
     (f"{release[:8]}_{test.__name__}", functools.partial(with_release, test, release))
     for release in releases.commits()[1:]
     for test in (upgrade, newcomer, snapshots, unsynced, other_members, as_written)
 ]
 TESTS.append(("534f467a_disagreeing_groups", functools.partial(with_release, disagreeing_groups, BEFORE_CATALOGUE)))
+TESTS += [
+    (f"{release[:8]}_mixed_cluster", functools.partial(with_release, mixed_cluster, release))
+    for release, level in releases.levels().items()
+    if level >= LEVEL_CATALOGUE
+]
 sys.exit(run(TESTS))

@@ -67,7 +67,7 @@ def piece(generation, broker, queue, offset):
 class Cluster:
     """Groups are named by one letter. `of` has further settings for single groups."""
 
-    def __init__(self, root, names="ab", replicas=1, of=None, key=None, running=None, program=brokers.PROGRAM, **settings):
+    def __init__(self, root, names="ab", replicas=1, of=None, key=None, running=None, program=None, **settings):
         self.key = key
         self.start_nameserver(root)
         self.groups = {}
@@ -77,7 +77,9 @@ class Cluster:
             self.groups[name] = Group(os.path.join(root, name), replicas, port=19500 + 100 * i, peer_port=32500 + 10 * i, **own)
             for replica in self.groups[name].replicas:
                 replica.log = os.path.join(root, f"{name}{replica.number}.log")
-                replica.key, replica.program = key, program
+                replica.key = key
+                if program:
+                    replica.program = program
                 if name in (running or names):
                     replica.start()
         self.wait()

@@ -21,7 +21,8 @@ END, COMMIT, PREPARED = 37, 8, 4
 
 @contextlib.contextmanager
 def programs_of(version):
-    with mock.patch.object(Replica, "program", str(version.bin / "mqbroker")), mock.patch.dict(os.environ, BIN=str(version.bin)):
+    folders = {"BIN": str(version.bin), "DEPLOY": str(version.tree / "deploy")}
+    with mock.patch.object(Replica, "program", str(version.bin / "mqbroker")), mock.patch.dict(os.environ, folders):
         yield
 
 
@@ -147,3 +148,4 @@ def moved_static_topic(root):
 
 
 FEATURES = archive, standby, promotion, moved_static_topic
+GOES_BACK = archive
