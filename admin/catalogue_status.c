@@ -42,6 +42,11 @@ static int copy_pages(struct site site, const struct route_broker *b, struct jw 
         int rc = site_group_json(site, b, &q, &page, err);
         if (rc != 0)
             return rc;
+        if (!json_get(json_root(page), "differences")) {
+            json_free(page);
+            return err_set(err, ERR_MALFORMED, "the answer of broker group %s lacks \"differences\"",
+                           b->name);
+        }
         for (const struct json *row = site_first(page, "differences"); row; row = row->next)
             jw_node(w, row);
         hidden += (uint32_t)json_get_i64(json_root(page), "hidden", 0);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "admin/doctor/doctor_cluster.h"
+#include "admin/doctor/doctor_coverage.h"
 #include "admin/doctor/doctor_scaling.h"
 #include "admin/doctor/doctor_sites.h"
 #include "admin/doctor/doctor_topics.h"
@@ -18,7 +19,6 @@
 #define CERTIFICATE_CRITICAL_DAYS 7
 #define DISK_LIMIT_PERCENT        85 /* of a broker that does not tell its setting */
 #define DISK_MARGIN_PERCENT       10
-#define SKEW_MS                   1000
 #define ARCHIVE_BEHIND_MS         60000
 #define ARCHIVE_FAILURE_MS        300000
 #define DELETIONS_SHOWN           3u
@@ -69,37 +69,6 @@ static bool is_loopback(const char *address)
     return addr_split(str_of(address), host, sizeof host, &port) == 0 && addr_is_loopback(host);
 }
 
-static struct doctor_place place_of(struct str broker, struct str replica, const char *address)
-{
-    struct doctor_place place = {0};
-    (void)str_copy(broker, place.broker, sizeof place.broker);
-    (void)str_copy(replica, place.replica, sizeof place.replica);
-    (void)str_copy(str_of(address), place.address, sizeof place.address);
-    return place;
-}
-
-/* A follower is registered under its number plus one. The leader has 0, so only it can tell its name. */
-static struct doctor_place replica_place(const struct group_facts *g, uint32_t i)
-{
-    char id[24] = "";
-    if (g->route.replicas[i].id > 0)
-        snprintf(id, sizeof id, "n%lld", (long long)g->route.replicas[i].id - 1);
-    struct str name = id[0] != '\0' ? str_of(id) : json_get_str(root_of(g->replicas[i].status), "self");
-    return place_of(str_of(g->route.name), name, g->replicas[i].address);
-}
-
-/* The status of the replica that serves in the highest term, or NULL. */
-static const struct json *leader_of(const struct group_facts *g)
-{
-    const struct json *leader = NULL;
-    for (uint32_t i = 0; i < g->route.replica_count; i++) {
-        const struct json *status = root_of(g->replicas[i].status);
-        if (json_get_bool(status, "serving", false) && number_in(status, "term") >= number_in(leader, "term"))
-            leader = status;
-    }
-    return leader;
-}
-
 static void add_with_text(const struct exam *e, enum doctor_check check, enum doctor_severity severity,
                           const struct doctor_place *at, const char *name, struct str text)
 {
@@ -126,7 +95,7 @@ static bool clock_offset(const struct server_facts *s, int64_t *offset_ms)
 {
     int64_t time_ms = number_in(table_of(s), "serverTime");
     *offset_ms = time_ms - s->asked_ms - s->round_trip_ms / 2;
-    return time_ms > 0 && s->round_trip_ms <= SKEW_MS;
+    return time_ms > 0 && s->round_trip_ms <= DOCTOR_SKEW_MS;
 }
 
 static int by_value(const void *a, const void *b)
@@ -156,7 +125,7 @@ static void check_clock(const struct exam *e, int64_t offset_ms, int64_t round_t
                         enum doctor_check check, const struct doctor_place *at)
 {
     int64_t skew_ms = offset_ms - e->median_offset_ms;
-    if (llabs(skew_ms) <= SKEW_MS + round_trip_ms / 2)
+    if (llabs(skew_ms) <= DOCTOR_SKEW_MS + round_trip_ms / 2)
         return;
     char seconds[32];
     snprintf(seconds, sizeof seconds, "%+.1f", (double)skew_ms / 1000);
@@ -200,9 +169,12 @@ static void check_process(const struct exam *e, const struct server_facts *s, co
 {
     int64_t offset_ms;
     if (s->contact == CONTACT_DENIED)
-        add_with_cause(e, CHECK_DENIED, DOCTOR_WARNING, at, s);
+        add_with_cause(e, CHECK_DENIED, DOCTOR_CRITICAL, at, s);
     if (clock_offset(s, &offset_ms))
         check_clock(e, offset_ms, s->round_trip_ms, CHECK_CLOCK_SKEW, at);
+    else if (s->info && s->round_trip_ms > DOCTOR_SKEW_MS) /* A wrong clock would be a warning too. */
+        add_with_text(e, CHECK_NOT_CHECKED, DOCTOR_WARNING, at, "cause",
+                      STR("the server answers too slowly for its clock to be compared"));
     check_descriptors(e, table_of(s), at);
     check_certificates(e, table_of(s), at);
 }
@@ -218,18 +190,18 @@ static bool is_broker(const struct server_facts *s)
     return false;
 }
 
-static void check_nameserver(const struct exam *e, const struct server_facts *s, bool any_answers)
+static void check_nameserver(const struct exam *e, const struct server_facts *s)
 {
-    struct doctor_place at = place_of(STR(""), STR(""), s->address);
+    struct doctor_place at = doctor_place_of(STR(""), STR(""), s->address);
     if (s->contact == CONTACT_UNREACHABLE)
-        add_with_cause(e, CHECK_NAMESERVER_DOWN, any_answers ? DOCTOR_WARNING : DOCTOR_CRITICAL, &at, s);
+        add_with_cause(e, CHECK_NAMESERVER_DOWN, DOCTOR_CRITICAL, &at, s);
     add_if(e, s->contact == CONTACT_ANSWERED && !table_of(s) && !is_broker(s), CHECK_OTHER_SOFTWARE,
            DOCTOR_NOTE, &at);
     add_if(e, json_get_bool(table_of(s), "openAccess", false), CHECK_OPEN_ACCESS, DOCTOR_CRITICAL, &at);
     check_process(e, s, &at);
     for (uint32_t i = 0; s->known && i < e->facts->group_count; i++) {
         const char *name = e->facts->groups[i].route.name;
-        at = place_of(str_of(name), STR(""), s->address);
+        at = doctor_place_of(str_of(name), STR(""), s->address);
         add_if(e, !route_find(s->known, name), CHECK_NOT_REGISTERED, DOCTOR_WARNING, &at);
     }
 }
@@ -241,14 +213,11 @@ static void check_nameservers(const struct exam *e)
     for (uint32_t i = 0; i < facts->nameserver_count; i++)
         any_answers = any_answers || facts->nameservers[i].known;
     for (uint32_t i = 0; i < facts->nameserver_count; i++)
-        check_nameserver(e, &facts->nameservers[i], any_answers);
-    const struct json *absent = facts->absent ? json_root(facts->absent)->first : NULL;
-    add_if(e, any_answers && !absent && facts->group_count == 0, CHECK_NO_BROKERS, DOCTOR_CRITICAL,
-           &(struct doctor_place){0});
-    for (; absent; absent = absent->next) {
-        struct doctor_place at = place_of(json_get_str(absent, "brokerName"), STR(""), "");
-        doctor_report_add(e->report, CHECK_GROUP_DOWN, DOCTOR_CRITICAL, &at);
-    }
+        check_nameserver(e, &facts->nameservers[i]);
+    add_if(e, any_answers && facts->absent_count == 0 && facts->group_count == 0, CHECK_NO_BROKERS,
+           DOCTOR_CRITICAL, &(struct doctor_place){0});
+    for (uint32_t i = 0; i < facts->absent_count; i++)
+        doctor_report_add(e->report, CHECK_GROUP_DOWN, DOCTOR_CRITICAL, &facts->absent[i]);
 }
 
 /* ---- one replica ---- */
@@ -334,18 +303,17 @@ static void check_archive(const struct exam *e, const struct json *table, const 
 static void check_unreachable(const struct exam *e, const struct group_facts *g, uint32_t i,
                               const struct doctor_place *at)
 {
-    const struct json *leader = leader_of(g);
+    const struct json *leader = doctor_leader_of(g);
     if (leader && at->replica[0] != '\0' && quorum_health(leader, str_of(at->replica)) == REPLICA_UNREACHABLE)
         return;
-    add_with_cause(e, CHECK_ADDRESS_UNREACHABLE, leader ? DOCTOR_WARNING : DOCTOR_CRITICAL, at,
-                   &g->replicas[i]);
+    add_with_cause(e, CHECK_ADDRESS_UNREACHABLE, DOCTOR_CRITICAL, at, &g->replicas[i]);
 }
 
 static void check_replica(const struct exam *e, const struct group_facts *g, uint32_t i)
 {
     const struct server_facts *s = &g->replicas[i];
     const struct json *table = table_of(s), *status = root_of(s->status);
-    struct doctor_place at = replica_place(g, i);
+    struct doctor_place at = doctor_replica_place(g, i);
     struct str self = json_get_str(status, "self"), damaged = json_get_str(status, "damaged");
     if (s->contact == CONTACT_UNREACHABLE)
         check_unreachable(e, g, i, &at);
@@ -359,10 +327,10 @@ static void check_replica(const struct exam *e, const struct group_facts *g, uin
     if (damaged.len > 0)
         add_with_text(e, CHECK_DAMAGED, DOCTOR_CRITICAL, &at, "cause", damaged);
     /* With a leader, doctor_sites_check reports it. */
-    add_if(e, !leader_of(g) && json_get_bool(status, "superseded", false), CHECK_SUPERSEDED, DOCTOR_CRITICAL,
-           &at);
+    add_if(e, !doctor_leader_of(g) && json_get_bool(status, "superseded", false), CHECK_SUPERSEDED,
+           DOCTOR_CRITICAL, &at);
     add_if(e, json_get_bool(table, "auditFailing", false), CHECK_AUDIT_FAILING, DOCTOR_CRITICAL, &at);
-    if (status && status == leader_of(g) && is_recent(e, table, "historyChangedTime", DAY_MS))
+    if (status && status == doctor_leader_of(g) && is_recent(e, table, "historyChangedTime", DAY_MS))
         doctor_set_number(doctor_report_add(e->report, CHECK_HISTORY_CHANGED, DOCTOR_WARNING, &at), "n",
                           number_in(table, "pullsSentBack"));
     check_disk(e, table, &at);
@@ -386,7 +354,7 @@ static void check_members(const struct exam *e, const struct group_facts *g, con
 {
     for (const struct json *m = json_first(leader, "members"); m; m = m->next) {
         struct str id = json_get_str(m, "id");
-        struct doctor_place at = place_of(str_of(g->route.name), id, "");
+        struct doctor_place at = doctor_place_of(str_of(g->route.name), id, "");
         add_if(e, json_get_bool(m, "draining", false), CHECK_REPLICA_DRAINED, DOCTOR_WARNING, &at);
         if (quorum_is_standby(m))
             continue;
@@ -439,7 +407,7 @@ static void check_loopback(const struct exam *e, const struct group_facts *g)
     const char *address = g->route.group_address;
     for (uint32_t i = 0; i < g->route.replica_count && !is_loopback(address); i++)
         address = g->replicas[i].address;
-    struct doctor_place at = place_of(str_of(g->route.name), STR(""), address);
+    struct doctor_place at = doctor_place_of(str_of(g->route.name), STR(""), address);
     add_if(e, is_loopback(address), CHECK_LOOPBACK_ADDRESS, severity, &at);
 }
 
@@ -447,7 +415,7 @@ static void check_loopback(const struct exam *e, const struct group_facts *g)
 static void check_group_address(const struct exam *e, const struct group_facts *g, const struct json *leader)
 {
     const struct server_facts *s = &g->group_address;
-    struct doctor_place at = place_of(str_of(g->route.name), STR(""), s->address);
+    struct doctor_place at = doctor_place_of(str_of(g->route.name), STR(""), s->address);
     if (s->address[0] == '\0')
         add_if(e, route_leader(&g->route) >= 0 && quorum_count(leader, STR("")).voters > 1,
                CHECK_NO_GROUP_ADDRESS, DOCTOR_WARNING, &at);
@@ -498,8 +466,8 @@ static bool replicas_differ(const struct group_facts *g, const char *key)
 
 static void check_group(const struct exam *e, const struct group_facts *g)
 {
-    const struct json *leader = leader_of(g);
-    struct doctor_place at = place_of(str_of(g->route.name), STR(""), "");
+    const struct json *leader = doctor_leader_of(g);
+    struct doctor_place at = doctor_place_of(str_of(g->route.name), STR(""), "");
     if (leader) {
         check_quorum(e, leader, &at);
         check_members(e, g, leader);
@@ -532,5 +500,6 @@ struct doctor_report doctor_examine(const struct doctor_facts *facts, int64_t ba
     doctor_scaling_check(facts, &report);
     doctor_cluster_check(facts, &report);
     check_clock(&e, 0, 0, CHECK_OWN_CLOCK_SKEW, &(struct doctor_place){0});
+    doctor_coverage_check(facts, &report);
     return report;
 }

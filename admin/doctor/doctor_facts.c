@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "admin/absent.h"
 #include "admin/catalogue_status.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -11,8 +10,59 @@
 
 #define ANSWER_MS      3000u /* servers are asked one after the other */
 #define REGISTERING_MS 1500u /* A new leader has so long to register its topics. */
+#define CLOCK_ATTEMPTS 2u    /* One slow answer does not yet leave a clock unchecked. */
+#define GROUPS_KEY     "brokerAddrTable"
 #define PAUSE_MS       100u
 #define REFRESHING_MS  3000u /* After this time, no further group is asked to try its members again. */
+
+static const struct json *status_of(const struct server_facts *s)
+{
+    return s->status ? json_root(s->status) : NULL;
+}
+
+/* A follower is registered under its number plus one. The leader has 0, so only it can tell its name. */
+struct doctor_place doctor_replica_place(const struct group_facts *g, uint32_t i)
+{
+    char id[24] = "";
+    if (g->route.replicas[i].id > 0)
+        snprintf(id, sizeof id, "n%lld", (long long)g->route.replicas[i].id - 1);
+    struct str name = id[0] != '\0' ? str_of(id) : json_get_str(status_of(&g->replicas[i]), "self");
+    return doctor_place_of(str_of(g->route.name), name, g->replicas[i].address);
+}
+
+const struct json *doctor_leader_of(const struct group_facts *g)
+{
+    const struct json *leader = NULL;
+    for (uint32_t i = 0; i < g->route.replica_count; i++) {
+        const struct json *status = status_of(&g->replicas[i]);
+        if (json_get_bool(status, "serving", false) &&
+            json_get_i64(status, "term", 0) >= json_get_i64(leader, "term", 0))
+            leader = status;
+    }
+    return leader;
+}
+
+/* Every request that fails ends here or in its server's `contact`. `subject` says what was asked for. */
+static struct failed_request *record_failure(struct doctor_facts *facts, const char *group,
+                                             const char *address, const char *subject, const struct err *err)
+{
+    facts->failures = mem_resize(facts->failures, facts->failure_count + 1, sizeof *facts->failures);
+    struct failed_request *failure = &facts->failures[facts->failure_count++];
+    failure->place = doctor_place_of(str_of(group), STR(""), address);
+    err_set(&failure->cause, err->code, "cannot read %s: %s", subject, err->text);
+    failure->severity = DOCTOR_CRITICAL;
+    return failure;
+}
+
+/* An answer without its main member would pass every check. It is freed, and becomes an error. */
+static int require_member(struct json_doc **doc, const char *key, struct err *err)
+{
+    if (json_get(json_root(*doc), key))
+        return 0;
+    json_free(*doc);
+    *doc = NULL;
+    return err_set(err, ERR_MALFORMED, "the answer lacks \"%s\"", key);
+}
 
 /* Returns true with an answer to release. A server that does not know the request has answered all the same. */
 static bool ask_server(struct site site, struct server_facts *s, int32_t code, struct answer *answer)
@@ -28,31 +78,57 @@ static bool ask_server(struct site site, struct server_facts *s, int32_t code, s
     return rc == 0;
 }
 
-static struct json_doc *ask_json(struct site site, struct server_facts *s, int32_t code)
+/* RocketMQ's nameservers, and ours of early releases, ignore VITALS_FIELD and send their settings. */
+static bool is_properties(struct str body)
+{
+    return body.len > 0 && body.p[0] != '{' && memchr(body.p, '=', body.len);
+}
+
+static struct json_doc *ask_json(struct site site, struct server_facts *s, int32_t code, const char *key)
 {
     struct answer answer;
-    struct json_doc *doc;
-    struct err err;
     if (s->contact != CONTACT_ANSWERED || !ask_server(site, s, code, &answer))
         return NULL;
-    return site_parse(&answer, &doc, &err) == 0 ? doc : NULL;
+    if (code == GET_NAMESRV_CONFIG && is_properties(answer_body(&answer))) {
+        answer_release(&answer);
+        return NULL;
+    }
+    struct json_doc *doc;
+    struct err err;
+    if (site_parse(&answer, &doc, &err) == 0 && require_member(&doc, key, &err) == 0)
+        return doc;
+    s->contact = CONTACT_MALFORMED;
+    err_set(&s->cause, ERR_MALFORMED, "cannot read the answer to request %d: %s", code, err.text);
+    return NULL;
 }
 
 /* The connection is open by now, so the round trip bounds the error of the server's clock. */
 static void ask_info(struct site site, struct server_facts *s, int32_t code)
 {
-    uint64_t begun_ms = clock_mono_ms();
-    s->asked_ms = (int64_t)clock_wall_ms();
-    s->info = ask_json(site, s, code);
-    s->round_trip_ms = (int64_t)(clock_mono_ms() - begun_ms);
+    for (uint32_t attempt = 0; attempt < CLOCK_ATTEMPTS; attempt++) {
+        uint64_t begun_ms = clock_mono_ms();
+        s->asked_ms = (int64_t)clock_wall_ms();
+        json_free(s->info);
+        s->info = ask_json(site, s, code, "table");
+        s->round_trip_ms = (int64_t)(clock_mono_ms() - begun_ms);
+        if (!s->info || s->round_trip_ms <= DOCTOR_SKEW_MS)
+            return;
+    }
 }
 
 static void ask_nameserver(struct site site, struct server_facts *s)
 {
     struct answer answer;
-    if (!ask_server(site, s, GET_BROKER_CLUSTER_INFO, &answer))
+    if (!ask_server(site, s, GET_BROKER_CLUSTER_INFO, &answer)) {
+        if (s->contact == CONTACT_ANSWERED) /* It does not know the request, so it is no nameserver. */
+            s->contact = CONTACT_UNREACHABLE;
         return;
-    if (route_parse(answer_body(&answer), &s->known, &s->cause) != 0) {
+    }
+    struct str body = answer_body(&answer);
+    int rc = memmem(body.p, body.len, GROUPS_KEY, strlen(GROUPS_KEY))
+                 ? route_parse(body, &s->known, &s->cause)
+                 : err_set(&s->cause, ERR_MALFORMED, "the answer lacks \"" GROUPS_KEY "\"");
+    if (rc != 0) {
         s->known = NULL;
         s->contact = CONTACT_UNREACHABLE;
     }
@@ -68,14 +144,14 @@ static void ask_group(struct site site, struct group_facts *g)
     for (uint32_t i = 0; i < g->route.replica_count; i++) {
         struct server_facts *s = &g->replicas[i];
         snprintf(s->address, sizeof s->address, "%s", g->route.replicas[i].address);
-        s->status = ask_json(site, s, RAFT_STATUS);
+        s->status = ask_json(site, s, RAFT_STATUS, "self");
         ask_info(site, s, GET_BROKER_RUNTIME_INFO);
         asker_close(site.asker, s->address);
     }
     struct server_facts *s = &g->group_address;
     snprintf(s->address, sizeof s->address, "%s", g->route.group_address);
     if (s->address[0] != '\0') {
-        s->status = ask_json(site, s, RAFT_STATUS);
+        s->status = ask_json(site, s, RAFT_STATUS, "self");
         asker_close(site.asker, s->address);
     }
 }
@@ -102,13 +178,47 @@ static bool names_absent_topics(const struct doctor_facts *facts)
     return false;
 }
 
-static struct json_doc *ask_topics(struct site site)
+static void ask_topics(struct site site, struct doctor_facts *facts)
 {
     struct remoting_out q;
-    struct json_doc *doc;
-    struct err ignored; /* Without the list, that check is left out. */
+    struct err err;
     remoting_request(&q, REMOTING_JSON, GET_ALL_TOPIC_LIST_FROM_NAMESERVER, 0, false);
-    return site_namesrv_json(site, &q, &doc, &ignored) == 0 ? doc : NULL;
+    if (site_namesrv_json(site, &q, &facts->topics, &err) != 0 ||
+        require_member(&facts->topics, "topicList", &err) != 0)
+        record_failure(facts, "", "", "the list of topics", &err)->severity = DOCTOR_WARNING;
+}
+
+static void add_absent(struct doctor_facts *facts, const struct route *registered, struct str name)
+{
+    struct doctor_place place = doctor_place_of(name, STR(""), "");
+    for (uint32_t i = 0; i < facts->absent_count; i++)
+        if (strcmp(facts->absent[i].broker, place.broker) == 0)
+            return;
+    if (route_find(registered, place.broker))
+        return;
+    facts->absent = mem_resize(facts->absent, facts->absent_count + 1, sizeof place);
+    facts->absent[facts->absent_count++] = place;
+}
+
+/* Each nameserver is asked, because one that has just started may not know what another misses. */
+static void ask_absent(struct site site, const struct server_facts *s, const struct route *registered,
+                       const char *cluster, struct doctor_facts *facts)
+{
+    struct remoting_out q;
+    struct json_doc *list;
+    struct err err;
+    remoting_request(&q, REMOTING_JSON, ABSENT_BROKERS, 0, false);
+    remoting_put_str(&q, "cluster", str_of(cluster ? cluster : ""));
+    int rc = site_address_json(site, s->address, &q, &list, &err);
+    if (rc == 0 && json_root(list)->type != JSON_ARRAY)
+        rc = err_set(&err, ERR_MALFORMED, "the answer is no list");
+    for (const struct json *g = rc == 0 ? json_root(list)->first : NULL; g; g = g->next)
+        add_absent(facts, registered, json_get_str(g, "brokerName"));
+    json_free(list);
+    /* RocketMQ 4 does not answer a request that it does not know. */
+    bool is_unknown = rc == ERR_UNSUPPORTED || (rc == ERR_TIMEOUT && !s->info);
+    if (rc != 0 && !is_unknown && s->contact == CONTACT_ANSWERED)
+        record_failure(facts, "", s->address, "the groups that are down", &err);
 }
 
 static bool has_leader(const struct group_facts *g)
@@ -119,39 +229,52 @@ static bool has_leader(const struct group_facts *g)
     return false;
 }
 
-static void ask_layout(struct site site, const struct route *groups, struct str topic,
-                       struct doctor_facts *facts)
+static int ask_layout(struct site site, const struct route *groups, struct str topic,
+                      struct doctor_facts *facts, struct err *err)
 {
     char name[SITE_TOPIC_MAX];
     struct static_layout layout;
-    struct err ignored; /* Other checks report a group that does not answer. */
     for (uint32_t i = 0; i < facts->layout_count; i++)
         if (str_is(topic, facts->layouts[i].mapping.topic))
-            return;
+            return 0;
     str_copy(topic, name, sizeof name);
-    if (static_layout_load(site, groups, name, &layout, &ignored) != 0) {
+    int rc = static_layout_load(site, groups, name, &layout, err);
+    if (rc != 0) {
         static_layout_release(&layout);
-        return;
+        return err_set(err, rc, "%s: %s", name, err->text);
     }
     facts->layouts = mem_resize(facts->layouts, facts->layout_count + 1, sizeof layout);
     facts->layouts[facts->layout_count++] = layout;
+    return 0;
+}
+
+static bool ask_inventory(struct site site, struct group_facts *g, struct doctor_facts *facts)
+{
+    struct err err;
+    if (inventory_load(site, &g->route, INVENTORY_STATIC, &g->inventory, &err) == 0)
+        return true;
+    record_failure(facts, g->route.name, "", "the static topics and the retirement", &err);
+    return false;
 }
 
 /* Groups without a leader would let each question wait, so they are taken out of `all`. */
 static void ask_static_topics(struct site site, struct route *all, struct doctor_facts *facts)
 {
     for (struct group_facts *g = facts->groups; g < facts->groups + facts->group_count; g++) {
-        struct err ignored;
-        if (has_leader(g) && inventory_load(site, &g->route, INVENTORY_STATIC, &g->inventory, &ignored) == 0)
+        if (has_leader(g) && ask_inventory(site, g, facts))
             continue;
         size_t place = (size_t)(route_find(all, g->route.name) - all->brokers);
         memmove(&all->brokers[place], &all->brokers[place + 1],
                 (--all->broker_count - place) * sizeof all->brokers[0]);
     }
+    struct err err;
+    bool has_failed = false;
     for (const struct group_facts *g = facts->groups; g < facts->groups + facts->group_count; g++)
         for (const struct json *t = json_first(g->inventory.status, "topics"); t; t = t->next)
             if (json_get_bool(t, "static", false))
-                ask_layout(site, all, t->key, facts);
+                has_failed |= ask_layout(site, all, t->key, facts, &err) != 0;
+    if (has_failed) /* One cause may concern thousands of topics, so only the last is named. */
+        record_failure(facts, "", "", "a static topic", &err);
 }
 
 bool doctor_facts_lack_routes(const struct server_facts *nameserver, const struct group_facts *g)
@@ -167,17 +290,19 @@ bool doctor_facts_lack_routes(const struct server_facts *nameserver, const struc
 }
 
 /* Returns true if the nameserver lacks the routes of some group. */
-static bool ask_routed(struct site site, struct server_facts *s, const struct doctor_facts *facts)
+static bool ask_routed(struct site site, struct server_facts *s, struct doctor_facts *facts)
 {
     struct addresses only = {.count = 1};
-    struct err ignored; /* Other checks report a nameserver that does not answer. */
+    struct err err;
     memcpy(only.at[0], s->address, sizeof s->address);
     free(s->routed);
-    int rc = ask_route(site.asker, &only, WITNESS_TOPIC, &s->routed, &ignored);
+    int rc = ask_route(site.asker, &only, WITNESS_TOPIC, &s->routed, &err);
     /* A nameserver without any topic answers that it is not ready. */
-    bool has_none = rc == ERR_NO_ROUTE || (rc == ERR_IO && !asker_was_denied(site.asker));
+    bool has_none = rc == ERR_NO_ROUTE || (rc == ERR_IO && strstr(err.text, "not ready"));
     if (rc != 0)
         s->routed = has_none ? mem_new(1, sizeof *s->routed) : NULL;
+    if (!s->routed && s->contact == CONTACT_ANSWERED)
+        record_failure(facts, "", s->address, "the routes", &err);
     for (uint32_t i = 0; i < facts->group_count; i++)
         if (doctor_facts_lack_routes(s, &facts->groups[i]))
             return true;
@@ -209,23 +334,32 @@ static bool is_compared(const struct doctor_facts *facts, const char *name)
     return false;
 }
 
+static int load_catalogue(struct site site, struct group_facts *g, bool refreshes, struct err *err)
+{
+    struct json_doc *status;
+    int rc = catalogue_status_load(site, &g->route, refreshes, &status, err);
+    rc = rc != 0 ? rc : require_member(&status, "groups", err);
+    if (rc == 0) {
+        json_free(g->catalogue);
+        g->catalogue = status;
+    }
+    return rc;
+}
+
 /* A change or a start may be a moment old, so a group fetches from the others before its bad news is believed. */
-static void ask_catalogue(struct site site, const struct doctor_facts *facts, struct group_facts *g,
-                          bool has_time)
+static void ask_catalogue(struct site site, struct doctor_facts *facts, struct group_facts *g, bool has_time)
 {
     struct err err;
-    struct json_doc *fresh = NULL;
     asker_wait_for(site.asker, ANSWER_MS);
-    g->lacks_catalogue =
-        catalogue_status_load(site, &g->route, false, &g->catalogue, &err) == ERR_UNSUPPORTED;
+    int rc = load_catalogue(site, g, false, &err);
+    g->lacks_catalogue = rc == ERR_UNSUPPORTED;
     bool is_member = catalogue_status_has_member(g->catalogue, g->route.name);
     bool compares = is_member && !is_compared(facts, g->route.name);
     bool may_meet_others = g->catalogue && !is_member && facts->group_count > 1;
-    if ((compares || (has_time && (may_meet_others || !are_all_current(g->catalogue)))) &&
-        catalogue_status_load(site, &g->route, true, &fresh, &err) == 0) {
-        json_free(g->catalogue);
-        g->catalogue = fresh;
-    }
+    if (compares || (has_time && (may_meet_others || !are_all_current(g->catalogue))))
+        rc = load_catalogue(site, g, true, &err);
+    if (rc != 0 && !g->lacks_catalogue)
+        record_failure(facts, g->route.name, "", "the members of the cluster", &err);
     if (compares && catalogue_differences_load(site, &g->route, &g->differences, &err) != 0)
         g->comparison_error = err;
 }
@@ -259,15 +393,15 @@ int doctor_facts_collect(struct site site, const char *cluster, struct doctor_fa
         all = route_join(all, route_copy(s->known));
         memcpy(answering->at[answering->count++], s->address, sizeof s->address);
     }
-    struct err ignored; /* a list that cannot be read is like none, which RocketMQ's nameservers give */
-    if (absent_list((struct site){site.asker, answering}, cluster, NULL, &facts->absent, &ignored) != 0)
-        facts->absent = NULL;
+    for (uint32_t i = 0; i < facts->nameserver_count; i++)
+        if (facts->nameservers[i].known)
+            ask_absent(site, &facts->nameservers[i], all, cluster, facts);
     if (all) {
         ask_groups(site, all, cluster, facts);
         ask_static_topics(site, all, facts);
     }
     if (names_absent_topics(facts))
-        facts->topics = ask_topics((struct site){site.asker, answering});
+        ask_topics((struct site){site.asker, answering}, facts);
     ask_routes(site, facts);
     ask_catalogues(site, facts);
     asker_wait_for(site.asker, ASK_TIMEOUT_MS);
@@ -300,7 +434,8 @@ void doctor_facts_release(struct doctor_facts *facts)
     for (uint32_t i = 0; i < facts->layout_count; i++)
         static_layout_release(&facts->layouts[i]);
     free(facts->layouts);
-    json_free(facts->absent);
+    free(facts->absent);
+    free(facts->failures);
     json_free(facts->topics);
     free(facts->nameservers);
     free(facts->groups);

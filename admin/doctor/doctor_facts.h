@@ -5,10 +5,14 @@
 #ifndef CLIENT_ADMIN_DOCTOR_FACTS_H
 #define CLIENT_ADMIN_DOCTOR_FACTS_H
 
+#include "admin/doctor/doctor_report.h"
 #include "admin/scaling/inventory.h"
 #include "admin/static_layout.h"
 
-enum contact { CONTACT_ANSWERED, CONTACT_UNREACHABLE, CONTACT_DENIED };
+#define DOCTOR_SKEW_MS \
+    1000 /* Limits how far a clock may be off, and so the round trip that can measure it. */
+
+enum contact { CONTACT_ANSWERED, CONTACT_UNREACHABLE, CONTACT_DENIED, CONTACT_MALFORMED };
 
 struct server_facts {
     char address[ADDRESSES_TEXT_MAX];
@@ -33,6 +37,13 @@ struct group_facts {
     bool lacks_catalogue;                             /* Its release does not know these requests. */
 };
 
+/* A request that got no usable answer, other than those whose failure is a server's `contact`. */
+struct failed_request {
+    struct doctor_place place;
+    struct err cause;
+    enum doctor_severity severity; /* of the worst fault that the answer could have shown */
+};
+
 struct doctor_facts {
     int64_t now_ms; /* our wall clock */
     uint32_t nameserver_count, group_count;
@@ -40,7 +51,9 @@ struct doctor_facts {
     struct group_facts *groups;
     struct static_layout *layouts; /* of the static topics, by what the groups with a leader say */
     uint32_t layout_count;
-    struct json_doc *absent; /* absent.h, or NULL */
+    struct doctor_place *absent; /* the groups that some nameserver misses and none has; see absent.h */
+    struct failed_request *failures;
+    uint32_t absent_count, failure_count;
     struct json_doc
         *topics; /* {"topicList": ...} of a nameserver; NULL unless a leader names absent topics */
 };
@@ -52,5 +65,9 @@ int doctor_facts_collect(struct site site, const char *cluster, struct doctor_fa
 void doctor_facts_release(struct doctor_facts *facts);
 /* Returns true if the nameserver knows the group, which has a leader, but sends no client to that leader. Pure. */
 bool doctor_facts_lack_routes(const struct server_facts *nameserver, const struct group_facts *g);
+/* Returns the status of the replica that serves in the highest term, or NULL. Pure. */
+const struct json *doctor_leader_of(const struct group_facts *g);
+/* Returns the group, name and address of g->replicas[i]. A leader that has not answered has no name. Pure. */
+struct doctor_place doctor_replica_place(const struct group_facts *g, uint32_t i);
 
 #endif

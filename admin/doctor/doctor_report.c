@@ -52,6 +52,9 @@ static const struct {
     [CHECK_NOT_COMPARED] = {"notCompared",
         "The settings of the broker groups could not be compared: {cause}",
         "Run mqadmin doctor again when this group has a leader."},
+    [CHECK_NOT_CHECKED] = {"notChecked",
+        "Some checks could not be made, so a fault may be hidden: {cause}",
+        "Correct that cause, and run mqadmin doctor again with all nameservers."},
     [CHECK_DENIED] = {"denied",
         "The server refuses the request, so it was not checked: {cause}",
         "Use the cluster's TLS settings, and the key of a user who has Get on the cluster."},
@@ -253,6 +256,15 @@ static const struct {
 
 /* ---- the list ---- */
 
+struct doctor_place doctor_place_of(struct str broker, struct str replica, const char *address)
+{
+    struct doctor_place place = {0};
+    (void)str_copy(broker, place.broker, sizeof place.broker);
+    (void)str_copy(replica, place.replica, sizeof place.replica);
+    (void)str_copy(str_of(address), place.address, sizeof place.address);
+    return place;
+}
+
 struct doctor_finding *doctor_report_add(struct doctor_report *r, enum doctor_check check,
                                          enum doctor_severity severity, const struct doctor_place *place)
 {
@@ -282,6 +294,15 @@ void doctor_set_number(struct doctor_finding *f, const char *name, int64_t numbe
     char text[24];
     snprintf(text, sizeof text, "%" PRId64, number);
     doctor_set_text(f, name, str_of(text));
+}
+
+void doctor_report_make_critical(struct doctor_report *r, uint32_t index)
+{
+    struct doctor_finding raised = r->findings[index];
+    raised.severity = DOCTOR_CRITICAL;
+    for (; index > 0 && r->findings[index - 1].severity < DOCTOR_CRITICAL; index--)
+        r->findings[index] = r->findings[index - 1];
+    r->findings[index] = raised;
 }
 
 void doctor_report_drop(struct doctor_report *r, enum doctor_check check)

@@ -26,6 +26,7 @@ enum doctor_check {
     CHECK_USER_DISABLED,
     CHECK_MORE_DIFFERENCES,
     CHECK_NOT_COMPARED,
+    CHECK_NOT_CHECKED,
     CHECK_DENIED,
     CHECK_OLD_RELEASE,
     CHECK_OTHER_SOFTWARE,
@@ -118,11 +119,15 @@ struct doctor_report {
     struct doctor_finding *findings; /* the most severe first */
 };
 
+/* A part that is too long is left empty. */
+struct doctor_place doctor_place_of(struct str broker, struct str replica, const char *address);
 /* The finding is lent until the next one is added. */
 struct doctor_finding *doctor_report_add(struct doctor_report *r, enum doctor_check check,
                                          enum doctor_severity severity, const struct doctor_place *place);
 void doctor_set_text(struct doctor_finding *f, const char *name, struct str text);
 void doctor_set_number(struct doctor_finding *f, const char *name, int64_t number);
+/* Raises the finding at `index`, which may move it and others. */
+void doctor_report_make_critical(struct doctor_report *r, uint32_t index);
 void doctor_report_drop(struct doctor_report *r, enum doctor_check check);
 uint32_t doctor_report_count(const struct doctor_report *r, enum doctor_severity severity);
 

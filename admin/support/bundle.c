@@ -170,10 +170,8 @@ static void put_servers(const struct bundle *b, const struct doctor_facts *facts
             write_server(b, (struct server){"mqnamesrv", "", "", s->address}, s, GET_NAMESRV_CONFIG);
     for (uint32_t i = 0; i < facts->group_count; i++)
         write_group(b, &facts->groups[i]);
-    char name[ROUTE_NAME_MAX];
-    for (const struct json *g = facts->absent ? json_root(facts->absent)->first : NULL; g; g = g->next)
-        if (str_copy(json_get_str(g, "brokerName"), name, sizeof name))
-            write_unregistered(b, name, "");
+    for (uint32_t i = 0; i < facts->absent_count; i++)
+        write_unregistered(b, facts->absent[i].broker, "");
     jw_end_array(b->w);
 }
 

@@ -1198,6 +1198,8 @@ export default {
         'Run mqadmin doctor and equalizeGroups as a Super user. Without --yes, the latter only lists them.',
     'seen.notCompared': 'The settings of the broker groups could not be compared: {cause}',
     'fix.notCompared': 'Run mqadmin doctor again when this group has a leader.',
+    'seen.notChecked': 'Some checks could not be made, so a fault may be hidden: {cause}',
+    'fix.notChecked': 'Correct that cause, and run mqadmin doctor again with all nameservers.',
     'seen.denied': 'The server refuses the request, so it was not checked: {cause}',
     'fix.denied': 'Use the cluster’s TLS settings, and the key of a user who has Get on the cluster.',
     'seen.oldRelease':

@@ -1164,6 +1164,8 @@ export default {
     'fix.moreDifferences': '以 Super 用户运行 mqadmin doctor 和 equalizeGroups。不带 --yes 时，后者只列出差异。',
     'seen.notCompared': '无法比较各 Broker 组的配置：{cause}',
     'fix.notCompared': '待该组有主节点后再次运行 mqadmin doctor。',
+    'seen.notChecked': '部分检查未能进行，可能有故障未被发现：{cause}',
+    'fix.notChecked': '排除该原因后，指定所有 Nameserver 再次运行 mqadmin doctor。',
     'seen.denied': '服务器拒绝了请求，因此未能检查：{cause}',
     'fix.denied': '使用集群的 TLS 设置，以及对集群有 Get 权限的用户的密钥。',
     'seen.oldRelease': '该 Broker 运行的是较早的版本，未检查其时钟、文件描述符、日志保留和备份。',

@@ -75,11 +75,12 @@ def with_tls_and_access_control(root):
     def checks(user, tls=("--tlsConfigFile", cluster.tls_file)):
         login = *tls, "--accessKeyFile", cluster.key_file(user)
         ignore = "loopbackAddress", "certificateExpires"
-        return {check for check, _ in findings(*login, namesrv=cluster.namesrv.address, ignore=ignore)[1]}
+        status, found = findings(*login, namesrv=cluster.namesrv.address, ignore=ignore)
+        return status, {check for check, _ in found}
 
-    assert checks("watcher") == {"fewVoters", "noBackup"}
-    assert checks("publisher") == {"fewVoters", "denied"}
-    assert checks("watcher", tls=()) == {"denied"}
+    assert checks("watcher") == (3, {"fewVoters", "noBackup"})
+    assert checks("publisher") == (4, {"fewVoters", "denied", "notChecked"})
+    assert checks("watcher", tls=()) == (4, {"denied"})
 
 
 def a_group_waits_on_a_missing_topic(root):

@@ -46,7 +46,7 @@ def standbys_are_shown_as_such_and_miss_no_vote(root):
 
     standby.kill()
     leader.client().put("T", bytes(10000))
-    await_findings(sites, ("warning", "standbyDown", "n3"), ("warning", "zoneLosesMessages", None))
+    await_findings(sites, ("critical", "standbyDown", "n3"), ("warning", "zoneLosesMessages", None))
     until(lambda: (r := group()["replicas"][3])["lagBytes"] > 10000 and r["lagMillis"] > 0, "the console shows the lag")
     until(lambda: ("replicaDown", "warning") in problems(), "the console misses the standby")
     assert (group()["state"], group()["replicas"][3]["role"]) == ("fine", "standby")
@@ -64,7 +64,7 @@ def doctor_leads_through_the_loss_of_a_site(root):
     sites.admin("promoteSite", "-z", "west")
     unguarded = ("warning", "zoneLosesMessages", None)
     promoted = ("warning", "historyChanged", sites.west.leader().name)
-    await_findings(sites, promoted, unguarded, *(("warning", "standbyDown", name) for name in old))
+    await_findings(sites, promoted, unguarded, *(("critical", "standbyDown", name) for name in old))
     sites.east.start()
     await_findings(sites, promoted, unguarded, *(("critical", "superseded", name) for name in old))
     for replica in sites.east.replicas:

@@ -88,6 +88,14 @@ static void begin(void)
     }
 }
 
+static void add_replica(uint32_t i)
+{
+    group->route.replicas[group->route.replica_count++].id = i + 1;
+    group->replicas[i].asked_ms = NOW;
+    set_json(&group->replicas[i].status, "{'self':'n%u','leader':'n0'}", i);
+    set_info(i, "");
+}
+
 static void end(void)
 {
     doctor_facts_release(&facts);
@@ -182,6 +190,8 @@ START_TEST(what_the_leader_says_of_its_followers)
     set_leader(",'caughtUp':false,'match':40", "");
     expect("critical noQuorumMargin 2 3;warning replicaBehind n2 60;");
     set_leader("", ",'members':[" VOTERS ",{'id':'n3','state':'learner'}]");
+    expect("critical replicaDown n3;");
+    add_replica(3);
     expect("warning replicaDown n3;");
     set_leader("", ",'members':[{'id':'n0','state':'voter'},{'id':'n1','state':'voter'}]");
     expect("warning fewVoters 2;");
@@ -193,14 +203,14 @@ END_TEST
 START_TEST(an_address_that_only_we_cannot_reach)
 {
     fail_contact(&group->replicas[2], CONTACT_UNREACHABLE);
-    expect("warning addressUnreachable n2 the cause;");
+    expect("critical addressUnreachable n2 the cause;");
     set_leader(",'connected':false", "");
-    expect("critical noQuorumMargin 2 3;warning replicaDown n2;");
+    expect("critical noQuorumMargin 2 3;critical replicaDown n2;");
     fail_contact(&group->replicas[2], CONTACT_DENIED);
     fail_contact(&group->replicas[0], CONTACT_UNREACHABLE);
-    expect("critical addressUnreachable the cause;warning denied n2 the cause;");
+    expect("critical addressUnreachable the cause;critical denied n2 the cause;");
     set_json(&group->replicas[1].status, "{'self':'n1','leader':''}");
-    expect("critical noLeader 1;critical addressUnreachable the cause;warning denied n2 the cause;");
+    expect("critical noLeader 1;critical addressUnreachable the cause;critical denied n2 the cause;");
 }
 END_TEST
 
@@ -211,7 +221,7 @@ START_TEST(addresses_that_mislead_clients)
     set_json(&group->replicas[2].status, "{'self':'n2','leader':'n0'}");
     fail_contact(&group->group_address, CONTACT_UNREACHABLE);
     expect("critical groupAddressUnreachable the cause;");
-    group->group_address.address[0] = '\0';
+    group->group_address = (struct server_facts){0};
     snprintf(group->replicas[1].address, ADDRESSES_TEXT_MAX, "[::1]:1");
     expect("warning noGroupAddress;warning loopbackAddress;");
     for (uint32_t i = 0; i < 2; i++)
@@ -248,7 +258,8 @@ START_TEST(the_majority_of_clocks_is_right)
     nameservers[0].asked_ms += 5000;
     expect("warning clockSkew +5.0;note ownClockSkew +5.0;");
     nameservers[1].round_trip_ms = 2000;
-    expect("note ownClockSkew +5.0;");
+    expect("warning notChecked the server answers too slowly for its clock to be compared;"
+           "note ownClockSkew +5.0;");
 }
 END_TEST
 
@@ -268,13 +279,13 @@ START_TEST(nameservers_and_what_they_know)
     expect("warning notRegistered;");
     fail_contact(&nameservers[1], CONTACT_UNREACHABLE);
     set_json(&nameservers[0].info, "{'table':{" VITALS ",'openAccess':'true'}}");
-    expect("critical openAccess;warning nameserverDown the cause;");
+    expect("critical openAccess;critical nameserverDown the cause;");
     set_json(&nameservers[0].info, "{}");
     facts.group_count = 0;
-    expect("critical noBrokers;warning nameserverDown the cause;note otherSoftware;");
-    set_json(&facts.absent, "[{'brokerName':'b'}]");
-    expect("critical groupDown;warning nameserverDown the cause;note otherSoftware;");
-    set_json(&facts.absent, "[]");
+    expect("critical nameserverDown the cause;critical noBrokers;note otherSoftware;");
+    facts.absent = mem_new(facts.absent_count = 1, sizeof *facts.absent);
+    expect("critical nameserverDown the cause;critical groupDown;note otherSoftware;");
+    facts.absent_count = 0;
     fail_contact(&nameservers[0], CONTACT_UNREACHABLE);
     expect("critical nameserverDown the cause;critical nameserverDown the cause;");
     facts.group_count = 1;
@@ -316,6 +327,8 @@ static const struct {
 
 START_TEST(zones_and_standbys)
 {
+    add_replica(3);
+    add_replica(4);
     char more[1024];
     snprintf(more, sizeof more,
              ",'members':[%s],'peers':[{'id':'n1'," GOOD_PEER "},{'id':'n2'," GOOD_PEER
@@ -413,7 +426,8 @@ START_TEST(members_and_their_differences)
     set_json(&group->catalogue,
              "{'obstacle':'of no matter to a single group','groups':[{'name':'c','state':'retired'},"
              "{'name':'d','member':true,'state':'behind','lagMs':31000,'cause':'why'}]}");
-    expect("warning memberBehind b 31 why;");
+    expect("critical notChecked the group is not registered with these nameservers;"
+           "warning memberBehind b 31 why;");
     set_json(&group->catalogue, "{}");
     set_json(&group->differences, "{'hidden':2,'differences':[{'object':'User:ann','setting':'disabledBy',"
                                   "'values':[{'value':'why','members':['a','b','c','d','e']}]}]}");
@@ -421,6 +435,53 @@ START_TEST(members_and_their_differences)
     set_json(&group->differences, "{}");
     err_set(&group->comparison_error, ERR_TIMEOUT, "late");
     expect("warning notCompared late;");
+}
+END_TEST
+
+enum { SERVERS = 7, WAYS_TO_FAIL = 3 };
+
+/* Five voters, so that the loss of one is no critical fault by itself. */
+static void grow_to_five_voters(void)
+{
+    set_leader("", ",'members':[" VOTERS ",{'id':'n3'},{'id':'n4'}],'peers':[{'id':'n1'," GOOD_PEER
+                   "},{'id':'n2'," GOOD_PEER "},{'id':'n3'," GOOD_PEER "},{'id':'n4'," GOOD_PEER "}]");
+    add_replica(3);
+    add_replica(4);
+}
+
+static uint32_t critical_findings(void)
+{
+    struct doctor_report report = doctor_examine(&facts, DOCTOR_BACKUP_HOURS);
+    uint32_t count = doctor_report_count(&report, DOCTOR_CRITICAL);
+    ck_assert(count == 0 || report.findings[count - 1].severity == DOCTOR_CRITICAL);
+    free(report.findings);
+    return count;
+}
+
+START_TEST(a_critical_fault_stays_critical_when_its_server_stops_answering)
+{
+    static const enum contact ways[WAYS_TO_FAIL] = {CONTACT_UNREACHABLE, CONTACT_DENIED, CONTACT_MALFORMED};
+    int server = _i % SERVERS;
+    struct server_facts *s = server < 2 ? &nameservers[server] : &group->replicas[server - 2];
+    grow_to_five_voters();
+    set_info(3, ",'lastBackupTime':'999999999000'");
+    expect("");
+    set_json(&s->info, "{'table':{" VITALS ",'tlsExpiryTimestamp':'1'}}");
+    ck_assert_uint_eq(critical_findings(), 1);
+    fail_contact(s, ways[_i / SERVERS]);
+    ck_assert_uint_eq(critical_findings(), 1);
+}
+END_TEST
+
+START_TEST(replicas_that_have_left_the_routes_are_not_checked)
+{
+    grow_to_five_voters();
+    group->route.replica_count = 4;
+    expect("critical notChecked n4 the replica is not registered with these nameservers;");
+    set_leader("", ",'members':[" VOTERS ",{'id':'n4','state':'learner','draining':true}]");
+    expect("critical replicaDrained n4;warning replicaDown n4;");
+    set_leader("", ",'serving':false");
+    expect("critical notChecked no registered replica serves as leader;");
 }
 END_TEST
 
@@ -446,6 +507,9 @@ int main(void)
     tcase_add_test(t, standbys_are_no_missing_majority);
     tcase_add_test(t, static_queues_that_take_no_sends);
     tcase_add_test(t, only_a_group_whose_static_topic_has_another_creation_time_is_named);
+    tcase_add_loop_test(t, a_critical_fault_stays_critical_when_its_server_stops_answering, 0,
+                        SERVERS * WAYS_TO_FAIL);
+    tcase_add_test(t, replicas_that_have_left_the_routes_are_not_checked);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
