@@ -36,6 +36,16 @@ bool catalogue_cache_holds(const struct catalogue_cache *cache, const struct cac
     return false;
 }
 
+bool catalogue_cache_may_hold(const struct catalogue_cache *cache, const struct cached_member *member,
+                              struct str topic)
+{
+    struct cached_topic *t = NULL;
+    uint32_t ordered_queues;
+    if (topic.len > 0)
+        HASH_FIND(hh, cache->topics, topic.p, topic.len, t);
+    return !t || t->count == 0 || catalogue_cache_holds(cache, member, topic, &ordered_queues);
+}
+
 /* ---- checking ---- */
 
 static bool is_object(const struct json *node)

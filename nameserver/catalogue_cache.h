@@ -31,6 +31,9 @@ struct cached_member *catalogue_cache_member(const struct catalogue_cache *cache
 /* Returns true if the member has the topic, and then says how many queues routes must keep for it. */
 bool catalogue_cache_holds(const struct catalogue_cache *cache, const struct cached_member *member,
                            struct str topic, uint32_t *ordered_queues);
+/* Returns false only if the topic is known to be on other members, and not on this one. It may be empty for any. */
+bool catalogue_cache_may_hold(const struct catalogue_cache *cache, const struct cached_member *member,
+                              struct str topic);
 void catalogue_cache_release(struct catalogue_cache *cache);
 
 #endif

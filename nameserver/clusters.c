@@ -15,8 +15,11 @@
 struct known_cluster {
     char name[ROUTES_NAME_MAX + 1];
     uint64_t source_conn_id, source_heard_ms;
-    int64_t batch; /* The number of the source's last one. */
-    bool is_awaited;
+    int64_t batch;     /* The number of the source's last one. */
+    bool has_copy;     /* The first copy of its catalogue is complete. */
+    bool is_awaited;   /* Requests wait for that copy, and for the members that have yet to register. */
+    uint64_t heard_ms; /* Any of its leaders has last spoken at this time. */
+    uint64_t lost_ms;  /* That time before they last all fell silent, or 0. */
     struct catalogue_cache cache;
     struct known_cluster *next;
 };
@@ -39,9 +42,39 @@ struct clusters {
 
 /* ---- requests that wait ---- */
 
+/* An operator may have dismissed it before the first batch came. A closed group has stored that mark itself. */
+static bool is_missing(const struct nameserver *ns, const struct cached_member *m)
+{
+    if (!m->is_listed || m->is_dismissed || m->phase == RETIREMENT_RETIRED ||
+        routes_has_topics_of(ns->routes, str_of(m->name)))
+        return false;
+    return m->phase == RETIREMENT_CLOSED ||
+           !kv_get(kv_store_table(ns->kv), STR(RETIRED_NAMESPACE), str_of(m->name)).p;
+}
+
+/* Returns true if an answer about the topic may still lack a group that runs. An empty topic stands for any. */
+static bool is_incomplete(const struct clusters *all, const struct known_cluster *c, struct str topic)
+{
+    for (uint32_t i = 0; c->has_copy && i < c->cache.member_count; i++) {
+        const struct cached_member *m = &c->cache.members[i];
+        bool was_down_before = m->seen_ms + SOURCE_SILENT_MS < c->lost_ms;
+        if (is_missing(all->ns, m) && !was_down_before && catalogue_cache_may_hold(&c->cache, m, topic))
+            return true;
+    }
+    return !c->has_copy;
+}
+
+static bool must_wait(const struct clusters *all, struct str topic)
+{
+    for (const struct known_cluster *c = all->first; c && all->awaited_count > 0; c = c->next)
+        if (c->is_awaited && is_incomplete(all, c, topic))
+            return true;
+    return false;
+}
+
 bool clusters_defer(struct clusters *all, const struct request *req, request_fn handler)
 {
-    if (all->awaited_count == 0)
+    if (!must_wait(all, remoting_str(req->cmd, "topic")))
         return false;
     size_t bytes = sizeof(struct deferred) + req->frame.len;
     if (all->deferred_bytes + bytes > DEFERRED_BYTES_MAX) {
@@ -79,6 +112,22 @@ static void resume(void *arg)
     }
 }
 
+static void begin_wait(struct clusters *all, struct known_cluster *c)
+{
+    if (!c->is_awaited && all->awaited_count++ == 0)
+        timer_start(&all->resume, DEFER_MS);
+    c->is_awaited = true;
+}
+
+static void end_wait_if_complete(struct clusters *all, struct known_cluster *c)
+{
+    if (!c->is_awaited || is_incomplete(all, c, STR("")))
+        return;
+    c->is_awaited = false;
+    if (--all->awaited_count == 0)
+        resume(all);
+}
+
 /* ---- learning ---- */
 
 static struct known_cluster *cluster_of(const struct clusters *all, const struct request *req)
@@ -95,12 +144,10 @@ static struct known_cluster *add_cluster(struct clusters *all, struct str name)
         return NULL;
     struct known_cluster *c = mem_new(1, sizeof *c);
     ENSURE(str_copy(name, c->name, sizeof c->name));
-    c->is_awaited = true;
     c->next = all->first;
     all->first = c;
     all->count++;
-    if (all->awaited_count++ == 0)
-        timer_start(&all->resume, DEFER_MS);
+    begin_wait(all, c);
     return c;
 }
 
@@ -123,6 +170,13 @@ void clusters_note_leader(struct clusters *all, const struct request *req, struc
         member->is_dismissed = false;
         member->seen_ms = nameserver_now_ms(all->ns);
     }
+    /* After a partition or an outage of all groups, the leaders return one by one, as after our own start. */
+    if (c->heard_ms != 0 && nameserver_now_ms(all->ns) >= c->heard_ms + SOURCE_SILENT_MS) {
+        c->lost_ms = c->heard_ms;
+        begin_wait(all, c);
+    }
+    c->heard_ms = nameserver_now_ms(all->ns);
+    end_wait_if_complete(all, c);
     if (c->source_conn_id != conn_id(req->conn)) {
         if (has_source(all, c))
             return;
@@ -141,11 +195,8 @@ static int store_batch(struct clusters *all, struct known_cluster *c, struct str
         return rc;
     rc = catalogue_cache_update(&c->cache, json_root(doc), routes_absent(all->ns->routes),
                                 nameserver_now_ms(all->ns), err);
-    if (rc == 0 && c->is_awaited && !json_get_bool(json_root(doc), "more", false)) {
-        c->is_awaited = false;
-        if (--all->awaited_count == 0)
-            resume(all);
-    }
+    c->has_copy |= rc == 0 && !json_get_bool(json_root(doc), "more", false);
+    end_wait_if_complete(all, c);
     json_free(doc);
     return rc;
 }
@@ -172,16 +223,6 @@ void clusters_take_batch(struct clusters *all, const struct request *req)
 }
 
 /* ---- members that are missing ---- */
-
-/* An operator may have dismissed it before the first batch came. A closed group has stored that mark itself. */
-static bool is_missing(const struct nameserver *ns, const struct cached_member *m)
-{
-    if (!m->is_listed || m->is_dismissed || m->phase == RETIREMENT_RETIRED ||
-        routes_has_topics_of(ns->routes, str_of(m->name)))
-        return false;
-    return m->phase == RETIREMENT_CLOSED ||
-           !kv_get(kv_store_table(ns->kv), STR(RETIRED_NAMESPACE), str_of(m->name)).p;
-}
 
 /* A member may have died before it told the others of its new queues. Producers have them from our routes already. */
 static bool holds(const struct nameserver *ns, const struct known_cluster *c, const struct cached_member *m,

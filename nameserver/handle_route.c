@@ -52,6 +52,8 @@ void handle_route(struct request *req)
 void handle_cluster(struct request *req)
 {
     struct nameserver *ns = req->user;
+    if (clusters_defer(ns->clusters, req, handle_cluster))
+        return;
     struct bld body = bld_of(BODY_MAX_BYTES);
     routes_cluster_json(ns->routes, came_by(req), &body);
     reply_body(&req->reply, &body);
@@ -90,6 +92,8 @@ static bool list_allowed(const struct request *req, bool enabled, const char *se
 void handle_all_topics(struct request *req)
 {
     struct nameserver *ns = req->user;
+    if (clusters_defer(ns->clusters, req, handle_all_topics))
+        return;
     struct bld body = bld_of(BODY_MAX_BYTES);
     if (!list_allowed(req, ns->settings->all_topic_list, "enableAllTopicList"))
         return;
@@ -100,6 +104,8 @@ void handle_all_topics(struct request *req)
 void handle_cluster_topics(struct request *req)
 {
     struct nameserver *ns = req->user;
+    if (clusters_defer(ns->clusters, req, handle_cluster_topics))
+        return;
     struct bld body = bld_of(BODY_MAX_BYTES);
     if (!list_allowed(req, ns->settings->topic_list, "enableTopicList"))
         return;
@@ -110,6 +116,8 @@ void handle_cluster_topics(struct request *req)
 void handle_system_topics(struct request *req)
 {
     struct nameserver *ns = req->user;
+    if (clusters_defer(ns->clusters, req, handle_system_topics))
+        return;
     struct bld body = bld_of(BODY_MAX_BYTES);
     if (!list_allowed(req, ns->settings->topic_list, "enableTopicList"))
         return;
@@ -126,6 +134,8 @@ void handle_unit_topics(struct request *req)
                  {GET_HAS_UNIT_SUB_TOPIC_LIST, ROUTES_UNIT_SUB},
                  {GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST, ROUTES_UNIT_SUB_UNUNIT}};
     struct nameserver *ns = req->user;
+    if (clusters_defer(ns->clusters, req, handle_unit_topics))
+        return;
     struct bld body = bld_of(BODY_MAX_BYTES);
     size_t i = 0;
     if (!list_allowed(req, ns->settings->topic_list, "enableTopicList"))

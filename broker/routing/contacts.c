@@ -259,6 +259,8 @@ bool contacts_refresh(struct contacts *c)
     dl_node_status(f->node, &status);
     if (f->settings->join && !status.core.joined)
         return false;
+    if (c->joined_ms == 0)
+        c->joined_ms = loop_now_ms(f->loop);
     c->roster.self.mark = f->members->mark;
     if (f->settings->advertised_address) {
         snprintf(c->listener, sizeof c->listener, ADVERTISED_LISTENER "-%s", f->settings->advertised_address);

@@ -20,6 +20,7 @@ struct contacts {
     struct lines lines;
     char grpc_address[ADDRESSES_TEXT_MAX]; /* of this replica's card */
     char listener[ADDRESSES_TEXT_MAX];     /* It holds advertisedAddress for that card. */
+    uint64_t joined_ms;                    /* when contacts_refresh first succeeded, or 0 */
     bool stopped; /* nothing is asked or answered any more, and the front may be gone */
 };
 

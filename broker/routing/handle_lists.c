@@ -66,7 +66,7 @@ static void listing_free(struct listing *l)
 static void on_page(void *arg, const struct view *view)
 {
     struct listing *l = arg;
-    if (!view) {
+    if (!view || view->is_meeting) {
         routing_reply_not_ready(&l->reply);
         listing_free(l);
         return;

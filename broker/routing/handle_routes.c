@@ -94,7 +94,9 @@ static void answer_route(const struct asker *a, struct str topic, const struct v
                                  .standard = a->standard,
                                  .absent = view->members,
                                  .ignores_order_conf = a->reply.library.language == LANG_GO};
-    if (view->doubted.len > 0)
+    if (view->is_meeting)
+        routing_reply_not_ready(&a->reply);
+    else if (view->doubted.len > 0)
         routing_reply_code(&a->reply, false, RC_SYSTEM_ERROR,
                            "no route of topic %.*s just now: broker %.*s does not answer, but may be alive",
                            TEXT(topic), TEXT(view->doubted));
@@ -134,6 +136,10 @@ void routing_handle_route(struct request *req)
 static void answer_cluster(const struct asker *a, struct str topic, const struct view *view)
 {
     (void)topic;
+    if (view->is_meeting) {
+        routing_reply_not_ready(&a->reply);
+        return;
+    }
     struct bld body = bld_of(FRONT_BODY_MAX);
     routes_cluster_json(view->routes, a->listener, &body);
     routing_reply_body(&a->reply, view->whole, &body);
@@ -147,6 +153,10 @@ void routing_handle_cluster(struct request *req)
 static void answer_system_topics(const struct asker *a, struct str topic, const struct view *view)
 {
     (void)topic;
+    if (view->is_meeting) {
+        routing_reply_not_ready(&a->reply);
+        return;
+    }
     struct bld body = bld_of(FRONT_BODY_MAX);
     routes_system_topics_json(view->routes, a->listener, &body);
     routing_reply_body(&a->reply, view->whole, &body);

@@ -41,7 +41,7 @@ void routing_reply_body(const struct reply_to *to, bool whole, struct bld *body)
 void routing_reply_not_ready(const struct reply_to *to)
 {
     routing_reply_code(to, false, RC_SERVICE_NOT_AVAILABLE,
-                       "this broker ends, or has not joined its group yet");
+                       "this broker ends, or has not joined its group or met the others yet");
 }
 
 void routing_reply_busy(const struct reply_to *to)

@@ -5,6 +5,9 @@
 #include "broker/state/catalogue/table.h"
 #include "common/base/mem.h"
 
+/* A replica that starts without a roster has so long to meet the other members, before it answers without them. */
+#define MEETING_MS 2000u
+
 struct survey {
     struct contacts *c;
     struct str topic;
@@ -24,6 +27,7 @@ static void finish(struct survey *s)
         const struct front *f = s->c->f;
         if (state_catalogue_is_started(f->state, f->settings->cluster_name, f->settings->broker_name))
             view_add_catalogue(&view, state_catalogue(f->state), f->settings->cluster_name, s->topic);
+        view.is_meeting &= loop_now_ms(f->loop) < s->c->joined_ms + MEETING_MS;
         s->done(s->arg, &view);
         view_release(&view);
     }

@@ -120,6 +120,14 @@ void view_make(struct view *v, const struct roster *roster, struct report *repor
     v->whole = v->absent.len == 0 && !roster->awaits_list;
 }
 
+static bool has_spoken(const struct roster *roster, const char *broker)
+{
+    for (uint32_t i = 0; i < roster->count; i++)
+        if (roster->at[i]->card.id != 0 && str_is(roster->at[i]->card.broker, broker))
+            return true;
+    return false;
+}
+
 void view_add_catalogue(struct view *v, const struct catalogue *catalogue, const char *cluster,
                         struct str topic)
 {
@@ -133,6 +141,7 @@ void view_add_catalogue(struct view *v, const struct catalogue *catalogue, const
         struct holding holding = {.has_topic = true};
         if (topic.len > 0)
             holding = holders_resolve(holders_records(catalogue, topic), m);
+        v->is_meeting |= holding.has_topic && !speaker && !has_spoken(v->roster, m->name);
         if (holding.has_topic)
             absent_members_add(&v->members,
                                &(struct absent_member){m->name, cluster, 0, holding.ordered_queues, m->zone});

@@ -26,6 +26,8 @@ struct view {
     struct str unsure; /* it has answered that it lacks the topic, but has no leader to confirm that */
     /* Absent, but it may be well: it is silent since just now, or we are cut off ourselves. */
     struct str doubted;
+    /* A member of the catalogue that has the topic has yet to speak to this replica. The survey limits the time. */
+    bool is_meeting;
     /* No group is absent, and we can know that. A broker that has lost its roster while the nameservers are down
      * cannot: a client that believed it would forget all other groups. */
     bool whole;
@@ -37,7 +39,7 @@ struct view {
 /* Sorts the reports, which are lent until view_release. `topic` may be empty. */
 void view_make(struct view *v, const struct roster *roster, struct report *reports, uint32_t count,
                struct str topic, uint64_t now_ms);
-/* Sets `catalogue`, which is lent too, and `members`. */
+/* Sets `catalogue`, which is lent too, `members` and `is_meeting`. */
 void view_add_catalogue(struct view *v, const struct catalogue *catalogue, const char *cluster,
                         struct str topic);
 /* Returns true if the catalogue knows both the group and the topic, and says that the group lacks it. */

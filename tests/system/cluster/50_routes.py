@@ -7,10 +7,11 @@ import re
 import signal
 import subprocess
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import python_client
-from brokers import MAX_OFFSET, PROCESSES, Client, messages, refusal, run, until
+from brokers import MAX_OFFSET, PROCESSES, Client, freeze, messages, refusal, run, until
 from catalogue import share
 from closed import Daemon, answers
 from grpc_consumer import FIFO, OK, Consumer, code_in
@@ -21,6 +22,7 @@ from static_topics import Cluster
 
 PUT_TOPIC, REGISTER, ROUTE, WHO_READS, VERSION, ABSENT, FORGET = 17, 103, 105, 300, 322, 30016, 30017
 PUT_CONFIG, WIPE_WRITE, DELETE_TOPIC, DELETE_ROUTE = 25, 205, 215, 216
+CLUSTER_INFO, ALL_TOPICS, CLUSTER_TOPICS, NAMESRV_CONFIG = 106, 206, 224, 319
 NOTHING_NEW, OFFSET_MOVED, NO_SUBSCRIPTION = 19, 21, 24
 KEYS = [f"order-{number}" for number in range(12)]
 GRPC_PORTS = {"a": {"grpcServerPort": 19505}, "b": {"grpcServerPort": 19605}}
@@ -310,6 +312,74 @@ def routes_wait_for_a_catalogue_and_a_bad_one_changes_nothing(root):
     assert absent() == ["closed"]
 
 
+def routes_and_lists_wait_for_the_members_that_have_yet_to_register(root):
+    cluster = Cluster(root, "abc")
+    put_topic(cluster, "abc", "Everywhere")
+    put_topic(cluster, "a", "OnA")
+    cluster.at("c").put("Automatic", b"x")
+    exchange(cluster)
+    late = [replica(cluster, name).process for name in "bc"]
+    for process in late:
+        freeze(process)
+    restart_nameserver(cluster)
+    until(lambda: holders("OnA") == "a", "a topic that the late members lack is served at once")
+    questions = ((ROUTE, {"topic": "Everywhere"}), (ROUTE, {"topic": "Automatic"}), (CLUSTER_INFO, {}), (ALL_TOPICS, {}),
+                 (CLUSTER_TOPICS, {"cluster": CLUSTER}))
+    asker = Client(NAMESRV_PORT)
+    for code, fields in (*questions, (ROUTE, {"topic": "OnA"})):
+        asker.send(code, fields)
+    assert asker.receive()[0]["opaque"] == asker.opaque, "the others wait"
+    for process in late:
+        process.send_signal(signal.SIGCONT)
+    everywhere, automatic, groups, *lists = (asker.receive()[1] for _ in questions)
+    assert all(f'"brokerName":"{name}"'.encode() in body for name in "abc" for body in (everywhere, groups))
+    assert b'"brokerName":"c"' in automatic and all(b'"Automatic"' in body for body in lists)
+
+
+def routes_wait_again_when_all_leaders_were_silent(root):
+    Daemon(root, "mqnamesrv", NAMESRV_PORT, kvConfigPath=f"{root}/kv.json").start()
+    topics = {"topicConfigSerializeWrapper": {"topicConfigTable": {name: {"topicName": name, "perm": 6} for name in "TU"}}}
+
+    def register(name):
+        who = {"clusterName": "C", "brokerName": name, "brokerAddr": f"127.0.0.1:{ord(name)}", "brokerId": 0,
+               "hasCatalogue": "true", "heartbeatTimeoutMillis": 3000}
+        client = Client(NAMESRV_PORT)
+        client.call(REGISTER, who, json.dumps(topics).encode())
+        return client, who
+
+    (source, who), _other = register("a"), register("b")
+    batch = {"members": {"a": "active", "b": "active"}, "shards": {"0": {"T": {"a": 0, "b": 0}}}}
+    source.call(VERSION, who | {"catalogueBatch": 1}, json.dumps(batch).encode())
+    assert holders("T") == "ab"
+    until(lambda: not holders("T"), "both registrations lapse")
+    _first, asker = register("a"), Client(NAMESRV_PORT)
+    asker.send(ROUTE, {"topic": "T", "acceptStandardJsonOnly": "true"})
+    asker.call(NAMESRV_CONFIG)  # Its response comes first, so the route waits.
+    _second = register("b")
+    assert names(json.loads(asker.receive()[1])["queueDatas"]) == "ab"
+
+
+def a_broker_without_a_roster_waits_to_meet_the_other_members(root):
+    cluster = Cluster(root)
+    put_topic(cluster, "ab", "Both")
+    kill(cluster, "b")
+    a = replica(cluster, "a")
+    a.kill()
+    subprocess.run(["find", a.dir, "-name", "roster.json", "-delete"], check=True)
+    begun = time.monotonic()
+    until(a.start().ready, "a serves")
+    client, answered_after_s = a.client(), {}
+
+    def all_are_answered():
+        for code in ROUTE, CLUSTER_INFO, ALL_TOPICS:
+            if refusal(client.call, code, {"topic": "Both"}).code == 0:
+                answered_after_s.setdefault(code, time.monotonic() - begun)
+        return len(answered_after_s) == 3
+
+    until(all_are_answered, "a stops waiting for b")
+    assert min(answered_after_s.values()) > 1.9 and holders("Both", a.port) == "a", answered_after_s
+
+
 def a_broadcasting_consumer_gets_all_of_a_new_group(root):
     cluster = Cluster(root)
     put_topic(cluster, "a", "T")
@@ -386,5 +456,7 @@ TESTS = (a_member_is_absent_until_the_catalogue_forgets_it, no_key_moves_while_a
          sdks_with_a_known_hash_keep_their_keys, queues_stay_if_their_group_dies_before_it_has_told_the_others,
          all_routes_keep_the_queues_of_a_group_that_dies_right_after_it_got_them,
          an_sdk_gets_all_writable_queues_or_none, a_broker_that_places_keys_refuses_those_of_the_absent,
-         routes_wait_for_a_catalogue_and_a_bad_one_changes_nothing, a_broadcasting_consumer_gets_all_of_a_new_group)
+         routes_wait_for_a_catalogue_and_a_bad_one_changes_nothing,
+         routes_and_lists_wait_for_the_members_that_have_yet_to_register, routes_wait_again_when_all_leaders_were_silent,
+         a_broker_without_a_roster_waits_to_meet_the_other_members, a_broadcasting_consumer_gets_all_of_a_new_group)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
