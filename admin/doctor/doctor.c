@@ -283,6 +283,13 @@ static void check_archive(const struct exam *e, const struct json *table, const 
     if (age_ms > ARCHIVE_BEHIND_MS)
         doctor_set_number(doctor_report_add(e->report, CHECK_ARCHIVE_BEHIND, DOCTOR_CRITICAL, at), "seconds",
                           age_ms / 1000);
+    struct str writer = json_get_str(table, "archiveSecondWriter");
+    if (writer.len > 0) {
+        struct doctor_finding *found =
+            doctor_report_add(e->report, CHECK_ARCHIVE_SECOND_WRITER, DOCTOR_CRITICAL, at);
+        doctor_set_text(found, "writer", writer);
+        doctor_set_text(found, "origin", json_get_str(table, "archiveOrigin"));
+    }
     if (json_get_bool(table, "archiveAwaitsAdoption", false))
         add_with_text(e, CHECK_ARCHIVE_NOT_ADOPTED, DOCTOR_NOTE, at, "origin",
                       json_get_str(table, "archiveOrigin"));

@@ -190,8 +190,13 @@ static const struct {
         "The replicas differ in archiveUrl, or in whether they encrypt.",
         "Give all replicas the same archive settings."},
     [CHECK_ARCHIVE_NOT_ADOPTED] = {"archiveNotAdopted",
-        "The group was restored, and never deletes its original's objects.",
-        "Unless this is a drill, set archiveAdopt to {origin} with mqadmin updateBrokerConfig."},
+        "The group was restored or copied, and never deletes its original's objects.",
+        "Unless this is a drill or a clone, set archiveAdopt to {origin} with mqadmin updateBrokerConfig."},
+    [CHECK_ARCHIVE_SECOND_WRITER] = {"archiveSecondWriter",
+        "Writer {writer} has written into this group's archive too: a replica was cloned, or the disks were "
+        "set back. What the two share is no longer cleaned.",
+        "Stop any clone for good. Then, on the real group only, set archiveAdopt to {origin} with mqadmin "
+        "updateBrokerConfig. Below feature level 20, finish the upgrade first, and run doctor again."},
     [CHECK_TOPIC_MISSING] = {"topicMissing",
         "Consumer group {group} waits on topic {topic}, which does not exist.",
         "Correct the topic in the consumer, or create it with mqadmin updateTopic."},

@@ -22,7 +22,7 @@ struct append {
 
 static void fail(struct appender *p)
 {
-    p->term = 0;
+    p->generation = 0;
     p->rest_until_ms = loop_now_ms(p->publisher->a->f->loop) + ARCHIVE_RETRY_MS;
 }
 
@@ -98,7 +98,7 @@ static void on_collected(void *arg, struct stretch *stretch, const struct err *e
         fail(p);
         return;
     }
-    if (p->term != a->term || p->term == 0 || standby_is_on(a->f->settings, a->f->state) ||
+    if (p->generation != a->generation || p->generation == 0 || standby_is_on(a->f->settings, a->f->state) ||
         (p->may_skip && stretch->bytes == 0)) {
         stretch_free(stretch);
         return;
@@ -118,17 +118,17 @@ void appender_look(struct appender *p)
     struct archive_context *a = p->publisher->a;
     const struct front *f = a->f;
     uint64_t now_ms = loop_now_ms(f->loop), object_bytes = (uint64_t)a->settings->object_bytes;
-    if (a->term == 0 || p->is_collecting || now_ms < p->rest_until_ms)
+    if (a->generation == 0 || p->is_collecting || now_ms < p->rest_until_ms)
         return;
     if (p->count == 0) {
-        p->term = a->term;
+        p->generation = a->generation;
         p->next = state_archive(f->state)->head.end;
     }
     uint64_t waiting = state_place(f->state).end - p->next;
     uint64_t interval_ms =
         MIN((uint64_t)a->settings->interval_ms, a->shortest_retention_ms / STRETCHES_PER_RETENTION);
     bool is_needed = waiting >= object_bytes || retention_wanted(f->retention) > p->next;
-    if (p->term != a->term || p->count >= a->settings->uploads || waiting == 0 ||
+    if (p->generation != a->generation || p->count >= a->settings->uploads || waiting == 0 ||
         (!is_needed && now_ms < p->last_ms + interval_ms))
         return;
     p->is_collecting = true;

@@ -14,9 +14,9 @@
 /* Zero it, and set `publisher`. */
 struct appender {
     struct publisher *publisher;
-    dl_pos_t next;  /* The next stretch begins here. */
-    uint32_t count; /* of stretches being uploaded or published */
-    dl_term_t term; /* in which they were begun; 0 after a failure */
+    dl_pos_t next;       /* The next stretch begins here. */
+    uint32_t count;      /* of stretches being uploaded or published */
+    uint64_t generation; /* in which they were begun; 0 after a failure */
     bool is_collecting, may_skip;
     uint64_t last_ms, rest_until_ms;
 };

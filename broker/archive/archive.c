@@ -13,6 +13,7 @@
 #include "broker/archive/snapshots.h"
 #include "broker/request/gate.h"
 #include "broker/request/standby.h"
+#include "broker/state/base/command.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
@@ -37,7 +38,9 @@ struct archive {
 
 void archive_on_apply(struct archive *archive, const struct dl_entry *e)
 {
-    if (archive->context.term != 0)
+    if (command_is_send(e->kind))
+        archive->context.send_term = e->term;
+    if (archive->context.generation != 0)
         log_tail_append(&archive->context.tail, e->pos,
                         (struct str){(const char *)e->buf->data + e->offset, e->len});
 }
@@ -55,7 +58,7 @@ static void trim_tail(struct archive *archive)
 {
     struct archive_context *a = &archive->context;
     a->tail.max_bytes = tail_max_bytes(archive);
-    if (a->term == 0)
+    if (a->generation == 0)
         log_tail_clear(&a->tail);
     else
         log_tail_trim(&a->tail, MIN(shipper_confirmed(archive->shipper).end, archive->appender.next));
@@ -85,11 +88,11 @@ static uint64_t backup_age_ms(const struct archive *archive)
         return 0;
     if (archive->origin.term != gate_role(f->gate)->term)
         return 1;
-    uint64_t oldest_ms = archive->context.term != 0 ? shipper_oldest_ms(archive->shipper) : 0;
+    uint64_t oldest_ms = archive->context.generation != 0 ? shipper_oldest_ms(archive->shipper) : 0;
     const struct restorable *restorable = &archive_scrubber_status(archive->scrubber)->restorable;
     uint64_t until_ms =
         restorable->until_ms > 0 && !restorable->is_current ? restorable->until_ms : archive->origin.led_ms;
-    if (archive->context.term == 0 || !restorable->is_current)
+    if (archive->context.generation == 0 || !restorable->is_current)
         oldest_ms = oldest_ms > 0 ? MIN(oldest_ms, until_ms) : until_ms;
     return oldest_ms > 0 ? MAX(clock_wall_ms(), oldest_ms + 1) - oldest_ms : 0;
 }
@@ -99,10 +102,16 @@ static uint64_t loss_count(const struct losses *losses)
     return (uint64_t)losses->objects + (*losses->moments != '\0');
 }
 
+static uint64_t second_writer(const struct archive_context *a)
+{
+    return gate_role(a->f->gate)->serving ? archive_second_writer(a) : 0;
+}
+
 static bool holds_log(void *arg)
 {
     const struct archive *archive = arg;
-    return archive->context.term != gate_role(archive->context.f->gate)->term ||
+    return archive->context.generation == 0 ||
+           archive->context.writer.term != gate_role(archive->context.f->gate)->term ||
            archive_scrubber_holds_log(archive->scrubber);
 }
 
@@ -160,6 +169,10 @@ void archive_print_metrics(const struct archive *archive, const char *labels, st
         {"ledgermq_archive_losses",
          "lost objects with messages, plus 1 if the restore window has a gap; 0 on a follower", METRIC_GAUGE,
          loss_count(&scrub->losses)},
+        {"ledgermq_archive_second_writer",
+         "1 if a copy of the group's store has written into its archive, until archiveAdopt is set; 0 on a "
+         "follower",
+         METRIC_GAUGE, second_writer(a) != 0},
         {"ledgermq_archive_cache_bytes", "memory of the archive's cache", METRIC_GAUGE, cache->bytes},
         {"ledgermq_archive_cache_hits_total", "reads of archived messages that the cache has answered",
          METRIC_COUNTER, cache->hits},
@@ -187,18 +200,25 @@ static void put_largest(const struct archive_context *a, struct jw *w)
     jw_put_cstr(w, "archiveLargestTopics", text);
 }
 
+static void put_id(struct jw *w, const char *key, uint64_t id)
+{
+    char text[sizeof "0123456789abcdef"];
+    snprintf(text, sizeof text, "%016" PRIx64, id);
+    jw_put_cstr(w, key, id != 0 ? text : "");
+}
+
 static void put_info(void *arg, struct jw *w)
 {
     const struct archive *archive = arg;
     const struct archive_context *a = &archive->context;
     const struct archive_state *state = state_archive(a->f->state);
-    char origin[sizeof "0123456789abcdef"];
-    snprintf(origin, sizeof origin, "%016" PRIx64, state->head.origin);
     jw_put_cstr(w, "archiveUrl", a->settings->url);
-    jw_put_cstr(w, "archiveOrigin", state->head.origin != 0 ? origin : "");
+    put_id(w, "archiveOrigin", state->head.origin);
+    put_id(w, "archiveWriter", archive_writers_last(&state->authors.writers).id);
+    put_id(w, "archiveSecondWriter", second_writer(a));
     jw_put_cstr(w, "archiveEncrypted", str_of(a->settings->key_file).len > 0 ? "true" : "false");
     jw_put_cstr(w, "archiveAwaitsAdoption",
-                a->term != 0 && state->head.ancestor_count > 0 && !archive_adopts(a, state->head.origin)
+                a->generation != 0 && state->head.ancestor_count > 0 && !archive_adopts(a, state->head.origin)
                     ? "true"
                     : "false");
     jw_put_u64_text(w, "archiveObjects", state->object_count);
@@ -366,7 +386,7 @@ void archive_stop(struct archive *archive)
     worker_free(a->shippers);
     worker_free(a->fetchers);
     a->builders = a->shippers = a->fetchers = NULL;
-    a->term = 0;
+    a->generation = 0;
     log_tail_clear(&a->tail);
     timer_stop(&a->look);
     cleaner_stop(archive->cleaner);

@@ -26,7 +26,7 @@ struct cleaner {
     struct unread_survey *survey;
     struct cut *cuts; /* what the rewrite expires */
     struct unread_result lost;
-    dl_term_t term;
+    uint64_t generation;
     uint64_t origin;
     bool is_busy;
     uint64_t due_ms;
@@ -182,6 +182,13 @@ static void on_keys_read(struct task *task)
     rest(c, rc == 0 ? 0 : ARCHIVE_RETRY_MS);
 }
 
+/* A leader that has had no send may be an idle copy of a group that is stopped, and so cannot be noticed. That group
+ * needs the objects which a merge would replace. */
+static bool may_merge(const struct archive_context *a)
+{
+    return a->send_term == a->writer.term;
+}
+
 static void choose(struct cleaner *c)
 {
     struct archive_context *a = c->a;
@@ -193,7 +200,7 @@ static void choose(struct cleaner *c)
     r->inputs = ROWS_OF(struct archive_object);
     r->topics = &census->topics;
     if (plan_deletion(census, a, r) || compaction_plan(&c->compaction, census, a, r) ||
-        plan_merge(census, a, r))
+        (may_merge(a) && plan_merge(census, a, r)))
         start_rewrite(c);
     else if (compaction_begin(&c->compaction, census, a))
         task_start(&c->compaction.task, a->builders, read_keys, on_keys_read);
@@ -204,7 +211,7 @@ static void choose(struct cleaner *c)
 static bool next_piece(void *arg)
 {
     struct cleaner *c = arg;
-    if (c->term != c->a->term)
+    if (c->generation != c->a->generation)
         rest(c, 0);
     else if (census_step(&c->census))
         return true;
@@ -217,10 +224,10 @@ void cleaner_look(struct cleaner *c)
 {
     if (c->is_busy)
         return;
-    if (c->term != c->a->term)
+    if (c->generation != c->a->generation)
         compaction_end(&c->compaction);
-    c->term = c->a->term;
-    if (c->term == 0 || loop_now_ms(c->a->f->loop) < c->due_ms)
+    c->generation = c->a->generation;
+    if (c->generation == 0 || loop_now_ms(c->a->f->loop) < c->due_ms)
         return;
     c->is_busy = true;
     c->origin = c->a->origin;

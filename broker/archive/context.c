@@ -27,8 +27,7 @@ void archive_note_unreadable(struct archive_context *a, const char *what, const 
     if (err->code == ERR_CLOSED)
         return;
     if (err->code == ERR_DAMAGED)
-        a->damaged_object =
-            o ? (struct data_name){o->from, o->series, o->term, o->serial} : (struct data_name){0};
+        a->damaged_object = o ? layout_data_numbers(o) : (struct data_name){0};
     struct archive_trouble *trouble = err->code == ERR_DAMAGED ? &a->damage : &a->failure;
     bool is_new = strcmp(trouble->text, err->text) != 0;
     snprintf(trouble->text, sizeof trouble->text, "%s", err->text);
@@ -60,6 +59,25 @@ bool archive_adopts(const struct archive_context *a, uint64_t origin)
     char text[sizeof "0123456789abcdef"];
     snprintf(text, sizeof text, "%016" PRIx64, origin);
     return str_is(str_of(a->settings->adopting_origin), text);
+}
+
+void archive_note_stranger(struct archive_context *a, uint64_t writer)
+{
+    if (writer == 0 || a->stranger != 0)
+        return;
+    a->stranger = writer;
+    LOG_WARN("the archive has an object that this replica's log does not account for, so nothing is deleted",
+             "writer=%016" PRIx64, writer);
+    archive_wake(a);
+}
+
+/* A deposed leader takes its successor for a stranger. So where the log can record one, only that counts. */
+uint64_t archive_second_writer(const struct archive_context *a)
+{
+    const struct archive_state *state = state_archive(a->f->state);
+    if (state_level(a->f->state) < LEVEL_IDENTITY)
+        return a->stranger;
+    return archive_adopts(a, state->head.origin) ? 0 : state->authors.stranger;
 }
 
 static void run_job(struct job *job)

@@ -29,9 +29,13 @@ struct archive_context {
     struct worker *builders, *shippers, *fetchers;
     struct timer look; /* Its callback lets every part look for work. */
 
-    /* `term` is 0 unless this replica may write: it leads, and has found the origin's marker. */
-    dl_term_t term;
+    /* It is 0 unless this replica may write: it leads, has found the origin's marker and has committed its writer.
+     * It never has an earlier value again, and the next two stay the same while it does. */
+    uint64_t generation;
     uint64_t origin;
+    struct archive_writer writer; /* Below LEVEL_IDENTITY it has only a term. */
+    uint64_t stranger;            /* This leadership has found that writer's object under its origin; or 0. */
+    dl_term_t send_term;          /* of the last send that this replica has applied */
     struct log_tail tail;
     struct largest_topics largest;
     uint64_t shortest_retention_ms; /* of all topics */
@@ -60,6 +64,11 @@ void archive_suspect_log(struct archive_context *a, dl_pos_t pos);
 struct lineage archive_lineage(const struct state *s);
 /* Returns true if archiveAdopt names this origin. A drill that inherits the setting has another one. */
 bool archive_adopts(const struct archive_context *a, uint64_t origin);
+
+/* The origin has an object of this writer for which the log does not account. 0 is ignored. */
+void archive_note_stranger(struct archive_context *a, uint64_t writer);
+/* Returns the writer that has also written into the group's archive, until the operator has settled that; or 0. */
+uint64_t archive_second_writer(const struct archive_context *a);
 
 /* Blocking work. It is the first member of its owner. */
 struct task {

@@ -3,7 +3,11 @@
  *
  * A leader begins the archive, or a new origin after a change of history. Otherwise it first finds the origin's marker
  * in the store, so that a replica with another archiveUrl never puts objects where the others cannot see them.
- * A replica whose probe has failed at the start writes nothing until it passes. Loop thread.
+ * A replica whose probe has failed at the start writes nothing until it passes.
+ *
+ * From LEVEL_IDENTITY on, a leader commits a writer before its first upload. If the origin has a stranger's object, it
+ * begins a new origin, and leaves a notice in the old one so that the stranger does the same. Each then has an origin
+ * to itself, and neither deletes what they share. Loop thread.
  */
 #ifndef BROKER_ARCHIVE_ORIGIN_H
 #define BROKER_ARCHIVE_ORIGIN_H
@@ -14,17 +18,21 @@
 struct origin_keeper {
     struct task task; /* first */
     struct archive_context *a;
-    dl_term_t term;        /* in which it last saw this replica lead */
-    uint64_t led_ms;       /* when that leadership began, by the wall clock */
-    uint64_t origin;       /* that is being begun or looked for */
-    uint64_t parent;       /* the origin that the state has */
-    uint64_t known_origin; /* The vault has its lineage. */
-    dl_index_t shipped;    /* The parent has the log up to here. */
-    bool has_passed_probe, is_busy;
+    dl_term_t term;                 /* in which it last saw this replica lead */
+    uint64_t led_ms;                /* when that leadership began, by the wall clock */
+    uint64_t origin;                /* that is being begun or looked for */
+    uint64_t parent;                /* the origin that the state has */
+    uint64_t known_origin;          /* The vault has its lineage. */
+    dl_index_t shipped;             /* The parent has the log up to here. */
+    struct archive_writers writers; /* of the state, with the one that is being proposed */
+    uint64_t stranger;    /* The task has found this writer; or the new origin is begun because of it. */
+    uint64_t left_origin; /* It gets a notice, unless this is 0. */
+    uint64_t generations;
+    bool needs_writer, has_passed_probe, is_busy;
     uint64_t rest_until_ms;
 };
 
-/* Sets the context's term and origin. */
+/* Sets the context's generation, origin and writer. */
 void origin_look(struct origin_keeper *k);
 
 #endif

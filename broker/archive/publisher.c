@@ -8,7 +8,7 @@
 
 #define SERIAL_COUNTER_BITS 32u
 
-/* The random half keeps two copies of one store, which an operator may have cloned, from overwriting each other. */
+/* Below LEVEL_IDENTITY, only the random half keeps two copies of one store from overwriting each other. */
 void publisher_init(struct publisher *p, struct archive_context *a)
 {
     *p = (struct publisher){.a = a,
@@ -21,7 +21,9 @@ void publisher_add(struct publisher *p, struct change *change, uint32_t kind,
 {
     *change = (struct change){.publisher = p,
                               .origin = p->a->origin,
-                              .term = p->a->term,
+                              .generation = p->a->generation,
+                              .term = p->a->writer.term,
+                              .writer = p->a->writer.id,
                               .serial = ++p->last_serial,
                               .kind = kind,
                               .end = end};
@@ -43,7 +45,7 @@ static void propose_ready(struct publisher *p)
 {
     for (struct change *change;
          !p->is_proposing && (change = TAILQ_FIRST(&p->changes)) && change->is_ready;) {
-        if (change->task.rc != 0 || change->term != p->a->term || archive_is_stopped(p->a) ||
+        if (change->task.rc != 0 || change->generation != p->a->generation || archive_is_stopped(p->a) ||
             (change->is_outdated && change->is_outdated(change))) {
             end_first(p, false);
             continue;
@@ -85,6 +87,7 @@ struct archive_object change_object(const struct change *change, uint64_t series
                                    .series = series,
                                    .term = change->term,
                                    .serial = change->serial,
+                                   .writer = (uint32_t)change->writer,
                                    .from = from,
                                    .to = to};
 }

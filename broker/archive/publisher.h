@@ -13,7 +13,7 @@
 struct change {
     struct task task; /* first; its `rc` says whether the work has succeeded */
     struct publisher *publisher;
-    uint64_t origin, term, serial;
+    uint64_t generation, origin, term, serial, writer;
     uint32_t kind;
     struct buf *entry; /* The work leaves it here, as propose() takes it. */
     void (*end)(struct change *change, bool is_published); /* It is called once, and may free the change. */
@@ -31,7 +31,7 @@ struct publisher {
 };
 
 void publisher_init(struct publisher *p, struct archive_context *a);
-/* Gives the change its origin, term and serial, and its place in the order. */
+/* Gives the change its origin, term, serial and writer, and its place in the order. */
 void publisher_add(struct publisher *p, struct change *change, uint32_t kind,
                    void (*end)(struct change *change, bool is_published));
 /* The change's work has ended. Pass it to task_start as `done`. */

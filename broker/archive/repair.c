@@ -87,8 +87,9 @@ static void on_records(void *arg, int rc, struct buf *records, dl_index_t first,
 
 static void load_records(struct chunk_repair *c)
 {
-    int rc = c->a->term == 0 ? ERR_CLOSED
-                             : dl_store_load(c->a->f->store, c->name.last + 1, PIECE_BYTES, on_records, c);
+    int rc = c->a->generation == 0
+                 ? ERR_CLOSED
+                 : dl_store_load(c->a->f->store, c->name.last + 1, PIECE_BYTES, on_records, c);
     if (rc != 0)
         end_chunk(c, refuse_log(rc, &c->task.err));
 }
@@ -115,6 +116,10 @@ void repair_chunk(struct archive_context *a, const struct chunk_name *wanted, re
                                .done = done,
                                .arg = arg};
     c->name.last = wanted->first - 1;
+    if (wanted->end == 0) {
+        c->name.writer = a->writer.id;
+        c->name.since = a->writer.since;
+    }
     /* The name comes from a listing, and only committed entries may be uploaded. */
     if (wanted->first > wanted->last || wanted->last > state_applied(a->f->state))
         end_chunk(c, refuse_log(ERR_NOT_FOUND, &c->task.err));
@@ -128,7 +133,7 @@ struct object_repair {
     struct change change; /* first */
     struct publisher *publisher;
     struct archive_object lost;
-    dl_term_t term;
+    uint64_t generation;
     struct stretch *stretch; /* It has one part. */
     struct buf *bytes;
     uint32_t read_count; /* of its messages */
@@ -222,7 +227,7 @@ static void read_messages(void *arg, int rc)
         r->bytes->len += (uint32_t)m->size;
     }
     r->is_unreadable = rc != 0;
-    if (a->term != r->term || (count == 0 && !repair_can_rebuild(a->f->state, &r->lost)))
+    if (a->generation != r->generation || (count == 0 && !repair_can_rebuild(a->f->state, &r->lost)))
         rc = ERR_CLOSED;
     if (rc == 0 && count > 0)
         rc = dl_store_read_async(a->f->store, ranges, count, read_messages, r);
@@ -255,8 +260,9 @@ static void on_collected(void *arg, struct stretch *stretch, const struct err *e
 
 void repair_object(struct publisher *p, const struct archive_object *lost, repair_done_fn done, void *arg)
 {
-    ENSURE(p->a->term != 0);
+    ENSURE(p->a->generation != 0);
     struct object_repair *r = mem_new(1, sizeof *r);
-    *r = (struct object_repair){.publisher = p, .lost = *lost, .term = p->a->term, .done = done, .arg = arg};
+    *r = (struct object_repair){
+        .publisher = p, .lost = *lost, .generation = p->a->generation, .done = done, .arg = arg};
     stretch_collect_again(p->a, &r->lost, on_collected, r);
 }

@@ -9,6 +9,8 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "dledger/archive/chunks.h"
+#include "dledger/archive/writers.h"
 #include "dledger/store/store.h"
 
 #define ROUNDS_PER_WINDOW 8u
@@ -29,7 +31,7 @@ struct archive_scrubber {
     struct key_counts keys;
     uint64_t damage_count; /* It has looked into so many failed reads. */
 
-    dl_term_t term; /* What follows is of this term. */
+    uint64_t generation; /* What follows is of this generation. */
     enum { SCRUB_UNPROVEN, SCRUB_REPAIRING, SCRUB_SETTLED } stage;
     uint64_t read_ms, keys_due_ms, rest_until_ms;
     bool has_new_snapshot;
@@ -58,7 +60,7 @@ static bool end_task(struct archive_scrubber *s)
 {
     s->is_busy = false;
     archive_wake(s->a);
-    if (s->term == 0 || s->term != s->a->term)
+    if (s->generation == 0 || s->generation != s->a->generation)
         return false;
     if (s->task.rc == 0)
         return true;
@@ -67,7 +69,7 @@ static bool end_task(struct archive_scrubber *s)
     s->stage = SCRUB_UNPROVEN;
     s->keys_due_ms = 0;
     if (s->task.rc == ERR_FOREIGN)
-        s->a->term = 0; /* Nothing is written until the origin keeper has found the store again. */
+        s->a->generation = 0; /* Nothing is written until the origin keeper has found the store again. */
     return false;
 }
 
@@ -82,15 +84,15 @@ static void count_repair(struct archive_scrubber *s, const char *kind)
 static int check_keys(struct task *task)
 {
     struct archive_scrubber *s = (struct archive_scrubber *)task;
-    return s->term != 0 ? vault_repair_keys(s->a->vault, &s->keys, &task->err)
-                        : vault_check_keys(s->a->vault, &task->err);
+    return s->generation != 0 ? vault_repair_keys(s->a->vault, &s->keys, &task->err)
+                              : vault_check_keys(s->a->vault, &task->err);
 }
 
 static void on_keys_checked(struct task *task)
 {
     struct archive_scrubber *s = (struct archive_scrubber *)task;
-    s->keys_due_ms =
-        loop_now_ms(s->a->f->loop) + (s->term != 0 ? MIN(KEYS_INTERVAL_MS, interval_ms(s)) : interval_ms(s));
+    s->keys_due_ms = loop_now_ms(s->a->f->loop) +
+                     (s->generation != 0 ? MIN(KEYS_INTERVAL_MS, interval_ms(s)) : interval_ms(s));
     if (!end_task(s))
         return;
     scrub_round_charge(&s->round, ACCOUNT_KEYS, (struct store_cost){.requests = s->keys.read});
@@ -116,7 +118,7 @@ static void name_losses(struct archive_scrubber *s)
 static bool find_failed_read(const struct archive_scrubber *s, struct sized_name *out)
 {
     struct data_name name = s->a->damaged_object;
-    *out = (struct sized_name){.numbers = {name.from, name.series, name.term, name.serial}};
+    *out = (struct sized_name){.numbers = {name.from, name.series, name.term, name.serial, name.writer}};
     return name.term != 0 && *s->a->damage.text != '\0';
 }
 
@@ -200,9 +202,22 @@ static int run_round(struct task *task)
     return scrub_round_run(&((struct archive_scrubber *)task)->round, &task->err);
 }
 
+/* A copy of a running machine's memory has the same writer. It shows by entries that this replica does not have. */
+static uint64_t find_stranger(const struct archive_scrubber *s)
+{
+    const struct archive_inventory *inv = &s->round.inventory;
+    const struct item *newest = rows_last(&inv->items[ITEM_CHUNK]);
+    if (inv->stranger != 0 || !newest)
+        return inv->stranger;
+    struct chunk_name chunk = chunk_name_of(&newest->name);
+    return chunk.last > state_applied(s->a->f->state) ? writer_public_id(chunk.writer, inv->origin) : 0;
+}
+
 static void on_round_run(struct task *task)
 {
     struct archive_scrubber *s = (struct archive_scrubber *)task;
+    if (s->generation == s->a->generation)
+        archive_note_stranger(s->a, find_stranger(s));
     if (!end_task(s))
         return;
     if (s->round.has_failed_to_save)
@@ -272,27 +287,28 @@ static void start_round_if_due(struct archive_scrubber *s)
 
 /* ---- life ---- */
 
-static void begin_term(struct archive_scrubber *s, uint64_t now_ms)
+static void begin_generation(struct archive_scrubber *s, uint64_t now_ms)
 {
-    s->term = s->a->term;
+    s->generation = s->a->generation;
     s->stage = SCRUB_UNPROVEN;
     s->read_ms = now_ms;
     s->keys_due_ms = s->repair_rounds = 0;
     s->damage_count = 0;
     scrub_round_release(&s->round);
     scrub_round_init(&s->round, s->a->vault, s->a->group, s->a->origin);
+    s->round.inventory.writers = state_archive(s->a->f->state)->authors.writers;
 }
 
 void archive_scrubber_look(struct archive_scrubber *s)
 {
     const struct archive_settings *settings = s->a->settings;
     uint64_t now_ms = loop_now_ms(s->a->f->loop);
-    if (s->term != s->a->term)
+    if (s->generation != s->a->generation)
         s->status = (struct scrub_status){.rounds = s->status.rounds, .repairs = s->status.repairs};
     if (s->is_busy)
         return;
-    if (s->term != s->a->term)
-        begin_term(s, now_ms);
+    if (s->generation != s->a->generation)
+        begin_generation(s, now_ms);
     if (now_ms < s->rest_until_ms)
         return;
     s->round.now_ms = now_ms;
@@ -304,7 +320,7 @@ void archive_scrubber_look(struct archive_scrubber *s)
         start(s, check_keys, on_keys_checked);
     } else if (s->stage == SCRUB_REPAIRING) {
         repair_next(s);
-    } else if (s->term != 0) {
+    } else if (s->generation != 0) {
         start_round_if_due(s);
     }
 }
@@ -316,7 +332,7 @@ const struct scrub_status *archive_scrubber_status(const struct archive_scrubber
 
 bool archive_scrubber_holds_log(const struct archive_scrubber *s)
 {
-    return s->stage != SCRUB_SETTLED || s->term != s->a->term;
+    return s->stage != SCRUB_SETTLED || s->generation != s->a->generation;
 }
 
 static bool is_settled(const struct archive_scrubber *s)
@@ -336,7 +352,7 @@ void archive_scrubber_note_snapshot(struct archive_scrubber *s)
 
 struct archive_inventory *archive_scrubber_lend_inventory(struct archive_scrubber *s)
 {
-    if (!is_settled(s))
+    if (!is_settled(s) || s->a->stranger != 0)
         return NULL;
     s->is_busy = true;
     return &s->round.inventory;
@@ -346,6 +362,8 @@ void archive_scrubber_return_inventory(struct archive_scrubber *s)
 {
     ENSURE(s->is_busy);
     s->is_busy = false;
+    if (s->generation == s->a->generation)
+        archive_note_stranger(s->a, find_stranger(s));
     scrub_round_charge(&s->round, ACCOUNT_READS, s->round.inventory.cost);
     s->round.inventory.cost = (struct store_cost){0};
 }

@@ -28,7 +28,7 @@ struct chunk {
 
 struct shipper {
     struct archive_context *a;
-    dl_term_t term;                 /* What follows is of this term. With 0 it starts over. */
+    uint64_t generation;            /* What follows is of this generation. With 0 it starts over. */
     struct dl_place confirmed, cut; /* The chunks lie between these two. */
     TAILQ_HEAD(, chunk) chunks;
     uint32_t chunk_count, running;
@@ -61,7 +61,7 @@ static void start_over(struct shipper *s, dl_pos_t from, dl_pos_t to)
 {
     archive_suspect_log(s->a, from);
     archive_suspect_log(s->a, to - 1);
-    s->term = 0;
+    s->generation = 0;
     s->rest_until_ms = loop_now_ms(s->a->f->loop) + ARCHIVE_RETRY_MS;
 }
 
@@ -132,8 +132,9 @@ static uint32_t measure(struct chunk *chunk)
 static void add_chunk(struct shipper *s, const struct chunk *measured)
 {
     struct chunk *chunk = memcpy(mem_new(1, sizeof *chunk), measured, sizeof *chunk);
-    chunk->name = (struct chunk_name){s->cut.index + 1, chunk->end.index, chunk->end.end, s->confirmed.index,
-                                      clock_wall_ms()};
+    chunk->name =
+        (struct chunk_name){s->cut.index + 1, chunk->end.index, chunk->end.end,    s->confirmed.index,
+                            clock_wall_ms(),  s->a->writer.id,  s->a->writer.since};
     chunk->oldest_ms =
         chunk->oldest_ms > 0 ? MIN(chunk->oldest_ms, chunk->name.made_ms) : s->waiting_since_ms;
     TAILQ_INSERT_TAIL(&s->chunks, chunk, link);
@@ -156,14 +157,14 @@ static void on_copied(void *arg, const struct log_span *span, const struct err *
     }
     struct chunk chunk = {.shipper = s, .origin = s->a->origin, .begin = s->cut, .records = *span};
     uint32_t next_len = measure(&chunk);
-    if (s->term == s->a->term && chunk.end.end > 0) {
+    if (s->generation == s->a->generation && chunk.end.end > 0) {
         add_chunk(s, &chunk);
         return;
     }
     log_span_release(&chunk.records);
     if (next_len > s->copied_bytes && !s->copies_all)
         s->next_bytes = next_len;
-    else if (s->term == s->a->term)
+    else if (s->generation == s->a->generation)
         start_over(s, s->cut.end, s->cut.end + s->copied_bytes);
 }
 
@@ -219,7 +220,7 @@ static void publish_if_due(struct shipper *s)
 /* ---- life ---- */
 
 /* A new origin begins with the oldest entry of this replica, which is before all that a snapshot can need. */
-static void begin_term(struct shipper *s)
+static void begin_generation(struct shipper *s)
 {
     const struct front *f = s->a->f;
     struct dl_core_start start;
@@ -234,20 +235,20 @@ static void begin_term(struct shipper *s)
     s->next_bytes = SHIPPER_CHUNK_BYTES;
     s->waiting_since_ms = clock_wall_ms();
     s->due_ms = 0; /* Upload at once: entries may have waited under the last leader. */
-    s->term = s->a->term;
+    s->generation = s->a->generation;
 }
 
 void shipper_look(struct shipper *s)
 {
     uint64_t now_ms = loop_now_ms(s->a->f->loop);
-    if (s->term != s->a->term || s->term == 0) {
-        s->term = 0;
+    if (s->generation != s->a->generation || s->generation == 0) {
+        s->generation = 0;
         if (s->running > 0 || s->is_copying || now_ms < s->rest_until_ms)
             return;
         drop_all(s);
-        if (s->a->term == 0)
+        if (s->a->generation == 0)
             return;
-        begin_term(s);
+        begin_generation(s);
     }
     for (struct chunk *chunk = TAILQ_FIRST(&s->chunks); chunk; chunk = TAILQ_NEXT(chunk, link))
         if (!chunk->is_running && !chunk->is_stored && now_ms >= chunk->retry_ms)
@@ -259,7 +260,9 @@ void shipper_look(struct shipper *s)
 
 struct dl_place shipper_confirmed(const struct shipper *s)
 {
-    return s->term != 0 && s->term == s->a->term ? s->confirmed : state_archive(s->a->f->state)->head.shipped;
+    return s->generation != 0 && s->generation == s->a->generation
+               ? s->confirmed
+               : state_archive(s->a->f->state)->head.shipped;
 }
 
 uint32_t shipper_idle_uploads(const struct shipper *s)

@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "dledger/archive/base.h"
+#include "dledger/archive/writers.h"
 #include "dledger/core/members.h"
 #include "dledger/node.h"
 
@@ -26,10 +27,11 @@ struct snapshots {
     struct archive_scrubber *scrubber;
     struct archive_inventory *inventory; /* The scrubber lends it for a collection. */
     char dir[FILES_PATH_MAX];
-    dl_term_t term; /* What follows is of this term. */
+    uint64_t generation; /* What follows is of this generation. */
     enum { STAGE_UNINFORMED, STAGE_IDLE, STAGE_AWAITS_LOG } stage;
     bool is_busy;
     uint64_t rest_until_ms, collect_ms;
+    struct archive_writers writers;
     struct base base; /* the one that is being made, or read */
     struct newest_snapshot {
         uint64_t made_ms, bytes;
@@ -92,6 +94,8 @@ static int read_newest(struct task *task)
     struct rows names;
     remove_staging(s);
     int rc = layout_list(vault_layout(s->a->vault), origin, FOLDER_SNAPSHOTS, &names, &task->err);
+    /* The scrubber reports a stranger's snapshots. */
+    (void)writers_filter(&s->writers, origin, FOLDER_SNAPSHOTS, &names);
     if (rc == 0 && names.count > 0)
         rc = base_get(s->a->vault, origin, rows_last(&names), &s->base, &task->err);
     rows_release(&names);
@@ -155,7 +159,8 @@ static void on_made(void *arg, const struct snapshot *made, const struct err *er
         end_step(s, "making a snapshot", err);
         return;
     }
-    s->base.name = (struct snapshot_name){made->place.index, clock_wall_ms()};
+    s->base.name =
+        (struct snapshot_name){made->place.index, clock_wall_ms(), archive_writers_last(&s->writers).id};
     start(s, put_files, on_files_put);
 }
 
@@ -265,20 +270,21 @@ void snapshots_look(struct snapshots *s)
     uint64_t now_ms = loop_now_ms(s->a->f->loop);
     if (s->is_busy || now_ms < s->rest_until_ms)
         return;
-    if (s->term != s->a->term && s->stage == STAGE_AWAITS_LOG) {
+    if (s->generation != s->a->generation && s->stage == STAGE_AWAITS_LOG) {
         s->stage = STAGE_UNINFORMED;
         start(s, discard, on_task_done);
         return;
     }
-    if (s->term != s->a->term) {
-        s->term = s->a->term;
+    if (s->generation != s->a->generation) {
+        s->generation = s->a->generation;
         s->stage = STAGE_UNINFORMED;
         s->newest = (struct newest_snapshot){0};
+        s->writers = state_archive(s->a->f->state)->authors.writers;
         s->collector = (struct collector){.lineage = archive_lineage(s->a->f->state)};
         base_release(&s->base);
         s->base = (struct base){0};
     }
-    if (s->term == 0)
+    if (s->generation == 0)
         return;
     if (s->stage == STAGE_UNINFORMED)
         start(s, read_newest, on_newest_read);
@@ -292,7 +298,7 @@ void snapshots_look(struct snapshots *s)
 
 uint64_t snapshots_newest_ms(const struct snapshots *s)
 {
-    return s->term == s->a->term ? s->newest.made_ms : 0;
+    return s->generation == s->a->generation ? s->newest.made_ms : 0;
 }
 
 struct snapshots *snapshots_new(struct archive_context *a, struct maker *maker, const struct shipper *shipper,

@@ -200,9 +200,10 @@ const struct conf_row settings_rows[] = {
                  "requests that checking the archive may take"),
     CONF_SIZE_ROW("archiveScrubBytesPerHour", archive.scrub_bytes, "1g", MIB, 16777216 * MIB,
                   "bytes that checking the archive may download"),
-    CONF_WORDS_ROW("archiveAdopt", archive.adopting_origin, NULL,
-                   "after a restore, the group's new origin: the original is gone for good, so its objects "
-                   "may be deleted"),
+    CONF_WORDS_ROW(
+        "archiveAdopt", archive.adopting_origin, NULL,
+        "after a restore or a second writer, the group's new origin: nobody else needs the earlier "
+        "ones, so their objects may be deleted"),
     CONF_BOOL_ROW("archiveAbandon", archive.abandons, "false",
                   "without archiveUrl: give up all archived messages"),
     CONF_SIZE_ROW("logCacheBytes", cache_bytes, "8m", 1 * MIB, 4096 * MIB,

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "broker/archive/archive.h"
+#include "broker/recovery/copies.h"
 #include "broker/recovery/report.h"
 #include "broker/recovery/segment_writer.h"
 #include "common/base/clock.h"
@@ -42,9 +43,11 @@ static int refuse_choice(const struct rows *origins, const char *why, struct err
             continue;
         clock_text(row->oldest_ms, oldest);
         clock_text(row->newest_ms, newest);
-        printf("Origin %016" PRIx64 " can restore %s to %s", row->origin, oldest, newest);
+        printf("Origin %016" PRIx64 " can restore %s to %s", origin_row_id(row), oldest, newest);
+        if (row->branch != 0)
+            printf(", and is one of several writers in the folder %016" PRIx64, row->origin);
         if (row->parent != 0)
-            printf(", and was restored from %016" PRIx64, row->parent);
+            printf(", and continues %016" PRIx64, row->parent);
         puts(".");
     }
     return err_set(err, ERR_INVALID, "%s: choose one of those above with --origin", why);
@@ -74,32 +77,50 @@ static int inherit(const struct download *d, const struct rows *origins, uint64_
     return 0;
 }
 
-static int choose_origin(struct download *d, const struct rows *origins, struct err *err)
+/* A history that cannot be restored is a candidate too, so that another one is not taken in its place. */
+static int find_candidates(struct download *d, const struct rows *origins, struct rows *candidates,
+                           struct err *err)
 {
-    uint32_t candidates = 0;
+    uint64_t wanted = d->options->origin;
+    bool names_branch = false;
+    for (uint32_t i = 0; wanted != 0 && i < origins->count; i++)
+        names_branch |= ((const struct origin_row *)rows_at(origins, i))->branch == wanted;
     for (uint32_t i = 0; i < origins->count; i++) {
         const struct origin_row *row = rows_at(origins, i);
         struct inherited_snapshot inherited = {0};
         int rc = row->oldest_ms == 0 ? inherit(d, origins, row->origin, &inherited, err) : 0;
         if (rc != 0)
             return rc;
-        bool is_wanted = d->options->origin != 0 ? row->origin == d->options->origin
-                                                 : !row->is_adopted && !row->is_abandoned;
-        if (is_wanted && (row->oldest_ms > 0 || inherited.origin != 0)) {
-            d->log.origin = row->origin;
-            d->inherited = inherited;
-            candidates++;
-        }
+        if (wanted != 0 ? (names_branch ? row->branch : row->origin) != wanted
+                        : row->is_adopted || row->is_abandoned)
+            continue;
+        rows_add(candidates, row);
+        d->inherited = inherited;
     }
+    return 0;
+}
+
+static int choose_origin(struct download *d, const struct rows *origins, struct err *err)
+{
     if (origins->count == 0)
         return err_set(err, ERR_NOT_FOUND, "%s: has no backup of group %s", d->options->from,
                        d->target->group);
-    if (candidates == 1)
-        return 0;
-    return refuse_choice(origins,
-                         candidates == 0 ? "the archive has no such origin"
-                                         : "the archive has several histories, such as a drill's",
-                         err);
+    struct rows candidates = ROWS_OF(struct origin_row);
+    int rc = find_candidates(d, origins, &candidates, err);
+    rc = rc != 0 ? rc : copies_drop_superseded(d->log.vault, d->log.group, &candidates, err);
+    const struct origin_row *row = rows_last(&candidates);
+    if (rc == 0 && candidates.count > 1) {
+        rc = refuse_choice(
+            origins, "the archive has several histories, such as a drill's, a clone's or another cluster's",
+            err);
+    } else if (rc == 0 && (!row || (row->oldest_ms == 0 && d->inherited.origin == 0))) {
+        rc = refuse_choice(origins, "the archive has no such origin", err);
+    } else if (rc == 0) {
+        d->log.origin = row->origin;
+        d->log.branch = row->branch;
+    }
+    rows_release(&candidates);
+    return rc;
 }
 
 static int find_origin(struct download *d, struct err *err)
@@ -149,7 +170,7 @@ static int find_snapshot(struct download *d, struct err *err)
     if (d->inherited.origin != 0)
         rows_add(&names, &d->inherited.name);
     else
-        rc = layout_list(vault_layout(d->log.vault), d->log.origin, FOLDER_SNAPSHOTS, &names, err);
+        rc = shipped_log_list(&d->log, FOLDER_SNAPSHOTS, &names, err);
     rc = rc != 0 ? rc : choose_snapshot(d, &names, err);
     rows_release(&names);
     return rc;
@@ -230,8 +251,8 @@ int download_list_log(struct download *d, struct err *err)
 {
     rows_release(&d->log.chunks);
     if (passes_damage(d))
-        return layout_list(vault_layout(d->log.vault), d->log.origin, FOLDER_LOG, &d->log.chunks, err);
-    return shipped_log_open(&d->log, d->base.log_begin, err);
+        return shipped_log_list(&d->log, FOLDER_LOG, &d->log.chunks, err);
+    return base_open_log(&d->base, &d->log, err);
 }
 
 int download_choose(struct download *d, struct err *err)
@@ -259,7 +280,7 @@ int download_open(const struct stopped_store *t, const struct command_options *o
     estimate_size(d);
     printf("The origin is %016" PRIx64 ". For the same backup on another replica, add --origin %016" PRIx64
            " --until-entry %" PRIu64 "\n",
-           d->log.origin, d->log.origin, d->backup.place.index);
+           d->log.origin, d->log.branch != 0 ? d->log.branch : d->log.origin, d->backup.place.index);
     return 0;
 }
 

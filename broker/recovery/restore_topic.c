@@ -51,6 +51,7 @@ struct topic_restore {
     struct static_piece *missing;
     bool awaits_open_piece;
     uint64_t given_up;
+    bool has_later_losses;
     uint64_t damaged; /* the parts of the archive that --force has passed over */
     uint64_t report_ms;
 };
@@ -86,7 +87,7 @@ static int find_last_entry(const struct topic_restore *r, dl_index_t *last, stru
 {
     const struct shipped_log *log = download_log(r->download);
     struct rows chunks;
-    int rc = layout_list(vault_layout(log->vault), log->origin, FOLDER_LOG, &chunks, err);
+    int rc = shipped_log_list(log, FOLDER_LOG, &chunks, err);
     *last = 0;
     for (uint32_t i = 0; i < chunks.count; i++) {
         const struct chunk_name *chunk = rows_at(&chunks, i);
@@ -97,7 +98,7 @@ static int find_last_entry(const struct topic_restore *r, dl_index_t *last, stru
     if (rc != 0 || !has_source_ended(r))
         return rc;
     struct rows snapshots; /* Only they can show that the last chunks are lost. */
-    rc = layout_list(vault_layout(log->vault), log->origin, FOLDER_SNAPSHOTS, &snapshots, err);
+    rc = shipped_log_list(log, FOLDER_SNAPSHOTS, &snapshots, err);
     const struct snapshot_name *newest = rows_last(&snapshots);
     *last = newest ? MAX(*last, newest->index) : *last;
     rows_release(&snapshots);
@@ -331,6 +332,7 @@ static int copy_messages(struct topic_restore *r, dl_index_t last, struct err *e
                                   .has_ended = has_source_ended(r),
                                   .scratch_dir = r->scratch,
                                   .given_up = &r->given_up,
+                                  .has_later_losses = &r->has_later_losses,
                                   .on_deletion = on_deletion,
                                   .visit = offer,
                                   .on_damage = on_damage,
@@ -411,7 +413,11 @@ static int run(struct topic_restore *r, const struct stopped_store *t, struct er
         puts("Consumer groups get the copies as new messages, even if they have consumed the originals.");
     if (!r->options.carries && r->cluster.groups->broker_count > 1)
         puts("If the topic lay on other broker groups too, run the command with the settings of each.");
-    if (r->options.confirmed)
+    if (r->has_later_losses)
+        puts("This was an earlier topic of that name. A later one has lost messages too, which are not "
+             "included: "
+             "to restore those, give --since a time at which that one existed.");
+    else if (r->options.confirmed)
         puts("Done.");
     return 0;
 }

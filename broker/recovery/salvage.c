@@ -81,7 +81,7 @@ static int list_objects(struct salvage *s, struct err *err)
 {
     struct rows names;
     s->objects = ROWS_OF(struct known_object);
-    int rc = layout_list(vault_layout(s->log->vault), s->log->origin, FOLDER_SNAPSHOTS, &names, err);
+    int rc = shipped_log_list(s->log, FOLDER_SNAPSHOTS, &names, err);
     for (uint32_t i = 0; rc == 0 && i < names.count; i++) {
         struct base base = {0};
         rc = base_get(s->log->vault, s->log->origin, rows_at(&names, i), &base, err);

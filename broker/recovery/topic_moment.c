@@ -57,18 +57,20 @@ static int note_deletion(void *arg, const struct chunk_entry *entry, struct err 
 {
     struct moment_search *s = arg;
     (void)err;
-    if (topic_moment_is_deletion(entry, s->options->topic, &s->deleted_ms))
+    if (entry->head.index > s->deletion && topic_moment_is_deletion(entry, s->options->topic, &s->deleted_ms))
         s->deletion = entry->head.index;
     return 0;
 }
 
+/* A new leader's chunk may begin before its predecessor's last ones, and still have later entries. */
 static int find_deletion(struct moment_search *s, const struct shipped_log *log, dl_index_t first,
                          dl_index_t last, struct err *err)
 {
     int rc = 0;
     s->deletion = 0;
-    for (uint32_t i = log->chunks.count; rc == 0 && s->deletion == 0 && i-- > 0;) {
+    for (uint32_t i = log->chunks.count; rc == 0 && i-- > 0;) {
         const struct chunk_name *chunk = rows_at(&log->chunks, i);
+        first = MAX(first, s->deletion + 1);
         rc = shipped_log_read(log, MAX(first, chunk->first), MIN(last, chunk->last), note_deletion, s, err);
         if (rc == ERR_DAMAGED && s->options->force) /* It lies behind the moment, so it is reported later. */
             rc = 0;
@@ -80,7 +82,7 @@ static int find_deletion(struct moment_search *s, const struct shipped_log *log,
 static int open_before_deletion(struct moment_search *s, dl_index_t oldest, struct err *err)
 {
     struct shipped_log log = *download_log(s->download);
-    int rc = layout_list(vault_layout(log.vault), log.origin, FOLDER_LOG, &log.chunks, err);
+    int rc = shipped_log_list(&log, FOLDER_LOG, &log.chunks, err);
     do {
         rc = rc != 0 ? rc : find_deletion(s, &log, oldest + 1, s->options->until_entry, err);
         s->options->until_entry = s->deletion > 0 ? s->deletion - 1 : oldest;
@@ -94,7 +96,7 @@ static int open_default(struct moment_search *s, struct err *err)
 {
     const struct shipped_log *log = download_log(s->download);
     struct rows names;
-    int rc = layout_list(vault_layout(log->vault), log->origin, FOLDER_SNAPSHOTS, &names, err);
+    int rc = shipped_log_list(log, FOLDER_SNAPSHOTS, &names, err);
     struct snapshot_name oldest = {0};
     if (names.count > 0)
         oldest = *(const struct snapshot_name *)rows_at(&names, 0);
@@ -148,7 +150,7 @@ static int open_later_snapshot(struct moment_search *s, struct err *err)
 {
     const struct shipped_log *log = download_log(s->download);
     struct rows names;
-    int rc = layout_list(vault_layout(log->vault), log->origin, FOLDER_SNAPSHOTS, &names, err);
+    int rc = shipped_log_list(log, FOLDER_SNAPSHOTS, &names, err);
     s->options->until_ms = UINT64_MAX;
     for (uint32_t i = 0; rc == 0 && i < names.count && !has_topic(s); i++) {
         s->options->until_entry = ((const struct snapshot_name *)rows_at(&names, i))->index;

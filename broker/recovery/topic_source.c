@@ -143,8 +143,10 @@ static int follow(void *arg, const struct chunk_entry *entry, struct err *err)
     bool was_static = t && t->static_topic;
     int rc = !t && entry->head.kind == CMD_MESSAGES_DUE ? visit_dropped_timers(w, entry, err) : 0;
     both->has_given_up = false;
-    if (walker_topic(w) && topic_moment_is_deletion(entry, w->source->topic, &(uint64_t){0}))
+    bool is_deletion = t && topic_moment_is_deletion(entry, w->source->topic, &(uint64_t){0});
+    if (is_deletion && walker_topic(w))
         w->source->on_deletion(w->source->arg, walker_topic(w));
+    *w->source->has_later_losses |= is_deletion && !walker_topic(w);
     rc = rc != 0 ? rc : replay_entry(w->source->replay, entry, err);
     rc = rc != 0 ? rc : walker_visit_arrivals(w, entry, err);
     rc = rc != 0 ? rc : walker_visit_arrivals(&both->outbox, entry, err);
@@ -214,6 +216,15 @@ static int read_behind_damage(struct walkers *both, struct err *err)
 
 /* ---- the whole ---- */
 
+static bool has_lost_messages(const struct state *state, const struct topic *t)
+{
+    uint64_t min, max;
+    for (uint32_t id = 0; id < topic_queues(t); id++)
+        if (state_queue_bounds(state, str_of(t->name), id, &min, &max) == 0 && min > 0)
+            return true;
+    return false;
+}
+
 static int read_later_log(struct walkers *both, dl_index_t last, struct err *err)
 {
     const struct topic_source *source = both->topic.source;
@@ -225,6 +236,7 @@ static int read_later_log(struct walkers *both, dl_index_t last, struct err *err
     bool is_damaged = rc == ERR_DAMAGED;
     rc = both->outbox.is_stopped ? rc : walker_pass_damage(&both->topic, rc, err);
     const struct topic *t = state_topic(state, str_of(source->topic));
+    *source->has_later_losses |= t && !walker_topic(&both->topic) && has_lost_messages(state, t);
     if (rc == 0 && t && t->static_topic && (is_damaged || source->has_ended))
         rc = walker_read_present(&both->outbox, state_topic(state, STR(TOPIC_OUTBOX)), err);
     return rc != 0 || !is_damaged ? rc : read_behind_damage(both, err);

@@ -25,6 +25,8 @@ struct topic_source {
     const char *scratch_dir;
     uint64_t
         *given_up; /* It counts the transactions that were given up without a commit. They are not visited. */
+    bool
+        *has_later_losses; /* It is set if a later topic of that name was deleted, or has expired messages. */
     /* It is called just before the state loses the topic. */
     void (*on_deletion)(void *arg, const struct topic *t);
     /* The message is lent. Any result but 0 ends the reading. */

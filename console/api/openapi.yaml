@@ -679,7 +679,7 @@ components:
         # notRegistered, intakeDropped (percent of yesterday), backlogOld (ms),
         # openAccess, openReplicaPort, clearText, certificateExpires, certificateNotReloaded, auditFailing,
         # unreadDeleted, forcedDeletion, unreadHoldsLog, retentionBlocked, catchUpBlocked,
-        # archiveBehind, archiveFails, archiveDamaged,
+        # archiveBehind, archiveFails, archiveDamaged, archiveSecondWriter,
         # backlogLarge, deadLetters, incomplete. In brackets the unit of `value`, else messages
         kind: {type: string}
         severity: {enum: [critical, warning]}

@@ -216,17 +216,19 @@ static void hear_runtime(struct node *n, const struct json *answer)
     n->unread_deleted = figure_in(table, "unreadDeletedMessages");
     n->unread_deleted_ms = figure_in(table, "unreadDeletedTime");
     n->forced_deletion_ms = figure_in(table, "forcedDeletionTime");
-    n->archive = (struct node_archive){.bytes = figure_in(table, "archiveBytes"),
-                                       .objects = figure_in(table, "archiveObjects"),
-                                       .waiting_bytes = figure_in(table, "archiveWaitingBytes"),
-                                       .backup_age_ms = figure_in(table, "archiveBackupAgeMs"),
-                                       .requests = figure_in(table, "archiveRequests"),
-                                       .request_failures = figure_in(table, "archiveRequestFailures"),
-                                       .cache_hits = figure_in(table, "archiveCacheHits"),
-                                       .cache_misses = figure_in(table, "archiveCacheMisses"),
-                                       .has_losses = figure_in(table, "archiveLosses") > 0,
-                                       .failed_ms = figure_in(table, "archiveErrorTime"),
-                                       .damaged_ms = figure_in(table, "archiveDamageTime")};
+    n->archive =
+        (struct node_archive){.bytes = figure_in(table, "archiveBytes"),
+                              .objects = figure_in(table, "archiveObjects"),
+                              .waiting_bytes = figure_in(table, "archiveWaitingBytes"),
+                              .backup_age_ms = figure_in(table, "archiveBackupAgeMs"),
+                              .requests = figure_in(table, "archiveRequests"),
+                              .request_failures = figure_in(table, "archiveRequestFailures"),
+                              .cache_hits = figure_in(table, "archiveCacheHits"),
+                              .cache_misses = figure_in(table, "archiveCacheMisses"),
+                              .has_losses = figure_in(table, "archiveLosses") > 0,
+                              .has_second_writer = json_get_str(table, "archiveSecondWriter").len > 0,
+                              .failed_ms = figure_in(table, "archiveErrorTime"),
+                              .damaged_ms = figure_in(table, "archiveDamageTime")};
     (void)str_copy(json_get_str(table, "archiveLargestTopics"), n->archive.largest_topics,
                    sizeof n->archive.largest_topics);
     struct str version = json_get_str(table, "ledgermqVersion");

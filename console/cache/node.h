@@ -48,6 +48,7 @@ struct node_archive {
     double failed_ms, damaged_ms;                                /* wall clock */
     char largest_topics[2800];                                   /* "topic,bytes;..." */
     bool has_losses; /* The scrubber has found what it cannot repair. */
+    bool has_second_writer;
 };
 
 struct node {

@@ -131,6 +131,7 @@ static void check_replica(struct problems *all, const struct broker *b, const st
          5 * MINUTE_MS},
         {"archiveDamaged", r->says->archive.has_losses || r->says->archive.damaged_ms > yesterday_ms, UNKNOWN,
          CRITICAL, 0},
+        {"archiveSecondWriter", r->says->archive.has_second_writer, UNKNOWN, CRITICAL, 0},
         {"diskSlow", fsync_ms > FSYNC_SLOW_MS, fsync_ms, WARNING, 5 * MINUTE_MS},
         {0},
     };

@@ -63,6 +63,7 @@ WORDS = {  # zh, en
     "archiveBehind": ("归档落后", "archive is behind"),
     "archiveFails": ("归档失败", "archive cannot be used"),
     "archiveDamaged": ("归档对象丢失或损坏", "an archived object is missing or damaged"),
+    "archiveSecondWriter": ("归档有第二个写入者", "archive has a second writer"),
     "quotaRefusals": ("请求因超出配额被拒绝", "a quota refuses requests"),
     "diskSlow": ("刷盘慢", "disk is slow"),
     "sendsRefused": ("消息被拒绝", "sends are refused"),

@@ -387,6 +387,17 @@ groups:
           description_zh: 'mqadmin doctor 会给出受影响的主题和时间。运行 mqadmin verifyBackup，并从存储桶的历史版本或副本中恢复这些对象。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
 
+      - alert: ArchiveSecondWriter
+        expr: 'max by (cluster, broker) (max_over_time(ledgermq_archive_second_writer[1m])) > 0'
+        for: 0s
+        labels: {severity: critical}
+        annotations:
+          summary: 'A copy of the store of {{ $labels.broker }} has written into its archive'
+          description: 'A replica was cloned, or the disks were set back. mqadmin doctor names the writer. Stop the copy, then set archiveAdopt on the real group only.'
+          summary_zh: '{{ $labels.broker }} 的存储副本写入了它的归档'
+          description_zh: '某个副本被克隆，或磁盘被回滚。mqadmin doctor 会给出该写入者。请先停止克隆，再只在真正的组上设置 archiveAdopt。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
+
       - alert: SendsRefused
         expr: 'sum by (cluster, broker) (rate(ledgermq_sends_refused_total[1m])) > 0'
         for: 2m

@@ -274,6 +274,10 @@ def archive_alerts(at):
         f" or max by (cluster, broker) (max_over_time(ledgermq_archive_losses[{at.moment}])) > 0",
         (f"An archived object of {BROKER} is missing or damaged", "mqadmin doctor names the topics and times. Run mqadmin verifyBackup, and put the objects back from a version or a copy of the bucket."),
         (f"{BROKER} 的归档对象丢失或损坏", "mqadmin doctor 会给出受影响的主题和时间。运行 mqadmin verifyBackup，并从存储桶的历史版本或副本中恢复这些对象。"))
+    yield Alert(
+        "ArchiveSecondWriter", "critical", "0s", "/doctor", f"max by (cluster, broker) (max_over_time(ledgermq_archive_second_writer[{at.moment}])) > 0",
+        (f"A copy of the store of {BROKER} has written into its archive", "A replica was cloned, or the disks were set back. mqadmin doctor names the writer. Stop the copy, then set archiveAdopt on the real group only."),
+        (f"{BROKER} 的存储副本写入了它的归档", "某个副本被克隆，或磁盘被回滚。mqadmin doctor 会给出该写入者。请先停止克隆，再只在真正的组上设置 archiveAdopt。"))
 
 
 def producer_alerts(at):

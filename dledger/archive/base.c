@@ -118,13 +118,28 @@ int base_get(struct vault *v, uint64_t origin, const struct snapshot_name *name,
     return rc != 0 ? err_set(err, rc, "%s: %s", path.text, err->text) : 0;
 }
 
+int base_open_log(const struct base *b, struct shipped_log *log, struct err *err)
+{
+    struct record_head head = {0};
+    int rc = shipped_log_open(log, b->log_begin, err);
+    if (rc != 0)
+        return rc;
+    rc = shipped_log_head(log, b->name.index, &head, err);
+    if (rc != 0 || head.crc == b->snapshot.place.crc)
+        return rc == ERR_DAMAGED ? 0 : rc;
+    return err_set(
+        err, ERR_DAMAGED, "%s: is of another history than the log",
+        layout_name(vault_layout(log->vault), b->lineage.origins[0], FOLDER_SNAPSHOTS, &b->name).text);
+}
+
 struct rows base_parts(const struct base *b)
 {
     struct rows parts = ROWS_OF(struct sized_name);
     for (uint32_t i = 0; i < b->snapshot.count; i++)
         for (uint64_t at = 0, size = b->snapshot.files[i].size; at < size; at += PART_BYTES)
-            rows_add(&parts, &(struct sized_name){{b->name.index, b->name.made_ms, i, at / PART_BYTES},
-                                                  MIN(PART_BYTES, size - at)});
+            rows_add(&parts, &(struct sized_name){
+                                 {b->name.index, b->name.made_ms, b->name.writer, i, at / PART_BYTES},
+                                 MIN(PART_BYTES, size - at)});
     return parts;
 }
 

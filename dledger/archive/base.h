@@ -5,7 +5,7 @@
 #ifndef DLEDGER_ARCHIVE_BASE_H
 #define DLEDGER_ARCHIVE_BASE_H
 
-#include "dledger/archive/vault.h"
+#include "dledger/archive/chunks.h"
 #include "dledger/snapshot/snapshot.h"
 
 struct base {
@@ -30,6 +30,9 @@ int base_put_manifest(struct vault *v, const struct base *b, const char *dir, st
 /* Reads a manifest. Release `out` in any case. */
 int base_get(struct vault *v, uint64_t origin, const struct snapshot_name *name, struct base *out,
              struct err *err) MUSTCHECK;
+/* Lists the chunks that a restore from this snapshot reads, and checks that they have the snapshot's last entry.
+ * ERR_DAMAGED: that entry is of another history. Other damage is left to the reader. Release the chunks in any case. */
+int base_open_log(const struct base *b, struct shipped_log *log, struct err *err) MUSTCHECK;
 /* Decodes a manifest, without I/O. */
 int base_decode(struct str contents, struct base *out, struct err *err) MUSTCHECK;
 /* Returns the snapshot's parts as rows of struct sized_name, in order, each with the size of its contents. */

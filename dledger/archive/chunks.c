@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "common/base/mem.h"
+#include "dledger/archive/branches.h"
 #include "dledger/store/store.h"
 
 static int walk(const struct str *parts, uint32_t count, const char *group, const struct chunk_name *name,
@@ -101,12 +102,27 @@ static void note_gap(struct shipped_log *log, const struct rows *all, uint32_t b
                     vault_layout(log->vault)->group_folder, log->origin, last + 1, last + 1, next->first - 1);
 }
 
+int shipped_log_list(const struct shipped_log *log, enum folder folder, struct rows *out, struct err *err)
+{
+    const struct layout *layout = vault_layout(log->vault);
+    struct rows chunks = {0};
+    int rc = layout_list(layout, log->origin, folder, out, err);
+    if (rc == 0 && log->branch != 0 && folder != FOLDER_LOG)
+        rc = layout_list(layout, log->origin, FOLDER_LOG, &chunks, err);
+    if (rc == 0 && log->branch != 0)
+        branches_filter(folder == FOLDER_LOG ? out : &chunks, log->origin, log->branch, folder, out);
+    rows_release(&chunks);
+    return rc;
+}
+
 int shipped_log_open(struct shipped_log *log, dl_pos_t from, struct err *err)
 {
     struct rows all;
     log->chunks = ROWS_OF(struct chunk_name);
     log->gap.code = 0;
     int rc = layout_list_sized(vault_layout(log->vault), log->origin, FOLDER_LOG, &all, err);
+    if (log->branch != 0)
+        branches_filter(&all, log->origin, log->branch, FOLDER_LOG, &all);
     uint32_t behind = rc == 0 ? chunks_chain(&all, from, &log->chunks) : all.count;
     const struct chunk_name *last = rows_last(&log->chunks);
     if (last && behind < all.count)
@@ -161,7 +177,7 @@ static int read_copies(const struct shipped_log *log, const struct chunk_name *d
     struct rows all;
     struct err why = {0};
     dl_index_t last = MIN(damaged->last, r->last);
-    int rc = layout_list(vault_layout(log->vault), log->origin, FOLDER_LOG, &all, &why);
+    int rc = shipped_log_list(log, FOLDER_LOG, &all, &why);
     for (uint32_t i = 0; rc == 0 && i < all.count && r->next <= last; i++) {
         if (memcmp(rows_at(&all, i), damaged, sizeof *damaged) != 0)
             rc = read_chunk(log, rows_at(&all, i), r, &why);
@@ -191,4 +207,17 @@ int shipped_log_read(const struct shipped_log *log, dl_index_t first, dl_index_t
         return 0;
     return err_set(err, ERR_DAMAGED, "%s%016" PRIx64 "/log/: the chunk with entry %" PRIu64 " is missing",
                    vault_layout(log->vault)->group_folder, log->origin, r.next);
+}
+
+static int copy_head(void *arg, const struct chunk_entry *entry, struct err *err)
+{
+    (void)err;
+    *(struct record_head *)arg = entry->head;
+    return 0;
+}
+
+int shipped_log_head(const struct shipped_log *log, dl_index_t index, struct record_head *out,
+                     struct err *err)
+{
+    return shipped_log_read(log, index, index, copy_head, out, err);
 }

@@ -39,15 +39,23 @@ struct shipped_log {
     struct vault *vault;
     const char *group;
     uint64_t origin;
+    uint64_t branch;    /* It is 0 unless the origin has several (branches.h). */
     struct rows chunks; /* of struct chunk_name. Each continues the one before it. */
     struct err gap;     /* Its code is 0 unless chunks are lost behind these. */
 };
 
+/* Lists all chunks or all manifests of the log's history, as layout_list does. Whoever restores or verifies chooses
+ * from these. */
+int shipped_log_list(const struct shipped_log *log, enum folder folder, struct rows *out,
+                     struct err *err) MUSTCHECK;
 /* Lists the chunks from the one that has this position on. Release `chunks` in any case. */
 int shipped_log_open(struct shipped_log *log, dl_pos_t from, struct err *err) MUSTCHECK;
 /* Passes the entries first..last to `each`, and checks that they follow each other. It returns any result of `each`
  * other than 0. */
 int shipped_log_read(const struct shipped_log *log, dl_index_t first, dl_index_t last, chunk_entry_fn each,
                      void *arg, struct err *err) MUSTCHECK;
+/* Reads the head of one entry. */
+int shipped_log_head(const struct shipped_log *log, dl_index_t index, struct record_head *out,
+                     struct err *err) MUSTCHECK;
 
 #endif

@@ -2,9 +2,12 @@
 #ifndef DLEDGER_ARCHIVE_DESCRIPTOR_H
 #define DLEDGER_ARCHIVE_DESCRIPTOR_H
 
+#include <string.h>
+
 #include "dledger/core/types.h"
 
 #define ARCHIVE_ANCESTORS_MAX 64u
+#define ARCHIVE_WRITERS_MAX   64u
 
 /* The kinds of log entries that name new objects. */
 #define ARCHIVE_KIND_APPEND  65u
@@ -22,7 +25,8 @@ struct archive_object {
     uint64_t imported_from, imported_to; /* the table positions of its imported messages, or 0 */
     uint32_t directory_at;               /* The pages of TABLE_RUNS begin here. */
     uint32_t root_at[OBJECT_TABLES]; /* Each root ends where the next begins, and the last one at `size`. */
-    uint32_t size, zero;
+    uint32_t size;
+    uint32_t writer; /* It is 0 before LEVEL_IDENTITY. */
 };
 _Static_assert(sizeof(struct archive_object) == 104, "it is stored, and has no padding");
 
@@ -34,6 +38,33 @@ struct archive_fence {
 static inline bool fence_covers(struct archive_fence fence, uint64_t term, uint64_t serial)
 {
     return term < fence.term || (term == fence.term && serial <= fence.serial);
+}
+
+/* The last leaderships that have written under one origin, the oldest first. The checkpoint stores it byte for byte. */
+struct archive_writers {
+    uint64_t count;
+    uint64_t has_forgotten; /* There were earlier ones. */
+    struct archive_writer {
+        uint64_t id; /* It is random, not 0, and has 32 bits. */
+        dl_term_t term;
+        dl_index_t since; /* No earlier writer of this history has uploaded this entry. */
+    } rows[ARCHIVE_WRITERS_MAX];
+};
+
+/* Appends a writer. A full table forgets its oldest one. */
+static inline void archive_writers_add(struct archive_writers *writers, struct archive_writer writer)
+{
+    if (writers->count == ARCHIVE_WRITERS_MAX) {
+        memmove(writers->rows, writers->rows + 1, --writers->count * sizeof writer);
+        writers->has_forgotten = true;
+    }
+    writers->rows[writers->count++] = writer;
+}
+
+/* Returns the newest writer, or zeros. */
+static inline struct archive_writer archive_writers_last(const struct archive_writers *writers)
+{
+    return writers->count > 0 ? writers->rows[writers->count - 1] : (struct archive_writer){0};
 }
 
 /* A queue in one number. Objects are sorted by it. */

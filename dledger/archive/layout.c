@@ -10,22 +10,42 @@
 #define PLAIN  "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
 #define HEX    "0123456789abcdef"
 
+#define WRITER_COLUMN(type) (offsetof(struct type, writer) / sizeof(uint64_t))
+
 static const struct {
     const char *name;
     size_t bytes;
+    uint32_t writer_column, writer_columns; /* Names without a writer lack these numbers. */
 } folders[] = {
     [FOLDER_MARKER] = {"origin", sizeof(struct marker_name)},
     [FOLDER_KEYS] = {"keys", sizeof(struct key_name)},
-    [FOLDER_DATA] = {"data", sizeof(struct data_name)},
-    [FOLDER_LOG] = {"log", sizeof(struct chunk_name)},
-    [FOLDER_SNAPSHOTS] = {"snapshots", sizeof(struct snapshot_name)},
-    [FOLDER_STATE] = {"state", sizeof(struct part_name)},
+    [FOLDER_DATA] = {"data", sizeof(struct data_name), WRITER_COLUMN(data_name), 1},
+    [FOLDER_LOG] = {"log", sizeof(struct chunk_name), WRITER_COLUMN(chunk_name), 2},
+    [FOLDER_SNAPSHOTS] = {"snapshots", sizeof(struct snapshot_name), WRITER_COLUMN(snapshot_name), 1},
+    [FOLDER_STATE] = {"state", sizeof(struct part_name), WRITER_COLUMN(snapshot_name), 1},
     [FOLDER_SCRUB] = {"scrub", sizeof(struct marker_name)},
 };
 
 static uint32_t columns_of(enum folder folder)
 {
     return (uint32_t)(folders[folder].bytes / sizeof(uint64_t));
+}
+
+static bool is_of_writer(enum folder folder, uint32_t column)
+{
+    return column >= folders[folder].writer_column &&
+           column < folders[folder].writer_column + folders[folder].writer_columns;
+}
+
+uint32_t layout_writer_column(enum folder folder)
+{
+    ENSURE(folders[folder].writer_columns > 0);
+    return folders[folder].writer_column;
+}
+
+uint64_t layout_writer_of(enum folder folder, const void *numbers)
+{
+    return get_le64((const uint8_t *)numbers + layout_writer_column(folder) * sizeof(uint64_t));
 }
 
 void layout_init(struct layout *l, struct object_store *store, const char *group)
@@ -72,6 +92,8 @@ struct object_name layout_name(const struct layout *l, uint64_t origin, enum fol
 {
     struct object_name name = folder_name(l, origin, folder);
     for (uint32_t i = 0; i < columns_of(folder); i++) {
+        if (is_of_writer(folder, i) && layout_writer_of(folder, numbers) == 0)
+            continue;
         size_t len = strlen(name.text);
         snprintf(name.text + len, sizeof name.text - len, "%s%016" PRIx64, i > 0 ? "-" : "",
                  get_le64((const uint8_t *)numbers + i * sizeof(uint64_t)));
@@ -79,22 +101,31 @@ struct object_name layout_name(const struct layout *l, uint64_t origin, enum fol
     return name;
 }
 
-struct object_name layout_data_name(const struct layout *l, const struct archive_object *o)
+struct data_name layout_data_numbers(const struct archive_object *o)
 {
-    return layout_name(l, o->origin, FOLDER_DATA,
-                       &(struct data_name){o->from, o->series, o->term, o->serial});
+    return (struct data_name){o->from, o->series, o->term, o->serial, o->writer};
 }
 
-/* Returns what follows the numbers, or NULL if the text does not begin with so many. */
-static const char *read_numbers(const char *text, uint32_t count, uint64_t *numbers)
+struct object_name layout_data_name(const struct layout *l, const struct archive_object *o)
 {
-    for (uint32_t i = 0; i < count; i++, text += DIGITS) {
+    struct data_name numbers = layout_data_numbers(o);
+    return layout_name(l, o->origin, FOLDER_DATA, &numbers);
+}
+
+/* Returns what follows the numbers, or NULL if the text does not begin with those of the folder. */
+static const char *read_numbers(const char *text, enum folder folder, bool has_writer, uint64_t *numbers)
+{
+    for (uint32_t i = 0; i < columns_of(folder); i++) {
+        numbers[i] = 0;
+        if (!has_writer && is_of_writer(folder, i))
+            continue;
         if (i > 0 && *text != '-')
             return NULL;
         text += i > 0;
         if (strspn(text, HEX) != DIGITS)
             return NULL;
         numbers[i] = strtoull(text, NULL, 16);
+        text += DIGITS;
     }
     return text;
 }
@@ -102,14 +133,17 @@ static const char *read_numbers(const char *text, uint32_t count, uint64_t *numb
 struct listing {
     struct rows *rows;
     const char *ending;
-    uint32_t numbers;
+    enum folder folder;
 };
 
 static int on_name(void *arg, const char *name, uint64_t size)
 {
     const struct listing *listing = arg;
     struct sized_name row = {.size = size};
-    const char *rest = read_numbers(name, listing->numbers, row.numbers);
+    enum folder folder = listing->folder;
+    const char *rest = read_numbers(name, folder, true, row.numbers);
+    if (!rest || (folders[folder].writer_columns > 0 && layout_writer_of(folder, row.numbers) == 0))
+        rest = read_numbers(name, folder, false, row.numbers);
     if (rest && strcmp(rest, listing->ending) == 0)
         rows_add(listing->rows, &row);
     return 0;
@@ -120,7 +154,7 @@ int layout_list(const struct layout *l, uint64_t origin, enum folder folder, str
 {
     *out = (struct rows){.columns = columns_of(folder)};
     return object_store_list(l->store, folder_name(l, origin, folder).text, on_name,
-                             &(struct listing){out, "", out->columns}, err);
+                             &(struct listing){out, "", folder}, err);
 }
 
 int layout_list_sized(const struct layout *l, uint64_t origin, enum folder folder, struct rows *out,
@@ -128,13 +162,14 @@ int layout_list_sized(const struct layout *l, uint64_t origin, enum folder folde
 {
     *out = ROWS_OF(struct sized_name);
     return object_store_list(l->store, folder_name(l, origin, folder).text, on_name,
-                             &(struct listing){out, "", columns_of(folder)}, err);
+                             &(struct listing){out, "", folder}, err);
 }
 
 int layout_list_origins(const struct layout *l, struct rows *out, struct err *err)
 {
     *out = ROWS_OF(uint64_t);
-    return object_store_list(l->store, l->group_folder, on_name, &(struct listing){out, "/", 1}, err);
+    return object_store_list(l->store, l->group_folder, on_name, &(struct listing){out, "/", FOLDER_MARKER},
+                             err);
 }
 
 int layout_put(const struct layout *l, const char *name, struct str bytes, enum read_style style,

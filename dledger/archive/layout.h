@@ -14,9 +14,9 @@
 #include "dledger/archive/rows.h"
 
 #define ARCHIVE_GROUP_MAX 128u
-#define NAME_NUMBERS_MAX  5u
+#define NAME_NUMBERS_MAX  7u
 
-/* Each folder's names consist of the numbers of its struct below. */
+/* Each folder's names consist of the numbers of its struct below. A writer of 0 is left out, with its `since`. */
 enum folder {
     FOLDER_MARKER,
     FOLDER_KEYS,
@@ -37,15 +37,16 @@ struct key_name {
     uint64_t id, master;
 };
 struct data_name {
-    uint64_t from, series, term, serial;
+    uint64_t from, series, term, serial, writer;
 };
 /* Whole entries of the log. When it was cut, all entries up to `confirmed` were in the store. */
 struct chunk_name {
     uint64_t first, last, end, confirmed, made_ms;
+    uint64_t writer, since; /* as in struct archive_writer */
 };
 /* The manifest of a snapshot, which is written after its parts. */
 struct snapshot_name {
-    uint64_t index, made_ms;
+    uint64_t index, made_ms, writer;
 };
 struct part_name {
     struct snapshot_name snapshot;
@@ -69,7 +70,11 @@ struct object_name {
 void layout_init(struct layout *l, struct object_store *store, const char *group);
 struct object_name layout_name(const struct layout *l, uint64_t origin, enum folder folder,
                                const void *numbers);
+struct data_name layout_data_numbers(const struct archive_object *o);
 struct object_name layout_data_name(const struct layout *l, const struct archive_object *o);
+/* Returns which number of the folder's names is the writer. The folder's names must have one. */
+uint32_t layout_writer_column(enum folder folder);
+uint64_t layout_writer_of(enum folder folder, const void *numbers);
 
 /* Fills `out` with the folder's names in ascending order, and passes over any others. Release it in any case. */
 int layout_list(const struct layout *l, uint64_t origin, enum folder folder, struct rows *out,

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "dledger/archive/base.h"
+#include "dledger/archive/branches.h"
 #include "dledger/archive/chunks.h"
 #include "dledger/core/epoch.h"
 
@@ -28,10 +29,15 @@ static void read_ancestry(struct vault *v, const struct snapshot_name *newest, s
 
 static int describe(struct vault *v, struct origin_row *row, struct rows *ancestors, struct err *err)
 {
+    struct shipped_log log = {.vault = v, .origin = row->origin, .branch = row->branch};
     struct rows snapshots, chunks = {0};
-    int rc = layout_list(vault_layout(v), row->origin, FOLDER_SNAPSHOTS, &snapshots, err);
-    rc = rc != 0 ? rc : layout_list(vault_layout(v), row->origin, FOLDER_LOG, &chunks, err);
-    const struct chunk_name *newest_chunk = rows_last(&chunks);
+    int rc = shipped_log_list(&log, FOLDER_SNAPSHOTS, &snapshots, err);
+    rc = rc != 0 ? rc : shipped_log_list(&log, FOLDER_LOG, &chunks, err);
+    const struct chunk_name *newest_chunk = NULL;
+    for (uint32_t i = 0; i < chunks.count; i++) {
+        const struct chunk_name *chunk = rows_at(&chunks, i);
+        newest_chunk = newest_chunk && newest_chunk->last > chunk->last ? newest_chunk : chunk;
+    }
     row->shipped_ms = newest_chunk ? newest_chunk->made_ms : 0;
     if (rc == 0 && snapshots.count > 0) {
         const struct snapshot_name *oldest = rows_at(&snapshots, 0), *newest = rows_last(&snapshots);
@@ -44,19 +50,33 @@ static int describe(struct vault *v, struct origin_row *row, struct rows *ancest
     return rc;
 }
 
+static int add_branches(struct vault *v, uint64_t origin, struct rows *found, struct rows *ancestors,
+                        struct err *err)
+{
+    struct rows chunks;
+    int rc = layout_list(vault_layout(v), origin, FOLDER_LOG, &chunks, err);
+    struct rows branches = branches_find(&chunks, origin);
+    for (uint32_t i = branches.count; rc == 0 && i-- > 0;) {
+        struct origin_row row = {.origin = origin, .branch = branches.values[i]};
+        rc = describe(v, &row, ancestors, err);
+        if (row.oldest_ms > 0 || row.shipped_ms > 0)
+            rows_add(found, &row);
+    }
+    rows_release(&branches);
+    rows_release(&chunks);
+    return rc;
+}
+
 int origins_find(struct vault *v, struct rows *out, struct err *err)
 {
     struct rows all, found = ROWS_OF(struct origin_row), ancestors = ROWS_OF(struct ancestor);
     *out = ROWS_OF(struct origin_row);
     uint64_t newest_ms = 0;
     int rc = layout_list_origins(vault_layout(v), &all, err);
-    for (uint32_t i = 0; rc == 0 && i < all.count; i++) {
-        struct origin_row row = {.origin = all.values[i]};
-        rc = describe(v, &row, &ancestors, err);
-        newest_ms = MAX(newest_ms, row.newest_ms);
-        if (row.oldest_ms > 0 || row.shipped_ms > 0)
-            rows_add(&found, &row);
-    }
+    for (uint32_t i = 0; rc == 0 && i < all.count; i++)
+        rc = add_branches(v, all.values[i], &found, &ancestors, err);
+    for (uint32_t i = 0; i < found.count; i++)
+        newest_ms = MAX(newest_ms, ((const struct origin_row *)rows_at(&found, i))->newest_ms);
     for (uint32_t i = 0; i < found.count; i++) {
         struct origin_row *row = rows_at(&found, i);
         bool has_descendant = false;
@@ -77,13 +97,6 @@ int origins_find(struct vault *v, struct rows *out, struct err *err)
 
 /* ---- an origin without a snapshot ---- */
 
-static int copy_head(void *arg, const struct chunk_entry *entry, struct err *err)
-{
-    (void)err;
-    *(struct record_head *)arg = entry->head;
-    return 0;
-}
-
 /* An entry's checksum covers that of the entry before it, so one equal entry shows a common history. A log that ends
  * in the snapshot's epoch is only a part of the ancestor's. */
 static int try_snapshot(const struct shipped_log *log, struct inherited_snapshot candidate,
@@ -92,8 +105,8 @@ static int try_snapshot(const struct shipped_log *log, struct inherited_snapshot
     dl_index_t index = candidate.name.index, end = ((const struct chunk_name *)rows_last(&log->chunks))->last;
     struct record_head shared = {0}, last = {0};
     struct base base = {0};
-    int rc = shipped_log_read(log, index, index, copy_head, &shared, err);
-    rc = rc != 0 ? rc : shipped_log_read(log, end, end, copy_head, &last, err);
+    int rc = shipped_log_head(log, index, &shared, err);
+    rc = rc != 0 ? rc : shipped_log_head(log, end, &last, err);
     rc = rc != 0 ? rc : base_get(log->vault, candidate.origin, &candidate.name, &base, err);
     if (rc == 0 && shared.term == base.snapshot.place.term && shared.crc == base.snapshot.place.crc &&
         dl_epoch_of(last.term) != dl_epoch_of(shared.term))

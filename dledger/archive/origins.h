@@ -6,13 +6,20 @@
 
 struct origin_row {
     uint64_t origin;
-    uint64_t parent; /* It was restored from this one, or 0. */
+    uint64_t branch; /* It is 0 unless the origin has several (branches.h). Each has a row. */
+    uint64_t parent; /* It continues this one, or 0. */
     /* Any moment between these can be restored. Without a snapshot they are 0. */
     uint64_t oldest_ms, newest_ms;
     uint64_t is_adopted;   /* A later origin has taken its place. */
     uint64_t shipped_ms;   /* Its newest chunk was cut then. */
     uint64_t is_abandoned; /* It has no snapshot, and another origin can restore a later moment than that. */
 };
+
+/* Returns the id with which an operator chooses this history. */
+static inline uint64_t origin_row_id(const struct origin_row *row)
+{
+    return row->branch != 0 ? row->branch : row->origin;
+}
 
 /* Fills `out` with the origins that have a snapshot, or a log and no descendant, the oldest first.
  * Release it in any case. */

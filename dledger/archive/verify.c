@@ -26,6 +26,11 @@ struct named_object {
     uint64_t is_good, messages;
 };
 
+struct log_start {
+    struct chunk_name chunk;
+    uint64_t position;
+};
+
 struct pass {
     struct shipped_log log;
     struct verification *out;
@@ -33,6 +38,9 @@ struct pass {
     /* What the snapshots need of the log: */
     dl_pos_t log_begin;
     dl_index_t catalog_index, newest_index;
+    struct record_head previous; /* the entry that was read last */
+    struct rows starts;          /* of struct log_start: where a restore from each snapshot begins to read */
+    struct rows read;            /* of struct chunk_name, sorted: the chunks that have been checked */
 };
 
 void verification_release(struct verification *v)
@@ -76,6 +84,11 @@ static int check_snapshot(struct pass *p, const struct snapshot_name *name, stru
             add_object(p, rows_at(&base.catalog, i));
         rc = base_get_files(p->log.vault, &base, NULL, err);
     }
+    rc = rc != 0 ? rc : base_open_log(&base, &p->log, err);
+    if (rc == 0 && p->log.chunks.count > 0)
+        rows_add(&p->starts,
+                 &(struct log_start){*(struct chunk_name *)rows_at(&p->log.chunks, 0), base.log_begin});
+    rows_release(&p->log.chunks);
     base_release(&base);
     p->newest_index = name->index;
     p->out->snapshots++;
@@ -102,6 +115,13 @@ static int on_entry(void *arg, const struct chunk_entry *entry, struct err *err)
                                "%s%016" PRIx64 "/log/: the chunks before entry %" PRIu64 " are missing",
                                vault_layout(p->log.vault)->group_folder, p->log.origin, head->index),
                        err);
+    if (p->previous.index != 0 && head->index == p->previous.index + 1 && head->prev_crc != p->previous.crc)
+        (void)tolerate(p,
+                       err_set(err, ERR_DAMAGED,
+                               "%s%016" PRIx64 "/log/: entry %" PRIu64 " is of another history",
+                               vault_layout(p->log.vault)->group_folder, p->log.origin, head->index),
+                       err);
+    p->previous = *head;
     p->out->last_index = head->index;
     if (head->index > p->catalog_index && head->kind == ARCHIVE_KIND_APPEND) {
         Ledgermq__Command__ArchiveAppend *m = ledgermq__command__archive_append__unpack(NULL, len, body);
@@ -131,6 +151,7 @@ static int check_chain(struct pass *p, dl_pos_t *from, struct err *err)
                                        on_entry, p, err),
                       err);
         p->out->last_index = chunk->last;
+        rows_add(&p->read, chunk);
     }
     if (rc == 0 && p->log.gap.code != 0)
         rc = tolerate(p, ERR_DAMAGED, &p->log.gap);
@@ -142,6 +163,20 @@ static int check_chain(struct pass *p, dl_pos_t *from, struct err *err)
     return rc;
 }
 
+/* Where chunks overlap, a restore from a later snapshot may begin with one that the oldest does not need. */
+static int check_start(struct pass *p, const struct log_start *start, struct err *err)
+{
+    const struct chunk_name *read = rows_find(&p->read, start->chunk.first);
+    if (read && memcmp(read, &start->chunk, sizeof *read) == 0)
+        return 0;
+    int rc = shipped_log_open(&p->log, start->position, err);
+    const struct chunk_name *last = rows_last(&p->log.chunks);
+    if (rc == 0 && last)
+        rc = shipped_log_read(&p->log, start->chunk.first, last->last, NULL, NULL, err);
+    rows_release(&p->log.chunks);
+    return tolerate(p, rc, err);
+}
+
 /* A later snapshot may need only what lies behind a gap. */
 static int check_log(struct pass *p, struct err *err)
 {
@@ -149,6 +184,8 @@ static int check_log(struct pass *p, struct err *err)
     int rc = check_chain(p, &from, err);
     while (rc == 0 && p->log.gap.code != 0)
         rc = check_chain(p, &from, err);
+    for (uint32_t i = 0; rc == 0 && p->out->fault_count == 0 && i < p->starts.count; i++)
+        rc = check_start(p, rows_at(&p->starts, i), err);
     return rc;
 }
 
@@ -205,17 +242,18 @@ static int run_pass(struct pass *p, const struct rows *snapshots, const struct r
     return rc != 0 ? rc : check_objects(p, earlier, err);
 }
 
-int verify_origin(struct vault *v, const char *group, uint64_t origin, struct verification *out,
-                  struct err *err)
+int verify_origin(struct vault *v, const char *group, uint64_t origin, uint64_t branch,
+                  struct verification *out, struct err *err)
 {
     struct rows earlier = ROWS_OF(struct named_object), snapshots = {0};
+    struct shipped_log log = {.vault = v, .group = group, .origin = origin, .branch = branch};
     struct snapshot_name oldest = {0};
     int rc = 0;
     *out = (struct verification){0};
     vault_set_lineage(v, &(struct lineage){{origin}, 1});
     for (uint32_t passes = 0; rc == 0 && (passes == 0 || out->fault_count > 0); passes++) {
         rows_release(&snapshots);
-        rc = layout_list(vault_layout(v), origin, FOLDER_SNAPSHOTS, &snapshots, err);
+        rc = shipped_log_list(&log, FOLDER_SNAPSHOTS, &snapshots, err);
         if (rc == 0 && snapshots.count == 0)
             rc =
                 err_set(err, ERR_DAMAGED, "%s%016" PRIx64 "/snapshots/: is empty, so nothing can be restored",
@@ -227,12 +265,16 @@ int verify_origin(struct vault *v, const char *group, uint64_t origin, struct ve
             break;
         oldest = *(const struct snapshot_name *)rows_at(&snapshots, 0);
         verification_release(out);
-        struct pass p = {.log = {.vault = v, .group = group, .origin = origin},
+        struct pass p = {.log = log,
+                         .starts = ROWS_OF(struct log_start),
+                         .read = ROWS_OF(struct chunk_name),
                          .out = out,
                          .objects = ROWS_OF(struct named_object),
                          .log_begin = UINT64_MAX,
                          .catalog_index = UINT64_MAX};
         rc = run_pass(&p, &snapshots, &earlier, err);
+        rows_release(&p.starts);
+        rows_release(&p.read);
         rows_release(&earlier);
         earlier = p.objects;
     }

@@ -14,9 +14,10 @@ struct verification {
     uint32_t fault_count, fault_cap;
 };
 
-/* ERR_DAMAGED: it has no snapshot. Another error is one of the store, or a wrong key. Release `out` in any case. */
-int verify_origin(struct vault *v, const char *group, uint64_t origin, struct verification *out,
-                  struct err *err) MUSTCHECK;
+/* `branch` is that of struct origin_row.
+ * ERR_DAMAGED: it has no snapshot. Another error is one of the store, or a wrong key. Release `out` in any case. */
+int verify_origin(struct vault *v, const char *group, uint64_t origin, uint64_t branch,
+                  struct verification *out, struct err *err) MUSTCHECK;
 void verification_release(struct verification *v);
 
 #endif

@@ -479,6 +479,15 @@ def archive_goes_away(prom, stage):
         (archive / name).write_bytes(data)
     prom.quiet(names, broker=stage.name)
 
+    prom.quiet("ArchiveSecondWriter", broker=stage.name)
+    chunk = min(archive.glob("*/*/log/0*"))
+    *numbers, _, since = chunk.name.split("-")
+    chunk.with_name("-".join([*numbers, f"{1:016x}", since])).write_bytes(b"a chunk of the writer 1")
+    prom.fire("ArchiveSecondWriter", stage.send, broker=stage.name)
+    origin = max(path.name for path in chunk.parents[2].iterdir() if path.is_dir())
+    client.call(UPDATE_CONFIG, body=f"archiveAdopt={origin}".encode())
+    prom.quiet("ArchiveSecondWriter", broker=stage.name)
+
 
 def standby_goes_away(prom, stage):
     prom.quiet("StandbyBehind", stage.send, broker=stage.name)

@@ -3,9 +3,11 @@
 
 #include "broker/archive/upkeep/restorable.h"
 #include "dledger/archive/base.h"
+#include "dledger/archive/writers.h"
 
 struct sweep {
     const struct layout *layout;
+    struct archive_inventory *inventory;
     const struct base *horizon;
     struct rows catalog; /* of struct catalog_row, sorted */
     struct rows own_keys;
@@ -52,7 +54,10 @@ static int sweep_folder(const struct sweep *s, enum folder folder, struct err *e
 {
     struct rows names;
     int rc = layout_list(s->layout, s->origin, folder, &names, err);
-    for (uint32_t i = 0; rc == 0 && i < names.count; i++)
+    struct archive_inventory *inv = s->inventory;
+    if (is_own(s) && inv->stranger == 0)
+        inv->stranger = writers_filter(&inv->writers, s->origin, folder, &names);
+    for (uint32_t i = 0; rc == 0 && inv->stranger == 0 && i < names.count; i++)
         if (is_garbage(s, folder, rows_at(&names, i)))
             rc = layout_delete(s->layout, s->origin, folder, rows_at(&names, i), err);
     rows_release(&names);
@@ -74,10 +79,11 @@ static int sweep_origin(struct sweep *s, uint64_t origin, struct err *err)
     return rc != 0 ? rc : sweep_folder(s, FOLDER_MARKER, err);
 }
 
-static int sweep_all(const struct collector *c, const struct layout *layout, const struct base *horizon,
+static int sweep_all(const struct collector *c, struct archive_inventory *inv, const struct base *horizon,
                      bool with_ancestors, struct err *err)
 {
-    struct sweep s = {layout, horizon, .catalog = ROWS_OF(struct catalog_row)};
+    const struct layout *layout = vault_layout(inv->vault);
+    struct sweep s = {layout, inv, horizon, .catalog = ROWS_OF(struct catalog_row)};
     for (uint32_t i = 0; i < horizon->catalog.count; i++) {
         const struct archive_object *o = rows_at(&horizon->catalog, i);
         rows_add(&s.catalog, &(struct catalog_row){o->serial, o->term, o->series, o->origin});
@@ -133,12 +139,12 @@ int collector_run(struct collector *c, struct archive_inventory *inv, struct err
     if (!is_due)
         return rc;
     rc = check_horizon(inv, &name, err);
-    if (rc != 0 || !restorable_has_snapshot(inv, &name))
+    if (rc != 0 || inv->stranger != 0 || !restorable_has_snapshot(inv, &name))
         return rc;
     archive_inventory_forget_snapshots(inv, name.index);
     struct base horizon;
     rc = base_get(v, c->lineage.origins[0], &name, &horizon, err);
-    rc = rc != 0 ? rc : sweep_all(c, vault_layout(v), &horizon, c->adopts, err);
+    rc = rc != 0 ? rc : sweep_all(c, inv, &horizon, c->adopts, err);
     base_release(&horizon);
     if (rc == 0) {
         c->horizon = name;

@@ -3,7 +3,10 @@
  *
  * The horizon is the newest snapshot that is older than the restore window. An object with messages goes if it is
  * within that snapshot's fence but not in its catalog: it was replaced before, or never published, and no later state
- * can name it. That holds whoever asks, even a deposed leader, and whatever a listing leaves out. It blocks.
+ * can name it. That holds whoever asks, even a deposed leader, and whatever a listing leaves out.
+ *
+ * It does not hold for a copy of the group's store, which has another log. So nothing is deleted once the origin has
+ * shown an object that this log does not account for (dledger/archive/writers.h). It blocks.
  */
 #ifndef BROKER_ARCHIVE_UPKEEP_COLLECTOR_H
 #define BROKER_ARCHIVE_UPKEEP_COLLECTOR_H

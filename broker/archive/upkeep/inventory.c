@@ -7,6 +7,7 @@
 #include "dledger/archive/chunks.h"
 #include "dledger/archive/marker.h"
 #include "dledger/archive/object.h"
+#include "dledger/archive/writers.h"
 
 #define NAMES_PER_PAGE 1000u /* of a listing */
 #define READ_ATTEMPTS  2u
@@ -31,6 +32,11 @@ void archive_inventory_release(struct archive_inventory *inv)
 }
 
 /* ---- names ---- */
+
+enum folder archive_inventory_folder(enum item_kind kind)
+{
+    return folders[kind];
+}
 
 struct object_name archive_inventory_name(const struct archive_inventory *inv, enum item_kind kind,
                                           const struct item *item)
@@ -88,7 +94,8 @@ void archive_inventory_index_catalog(struct archive_inventory *inv)
     struct rows items = ROWS_OF(struct item);
     for (uint32_t i = 0; i < inv->catalog.count; i++) {
         const struct archive_object *o = rows_at(&inv->catalog, i);
-        struct item item = {{{o->from, o->series, o->term, o->serial}, o->size}, o->origin, .catalog_row = i};
+        struct item item = {
+            {{o->from, o->series, o->term, o->serial, o->writer}, o->size}, o->origin, .catalog_row = i};
         const struct item *known = archive_inventory_find(&inv->items[ITEM_DATA], &item.name);
         item.fault = known ? known->fault : FAULT_NONE;
         rows_add(&items, &item);
@@ -104,7 +111,7 @@ void archive_inventory_index_catalog(struct archive_inventory *inv)
 static int read_manifest(struct archive_inventory *inv, struct item *item, struct err *err)
 {
     struct base base;
-    struct snapshot_name name = {item->name.numbers[0], item->name.numbers[1]};
+    struct snapshot_name name = {item->name.numbers[0], item->name.numbers[1], item->name.numbers[2]};
     int rc = base_get(inv->vault, inv->origin, &name, &base, err);
     if (rc == 0) {
         struct rows parts = base_parts(&base);
@@ -172,6 +179,9 @@ static int list(struct archive_inventory *inv, enum item_kind kind, uint64_t ori
 {
     int rc = layout_list_sized(vault_layout(inv->vault), origin, folders[kind], listed, err);
     inv->cost.requests += 1 + listed->count / NAMES_PER_PAGE;
+    uint64_t stranger =
+        origin == inv->origin ? writers_filter(&inv->writers, origin, folders[kind], listed) : 0;
+    inv->stranger = stranger != 0 ? stranger : inv->stranger;
     return rc;
 }
 

@@ -33,8 +33,10 @@ struct archive_inventory {
     struct vault *vault;
     const char *group;
     uint64_t origin;
-    struct rows catalog;           /* of struct archive_object */
-    struct rows items[ITEM_KINDS]; /* of struct item, sorted by name */
+    struct archive_writers writers; /* of the origin. The owner sets them. */
+    uint64_t stranger;              /* A listing has had this writer's object, which is left out; or 0. */
+    struct rows catalog;            /* of struct archive_object */
+    struct rows items[ITEM_KINDS];  /* of struct item, sorted by name */
     /* The reading of each kind goes on behind these. Zero: it begins again. */
     struct item cursors[ITEM_KINDS];
     struct store_cost cost; /* The owner takes it out. */
@@ -43,6 +45,7 @@ struct archive_inventory {
 void archive_inventory_init(struct archive_inventory *inv, struct vault *vault, const char *group,
                             uint64_t origin);
 void archive_inventory_release(struct archive_inventory *inv);
+enum folder archive_inventory_folder(enum item_kind kind);
 struct object_name archive_inventory_name(const struct archive_inventory *inv, enum item_kind kind,
                                           const struct item *item);
 /* Returns the index of the first row whose name is not before this one, or the count. The rows are sorted, and begin

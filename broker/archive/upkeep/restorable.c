@@ -15,7 +15,8 @@ struct reach {
 
 static struct snapshot_name snapshot_of(const struct item *manifest_or_part)
 {
-    return (struct snapshot_name){manifest_or_part->name.numbers[0], manifest_or_part->name.numbers[1]};
+    return (struct snapshot_name){manifest_or_part->name.numbers[0], manifest_or_part->name.numbers[1],
+                                  manifest_or_part->name.numbers[2]};
 }
 
 static void blame(const struct archive_inventory *inv, enum item_kind kind, const struct item *item,
@@ -86,8 +87,9 @@ static bool has_files(const struct archive_inventory *inv, const struct item *ma
 bool restorable_has_snapshot(const struct archive_inventory *inv, const struct snapshot_name *name)
 {
     struct err cause;
-    const struct item *manifest = archive_inventory_find(
-        &inv->items[ITEM_MANIFEST], &(struct sized_name){.numbers = {name->index, name->made_ms}});
+    const struct item *manifest =
+        archive_inventory_find(&inv->items[ITEM_MANIFEST],
+                               &(struct sized_name){.numbers = {name->index, name->made_ms, name->writer}});
     return manifest && has_files(inv, manifest, &cause) &&
            reach_from(inv, manifest->log_begin).last >= name->index;
 }
@@ -112,7 +114,8 @@ struct restorable restorable_judge(const struct archive_inventory *inv, const st
     bool is_whole = false;
     for (uint32_t i = 0; i < manifests->count; i++) {
         const struct item *manifest = rows_at(manifests, i);
-        struct snapshot_name name = snapshot_of(manifest), next = {log->shipped, log->now_ms};
+        struct snapshot_name name = snapshot_of(manifest),
+                             next = {.index = log->shipped, .made_ms = log->now_ms};
         if (i + 1 < manifests->count)
             next = snapshot_of(rows_at(manifests, i + 1));
         struct err cause;

@@ -7,6 +7,7 @@
 #include "common/base/crc.h"
 #include "dledger/archive/chunks.h"
 #include "dledger/archive/marker.h"
+#include "dledger/archive/writers.h"
 
 #define HOUR_MS         UINT64_C(3600000)
 #define CREDIT_MS       UINT64_C(300000) /* An account may spend so far ahead, or one interval. */
@@ -14,6 +15,7 @@
 #define READING_MAX_MS  UINT64_C(60000)  /* in one round */
 #define NOTES_ATTEMPTS  3u               /* It then does without them. */
 #define NOTES_MAX_BYTES (512u << 20)
+#define NOTED_NUMBERS   5u /* of a name without its writer */
 
 void scrub_round_init(struct scrub_round *r, struct vault *vault, const char *group, uint64_t origin)
 {
@@ -64,21 +66,63 @@ static struct object_name notes_name(const struct archive_inventory *inv)
                        &(struct marker_name){inv->origin});
 }
 
+/* The stored form of an item. Its writer is in a later table, which programs before LEVEL_IDENTITY do not read. */
+struct noted_item {
+    uint64_t numbers[NOTED_NUMBERS], size, origin, fault, detail;
+};
+struct noted_writer {
+    uint64_t writer, since;
+};
+
+static void note_item(enum item_kind kind, const struct item *item, struct rows *items, struct rows *writers)
+{
+    const uint64_t *numbers = item->name.numbers;
+    uint32_t column = layout_writer_column(archive_inventory_folder(kind));
+    struct noted_item noted = {{0}, item->name.size, item->origin, item->fault, item->log_begin};
+    for (uint32_t i = 0; i < NOTED_NUMBERS; i++)
+        noted.numbers[i] = numbers[i + (i >= column)];
+    rows_add(items, &noted);
+    rows_add(writers, &(struct noted_writer){numbers[column], chunk_name_of(&item->name).since});
+}
+
+static struct item noted_at(enum item_kind kind, const struct rows *items, const struct rows *writers,
+                            uint32_t index)
+{
+    const struct noted_item *noted = rows_at(items, index);
+    uint32_t column = layout_writer_column(archive_inventory_folder(kind));
+    struct item item = {{.size = noted->size}, noted->origin, noted->fault, .log_begin = noted->detail};
+    for (uint32_t i = 0; i < NOTED_NUMBERS; i++)
+        item.name.numbers[i + (i >= column)] = noted->numbers[i];
+    if (index < writers->count) {
+        const struct noted_writer *writer = rows_at(writers, index);
+        item.name.numbers[column] = writer->writer;
+        item.name.numbers[NAME_NUMBERS_MAX - 1] = writer->since;
+    }
+    return item;
+}
+
 /* Each kind has a table of its cursor and its items. Sound chunks and data are known without the notes. */
 static int save_notes(struct scrub_round *r, struct err *err)
 {
     struct archive_inventory *inv = &r->inventory;
     struct bld out = bld_of(NOTES_MAX_BYTES);
+    struct rows writers[ITEM_KINDS];
     for (uint32_t kind = 0; kind < ITEM_KINDS; kind++) {
-        struct rows table = ROWS_OF(struct item);
-        rows_add(&table, &inv->cursors[kind]);
+        struct rows table = ROWS_OF(struct noted_item);
+        writers[kind] = ROWS_OF(struct noted_writer);
+        note_item(kind, &inv->cursors[kind], &table, &writers[kind]);
         for (uint32_t i = 0; i < inv->items[kind].count; i++) {
             const struct item *item = rows_at(&inv->items[kind], i);
             if (kind <= ITEM_PART || item->fault != FAULT_NONE)
-                rows_add(&table, item);
+                note_item(kind, item, &table, &writers[kind]);
         }
         rows_encode(&table, 0, table.count, &out);
         rows_release(&table);
+    }
+    for (uint32_t kind = 0; kind < ITEM_KINDS; kind++) {
+        if (inv->writers.count > 0)
+            rows_encode(&writers[kind], 0, writers[kind].count, &out);
+        rows_release(&writers[kind]);
     }
     ENSURE(!out.full);
     uint32_t crc = crc32c(0, out.b->data, out.b->len);
@@ -93,6 +137,31 @@ static int save_notes(struct scrub_round *r, struct err *err)
     return rc;
 }
 
+/* A copy of the store may have written the notes, so only what the log accounts for is taken. */
+static void decode_notes(struct archive_inventory *inv, struct rd in)
+{
+    struct rows tables[ITEM_KINDS];
+    int rc = 0;
+    for (uint32_t kind = 0; kind < ITEM_KINDS; kind++) {
+        tables[kind] = ROWS_OF(struct noted_item);
+        rc = rc != 0 ? rc : rows_decode(&in, &tables[kind]);
+    }
+    for (uint32_t kind = 0; kind < ITEM_KINDS; kind++) {
+        struct rows writers = ROWS_OF(struct noted_writer);
+        rc = rc != 0 || rd_left(&in) == 0 ? rc : rows_decode(&in, &writers);
+        for (uint32_t i = 0; rc == 0 && i < tables[kind].count; i++) {
+            struct item item = noted_at(kind, &tables[kind], &writers, i);
+            if (i == 0)
+                inv->cursors[kind] = item;
+            else if (item.origin != inv->origin ||
+                     writers_account_for(&inv->writers, archive_inventory_folder(kind), item.name.numbers))
+                rows_add(&inv->items[kind], &item);
+        }
+        rows_release(&writers);
+        rows_release(&tables[kind]);
+    }
+}
+
 static int load_notes(struct scrub_round *r, struct err *err)
 {
     struct archive_inventory *inv = &r->inventory;
@@ -104,16 +173,7 @@ static int load_notes(struct scrub_round *r, struct err *err)
     if (rc != 0)
         return r->has_notes ? 0 : rc;
     r->notes_crc = crc32c(0, contents.p, contents.len);
-    struct rd in = rd_of(contents.p, contents.len);
-    for (uint32_t kind = 0; rc == 0 && kind < ITEM_KINDS; kind++) {
-        struct rows table = ROWS_OF(struct item);
-        rc = rows_decode(&in, &table);
-        if (rc == 0 && table.count > 0)
-            inv->cursors[kind] = *(const struct item *)rows_at(&table, 0);
-        for (uint32_t i = 1; rc == 0 && i < table.count; i++)
-            rows_add(&inv->items[kind], rows_at(&table, i));
-        rows_release(&table);
-    }
+    decode_notes(inv, rd_of(contents.p, contents.len));
     buf_unref(bytes);
     return 0;
 }

@@ -104,6 +104,12 @@ static inline bool command_has_only_messages(uint32_t kind)
     return command_is_messages(kind & ~CMD_SHARED_BIT);
 }
 
+/* Returns true if a producer has brought these messages, for now or for later. */
+static inline bool command_is_send(uint32_t kind)
+{
+    return command_has_only_messages(kind) || kind == CMD_MESSAGE_LATER || kind == CMD_HALF_PUT;
+}
+
 /* What ASYNC_FLUSH syncs later. A consumer offset that is lost only makes messages come again. Topics, locks,
  * transactions and timers are synced first in every group. */
 static inline bool command_is_lazy(uint32_t kind)

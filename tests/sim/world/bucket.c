@@ -245,8 +245,9 @@ static bool is_waiting(void *self, char why[MONITOR_TEXT_MAX])
     ENSURE(object_store_open(NULL, &store, &err) == 0);
     struct vault *vault = vault_new(store, SIM_BROKER, NULL);
     int unrepaired = check_repairs(vault, state, &err);
-    int rc = unrepaired != 0 ? unrepaired
-                             : verify_origin(vault, SIM_BROKER, state_archive(state)->head.origin, &v, &err);
+    int rc = unrepaired != 0
+                 ? unrepaired
+                 : verify_origin(vault, SIM_BROKER, state_archive(state)->head.origin, 0, &v, &err);
     if (unrepaired != 0)
         snprintf(why, MONITOR_TEXT_MAX, "B43: %.150s", err.text);
     else if (rc != 0)

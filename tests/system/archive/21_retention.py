@@ -252,8 +252,8 @@ def orphans_are_collected(root):
     group.client.put("T", b"first")
     group.push_out()
     model = group.objects()[0]
-    begin, series, term, _ = model.name.split("-")
-    orphan, unpublished = (model.with_name(f"{begin}-{series}-{term}-{serial:016x}") for serial in (0, (1 << 64) - 1))
+    begin, series, term, _, writer = model.name.split("-")
+    orphan, unpublished = (model.with_name(f"{begin}-{series}-{term}-{serial:016x}-{writer}") for serial in (0, (1 << 64) - 1))
     stranger = model.with_name("notes.txt")
     # The broker may delete the orphan at any moment. It comes last, so that the listing which has it has the others too.
     for path in unpublished, stranger, orphan:

@@ -149,6 +149,29 @@ def a_deleted_topic_comes_back_as_it_was(root):
 
 
 @long_case
+def the_last_topic_of_a_name_comes_back(root):
+    """The second deletion is only in a chunk that begins before the one with the first."""
+    group = start(root)
+    group.client.put("T", b"earlier")
+    before_deletion = group.leader().status()["committedIndex"]
+    delete(group.client)
+    group.await_backup()
+    for interval_ms in 600000, 100:
+        group.end()
+        group.replicas[0].settings["archiveBackupIntervalMs"] = interval_ms
+        group.start()
+        group.await_backup()
+        if interval_ms > 100:
+            group.client.put("T", b"later")
+            delete(group.client)
+    await_registered(1, 1)
+    assert "Done." in restore(group, "--yes")
+    assert bodies(group.client) == [b"later"]
+    said = restore(group, "--since-entry", str(before_deletion), "--to", "Earlier", "--yes")
+    assert "an earlier topic of that name" in said and "Done." not in said, said
+    assert bodies(group.client, "Earlier") == [b"earlier"]
+
+
 def dead_letters_and_lite_topics_come_back(root):
     group = start(root)
     client, letters = group.client, "%DLQ%g"
@@ -732,7 +755,7 @@ TESTS = (a_deleted_topic_comes_back_as_it_was, dead_letters_and_lite_topics_come
          no_copy_is_made_while_a_group_of_the_topic_is_down, a_static_queue_keeps_its_newest_value,
          a_copy_goes_to_its_logical_queue_on_any_group, a_target_must_be_readable_and_stay_the_same,
          a_recalled_timer_is_no_retry_of_its_original, clocks_drop_a_value_only_on_request,
-         clocks_replace_a_value_only_on_request)
+         clocks_replace_a_value_only_on_request, the_last_topic_of_a_name_comes_back)
 
 if __name__ == "__main__":
     sys.exit(run([(f.__name__, f) for f in TESTS]))

@@ -86,6 +86,7 @@ CASES = {
     "ArchiveBehind": ({"ledgermq_archive_backup_age_seconds": fault(60, 61)}, 21, 40),
     "ArchiveFails": ({"ledgermq_archive_errors_total": "0+0x9 1+0x9 2+1x19 21+0x9"}, 25, 42),
     "ArchiveDamaged": ({"ledgermq_archive_damaged_reads_total": "0+0x19 1+0x30"}, 20, 36),
+    "ArchiveSecondWriter": ({"ledgermq_archive_second_writer": fault(0, 1)}, 20, 41),
     "SendsRefused": ({"ledgermq_sends_refused_total": "0+0x9 1+0x9 2+1x19 21+0x9"}, 22, 42),
     "QuotaRefusals": ({'ledgermq_quota_rate_refusals_total{replica="n0"}': "0+0x9 1+0x9 2+1x1 3+0x28",
                        'ledgermq_quota_connection_refusals_total{replica="n0"}': "0+0x21 1+1x17 18+0x9"}, 22, 42),

@@ -19,7 +19,7 @@ static void report_origin(struct admin *a, const char *group, const struct origi
                           const struct verification *v)
 {
     report_text(a, group);
-    report_fmt(a, "%016" PRIx64, row->origin);
+    report_fmt(a, "%016" PRIx64, origin_row_id(row));
     report_time(a, (int64_t)row->oldest_ms);
     report_time(a, (int64_t)row->newest_ms);
     const uint64_t counts[] = {v->last_index, v->snapshots, v->chunks,
@@ -32,7 +32,7 @@ static int check_origin(struct checking *c, struct vault *vault, const char *gro
                         const struct origin_row *row)
 {
     struct verification v;
-    int rc = verify_origin(vault, group, row->origin, &v, c->err);
+    int rc = verify_origin(vault, group, row->origin, row->branch, &v, c->err);
     for (uint32_t i = 0; i < v.fault_count; i++)
         escape_fprintf(stderr, "mqadmin: verifyBackup: %s\n", v.faults[i].text);
     if (rc == ERR_DAMAGED) {
@@ -59,6 +59,7 @@ static int check_group(void *arg, const char *folder, uint64_t size)
     struct vault *vault = vault_new(c->store, group, admin_value(c->a, 'k'));
     struct rows origins;
     int rc = origins_find(vault, &origins, c->err);
+    uint64_t count_before = c->origin_count;
     for (uint32_t i = 0; rc == 0 && i < origins.count; i++) {
         const struct origin_row *row = rows_at(&origins, i);
         if (row->is_abandoned)
@@ -69,6 +70,10 @@ static int check_group(void *arg, const char *folder, uint64_t size)
         else if (!row->is_adopted)
             rc = check_origin(c, vault, group, row);
     }
+    if (rc == 0 && c->origin_count > count_before + 1)
+        escape_fprintf(
+            stderr, "mqadmin: verifyBackup: %s has %" PRIu64 " histories, so a restore may need --origin\n",
+            group, c->origin_count - count_before);
     rows_release(&origins);
     vault_free(vault);
     return rc;

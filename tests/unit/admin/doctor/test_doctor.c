@@ -166,6 +166,8 @@ static const struct {
     {",'archiveUrl':'s3://b'", "critical archiveDiffers;"},
     {",'archiveEncrypted':'true'", "critical archiveDiffers;"},
     {",'archiveAwaitsAdoption':'true','archiveOrigin':'6b'", "note archiveNotAdopted n2 6b;"},
+    {",'archiveSecondWriter':'1f','archiveOrigin':'6b'", "critical archiveSecondWriter n2 1f 6b;"},
+    {",'archiveSecondWriter':''", ""},
     {",'catchUpBlocked':'needs 1 GiB'", "critical catchUpBlocked n2 needs 1 GiB;"},
     {",'serverTime':'9223372036854775807','tlsExpiryTimestamp':'-1','commitLogDiskRatio':'1e300'", ""},
 };

@@ -57,7 +57,7 @@ struct shipper *__wrap_shipper_new(struct archive_context *a)
 STAND_IN(origin_look);
 void __wrap_origin_look(struct origin_keeper *k)
 {
-    k->a->term = m.term;
+    k->a->generation = m.term;
 }
 
 STAND_IN(appender_look);

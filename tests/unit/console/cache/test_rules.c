@@ -80,7 +80,9 @@ START_TEST(a_loss_in_the_archive_is_a_problem_although_nobody_reads)
 {
     ck_assert(!is_found("archiveDamaged"));
     node.archive.has_losses = true;
-    ck_assert(is_found("archiveDamaged"));
+    ck_assert(is_found("archiveDamaged") && !is_found("archiveSecondWriter"));
+    node.archive.has_second_writer = true;
+    ck_assert(is_found("archiveSecondWriter"));
 }
 END_TEST
 

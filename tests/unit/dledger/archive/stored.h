@@ -66,7 +66,8 @@ static inline void put_snapshot(struct base b, off_t size)
     ck_assert(file && ftruncate(fileno(file), size) == 0 && fclose(file) == 0);
     ck_assert_int_eq(marker_put(vault_layout(vault), ORIGIN, &err), 0);
     b.lineage = (struct lineage){{ORIGIN}, 1};
-    b.snapshot = (struct snapshot){.group = GROUP, .place = {b.name.index, 1, 100 * b.name.index, 0}};
+    b.snapshot = (struct snapshot){.group = GROUP,
+                                   .place = {b.name.index, 1, 100 * b.name.index, b.snapshot.place.crc}};
     ck_assert_int_eq(snapshot_add(&b.snapshot, staging, "state/data.mdb", &(struct pace){0}, &err), 0);
     ck_assert_int_eq(snapshot_save(&b.snapshot, staging, &err), 0);
     ck_assert_int_eq(base_put_files(vault, &b, staging, &err), 0);

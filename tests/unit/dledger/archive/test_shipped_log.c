@@ -38,7 +38,7 @@ static struct str entries(dl_index_t first, dl_index_t last)
 static void ship(dl_index_t first, dl_index_t last, dl_index_t confirmed)
 {
     struct str parts[] = {entries(first, first), entries(first + 1, last)};
-    struct chunk_name name = {first, last, ends[last], confirmed, 1000};
+    struct chunk_name name = {first, last, ends[last], confirmed, .made_ms = 1000};
     ck_assert_int_eq(chunk_put(vault, GROUP, ORIGIN, &name, 1, parts, 2, &err), 0);
 }
 
@@ -76,7 +76,7 @@ END_TEST
 START_TEST(a_damaged_chunk_gives_way_to_sound_copies)
 {
     make_log(1, 0, NULL);
-    struct chunk_name name = {3, ENTRIES, ends[ENTRIES], 2, 999};
+    struct chunk_name name = {3, ENTRIES, ends[ENTRIES], 2, .made_ms = 999};
     struct object_name spoiled = layout_name(vault_layout(vault), ORIGIN, FOLDER_LOG, &name);
     ck_assert_int_eq(object_store_put(vault_layout(vault)->store, spoiled.text, STR("spoiled"), &err), 0);
     ship(1, 2, 0);
@@ -116,7 +116,7 @@ END_TEST
 START_TEST(a_damaged_entry_is_not_shipped)
 {
     make_log(1, 0, NULL);
-    struct chunk_name name = {1, ENTRIES, ends[ENTRIES], 0, 1000};
+    struct chunk_name name = {1, ENTRIES, ends[ENTRIES], 0, .made_ms = 1000};
     struct str parts[] = {entries(1, 2), entries(3, ENTRIES)};
     for (size_t i = 0; i < ends[ENTRIES]; i++) {
         records[i] ^= 1;
@@ -127,14 +127,38 @@ START_TEST(a_damaged_entry_is_not_shipped)
 }
 END_TEST
 
+static uint32_t crc_of(dl_index_t index)
+{
+    struct record_head head;
+    ck_assert(record_head_read(records + ends[index - 1], &head));
+    return head.crc;
+}
+
+START_TEST(a_snapshot_of_another_history_is_a_fault)
+{
+    make_log(1, 0, NULL);
+    ship(1, ENTRIES, 0);
+    put_snapshot((struct base){.name = {ENTRIES, 1000},
+                               .snapshot.place.crc = crc_of(ENTRIES) + 1,
+                               .catalog = ROWS_OF(struct archive_object)},
+                 1);
+    struct verification found;
+    ck_assert_int_eq(verify_origin(vault, GROUP, ORIGIN, 0, &found, &err), 0);
+    ck_assert(found.fault_count == 1 && strstr(found.faults[0].text, "another history"));
+    verification_release(&found);
+}
+END_TEST
+
 START_TEST(a_snapshot_of_several_parts_is_verified)
 {
     make_log(1, 0, NULL);
     ship(1, ENTRIES, 0);
-    put_snapshot((struct base){.name = {ENTRIES, 1000}, .catalog = ROWS_OF(struct archive_object)},
+    put_snapshot((struct base){.name = {ENTRIES, 1000},
+                               .snapshot.place.crc = crc_of(ENTRIES),
+                               .catalog = ROWS_OF(struct archive_object)},
                  (8 << 20) + 1);
     struct verification found;
-    ck_assert_int_eq(verify_origin(vault, GROUP, ORIGIN, &found, &err), 0);
+    ck_assert_int_eq(verify_origin(vault, GROUP, ORIGIN, 0, &found, &err), 0);
     ck_assert(found.fault_count == 0 && count_names(ORIGIN, FOLDER_STATE) == 2);
     verification_release(&found);
 }
@@ -151,11 +175,12 @@ START_TEST(an_object_that_was_published_after_the_last_snapshot_is_verified)
     make_log(1, _i == 0 ? ARCHIVE_KIND_APPEND : ARCHIVE_KIND_REWRITE, _i == 0 ? &append.base : &rewrite.base);
     ship(1, ENTRIES, 0);
     put_snapshot((struct base){.name = {ENTRIES - 1, 1000},
+                               .snapshot.place.crc = crc_of(ENTRIES - 1),
                                .catalog_index = ENTRIES - 1,
                                .catalog = ROWS_OF(struct archive_object)},
                  1);
     struct verification found;
-    ck_assert_int_eq(verify_origin(vault, GROUP, ORIGIN, &found, &err), 0);
+    ck_assert_int_eq(verify_origin(vault, GROUP, ORIGIN, 0, &found, &err), 0);
     ck_assert_uint_eq(found.fault_count, 1);
     ck_assert_ptr_nonnull(strstr(found.faults[0].text, layout_data_name(vault_layout(vault), &missing).text));
     verification_release(&found);
@@ -172,6 +197,7 @@ int main(void)
     tcase_add_test(t, a_chunk_of_another_history_is_refused);
     tcase_add_test(t, a_damaged_entry_is_not_shipped);
     tcase_add_test(t, a_snapshot_of_several_parts_is_verified);
+    tcase_add_test(t, a_snapshot_of_another_history_is_a_fault);
     tcase_add_loop_test(t, an_object_that_was_published_after_the_last_snapshot_is_verified, 0, 2);
     return suite_run("shipped log", t);
 }

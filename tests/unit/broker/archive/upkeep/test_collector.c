@@ -16,7 +16,7 @@
 static const struct {
     uint64_t origin;
     enum folder folder;
-    uint64_t name[5];
+    uint64_t name[NAME_NUMBERS_MAX];
     enum { GOES, GOES_IF_ADOPTED, STAYS } fate;
 } objects[] = {
     {ORIGIN, FOLDER_DATA, {0, 1, TERM, 10}, STAYS},           /* in the catalog */
@@ -95,7 +95,8 @@ static bool has_snapshot(dl_index_t index, uint64_t made_ms)
     return has_manifest;
 }
 
-static void collect(bool adopts)
+/* Returns the stranger that it has found. */
+static uint64_t collect_as(bool adopts, struct archive_writers writers)
 {
     struct collector c = {{{ORIGIN, ANCESTOR}, 2},
                           adopts,
@@ -105,6 +106,7 @@ static void collect(bool adopts)
                           .standbys_have = UINT64_MAX};
     struct archive_inventory inventory;
     archive_inventory_init(&inventory, vault, GROUP, ORIGIN);
+    inventory.writers = writers;
     ck_assert_int_eq(collector_run(&c, &inventory, &err), 0);
     /* The scrubber would take a deleted snapshot that is still in the inventory for a lost one. */
     for (enum item_kind kind = ITEM_MANIFEST; kind <= ITEM_PART; kind++)
@@ -113,6 +115,12 @@ static void collect(bool adopts)
             ck_assert(item->fault != FAULT_NONE || exists(archive_inventory_name(&inventory, kind, item)));
         }
     archive_inventory_release(&inventory);
+    return inventory.stranger;
+}
+
+static void collect(bool adopts)
+{
+    ck_assert_uint_eq(collect_as(adopts, (struct archive_writers){0}), 0);
 }
 
 START_TEST(only_garbage_goes)
@@ -171,6 +179,30 @@ START_TEST(nothing_goes_for_a_horizon_that_cannot_be_restored)
 }
 END_TEST
 
+START_TEST(a_strangers_object_stops_it)
+{
+    enum { OWN = 5, STRANGER = 6 };
+    static const struct {
+        enum folder folder;
+        uint64_t name[NAME_NUMBERS_MAX];
+    } strangers[] = {{FOLDER_LOG, {21, 22, 9000, 0, 0, STRANGER, 21}},
+                     {FOLDER_SNAPSHOTS, {22, NOW_MS, STRANGER}},
+                     {FOLDER_STATE, {0, 0, STRANGER}},
+                     {FOLDER_DATA, {0, 1, TERM, 11, STRANGER}}};
+    struct object_name name =
+        layout_name(vault_layout(vault), ORIGIN, strangers[_i].folder, strangers[_i].name);
+    snapshot_at(10, WINDOW_BEGIN_MS);
+    put_objects();
+    ck_assert_int_eq(object_store_put(store, name.text, STR("x"), &err), 0);
+    ck_assert_uint_eq(
+        collect_as(true, (struct archive_writers){1, .rows = {{OWN, TERM + 1, LAST_ENTRY + 1}}}), STRANGER);
+    ck_assert(exists(name));
+    for (int i = 0; i < COUNT_OF(objects); i++)
+        if (objects[i].folder == FOLDER_DATA || objects[i].origin == ANCESTOR)
+            ck_assert_msg(exists(name_at(i)), "%s is gone", name_at(i).text);
+}
+END_TEST
+
 int main(void)
 {
     TCase *t = tcase_create("collector");
@@ -179,5 +211,6 @@ int main(void)
     tcase_add_test(t, nothing_goes_while_all_snapshots_are_in_the_window);
     tcase_add_test(t, the_snapshot_before_the_window_stays);
     tcase_add_loop_test(t, nothing_goes_for_a_horizon_that_cannot_be_restored, 0, 8);
+    tcase_add_loop_test(t, a_strangers_object_stops_it, 0, 4);
     return suite_run("collector", t);
 }

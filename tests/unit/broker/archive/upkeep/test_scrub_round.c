@@ -12,7 +12,7 @@ static struct scrub_round r;
 
 static struct chunk_name chunk_at(dl_index_t index)
 {
-    return (struct chunk_name){index, index, index * RECORD_BYTES, index - 1, index * 1000};
+    return (struct chunk_name){index, index, index * RECORD_BYTES, index - 1, .made_ms = index * 1000};
 }
 
 static void put_chunk(dl_index_t index)
@@ -171,6 +171,26 @@ START_TEST(leaders_go_on_where_the_last_one_stopped_and_keep_its_findings)
 }
 END_TEST
 
+/* Only the notes can tell the next leader of a snapshot that has vanished whole. */
+START_TEST(notes_keep_the_writers_of_their_items)
+{
+    const struct archive_writers writers = {1, .rows = {{5, 1, ENTRIES + 1}}};
+    struct part_name part = {.snapshot = {30, 30000, 5}};
+    put_snapshot((struct base){.name = part.snapshot, .catalog = ROWS_OF(struct archive_object)}, 1);
+    r.inventory.writers = writers;
+    run(false);
+    ck_assert_int_eq(layout_delete(vault_layout(vault), ORIGIN, FOLDER_SNAPSHOTS, &part, &err), 0);
+    new_leader(1);
+    r.inventory.writers = writers;
+    run(false);
+    const struct item *manifest = rows_last(&r.inventory.items[ITEM_MANIFEST]);
+    const struct item *noted = rows_last(&r.inventory.items[ITEM_PART]);
+    ck_assert(manifest->fault == FAULT_MISSING && noted->fault == FAULT_NONE && r.inventory.stranger == 0);
+    ck_assert_mem_eq(manifest->name.numbers, &part.snapshot, sizeof part.snapshot);
+    ck_assert_mem_eq(noted->name.numbers, &part, sizeof part);
+}
+END_TEST
+
 static struct store_cost spent(void)
 {
     struct object_store_stats *stats = object_store_stats(store);
@@ -218,6 +238,7 @@ int main(void)
     tcase_add_test(t, a_gap_beyond_repair_is_named_until_it_leaves_the_window);
     tcase_add_loop_test(t, a_lost_snapshot_costs_no_moment_while_an_older_one_is_whole, 0, 2);
     tcase_add_test(t, leaders_go_on_where_the_last_one_stopped_and_keep_its_findings);
+    tcase_add_test(t, notes_keep_the_writers_of_their_items);
     tcase_add_loop_test(t, ten_hours_keep_to_the_budget, 0, 2);
     tcase_add_test(t, a_lost_marker_is_written_only_beside_the_newest_log);
     return suite_run("scrub round", t);

@@ -1,0 +1,265 @@
+#!/usr/bin/env python3
+"""Copies of one store share an archive: a clone, disks that were set back, and another cluster with the same names."""
+
+import os
+import shutil
+import signal
+import sys
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from archives import TOPIC_DELETE, Archived, make_topic, read
+from brokers import code_of, freeze, run, until
+from recovery import recover
+
+UPDATE_CONFIG, LEVEL_WITHOUT_WRITERS = 25, 19
+SHORT_WINDOW = {"archiveRestoreWindowMs": 1000}
+ALERT = "ledgermq_archive_second_writer"
+
+
+def start(root, count=1, **settings):
+    group = Archived(root, count, **settings)
+    group.start()
+    make_topic(group.client, "T", "+reserve.time=forever")
+    send(group, b"shared")
+    return group
+
+
+def send(group, *bodies):
+    for body in bodies:
+        group.client.put("T", body)
+    group.await_backup()
+
+
+def bodies(group):
+    """The first pull of a group after a change of history may be sent back."""
+    code_of(group.client.pull, "T", 0, 0)
+    return list(read(group.client, "T").values())
+
+
+def neighbour(group, name, **settings):
+    """Returns a group with the same name and archive, but with other ports and no store yet."""
+    root = group.root / name
+    root.mkdir()
+    return Archived(root, len(group.replicas), **group.settings | {"port": 19400} | settings)
+
+
+def copy(group, name="copy", **settings):
+    """Returns a neighbour that has a snapshot of the group's disks, and is not started."""
+    other = neighbour(group, name, **settings)
+    for replica in group.running():
+        freeze(replica.process)
+    for source, target in zip(group.replicas, other.replicas, strict=True):
+        shutil.copytree(source.dir, target.dir)
+    for replica in group.running():
+        replica.process.send_signal(signal.SIGCONT)
+    return other
+
+
+def origin_of(group):
+    return group.folder / "broker-s" / group.info()["archiveOrigin"]
+
+
+def names(folder):
+    return {path for path in folder.glob("*/*") if not path.name.startswith(".")}
+
+
+def await_alert(group):
+    writer = until(lambda: group.info()["archiveSecondWriter"], "the second writer is named")
+    assert group.leader().metrics()[ALERT] == 1
+    group.await_backup()
+    return writer
+
+
+def await_collection(group, folder):
+    """Returns when the collector has deleted a snapshot that was made after the call."""
+    before = set(folder.glob("snapshots/0*"))
+    made = until(lambda: group.client.put("other", b"x") >= 0 and set(folder.glob("snapshots/0*")) - before, "a snapshot")
+    until(lambda: group.client.put("other", b"x") >= 0 and not min(made).exists(), "that snapshot is deleted")
+
+
+def refusal(group):
+    return recover(group.replicas[0], "restore", "--from", group.settings["archiveUrl"], "--yes", want=1)
+
+
+def a_clone_deletes_nothing_that_production_needs(root):
+    """Production is idle, so the clone learns of it only by its notice. The clone then drops the topic."""
+    group = start(root, **SHORT_WINDOW)
+    group.push_out()
+    group.await_backup()
+    shared, clone = origin_of(group), copy(group)
+    clone.start()
+    writer = await_alert(group)
+    assert await_alert(clone) and any(path.name.endswith(writer) for path in names(shared))
+    own, clones = origin_of(group), origin_of(clone).name
+    before = names(shared)
+    clone.client.call(TOPIC_DELETE, {"topic": "T"})
+    clone.push_out()
+    await_collection(clone, own.with_name(clones))
+    await_collection(group, own)
+    assert names(shared) >= before and bodies(group) == [b"shared"]
+    assert {path.name for path in shared.parent.iterdir() if path.is_dir()} == {shared.name, own.name, clones}
+
+    # The alert outlasts a restart. Adoption ends it, and the old origin is cleaned.
+    clone.end()
+    group.end()
+    group.start()
+    assert await_alert(group) == writer and origin_of(group) == own
+    group.client.call(UPDATE_CONFIG, body=f"archiveAdopt={own.name}".encode())
+    assert group.info()["archiveSecondWriter"] == "" and group.leader().metrics()[ALERT] == 0
+    until(lambda: group.client.put("other", b"x") >= 0 and not list(shared.glob("log/*")), "the old log is deleted")
+    group.await_backup()
+    group.destroy()
+    said = refusal(group)
+    assert "several histories" in said and own.name in said and clones in said, said
+    shutil.rmtree(own.with_name(clones))
+    group.verify()
+    group.restore()
+    assert bodies(group) == [b"shared"]
+
+
+def a_clone_notices_a_production_that_has_stopped(root):
+    """Production has one entry that the clone lacks."""
+    group = start(root, **SHORT_WINDOW)
+    shared, writer, clone = origin_of(group), group.info()["archiveWriter"], copy(group)
+    send(group, b"later")
+    group.end()
+    before = names(shared)
+    clone.start()
+    assert await_alert(clone) == writer
+    await_collection(clone, shared.with_name(clone.info()["archiveOrigin"]))
+    assert len(names(shared) - before) == 1 and names(shared) >= before
+    group.start()
+    await_alert(group)
+    assert bodies(group) == [b"shared", b"later"]
+    group.destroy()
+    group.restore("--origin", shared.name)
+    assert bodies(group) == [b"shared", b"later"]
+
+
+def the_backup_heals_after_the_disks_were_set_back(root):
+    group = start(root, 3)
+    old, snapshot = origin_of(group).name, copy(group)
+    send(group, b"lost", b"lost too")
+    group.destroy()
+    for source, target in zip(snapshot.replicas, group.replicas, strict=True):
+        Path(source.dir).rename(target.dir)
+    group.start()
+    await_alert(group)
+    send(group, b"since")
+    group.destroy()
+    assert "2 histories" in group.verify()
+    said = recover(group.replicas[0], "restore", "--from", group.settings["archiveUrl"], "--yes")
+    assert f"Origin {old} is passed over" in said, said
+    group.destroy()
+    group.restore()
+    assert bodies(group) == [b"shared", b"since"]
+
+
+def unnoticed_copies(root, *clones_bodies):
+    """Both copies end before either has looked at the archive again. Returns production and both writers."""
+    group = start(root, archiveIntervalMs=3600000)
+    clone = copy(group)
+    clone.start()
+    send(clone, *clones_bodies)
+    send(group, b"first", b"second")
+    writers = [each.info()["archiveWriter"] for each in (group, clone)]
+    assert origin_of(clone).name == origin_of(group).name
+    clone.destroy()
+    group.destroy()
+    assert "2 histories" in group.verify()
+    return group, writers
+
+
+def a_restore_passes_over_an_idle_clone(root):
+    group, _ = unnoticed_copies(root)
+    group.restore()
+    assert bodies(group) == [b"shared", b"first", b"second"]
+
+
+def a_restore_asks_which_of_two_busy_copies(root):
+    group, writers = unnoticed_copies(root, b"a test")
+    said = refusal(group)
+    assert all(f"Origin {writer} can restore" in said for writer in writers), said
+    for writer, expected in zip(writers, ([b"first", b"second"], [b"a test"]), strict=True):
+        group.destroy()
+        group.restore("--origin", writer)
+        assert bodies(group) == [b"shared", *expected]
+
+
+def a_mixed_log_without_writers_is_not_verified(root):
+    group = start(root, levelMax=LEVEL_WITHOUT_WRITERS)
+    clone = copy(group)
+    clone.start()
+    send(clone, b"a test")
+    clone.end()
+    for i in range(5):
+        send(group, b"%d" % i)
+    group.destroy()
+    assert "another history" in group.verify(want=3) and "another history" in refusal(group)
+
+
+def another_cluster_is_left_alone_and_not_restored(root):
+    group = start(root, **SHORT_WINDOW)
+    own = origin_of(group)
+    group.end()
+    before, stranger = names(own), neighbour(group, "stranger")
+    stranger.start()
+    stranger.await_backup()
+    await_collection(stranger, own.with_name(stranger.info()["archiveOrigin"]))
+    assert names(own) == before and stranger.info()["archiveSecondWriter"] == ""
+    group.destroy()
+    assert "several histories" in refusal(group)
+
+
+def an_idle_leader_merges_nothing(root):
+    """It may be a clone of a group that is stopped."""
+    group = start(root, archiveIntervalMs=100, cleanResourceInterval=3600000)
+    for i in range(12):
+        archived = group.archived_bytes("T")
+        group.client.put("T", b"%d" % i)
+        until(lambda archived=archived: group.archived_bytes("T") > archived, "the message is in an object")
+    count = int(group.info()["archiveObjects"])
+    group.end()
+    group.replicas[0].settings |= {"cleanResourceInterval": 100, "archiveScrubIntervalMs": 100}
+    leader = group.start()
+    until(lambda: leader.metrics()["ledgermq_archive_scrub_rounds_total"] > 4, "the cleaner has had several turns")
+    assert int(group.info()["archiveObjects"]) == count
+    group.client.put("T", b"awake")
+    until(lambda: int(group.info()["archiveObjects"]) < count, "the objects are merged")
+
+
+def upgrades_and_elections_raise_no_alert(root):
+    group = start(root, 3, levelMax=LEVEL_WITHOUT_WRITERS, **SHORT_WINDOW)
+    group.push_out()
+    group.await_backup()
+    own = origin_of(group)
+    numbers = {folder: {path.name.count("-") + 1 for path in own.glob(f"{folder}/0*")} for folder in ("data", "log", "snapshots", "state")}
+    assert numbers == {"data": {4}, "log": {5}, "snapshots": {2}, "state": {4}} and group.info()["archiveWriter"] == ""
+    old = set(own.glob("snapshots/0*"))
+    for replica in group.replicas:
+        replica.kill()
+        replica.settings["levelMax"] = 0
+        replica.start()
+    group.wait()
+    first = until(lambda: group.info()["archiveWriter"], "the leader has a writer")
+    group.fail_over()
+    until(lambda: group.info()["archiveWriter"] != first, "the next leader has another one")
+    send(group, b"upgraded")
+    await_collection(group, own)
+    assert origin_of(group) == own and not any(path.exists() for path in old)
+    group.await_backup()
+    group.destroy()
+    group.verify()
+    group.restore()
+    assert bodies(group) == [b"shared", b"upgraded"]
+
+
+TESTS = (a_clone_deletes_nothing_that_production_needs, a_clone_notices_a_production_that_has_stopped,
+         the_backup_heals_after_the_disks_were_set_back, a_restore_passes_over_an_idle_clone,
+         a_restore_asks_which_of_two_busy_copies, a_mixed_log_without_writers_is_not_verified,
+         another_cluster_is_left_alone_and_not_restored, an_idle_leader_merges_nothing,
+         upgrades_and_elections_raise_no_alert)
+
+if __name__ == "__main__":
+    sys.exit(run([(f.__name__, f) for f in TESTS]))
