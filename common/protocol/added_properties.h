@@ -19,8 +19,10 @@ enum added_kind {
 
 /* Of a relative timer: when its delay began, in ms. */
 #define PROP_TIMER_ENQUEUED "TIMER_ENQUEUE_MS"
-/* mqspool sets this. With MESSAGE_BY_BODY, a message is a duplicate only of one with the same value. */
-#define PROP_DEDUP_SCOPE "LMQ_DEDUP_SCOPE"
+/* mqspool sets this. With MESSAGE_BY_BODY, a message is a duplicate only of one with the same value: a random scope,
+ * the separator, and a digest of the flags and properties. Release 0.7.0 sends one number, without a separator. */
+#define PROP_DEDUP_SCOPE      "LMQ_DEDUP_SCOPE"
+#define DEDUP_SCOPE_SEPARATOR '-'
 
 /* Returns the kind of the property with this name. */
 enum added_kind added_kind_of(struct str name);

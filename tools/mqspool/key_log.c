@@ -83,6 +83,14 @@ static void write_scope(struct files *f, uint64_t scope)
         erase_scope(f, SCOPE_NAME);
 }
 
+/* A file that was deleted meanwhile has taken keys of the stored scope with it. */
+static int open_keys(const struct files *f, uint64_t expected_bytes)
+{
+    if (expected_bytes > 0 && faccessat(f->dir_fd, NEW_NAME, F_OK, 0) != 0)
+        erase_scope(f, NEW_NAME);
+    return openat(f->dir_fd, NEW_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
+}
+
 static void write_batch(struct job *job)
 {
     const struct batch *b = (struct batch *)job;
@@ -96,7 +104,7 @@ static void write_batch(struct job *job)
         f->keys_fd = -1;
     }
     if (f->keys_fd < 0)
-        f->keys_fd = openat(f->dir_fd, NEW_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
+        f->keys_fd = open_keys(f, b->offset);
     if (f->keys_fd < 0 || !write_at(f->keys_fd, b->digests->data, b->digests->len, b->offset))
         erase_scope(f, NEW_NAME);
 }
@@ -204,7 +212,7 @@ struct key_log *key_log_new(int dir_fd, uint32_t count, struct loop *loop, struc
     return log;
 }
 
-/* Sets *bytes to the size without a partial last digest. Returns false if the file exists and cannot be read. */
+/* Sets *bytes to the size without a partial last digest. Returns false if the file is missing or cannot be read. */
 static bool read_digests(int dir_fd, const char *name, void (*take)(void *, uint64_t), void *arg,
                          uint64_t *bytes)
 {
@@ -212,7 +220,7 @@ static bool read_digests(int dir_fd, const char *name, void (*take)(void *, uint
     FILE *file = fd >= 0 ? fdopen(fd, "r") : NULL;
     *bytes = 0;
     if (!file)
-        return errno == ENOENT;
+        return false;
     for (uint8_t digest[NUMBER_BYTES]; fread(digest, sizeof digest, 1, file) == 1; *bytes += sizeof digest)
         take(arg, get_le64(digest));
     bool is_read = !ferror(file);
@@ -252,6 +260,10 @@ void key_log_load(struct key_log *log, void (*take)(void *arg, uint64_t digest),
         key_log_renew_scope(log);
     write_scope(f, log->scope);
     log->submitted_scope = log->scope;
+    /* An empty file tells the next start that the scope has no keys yet. If this fails, that start renews the scope. */
+    int fd = has_all_keys ? -1 : open_keys(f, 0);
+    if (fd >= 0)
+        close(fd);
 }
 
 void key_log_free(struct key_log *log)

@@ -5,8 +5,8 @@
  * mqspool: a power cut also ends the application and its Message objects.
  *
  * A restart continues a scope only if the files have every key that was acknowledged in it. So the scope changes
- * before a file is replaced, and a failed write erases the stored scope. While the disk hangs, new sends get a
- * temporary scope, which no restart continues, and need not wait.
+ * before a file is replaced or if it is missing, and a failed write erases the stored scope. While the disk hangs, new
+ * sends get a temporary scope, which no restart continues, and need not wait.
  */
 #ifndef TOOLS_MQSPOOL_KEY_LOG_H
 #define TOOLS_MQSPOOL_KEY_LOG_H

@@ -15,6 +15,7 @@
 #include "client/route/route_cache.h"
 #include "client/spool/spooling.h"
 #include "common/base/mem.h"
+#include "common/base/rng.h"
 #include "common/protocol/added_properties.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/compressed_batch.h"
@@ -205,6 +206,9 @@ static int32_t ask_for_once(struct taken *t, const struct request *req, const st
         m->counters.repeated++;
         return 0;
     }
+    /* A one-way send has no response that could wait for its key's write, and no retry. So it gets its own scope. */
+    if (t->reply.oneway)
+        t->scope = rng_entropy();
     /* The application may have changed the body since an attempt that failed. */
     return MESSAGE_ONCE | MESSAGE_BY_BODY |
            (loop_now_ms(m->client->loop) - m->started_ms < AFTERMATH_MS ? MESSAGE_AGAIN : 0);
@@ -220,20 +224,22 @@ static uint64_t digest_content(const struct message *m)
     return sum;
 }
 
-/* Returns the request's properties with the scope. Flags and properties are mixed into it, because an object that was
- * changed after a failed send is no retry. MESSAGE_BY_CONTENT would not do: the replay shortens a timer's delay. */
+/* Returns the request's properties with the scope. A digest of flags and properties follows it, because an object that
+ * was changed after a failed send is no retry. MESSAGE_BY_CONTENT would not do: the replay shortens a timer's delay. */
 static struct buf *properties_with_scope(const struct send_fields *f, struct str body, uint64_t scope)
 {
+    uint64_t content = 0;
     struct rd left = rd_of(body.p, f->batch ? body.len : 0);
     do {
         struct message m = {.flag = f->flag, .properties = f->properties};
         if (f->batch)
             ENSURE(message_batch_next(&left, &m) == 0);
-        scope = seen_digest(scope + digest_content(&m), STR(""));
+        content = seen_digest(content + digest_content(&m), STR(""));
     } while (rd_left(&left) > 0);
     /* It comes first, so that it hides one that the application has copied from a received message. */
     struct bld out = bld_of(NEW_PROPERTIES_MAX);
-    bld_fmt(&out, PROP_DEDUP_SCOPE "\1%016" PRIx64 "\2", scope);
+    bld_fmt(&out, PROP_DEDUP_SCOPE "\1%016" PRIx64 "%c%016" PRIx64 "\2", scope, DEDUP_SCOPE_SEPARATOR,
+            content);
     bld_str(&out, f->properties);
     ENSURE(!out.full); /* check_message has left room. */
     return bld_take(&out);

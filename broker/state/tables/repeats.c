@@ -8,8 +8,8 @@
  *
  * A Java program may change a Message object and send it again under its old key. So with MESSAGE_BY_BODY, which
  * mqspool sets, the checksums of the bodies are part of the name. So is PROP_RESENT, which resendLost sets. With
- * MESSAGE_BY_CONTENT the properties count too (content.h). So does PROP_DEDUP_SCOPE (tools/mqspool/seen.h), unless the
- * topic has deduplicate=true.
+ * MESSAGE_BY_CONTENT the properties count too (content.h). So does PROP_DEDUP_SCOPE (tools/mqspool/seen.h). A topic
+ * with deduplicate=true ignores its random part, and below LEVEL_IDENTITY all of it.
  *
  * Where all may write everything, a quick hash makes the name. But a sender can find a key whose quick hash is that of
  * somebody else's next message, which would then be acknowledged and not stored. So a group that has a Super user makes
@@ -40,6 +40,7 @@
 #include "broker/state/base/packed_rows.h"
 #include "broker/state/internal.h"
 #include "common/auth/sha256.h"
+#include "common/base/cut.h"
 #include "common/protocol/added_properties.h"
 #include "common/protocol/copies.h"
 
@@ -196,8 +197,10 @@ static uint64_t body_part(const struct state *s, const struct topic *t, const st
         digest = digest_u64(digest_u64(digest, first->prepared_offset), (uint32_t)first->queue_id);
     if (s->level >= LEVEL_CATALOGUE && first->sys_flag & MESSAGE_BY_CONTENT)
         digest = digest_u64(digest, content_digest(all->rest));
-    if (s->level >= LEVEL_CATALOGUE && !t->once) {
+    if (s->level >= (t->once ? LEVEL_IDENTITY : LEVEL_CATALOGUE)) {
         struct str scope = message_property(first->properties, PROP_DEDUP_SCOPE);
+        if (t->once && scope.len > 0)
+            (void)str_cut(&scope, DEDUP_SCOPE_SEPARATOR);
         digest = scope.len > 0 ? digest_bytes(digest, scope.p, scope.len) : digest;
     }
     return (digest | 1) << 33;

@@ -344,7 +344,7 @@ def a_changed_message_is_stored_although_its_key_is_forgotten(root):
     until(lambda: broker.ready() and broker.status()["level"] >= 12, "the level rises")
     for body in b"first", b"changed", b"changed":
         spool.stop()
-        os.remove(root + "/spool/keys")
+        os.truncate(root + "/spool/keys", 0)  # As after kills before the responses; the scope goes on.
         client = spool.start().to()
         put(client, "early")
         client.call(SEND, head("reused"), body)

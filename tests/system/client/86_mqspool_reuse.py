@@ -22,7 +22,7 @@ class Application:
     def __init__(self, root, **settings):
         self.root, self.dir, self.others = root, Path(root, "spool"), 0
         self.broker = Cluster(root, **settings).leader()
-        until(lambda: self.broker.status()["level"] >= settings.get("levelMax", 19), "the level has risen")
+        until(lambda: self.broker.status()["level"] >= settings.get("levelMax", 20), "the level has risen")
 
     def start(self, **settings):
         own = {"namesrvAddr": f"127.0.0.1:{NAMESRV}", "dataDir": self.dir, "uniqueKeysKept": KEPT, "spoolAfterMs": 60000}
@@ -163,11 +163,28 @@ def through_another_data_directory(root):
     assert app.stored() == [b"tick"] * 2
 
 
+def after_the_keys_were_deleted(root):
+    app = Application(root).start(uniqueKeysKept=100)
+    app.send()
+    app.spool.stop()
+    (app.dir / "keys").unlink()
+    app.start().send()
+    assert app.stored() == [b"tick"] * 2
+    app.restart()
+    (app.dir / "keys").unlink()  # This time it runs, and writes the file anew.
+    app.send_others(1)
+    app.restart()
+    app.send()
+    assert app.stored() == [b"tick"] * 3
+
+
 def after_a_failed_write(root):
     app = Application(root).start()
+    (app.dir / "keys").unlink()
     (app.dir / "keys").mkdir()
     app.put()
     (app.dir / "keys").rmdir()
+    (app.dir / "keys").touch()
     app.restart()
     app.send()
     assert app.stored() == [b"tick"] * 2
@@ -287,6 +304,16 @@ def after_a_one_way_send(root):
     assert app.stored() == [b"tick"] * 2
 
 
+def after_a_kill_before_the_key_of_a_one_way_send_is_written(root):
+    app = Application(root).start()
+    with app.hanging_disk():
+        app.client.send(SEND, send_fields("T", UNIQ_KEY="reused"), b"tick", ONEWAY)
+        until(app.stored, "the broker has it")
+        app.spool.kill()
+    app.start().send()
+    assert app.stored() == [b"tick"] * 2
+
+
 def the_files_rotate_when_full(root):
     app, digests = Application(root).start(), []
     scope = app.read("keys.scope")
@@ -370,12 +397,44 @@ def a_retry_after_a_refusal_is_stored_once(root):
     assert app.stored() == [b"tick"]
 
 
-def a_deduplicating_topic_ignores_the_scope(root):
+def a_retry_before_the_first_key_is_stored_once(root):
     app = Application(root).start()
-    direct = app.broker.client()
-    direct.call(CREATE_TOPIC, {"topic": "T", "readQueueNums": 4, "writeQueueNums": 4, "perm": 6,
-                               "attributes": "+deduplicate=true"})
-    direct.put("T", b"direct", properties=properties(UNIQ_KEY="direct"))
+    app.send_and_leave()
+    app.restart()
+    app.send()
+    assert app.stored() == [b"tick"]
+
+
+def deduplicating(root, **settings):
+    app = Application(root, **settings).start()
+    app.broker.client().call(CREATE_TOPIC, {"topic": "T", "readQueueNums": 4, "writeQueueNums": 4, "perm": 6,
+                                            "attributes": "+deduplicate=true"})
+    return app
+
+
+def with_another_tag_on_a_deduplicating_topic(root):
+    app = deduplicating(root)
+    app.send_and_leave(TAGS="failed")
+    app.send(TAGS="second")
+    assert app.stored() == [b"tick"] * 2
+    for tag in "third", "third", "second":
+        app.send_others()
+        app.send(TAGS=tag)
+        assert app.stored() == [b"tick"] * 3
+
+
+def at_level_19_a_deduplicating_topic_ignores_the_tag(root):
+    """Replicas of 0.7.0 do so, and all must store the same."""
+    app = deduplicating(root, levelMax=19)
+    for tag in "first", "second":
+        app.send_others()
+        app.send(TAGS=tag)
+    assert app.stored() == [b"tick"]
+
+
+def a_deduplicating_topic_ignores_the_scope(root):
+    app = deduplicating(root)
+    app.broker.client().put("T", b"direct", properties=properties(UNIQ_KEY="direct"))
     for _ in range(2):
         app.send_others()
         app.send()
@@ -401,5 +460,7 @@ TESTS = (after_any_number_of_others, after_one_other_object_has_filled_the_files
          batches_up_to_the_size_limit, a_late_retry_is_stored_once, a_retry_after_a_kill_is_stored_once,
          a_retry_in_the_first_scope_is_stored_once, a_retry_after_a_refusal_is_stored_once,
          a_deduplicating_topic_ignores_the_scope, an_older_level_ignores_the_scope,
-         a_hung_write_does_not_block_a_busy_connection)
+         a_hung_write_does_not_block_a_busy_connection, after_the_keys_were_deleted,
+         after_a_kill_before_the_key_of_a_one_way_send_is_written, a_retry_before_the_first_key_is_stored_once,
+         with_another_tag_on_a_deduplicating_topic, at_level_19_a_deduplicating_topic_ignores_the_tag)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
