@@ -201,7 +201,7 @@ static void name_all_settings(struct step *s)
 static int change_topic(struct plan *p, struct step *s, const struct json *config, struct str attributes,
                         int64_t static_queues, struct err *err)
 {
-    bool is_wanted = s->before || static_queues == 0;
+    bool is_wanted = s->before || (static_queues == 0 && !topics_is_new_on_retiring(p, s));
     int rc = is_wanted ? set_after(p, s, config, attributes, err) : 0;
     if (rc == 0 && is_wanted && !s->before && names_only_attributes(config, attributes))
         rc = check_attributes_create(p, s, &is_wanted, err);

@@ -538,9 +538,30 @@ static int check_unused(struct plan *p, const struct step *s, struct err *err)
                    s->broker, s->topic);
 }
 
+bool topics_is_new_on_retiring(const struct plan *p, const struct step *s)
+{
+    const struct cluster_member *member = members_find(p->context.members, str_of(s->broker));
+    if (s->before || s->is_before_unknown || !member || member->is_absent || !member->is_retiring)
+        return false;
+    bool is_retiring;   /* The others may not know yet that the retirement was cancelled. */
+    struct err ignored; /* The step itself will meet the same fault. */
+    return members_ask_retiring(p->context.site, &member->group, &is_retiring, &ignored) == 0 && is_retiring;
+}
+
+static bool is_needed(const struct step *s)
+{
+    return s->result != STEP_UNCHANGED;
+}
+
 int topics_create(struct plan *p, const struct json *settings, struct err *err)
 {
     int rc = named_add(p, &topic_kind, err);
+    for (uint32_t i = 0; i < p->count && rc == 0; i++)
+        if (topics_is_new_on_retiring(p, &p->steps[i]))
+            p->steps[i].result = STEP_UNCHANGED;
+    plan_keep(p, is_needed);
+    if (rc == 0 && p->count == 0)
+        return err_set(err, ERR_INVALID, "all broker groups are being retired, and take no new topic");
     rc = rc != 0 ? rc : named_create(p, topics_change, settings, err);
     for (uint32_t i = 0; i < p->count && rc == 0; i++)
         if (p->steps[i].before)

@@ -24,6 +24,9 @@ void topics_value_of_row(char **value, const struct json_doc *list, const struct
 int topics_change(struct step *s, const struct json *settings, struct err *err) MUSTCHECK;
 /* Adds the steps that create a topic, or finish its creation while it is empty (named_create). Examine them next. */
 int topics_create(struct plan *p, const struct json *settings, struct err *err) MUSTCHECK;
+/* Returns true if the step would create its topic on a running group that is being retired, which refuses that. A
+ * change to the whole cluster leaves such a step out. */
+bool topics_is_new_on_retiring(const struct plan *p, const struct step *s);
 /* Examines all steps that change or delete topics: see topic_effects.h. */
 int topics_examine(struct plan *p, struct err *err) MUSTCHECK;
 /* Returns the number of logical queues in the value of a static topic, or 0. */

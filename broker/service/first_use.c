@@ -7,6 +7,7 @@
 #include "broker/config/group_attributes.h"
 #include "broker/config/settings.h"
 #include "broker/request/gate.h"
+#include "broker/service/retirement.h"
 #include "broker/state/light/config.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/internal_names.h"
@@ -36,7 +37,8 @@ static bool may_define(const struct front *f, struct str topic)
     const struct settings *s = f->settings;
     struct own_topics own = {str_of(s->cluster_name), str_of(s->broker_name), str_of(s->trace_topic_name)};
     return is_on(s) && topic_name_ok(topic) && !memchr(topic.p, '+', topic.len) &&
-           !str_starts(topic, LIGHT_PREFIX) && !internal_topic(topic, &own);
+           !str_starts(topic, LIGHT_PREFIX) && !internal_topic(topic, &own) &&
+           (state_topic(f->state, topic) || retirement_allows_new_topic(f->state, topic));
 }
 
 /* The attributes are JSON that the broker has written, without blanks. */

@@ -35,6 +35,12 @@ struct retirement retirement_read(const struct state *s)
     return r;
 }
 
+bool retirement_allows_new_topic(const struct state *s, struct str topic)
+{
+    return retirement_read(s).phase == RETIREMENT_ACTIVE || str_starts(topic, RETRY_PREFIX) ||
+           str_starts(topic, DLQ_PREFIX);
+}
+
 void retirement_propose(const struct front *f, enum retirement_phase phase, proposed_fn done, void *ctx)
 {
     struct retirement old = retirement_read(f->state);

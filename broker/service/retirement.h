@@ -17,6 +17,8 @@ struct retirement {
 };
 
 struct retirement retirement_read(const struct state *s);
+/* Returns false if the group is being retired, unless the topic has a consumer group's retries or dead letters. */
+bool retirement_allows_new_topic(const struct state *s, struct str topic);
 /* Stores the phase with the present time, and with it changes brokerPermission if the group closes or opens. */
 void retirement_propose(const struct front *f, enum retirement_phase phase, proposed_fn done, void *ctx);
 

@@ -23,7 +23,7 @@
 
 enum retirement_phase {
     RETIREMENT_ACTIVE,
-    RETIREMENT_MOVING,     /* The group gets no new static queues, and no send creates a topic. */
+    RETIREMENT_MOVING,     /* The group gets no new topics or static queues. */
     RETIREMENT_CLOSED,     /* Besides, it takes no sends. */
     RETIREMENT_RETIRED,    /* It may be stopped. */
     RETIREMENT_CANCELLING, /* It takes sends again, but some topics are still paused. */

@@ -15,6 +15,7 @@
 #include "broker/scaling/resizer.h"
 #include "broker/service/answer.h"
 #include "broker/service/create.h"
+#include "broker/service/retirement.h"
 #include "broker/state/catalogue/table.h"
 #include "broker/state/tables/resizes.h"
 #include "broker/static/static.h"
@@ -113,6 +114,8 @@ static const char *wish_fault(const struct front *f, const struct topic_wish *t)
         return "the topic conflicts with a system topic";
     if (!state_topic(f->state, str_of(t->name)) && state_static_holder(f->state, str_of(t->name)))
         return "the topic is static on another broker group; remappingStaticTopic brings its queues here";
+    if (!state_topic(f->state, str_of(t->name)) && !retirement_allows_new_topic(f->state, str_of(t->name)))
+        return "this broker group is being retired, and takes no new topic";
     if (t->read_queues < 1 || t->read_queues > QUEUES_MAX || t->write_queues < 1 ||
         t->write_queues > QUEUES_MAX)
         return "queue numbers must be 1..65536";

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -17,6 +18,7 @@ from scaling import CLUSTER, STILL_WAITS, commit, create, findings, ordinary, ow
 from static_topics import Cluster
 
 END, SEND_BACK, LOCK, UPDATE_CONFIG, RECALL, POP, ACK, KV_LIST = 37, 36, 41, 25, 370, 200050, 200051, 219
+PUT_TOPICS, CHANGE_PHASE = 18, 30101
 BUSY, NO_PERMISSION, NO_TOPIC, NOTHING_NEW, COMMIT = 14, 16, 17, 19, 8
 HOUR = "TIMER_DELAY_SEC\1" "3600\2UNIQ_KEY\1" "AB\2"
 
@@ -244,6 +246,34 @@ def no_tool_moves_a_queue_to_a_retiring_group(root):
     assert len(cluster.chain("a")) == 1
 
 
+def a_retiring_group_takes_no_new_topic(root):
+    cluster = Cluster(root)
+    ordinary(cluster, "old", "ab")
+    b = cluster.at("b")
+    for before, now in pairwise(("active", "moving", "closed", "retired")):
+        b.call(CHANGE_PHASE, {"from": before, "to": now})
+        listed = json.dumps({"topicConfigList": [{"topicName": "old"}, {"topicName": "new"}]}).encode()
+        assert "being retired" in refusal(ordinary, cluster, "new", "b").remark
+        assert "being retired" in refusal(b.call, PUT_TOPICS, {}, listed).remark
+        ordinary(cluster, "old", "b", attributes="+trace=true")
+        ordinary(cluster, f"%RETRY%{now}", "b")
+    at_b = f"127.0.0.1:{cluster.groups['b'].replicas[0].port}"
+    assert "being retired" in admin("updateTopic", "-b", at_b, "-t", "new", want=1)
+
+    # A change to the whole cluster passes over the group.
+    Path(root, "list.json").write_text(json.dumps([{"topicName": "listed"}]))
+    admin("updateTopicList", "-c", CLUSTER, "-f", f"{root}/list.json")
+    assert "orderConf=[a:8]" in admin("updateTopic", "-c", CLUSTER, "-t", "ordered", "-o", "true")
+    admin("topic", "create", "created")
+    assert "already" in admin("topic", "create", "created", want=1)
+    admin("updateTopic", "-c", CLUSTER, "-t", "old", "-a", "+trace=false")
+    assert all(cluster.config("a", name) and not cluster.config("b", name) for name in ("listed", "ordered", "created"))
+    assert cluster.config("b", "old")["attributes"] == {"trace": "false"} and not cluster.config("b", "new")
+    admin("retireGroup", "-g", "b", "--cancel")
+    admin("topic", "create", "new")
+    assert cluster.config("b", "new")
+
+
 def lose(cluster, name, *options):
     cluster.groups[name].end()
     until(lambda: name not in writable("TBW102"), "it has left the routes")
@@ -391,6 +421,7 @@ def an_older_group_cannot_pause(root):
 
 TESTS = (a_group_leaves_and_comes_back, it_waits_for_all_that_is_undelivered, an_ordered_topic_pauses_until_its_keys_can_move,
          a_pause_is_cancelled_safely, what_would_break_is_refused, no_tool_moves_a_queue_to_a_retiring_group,
+         a_retiring_group_takes_no_new_topic,
          the_pause_for_a_lost_group_ends, a_light_queue_without_readers_counts, a_broadcasting_reader_passes_a_sealed_piece,
          a_lost_group_is_given_up, an_older_group_cannot_pause, a_read_only_topic_pauses_while_the_group_has_its_keys,
          a_lost_group_leaves_an_order_only_during_a_pause, the_pause_begins_before_a_lost_group_leaves_the_routes,

@@ -162,7 +162,14 @@ struct route *change_all_groups(const struct change *c)
     for (uint32_t i = 0; i < c->members.count; i++)
         if (c->members.at[i].is_absent && !c->members.at[i].is_retiring)
             absent->brokers[absent->broker_count++] = c->members.at[i].group;
-    return route_join(route_copy(c->groups), absent);
+    struct route *running = route_copy(c->groups);
+    running->broker_count = 0;
+    for (uint32_t i = 0; i < c->groups->broker_count; i++) {
+        const struct cluster_member *member = members_find(&c->members, str_of(c->groups->brokers[i].name));
+        if (!member || !member->is_retiring || !c->planned[i].plan || c->planned[i].plan->count > 0)
+            running->brokers[running->broker_count++] = c->groups->brokers[i];
+    }
+    return route_join(running, absent);
 }
 
 void change_release(struct change *c)

@@ -37,9 +37,9 @@ class CreateTopic(Operation):
     def effect(self, state):
         fields = NEW_TOPIC | KINDS[self.topic] | {"order": self.topic == "ordered"}
         targets = set(state.targets(self.on))
-        # A retiring group takes no new topic from the others. They may not have heard of its retirement, though.
-        leaving = {name for name in targets.intersection(state.down()) if state.groups[name].is_retiring}
-        state.definitions.put(targets - leaving, f"Topic:{self.topic}", fields)
+        # A retiring group takes no new topic. The model knows only that its retirement may have begun.
+        leaving = {name for name in targets if state.groups[name].is_retiring}
+        state.definitions.put(targets - leaving.intersection(state.down()), f"Topic:{self.topic}", fields)
         state.definitions.let_drift(leaving, f"Topic:{self.topic}")
 
 
