@@ -122,8 +122,6 @@ def requests() -> None:
             fill(c, 5 * MESSAGES, "--topics", str(topics))
             push_out(c)
             counts[topics] = total(c, "requests_total")
-            objects = total(c, "requests_total", 'operation="put"')
-            report.figure(f"requests for each object written, with {topics:,} topics", counts[topics] / objects, "", objects=int(objects))
     report.figure("requests for 10,000 topics, against one", counts[10000] / counts[1], "", most=2, forOne=int(counts[1]))
 
 

@@ -38,8 +38,8 @@ struct archive {
 
 void archive_on_apply(struct archive *archive, const struct dl_entry *e)
 {
-    if (command_is_send(e->kind))
-        archive->context.send_term = e->term;
+    if (command_is_send(e->kind) || e->kind == CMD_TOPIC_DELETE)
+        archive->context.active_term = e->term;
     if (archive->context.generation != 0)
         log_tail_append(&archive->context.tail, e->pos,
                         (struct str){(const char *)e->buf->data + e->offset, e->len});

@@ -182,13 +182,6 @@ static void on_keys_read(struct task *task)
     rest(c, rc == 0 ? 0 : ARCHIVE_RETRY_MS);
 }
 
-/* A leader that has had no send may be an idle copy of a group that is stopped, and so cannot be noticed. That group
- * needs the objects which a merge would replace. */
-static bool may_merge(const struct archive_context *a)
-{
-    return a->send_term == a->writer.term;
-}
-
 static void choose(struct cleaner *c)
 {
     struct archive_context *a = c->a;
@@ -200,7 +193,7 @@ static void choose(struct cleaner *c)
     r->inputs = ROWS_OF(struct archive_object);
     r->topics = &census->topics;
     if (plan_deletion(census, a, r) || compaction_plan(&c->compaction, census, a, r) ||
-        (may_merge(a) && plan_merge(census, a, r)))
+        plan_merge(census, a, r))
         start_rewrite(c);
     else if (compaction_begin(&c->compaction, census, a))
         task_start(&c->compaction.task, a->builders, read_keys, on_keys_read);

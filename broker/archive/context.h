@@ -35,7 +35,7 @@ struct archive_context {
     uint64_t origin;
     struct archive_writer writer; /* Below LEVEL_IDENTITY it has only a term. */
     uint64_t stranger;            /* This leadership has found that writer's object under its origin; or 0. */
-    dl_term_t send_term;          /* of the last send that this replica has applied */
+    dl_term_t active_term;        /* of the last send or deletion of a topic that this replica has applied */
     struct log_tail tail;
     struct largest_topics largest;
     uint64_t shortest_retention_ms; /* of all topics */

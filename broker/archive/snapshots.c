@@ -256,6 +256,7 @@ static void start_collection(struct snapshots *s, uint64_t now_ms)
     if (archive_scrubber_status(s->scrubber)->losses.objects > 0)
         expiry.backup_ms *= WINDOWS_AFTER_LOSS;
     s->collector.adopts = adopts(s);
+    s->collector.idle_term = s->a->active_term != s->a->writer.term ? s->a->writer.term : 0;
     s->collector.now_ms = clock_ms;
     s->collector.standbys_have = all_standbys_have(s->a->f);
     s->collector.window_begin_index = expiry_backup_index(&expiry);

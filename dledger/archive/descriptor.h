@@ -13,6 +13,9 @@
 #define ARCHIVE_KIND_APPEND  65u
 #define ARCHIVE_KIND_REWRITE 66u
 
+/* All compacted topics share this series. The id of any other is its topics' reserve_minutes. */
+#define SERIES_COMPACTED (UINT64_C(1) << 32)
+
 enum object_table { TABLE_RUNS, TABLE_POSITIONS, TABLE_KEYS, OBJECT_TABLES };
 
 /* Log entries, checkpoint records and snapshots store this struct byte for byte. */

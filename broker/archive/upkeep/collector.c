@@ -10,12 +10,18 @@ struct sweep {
     struct archive_inventory *inventory;
     const struct base *horizon;
     struct rows catalog; /* of struct catalog_row, sorted */
+    struct rows series;  /* of struct series_begin, sorted */
     struct rows own_keys;
+    dl_term_t idle_term;
     uint64_t origin; /* whose folder is being swept */
 };
 
 struct catalog_row {
     uint64_t serial, term, series, origin;
+};
+
+struct series_begin {
+    uint64_t series, from;
 };
 
 static bool is_own(const struct sweep *s)
@@ -34,13 +40,20 @@ static bool is_in_catalog(const struct sweep *s, const struct data_name *name)
     return false;
 }
 
+/* Objects expire from the beginning of their series. Any other that has left the catalog was rewritten. */
+static bool has_expired(const struct sweep *s, const struct data_name *name)
+{
+    const struct series_begin *begin = rows_find(&s->series, name->series);
+    return !begin || (name->from < begin->from && name->series != SERIES_COMPACTED);
+}
+
 static bool is_garbage(const struct sweep *s, enum folder folder, const void *name)
 {
     const struct data_name *data = name;
     switch (folder) {
     case FOLDER_DATA:
         return (!is_own(s) || fence_covers(s->horizon->fence, data->term, data->serial)) &&
-               !is_in_catalog(s, data);
+               !is_in_catalog(s, data) && (data->term >= s->idle_term || has_expired(s, data));
     case FOLDER_LOG:
         return !is_own(s) || ((const struct chunk_name *)name)->end <= s->horizon->log_begin;
     case FOLDER_KEYS:
@@ -83,16 +96,26 @@ static int sweep_all(const struct collector *c, struct archive_inventory *inv, c
                      bool with_ancestors, struct err *err)
 {
     const struct layout *layout = vault_layout(inv->vault);
-    struct sweep s = {layout, inv, horizon, .catalog = ROWS_OF(struct catalog_row)};
+    struct sweep s = {layout,
+                      inv,
+                      horizon,
+                      .catalog = ROWS_OF(struct catalog_row),
+                      .series = ROWS_OF(struct series_begin),
+                      .idle_term = c->idle_term};
     for (uint32_t i = 0; i < horizon->catalog.count; i++) {
         const struct archive_object *o = rows_at(&horizon->catalog, i);
         rows_add(&s.catalog, &(struct catalog_row){o->serial, o->term, o->series, o->origin});
+        const struct series_begin *last = rows_last(&s.series);
+        if (!last || last->series != o->series) /* The catalog has each series in the order of the log. */
+            rows_add(&s.series, &(struct series_begin){o->series, o->from});
     }
     rows_sort(&s.catalog);
+    rows_sort(&s.series);
     int rc = with_ancestors ? layout_list(layout, c->lineage.origins[0], FOLDER_KEYS, &s.own_keys, err) : 0;
     for (uint32_t i = 0; rc == 0 && i < (with_ancestors ? c->lineage.count : 1); i++)
         rc = sweep_origin(&s, c->lineage.origins[i], err);
     rows_release(&s.own_keys);
+    rows_release(&s.series);
     rows_release(&s.catalog);
     return rc;
 }

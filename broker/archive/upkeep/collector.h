@@ -19,6 +19,9 @@ struct collector {
     uint64_t window_begin_ms, now_ms;
     dl_index_t window_begin_index; /* Later entries are within the window, whatever the wall clock says. */
     dl_index_t standbys_have;      /* A standby may be promoted, so the horizon does not pass its log. */
+    /* The leader's term if no client has used it yet, or else 0. It may be an idle copy of a group that is stopped,
+     * and so cannot be noticed. Of the objects from earlier terms, it then deletes only those that have expired. */
+    dl_term_t idle_term;
     /* What the last run has finished, so that the next does not list everything again: */
     struct snapshot_name horizon;
     bool has_cleared_ancestors;

@@ -7,6 +7,7 @@
  *   B41 in the end, all that a restore needs is in the store, unless the store has lost it
  *   B42 no entry counts an object or a chunk that has not been read back
  *   B43 in the end, lost objects that the local log has are back, and the newest moment can be restored
+ *   B45 no object of the group, however late it is uploaded, is taken for that of a copy
  */
 #ifndef TESTS_SIM_BUCKET_H
 #define TESTS_SIM_BUCKET_H

@@ -9,11 +9,12 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from archives import TOPIC_DELETE, Archived, make_topic, read
-from brokers import code_of, freeze, run, until
+from brokers import OFFSET_PUT, code_of, freeze, run, until
 from recovery import recover
 
 UPDATE_CONFIG, LEVEL_WITHOUT_WRITERS = 25, 19
 SHORT_WINDOW = {"archiveRestoreWindowMs": 1000}
+QUEUE = {"consumerGroup": "g", "topic": "T", "queueId": 0}
 ALERT = "ledgermq_archive_second_writer"
 
 
@@ -71,11 +72,15 @@ def await_alert(group):
     return writer
 
 
-def await_collection(group, folder):
+def await_collection(group, folder, add_entry=None):
     """Returns when the collector has deleted a snapshot that was made after the call."""
-    before = set(folder.glob("snapshots/0*"))
-    made = until(lambda: group.client.put("other", b"x") >= 0 and set(folder.glob("snapshots/0*")) - before, "a snapshot")
-    until(lambda: group.client.put("other", b"x") >= 0 and not min(made).exists(), "that snapshot is deleted")
+    def snapshots():
+        add_entry() if add_entry else group.client.put("other", b"x")
+        return set(folder.glob("snapshots/0*"))
+
+    before = snapshots()
+    made = until(lambda: snapshots() - before, "a snapshot")
+    until(lambda: min(made) not in snapshots(), "that snapshot is deleted")
 
 
 def refusal(group):
@@ -212,38 +217,40 @@ def another_cluster_is_left_alone_and_not_restored(root):
     assert "several histories" in refusal(group)
 
 
-def an_idle_leader_merges_nothing(root):
-    """It may be a clone of a group that is stopped."""
+def an_idle_clone_of_a_stopped_group_keeps_what_it_merges(root):
     group = start(root, archiveIntervalMs=100, cleanResourceInterval=3600000)
-    for i in range(12):
+    sent = [b"%d" % i for i in range(12)]
+    for body in sent:
         archived = group.archived_bytes("T")
-        group.client.put("T", b"%d" % i)
+        group.client.put("T", body)
         until(lambda archived=archived: group.archived_bytes("T") > archived, "the message is in an object")
-    count = int(group.info()["archiveObjects"])
+    group.await_backup()
+    shared, count = origin_of(group), int(group.info()["archiveObjects"])
     group.end()
-    group.replicas[0].settings |= {"cleanResourceInterval": 100, "archiveScrubIntervalMs": 100}
-    leader = group.start()
-    until(lambda: leader.metrics()["ledgermq_archive_scrub_rounds_total"] > 4, "the cleaner has had several turns")
-    assert int(group.info()["archiveObjects"]) == count
-    group.client.put("T", b"awake")
-    until(lambda: int(group.info()["archiveObjects"]) < count, "the objects are merged")
+    before = group.objects()
+    clone = copy(group, cleanResourceInterval=100, **SHORT_WINDOW)
+    clone.start()
+    until(lambda: int(clone.info()["archiveObjects"]) < count, "the clone has merged objects")
+    for _ in range(2):  # The second collection shows that the first has ended.
+        await_collection(clone, shared, lambda: clone.client.call(OFFSET_PUT, QUEUE | {"commitOffset": 1}))
+    assert all(path.exists() for path in before)
+    until(lambda: clone.client.put("other", b"x") >= 0 and not all(path.exists() for path in before), "a used one deletes")
 
 
 def upgrades_and_elections_raise_no_alert(root):
-    group = start(root, 3, levelMax=LEVEL_WITHOUT_WRITERS, **SHORT_WINDOW)
+    group = start(root, levelMax=LEVEL_WITHOUT_WRITERS, **SHORT_WINDOW)
     group.push_out()
     group.await_backup()
     own = origin_of(group)
     numbers = {folder: {path.name.count("-") + 1 for path in own.glob(f"{folder}/0*")} for folder in ("data", "log", "snapshots", "state")}
     assert numbers == {"data": {4}, "log": {5}, "snapshots": {2}, "state": {4}} and group.info()["archiveWriter"] == ""
     old = set(own.glob("snapshots/0*"))
-    for replica in group.replicas:
-        replica.kill()
-        replica.settings["levelMax"] = 0
-        replica.start()
-    group.wait()
+    group.end()
+    group.replicas[0].settings["levelMax"] = 0
+    group.start()
     first = until(lambda: group.info()["archiveWriter"], "the leader has a writer")
-    group.fail_over()
+    group.end()
+    group.start()
     until(lambda: group.info()["archiveWriter"] != first, "the next leader has another one")
     send(group, b"upgraded")
     await_collection(group, own)
@@ -258,7 +265,8 @@ def upgrades_and_elections_raise_no_alert(root):
 TESTS = (a_clone_deletes_nothing_that_production_needs, a_clone_notices_a_production_that_has_stopped,
          the_backup_heals_after_the_disks_were_set_back, a_restore_passes_over_an_idle_clone,
          a_restore_asks_which_of_two_busy_copies, a_mixed_log_without_writers_is_not_verified,
-         another_cluster_is_left_alone_and_not_restored, an_idle_leader_merges_nothing,
+         another_cluster_is_left_alone_and_not_restored,
+         an_idle_clone_of_a_stopped_group_keeps_what_it_merges,
          upgrades_and_elections_raise_no_alert)
 
 if __name__ == "__main__":

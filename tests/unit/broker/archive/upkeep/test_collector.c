@@ -96,12 +96,13 @@ static bool has_snapshot(dl_index_t index, uint64_t made_ms)
 }
 
 /* Returns the stranger that it has found. */
-static uint64_t collect_as(bool adopts, struct archive_writers writers)
+static uint64_t collect_as(bool adopts, struct archive_writers writers, dl_term_t idle_term)
 {
     struct collector c = {{{ORIGIN, ANCESTOR}, 2},
                           adopts,
                           WINDOW_BEGIN_MS,
                           .now_ms = NOW_MS,
+                          .idle_term = idle_term,
                           .window_begin_index = UINT64_MAX,
                           .standbys_have = UINT64_MAX};
     struct archive_inventory inventory;
@@ -120,7 +121,7 @@ static uint64_t collect_as(bool adopts, struct archive_writers writers)
 
 static void collect(bool adopts)
 {
-    ck_assert_uint_eq(collect_as(adopts, (struct archive_writers){0}), 0);
+    ck_assert_uint_eq(collect_as(adopts, (struct archive_writers){0}, 0), 0);
 }
 
 START_TEST(only_garbage_goes)
@@ -195,11 +196,41 @@ START_TEST(a_strangers_object_stops_it)
     put_objects();
     ck_assert_int_eq(object_store_put(store, name.text, STR("x"), &err), 0);
     ck_assert_uint_eq(
-        collect_as(true, (struct archive_writers){1, .rows = {{OWN, TERM + 1, LAST_ENTRY + 1}}}), STRANGER);
+        collect_as(true, (struct archive_writers){1, .rows = {{OWN, TERM + 1, LAST_ENTRY + 1}}}, 0),
+        STRANGER);
     ck_assert(exists(name));
     for (int i = 0; i < COUNT_OF(objects); i++)
         if (objects[i].folder == FOLDER_DATA || objects[i].origin == ANCESTOR)
             ck_assert_msg(exists(name_at(i)), "%s is gone", name_at(i).text);
+}
+END_TEST
+
+START_TEST(an_idle_leader_keeps_what_was_rewritten)
+{
+    static const struct {
+        struct data_name name;
+        bool stays;
+    } replaced[] = {{{100, 2, TERM - 1, 1, 0}, true},
+                    {{99, 2, TERM - 1, 1, 0}, false},  /* It has expired. */
+                    {{100, 3, TERM - 1, 1, 0}, false}, /* So has its whole series. */
+                    {{99, SERIES_COMPACTED, TERM - 1, 1, 0}, true},
+                    {{100, 2, TERM, 1, 0}, false}}; /* This leader has written it. */
+    struct base b = {.name = {10, WINDOW_BEGIN_MS},
+                     .log_begin = LOG_BEGIN,
+                     .fence = {TERM, FENCE},
+                     .catalog = ROWS_OF(struct archive_object)};
+    rows_add(&b.catalog, &(struct archive_object){ORIGIN, SERIES_COMPACTED, TERM, .serial = 10, .from = 100});
+    rows_add(&b.catalog, &(struct archive_object){ORIGIN, 2, TERM, .serial = 10, .from = 100});
+    rows_add(&b.catalog, &(struct archive_object){ORIGIN, 2, TERM, .serial = 11, .from = 200});
+    put_snapshot(b, 1);
+    put_chunk(1, 5);
+    put_chunk(6, LAST_ENTRY);
+    struct object_name name = layout_name(vault_layout(vault), ORIGIN, FOLDER_DATA, &replaced[_i].name);
+    ck_assert_int_eq(object_store_put(store, name.text, STR("x"), &err), 0);
+    ck_assert_uint_eq(collect_as(false, (struct archive_writers){0}, TERM), 0);
+    ck_assert(exists(name) == replaced[_i].stays);
+    collect(false);
+    ck_assert(!exists(name));
 }
 END_TEST
 
@@ -212,5 +243,6 @@ int main(void)
     tcase_add_test(t, the_snapshot_before_the_window_stays);
     tcase_add_loop_test(t, nothing_goes_for_a_horizon_that_cannot_be_restored, 0, 8);
     tcase_add_loop_test(t, a_strangers_object_stops_it, 0, 4);
+    tcase_add_loop_test(t, an_idle_leader_keeps_what_was_rewritten, 0, 5);
     return suite_run("collector", t);
 }
