@@ -20,8 +20,8 @@ void clusters_note_leader(struct clusters *all, const struct request *req, struc
 /* Handles a request with FIELD_CATALOGUE_BATCH. */
 void clusters_take_batch(struct clusters *all, const struct request *req);
 /* Returns true if the answer may still lack a group: a catalogue is arriving for the first time, or a member that may
- * have the request's topic has yet to register. `handler` then gets the request again after that, or after a time limit.
- * Clients would keep a partial route for 30 s, and send their keys to other queues. */
+ * have the request's topic has yet to register. `handler` then gets the request again after that, or after a time
+ * limit. Clients would keep a partial route for 30 s, and send their keys to other queues. */
 bool clusters_defer(struct clusters *all, const struct request *req, request_fn handler);
 
 /* Returns the members whose topics the routes lack. An empty topic stands for any. The caller frees `at`. */
