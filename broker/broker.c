@@ -37,6 +37,7 @@
 #include "broker/service/level.h"
 #include "broker/snapshot/install.h"
 #include "broker/start_state.h"
+#include "broker/store_folder.h"
 #include "common/auth/credentials.h"
 #include "common/base/clock.h"
 #include "common/base/libc.h"
@@ -418,6 +419,7 @@ static int build(struct broker *b, uint64_t seed, struct err *err)
         b->rescuing = rescue_can_help(&b->store_opts, b->settings->join, &b->store, b->front.damage, rc, err);
         return b->rescuing ? 0 : rc;
     }
+    identity_keep_name(b->front.conf, b->state);
     b->front.audit = open_audit(b);
     rc = refuse_unmeant_group(b, err);
     rc = rc != 0 ? rc : acl_files_open(b->loop, b->settings, b->front.audit, &b->acl_files, err);
@@ -499,6 +501,8 @@ int broker_run(struct broker *b, struct err *err)
              b->id.self - 1, b->front.address, b->settings->store_dir,
              (unsigned long long)state_applied(b->state));
     exposed_warn(b->settings);
+    if (!b->settings->dev)
+        store_folder_warn_if_relative(b->settings->store_dir);
     loop_run(b->loop);
     LOG_INFO("broker stopped", "name=%s self=n%u", b->settings->broker_name, b->id.self - 1);
     return 0;

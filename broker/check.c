@@ -10,6 +10,7 @@
 #include "broker/first_admin.h"
 #include "broker/identity.h"
 #include "broker/replicas.h"
+#include "broker/store_folder.h"
 #include "common/base/log.h"
 #include "common/daemon.h"
 #include "common/rpc/namesrv_list.h"
@@ -46,6 +47,13 @@ int check_replication_mode(const struct conf *conf, struct err *err)
         LOG_WARN("no other broker gets a copy of the messages", "brokerRole=SYNC_MASTER cure=\"%s\"",
                  WAY_TO_A_GROUP);
     return 0;
+}
+
+int check_store_folder(const struct conf *conf, struct err *err)
+{
+    const struct settings *s = conf->settings;
+    bool is_temporary = s->dev && conf_given(conf, "storePathRootDir").len == 0;
+    return is_temporary ? 0 : store_folder_check(s->store_dir, err);
 }
 
 static uint16_t own_raft_port(const struct identity *id)
@@ -112,7 +120,8 @@ int check_settings(struct conf *conf, struct err *err)
     struct front front = {.conf = conf, .settings = conf->settings};
     const struct settings *s = conf->settings;
     struct identity id = {0};
-    int rc = check_replication_mode(conf, err);
+    int rc = check_store_folder(conf, err);
+    rc = rc != 0 ? rc : check_replication_mode(conf, err);
     rc = rc != 0 ? rc : identity_read(&front, &id, err);
     rc = rc != 0 ? rc : daemon_check_directory("storePathRootDir", s->store_dir, err);
     rc = rc != 0 ? rc : check_nameservers(s, err);

@@ -6,8 +6,12 @@
 
 #include "broker/address/own_address.h"
 #include "broker/config/zones.h"
+#include "broker/recovery_notes.h"
 #include "broker/registration/register.h"
 #include "broker/service/advertised.h"
+#include "broker/service/create.h"
+#include "broker/state/catalogue/table.h"
+#include "common/base/log.h"
 #include "routes/routes.h"
 
 static void set_address(struct front *f)
@@ -48,6 +52,11 @@ static int use_group_address(struct front *f, struct err *err)
     return 0;
 }
 
+static bool is_named_by_settings(const struct conf *conf)
+{
+    return conf_given(conf, "brokerName").len > 0 || ((const struct settings *)conf->settings)->dev;
+}
+
 int identity_read(struct front *f, struct identity *id, struct err *err)
 {
     struct settings_peer peers[DL_PEERS_MAX];
@@ -66,5 +75,29 @@ int identity_read(struct front *f, struct identity *id, struct err *err)
     rc = f->settings->group_address ? use_group_address(f, err) : 0;
     if (rc == 0 && f->settings->advertised_address)
         rc = advertised_set(f, str_of(f->settings->advertised_address), err);
-    return rc != 0 ? rc : settings_name_broker(f->conf, err);
+    rc = rc != 0 ? rc : settings_name_broker(f->conf, err);
+    char noted[NOTE_MAX_BYTES];
+    if (rc == 0 && !is_named_by_settings(f->conf) && name_note_read(f->settings->store_dir, noted))
+        conf_replace(f->conf, "brokerName", str_of(noted));
+    return rc;
+}
+
+/* The state overrides the note, because it also comes with a backup. The note serves when there is no checkpoint. */
+void identity_keep_name(struct conf *conf, const struct state *state)
+{
+    const struct settings *s = conf->settings;
+    char noted[NOTE_MAX_BYTES];
+    bool has_note = name_note_read(s->store_dir, noted);
+    if (!is_named_by_settings(conf)) {
+        const struct catalogue *catalogue = state_catalogue(state);
+        const char *known = catalogue ? catalogue->self : front_name_in_templates(state, s);
+        if (known)
+            conf_replace(conf, "brokerName", str_of(known));
+    } else if (!has_note) {
+        return;
+    }
+    struct err err;
+    if ((!has_note || strcmp(noted, s->broker_name) != 0) &&
+        name_note_write(s->store_dir, s->broker_name, &err) != 0)
+        LOG_WARN("the broker's name is not saved", "name=%s cause=\"%s\"", s->broker_name, err.text);
 }

@@ -15,5 +15,8 @@ struct identity {
 /* Reads f->conf and f->settings. Fills `id`, which must be all zero, f->store_host, f->address, and brokerName if it
  * is not set. ERR_INVALID names the setting that is wrong. */
 int identity_read(struct front *f, struct identity *id, struct err *err) MUSTCHECK;
+/* Call this once the store is locked and its state is open, before any part has used the name. Without brokerName it
+ * takes the name that the store has, so that a new host name changes nothing. It waits for the disk. */
+void identity_keep_name(struct conf *conf, const struct state *state);
 
 #endif

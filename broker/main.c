@@ -98,7 +98,7 @@ static int run(struct conf *conf, struct dev *dev)
     struct damage damage = {0};
     struct broker *broker = NULL;
     struct err err = {0};
-    if (check_replication_mode(conf, &err) != 0)
+    if (check_store_folder(conf, &err) != 0 || check_replication_mode(conf, &err) != 0)
         return daemon_fail("mqbroker", conf, &err);
     privacy_begin(conf->settings);
     while (recover(conf, &damage, &broker, &err) == 0) {

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "broker/config/settings.h"
 #include "broker/sites/promotion_text.h"
 #include "common/base/bytes.h"
 #include "common/base/clock.h"
@@ -16,7 +17,6 @@
 #define STEP_FILE      "recovery"
 #define RESTORED_FILE  "restored"
 #define FORMAT_VERSION 1
-#define NOTE_MAX_BYTES 512u
 
 static const char *const step_names[] = {[RECOVERY_RESTORING] = "restoring",
                                          [RECOVERY_ERASING] = "erasing",
@@ -124,6 +124,14 @@ int recovery_step_check(const char *store_dir, enum recovery_step *step, struct 
     return 0;
 }
 
+bool recovery_step_is_noted(const char *store_dir)
+{
+    char value[NOTE_MAX_BYTES];
+    struct err err;
+    int rc = read_note(store_dir, STEP_FILE, value, &err);
+    return rc == 0 || rc == ERR_VERSION;
+}
+
 int restored_note_write(const char *store_dir, dl_pos_t end, struct err *err)
 {
     char value[48];
@@ -178,4 +186,15 @@ int superseded_note_read(const char *store_dir, struct superseded_note *note, st
         return malformed(store_dir, SUPERSEDED_FILE, err);
     note->is_exported = str_is(state, "exported");
     return 0;
+}
+
+int name_note_write(const char *store_dir, const char *name, struct err *err)
+{
+    return write_note(store_dir, NAME_FILE, name, err);
+}
+
+bool name_note_read(const char *store_dir, char name[NOTE_MAX_BYTES])
+{
+    struct err err;
+    return read_note(store_dir, NAME_FILE, name, &err) == 0 && server_name_ok(name);
 }

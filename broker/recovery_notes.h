@@ -7,6 +7,7 @@
  *   superseded   the promotion that has left this replica out. The broker writes it
  *   restored     which part of the log came from a backup, and when. Retention spares that part for a while
  *   detached     where the restored log ended. Addresses that were set before that point are not used
+ *   broker-name  the name of a broker that has no brokerName. The broker writes it
  */
 #ifndef BROKER_RECOVERY_NOTES_H
 #define BROKER_RECOVERY_NOTES_H
@@ -17,6 +18,8 @@
 #define RECOVERY_STAGING_DIR "restoring"
 #define DETACHED_FILE        "detached"
 #define SUPERSEDED_FILE      "superseded"
+#define NAME_FILE            "broker-name"
+#define NOTE_MAX_BYTES       512u /* Limits the size of each file. */
 
 enum recovery_step {
     RECOVERY_NONE,
@@ -32,6 +35,8 @@ int recovery_step_write(const char *store_dir, enum recovery_step step, struct e
 /* The step of a store that is fit for use. ERR_INVALID: a command was interrupted, and the text says how to go on.
  * ERR_VERSION, ERR_IO. */
 int recovery_step_check(const char *store_dir, enum recovery_step *step, struct err *err) MUSTCHECK;
+/* Returns true if the folder has a valid file `recovery`, which may be all that is left of a store. */
+bool recovery_step_is_noted(const char *store_dir);
 
 struct restored_note {
     dl_pos_t end;     /* of the restored log */
@@ -54,5 +59,10 @@ int superseded_note_write(const char *store_dir, const struct superseded_note *n
                           struct err *err) MUSTCHECK;
 /* ERR_NOT_FOUND: the replica is not superseded. ERR_INVALID, ERR_VERSION, ERR_IO. */
 int superseded_note_read(const char *store_dir, struct superseded_note *note, struct err *err) MUSTCHECK;
+
+/* Durable on success. */
+int name_note_write(const char *store_dir, const char *name, struct err *err) MUSTCHECK;
+/* Returns false if the note is missing or cannot be used. */
+bool name_note_read(const char *store_dir, char name[NOTE_MAX_BYTES]);
 
 #endif

@@ -194,6 +194,20 @@ int daemon_check_directory(const char *key, const char *path, struct err *err)
     return err_set(err, ERR_INVALID, "%s: %s: %s", key, path, strerror(ENOTDIR));
 }
 
+void daemon_warn_if_relative(const char *key, const char *path)
+{
+    if (path[0] == '/')
+        return;
+    char *here = getcwd(NULL, 0);
+    LOG_WARN("the data's place depends on the working directory",
+             "path=%s/%s cure=\"set %s to an absolute path\"",
+             !here                    ? "?"
+             : strcmp(here, "/") == 0 ? ""
+                                      : here,
+             str_starts(str_of(path), "./") ? path + 2 : path, key);
+    free(here);
+}
+
 int daemon_check_tls(const struct tls_settings *s, bool has_http_port, struct err *err)
 {
     struct tls *server = NULL, *client = NULL;

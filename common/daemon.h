@@ -53,6 +53,9 @@ int daemon_check_ports(const struct daemon_port *ports, size_t count, const char
 /* For conf.check: a file is in the way of this directory. Permissions do not count: another user may start the
  * daemon. */
 int daemon_check_directory(const char *key, const char *path, struct err *err) MUSTCHECK;
+/* Logs a warning with the absolute path if the setting `key` has a relative one. A start from another working directory
+ * would not find the daemon's data. */
+void daemon_warn_if_relative(const char *key, const char *path);
 /* For conf.check: the errors of a daemon's TLS as a server, as a client, and on its HTTP port if it has one. */
 int daemon_check_tls(const struct tls_settings *s, bool has_http_port, struct err *err) MUSTCHECK;
 

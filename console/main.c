@@ -83,6 +83,7 @@ static int open_parts(struct console *c, struct err *err)
     c->mirror = mirror_new(c->loop, c->settings, c->namesrv);
     c->notify = notify_new(c->loop, c->settings, &c->mirror->problems);
     c->plans = mem_new(1, sizeof *c->plans);
+    daemon_warn_if_relative("dataDir", c->settings->data_dir);
     int rc = silence_file_check(c->settings->data_dir, err);
     rc = rc != 0 ? rc
                  : audit_open(c->settings->data_dir, (uint64_t)c->settings->audit_max_bytes, &c->audit, err);
@@ -129,8 +130,8 @@ static int serve(const struct settings *s, struct err *err)
         rc = open_parts(&c, err);
     }
     if (rc == 0) {
-        LOG_INFO("console started", "version=" LEDGERMQ_VERSION " host=%s port=%d nameservers=%s",
-                 s->listen_host ? s->listen_host : "*", (int)s->listen_port, s->namesrv_addr);
+        LOG_INFO("console started", "version=" LEDGERMQ_VERSION " host=%s port=%d nameservers=%s dir=%s",
+                 s->listen_host ? s->listen_host : "*", (int)s->listen_port, s->namesrv_addr, s->data_dir);
         loop_run(c.loop);
     }
     close_parts(&c);

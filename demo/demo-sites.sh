@@ -26,7 +26,7 @@ site() {
 cluster() {
     site east "$1"
     site west "$1"
-    [ "$1" != wipe ] || rm -rf "$RUN_DIR"
+    [ "$1" != wipe ] || "$top/deploy/cluster.sh" wipe >/dev/null
 }
 
 # operate PROGRAM ARGUMENTS...: shows the command and what it prints.
@@ -67,6 +67,7 @@ count() {
 }
 
 cluster wipe >/dev/null
+[ -e "$RUN_DIR" ] || install -D /dev/null "$RUN_DIR/.owned" # See cluster.sh.
 load_pid=$$ # The script stands for the load until the till runs.
 site west restart-dead
 site east start

@@ -32,7 +32,7 @@ usage: cluster.sh COMMAND [--groups G] [--nodes N] [--name NAME]
   restart-brokers  the same, but not the nameserver
   roll           restart the nameserver and each broker, one at a time; without a group address, each is drained first
   roll-clients   restart console and mqspool, if they run
-  wipe           stop and remove all data
+  wipe           stop and remove all data; if RUN_DIR had files before the first start, only those of the cluster
 Defaults: one group, three nodes, name "cluster". Environment: BIN (directory of the programs), RUN_DIR (data, logs, pids),
 PORT_BASE, REPLICA_PORT, EXTRA (more broker settings, "key=value key=value"); HOSTS and NAMESRV_HOST (addresses of the nodes and of
 the nameserver, all 127.0.0.1), NETNS (files of network namespaces, one per node, in which its brokers run), MEMBERS (the nodes
@@ -368,6 +368,7 @@ start)
     [ -x "$BIN/mqbroker" ] || fail "no mqbroker in $BIN: run make first, or set BIN"
     refuse_neighbours
     mkdir -p "$RUN_DIR"
+    [ -n "$(ls -A "$RUN_DIR")" ] || touch "$RUN_DIR/.owned" # All that follows belongs to the cluster.
     start_namesrv
     each_broker start_broker
     wait_ready
@@ -452,7 +453,14 @@ roll-clients)
 wipe)
     stop_all
     [ -d "$RUN_DIR" ] || exit 0
-    rm -rf "$RUN_DIR"
+    if [[ -e $RUN_DIR/.owned || $RUN_DIR == "$top"/build/?* ]]; then
+        rm -rf "$RUN_DIR"
+    else
+        for log in "$RUN_DIR"/{namesrv,console,spool,g[0-9]*-n[0-9]*}.log; do
+            [[ ! -e $log || ! -e ${log%.log}.conf ]] || rm -rf "${log%.log}"{,.log,.conf,.more,.pid,.password}
+        done
+        rmdir "$RUN_DIR" 2>/dev/null || echo "the other files in $RUN_DIR stay"
+    fi
     echo "cluster $name has stopped; its data and logs are removed"
     ;;
 *)

@@ -170,6 +170,11 @@ for file in "$dir"/*/names; do
 done
 [ ${#names_of[@]} -gt 0 ] || refuse "nothing to do; see --help"
 command -v openssl >/dev/null || refuse "the program openssl is not installed"
+for folder in "${!names_of[@]}"; do # An interrupted run may have left our certificate without its names.
+    [ ! -e "$dir/$folder/cert.pem" ] || [ -e "$dir/$folder/names" ] ||
+        [[ $(openssl x509 -noout -subject -in "$dir/$folder/cert.pem" 2>/dev/null) == *"LedgerMQ ${folder:0:55}" ]] ||
+        refuse "$dir/$folder has a certificate that mqtls did not make; move that folder, or name another DIR"
+done
 [ -e "$dir/ca.key" ] || [ ! -e "$dir/ca.pem" ] || refuse "$dir has ca.pem but no ca.key, so nothing can be signed here"
 for file in "$dir"/*/cluster-key.json; do # with a new key, the folders of this run would be strangers to the others
     [ ! -e "$file" ] || [ -e "$dir/cluster-key.json" ] || refuse "$dir lacks cluster-key.json; copy it back, for example from $file"

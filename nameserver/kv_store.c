@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/files/folders.h"
+#include "common/files/format_version.h"
 #include "common/files/whole_file.h"
 #include "common/text/user_file.h"
 
@@ -28,8 +29,8 @@ struct change {
 struct kv_store {
     struct job job; /* first */
     struct worker *worker;
-    char *path;
-    int lock_fd; /* worker's; -1 until the first change */
+    char *path, *side_path; /* The second is used if the first is not ours. */
+    int lock_fd;            /* worker's; -1 until the first change */
     struct kv *table;
     struct change *first, **last; /* not yet in a write */
     uint32_t waiting;
@@ -48,6 +49,26 @@ static char *with_suffix(const char *path, const char *suffix)
     char *name = mem_resize(NULL, size, 1);
     snprintf(name, size, "%s%s", path, suffix);
     return name;
+}
+
+/* Only our files state a format version. One that cannot be read counts as another's. */
+static bool is_own_file(const char *path)
+{
+    static const char key[] = "\"" FORMAT_VERSION_KEY "\"";
+    struct buf *text;
+    if (whole_file_read(path, KV_FILE_MAX_BYTES, &text, NULL) != 0)
+        return false;
+    bool is_own = memmem(text->data, text->len, key, strlen(key)) != NULL;
+    buf_unref(text);
+    return is_own;
+}
+
+/* This is decided for each write, because RocketMQ's nameserver may create or rewrite its file at any time. */
+static const char *file_to_write(const struct kv_store *s)
+{
+    struct stat st;
+    bool has_table = stat(s->path, &st) == 0 && S_ISREG(st.st_mode);
+    return (has_table ? is_own_file(s->path) : access(s->side_path, F_OK) != 0) ? s->path : s->side_path;
 }
 
 /* Make the directories that lead to the file: before the first change, and again if the file has been removed. */
@@ -94,7 +115,7 @@ static void run_write(struct job *job)
     struct kv_store *s = (struct kv_store *)job;
     int rc = make_directories(s, &s->err);
     rc = rc != 0 ? rc : take_lock(s, &s->err);
-    rc = rc != 0 ? rc : replace_file(s->path, s->text, &s->err);
+    rc = rc != 0 ? rc : replace_file(file_to_write(s), s->text, &s->err);
     s->err.code = rc;
 }
 
@@ -236,11 +257,14 @@ int kv_store_open(const char *path, struct worker *worker, struct kv_store **out
     s->worker = worker;
     s->lock_fd = -1;
     s->last = &s->first;
-    int rc = read_table(path, &s->table, err);
+    s->side_path = with_suffix(path, KV_SIDE_SUFFIX);
+    const char *own = file_to_write(s);
+    int rc = read_table(access(own, F_OK) == 0 ? own : path, &s->table, err);
     if (rc != 0) {
         kv_store_close(s);
         return rc;
     }
+    LOG_INFO("key-value table opened", "file=%s", own);
     *out = s;
     return 0;
 }
@@ -265,5 +289,6 @@ void kv_store_close(struct kv_store *s)
         close(s->lock_fd);
     kv_free(s->table);
     free(s->path);
+    free(s->side_path);
     free(s);
 }

@@ -8,6 +8,9 @@
  *
  * From the first change on the file is locked (<path>.lock), so that two nameservers do not overwrite each other's.
  *
+ * A file without a format version may be RocketMQ's, whose default path is the same. It is read but never replaced:
+ * changes go to <path>.ledgermq, which is read in its place from then on.
+ *
  * Loop thread only.
  */
 #ifndef NAMESERVER_KV_STORE_H
@@ -17,6 +20,7 @@
 #include "nameserver/kv.h"
 
 #define KV_WAITING_MAX 1024u /* changes that wait for the file */
+#define KV_SIDE_SUFFIX ".ledgermq"
 
 struct kv_store;
 

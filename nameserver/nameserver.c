@@ -12,6 +12,7 @@
 #include "common/base/libc.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/daemon.h"
 #include "common/net/net_threads.h"
 #include "common/net/proxy_header.h"
 #include "common/protocol/unsupported.h"
@@ -143,6 +144,7 @@ static int open_files(struct nameserver *ns, struct err *err)
     char at_home[PATH_MAX_BYTES];
     snprintf(at_home, sizeof at_home, "%s/namesrv/kvConfig.json", home ? home : "");
     const char *kv_path = ns->settings->kv_path ? ns->settings->kv_path : at_home;
+    daemon_warn_if_relative("kvConfigPath", kv_path);
     open_audit(ns, kv_path);
     return kv_store_open(kv_path, ns->worker, &ns->kv, err);
 }

@@ -20,8 +20,8 @@
 const struct conf_row settings_rows[] = {
     CONF_WORDS_ROW("brokerClusterName", cluster_name, "DefaultCluster", "cluster this group belongs to"),
     CONF_WORDS_ROW("brokerName", broker_name, NULL,
-                   "name of the broker group, the same on all its replicas and unique; unset: the host name, "
-                   "for a single replica only"),
+                   "name of the broker group, the same on all its replicas and unique; unset, for a single "
+                   "replica only: the name that the store has, or the host name for a new store"),
     CONF_WORDS_ROW(
         "brokerIP1", broker_ip1, NULL,
         "IPv4 address, IPv6 address or host name that nameservers give to clients; unset: listenHost, "
@@ -503,8 +503,7 @@ static int read_peers(const char *text, struct settings_peer *peers, uint32_t *c
     return 0;
 }
 
-/* As a topic's name, but it may have dots behind its first character, as a host's name has. */
-static bool server_name_ok(const char *name)
+bool server_name_ok(const char *name)
 {
     for (const char *p = name; *p != '\0'; p++)
         if (!name_ok((struct str){p, 1}, 1) && (*p != '.' || p == name))
@@ -718,7 +717,6 @@ int settings_name_broker(struct conf *conf, struct err *err)
     /* Stores refuse another group's name, and this host may get a new one: a container does each time it is made. */
     if (!s->group)
         rc = conf_set(conf, "default", STR("dLegerGroup"), STR("broker-a"), err);
-    return rc ? rc
-              : conf_set(conf, "host", STR("brokerName"), str_of(name[0] != '\0' ? name : "DEFAULT_BROKER"),
-                         err);
+    conf_replace(conf, "brokerName", str_of(name[0] != '\0' ? name : "DEFAULT_BROKER"));
+    return rc;
 }

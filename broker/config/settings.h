@@ -179,7 +179,10 @@ int settings_parse_peer(struct str text, struct settings_peer *peer, struct err 
  * election times, brokerIP1. Fills the group. Errors name the key, the value and what is expected. */
 int settings_group(const struct settings *s, struct settings_peer *peers, uint32_t *count, dl_peer_t *self,
                    dl_peer_t *preferred, struct err *err) MUSTCHECK;
-/* After settings_group: a group of one without brokerName is called like its host, as in RocketMQ. */
+/* As a topic's name, but it may have dots behind its first character, as a host's name has. */
+bool server_name_ok(const char *name);
+/* After settings_group: a group of one without brokerName is called like its host, as in RocketMQ. The setting still
+ * counts as not given, and the store's own name may replace it (broker/identity.h). */
 int settings_name_broker(struct conf *conf, struct err *err) MUSTCHECK;
 /* namesrvAddr with RocketMQ's switches for DNS and the address server spelt out, for common/rpc/namesrv_list.h. A
  * text with its NUL; one reference for the caller. */

@@ -18,6 +18,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/files/folders.h"
+#include "common/files/rocketmq_store.h"
 #include "common/files/whole_file.h"
 #include "common/runtime/pieces.h"
 #include "dledger/snapshot/files.h"
@@ -43,7 +44,8 @@ struct mirrors {
     struct bld chunk;
     bool is_whole; /* this chunk is the last */
     FILE *file;
-    int error; /* errno */
+    int error;            /* errno */
+    const char *evidence; /* It is set if config/ belongs to RocketMQ's store, and then nothing is written. */
 };
 
 /* ---- on the worker ---- */
@@ -62,6 +64,10 @@ static bool write_chunk(struct mirrors *m, const char *temporary, const char *pa
 static void run_writing(struct job *job)
 {
     struct mirrors *m = (struct mirrors *)job;
+    /* RocketMQ may come to the folder at any time. */
+    m->evidence = m->file ? NULL : rocketmq_store_evidence(m->f->settings->store_dir);
+    if (m->evidence)
+        return;
     char path[FILES_PATH_MAX], temporary[FILES_PATH_MAX + 4];
     path_join(path, m->dir, mirror_files[m->at].name);
     snprintf(temporary, sizeof temporary, "%s.tmp", path);
@@ -127,6 +133,12 @@ static void on_written(struct job *job)
     m->chunk = bld_of(FRONT_BODY_MAX);
     if (!m->worker)
         return;
+    if (m->evidence) {
+        LOG_WARN("RocketMQ's store shares the folder: its files stay, and nothing is exported to config/",
+                 "dir=%s found=%s", m->f->settings->store_dir, m->evidence);
+        mirror_text_release(&m->text);
+        return;
+    }
     if (m->error) {
         LOG_WARN_EVERY(60000, "a mirror for scripts stays as it was", "file=%s/%s cause=\"%s\"", m->dir,
                        mirror_files[m->at].name, strerror(m->error));

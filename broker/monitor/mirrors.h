@@ -1,6 +1,7 @@
 /*
  * mirrors.h - the files in config/ of the store: RocketMQ's tables as JSON, for scripts. The broker never reads
- * them, so one that is missing or cannot be written costs nothing. Each replica writes its own. Loop thread.
+ * them, so one that is missing or cannot be written costs nothing. Each replica writes its own, unless RocketMQ's
+ * store is in the same folder. Loop thread.
  */
 #ifndef BROKER_MIRRORS_H
 #define BROKER_MIRRORS_H

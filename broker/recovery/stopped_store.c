@@ -10,6 +10,7 @@
 #include "broker/recovery_notes.h"
 #include "broker/state/base/command.h"
 #include "broker/state/base/compact.h"
+#include "broker/store_folder.h"
 #include "common/base/clock.h"
 #include "common/protocol/message.h"
 #include "dledger/core/epoch.h"
@@ -161,7 +162,8 @@ int stopped_store_open(struct stopped_store *t, bool will_change, struct err *er
     t->members = t->first;
     if (strlen(t->group) > META_GROUP_MAX)
         return err_set(err, ERR_INVALID, "dLegerGroup: has more than %u bytes", META_GROUP_MAX);
-    int rc = find_owner(t, err);
+    int rc = store_folder_check(t->dir, err);
+    rc = rc != 0 ? rc : find_owner(t, err);
     if (rc != 0 || (!t->exists && !will_change))
         return rc;
     rc = disk_posix_init(&t->disk, t->dir);

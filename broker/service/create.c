@@ -221,6 +221,21 @@ bool front_has_templates(const struct front *f)
     return true;
 }
 
+const char *front_name_in_templates(const struct state *state, const struct settings *s)
+{
+    if (state_topic(state, str_of(s->broker_name)))
+        return NULL;
+    const struct topic *newest = NULL;
+    for (uint32_t i = 0; i < state_topic_count(state); i++) {
+        const struct topic *t = state_topic(state, str_of(state_topic_name_at(state, i)));
+        bool fits = (t->perm & PERM_INHERIT) && t->write_queues == 1 && server_name_ok(t->name) &&
+                    strcmp(t->name, TEMPLATE_TOPIC) != 0 && strcmp(t->name, s->cluster_name) != 0;
+        if (fits && (!newest || t->uid > newest->uid))
+            newest = t;
+    }
+    return newest ? newest->name : NULL;
+}
+
 /* ---- topics made by a first use ---- */
 
 /* Make the topic that this request needs. The request starts over when it is there. */

@@ -36,6 +36,10 @@ void front_propose_first_admin(const struct front *f, char *name, char *secret, 
                                proposed_fn done, void *ctx);
 /* The topics after which a first send makes its own are there, as far as the settings want them. */
 bool front_has_templates(const struct front *f);
+/* Each broker creates a template with its own name and one queue, and without a catalogue the state has no other record
+ * of that name. Returns the newest such name, lent until the next state_apply. Returns NULL if there is none, or if the
+ * state has the topic of the present name. */
+const char *front_name_in_templates(const struct state *state, const struct settings *s);
 /* Topics this broker makes for itself (305; not sendable ones are refused with 16). */
 bool front_is_system_topic(const struct front *f, struct str name);
 bool front_is_unsendable_topic(const struct front *f, struct str name);

@@ -75,6 +75,11 @@ static int load(struct local_offsets *o, struct err *err)
         const struct json *rows = rc == 0 ? json_get(json_root(doc), "offsetTable") : NULL;
         for (const struct json *r = rows ? rows->first : NULL; r; r = r->next) {
             char key[420];
+            if (str_starts(r->key, "{")) { /* Java's keys are objects. */
+                rc = err_set(err, ERR_FOREIGN,
+                             "belongs to RocketMQ's Java client; choose another offsetStoreDir");
+                break;
+            }
             if (str_copy(r->key, key, sizeof key) && json_i64(r, -1) >= 0)
                 put(o, key, json_i64(r, -1));
         }

@@ -14,6 +14,7 @@ demo=$top/demo/demo${1:+-$1}.sh
 [ -x "$demo" ] || { echo "demo.sh: there is no demo \"$1\"" >&2; exit 2; }
 export RUN_DIR=${RUN_DIR:-$top/build/run/compose} CLUSTER=$top/deploy/compose/cluster.sh
 export BIN=$RUN_DIR/bin
+[ -e "$RUN_DIR" ] || install -D /dev/null "$RUN_DIR/.owned" # Only then is it removed at the end.
 
 # program NAME TARGET OPTIONS: builds the image that has it, and puts a script into BIN that runs it there, with these options of
 # `docker run`.
@@ -49,4 +50,4 @@ nameservers | outage)
     DEMO_SECONDS=${DEMO_SECONDS:-40} PAY_SECONDS=${PAY_SECONDS:-60} "$demo"
     ;;
 esac
-rm -r "$RUN_DIR"
+[ ! -e "$RUN_DIR/.owned" ] || rm -r "$RUN_DIR"

@@ -2,7 +2,9 @@
  * main.c - mqspool: options, settings, run. All the work is done on the client library's thread; this one only waits
  * for the signal to end.
  */
+#include <limits.h>
 #include <signal.h>
+#include <sys/stat.h>
 
 #include "common/base/log.h"
 #include "common/daemon.h"
@@ -36,6 +38,30 @@ static int check_client(const struct settings *s, struct err *err)
     return rc;
 }
 
+static bool has_file(const char *dir, const char *name, struct stat *st)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/%s", dir, name);
+    return stat(path, st) == 0;
+}
+
+/* mqspool appends to its file `keys` and later deletes it, and the format does not show who wrote it. */
+static int check_data_dir(const char *dir, struct err *err)
+{
+    struct stat st;
+    if (!dir || has_file(dir, "spool", &st) || has_file(dir, "ports", &st) ||
+        has_file(dir, "keys.scope", &st))
+        return 0;
+    const char *name = has_file(dir, "keys", &st)       ? "keys"
+                       : has_file(dir, "keys.old", &st) ? "keys.old"
+                                                        : NULL;
+    if (!name || !S_ISREG(st.st_mode) || st.st_size == 0)
+        return 0;
+    return err_set(err, ERR_FOREIGN,
+                   "dataDir: has no spool, and a new one would replace %.200s/%s. Name a new or empty folder",
+                   dir, name);
+}
+
 static int check(struct conf *conf, struct err *err)
 {
     const struct settings *s = conf->settings;
@@ -44,6 +70,7 @@ static int check(struct conf *conf, struct err *err)
     const struct tls_settings https = settings_https(s);
     int rc = settings_check(s, err);
     rc = rc != 0 ? rc : daemon_check_directory("dataDir", s->data_dir, err);
+    rc = rc != 0 ? rc : check_data_dir(s->data_dir, err);
     rc = rc != 0 ? rc : check_client(s, err);
     rc = rc != 0 ? rc : daemon_check_ports(ports, sizeof ports / sizeof ports[0], NULL, NULL, err);
     return rc == 0 && s->http_port != 0 ? http_check_tls(&https, err) : rc;
@@ -59,8 +86,9 @@ static int run(const struct conf *conf)
     ENSURE(pthread_sigmask(SIG_BLOCK, &ending, NULL) == 0);
     struct mqspool *m;
     struct err err;
-    if (life_begin(settings, &m, &err) != 0)
+    if (check_data_dir(settings->data_dir, &err) != 0 || life_begin(settings, &m, &err) != 0)
         return daemon_fail("mqspool", conf, &err);
+    daemon_warn_if_relative("dataDir", settings->data_dir);
     LOG_INFO("mqspool started", "host=%s port=%lld dir=%s", settings->listen_host,
              (long long)settings->listen_port, settings->data_dir);
     int signo;

@@ -9,9 +9,9 @@ import spooled_cluster
 import static_topics
 from brokers import PROCESSES, Client, Replica, until
 from catalogue import ADMIN, NO_PERMISSION, closed_cluster, send_code
-from closed import write_key
+from closed import Daemon, write_key
 from library_client import properties
-from mqadmin import NAMESRV
+from mqadmin import NAMESRV, NAMESRV_PORT
 from shell_user import ShellUser
 from stored import commit, committed
 
@@ -143,5 +143,24 @@ def mqspool_keys(root):
     assert broker.read_all("T") == [b"same", b"same"]
 
 
-FEATURES = three_groups, mqinit_folder, mqspool_keys
+def unnamed_broker(root):
+    """A broker without brokerName has run under two host names. The next version keeps the last one."""
+    namesrv = Daemon(root, "mqnamesrv", NAMESRV_PORT, kvConfigPath=f"{root}/kv.json").start()
+    broker = Replica(root, namesrvAddr=NAMESRV)
+    del broker.settings["brokerName"]
+
+    def name_on(host):
+        broker.process = broker.spawn(under=("unshare", "-ru", "sh", "-c", f'hostname {host} && exec "$0" "$@"'))
+        until(broker.ready, "the broker is ready")
+        [name] = until(lambda: spooled_cluster.route(namesrv, "TBW102"), "it has registered")
+        broker.stop()
+        return name
+
+    name_on("first")
+    last = name_on("second")
+    yield
+    assert name_on("third") == last
+
+
+FEATURES = three_groups, mqinit_folder, mqspool_keys, unnamed_broker
 GOES_BACK = three_groups
