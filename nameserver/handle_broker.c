@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/json/json_put.h"
 #include "common/protocol/catalogue_feed.h"
+#include "common/protocol/cluster_id.h"
 #include "common/protocol/codes.h"
 #include "nameserver/clusters.h"
 #include "nameserver/handlers.h"
@@ -81,6 +82,12 @@ static int read_registration(const struct request *req, struct routes_registrati
         .timeout_ms = timeout_ms > 0 ? (uint64_t)timeout_ms : 0,
         .may_be_partial = cmd->language == LANG_JAVA,
         .migrated = remoting_bool_or(cmd, "migrated", false),
+        .cluster_id = cluster_id_parse(remoting_str(cmd, FIELD_CLUSTER_ID)),
+        .was_accepted = remoting_bool_or(cmd, FIELD_WAS_ACCEPTED, false),
+        .has_epoch = remoting_has(cmd, FIELD_GROUP_EPOCH),
+        .epoch = remoting_i64_or(cmd, FIELD_GROUP_EPOCH, 0),
+        .is_sole_voter = remoting_bool_or(cmd, FIELD_SOLE_VOTER, false),
+        .is_copy = remoting_bool_or(cmd, FIELD_IS_COPY, false),
     };
     if (remoting_i64(cmd, "brokerId", &reg->id) != 0)
         return err_set(err, ERR_INVALID, "brokerId is missing or not a number");
@@ -133,6 +140,19 @@ static bool refused_as_superseded(const struct request *req)
     return true;
 }
 
+static void refuse_stranger(const struct request *req, const struct routes_registration *reg,
+                            enum routes_refusal refusal, const struct err *err)
+{
+    struct nameserver *ns = req->user;
+    struct remoting_out out;
+    conn_set_data(req->conn, ns); /* as for an accepted broker */
+    strangers_add(&ns->strangers, reg, refusal);
+    reply_begin(&req->reply, &out, RC_SYSTEM_ERROR, str_of(err->text));
+    if (refusal != ROUTES_NAME_TAKEN)
+        remoting_put_bool(&out, refusal == ROUTES_OTHER_CLUSTER ? FIELD_STRANGER : FIELD_IS_COPY, true);
+    reply_out(&req->reply, &out, NULL);
+}
+
 void handle_register(struct request *req)
 {
     struct nameserver *ns = req->user;
@@ -143,7 +163,7 @@ void handle_register(struct request *req)
     struct err err;
     int rc = read_registration(req, &reg, &err);
     rc = rc != 0 ? rc : register_body_decode(req->cmd->body, &body, &err);
-    struct routes_answer answer;
+    struct routes_answer answer = {0};
     if (rc == 0) {
         reg.version = body.version;
         reg.topics = body.topics;
@@ -157,6 +177,7 @@ void handle_register(struct request *req)
     }
     if (rc == 0) {
         conn_set_data(req->conn, ns); /* so that on_close in nameserver.c forgets the broker */
+        strangers_remove(&ns->strangers, reg.conn_id);
         log_news(req, &reg, &answer);
         store_founding(req, &reg);
         promotions_note(req);
@@ -165,7 +186,10 @@ void handle_register(struct request *req)
         answer_registration(req, &answer);
     } else {
         LOG_WARN_EVERY(10000, "registration refused", "peer=%s cause=\"%s\"", conn_peer(req->conn), err.text);
-        reply_code(&req->reply, RC_SYSTEM_ERROR, "%s", err.text);
+        if (rc == ERR_FOREIGN)
+            refuse_stranger(req, &reg, answer.refusal, &err);
+        else
+            reply_code(&req->reply, RC_SYSTEM_ERROR, "%s", err.text);
     }
     register_body_release(&body);
     if (req->cmd->body.len >= TRIM_BYTES)

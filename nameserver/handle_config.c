@@ -5,12 +5,13 @@
 #include "common/base/log.h"
 #include "common/diagnostics.h"
 #include "common/json/json_put.h"
+#include "common/protocol/cluster_id.h"
 #include "common/protocol/codes.h"
 #include "common/vitals.h"
 #include "nameserver/handlers.h"
 #include "nameserver/nameserver.h"
 
-#define VITALS_MAX_BYTES 4096u
+#define VITALS_MAX_BYTES (4096u + sizeof(struct strangers) * 2)
 
 struct update {
     struct conf *conf;
@@ -67,6 +68,8 @@ static void reply_vitals(const struct request *req, const struct settings *s)
     vitals_put_tls(&w);
     jw_put_cstr(&w, "openAccess", is_open && !demands_certificates(s) ? "true" : "false");
     jw_end_object(&w);
+    jw_key(&w, KEY_STRANGERS);
+    strangers_write(&((const struct nameserver *)req->user)->strangers, &w);
     jw_end_object(&w);
     reply_body(&req->reply, &body);
 }

@@ -105,6 +105,7 @@ void health_print_metrics(void *user, struct bld *out)
     };
 
     metrics_print(out, rows, sizeof rows / sizeof rows[0], "");
+    strangers_print_metrics(&((struct nameserver *)user)->strangers, out);
     audit_print_metrics(((struct nameserver *)user)->audit, out, "ledgermq_nameserver", "");
     descriptors_metrics(out, "ledgermq_nameserver", "");
     tls_metrics(out, "");

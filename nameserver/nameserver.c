@@ -48,6 +48,7 @@ static void on_close(struct conn *conn, int why)
     /* Only connections that registered a broker have data (handle_register) and need a search of the routes. */
     if (!conn_data(conn))
         return;
+    strangers_remove(&ns->strangers, conn_id(conn));
     routes_conn_closed(ns->routes, conn_id(conn), on_gone,
                        (void *)(uintptr_t)(why == 0 ? "connection closed here" : err_text(why)));
 }

@@ -11,6 +11,7 @@
 #include "nameserver/guard.h"
 #include "nameserver/kv_store.h"
 #include "nameserver/settings.h"
+#include "nameserver/strangers.h"
 #include "routes/routes.h"
 
 #define BODY_MAX_BYTES        (15u * 1024 * 1024) /* of one answer: it fits into a frame */
@@ -31,6 +32,7 @@ struct nameserver {
     struct worker *worker; /* writes the key-value file */
     struct routes *routes;
     struct clusters *clusters;
+    struct strangers strangers;
     struct kv_store *kv;
     uint32_t retirement_writes; /* that retirements.c has under way */
     struct dispatch dispatch;

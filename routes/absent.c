@@ -7,7 +7,7 @@
 struct absentee {
     char *broker, *cluster, *leader;
     bool was_writable;
-    uint64_t since_ms;
+    uint64_t since_ms, cluster_id;
     struct bld topics;      /* each ends with a NUL */
     uint32_t *write_queues; /* for each of these topics */
     uint32_t topic_count, topic_cap;
@@ -75,6 +75,20 @@ bool absent_took_sends(const struct absent *a, const char *broker)
         if (strcmp(g->broker, broker) == 0)
             return g->was_writable;
     return true;
+}
+
+void absent_set_cluster_id(struct absent *a, uint64_t cluster_id)
+{
+    a->groups[a->count - 1].cluster_id = cluster_id;
+}
+
+uint64_t absent_cluster_id(const struct absent *a, struct str cluster, uint64_t preferred)
+{
+    uint64_t id = 0;
+    for (const struct absentee *g = a->groups; g < a->groups + a->count && id != preferred; g++)
+        if (g->cluster_id != 0 && str_is(cluster, g->cluster))
+            id = g->cluster_id;
+    return id;
 }
 
 bool absent_has(const struct absent *a, struct str broker)

@@ -52,6 +52,10 @@ void absent_forget_queues(struct absent *a, struct str topic, struct str cluster
 void absent_set_writable(struct absent *a, bool was_writable);
 /* Returns false if the group is remembered, and none of its routes took sends. */
 bool absent_took_sends(const struct absent *a, const char *broker);
+/* Notes the cluster id of the group added last. */
+void absent_set_cluster_id(struct absent *a, uint64_t cluster_id);
+/* Returns `preferred` if a remembered group of this cluster name has that id, else any other such id, else 0. */
+uint64_t absent_cluster_id(const struct absent *a, struct str cluster, uint64_t preferred);
 bool absent_has(const struct absent *a, struct str broker);
 /* False: no absent group has this name. */
 bool absent_forget(struct absent *a, struct str broker);

@@ -2,6 +2,7 @@
 #include "routes/claim.h"
 
 #include "common/net/addr.h"
+#include "common/protocol/cluster_id.h"
 
 /* Some clients cut the JSON of routes apart at commas and colons, without regard to quotes. */
 bool routes_name_ok(struct str s)
@@ -143,6 +144,72 @@ static int check_claim(struct broker *b, const struct routes_registration *reg, 
     return 0;
 }
 
+/* Returns the id of the cluster that has this cluster name here, or 0. That of `reg` counts first. */
+static uint64_t find_cluster_id(const struct routes *r, const struct routes_registration *reg)
+{
+    uint64_t id = absent_cluster_id(r->absent, reg->cluster, reg->cluster_id);
+    for (const struct broker *b = r->brokers; b && id != reg->cluster_id; b = b->hh.next)
+        if (b->cluster_id != 0 && str_is(reg->cluster, b->cluster) &&
+            (b->was_accepted || b->cluster_id == reg->cluster_id))
+            id = b->cluster_id;
+    return id;
+}
+
+static int check_cluster(const struct routes *r, struct broker *b, const struct routes_registration *reg,
+                         struct err *err)
+{
+    const struct member *was = b ? routes_member_by_addr(b, reg->addr) : NULL;
+    bool has_led = was && was->conn_id == reg->conn_id && b->last_leader && b->cluster_id == 0;
+    uint64_t id = reg->cluster_id == 0 || reg->was_accepted || has_led ? 0 : find_cluster_id(r, reg);
+    if (id == 0 || id == reg->cluster_id)
+        return 0;
+    return err_set(
+        err, ERR_FOREIGN,
+        "the cluster of this name has the id %s here, and this group has %s: correct its namesrvAddr, or run "
+        "mqadmin joinCluster; if that cluster is gone for good, restart this nameserver",
+        cluster_id_text(id).text, cluster_id_text(reg->cluster_id).text);
+}
+
+/* Returns the group's leader if it is alive, and another process than that of `reg`. A promotion may replace it. */
+static const struct member *living_leader(const struct broker *b, const struct routes_registration *reg,
+                                          uint64_t now_ms)
+{
+    const struct member *leader = b ? routes_leader(b) : NULL;
+    return leader && leader->conn_id != reg->conn_id && now_ms < leader->last_ms + ROUTES_ALIVE_MS &&
+                   reg->promoted <= b->last_promoted
+               ? leader
+               : NULL;
+}
+
+static int check_restored(const struct member *leader, const struct routes_registration *reg, struct err *err)
+{
+    if (!reg->is_copy && !(leader && leader->has_epoch && reg->has_epoch && reg->epoch > leader->epoch))
+        return 0;
+    return err_set(err, ERR_FOREIGN,
+                   "%.*s is a restored copy of %.*s, whose original has run beside it: give a drill other "
+                   "nameservers, or stop the original and restart the copy",
+                   (int)reg->addr.len, reg->addr.p, (int)reg->broker.len, reg->broker.p);
+}
+
+static int check_clone(const struct member *leader, const struct routes_registration *reg, struct err *err)
+{
+    if (!leader || !leader->is_sole_voter || !reg->is_sole_voter || reg->group != leader->group ||
+        str_is(reg->addr, leader->addr))
+        return 0;
+    return err_set(err, ERR_FOREIGN, "%s and %.*s both run the only replica of %.*s: stop the clone",
+                   leader->addr, (int)reg->addr.len, reg->addr.p, (int)reg->broker.len, reg->broker.p);
+}
+
+static int check_strangers(const struct routes *r, struct broker *b, const struct routes_registration *reg,
+                           uint64_t now_ms, enum routes_refusal *refusal, struct err *err)
+{
+    const struct member *leader = living_leader(b, reg, now_ms);
+    *refusal = check_cluster(r, b, reg, err) != 0      ? ROUTES_OTHER_CLUSTER
+               : check_restored(leader, reg, err) != 0 ? ROUTES_RESTORED_COPY
+                                                       : ROUTES_NAME_TAKEN;
+    return *refusal != ROUTES_NAME_TAKEN ? ERR_FOREIGN : check_clone(leader, reg, err);
+}
+
 static int check_limits(const struct routes *r, struct broker *b, const struct routes_registration *reg,
                         struct err *err)
 {
@@ -155,9 +222,10 @@ static int check_limits(const struct routes *r, struct broker *b, const struct r
 }
 
 int claim_check(const struct routes *r, struct broker *b, const struct routes_registration *reg,
-                uint64_t now_ms, struct err *err)
+                uint64_t now_ms, enum routes_refusal *refusal, struct err *err)
 {
     int rc = routes_check_names(reg, err);
+    rc = rc != 0 ? rc : check_strangers(r, b, reg, now_ms, refusal, err);
     rc = rc != 0 ? rc : check_claim(b, reg, now_ms, err);
     return rc != 0 ? rc : check_limits(r, b, reg, err);
 }

@@ -214,6 +214,7 @@ static struct broker *broker_add(struct routes *r, struct str name, struct str c
 static void note_absent(struct routes *r, const struct broker *b)
 {
     absent_add(r->absent, b->name, b->cluster, b->last_leader);
+    absent_set_cluster_id(r->absent, b->was_accepted ? b->cluster_id : 0);
     bool was_writable = false;
     for (struct topic *t = r->topics; t; t = t->hh.next) {
         const struct queues *q = find_queues(t, b);
@@ -303,6 +304,9 @@ static enum routes_news place(struct broker *b, const struct routes_registration
     m->version = reg->version;
     m->group = reg->group;
     m->standby = reg->standby;
+    m->has_epoch = reg->has_epoch;
+    m->epoch = reg->epoch;
+    m->is_sole_voter = reg->is_sole_voter;
     m->conn_id = reg->conn_id;
     m->last_ms = now_ms;
     m->timeout_ms = reg->timeout_ms == 0 ? ROUTES_HEARTBEAT_MS : reg->timeout_ms;
@@ -341,16 +345,22 @@ int routes_register(struct routes *r, const struct routes_registration *reg, boo
 {
     absent_expire(r->absent, now_ms);
     struct broker *b = routes_find_broker(r, reg->broker);
-    int rc = claim_check(r, b, reg, now_ms, err);
     *answer = (struct routes_answer){.news = ROUTES_NOTHING_NEW};
-    /* It has been given another group since we took it for one of this. */
-    if (rc == ERR_FOREIGN && routes_member_by_addr(b, reg->addr))
-        member_remove(b, routes_member_by_addr(b, reg->addr));
+    int rc = claim_check(r, b, reg, now_ms, &answer->refusal, err);
+    /* It has been given another group since we took it for one of this. A copy may have its original's address. */
+    if (rc == ERR_FOREIGN && b && routes_member_by_addr(b, reg->addr) &&
+        (answer->refusal == ROUTES_NAME_TAKEN ||
+         routes_member_by_addr(b, reg->addr)->conn_id == reg->conn_id))
+        (void)routes_unregister(r, reg->broker, reg->addr, reg->conn_id);
     if (rc != 0)
         return rc;
     if (!b)
         b = broker_add(r, reg->broker, reg->cluster);
     answer->news = place(b, reg, now_ms);
+    if (reg->id == ROUTES_LEADER || (!b->last_leader && reg->cluster_id != 0)) {
+        b->cluster_id = reg->cluster_id;
+        b->was_accepted = reg->was_accepted;
+    }
     if (reg->id == ROUTES_LEADER) {
         set_text(&b->cluster, reg->cluster);
         set_text(&b->last_leader, reg->addr);

@@ -11,6 +11,10 @@
  *     nothing to do with each other are both named "mq". The first one keeps the name, and each replica of the other is
  *     told so: clients that were sent there would store messages in the wrong log. While the first one elects a leader
  *     nobody else gets its place, but after ROUTES_VACANT_MS without one.
+ *   - A cluster's name belongs to the cluster whose groups were here before, also while they are absent. A group with
+ *     another cluster id is refused, unless clients may have sent to it through this nameserver: nothing withdraws the
+ *     only route to their messages.
+ *   - A restored copy or a clone does not replace a leader that is alive.
  *   - An id belongs to one living address. Another one gets it only in a newer term.
  *   - Topics are taken from the leader only. Those known already change only when the version of its table does: a
  *     write permission that an operator took away stays away until the topics really change.
@@ -37,6 +41,7 @@
 #define ROUTES_MAPPING_MAX     (1u << 20) /* bytes of one group's mapping of a static topic */
 #define ROUTES_HEARTBEAT_MS    120000u    /* time-out of a broker that names none */
 #define ROUTES_VACANT_MS       5000u      /* see above; elections take much less */
+#define ROUTES_ALIVE_MS        1000u      /* A leader that has spoken within this time is alive. */
 #define ROUTES_HEARTBEAT_MAX_S 86400u     /* the longest time-out that a broker may ask for */
 #define ROUTES_STANDARD_JSON   401        /* clients of this version (4.9.4) and later read standard JSON */
 #define ROUTES_LEADER          0          /* the id of a leader; RocketMQ says master */
@@ -82,14 +87,25 @@ struct routes_registration {
      * not known here, it is refused: nobody would ever tell the other topics. */
     bool may_be_partial;
     bool migrated; /* Its group was filled from RocketMQ, and takes the name even from living Java brokers. */
+    uint64_t cluster_id; /* 0: it has none, or would take that of any cluster. */
+    /* This nameserver, or an earlier one at its address, has had the group in its routes. */
+    bool was_accepted;
+    bool has_epoch;
+    int64_t epoch;      /* It grows with each restore of the group. */
+    bool is_sole_voter; /* No other replica can have been elected in its place. */
+    bool is_copy;       /* A nameserver has told this process that its original runs. */
 };
 
 enum routes_news { ROUTES_NOTHING_NEW, ROUTES_JOINED, ROUTES_MOVED };
+
+/* Why a registration has failed with ERR_FOREIGN. */
+enum routes_refusal { ROUTES_NAME_TAKEN, ROUTES_RESTORED_COPY, ROUTES_OTHER_CLUSTER };
 
 struct routes_answer {
     /* For followers, when there is a leader; lent until the next change. */
     struct str leader_addr, leader_ha_addr;
     enum routes_news news; /* for the log */
+    enum routes_refusal refusal;
 };
 
 struct routes *routes_new(void);
@@ -106,7 +122,7 @@ bool routes_has_topics_of(const struct routes *r, struct str broker);
 bool routes_name_ok(struct str s);
 /* ERR_INVALID: a name or an address of `reg` cannot stand in a route. */
 int routes_check_names(const struct routes_registration *reg, struct err *err) MUSTCHECK;
-/* ERR_INVALID: a bad name. ERR_FOREIGN: another group has the broker name. ERR_LOST: an older term or connection, or
+/* ERR_INVALID: a bad name. ERR_FOREIGN: see answer->refusal. ERR_LOST: an older term or connection, or
  * one topic in place of a table. ERR_BUSY: a limit is reached. drop_missing: topics that are not in a new whole table
  * are forgotten. */
 int routes_register(struct routes *r, const struct routes_registration *reg, bool drop_missing,

@@ -14,7 +14,8 @@ struct member {
     char *addr, *ha_addr, *named_addrs, *group_addr, *group_named_addrs;
     struct routes_version version;
     uint32_t group;
-    bool standby;
+    bool standby, has_epoch, is_sole_voter;
+    int64_t epoch;
     uint64_t conn_id, last_ms, timeout_ms;
 };
 
@@ -33,6 +34,8 @@ struct broker {
     bool has_standbys;
     int64_t last_term, last_promoted;
     uint32_t last_group;
+    uint64_t cluster_id; /* These two are as in its last leader's registration. */
+    bool was_accepted;
     uint64_t led_ms; /* the last sign of life of the last one that has gone */
 };
 

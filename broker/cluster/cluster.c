@@ -3,6 +3,7 @@
 
 #include "broker/cluster/contact.h"
 #include "broker/cluster/difference_counter.h"
+#include "broker/cluster/id_chooser.h"
 #include "broker/cluster/membership.h"
 #include "broker/cluster/pages.h"
 #include "broker/cluster/peers.h"
@@ -34,6 +35,7 @@ struct cluster {
     struct peers *peers;
     struct topic_sync *topic_sync;
     struct difference_counter *counter;
+    struct id_chooser *chooser;
     struct shard_changes changes;
     struct contact contact;
     struct timer tick, push_timer;
@@ -43,6 +45,7 @@ struct cluster {
     uint64_t pushed_writes;
     bool is_in_round, is_push_due, is_round_requested;
     bool is_updating;       /* This leader's settings are on their way into the catalogue. */
+    bool is_confirming;     /* So is the confirmation of its history. */
     bool is_current;        /* It has caught up since led_since_ms. */
     bool has_searched;      /* It has looked for other groups since its start. */
     bool has_run;           /* It has served or followed since its start, so clients are waiting. */
@@ -161,6 +164,7 @@ static void end_round(struct cluster *c)
     c->round_due_ms = now_ms(c) + (missing ? RETRY_MS : peers_count(c->peers) > 0 ? PERIOD_MS : ALONE_MS);
     if (are_equal && now_ms(c) >= c->prune_due_ms)
         prune(c);
+    id_chooser_look(c->chooser, true);
     cluster_push(c, NULL, NULL);
     (void)update_gate(c);
 }
@@ -218,6 +222,23 @@ static void on_updated(void *arg, int err, const struct dl_entry *e, const struc
     ((struct cluster *)arg)->is_updating = false;
 }
 
+static void on_confirmed(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    (void)err, (void)e, (void)r;
+    ((struct cluster *)arg)->is_confirming = false;
+}
+
+static void confirm_history(struct cluster *c)
+{
+    const struct front *f = c->f;
+    if (c->is_confirming || !state_catalogue_is_unconfirmed(f->state) || peers_doubt_history(c->peers))
+        return;
+    Ledgermq__Command__HistoryConfirm m = LEDGERMQ__COMMAND__HISTORY_CONFIRM__INIT;
+    m.epoch = author_epoch(state_catalogue_author(f->state));
+    c->is_confirming = true;
+    propose_command(f->proposals, CMD_HISTORY_CONFIRM, &m.base, on_confirmed, c);
+}
+
 static void on_tick(void *arg)
 {
     struct cluster *c = arg;
@@ -229,9 +250,11 @@ static void on_tick(void *arg)
         c->is_updating = true;
         membership_start(f, on_updated, c);
     }
+    id_chooser_look(c->chooser, c->has_searched);
     if (!is_active(f) || !gate_can_write(f->gate) ||
         (now_ms(c) < c->nameserver_due_ms && !f->nameserver(f->register_arg)))
         return;
+    confirm_history(c);
     if (waits && c->has_run && !c->is_current)
         shorten_catch_up(c);
     c->is_round_requested |= c->contact.needs_round;
@@ -312,6 +335,7 @@ struct cluster *cluster_new(const struct front *f)
     c->peers = peers_new(f, &c->contact);
     c->topic_sync = topic_sync_new(f, c->peers, &c->contact);
     c->counter = difference_counter_new(f);
+    c->chooser = id_chooser_new(f, c->peers);
     c->changes.first = c->changes.cursor = rng_entropy() >> 1;
     c->has_searched = nameservers->data[0] == '\0';
     c->nameserver_due_ms = c->has_searched ? 0 : now_ms(c) + NAMESERVER_MS;
@@ -329,6 +353,7 @@ void cluster_stop(struct cluster *c)
     ENSURE(c->f->stopped);
     peers_stop(c->peers);
     topic_sync_stop(c->topic_sync);
+    id_chooser_stop(c->chooser);
     timer_stop(&c->tick);
     timer_stop(&c->push_timer);
 }
@@ -338,6 +363,7 @@ void cluster_free(struct cluster *c)
     peers_free(c->peers);
     topic_sync_free(c->topic_sync);
     difference_counter_free(c->counter);
+    id_chooser_free(c->chooser);
     timer_release(&c->tick);
     timer_release(&c->push_timer);
     free(c);

@@ -38,6 +38,7 @@ struct difference_counter *cluster_difference_counter(const struct cluster *c);
 
 void cluster_handle_exchange(struct request *req);
 void cluster_handle_share(struct request *req);
+void cluster_handle_join(struct request *req);
 void cluster_handle_status(struct request *req);
 void cluster_handle_differences(struct request *req);
 

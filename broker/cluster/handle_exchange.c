@@ -9,7 +9,8 @@
 #include "dledger/core/epoch.h"
 #include "proto/command.pb-c.h"
 
-#define REQUEST_BYTES_MAX (PAGE_SUMMARIES_MAX + 8192u)
+#define REQUEST_BYTES_MAX \
+    (PAGE_SUMMARIES_MAX + (1u << 20)) /* The claim has a few hundred bytes for each member. */
 
 typedef Ledgermq__Command__CatalogueRequest Request;
 typedef Ledgermq__Command__CatalogueResponse Response;
@@ -21,7 +22,12 @@ static void respond(const struct front *f, const struct reply_to *to, uint64_t n
     response->digest = membership_digest(f);
     reply_begin(to, &out, RC_SUCCESS, (struct str){0});
     remoting_put_i64(&out, FIELD_SENDER_EPOCH, (int64_t)dl_epoch_of(gate_role(f->gate)->term));
+    struct packed_claim claim;
+    identity_pack(f, &claim);
+    response->claim = &claim.message;
     reply_out(to, &out, membership_pack(f, &response->base));
+    response->claim = NULL;
+    identity_release(&claim);
 }
 
 static void send_digests(const struct request *req, const Request *request)
@@ -95,7 +101,7 @@ static void pull_news(const struct request *req, const Request *request)
     peers_pull(cluster_peers(f->cluster), news->from, on_pulled, news);
 }
 
-static void on_started(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
+static void on_prepared(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
 {
     struct pending *p = arg;
     (void)e;
@@ -124,14 +130,20 @@ static int check(const struct front *f, const Request *request, struct err *err)
     return 0;
 }
 
-static void serve(const struct request *req, const Request *request)
+static void serve(const struct request *req, const Request *request, const struct peer_verdict *verdict)
 {
     const struct front *f = req->user;
+    if (relation_is_stranger(verdict->relation)) {
+        identity_refuse(f, &req->reply, verdict->relation);
+        return;
+    }
     peers_note_running(cluster_peers(f->cluster), request->from, request->has_reconnected);
     if (gate_is_full(f->gate, req->frame.len))
         gate_refuse_full(req->kept);
+    else if (verdict->relation != RELATION_SAME_CLUSTER)
+        identity_adopt(f, verdict, on_prepared, gate_keep(req));
     else if (!membership_is_started(f))
-        membership_start(f, on_started, gate_keep(req));
+        membership_start(f, on_prepared, gate_keep(req));
     else if (request->n_shard_ids > 0)
         send_deltas(req, request);
     else if (request->has_news && request->digest != membership_digest(f))
@@ -157,8 +169,10 @@ void cluster_handle_exchange(struct request *req)
     else
         request = (Request *)membership_unpack(f, &ledgermq__command__catalogue_request__descriptor,
                                                req->cmd->body, &err);
-    if (request && check(f, request, &err) == 0)
-        serve(req, request);
+    struct peer_verdict verdict;
+    if (request && check(f, request, &err) == 0 &&
+        identity_judge(f, request->from, request->claim, &verdict, &err) == 0)
+        serve(req, request, &verdict);
     else
         reply_err(&req->reply, &err);
     ledgermq__command__catalogue_request__free_unpacked(request, NULL);

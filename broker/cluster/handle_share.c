@@ -180,6 +180,9 @@ static const char *obstacle(const struct front *f, const struct share *share, st
     for (size_t i = 0; i < share->command.n_objects; i++)
         if (object_shard(str_of(share->objects[i].name)) >= membership_shards(f))
             return "users and rules travel only between groups that enforce access control";
+    /* A group that removes a member meanwhile becomes a stranger to those that still have it. */
+    if (peers_doubt_history(cluster_peers(f->cluster)) && !only_removes_members(share))
+        return "this broker group was restored or moved, and has not met the other members since";
     if (may_share(f, str_of(share->user)))
         return NULL;
     const struct account *user = state_user(f->state, str_of(share->user));
@@ -258,7 +261,8 @@ void cluster_handle_share(struct request *req)
 {
     const struct front *f = req->user;
     if (remoting_bool_or(req->cmd, "dryRun", false)) {
-        share_preview_respond(req, membership_is_started(f) && may_share(f, req->identity.user));
+        share_preview_respond(req, membership_is_started(f) && may_share(f, req->identity.user),
+                              peers_doubt_history(cluster_peers(f->cluster)));
         return;
     }
     if (gate_is_full(f->gate, req->frame.len)) {

@@ -24,6 +24,12 @@ static void write_member_status(void *arg, const struct member_status *s)
     jw_put_cstr(w, "state", s->state);
     jw_put_u64(w, "lagMs", s->lag_ms);
     jw_put_cstr(w, "cause", s->cause);
+    if (s->address) {
+        jw_put_cstr(w, "address", s->address);
+        jw_put_cstr(w, FIELD_CLUSTER_ID, cluster_id_text(s->cluster_id).text);
+        jw_put_bool(w, "wasRemoved", s->relation == RELATION_PEER_REMOVED);
+        jw_put_bool(w, "hasRemovedUs", s->relation == RELATION_SELF_REMOVED);
+    }
     jw_end_object(w);
 }
 
@@ -32,6 +38,10 @@ static void reply_status(const struct front *f, const struct reply_to *to)
     struct bld body = bld_of(RESPONSE_BYTES_MAX);
     struct jw w = jw_of(&body);
     jw_object(&w);
+    jw_put_cstr(&w, "cluster", f->settings->cluster_name);
+    jw_put_cstr(&w, "name", f->settings->broker_name);
+    jw_put_cstr(&w, FIELD_CLUSTER_ID, cluster_id_text(identity_id(f)).text);
+    jw_put_bool(&w, "excluded", peers_exclude_us(cluster_peers(f->cluster)));
     if (membership_obstacle(f))
         jw_put_cstr(&w, "obstacle", membership_obstacle(f));
     jw_put_array(&w, "groups");

@@ -5,6 +5,7 @@
 #include <sys/queue.h>
 #include <utlist.h>
 
+#include "broker/cluster/identity.h"
 #include "broker/config/settings.h"
 #include "broker/service/route_lookup.h"
 #include "common/auth/cluster_key.h"
@@ -63,6 +64,7 @@ struct list_waiter {
 
 struct links {
     const struct front *f;
+    enum links_scope scope;
     struct link *by_name;
     struct timer timer;
     struct list_waiter *list_waiters;
@@ -191,6 +193,12 @@ bool links_is_listed(const struct links *links, const char *broker)
     return link && link->is_listed;
 }
 
+const char *links_address(const struct links *links, const char *broker)
+{
+    const struct link *link = find_link(links, str_of(broker));
+    return link ? link->address : "";
+}
+
 /* ---- the connection ---- */
 
 static void disconnect(struct link *link)
@@ -209,10 +217,15 @@ static void on_state(void *user, struct caller *caller, bool up, int why)
         disconnect(link);
 }
 
+static bool has_probe_failed(int err, const struct remoting_cmd *response)
+{
+    return err != 0 || response->code == RC_SERVICE_NOT_AVAILABLE || remoting_has(response, FIELD_STRANGER);
+}
+
 static void on_probe(void *arg, int err, const struct remoting_cmd *response)
 {
     struct link *link = arg;
-    if (err != 0 || response->code == RC_SERVICE_NOT_AVAILABLE) {
+    if (has_probe_failed(err, response)) {
         disconnect(link);
         return;
     }
@@ -240,7 +253,10 @@ static struct caller *dial(struct link *link, uint32_t attempt, char address[ADD
 static void send_probe(struct link *link, struct caller *caller, caller_fn done)
 {
     struct remoting_out probe;
+    char sender[IDENTITY_TEXT_SIZE];
     remoting_request(&probe, REMOTING_BINARY, STATIC_SYNC, 0, false);
+    if (link->links->scope == LINKS_TO_OWN_CLUSTER)
+        remoting_put_str(&probe, FIELD_SENDER, identity_text(link->links->f, sender));
     cluster_key_seal(link->links->f->cluster_key, &probe, STR(""));
     caller_send(caller, &probe, NULL, 0, PROBE_MS, done, link);
 }
@@ -292,7 +308,7 @@ static void drop_redial(struct link *link)
 static void on_redial_probe(void *arg, int err, const struct remoting_cmd *response)
 {
     struct link *link = arg;
-    if (err != 0 || response->code == RC_SERVICE_NOT_AVAILABLE) {
+    if (has_probe_failed(err, response)) {
         drop_redial(link);
         return;
     }
@@ -435,10 +451,11 @@ void links_call_sealed(struct links *links, const char *broker, struct remoting_
 
 /* ---- life ---- */
 
-struct links *links_new(const struct front *f)
+struct links *links_new(const struct front *f, enum links_scope scope)
 {
     struct links *links = mem_new(1, sizeof *links);
     links->f = f;
+    links->scope = scope;
     timer_init(&links->timer, f->loop, on_timer, links);
     return links;
 }

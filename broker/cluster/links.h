@@ -11,7 +11,12 @@
 #include "broker/context/context.h"
 #include "common/rpc/caller.h"
 
-struct links *links_new(const struct front *f);
+enum links_scope {
+    LINKS_TO_ANY,
+    LINKS_TO_OWN_CLUSTER, /* A stranger (identity.h) is taken to be down. */
+};
+
+struct links *links_new(const struct front *f, enum links_scope scope);
 /* Ends all calls with ERR_CLOSED. Later ones end at once. */
 void links_stop(struct links *links);
 void links_free(struct links *links);
@@ -30,6 +35,8 @@ void links_refresh(struct links *links, uint32_t max_age_ms, void (*done)(void *
 /* Calls `visit` for each other group of this cluster on that list. */
 void links_visit_cluster(const struct links *links, void (*visit)(void *arg, const char *broker), void *arg);
 bool links_is_listed(const struct links *links, const char *broker);
+/* Returns the address that was last dialed for the group, or an empty one. It is lent. */
+const char *links_address(const struct links *links, const char *broker);
 
 /* Returns true if the group has accepted a connection, even if it has not answered yet. */
 bool links_is_connected(const struct links *links, const char *broker);

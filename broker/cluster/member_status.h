@@ -10,6 +10,9 @@
 /* Its texts are lent. */
 struct member_status {
     const char *name, *state, *cause;
+    const char *address; /* These three are set for a stranger, whose id may be 0. */
+    enum relation relation;
+    uint64_t cluster_id;
     bool is_member;
     uint64_t lag_ms; /* since it was last known to be current; 0 if it is */
 };

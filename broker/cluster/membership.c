@@ -3,6 +3,7 @@
 
 #include "broker/request/standby.h"
 #include "broker/state/quota/quotas.h"
+#include "broker/state/tables/accounts.h"
 #include "common/auth/cluster_key.h"
 #include "common/base/rng.h"
 #include "common/protocol/internal_names.h"
@@ -45,17 +46,52 @@ uint64_t membership_digest(const struct front *f)
     return membership_is_started(f) ? catalogue_digest(state_catalogue(f->state), membership_shards(f)) : 0;
 }
 
-bool membership_is_new(const struct front *f)
+static bool is_internal_topic(const struct front *f, struct str member, struct str topic)
 {
     const struct settings *s = f->settings;
-    struct own_topics own = {str_of(s->cluster_name), str_of(s->broker_name), str_of(s->trace_topic_name)};
-    for (uint32_t i = 0; i < state_topic_count(f->state); i++)
-        if (!internal_topic(str_of(state_topic_name_at(f->state, i)), &own))
-            return false;
+    return internal_topic(topic, &(struct own_topics){str_of(s->cluster_name), member,
+                                                      str_of(s->trace_topic_name)}) != NULL;
+}
+
+static bool has_only_accounts(const struct front *f)
+{
     for (uint32_t i = 0; i < state_group_count(f->state); i++)
         if (!internal_group(str_of(state_group_name_at(f->state, i))))
             return false;
-    return !state_account_after(f->state, STR("")) && !state_quota_after(f->state, STR(""));
+    for (uint32_t i = 0; i < state_topic_count(f->state); i++)
+        if (!is_internal_topic(f, str_of(f->settings->broker_name), str_of(state_topic_name_at(f->state, i))))
+            return false;
+    return !state_quota_after(f->state, STR(""));
+}
+
+bool membership_is_new(const struct front *f)
+{
+    return has_only_accounts(f) && !state_account_after(f->state, STR(""));
+}
+
+/* `user` is the only account so far, or empty. */
+static bool is_trivial(const struct front *f, const struct catalogue_record *r, struct str *user)
+{
+    enum object_kind kind = object_kind_of(r->object);
+    if (kind == KIND_USER && user->len == 0)
+        *user = r->object;
+    return kind == KIND_MEMBER || str_eq(r->object, *user) ||
+           (kind == KIND_TOPIC && is_internal_topic(f, r->member, object_name(r->object))) ||
+           (kind == KIND_GROUP && internal_group(object_name(r->object)));
+}
+
+bool membership_is_empty(const struct front *f)
+{
+    const struct account *first = state_account_after(f->state, STR(""));
+    if (!has_only_accounts(f) || (first && state_account_after(f->state, str_of(first->subject))))
+        return false;
+    const struct catalogue *c = state_catalogue(f->state);
+    struct str user = STR("");
+    for (uint32_t id = 0; c && id < CATALOGUE_SHARDS; id++)
+        for (uint32_t i = 0; i < c->shards[id].count; i++)
+            if (!is_trivial(f, c->shards[id].records[i], &user))
+                return false;
+    return true;
 }
 
 bool membership_is_started(const struct front *f)

@@ -23,6 +23,8 @@ uint64_t membership_digest(const struct front *f);
 
 /* Returns true if the group has no account, quota, topic or consumer group but those that it makes for itself. */
 bool membership_is_new(const struct front *f);
+/* The same of all members that it knows, but each may have its first user. */
+bool membership_is_empty(const struct front *f);
 bool membership_is_started(const struct front *f);
 bool membership_is_joining(const struct front *f);
 void membership_start(const struct front *f, proposed_fn done, void *arg);

@@ -8,6 +8,7 @@
 #include "broker/cluster/pages.h"
 #include "broker/cluster/redial.h"
 #include "broker/request/gate.h"
+#include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/rng.h"
 #include "common/protocol/codes.h"
@@ -56,6 +57,7 @@ struct peer {
     uint64_t digests[CATALOGUE_SHARDS]; /* of its changed shards, during a pull */
     uint64_t cursor, next_cursor;       /* of the last complete pull, and of this one */
     uint32_t next_shard;
+    uint64_t own_author; /* The cursor and the running pull hold only while our catalogue has this author. */
 };
 
 struct peers {
@@ -106,9 +108,23 @@ struct call {
     struct peer *peer;
     struct round *round; /* of a push */
     uint64_t nonce, writes;
+    Response *response; /* It waits here while this group takes the peer's id. */
     /* The response is NULL after a failure. */
     void (*done)(const struct call *call, const Response *response, const struct err *err);
 };
+
+static void note_verdict(struct peer *p, const struct peer_verdict *v, struct err *err)
+{
+    p->status.relation = v->relation;
+    p->status.cluster_id = v->id;
+    p->status.known_epoch = relation_is_stranger(v->relation) ? -1 : v->known_epoch;
+    p->status.is_unconfirmed = v->is_unconfirmed;
+    if (!relation_is_stranger(v->relation))
+        return;
+    err_set(err, ERR_FOREIGN, "%s", identity_cause(v->relation));
+    LOG_WARN_EVERY(60000, "nothing is exchanged with a stranger", "name=%s address=%s cause=\"%s\"", p->name,
+                   links_address(p->peers->links, p->name), err->text);
+}
 
 static Response *read_response(const struct call *call, int rc, const struct remoting_cmd *cmd,
                                struct err *err)
@@ -120,6 +136,7 @@ static Response *read_response(const struct call *call, int rc, const struct rem
     if (p->status.has_answered && cmd->code != RC_SUCCESS && links_drop_unlisted(p->peers->links, p->name))
         p->status.has_answered = false;
     p->is_silent = !p->status.has_answered;
+    p->status.relation = RELATION_SAME_CLUSTER;
     if (p->is_silent || f->stopped) {
         redial_start(&p->redial);
         err_set(err, ERR_NO_ROUTE, "no leader of it answers");
@@ -129,6 +146,14 @@ static Response *read_response(const struct call *call, int rc, const struct rem
     note_reachable(p);
     if (cmd->code == RC_NOT_SUPPORTED)
         p->skip_until_ms = loop_now_ms(f->loop) + UNSUPPORTED_MS;
+    int64_t relation = remoting_i64_or(cmd, FIELD_STRANGER, RELATION_SAME_CLUSTER);
+    if (relation >= RELATION_OTHER_CLUSTER && relation < RELATIONS) {
+        note_verdict(p,
+                     &(struct peer_verdict){(enum relation)relation,
+                                            .id = cluster_id_parse(remoting_str(cmd, FIELD_CLUSTER_ID))},
+                     err);
+        return NULL;
+    }
     if (cmd->code != RC_SUCCESS) {
         err_set(err, cmd->code == RC_NOT_SUPPORTED ? ERR_UNSUPPORTED : ERR_INVALID, "%.*s",
                 (int)cmd->remark.len, cmd->remark.p ? cmd->remark.p : "");
@@ -138,22 +163,43 @@ static Response *read_response(const struct call *call, int rc, const struct rem
                                          err);
 }
 
+static void end_call(struct call *call, const struct err *err)
+{
+    call->peer->open_calls--;
+    call->done(call, err->code == 0 ? call->response : NULL, err);
+    ledgermq__command__catalogue_response__free_unpacked(call->response, NULL);
+    free(call);
+}
+
+static void on_adopted(void *arg, int rc, const struct dl_entry *e, const struct state_result *r)
+{
+    struct err err = {0};
+    (void)e, (void)r;
+    if (rc != 0)
+        err_set(&err, rc, "its cluster's id was not stored: %s", err_text(rc));
+    end_call(arg, &err);
+}
+
 static void on_response(void *arg, int rc, const struct remoting_cmd *cmd)
 {
     struct call *call = arg;
     struct peer *p = call->peer;
-    p->open_calls--;
+    const struct front *f = p->peers->f;
     struct err err = {0};
-    Response *response = read_response(call, rc, cmd, &err);
-    if (response && response->nonce != call->nonce) {
+    struct peer_verdict verdict = {0};
+    const Response *response = call->response = read_response(call, rc, cmd, &err);
+    if (response && response->nonce != call->nonce)
         err_set(&err, ERR_MALFORMED, "its response belongs to another request");
-    } else if (response) {
+    else if (response && identity_judge(f, p->name, response->claim, &verdict, &err) == 0)
+        note_verdict(p, &verdict, &err);
+    if (response && err.code == 0) {
         p->status.digest = response->digest;
         p->status.epoch = remoting_i64_or(cmd, FIELD_SENDER_EPOCH, 0);
     }
-    call->done(call, err.code == 0 ? response : NULL, &err);
-    ledgermq__command__catalogue_response__free_unpacked(response, NULL);
-    free(call);
+    if (err.code == 0 && verdict.relation != RELATION_SAME_CLUSTER)
+        identity_adopt(f, &verdict, on_adopted, call);
+    else
+        end_call(call, &err);
 }
 
 static void ask(struct call call, Request *request)
@@ -165,7 +211,12 @@ static void ask(struct call call, Request *request)
     request->to = call.peer->name;
     request->nonce = call.nonce = rng_entropy();
     request->digest = membership_digest(f);
+    struct packed_claim claim;
+    identity_pack(f, &claim);
+    request->claim = &claim.message;
     struct buf *body = membership_pack(f, &request->base);
+    request->claim = NULL;
+    identity_release(&claim);
     struct remoting_out out;
     remoting_request(&out, REMOTING_BINARY, CATALOGUE_EXCHANGE, 0, false);
     remoting_put_str(&out, FIELD_ACCESS, str_of(membership_access(f)));
@@ -212,10 +263,25 @@ static void end_pull(struct peer *p, const struct err *err)
     begin_pull(p);
 }
 
+/* Returns true if our catalogue has begun anew since the pull did. The pull then starts over, for the same waiters. */
+static bool restart_pull(struct peer *p)
+{
+    uint64_t author = state_catalogue_author(p->peers->f->state);
+    p->own_author = p->own_author != 0 ? p->own_author : author;
+    if (p->own_author == author || p->peers->f->stopped)
+        return false;
+    LL_CONCAT(p->queued, p->pulling);
+    p->pulling = NULL;
+    end_pull(p, &(struct err){.code = ERR_AGAIN, .text = "this group fetches all its records again"});
+    return true;
+}
+
 static void on_applied(void *arg, int rc, const struct dl_entry *e, const struct state_result *r)
 {
     struct err err;
     (void)e;
+    if (restart_pull(arg))
+        return;
     if (rc == 0 && r->code == 0) {
         fetch(arg);
         return;
@@ -246,6 +312,8 @@ static int read_deltas(struct peer *p, const Response *response, struct bld *new
 static void on_deltas(const struct call *call, const Response *response, const struct err *failure)
 {
     struct peer *p = call->peer;
+    if (restart_pull(p))
+        return;
     struct bld news = bld_of(SHARD_BYTES_MAX);
     struct err err = *failure;
     if (response)
@@ -258,6 +326,7 @@ static void on_deltas(const struct call *call, const Response *response, const s
         Ledgermq__Command__CatalogueMerge m = LEDGERMQ__COMMAND__CATALOGUE_MERGE__INIT;
         m.shards = (ProtobufCBinaryData){news.b->len, news.b->data};
         m.heard_index = p->peers->contact->heard_index;
+        m.own_author = state_level(p->peers->f->state) >= LEVEL_IDENTITY ? p->own_author : 0;
         propose_command(p->peers->f->proposals, CMD_CATALOGUE_MERGE, &m.base, on_applied, p);
     }
     bld_drop(&news);
@@ -274,6 +343,8 @@ static void fetch(struct peer *p)
         membership_start(f, on_applied, p);
         return;
     }
+    if (restart_pull(p))
+        return;
     struct page_shards *page = &p->peers->page;
     *page = (struct page_shards){.ids = p->peers->page_ids};
     for (uint32_t id = p->next_shard; id < membership_shards(f); id++)
@@ -323,6 +394,8 @@ static void on_digests(const struct call *call, const Response *response, const 
 {
     struct peer *p = call->peer;
     struct peers *peers = p->peers;
+    if (restart_pull(p))
+        return;
     compare_accounts(call, response, err);
     if (response && !read_digests(p, response)) {
         end_pull(p, &(struct err){.code = ERR_MALFORMED, .text = "its list of changed shards is malformed"});
@@ -341,6 +414,9 @@ static void begin_pull(struct peer *p)
         return;
     p->pulling = p->queued;
     p->queued = NULL;
+    uint64_t author = state_catalogue_author(p->peers->f->state);
+    p->cursor = p->own_author == author ? p->cursor : 0;
+    p->own_author = author;
     Request request = LEDGERMQ__COMMAND__CATALOGUE_REQUEST__INIT;
     request.cursor = p->cursor;
     request.has_reconnected = p->has_reconnected;
@@ -397,6 +473,7 @@ static void add_peer(void *arg, const char *name)
         .f = peers->f, .links = peers->links, .member = p->name, .on_answer = note_reachable, .arg = p};
     redial_init(&p->redial);
     p->status.equal_ms = loop_now_ms(peers->f->loop);
+    p->status.known_epoch = -1;
     err_set(&p->status.failure, ERR_NO_ROUTE, "no nameserver lists it");
     LL_PREPEND(peers->all, p);
     peers->count++;
@@ -609,6 +686,47 @@ uint32_t peers_count(const struct peers *peers)
     return peers->count;
 }
 
+const char *peers_address(const struct peers *peers, const char *name)
+{
+    return links_address(peers->links, name);
+}
+
+bool peers_have_relation(const struct peers *peers, enum relation relation)
+{
+    const struct peer *p = peers->all;
+    while (p && p->status.relation != relation)
+        p = p->next;
+    return p != NULL;
+}
+
+bool peers_exclude_us(const struct peers *peers)
+{
+    return peers_have_relation(peers, RELATION_SELF_REMOVED) || peers_have_relation(peers, RELATION_COPY);
+}
+
+void peers_forget_relations(struct peers *peers)
+{
+    for (struct peer *p = peers->all; p; p = p->next)
+        p->status.relation = RELATION_SAME_CLUSTER;
+}
+
+bool peers_doubt_history(const struct peers *peers)
+{
+    const struct state *s = peers->f->state;
+    if (!state_catalogue_is_unconfirmed(s))
+        return false;
+    const struct catalogue *copy = state_catalogue(s);
+    bool lacks_member = false;
+    for (const struct catalogue_member *m = copy->members; m < copy->members + copy->member_count; m++) {
+        const struct peer *p = find_peer(peers, m->name);
+        bool knows_us = p && p->status.known_epoch >= (int64_t)author_epoch(state_catalogue_author(s));
+        if (knows_us && !p->status.is_unconfirmed)
+            return false;
+        lacks_member |= !knows_us && strcmp(m->name, copy->self) != 0 && m->phase != RETIREMENT_RETIRED;
+    }
+    return lacks_member;
+}
+
 /* ---- lifecycle ---- */
 
 struct peers *peers_new(const struct front *f, const struct contact *contact)
@@ -616,7 +734,7 @@ struct peers *peers_new(const struct front *f, const struct contact *contact)
     struct peers *peers = mem_new(1, sizeof *peers);
     peers->f = f;
     peers->contact = contact;
-    peers->links = links_new(f);
+    peers->links = links_new(f, LINKS_TO_ANY);
     return peers;
 }
 

@@ -1,13 +1,14 @@
 /*
  * peers.h - fetches the records in which another group's catalogue differs, and proposes their merge.
  *
- * Records come only in responses, from the address that the nameservers give for a group. So a copy that merely has a
- * member's name, such as a drill's, can bring none in. To push is to ask the other group to pull. Loop thread.
+ * Records come only in responses, from the address that the nameservers give for a group. Each message has its sender's
+ * claim (identity.h), and none with a stranger's is used. To push is to ask the other group to pull. Loop thread.
  */
 #ifndef BROKER_CLUSTER_PEERS_H
 #define BROKER_CLUSTER_PEERS_H
 
 #include "broker/cluster/contact.h"
+#include "broker/cluster/identity.h"
 
 #define FIELD_SENDER_EPOCH "lmqEpoch" /* It names the sender's history (dledger/core/epoch.h). */
 
@@ -18,6 +19,10 @@ struct peer_status {
     int64_t epoch;          /* of its history, at its last answer */
     uint64_t pushed_writes; /* 1 + our catalogue.writes when it last had all our changes; 0: never */
     uint64_t equal_ms;      /* The loop's time at which it last had all of ours, or else was first asked. */
+    enum relation relation; /* These four are of its last answer. A stranger's failure is ERR_FOREIGN. */
+    uint64_t cluster_id;
+    int64_t known_epoch;
+    bool is_unconfirmed;
 };
 
 struct peers *peers_new(const struct front *f, const struct contact *contact);
@@ -52,6 +57,17 @@ bool peers_expect_accounts(const struct peers *peers);
 /* Returns NULL if this replica has never asked the group. */
 const struct peer_status *peers_status(const struct peers *peers, const char *name);
 uint32_t peers_count(const struct peers *peers);
+/* Returns the address at which the group was last asked. It is lent, and may be empty. */
+const char *peers_address(const struct peers *peers, const char *name);
+/* Returns true if any group that answers stands in this relation to ours. */
+bool peers_have_relation(const struct peers *peers, enum relation relation);
+/* Returns true if a group with our cluster's id takes this one for a stranger, and joining would end that. */
+bool peers_exclude_us(const struct peers *peers);
+/* Call this when the group has joined, so that a repeated request changes nothing. */
+void peers_forget_relations(struct peers *peers);
+/* Returns true while this group may be a drill. That ends when a confirmed member has fetched from its present history,
+ * or when all members have, as after the restore of a whole cluster. */
+bool peers_doubt_history(const struct peers *peers);
 /* Visits the cluster's other groups that a nameserver lists. */
 void peers_visit_listed(const struct peers *peers, void (*visit)(void *arg, const char *name), void *arg);
 

@@ -10,10 +10,11 @@
 
 #define RESPONSE_BYTES_MAX (15u << 20)
 
-static void put_members(struct jw *w, const struct front *f, bool may_share)
+static void put_members(struct jw *w, const struct front *f, bool may_share, bool is_unconfirmed)
 {
     const struct catalogue *c = state_catalogue(f->state);
-    jw_put_bool(w, "mayShare", may_share);
+    jw_put_bool(w, "mayShare", may_share && !is_unconfirmed);
+    jw_put_bool(w, "unconfirmed", is_unconfirmed);
     jw_put_bool(w, "hasAccounts", membership_shards(f) == CATALOGUE_SHARDS);
     jw_put_bool(w, "createsGroups", f->settings->auto_create_group);
     jw_put_object(w, "members");
@@ -79,7 +80,7 @@ static int put_objects(struct jw *w, const struct request *req, struct str name,
     return rc;
 }
 
-void share_preview_respond(struct request *req, bool may_share)
+void share_preview_respond(struct request *req, bool may_share, bool is_unconfirmed)
 {
     const struct front *f = req->user;
     if (membership_obstacle(f) || !membership_is_started(f)) {
@@ -95,7 +96,7 @@ void share_preview_respond(struct request *req, bool may_share)
     if (member.len > 0)
         rc = put_objects(&w, req, member, &err);
     else
-        put_members(&w, f, may_share);
+        put_members(&w, f, may_share, is_unconfirmed);
     jw_end_object(&w);
     if (rc == 0) {
         reply_body(&req->reply, &body);

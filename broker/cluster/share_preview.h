@@ -5,6 +5,6 @@
 #include "broker/request/gate.h"
 
 /* Responds at once, from this group's copy. `may_share` says whether the user's rights reach all members. */
-void share_preview_respond(struct request *req, bool may_share);
+void share_preview_respond(struct request *req, bool may_share, bool is_unconfirmed);
 
 #endif

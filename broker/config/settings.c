@@ -11,6 +11,7 @@
 #include "common/net/addr.h"
 #include "common/net/net_threads.h"
 #include "common/net/proxy_header.h"
+#include "common/protocol/cluster_id.h"
 #include "common/protocol/codes.h"
 
 #define BROKER_HOST_MAX 249u /* With its port, brokerIP1 must fit into a route. */
@@ -19,6 +20,10 @@
 
 const struct conf_row settings_rows[] = {
     CONF_WORDS_ROW("brokerClusterName", cluster_name, "DefaultCluster", "cluster this group belongs to"),
+    CONF_WORDS_ROW(
+        "clusterId", cluster_id, NULL,
+        "id of the cluster, 16 hexadecimal digits, for a group that has none yet; unset: that of the "
+        "cluster that it meets, or a random one"),
     CONF_WORDS_ROW("brokerName", broker_name, NULL,
                    "name of the broker group, the same on all its replicas and unique; unset, for a single "
                    "replica only: the name that the store has, or the host name for a new store"),
@@ -529,6 +534,9 @@ static int check_names(const struct settings *s, struct err *err)
                            "the first, the dot",
                            names[i].key, names[i].value, TOPIC_PLAIN_MAX);
     }
+    if (str_of(s->cluster_id).len > 0 && cluster_id_parse(str_of(s->cluster_id)) == 0)
+        return err_set(err, ERR_INVALID, "clusterId: \"%.80s\" must be %u hexadecimal digits, and not all 0",
+                       s->cluster_id, CLUSTER_ID_DIGITS);
     if (!topic_name_ok(str_of(s->trace_topic_name)))
         return err_set(err, ERR_INVALID, "msgTraceTopicName: \"%.80s\" cannot name a topic: %s",
                        s->trace_topic_name, TOPIC_NAME_RULE);

@@ -44,7 +44,8 @@ struct archive_settings {
 
 struct settings {
     /* identity and addresses */
-    char *cluster_name, *broker_name, *broker_ip1, *advertised, *route_listeners, *listen_host, *namesrv_addr;
+    char *cluster_name, *cluster_id, *broker_name, *broker_ip1, *advertised, *route_listeners, *listen_host,
+        *namesrv_addr;
     char *address_server, *address_server_group;
     bool namesrv_by_dns, namesrv_by_server;
     int64_t listen_port;

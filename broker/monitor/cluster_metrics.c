@@ -10,9 +10,11 @@
 #include "broker/state/catalogue/names.h"
 #include "common/base/mem.h"
 #include "common/runtime/metrics.h"
+#include "routes/routes.h"
 
 #define SILENT      "ledgermq_nameservers_silent"
 #define LAG         "ledgermq_catalogue_member_lag_seconds"
+#define STRANGERS   "ledgermq_catalogue_strangers"
 #define DIFFERENCES "ledgermq_catalogue_differences"
 #define DISABLED    "ledgermq_catalogue_disabled_users"
 
@@ -43,6 +45,18 @@ static void print_member_status(void *arg, const struct member_status *s)
     metrics_value(m->out, LAG, m->labels, own, s->lag_ms / 1000);
 }
 
+static void print_stranger(void *arg, const struct member_status *s)
+{
+    const struct cluster_metrics *m = arg;
+    char name[2 * DIFFERENCE_NAME_SIZE],
+        own[sizeof name + ROUTES_NAME_MAX + sizeof "member=\"\",address=\"\""];
+    if (!s->address || !member_name_ok(str_of(s->name)) || !routes_name_ok(str_of(s->address)))
+        return;
+    metrics_escape_label(s->name, name);
+    snprintf(own, sizeof own, "member=\"%s\",address=\"%s\"", name, s->address);
+    metrics_value(m->out, STRANGERS, m->labels, own, 1);
+}
+
 void cluster_metrics_print(struct cluster_metrics *m, struct bld *out)
 {
     const struct front *f = m->f;
@@ -55,6 +69,10 @@ void cluster_metrics_print(struct cluster_metrics *m, struct bld *out)
     metrics_family(out, LAG, "time since a group last had this group's catalogue, by member and state",
                    METRIC_GAUGE);
     member_status_visit(f, print_member_status, m);
+    metrics_family(out, STRANGERS,
+                   "1 for each group in the routes that has this cluster's name and is not of it",
+                   METRIC_GAUGE);
+    member_status_visit(f, print_stranger, m);
     const struct difference_counts *counts = difference_counter_read(cluster_difference_counter(f->cluster));
     metrics_family(out, DIFFERENCES, "settings in which the groups differ; up to 20 are named", METRIC_GAUGE);
     for (uint32_t i = 0; i < counts->named_count; i++)

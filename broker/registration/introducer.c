@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "broker/cluster/identity.h"
 #include "broker/consume/gather.h"
 #include "broker/registration/peer_progress.h"
 #include "broker/request/gate.h"
@@ -186,6 +187,9 @@ static void ask(struct introducer *in, struct str address, int32_t code, const s
         remoting_put_str(&out, "topic", str_of(t->name));
     remoting_put_bool(&out, "offsetsOnly", true); /* for 300: broadcasting groups must not get any */
     remoting_put_bool(&out, "broadcasters", true);
+    char sender[IDENTITY_TEXT_SIZE];
+    if (code == QUERY_TOPIC_CONSUME_BY_WHO)
+        remoting_put_str(&out, FIELD_SENDER, identity_text(in->f, sender));
     cluster_key_seal(in->f->cluster_key, &out, STR(""));
     struct caller *c = caller_for(in, address);
     in->asking = true;

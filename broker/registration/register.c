@@ -209,6 +209,8 @@ static void on_answer(void *arg, int err, const struct remoting_cmd *cmd)
     if (err == 0) {
         hear(ns);
         ns->is_broker = namesrv_answer_is_brokers(cmd);
+        standing_on_response(ns, cmd);
+        standing_record(ns);
     }
     struct dl_promotion promotion;
     if (err == 0 && !ns->r->leaving && promotion_text_read(remoting_str(cmd, "promotion"), &promotion))
@@ -353,6 +355,7 @@ static void tell(struct nameserver *ns)
         remoting_put_bool(&out, "foundOnce", true);
     if (offers_catalogue(r))
         remoting_put_bool(&out, FIELD_HAS_CATALOGUE, true);
+    standing_put(ns, &out);
     put_addresses(r, &out);
     char promotion[PROMOTION_TEXT_MAX];
     put_site(r->f, &out, promotion);
@@ -471,6 +474,9 @@ static void on_checked(void *arg, int err, const struct remoting_cmd *cmd)
         return;
     hear(ns);
     feed(ns, cmd);
+    standing_record(ns);
+    if (ns->registered && !ns->asking && !standing_equal(ns->standing, standing_now(ns)))
+        ask(ns);
     if (!ns->registered || ns->asking || !remoting_bool_or(cmd, "changed", false))
         return;
     LOG_INFO("forgotten by a nameserver, registers again", "nameserver=%s", caller_address(ns->caller));

@@ -7,7 +7,9 @@
 #include "broker/registration/catalogue_feed.h"
 #include "broker/registration/register.h"
 #include "broker/registration/register_body.h"
+#include "broker/registration/standing.h"
 #include "broker/request/gate.h"
+#include "common/protocol/cluster_id.h"
 #include "common/rpc/caller.h"
 #include "common/rpc/namesrv_list.h"
 
@@ -40,7 +42,11 @@ struct nameserver {
     uint32_t idle_checks;            /* for_group: periods of REGISTER_CHECK_MS since that term ended */
     LIST_ENTRY(nameserver) link;     /* among those */
     struct catalogue_feed feed;
-    bool feeding; /* A batch of the catalogue is on its way. */
+    bool feeding;             /* A batch of the catalogue is on its way. */
+    struct standing standing; /* These two are as in the last registration. */
+    struct cluster_id_text cluster_id;
+    bool sees_stranger;     /* It has refused that as another cluster's. */
+    uint64_t copy_since_ms; /* Since then it has refused each as a copy's; or 0. */
 };
 
 struct registrar {
@@ -65,6 +71,8 @@ struct registrar {
     struct body_maker *maker;  /* NULL: none is being made */
     uint64_t asked_ms;         /* when all were asked last, and in which role */
     struct gate_role asked_role;
+    bool is_copy;           /* A nameserver has shown that this group's original runs. */
+    uint64_t record_due_ms; /* No record of a nameserver is proposed earlier. */
 };
 
 /* Sets up the timers of a zeroed registrar, and takes them down with all that register.c holds. */

@@ -1,6 +1,7 @@
 /* contacts.c - see contacts.h. */
 #include "broker/routing/contacts.h"
 
+#include "broker/cluster/identity.h"
 #include "broker/config/settings.h"
 #include "broker/request/gate.h"
 #include "broker/request/standby.h"
@@ -114,6 +115,8 @@ static struct buf *question_body(const struct call *call, const struct question 
     jw_object(&w);
     jw_key(&w, "from");
     card_write(&w, &call->c->roster.self);
+    char sender[IDENTITY_TEXT_SIZE];
+    jw_put_str(&w, FIELD_SENDER, identity_text(call->c->f, sender));
     jw_put_str(&w, "toName", call->whom.broker);
     jw_put_i64(&w, "toMark", call->whom.mark);
     jw_put_i64(&w, "toId", call->whom.id);
@@ -195,6 +198,8 @@ static int admit(struct contacts *c, const struct json *question, bool by_transp
         return err_set(err, ERR_AGAIN, "this replica has not joined its group yet");
     if (!by_transport && standby_is_on(c->f->settings, c->f->state))
         return err_set(err, ERR_AGAIN, "this broker group is on standby for a migration");
+    if (!by_transport && identity_is_stranger(c->f, json_get_str(question, FIELD_SENDER)))
+        return err_set(err, ERR_FOREIGN, "the sender belongs to another cluster with the same name");
     if (!card_fits(self, &wanted))
         return err_set(err, ERR_FOREIGN, "this is n%u of %.*s with mark %u, which was not meant",
                        self->id - 1, (int)self->broker.len, self->broker.p, self->mark);

@@ -16,6 +16,7 @@
 #include "broker/state/base/record.h"
 #include "broker/state/base/sorted.h"
 #include "broker/state/base/timeline.h"
+#include "broker/state/catalogue/identity.h"
 #include "broker/state/checkpoint/delta.h"
 #include "broker/state/index/block_cache.h"
 #include "broker/state/index/qindex.h"
@@ -289,6 +290,7 @@ struct state {
     struct receipt_row *receipts;                  /* a hash table */
     struct catalogue_table *catalogue;             /* It is NULL until this group has met another. */
     const struct catalogue_hooks *catalogue_hooks; /* So is this. */
+    struct cluster_identity identity;
     struct archive_state archive;
     const struct archive_source *archive_source; /* It may be NULL. */
     struct migration_state migration;

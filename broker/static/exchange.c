@@ -138,7 +138,7 @@ static int last_pull(const struct front *f, const char *broker)
     if (!find_member(f, broker) || membership_obstacle(f))
         return ERR_UNSUPPORTED;
     const struct peer_status *peer = peers_status(cluster_peers(f->cluster), broker);
-    return peer ? peer->failure.code : ERR_NO_ROUTE;
+    return peer && peer->failure.code != ERR_FOREIGN ? peer->failure.code : ERR_NO_ROUTE;
 }
 
 static bool is_recorded_as(const struct exchange *s, const char *broker, const char *definition)
@@ -345,6 +345,9 @@ static void add_group(void *arg, const char *broker)
 static void add_listed_group(void *arg, const char *broker)
 {
     struct exchange *s = arg;
+    const struct peer_status *peer = peers_status(cluster_peers(s->f->cluster), broker);
+    if (peer && peer->relation == RELATION_OTHER_CLUSTER)
+        return;
     if (s->wish || s->verifies || last_pull(s->f, broker) != 0 || is_recorded_as(s, broker, TOPIC_IS_STATIC))
         add_group(s, broker);
 }
@@ -396,8 +399,10 @@ static void ask(struct exchange *s, const struct topic *t, uint32_t index)
     const char *broker = s->result.answers[index].broker;
     struct buf *body = t ? handover_pack(s->f, t, broker) : NULL;
     struct remoting_out out;
+    char sender[IDENTITY_TEXT_SIZE];
     remoting_request(&out, REMOTING_BINARY, STATIC_SYNC, 0, false);
     remoting_put_str(&out, "topic", str_of(s->topic));
+    remoting_put_str(&out, FIELD_SENDER, identity_text(s->f, sender));
     remoting_put_i64(&out, FIELD_SENDER_EPOCH, (int64_t)history_epoch(s->f));
     if (t)
         remoting_put_i64(&out, FIELD_CHANGED_MS, (int64_t)handover_history_changed_ms(s->f, t));

@@ -149,7 +149,7 @@ struct statics *statics_new(const struct front *f,
     struct statics *st = mem_new(1, sizeof *st);
     st->f = f;
     st->on_progress = on_progress;
-    st->links = links_new(f);
+    st->links = links_new(f, LINKS_TO_OWN_CLUSTER);
     st->outbox = outbox_new(f);
     TAILQ_INIT(&st->waiters);
     timer_init(&st->tick, f->loop, on_tick, st);

@@ -164,6 +164,10 @@ static bool is_from_lost_history(const struct request *req, const char *sender)
 void static_handle_sync(struct request *req)
 {
     struct str body = req->cmd->body;
+    if (identity_is_stranger(req->user, remoting_str(req->cmd, FIELD_SENDER))) {
+        identity_refuse(req->user, &req->reply, RELATION_OTHER_CLUSTER);
+        return;
+    }
     if (body.len == 0) {
         respond(req->user, &req->reply,
                 remoting_has(req->cmd, "topic") ? remoting_str(req->cmd, "topic") : STR(""));

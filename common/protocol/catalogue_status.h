@@ -8,8 +8,9 @@
 #define MEMBER_STATE_BEHIND   "behind"
 #define MEMBER_STATE_ABSENT   "absent"
 #define MEMBER_STATE_REFUSING "refusing"
-#define MEMBER_STATE_RETIRED  "retired" /* It does not answer, and need not. */
-#define MEMBER_STATE_UNKNOWN  "unknown" /* This leader has not asked it yet. */
+#define MEMBER_STATE_STRANGER "stranger" /* The group that answers under this name is not of the cluster. */
+#define MEMBER_STATE_RETIRED  "retired"  /* It does not answer, and need not. */
+#define MEMBER_STATE_UNKNOWN  "unknown"  /* This leader has not asked it yet. */
 
 #define SETTING_EXISTS         "exists"
 #define SETTING_DISABLED       "disabledBy" /* It is listed even if all members have the same cause. */

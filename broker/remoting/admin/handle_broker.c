@@ -160,7 +160,7 @@ static void add_if_not_current(void *text, const struct member_status *s)
     struct str state = str_of(s->state);
     if (member_name_ok(str_of(s->name)) &&
         (str_is(state, MEMBER_STATE_ABSENT) || str_is(state, MEMBER_STATE_BEHIND) ||
-         str_is(state, MEMBER_STATE_REFUSING)))
+         str_is(state, MEMBER_STATE_REFUSING) || str_is(state, MEMBER_STATE_STRANGER)))
         bld_fmt(text, "%s;", s->name);
 }
 
@@ -239,6 +239,9 @@ void handle_runtime_info(struct request *req)
     jw_put_cstr(&w, "brokerVersionDesc", "V5_3_3");
     jw_put_u64_text(&w, "groupAddressConnections", address_clients_known(f));
     jw_put_cstr(&w, "ledgermqVersion", LEDGERMQ_VERSION);
+    jw_put_cstr(&w, FIELD_CLUSTER_ID, cluster_id_text(identity_id(f)).text);
+    jw_put_cstr(&w, "clusterIdSetting",
+                cluster_id_text(cluster_id_parse(str_of(f->settings->cluster_id))).text);
     jw_put_u64_text(&w, "brokerVersion", REMOTING_VERSION);
     jw_put_cstr(&w, "brokerActive", gate_role(f->gate)->serving ? "true" : "false");
     for (enum exposure how = 0; how < EXPOSURES; how++)

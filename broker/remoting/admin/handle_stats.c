@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "broker/clients/clients.h"
+#include "broker/cluster/identity.h"
 #include "broker/consume/lag.h"
 #include "broker/consume/retired.h"
 #include "broker/remoting/handlers.h"
@@ -225,7 +226,9 @@ static bool write_broadcasters(struct answer *a)
 void handle_topic_groups(struct request *req)
 {
     const struct front *f = req->user;
-    struct str topic = remoting_str(req->cmd, "topic");
+    /* A stranger's topic of this name is another topic, and has none of our readers. */
+    bool is_stranger = identity_is_stranger(f, remoting_str(req->cmd, FIELD_SENDER));
+    struct str topic = is_stranger ? STR("") : remoting_str(req->cmd, "topic");
     struct names_answer *n = names_answer_new(req, topic, find_reader, write_name);
     n->offsets_only = remoting_bool_or(req->cmd, "offsetsOnly", false);
     if (remoting_bool_or(req->cmd, "broadcasters", false)) {

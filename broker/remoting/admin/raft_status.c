@@ -3,6 +3,7 @@
 
 #include "broker/clients/clients.h"
 #include "broker/clients/go_polls.h"
+#include "broker/cluster/identity.h"
 #include "broker/context/counters.h"
 #include "broker/request/forming.h"
 #include "broker/request/gate.h"
@@ -209,6 +210,7 @@ void raft_status_put(const struct front *f, struct jw *w, unsigned parts)
     put_log(f, w, &s);
     jw_put_i64(w, "heartbeatMs", f->settings->heartbeat_ms);
     jw_put_u64(w, "level", state_level(f->state));
+    jw_put_cstr(w, FIELD_CLUSTER_ID, cluster_id_text(identity_id(f)).text);
     jw_put_u64(w, "elections", s.core.elections);
     jw_put_u64(w, "proposalsWaiting", s.proposals_waiting);
     char missing[FORMING_TEXT_MAX];

@@ -80,6 +80,9 @@ enum cmd_kind {
     CMD_CATALOGUE_PRUNE = 73,
     CMD_OUTBOX_RECEIPT = 74,
     CMD_CATALOGUE_CONTACT = 75,
+    CMD_CLUSTER_ID_PUT = 76,
+    CMD_HISTORY_CONFIRM = 77,
+    CMD_NAMESERVERS_ADD = 78,
     CMD_UNKNOWN, /* the first number that is free */
     /* MESSAGES that a replica with ASYNC_FLUSH may acknowledge before it has synced them. From LEVEL_MEMBERS on. */
     CMD_MESSAGES_LAZY = 256 + CMD_MESSAGES,

@@ -25,6 +25,7 @@ struct catalogue {
     char self[STATIC_NAME_MAX + 1];
     uint64_t author, now_ms;          /* for the next records */
     uint64_t writes;                  /* It grows with each change that was made here and not by a merge. */
+    bool marks_removals;              /* A member that is removed leaves a mark, which is never pruned. */
     struct catalogue_member *members; /* sorted by name, with this one; see catalogue_list_members */
     uint32_t member_count, member_cap;
     struct shard shards[CATALOGUE_SHARDS];
@@ -66,8 +67,12 @@ void catalogue_share(struct catalogue *c, struct str object, const struct object
                      char *const *selectors, size_t selector_count);
 /* Deletes the object in the whole cluster. */
 void catalogue_delete(struct catalogue *c, struct str object);
-/* Removes a member. If it returns, it joins again with all that it has. */
+/* Removes a member. Its records stay, for the case that it joins again. */
 void catalogue_forget(struct catalogue *c, const char *member);
+/* Writes all of this member's records again, so that no merge removes them that has not seen them since. */
+void catalogue_renew(struct catalogue *c);
+/* Removes the records that later histories of this member, up to `epoch`, have written for it in this shard. */
+void catalogue_disown(struct catalogue *c, uint32_t shard_id, uint64_t epoch);
 
 /* ---- prune.c ---- */
 

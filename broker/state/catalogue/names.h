@@ -28,7 +28,8 @@ bool object_is_account(struct str object);
 bool object_is_valid(struct str object);
 uint32_t object_shard(struct str object);
 
-/* A member keeps only this field of a topic that it has deleted while others have attributes or modes for it. */
+/* A member keeps only this field of a topic that it has deleted while others have attributes or modes for it.
+ * On a member, the field says that an operator has removed it from the cluster. */
 #define FIELD_REMOVED "removed"
 
 bool member_name_ok(struct str name);

@@ -8,6 +8,7 @@
 #include "broker/state/quota/quotas.h"
 #include "common/base/cut.h"
 #include "common/base/log.h"
+#include "common/protocol/cluster_id.h"
 #include "common/protocol/internal_names.h"
 
 bool object_is_internal(const struct state *s, struct str object)
@@ -27,6 +28,8 @@ static void member_describe(const struct state *s, struct str name, struct objec
     if (!str_is(name, s->catalogue->copy.self))
         return;
     view_set(view, FIELD_DEFINITION, str_of(s->catalogue->is_joining ? MEMBER_JOINING : MEMBER_JOINED));
+    if (s->level >= LEVEL_IDENTITY)
+        view_set(view, FIELD_CLUSTER_ID, str_of(cluster_id_text(s->identity.id).text));
     const struct override *permission = state_override(s, STR("brokerPermission"));
     if (permission ? !holders_allows_writes(str_of(permission->value)) : s->catalogue->is_read_only)
         view_set(view, FIELD_MEMBER_READ_ONLY, STR("true"));

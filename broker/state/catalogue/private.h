@@ -37,6 +37,13 @@ struct catalogue_table {
     } changed; /* It is empty between two entries. */
 };
 
+/* ---- table.c ---- */
+
+/* Forgets the first so many shards, and writes what this group has under a new author. */
+void catalogue_restart(struct state *s, uint32_t shard_count, uint32_t nonce, bool is_new);
+/* Goes on as if the group had been restored just now. */
+void catalogue_begin_history(struct state *s);
+
 /* ---- object_list.c and objects.c ---- */
 
 void object_list_add(void *list, struct str object);

@@ -34,11 +34,15 @@ static bool is_too_young(struct record_span records, uint64_t now_ms)
 }
 
 /* Returns the first records that may go: those of an object or a field that holds nowhere. */
-static struct record_span find_garbage(const struct shard *shard, struct record_span rest, uint64_t now_ms)
+static struct record_span find_garbage(const struct catalogue *c, const struct shard *shard,
+                                       struct record_span rest, uint64_t now_ms)
 {
     while (rest.count > 0) {
         struct record_span records = span_take_object(&rest);
         struct str object = records.at[0]->object;
+        if (c->marks_removals && object_kind_of(object) == KIND_MEMBER &&
+            is_set_anywhere(shard_field(shard, object, STR(FIELD_REMOVED))))
+            continue;
         if (object_kind_of(object) != KIND_ROLE &&
             !is_set_anywhere(shard_field(shard, object, STR(FIELD_DEFINITION)))) {
             if (!is_too_young(records, now_ms))
@@ -86,7 +90,7 @@ void catalogue_prune(struct catalogue *c, uint32_t shard_count)
             shard_remove(shard, shard_object(shard, r->object), member);
         }
         struct record_span rest = shard_records(shard), garbage;
-        while ((garbage = find_garbage(shard, rest, c->now_ms)).count > 0) {
+        while ((garbage = find_garbage(c, shard, rest, c->now_ms)).count > 0) {
             uint32_t index = (uint32_t)(garbage.at - shard->records);
             shard_remove(shard, garbage, NULL);
             rest = (struct record_span){shard->records + index, shard->count - index};
@@ -98,7 +102,7 @@ void catalogue_prune(struct catalogue *c, uint32_t shard_count)
 bool catalogue_can_prune(const struct catalogue *c, uint32_t shard_count, uint64_t now_ms)
 {
     for (const struct shard *shard = c->shards; shard < c->shards + shard_count; shard++)
-        if (find_forgotten(c, shard) || find_garbage(shard, shard_records(shard), now_ms).count > 0)
+        if (find_forgotten(c, shard) || find_garbage(c, shard, shard_records(shard), now_ms).count > 0)
             return true;
     return false;
 }

@@ -25,6 +25,12 @@ struct catalogue_record {
     uint64_t time_ms; /* It only breaks ties between concurrent records. */
 };
 
+/* Returns the epoch (dledger/core/epoch.h) in which the author's history began. */
+static inline uint64_t author_epoch(uint64_t author)
+{
+    return author >> 32;
+}
+
 struct shard {
     struct shard_version {
         uint64_t author, counter;

@@ -1,6 +1,11 @@
 /* table.c - applies the catalogue's commands, and keeps its shards in the checkpoint. */
+#include <inttypes.h>
+#include <sys/param.h>
+
 #include "broker/state/catalogue/private.h"
+#include "broker/state/catalogue/relation.h"
 #include "broker/state/internal.h"
+#include "common/base/log.h"
 #include "dledger/core/epoch.h"
 
 #define SAVED_SHARD_MAX (1u << 30)
@@ -121,6 +126,34 @@ void catalogue_on_term(struct state *s, dl_term_t term)
         take_author(s, t->epoch << 32 | (uint32_t)t->own_author);
 }
 
+void catalogue_begin_history(struct state *s)
+{
+    uint64_t author = s->catalogue->own_author;
+    take_author(s, MAX(state_clock_ms(s) / 1000, author_epoch(author) + 1) << 32 | (uint32_t)author);
+}
+
+static void restart(struct state *s, uint32_t shard_count, uint64_t author, bool is_new)
+{
+    struct catalogue_table *t = s->catalogue;
+    for (uint32_t id = 0; id < shard_count; id++)
+        shard_release(&t->copy.shards[id]);
+    if (shard_count < CATALOGUE_SHARDS) {
+        take_author(s, author);
+        return;
+    }
+    t->is_joining = is_new;
+    t->has_seen_accounts = false;
+    take_author(s, author);
+    publish_table(s, KIND_QUOTA, &s->quotas, ASSIGN_CHANGES);
+    for (uint32_t i = 0; i < s->accounts.subjects.count; i++)
+        object_publish(s, str_of(s->accounts.subjects.names[i]), ASSIGN_CHANGES);
+}
+
+void catalogue_restart(struct state *s, uint32_t shard_count, uint32_t nonce, bool is_new)
+{
+    restart(s, shard_count, author_epoch(s->catalogue->own_author) << 32 | nonce >> 1, is_new);
+}
+
 void catalogue_publish_changes(struct state *s, const struct entry *e)
 {
     struct catalogue_table *t = s->catalogue;
@@ -145,6 +178,7 @@ static struct catalogue *begin(struct state *s)
         return NULL;
     }
     s->catalogue->copy.now_ms = state_clock_ms(s);
+    s->catalogue->copy.marks_removals = s->level >= LEVEL_IDENTITY;
     s->changes.catalogue = true;
     return &s->catalogue->copy;
 }
@@ -168,17 +202,11 @@ static void apply_start(struct state *s, const struct entry *e, const ProtobufCM
         note_member(s);
         return;
     }
-    for (uint32_t id = 0; id < CATALOGUE_SHARDS; id++)
-        shard_release(&t->copy.shards[id]); /* Under another name, it joins like any other group. */
     ENSURE(str_copy(str_of(m->cluster), t->cluster, sizeof t->cluster));
     ENSURE(str_copy(str_of(m->member), t->copy.self, sizeof t->copy.self));
     t->epoch = dl_epoch_of(e->term);
-    t->is_joining = m->is_new;
-    t->has_seen_accounts = false;
-    take_author(s, t->epoch << 32 | m->nonce >> 1);
-    publish_table(s, KIND_QUOTA, &s->quotas, ASSIGN_CHANGES);
-    for (uint32_t i = 0; i < s->accounts.subjects.count; i++)
-        object_publish(s, str_of(s->accounts.subjects.names[i]), ASSIGN_CHANGES);
+    /* Under another name, it joins like any other group. */
+    restart(s, CATALOGUE_SHARDS, t->epoch << 32 | m->nonce >> 1, m->is_new);
 }
 
 /* Returns true if another member has records of our author that we lack: the store was replaced by an older copy. */
@@ -201,12 +229,32 @@ static bool check_shards(struct state *s, struct rd in)
     return has_lost_records;
 }
 
+/* A drill may have had this group's name while it was down. What the drill has changed for itself must not come here. */
+static void note_later_history(struct state *s, const struct shard *members)
+{
+    struct catalogue_table *t = s->catalogue;
+    int64_t epoch = relation_known_epoch(members, t->copy.self);
+    if (s->level < LEVEL_IDENTITY || t->is_joining || epoch <= (int64_t)author_epoch(t->own_author) ||
+        epoch <= relation_known_epoch(&t->copy.shards[MEMBER_SHARD], t->copy.self) ||
+        (uint64_t)epoch <= s->identity.other_epoch)
+        return;
+    LOG_WARN("a restored copy has spoken for this group; its own changes are not taken over",
+             "epoch=%" PRId64, epoch);
+    s->identity.other_epoch = (uint64_t)epoch;
+    s->identity.is_unsaved = true;
+    catalogue_renew(&t->copy);
+}
+
 static void apply_merge(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
 {
     const Ledgermq__Command__CatalogueMerge *m = (const Ledgermq__Command__CatalogueMerge *)msg;
     struct catalogue *c = begin(s);
     if (!c || m->shards.len == 0)
         return;
+    if (m->own_author != 0 && m->own_author != s->catalogue->own_author) {
+        refuse(s, RC_SYSTEM_BUSY, "the catalogue has begun anew");
+        return;
+    }
     struct rd in = rd_of(m->shards.data, m->shards.len);
     if (check_shards(s, in))
         take_author(s, s->catalogue->own_author + PROVISIONAL_AUTHORS + 1 + m->now_ms % PROVISIONAL_AUTHORS);
@@ -218,8 +266,12 @@ static void apply_merge(struct state *s, const struct entry *e, const ProtobufCM
         struct shard theirs;
         uint32_t id;
         ENSURE(shard_decode(&in, &id, &theirs, NULL) == 0);
+        if (id == MEMBER_SHARD)
+            note_later_history(s, &theirs);
         uint32_t authors = c->shards[id].version_count;
         shard_merge(&c->shards[id], &theirs, object_list_add, &changed);
+        if (s->identity.other_epoch != 0)
+            catalogue_disown(c, id, s->identity.other_epoch);
         s->catalogue->has_seen_accounts |= id >= ACCOUNT_SHARD && c->shards[id].version_count > authors;
         shard_release(&theirs);
     }

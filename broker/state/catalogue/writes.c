@@ -5,7 +5,8 @@
 #include "broker/state/catalogue/catalogue.h"
 #include "broker/state/catalogue/holders.h"
 
-#define CLUSTER ""
+#define CLUSTER          ""
+#define MARK_AUTHORS_MAX 16u /* Limits the authors in the mark of a removal. */
 
 static struct shard *shard_of(struct catalogue *c, struct str object)
 {
@@ -186,13 +187,31 @@ void catalogue_delete(struct catalogue *c, struct str object)
         catalogue_share(c, object, &(struct object_view){0}, (char *[]){"*", FIELD_DEFINITION}, 2);
 }
 
+/* The mark's value lists authors that the member is likely to have seen, as u64. A group that has seen none of them
+ * has only taken the name. */
+static void remove_member(struct catalogue *c, struct str object, const char *member)
+{
+    const struct shard *members = &c->shards[MEMBER_SHARD];
+    struct record_span own = shard_field(members, object, STR(FIELD_DEFINITION));
+    uint8_t authors[MARK_AUTHORS_MAX * sizeof(uint64_t)];
+    size_t count = 0;
+    if (own.count > 0)
+        put_le64(authors + sizeof(uint64_t) * count++, own.at[0]->author);
+    for (uint32_t i = 0; i < members->version_count && count < MARK_AUTHORS_MAX; i++)
+        put_le64(authors + sizeof(uint64_t) * count++, members->versions[i].author);
+    struct view_field mark = {.value = {(const char *)authors, count * sizeof(uint64_t)}, .is_set = true};
+    remove_object(c, object, NULL);
+    if (c->marks_removals)
+        write_field(c, object, STR(FIELD_REMOVED), member, &mark, false);
+}
+
 /* Its records stay, or a member that returns would lose its own rules, also those that deny. Its topics are marked and
  * not removed, or they would no longer stand against an earlier deletion. */
 void catalogue_forget(struct catalogue *c, const char *member)
 {
     const struct view_field forgotten = {.value = STR(TOPIC_IS_FORGOTTEN), .is_set = true};
     char text[OBJECT_NAME_SIZE];
-    remove_object(c, object_of(KIND_MEMBER, str_of(member), text), NULL);
+    remove_member(c, object_of(KIND_MEMBER, str_of(member), text), member);
     catalogue_list_members(c);
     for (struct shard *shard = c->shards; shard < c->shards + ACCOUNT_SHARD; shard++)
         for (uint32_t i = 0; i < shard->count; i++) {
@@ -204,5 +223,43 @@ void catalogue_forget(struct catalogue *c, const char *member)
             write_field(c, object, STR(FIELD_DEFINITION), member, &forgotten, false);
             struct record_span done = shard_object(shard, object);
             i = (uint32_t)(done.at - shard->records) + done.count - 1;
+        }
+}
+
+/* ---- after another history has spoken for this member ---- */
+
+/* The records of an earlier deletion or placement by another member are renewed too, and keep their meaning. */
+void catalogue_renew(struct catalogue *c)
+{
+    for (struct shard *shard = c->shards; shard < c->shards + CATALOGUE_SHARDS; shard++) {
+        struct shard own = {0};
+        for (uint32_t i = 0; i < shard->count; i++)
+            if (str_is(shard->records[i]->member, c->self))
+                shard_add(&own, shard->records[i]);
+        shard_remove(shard, shard_records(shard), c->self);
+        for (uint32_t i = 0; i < own.count; i++, c->writes++) {
+            struct catalogue_record renewed = *own.records[i];
+            renewed.author = c->author;
+            shard_add(shard, &renewed);
+        }
+        shard_release(&own);
+    }
+}
+
+/* Other members write a topic's records for this one too, and may have been restored in between. */
+static bool is_of_later_history(const struct catalogue *c, const struct catalogue_record *r, uint64_t epoch)
+{
+    uint64_t written = author_epoch(r->author);
+    return str_is(r->member, c->self) && written > author_epoch(c->author) &&
+           (object_kind_of(r->object) == KIND_TOPIC ? written == epoch : written <= epoch);
+}
+
+void catalogue_disown(struct catalogue *c, uint32_t shard_id, uint64_t epoch)
+{
+    struct shard *shard = &c->shards[shard_id];
+    for (uint32_t i = shard->count; i-- > 0;)
+        if (is_of_later_history(c, shard->records[i], epoch)) {
+            shard_remove(shard, (struct record_span){shard->records + i, 1}, NULL);
+            c->writes++;
         }
 }

@@ -75,6 +75,7 @@ START_TEST(a_change_is_routed_as_a_write)
                                             STATIC_SYNC,
                                             CATALOGUE_EXCHANGE,
                                             CATALOGUE_SHARE,
+                                            CLUSTER_JOIN,
                                             STATIC_APPEND};
     for (const struct dispatch_row *row = handler_rows; row < ROWS_END; row++) {
         if (!row->fn)

@@ -247,6 +247,7 @@ static const struct code_row code_rows[] = {
     {STATIC_SYNC, RC_SUCCESS, LEADER, NULL, {"topic", "S"}},
     {CATALOGUE_EXCHANGE, RC_INVALID_PARAMETER, LEADER, NULL, {NULL}},
     {CATALOGUE_SHARE, RC_NOT_SUPPORTED, LEADER, "{objects:[{name:\"Topic:T\",fields:[\"*\"]}]}", {NULL}},
+    {CLUSTER_JOIN, RC_INVALID_PARAMETER, LEADER, NULL, {"clusterId", "x"}},
     {STATIC_BACKLOG, RC_SUCCESS, LEADER, NULL, {"topic", "S", "queueId", "0", "consumerGroup", "g"}},
     {STATIC_FIND_REPEAT, RC_INVALID_PARAMETER, LEADER, NULL, {NULL}},
     {STATIC_PASS_END, RC_SUCCESS, LEADER, NULL, {"topic", "S", "queueId", "0", "consumerGroup", "g"}},

@@ -1,0 +1,52 @@
+/* handle_join.c - answers CLUSTER_JOIN: on an operator's word, makes a stranger a member of the cluster with an id. */
+#include "broker/cluster/cluster.h"
+#include "broker/cluster/identity.h"
+#include "broker/cluster/membership.h"
+#include "broker/cluster/peers.h"
+#include "broker/config/settings.h"
+#include "broker/request/gate.h"
+#include "broker/service/level.h"
+#include "common/protocol/codes.h"
+
+static void on_joined(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    struct pending *p = arg;
+    const struct front *f = p->user;
+    (void)e;
+    if (!gate_reply_if_failed(&p->reply, err, r)) {
+        cluster_request_round(f->cluster);
+        peers_forget_relations(cluster_peers(f->cluster));
+        reply_ok(&p->reply);
+    }
+    gate_end(p);
+}
+
+/* A member that was only removed keeps its other shards, whose version vectors let it follow the revocations that it
+ * has missed. Any other group must not bring in what was decided for its earlier cluster. */
+static uint32_t shards_to_drop(const struct front *f, uint64_t id)
+{
+    const struct peers *peers = cluster_peers(f->cluster);
+    return id == identity_id(f) && !peers_have_relation(peers, RELATION_COPY) ? MEMBER_SHARD + 1
+                                                                              : CATALOGUE_SHARDS;
+}
+
+void cluster_handle_join(struct request *req)
+{
+    const struct front *f = req->user;
+    uint64_t id = cluster_id_parse(remoting_str(req->cmd, FIELD_CLUSTER_ID));
+    uint64_t configured = cluster_id_parse(str_of(f->settings->cluster_id));
+    if (!level_require(req, LEVEL_IDENTITY, "joining a cluster"))
+        return;
+    if (id == 0)
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "clusterId must be %u hexadecimal digits",
+                   CLUSTER_ID_DIGITS);
+    else if (configured != 0 && configured != id)
+        reply_code(
+            &req->reply, RC_INVALID_PARAMETER,
+            "%s has the setting clusterId=%s: first set it to %s on all its replicas, and restart them",
+            f->settings->broker_name, f->settings->cluster_id, cluster_id_text(id).text);
+    else if (id == identity_id(f) && !peers_exclude_us(cluster_peers(f->cluster)))
+        reply_ok(&req->reply);
+    else
+        identity_propose(f, id, 0, shards_to_drop(f, id), on_joined, gate_keep(req));
+}

@@ -1,0 +1,20 @@
+/*
+ * id_chooser.h - records the cluster's id on a leader that no other group has given one.
+ *
+ * A member chooses at once, since members agree on one id later. Any other group would become a stranger to a cluster
+ * that it has not met yet. So it waits until a nameserver knows no group of its cluster that has not answered.
+ * Loop thread.
+ */
+#ifndef BROKER_CLUSTER_ID_CHOOSER_H
+#define BROKER_CLUSTER_ID_CHOOSER_H
+
+#include "broker/cluster/peers.h"
+
+struct id_chooser *id_chooser_new(const struct front *f, const struct peers *peers);
+void id_chooser_stop(struct id_chooser *c);
+/* The front's route lookups must have ended. */
+void id_chooser_free(struct id_chooser *c);
+/* Call this regularly, and after each round of the exchange. `has_searched` says that a round has ended. */
+void id_chooser_look(struct id_chooser *c, bool has_searched);
+
+#endif
