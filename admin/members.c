@@ -74,6 +74,8 @@ struct cluster_members members_load(struct site site, const struct route *runnin
         struct err ignored; /* The change itself will meet the same fault. */
         if (members_describe(site, b, &doc, &ignored) == 0 && doc && is_in_scope(json_root(doc), scope))
             add_members(&members, running, b, site_first(doc, "members"));
+        if (doc && json_get_bool(json_root(doc), "unconfirmed", false))
+            memcpy(members.unconfirmed, b->name, sizeof members.unconfirmed);
         json_free(doc);
     }
     return members;

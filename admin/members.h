@@ -13,6 +13,7 @@ struct cluster_member {
 struct cluster_members {
     struct cluster_member *at;
     uint32_t count, cap, catalogue_count;
+    char unconfirmed[ROUTE_NAME_MAX]; /* A group that shares nothing because it may be a drill; or empty. */
 };
 
 enum members_scope {

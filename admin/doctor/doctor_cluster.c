@@ -1,8 +1,11 @@
-/* doctor_cluster.c - finds useless nameservers, members that miss changes, and settings in which groups differ. */
+/* doctor_cluster.c - finds useless nameservers, strangers, members that miss changes, and differing settings. */
 #include "admin/doctor/doctor_cluster.h"
+
+#include <sys/param.h>
 
 #include "admin/catalogue_status.h"
 #include "common/base/cut.h"
+#include "common/protocol/cluster_id.h"
 #include "common/vitals.h"
 
 #define MEMBERS_NAMED 3u /* Limits the members that are named for one value. */
@@ -16,8 +19,8 @@ static struct doctor_place place_of(struct str broker, struct str address)
 }
 
 /* Many servers may see the same fault. Returns NULL if it is reported already. */
-static struct doctor_finding *warn_once(struct doctor_report *report, enum doctor_check check,
-                                        struct doctor_place at)
+static struct doctor_finding *add_once(struct doctor_report *report, enum doctor_check check,
+                                       enum doctor_severity severity, struct doctor_place at)
 {
     for (uint32_t i = 0; i < report->count; i++) {
         const struct doctor_finding *f = &report->findings[i];
@@ -25,7 +28,13 @@ static struct doctor_finding *warn_once(struct doctor_report *report, enum docto
             strcmp(f->place.address, at.address) == 0)
             return NULL;
     }
-    return doctor_report_add(report, check, DOCTOR_WARNING, &at);
+    return doctor_report_add(report, check, severity, &at);
+}
+
+static struct doctor_finding *warn_once(struct doctor_report *report, enum doctor_check check,
+                                        struct doctor_place at)
+{
+    return add_once(report, check, DOCTOR_WARNING, at);
 }
 
 /* ---- nameservers ---- */
@@ -108,6 +117,80 @@ static void check_obstacle(const struct doctor_facts *facts, const struct group_
         doctor_set_text(doctor_report_add(report, CHECK_NO_CATALOGUE, DOCTOR_NOTE, &at), "cause", cause);
 }
 
+/* ---- strangers ---- */
+
+static void check_refused(const struct doctor_facts *facts, const struct server_facts *nameserver,
+                          struct doctor_report *report)
+{
+    for (const struct json *s = site_first(nameserver->info, KEY_STRANGERS); s; s = s->next) {
+        bool is_copy = str_is(json_get_str(s, "kind"), STRANGER_SAME_NAME);
+        if (facts->cluster && !str_is(json_get_str(s, "cluster"), facts->cluster))
+            continue;
+        struct doctor_finding *f = warn_once(report, is_copy ? CHECK_SECOND_COPY : CHECK_STRANGER_REFUSED,
+                                             place_of(json_get_str(s, "name"), json_get_str(s, "address")));
+        if (f && !is_copy) {
+            doctor_set_text(f, "id", json_get_str(s, FIELD_CLUSTER_ID));
+            doctor_set_text(f, "address", json_get_str(s, "address"));
+        }
+    }
+}
+
+/* Returns how many groups, running or not, the named one counts as its cluster's. */
+static uint32_t count_members(const struct doctor_facts *facts, struct str name)
+{
+    uint32_t count = 0;
+    for (const struct group_facts *g = facts->groups; g < facts->groups + facts->group_count; g++)
+        for (const struct json *m = site_first(g->catalogue, "groups"); m; m = m->next)
+            count += str_is(name, g->route.name) && json_get_bool(m, "member", false) &&
+                     !str_is(json_get_str(m, "state"), MEMBER_STATE_STRANGER);
+    return count;
+}
+
+/* Each of two strangers names the other. A removed group is the stranger, or else that of the smaller cluster. */
+static bool is_the_stranger(const struct doctor_facts *facts, const struct group_facts *g,
+                            const struct json *other)
+{
+    return !json_get_bool(other, "hasRemovedUs", false) &&
+           (json_get_bool(other, "wasRemoved", false) ||
+            MAX(count_members(facts, str_of(g->route.name)), 1u) >=
+                count_members(facts, json_get_str(other, "name")));
+}
+
+/* Clients send to a stranger that is in the routes, so this is critical. */
+static void check_strangers(const struct doctor_facts *facts, const struct group_facts *g,
+                            struct doctor_report *report)
+{
+    for (const struct json *m = site_first(g->catalogue, "groups"); m; m = m->next) {
+        if (!str_is(json_get_str(m, "state"), MEMBER_STATE_STRANGER) || !is_the_stranger(facts, g, m))
+            continue;
+        struct doctor_finding *f = add_once(report, CHECK_STRANGER, DOCTOR_CRITICAL,
+                                            place_of(json_get_str(m, "name"), json_get_str(m, "address")));
+        if (!f)
+            continue;
+        doctor_set_text(f, "group", str_of(g->route.name));
+        doctor_set_text(f, "cause", json_get_str(m, "cause"));
+        doctor_set_text(f, "address", json_get_str(m, "address"));
+    }
+}
+
+static void check_id_settings(const struct group_facts *g, struct doctor_report *report)
+{
+    for (uint32_t i = 0; i < g->route.replica_count; i++) {
+        const struct json *table =
+            g->replicas[i].info ? json_get(json_root(g->replicas[i].info), "table") : NULL;
+        struct str id = json_get_str(table, FIELD_CLUSTER_ID),
+                   setting = json_get_str(table, "clusterIdSetting");
+        struct doctor_finding *f =
+            setting.len > 0 && !str_eq(id, setting)
+                ? warn_once(report, CHECK_CLUSTER_ID_DIFFERS, doctor_replica_place(g, i))
+                : NULL;
+        if (f) {
+            doctor_set_text(f, "setting", setting);
+            doctor_set_text(f, "id", id);
+        }
+    }
+}
+
 /* ---- differences ---- */
 
 /* Writes "a, b: 16; c: 3", which needs no translation. */
@@ -169,7 +252,11 @@ void doctor_cluster_check(const struct doctor_facts *facts, struct doctor_report
         check_nameservers(facts, &facts->groups[i], report);
         check_members(facts, &facts->groups[i], report);
         check_obstacle(facts, &facts->groups[i], report);
+        check_strangers(facts, &facts->groups[i], report);
+        check_id_settings(&facts->groups[i], report);
     }
+    for (uint32_t i = 0; i < facts->nameserver_count; i++)
+        check_refused(facts, &facts->nameservers[i], report);
     for (uint32_t i = 0; i < facts->group_count; i++)
         check_differences(&facts->groups[i], report);
 }

@@ -405,6 +405,7 @@ int doctor_facts_collect(struct site site, const char *cluster, struct doctor_fa
     ask_routes(site, facts);
     ask_catalogues(site, facts);
     asker_wait_for(site.asker, ASK_TIMEOUT_MS);
+    facts->cluster = cluster;
     facts->now_ms = (int64_t)clock_wall_ms();
     free(all);
     free(answering);

@@ -45,7 +45,8 @@ struct failed_request {
 };
 
 struct doctor_facts {
-    int64_t now_ms; /* our wall clock */
+    int64_t now_ms;      /* our wall clock */
+    const char *cluster; /* that was asked about, lent; or NULL */
     uint32_t nameserver_count, group_count;
     struct server_facts *nameservers;
     struct group_facts *groups;

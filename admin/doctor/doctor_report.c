@@ -37,6 +37,21 @@ static const struct {
     [CHECK_MEMBER_REFUSES] = {"memberRefuses",
         "The exchange of settings between {group} and this group has failed for {seconds} s: {cause}",
         "Give all groups the same cluster key and the same access control."},
+    [CHECK_STRANGER] = {"stranger",
+        "The group is in the routes, but {group} exchanges nothing with it: {cause}",
+        "Stop it, or correct its namesrvAddr. If it is meant to be a member, run mqadmin joinCluster -b {address}."},
+    [CHECK_STRANGER_REFUSED] = {"strangerRefused",
+        "The broker belongs to another cluster of this name, with the id {id}. The nameservers keep it out of the "
+        "routes.",
+        "Stop it, or correct its namesrvAddr. If it is meant to be a member, run mqadmin joinCluster -b {address}."},
+    [CHECK_SECOND_COPY] = {"secondCopy",
+        "The broker has the name of another group, as a drill or a clone has. The nameservers keep it out of the "
+        "routes.",
+        "Stop it, or give it other nameservers or another brokerName. If it is to replace that group, stop the "
+        "group and restart this broker."},
+    [CHECK_CLUSTER_ID_DIFFERS] = {"clusterIdDiffers",
+        "The setting clusterId is {setting}, but the group's log has {id}, which counts.",
+        "Set clusterId to {id}. If the setting is right, run mqadmin joinCluster."},
     [CHECK_NO_CATALOGUE] = {"noCatalogue",
         "The group shares no users or settings with the others: {cause}",
         "Until that is corrected, repeat each change that the group has missed: docs/operate/cluster.md."},

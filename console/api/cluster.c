@@ -36,6 +36,7 @@ static void write_replica(struct jw *w, const struct replica *r)
     put_whole(w, "answeredAt", figure_time(r->poll ? r->poll->answered_ms : 0));
     jw_put_bool(w, "inStep", r->in_step);
     put_text(w, "version", r->says->version);
+    put_text(w, FIELD_CLUSTER_ID, r->says->cluster_id);
     put_whole(w, "startedAt", r->says->started_ms);
     put_log(w, r);
     put_whole(w, "behind", r->behind);

@@ -1163,6 +1163,7 @@ components:
         inStep: {type: boolean}
         joined: {type: boolean, nullable: true}
         version: {type: string, nullable: true}
+        clusterId: {type: string, nullable: true}
         startedAt: {type: integer, nullable: true}
         term: {type: integer, nullable: true}
         ledgerBeginIndex: {type: integer, nullable: true}

@@ -231,6 +231,7 @@ static void hear_runtime(struct node *n, const struct json *answer)
                               .damaged_ms = figure_in(table, "archiveDamageTime")};
     (void)str_copy(json_get_str(table, "archiveLargestTopics"), n->archive.largest_topics,
                    sizeof n->archive.largest_topics);
+    (void)str_copy(json_get_str(table, FIELD_CLUSTER_ID), n->cluster_id, sizeof n->cluster_id);
     struct str version = json_get_str(table, "ledgermqVersion");
     (void)str_copy(version.len > 0 ? version : json_get_str(table, "brokerVersionDesc"), n->version,
                    sizeof n->version);

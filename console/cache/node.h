@@ -6,6 +6,7 @@
 #define CONSOLE_MIRROR_NODE_H
 
 #include "common/auth/exposure.h"
+#include "common/protocol/cluster_id.h"
 #include "common/runtime/metrics.h"
 #include "console/cache/poll.h"
 #include "console/cache/terms.h"
@@ -59,6 +60,7 @@ struct node {
     struct node_log log;
     struct node_archive archive;
     char version[32];
+    char cluster_id[CLUSTER_ID_DIGITS + 1];
     bool is_exposed[EXPOSURES], tls_files_are_refused, audit_is_failing;
     bool unread_holds_log, retention_is_blocked, catch_up_is_blocked;
     bool groups_differ;

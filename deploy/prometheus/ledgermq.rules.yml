@@ -475,6 +475,28 @@ groups:
           description_zh: 'mqadmin doctor 会说明它是缺席、落后还是拒绝同步，以及原因。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
 
+      - alert: Stranger
+        expr: 'max by (cluster, member, address) (ledgermq_catalogue_strangers)'
+        for: 0s
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.member }} at {{ $labels.address }} is in the routes, and is a stranger to another group there'
+          description: 'mqadmin doctor says why. Stop the stranger, correct its namesrvAddr, or run mqadmin joinCluster.'
+          summary_zh: '位于 {{ $labels.address }} 的 {{ $labels.member }} 在路由中，但与其中另一个组不属于同一集群'
+          description_zh: 'mqadmin doctor 会说明原因。请停止外来的组、更正它的 namesrvAddr，或运行 mqadmin joinCluster。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
+
+      - alert: StrangerRefused
+        expr: 'max by (member, address, kind) (ledgermq_nameserver_strangers)'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.member }} at {{ $labels.address }} is kept out of the routes'
+          description: 'It is of another cluster, a drill or a clone. Stop it, or correct its namesrvAddr.'
+          summary_zh: '位于 {{ $labels.address }} 的 {{ $labels.member }} 被拒绝加入路由'
+          description_zh: '它属于另一个集群，或是演练或克隆。请停止它，或更正它的 namesrvAddr。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
+
       - alert: GroupsDiffer
         expr: 'max by (cluster, object, setting) (ledgermq_catalogue_differences) > 0'
         for: 15m

@@ -131,6 +131,20 @@ def cluster_alerts(at):
          "mqadmin doctor says whether it is absent, behind or refusing, and why."),
         ("{{ $labels.member }} 收不到所在集群的变更", "mqadmin doctor 会说明它是缺席、落后还是拒绝同步，以及原因。"))
     yield Alert(
+        "Stranger", "critical", "0s", "/doctor",
+        "max by (cluster, member, address) (ledgermq_catalogue_strangers)",
+        ("{{ $labels.member }} at {{ $labels.address }} is in the routes, and is a stranger to another group there",
+         "mqadmin doctor says why. Stop the stranger, correct its namesrvAddr, or run mqadmin joinCluster."),
+        ("位于 {{ $labels.address }} 的 {{ $labels.member }} 在路由中，但与其中另一个组不属于同一集群",
+         "mqadmin doctor 会说明原因。请停止外来的组、更正它的 namesrvAddr，或运行 mqadmin joinCluster。"))
+    yield Alert(
+        "StrangerRefused", "warning", "1m", "/doctor",
+        "max by (member, address, kind) (ledgermq_nameserver_strangers)",
+        ("{{ $labels.member }} at {{ $labels.address }} is kept out of the routes",
+         "It is of another cluster, a drill or a clone. Stop it, or correct its namesrvAddr."),
+        ("位于 {{ $labels.address }} 的 {{ $labels.member }} 被拒绝加入路由",
+         "它属于另一个集群，或是演练或克隆。请停止它，或更正它的 namesrvAddr。"))
+    yield Alert(
         "GroupsDiffer", "warning", "15m", "/doctor",
         "max by (cluster, object, setting) (ledgermq_catalogue_differences) > 0",
         ("The broker groups differ in {{ $labels.object }}, setting {{ $labels.setting }}",

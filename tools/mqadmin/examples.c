@@ -32,6 +32,7 @@ static const char *const examples[] = {
     "doctor --backupHours 7d",
     "supportBundle -o support.json",
     "equalizeGroups --from broker-a",
+    "joinCluster -b 192.0.2.30:10911",
     "getBrokerConfig -b mq1:10911",
     "getNamesrvConfig -n mq1:9876",
     "updateBrokerConfig -c DefaultCluster -k fileReservedTime -v 7d",

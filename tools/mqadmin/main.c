@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/version.h"
 #include "tools/mqadmin/candidates.h"
+#include "tools/mqadmin/cli/cluster_guard.h"
 #include "tools/mqadmin/cli/connection.h"
 #include "tools/mqadmin/first_ping.h"
 #include "tools/mqadmin/help.h"
@@ -29,6 +30,7 @@
     X(cluster_verbs) \
     X(doctor_verbs) \
     X(equalize_verbs) \
+    X(join_verbs) \
     X(settings_verbs) \
     X(namesrv_verbs) \
     X(topic_verbs) \
@@ -81,6 +83,8 @@ static int run_once(struct admin *a)
     int rc = first_ping(a, &err);
     if (rc == 0 && a->verb->flags & VERB_ONE_CLUSTER && !admin_has(a, 'b'))
         rc = connection_choose_cluster(a, &err);
+    if (rc == 0)
+        rc = cluster_guard_check(a, &err);
     if (rc == 0)
         rc = whole_run(a, &err);
     fflush(stdout);

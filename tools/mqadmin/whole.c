@@ -9,16 +9,8 @@
 #include "tools/mqadmin/cli/dry_run.h"
 #include "tools/mqadmin/cli/following.h"
 
-/* -c is a count for some verbs, and -b a time. NULL: the option is not given, or its long name begins otherwise. */
-static const char *value_if(const struct admin *a, char letter, const char *name)
-{
-    for (const struct admin_option *o = a->verb->options; o->letter; o++)
-        if (o->letter == letter && str_starts(str_of(o->name), name))
-            return admin_value(a, letter);
-    return NULL;
-}
-
-static bool reaches_absent(struct admin *a, const char *cluster, const char *topic)
+/* `unconfirmed` gets the name of a running group that would share the change if it could not be a drill. */
+static bool reaches_absent(struct admin *a, const char *cluster, const char *topic, char *unconfirmed)
 {
     struct route *running;
     struct err ignored;
@@ -29,26 +21,29 @@ static bool reaches_absent(struct admin *a, const char *cluster, const char *top
         members_load(admin_site(a), running, str_of(cluster),
                      a->verb->flags & VERB_SHARES ? MEMBERS_FOR_SETTINGS : MEMBERS_FOR_ACCOUNTS);
     bool reaches = members_include_absent(&members, admin_site(a), cluster, topic);
+    memcpy(unconfirmed, members.unconfirmed, sizeof members.unconfirmed);
     members_release(&members);
     free(running);
     return reaches;
 }
 
-static bool lacks_group(struct admin *a, struct err *which)
+static bool lacks_group(struct admin *a, struct err *which, char *unconfirmed)
 {
-    if (!(a->verb->flags & (VERB_OF_CLUSTER | VERB_OF_TOPIC)) || value_if(a, 'b', "broker"))
+    if (!(a->verb->flags & (VERB_OF_CLUSTER | VERB_OF_TOPIC)) || admin_value_named(a, 'b', "broker"))
         return false;
     const char *topic = a->verb->flags & VERB_OF_TOPIC ? admin_value(a, 't') : NULL;
-    const char *cluster = value_if(a, 'c', "cluster");
-    return absent_check(admin_site(a), cluster, topic, which) != 0 && !reaches_absent(a, cluster, topic);
+    const char *cluster = admin_value_named(a, 'c', "cluster");
+    return absent_check(admin_site(a), cluster, topic, which) != 0 &&
+           !reaches_absent(a, cluster, topic, unconfirmed);
 }
 
 int whole_run(struct admin *a, struct err *err)
 {
     struct err which;
-    if (!lacks_group(a, &which))
+    char unconfirmed[ROUTE_NAME_MAX] = "";
+    if (!lacks_group(a, &which, unconfirmed))
         return dry_run_or_run(a, err);
-    if (a->verb->flags & VERB_PLANS)
+    if (a->verb->flags & VERB_PLANS && !unconfirmed[0])
         return err_set(err, ERR_IO, "nothing was changed, %s; " GROUP_DOWN_CURE, which.text);
     int rc = dry_run_or_run(a, err);
     if (rc == ERR_INVALID)
@@ -56,5 +51,11 @@ int whole_run(struct admin *a, struct err *err)
     fflush(stdout);
     if (rc != 0)
         escape_fprintf(stderr, "mqadmin: %s: %s\n", a->verb->name, err->text);
+    if (unconfirmed[0])
+        escape_fprintf(
+            stderr,
+            "mqadmin: %s was restored or moved, and may be a drill, so its changes stay its own. When the "
+            "other groups are back, equalizeGroups --from %s spreads them.\n",
+            unconfirmed, unconfirmed);
     return err_set(err, ERR_IO, "incomplete, %s; " GROUP_DOWN_CURE, which.text);
 }

@@ -196,6 +196,7 @@ function members({brokers}) {
             ...ifAny([named('zone'), column('lagMillis', {number: duration}), column('lagBytes', {number: bytes})]),
             named('address'),
             column('version', {minor: true}),
+            ...ifAny([column('clusterId', {minor: true})]),
             column('startedAt', {minor: true, cell: row => row.startedAt && moment(row.startedAt)}),
             ...['ledgerBeginIndex', 'appliedIndex', 'committedIndex', 'ledgerEndIndex'].map(index),
             column('logBytes', {number: bytes}),

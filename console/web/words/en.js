@@ -467,6 +467,7 @@ export default {
     'column.address': 'Address',
     'column.language': 'Language',
     'column.version': 'Version',
+    'column.clusterId': 'Cluster id',
     'column.subscription': 'Subscription',
     'column.queuesHeld': 'Queues held',
     'column.lastPullAt': 'Last pull',
@@ -1187,6 +1188,22 @@ export default {
     'fix.memberBehind': 'Make sure that it reaches the nameservers and the other groups, and that its disk has room.',
     'seen.memberRefuses': 'The exchange of settings between {group} and this group has failed for {seconds} s: {cause}',
     'fix.memberRefuses': 'Give all groups the same cluster key and the same access control.',
+    'seen.stranger': 'The group is in the routes, but {group} exchanges nothing with it: {cause}',
+    'fix.stranger':
+        'Stop it, or correct its namesrvAddr. If it is meant to be a member, run mqadmin joinCluster -b {address}.',
+    'seen.strangerRefused':
+        'The broker belongs to another cluster of this name, with the id {id}. The nameservers keep it out of the '
+        + 'routes.',
+    'fix.strangerRefused':
+        'Stop it, or correct its namesrvAddr. If it is meant to be a member, run mqadmin joinCluster -b {address}.',
+    'seen.secondCopy':
+        'The broker has the name of another group, as a drill or a clone has. The nameservers keep it out of the '
+        + 'routes.',
+    'fix.secondCopy':
+        'Stop it, or give it other nameservers or another brokerName. If it is to replace that group, stop the '
+        + 'group and restart this broker.',
+    'seen.clusterIdDiffers': "The setting clusterId is {setting}, but the group's log has {id}, which counts.",
+    'fix.clusterIdDiffers': 'Set clusterId to {id}. If the setting is right, run mqadmin joinCluster.',
     'seen.noCatalogue': 'The group shares no users or settings with the others: {cause}',
     'fix.noCatalogue':
         'Until that is corrected, repeat each change that the group has missed: docs/operate/cluster.md.',

@@ -53,6 +53,8 @@ CASES = {
     "MemberNotCurrent": ({'ledgermq_catalogue_member_lag_seconds{member="b",state="absent"}': "_x20 0+60x19 stale",
                           'ledgermq_catalogue_member_lag_seconds{member="a",state="current"}': "0+0x50",
                           'ledgermq_catalogue_member_lag_seconds{member="c",state="retired"}': "0+60x50"}, 25, 40),
+    "Stranger": ({"ledgermq_catalogue_strangers": "_x20 1+0x19 stale"}, 20, 40),
+    "StrangerRefused": ({"ledgermq_nameserver_strangers": "_x20 1+0x19 stale"}, 21, 40),
     "GroupsDiffer": ({"ledgermq_catalogue_differences": fault(0, 1)}, 35, 40),
     "NameserverSilent": ({"ledgermq_nameservers_silent": "_x20 1+0x19 stale"}, 25, 40),
     "RoutesMissing": ({'ledgermq_nameserver_topics{instance="a"}': fault(9, 8),

@@ -42,8 +42,7 @@ void connection_close(struct admin *a)
 
 /* ---- addresses on the command line ---- */
 
-/* Returns the value of the next option from *at on that is a broker's address, or NULL. Some may be names too. */
-static const char *next_broker_address(const struct admin *a, uint32_t *at)
+const char *connection_next_broker(const struct admin *a, uint32_t *at)
 {
     static const char *const names[] = {"brokerAddr", "broker", "fromBroker", "toBroker",
                                         "controllerAddress"};
@@ -59,7 +58,7 @@ static const char *next_broker_address(const struct admin *a, uint32_t *at)
 
 static bool names_broker(const struct admin *a)
 {
-    return next_broker_address(a, &(uint32_t){0});
+    return connection_next_broker(a, &(uint32_t){0});
 }
 
 /* Returns NULL if the nameservers cannot be asked. The caller frees the result. */
@@ -88,9 +87,9 @@ static const char *find_unlisted_broker(const struct admin *a)
 {
     struct route *brokers = names_broker(a) ? load_brokers(*a) : NULL;
     uint32_t at = 0;
-    const char *address = next_broker_address(a, &at);
+    const char *address = connection_next_broker(a, &at);
     while (address && is_listed(brokers, address))
-        address = next_broker_address(a, &at);
+        address = connection_next_broker(a, &at);
     free(brokers);
     return address;
 }
@@ -121,6 +120,7 @@ static void fill_from(const struct profile *p, struct admin *a)
         a->key_file = p->key_file;
     if (!a->tls_file && p->tls_file[0])
         a->tls_file = p->tls_file;
+    a->cluster_id = cluster_id_parse(str_of(p->cluster_id));
 }
 
 static bool is_set(const char *variable)

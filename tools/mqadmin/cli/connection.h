@@ -15,6 +15,8 @@ int connection_choose(struct admin *a, struct err *err) MUSTCHECK;
 int connection_open(struct admin *a, struct err *err) MUSTCHECK;
 /* Frees what a successful connection_open has made. */
 void connection_close(struct admin *a);
+/* Returns the value of the next option from *at on that is a broker's address, or NULL. Some may be names too. */
+const char *connection_next_broker(const struct admin *a, uint32_t *at);
 /* Checks the cluster that -c names. Without -c, it sets -c to the only cluster, and fails if there are several. */
 int connection_choose_cluster(struct admin *a, struct err *err) MUSTCHECK;
 

@@ -20,12 +20,14 @@
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 struct settings {
-    char *namesrv, *key_file, *tls_file;
+    char *namesrv, *key_file, *tls_file, *cluster_id;
 };
 
-static const struct conf_row rows[] = {CONF_WORDS_ROW("namesrvAddr", namesrv, NULL, "the nameservers"),
-                                       CONF_WORDS_ROW("keyFile", key_file, NULL, "a key file"),
-                                       CONF_WORDS_ROW("tlsFile", tls_file, NULL, "a tls.properties")};
+static const struct conf_row rows[] = {
+    CONF_WORDS_ROW("namesrvAddr", namesrv, NULL, "the nameservers"),
+    CONF_WORDS_ROW("keyFile", key_file, NULL, "a key file"),
+    CONF_WORDS_ROW("tlsFile", tls_file, NULL, "a tls.properties"),
+    CONF_WORDS_ROW(FIELD_CLUSTER_ID, cluster_id, NULL, "the cluster's id")};
 #define ROW_COUNT (sizeof rows / sizeof rows[0])
 
 /* ---- paths ---- */
@@ -142,12 +144,25 @@ static int resolve(const char *folder, const char *given, char path[PATH_MAX], s
     return given[0] == '/' ? join(path, given, "", "", err) : join(path, folder, "/", given, err);
 }
 
+/* An empty value is refused too, or a script with an unset variable would write a profile that guards nothing. */
+int profile_set_cluster_id(struct profile *p, const char *text, struct err *err)
+{
+    uint64_t id = cluster_id_parse(str_of(text));
+    if (text && id == 0)
+        return err_set(err, ERR_INVALID,
+                       "clusterId: \"%.80s\" must be %u hexadecimal digits, as clusterList shows them", text,
+                       CLUSTER_ID_DIGITS);
+    memcpy(p->cluster_id, cluster_id_text(id).text, sizeof p->cluster_id);
+    return 0;
+}
+
 static int take_settings(const struct settings *s, struct profile *p, struct err *err)
 {
     if (!s->namesrv || !s->namesrv[0])
         return err_set(err, ERR_INVALID, "namesrvAddr is missing");
     int rc = namesrv_list_check(s->namesrv, err);
     rc = rc != 0 ? rc : join(p->namesrv, s->namesrv, "", "", err);
+    rc = rc != 0 ? rc : profile_set_cluster_id(p, s->cluster_id, err);
     rc = rc != 0 ? rc : resolve(p->folder, s->key_file, p->key_file, err);
     return rc != 0 ? rc : resolve(p->folder, s->tls_file, p->tls_file, err);
 }
@@ -191,7 +206,7 @@ static int write_file(const char *path, struct buf *text, struct err *err)
 
 int profile_write(const struct profile *p, struct err *err)
 {
-    const char *values[ROW_COUNT] = {p->namesrv, p->key_file, p->tls_file};
+    const char *values[ROW_COUNT] = {p->namesrv, p->key_file, p->tls_file, p->cluster_id};
     struct settings s = {0};
     struct conf conf;
     conf_init(&conf, rows, ROW_COUNT, &s);

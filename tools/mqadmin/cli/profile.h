@@ -1,6 +1,7 @@
 /*
  * profile.h - profiles on disk. A profile is a folder with a profile.conf, which names a cluster's nameservers, a key
- * file and a TLS file. A profile's name is that of a folder under the user's configuration, or a path with a slash.
+ * file, a TLS file and the cluster's id.
+ * A profile's name is that of a folder under the user's configuration, or a path with a slash.
  */
 #ifndef TOOLS_MQADMIN_PROFILE_H
 #define TOOLS_MQADMIN_PROFILE_H
@@ -8,6 +9,7 @@
 #include <limits.h>
 
 #include "admin/share.h"
+#include "common/protocol/cluster_id.h"
 
 #define PROFILE_VARIABLE "LEDGERMQ_PROFILE"
 #define PROFILE_NONE     "none" /* No profile has this name, and choosing it turns profiles off. */
@@ -16,6 +18,7 @@
 struct profile {
     char name[PATH_MAX], folder[PATH_MAX], file[PATH_MAX];
     char namesrv[PATH_MAX], key_file[PATH_MAX], tls_file[PATH_MAX];
+    char cluster_id[CLUSTER_ID_DIGITS + 1];
 };
 
 /* Fills in the name, folder and file, which need not exist, and clears the rest. */
@@ -24,6 +27,8 @@ int profile_locate(const char *name, struct profile *out, struct err *err) MUSTC
 int profile_find(const char *name, struct profile *out, struct err *err) MUSTCHECK;
 /* Finds and reads a profile. Relative paths in it are joined to its folder. */
 int profile_read(const char *name, struct profile *out, struct err *err) MUSTCHECK;
+/* Sets the cluster's id. `text` may be NULL. */
+int profile_set_cluster_id(struct profile *p, const char *text, struct err *err) MUSTCHECK;
 /* Writes the file of a located profile, and makes its folder. */
 int profile_write(const struct profile *p, struct err *err) MUSTCHECK;
 /* Returns the sorted names of the user's profiles. The caller clears them. */

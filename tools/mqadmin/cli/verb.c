@@ -274,3 +274,11 @@ bool admin_next_item(const char **list, const char *between, struct str *item)
     *list += item->len;
     return item->len > 0;
 }
+
+const char *admin_value_named(const struct admin *a, char letter, const char *name)
+{
+    for (const struct admin_option *o = a->verb->options; o->letter; o++)
+        if (o->letter == letter && str_starts(str_of(o->name), name))
+            return admin_value(a, letter);
+    return NULL;
+}

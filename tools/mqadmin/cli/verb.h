@@ -43,6 +43,7 @@ enum verb_flags {
     VERB_SHARES_ACCOUNTS = 64, /* the same for users and roles */
     VERB_ONE_CLUSTER = 128,    /* Without -b and -c, -c becomes the only cluster: connection.h. */
     VERB_LOCAL = 256,          /* It asks no server, so no profile or variable applies. */
+    VERB_JOINS = 512,          /* It is meant for a group of another cluster: cluster_guard.h. */
 };
 
 /* One call of a verb. */
@@ -54,6 +55,7 @@ struct admin {
     struct namesrv_list *namesrv_list; /* or NULL; first_ping.h takes `namesrv` from it */
     uint32_t namesrv_edition;
     const char *key_file, *tls_file, *profile; /* or NULL */
+    uint64_t cluster_id;                       /* of the profile, or 0 */
     char only_cluster[ROUTE_NAME_MAX];
     struct credentials *credentials;
     bool json, dry_run, help;
@@ -91,6 +93,8 @@ int admin_read_options(struct admin *a, char **words, struct err *err) MUSTCHECK
 /* Value of an option or NULL. */
 const char *admin_value(const struct admin *a, char letter);
 bool admin_has(const struct admin *a, char letter);
+/* -c is a count for some verbs, and -b a time. NULL: the option is not given, or its long name begins otherwise. */
+const char *admin_value_named(const struct admin *a, char letter, const char *name);
 /* Gives one of the verb's options a value, which is lent. */
 void admin_set(struct admin *a, char letter, const char *value);
 /* A whole number; absent: def. ERR_INVALID names the option. */

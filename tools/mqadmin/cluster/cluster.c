@@ -4,6 +4,7 @@
 #include "admin/absent.h"
 #include "common/auth/exposure.h"
 #include "common/base/clock.h"
+#include "common/protocol/cluster_id.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/report.h"
 
@@ -34,6 +35,7 @@ static const struct column rate_columns[] = {{"#Cluster Name", "cluster", -22},
                                              {"#Hour", NULL, -12},
                                              {"#SPACE", NULL, -8},
                                              {"#ACTIVATED", NULL, 10},
+                                             {"#Cluster Id", FIELD_CLUSTER_ID, 0},
                                              {0}};
 
 static void report_rates(struct admin *a, const struct json *t)
@@ -52,6 +54,7 @@ static void report_rates(struct admin *a, const struct json *t)
     report_double(a, earliest_ms > 0 ? ((double)clock_wall_ms() - earliest_ms) / HOUR_MS : 0);
     report_fmt(a, "%.4f", admin_double(t, "commitLogDiskRatio"));
     report_bool(a, json_get_bool(t, "brokerActive", false));
+    report_str(a, json_get_str(t, FIELD_CLUSTER_ID));
 }
 
 static const struct column total_columns[] = {{"#Cluster Name", "cluster", -16},

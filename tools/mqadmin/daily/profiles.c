@@ -50,7 +50,8 @@ static int describe_profile(struct admin *a, struct err *err)
     const char *const lines[][3] = {{"File:         ", "file", p.file},
                                     {"Nameservers:  ", "namesrvAddr", p.namesrv},
                                     {"Key file:     ", "keyFile", p.key_file},
-                                    {"TLS file:     ", "tlsFile", p.tls_file}};
+                                    {"TLS file:     ", "tlsFile", p.tls_file},
+                                    {"Cluster id:   ", FIELD_CLUSTER_ID, p.cluster_id}};
     for (size_t i = 0; rc == 0 && i < sizeof lines / sizeof lines[0]; i++) {
         report_field(a, lines[i][2][0] ? lines[i][0] : NULL, lines[i][1]);
         report_text(a, lines[i][2]);
@@ -89,7 +90,8 @@ static int take_options(const struct admin *a, struct profile *p, struct err *er
     if (!str_copy(str_of(a->namesrv_text), p->namesrv, sizeof p->namesrv) || !p->namesrv[0])
         return err_set(err, ERR_INVALID, "give the profile's nameservers with -n host:port");
     struct credentials *credentials = NULL;
-    int rc = make_absolute(a->key_file, p->key_file, err);
+    int rc = profile_set_cluster_id(p, admin_value(a, 'i'), err);
+    rc = rc != 0 ? rc : make_absolute(a->key_file, p->key_file, err);
     rc = rc != 0 ? rc : make_absolute(a->tls_file, p->tls_file, err);
     rc = rc != 0 ? rc : login_open_for_tool("mqadmin", p->key_file, p->tls_file, &credentials, err);
     credentials_free(credentials);
@@ -109,11 +111,12 @@ static int create_profile(struct admin *a, struct err *err)
     return rc;
 }
 
-static const struct admin_verb create_verb = {"profileCreate",
-                                              "Save -n, --accessKeyFile and --tlsConfigFile under a name",
-                                              create_profile,
-                                              PROFILE_CHANGES,
-                                              {PROFILE_OPTION}};
+static const struct admin_verb create_verb = {
+    "profileCreate",
+    "Save -n, --accessKeyFile and --tlsConfigFile under a name",
+    create_profile,
+    PROFILE_CHANGES,
+    {PROFILE_OPTION, {'i', "clusterId", OPT_VALUE, "the profile refuses to change any other cluster"}}};
 
 static int use_profile(struct admin *a, struct err *err)
 {

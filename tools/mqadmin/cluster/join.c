@@ -1,0 +1,214 @@
+/* join.c - the command joinCluster: shows what a stranger would bring into a cluster, and makes it a member. */
+#include <stdlib.h>
+
+#include "admin/catalogue_status.h"
+#include "admin/cluster_ids.h"
+#include "admin/listing.h"
+#include "admin/plans/member_index.h"
+#include "common/base/mem.h"
+#include "common/protocol/internal_names.h"
+#include "tools/mqadmin/cli/ask.h"
+#include "tools/mqadmin/cli/report.h"
+
+struct join {
+    struct route *target;  /* It has one group, which is known by its address. */
+    struct route *cluster; /* the running groups of its cluster's name */
+    char name[ROUTE_NAME_MAX];
+    uint64_t own_id, id;
+    bool is_excluded; /* The members take it for a stranger, although it may have their id. */
+};
+
+static int ask_target(struct admin *a, struct join *j, struct err *err)
+{
+    struct json_doc *doc;
+    char cluster[ROUTE_NAME_MAX];
+    int rc = catalogue_status_load(admin_site(a), j->target->brokers, true, &doc, err);
+    if (rc != 0 && rc != ERR_UNSUPPORTED)
+        return rc;
+    const struct json *status = doc ? json_root(doc) : NULL;
+    j->own_id = cluster_id_parse(json_get_str(status, FIELD_CLUSTER_ID));
+    j->is_excluded = json_get_bool(status, "excluded", false);
+    bool is_named = str_copy(json_get_str(status, "name"), j->name, sizeof j->name) && j->name[0] &&
+                    str_copy(json_get_str(status, "cluster"), cluster, sizeof cluster);
+    json_free(doc);
+    if (!is_named)
+        return err_set(err, ERR_UNSUPPORTED, "%s must run LedgerMQ 0.8.0 or later", admin_value(a, 'b'));
+    return admin_cluster_named(a, cluster, &j->cluster, err);
+}
+
+/* Returns 0 if the group of this name in the routes is the target itself. */
+static int check_name(struct admin *a, const struct join *j, const struct route_broker *listed,
+                      struct err *err)
+{
+    if (route_has_address(listed, str_of(admin_value(a, 'b'))))
+        return 0;
+    return err_set(err, ERR_EXISTS,
+                   "the routes have another group named %s, or this one at another address than %s", j->name,
+                   admin_value(a, 'b'));
+}
+
+/* With several strangers in the routes, only the operator knows which cluster is meant. */
+static int find_id(struct admin *a, struct join *j, struct err *err)
+{
+    uint64_t wanted = admin_has(a, 'i') ? cluster_id_parse(str_of(admin_value(a, 'i'))) : a->cluster_id;
+    if (admin_has(a, 'i') && wanted == 0)
+        return err_set(err, ERR_INVALID, "--clusterId must be %u hexadecimal digits", CLUSTER_ID_DIGITS);
+    if (a->cluster_id != 0 && wanted != a->cluster_id)
+        return err_set(err, ERR_INVALID, "the profile is for cluster %s",
+                       cluster_id_text(a->cluster_id).text);
+    struct route *c = j->cluster;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < c->broker_count; i++) {
+        uint64_t id = 0;
+        int rc = strcmp(c->brokers[i].name, j->name) == 0
+                     ? check_name(a, j, &c->brokers[i], err)
+                     : cluster_id_ask(admin_site(a), &c->brokers[i], &id, err);
+        if (rc != 0)
+            return rc;
+        if (id == 0 || (wanted != 0 && id != wanted))
+            continue;
+        if (j->id != 0 && id != j->id)
+            return err_set(err, ERR_INVALID,
+                           "the routes have groups of %s and of %s: choose with --clusterId",
+                           cluster_id_text(j->id).text, cluster_id_text(id).text);
+        j->id = id;
+        c->brokers[kept++] = c->brokers[i];
+    }
+    c->broker_count = kept;
+    return kept > 0 ? 0
+                    : err_set(err, ERR_NOT_FOUND, "no other running group of this cluster's name has %s%s",
+                              wanted != 0 ? "the id " : "an id", cluster_id_text(wanted).text);
+}
+
+/* ---- the plan ---- */
+
+struct kind {
+    const char *prefix, *table;
+    int32_t code;
+    const char *if_shared, *if_new;
+};
+
+static bool is_internal(const struct join *j, const struct kind *kind, struct str name)
+{
+    struct own_topics own = {.cluster = str_of(j->cluster->brokers[0].cluster), .broker = str_of(j->name)};
+    return kind->code == GET_ALL_TOPIC_CONFIG ? internal_topic(name, &own) != NULL
+                                              : internal_group(name) != NULL;
+}
+
+static void show_row(struct admin *a, const char *effect, const char *prefix, struct str name,
+                     const char *remark)
+{
+    report_text(a, effect);
+    report_fmt(a, "%s%.*s", prefix, (int)name.len, name.p);
+    report_text(a, remark);
+}
+
+static int show_kind(struct admin *a, const struct join *j, const struct kind *kind, struct err *err)
+{
+    uint32_t count = j->cluster->broker_count;
+    struct json_doc *own = NULL, **theirs = mem_new(count, sizeof(struct json_doc *));
+    struct member_index *indexes = mem_new(count, sizeof *indexes);
+    int rc = listing_of_group(admin_site(a), j->target->brokers, kind->code, &own, err);
+    for (uint32_t i = 0; i < count && rc == 0; i++) {
+        rc = listing_of_group(admin_site(a), &j->cluster->brokers[i], kind->code, &theirs[i], err);
+        if (rc == 0)
+            indexes[i] = member_index_of(site_first(theirs[i], kind->table));
+    }
+    for (const struct json *n = site_first(own, kind->table); n && rc == 0; n = n->next) {
+        char *name = mem_copy(n->key.p, n->key.len);
+        bool is_shared = false;
+        for (uint32_t i = 0; i < count; i++)
+            is_shared |= member_index_get(&indexes[i], name) != NULL;
+        free(name);
+        if (!is_internal(j, kind, n->key))
+            show_row(a, is_shared ? "MERGES" : "adds", kind->prefix, n->key,
+                     is_shared ? kind->if_shared : kind->if_new);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        free(indexes[i].sorted);
+        json_free(theirs[i]);
+    }
+    json_free(own);
+    free(indexes);
+    free(theirs);
+    return rc;
+}
+
+static int show_users(struct admin *a, const struct join *j, struct err *err)
+{
+    struct remoting_out q;
+    struct json_doc *doc;
+    remoting_request(&q, REMOTING_JSON, AUTH_LIST_USER, 0, false);
+    int rc = admin_group_json(a, j->target->brokers, &q, &doc, err);
+    for (const struct json *user = doc ? json_root(doc)->first : NULL; user; user = user->next)
+        show_row(a, "keeps", "User:", json_get_str(user, "username"),
+                 "on this group, unless the cluster has revoked it or has another password");
+    json_free(doc);
+    return rc;
+}
+
+static int show_plan(struct admin *a, const struct join *j, struct err *err)
+{
+    static const struct column columns[] = {
+        {"#Effect", "effect", -8}, {"#Object", "object", -24}, {"#Remark", "remark", 0}, {0}};
+    static const struct kind kinds[] = {
+        {OBJECT_TOPIC, "topicConfigTable", GET_ALL_TOPIC_CONFIG,
+         "the cluster's clients use its queues and read its messages, and keys may move", ""},
+        {OBJECT_GROUP, "subscriptionGroupTable", GET_ALL_SUBSCRIPTIONGROUP_CONFIG,
+         "the cluster's settings may replace its own", "on this group"}};
+    report_field(a, "Broker group:  ", "brokerName");
+    report_text(a, j->name);
+    report_field(a, "Its cluster:   ", "before");
+    report_text(a, cluster_id_text(j->own_id).text);
+    report_field(a, "Joins:         ", "after");
+    report_text(a, cluster_id_text(j->id).text);
+    report_table(a, "changes", columns);
+    int rc = 0;
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds && rc == 0; i++)
+        rc = show_kind(a, j, &kinds[i], err);
+    return rc != 0 ? rc : show_users(a, j, err);
+}
+
+static int apply(struct admin *a, const struct join *j, struct err *err)
+{
+    struct cluster_id_text id = cluster_id_text(j->id);
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, CLUSTER_JOIN, 0, false);
+    remoting_put_str(&q, FIELD_CLUSTER_ID, str_of(id.text));
+    int rc = admin_tell_group(a, j->target->brokers, &q, STR(""), err);
+    if (rc == 0)
+        report_note(a, "Done. mqadmin doctor shows where the groups differ now.\n");
+    return rc;
+}
+
+static int join_cluster(struct admin *a, struct err *err)
+{
+    struct join j = {0};
+    int rc = admin_targets(a, &j.target, err);
+    rc = rc != 0 ? rc : ask_target(a, &j, err);
+    rc = rc != 0 ? rc : find_id(a, &j, err);
+    if (rc == 0 && j.own_id == j.id && !j.is_excluded) {
+        report_note(a, "Nothing to do: %s is a member of %s.\n", j.name, cluster_id_text(j.id).text);
+    } else if (rc == 0) {
+        a->dry_run |= !admin_has(a, 'y');
+        rc = show_plan(a, &j, err);
+        if (rc == 0 && a->dry_run)
+            report_note(a, "Nothing was changed. To apply this plan, give --yes.\n");
+        else if (rc == 0)
+            rc = apply(a, &j, err);
+    }
+    free(j.target);
+    free(j.cluster);
+    return rc;
+}
+
+static const struct admin_verb join_cluster_verb = {
+    "joinCluster",
+    "Make a stranger, or a group that was removed, a member of the cluster at the nameservers",
+    join_cluster,
+    VERB_CHANGES | VERB_PLANS | VERB_NAMESRV | VERB_JOINS,
+    {{'b', "brokerAddr", OPT_REQUIRED, "a replica of the group that joins"},
+     {'i', "clusterId", OPT_VALUE, "the cluster's id, if the routes have groups of several"},
+     {'y', "yes", OPT_FLAG, "apply the plan; otherwise it is only shown"}}};
+
+const struct admin_subject join_verbs = {"Strangers", {&join_cluster_verb}};
