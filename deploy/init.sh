@@ -306,11 +306,12 @@ create_cluster()
     work=$(mktemp -d "${dir%/*}/.mqinit.XXXXXX")
     cd "$work"
 
-    local nameservers host number
+    local nameservers host number id
     printf -v nameservers '%s:9876;' "${hosts[@]}"
     run_mqtls --at "$settings_dir/tls" --client admin
+    id=clusterId=$(openssl rand -hex 8)
     mkdir settings
-    printf '%s\n' '# mqinit copies these settings into each new replica.' "brokerClusterName=$cluster" \
+    printf '%s\n' '# mqinit copies these settings into each new replica.' "brokerClusterName=$cluster" "$id" \
         "namesrvAddr=${nameservers%;}" flushDiskType=SYNC_FLUSH retainUnreadMessages=true >settings/cluster.conf
     for host in "${hosts[@]}"; do
         write_nameserver "$host"
@@ -319,7 +320,7 @@ create_cluster()
         write_group "$number" "${addresses[number]:-}"
     done
     copy_tls client-admin admin ../admin.key
-    printf '%s\n' "namesrvAddr=${nameservers%;}" keyFile=admin.key tlsFile=tls.properties >admin/profile.conf
+    printf '%s\n' "namesrvAddr=${nameservers%;}" keyFile=admin.key tlsFile=tls.properties "$id" >admin/profile.conf
     mv -T -- "$work" "$dir"
 
     printf "Created %q. Keep it secret, and away from the cluster's machines.\n" "$1"
