@@ -21,6 +21,7 @@
 
 #define CRC_MASK          0x7FFFFFFFu /* UtilAll.crc32 */
 #define VERSION_NODES_MAX 64u
+#define RETURN_MS         1000u /* Running brokers register within this time after a start. */
 /* A larger body leaves free memory behind, which is given back to the system. */
 #define TRIM_BYTES (1024u * 1024)
 
@@ -63,6 +64,7 @@ static int check_crc(const struct request *req)
 
 static int read_registration(const struct request *req, struct routes_registration *reg, struct err *err)
 {
+    const struct nameserver *ns = req->user;
     const struct remoting_cmd *cmd = req->cmd;
     int64_t timeout_ms = remoting_i64_or(cmd, "heartbeatTimeoutMillis", 0);
     *reg = (struct routes_registration){
@@ -84,6 +86,8 @@ static int read_registration(const struct request *req, struct routes_registrati
         .migrated = remoting_bool_or(cmd, "migrated", false),
         .cluster_id = cluster_id_parse(remoting_str(cmd, FIELD_CLUSTER_ID)),
         .was_accepted = remoting_bool_or(cmd, FIELD_WAS_ACCEPTED, false),
+        .was_refused = remoting_bool_or(cmd, FIELD_WAS_REFUSED, false),
+        .is_early = loop_now_ms(ns->loop) < ns->started_ms + RETURN_MS,
         .has_epoch = remoting_has(cmd, FIELD_GROUP_EPOCH),
         .epoch = remoting_i64_or(cmd, FIELD_GROUP_EPOCH, 0),
         .is_sole_voter = remoting_bool_or(cmd, FIELD_SOLE_VOTER, false),

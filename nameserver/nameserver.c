@@ -188,6 +188,7 @@ int nameserver_new(struct conf *conf, struct nameserver **out, struct err *err)
 
 void nameserver_run(struct nameserver *ns)
 {
+    ns->started_ms = loop_now_ms(ns->loop);
     LOG_INFO("nameserver started", "host=%s port=%u",
              ns->settings->listen_host ? ns->settings->listen_host : "*", nameserver_port(ns));
     loop_run(ns->loop);

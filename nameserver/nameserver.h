@@ -46,6 +46,7 @@ struct nameserver {
     struct http *http;           /* NULL without httpPort */
     struct timer scan;
     uint64_t scan_due_ms, slept_ms; /* see nameserver_now_ms */
+    uint64_t started_ms;
     bool stopping;
 };
 

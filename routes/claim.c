@@ -160,14 +160,20 @@ static int check_cluster(const struct routes *r, struct broker *b, const struct 
 {
     const struct member *was = b ? routes_member_by_addr(b, reg->addr) : NULL;
     bool has_led = was && was->conn_id == reg->conn_id && b->last_leader && b->cluster_id == 0;
-    uint64_t id = reg->cluster_id == 0 || reg->was_accepted || has_led ? 0 : find_cluster_id(r, reg);
-    if (id == 0 || id == reg->cluster_id)
+    if (reg->cluster_id == 0 || reg->was_accepted || has_led)
+        return 0;
+    uint64_t id = find_cluster_id(r, reg);
+    if (id == 0 && !reg->was_refused)
+        return reg->is_early
+                   ? err_set(err, ERR_AGAIN, "this nameserver has just started, and waits for its clusters")
+                   : 0;
+    if (id == reg->cluster_id)
         return 0;
     return err_set(
         err, ERR_FOREIGN,
-        "the cluster of this name has the id %s here, and this group has %s: correct its namesrvAddr, or run "
-        "mqadmin joinCluster; if that cluster is gone for good, restart this nameserver",
-        cluster_id_text(id).text, cluster_id_text(reg->cluster_id).text);
+        "the cluster of this name has another id than this group's %s: correct its namesrvAddr, or run "
+        "mqadmin joinCluster; if that cluster is gone for good, restart the nameservers and then this broker",
+        cluster_id_text(reg->cluster_id).text);
 }
 
 /* Returns the group's leader if it is alive, and another process than that of `reg`. A promotion may replace it. */
@@ -204,10 +210,13 @@ static int check_strangers(const struct routes *r, struct broker *b, const struc
                            uint64_t now_ms, enum routes_refusal *refusal, struct err *err)
 {
     const struct member *leader = living_leader(b, reg, now_ms);
-    *refusal = check_cluster(r, b, reg, err) != 0      ? ROUTES_OTHER_CLUSTER
-               : check_restored(leader, reg, err) != 0 ? ROUTES_RESTORED_COPY
-                                                       : ROUTES_NAME_TAKEN;
-    return *refusal != ROUTES_NAME_TAKEN ? ERR_FOREIGN : check_clone(leader, reg, err);
+    int rc = check_cluster(r, b, reg, err);
+    *refusal = ROUTES_OTHER_CLUSTER;
+    if (rc != 0)
+        return rc;
+    rc = check_restored(leader, reg, err);
+    *refusal = rc != 0 ? ROUTES_RESTORED_COPY : ROUTES_NAME_TAKEN;
+    return rc != 0 ? rc : check_clone(leader, reg, err);
 }
 
 static int check_limits(const struct routes *r, struct broker *b, const struct routes_registration *reg,

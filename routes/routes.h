@@ -90,6 +90,8 @@ struct routes_registration {
     uint64_t cluster_id; /* 0: it has none, or would take that of any cluster. */
     /* This nameserver, or an earlier one at its address, has had the group in its routes. */
     bool was_accepted;
+    bool was_refused; /* A nameserver has told this process that the cluster's name has another id. */
+    bool is_early; /* This nameserver is so new that groups which it has had before may still be to come. */
     bool has_epoch;
     int64_t epoch;      /* It grows with each restore of the group. */
     bool is_sole_voter; /* No other replica can have been elected in its place. */
@@ -122,7 +124,8 @@ bool routes_has_topics_of(const struct routes *r, struct str broker);
 bool routes_name_ok(struct str s);
 /* ERR_INVALID: a name or an address of `reg` cannot stand in a route. */
 int routes_check_names(const struct routes_registration *reg, struct err *err) MUSTCHECK;
-/* ERR_INVALID: a bad name. ERR_FOREIGN: see answer->refusal. ERR_LOST: an older term or connection, or
+/* ERR_INVALID: a bad name. ERR_FOREIGN: see answer->refusal. ERR_AGAIN: see reg->is_early.
+ * ERR_LOST: an older term or connection, or
  * one topic in place of a table. ERR_BUSY: a limit is reached. drop_missing: topics that are not in a new whole table
  * are forgotten. */
 int routes_register(struct routes *r, const struct routes_registration *reg, bool drop_missing,

@@ -210,7 +210,6 @@ static void on_answer(void *arg, int err, const struct remoting_cmd *cmd)
         hear(ns);
         ns->is_broker = namesrv_answer_is_brokers(cmd);
         standing_on_response(ns, cmd);
-        standing_record(ns);
     }
     struct dl_promotion promotion;
     if (err == 0 && !ns->r->leaving && promotion_text_read(remoting_str(cmd, "promotion"), &promotion))
@@ -227,6 +226,7 @@ static void on_answer(void *arg, int err, const struct remoting_cmd *cmd)
                        caller_address(ns->caller), cmd->code, (int)cmd->remark.len, cmd->remark.p);
     if (ns->registered)
         feed(ns, cmd);
+    standing_record(ns);
     if (err == 0 && ns->stale)
         ask(ns);
     else if (!ns->r->leaving)

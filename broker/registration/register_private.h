@@ -72,6 +72,7 @@ struct registrar {
     uint64_t asked_ms;         /* when all were asked last, and in which role */
     struct gate_role asked_role;
     bool is_copy;           /* A nameserver has shown that this group's original runs. */
+    uint64_t refused_id;    /* A nameserver has refused this cluster id as a stranger's; or 0. */
     uint64_t record_due_ms; /* No record of a nameserver is proposed earlier. */
 };
 

@@ -38,7 +38,9 @@ struct standing standing_now(const struct nameserver *ns)
     const struct cluster_identity *identity = state_identity(f->state);
     bool is_upgraded = identity->nameserver_count == 0 && !membership_is_empty(f) &&
                        (identity->id == 0 || membership_is_started(f));
-    return (struct standing){.cluster_id = identity_firm_id(f),
+    uint64_t id = identity_firm_id(f);
+    return (struct standing){.cluster_id = id,
+                             .was_refused = id != 0 && id == ns->r->refused_id,
                              .was_accepted = is_recorded(ns) || is_upgraded,
                              .is_sole_voter = is_sole_voter(f),
                              .is_copy = ns->r->is_copy};
@@ -47,7 +49,7 @@ struct standing standing_now(const struct nameserver *ns)
 bool standing_equal(struct standing a, struct standing b)
 {
     return a.cluster_id == b.cluster_id && a.was_accepted == b.was_accepted &&
-           a.is_sole_voter == b.is_sole_voter && a.is_copy == b.is_copy;
+           a.was_refused == b.was_refused && a.is_sole_voter == b.is_sole_voter && a.is_copy == b.is_copy;
 }
 
 void standing_put(struct nameserver *ns, struct remoting_out *out)
@@ -58,28 +60,47 @@ void standing_put(struct nameserver *ns, struct remoting_out *out)
         remoting_put_str(out, FIELD_CLUSTER_ID, str_of(ns->cluster_id.text));
     remoting_put_bool(out, FIELD_WAS_ACCEPTED, ns->standing.was_accepted);
     remoting_put_i64(out, FIELD_GROUP_EPOCH, (int64_t)dl_epoch_of(gate_role(ns->r->f->gate)->term));
+    if (ns->standing.was_refused)
+        remoting_put_bool(out, FIELD_WAS_REFUSED, true);
     if (ns->standing.is_sole_voter)
         remoting_put_bool(out, FIELD_SOLE_VOTER, true);
     if (ns->standing.is_copy)
         remoting_put_bool(out, FIELD_IS_COPY, true);
 }
 
-/* Otherwise a drill would take its original's name, and its clients, at the original's next restart. */
-void standing_on_response(struct nameserver *ns, const struct remoting_cmd *response)
+static bool is_proven_copy(struct nameserver *ns, const struct remoting_cmd *response)
 {
-    struct registrar *r = ns->r;
-    uint64_t now_ms = loop_now_ms(r->f->loop);
-    ns->sees_stranger = remoting_has(response, FIELD_STRANGER);
+    uint64_t now_ms = loop_now_ms(ns->r->f->loop);
     if (!remoting_has(response, FIELD_IS_COPY))
         ns->copy_since_ms = 0;
     else if (ns->copy_since_ms == 0)
         ns->copy_since_ms = now_ms;
-    if (r->is_copy || ns->copy_since_ms == 0 || now_ms < ns->copy_since_ms + COPY_PROVEN_MS)
-        return;
-    r->is_copy = true;
-    LOG_ERROR(
-        "this is a restored copy, and its original runs; it stays out of the routes until it is restarted",
-        "nameserver=%s", ns->address);
+    return ns->copy_since_ms != 0 && now_ms >= ns->copy_since_ms + COPY_PROVEN_MS;
+}
+
+/* The process remembers a refusal. Otherwise it would get in at the next restart of a nameserver, or of its original. */
+void standing_on_response(struct nameserver *ns, const struct remoting_cmd *response)
+{
+    struct registrar *r = ns->r;
+    ns->sees_stranger = remoting_has(response, FIELD_STRANGER);
+    if (ns->sees_stranger)
+        r->refused_id = ns->standing.cluster_id;
+    if (is_proven_copy(ns, response) && !r->is_copy) {
+        r->is_copy = true;
+        LOG_ERROR("this is a restored copy, and its original runs; it stays out of the routes until it is "
+                  "restarted",
+                  "nameserver=%s", ns->address);
+    }
+    if (r->group) {
+        r->group->refused_id = r->refused_id;
+        r->group->is_copy |= r->is_copy;
+    }
+}
+
+/* A replica that has just started registers before it has applied its log, and so without its id. */
+static bool has_accepted_leader(const struct nameserver *ns)
+{
+    return ns->registered && !ns->is_broker && !ns->asking && ns->told.serving;
 }
 
 /* A stranger that has slipped into one nameserver must not become the cluster that this nameserver defends. The first
@@ -88,7 +109,7 @@ void standing_record(struct nameserver *ns)
 {
     struct registrar *r = ns->r;
     const struct front *f = r->f;
-    if (r->for_group || r->leaving || !ns->registered || ns->is_broker || !gate_can_write(f->gate) ||
+    if (r->for_group || r->leaving || !has_accepted_leader(ns) || !gate_can_write(f->gate) ||
         state_level(f->state) < LEVEL_IDENTITY || is_recorded(ns) || loop_now_ms(f->loop) < r->record_due_ms)
         return;
     bool is_first = state_identity(f->state)->nameserver_count == 0;

@@ -12,7 +12,7 @@ struct nameserver;
 /* The fields of a registration that can change while its topics stay; routes.h explains them. */
 struct standing {
     uint64_t cluster_id;
-    bool was_accepted, is_sole_voter, is_copy;
+    bool was_accepted, was_refused, is_sole_voter, is_copy;
 };
 
 struct standing standing_now(const struct nameserver *ns);

@@ -14,6 +14,7 @@
 
 /* These are further fields of a registration; routes.h explains them. */
 #define FIELD_WAS_ACCEPTED "wasAccepted"
+#define FIELD_WAS_REFUSED  "wasRefused"
 #define FIELD_GROUP_EPOCH  "epoch"
 #define FIELD_SOLE_VOTER   "soleVoter"
 #define FIELD_IS_COPY      "isCopy" /* A refusal has it too. */

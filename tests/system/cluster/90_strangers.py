@@ -232,8 +232,10 @@ def the_nameserver_keeps_staging_out(root):
     a.kill()
     b.kill()
     launch(namesake, NAMESRV)
-    until(lambda: "the cluster of this name has the id" in Path(namesake.log).read_text(), "it is refused while production is down")
+    until(lambda: "the cluster of this name has another id" in Path(namesake.log).read_text(), "it is refused while production is down")
     assert not is_routed(namesake)
+    restart_nameserver(cluster, root)
+    await_findings(("strangerRefused", address(s)), ("strangerRefused", address(namesake)))
     id_of(launch(a), launch(b))
     cluster.wait()
     assert permission(a) == permission(b) == 6

@@ -77,6 +77,17 @@ START_TEST(a_newcomer_defends_no_name)
 }
 END_TEST
 
+START_TEST(a_nameserver_that_has_just_started_takes_only_whom_it_knows)
+{
+    struct routes_registration stranger = leader("s", 0, 8, false), member = leader("a", 1, 7, true);
+    struct routes_registration newcomer = leader("b", 2, 7, false);
+    stranger.is_early = member.is_early = newcomer.is_early = newcomer.was_refused = true;
+    ck_assert_int_eq(routes_register(routes, &stranger, false, now_ms, &answer, NULL), ERR_AGAIN);
+    ck_assert(is_refused(newcomer, ROUTES_OTHER_CLUSTER));
+    ck_assert(is_accepted(member) && is_accepted(newcomer) && is_refused(stranger, ROUTES_OTHER_CLUSTER));
+}
+END_TEST
+
 /* A replica that has just started may not have applied the entry with its id. */
 START_TEST(a_stranger_does_not_get_in_as_a_follower)
 {
@@ -139,6 +150,7 @@ int main(void)
     tcase_add_test(tc, another_id_is_refused_also_while_the_cluster_is_absent);
     tcase_add_test(tc, a_group_that_clients_may_have_used_is_never_refused);
     tcase_add_test(tc, a_newcomer_defends_no_name);
+    tcase_add_test(tc, a_nameserver_that_has_just_started_takes_only_whom_it_knows);
     tcase_add_test(tc, a_stranger_does_not_get_in_as_a_follower);
     tcase_add_test(tc, a_restored_copy_does_not_replace_a_living_leader);
     tcase_add_test(tc, a_promoted_site_and_a_successor_of_an_earlier_release_do);
