@@ -79,6 +79,14 @@ static int find_parting(struct history *a, struct history *b, dl_index_t *index,
     return rc;
 }
 
+/* A new origin uploads its log again. So that time is when the two parted only if the other one has written nothing
+ * into the origin that it has left. Both have read the entry at which they part. */
+static bool had_ended_before(const struct history *h, const struct history *other)
+{
+    return other->row->parent == h->row->origin && h->row->branch == 0 &&
+           h->row->newest_ms < other->entry.shipped_ms;
+}
+
 /* Sets *reason if `other` supersedes `h`. Both have read their last entries. */
 static int compare(struct history *h, struct history *other, const char **reason, struct err *err)
 {
@@ -99,8 +107,7 @@ static int compare(struct history *h, struct history *other, const char **reason
     if (has_restarted && !has_other_restarted) {
         rc = find_send(h, index, err);
         *reason = rc == 0 ? "it is a copy of the store that has had no send" : NULL;
-    } else if (has_other_restarted && other->row->origin != h->row->origin &&
-               h->row->newest_ms < other->entry.shipped_ms) {
+    } else if (has_other_restarted && had_ended_before(h, other)) {
         rc = find_send(other, index, err);
         *reason =
             rc == FOUND ? "it had ended when the group went on from an earlier copy of its store" : NULL;

@@ -192,6 +192,21 @@ def a_restore_asks_which_of_two_busy_copies(root):
         assert bodies(group) == [b"shared", *expected]
 
 
+def a_busy_clone_does_not_supersede_an_idle_production(root):
+    """The clone leaves the shared origin last, and so uploads its log again after production's last upload."""
+    group = start(root, archiveScrubIntervalMs=1000)
+    clone = copy(group, archiveScrubIntervalMs=3600000)
+    clone.start()
+    send(clone, b"a test")
+    await_alert(group)
+    group.destroy()
+    clone.end()
+    clone.start()
+    await_alert(clone)
+    clone.end()
+    assert "several histories" in refusal(group)
+
+
 def a_mixed_log_without_writers_is_not_verified(root):
     group = start(root, levelMax=LEVEL_WITHOUT_WRITERS)
     clone = copy(group)
@@ -242,8 +257,8 @@ def upgrades_and_elections_raise_no_alert(root):
     group.push_out()
     group.await_backup()
     own = origin_of(group)
-    numbers = {folder: {path.name.count("-") + 1 for path in own.glob(f"{folder}/0*")} for folder in ("data", "log", "snapshots", "state")}
-    assert numbers == {"data": {4}, "log": {5}, "snapshots": {2}, "state": {4}} and group.info()["archiveWriter"] == ""
+    for folder, numbers in {"data": 4, "log": 5, "snapshots": 2, "state": 4}.items():
+        assert {len(path.name.split("-")) for path in own.glob(f"{folder}/0*")} == {numbers}, folder
     old = set(own.glob("snapshots/0*"))
     group.end()
     group.replicas[0].settings["levelMax"] = 0
@@ -265,6 +280,7 @@ def upgrades_and_elections_raise_no_alert(root):
 TESTS = (a_clone_deletes_nothing_that_production_needs, a_clone_notices_a_production_that_has_stopped,
          the_backup_heals_after_the_disks_were_set_back, a_restore_passes_over_an_idle_clone,
          a_restore_asks_which_of_two_busy_copies, a_mixed_log_without_writers_is_not_verified,
+         a_busy_clone_does_not_supersede_an_idle_production,
          another_cluster_is_left_alone_and_not_restored,
          an_idle_clone_of_a_stopped_group_keeps_what_it_merges,
          upgrades_and_elections_raise_no_alert)

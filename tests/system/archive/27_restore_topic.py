@@ -148,7 +148,6 @@ def a_deleted_topic_comes_back_as_it_was(root):
     assert "is missing" in restore(group, "--to", "Third", "--yes", want=1)
 
 
-@long_case
 def the_last_topic_of_a_name_comes_back(root):
     """The second deletion is only in a chunk that begins before the one with the first."""
     group = start(root)
@@ -172,6 +171,7 @@ def the_last_topic_of_a_name_comes_back(root):
     assert bodies(group.client, "Earlier") == [b"earlier"]
 
 
+@long_case
 def dead_letters_and_lite_topics_come_back(root):
     group = start(root)
     client, letters = group.client, "%DLQ%g"

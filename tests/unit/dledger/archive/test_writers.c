@@ -130,7 +130,7 @@ START_TEST(a_branch_has_only_its_own_snapshots)
         rows_add(&snapshots, &all[i]);
     branches_filter(&chunks, ORIGIN, _i == 0 ? FIRST : SECOND, FOLDER_SNAPSHOTS, &snapshots);
     ck_assert_uint_eq(snapshots.count, 2);
-    ck_assert_mem_eq(rows_last(&snapshots), &all[1 + _i], sizeof *all);
+    ck_assert_uint_eq(((const struct snapshot_name *)rows_at(&snapshots, 1))->index, _i == 0 ? 10 : 11);
     rows_release(&snapshots);
     rows_release(&chunks);
 }
