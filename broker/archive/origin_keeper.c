@@ -98,8 +98,8 @@ static struct archive_writer new_writer(const struct origin_keeper *k)
                                     state_applied(k->a->f->state) + 1};
     struct dl_core_start log;
     dl_store_start(k->a->f->store, &log);
-    for (uint32_t i = log.run_count; last.id != 0 && i-- > 0 && log.runs[i].term > last.term;)
-        writer.since = log.runs[i].first;
+    for (uint32_t i = log.run_count; last.id != 0 && i > 0 && log.runs[i - 1].term > last.term; i--)
+        writer.since = log.runs[i - 1].first;
     return writer;
 }
 

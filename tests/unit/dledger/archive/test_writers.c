@@ -72,7 +72,7 @@ START_TEST(the_table_forgets_its_oldest_writer)
 }
 END_TEST
 
-/* Each chunk has its writer, that one's `since`, and its last entry. Each branch has its id, and a bit for each chunk. */
+/* A chunk has its writer, that one's `since`, and its last entry. A branch has its id, and a bit for each chunk. */
 static const struct {
     uint64_t chunks[5][3], branches[2][2];
 } logs[] = {

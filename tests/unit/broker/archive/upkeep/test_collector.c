@@ -214,7 +214,8 @@ START_TEST(an_idle_leader_keeps_what_was_rewritten)
                     {{99, 2, TERM - 1, 1, 0}, false},  /* It has expired. */
                     {{100, 3, TERM - 1, 1, 0}, false}, /* So has its whole series. */
                     {{99, SERIES_COMPACTED, TERM - 1, 1, 0}, true},
-                    {{100, 2, TERM, 1, 0}, false}}; /* This leader has written it. */
+                    /* This leader has written the last one. */
+                    {{100, 2, TERM, 1, 0}, false}};
     struct base b = {.name = {10, WINDOW_BEGIN_MS},
                      .log_begin = LOG_BEGIN,
                      .fence = {TERM, FENCE},
