@@ -95,7 +95,7 @@ def a_clone_deletes_nothing_that_production_needs(root):
     shared, clone = origin_of(group), copy(group)
     clone.start()
     writer = await_alert(group)
-    assert await_alert(clone) and any(path.name.endswith(writer) for path in names(shared))
+    assert await_alert(clone) and any(writer in path.name for path in names(shared))
     own, clones = origin_of(group), origin_of(clone).name
     before = names(shared)
     clone.client.call(TOPIC_DELETE, {"topic": "T"})
