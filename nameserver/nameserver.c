@@ -114,9 +114,9 @@ static void on_scan(void *arg)
     uint64_t now_ms = loop_now_ms(ns->loop);
     if (now_ms > ns->scan_due_ms)
         ns->slept_ms += now_ms - ns->scan_due_ms; /* the timer is late by what we slept */
+    scan_later(ns); /* Until then nameserver_now_ms would subtract the sleep twice, and might wrap around. */
     routes_expire(ns->routes, nameserver_now_ms(ns), on_gone, (void *)(uintptr_t)"silent");
     guard_hang_up(&ns->guard);
-    scan_later(ns);
 }
 
 static void on_stop_signal(void *arg)

@@ -187,9 +187,14 @@ static const struct member *living_leader(const struct broker *b, const struct r
                : NULL;
 }
 
-static int check_restored(const struct member *leader, const struct routes_registration *reg, struct err *err)
+/* A new group with a name that is taken has a later epoch too, but nothing else of the original. */
+static int check_restored(const struct broker *b, const struct member *leader,
+                          const struct routes_registration *reg, struct err *err)
 {
-    if (!reg->is_copy && !(leader && leader->has_epoch && reg->has_epoch && reg->epoch > leader->epoch))
+    bool is_later = leader && leader->has_epoch && reg->has_epoch && reg->epoch > leader->epoch;
+    bool is_restored =
+        is_later && (reg->was_accepted || (reg->cluster_id != 0 && reg->cluster_id == b->cluster_id));
+    if (!reg->is_copy && !is_restored)
         return 0;
     return err_set(err, ERR_FOREIGN,
                    "%.*s is a restored copy of %.*s, whose original has run beside it: give a drill other "
@@ -214,7 +219,7 @@ static int check_strangers(const struct routes *r, struct broker *b, const struc
     *refusal = ROUTES_OTHER_CLUSTER;
     if (rc != 0)
         return rc;
-    rc = check_restored(leader, reg, err);
+    rc = check_restored(b, leader, reg, err);
     *refusal = rc != 0 ? ROUTES_RESTORED_COPY : ROUTES_NAME_TAKEN;
     return rc != 0 ? rc : check_clone(leader, reg, err);
 }

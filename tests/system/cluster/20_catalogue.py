@@ -111,10 +111,13 @@ def an_open_cluster_carries_topics_but_no_passwords(root):
 
     own = cluster.groups["a"].replicas[0].settings.get("brokerClusterName", "DefaultCluster").encode()
     names = bytes([0x0A, len(own)]) + own + b"\x12\1b\x1a\1a"
-    for body, words in ((b"\xff", "malformed"), (bytes(300000), "larger"), (names + b"\x0a\1X", "of cluster X"),
+    cluster_id = bytes.fromhex(cluster.groups["a"].replicas[0].status()["clusterId"])[::-1]
+    claim = b"\x5a\x0e\x09" + cluster_id + b"\x3a\3\0\0\0"
+    for body, words in ((b"\xff", "malformed"), (bytes(1400000), "larger"), (names + b"\x0a\1X", "of cluster X"),
                         (names + b"\x12\1a", "group's own"), (names + b"\x30\xc0\7", "960 is not exchanged"),
                         (names + b"\x30\2\x30\2", "ascending"), (names + b"\x30\2", "no summaries"),
-                        (names + b"\x30\2\x42\1\0", "summary of shard 2")):
+                        (names + claim + b"\x30\2\x42\1\0", "summary of shard 2"), (names, "before 0.8.0"),
+                        (names + b"\x5a\3\x3a\1\7", "list of members is malformed")):
         assert words in refusal(a.call, EXCHANGE, {"access": "none"}, body).remark, words
     assert "differ in access control" in refusal(a.call, EXCHANGE, {"access": "authorization"}, names).remark
 

@@ -484,6 +484,11 @@ def a_profile_refuses_another_cluster(root):
     assert permission(s) == 4
     s.kill()
     assert "no broker confirms" in tool(f"updateKvConfig -s n -k k -v v {profile}", 1, OTHER)
+    assert "Typo" in tool(f"updateTopic -c Typo -t T {profile}", 1, None)
+    for replica in a, b:
+        replica.kill()
+        until(lambda r=replica: not is_routed(r), "it is gone")
+    tool(f"updateKvConfig -s n -k k -v v {profile}", namesrv=None)
 
 
 TESTS = (groups_that_start_together_agree, groups_agree_after_a_late_nameserver, a_group_waits_for_one_that_is_down,

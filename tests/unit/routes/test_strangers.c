@@ -110,6 +110,10 @@ START_TEST(a_restored_copy_does_not_replace_a_living_leader)
     struct routes_registration at_its_address = copy;
     at_its_address.addr = original.addr;
     ck_assert(is_refused(at_its_address, ROUTES_RESTORED_COPY) && routes_member_count(routes) == 1);
+    struct routes_registration namesake = leader("a", 2, 0, false);
+    namesake.epoch = 1;
+    namesake.group = 78;
+    ck_assert(is_refused(namesake, ROUTES_NAME_TAKEN));
     now_ms++;
     copy.is_copy = true;
     ck_assert(is_refused(copy, ROUTES_RESTORED_COPY));

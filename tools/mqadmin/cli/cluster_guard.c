@@ -35,14 +35,21 @@ static int check_address(struct guard *g, const char *address, struct err *err)
     return check_group(g, &group, address, err);
 }
 
+/* The profile's own nameservers can be repaired while no broker runs. */
 static int check_listed(struct guard *g, struct err *err)
 {
     struct route *groups = NULL;
-    const char *cluster = admin_value_named(g->a, 'c', "cluster");
     int rc = admin_cluster_load(g->a, &groups, err);
+    bool is_empty = rc == 0 && groups->broker_count == 0;
+    free(groups);
+    g->is_confirmed = is_empty && g->a->has_profile_nameservers;
+    if (rc != 0 || is_empty)
+        return rc;
+    rc = admin_cluster_named(g->a, admin_value_named(g->a, 'c', "cluster"), &groups, err);
+    if (rc != 0)
+        return rc;
     for (uint32_t i = 0; rc == 0 && i < groups->broker_count; i++)
-        if (!cluster || strcmp(cluster, groups->brokers[i].cluster) == 0)
-            rc = check_group(g, &groups->brokers[i], groups->brokers[i].name, err);
+        rc = check_group(g, &groups->brokers[i], groups->brokers[i].name, err);
     free(groups);
     return rc;
 }
@@ -51,14 +58,16 @@ int cluster_guard_check(struct admin *a, struct err *err)
 {
     if (a->cluster_id == 0 || !(a->verb->flags & VERB_CHANGES) || a->verb->flags & VERB_JOINS)
         return 0;
-    struct guard g = {a, .doubt = {.text = "no group of it is in the routes"}};
+    struct guard g = {a, .doubt = {.text = "no group is in the routes"}};
     uint32_t at = 0;
     const char *address = connection_next_broker(a, &at);
     int rc = address ? 0 : check_listed(&g, err);
     for (; address && rc == 0; address = connection_next_broker(a, &at))
         rc = check_address(&g, address, err);
     if (rc == 0 && !g.is_confirmed)
-        return err_set(err, ERR_IO, "nothing was changed: no broker confirms the profile's cluster %s: %s",
+        return err_set(err, ERR_IO,
+                       "nothing was changed: no broker confirms the profile's cluster %s: %s; "
+                       "to go on without this check, remove clusterId from the profile",
                        cluster_id_text(a->cluster_id).text, g.doubt.text);
     return rc;
 }

@@ -121,6 +121,7 @@ static void fill_from(const struct profile *p, struct admin *a)
     if (!a->tls_file && p->tls_file[0])
         a->tls_file = p->tls_file;
     a->cluster_id = cluster_id_parse(str_of(p->cluster_id));
+    a->has_profile_nameservers = has_nameservers(p, a->namesrv_text);
 }
 
 static bool is_set(const char *variable)

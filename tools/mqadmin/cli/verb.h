@@ -56,6 +56,7 @@ struct admin {
     uint32_t namesrv_edition;
     const char *key_file, *tls_file, *profile; /* or NULL */
     uint64_t cluster_id;                       /* of the profile, or 0 */
+    bool has_profile_nameservers;
     char only_cluster[ROUTE_NAME_MAX];
     struct credentials *credentials;
     bool json, dry_run, help;
