@@ -1,8 +1,8 @@
-"""The audit ends all faults, follows doctor's remedies, and then holds the cluster to rules 1, 4 and 5."""
+"""The audit ends all faults, follows doctor's remedies, and then holds the cluster to rules 1, 4, 5 and 6."""
 
 import re
 
-from model import commands, health, liveness, messages
+from model import commands, health, liveness, messages, neighbours
 from model.state import LITE_TOPICS, PASSWORDS
 from operations import access, archive, restore, scaling, topics
 from operations.sites import read_lost, repeat_commit
@@ -104,8 +104,9 @@ def check_sends(run, accepting):
 def check_messages(run):
     run.ledger.apply_policies(run.state, run.servers.now_s())
     run.clients.round(sends=False)
-    found, error = run.observer.read(run.state.topics())
+    found, error = run.observer.read(run.state.topics(), run.ledger)
     yield from messages.check_readable(run.ledger, run.ledger.readable(), found, error)
+    yield from neighbours.check_messages(run.state, run.ledger)
     yield from messages.check_keys_have_values(run.ledger, found)
     for name, consumer in run.clients.consumers.items():
         yield from messages.check_delivered(run.ledger, name, consumer.is_orderly, consumer.last_error)

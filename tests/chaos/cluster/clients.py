@@ -19,6 +19,7 @@ from hang_guard import guard
 from library_client import properties
 from model.liveness import write_queues
 from model.messages import Loss
+from model.neighbours import BODY
 from model.state import LITE_TOPICS
 from protobuf_wire import duration
 from servers import group_at
@@ -197,7 +198,12 @@ class Consumer(Application):
     def disconnect(self):
         self.connections.close()
 
+    def restart(self):
+        self.disconnect()
+
     def record(self, bodies):
+        if BODY in bodies:
+            self.ledger.readers_of_neighbour.add(self.name)
         self.ledger.delivered[self.name] |= dict.fromkeys(numbers_in(bodies))
 
 
@@ -221,6 +227,12 @@ class Puller(Consumer):
         super().subscribe(topics)
         if not topics:
             self.offsets.clear()
+
+    def restart(self):
+        """A broadcasting consumer's file of offsets is deleted too."""
+        super().restart()
+        self.offsets.clear()
+        self.uncommitted.clear()
 
     def ask(self, port, code, topic, queue, **more):
         fields = {"consumerGroup": self.name, "topic": topic, "queueId": queue[1]}
@@ -326,7 +338,7 @@ class Popper(Consumer):
         if not received.messages:
             raise Refused(received.code, received.text)
         self.begun.add(topic)
-        self.record(message.body for message in received.messages)
+        self.record([message.body for message in received.messages])
         for message in received.messages:
             message.lite_topic = None  # Java's SDK names it only for a lite consumer.
         if (code := grpc_consumer.code_in(client.ack(*received.messages))) != grpc_consumer.OK:

@@ -17,7 +17,7 @@ from operations import TABLE, access, restore, scaling, topics
 from script import History, Shape, Step
 
 FEATURE_SHARES = {"acl": 0.35, "threads": 0.4, "standbys": 0.25, "encrypted": 0.4, "longRetention": 0.5, "autoCreate": 0.5,
-                  "popper": 0.5, "broadcaster": 0.4, "timers": 0.4, "java": 0.1, "upgrade": 0.15}
+                  "popper": 0.5, "broadcaster": 0.4, "timers": 0.4, "java": 0.1, "upgrade": 0.15, "clusterId": 0.3}
 VOTERS = ((1,), (3,), (1, 1), (1, 1), (1, 1), (1, 1), (3, 1), (3, 3), (1, 1, 1))
 FAMILY_SHARE, ROW_SHARE, FAULT_SHARE, UNUSUAL_SHARE = 0.6, 0.65, 0.3, 0.25
 HEALING_WEIGHT = 0.3  # A fault should last for some steps.
@@ -36,18 +36,24 @@ CAUSES = {"misconfigureReplica": "wrongFile", "stopReplica": "replicaDown", "sto
           "beginRetirement": "retiring", "stopConsumers": "backlog", "sendTimers": "timers", "failBucket": "bucketFails",
           "loseObject": "objectLost", "sendBulk": "logTrimmed", "moveQueues": "queuesMoved", "startRelay": "relay",
           "promoteSite": "historyChanged", "restore": "historyChanged", "forceQuorum": "historyChanged",
-          "passTime": "weeksOld", "createStaticTopic": "staticTopic"}
+          "passTime": "weeksOld", "createStaticTopic": "staticTopic", "startSecondCluster": "neighbour",
+          "beginDrill": "neighbour", "bootClone": "storeCopied", "setDisksBack": "storeCopied", "misdirectNeighbour": "visitor"}
 # The rows that a row makes possible.
 ENABLES = {"disableConsumer": ("enableConsumer", "consoleResumeConsumer"), "closeGroup": ("openGroup",),
            "consoleCloseGroup": ("consoleOpenGroup",), "restrictTopic": ("reopenTopic",), "backUp": ("restore",),
            "setQuota": ("deleteQuota", "consoleDeleteQuota"), "deleteTopic": ("restoreTopic", "createStaticTopic"),
            "beginRetirement": ("cancelRetirement", "consoleCancelRetirement"), "promoteSite": ("takeSiteBack",),
            "startRelay": ("steerRelay", "consoleSteerRelay", "deleteRelay"), "stopConsumers": ("startConsumers",),
-           "stopGroup": ("giveUpGroup",), "addStandby": ("switchSite", "promoteSite"), "deleteUser": ("createUser",),
+           "stopGroup": ("giveUpGroup", "joinRemovedGroup"), "addStandby": ("switchSite", "promoteSite"),
+           "deleteUser": ("createUser",),
            "failBucket": ("healBucket",), "stopNameserver": ("startNameserver",), "stepClock": ("correctClock",),
-           "createTopic": ("convertTopic", "extendTopic", "resizeInOrder", "carryAndRetire")}
+           "createTopic": ("convertTopic", "extendTopic", "resizeInOrder", "carryAndRetire"),
+           "copyDisks": ("bootClone", "setDisksBack"), "bootClone": ("misdirectClone", "misdirectDuringOutage"),
+           "beginDrill": ("misdirectNeighbour", "misdirectDuringOutage"), "startSecondCluster": ("misdirectNeighbour",)}
 STEPS_PER_AUDIT = 20
-ALWAYS = ("sendBulk", "passTime", "backUp")  # Retention and restores have nothing to work on without these.
+# Retention, restores and neighbours have nothing to work on without these.
+ALWAYS = ("sendBulk", "passTime", "backUp", "bootClone", "setDisksBack", "misdirectNeighbour", "misdirectClone",
+          "misdirectDuringOutage")
 AUDIT = Step("audit")
 
 

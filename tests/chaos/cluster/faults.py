@@ -32,6 +32,9 @@ class RestartNameservers(Procedure):
     def choices(state):
         return {"which": ("first", "both"), "disk": ("kept", "wiped")}
 
+    def is_possible(self, state):
+        return not state.is_undefended()
+
     def numbers(self, state):
         return {"first": {0}, "both": set(NAMESERVERS), "stopped": set(state.stopped_nameservers)}[self.which]
 
@@ -110,7 +113,7 @@ class LoseObject(Procedure):
 
     def effect(self, state):
         state.flags.add("objectLost")
-        state.backups.clear()  # A repair makes the present restorable again, but not each earlier moment.
+        state.forget_backups()  # A repair makes the present restorable again, but not each earlier moment.
 
 
 class StepClock(Procedure):
@@ -249,6 +252,9 @@ class PassTime(Procedure):
     @staticmethod
     def choices(state):
         return {"span": ("20m", "3h", "2d", "40d")}
+
+    def is_possible(self, state):
+        return seconds(self.span) < DAY or not state.is_undefended()
 
     def perform(self, run):
         run.pass_time(seconds(self.span))

@@ -7,6 +7,7 @@ from contextlib import closing, suppress
 from brokers import RAFT_STATUS, RUNTIME_INFO, WAIT_S
 from model.access import INTERNAL_TOPICS, Attempt
 from model.commands import QUEUE_COUNTS
+from model.neighbours import BODY, TESTER
 from model.state import NAMESERVERS, PASSWORDS, TOPICS, USERS, WRITE
 from servers import nameserver_list, nameserver_port
 from wire import FAILURES, Connections, leader_ports, numbers_in
@@ -89,11 +90,17 @@ class Observer(Connections):
                         user.put(port, topic, b"probe")
                         yield Attempt(group, *key, "send", topic)
 
+    def admits_tester(self, group):
+        port = self.leader(group).port
+        with closing(Connections(TESTER, WAIT_S)) as tester, suppress(*FAILURES):
+            return bool(tester.call(port, ALL_USERS))
+        return False
+
     def bodies(self, topic):
         return [body for queue, port in self.route(topic).readable.items()
                 for bodies, _ in self.pull(port, topic, queue[1], 0) for body in bodies]
 
-    def read(self, topics):
+    def read(self, topics, ledger):
         """Returns the queue of each message that a new consumer finds, and the last error."""
         found, error = {}, ""
         for topic in topics:
@@ -101,6 +108,8 @@ class Observer(Connections):
                 try:
                     for bodies, _ in self.pull(port, topic, queue[1], 0):
                         found |= dict.fromkeys(numbers_in(bodies), queue)
+                        if BODY in bodies:
+                            ledger.readers_of_neighbour.add(f"a reader of {topic}")
                 except FAILURES as failure:
                     error = f"({topic}: {failure})"
         return found, error

@@ -16,7 +16,7 @@ from clients import Broadcaster, Clients, Popper, Puller
 from hang_guard import guard
 from java_client import JavaClient
 from manners import Outcome
-from model import Violation, access, commands, health
+from model import Violation, access, commands, health, neighbours
 from model.messages import Ledger
 from model.state import NAMESERVERS, State
 from observer import Observer
@@ -43,7 +43,8 @@ class Run:
         self.clients = Clients(self, (Puller, Broadcaster, Popper, JavaClient))
         self.step_number, self.violations, self.taken = 0, [], []
         self.users_seen, self.queues_added_under_broadcaster = set(), set()
-        self.backups, self.lost_files = {}, []
+        self.backups, self.lost_files, self.neighbour = {}, [], None
+        self.copied = set()  # The numbers of the messages in the copy of the disks.
         # The numbers of the messages that each replica has, that each topic had, and that each old site has alone.
         self.replicated, self.deleted, self.left_behind = {}, {}, {}
 
@@ -100,8 +101,10 @@ class Run:
         if result:
             self.eventually(lambda: operation.read_back(self))
             operation.follow_up(self)
-        if operation.family == "access" or operation.name in ("startGroup", "addGroup", "restore", "promoteSite"):
+        if operation.family in ("access", "neighbours") or operation.name in ("startGroup", "addGroup", "restore", "promoteSite"):
             self.eventually(self.check_access)
+        if "hadNeighbour" in self.state.flags:
+            self.report(neighbours.check_messages(self.state, self.ledger))
         if operation.family == "faults":
             self.eventually(self.check_outages_named)
         return True
@@ -136,6 +139,7 @@ class Run:
         def compare():
             for group in self.state.current():
                 observed[group] = self.wait(lambda g=group: self.observer.definitions(g), "a group tells its definitions")
+                self.report(neighbours.check_definitions(observed[group]))
                 if any(replica[0] == group for replica in self.state.misconfigured):  # Its file must not count.
                     observed[group] |= {key: value for key, value in definitions.of(group).items() if key[1] == "Broker:settings"}
                 yield from commands.check_definitions(definitions, group, observed[group])
@@ -145,7 +149,13 @@ class Run:
         for group, values in observed.items():
             definitions.replace(group, values)
 
+    def check_neighbours_routes(self):
+        for number in running_nameservers(self.state) if self.neighbour else ():
+            self.report(neighbours.check_routes(self.observer.registered(number).values(), self.neighbour.ports()))
+
     def check_access(self, is_healed=False):
+        if self.servers.key and "hadNeighbour" in self.state.flags:
+            self.report(neighbours.check_access(list(filter(self.observer.admits_tester, self.state.running()))))
         self.users_seen.update(self.state.users())
         for group in self.state.current() if self.users_seen and "oldRelease" not in self.state.conditions() else ():
             topics = [topic for topic in self.state.topics() if group in self.state.holders(topic)][:2]
@@ -211,10 +221,12 @@ class Run:
 
     def await_routes(self):
         def are_registered():
+            self.check_neighbours_routes()  # A neighbour may have taken a leader's place.
             leaders = {group: self.observer.leader(group).port for group in self.state.running()}
             return all(leaders.items() <= self.observer.registered(number).items() for number in running_nameservers(self.state))
 
         self.wait(are_registered, "the nameservers list the leaders")
+        self.check_neighbours_routes()
 
     def committed_entry(self, group):
         return self.wait(lambda: self.observer.status(self.observer.leader(group)), "a leader")["committedIndex"]

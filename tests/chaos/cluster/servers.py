@@ -22,7 +22,8 @@ from s3_mock import S3Mock
 BIN = Path(os.environ["BIN"]).resolve()
 CLOCK_SHIM = Path(TOP, os.environ.get("B", "build/release"), "bin/stepped_clock.so")
 CLUSTER = "Shop"
-DRILL_NAMESERVER = 2
+DRILL_NAMESERVER, NEIGHBOUR_NAMESERVER = 2, 3
+CLUSTER_ID = "00000000000000a1"
 COMMAND_S = guard(200)
 # Background work comes soon enough to meet the next steps, and seldom enough to cost little.
 PACE = {"dLegerHeartbeatMs": 250, "dLegerElectionMinMs": 1500, "dLegerElectionMaxMs": 2000, "cleanResourceInterval": 400,
@@ -138,7 +139,7 @@ class Servers:
         if self.key:
             self.key_file = os.environ["LEDGERMQ_ACCESS_KEY_FILE"] = write_key(f"{root}/admin.key", ADMIN)
             self.shared["innerClientAuthenticationCredentialsFile"] = cluster_key(f"{root}/cluster.key")
-        self.nameservers = [self.new_nameserver(number) for number in (*NAMESERVERS, DRILL_NAMESERVER)]
+        self.nameservers = [self.new_nameserver(number) for number in (*NAMESERVERS, DRILL_NAMESERVER, NEIGHBOUR_NAMESERVER)]
 
     def __getitem__(self, replica):
         return self.replicas[replica]
@@ -154,7 +155,9 @@ class Servers:
             "brokerClusterName": CLUSTER, "brokerName": name[0], "namesrvAddr": nameserver_list(), "zoneName": "east",
             "listenPort": server.port, "grpcServerPort": server.port + 1, "httpPort": server.http,
             "dLegerSelfId": f"n{name[1:]}", "dLegerPeers": peers(*first_members), "storePathRootDir": server.dir,
-            "grpcAutoCreateTopicEnable": "false", "cleanFileForciblyEnable": "false"} | more
+            "grpcAutoCreateTopicEnable": "false", "cleanFileForciblyEnable": "false",
+            "clusterId": CLUSTER_ID if "clusterId" in self.state.features else None} | more
+        server.settings = {key: value for key, value in server.settings.items() if value is not None}
         if has_archive:
             server.settings |= self.archive.settings() | {"logMaxBytes": 1 << 20}
         if self.key:

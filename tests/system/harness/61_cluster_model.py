@@ -9,7 +9,7 @@ sys.path.extend(str(Path(__file__).resolve().parents[2] / folder) for folder in 
 import brokers
 import manners
 from draw import CAUSES, ENABLES, draw
-from model import access, commands, health, liveness, messages
+from model import access, commands, health, liveness, messages, neighbours
 from model.state import CONDITIONS, DAY, HOUR, State
 from operations import TABLE
 from report import missing_pairs, possible_pairs, summarize
@@ -384,6 +384,68 @@ def blocked_queues(_):
         assert kinds(liveness.check_sends(state, "plain", [])) == []
 
 
+def a_neighbours_values_have_no_excuse(_):
+    definitions = state_after("createTopic topic=kept on=all", "createUser user=ann password=first-secret").definitions
+    assert kinds(neighbours.check_definitions(definitions.of("a"))) == []
+    for name, field in ("Topic:kept", "reserve.time"), (ANN, "password"), ("Group:puller", "retryMaxTimes"), \
+            ("Quota:Topic:kept", "messagesPerSecond"):
+        observed = definitions.of("a") | {("a", name, field): neighbours.MARKS[field]}
+        definitions.let_drift("a", name)
+        assert kinds(commands.check_definitions(definitions, "a", observed)) == []
+        assert kinds(neighbours.check_definitions(observed)) == ["definitions"]
+    assert [kinds(neighbours.check_access(groups)) for groups in ([], ["b"])] == [[], ["access"]]
+
+
+def a_neighbours_steps_change_nothing(_):
+    before = "createTopic topic=plain on=all", "createUser user=ann password=old", "copyDisks"
+    expected = state_after(*before).definitions
+    for lines in (("startSecondCluster names=same id=set archive=shared", "misdirectNeighbour groups=all", "removeNeighbour"),
+                  ("beginDrill groups=a source=copy use=changed", "stopGroup group=a", "misdirectDuringOutage overlaps=no"),
+                  ("bootClone groups=all use=changed", "misdirectClone")):
+        state = state_after(*before, *lines)
+        assert state.definitions.values == expected.values and not state.definitions.unknown | state.definitions.drifting
+        assert not state.neighbour and state.current() == ["a", "b"]
+        assert kinds(commands.check_definitions(state.definitions, "b", {})) == ["wrongTopic", "wrongUser", "wrongBroker"]
+
+
+def messages_that_cross_to_a_neighbour(_):
+    state, ledger = state_after(), three_messages()
+    state.remove_group("a")
+    assert kinds(neighbours.check_messages(state, ledger)) == kinds(neighbours.check_routes([11000], {26000})) == []
+    assert kinds(neighbours.check_routes([11000, 26000], {26000})) == ["routed"]
+    ledger.messages[1].groups = {"p"}
+    ledger.excuse(messages.Loss.DISKS)
+    ledger.readers_of_neighbour.add("puller")
+    assert kinds(neighbours.check_messages(state, ledger)) == ["tookMessages", "gaveMessages"]
+
+
+def a_verified_backup_restores(_):
+    verdicts = [kinds(neighbours.check_verdict(verified, restored, "")) for verified in (0, 1) for restored in (0, 1)]
+    assert verdicts == [[], [], ["verifiedButNotRestored"], []]
+    for found, expected in ([0, 1, 2], []), ([0], ["otherHistoryRestored"]):
+        lost = messages.check_readable(three_messages(), {0, 1, 2}, dict.fromkeys(found, QUEUE))
+        assert kinds(neighbours.check_restored(lost)) == expected
+    assert [kinds(neighbours.check_named([{"check": name}])) for name in ("stranger", "fewVoters")] == [[], ["notNamed"]]
+
+
+def disks_that_go_back_keep_revocations(_):
+    def admits_ann(groups):
+        lines = "createUser user=ann password=old", "copyDisks", "deleteUser user=ann", f"setDisksBack groups={groups}"
+        definitions = state_after(*lines).definitions
+        return not kinds(commands.check_definitions(definitions, "a", definitions.of("a") | {("a", ANN, "exists"): True}))
+
+    assert not admits_ann("a") and admits_ann("all")
+
+
+def only_an_undefended_nameserver_is_spared(_):
+    def can_restart(*lines):
+        state = state_after("startSecondCluster names=same id=set archive=none", *lines)
+        return bool(TABLE["restartNameservers"].candidates(state, state.conditions()))
+
+    visit = "misdirectNeighbour groups=all"
+    assert can_restart("stopSite") and can_restart(visit, "stopGroup group=a") and not can_restart(visit, "stopSite")
+
+
 def the_model_follows_only_the_manual(_):
     section = (TOP / "docs/guarantees.md").read_text().partition("## What can still be lost")[2].partition("\n## ")[0]
     assert not [loss for loss in messages.Loss if loss.value not in section]
@@ -434,5 +496,7 @@ TESTS = (lost_and_misplaced_messages, excuses_are_narrow, only_a_policy_expires,
          shrinking_excuses_only_removed_queues, an_observation_concerns_one_group, a_command_ends_uncertainty,
          only_agreed_fields_are_inherited, only_a_group_that_starts_alone_is_not_compared,
          only_a_group_in_doubt_may_keep_a_deleted_topic, keys_are_followed_in_both_kinds_of_ordered_topic,
-         a_message_of_an_unknown_group_has_the_shortest_retention)
+         a_message_of_an_unknown_group_has_the_shortest_retention, a_neighbours_values_have_no_excuse,
+         a_neighbours_steps_change_nothing, messages_that_cross_to_a_neighbour, a_verified_backup_restores,
+         disks_that_go_back_keep_revocations, only_an_undefended_nameserver_is_spared)
 sys.exit(brokers.run([(test.__name__, test) for test in TESTS]))

@@ -77,6 +77,7 @@ class Ledger:
         self.messages = []
         self.left_to_clocks = set()  # The keys that a command has held back, and for which it was then told to trust the clocks.
         self.delivered = defaultdict(dict)  # For each consumer, the keys are numbers in the order of first delivery.
+        self.readers_of_neighbour = set()  # Those who were given a message that was sent to a neighbour.
         self.released_at = {}  # For a consumer and a topic: the number of messages when it last ceased to be a reader.
 
     def add(self, *fields, **more):

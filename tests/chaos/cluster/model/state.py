@@ -1,6 +1,7 @@
 """What the operator knows of the cluster. Drawing assumes that each step succeeds; a run applies what has happened."""
 
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from .commands import Definitions
 
@@ -39,12 +40,29 @@ class Group:
     was_cut_off: bool = False  # Another group was down when it last stopped, or it had not noticed its return.
 
 
+@dataclass
+class NeighbourState:
+    kind: str  # "cluster", "drill" or "clone"
+    groups: list  # Production's groups that it resembles.
+    can_move: bool = True  # A clone can get another address only if it has one replica.
+    is_visiting: bool = False  # It has production's nameservers.
+
+
+class Disks(NamedTuple):
+    """What a group was when its disks were copied."""
+
+    at_s: int
+    definitions: dict
+    group: Group
+
+
 class State:
     def __init__(self, shape):
         self.shape, self.features = shape, set(shape.features)
         self.groups, self.former_groups, self.definitions = {}, [], Definitions()
         self.stopped, self.stopped_nameservers, self.misconfigured = set(), set(), set()
         self.backups = {}  # For each group: the time of its backup, and its definitions then.
+        self.disks, self.neighbour = {}, None
         self.shrinking = {}  # For each topic that was resized to one queue: whether --discard was given.
         self.deletions = {}  # For each deleted topic: the time, and the groups that had it.
         self.flags = set()  # The conditions that steps set and clear by name.
@@ -70,7 +88,23 @@ class State:
         del self.groups[name]
         self.former_groups.append(name)
         self.definitions.replace(name, {})
-        self.backups.clear()  # Together, they are no longer a backup of this cluster.
+        self.forget_backups()  # Together, they are no longer a backup of this cluster.
+
+    def forget_backups(self):
+        self.backups.clear()
+        self.disks.clear()
+
+    def meet(self, neighbour):
+        self.neighbour = neighbour
+        self.flags.add("hadNeighbour")
+
+    def visitor(self):
+        """The kind of the neighbour that has production's nameservers, if any."""
+        return self.neighbour and self.neighbour.is_visiting and self.neighbour.kind
+
+    def is_undefended(self):
+        """A nameserver that forgot production now would take the second cluster for it."""
+        return self.visitor() == "cluster" and not self.running()
 
     def note_start(self, names):
         """A group learns what it has missed from any that is current, or else when all run."""
@@ -159,8 +193,10 @@ DERIVED = {
     "wrongClock": lambda state: state.where(lambda group: group.has_wrong_clock),
     "wrongFile": lambda state: state.misconfigured,
     "retiring": lambda state: state.where(lambda group: group.is_retiring),
+    "neighbour": lambda state: state.neighbour,
+    "visitor": State.visitor,
     "weeksOld": lambda state: state.now_s > 14 * DAY,
 }
 FLAGS = ("backlog", "timers", "bucketFails", "objectLost", "logTrimmed", "queuesMoved", "historyChanged", "freshNameserver",
-         "relay")
+         "relay", "hadNeighbour", "storeCopied")
 CONDITIONS = (*DERIVED, *FLAGS)

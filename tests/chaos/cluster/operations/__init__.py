@@ -9,6 +9,7 @@ from . import (
     daily,
     definitions,
     messages,
+    neighbours,
     pipes,
     relays,
     replicas,
@@ -21,4 +22,4 @@ from . import (
 from .table import TABLE
 
 __all__ = ["TABLE", "access", "archive", "console", "console_access", "consumer_groups", "daily", "definitions", "messages",
-           "pipes", "relays", "replicas", "restore", "scaling", "settings", "sites", "topics"]
+           "neighbours", "pipes", "relays", "replicas", "restore", "scaling", "settings", "sites", "topics"]

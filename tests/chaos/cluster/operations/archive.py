@@ -49,7 +49,7 @@ class EnableArchive(RollingRestart):
 class MoveArchive(Procedure):
     """The manual's move to another store, here from one directory to another."""
 
-    needs, excludes = ("archive",), ("groupDown", "replicaDown", "wrongFile", *UNSOUND_ARCHIVE)
+    needs, excludes = ("archive",), ("groupDown", "replicaDown", "wrongFile", "neighbour", "visitor", *UNSOUND_ARCHIVE)
 
     def is_possible(self, state):
         return state.shape.archive != "bucket" and state.whole() == list(state.groups)
@@ -73,7 +73,7 @@ class MoveArchive(Procedure):
         return DONE
 
     def effect(self, state):
-        state.backups.clear()  # They name the old place.
+        state.forget_backups()  # They name the old place.
 
 
 class RotateKey(Procedure):
@@ -98,11 +98,11 @@ class RotateKey(Procedure):
 class AdoptArchive(Operation):
     command = "mqadmin updateBrokerConfig {target} -k archiveAdopt -v {origin}"
     also_runs = ("setting archiveAdopt",)
-    needs, excludes = ("archive", "historyChanged"), ("wrongFile",)
+    needs, excludes = ("archive",), ("wrongFile",)
 
     @staticmethod
     def choices(state):
-        return {"on": archiving(state)}
+        return {"on": archiving(state) if state.flags & {"historyChanged", "storeCopied"} else ()}
 
     def words(self, run):
         return {"origin": run.wait(lambda: run.observer.figures(self.on), "figures")["archiveOrigin"]}
@@ -149,4 +149,4 @@ class RestoreTopic(Procedure):
         _, groups = state.deletions.pop(self.topic)
         state.definitions.put(groups, f"Topic:{self.topic}", {"exists": True})
         state.definitions.let_drift(state.groups, f"Topic:{self.topic}")
-        state.backups.clear()  # The ledger does not tell a copy from its original.
+        state.forget_backups()  # The ledger does not tell a copy from its original.

@@ -26,7 +26,7 @@ class StartRelay(Operation):
 
     def read_back(self, run):
         if is_all_readable(run.state):
-            missing = (self.earlier & run.ledger.readable(self.topic)) - run.observer.read(["wide"])[0].keys()
+            missing = (self.earlier & run.ledger.readable(self.topic)) - run.observer.read(["wide"], run.ledger)[0].keys()
             yield from check_read_back("messages without a copy", sorted(missing), [])
 
 

@@ -223,3 +223,5 @@ class Upgrade(RollingRestart):
         if "oldRelease" not in run.state.conditions():
             waiting = [finding["seen"] for finding in run.observer.findings() if finding["check"] == "noCatalogue"]
             yield from check_read_back("groups without a catalogue", waiting, [])
+            ids = {run.observer.status(run.observer.leader(group)).get("clusterId") for group in run.state.groups}
+            yield from check_read_back(f"the groups have one id, of {ids}", len(ids) == 1 and "" not in ids, True)

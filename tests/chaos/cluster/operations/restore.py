@@ -49,6 +49,7 @@ def change_history(state, groups):
     state.definitions.forget(groups, "Broker:settings")
     state.flags |= {"historyChanged", "timers"}
     state.deletions.clear()
+    state.disks.clear()
     state.note_start(groups)
 
 
@@ -125,13 +126,19 @@ class Restore(Procedure):
                 run.ledger.bring_back(number, run.state.consumers(), run.servers.now_s() + GRACE_S * has_grace)
 
     def effect(self, state):
+        self.go_back(state, {name: state.backups[name][1] for name in state.targets(self.groups)})
         for name in state.targets(self.groups):
-            state.stopped -= set(state.replicas(name))
             state.groups[name].standbys, state.groups[name].superseded = [], []
+
+    @staticmethod
+    def go_back(state, earlier):
+        """`earlier` has the definitions to which each group returns."""
+        for name, definitions in earlier.items():
+            state.stopped -= set(state.replicas(name))
             users = {key: value for key, value in state.definitions.of(name).items() if key[1].startswith(ACCOUNTS)}
-            others = {key: value for key, value in state.backups[name][1].items() if not key[1].startswith(ACCOUNTS)}
+            others = {key: value for key, value in definitions.items() if not key[1].startswith(ACCOUNTS)}
             state.definitions.replace(name, users | others)
-        change_history(state, state.targets(self.groups))
+        change_history(state, list(earlier))
 
 
 class Drill(Procedure):
@@ -150,9 +157,13 @@ class Drill(Procedure):
         copy.wipe()
         return copy, self.operate(run, file=copy.settings_file(), backup=options, peers=peers(copy.name))
 
-    def perform(self, run):
+    def restore(self, run):
         copy, result = self.restore_copy(run, take_backup(run, self.group, self.source).options)
         run.report(check_backup(bool(result), result.output))
+        return copy, result
+
+    def perform(self, run):
+        copy, result = self.restore(run)
         if result:
             nameserver = run.servers.nameservers[DRILL_NAMESERVER]
             earlier = str(run.servers.archive.objects(f"/{self.group}/"))
@@ -181,7 +192,7 @@ class Drill(Procedure):
         topics = [topic for topic in run.state.ordinary_topics() if (run.state.setting(self.group, topic, "perm") or 0) & READ]
         expected = {m.number for topic in topics for m in run.ledger.select(topic)
                     if m.must_be_readable() and m.is_ordered and m.groups == {self.group}}
-        return check_readable(run.ledger, expected, *observer.read(topics))
+        return check_readable(run.ledger, expected, *observer.read(topics, run.ledger))
 
 
 class RestoreInWrongZone(Drill):
