@@ -35,7 +35,7 @@ struct clusters {
     struct nameserver *ns;
     struct known_cluster *first;
     uint32_t count, awaited_count;
-    STAILQ_HEAD(, deferred) deferred;
+    STAILQ_HEAD(deferred_list, deferred) deferred;
     size_t deferred_bytes;
     struct timer resume;
 };
@@ -90,16 +90,14 @@ bool clusters_defer(struct clusters *all, const struct request *req, request_fn 
     return true;
 }
 
-static void resume(void *arg)
+/* A request that must wait on is deferred again. */
+static void retry_deferred(struct clusters *all)
 {
-    struct clusters *all = arg;
-    timer_stop(&all->resume);
-    for (struct known_cluster *c = all->first; c; c = c->next)
-        c->is_awaited = false;
-    all->awaited_count = 0;
+    struct deferred_list batch = STAILQ_HEAD_INITIALIZER(batch);
+    STAILQ_CONCAT(&batch, &all->deferred);
     all->deferred_bytes = 0;
-    for (struct deferred *d; (d = STAILQ_FIRST(&all->deferred));) {
-        STAILQ_REMOVE_HEAD(&all->deferred, link);
+    for (struct deferred *d; (d = STAILQ_FIRST(&batch));) {
+        STAILQ_REMOVE_HEAD(&batch, link);
         struct remoting_cmd cmd = {0};
         struct err err;
         ENSURE(remoting_decode((const uint8_t *)d->frame, d->req.frame.len, &cmd, &err) == 0);
@@ -110,6 +108,16 @@ static void resume(void *arg)
         remoting_release(&cmd);
         free(d);
     }
+}
+
+static void resume(void *arg)
+{
+    struct clusters *all = arg;
+    timer_stop(&all->resume);
+    for (struct known_cluster *c = all->first; c; c = c->next)
+        c->is_awaited = false;
+    all->awaited_count = 0;
+    retry_deferred(all);
 }
 
 static void begin_wait(struct clusters *all, struct known_cluster *c)
@@ -195,7 +203,10 @@ static int store_batch(struct clusters *all, struct known_cluster *c, struct str
         return rc;
     rc = catalogue_cache_update(&c->cache, json_root(doc), routes_absent(all->ns->routes),
                                 nameserver_now_ms(all->ns), err);
-    c->has_copy |= rc == 0 && !json_get_bool(json_root(doc), "more", false);
+    if (!c->has_copy && rc == 0 && !json_get_bool(json_root(doc), "more", false)) {
+        c->has_copy = true;
+        retry_deferred(all); /* Their topics may be only on members that have registered. */
+    }
     end_wait_if_complete(all, c);
     json_free(doc);
     return rc;
