@@ -1,6 +1,7 @@
 """The chart against a real control plane, with Helm 3 and 4. The nodes exist only as objects, so no pod runs."""
 
 import json
+import re
 import sys
 
 import control_plane
@@ -20,6 +21,12 @@ BAD_VALUES = [
     ({"securty": SECURE}, "securty"),
     ({"security": {"mode": True}}, "enforcing"),
     ({"security": SECURE}, "every render would replace the keys"),
+    ({"clusterId": 1234567890123456}, "string"),
+    ({"clusterId": "a" * 15}, "pattern"),
+    ({"clusterId": "a" * 17}, "pattern"),
+    ({"clusterId": "g" * 16}, "pattern"),
+    ({"clusterId": "0" * 16}, "clusterId"),
+    ({"broker": {"settings": {"clusterId": "a" * 16}}}, "use the value clusterId"),
     ({"groups": []}, "groups"),
     ({"groups": ["a b"]}, "pattern"),
     ({"groups": ["a_b", "A-b"]}, "would be called mq-a-b"),
@@ -86,8 +93,9 @@ def offline_render(release):
     release.helm("lint", "--strict", CHART, "--set", "image.repository=ledgermq", "--kube-version", "1.28.0")
     release.values["security"] = SECURE | {"generateSecrets": False}
     objects = render(release)
-    assert objects == render(release, "--is-upgrade") == render(release, "--dry-run=server")
+    assert objects == render(release, "--is-upgrade") == render(release, "--is-upgrade", "--dry-run=server")
     assert "Secret" not in {kind for kind, _ in objects}
+    assert render(release, clusterId="a" * 16) == render(release, "--dry-run=server", clusterId="a" * 16)
 
 
 def packaged_monitoring(release):
@@ -178,6 +186,64 @@ def secrets_survive(release):
         assert f"{name} is missing" in refusal(release.apply)
 
 
+def cluster_id(stateful_sets):
+    """Returns the id that all brokers have in their settings and all StatefulSets in their annotations, or None."""
+    ids = {item["metadata"]["annotations"].get("ledgermq/cluster-id") for item in stateful_sets}
+    groups = [item for item in stateful_sets if "ledgermq/group" in item["metadata"]["labels"]]
+    ids |= {environment(item).get("MQBROKER_CLUSTER_ID") for item in groups}
+    assert len(ids) == 1, ids
+    return ids.pop()
+
+
+def only_a_new_cluster_gets_a_random_id(release):
+    def planned(**changes):
+        objects = render(release, "--dry-run=server", **changes)
+        return cluster_id([item for (kind, _), item in objects.items() if kind == "StatefulSet"])
+
+    def add_claim(name, **labels):
+        create({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
+                "metadata": {"name": name, "namespace": release.namespace, "labels": labels},
+                "spec": {"accessModes": ["ReadWriteOnce"], "storageClassName": "none",
+                         "resources": {"requests": {"storage": "1Gi"}}}})
+
+    release.values["groups"] = ["a", "b"]
+    add_claim("data-mq-2-a-0", **{"app.kubernetes.io/instance": "mq-2"})
+    first = planned()
+    assert re.fullmatch("[0-9a-f]{16}", first) and planned() not in (first, None)
+    assert planned(site=STANDBY) is None
+    for values in {"maintenance": True}, {"joinOnly": True}, {"settings": {"namesrvAddr": "other.test:9876"}}:
+        assert planned(groupOverrides={"b": values}) is None, values
+    add_claim("data-mq-b-2")
+    assert planned() is None
+    release.kubectl("delete", "pvc", "data-mq-b-2")
+    add_claim("data-mq-namesrv-0", **{"app.kubernetes.io/instance": "mq"})
+    assert planned() is None
+
+
+def a_release_keeps_its_id(release):
+    def applied(**changes):
+        """Returns the id, and the pods' templates."""
+        release.apply(**changes)
+        sets = release.get("statefulsets")
+        return cluster_id(sets.values()), {name: item["spec"]["template"] for name, item in sets.items()}
+
+    first, pods = applied(**NO_VOLUMES)
+    later, more_pods = applied(groups=["broker-a", "b"])
+    assert first and later == first and pods.items() < more_pods.items()
+    until(lambda: release.get("pods", *REPLICAS), "the pods exist")
+    release.kubectl("delete", "statefulsets", "--all", "--cascade=orphan")
+    assert applied() == (first, more_pods), "the id outlasts the resizing of all volumes"
+
+    release.helm("uninstall", "mq")
+    until(lambda: not release.get("pods"), "the pods are gone")
+    reinstalled = applied()
+    assert reinstalled[0] is None and applied() == reinstalled, "the volumes have an id that the chart cannot know"
+    given, pods = applied(clusterId="12345678901234E5")
+    assert given == "12345678901234e5" and pods["mq-namesrv"] == reinstalled[1]["mq-namesrv"]
+    assert applied(clusterId="") == (given, pods)
+    assert applied(clusterId="0000000000000017")[0] == "0000000000000017"
+
+
 def refused_changes(release):
     release.apply(groups=["a", "b"], external={"type": "NodePort", "host": "mq.test", "allowInsecure": True}, **NO_VOLUMES)
     until(lambda: release.get("pvc/data-mq-b-2"), "the claims exist")
@@ -248,7 +314,8 @@ def add_nodes():
 
 def main():
     tests = (bad_values, offline_render, packaged_monitoring, refused_changes, every_option, placement, secrets_survive,
-             removing_a_group, unfinished_security_step, standby_site)
+             removing_a_group, unfinished_security_step, standby_site, only_a_new_cluster_gets_a_random_id,
+             a_release_keeps_its_id)
     control_plane.start()
     add_nodes()
     # refused_changes needs fixed node ports, so it runs before load balancers take random ones.

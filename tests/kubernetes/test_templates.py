@@ -30,9 +30,9 @@ WEST = {"zone": "west", "otherNameservers": ("east.test:9876",)}
 
 
 @functools.cache
-def render(external_type, host="mq.test", proxies=(), **site):
+def render(external_type, host="mq.test", proxies=(), cluster_id="", **site):
     external = {"type": external_type, "host": host, "grpc": True, "proxyProtocolFrom": proxies}
-    values = VALUES | {"external": external, "ipFamilyPolicy": "PreferDualStack", "site": site}
+    values = VALUES | {"external": external, "ipFamilyPolicy": "PreferDualStack", "site": site, "clusterId": cluster_id}
     command = [HELM, "template", "mq", TOP / "deploy/helm/ledgermq", "--kubeconfig", os.devnull, "-f", "-",
                "--kube-version", "1.35.0"]
     text = subprocess.check_output(command, input=json.dumps(values), text=True)
@@ -183,6 +183,12 @@ class Templates(unittest.TestCase):
         names = [entry["name"] for entry in pod["containers"][0]["env"]]
         assert setting(pod, "ZONE_NAME") == "$(POD_ZONE)" and names.index("POD_ZONE") < names.index("MQBROKER_ZONE_NAME")
         assert "nodeSelector" not in pod
+
+    def test_the_cluster_id_comes_only_from_the_values(self):
+        assert not any(word in json.dumps(render("NodePort")) for word in ("CLUSTER_ID", "cluster-id"))
+        for given in "00C0FFEE00C0FFEE", "1234567890123456", "0b01010101010101":
+            pods = pod_specs(render("NodePort", cluster_id=given))
+            assert [setting(pods[name], "CLUSTER_ID") for name in GROUPS] == [given.lower()] * 3
 
 
 if __name__ == "__main__":

@@ -13,6 +13,10 @@ image:
 # brokerClusterName. It cannot be changed later. Releases that share a Prometheus need different names.
 clusterName: DefaultCluster
 
+# The cluster's id: 16 hexadecimal digits, not all 0. Quote it, or use --set-string, because it may look like a number.
+# If it is empty, a release keeps the id that it has, and a new cluster gets a random one.
+clusterId: ""
+
 # The brokerName of each group of three replicas. Append a name to add a group.
 groups: [broker-a]
 

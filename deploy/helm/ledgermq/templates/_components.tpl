@@ -1,7 +1,7 @@
 {{/*
 A component is a broker group, the nameservers, the console or the backup job. Most templates take one, as a dict:
 
-  root     the chart's top context
+  root     the chart's top context, with `clusterId`, which may be empty
   role     broker, namesrv, console or backup
   name     the name of its workload and of its Service
   values   its section of the values
@@ -39,6 +39,10 @@ A component is a broker group, the nameservers, the console or the backup job. M
     {{- $_ := set $ $role (dict "root" $root "site" $site "role" $role "name" $name "values" $own "pods" $pods) -}}
   {{- end -}}
   {{- $_ := set . "servers" (concat $groups (list .namesrv) (ternary (list .console) list $values.console.enabled)) -}}
+  {{- /* All templates of a render share the root, and so get the same random id. */ -}}
+  {{- if not (hasKey $root "clusterId") -}}
+    {{- $_ := set $root "clusterId" (include "ledgermq.chooseClusterId" .) -}}
+  {{- end -}}
 {{- end -}}
 
 {{/* The labels that select a component's pods and volumes. They must never change. */}}

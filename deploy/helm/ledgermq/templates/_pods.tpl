@@ -53,6 +53,9 @@ labels:
   {{- merge $selector (.values.podLabels | default dict) | toYaml | nindent 2 }}
 annotations:
   {{- $own := dict "ledgermq/security-mode" .root.Values.security.mode }}
+  {{- if and .group .root.clusterId }}
+    {{- $_ := set $own "ledgermq/cluster-id" .root.clusterId }}
+  {{- end }}
   {{- merge $own (.values.podAnnotations | default dict) | toYaml | nindent 2 }}
 {{- end -}}
 

@@ -17,6 +17,9 @@ during a failed rollout keeps the settings that it had. Each template takes a co
   {{- $peers = append $peers (printf "n%d-%s:40911" $index (include "ledgermq.siteHost" (list $ $pod))) -}}
 {{- end -}}
 brokerClusterName: {{ .root.Values.clusterName | quote }}
+{{- with .root.clusterId }}
+clusterId: {{ quote . }}
+{{- end }}
 brokerName: {{ .group | quote }}
 brokerIP1: {{ include "ledgermq.siteHost" (list . "$(POD_NAME)") }}
 storePathRootDir: /var/lib/ledgermq/store
@@ -118,6 +121,7 @@ innerClientAuthenticationCredentialsFile: /etc/ledgermq/cluster-key.json
 {{/* Settings that users must not give even where the chart leaves them unset, with the reason. */}}
 {{- define "ledgermq.reservedSettings" -}}
 "a replica with a lost volume could start a second group; use maintenance and mqrecover": [trustEmptyStore]
+"use the value clusterId": [clusterId]
 "use joinOnly": [dLegerJoin]
 "use startAnew": [dLegerFoundOnce]
 "use drainSeconds": [shutdownDrainMs]

@@ -102,6 +102,9 @@
 {{/* The annotations of a component's StatefulSet, with which the next upgrade compares its values. */}}
 {{- define "ledgermq.recorded" -}}
 ledgermq/cluster-name: {{ .root.Values.clusterName | quote }}
+{{- with .root.clusterId }}
+ledgermq/cluster-id: {{ quote . }}
+{{- end }}
 ledgermq/security-mode: {{ .root.Values.security.mode }}
 ledgermq/storage: {{ list .values.storage.size .values.storage.className | compact | join " " | quote }}
 {{- if and .group (eq .root.Values.external.type "NodePort") }}
