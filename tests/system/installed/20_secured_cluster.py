@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Follows the installation page on hosts in namespaces, and gives mqinit bad input and machines with a past."""
 
+import json
 import os
 import re
 import sys
@@ -43,6 +44,14 @@ def check_secrets(root):
     assert Path(root, "prod").stat().st_mode & 0o777 == 0o700
 
 
+def cluster_id(folder, replicas):
+    """Returns the one id in the settings of all replicas and in the profile."""
+    files = [*Path(folder).glob("machines/*/RaftNode*.conf"), Path(folder, "admin/profile.conf")]
+    [[found], *others] = [re.findall(r"(?m)^clusterId=(.*)", file.read_text()) for file in files]
+    assert re.fullmatch("[0-9a-f]{16}", found) and others == [[found]] * replicas, (found, others)
+    return found
+
+
 def installation_page(root):
     hosts = Hosts(root, NET)
     *first, check, grow = documented("operate/install.md", r"mqinit |(^|\n)mqadmin ")
@@ -62,12 +71,14 @@ def installation_page(root):
     for wrong in f"Payments {key}", f"Payments {tls}", f"Payroll {key} {tls}":
         assert hosts.attempt(f"{send} {wrong}").returncode != 0, wrong
 
-    before = contents(f"{root}/prod")
+    before, first_id = contents(f"{root}/prod"), cluster_id(f"{root}/prod", replicas=3)
     for command in grow[0].splitlines():
         hosts.type(advised(hosts.type(command)))
     assert before.items() < contents(f"{root}/prod").items()
     assert len(list(Path(root).glob("prod/machines/*/tls/*/admin.key"))) == 3, "only the first replicas need it"
     hosts.await_success(f"mqadmin waitReady -b {HOSTS[3]}:30911 && mqadmin listUser -b {HOSTS[0]}:30921 | grep shop")
+    assert cluster_id(f"{root}/prod", replicas=7) == first_id
+    assert {row["clusterId"] for row in json.loads(hosts.type("mqadmin clusterList --json"))} == {first_id}
     unsigned = f"env -u LEDGERMQ_PROFILE mqadmin getNamesrvConfig -n {HOSTS[3]}:9876 {tls}"
     until(lambda: "answered 16" in hosts.attempt(unsigned).stdout, "the new nameserver refuses a stranger")
     check_secrets(root)
@@ -90,6 +101,30 @@ def several_groups_by_name(root):
     hosts.await_success("mqadmin doctor")
     hosts.await_success("mqadmin raftStatus | grep -E 'RaftNode01 +n1 .*leader'")
     hosts.await_success("mqadmin updateTopic -c Pay -t Orders && mqadmin sendMessage -t Orders -p x")
+
+
+def the_profile_works_without_a_leader(root):
+    """It changes only a cluster that confirms its id, and a standby must do so when the voters are lost."""
+    hosts = Hosts(root, NET)
+    hosts.type("mqinit cluster staging mq-a.test\nmqinit cluster prod mq-a.test\nexport LEDGERMQ_PROFILE=$PWD/prod/admin")
+    hosts.type("mqinit add-nameserver prod mq-b.test\nmqinit add-replica prod RaftNode00 mq-b.test")
+    hosts.type("sed -i 's/^namesrvAddr=.*/namesrvAddr=mq-a.test:9876;mq-b.test:9876/' prod/*/profile.conf prod/machines/*/*.conf")
+    for host, zone in ("mq-a.test", "east"), ("mq-b.test", "west"):
+        hosts.type(f"echo zoneName={zone} >>prod/machines/{host}/RaftNode00.conf")
+        hosts.type(f"tar -cC prod/machines/{host} . | ssh {host} mqinit install -")
+    hosts.type("mqadmin waitReady -b mq-a.test:30911\nmqadmin sendMessage -t Payments -p first")
+    hosts.type("mqadmin addStandby -g RaftNode00 -a n1-mq-b.test:40911\nmqadmin waitReady -b mq-b.test:30911")
+    hosts.await_success("mqadmin clusterList | grep mq-b.test")
+
+    ours, theirs = cluster_id(f"{root}/prod", replicas=2), cluster_id(f"{root}/staging", replicas=1)
+    hosts.type(f"cp -r prod/admin wrong && sed -i s/{ours}/{theirs}/ wrong/profile.conf")
+    done = hosts.attempt("mqadmin topic delete Payments --profile ./wrong")
+    assert done.returncode == 1 and f"belongs to {ours}" in done.stdout, done.stdout
+
+    hosts.servers["mq-a.test"].kill()
+    hosts.await_success("mqadmin promoteSite -z west --dry-run")
+    assert "promoted" in hosts.type("mqadmin promoteSite -z west")
+    hosts.await_success("mqadmin sendMessage -t Payments -p second")
 
 
 def refused(hosts, command, cause):
@@ -167,5 +202,6 @@ if not os.environ.get("IN_OWN_NETWORK"):
 os.umask(0o022)
 NET = Net()
 NET.add()
-TESTS = bad_input, edited_settings, machine_with_a_past, installation_page, several_groups_by_name
+TESTS = (bad_input, edited_settings, machine_with_a_past, installation_page, several_groups_by_name,
+         the_profile_works_without_a_leader)
 sys.exit(run([(test.__name__, test) for test in TESTS]))

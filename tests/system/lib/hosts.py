@@ -63,9 +63,10 @@ class Hosts:
         for name, text in ("ssh", SSH), ("systemctl", SYSTEMCTL):
             (self.root / "tools" / name).write_text(text)
             (self.root / "tools" / name).chmod(0o755)
-        self.own = self.boot("own", [])
+        self.own, self.servers = self.boot("own", []), {}
         for name, address, file in zip(NAMES, HOSTS, net.files, strict=False):
-            self.boot(name, ["nsenter", f"--net={file}", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc"])
+            under = ["nsenter", f"--net={file}", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
+            self.servers[name] = self.boot(name, under)
             (self.root / "hosts" / address).symlink_to(name)
 
     def boot(self, name, under):
