@@ -27,7 +27,7 @@ import yaml
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "system", "lib"))
 from brokers import HEARTBEAT, OFFSET_PUT, PROCESSES, PROGRAM, RAFT_TRANSFER, SEND, TOP  # noqa: E402
-from brokers import Client, Group, Refused, code_of, end_processes, frame, messages, run, until  # noqa: E402
+from brokers import Client, Group, Refused, Replica, code_of, end_processes, frame, messages, run, until  # noqa: E402
 from certificates import Authority  # noqa: E402
 from console import Console  # noqa: E402
 from disks import Disk, may_mount  # noqa: E402
@@ -500,6 +500,32 @@ def standby_goes_away(prom, stage):
     prom.quiet("StandbyBehind", broker=stage.name)
 
 
+def strangers_come(prom, stage):
+    """A broker of another cluster is refused, and a removed member returns with its store."""
+
+    def succeeds(*words):
+        command = [MQADMIN, *words, "-n", f"127.0.0.1:{SECOND_PORT}"]
+        return subprocess.run(command, capture_output=True, timeout=PATIENCE_S, check=False).returncode == 0
+
+    prom.quiet("Stranger StrangerRefused")
+    Path(stage.root, "staging").mkdir()
+    staging = Replica(f"{stage.root}/staging", port=21500, peer_port=32460, brokerName="staging", clusterId="1" * 16,
+                      namesrvAddr=f"127.0.0.1:{SECOND_PORT}").start()
+    prom.fire("StrangerRefused", member="staging", address=f"127.0.0.1:{staging.port}")
+    staging.kill()
+    prom.quiet("StrangerRefused")
+    assert not prom.values('count_over_time(ALERTS{alertname="Stranger"}[1h])'), "it was never in the routes"
+
+    removed = stage.replicas[1]
+    name, address = removed.settings["brokerName"], f"127.0.0.1:{removed.port}"
+    removed.kill()
+    until(lambda: succeeds("cleanBrokerMetadata", "-g", name), "the member is removed", PATIENCE_S)
+    removed.start()
+    prom.fire("Stranger", member=name, address=address)
+    until(lambda: succeeds("joinCluster", "-b", address, "--yes"), "it has joined again", PATIENCE_S)
+    prom.quiet("Stranger")
+
+
 def groups_drift_apart(prom, stage):
     for replica, expect in zip(stage.replicas, (prom.fire, prom.quiet)):
         replica.client().call(PUT_GROUP, body=b'{"groupName": "g", "retryMaxTimes": 3}')
@@ -511,6 +537,7 @@ def groups_drift_apart(prom, stage):
     prom.fire("MemberNotCurrent", member=f"{stage.name}1")
     stage.replicas[1].start()
     prom.quiet("MemberNotCurrent")
+    strangers_come(prom, stage)
     stage.nameserver.kill()
     prom.fire("NameserverSilent", nameserver=f"127.0.0.1:{SECOND_PORT}")
     prom.quiet("RoutesMissing")
