@@ -2,6 +2,7 @@
 """The page Doctor in a browser."""
 
 import sys
+from pathlib import Path
 
 from lib.browser import Browser, brokers, console
 
@@ -32,4 +33,28 @@ def doctor(root):
         assert not page.flaws(), page.flaws()
 
 
-sys.exit(brokers.run([("doctor", doctor)]))
+def stranger(root):
+    ours, theirs = "00c0ffee00c0ffee", "1234567890123456"
+    mqadmin.start(root, clusterId=ours).wait().client().put("T", b"x")
+    Path(root, "staging").mkdir()
+    server = console.Console(root).start()
+    api = server.login()
+    with Browser(server) as page:
+        page.open("/cluster?tab=members")
+        page.until(lambda: [row.get("clusterId") for row in page.rows("members")] == [ours] * 3, "the cluster's id")
+        assert not page.flaws(), page.flaws()
+
+        staging = brokers.Replica(f"{root}/staging", port=19800, peer_port=32560, brokerName="staging", clusterId=theirs,
+                                  namesrvAddr=mqadmin.NAMESRV).start()
+        address = f"127.0.0.1:{staging.port}"
+        brokers.until(lambda: "strangerRefused" in [f["check"] for f in api.get("/doctor")["findings"]], "it is refused")
+        page.open("/doctor")
+        for language, remedy in ("en", "Stop it, or correct its namesrvAddr"), ("zh", "请停止它"):
+            page.look(language=language)
+            for text in "strangerRefused", theirs, remedy, f"mqadmin joinCluster -b {address}":
+                page.sees(text)
+            assert page.text().count(address) == 2, "the finding's place and its remedy have the address"
+            assert not page.flaws(), page.flaws()
+
+
+sys.exit(brokers.run([("doctor", doctor), ("stranger", stranger)]))
