@@ -161,11 +161,14 @@ void handle_register(struct request *req)
 {
     struct nameserver *ns = req->user;
     struct register_body body = {0};
-    if (check_crc(req) != 0 || refused_as_superseded(req))
+    if (check_crc(req) != 0)
         return;
     struct routes_registration reg;
     struct err err;
     int rc = read_registration(req, &reg, &err);
+    /* A promotion of ours must not fence a stranger that has the same brokerName. */
+    if (routes_check_cluster(ns->routes, &reg, NULL) == 0 && refused_as_superseded(req))
+        return;
     rc = rc != 0 ? rc : register_body_decode(req->cmd->body, &body, &err);
     struct routes_answer answer = {0};
     if (rc == 0) {

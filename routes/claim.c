@@ -155,9 +155,9 @@ static uint64_t find_cluster_id(const struct routes *r, const struct routes_regi
     return id;
 }
 
-static int check_cluster(const struct routes *r, struct broker *b, const struct routes_registration *reg,
-                         struct err *err)
+int routes_check_cluster(const struct routes *r, const struct routes_registration *reg, struct err *err)
 {
+    struct broker *b = routes_find_broker(r, reg->broker);
     const struct member *was = b ? routes_member_by_addr(b, reg->addr) : NULL;
     bool has_led = was && was->conn_id == reg->conn_id && b->last_leader && b->cluster_id == 0;
     if (reg->cluster_id == 0 || reg->was_accepted || has_led)
@@ -215,7 +215,7 @@ static int check_strangers(const struct routes *r, struct broker *b, const struc
                            uint64_t now_ms, enum routes_refusal *refusal, struct err *err)
 {
     const struct member *leader = living_leader(b, reg, now_ms);
-    int rc = check_cluster(r, b, reg, err);
+    int rc = routes_check_cluster(r, reg, err);
     *refusal = ROUTES_OTHER_CLUSTER;
     if (rc != 0)
         return rc;

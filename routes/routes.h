@@ -124,6 +124,9 @@ bool routes_has_topics_of(const struct routes *r, struct str broker);
 bool routes_name_ok(struct str s);
 /* ERR_INVALID: a name or an address of `reg` cannot stand in a route. */
 int routes_check_names(const struct routes_registration *reg, struct err *err) MUSTCHECK;
+/* Checks only the cluster's id, as routes_register does. */
+int routes_check_cluster(const struct routes *r, const struct routes_registration *reg,
+                         struct err *err) MUSTCHECK;
 /* ERR_INVALID: a bad name. ERR_FOREIGN: see answer->refusal. ERR_AGAIN: see reg->is_early.
  * ERR_LOST: an older term or connection, or
  * one topic in place of a table. ERR_BUSY: a limit is reached. drop_missing: topics that are not in a new whole table

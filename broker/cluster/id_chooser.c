@@ -42,6 +42,12 @@ static void choose(struct id_chooser *c)
         identity_propose(c->f, id != 0 ? id : 1, clock_wall_ms(), 0, on_recorded, c);
 }
 
+static bool is_member(const struct front *f, struct str name)
+{
+    return str_is(name, f->settings->broker_name) ||
+           (membership_is_started(f) && catalogue_member(state_catalogue(f->state), name));
+}
+
 /* RocketMQ's nameservers refuse the question, or leave it unanswered. */
 static void on_absent(void *arg, int err, const struct remoting_cmd *response)
 {
@@ -50,7 +56,7 @@ static void on_absent(void *arg, int err, const struct remoting_cmd *response)
     if (err == 0 && response->code == RC_SUCCESS &&
         json_parse(response->body, ABSENT_NODES_MAX, &doc, NULL) == 0)
         for (const struct json *group = json_root(doc)->first; group; group = group->next)
-            c->lacks_answer |= !str_is(json_get_str(group, "brokerName"), c->f->settings->broker_name);
+            c->lacks_answer |= !is_member(c->f, json_get_str(group, "brokerName"));
     json_free(doc);
     choose(c);
 }
@@ -59,7 +65,7 @@ static void check_listed(void *arg, const char *name)
 {
     struct id_chooser *c = arg;
     const struct peer_status *peer = peers_status(c->peers, name);
-    c->lacks_answer |= !peer || !peer->has_answered;
+    c->lacks_answer |= !(peer && peer->has_answered) && !is_member(c->f, str_of(name));
 }
 
 static void on_list(void *arg, bool is_fresh)
@@ -93,11 +99,12 @@ void id_chooser_look(struct id_chooser *c, bool has_searched)
     }
     if (identity_id(f) != 0 || (!has_searched && !membership_obstacle(f)))
         return;
-    bool is_member = membership_is_started(f) && state_catalogue(f->state)->member_count > 1;
+    struct group_claim own = identity_claim(f);
     c->lacks_answer = false;
-    if (is_member || !has_nameservers(f)) {
+    if (relation_predates_ids(&own) || !has_nameservers(f)) {
         choose(c);
-    } else if (f->nameserver(f->register_arg)) {
+    } else if (f->nameserver(f->register_arg) ||
+               membership_is_started(f)) { /* A broker may answer instead. */
         c->is_busy = true;
         links_refresh(c->links, 0, on_list, c);
     }

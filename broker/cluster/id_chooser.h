@@ -1,8 +1,8 @@
 /*
  * id_chooser.h - records the cluster's id on a leader that no other group has given one.
  *
- * A member chooses at once, since members agree on one id later. Any other group would become a stranger to a cluster
- * that it has not met yet. So it waits until a nameserver knows no group of its cluster that has not answered.
+ * Members agree on one id later, but a group would become a stranger to a cluster that it has not met yet. So it waits
+ * until every other group that a nameserver knows is a member or has answered. An upgraded member does not wait.
  * Loop thread.
  */
 #ifndef BROKER_CLUSTER_ID_CHOOSER_H

@@ -54,6 +54,11 @@ static bool has_other_member(const struct group_claim *c, bool only_old)
     return false;
 }
 
+bool relation_predates_ids(const struct group_claim *own)
+{
+    return has_other_member(own, has_field(own->members, own->name, FIELD_CLUSTER_ID));
+}
+
 bool relation_awaits_id(const struct group_claim *own, const char *member)
 {
     struct record_span ids = member_field(own->members, str_of(member), FIELD_CLUSTER_ID);

@@ -49,6 +49,8 @@ enum relation relation_judge(const struct group_claim *own, const struct group_c
 enum relation relation_judge_by_name(const struct group_claim *own, const char *peer);
 /* Returns true if `own` has yet to see this member with the id that `own` has now. */
 bool relation_awaits_id(const struct group_claim *own, const char *member);
+/* Returns true if the group has other members, and it or one of them was last seen below LEVEL_IDENTITY. */
+bool relation_predates_ids(const struct group_claim *own);
 /* Returns the epoch of the member's newest history in this shard, or -1 if it is no member. */
 int64_t relation_known_epoch(const struct shard *members, const char *member);
 

@@ -19,6 +19,7 @@ from selection import long_case
 from static_topics import Cluster
 
 STATUS, JOIN, ROUTE, CLUSTER_INFO, TOPIC_CONFIG, OFFSET_PUT, READERS = 30122, 30126, 105, 106, 351, 15, 300
+KV_PUT = 100
 OTHER_PORT, OTHER_HTTP = NAMESRV_PORT + 1, NAMESRV_PORT + 2
 OTHER = f"127.0.0.1:{OTHER_PORT}"
 ID = "00c0ffee00c0ffee"
@@ -170,15 +171,17 @@ def groups_agree_after_a_late_nameserver(root):
     id_of(*replicas_of(cluster))
 
 
-def a_group_waits_for_one_that_is_down(root):
-    cluster = Cluster(root, "ab", running="a")
-    a, b = replicas_of(cluster)
+def new_groups_wait_for_one_that_is_down(root):
+    cluster = Cluster(root, "abc", running="a")
+    a, b, c = replicas_of(cluster)
     a.client().put("T", b"x")
     first = id_of(a)
     a.kill()
     launch(b).client().put("T", b"x")
-    assert status(b)["clusterId"] == ""
-    assert id_of(launch(a), b) == first
+    launch(c).client().put("T", b"x")
+    until(lambda: states(b).get("c") == states(c).get("b") == "current", "they have met")
+    assert status(b)["clusterId"] == status(c)["clusterId"] == ""
+    assert id_of(launch(a), b, c) == first
 
 
 def the_setting_gives_the_id(root):
@@ -229,6 +232,10 @@ def the_nameserver_keeps_staging_out(root):
     finding = doctor()[0]
     assert id_of(s) in finding["seen"] and f"joinCluster -b {address(s)}" in finding["fix"], finding
     assert not is_routed(s) and states(a) == {"a": "current", "b": "current"}
+    origin = 67918732  # of a group that began with n0 alone
+    Client(NAMESRV_PORT).call(KV_PUT, {"namespace": "LEDGERMQ_PROMOTED", "key": "s", "value": f"{origin} 5 text"})
+    launch(s)
+    await_findings(("strangerRefused", address(s)))  # Our promotion of that name does not concern it.
     a.kill()
     b.kill()
     launch(namesake, NAMESRV)
@@ -491,7 +498,7 @@ def a_profile_refuses_another_cluster(root):
     tool(f"updateKvConfig -s n -k k -v v {profile}", namesrv=None)
 
 
-TESTS = (groups_that_start_together_agree, groups_agree_after_a_late_nameserver, a_group_waits_for_one_that_is_down,
+TESTS = (groups_that_start_together_agree, groups_agree_after_a_late_nameserver, new_groups_wait_for_one_that_is_down,
          the_setting_gives_the_id, an_upgrade_gives_one_id_while_a_group_is_down, the_nameserver_keeps_staging_out,
          a_stranger_in_the_routes_changes_nothing, a_stranger_joins_on_purpose, a_removed_member_is_a_stranger,
          a_drill_beside_its_original_stays_out, a_drill_in_place_of_its_original_leaves_no_trace,
