@@ -287,7 +287,13 @@ static int export_log(struct export *x, const struct dl_promotion *by, const cha
     const struct dl_promotion *own = &dl_store_members(x->log.store)->promotion;
     x->log.first = MAX(first_lost(&local, own, by), 1);
     x->log.origin = lost_state_origin(x->state);
+    x->log.writers = lost_state_writers(x->state);
     int rc = lost_log_read(&x->log, note_decision, x, err);
+    if (rc == 0 && x->log.is_mixed) {
+        x->decision_count = 0;
+        x->earlier_commits = x->earlier_withdrawals = 0;
+        rc = lost_log_read(&x->log, note_decision, x, err);
+    }
     rc = rc != 0 ? rc : open_file(x, path, err);
     if (rc != 0)
         return rc;

@@ -5,13 +5,15 @@
 
 #include "broker/archive/archive.h"
 #include "dledger/archive/chunks.h"
+#include "dledger/archive/writers.h"
 
 struct reading {
     struct lost_log *log;
     lost_entry_fn visit;
     void *arg;
     dl_index_t next;
-    struct err cause; /* of a gap, should one follow */
+    struct record_head archived; /* the last entry that came from the archive */
+    struct err cause;            /* of a gap, should one follow */
 };
 
 static void skip_to(struct reading *r, dl_index_t index)
@@ -23,6 +25,13 @@ static void skip_to(struct reading *r, dl_index_t index)
     log->last_missing = MAX(log->last_missing, index - 1);
     log->cause = r->cause;
     r->next = index;
+}
+
+/* An entry's checksum covers that of the entry before it. */
+static void check_link(struct reading *r, const struct record_head *head)
+{
+    if (r->archived.index != 0 && r->archived.index + 1 == head->index && r->archived.crc != head->prev_crc)
+        r->log->is_mixed = true;
 }
 
 static int visit_archived(void *arg, const struct chunk_entry *entry, struct err *err)
@@ -37,6 +46,8 @@ static int visit_archived(void *arg, const struct chunk_entry *entry, struct err
                          .kind = head->kind,
                          .len = head->len,
                          .buf = buf_copy(entry->record, head->len)};
+    check_link(r, head);
+    r->archived = *head;
     skip_to(r, e.index);
     r->visit(r->arg, &e);
     r->next++;
@@ -68,6 +79,10 @@ static void read_archive(struct reading *r, dl_index_t last)
         err_set(&r->cause, ERR_NOT_FOUND, "this replica knows no archive");
         return;
     }
+    if (r->log->is_mixed) {
+        err_set(&r->cause, ERR_DAMAGED, "the archive's log is mixed with that of a copy of this store");
+        return;
+    }
     if (archive_open_store(&t->settings->archive, t->settings->archive.url, &store, &r->cause) != 0)
         return;
     struct vault *vault = vault_new(store, t->group, t->settings->archive.key_file);
@@ -75,6 +90,7 @@ static void read_archive(struct reading *r, dl_index_t last)
     vault_set_lineage(vault, &(struct lineage){{r->log->origin}, 1});
     if (layout_list(vault_layout(vault), r->log->origin, FOLDER_LOG, &chunks, &r->cause) == 0) {
         err_set(&r->cause, ERR_NOT_FOUND, "the archive's log lacks them too");
+        (void)writers_filter(r->log->writers, r->log->origin, FOLDER_LOG, &chunks);
         read_chunks(r, vault, &chunks, last);
     }
     rows_release(&chunks);
@@ -95,6 +111,9 @@ int lost_log_read(struct lost_log *log, lost_entry_fn visit, void *arg, struct e
         int rc = dl_store_entry_blocking(log->store, r.next, &e, err);
         if (rc != 0)
             return rc;
+        struct record_head head;
+        if (r.next == local.begin_index && record_head_read(e.buf->data + e.offset, &head))
+            check_link(&r, &head);
         visit(arg, &e);
         buf_unref(e.buf);
     }

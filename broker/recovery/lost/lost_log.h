@@ -7,8 +7,12 @@
 struct lost_log {
     const struct stopped_store *target;
     struct dl_store *store;
-    uint64_t origin; /* of this replica's history in the archive; 0 if it has none */
+    uint64_t origin;                       /* of this replica's history in the archive; 0 if it has none */
+    const struct archive_writers *writers; /* of that origin; other writers' chunks are not read */
     dl_index_t first;
+    /* A reading has passed on entries of another history, which names without a writer do not show. Discard what it
+     * has given. Later readings leave the archive out. */
+    bool is_mixed;
     /* The range in which any reading has missed entries, and why. They are zeroed while it has missed none. */
     dl_index_t first_missing, last_missing;
     struct err cause;

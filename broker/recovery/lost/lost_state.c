@@ -66,6 +66,11 @@ uint64_t lost_state_origin(const struct lost_state *s)
     return s->state ? state_archive(s->state)->head.origin : 0;
 }
 
+const struct archive_writers *lost_state_writers(const struct lost_state *s)
+{
+    return s->state ? &state_archive(s->state)->authors.writers : NULL;
+}
+
 /* ---- mappings in the log ---- */
 
 static struct logged_piece *find_piece(const struct lost_state *s, struct str topic, uint32_t queue_id)

@@ -16,6 +16,8 @@ void lost_state_free(struct lost_state *s);
 
 /* Returns 0 if there is none. */
 uint64_t lost_state_origin(const struct lost_state *s);
+/* Returns that origin's writers, or NULL without a state. */
+const struct archive_writers *lost_state_writers(const struct lost_state *s);
 /* Call this for the lost entries in their order. Only they know a topic that has been deleted since. */
 void lost_state_note_entry(struct lost_state *s, const struct dl_entry *e);
 /* Returns the logical queue of the message at this position, or -1 if none is known. */
