@@ -309,7 +309,7 @@ static int probe(struct archive *archive, struct err *err)
     const struct layout *layout = vault_layout(a->vault);
     struct lineage lineage = archive_lineage(a->f->state);
     vault_set_lineage(a->vault, &lineage);
-    int rc = vault_check_keys(a->vault, err);
+    int rc = vault_check_start(a->vault, &state_archive(a->f->state)->authors.writers, err);
     rc = rc != 0 ? rc : object_store_probe(archive->store, layout->group_folder, err);
     archive->origin.has_passed_probe = rc == 0;
     if (rc == 0 && lineage.count > 0)

@@ -133,6 +133,8 @@ static int open_origin(struct task *task)
     const struct layout *layout = vault_layout(k->a->vault);
     struct part_name notice = writer_notice_name(archive_writers_last(&k->writers).id);
     int rc = check_store(task);
+    if (rc == 0 && k->writers.count > 0)
+        rc = marker_put_guard(layout, k->origin, &task->err);
     if (rc != 0 || k->left_origin == 0)
         return rc;
     return layout_put(layout, layout_name(layout, k->left_origin, FOLDER_STATE, &notice).text, STR(NOTICE),

@@ -21,6 +21,7 @@ struct download {
     const struct stopped_store *target;
     const struct command_options *options;
     struct object_store *store;
+    struct rows earlier; /* of struct origin_row */
     struct inherited_snapshot inherited;
     struct base base;
     struct shipped_log log;
@@ -100,6 +101,22 @@ static int find_candidates(struct download *d, const struct rows *origins, struc
     return 0;
 }
 
+/* Notes the histories of the ancestors that still have snapshots, the nearest first. */
+static void note_earlier(struct download *d, const struct rows *origins, uint64_t origin)
+{
+    for (uint32_t depth = 0; origin != 0 && depth < ARCHIVE_ANCESTORS_MAX; depth++) {
+        uint64_t next = 0;
+        for (uint32_t i = 0; i < origins->count; i++) {
+            const struct origin_row *row = rows_at(origins, i);
+            if (row->origin != origin || row->oldest_ms == 0)
+                continue;
+            rows_add(&d->earlier, row);
+            next = row->earlier;
+        }
+        origin = next;
+    }
+}
+
 static int choose_origin(struct download *d, const struct rows *origins, struct err *err)
 {
     if (origins->count == 0)
@@ -118,6 +135,7 @@ static int choose_origin(struct download *d, const struct rows *origins, struct 
     } else if (rc == 0) {
         d->log.origin = row->origin;
         d->log.branch = row->branch;
+        note_earlier(d, origins, d->inherited.origin != 0 ? d->inherited.origin : row->earlier);
     }
     rows_release(&candidates);
     return rc;
@@ -141,14 +159,27 @@ static bool is_early_enough(const struct command_options *o, dl_index_t index, u
     return index <= o->until_entry && time_ms <= o->until_ms;
 }
 
-/* A damaged one is passed over, because an older one leads to the same state. */
-static int choose_snapshot(struct download *d, const struct rows *names, struct err *err)
+static int refuse_moment(const struct download *d, const struct rows *names, struct err *err)
 {
     char oldest[CLOCK_TEXT_SIZE];
     const struct snapshot_name *first = names->count > 0 ? rows_at(names, 0) : &(struct snapshot_name){0};
     clock_text(first->made_ms, oldest);
-    int rc = err_set(err, ERR_INVALID, "the archive goes back only to %s, which is entry %" PRIu64, oldest,
-                     first->index);
+    for (uint32_t i = 0; i < d->earlier.count; i++) {
+        const struct origin_row *row = rows_at(&d->earlier, i);
+        if (row->oldest_ms <= d->options->until_ms)
+            return err_set(err, ERR_INVALID,
+                           "origin %016" PRIx64 " goes back only to %s, which is entry %" PRIu64
+                           ". For an earlier moment, use --origin %016" PRIx64,
+                           d->log.origin, oldest, first->index, row->origin);
+    }
+    return err_set(err, ERR_INVALID, "the archive goes back only to %s, which is entry %" PRIu64, oldest,
+                   first->index);
+}
+
+/* A damaged one is passed over, because an older one leads to the same state. */
+static int choose_snapshot(struct download *d, const struct rows *names, struct err *err)
+{
+    int rc = refuse_moment(d, names, err);
     for (uint32_t i = names->count; i-- > 0 && (rc == ERR_INVALID || rc == ERR_DAMAGED);) {
         const struct snapshot_name *name = rows_at(names, i);
         if (!is_early_enough(d->options, name->index, name->made_ms))
@@ -239,6 +270,7 @@ int download_connect(const struct stopped_store *t, const struct command_options
     struct download *d = *out = mem_new(1, sizeof *d);
     d->target = t;
     d->options = options;
+    d->earlier = ROWS_OF(struct origin_row);
     int rc = archive_open_store(&t->settings->archive, options->from, &d->store, err);
     if (rc != 0)
         return err_set(err, rc, "--from: %s", err->text);
@@ -289,6 +321,7 @@ void download_close(struct download *d)
     if (!d)
         return;
     snapshot_release(&d->backup);
+    rows_release(&d->earlier);
     rows_release(&d->log.chunks);
     base_release(&d->base);
     vault_free(d->log.vault);
@@ -304,6 +337,16 @@ const struct snapshot *download_backup(const struct download *d)
 const struct shipped_log *download_log(const struct download *d)
 {
     return &d->log;
+}
+
+const struct rows *download_earlier(const struct download *d)
+{
+    return &d->earlier;
+}
+
+uint64_t download_window_ms(const struct download *d)
+{
+    return (uint64_t)d->target->settings->archive.restore_window_ms;
 }
 
 const struct lineage *download_lineage(const struct download *d)

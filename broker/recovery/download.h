@@ -41,5 +41,8 @@ int download_state(struct download *d, const char *dir, struct replay *replay, s
 /* Lists the log again, which may have grown. */
 int download_list_log(struct download *d, struct err *err) MUSTCHECK;
 const struct shipped_log *download_log(const struct download *d);
+/* Returns rows of struct origin_row: the ancestors' histories that can still be restored, the nearest first. */
+const struct rows *download_earlier(const struct download *d);
+uint64_t download_window_ms(const struct download *d); /* archiveRestoreWindowMs */
 
 #endif

@@ -60,6 +60,16 @@ bool replay_has_topic(const struct replay *r, const char *topic)
     return state_topic(r->state, str_of(topic)) != NULL;
 }
 
+bool replay_has_expired(const struct replay *r, const char *topic)
+{
+    const struct topic *t = state_topic(r->state, str_of(topic));
+    uint64_t min, max;
+    for (uint32_t id = 0; t && id < topic_queues(t); id++)
+        if (state_queue_bounds(r->state, str_of(topic), id, &min, &max) == 0 && min > 0)
+            return true;
+    return false;
+}
+
 int replay_entry(struct replay *r, const struct chunk_entry *entry, struct err *err)
 {
     const struct record_head *head = &entry->head;

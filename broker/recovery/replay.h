@@ -20,6 +20,8 @@ void replay_close(struct replay *r); /* A zeroed one is allowed. */
 /* These two are for files that cannot include state.h, whose `struct progress` is another than common/runtime's. */
 dl_index_t replay_applied(const struct replay *r);
 bool replay_has_topic(const struct replay *r, const char *topic);
+/* Returns true if any queue of the topic no longer has its first message. */
+bool replay_has_expired(const struct replay *r, const char *topic);
 /* Applies the next entry. */
 int replay_entry(struct replay *r, const struct chunk_entry *entry, struct err *err) MUSTCHECK;
 /* Applies a later entry as if it were the next. No entry continues the state after that. */

@@ -14,7 +14,8 @@ static int refuse_start(int rc, struct err *err)
 }
 
 /* The vault is a new one, as the broker's will be. A store that is away does not stop a broker. */
-static int check_keys(const struct stopped_store *t, const struct lineage *lineage, struct err *err)
+static int check_keys(const struct stopped_store *t, const struct lineage *lineage,
+                      const struct archive_writers *writers, struct err *err)
 {
     struct object_store *store;
     int rc = archive_open_store(&t->settings->archive, NULL, &store, err);
@@ -22,18 +23,25 @@ static int check_keys(const struct stopped_store *t, const struct lineage *linea
         return rc;
     struct vault *vault = vault_new(store, t->group, t->settings->archive.key_file);
     vault_set_lineage(vault, lineage);
-    rc = vault_check_keys(vault, err);
+    rc = vault_check_start(vault, writers, err);
     vault_free(vault);
     object_store_close(store);
     return rc == ERR_LOCKED ? rc : 0;
 }
 
-int start_check_settings(const struct stopped_store *t, const struct lineage *lineage, struct err *err)
+static int check_settings(const struct stopped_store *t, const struct lineage *lineage,
+                          const struct archive_writers *writers, struct err *err)
 {
     int rc = archive_check_settings(t->settings, err);
     if (rc == 0 && lineage && settings_archives(t->settings))
-        rc = check_keys(t, lineage, err);
+        rc = check_keys(t, lineage, writers, err);
     return refuse_start(rc, err);
+}
+
+/* Only the state knows its writers, so start_check_state may still refuse the key file. */
+int start_check_settings(const struct stopped_store *t, const struct lineage *lineage, struct err *err)
+{
+    return check_settings(t, lineage, &(struct archive_writers){0}, err);
 }
 
 static int check_state(const struct stopped_store *t, const struct state *state, struct err *err)
@@ -49,7 +57,7 @@ static int check_state(const struct stopped_store *t, const struct state *state,
             "Dropped: %s=%s, which updateBrokerConfig had set. The restored group uses that of its own "
             "settings: \"%s\".\n",
             dropped->key, dropped->value, t->settings->namesrv_addr ? t->settings->namesrv_addr : "");
-    return start_check_settings(t, &lineage, err);
+    return check_settings(t, &lineage, &state_archive(state)->authors.writers, err);
 }
 
 int start_check_state(const struct stopped_store *t, const char *dir, struct err *err)

@@ -8,7 +8,9 @@
 #include "broker/recovery/report.h"
 #include "broker/recovery/salvage.h"
 #include "broker/state/base/command.h"
+#include "common/base/clock.h"
 #include "common/runtime/progress.h"
+#include "dledger/archive/origins.h"
 #include "proto/command.pb-c.h"
 
 #define FOUND 1 /* It ends a walk over entries. */
@@ -92,6 +94,42 @@ static int open_before_deletion(struct moment_search *s, dl_index_t oldest, stru
     return rc;
 }
 
+/* Returns FOUND if that history deletes the topic up to the entry `last`, or if it cannot be read. */
+static int search_earlier(const struct moment_search *s, const struct origin_row *row, dl_index_t last,
+                          struct err *err)
+{
+    struct moment_search earlier = *s;
+    struct shipped_log log = *download_log(s->download);
+    log.origin = row->origin;
+    log.branch = row->branch;
+    int rc = shipped_log_list(&log, FOLDER_LOG, &log.chunks, err);
+    rc = rc != 0 ? rc : find_deletion(&earlier, &log, 1, last, err);
+    rows_release(&log.chunks);
+    return rc == ERR_DAMAGED || rc == ERR_LOCKED || (rc == 0 && earlier.deletion > 0) ? FOUND : rc;
+}
+
+/* A young origin covers only a part of the restore window. What the topic has lost before must be copied first. */
+static int check_earlier(const struct moment_search *s, const struct snapshot_name *oldest, struct err *err)
+{
+    const struct rows *earlier = download_earlier(s->download);
+    bool has_expired = replay_has_expired(s->replay, s->options->topic);
+    if (oldest->made_ms + download_window_ms(s->download) < clock_wall_ms())
+        return 0;
+    for (uint32_t i = 0; i < earlier->count; i++) {
+        const struct origin_row *row = rows_at(earlier, i);
+        int rc = has_expired ? FOUND : search_earlier(s, row, has_topic(s) ? oldest->index : UINT64_MAX, err);
+        if (rc == FOUND)
+            return err_set(err, ERR_INVALID,
+                           "the topic may have lost messages before origin %016" PRIx64
+                           " began. Copy those first, with --origin %016" PRIx64
+                           ". For later ones, use --since-entry %" PRIu64 " instead",
+                           download_log(s->download)->origin, row->origin, oldest->index);
+        if (rc != 0)
+            return rc;
+    }
+    return 0;
+}
+
 static int open_default(struct moment_search *s, struct err *err)
 {
     const struct shipped_log *log = download_log(s->download);
@@ -102,6 +140,7 @@ static int open_default(struct moment_search *s, struct err *err)
         oldest = *(const struct snapshot_name *)rows_at(&names, 0);
     rows_release(&names);
     rc = rc != 0 ? rc : open_before_deletion(s, oldest.index, err);
+    rc = rc != 0 || s->deletion > 0 ? rc : check_earlier(s, &oldest, err);
     if (rc == 0 && s->deletion > 0)
         report_time("The topic was last deleted at", s->deleted_ms);
     else if (rc == 0)

@@ -6,6 +6,7 @@
 
 /* The moment is the one that the options name, or the newest with --carry. Otherwise it is the last one before the
  * topic's last deletion, or else the oldest that the archive has. If the topic did not exist yet, it is its creation.
+ * That oldest moment is refused if an earlier origin may have lost messages of the restore window.
  * `options` are those of `d`, and their last entry is changed. The state lies in `dir`, and has the topic.
  * `replay` is zeroed; close it in any case. With --force, damage in the log can make the moment earlier. `passed`
  * names any damage before the creation. */

@@ -216,15 +216,6 @@ static int read_behind_damage(struct walkers *both, struct err *err)
 
 /* ---- the whole ---- */
 
-static bool has_lost_messages(const struct state *state, const struct topic *t)
-{
-    uint64_t min, max;
-    for (uint32_t id = 0; id < topic_queues(t); id++)
-        if (state_queue_bounds(state, str_of(t->name), id, &min, &max) == 0 && min > 0)
-            return true;
-    return false;
-}
-
 static int read_later_log(struct walkers *both, dl_index_t last, struct err *err)
 {
     const struct topic_source *source = both->topic.source;
@@ -236,7 +227,8 @@ static int read_later_log(struct walkers *both, dl_index_t last, struct err *err
     bool is_damaged = rc == ERR_DAMAGED;
     rc = both->outbox.is_stopped ? rc : walker_pass_damage(&both->topic, rc, err);
     const struct topic *t = state_topic(state, str_of(source->topic));
-    *source->has_later_losses |= t && !walker_topic(&both->topic) && has_lost_messages(state, t);
+    *source->has_later_losses |=
+        !walker_topic(&both->topic) && replay_has_expired(source->replay, source->topic);
     if (rc == 0 && t && t->static_topic && (is_damaged || source->has_ended))
         rc = walker_read_present(&both->outbox, state_topic(state, STR(TOPIC_OUTBOX)), err);
     return rc != 0 || !is_damaged ? rc : read_behind_damage(both, err);

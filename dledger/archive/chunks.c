@@ -169,8 +169,13 @@ static int read_chunk(const struct shipped_log *log, const struct chunk_name *ch
     return rc == 0 || r->each_has_failed ? rc : err_set(err, rc, "%s: %s", name.text, err->text);
 }
 
+static bool is_unreadable(int rc)
+{
+    return rc == ERR_DAMAGED || rc == ERR_LOCKED;
+}
+
 /* A leader may leave a chunk that has failed its read-back. Its successor ships those entries under other names.
- * If they are nowhere else, `err` goes on naming the damaged chunk. */
+ * A clone may ship them again under a key of its own. If they are nowhere else, `err` goes on naming the first chunk. */
 static int read_copies(const struct shipped_log *log, const struct chunk_name *damaged, struct reading *r,
                        struct err *err)
 {
@@ -181,13 +186,13 @@ static int read_copies(const struct shipped_log *log, const struct chunk_name *d
     for (uint32_t i = 0; rc == 0 && i < all.count && r->next <= last; i++) {
         if (memcmp(rows_at(&all, i), damaged, sizeof *damaged) != 0)
             rc = read_chunk(log, rows_at(&all, i), r, &why);
-        if (rc == ERR_DAMAGED && !r->each_has_failed)
+        if (is_unreadable(rc) && !r->each_has_failed)
             rc = 0;
     }
     rows_release(&all);
     if (rc != 0)
         return err_set(err, rc, "%s", why.text);
-    return r->next > last ? 0 : ERR_DAMAGED;
+    return r->next > last ? 0 : err->code;
 }
 
 int shipped_log_read(const struct shipped_log *log, dl_index_t first, dl_index_t last, chunk_entry_fn each,
@@ -198,7 +203,7 @@ int shipped_log_read(const struct shipped_log *log, dl_index_t first, dl_index_t
         const struct chunk_name *chunk = rows_at(&log->chunks, i);
         dl_index_t before = r.next;
         int rc = read_chunk(log, chunk, &r, err);
-        if (rc == ERR_DAMAGED && r.next == before)
+        if (is_unreadable(rc) && r.next == before)
             rc = read_copies(log, chunk, &r, err);
         if (rc != 0)
             return rc;

@@ -24,6 +24,7 @@ static const struct {
     [FOLDER_SNAPSHOTS] = {"snapshots", sizeof(struct snapshot_name), WRITER_COLUMN(snapshot_name), 1},
     [FOLDER_STATE] = {"state", sizeof(struct part_name), WRITER_COLUMN(snapshot_name), 1},
     [FOLDER_SCRUB] = {"scrub", sizeof(struct marker_name)},
+    [FOLDER_GUARD] = {"snapshots", sizeof(struct guard_name)},
 };
 
 static uint32_t columns_of(enum folder folder)
@@ -144,7 +145,8 @@ static int on_name(void *arg, const char *name, uint64_t size)
     const char *rest = read_numbers(name, folder, true, row.numbers);
     if (!rest || (folders[folder].writer_columns > 0 && layout_writer_of(folder, row.numbers) == 0))
         rest = read_numbers(name, folder, false, row.numbers);
-    if (rest && strcmp(rest, listing->ending) == 0)
+    bool is_guard = folder == FOLDER_SNAPSHOTS && row.numbers[0] == GUARD_INDEX;
+    if (rest && !is_guard && strcmp(rest, listing->ending) == 0)
         rows_add(listing->rows, &row);
     return 0;
 }

@@ -24,7 +24,8 @@ enum folder {
     FOLDER_LOG,
     FOLDER_SNAPSHOTS,
     FOLDER_STATE,
-    FOLDER_SCRUB
+    FOLDER_SCRUB,
+    FOLDER_GUARD /* the snapshots' folder, as a program without writers sees it */
 };
 
 /* It is written first, and shows that a replica looks at the right store. The scrubber's notes have such a
@@ -47,6 +48,11 @@ struct chunk_name {
 /* The manifest of a snapshot, which is written after its parts. */
 struct snapshot_name {
     uint64_t index, made_ms, writer;
+};
+/* The version guard (marker.h) has the name of a manifest with this index. It is not listed as a snapshot. */
+#define GUARD_INDEX UINT64_MAX
+struct guard_name {
+    uint64_t index, made_ms;
 };
 struct part_name {
     struct snapshot_name snapshot;

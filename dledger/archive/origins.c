@@ -9,7 +9,7 @@
 #include "dledger/core/epoch.h"
 
 struct ancestor {
-    uint64_t origin, is_adopted;
+    uint64_t origin, is_adopted, descendant;
 };
 
 /* A manifest that cannot be read tells nothing here. Whoever needs it will meet the error again. */
@@ -22,7 +22,7 @@ static void read_ancestry(struct vault *v, const struct snapshot_name *newest, s
     if (base_get(v, row->origin, newest, &base, &err) == 0) {
         row->parent = base.lineage.count > 1 ? base.lineage.origins[1] : 0;
         for (uint32_t i = 1; i < base.lineage.count; i++)
-            rows_add(ancestors, &(struct ancestor){base.lineage.origins[i], base.has_adopted});
+            rows_add(ancestors, &(struct ancestor){base.lineage.origins[i], base.has_adopted, row->origin});
     }
     base_release(&base);
 }
@@ -67,6 +67,20 @@ static int add_branches(struct vault *v, uint64_t origin, struct rows *found, st
     return rc;
 }
 
+/* Each descendant's ancestors are listed from the nearest one on. */
+static uint64_t find_earlier(const struct rows *found, const struct rows *ancestors, uint64_t origin)
+{
+    for (uint32_t i = 0; i < ancestors->count; i++) {
+        const struct ancestor *ancestor = rows_at(ancestors, i);
+        for (uint32_t j = 0; ancestor->descendant == origin && j < found->count; j++) {
+            const struct origin_row *row = rows_at(found, j);
+            if (row->origin == ancestor->origin && row->oldest_ms > 0)
+                return row->origin;
+        }
+    }
+    return 0;
+}
+
 int origins_find(struct vault *v, struct rows *out, struct err *err)
 {
     struct rows all, found = ROWS_OF(struct origin_row), ancestors = ROWS_OF(struct ancestor);
@@ -85,6 +99,7 @@ int origins_find(struct vault *v, struct rows *out, struct err *err)
             has_descendant |= ancestor->origin == row->origin;
             row->is_adopted |= ancestor->origin == row->origin && ancestor->is_adopted;
         }
+        row->earlier = find_earlier(&found, &ancestors, row->origin);
         row->is_abandoned = row->oldest_ms == 0 && row->shipped_ms < newest_ms;
         if (row->oldest_ms > 0 || !has_descendant)
             rows_add(out, row);

@@ -6,8 +6,9 @@
 
 struct origin_row {
     uint64_t origin;
-    uint64_t branch; /* It is 0 unless the origin has several (branches.h). Each has a row. */
-    uint64_t parent; /* It continues this one, or 0. */
+    uint64_t branch;  /* It is 0 unless the origin has several (branches.h). Each has a row. */
+    uint64_t parent;  /* It continues this one, or 0. */
+    uint64_t earlier; /* Its nearest ancestor that still has a snapshot, or 0. */
     /* Any moment between these can be restored. Without a snapshot they are 0. */
     uint64_t oldest_ms, newest_ms;
     uint64_t is_adopted;   /* A later origin has taken its place. */

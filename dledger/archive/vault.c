@@ -7,6 +7,7 @@
 
 #include "common/base/mem.h"
 #include "dledger/archive/master_keys.h"
+#include "dledger/archive/writers.h"
 
 #define OBJECT_MAX_BYTES (1u << 30)
 
@@ -238,7 +239,8 @@ static int find_key(struct vault *v, struct block_key *key, struct err *err)
     return rc;
 }
 
-int vault_check_keys(struct vault *v, struct err *err)
+/* With `opened`, it counts the keys that open, and goes on after the others. */
+static int open_keys(struct vault *v, uint32_t *opened, struct err *err)
 {
     struct master_keys masters;
     struct rows names = {0};
@@ -250,10 +252,34 @@ int vault_check_keys(struct vault *v, struct err *err)
         struct block_key key = {.id = ((const struct key_name *)rows_at(&names, i))->id};
         rc = unwrap_any(v, &masters, &key, err);
         block_key_wipe(&key);
+        if (opened && rc == 0)
+            ++*opened;
+        if (opened && rc == ERR_LOCKED)
+            rc = 0;
     }
     rows_release(&names);
     master_keys_wipe(&masters);
     return rc;
+}
+
+int vault_check_keys(struct vault *v, struct err *err)
+{
+    return open_keys(v, NULL, err);
+}
+
+int vault_check_start(struct vault *v, const struct archive_writers *writers, struct err *err)
+{
+    int rc = vault_check_keys(v, err);
+    if (rc != ERR_LOCKED)
+        return rc;
+    uint64_t origin = lineage_of(v).origins[0];
+    struct rows chunks;
+    struct err why;
+    uint32_t opened = 0;
+    bool has_stranger = layout_list(&v->layout, origin, FOLDER_LOG, &chunks, &why) == 0 &&
+                        writers_filter(writers, origin, FOLDER_LOG, &chunks) != 0;
+    rows_release(&chunks);
+    return has_stranger && open_keys(v, &opened, &why) == 0 && opened > 0 ? 0 : rc;
 }
 
 /* ---- rotation ---- */
@@ -285,7 +311,6 @@ static int rewrap_origin(struct vault *v, uint64_t origin, uint64_t own, const s
                          struct err *err)
 {
     struct rows names;
-    bool opens_all = true;
     int rc = layout_list(&v->layout, origin, FOLDER_KEYS, &names, err);
     for (uint32_t i = 0; rc == 0 && i < names.count; i++) {
         const struct key_name *name = rows_at(&names, i);
@@ -294,16 +319,11 @@ static int rewrap_origin(struct vault *v, uint64_t origin, uint64_t own, const s
         if (rc == 0 && key.id >> 32 == masters->key[0].id)
             v->writing_key = key;
         block_key_wipe(&key);
-        opens_all &= rc == 0;
         if (rc == ERR_DAMAGED)
             rc = 0; /* A lost key must not stop what is written under another one. */
         if (rc == ERR_LOCKED && origin != own && masters->count > 0)
             rc = 0; /* The original of a drill may have gone on to another master key. */
     }
-    /* Only a key file that opens everything may decide this. Another one is outdated. */
-    for (uint32_t i = 0; rc == 0 && opens_all && origin == own && i < names.count; i++)
-        if (!has_master(masters, ((const struct key_name *)rows_at(&names, i))->master))
-            rc = layout_delete(&v->layout, own, FOLDER_KEYS, rows_at(&names, i), err);
     rows_release(&names);
     return rc;
 }
@@ -378,6 +398,54 @@ int vault_repair_keys(struct vault *v, struct key_counts *counts, struct err *er
         counts->written += rc == 0;
     }
     block_key_wipe(&key);
+    master_keys_wipe(&masters);
+    return rc;
+}
+
+static int read_key_id(struct vault *v, const char *name, uint64_t *id, struct err *err)
+{
+    struct buf *object;
+    int rc = vault_read(v, name, (struct extent){0}, &object, err);
+    if (rc == 0)
+        rc = block_check(object->data, name, (struct extent){0, object->len}, id, err);
+    buf_unref(object);
+    return rc;
+}
+
+/* Only a key file whose first key opens everything may decide this. Another one is outdated. */
+static int delete_retired(struct vault *v, uint64_t own, const struct master_keys *masters,
+                          const struct rows *names, struct err *err)
+{
+    int rc = 0;
+    for (uint32_t i = 0; rc == 0 && i < names->count; i++) {
+        struct block_key key = {.id = ((const struct key_name *)rows_at(names, i))->id};
+        rc = unwrap(v, own, &masters->key[0], &key, err);
+        block_key_wipe(&key);
+    }
+    if (rc == ERR_NOT_FOUND || rc == ERR_DAMAGED || rc == ERR_LOCKED)
+        return 0;
+    for (uint32_t i = 0; rc == 0 && i < names->count; i++)
+        if (!has_master(masters, ((const struct key_name *)rows_at(names, i))->master))
+            rc = layout_delete(&v->layout, own, FOLDER_KEYS, rows_at(names, i), err);
+    return rc;
+}
+
+int vault_delete_retired_keys(struct vault *v, const struct snapshot_name *horizon, struct err *err)
+{
+    struct master_keys masters;
+    struct rows names = {0};
+    uint64_t own = lineage_of(v).origins[0], key_id = 0;
+    bool has_retired = false;
+    int rc = master_keys_read(v->key_file, &masters, err);
+    if (rc == 0 && masters.count > 0)
+        rc = layout_list(&v->layout, own, FOLDER_KEYS, &names, err);
+    for (uint32_t i = 0; i < names.count; i++)
+        has_retired |= !has_master(&masters, ((const struct key_name *)rows_at(&names, i))->master);
+    if (rc == 0 && has_retired)
+        rc = read_key_id(v, layout_name(&v->layout, own, FOLDER_SNAPSHOTS, horizon).text, &key_id, err);
+    if (rc == 0 && key_id != 0 && key_id >> 32 == masters.key[0].id)
+        rc = delete_retired(v, own, &masters, &names, err);
+    rows_release(&names);
     master_keys_wipe(&masters);
     return rc;
 }

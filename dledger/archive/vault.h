@@ -32,9 +32,16 @@ bool vault_has_lost_key(struct vault *v);
 
 /* Checks that the key file opens all data keys of the first origin, and keeps them in memory. */
 int vault_check_keys(struct vault *v, struct err *err) MUSTCHECK;
+/* The same for a broker's start. A clone may have added a data key under a master key of its own. So if the log has a
+ * chunk for which these writers do not account, it is enough that the file opens any data key. */
+int vault_check_start(struct vault *v, const struct archive_writers *writers, struct err *err) MUSTCHECK;
 /* Returns the key for new objects. After a change of the key file, it first wraps all data keys with the current master
- * key, and deletes their copies under master keys that have left the file. */
+ * key. */
 int vault_writing_key(struct vault *v, struct block_key *key, struct err *err) MUSTCHECK;
+/* Deletes the copies of data keys under master keys that have left the file. A copy of the store may still have such a
+ * master key, so this waits until the collector's horizon has been written under the current one. */
+int vault_delete_retired_keys(struct vault *v, const struct snapshot_name *horizon,
+                              struct err *err) MUSTCHECK;
 
 struct key_counts {
     uint32_t read, written;

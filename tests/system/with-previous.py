@@ -27,12 +27,14 @@ from catalogue import ADMIN, CREATE_USER, closed_cluster, send_code, share  # no
 from closed import write_secretly  # noqa: E402
 from hang_guard import guard  # noqa: E402
 from mqadmin import admin, value  # noqa: E402
+from recovery import command  # noqa: E402
 
 SECONDS = 300  # of load at most; the replacing has to be done by then
 LEVEL_LOOKS_S = 2.5  # in this time a leader looks twice whether the level can be raised
 VERIFY_S = guard(60)
 LEVEL_ARCHIVE, LEVEL_CATALOGUE = 15, 19
 BEFORE_CATALOGUE = next(release for release in releases.commits() if release.startswith("534f467a"))
+BEFORE_WRITERS = next(release for release in releases.commits() if release.startswith("64234a56"))
 NO_PERMISSION, LIST_USERS = 16, 3005
 MESSAGES = 300  # acknowledged in each mixture, at least
 
@@ -307,12 +309,37 @@ def mixed_cluster(root, old, _old_level):
         assert cluster.at(upgraded).read_all(f"Only{upgraded}") == [b"kept"]
 
 
+def outdated_tools(root, old, old_level):
+    """The release's tools cannot see what is archived after the upgrade, and so must refuse the archive."""
+    group = Archived(root)
+    (replica,) = group.replicas
+    today, replica.program = replica.program, old
+    group.start()
+    group.client.put("T", b"before")
+    group.await_backup()
+    replace(group, replica, today)
+    until(lambda: group.info()["archiveWriter"], f"the level is above {old_level}")
+    group.client.put("T", b"after")
+    group.await_backup()
+    group.destroy()
+    tools, url = releases.programs(BEFORE_WRITERS, "mqadmin", "mqrecover"), group.settings["archiveUrl"]
+    for words in ([tools / "mqadmin", "verifyBackup", "-i", url],
+                  [tools / "mqrecover", *command(replica, "restore", "--from", url, "--yes")[1:]]):
+        done = subprocess.run(words, capture_output=True, text=True, timeout=WAIT_S, check=False)
+        assert done.returncode != 0 and "newer than this program" in done.stderr, done
+    group.verify()
+    group.restore()
+    code_of(group.client.pull, "T", 0, 0)
+    assert list(read(group.client, "T").values()) == [b"before", b"after"]
+
+
 TESTS = [
     (f"{release[:8]}_{test.__name__}", functools.partial(with_release, test, release))
     for release in releases.commits()[1:]
     for test in (upgrade, newcomer, snapshots, unsynced, other_members, as_written)
 ]
 TESTS.append(("534f467a_disagreeing_groups", functools.partial(with_release, disagreeing_groups, BEFORE_CATALOGUE)))
+TESTS.append(("64234a56_outdated_tools", functools.partial(with_release, outdated_tools, BEFORE_WRITERS)))
 TESTS += [
     (f"{release[:8]}_mixed_cluster", functools.partial(with_release, mixed_cluster, release))
     for release, level in releases.levels().items()

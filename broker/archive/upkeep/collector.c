@@ -88,6 +88,7 @@ static int sweep_origin(struct sweep *s, uint64_t origin, struct err *err)
     if (rc != 0 || is_own(s))
         return rc;
     rc = sweep_folder(s, FOLDER_KEYS, err);
+    rc = rc != 0 ? rc : sweep_folder(s, FOLDER_GUARD, err);
     rc = rc != 0 ? rc : sweep_folder(s, FOLDER_SCRUB, err);
     return rc != 0 ? rc : sweep_folder(s, FOLDER_MARKER, err);
 }
@@ -169,6 +170,8 @@ int collector_run(struct collector *c, struct archive_inventory *inv, struct err
     rc = base_get(v, c->lineage.origins[0], &name, &horizon, err);
     rc = rc != 0 ? rc : sweep_all(c, inv, &horizon, c->adopts, err);
     base_release(&horizon);
+    if (rc == 0 && inv->stranger == 0 && c->idle_term == 0)
+        rc = vault_delete_retired_keys(v, &name, err);
     if (rc == 0) {
         c->horizon = name;
         c->has_cleared_ancestors = c->adopts;

@@ -228,7 +228,7 @@ def an_old_store_may_name_deleted_objects(root):
 
 def nothing_leaves_in_plain_text(root):
     keys = write_keys(f"{root}/keys", OLD_KEY)
-    group = Archived(root, archiveKeyFile=keys)
+    group = Archived(root, archiveKeyFile=keys, archiveRestoreWindowMs=1000)
     broker = group.start()
     admin("createUser", "-b", f"127.0.0.1:{broker.port}", "-u", "alice", "-p", "a secret of alice", namesrv=False)
     group.client.put("Payments", b"a private matter", properties=properties(KEYS="account-7"))

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Copies of one store share an archive: a clone, disks that were set back, and another cluster with the same names."""
 
+import json
 import os
 import shutil
 import signal
@@ -8,13 +9,14 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from archives import TOPIC_DELETE, Archived, make_topic, read
+from archives import TOPIC_DELETE, Archived, make_topic, read, write_keys
 from brokers import OFFSET_PUT, code_of, freeze, run, until
-from recovery import recover
+from recovery import fence, recover
 
 UPDATE_CONFIG, LEVEL_WITHOUT_WRITERS = 25, 19
 SHORT_WINDOW = {"archiveRestoreWindowMs": 1000}
 QUEUE = {"consumerGroup": "g", "topic": "T", "queueId": 0}
+GUARD = "ffffffffffffffff-0000000000000001"
 ALERT = "ledgermq_archive_second_writer"
 
 
@@ -23,6 +25,16 @@ def start(root, count=1, **settings):
     group.start()
     make_topic(group.client, "T", "+reserve.time=forever")
     send(group, b"shared")
+    return group
+
+
+def start_scrubbed(root, **settings):
+    """Returns a group that will not list its archive again. A restart ends the rounds that a first snapshot causes."""
+    group = start(root, archiveScrubIntervalMs=3600000, **settings)
+    group.end()
+    group.start()
+    until(lambda: group.info()["archiveScrubTime"] != "0", "the scrubber's first round")
+    group.await_backup()
     return group
 
 
@@ -83,8 +95,8 @@ def await_collection(group, folder, add_entry=None):
     until(lambda: min(made) not in snapshots(), "that snapshot is deleted")
 
 
-def refusal(group):
-    return recover(group.replicas[0], "restore", "--from", group.settings["archiveUrl"], "--yes", want=1)
+def refusal(group, *options):
+    return recover(group.replicas[0], "restore", "--from", group.settings["archiveUrl"], "--yes", *options, want=1)
 
 
 def a_clone_deletes_nothing_that_production_needs(root):
@@ -163,7 +175,7 @@ def the_backup_heals_after_the_disks_were_set_back(root):
 
 def unnoticed_copies(root, *clones_bodies):
     """Both copies end before either has looked at the archive again. Returns production and both writers."""
-    group = start(root, archiveIntervalMs=3600000)
+    group = start_scrubbed(root, archiveIntervalMs=3600000)
     clone = copy(group)
     clone.start()
     send(clone, *clones_bodies)
@@ -252,6 +264,94 @@ def an_idle_clone_of_a_stopped_group_keeps_what_it_merges(root):
     until(lambda: clone.client.put("other", b"x") >= 0 and not all(path.exists() for path in before), "a used one deletes")
 
 
+def a_clone_with_a_key_of_its_own_locks_nobody_out(root):
+    """The clone has sends, and rotates while production is stopped."""
+    old_key, new_key = "11" * 32, "22" * 32
+    group = start(root, archiveKeyFile=write_keys(f"{root}/keys", old_key))
+    group.push_out()
+    group.await_backup()
+    shared, last = origin_of(group), group.leader().status()["committedIndex"]
+    group.await_backup()
+    group.end()
+    (wrapped,) = group.objects("keys")
+    clone = copy(group, archiveKeyFile=write_keys(f"{root}/clones-keys", new_key, old_key))
+    clone.start()
+    send(clone, b"a test")
+    write_keys(clone.settings["archiveKeyFile"], new_key)
+    send(clone, b"another")
+    clone.destroy()
+    assert wrapped.exists()
+    group.start()
+    await_alert(group)
+    send(group, b"later")
+    assert bodies(group) == [b"shared", b"later"]
+    own = origin_of(group)
+    for options, expected in (((own.name,), [b"shared", b"later"]), ((shared.name, "--until-entry", str(last)), [b"shared"])):
+        group.destroy()
+        group.restore("--origin", *options)
+        assert bodies(group) == expected
+
+
+def a_restore_names_the_origin_that_goes_back_further(root):
+    group = start(root, archiveScrubIntervalMs=1000)
+    old, last = origin_of(group).name, str(group.leader().status()["committedIndex"])
+    clone = copy(group, archiveScrubIntervalMs=3600000)
+    clone.start()
+    await_alert(group)
+    clone.end()
+    group.destroy()
+    assert f"For an earlier moment, use --origin {old}" in refusal(group, "--until-entry", last)
+    group.restore("--origin", old, "--until-entry", last)
+    assert bodies(group) == [b"shared"]
+
+
+def export_beside_a_clone(root, want, **settings):
+    """Both copies have messages that only the archive still has. Returns those that export-lost finds, and its words."""
+    group = start_scrubbed(root, **settings)
+    replica, base, path = group.replicas[0], group.leader().status(), Path(root, "lost.jsonl")
+    clone = copy(group)
+    clone.start()
+    send(clone, *[b"a test"] * 5)
+    clone.end()
+    send(group, b"lost", b"lost too")
+    group.push_out()
+    send(group, b"local")
+    replica.stop()
+    fence(replica, base)
+    said = recover(replica, "export-lost", "-o", str(path), want=want)
+    return [line["body"] for line in map(json.loads, path.read_text().splitlines()) if line["topic"] == "T"], said
+
+
+def export_lost_leaves_out_a_clones_messages(root):
+    found, said = export_beside_a_clone(root, 0)
+    assert found == ["lost", "lost too", "local"], (found, said)
+
+
+def export_lost_takes_nothing_from_a_mixed_log(root):
+    found, said = export_beside_a_clone(root, 1, levelMax=LEVEL_WITHOUT_WRITERS)
+    assert found == ["local"] and "mixed" in said and "incomplete" in said, (found, said)
+
+
+def without_writers_a_noticed_copy_deletes_nothing(root):
+    """The disk is set back, so the archive has entries that the log lacks. That shows at once, and only for a while."""
+    group = start(root, levelMax=LEVEL_WITHOUT_WRITERS)
+    shared, clone = origin_of(group), copy(group, **SHORT_WINDOW)
+    for _ in range(50):
+        group.client.put("T", b"later")
+    group.await_backup()
+    group.end()
+    before = names(shared)
+    clone.start()
+    assert await_alert(clone) == shared.name
+
+    def has_passed_two_windows():
+        clone.client.put("other", b"x")
+        return len(set(shared.glob("snapshots/0*")) - before) >= 8 or not names(shared) >= before
+
+    until(has_passed_two_windows, "the copy has made the snapshots of two restore windows")
+    assert names(shared) >= before and await_alert(clone) and origin_of(clone).name == shared.name
+
+
 def upgrades_and_elections_raise_no_alert(root):
     group = start(root, levelMax=LEVEL_WITHOUT_WRITERS, **SHORT_WINDOW)
     group.push_out()
@@ -268,6 +368,7 @@ def upgrades_and_elections_raise_no_alert(root):
     group.start()
     until(lambda: group.info()["archiveWriter"] != first, "the next leader has another one")
     send(group, b"upgraded")
+    assert (own / "snapshots" / GUARD).exists()
     await_collection(group, own)
     assert origin_of(group) == own and not any(path.exists() for path in old)
     group.await_backup()
@@ -282,7 +383,9 @@ TESTS = (a_clone_deletes_nothing_that_production_needs, a_clone_notices_a_produc
          a_restore_asks_which_of_two_busy_copies, a_mixed_log_without_writers_is_not_verified,
          a_busy_clone_does_not_supersede_an_idle_production,
          another_cluster_is_left_alone_and_not_restored,
-         an_idle_clone_of_a_stopped_group_keeps_what_it_merges,
+         an_idle_clone_of_a_stopped_group_keeps_what_it_merges, a_clone_with_a_key_of_its_own_locks_nobody_out,
+         a_restore_names_the_origin_that_goes_back_further, export_lost_leaves_out_a_clones_messages,
+         export_lost_takes_nothing_from_a_mixed_log, without_writers_a_noticed_copy_deletes_nothing,
          upgrades_and_elections_raise_no_alert)
 
 if __name__ == "__main__":

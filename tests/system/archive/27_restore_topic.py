@@ -745,6 +745,31 @@ def with_keys_tls_and_access_control(root):
         assert bodies(client) == [b"private"]
 
 
+def a_young_origin_hides_no_earlier_loss(root):
+    group = start(root)
+    for topic in "T", "Gone", "Whole":
+        group.client.put(topic, b"old", queues=1)
+    delete(group.client)
+    delete(group.client, "Gone")
+    group.client.put("T", b"new", queues=1)
+    group.await_backup()
+    old = group.info()["archiveOrigin"]
+    group.destroy()
+    group.restore()
+    await_registered(1, 1)
+    until(lambda: group.info()["archiveOrigin"] != old, "a new origin")
+    group.await_backup()
+    assert "Done" in restore(group, "--yes", topic="Whole")
+    for topic in "Gone", "T":
+        said = restore(group, "--yes", topic=topic, want=1)
+        assert f"--origin {old}" in said and "copied" not in said, said
+        restore(group, "--yes", "--origin", old, topic=topic)
+    restore(group, "--yes", "--since-entry", said.split("--since-entry ")[1].split()[0])
+    assert f"--origin {old}" in restore(group, "--since-entry", "1", want=1)
+    code_of(group.client.pull, "T", 0, 0, group="TOOLS_CONSUMER")
+    assert bodies(group.client) == [b"new", b"old"] and bodies(group.client, "Gone") == [b"old"]
+
+
 TESTS = (a_deleted_topic_comes_back_as_it_was, dead_letters_and_lite_topics_come_back, only_what_has_expired_comes_back,
          faults_neither_lose_nor_double_nor_supersede, a_resize_keeps_every_key, a_retirement_keeps_every_message,
          a_static_queue_comes_back_in_order, messages_from_before_the_snapshot_come_back, an_older_level_takes_no_copies,
@@ -755,7 +780,7 @@ TESTS = (a_deleted_topic_comes_back_as_it_was, dead_letters_and_lite_topics_come
          no_copy_is_made_while_a_group_of_the_topic_is_down, a_static_queue_keeps_its_newest_value,
          a_copy_goes_to_its_logical_queue_on_any_group, a_target_must_be_readable_and_stay_the_same,
          a_recalled_timer_is_no_retry_of_its_original, clocks_drop_a_value_only_on_request,
-         clocks_replace_a_value_only_on_request, the_last_topic_of_a_name_comes_back)
+         clocks_replace_a_value_only_on_request, the_last_topic_of_a_name_comes_back, a_young_origin_hides_no_earlier_loss)
 
 if __name__ == "__main__":
     sys.exit(run([(f.__name__, f) for f in TESTS]))

@@ -11,18 +11,12 @@ from archives import SEND_BACK, Archived, read
 from brokers import RUNTIME_INFO, code_of, run, until
 from library_client import properties
 from mqadmin import admin, value
-from recovery import back_up, recover
+from recovery import back_up, fence, recover
 from scaling import CLUSTER, create, ordinary, writable
 from static_topics import Cluster
 
 END, HALF, COMMIT = 37, 4, 8
 TERMS_PER_SECOND = 10**6  # A promotion takes its term from the clock.
-
-
-def fence(replica, base, term=None, previous=""):
-    """Leaves the note of a promotion whose site has the log as far as the status `base` says."""
-    promotion = f"{term or base['term'] + 1}:{base['term']}:{base['committedIndex']}:n3{previous}"
-    Path(replica.dir, "superseded").write_text(f"ledgermq-superseded 1\n{promotion} kept\n")
 
 
 def export(replica, path, want=0):

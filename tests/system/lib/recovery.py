@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+from pathlib import Path
 
 from brokers import WAIT_S
 from mqadmin import admin
@@ -20,6 +21,12 @@ def recover(replica, *args, want=0, stdin=None):
                           timeout=WAIT_S, check=False)
     assert done.returncode == want, (args, done.returncode, done.stdout)
     return done.stdout
+
+
+def fence(replica, base, term=None, previous=""):
+    """Leaves the note of a promotion whose site has the log as far as the status `base` says."""
+    promotion = f"{term or base['term'] + 1}:{base['term']}:{base['committedIndex']}:n3{previous}"
+    Path(replica.dir, "superseded").write_text(f"ledgermq-superseded 1\n{promotion} kept\n")
 
 
 def back_up(root, replica):

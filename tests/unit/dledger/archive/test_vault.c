@@ -61,8 +61,33 @@ START_TEST(a_new_master_key_brings_a_new_data_key)
     ck_assert(new_id != 0 && new_id != old_id);
     start_with("2", own);
     ck_assert_uint_eq(writing_key_id(), new_id);
-    ck_assert_uint_eq(count_names(ORIGIN, FOLDER_KEYS), 2);
     ck_assert_int_eq(get("old"), 0);
+}
+END_TEST
+
+static struct snapshot_name put_manifest(uint64_t index)
+{
+    struct snapshot_name name = {.index = index, .made_ms = 1};
+    ck_assert_int_eq(put(layout_name(vault_layout(vault), ORIGIN, FOLDER_SNAPSHOTS, &name).text), 0);
+    return name;
+}
+
+START_TEST(a_retired_key_goes_once_the_horizon_is_under_the_new_one)
+{
+    const struct lineage own = {{ORIGIN}, 1};
+    start_with("1", own);
+    struct snapshot_name before = put_manifest(1);
+    write_keys("21");
+    struct snapshot_name after = put_manifest(2);
+    static const char *const files[] = {"21", "1", "2"};
+    for (uint32_t i = 0; i < 3; i++) {
+        write_keys(files[i]);
+        ck_assert_int_eq(vault_delete_retired_keys(vault, i == 0 ? &after : &before, &err), 0);
+    }
+    ck_assert_int_eq(put("new"), 0);
+    ck_assert_uint_eq(count_names(ORIGIN, FOLDER_KEYS), 3);
+    ck_assert_int_eq(vault_delete_retired_keys(vault, &after, &err), 0);
+    ck_assert_uint_eq(count_names(ORIGIN, FOLDER_KEYS), 2);
 }
 END_TEST
 
@@ -154,6 +179,7 @@ int main(void)
     TCase *t = tcase_create("vault");
     tcase_add_checked_fixture(t, open_store, close_store);
     tcase_add_test(t, a_new_master_key_brings_a_new_data_key);
+    tcase_add_test(t, a_retired_key_goes_once_the_horizon_is_under_the_new_one);
     tcase_add_loop_test(t, a_refused_key_file_stays_refused_and_deletes_nothing, 0, 3);
     tcase_add_test(t, a_restored_origin_copies_its_ancestors_keys_and_leaves_them_there);
     tcase_add_test(t, an_ancestor_opens_with_the_key_to_which_its_descendant_has_rotated);
