@@ -79,6 +79,26 @@ static bool has_own_store(const char *dir)
     return has_entry(dir, SEGMENT_DIR, is_segment) || recovery_step_is_noted(dir);
 }
 
+static bool has_all_mirrors(const char *dir)
+{
+    for (size_t i = 0; i < MIRROR_FILES; i++) {
+        char name[FILES_PATH_MAX];
+        path_join(name, "config", mirror_files[i].name);
+        if (!has_content(dir, name))
+            return false;
+    }
+    return true;
+}
+
+/* A restore did not finish, or someone has deleted a store in part. Many programs have an empty file named lock, so it
+ * counts only beside names that are unlikely to be another's. */
+static bool has_remains(const char *dir)
+{
+    return file_size(dir, DL_STORE_LOCK) == 0 &&
+           (has_content(dir, RECOVERY_STAGING_DIR) || has_content(dir, NAME_FILE) ||
+            has_content(dir, ROSTER_FILE) || has_all_mirrors(dir));
+}
+
 static int refuse_content(const char *dir, const char *name, struct err *err)
 {
     if (!has_content(dir, name))
@@ -119,8 +139,7 @@ int store_folder_check(const char *dir, struct err *err)
             "storePathRootDir: is RocketMQ's store (it has %s). Start a group in a new folder as "
             "docs/operate/migration.md shows, and then run: mqmigrate import --to BROKERS --store %s",
             evidence, dir);
-    /* An empty lock is the first file that we write, so what follows it is from a start that did not finish. */
-    return file_size(dir, DL_STORE_LOCK) == 0 ? 0 : check_reserved_names(dir, err);
+    return has_remains(dir) ? 0 : check_reserved_names(dir, err);
 }
 
 static bool is_same_folder(const char *a, const char *b)

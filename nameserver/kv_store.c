@@ -250,6 +250,18 @@ static int read_table(const char *path, struct kv **out, struct err *err)
     return rc;
 }
 
+/* The main file has become ours, as by a restore. The side file is outdated, and must not be read again. */
+static int retire_side_file(const struct kv_store *s, struct err *err)
+{
+    if (access(s->side_path, F_OK) != 0)
+        return 0;
+    char *old = with_suffix(s->side_path, ".old");
+    int rc = rename(s->side_path, old) == 0 ? whole_file_sync_name(old, err)
+                                            : err_set(err, ERR_IO, "%s: %s", s->side_path, strerror(errno));
+    free(old);
+    return rc;
+}
+
 int kv_store_open(const char *path, struct worker *worker, struct kv_store **out, struct err *err)
 {
     struct kv_store *s = mem_new(1, sizeof *s);
@@ -264,6 +276,9 @@ int kv_store_open(const char *path, struct worker *worker, struct kv_store **out
         kv_store_close(s);
         return rc;
     }
+    struct err why;
+    if (own == s->path && retire_side_file(s, &why) != 0)
+        LOG_WARN("an outdated key-value table cannot be set aside", "cause=\"%s\"", why.text);
     LOG_INFO("key-value table opened", "file=%s", own);
     *out = s;
     return 0;

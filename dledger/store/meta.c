@@ -249,8 +249,10 @@ static int meta_load(struct meta *m, const char *group, dl_peer_t self, const st
     m->newest = state[0] != 0 || (state[1] == 0 && slot[1].sequence > slot[0].sequence);
     m->slot = slot[m->newest];
     if (strcmp(m->slot.group, group) != 0)
-        return err_set(err, ERR_FOREIGN, "%s/" META_PATH ": belongs to group %s, not %s", m->disk->root,
-                       m->slot.group, group);
+        return err_set(err, ERR_FOREIGN,
+                       "%s/" META_PATH
+                       ": belongs to group %s, not %s. To keep this store, set dLegerGroup=%s",
+                       m->disk->root, m->slot.group, group, m->slot.group);
     if (m->slot.self != self)
         return err_set(err, ERR_FOREIGN, "%s/" META_PATH ": belongs to replica n%u, not n%u", m->disk->root,
                        m->slot.self - 1, self - 1);

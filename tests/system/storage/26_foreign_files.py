@@ -4,6 +4,7 @@
 import fcntl
 import json
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -65,14 +66,22 @@ def a_new_store_takes_nobodys_files(root):
     names = "log/app.log", "state/x", "snapshot/x", "install/x", "replaced/x", "incoming/x", "config/topics.json", "admin.key"
     for number, name in enumerate(names):
         plant(f"{root}/{number}", name)
+        if number % 2 == 0:
+            plant(f"{root}/{number}", "lock", text="")
         for said in refusals(root, f"{root}/{number}"):
             assert f"{root}/{number}/{name.split('/')[0]}" in said and "new or empty folder" in said, said
-    group = Group(root, 1)
+    group = Group(root, 1, flushConsumerOffsetInterval=10)
     folder = group.replicas[0].dir
     plant(folder, "config/broker.conf", "notes.txt")
     os.makedirs(f"{folder}/state/lost+found")
     group.start().client().put("T", b"x")
     assert [Path(folder, name).read_text() for name in ("config/broker.conf", "notes.txt")] == ["theirs"] * 2
+    until(lambda: len(list(Path(folder).glob("config/*.json"))) == 5, "the tables are exported")
+    group.end()
+    os.remove(f"{folder}/hard")  # What is left of a store is ours.
+    for name in "log", "state":
+        shutil.rmtree(f"{folder}/{name}")
+    group.start()
 
 
 def a_folder_with_both_stores_opens(root):
@@ -133,6 +142,7 @@ def rocketmqs_key_value_table_is_only_read(root):
 
     plant(root, "kvConfig.json", text=json.dumps({"formatVersion": 1, "configTable": {"n": {"new": "restored"}}}))
     assert after_restart("new") == ["restored"]
+    assert not Path(root, "kvConfig.json.ledgermq").exists()  # It would come back with the next loss of the main file.
     plant(root, "kvConfig.json", text=theirs)  # RocketMQ's nameserver runs too, and rewrites it.
     put("last")
     assert after_restart("new", "last") == ["restored", "ours"]
