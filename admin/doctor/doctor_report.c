@@ -206,12 +206,13 @@ static const struct {
         "Give all replicas the same archive settings."},
     [CHECK_ARCHIVE_NOT_ADOPTED] = {"archiveNotAdopted",
         "The group was restored or copied, and never deletes its original's objects.",
-        "Unless this is a drill or a clone, set archiveAdopt to {origin} with mqadmin updateBrokerConfig."},
+        "Unless this is a drill or a clone, keep the original stopped for good: it can delete messages that "
+        "this group reads. Then set archiveAdopt to {origin} with mqadmin updateBrokerConfig."},
     [CHECK_ARCHIVE_SECOND_WRITER] = {"archiveSecondWriter",
         "Writer {writer} has written into this group's archive too: a replica was cloned, or the disks were "
         "set back. What the two share is no longer cleaned.",
-        "Stop any clone for good. Then, on the real group only, set archiveAdopt to {origin} with mqadmin "
-        "updateBrokerConfig. Below feature level 20, finish the upgrade first, and run doctor again."},
+        "Stop any clone for good. After a disk snapshot, copy the lost messages with mqrecover restore-topic "
+        "--origin. Then, on the real group only, set archiveAdopt to {origin}. That needs feature level 20."},
     [CHECK_TOPIC_MISSING] = {"topicMissing",
         "Consumer group {group} waits on topic {topic}, which does not exist.",
         "Correct the topic in the consumer, or create it with mqadmin updateTopic."},

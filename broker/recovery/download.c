@@ -292,7 +292,7 @@ int download_choose(struct download *d, struct err *err)
     int rc = find_snapshot(d, err);
     rc = rc != 0 ? rc : download_list_log(d, err);
     rc = rc != 0 ? rc : find_end(d, err);
-    if (rc == 0 && d->inherited.origin != 0 &&
+    if (rc == 0 && d->inherited.origin != 0 && !d->inherited.has_same_epoch &&
         dl_epoch_of(d->backup.place.term) == dl_epoch_of(d->base.snapshot.place.term))
         return err_set(err, ERR_INVALID, "the origin began after that moment: use --origin %016" PRIx64,
                        d->inherited.origin);

@@ -112,8 +112,19 @@ int origins_find(struct vault *v, struct rows *out, struct err *err)
 
 /* ---- an origin without a snapshot ---- */
 
-/* An entry's checksum covers that of the entry before it, so one equal entry shows a common history. A log that ends
- * in the snapshot's epoch is only a part of the ancestor's. */
+/* No ancestor has the entry with which a writer of this origin begins. */
+static bool reaches_own_writer(const struct shipped_log *log)
+{
+    for (uint32_t i = 0; i < log->chunks.count; i++) {
+        const struct chunk_name *chunk = rows_at(&log->chunks, i);
+        if (chunk->writer != 0 && chunk->last >= chunk->since)
+            return true;
+    }
+    return false;
+}
+
+/* An entry's checksum covers that of the entry before it, so one equal entry shows a common history. A log that has
+ * reached neither another epoch nor a writer of its own is only a part of the ancestor's. */
 static int try_snapshot(const struct shipped_log *log, struct inherited_snapshot candidate,
                         struct inherited_snapshot *out, struct err *err)
 {
@@ -123,8 +134,9 @@ static int try_snapshot(const struct shipped_log *log, struct inherited_snapshot
     int rc = shipped_log_head(log, index, &shared, err);
     rc = rc != 0 ? rc : shipped_log_head(log, end, &last, err);
     rc = rc != 0 ? rc : base_get(log->vault, candidate.origin, &candidate.name, &base, err);
+    candidate.has_same_epoch = dl_epoch_of(last.term) == dl_epoch_of(shared.term);
     if (rc == 0 && shared.term == base.snapshot.place.term && shared.crc == base.snapshot.place.crc &&
-        dl_epoch_of(last.term) != dl_epoch_of(shared.term))
+        (!candidate.has_same_epoch || reaches_own_writer(log)))
         *out = candidate;
     base_release(&base);
     return rc == ERR_DAMAGED || rc == ERR_LOCKED ? 0 : rc; /* A drill may have had keys of its own. */
@@ -143,7 +155,8 @@ int origins_find_inherited(struct vault *v, const char *group, const struct rows
         rc = layout_list(vault_layout(v), row->origin, FOLDER_SNAPSHOTS, &names, err);
         for (uint32_t j = names.count; rc == 0 && out->origin == 0 && j-- > 0;) {
             const struct snapshot_name *name = rows_at(&names, j);
-            rc = try_snapshot(&log, (struct inherited_snapshot){row->origin, *name}, out, err);
+            rc = try_snapshot(&log, (struct inherited_snapshot){.origin = row->origin, .name = *name}, out,
+                              err);
         }
         rows_release(&names);
     }

@@ -30,9 +30,10 @@ int origins_find(struct vault *v, struct rows *out, struct err *err) MUSTCHECK;
 struct inherited_snapshot {
     uint64_t origin; /* It is 0 if there is none. */
     struct snapshot_name name;
+    bool has_same_epoch; /* The heir was begun because of a second writer, and continues the same history. */
 };
 
-/* Searches `origins` for a snapshot that the log of `heir` continues into a new history. */
+/* Searches `origins` for a snapshot that the log of `heir` continues with entries of its own. */
 int origins_find_inherited(struct vault *v, const char *group, const struct rows *origins, uint64_t heir,
                            struct inherited_snapshot *out, struct err *err) MUSTCHECK;
 

@@ -2,6 +2,9 @@
  * handle_settings.c - an operator changes settings of the group (25). The body is Java properties text; all of it
  * holds, or nothing. Which settings can change, and for how long: live_settings.h.
  */
+#include <inttypes.h>
+#include <stdlib.h>
+
 #include "broker/config/live_settings.h"
 #include "broker/config/settings.h"
 #include "broker/remoting/handlers.h"
@@ -9,6 +12,7 @@
 #include "broker/service/advertised.h"
 #include "broker/service/level.h"
 #include "broker/service/retirement.h"
+#include "broker/state/archive/archive.h"
 #include "common/protocol/codes.h"
 #include "common/text/spelling.h"
 #include "proto/command.pb-c.h"
@@ -87,6 +91,18 @@ static int check_retirement(const struct front *f, struct changes *c)
     return 0;
 }
 
+static int check_adoption(const struct front *f, struct changes *c)
+{
+    const struct archive_head *head = &state_archive(f->state)->head;
+    for (const struct override *o = c->items; o < c->items + c->count; o++)
+        for (uint64_t i = 0; strcmp(o->key, "archiveAdopt") == 0 && i < head->ancestor_count; i++)
+            if (strtoull(o->value, NULL, 16) == head->ancestors[i])
+                return err_set(&c->err, ERR_INVALID,
+                               "archiveAdopt: that is an earlier origin. This group's own is %016" PRIx64,
+                               head->origin);
+    return 0;
+}
+
 static int set_address(struct front *f, struct changes *c)
 {
     if (c->count > 1)
@@ -104,6 +120,7 @@ void handle_update_config(struct request *req)
     if (rc == 0 && c.count == 0)
         rc = err_set(&c.err, ERR_INVALID, "no setting is named");
     rc = rc != 0 ? rc : check_retirement(f, &c);
+    rc = rc != 0 ? rc : check_adoption(f, &c);
     if (rc == 0 && c.has_address)
         rc = set_address(f, &c);
     if (rc)

@@ -13,7 +13,7 @@ from archives import TOPIC_DELETE, Archived, make_topic, read, write_keys
 from brokers import OFFSET_PUT, code_of, freeze, run, until
 from recovery import fence, recover
 
-UPDATE_CONFIG, LEVEL_WITHOUT_WRITERS = 25, 19
+UPDATE_CONFIG, INVALID_PARAMETER, LEVEL_WITHOUT_WRITERS = 25, 29, 19
 SHORT_WINDOW = {"archiveRestoreWindowMs": 1000}
 QUEUE = {"consumerGroup": "g", "topic": "T", "queueId": 0}
 GUARD = "ffffffffffffffff-0000000000000001"
@@ -305,6 +305,24 @@ def a_restore_names_the_origin_that_goes_back_further(root):
     assert bodies(group) == [b"shared"]
 
 
+def a_new_origin_is_restored_before_its_first_snapshot(root):
+    group = start(root)
+    old, snapshot = origin_of(group).name, copy(group)
+    send(group, b"lost")
+    group.destroy()
+    Path(snapshot.replicas[0].dir).rename(group.replicas[0].dir)
+    group.start()
+    await_alert(group)
+    assert code_of(group.client.call, UPDATE_CONFIG, body=f"archiveAdopt={old}".encode()) == INVALID_PARAMETER
+    send(group, b"since")
+    new = origin_of(group)
+    group.destroy()
+    shutil.rmtree(new / "snapshots")
+    assert f"Origin {new.name} has no snapshot of its own, and can be restored" in refusal(group)
+    group.restore("--origin", new.name)
+    assert bodies(group) == [b"shared", b"since"]
+
+
 def export_beside_a_clone(root, want, **settings):
     """Both copies have messages that only the archive still has. Returns those that export-lost finds, and its words."""
     group = start_scrubbed(root, **settings)
@@ -386,7 +404,7 @@ TESTS = (a_clone_deletes_nothing_that_production_needs, a_clone_notices_a_produc
          an_idle_clone_of_a_stopped_group_keeps_what_it_merges, a_clone_with_a_key_of_its_own_locks_nobody_out,
          a_restore_names_the_origin_that_goes_back_further, export_lost_leaves_out_a_clones_messages,
          export_lost_takes_nothing_from_a_mixed_log, without_writers_a_noticed_copy_deletes_nothing,
-         upgrades_and_elections_raise_no_alert)
+         a_new_origin_is_restored_before_its_first_snapshot, upgrades_and_elections_raise_no_alert)
 
 if __name__ == "__main__":
     sys.exit(run([(f.__name__, f) for f in TESTS]))
