@@ -214,7 +214,7 @@ static void put_info(void *arg, struct jw *w)
     const struct archive_state *state = state_archive(a->f->state);
     jw_put_cstr(w, "archiveUrl", a->settings->url);
     put_id(w, "archiveOrigin", state->head.origin);
-    put_id(w, "archiveWriter", archive_writers_last(&state->authors.writers).id);
+    put_id(w, "archiveWriter", archive_writers_last(&state->writer_state.writers).id);
     put_id(w, "archiveSecondWriter", second_writer(a));
     jw_put_cstr(w, "archiveEncrypted", str_of(a->settings->key_file).len > 0 ? "true" : "false");
     jw_put_cstr(w, "archiveAwaitsAdoption",
@@ -309,7 +309,7 @@ static int probe(struct archive *archive, struct err *err)
     const struct layout *layout = vault_layout(a->vault);
     struct lineage lineage = archive_lineage(a->f->state);
     vault_set_lineage(a->vault, &lineage);
-    int rc = vault_check_start(a->vault, &state_archive(a->f->state)->authors.writers, err);
+    int rc = vault_check_start(a->vault, &state_archive(a->f->state)->writer_state.writers, err);
     rc = rc != 0 ? rc : object_store_probe(archive->store, layout->group_folder, err);
     archive->origin.has_passed_probe = rc == 0;
     if (rc == 0 && lineage.count > 0)

@@ -61,23 +61,24 @@ bool archive_adopts(const struct archive_context *a, uint64_t origin)
     return str_is(str_of(a->settings->adopting_origin), text);
 }
 
-void archive_note_stranger(struct archive_context *a, uint64_t writer)
+void archive_note_second_writer(struct archive_context *a, uint64_t writer)
 {
-    if (writer == 0 || a->stranger != 0)
+    if (writer == 0 || a->second_writer != 0)
         return;
-    a->stranger = writer;
+    a->second_writer = writer;
     LOG_WARN("the archive has an object that this replica's log does not account for, so nothing is deleted",
              "writer=%016" PRIx64, writer);
     archive_wake(a);
 }
 
-/* A deposed leader takes its successor for a stranger. So where the log can record one, only that counts. */
+/* A deposed leader mistakes its successor for a second writer. From LEVEL_IDENTITY on, only a committed
+ * finding counts. */
 uint64_t archive_second_writer(const struct archive_context *a)
 {
     const struct archive_state *state = state_archive(a->f->state);
     if (state_level(a->f->state) < LEVEL_IDENTITY)
-        return a->stranger;
-    return archive_adopts(a, state->head.origin) ? 0 : state->authors.stranger;
+        return a->second_writer;
+    return archive_adopts(a, state->head.origin) ? 0 : state->writer_state.second_writer;
 }
 
 static void run_job(struct job *job)

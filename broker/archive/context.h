@@ -34,7 +34,7 @@ struct archive_context {
     uint64_t generation;
     uint64_t origin;
     struct archive_writer writer; /* Below LEVEL_IDENTITY it has only a term. */
-    uint64_t stranger;            /* This leadership has found that writer's object under its origin; or 0. */
+    uint64_t second_writer;       /* This leadership has found that writer's object under its origin; or 0. */
     dl_term_t active_term;        /* of the last send or deletion of a topic that this replica has applied */
     struct log_tail tail;
     struct largest_topics largest;
@@ -66,7 +66,7 @@ struct lineage archive_lineage(const struct state *s);
 bool archive_adopts(const struct archive_context *a, uint64_t origin);
 
 /* The origin has an object of this writer for which the log does not account. 0 is ignored. */
-void archive_note_stranger(struct archive_context *a, uint64_t writer);
+void archive_note_second_writer(struct archive_context *a, uint64_t writer);
 /* Returns the writer that has also written into the group's archive, until the operator has settled that; or 0. */
 uint64_t archive_second_writer(const struct archive_context *a);
 

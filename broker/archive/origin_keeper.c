@@ -52,10 +52,10 @@ static void on_begun(void *ctx, int err, const struct dl_entry *e, const struct 
     k->is_busy = false;
     if (err != 0 || r->code != 0)
         k->rest_until_ms = loop_now_ms(k->a->f->loop) + ARCHIVE_RETRY_MS;
-    else if (k->stranger != 0)
+    else if (k->second_writer != 0)
         LOG_ERROR(
             "a copy of this group's store has written into the archive, which continues under a new origin",
-            "writer=%016" PRIx64 " origin=%016" PRIx64, k->stranger, k->origin);
+            "writer=%016" PRIx64 " origin=%016" PRIx64, k->second_writer, k->origin);
     else if (k->origin != k->parent)
         LOG_INFO("the archive has a new origin", "origin=%016" PRIx64, k->origin);
     archive_wake(k->a);
@@ -70,7 +70,7 @@ static void propose_begin(struct origin_keeper *k)
         struct archive_writer writer = archive_writers_last(&k->writers);
         m.writer = (uint32_t)writer.id;
         m.since = writer.since;
-        m.stranger = k->stranger;
+        m.second_writer = k->second_writer;
     }
     k->is_busy = true;
     propose_command(k->a->f->proposals, CMD_ARCHIVE_BEGIN, &m.base, on_begun, k);
@@ -105,24 +105,24 @@ static struct archive_writer new_writer(const struct origin_keeper *k)
 
 /* ---- an existing origin ---- */
 
-static int find_stranger(struct task *task)
+static int find_second_writer(struct task *task)
 {
     struct origin_keeper *k = (struct origin_keeper *)task;
     struct rows chunks = {0};
     int rc = check_store(task);
     rc = rc != 0 ? rc : layout_list(vault_layout(k->a->vault), k->origin, FOLDER_LOG, &chunks, &task->err);
-    k->stranger = writers_filter(&k->writers, k->origin, FOLDER_LOG, &chunks);
+    k->second_writer = writers_filter(&k->writers, k->origin, FOLDER_LOG, &chunks);
     rows_release(&chunks);
     return rc;
 }
 
-static void on_stranger_sought(struct task *task)
+static void on_second_writer_sought(struct task *task)
 {
     struct origin_keeper *k = (struct origin_keeper *)task;
     if (!end_task(k))
         return;
-    archive_note_stranger(k->a, k->stranger);
-    if (k->stranger == 0)
+    archive_note_second_writer(k->a, k->second_writer);
+    if (k->second_writer == 0)
         propose_begin(k);
 }
 
@@ -173,21 +173,21 @@ static void start_task(struct origin_keeper *k)
     const struct archive_state *state = state_archive(a->f->state);
     const struct archive_head *head = &state->head;
     bool has_writers = state_level(a->f->state) >= LEVEL_IDENTITY;
-    k->stranger = has_writers ? a->stranger : 0;
-    bool begins = head->origin == 0 || head->epoch != dl_epoch_of(k->term) || k->stranger != 0;
+    k->second_writer = has_writers ? a->second_writer : 0;
+    bool begins = head->origin == 0 || head->epoch != dl_epoch_of(k->term) || k->second_writer != 0;
     k->is_busy = true;
     k->parent = head->origin;
     k->shipped = head->shipped.index;
     k->origin = begins ? clock_wall_ms() / 1000 << 32 | (uint32_t)rng_entropy() : head->origin;
     k->left_origin = has_writers && archive_second_writer(a) != 0 ? head->ancestors[0] : 0;
-    k->writers = state->authors.writers;
+    k->writers = state->writer_state.writers;
     k->needs_writer = has_writers && (begins || archive_writers_last(&k->writers).term != k->term);
     if (k->needs_writer)
         archive_writers_add(&k->writers, new_writer(k));
     if (begins)
         task_start(&k->task, a->shippers, put_marker, on_marker_put);
     else if (k->needs_writer)
-        task_start(&k->task, a->shippers, find_stranger, on_stranger_sought);
+        task_start(&k->task, a->shippers, find_second_writer, on_second_writer_sought);
     else
         task_start(&k->task, a->shippers, open_origin, on_opened);
 }
@@ -200,14 +200,14 @@ void origin_look(struct origin_keeper *k)
     const struct archive_head *head = &state_archive(f->state)->head;
     bool is_standby = standby_is_on(f->settings, f->state);
     if (k->known_origin != head->origin || !role->serving || role->term != k->term)
-        a->stranger = 0;
+        a->second_writer = 0;
     if (head->origin != 0 && (k->known_origin != head->origin || (role->serving && role->term != k->term))) {
         struct lineage lineage = archive_lineage(f->state);
         vault_set_lineage(a->vault, &lineage);
         k->known_origin = head->origin;
     }
     if (!role->serving || role->term != a->writer.term || head->origin != a->origin || is_standby ||
-        (state_level(f->state) >= LEVEL_IDENTITY && (a->writer.id == 0 || a->stranger != 0)))
+        (state_level(f->state) >= LEVEL_IDENTITY && (a->writer.id == 0 || a->second_writer != 0)))
         a->generation = 0;
     if (a->generation != 0 || !role->serving || k->is_busy)
         return;

@@ -5,8 +5,8 @@
  * in the store, so that a replica with another archiveUrl never puts objects where the others cannot see them.
  * A replica whose probe has failed at the start writes nothing until it passes.
  *
- * From LEVEL_IDENTITY on, a leader commits a writer before its first upload. If the origin has a stranger's object, it
- * begins a new origin, and leaves a notice in the old one so that the stranger does the same. Each then has an origin
+ * From LEVEL_IDENTITY on, a leader commits a writer before its first upload. If the origin has a second writer's object, it
+ * begins a new origin, and leaves a notice in the old one so that the second writer does the same. Each then has an origin
  * to itself, and neither deletes what they share. Loop thread.
  */
 #ifndef BROKER_ARCHIVE_ORIGIN_H
@@ -25,8 +25,8 @@ struct origin_keeper {
     uint64_t known_origin;          /* The vault has its lineage. */
     dl_index_t shipped;             /* The parent has the log up to here. */
     struct archive_writers writers; /* of the state, with the one that is being proposed */
-    uint64_t stranger;    /* The task has found this writer; or the new origin is begun because of it. */
-    uint64_t left_origin; /* It gets a notice, unless this is 0. */
+    uint64_t second_writer; /* The task has found this writer; or the new origin is begun because of it. */
+    uint64_t left_origin;   /* It gets a notice, unless this is 0. */
     uint64_t generations;
     bool needs_writer, has_passed_probe, is_busy;
     uint64_t rest_until_ms;

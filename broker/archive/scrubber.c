@@ -203,12 +203,12 @@ static int run_round(struct task *task)
 }
 
 /* A copy of a running machine's memory has the same writer. It shows by entries that this replica does not have. */
-static uint64_t find_stranger(const struct archive_scrubber *s)
+static uint64_t find_second_writer(const struct archive_scrubber *s)
 {
     const struct archive_inventory *inv = &s->round.inventory;
     const struct item *newest = rows_last(&inv->items[ITEM_CHUNK]);
-    if (inv->stranger != 0 || !newest)
-        return inv->stranger;
+    if (inv->second_writer != 0 || !newest)
+        return inv->second_writer;
     struct chunk_name chunk = chunk_name_of(&newest->name);
     return chunk.last > state_applied(s->a->f->state) ? writer_public_id(chunk.writer, inv->origin) : 0;
 }
@@ -217,7 +217,7 @@ static void on_round_run(struct task *task)
 {
     struct archive_scrubber *s = (struct archive_scrubber *)task;
     if (s->generation == s->a->generation)
-        archive_note_stranger(s->a, find_stranger(s));
+        archive_note_second_writer(s->a, find_second_writer(s));
     if (!end_task(s))
         return;
     if (s->round.has_failed_to_save)
@@ -296,7 +296,7 @@ static void begin_generation(struct archive_scrubber *s, uint64_t now_ms)
     s->damage_count = 0;
     scrub_round_release(&s->round);
     scrub_round_init(&s->round, s->a->vault, s->a->group, s->a->origin);
-    s->round.inventory.writers = state_archive(s->a->f->state)->authors.writers;
+    s->round.inventory.writers = state_archive(s->a->f->state)->writer_state.writers;
 }
 
 void archive_scrubber_look(struct archive_scrubber *s)
@@ -352,7 +352,7 @@ void archive_scrubber_note_snapshot(struct archive_scrubber *s)
 
 struct archive_inventory *archive_scrubber_lend_inventory(struct archive_scrubber *s)
 {
-    if (!is_settled(s) || s->a->stranger != 0)
+    if (!is_settled(s) || s->a->second_writer != 0)
         return NULL;
     s->is_busy = true;
     return &s->round.inventory;
@@ -363,7 +363,7 @@ void archive_scrubber_return_inventory(struct archive_scrubber *s)
     ENSURE(s->is_busy);
     s->is_busy = false;
     if (s->generation == s->a->generation)
-        archive_note_stranger(s->a, find_stranger(s));
+        archive_note_second_writer(s->a, find_second_writer(s));
     scrub_round_charge(&s->round, ACCOUNT_READS, s->round.inventory.cost);
     s->round.inventory.cost = (struct store_cost){0};
 }

@@ -94,7 +94,7 @@ static int read_newest(struct task *task)
     struct rows names;
     remove_staging(s);
     int rc = layout_list(vault_layout(s->a->vault), origin, FOLDER_SNAPSHOTS, &names, &task->err);
-    /* The scrubber reports a stranger's snapshots. */
+    /* The scrubber reports a second writer's snapshots. */
     (void)writers_filter(&s->writers, origin, FOLDER_SNAPSHOTS, &names);
     if (rc == 0 && names.count > 0)
         rc = base_get(s->a->vault, origin, rows_last(&names), &s->base, &task->err);
@@ -280,7 +280,7 @@ void snapshots_look(struct snapshots *s)
         s->generation = s->a->generation;
         s->stage = STAGE_UNINFORMED;
         s->newest = (struct newest_snapshot){0};
-        s->writers = state_archive(s->a->f->state)->authors.writers;
+        s->writers = state_archive(s->a->f->state)->writer_state.writers;
         s->collector = (struct collector){.lineage = archive_lineage(s->a->f->state)};
         base_release(&s->base);
         s->base = (struct base){0};

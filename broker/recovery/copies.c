@@ -87,7 +87,7 @@ static bool had_ended_before(const struct history *h, const struct history *othe
            h->row->newest_ms < other->entry.shipped_ms;
 }
 
-/* Sets *reason if `other` supersedes `h`. Both have read their last entries. */
+/* Sets *reason if `other` makes `h` obsolete. Both have read their last entries. */
 static int compare(struct history *h, struct history *other, const char **reason, struct err *err)
 {
     if (dl_epoch_of(h->entry.head.term) != dl_epoch_of(other->entry.head.term))
@@ -137,7 +137,7 @@ static int find_reason(struct shipped_log log, const struct origin_row *row,
     return rc == ERR_DAMAGED || rc == ERR_LOCKED ? 0 : rc; /* What cannot be read decides nothing. */
 }
 
-int copies_drop_superseded(struct vault *v, const char *group, struct rows *histories, struct err *err)
+int copies_drop_obsolete(struct vault *v, const char *group, struct rows *histories, struct err *err)
 {
     int rc = 0;
     for (uint32_t i = 0; rc == 0 && i < histories->count;) {

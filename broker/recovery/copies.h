@@ -1,7 +1,7 @@
 /*
  * copies.h - says which history to restore after a group's store was cloned or set back, where the logs show it.
  *
- * A history is superseded by another one of the same store and epoch in three cases:
+ * A history is made obsolete by another one of the same store and epoch in three cases:
  *
  *   - The other one has all its entries.
  *   - It is a copy that was started while the other one's leader went on, and it has had no send.
@@ -14,8 +14,8 @@
 
 #include "dledger/archive/origins.h"
 
-/* Removes the superseded ones from these rows of struct origin_row, and prints why. An error is one of the store. */
-int copies_drop_superseded(struct vault *v, const char *group, struct rows *histories,
-                           struct err *err) MUSTCHECK;
+/* Removes the obsolete ones from these rows of struct origin_row, and prints why. An error is one of the store. */
+int copies_drop_obsolete(struct vault *v, const char *group, struct rows *histories,
+                         struct err *err) MUSTCHECK;
 
 #endif

@@ -124,7 +124,7 @@ static int choose_origin(struct download *d, const struct rows *origins, struct 
                        d->target->group);
     struct rows candidates = ROWS_OF(struct origin_row);
     int rc = find_candidates(d, origins, &candidates, err);
-    rc = rc != 0 ? rc : copies_drop_superseded(d->log.vault, d->log.group, &candidates, err);
+    rc = rc != 0 ? rc : copies_drop_obsolete(d->log.vault, d->log.group, &candidates, err);
     const struct origin_row *row = rows_last(&candidates);
     if (rc == 0 && candidates.count > 1) {
         rc = refuse_choice(

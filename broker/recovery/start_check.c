@@ -57,7 +57,7 @@ static int check_state(const struct stopped_store *t, const struct state *state,
             "Dropped: %s=%s, which updateBrokerConfig had set. The restored group uses that of its own "
             "settings: \"%s\".\n",
             dropped->key, dropped->value, t->settings->namesrv_addr ? t->settings->namesrv_addr : "");
-    return check_settings(t, &lineage, &state_archive(state)->authors.writers, err);
+    return check_settings(t, &lineage, &state_archive(state)->writer_state.writers, err);
 }
 
 int start_check_state(const struct stopped_store *t, const char *dir, struct err *err)

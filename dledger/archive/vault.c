@@ -276,10 +276,10 @@ int vault_check_start(struct vault *v, const struct archive_writers *writers, st
     struct rows chunks;
     struct err why;
     uint32_t opened = 0;
-    bool has_stranger = layout_list(&v->layout, origin, FOLDER_LOG, &chunks, &why) == 0 &&
-                        writers_filter(writers, origin, FOLDER_LOG, &chunks) != 0;
+    bool has_second_writer = layout_list(&v->layout, origin, FOLDER_LOG, &chunks, &why) == 0 &&
+                             writers_filter(writers, origin, FOLDER_LOG, &chunks) != 0;
     rows_release(&chunks);
-    return has_stranger && open_keys(v, &opened, &why) == 0 && opened > 0 ? 0 : rc;
+    return has_second_writer && open_keys(v, &opened, &why) == 0 && opened > 0 ? 0 : rc;
 }
 
 /* ---- rotation ---- */

@@ -36,15 +36,15 @@ bool writers_account_for(const struct archive_writers *writers, enum folder fold
 uint64_t writers_filter(const struct archive_writers *writers, uint64_t origin, enum folder folder,
                         struct rows *names)
 {
-    uint64_t stranger = 0;
+    uint64_t second_writer = 0;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < names->count; i++) {
         const void *name = rows_at(names, i);
         if (writers_account_for(writers, folder, name))
             memmove(rows_at(names, kept++), name, names->columns * sizeof(uint64_t));
         else
-            stranger = writer_public_id(layout_writer_of(folder, name), origin);
+            second_writer = writer_public_id(layout_writer_of(folder, name), origin);
     }
     names->count = kept;
-    return stranger;
+    return second_writer;
 }

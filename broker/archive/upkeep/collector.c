@@ -68,9 +68,9 @@ static int sweep_folder(const struct sweep *s, enum folder folder, struct err *e
     struct rows names;
     int rc = layout_list(s->layout, s->origin, folder, &names, err);
     struct archive_inventory *inv = s->inventory;
-    if (is_own(s) && inv->stranger == 0)
-        inv->stranger = writers_filter(&inv->writers, s->origin, folder, &names);
-    for (uint32_t i = 0; rc == 0 && inv->stranger == 0 && i < names.count; i++)
+    if (is_own(s) && inv->second_writer == 0)
+        inv->second_writer = writers_filter(&inv->writers, s->origin, folder, &names);
+    for (uint32_t i = 0; rc == 0 && inv->second_writer == 0 && i < names.count; i++)
         if (is_garbage(s, folder, rows_at(&names, i)))
             rc = layout_delete(s->layout, s->origin, folder, rows_at(&names, i), err);
     rows_release(&names);
@@ -163,14 +163,14 @@ int collector_run(struct collector *c, struct archive_inventory *inv, struct err
     if (!is_due)
         return rc;
     rc = check_horizon(inv, &name, err);
-    if (rc != 0 || inv->stranger != 0 || !restorable_has_snapshot(inv, &name))
+    if (rc != 0 || inv->second_writer != 0 || !restorable_has_snapshot(inv, &name))
         return rc;
     archive_inventory_forget_snapshots(inv, name.index);
     struct base horizon;
     rc = base_get(v, c->lineage.origins[0], &name, &horizon, err);
     rc = rc != 0 ? rc : sweep_all(c, inv, &horizon, c->adopts, err);
     base_release(&horizon);
-    if (rc == 0 && inv->stranger == 0 && c->idle_term == 0)
+    if (rc == 0 && inv->second_writer == 0 && c->idle_term == 0)
         rc = vault_delete_retired_keys(v, &name, err);
     if (rc == 0) {
         c->horizon = name;

@@ -179,9 +179,9 @@ static int list(struct archive_inventory *inv, enum item_kind kind, uint64_t ori
 {
     int rc = layout_list_sized(vault_layout(inv->vault), origin, folders[kind], listed, err);
     inv->cost.requests += 1 + listed->count / NAMES_PER_PAGE;
-    uint64_t stranger =
+    uint64_t second_writer =
         origin == inv->origin ? writers_filter(&inv->writers, origin, folders[kind], listed) : 0;
-    inv->stranger = stranger != 0 ? stranger : inv->stranger;
+    inv->second_writer = second_writer != 0 ? second_writer : inv->second_writer;
     return rc;
 }
 

@@ -34,7 +34,7 @@ struct archive_inventory {
     const char *group;
     uint64_t origin;
     struct archive_writers writers; /* of the origin. The owner sets them. */
-    uint64_t stranger;              /* A listing has had this writer's object, which is left out; or 0. */
+    uint64_t second_writer;         /* A listing has had this writer's object, which is left out; or 0. */
     struct rows catalog;            /* of struct archive_object */
     struct rows items[ITEM_KINDS];  /* of struct item, sorted by name */
     /* The reading of each kind goes on behind these. Zero: it begins again. */

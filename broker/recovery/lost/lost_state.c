@@ -68,7 +68,7 @@ uint64_t lost_state_origin(const struct lost_state *s)
 
 const struct archive_writers *lost_state_writers(const struct lost_state *s)
 {
-    return s->state ? &state_archive(s->state)->authors.writers : NULL;
+    return s->state ? &state_archive(s->state)->writer_state.writers : NULL;
 }
 
 /* ---- mappings in the log ---- */

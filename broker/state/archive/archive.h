@@ -34,10 +34,10 @@ struct archive_state {
         uint64_t clock_ms;       /* Retention goes by this clock, which cannot jump. */
         uint64_t ancestor_count, ancestors[ARCHIVE_ANCESTORS_MAX];
     } head;
-    struct archive_authors { /* It is about the present origin, and all zero below LEVEL_IDENTITY. */
-        uint64_t stranger;   /* The origin began because this writer had written into its parent; or 0. */
+    struct archive_writer_state { /* It is about the present origin, and all zero below LEVEL_IDENTITY. */
+        uint64_t second_writer; /* The origin began because this writer had written into its parent; or 0. */
         struct archive_writers writers;
-    } authors;
+    } writer_state;
     struct archive_series *series; /* a hash table */
     uint32_t object_count;
     uint64_t bytes;

@@ -14,7 +14,7 @@
 _Static_assert(CMD_ARCHIVE_APPEND == ARCHIVE_KIND_APPEND && CMD_ARCHIVE_REWRITE == ARCHIVE_KIND_REWRITE,
                "mqadmin verifyBackup finds objects by these");
 
-#define AUTHORS_KEY "w"
+#define WRITER_STATE_KEY "w"
 
 const struct archive_state *state_archive(const struct state *s)
 {
@@ -46,20 +46,20 @@ static void give_up(struct state *s)
 }
 
 /* A store without writers has no record of them, so that an older program can open it. */
-static void put_authors(struct state *s, const struct entry *e, const Ledgermq__Command__ArchiveBegin *m)
+static void put_writer_state(struct state *s, const struct entry *e, const Ledgermq__Command__ArchiveBegin *m)
 {
-    struct archive_authors *authors = &s->archive.authors;
-    struct key key = key_named(archive_table.letter, STR(AUTHORS_KEY));
+    struct archive_writer_state *writer_state = &s->archive.writer_state;
+    struct key key = key_named(archive_table.letter, STR(WRITER_STATE_KEY));
     if (m->origin == 0 || m->writer == 0) {
-        if (authors->writers.count > 0)
+        if (writer_state->writers.count > 0)
             delta_delete(&s->delta, &key);
-        *authors = (struct archive_authors){0};
+        *writer_state = (struct archive_writer_state){0};
         return;
     }
     if (m->origin != s->archive.head.origin)
-        *authors = (struct archive_authors){.stranger = m->stranger};
-    archive_writers_add(&authors->writers, (struct archive_writer){m->writer, e->term, m->since});
-    delta_put(&s->delta, &key, authors, sizeof *authors);
+        *writer_state = (struct archive_writer_state){.second_writer = m->second_writer};
+    archive_writers_add(&writer_state->writers, (struct archive_writer){m->writer, e->term, m->since});
+    delta_put(&s->delta, &key, writer_state, sizeof *writer_state);
 }
 
 static bool may_name_writer(const struct state *s, const struct entry *e,
@@ -67,9 +67,9 @@ static bool may_name_writer(const struct state *s, const struct entry *e,
 {
     const struct archive_head *head = &s->archive.head;
     if (m->writer == 0)
-        return m->stranger == 0;
+        return m->second_writer == 0;
     return s->level >= LEVEL_IDENTITY && m->origin != 0 && m->since <= e->index &&
-           (m->origin != head->origin || (m->stranger == 0 && head->epoch == dl_epoch_of(e->term)));
+           (m->origin != head->origin || (m->second_writer == 0 && head->epoch == dl_epoch_of(e->term)));
 }
 
 static void apply_begin(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
@@ -81,7 +81,7 @@ static void apply_begin(struct state *s, const struct entry *e, const ProtobufCM
         return;
     }
     if (m->writer != 0 && m->origin == head->origin) {
-        put_authors(s, e, m);
+        put_writer_state(s, e, m);
         return;
     }
     if (m->origin == 0) {
@@ -89,7 +89,7 @@ static void apply_begin(struct state *s, const struct entry *e, const ProtobufCM
     } else if (head->origin == 0) {
         head->end = s->kept_from;
         head->clock_ms = m->clock_ms;
-    } else if (head->epoch != dl_epoch_of(e->term) || m->stranger != 0) {
+    } else if (head->epoch != dl_epoch_of(e->term) || m->second_writer != 0) {
         head->ancestor_count = MIN(head->ancestor_count + 1, ARCHIVE_ANCESTORS_MAX);
         memmove(head->ancestors + 1, head->ancestors, (head->ancestor_count - 1) * sizeof *head->ancestors);
         head->ancestors[0] = head->origin;
@@ -98,7 +98,7 @@ static void apply_begin(struct state *s, const struct entry *e, const ProtobufCM
         refuse(s, RC_ILLEGAL_OPERATION, "the archive has begun already");
         return;
     }
-    put_authors(s, e, m);
+    put_writer_state(s, e, m);
     head->origin = m->origin;
     head->epoch = m->origin != 0 ? dl_epoch_of(e->term) : 0;
     put_head(s);
@@ -284,18 +284,18 @@ static void apply_rewrite(struct state *s, const struct entry *e, const Protobuf
 
 /* ---- the table ---- */
 
-static int load_authors(struct archive_authors *authors, struct rd *value)
+static int load_writer_state(struct archive_writer_state *writer_state, struct rd *value)
 {
-    if (rd_left(value) != sizeof *authors)
+    if (rd_left(value) != sizeof *writer_state)
         return ERR_DAMAGED;
-    memcpy(authors, value->p, sizeof *authors);
-    return authors->writers.count <= ARCHIVE_WRITERS_MAX ? 0 : ERR_DAMAGED;
+    memcpy(writer_state, value->p, sizeof *writer_state);
+    return writer_state->writers.count <= ARCHIVE_WRITERS_MAX ? 0 : ERR_DAMAGED;
 }
 
 static int load(struct state *s, struct rd *key, struct rd *value)
 {
-    if (str_is((struct str){(const char *)key->p, rd_left(key)}, AUTHORS_KEY))
-        return load_authors(&s->archive.authors, value);
+    if (str_is((struct str){(const char *)key->p, rd_left(key)}, WRITER_STATE_KEY))
+        return load_writer_state(&s->archive.writer_state, value);
     if (rd_left(key) > 0 || rd_left(value) != sizeof s->archive.head)
         return ERR_DAMAGED;
     memcpy(&s->archive.head, value->p, sizeof s->archive.head);
@@ -304,9 +304,9 @@ static int load(struct state *s, struct rd *key, struct rd *value)
 
 static uint64_t digest(const struct state *s)
 {
-    const struct archive_authors *authors = &s->archive.authors;
+    const struct archive_writer_state *writer_state = &s->archive.writer_state;
     uint64_t sum = digest_bytes(DIGEST_SEED, &s->archive.head, sizeof s->archive.head);
-    return authors->writers.count > 0 ? digest_bytes(sum, authors, sizeof *authors) : sum;
+    return writer_state->writers.count > 0 ? digest_bytes(sum, writer_state, sizeof *writer_state) : sum;
 }
 
 const struct table archive_table = {

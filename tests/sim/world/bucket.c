@@ -153,8 +153,9 @@ static void on_apply(void *self, struct replica *r, const struct dl_entry *e)
     (void)self;
     const struct archive_state *archive = state_archive(replica_state(r));
     const struct archive_head *head = &archive->head;
-    if (archive->authors.stranger != 0)
-        world_fail(bucket.w, "B45: writer %016" PRIx64 " is taken for a stranger", archive->authors.stranger);
+    if (archive->writer_state.second_writer != 0)
+        world_fail(bucket.w, "B45: writer %016" PRIx64 " is taken for a second writer",
+                   archive->writer_state.second_writer);
     if (e->kind == CMD_ARCHIVE_PROGRESS && head->shipped.end > state_log_begin(replica_state(r)) &&
         !has_proven_chunk(head->shipped.index))
         world_fail(bucket.w, "B42: the chunk up to entry %" PRIu64 " counts, but was not read back",

@@ -3,7 +3,7 @@
 #include "dledger/archive/writers.h"
 #include "tests/unit/dledger/archive/stored.h"
 
-enum { FIRST = 0xA, SECOND = 0xB, THIRD = 0xC, STRANGER = 0xF };
+enum { FIRST = 0xA, SECOND = 0xB, THIRD = 0xC, SECOND_WRITER = 0xF };
 
 static const struct archive_writers two_writers = {2, .rows = {{FIRST, 3, 100}, {SECOND, 5, 200}}};
 
@@ -17,20 +17,20 @@ static const struct {
     {FOLDER_LOG, {1, 199, 0, 0, 0, FIRST}, true, true}, /* a deposed leader's late upload */
     {FOLDER_LOG, {1, 200, 0, 0, 0, FIRST}, false, false},
     {FOLDER_LOG, {1, 999, 0, 0, 0, SECOND}, true, true},
-    {FOLDER_LOG, {1, 99, 0, 0, 0, STRANGER}, false, true},
-    {FOLDER_LOG, {1, 100, 0, 0, 0, STRANGER}, false, false},
+    {FOLDER_LOG, {1, 99, 0, 0, 0, SECOND_WRITER}, false, true},
+    {FOLDER_LOG, {1, 100, 0, 0, 0, SECOND_WRITER}, false, false},
     {FOLDER_SNAPSHOTS, {199, 0, FIRST}, true, true},
     {FOLDER_SNAPSHOTS, {200, 0, FIRST}, false, false},
     {FOLDER_STATE, {200, 0, FIRST}, true, true},
     {FOLDER_STATE, {200}, true, true},
-    {FOLDER_STATE, {100, 0, STRANGER}, false, false},
-    {FOLDER_STATE, {0, 0, STRANGER}, false, false}, /* a notice */
+    {FOLDER_STATE, {100, 0, SECOND_WRITER}, false, false},
+    {FOLDER_STATE, {0, 0, SECOND_WRITER}, false, false}, /* a notice */
     {FOLDER_DATA, {0, 0, 3, 1}, true, true},
     {FOLDER_DATA, {0, 0, 4, 1}, false, false},
     {FOLDER_DATA, {0, 0, 3, 1, FIRST}, true, true},
     {FOLDER_DATA, {0, 0, 5, 1, SECOND}, true, true},
-    {FOLDER_DATA, {0, 0, 3, 1, STRANGER}, false, true},
-    {FOLDER_DATA, {0, 0, 4, 1, STRANGER}, false, false},
+    {FOLDER_DATA, {0, 0, 3, 1, SECOND_WRITER}, false, true},
+    {FOLDER_DATA, {0, 0, 4, 1, SECOND_WRITER}, false, false},
 };
 
 START_TEST(a_log_accounts_for_its_own_writers)

@@ -95,7 +95,7 @@ static bool has_snapshot(dl_index_t index, uint64_t made_ms)
     return has_manifest;
 }
 
-/* Returns the stranger that it has found. */
+/* Returns the second writer that it has found. */
 static uint64_t collect_as(bool adopts, struct archive_writers writers, dl_term_t idle_term)
 {
     struct collector c = {{{ORIGIN, ANCESTOR}, 2},
@@ -116,7 +116,7 @@ static uint64_t collect_as(bool adopts, struct archive_writers writers, dl_term_
             ck_assert(item->fault != FAULT_NONE || exists(archive_inventory_name(&inventory, kind, item)));
         }
     archive_inventory_release(&inventory);
-    return inventory.stranger;
+    return inventory.second_writer;
 }
 
 static void collect(bool adopts)
@@ -180,24 +180,24 @@ START_TEST(nothing_goes_for_a_horizon_that_cannot_be_restored)
 }
 END_TEST
 
-START_TEST(a_strangers_object_stops_it)
+START_TEST(a_second_writers_object_stops_it)
 {
-    enum { OWN = 5, STRANGER = 6 };
+    enum { OWN = 5, SECOND_WRITER = 6 };
     static const struct {
         enum folder folder;
         uint64_t name[NAME_NUMBERS_MAX];
-    } strangers[] = {{FOLDER_LOG, {21, 22, 9000, 0, 0, STRANGER, 21}},
-                     {FOLDER_SNAPSHOTS, {22, NOW_MS, STRANGER}},
-                     {FOLDER_STATE, {0, 0, STRANGER}},
-                     {FOLDER_DATA, {0, 1, TERM, 11, STRANGER}}};
+    } second_writers[] = {{FOLDER_LOG, {21, 22, 9000, 0, 0, SECOND_WRITER, 21}},
+                          {FOLDER_SNAPSHOTS, {22, NOW_MS, SECOND_WRITER}},
+                          {FOLDER_STATE, {0, 0, SECOND_WRITER}},
+                          {FOLDER_DATA, {0, 1, TERM, 11, SECOND_WRITER}}};
     struct object_name name =
-        layout_name(vault_layout(vault), ORIGIN, strangers[_i].folder, strangers[_i].name);
+        layout_name(vault_layout(vault), ORIGIN, second_writers[_i].folder, second_writers[_i].name);
     snapshot_at(10, WINDOW_BEGIN_MS);
     put_objects();
     ck_assert_int_eq(object_store_put(store, name.text, STR("x"), &err), 0);
     ck_assert_uint_eq(
         collect_as(true, (struct archive_writers){1, .rows = {{OWN, TERM + 1, LAST_ENTRY + 1}}}, 0),
-        STRANGER);
+        SECOND_WRITER);
     ck_assert(exists(name));
     for (int i = 0; i < COUNT_OF(objects); i++)
         if (objects[i].folder == FOLDER_DATA || objects[i].origin == ANCESTOR)
@@ -243,7 +243,7 @@ int main(void)
     tcase_add_test(t, nothing_goes_while_all_snapshots_are_in_the_window);
     tcase_add_test(t, the_snapshot_before_the_window_stays);
     tcase_add_loop_test(t, nothing_goes_for_a_horizon_that_cannot_be_restored, 0, 8);
-    tcase_add_loop_test(t, a_strangers_object_stops_it, 0, 4);
+    tcase_add_loop_test(t, a_second_writers_object_stops_it, 0, 4);
     tcase_add_loop_test(t, an_idle_leader_keeps_what_was_rewritten, 0, 5);
     return suite_run("collector", t);
 }

@@ -138,35 +138,36 @@ START_TEST(a_new_origin_keeps_the_log_until_it_has_shipped_it_itself)
 }
 END_TEST
 
-static int32_t begin_writer(uint64_t origin, uint32_t writer, uint64_t stranger)
+static int32_t begin_writer(uint64_t origin, uint32_t writer, uint64_t second_writer)
 {
     Ledgermq__Command__ArchiveBegin m = LEDGERMQ__COMMAND__ARCHIVE_BEGIN__INIT;
     m.origin = origin;
     m.writer = writer;
     m.since = state_applied(rig.state);
-    m.stranger = stranger;
+    m.second_writer = second_writer;
     entry_pack(&e, CMD_ARCHIVE_BEGIN, &m);
     return apply();
 }
 
-START_TEST(writers_belong_to_an_origin_and_a_stranger_begins_a_new_one)
+START_TEST(writers_belong_to_an_origin_and_a_second_writer_begins_a_new_one)
 {
-    const struct archive_authors *authors = &archive()->authors;
+    const struct archive_writer_state *writer_state = &archive()->writer_state;
     ck_assert_int_eq(begin_writer(ORIGIN, 1, 0), RC_INVALID_PARAMETER);
     entry_level(&e, LEVEL_IDENTITY);
     ck_assert_int_eq(apply(), 0);
     ck_assert(begin_writer(ORIGIN, 1, 0) == 0 && begin_writer(ORIGIN, 2, 0) == 0);
-    ck_assert(authors->writers.count == 2 && archive()->head.ancestor_count == 0);
+    ck_assert(writer_state->writers.count == 2 && archive()->head.ancestor_count == 0);
     ck_assert_int_eq(begin_writer(ORIGIN + 1, 3, 0), RC_ILLEGAL_OPERATION);
     ck_assert_int_eq(begin_writer(ORIGIN, 3, 9), RC_INVALID_PARAMETER);
     ck_assert(begin_writer(ORIGIN + 1, 3, 9) == 0 && begin_writer(ORIGIN + 1, 4, 0) == 0);
     restart();
-    authors = &archive()->authors;
-    ck_assert(authors->stranger == 9 && authors->writers.count == 2 && authors->writers.rows[0].id == 3);
+    writer_state = &archive()->writer_state;
+    ck_assert(writer_state->second_writer == 9 && writer_state->writers.count == 2 &&
+              writer_state->writers.rows[0].id == 3);
     ck_assert(archive()->head.origin == ORIGIN + 1 && archive()->head.ancestors[0] == ORIGIN);
     ck_assert_int_eq(begin_origin(0), 0);
     restart();
-    ck_assert(archive()->authors.stranger == 0 && archive()->authors.writers.count == 0);
+    ck_assert(archive()->writer_state.second_writer == 0 && archive()->writer_state.writers.count == 0);
 }
 END_TEST
 
@@ -283,7 +284,7 @@ int main(void)
     tcase_add_checked_fixture(tc, begin, teardown);
     tcase_add_test(tc, the_log_goes_only_when_it_is_in_objects_and_shipped);
     tcase_add_test(tc, a_new_origin_keeps_the_log_until_it_has_shipped_it_itself);
-    tcase_add_test(tc, writers_belong_to_an_origin_and_a_stranger_begins_a_new_one);
+    tcase_add_test(tc, writers_belong_to_an_origin_and_a_second_writer_begins_a_new_one);
     tcase_add_test(tc, changes_out_of_order_are_refused);
     tcase_add_test(tc, expiry_raises_the_first_offset_while_the_log_still_has_the_messages);
     tcase_add_test(tc, expiry_leaves_a_topic_the_rest_of_its_former_series);
