@@ -103,6 +103,7 @@ class LoseObject(Procedure):
     def perform(self, run):
         origin = run.wait(lambda: run.observer.figures(self.group), "figures")["archiveOrigin"]
         paths = run.servers.archive.objects(f"/{self.group}/{origin}/{self.folder}/")
+        paths = [path for path in paths if "f" * 16 not in path.name]  # No restore needs the version guard.
         for path in paths[len(paths) // 2:]:
             with suppress(FileNotFoundError):  # The leader has just deleted it.
                 run.servers.archive.lost[path] = path.read_bytes()
