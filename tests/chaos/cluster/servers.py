@@ -102,7 +102,7 @@ class Archive:
         return sorted(path for path in paths if part in urllib.parse.unquote(str(path)))
 
     def last_entry(self, group, origin):
-        """The newest entry that the name of a log chunk or a snapshot claims, also of a lost one. The version guard claims none."""
+        """The newest entry that the name of a log chunk or a snapshot claims, also of a lost one. The guard claims none."""
         names = "\n".join(urllib.parse.unquote(str(path)) for path in (*self.objects(f"/{origin}/"), *self.lost))
         entries = re.findall(rf"(?m)/{group}/{origin}/(?:log/\w+-|snapshots/(?!f{{16}}))(\w{{16}})(?:-\w{{16}})+$", names)
         return max((int(entry, 16) for entry in entries), default=0)
