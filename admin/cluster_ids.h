@@ -1,4 +1,4 @@
-/* cluster_ids.h - asks broker groups for their cluster's id. Every user may. */
+/* cluster_ids.h - asks broker groups for their cluster's id. It needs no permission. */
 #ifndef ADMIN_CLUSTER_IDS_H
 #define ADMIN_CLUSTER_IDS_H
 

@@ -19,7 +19,7 @@ struct known_cluster {
     bool has_copy;     /* The first copy of its catalogue is complete. */
     bool is_awaited;   /* Requests wait for that copy, and for the members that have yet to register. */
     uint64_t heard_ms; /* Any of its leaders has last spoken at this time. */
-    uint64_t lost_ms;  /* That time before they last all fell silent, or 0. */
+    uint64_t lost_ms;  /* heard_ms before the last silence of all leaders, or 0. */
     struct catalogue_cache cache;
     struct known_cluster *next;
 };

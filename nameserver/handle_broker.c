@@ -88,6 +88,7 @@ static int read_registration(const struct request *req, struct routes_registrati
         .was_accepted = remoting_bool_or(cmd, FIELD_WAS_ACCEPTED, false),
         .was_refused = remoting_bool_or(cmd, FIELD_WAS_REFUSED, false),
         .is_early = loop_now_ms(ns->loop) < ns->started_ms + RETURN_MS,
+        .was_elsewhere = remoting_bool_or(cmd, FIELD_WAS_ELSEWHERE, false),
         .has_epoch = remoting_has(cmd, FIELD_GROUP_EPOCH),
         .epoch = remoting_i64_or(cmd, FIELD_GROUP_EPOCH, 0),
         .is_sole_voter = remoting_bool_or(cmd, FIELD_SOLE_VOTER, false),
@@ -152,7 +153,7 @@ static void refuse_stranger(const struct request *req, const struct routes_regis
     conn_set_data(req->conn, ns); /* as for an accepted broker */
     strangers_add(&ns->strangers, reg, refusal);
     reply_begin(&req->reply, &out, RC_SYSTEM_ERROR, str_of(err->text));
-    if (refusal != ROUTES_NAME_TAKEN)
+    if (refusal == ROUTES_OTHER_CLUSTER || refusal == ROUTES_RESTORED_COPY)
         remoting_put_bool(&out, refusal == ROUTES_OTHER_CLUSTER ? FIELD_STRANGER : FIELD_IS_COPY, true);
     reply_out(&req->reply, &out, NULL);
 }

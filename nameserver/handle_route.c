@@ -7,6 +7,7 @@
 
 #include "common/base/log.h"
 #include "common/json/json.h"
+#include "common/protocol/cluster_id.h"
 #include "common/protocol/codes.h"
 #include "nameserver/clusters.h"
 #include "nameserver/handlers.h"
@@ -56,7 +57,14 @@ void handle_cluster(struct request *req)
         return;
     struct bld body = bld_of(BODY_MAX_BYTES);
     routes_cluster_json(ns->routes, came_by(req), &body);
-    reply_body(&req->reply, &body);
+    if (ns->strangers.count == 0 || body.full) {
+        reply_body(&req->reply, &body);
+        return;
+    }
+    struct remoting_out out;
+    reply_begin(&req->reply, &out, RC_SUCCESS, STR(""));
+    remoting_put_i64(&out, KEY_STRANGERS, ns->strangers.count);
+    reply_out(&req->reply, &out, bld_take(&body));
 }
 
 void handle_absent(struct request *req)

@@ -1,7 +1,7 @@
 /*
  * strangers.h - remembers the brokers that are kept out of the routes, so that operators hear of them.
  *
- * An entry lasts until its connection closes, or a registration over that is accepted. Loop thread.
+ * An entry lasts until its connection closes or registers successfully. Loop thread.
  */
 #ifndef NAMESERVER_STRANGERS_H
 #define NAMESERVER_STRANGERS_H

@@ -191,24 +191,36 @@ static const struct member *living_leader(const struct broker *b, const struct r
 static int check_restored(const struct broker *b, const struct member *leader,
                           const struct routes_registration *reg, struct err *err)
 {
-    bool is_later = leader && leader->has_epoch && reg->has_epoch && reg->epoch > leader->epoch;
+    bool has_epochs = leader && leader->has_epoch && reg->has_epoch;
+    bool is_other =
+        has_epochs && (reg->epoch > leader->epoch || (reg->epoch < leader->epoch && reg->was_elsewhere));
     bool is_restored =
-        is_later && (reg->was_accepted || (reg->cluster_id != 0 && reg->cluster_id == b->cluster_id));
+        is_other && (reg->was_accepted || (reg->cluster_id != 0 && reg->cluster_id == b->cluster_id));
     if (!reg->is_copy && !is_restored)
         return 0;
     return err_set(err, ERR_FOREIGN,
-                   "%.*s is a restored copy of %.*s, whose original has run beside it: give a drill other "
-                   "nameservers, or stop the original and restart the copy",
+                   "%.*s is a restored copy or a namesake of %.*s, whose original has run beside it: give it "
+                   "other nameservers, or stop the original and restart the copy",
                    (int)reg->addr.len, reg->addr.p, (int)reg->broker.len, reg->broker.p);
 }
 
+/* A leader with a group address registers twice, both times with its own address as ha_addr. */
 static int check_clone(const struct member *leader, const struct routes_registration *reg, struct err *err)
 {
     if (!leader || !leader->is_sole_voter || !reg->is_sole_voter || reg->group != leader->group ||
-        str_is(reg->addr, leader->addr))
+        str_is(reg->ha_addr, leader->ha_addr))
         return 0;
     return err_set(err, ERR_FOREIGN, "%s and %.*s both run the only replica of %.*s: stop the clone",
-                   leader->addr, (int)reg->addr.len, reg->addr.p, (int)reg->broker.len, reg->broker.p);
+                   leader->ha_addr, (int)reg->ha_addr.len, reg->ha_addr.p, (int)reg->broker.len,
+                   reg->broker.p);
+}
+
+/* A new group of the same cluster may be a replacement, and gets the name when its holder goes. This one must not. */
+static bool is_namesake_of_other_cluster(const struct broker *b, const struct routes_registration *reg,
+                                         uint64_t now_ms)
+{
+    return living_leader(b, reg, now_ms) && b->was_accepted && !reg->was_accepted && reg->has_epoch &&
+           !str_is(reg->cluster, b->cluster);
 }
 
 static int check_strangers(const struct routes *r, struct broker *b, const struct routes_registration *reg,
@@ -220,8 +232,12 @@ static int check_strangers(const struct routes *r, struct broker *b, const struc
     if (rc != 0)
         return rc;
     rc = check_restored(b, leader, reg, err);
-    *refusal = rc != 0 ? ROUTES_RESTORED_COPY : ROUTES_NAME_TAKEN;
-    return rc != 0 ? rc : check_clone(leader, reg, err);
+    *refusal = ROUTES_RESTORED_COPY;
+    if (rc != 0)
+        return rc;
+    rc = check_clone(leader, reg, err);
+    *refusal = rc == 0 ? ROUTES_NAME_TAKEN : reg->was_elsewhere ? ROUTES_RESTORED_COPY : ROUTES_CLONE;
+    return rc;
 }
 
 static int check_limits(const struct routes *r, struct broker *b, const struct routes_registration *reg,
@@ -240,6 +256,10 @@ int claim_check(const struct routes *r, struct broker *b, const struct routes_re
 {
     int rc = routes_check_names(reg, err);
     rc = rc != 0 ? rc : check_strangers(r, b, reg, now_ms, refusal, err);
-    rc = rc != 0 ? rc : check_claim(b, reg, now_ms, err);
+    if (rc != 0)
+        return rc;
+    rc = check_claim(b, reg, now_ms, err);
+    if (rc == ERR_FOREIGN && is_namesake_of_other_cluster(b, reg, now_ms))
+        *refusal = ROUTES_RESTORED_COPY;
     return rc != 0 ? rc : check_limits(r, b, reg, err);
 }

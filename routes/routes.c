@@ -38,14 +38,6 @@ struct absent *routes_absent(struct routes *r)
 
 /* ---- finding ---- */
 
-struct broker *routes_find_broker(const struct routes *r, struct str name)
-{
-    struct broker *b = NULL;
-    if (name.len > 0)
-        HASH_FIND(hh, r->brokers, name.p, name.len, b);
-    return b;
-}
-
 struct topic *routes_find_topic(const struct routes *r, struct str name)
 {
     struct topic *t = NULL;

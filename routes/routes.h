@@ -92,6 +92,7 @@ struct routes_registration {
     bool was_accepted;
     bool was_refused; /* A nameserver has told this process that the cluster's name has another id. */
     bool is_early; /* This nameserver is so new that groups which it has had before may still be to come. */
+    bool was_elsewhere; /* The last nameserver that it has met is none of its present ones. */
     bool has_epoch;
     int64_t epoch;      /* It grows with each restore of the group. */
     bool is_sole_voter; /* No other replica can have been elected in its place. */
@@ -101,7 +102,7 @@ struct routes_registration {
 enum routes_news { ROUTES_NOTHING_NEW, ROUTES_JOINED, ROUTES_MOVED };
 
 /* Why a registration has failed with ERR_FOREIGN. */
-enum routes_refusal { ROUTES_NAME_TAKEN, ROUTES_RESTORED_COPY, ROUTES_OTHER_CLUSTER };
+enum routes_refusal { ROUTES_NAME_TAKEN, ROUTES_CLONE, ROUTES_RESTORED_COPY, ROUTES_OTHER_CLUSTER };
 
 struct routes_answer {
     /* For followers, when there is a leader; lent until the next change. */

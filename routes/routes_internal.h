@@ -59,8 +59,15 @@ struct routes {
     struct absent *absent;
 };
 
-struct broker *routes_find_broker(const struct routes *r, struct str name);
 struct topic *routes_find_topic(const struct routes *r, struct str name);
+
+static inline struct broker *routes_find_broker(const struct routes *r, struct str name)
+{
+    struct broker *b = NULL;
+    if (name.len > 0)
+        HASH_FIND(hh, r->brokers, name.p, name.len, b);
+    return b;
+}
 
 static inline struct member *routes_member_by_id(struct broker *b, int64_t id)
 {

@@ -135,42 +135,58 @@ static void check_refused(const struct doctor_facts *facts, const struct server_
     }
 }
 
-/* Returns how many groups, running or not, the named one counts as its cluster's. */
-static uint32_t count_members(const struct doctor_facts *facts, struct str name)
+static struct str id_of(const struct group_facts *g)
 {
-    uint32_t count = 0;
-    for (const struct group_facts *g = facts->groups; g < facts->groups + facts->group_count; g++)
-        for (const struct json *m = site_first(g->catalogue, "groups"); m; m = m->next)
-            count += str_is(name, g->route.name) && json_get_bool(m, "member", false) &&
-                     !str_is(json_get_str(m, "state"), MEMBER_STATE_STRANGER);
+    return json_get_str(g->catalogue ? json_root(g->catalogue) : NULL, FIELD_CLUSTER_ID);
+}
+
+static int64_t count_groups(const struct doctor_facts *facts, struct str id)
+{
+    int64_t count = 0;
+    for (uint32_t i = 0; i < facts->group_count; i++)
+        count += id.len > 0 && str_eq(id_of(&facts->groups[i]), id);
     return count;
 }
 
-/* Each of two strangers names the other. A removed group is the stranger, or else that of the smaller cluster. */
-static bool is_the_stranger(const struct doctor_facts *facts, const struct group_facts *g,
-                            const struct json *other)
+/* Each of two strangers names the other. This is positive if `other` is the one that does not belong here, negative if
+ * `g` is, and 0 if nothing tells. */
+static int64_t weigh(const struct doctor_facts *facts, const struct group_facts *g, const struct json *other)
 {
-    return !json_get_bool(other, "hasRemovedUs", false) &&
-           (json_get_bool(other, "wasRemoved", false) ||
-            MAX(count_members(facts, str_of(g->route.name)), 1u) >=
-                count_members(facts, json_get_str(other, "name")));
+    if (json_get_bool(other, "excluded", false) || json_get_bool(other, "excludesUs", false))
+        return json_get_bool(other, "excluded", false) ? 1 : -1;
+    return count_groups(facts, id_of(g)) - count_groups(facts, json_get_str(other, FIELD_CLUSTER_ID));
 }
 
 /* Clients send to a stranger that is in the routes, so this is critical. */
+static void report_stranger(const struct doctor_facts *facts, const struct group_facts *g,
+                            const struct json *other, struct doctor_report *report)
+{
+    int64_t weight = weigh(facts, g, other);
+    int leader = route_leader(&g->route);
+    struct doctor_place own =
+        place_of(str_of(g->route.name), str_of(g->route.replicas[MAX(leader, 0)].address));
+    struct doctor_place its = place_of(json_get_str(other, "name"), json_get_str(other, "address"));
+    bool blames_other = weight != 0 ? weight > 0 : strcmp(its.broker, own.broker) > 0;
+    const struct doctor_place *at = blames_other ? &its : &own, *witness = blames_other ? &own : &its;
+    enum doctor_check check = weight != 0 ? CHECK_STRANGER : CHECK_TWO_CLUSTERS;
+    for (uint32_t i = 0; i < report->count; i++)
+        if (report->findings[i].check == check && strcmp(report->findings[i].place.broker, at->broker) == 0)
+            return;
+    struct doctor_finding *f = doctor_report_add(report, check, DOCTOR_CRITICAL, at);
+    doctor_set_text(f, "group", str_of(witness->broker));
+    doctor_set_text(f, "address", str_of(weight != 0 ? at->address : witness->address));
+    if (weight != 0)
+        doctor_set_text(f, "cause",
+                        blames_other ? json_get_str(other, "cause")
+                                     : STR("it is of another cluster or a drill, or was removed"));
+}
+
 static void check_strangers(const struct doctor_facts *facts, const struct group_facts *g,
                             struct doctor_report *report)
 {
-    for (const struct json *m = site_first(g->catalogue, "groups"); m; m = m->next) {
-        if (!str_is(json_get_str(m, "state"), MEMBER_STATE_STRANGER) || !is_the_stranger(facts, g, m))
-            continue;
-        struct doctor_finding *f = add_once(report, CHECK_STRANGER, DOCTOR_CRITICAL,
-                                            place_of(json_get_str(m, "name"), json_get_str(m, "address")));
-        if (!f)
-            continue;
-        doctor_set_text(f, "group", str_of(g->route.name));
-        doctor_set_text(f, "cause", json_get_str(m, "cause"));
-        doctor_set_text(f, "address", json_get_str(m, "address"));
-    }
+    for (const struct json *m = site_first(g->catalogue, "groups"); m; m = m->next)
+        if (str_is(json_get_str(m, "state"), MEMBER_STATE_STRANGER))
+            report_stranger(facts, g, m, report);
 }
 
 static void check_id_settings(const struct group_facts *g, struct doctor_report *report)

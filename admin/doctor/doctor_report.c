@@ -39,7 +39,12 @@ static const struct {
         "Give all groups the same cluster key and the same access control."},
     [CHECK_STRANGER] = {"stranger",
         "The group is in the routes, but {group} exchanges nothing with it: {cause}",
-        "Stop it, or correct its namesrvAddr. If it is meant to be a member, run mqadmin joinCluster -b {address}."},
+        "If it is meant to be a member, run mqadmin joinCluster -b {address}. Otherwise close it, let consumers "
+        "finish, and remove it: docs/operate/cluster-id.md."},
+    [CHECK_TWO_CLUSTERS] = {"twoClusters",
+        "This group and {group} at {address} belong to two clusters with one name, and clients use both.",
+        "mqadmin clusterList shows their ids and addresses. Find out which one is the stranger, and remove or "
+        "join it: docs/operate/cluster-id.md."},
     [CHECK_STRANGER_REFUSED] = {"strangerRefused",
         "The broker belongs to another cluster of this name, with the id {id}. The nameservers keep it out of the "
         "routes.",
@@ -47,11 +52,12 @@ static const struct {
     [CHECK_SECOND_COPY] = {"secondCopy",
         "The broker has the name of another group, as a drill or a clone has. The nameservers keep it out of the "
         "routes.",
-        "Stop it, or give it other nameservers or another brokerName. If it is to replace that group, stop the "
-        "group and restart this broker."},
+        "Stop it, or give it other nameservers. If it is to replace that group, stop the group and restart this "
+        "broker."},
     [CHECK_CLUSTER_ID_DIFFERS] = {"clusterIdDiffers",
         "The setting clusterId is {setting}, but the group's log has {id}, which counts.",
-        "Set clusterId to {id}. If the setting is right, run mqadmin joinCluster."},
+        "Set clusterId to {id}. To move the group to cluster {setting}, give it that cluster's namesrvAddr, and "
+        "run mqadmin joinCluster."},
     [CHECK_NO_CATALOGUE] = {"noCatalogue",
         "The group shares no users or settings with the others: {cause}",
         "Until that is corrected, repeat each change that the group has missed: docs/operate/cluster.md."},

@@ -143,6 +143,24 @@ static void prune(struct cluster *c)
         propose_command(f->proposals, CMD_CATALOGUE_PRUNE, &m.base, NULL, NULL);
 }
 
+static void on_confirmed(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    (void)err, (void)e, (void)r;
+    ((struct cluster *)arg)->is_confirming = false;
+}
+
+static void confirm_history(struct cluster *c)
+{
+    const struct front *f = c->f;
+    if (c->is_confirming || c->is_in_round || !state_catalogue_is_unconfirmed(f->state) ||
+        peers_doubt_history(c->peers))
+        return;
+    Ledgermq__Command__HistoryConfirm m = LEDGERMQ__COMMAND__HISTORY_CONFIRM__INIT;
+    m.own_author = state_catalogue_author(f->state);
+    c->is_confirming = true;
+    propose_command(f->proposals, CMD_HISTORY_CONFIRM, &m.base, on_confirmed, c);
+}
+
 static void warn_of_missing(const char *member)
 {
     LOG_WARN("serving from this group's copy of the catalogue, without news from a member", "member=%s",
@@ -165,6 +183,7 @@ static void end_round(struct cluster *c)
     if (are_equal && now_ms(c) >= c->prune_due_ms)
         prune(c);
     id_chooser_look(c->chooser, true);
+    confirm_history(c);
     cluster_push(c, NULL, NULL);
     (void)update_gate(c);
 }
@@ -220,23 +239,6 @@ static void on_updated(void *arg, int err, const struct dl_entry *e, const struc
 {
     (void)err, (void)e, (void)r;
     ((struct cluster *)arg)->is_updating = false;
-}
-
-static void on_confirmed(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
-{
-    (void)err, (void)e, (void)r;
-    ((struct cluster *)arg)->is_confirming = false;
-}
-
-static void confirm_history(struct cluster *c)
-{
-    const struct front *f = c->f;
-    if (c->is_confirming || !state_catalogue_is_unconfirmed(f->state) || peers_doubt_history(c->peers))
-        return;
-    Ledgermq__Command__HistoryConfirm m = LEDGERMQ__COMMAND__HISTORY_CONFIRM__INIT;
-    m.epoch = author_epoch(state_catalogue_author(f->state));
-    c->is_confirming = true;
-    propose_command(f->proposals, CMD_HISTORY_CONFIRM, &m.base, on_confirmed, c);
 }
 
 static void on_tick(void *arg)

@@ -21,25 +21,25 @@ static void on_joined(void *arg, int err, const struct dl_entry *e, const struct
     gate_end(p);
 }
 
-/* A member that was only removed keeps its other shards, whose version vectors let it follow the revocations that it
- * has missed. Any other group must not bring in what was decided for its earlier cluster. */
+/* A member that was removed or left out keeps its other shards, so that no revocation is lost on either side. Any other
+ * group must not bring in what was decided for its earlier cluster, or in a drill. */
 static uint32_t shards_to_drop(const struct front *f, uint64_t id)
 {
     const struct peers *peers = cluster_peers(f->cluster);
-    return id == identity_id(f) && !peers_have_relation(peers, RELATION_COPY) ? MEMBER_SHARD + 1
-                                                                              : CATALOGUE_SHARDS;
+    return id == identity_id(f) && !peers_have_relation(peers, RELATION_SELF_IS_COPY) ? MEMBER_SHARD + 1
+                                                                                      : CATALOGUE_SHARDS;
 }
 
 void cluster_handle_join(struct request *req)
 {
     const struct front *f = req->user;
-    uint64_t id = cluster_id_parse(remoting_str(req->cmd, FIELD_CLUSTER_ID));
+    struct err err;
+    uint64_t id;
     uint64_t configured = cluster_id_parse(str_of(f->settings->cluster_id));
     if (!level_require(req, LEVEL_IDENTITY, "joining a cluster"))
         return;
-    if (id == 0)
-        reply_code(&req->reply, RC_INVALID_PARAMETER, "clusterId must be %u hexadecimal digits",
-                   CLUSTER_ID_DIGITS);
+    if (cluster_id_read(remoting_str(req->cmd, FIELD_CLUSTER_ID), &id, &err) != 0)
+        reply_err(&req->reply, &err);
     else if (configured != 0 && configured != id)
         reply_code(
             &req->reply, RC_INVALID_PARAMETER,

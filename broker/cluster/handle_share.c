@@ -182,7 +182,7 @@ static const char *obstacle(const struct front *f, const struct share *share, st
             return "users and rules travel only between groups that enforce access control";
     /* A group that removes a member meanwhile becomes a stranger to those that still have it. */
     if (peers_doubt_history(cluster_peers(f->cluster)) && !only_removes_members(share))
-        return "this broker group was restored or moved, and has not met the other members since";
+        return "this broker group may be part of a drill, and has yet to meet the other members";
     if (may_share(f, str_of(share->user)))
         return NULL;
     const struct account *user = state_user(f->state, str_of(share->user));

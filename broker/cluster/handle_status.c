@@ -15,6 +15,11 @@
 
 /* ---- the members ---- */
 
+static bool is_excluded(enum relation relation)
+{
+    return relation == RELATION_PEER_REMOVED || relation == RELATION_PEER_IS_COPY;
+}
+
 static void write_member_status(void *arg, const struct member_status *s)
 {
     struct jw *w = arg;
@@ -27,8 +32,8 @@ static void write_member_status(void *arg, const struct member_status *s)
     if (s->address) {
         jw_put_cstr(w, "address", s->address);
         jw_put_cstr(w, FIELD_CLUSTER_ID, cluster_id_text(s->cluster_id).text);
-        jw_put_bool(w, "wasRemoved", s->relation == RELATION_PEER_REMOVED);
-        jw_put_bool(w, "hasRemovedUs", s->relation == RELATION_SELF_REMOVED);
+        jw_put_bool(w, "excluded", is_excluded(s->relation));
+        jw_put_bool(w, "excludesUs", is_excluded(relation_reverse(s->relation)));
     }
     jw_end_object(w);
 }

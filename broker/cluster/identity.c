@@ -129,7 +129,7 @@ int identity_judge(const struct front *f, const char *peer, const Ledgermq__Comm
 
 void identity_adopt(const struct front *f, const struct peer_verdict *verdict, proposed_fn done, void *arg)
 {
-    bool restarts = verdict->relation == RELATION_RESTART;
+    bool restarts = verdict->relation == RELATION_ADOPT_AND_RESET;
     ENSURE(restarts || verdict->relation == RELATION_ADOPT);
     identity_propose(f, verdict->id, verdict->chosen_ms, restarts ? CATALOGUE_SHARDS : 0, done, arg);
 }
@@ -139,8 +139,10 @@ const char *identity_cause(enum relation relation)
     static const char *const causes[RELATIONS] = {
         [RELATION_OTHER_CLUSTER] = "it belongs to another cluster with the same name",
         [RELATION_PEER_REMOVED] = "it was removed from the cluster",
-        [RELATION_SELF_REMOVED] = "its cluster has removed the group that asks",
-        [RELATION_COPY] = "it and the group that asks belong to two copies of the cluster",
+        [RELATION_SELF_REMOVED] = "it has a record that the other group was removed",
+        [RELATION_PEER_IS_COPY] = "it belongs to a drill, or to a restore that has left the other group out",
+        [RELATION_SELF_IS_COPY] =
+            "the other group belongs to a drill, or to a restore that has left this one out",
         [RELATION_NO_CLAIM] = "one of the two runs a release before 0.8.0, and the other does not know it"};
     ENSURE(relation_is_stranger(relation) && relation < RELATIONS);
     return causes[relation];
@@ -148,9 +150,7 @@ const char *identity_cause(enum relation relation)
 
 void identity_refuse(const struct front *f, const struct reply_to *to, enum relation relation)
 {
-    enum relation theirs = relation == RELATION_PEER_REMOVED   ? RELATION_SELF_REMOVED
-                           : relation == RELATION_SELF_REMOVED ? RELATION_PEER_REMOVED
-                                                               : relation;
+    enum relation theirs = relation_reverse(relation);
     struct cluster_id_text id = cluster_id_text(identity_id(f));
     struct remoting_out out;
     reply_begin(to, &out, RC_SYSTEM_ERROR, str_of(identity_cause(theirs)));
@@ -180,4 +180,13 @@ bool identity_is_stranger(const struct front *f, struct str text)
         return false;
     /* Members that have yet to agree on an id must be able to find each other. */
     return !str_copy(text, name, sizeof name) || !member_name_ok(text) || !relation_awaits_id(&own, name);
+}
+
+bool identity_names_peer(const struct front *f, struct str text, char name[STATIC_NAME_MAX + 1])
+{
+    if (text.len == 0)
+        return false;
+    (void)str_cut(&text, ' ');
+    return str_is(str_cut(&text, ' '), f->settings->cluster_name) && member_name_ok(text) &&
+           !str_is(text, f->settings->broker_name) && str_copy(text, name, STATIC_NAME_MAX + 1);
 }

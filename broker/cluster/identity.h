@@ -11,6 +11,7 @@
 #include "broker/state/catalogue/identity.h"
 #include "broker/state/catalogue/relation.h"
 #include "common/protocol/cluster_id.h"
+#include "common/protocol/static_mapping.h"
 #include "proto/command.pb-c.h"
 
 struct front;
@@ -18,7 +19,7 @@ struct reply_to;
 
 /* Returns the cluster's id, or 0. */
 uint64_t identity_id(const struct front *f);
-/* The same, but 0 while the group would give the id up for that of any cluster. */
+/* Returns 0 instead while the id is tentative (claim_is_tentative). */
 uint64_t identity_firm_id(const struct front *f);
 /* Returns true if the setting clusterId is yet to be recorded. */
 bool identity_follows_setting(const struct front *f);
@@ -50,7 +51,7 @@ struct peer_verdict {
 /* `claim` is NULL if the peer's release makes none. ERR_MALFORMED says what is wrong with it. */
 int identity_judge(const struct front *f, const char *peer, const Ledgermq__Command__GroupClaim *claim,
                    struct peer_verdict *out, struct err *err) MUSTCHECK;
-/* Proposes the peer's id, after RELATION_ADOPT or RELATION_RESTART. */
+/* Proposes the peer's id, after RELATION_ADOPT or RELATION_ADOPT_AND_RESET. */
 void identity_adopt(const struct front *f, const struct peer_verdict *verdict, proposed_fn done, void *arg);
 /* Returns why the peer is a stranger, as a sentence about "it". */
 const char *identity_cause(enum relation relation);
@@ -66,5 +67,7 @@ void identity_refuse(const struct front *f, const struct reply_to *to, enum rela
 struct str identity_text(const struct front *f, char text[IDENTITY_TEXT_SIZE]);
 /* Returns true if that text is of a group with this cluster's name and another id. An empty one is not. */
 bool identity_is_stranger(const struct front *f, struct str text);
+/* Returns true, and copies its brokerName, if the text is of another group with this cluster's name. */
+bool identity_names_peer(const struct front *f, struct str text, char name[STATIC_NAME_MAX + 1]);
 
 #endif

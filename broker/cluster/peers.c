@@ -119,6 +119,7 @@ static void note_verdict(struct peer *p, const struct peer_verdict *v, struct er
     p->status.cluster_id = v->id;
     p->status.known_epoch = relation_is_stranger(v->relation) ? -1 : v->known_epoch;
     p->status.is_unconfirmed = v->is_unconfirmed;
+    p->status.was_accepted = !relation_is_stranger(v->relation);
     if (!relation_is_stranger(v->relation))
         return;
     err_set(err, ERR_FOREIGN, "%s", identity_cause(v->relation));
@@ -701,7 +702,9 @@ bool peers_have_relation(const struct peers *peers, enum relation relation)
 
 bool peers_exclude_us(const struct peers *peers)
 {
-    return peers_have_relation(peers, RELATION_SELF_REMOVED) || peers_have_relation(peers, RELATION_COPY);
+    return peers_have_relation(peers, RELATION_SELF_REMOVED) ||
+           peers_have_relation(peers, RELATION_PEER_IS_COPY) ||
+           peers_have_relation(peers, RELATION_SELF_IS_COPY);
 }
 
 void peers_forget_relations(struct peers *peers)
@@ -716,10 +719,12 @@ bool peers_doubt_history(const struct peers *peers)
     if (!state_catalogue_is_unconfirmed(s))
         return false;
     const struct catalogue *copy = state_catalogue(s);
-    bool lacks_member = false;
+    int64_t epoch = (int64_t)author_epoch(state_catalogue_author(s));
+    bool is_restored = (uint64_t)epoch != state_identity(s)->confirmed_epoch;
+    bool lacks_member = state_identity(s)->is_newcomer && copy->member_count == 1;
     for (const struct catalogue_member *m = copy->members; m < copy->members + copy->member_count; m++) {
         const struct peer *p = find_peer(peers, m->name);
-        bool knows_us = p && p->status.known_epoch >= (int64_t)author_epoch(state_catalogue_author(s));
+        bool knows_us = p && (is_restored ? p->status.known_epoch >= epoch : p->status.was_accepted);
         if (knows_us && !p->status.is_unconfirmed)
             return false;
         lacks_member |= !knows_us && strcmp(m->name, copy->self) != 0 && m->phase != RETIREMENT_RETIRED;

@@ -23,6 +23,7 @@ struct peer_status {
     uint64_t cluster_id;
     int64_t known_epoch;
     bool is_unconfirmed;
+    bool was_accepted; /* Its last claim was no stranger's. */
 };
 
 struct peers *peers_new(const struct front *f, const struct contact *contact);
@@ -66,7 +67,7 @@ bool peers_exclude_us(const struct peers *peers);
 /* Call this when the group has joined, so that a repeated request changes nothing. */
 void peers_forget_relations(struct peers *peers);
 /* Returns true while this group may be a drill. That ends when a confirmed member has fetched from its present history,
- * or when all members have, as after the restore of a whole cluster. */
+ * or when all members have, as after the restore of a whole cluster. A newcomer needs only their answers. */
 bool peers_doubt_history(const struct peers *peers);
 /* Visits the cluster's other groups that a nameserver lists. */
 void peers_visit_listed(const struct peers *peers, void (*visit)(void *arg, const char *name), void *arg);

@@ -534,9 +534,9 @@ static int check_names(const struct settings *s, struct err *err)
                            "the first, the dot",
                            names[i].key, names[i].value, TOPIC_PLAIN_MAX);
     }
-    if (str_of(s->cluster_id).len > 0 && cluster_id_parse(str_of(s->cluster_id)) == 0)
-        return err_set(err, ERR_INVALID, "clusterId: \"%.80s\" must be %u hexadecimal digits, and not all 0",
-                       s->cluster_id, CLUSTER_ID_DIGITS);
+    uint64_t id;
+    if (str_of(s->cluster_id).len > 0 && cluster_id_read(str_of(s->cluster_id), &id, err) != 0)
+        return ERR_INVALID;
     if (!topic_name_ok(str_of(s->trace_topic_name)))
         return err_set(err, ERR_INVALID, "msgTraceTopicName: \"%.80s\" cannot name a topic: %s",
                        s->trace_topic_name, TOPIC_NAME_RULE);

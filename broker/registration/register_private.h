@@ -45,8 +45,8 @@ struct nameserver {
     bool feeding;             /* A batch of the catalogue is on its way. */
     struct standing standing; /* These two are as in the last registration. */
     struct cluster_id_text cluster_id;
-    bool sees_stranger;     /* It has refused that as another cluster's. */
-    uint64_t copy_since_ms; /* Since then it has refused each as a copy's; or 0. */
+    bool sees_stranger;     /* It has refused that because of its cluster id. */
+    uint64_t copy_since_ms; /* When it began to refuse us as a copy, or 0. */
 };
 
 struct registrar {

@@ -23,6 +23,15 @@ static bool is_recorded(const struct nameserver *ns)
     return state_identity_has_nameserver(ns->r->f->state, checksum_of(ns));
 }
 
+static bool was_elsewhere(const struct registrar *r)
+{
+    const struct cluster_identity *identity = state_identity(r->f->state);
+    bool was = identity->nameserver_count > 0;
+    for (uint32_t i = 0; i < r->count && was; i++)
+        was = checksum_of(r->servers[i]) != identity->nameservers[identity->nameserver_count - 1];
+    return was;
+}
+
 static bool is_sole_voter(const struct front *f)
 {
     uint32_t voters = 0;
@@ -62,6 +71,8 @@ void standing_put(struct nameserver *ns, struct remoting_out *out)
     remoting_put_i64(out, FIELD_GROUP_EPOCH, (int64_t)dl_epoch_of(gate_role(ns->r->f->gate)->term));
     if (ns->standing.was_refused)
         remoting_put_bool(out, FIELD_WAS_REFUSED, true);
+    if (was_elsewhere(ns->r))
+        remoting_put_bool(out, FIELD_WAS_ELSEWHERE, true);
     if (ns->standing.is_sole_voter)
         remoting_put_bool(out, FIELD_SOLE_VOTER, true);
     if (ns->standing.is_copy)
@@ -87,7 +98,7 @@ void standing_on_response(struct nameserver *ns, const struct remoting_cmd *resp
         r->refused_id = ns->standing.cluster_id;
     if (is_proven_copy(ns, response) && !r->is_copy) {
         r->is_copy = true;
-        LOG_ERROR("this is a restored copy, and its original runs; it stays out of the routes until it is "
+        LOG_ERROR("this is a copy or a namesake of a group that runs; it stays out of the routes until it is "
                   "restarted",
                   "nameserver=%s", ns->address);
     }
@@ -109,8 +120,8 @@ void standing_record(struct nameserver *ns)
 {
     struct registrar *r = ns->r;
     const struct front *f = r->f;
-    if (r->for_group || r->leaving || !has_accepted_leader(ns) || !gate_can_write(f->gate) ||
-        state_level(f->state) < LEVEL_IDENTITY || is_recorded(ns) || loop_now_ms(f->loop) < r->record_due_ms)
+    if (r->for_group || r->leaving || !has_accepted_leader(ns) || state_level(f->state) < LEVEL_IDENTITY ||
+        is_recorded(ns) || loop_now_ms(f->loop) < r->record_due_ms || !gate_can_write(f->gate))
         return;
     bool is_first = state_identity(f->state)->nameserver_count == 0;
     uint32_t checksums[ADDRESSES_MAX] = {checksum_of(ns)};

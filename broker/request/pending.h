@@ -81,6 +81,7 @@ struct pending {
     bool flushed;                  /* The commits that came before this offset query are stored. */
     bool asked_earlier;            /* The earlier pieces of its static queue have been asked. */
     bool load_failed;              /* The index row that this offset query needs cannot be read. */
+    bool sender_checked;           /* The catalogue has asked the group that sent this request. */
 
     struct logical_place logical;
 

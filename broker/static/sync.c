@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "broker/cluster/cluster.h"
+#include "broker/cluster/membership.h"
 #include "broker/cluster/peers.h"
 #include "broker/state/readers/history_change.h"
 #include "broker/state/static/deleted.h"
@@ -161,13 +162,49 @@ static bool is_from_lost_history(const struct request *req, const char *sender)
     return listed && remoting_i64_or(req->cmd, FIELD_SENDER_EPOCH, INT64_MAX) < listed->epoch;
 }
 
+static void on_sender_asked(void *request)
+{
+    gate_again(request);
+}
+
+/* A drill has the cluster's id, so only the catalogue's exchange can tell it from a member. A member that was removed
+ * still takes part, or it would take sends for queues that have moved. Returns true if the request has been taken. */
+static bool check_sender(const struct request *req)
+{
+    const struct front *f = req->user;
+    struct str sender = remoting_str(req->cmd, FIELD_SENDER);
+    char name[STATIC_NAME_MAX + 1];
+    if (identity_is_stranger(f, sender)) {
+        identity_refuse(f, &req->reply, RELATION_OTHER_CLUSTER);
+        return true;
+    }
+    if (!remoting_has(req->cmd, FIELD_SENDER_EPOCH) || membership_obstacle(f) ||
+        !identity_names_peer(f, sender, name))
+        return false;
+    const struct peer_status *peer = peers_status(cluster_peers(f->cluster), name);
+    int64_t epoch = remoting_i64_or(req->cmd, FIELD_SENDER_EPOCH, 0);
+    if (peer && peer->was_accepted && peer->epoch == epoch)
+        return false;
+    struct pending *p = req->kept;
+    if (!p->sender_checked) {
+        p->sender_checked = true;
+        peers_pull(cluster_peers(f->cluster), name, on_sender_asked, gate_keep(req));
+        return true;
+    }
+    if (peer && (peer->relation == RELATION_PEER_IS_COPY || peer->relation == RELATION_SELF_IS_COPY))
+        identity_refuse(f, &req->reply, peer->relation);
+    else if (!peer || !peer->has_answered || (peer->was_accepted && epoch > peer->epoch))
+        reply_code(&req->reply, RC_SYSTEM_BUSY, "the routes do not lead to the sender as %s", name);
+    else
+        return false;
+    return true;
+}
+
 void static_handle_sync(struct request *req)
 {
     struct str body = req->cmd->body;
-    if (identity_is_stranger(req->user, remoting_str(req->cmd, FIELD_SENDER))) {
-        identity_refuse(req->user, &req->reply, RELATION_OTHER_CLUSTER);
+    if (check_sender(req))
         return;
-    }
     if (body.len == 0) {
         respond(req->user, &req->reply,
                 remoting_has(req->cmd, "topic") ? remoting_str(req->cmd, "topic") : STR(""));

@@ -24,3 +24,12 @@ uint64_t cluster_id_parse(struct str text)
             return 0;
     return strtoull(copy.text, NULL, 16);
 }
+
+int cluster_id_read(struct str text, uint64_t *id, struct err *err)
+{
+    *id = cluster_id_parse(text);
+    if (*id != 0)
+        return 0;
+    return err_set(err, ERR_INVALID, "clusterId: \"%.*s\" must be %u hexadecimal digits, and not all 0",
+                   text.len < 80 ? (int)text.len : 80, text.len > 0 ? text.p : "", CLUSTER_ID_DIGITS);
+}

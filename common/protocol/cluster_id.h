@@ -6,6 +6,7 @@
 #define COMMON_CLUSTER_ID_H
 
 #include "common/base/buf.h"
+#include "common/base/err.h"
 
 #define CLUSTER_ID_DIGITS 16u
 
@@ -13,11 +14,12 @@
 #define FIELD_CLUSTER_ID "clusterId"
 
 /* These are further fields of a registration; routes.h explains them. */
-#define FIELD_WAS_ACCEPTED "wasAccepted"
-#define FIELD_WAS_REFUSED  "wasRefused"
-#define FIELD_GROUP_EPOCH  "epoch"
-#define FIELD_SOLE_VOTER   "soleVoter"
-#define FIELD_IS_COPY      "isCopy" /* A refusal has it too. */
+#define FIELD_WAS_ACCEPTED  "wasAccepted"
+#define FIELD_WAS_REFUSED   "wasRefused"
+#define FIELD_WAS_ELSEWHERE "wasElsewhere"
+#define FIELD_GROUP_EPOCH   "epoch"
+#define FIELD_SOLE_VOTER    "soleVoter"
+#define FIELD_IS_COPY       "isCopy" /* A refusal has it too. */
 /* A nameserver or a broker sets this in a response if it takes the sender for a stranger. */
 #define FIELD_STRANGER "lmqStranger"
 
@@ -34,5 +36,7 @@ struct cluster_id_text {
 struct cluster_id_text cluster_id_text(uint64_t id);
 /* Returns 0 unless the text is an id. */
 uint64_t cluster_id_parse(struct str text);
+/* The same, but ERR_INVALID says what an id looks like. */
+int cluster_id_read(struct str text, uint64_t *id, struct err *err) MUSTCHECK;
 
 #endif

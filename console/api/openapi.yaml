@@ -673,7 +673,7 @@ components:
       properties:
         id: {type: string}
         # a State, or noNameserver, nameserverDown, nameserverListStale, noBrokers,
-        # nameserverSilent, routesMissing, memberNotCurrent, groupsDiffer,
+        # nameserverSilent, routesMissing, memberNotCurrent, groupsDiffer, stranger, strangerRefused,
         # refused, brokerDown, noLeader, replicaDown, replicaBehind (entries), standbyBehind (ms), damaged,
         # leaderFlaps (elections), diskHigh (percent), diskFullSoon (ms), sendsRefused, quotaRefusals, sendSlow (ms), diskSlow (ms),
         # notRegistered, intakeDropped (percent of yesterday), backlogOld (ms),

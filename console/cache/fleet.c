@@ -77,6 +77,7 @@ static const char *on_brokers(void *nameserver, const struct remoting_cmd *answe
     struct nameserver *ns = nameserver;
     struct route *r = route_in(answer);
     ns->is_broker = namesrv_answer_is_brokers(answer);
+    ns->refuses_stranger = remoting_has(answer, KEY_STRANGERS);
     if (!r)
         return "malformed";
     ns->brokers = r->broker_count;

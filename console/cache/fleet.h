@@ -18,6 +18,7 @@ struct nameserver {
     uint32_t left_out; /* of them, beyond BROKERS_MAX */
     bool lacks_absent; /* it does not know ABSENT_BROKERS */
     bool is_broker;    /* it stands in the list, but is no nameserver */
+    bool refuses_stranger;
     struct fleet *fleet;
 };
 

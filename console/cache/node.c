@@ -213,6 +213,7 @@ static void hear_runtime(struct node *n, const struct json *answer)
     n->groups_differ = figure_in(table, "catalogueDifferences") > 0;
     copy_list(json_get_str(table, VITALS_SILENT_NAMESERVERS), n->silent_nameservers);
     copy_list(json_get_str(table, "membersNotCurrent"), n->members_not_current);
+    copy_list(json_get_str(table, KEY_STRANGERS), n->strangers);
     n->unread_deleted = figure_in(table, "unreadDeletedMessages");
     n->unread_deleted_ms = figure_in(table, "unreadDeletedTime");
     n->forced_deletion_ms = figure_in(table, "forcedDeletionTime");

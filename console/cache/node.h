@@ -65,7 +65,7 @@ struct node {
     bool unread_holds_log, retention_is_blocked, catch_up_is_blocked;
     bool groups_differ;
     /* Each holds "name;name;", as many as fit. */
-    char silent_nameservers[NODE_LIST_SIZE], members_not_current[NODE_LIST_SIZE];
+    char silent_nameservers[NODE_LIST_SIZE], members_not_current[NODE_LIST_SIZE], strangers[NODE_LIST_SIZE];
     double tls_expires_ms, unread_deleted_ms, forced_deletion_ms; /* wall clock */
     double unread_deleted;                                        /* messages, since its start */
     double started_ms, in_rate, out_rate, disk_ratio;

@@ -203,7 +203,8 @@ static const char *page_of(const struct finding *f)
     if (f->group)
         return str_is(kind, "deadLetters") ? "/dead-letters?group=" : "/groups/";
     bool doctor_explains = str_is(kind, "nameserverSilent") || str_is(kind, "routesMissing") ||
-                           str_is(kind, "memberNotCurrent") || str_is(kind, "groupsDiffer");
+                           str_is(kind, "memberNotCurrent") || str_is(kind, "groupsDiffer") ||
+                           str_starts(kind, "stranger");
     return doctor_explains ? "/doctor" : "/cluster";
 }
 

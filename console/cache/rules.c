@@ -77,6 +77,7 @@ static bool check_nameservers(struct problems *all, const struct fleet *f)
              UNKNOWN, WARNING, 0},
             {"noBrokers", poll_is_up(&ns->poll) && f->broker_count == 0, UNKNOWN, CRITICAL, 0},
             {"routesMissing", lacks_routes(f, ns), UNKNOWN, WARNING, 5 * MINUTE_MS},
+            {"strangerRefused", poll_is_up(&ns->poll) && ns->refuses_stranger, UNKNOWN, WARNING, MINUTE_MS},
             {"incomplete", ns->left_out > 0, UNKNOWN, WARNING, 0},
             {0},
         };
@@ -203,6 +204,10 @@ static void check_others(struct problems *all, const struct fleet *f, const stru
     for (struct str list = str_of(n->members_not_current); list.len > 0;)
         if (str_copy(str_cut(&list, ';'), name, sizeof name))
             problems_report(all, &member);
+    for (struct str list = str_of(n->strangers); list.len > 0;)
+        if (str_copy(str_cut(&list, ';'), name, sizeof name))
+            problems_report(
+                all, &(struct finding){"stranger", .broker = name, .value = UNKNOWN, .critical = true});
     if (n->groups_differ)
         problems_report(all, &(struct finding){"groupsDiffer", .value = UNKNOWN, .grace_ms = 15 * MINUTE_MS});
 }

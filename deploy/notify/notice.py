@@ -37,6 +37,8 @@ WORDS = {  # zh, en
     "nameserverSilent": ("NameServer 不响应 Broker", "nameserver does not answer a broker"),
     "routesMissing": ("路由缺失", "nameserver lacks routes"),
     "memberNotCurrent": ("Broker 组未同步集群变更", "broker group misses the changes of its cluster"),
+    "stranger": ("路由中有外来组", "a stranger is in the routes"),
+    "strangerRefused": ("外来组被拒绝", "a nameserver refuses a stranger"),
     "groupsDiffer": ("Broker 组配置不一致", "broker groups differ in a setting"),
     "notRegistered": ("未在 NameServer 注册", "not registered"),
     "openAccess": ("未启用访问控制", "no access control"),

@@ -481,9 +481,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.member }} at {{ $labels.address }} is in the routes, and is a stranger to another group there'
-          description: 'mqadmin doctor says why. Stop the stranger, correct its namesrvAddr, or run mqadmin joinCluster.'
+          description: 'mqadmin doctor says which is the stranger. Join it, or close it and let consumers finish before you stop it.'
           summary_zh: '位于 {{ $labels.address }} 的 {{ $labels.member }} 在路由中，但与其中另一个组不属于同一集群'
-          description_zh: 'mqadmin doctor 会说明原因。请停止外来的组、更正它的 namesrvAddr，或运行 mqadmin joinCluster。'
+          description_zh: 'mqadmin doctor 会指出哪个是外来组。请让它加入集群，或先禁止写入、等消费者消费完毕再停止它。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
 
       - alert: StrangerRefused

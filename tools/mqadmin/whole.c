@@ -9,7 +9,7 @@
 #include "tools/mqadmin/cli/dry_run.h"
 #include "tools/mqadmin/cli/following.h"
 
-/* `unconfirmed` gets the name of a running group that would share the change if it could not be a drill. */
+/* `unconfirmed` gets the name of a running group that shares no changes because it may be a drill. */
 static bool reaches_absent(struct admin *a, const char *cluster, const char *topic, char *unconfirmed)
 {
     struct route *running;
@@ -52,10 +52,9 @@ int whole_run(struct admin *a, struct err *err)
     if (rc != 0)
         escape_fprintf(stderr, "mqadmin: %s: %s\n", a->verb->name, err->text);
     if (unconfirmed[0])
-        escape_fprintf(
-            stderr,
-            "mqadmin: %s was restored or moved, and may be a drill, so its changes stay its own. When the "
-            "other groups are back, equalizeGroups --from %s spreads them.\n",
-            unconfirmed, unconfirmed);
+        escape_fprintf(stderr,
+                       "mqadmin: %s may be part of a drill, so its changes stay its own. When the "
+                       "other groups are back, equalizeGroups --from %s spreads them.\n",
+                       unconfirmed, unconfirmed);
     return err_set(err, ERR_IO, "incomplete, %s; " GROUP_DOWN_CURE, which.text);
 }

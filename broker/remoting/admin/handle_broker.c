@@ -160,16 +160,29 @@ static void add_if_not_current(void *text, const struct member_status *s)
     struct str state = str_of(s->state);
     if (member_name_ok(str_of(s->name)) &&
         (str_is(state, MEMBER_STATE_ABSENT) || str_is(state, MEMBER_STATE_BEHIND) ||
-         str_is(state, MEMBER_STATE_REFUSING) || str_is(state, MEMBER_STATE_STRANGER)))
+         str_is(state, MEMBER_STATE_REFUSING)))
         bld_fmt(text, "%s;", s->name);
+}
+
+static void add_if_stranger(void *text, const struct member_status *s)
+{
+    if (member_name_ok(str_of(s->name)) && strcmp(s->state, MEMBER_STATE_STRANGER) == 0)
+        bld_fmt(text, "%s;", s->name);
+}
+
+static void kv_members(struct jw *w, const struct front *f, const char *key,
+                       void (*add)(void *text, const struct member_status *s))
+{
+    struct bld text = bld_of(FRONT_BODY_MAX);
+    member_status_visit(f, add, &text);
+    jw_put_str(w, key, text.b ? buf_str(text.b) : STR(""));
+    bld_drop(&text);
 }
 
 static void kv_catalogue(struct jw *w, const struct front *f)
 {
-    struct bld text = bld_of(FRONT_BODY_MAX);
-    member_status_visit(f, add_if_not_current, &text);
-    jw_put_str(w, "membersNotCurrent", text.b ? buf_str(text.b) : STR(""));
-    bld_drop(&text);
+    kv_members(w, f, "membersNotCurrent", add_if_not_current);
+    kv_members(w, f, KEY_STRANGERS, add_if_stranger);
     const struct difference_counts *counts = difference_counter_read(cluster_difference_counter(f->cluster));
     jw_put_u64_text(w, "catalogueDifferences", counts->named_count + counts->accounts + counts->others);
 }

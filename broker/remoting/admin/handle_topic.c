@@ -115,7 +115,8 @@ static const char *wish_fault(const struct front *f, const struct topic_wish *t)
     if (!state_topic(f->state, str_of(t->name)) && state_static_holder(f->state, str_of(t->name)))
         return "the topic is static on another broker group; remappingStaticTopic brings its queues here";
     if (!state_topic(f->state, str_of(t->name)) && !retirement_allows_new_topic(f->state, str_of(t->name)))
-        return "this broker group is being retired, and takes no new topic";
+        return "this broker group is being retired, and takes no new topic; create it on each other group "
+               "with -b";
     if (t->read_queues < 1 || t->read_queues > QUEUES_MAX || t->write_queues < 1 ||
         t->write_queues > QUEUES_MAX)
         return "queue numbers must be 1..65536";

@@ -69,7 +69,7 @@ void catalogue_share(struct catalogue *c, struct str object, const struct object
 void catalogue_delete(struct catalogue *c, struct str object);
 /* Removes a member. Its records stay, for the case that it joins again. */
 void catalogue_forget(struct catalogue *c, const char *member);
-/* Writes all of this member's records again, so that no merge removes them that has not seen them since. */
+/* Rewrites this member's records with new versions, so that a drill's deletions cannot remove them. */
 void catalogue_renew(struct catalogue *c);
 /* Removes the records that later histories of this member, up to `epoch`, have written for it in this shard. */
 void catalogue_disown(struct catalogue *c, uint32_t shard_id, uint64_t epoch);

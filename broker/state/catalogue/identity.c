@@ -8,7 +8,7 @@
 #include "broker/state/internal.h"
 #include "common/base/log.h"
 
-#define RECORD_BYTES_MAX (4 * sizeof(uint64_t) + IDENTITY_NAMESERVERS_MAX * sizeof(uint32_t))
+#define RECORD_BYTES_MAX (4 * sizeof(uint64_t) + 1 + IDENTITY_NAMESERVERS_MAX * sizeof(uint32_t))
 
 static size_t encode(const struct cluster_identity *t, uint8_t fields[RECORD_BYTES_MAX])
 {
@@ -17,6 +17,7 @@ static size_t encode(const struct cluster_identity *t, uint8_t fields[RECORD_BYT
     wr_le64(&w, t->chosen_ms);
     wr_le64(&w, t->confirmed_epoch);
     wr_le64(&w, t->other_epoch);
+    wr_u8(&w, t->is_newcomer);
     for (uint32_t i = 0; i < t->nameserver_count; i++)
         wr_le32(&w, t->nameservers[i]);
     return (size_t)(w.p - fields);
@@ -46,7 +47,11 @@ static void apply_id(struct state *s, const struct entry *e, const ProtobufCMess
 static void apply_confirm(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
 {
     (void)e;
-    s->identity.confirmed_epoch = ((const Ledgermq__Command__HistoryConfirm *)msg)->epoch;
+    uint64_t author = ((const Ledgermq__Command__HistoryConfirm *)msg)->own_author;
+    if (author != state_catalogue_author(s))
+        return;
+    s->identity.confirmed_epoch = author_epoch(author);
+    s->identity.is_newcomer = false;
     s->identity.is_unsaved = s->changes.catalogue = true;
 }
 
@@ -66,7 +71,7 @@ static void apply_nameservers(struct state *s, const struct entry *e, const Prot
         if (!state_identity_has_nameserver(s, m->checksums[i]))
             add_nameserver(&s->identity, m->checksums[i]);
     s->identity.is_unsaved = s->changes.catalogue = true;
-    if (has_moved && s->catalogue && !state_catalogue_is_unconfirmed(s))
+    if (has_moved && s->catalogue && author_epoch(state_catalogue_author(s)) == s->identity.confirmed_epoch)
         catalogue_begin_history(s);
 }
 
@@ -90,6 +95,7 @@ static int load(struct state *s, struct rd *key, struct rd *value)
     t->chosen_ms = rd_le64(value);
     t->confirmed_epoch = rd_le64(value);
     t->other_epoch = rd_le64(value);
+    t->is_newcomer = rd_u8(value);
     while (!value->bad && rd_left(value) > 0 && t->nameserver_count < IDENTITY_NAMESERVERS_MAX)
         t->nameservers[t->nameserver_count++] = rd_le32(value);
     return rd_left(key) > 0 || value->bad || rd_left(value) > 0 ? ERR_DAMAGED : 0;
@@ -135,5 +141,6 @@ uint64_t state_catalogue_author(const struct state *s)
 bool state_catalogue_is_unconfirmed(const struct state *s)
 {
     return s->level >= LEVEL_IDENTITY &&
-           author_epoch(state_catalogue_author(s)) != s->identity.confirmed_epoch;
+           (s->identity.is_newcomer ||
+            author_epoch(state_catalogue_author(s)) != s->identity.confirmed_epoch);
 }

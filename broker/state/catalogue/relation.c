@@ -59,13 +59,18 @@ bool relation_predates_ids(const struct group_claim *own)
     return has_other_member(own, has_field(own->members, own->name, FIELD_CLUSTER_ID));
 }
 
+static bool has_seen_id(const struct shard *members, const char *member, uint64_t id)
+{
+    struct record_span ids = member_field(members, str_of(member), FIELD_CLUSTER_ID);
+    for (uint32_t i = 0; i < ids.count && id != 0; i++)
+        if (cluster_id_parse(ids.at[i]->value) == id)
+            return true;
+    return false;
+}
+
 bool relation_awaits_id(const struct group_claim *own, const char *member)
 {
-    struct record_span ids = member_field(own->members, str_of(member), FIELD_CLUSTER_ID);
-    for (uint32_t i = 0; i < ids.count && own->id != 0; i++)
-        if (cluster_id_parse(ids.at[i]->value) == own->id)
-            return false;
-    return has_field(own->members, member, FIELD_DEFINITION);
+    return has_field(own->members, member, FIELD_DEFINITION) && !has_seen_id(own->members, member, own->id);
 }
 
 /* Authors are random and version vectors never shrink, so two copies share an author only if they have met. */
@@ -146,34 +151,43 @@ static bool yields(const struct group_claim *own, const struct group_claim *peer
     return own->chosen_ms != peer->chosen_ms ? own->chosen_ms > peer->chosen_ms : own->id > peer->id;
 }
 
+/* Members that were apart when they got their ids have yet to agree on one. A member that has had the other's id, and
+ * has passed on to a third one's, remembers that. A copy of its store does not. */
+static bool are_agreeing(const struct group_claim *a, const struct group_claim *b, const struct shard *merged)
+{
+    if (!has_field(merged, a->name, FIELD_DEFINITION) || !has_field(merged, b->name, FIELD_DEFINITION))
+        return false;
+    bool b_had_it = has_seen_id(a->members, b->name, a->id),
+         a_had_it = has_seen_id(b->members, a->name, b->id);
+    if (a_had_it && b_had_it)
+        return false;
+    return (!b_had_it || has_seen_id(b->members, a->name, a->id) || b->id == 0 || b->is_unconfirmed) &&
+           (!a_had_it || has_seen_id(a->members, b->name, b->id) || a->id == 0 || a->is_unconfirmed);
+}
+
 /* `merged` is NULL if the two have never met. */
 static enum relation judge_ids(const struct group_claim *own, const struct group_claim *peer,
                                const struct shard *merged)
 {
     if (own->id == peer->id)
         return RELATION_SAME_CLUSTER;
-    /* Members that were apart when they got their ids have yet to agree on one. */
-    bool are_members = merged && has_field(merged, own->name, FIELD_DEFINITION) &&
-                       has_field(merged, peer->name, FIELD_DEFINITION);
-    bool are_agreeing =
-        are_members && (!has_field(own->members, peer->name, FIELD_DEFINITION) ||
-                        !has_field(peer->members, own->name, FIELD_DEFINITION) ||
-                        relation_awaits_id(own, peer->name) || relation_awaits_id(peer, own->name));
-    if (!are_agreeing && !may_join(own, peer) && !may_join(peer, own))
+    if (!(merged && are_agreeing(own, peer, merged)) && !may_join(own, peer) && !may_join(peer, own))
         return RELATION_OTHER_CLUSTER;
     if (!own->can_adopt || !yields(own, peer))
         return RELATION_SAME_CLUSTER;
     bool leaves_members =
         !merged && own->id != 0 && !claim_is_tentative(peer) && has_other_member(own, false);
-    return leaves_members ? RELATION_RESTART : RELATION_ADOPT;
+    return leaves_members ? RELATION_ADOPT_AND_RESET : RELATION_ADOPT;
 }
 
 enum relation relation_judge(const struct group_claim *own, const struct group_claim *peer)
 {
     if (!have_met(own->members, peer->members))
         return judge_ids(own, peer, NULL);
-    if (is_copy_of(own, peer) || is_copy_of(peer, own))
-        return RELATION_COPY;
+    bool is_copy = is_copy_of(own, peer), has_copy = is_copy_of(peer, own);
+    if (is_copy || has_copy) /* Of two restores, the later one counts as the copy. */
+        return is_copy && (!has_copy || own->epoch > peer->epoch) ? RELATION_SELF_IS_COPY
+                                                                  : RELATION_PEER_IS_COPY;
     struct shard merged = {0};
     shard_merge(&merged, own->members, NULL, NULL);
     shard_merge(&merged, peer->members, NULL, NULL);
@@ -192,4 +206,13 @@ enum relation relation_judge_by_name(const struct group_claim *own, const char *
     if (has_field(own->members, peer, FIELD_REMOVED))
         return RELATION_PEER_REMOVED;
     return own->id == 0 || own->is_empty ? RELATION_SAME_CLUSTER : RELATION_NO_CLAIM;
+}
+
+enum relation relation_reverse(enum relation r)
+{
+    return r == RELATION_PEER_REMOVED   ? RELATION_SELF_REMOVED
+           : r == RELATION_SELF_REMOVED ? RELATION_PEER_REMOVED
+           : r == RELATION_PEER_IS_COPY ? RELATION_SELF_IS_COPY
+           : r == RELATION_SELF_IS_COPY ? RELATION_PEER_IS_COPY
+                                        : r;
 }

@@ -22,13 +22,14 @@ struct group_claim {
 /* The numbers travel in FIELD_STRANGER. */
 enum relation {
     RELATION_SAME_CLUSTER,
-    RELATION_ADOPT,   /* The same, and this group takes the peer's id. */
-    RELATION_RESTART, /* It also drops its catalogue, whose other members stay behind. */
+    RELATION_ADOPT,           /* The same, and this group takes the peer's id. */
+    RELATION_ADOPT_AND_RESET, /* It also drops its catalogue, whose other members stay behind. */
     /* From here on, the peer is a stranger. */
     RELATION_OTHER_CLUSTER,
     RELATION_PEER_REMOVED,
     RELATION_SELF_REMOVED,
-    RELATION_COPY, /* One of the two belongs to a copy of the other's cluster. */
+    RELATION_PEER_IS_COPY, /* It belongs to a drill of this cluster, or to a restore that has left us out. */
+    RELATION_SELF_IS_COPY,
     RELATION_NO_CLAIM,
     RELATIONS
 };
@@ -37,6 +38,9 @@ static inline bool relation_is_stranger(enum relation r)
 {
     return r >= RELATION_OTHER_CLUSTER;
 }
+
+/* Returns the relation as the peer sees it. */
+enum relation relation_reverse(enum relation r);
 
 /* Returns true if the group's id is only a proposal, which it gives up for that of any cluster that it meets. */
 static inline bool claim_is_tentative(const struct group_claim *c)

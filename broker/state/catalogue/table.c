@@ -141,6 +141,8 @@ static void restart(struct state *s, uint32_t shard_count, uint64_t author, bool
         take_author(s, author);
         return;
     }
+    if (s->level >= LEVEL_IDENTITY) /* The members that it meets may be a drill's. */
+        s->identity.is_newcomer = s->identity.is_unsaved = true;
     t->is_joining = is_new;
     t->has_seen_accounts = false;
     take_author(s, author);

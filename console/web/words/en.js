@@ -173,6 +173,8 @@ export default {
     'problem.nameserverSilent': 'Nameserver silent',
     'problem.routesMissing': 'Routes missing',
     'problem.memberNotCurrent': 'Member not current',
+    'problem.stranger': 'Stranger in the routes',
+    'problem.strangerRefused': 'Stranger refused',
     'problem.groupsDiffer': 'Broker groups differ',
     'problem.catchUpBlocked': 'No room to catch up',
     'problem.auditFailing': 'Audit trail not written',
@@ -224,6 +226,8 @@ export default {
     'meaning.nameserverSilent': 'A broker uses it, and gets no answer',
     'meaning.routesMissing': 'It has routes to fewer broker groups than another nameserver',
     'meaning.memberNotCurrent': 'The broker group does not get the changes of its cluster',
+    'meaning.stranger': 'This broker group and another in the routes do not belong to one cluster',
+    'meaning.strangerRefused': 'It keeps a broker of another cluster, a drill or a clone out of the routes',
     'meaning.groupsDiffer': 'A setting is not the same in all broker groups',
     'meaning.catchUpBlocked': 'The snapshot that the replica needs does not fit its disk',
     'meaning.auditFailing': 'Requests go on, but their lines will be lost: its log names the file and the cause',
@@ -1190,7 +1194,13 @@ export default {
     'fix.memberRefuses': 'Give all groups the same cluster key and the same access control.',
     'seen.stranger': 'The group is in the routes, but {group} exchanges nothing with it: {cause}',
     'fix.stranger':
-        'Stop it, or correct its namesrvAddr. If it is meant to be a member, run mqadmin joinCluster -b {address}.',
+        'If it is meant to be a member, run mqadmin joinCluster -b {address}. Otherwise close it, let consumers '
+        + 'finish, and remove it: docs/operate/cluster-id.md.',
+    'seen.twoClusters':
+        'This group and {group} at {address} belong to two clusters with one name, and clients use both.',
+    'fix.twoClusters':
+        'mqadmin clusterList shows their ids and addresses. Find out which one is the stranger, and remove or '
+        + 'join it: docs/operate/cluster-id.md.',
     'seen.strangerRefused':
         'The broker belongs to another cluster of this name, with the id {id}. The nameservers keep it out of the '
         + 'routes.',
@@ -1200,10 +1210,12 @@ export default {
         'The broker has the name of another group, as a drill or a clone has. The nameservers keep it out of the '
         + 'routes.',
     'fix.secondCopy':
-        'Stop it, or give it other nameservers or another brokerName. If it is to replace that group, stop the '
-        + 'group and restart this broker.',
+        'Stop it, or give it other nameservers. If it is to replace that group, stop the group and restart this '
+        + 'broker.',
     'seen.clusterIdDiffers': "The setting clusterId is {setting}, but the group's log has {id}, which counts.",
-    'fix.clusterIdDiffers': 'Set clusterId to {id}. If the setting is right, run mqadmin joinCluster.',
+    'fix.clusterIdDiffers':
+        "Set clusterId to {id}. To move the group to cluster {setting}, give it that cluster's namesrvAddr, and "
+        + 'run mqadmin joinCluster.',
     'seen.noCatalogue': 'The group shares no users or settings with the others: {cause}',
     'fix.noCatalogue':
         'Until that is corrected, repeat each change that the group has missed: docs/operate/cluster.md.',

@@ -15,6 +15,7 @@ from brokers import WAIT_S, Client, Replica, code_of, run, until
 from catalogue import ADMIN, ANN, NO_PERMISSION, add_ann, closed_cluster, send_code, share
 from closed import write_key
 from mqadmin import MQADMIN, MQNAMESRV, NAMESRV, NAMESRV_PORT
+from scaling import create
 from selection import long_case
 from static_topics import Cluster
 
@@ -23,7 +24,7 @@ KV_PUT = 100
 OTHER_PORT, OTHER_HTTP = NAMESRV_PORT + 1, NAMESRV_PORT + 2
 OTHER = f"127.0.0.1:{OTHER_PORT}"
 ID = "00c0ffee00c0ffee"
-CHECKS = {"stranger", "strangerRefused", "secondCopy", "clusterIdDiffers", "memberAbsent", "memberRefuses", "groupsDiffer"}
+CHECKS = {"stranger", "twoClusters", "strangerRefused", "secondCopy", "clusterIdDiffers", "memberAbsent", "memberRefuses", "groupsDiffer"}
 TESTER = ("tester", "the tester's secret")
 
 
@@ -251,6 +252,19 @@ def the_nameserver_keeps_staging_out(root):
     await_findings()
 
 
+@long_case
+def a_namesake_under_another_cluster_name_never_gets_the_name(root):
+    a, = replicas_of(production(root, "a"))
+    namesake = launch(neighbour(root, 0, "a", brokerClusterName="Staging"), NAMESRV)
+    until(lambda: "stays out of the routes until it is restarted" in Path(namesake.log).read_text(), "the namesake knows")
+    a.kill()
+    until(lambda: not is_routed(a), "production is gone")
+    until(lambda: "is a restored copy or a namesake" in Path(namesake.log).read_text(), "it is refused again")
+    launch(a)
+    until(lambda: is_routed(a), "production has its name")
+    await_findings(("secondCopy", address(namesake)))
+
+
 def a_stranger_in_the_routes_changes_nothing(root):
     """A nameserver that has just started cannot tell, and RocketMQ's never can."""
     cluster = production(root)
@@ -277,6 +291,9 @@ def a_stranger_in_the_routes_changes_nothing(root):
     assert code_of(s.client().call, 30094, {"topic": "T"} | sender) == 1, "static topics are not exchanged"
     assert code_of(s.client().call, 30094, {"topic": "T", "lmqSender": f"{first} Another a"}) == 0
     assert "choose with --clusterId" in tool(f"joinCluster -b {address(a)}", 1)
+    b.kill()
+    until(lambda: [f["broker"] for f in doctor() if f["check"] in {"twoClusters", "stranger"}] == ["s"], "it is one against one")
+    assert "twoClusters" in [f["check"] for f in doctor()]
 
 
 def a_stranger_joins_on_purpose(root):
@@ -474,6 +491,69 @@ def a_drill_that_has_removed_the_others_is_a_stranger(root, a, b):
     assert_untouched(b)
 
 
+@long_case
+@with_drill
+def a_new_group_does_not_confirm_a_drill(root, a, b):
+    drill = launch(restored(root, 0, a))
+    added = launch(neighbour(root, 1, "d", like=a))
+    id_of(drill, added)
+    assert all("its changes stay its own" in said for said in play_in_drill(drill, added)[1:])
+    drill.kill()
+    id_of(a, b, launch(added, NAMESRV))
+    assert_untouched(a, b)
+
+
+@long_case
+def a_drill_moves_no_static_queue(root):
+    cluster = Cluster(root)
+    a, b = replicas_of(cluster)
+    create(2, "ab")
+    id_of(a, b)
+    start_other_nameserver(root)
+    drills = [restored(root, 0, a), restored(root, 1, b)]
+    id_of(*(launch(drill) for drill in drills))
+    until(lambda: "Done" in tool("remappingStaticTopic -t T -b a", None, OTHER), "the drill has moved a queue")
+    before = cluster.config("b")["mappingDetail"]["hostedQueues"]
+    a.kill()
+    drills[1].kill()
+    launch(drills[0], NAMESRV)
+    until(lambda: states(b)["a"] == "stranger", "b knows")
+    asks = {"topic": "T", "lmqEpoch": 0, "lmqSender": f"{status(b)['clusterId']} DefaultCluster "}
+    for replica, sender in (b, "a"), (drills[0], "b"):
+        assert code_of(replica.client().call, 30094, asks | {"lmqSender": asks["lmqSender"] + sender}) == 1
+    assert cluster.config("b")["mappingDetail"]["hostedQueues"] == before
+
+
+@long_case
+@with_drill
+def a_survivor_brings_its_revocations(root, a, b):
+    """The backups do not know it, so it cannot tell their restore from a drill."""
+    copies = [restored(root, 0, a), restored(root, 1, b)]
+    survivor = launch(neighbour(root, 2, "c", like=a), NAMESRV)
+    id_of(a, b, survivor)
+    tool("deleteUser -c DefaultCluster -u ann")
+    for replica in a, b, survivor:
+        replica.kill()
+    id_of(*(launch(copy, NAMESRV) for copy in copies))
+    until(lambda: code_of(share, copies[0].client(), "Topic:T", "perm") == 0, "the restore is complete")
+    launch(survivor)
+    until(lambda: states(survivor)["a"] == "stranger", "the survivor is left out")
+    assert "Done." in tool(f"joinCluster -b {address(survivor)} --yes")
+    id_of(*copies, survivor)
+    until(lambda: all(send_code(copy, ANN) == NO_PERMISSION for copy in copies), "the revocation is back")
+
+
+@long_case
+def a_restored_group_waits_before_it_removes_one_of_several(root):
+    a, _, _ = replicas_of(production(root, "abc"))
+    start_other_nameserver(root)
+    drill = launch(restored(root, 0, a))
+    until(lambda: is_routed(drill, OTHER_PORT), "it is registered")
+    assert "b would take it for a stranger" in tool("cleanBrokerMetadata -g c", 1, OTHER)
+    tool("cleanBrokerMetadata -g c --force", namesrv=OTHER)
+    assert set(states(drill)) == set("ab")
+
+
 # ---- profiles ----
 
 def a_profile_refuses_another_cluster(root):
@@ -500,11 +580,13 @@ def a_profile_refuses_another_cluster(root):
 
 TESTS = (groups_that_start_together_agree, groups_agree_after_a_late_nameserver, new_groups_wait_for_one_that_is_down,
          the_setting_gives_the_id, an_upgrade_gives_one_id_while_a_group_is_down, the_nameserver_keeps_staging_out,
+         a_namesake_under_another_cluster_name_never_gets_the_name,
          a_stranger_in_the_routes_changes_nothing, a_stranger_joins_on_purpose, a_removed_member_is_a_stranger,
          a_drill_beside_its_original_stays_out, a_drill_in_place_of_its_original_leaves_no_trace,
          a_copy_of_the_disk_is_a_drill_too, the_operator_spreads_what_a_restored_group_has_decided,
          a_drill_of_the_whole_cluster_is_a_stranger, a_drill_that_has_removed_the_others_is_a_stranger,
-         a_profile_refuses_another_cluster)
+         a_new_group_does_not_confirm_a_drill, a_drill_moves_no_static_queue, a_survivor_brings_its_revocations,
+         a_restored_group_waits_before_it_removes_one_of_several, a_profile_refuses_another_cluster)
 
 if __name__ == "__main__":
     sys.exit(run([(test.__name__, test) for test in TESTS]))

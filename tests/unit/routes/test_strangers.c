@@ -26,6 +26,7 @@ static struct routes_registration leader(const char *broker, uint8_t host, uint6
     return (struct routes_registration){.cluster = STR("c"),
                                         .broker = str_of(broker),
                                         .addr = str_of(addresses[host]),
+                                        .ha_addr = str_of(addresses[host]),
                                         .conn_id = 1u + host,
                                         .group = 77,
                                         .version = {.state = 1 + host},
@@ -122,6 +123,17 @@ START_TEST(a_restored_copy_does_not_replace_a_living_leader)
 }
 END_TEST
 
+START_TEST(an_older_history_is_a_copy_only_if_it_has_been_elsewhere)
+{
+    struct routes_registration holder = leader("a", 1, 7, true), older = leader("a", 0, 7, true);
+    holder.epoch = 2;
+    older.group = 78;
+    ck_assert(is_accepted(holder) && is_refused(older, ROUTES_NAME_TAKEN));
+    older.was_elsewhere = true;
+    ck_assert(is_refused(older, ROUTES_RESTORED_COPY));
+}
+END_TEST
+
 START_TEST(a_promoted_site_and_a_successor_of_an_earlier_release_do)
 {
     struct routes_registration first = leader("a", 0, 0, false), second = leader("a", 1, 7, true);
@@ -138,7 +150,16 @@ START_TEST(a_clone_of_the_only_voter_does_not)
 {
     struct routes_registration original = leader("a", 0, 7, true), clone = leader("a", 1, 7, true);
     original.is_sole_voter = clone.is_sole_voter = true;
-    ck_assert(is_accepted(original) && is_refused(clone, ROUTES_NAME_TAKEN));
+    ck_assert(is_accepted(original) && is_refused(clone, ROUTES_CLONE));
+    struct routes_registration second = original;
+    second.id = 9;
+    second.conn_id = 8;
+    second.addr = STR("other:1");
+    ck_assert_msg(is_accepted(second), "with a group address, one process registers twice");
+    clone.was_elsewhere = true;
+    clone.addr = original.addr;
+    ck_assert(is_refused(clone, ROUTES_RESTORED_COPY) && routes_member_count(routes) == 2);
+    clone.addr = clone.ha_addr;
     original.conn_id = 9;
     ck_assert_msg(is_accepted(original), "it was restarted");
     clone.is_sole_voter = false;
@@ -157,6 +178,7 @@ int main(void)
     tcase_add_test(tc, a_nameserver_that_has_just_started_takes_only_whom_it_knows);
     tcase_add_test(tc, a_stranger_does_not_get_in_as_a_follower);
     tcase_add_test(tc, a_restored_copy_does_not_replace_a_living_leader);
+    tcase_add_test(tc, an_older_history_is_a_copy_only_if_it_has_been_elsewhere);
     tcase_add_test(tc, a_promoted_site_and_a_successor_of_an_earlier_release_do);
     tcase_add_test(tc, a_clone_of_the_only_voter_does_not);
     suite_add_tcase(suite, tc);

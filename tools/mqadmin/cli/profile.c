@@ -147,11 +147,9 @@ static int resolve(const char *folder, const char *given, char path[PATH_MAX], s
 /* An empty value is refused too, or a script with an unset variable would write a profile that guards nothing. */
 int profile_set_cluster_id(struct profile *p, const char *text, struct err *err)
 {
-    uint64_t id = cluster_id_parse(str_of(text));
-    if (text && id == 0)
-        return err_set(err, ERR_INVALID,
-                       "clusterId: \"%.80s\" must be %u hexadecimal digits, as clusterList shows them", text,
-                       CLUSTER_ID_DIGITS);
+    uint64_t id = 0;
+    if (text && cluster_id_read(str_of(text), &id, err) != 0)
+        return ERR_INVALID;
     memcpy(p->cluster_id, cluster_id_text(id).text, sizeof p->cluster_id);
     return 0;
 }

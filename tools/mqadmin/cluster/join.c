@@ -50,9 +50,9 @@ static int check_name(struct admin *a, const struct join *j, const struct route_
 /* With several strangers in the routes, only the operator knows which cluster is meant. */
 static int find_id(struct admin *a, struct join *j, struct err *err)
 {
-    uint64_t wanted = admin_has(a, 'i') ? cluster_id_parse(str_of(admin_value(a, 'i'))) : a->cluster_id;
-    if (admin_has(a, 'i') && wanted == 0)
-        return err_set(err, ERR_INVALID, "--clusterId must be %u hexadecimal digits", CLUSTER_ID_DIGITS);
+    uint64_t wanted = a->cluster_id;
+    if (admin_has(a, 'i') && cluster_id_read(str_of(admin_value(a, 'i')), &wanted, err) != 0)
+        return ERR_INVALID;
     if (a->cluster_id != 0 && wanted != a->cluster_id)
         return err_set(err, ERR_INVALID, "the profile is for cluster %s",
                        cluster_id_text(a->cluster_id).text);
@@ -77,7 +77,8 @@ static int find_id(struct admin *a, struct join *j, struct err *err)
     c->broker_count = kept;
     return kept > 0 ? 0
                     : err_set(err, ERR_NOT_FOUND, "no other running group of this cluster's name has %s%s",
-                              wanted != 0 ? "the id " : "an id", cluster_id_text(wanted).text);
+                              wanted != 0 ? "the id " : "an id, which needs feature level 20",
+                              cluster_id_text(wanted).text);
 }
 
 /* ---- the plan ---- */

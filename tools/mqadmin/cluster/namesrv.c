@@ -242,6 +242,27 @@ static int forget_member(struct admin *a, const char *name, struct err *err)
     return rc;
 }
 
+/* The members that are only down would take the restored group for a drill when they return. */
+static int check_restored(struct admin *a, const char *name, struct err *err)
+{
+    struct route *running;
+    int rc = admin_cluster_load(a, &running, err);
+    if (rc != 0)
+        return rc;
+    struct cluster_members members = members_load(admin_site(a), running, STR(""), MEMBERS_ALL);
+    const struct cluster_member *lost = members_find(&members, str_of(name));
+    for (uint32_t i = 0; lost && members.unconfirmed[0] && i < members.count && rc == 0; i++)
+        if (members.at[i].is_absent && &members.at[i] != lost && members.at[i].catalogue == lost->catalogue)
+            rc = err_set(
+                err, ERR_INVALID,
+                "%s may be part of a drill, so %s would take it for a stranger afterwards: start that group "
+                "first, or give --force if it is lost too",
+                members.unconfirmed, members.at[i].group.name);
+    members_release(&members);
+    free(running);
+    return rc;
+}
+
 /* A nameserver that has started since the group went down does not know the name, but spools may ask it too. */
 static int clean_broker_metadata(struct admin *a, struct err *err)
 {
@@ -250,6 +271,8 @@ static int clean_broker_metadata(struct admin *a, struct err *err)
     const char *broker = admin_value(a, 'g');
     if (!admin_has(a, 'f') && retire_check_removal(admin_site(a), broker, err) != 0)
         return err_set(err, err->code, "%s (--force skips this check of the order)", err->text);
+    if (!admin_has(a, 'f') && check_restored(a, broker, err) != 0)
+        return err->code;
     bool *is_told = mem_new(a->namesrv.count + 1, sizeof *is_told);
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, FORGET_BROKER, 0, false);

@@ -207,6 +207,10 @@ START_TEST(a_replica_names_the_faults_of_other_servers)
     node.groups_differ = true;
     ck_assert(minutes_until("memberNotCurrent:c:") == 5 && minutes_until("memberNotCurrent:d:") == 5);
     ck_assert(minutes_until("groupsDiffer::") == 15 && minutes_until("nameserverSilent::x:1") == 5);
+    ck_assert(!is_found("stranger") && !is_found("strangerRefused"));
+    strcpy(node.strangers, "s;");
+    nameserver.refuses_stranger = true;
+    ck_assert(is_found("stranger") && minutes_until("strangerRefused::x:1") == 1);
     nameserver.poll.why = "unreachable";
     ck_assert(minutes_until("nameserverSilent::x:1") == 0 && minutes_until("nameserverSilent::y:1") == 5);
     node.poll.why = "unreachable";

@@ -27,7 +27,7 @@ static struct group_claim claim_of(const struct member *g)
 static enum relation judge_claims(struct group_claim own, struct group_claim peer)
 {
     enum relation ours = relation_judge(&own, &peer), theirs = relation_judge(&peer, &own);
-    ck_assert_int_eq(relation_is_stranger(ours), relation_is_stranger(theirs));
+    ck_assert(relation_is_stranger(ours) ? theirs == relation_reverse(ours) : !relation_is_stranger(theirs));
     ck_assert(relation_is_stranger(ours) || ours == RELATION_SAME_CLUSTER || theirs == RELATION_SAME_CLUSTER);
     return ours;
 }
@@ -53,7 +53,7 @@ static void put_id(struct member *g, uint64_t id, uint64_t chosen_ms, uint32_t d
 static void confirm(struct member *g)
 {
     ck_assert(COMMIT(g, HISTORY_CONFIRM, HistoryConfirm, history_confirm,
-                     .epoch = author_epoch(state_catalogue_author(g->state))));
+                     .own_author = state_catalogue_author(g->state)));
 }
 
 static void add_nameserver(struct member *g, uint32_t checksum, bool has_moved)
@@ -91,6 +91,9 @@ static void found_cluster(struct member *first, struct member *last, uint64_t id
         if (id != 0)
             put_id(g, id, 100, 0);
         start(g, false);
+        ck_assert_int_eq(state_catalogue_is_unconfirmed(g->state), id != 0);
+        if (id != 0)
+            confirm(g);
     }
     meet(first, last);
 }
@@ -163,7 +166,7 @@ START_TEST(an_empty_group_leaves_its_members_behind)
     found_cluster(C, D, 8);
     struct group_claim empty = claim_of(C), other = claim_of(A);
     empty.is_empty = true;
-    ck_assert_int_eq(judge_claims(empty, other), RELATION_RESTART);
+    ck_assert_int_eq(judge_claims(empty, other), RELATION_ADOPT_AND_RESET);
     other.is_empty = true;
     ck_assert_int_eq(judge_claims(empty, other), RELATION_ADOPT);
     uint64_t author = state_catalogue_author(C->state);
@@ -198,6 +201,19 @@ START_TEST(members_of_an_earlier_release_agree_on_the_older_id)
 }
 END_TEST
 
+START_TEST(a_member_passes_an_older_id_on)
+{
+    found_cluster(A, B, 0);
+    for (struct member *g = A; g <= B; g++) {
+        upgrade(g);
+        put_id(g, 8, 200, 0);
+    }
+    meet(A, B);
+    put_id(A, 9, 100, 0);
+    ck_assert_int_eq(judge(B, A), RELATION_ADOPT);
+}
+END_TEST
+
 START_TEST(a_copy_that_was_upgraded_first_does_not_give_its_id)
 {
     found_cluster(A, B, 0);
@@ -220,6 +236,7 @@ START_TEST(copies_of_a_cluster_that_got_their_ids_apart_are_strangers)
         put_id(g, g < C ? 7 : 8, 100, 0);
     }
     meet(A, B);
+    ck_assert_msg(judge(C, B) == RELATION_OTHER_CLUSTER, "b has seen the real a with its id");
     meet(C, D);
     ck_assert_int_eq(judge(C, B), RELATION_OTHER_CLUSTER);
 }
@@ -308,7 +325,7 @@ START_TEST(a_drill_of_all_groups_is_a_copy)
     meet(C, D);
     ck_assert_msg(judge(C, B) == RELATION_SAME_CLUSTER, "it has shared nothing yet");
     confirm(C);
-    ck_assert_int_eq(judge(C, B), RELATION_COPY);
+    ck_assert_int_eq(judge(C, B), RELATION_SELF_IS_COPY);
     restore(B, B->place.index);
     ck_assert_msg(judge(C, B) == RELATION_SAME_CLUSTER, "a group is restored into a restored cluster");
 }
@@ -319,7 +336,7 @@ START_TEST(a_drill_that_removes_a_member_is_a_copy)
     found_cluster(A, C, 7);
     drill(D, A);
     share_deletion(D, "Member:c");
-    ck_assert_int_eq(judge(D, B), RELATION_COPY);
+    ck_assert_int_eq(judge(D, B), RELATION_SELF_IS_COPY);
     restore(A, A->place.index);
     meet(A, B);
     confirm(A);
@@ -369,6 +386,7 @@ int main(void)
     tcase_add_test(tc, a_group_below_the_level_joins_only_if_it_is_empty);
     tcase_add_test(tc, an_empty_group_leaves_its_members_behind);
     tcase_add_test(tc, members_of_an_earlier_release_agree_on_the_older_id);
+    tcase_add_test(tc, a_member_passes_an_older_id_on);
     tcase_add_test(tc, a_copy_that_was_upgraded_first_does_not_give_its_id);
     tcase_add_test(tc, copies_of_a_cluster_that_got_their_ids_apart_are_strangers);
     tcase_add_test(tc, the_first_decision_counts_and_is_kept);
