@@ -45,7 +45,6 @@ struct cluster {
     uint64_t pushed_writes;
     bool is_in_round, is_push_due, is_round_requested;
     bool is_updating;       /* This leader's settings are on their way into the catalogue. */
-    bool is_confirming;     /* So is the confirmation of its history. */
     bool is_current;        /* It has caught up since led_since_ms. */
     bool has_searched;      /* It has looked for other groups since its start. */
     bool has_run;           /* It has served or followed since its start, so clients are waiting. */
@@ -143,24 +142,6 @@ static void prune(struct cluster *c)
         propose_command(f->proposals, CMD_CATALOGUE_PRUNE, &m.base, NULL, NULL);
 }
 
-static void on_confirmed(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
-{
-    (void)err, (void)e, (void)r;
-    ((struct cluster *)arg)->is_confirming = false;
-}
-
-static void confirm_history(struct cluster *c)
-{
-    const struct front *f = c->f;
-    if (c->is_confirming || c->is_in_round || !state_catalogue_is_unconfirmed(f->state) ||
-        peers_doubt_history(c->peers))
-        return;
-    Ledgermq__Command__HistoryConfirm m = LEDGERMQ__COMMAND__HISTORY_CONFIRM__INIT;
-    m.own_author = state_catalogue_author(f->state);
-    c->is_confirming = true;
-    propose_command(f->proposals, CMD_HISTORY_CONFIRM, &m.base, on_confirmed, c);
-}
-
 static void warn_of_missing(const char *member)
 {
     LOG_WARN("serving from this group's copy of the catalogue, without news from a member", "member=%s",
@@ -183,7 +164,7 @@ static void end_round(struct cluster *c)
     if (are_equal && now_ms(c) >= c->prune_due_ms)
         prune(c);
     id_chooser_look(c->chooser, true);
-    confirm_history(c);
+    peers_confirm_history(c->peers);
     cluster_push(c, NULL, NULL);
     (void)update_gate(c);
 }
@@ -256,7 +237,8 @@ static void on_tick(void *arg)
     if (!is_active(f) || !gate_can_write(f->gate) ||
         (now_ms(c) < c->nameserver_due_ms && !f->nameserver(f->register_arg)))
         return;
-    confirm_history(c);
+    if (!c->is_in_round)
+        peers_confirm_history(c->peers);
     if (waits && c->has_run && !c->is_current)
         shorten_catch_up(c);
     c->is_round_requested |= c->contact.needs_round;

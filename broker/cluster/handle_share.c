@@ -246,6 +246,8 @@ static void on_pulled(void *arg)
     const struct front *f = p->user;
     struct err err;
     const char *why_not = obstacle(f, share, &err);
+    if (!f->stopped)
+        peers_confirm_history(cluster_peers(f->cluster));
     if (f->stopped || !gate_can_write(f->gate)) {
         gate_again(p);
         share_free(share);

@@ -70,8 +70,9 @@ struct peers {
     struct page_shards page; /* what we have asked the first of them for */
     uint32_t page_ids[CATALOGUE_SHARDS];
     uint32_t count, rounds_awaiting_list;
-    uint64_t answers;  /* from all groups so far */
-    bool knows_groups; /* A nameserver was asked for them, and no stranger has called since. */
+    uint64_t answers;   /* from all groups so far */
+    bool is_confirming; /* The confirmation of this group's history is proposed. */
+    bool knows_groups;  /* A nameserver was asked for them, and no stranger has called since. */
 };
 
 static struct peer *find_peer(const struct peers *peers, const char *name)
@@ -196,6 +197,8 @@ static void on_response(void *arg, int rc, const struct remoting_cmd *cmd)
     if (response && err.code == 0) {
         p->status.digest = response->digest;
         p->status.epoch = remoting_i64_or(cmd, FIELD_SENDER_EPOCH, 0);
+        if (!state_identity(f->state)->is_newcomer) /* A newcomer hears the whole round first. */
+            peers_confirm_history(p->peers);
     }
     if (err.code == 0 && verdict.relation != RELATION_SAME_CLUSTER)
         identity_adopt(f, &verdict, on_adopted, call);
@@ -730,6 +733,24 @@ bool peers_doubt_history(const struct peers *peers)
         lacks_member |= !knows_us && strcmp(m->name, copy->self) != 0 && m->phase != RETIREMENT_RETIRED;
     }
     return lacks_member;
+}
+
+static void on_confirmed(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    (void)err, (void)e, (void)r;
+    ((struct peers *)arg)->is_confirming = false;
+}
+
+void peers_confirm_history(struct peers *peers)
+{
+    const struct front *f = peers->f;
+    if (peers->is_confirming || !state_catalogue_is_unconfirmed(f->state) || !gate_can_write(f->gate) ||
+        peers_doubt_history(peers))
+        return;
+    Ledgermq__Command__HistoryConfirm m = LEDGERMQ__COMMAND__HISTORY_CONFIRM__INIT;
+    m.own_author = state_catalogue_author(f->state);
+    peers->is_confirming = true;
+    propose_command(f->proposals, CMD_HISTORY_CONFIRM, &m.base, on_confirmed, peers);
 }
 
 /* ---- lifecycle ---- */

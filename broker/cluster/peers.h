@@ -69,6 +69,8 @@ void peers_forget_relations(struct peers *peers);
 /* Returns true while this group may be a drill. That ends when a confirmed member has fetched from its present history,
  * or when all members have, as after the restore of a whole cluster. A newcomer needs only their answers. */
 bool peers_doubt_history(const struct peers *peers);
+/* Proposes the confirmation if that doubt has ended. It must be in the log before any change for the cluster is. */
+void peers_confirm_history(struct peers *peers);
 /* Visits the cluster's other groups that a nameserver lists. */
 void peers_visit_listed(const struct peers *peers, void (*visit)(void *arg, const char *name), void *arg);
 

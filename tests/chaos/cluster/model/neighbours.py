@@ -10,7 +10,7 @@ from . import Violation
 MARKS = {"reserve.time": "13m", "retryMaxTimes": 13, "messagesPerSecond": 13, "password": "neighbours-secret"}
 TESTER = "tester", MARKS["password"]  # The key of a Super user that only the neighbour has.
 BODY = b"neighbour"
-FINDINGS = ("stranger", "strangerRefused", "secondCopy")
+FINDINGS = ("stranger", "strangerRefused", "secondCopy", "twoClusters")
 
 
 def marked(observed):
