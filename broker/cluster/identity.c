@@ -41,6 +41,7 @@ struct group_claim identity_claim(const struct front *f)
                                 .is_empty = membership_is_empty(f),
                                 .can_adopt = state_level(f->state) >= LEVEL_IDENTITY,
                                 .is_unconfirmed = state_catalogue_is_unconfirmed(f->state),
+                                .is_id_provisional = state_identity(f->state)->is_id_provisional,
                                 .members = own_members(f)};
 }
 
@@ -78,6 +79,7 @@ void identity_pack(const struct front *f, struct packed_claim *out)
     out->message.is_empty = claim.is_empty;
     out->message.can_adopt = claim.can_adopt;
     out->message.is_unconfirmed = claim.is_unconfirmed;
+    out->message.is_id_provisional = claim.is_id_provisional;
     out->message.members = (ProtobufCBinaryData){out->members.b->len, out->members.b->data};
 }
 
@@ -117,6 +119,7 @@ int identity_judge(const struct front *f, const char *peer, const Ledgermq__Comm
                                  claim->is_empty,
                                  claim->can_adopt,
                                  claim->is_unconfirmed,
+                                 claim->is_id_provisional,
                                  &members};
     *out = (struct peer_verdict){.relation = relation_judge(&own, &theirs),
                                  .id = claim->id,

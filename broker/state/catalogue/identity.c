@@ -8,7 +8,7 @@
 #include "broker/state/internal.h"
 #include "common/base/log.h"
 
-#define RECORD_BYTES_MAX (4 * sizeof(uint64_t) + 1 + IDENTITY_NAMESERVERS_MAX * sizeof(uint32_t))
+#define RECORD_BYTES_MAX (4 * sizeof(uint64_t) + 2 + IDENTITY_NAMESERVERS_MAX * sizeof(uint32_t))
 
 static size_t encode(const struct cluster_identity *t, uint8_t fields[RECORD_BYTES_MAX])
 {
@@ -18,6 +18,7 @@ static size_t encode(const struct cluster_identity *t, uint8_t fields[RECORD_BYT
     wr_le64(&w, t->confirmed_epoch);
     wr_le64(&w, t->other_epoch);
     wr_u8(&w, t->is_newcomer);
+    wr_u8(&w, t->is_id_provisional);
     for (uint32_t i = 0; i < t->nameserver_count; i++)
         wr_le32(&w, t->nameservers[i]);
     return (size_t)(w.p - fields);
@@ -41,6 +42,7 @@ static void apply_id(struct state *s, const struct entry *e, const ProtobufCMess
     s->identity.is_unsaved = s->changes.catalogue = true;
     if (s->catalogue && m->dropped_shards > 0)
         catalogue_restart(s, MIN(m->dropped_shards, CATALOGUE_SHARDS), m->nonce, m->is_new);
+    s->identity.is_id_provisional = state_catalogue_is_unconfirmed(s);
     catalogue_note_member(s);
 }
 
@@ -51,7 +53,7 @@ static void apply_confirm(struct state *s, const struct entry *e, const Protobuf
     if (author != state_catalogue_author(s))
         return;
     s->identity.confirmed_epoch = author_epoch(author);
-    s->identity.is_newcomer = false;
+    s->identity.is_newcomer = s->identity.is_id_provisional = false;
     s->identity.is_unsaved = s->changes.catalogue = true;
 }
 
@@ -96,6 +98,7 @@ static int load(struct state *s, struct rd *key, struct rd *value)
     t->confirmed_epoch = rd_le64(value);
     t->other_epoch = rd_le64(value);
     t->is_newcomer = rd_u8(value);
+    t->is_id_provisional = rd_u8(value);
     while (!value->bad && rd_left(value) > 0 && t->nameserver_count < IDENTITY_NAMESERVERS_MAX)
         t->nameservers[t->nameserver_count++] = rd_le32(value);
     return rd_left(key) > 0 || value->bad || rd_left(value) > 0 ? ERR_DAMAGED : 0;

@@ -18,6 +18,7 @@ struct cluster_identity {
     uint64_t confirmed_epoch; /* The other members have accepted this history of the group. */
     uint64_t other_epoch;     /* A later history of the group has spoken in its name; or 0. */
     bool is_newcomer;         /* The catalogue has begun, and no member has confirmed that yet. */
+    bool is_id_provisional;   /* The group has been unconfirmed ever since it got the id. */
     /* The checksums of the addresses of the nameservers that have routed clients to this group. */
     uint32_t nameservers[IDENTITY_NAMESERVERS_MAX], nameserver_count;
     bool is_unsaved; /* The checkpoint lacks a change. */

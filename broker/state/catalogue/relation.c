@@ -152,7 +152,8 @@ static bool yields(const struct group_claim *own, const struct group_claim *peer
 }
 
 /* Members that were apart when they got their ids have yet to agree on one. A member that has had the other's id, and
- * has passed on to a third one's, remembers that. A copy of its store does not. */
+ * has passed on to a third one's, remembers that. A copy of its store does not. A restore from a backup without an
+ * id does not either, but it has shared nothing under the id that it has chosen. */
 static bool are_agreeing(const struct group_claim *a, const struct group_claim *b, const struct shard *merged)
 {
     if (!has_field(merged, a->name, FIELD_DEFINITION) || !has_field(merged, b->name, FIELD_DEFINITION))
@@ -161,8 +162,8 @@ static bool are_agreeing(const struct group_claim *a, const struct group_claim *
          a_had_it = has_seen_id(b->members, a->name, b->id);
     if (a_had_it && b_had_it)
         return false;
-    return (!b_had_it || has_seen_id(b->members, a->name, a->id) || b->id == 0 || b->is_unconfirmed) &&
-           (!a_had_it || has_seen_id(a->members, b->name, b->id) || a->id == 0 || a->is_unconfirmed);
+    return (!b_had_it || has_seen_id(b->members, a->name, a->id) || b->id == 0 || b->is_id_provisional) &&
+           (!a_had_it || has_seen_id(a->members, b->name, b->id) || a->id == 0 || a->is_id_provisional);
 }
 
 /* `merged` is NULL if the two have never met. */

@@ -16,6 +16,7 @@ struct group_claim {
     bool is_empty;               /* Neither it nor a member that it knows has anything to protect. */
     bool can_adopt;              /* Its feature level lets it record an id. */
     bool is_unconfirmed;         /* It may be a drill; see state_catalogue_is_unconfirmed. */
+    bool is_id_provisional;      /* It has been unconfirmed ever since it got the id. */
     const struct shard *members; /* its MEMBER_SHARD, which is empty if it has met no other group */
 };
 

@@ -20,6 +20,7 @@ static struct group_claim claim_of(const struct member *g)
                                 .epoch = author_epoch(state_catalogue_author(g->state)),
                                 .can_adopt = true,
                                 .is_unconfirmed = state_catalogue_is_unconfirmed(g->state),
+                                .is_id_provisional = state_identity(g->state)->is_id_provisional,
                                 .members = c ? &c->shards[MEMBER_SHARD] : &no_members};
 }
 
@@ -237,8 +238,24 @@ START_TEST(copies_of_a_cluster_that_got_their_ids_apart_are_strangers)
     }
     meet(A, B);
     ck_assert_msg(judge(C, B) == RELATION_OTHER_CLUSTER, "b has seen the real a with its id");
+    add_nameserver(C, 1, true);
+    ck_assert_msg(judge(C, B) == RELATION_OTHER_CLUSTER, "its move to production does not make it a restore");
     meet(C, D);
     ck_assert_int_eq(judge(C, B), RELATION_OTHER_CLUSTER);
+}
+END_TEST
+
+START_TEST(a_restore_from_before_the_ids_takes_the_clusters_id)
+{
+    found_cluster(A, B, 0);
+    drill(C, A);
+    for (struct member *g = A; g <= C; g++) {
+        upgrade(g);
+        put_id(g, g < C ? 7 : 8, 100, 0);
+    }
+    meet(A, B);
+    restart(C);
+    ck_assert_int_eq(judge(C, B), RELATION_ADOPT);
 }
 END_TEST
 
@@ -389,6 +406,7 @@ int main(void)
     tcase_add_test(tc, a_member_passes_an_older_id_on);
     tcase_add_test(tc, a_copy_that_was_upgraded_first_does_not_give_its_id);
     tcase_add_test(tc, copies_of_a_cluster_that_got_their_ids_apart_are_strangers);
+    tcase_add_test(tc, a_restore_from_before_the_ids_takes_the_clusters_id);
     tcase_add_test(tc, the_first_decision_counts_and_is_kept);
     tcase_add_test(tc, a_removed_member_is_a_stranger_until_it_joins);
     tcase_add_test(tc, below_the_level_a_removal_leaves_no_mark);
