@@ -167,6 +167,84 @@ START_TEST(a_clone_of_the_only_voter_does_not)
 }
 END_TEST
 
+START_TEST(only_ids_under_the_same_cluster_name_count)
+{
+    struct routes_registration other = leader("o", 1, 9, false);
+    other.cluster = STR("d");
+    ck_assert(is_accepted(leader("a", 0, 7, true)) && is_accepted(other));
+    ck_assert(is_accepted(leader("old", 2, 0, true)));
+    ck_assert(is_refused(leader("s", 3, 8, false), ROUTES_OTHER_CLUSTER));
+}
+END_TEST
+
+static struct routes_registration follower_of_a(uint8_t host, uint64_t cluster_id)
+{
+    struct routes_registration reg = leader("a", host, cluster_id, true);
+    reg.id = 1 + host;
+    return reg;
+}
+
+START_TEST(a_group_has_the_id_of_its_last_leader)
+{
+    ck_assert(is_accepted(leader("a", 0, 8, true)) && is_accepted(leader("a", 0, 7, true)));
+    ck_assert(is_accepted(follower_of_a(1, 8)));
+    ck_assert(is_refused(leader("s", 2, 8, false), ROUTES_OTHER_CLUSTER));
+    ck_assert(is_accepted(leader("b", 3, 7, false)));
+}
+END_TEST
+
+START_TEST(followers_defend_the_name_until_they_have_a_leader)
+{
+    ck_assert(is_accepted(follower_of_a(0, 7)) && is_accepted(follower_of_a(1, 0)));
+    ck_assert(is_refused(leader("s", 2, 8, false), ROUTES_OTHER_CLUSTER));
+}
+END_TEST
+
+/* Another group wants the name of a leader. A copy stays out for good; any other gets the name once it is free. */
+static const struct {
+    struct {
+        uint64_t cluster_id;
+        bool was_accepted;
+    } holder, second;
+    bool is_later, has_other_cluster_name, lacks_epoch, is_holder_silent;
+    enum routes_refusal refusal;
+} namesakes[] = {
+    {{7, true}, {7, false}, .is_later = true, .refusal = ROUTES_RESTORED_COPY},
+    {{7, true}, {0, true}, .is_later = true, .refusal = ROUTES_RESTORED_COPY},
+    {{0, true}, {0, false}, .is_later = true, .refusal = ROUTES_NAME_TAKEN},
+    {{7, false}, {8, false}, .is_later = true, .refusal = ROUTES_NAME_TAKEN},
+    {{7, true}, {8, false}, .has_other_cluster_name = true, .refusal = ROUTES_RESTORED_COPY},
+    {{7, false}, {8, false}, .has_other_cluster_name = true, .refusal = ROUTES_NAME_TAKEN},
+    {{7, true}, {8, true}, .has_other_cluster_name = true, .refusal = ROUTES_NAME_TAKEN},
+    {{7, true},
+     {0, false},
+     .has_other_cluster_name = true,
+     .lacks_epoch = true,
+     .refusal = ROUTES_NAME_TAKEN},
+    {{7, true},
+     {8, false},
+     .has_other_cluster_name = true,
+     .is_holder_silent = true,
+     .refusal = ROUTES_NAME_TAKEN},
+};
+
+START_TEST(a_namesake_is_told_whether_it_is_a_copy)
+{
+    ck_assert(
+        is_accepted(leader("a", 0, namesakes[_i].holder.cluster_id, namesakes[_i].holder.was_accepted)));
+    struct routes_registration second =
+        leader("a", 1, namesakes[_i].second.cluster_id, namesakes[_i].second.was_accepted);
+    second.group = 78;
+    second.epoch = namesakes[_i].is_later;
+    second.has_epoch = !namesakes[_i].lacks_epoch;
+    if (namesakes[_i].has_other_cluster_name)
+        second.cluster = STR("d");
+    if (namesakes[_i].is_holder_silent)
+        now_ms += ROUTES_ALIVE_MS;
+    ck_assert(is_refused(second, namesakes[_i].refusal));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("strangers");
@@ -181,6 +259,10 @@ int main(void)
     tcase_add_test(tc, an_older_history_is_a_copy_only_if_it_has_been_elsewhere);
     tcase_add_test(tc, a_promoted_site_and_a_successor_of_an_earlier_release_do);
     tcase_add_test(tc, a_clone_of_the_only_voter_does_not);
+    tcase_add_test(tc, only_ids_under_the_same_cluster_name_count);
+    tcase_add_test(tc, a_group_has_the_id_of_its_last_leader);
+    tcase_add_test(tc, followers_defend_the_name_until_they_have_a_leader);
+    tcase_add_loop_test(tc, a_namesake_is_told_whether_it_is_a_copy, 0, sizeof namesakes / sizeof *namesakes);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

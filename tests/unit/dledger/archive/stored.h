@@ -55,7 +55,7 @@ static inline uint32_t count_names(uint64_t origin, enum folder folder)
     return count;
 }
 
-/* Stores a snapshot of ORIGIN with one file of this size, and releases `b`. */
+/* Stores a snapshot with one file of this size, and releases `b`. Without a lineage it is of ORIGIN. */
 static inline void put_snapshot(struct base b, off_t size)
 {
     char staging[FILES_PATH_MAX], path[FILES_PATH_MAX];
@@ -64,8 +64,9 @@ static inline void put_snapshot(struct base b, off_t size)
     ck_assert_int_eq(snapshot_make_dirs(staging, &err), 0);
     FILE *file = fopen(path, "w");
     ck_assert(file && ftruncate(fileno(file), size) == 0 && fclose(file) == 0);
-    ck_assert_int_eq(marker_put(vault_layout(vault), ORIGIN, &err), 0);
-    b.lineage = (struct lineage){{ORIGIN}, 1};
+    if (b.lineage.count == 0)
+        b.lineage = (struct lineage){{ORIGIN}, 1};
+    ck_assert_int_eq(marker_put(vault_layout(vault), b.lineage.origins[0], &err), 0);
     b.snapshot = (struct snapshot){.group = GROUP,
                                    .place = {b.name.index, 1, 100 * b.name.index, b.snapshot.place.crc}};
     ck_assert_int_eq(snapshot_add(&b.snapshot, staging, "state/data.mdb", &(struct pace){0}, &err), 0);

@@ -1,6 +1,8 @@
-/* test_shipped_log.c - chunks make one log or say why not, and a verification reads all that a restore needs. */
+/* test_shipped_log.c - chunks make one log or say why not, a restore finds its history, and a verification reads it. */
 #include "dledger/archive/chunks.h"
+#include "dledger/archive/origins.h"
 #include "dledger/archive/verify.h"
+#include "dledger/core/epoch.h"
 #include "dledger/store/store.h"
 #include "proto/command.pb-c.h"
 #include "tests/unit/dledger/archive/stored.h"
@@ -187,6 +189,103 @@ START_TEST(an_object_that_was_published_after_the_last_snapshot_is_verified)
 }
 END_TEST
 
+/* ---- origins ---- */
+
+static void ship_to(uint64_t origin, struct chunk_name name)
+{
+    struct str part = entries(name.first, name.last);
+    name.end = ends[name.last];
+    ck_assert_int_eq(chunk_put(vault, GROUP, origin, &name, 1, &part, 1, &err), 0);
+}
+
+static void put_snapshot_at(dl_index_t index, uint64_t made_ms, struct lineage lineage)
+{
+    put_snapshot((struct base){.name = {index, made_ms},
+                               .lineage = lineage,
+                               .snapshot.place.crc = crc_of(index),
+                               .catalog = ROWS_OF(struct archive_object)},
+                 1);
+}
+
+static struct origin_row find_row(const struct rows *origins, uint64_t id)
+{
+    for (uint32_t i = 0; i < origins->count; i++)
+        if (origin_row_id(rows_at(origins, i)) == id)
+            return *(const struct origin_row *)rows_at(origins, i);
+    return (struct origin_row){0};
+}
+
+START_TEST(a_clone_and_its_original_are_offered_apart)
+{
+    enum { ORIGINAL = 0xA, CLONE = 0xB };
+    make_log(1, 0, NULL);
+    ship_to(ORIGIN, (struct chunk_name){1, 2, .made_ms = 1000, .writer = ORIGINAL, .since = 1});
+    ship_to(ORIGIN, (struct chunk_name){3, 6, .made_ms = 3000, .writer = ORIGINAL, .since = 1});
+    ship_to(ORIGIN, (struct chunk_name){4, 5, .made_ms = 2000, .writer = ORIGINAL, .since = 1});
+    ship_to(ORIGIN, (struct chunk_name){3, 4, .made_ms = 4000, .writer = CLONE, .since = 3});
+    struct rows origins;
+    ck_assert_int_eq(origins_find(vault, &origins, &err), 0);
+    ck_assert_uint_eq(origins.count, 2);
+    ck_assert_uint_eq(find_row(&origins, ORIGINAL).shipped_ms, 3000);
+    ck_assert_uint_eq(find_row(&origins, CLONE).shipped_ms, 4000);
+    rows_release(&origins);
+}
+END_TEST
+
+START_TEST(an_origin_names_its_nearest_ancestor_with_a_snapshot)
+{
+    enum { UNRELATED = 1, OLDEST, PARENT, CHILD, ABANDONED, EMPTY };
+    make_log(1, 0, NULL);
+    put_snapshot_at(1, 500, (struct lineage){{UNRELATED}, 1});
+    put_snapshot_at(1, 1000, (struct lineage){{OLDEST}, 1});
+    ship_to(PARENT, (struct chunk_name){1, 2, .made_ms = 2000});
+    ship_to(ABANDONED, (struct chunk_name){1, 2, .made_ms = 2500});
+    put_snapshot_at(3, 3000, (struct lineage){{CHILD, PARENT, OLDEST}, 3});
+    ck_assert_int_eq(marker_put(vault_layout(vault), EMPTY, &err), 0);
+    struct rows origins;
+    ck_assert_int_eq(origins_find(vault, &origins, &err), 0);
+    ck_assert_uint_eq(origins.count, 4);
+    ck_assert(find_row(&origins, CHILD).parent == PARENT && find_row(&origins, CHILD).earlier == OLDEST);
+    ck_assert(find_row(&origins, OLDEST).oldest_ms == 1000 && find_row(&origins, OLDEST).earlier == 0);
+    ck_assert(find_row(&origins, ABANDONED).is_abandoned);
+    rows_release(&origins);
+}
+END_TEST
+
+/* The heir's log ends with the entry ENTRIES, and has no snapshot yet. */
+static const struct {
+    uint64_t writer, since;
+    bool has_new_epoch, inherits;
+} heirs[] = {
+    {0, 0, false, false},
+    {0xA, ENTRIES + 1, false, false},
+    {0xA, ENTRIES, false, true},
+    {0, 0, true, true},
+};
+
+START_TEST(an_origin_inherits_a_snapshot_once_it_has_entries_of_its_own)
+{
+    make_log(1, 0, NULL);
+    if (heirs[_i].has_new_epoch) {
+        struct record_head head;
+        ck_assert(record_head_read(records + ends[ENTRIES - 1], &head));
+        head.term = DL_EPOCH_TERMS;
+        record_seal(records + ends[ENTRIES - 1], &head);
+    }
+    put_snapshot_at(2, 1000, (struct lineage){{ORIGIN}, 1});
+    ship_to(ORIGIN + 1, (struct chunk_name){1, ENTRIES, .made_ms = 2000, .writer = heirs[_i].writer,
+                                            .since = heirs[_i].since});
+    struct rows origins;
+    struct inherited_snapshot found;
+    ck_assert_int_eq(origins_find(vault, &origins, &err), 0);
+    ck_assert_int_eq(origins_find_inherited(vault, GROUP, &origins, ORIGIN + 1, &found, &err), 0);
+    ck_assert_uint_eq(found.origin, heirs[_i].inherits ? ORIGIN : 0);
+    ck_assert(!heirs[_i].inherits ||
+              (found.name.index == 2 && found.has_same_epoch != heirs[_i].has_new_epoch));
+    rows_release(&origins);
+}
+END_TEST
+
 int main(void)
 {
     TCase *t = tcase_create("shipped log");
@@ -199,5 +298,8 @@ int main(void)
     tcase_add_test(t, a_snapshot_of_several_parts_is_verified);
     tcase_add_test(t, a_snapshot_of_another_history_is_a_fault);
     tcase_add_loop_test(t, an_object_that_was_published_after_the_last_snapshot_is_verified, 0, 2);
+    tcase_add_test(t, a_clone_and_its_original_are_offered_apart);
+    tcase_add_test(t, an_origin_names_its_nearest_ancestor_with_a_snapshot);
+    tcase_add_loop_test(t, an_origin_inherits_a_snapshot_once_it_has_entries_of_its_own, 0, COUNT_OF(heirs));
     return suite_run("shipped log", t);
 }

@@ -91,6 +91,47 @@ START_TEST(a_retired_key_goes_once_the_horizon_is_under_the_new_one)
 }
 END_TEST
 
+/* Both orders of the two data keys are tried. */
+START_TEST(a_start_passes_over_a_locked_key_only_beside_a_second_writer)
+{
+    const struct lineage own = {{ORIGIN}, 1};
+    const struct archive_writers writers = {1, .rows = {{.id = 0xA}}};
+    const char *original = _i ? "2" : "1", *clone = _i ? "12" : "21";
+    start_with(original, own);
+    ck_assert_int_eq(
+        put(layout_name(vault_layout(vault), ORIGIN, FOLDER_LOG, &(struct chunk_name){1, 1, .writer = 0xA})
+                .text),
+        0);
+    ck_assert_int_eq(vault_check_start(vault, &writers, &err), 0);
+    start_with(clone, own);
+    ck_assert_int_eq(put("rotated"), 0);
+    start_with(original, own);
+    ck_assert_int_eq(vault_check_start(vault, &writers, &err), ERR_LOCKED);
+    start_with(clone, own);
+    ck_assert_int_eq(
+        put(layout_name(vault_layout(vault), ORIGIN, FOLDER_LOG, &(struct chunk_name){2, 2, .writer = 0xB})
+                .text),
+        0);
+    start_with(original, own);
+    ck_assert_int_eq(vault_check_start(vault, &writers, &err), 0);
+    ck_assert_int_eq(vault_check_keys(vault, &err), ERR_LOCKED);
+    start_with("3", own);
+    ck_assert_int_eq(vault_check_start(vault, &writers, &err), ERR_LOCKED);
+}
+END_TEST
+
+START_TEST(the_horizon_is_read_only_if_a_key_is_retired)
+{
+    const struct snapshot_name missing = {.index = 1, .made_ms = 1};
+    start_with("1", (struct lineage){{ORIGIN}, 1});
+    ck_assert_int_eq(put("old"), 0);
+    ck_assert_int_eq(vault_delete_retired_keys(vault, &missing, &err), 0);
+    open_vault("", (struct lineage){{ORIGIN}, 1});
+    ck_assert_int_eq(vault_delete_retired_keys(vault, &missing, &err), 0);
+    ck_assert_uint_eq(count_names(ORIGIN, FOLDER_KEYS), 1);
+}
+END_TEST
+
 START_TEST(a_refused_key_file_stays_refused_and_deletes_nothing)
 {
     static const char *const files[] = {"1", "3", NULL};
@@ -185,5 +226,7 @@ int main(void)
     tcase_add_test(t, an_ancestor_opens_with_the_key_to_which_its_descendant_has_rotated);
     tcase_add_loop_test(t, a_lost_key_is_written_again_from_memory, 0, 2);
     tcase_add_loop_test(t, a_lost_key_is_no_wrong_key_and_stops_no_writing, 0, 2);
+    tcase_add_loop_test(t, a_start_passes_over_a_locked_key_only_beside_a_second_writer, 0, 2);
+    tcase_add_test(t, the_horizon_is_read_only_if_a_key_is_retired);
     return suite_run("vault", t);
 }

@@ -60,6 +60,50 @@ START_TEST(a_name_is_listed_as_it_was_written)
 }
 END_TEST
 
+START_TEST(a_listing_loses_only_the_names_of_a_second_writer)
+{
+    const struct chunk_name all[] = {{1, 9, .writer = _i == 0 ? SECOND_WRITER : FIRST},
+                                     {10, 150, .writer = _i == 1 ? 0 : FIRST},
+                                     {151, 250, .writer = SECOND, .since = 200}};
+    const uint64_t reported[] = {SECOND_WRITER, ORIGIN, 0};
+    struct rows chunks = ROWS_OF(struct chunk_name);
+    for (int i = 0; i < COUNT_OF(all); i++)
+        rows_add(&chunks, &all[i]);
+    ck_assert_uint_eq(writers_filter(&two_writers, ORIGIN, FOLDER_LOG, &chunks), reported[_i]);
+    ck_assert_uint_eq(chunks.count, _i < 2 ? 2 : 3);
+    ck_assert_mem_eq(rows_at(&chunks, 0), &all[_i == 0], sizeof *all);
+    ck_assert_mem_eq(rows_last(&chunks), &all[2], sizeof *all);
+    rows_release(&chunks);
+}
+END_TEST
+
+static void put_name(const char *name)
+{
+    ck_assert_int_eq(object_store_put(store, name, STR("x"), &err), 0);
+}
+
+/* Earlier releases wrote and read these names. */
+START_TEST(a_name_without_a_writer_has_no_numbers_for_it)
+{
+    struct object_name name =
+        layout_name(vault_layout(vault), ORIGIN, FOLDER_STATE, &(struct part_name){{1, 2, 0}, 3, 4});
+    ck_assert_str_eq(strrchr(name.text, '/'),
+                     "/0000000000000001-0000000000000002-0000000000000003-0000000000000004");
+}
+END_TEST
+
+START_TEST(the_guard_and_other_files_are_no_snapshots)
+{
+    const struct layout *layout = vault_layout(vault);
+    struct object_name name = layout_name(layout, ORIGIN, FOLDER_SNAPSHOTS, &(struct snapshot_name){1, 2, 0});
+    put_name(name.text);
+    put_name(strcat(name.text, ".bak"));
+    put_name(layout_name(layout, ORIGIN, FOLDER_GUARD, &(struct guard_name){GUARD_INDEX, 1}).text);
+    ck_assert_uint_eq(count_names(ORIGIN, FOLDER_SNAPSHOTS), 1);
+    ck_assert_uint_eq(count_names(ORIGIN, FOLDER_GUARD), 2);
+}
+END_TEST
+
 START_TEST(the_table_forgets_its_oldest_writer)
 {
     struct archive_writers writers = {0};
@@ -145,5 +189,8 @@ int main(void)
     tcase_add_test(t, the_table_forgets_its_oldest_writer);
     tcase_add_loop_test(t, branches_are_separated, 0, COUNT_OF(logs));
     tcase_add_loop_test(t, a_branch_has_only_its_own_snapshots, 0, 2);
+    tcase_add_loop_test(t, a_listing_loses_only_the_names_of_a_second_writer, 0, 3);
+    tcase_add_test(t, a_name_without_a_writer_has_no_numbers_for_it);
+    tcase_add_test(t, the_guard_and_other_files_are_no_snapshots);
     return suite_run("writers", t);
 }

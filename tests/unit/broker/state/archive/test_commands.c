@@ -171,6 +171,18 @@ START_TEST(writers_belong_to_an_origin_and_a_second_writer_begins_a_new_one)
 }
 END_TEST
 
+START_TEST(a_full_table_of_writers_survives_a_restart)
+{
+    entry_level(&e, LEVEL_IDENTITY);
+    ck_assert_int_eq(apply(), 0);
+    for (uint32_t writer = 1; writer <= ARCHIVE_WRITERS_MAX + 1; writer++)
+        ck_assert_int_eq(begin_writer(ORIGIN, writer, 0), 0);
+    restart();
+    const struct archive_writers *writers = &archive()->writer_state.writers;
+    ck_assert(writers->count == ARCHIVE_WRITERS_MAX && writers->has_forgotten);
+}
+END_TEST
+
 START_TEST(changes_out_of_order_are_refused)
 {
     ck_assert_int_eq(begin_origin(ORIGIN + 1), RC_ILLEGAL_OPERATION);
@@ -291,6 +303,7 @@ int main(void)
     tcase_add_test(tc, only_a_topics_first_append_says_where_it_begins);
     tcase_add_test(tc, the_objects_of_a_deleted_topic_are_marked);
     tcase_add_test(tc, retention_times_have_units);
+    tcase_add_test(tc, a_full_table_of_writers_survives_a_restart);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
 }

@@ -180,6 +180,26 @@ START_TEST(an_empty_group_leaves_its_members_behind)
 }
 END_TEST
 
+START_TEST(a_group_that_changes_clusters_keeps_its_quota_and_gets_no_revoked_access)
+{
+    found_cluster(A, B, 7);
+    ck_assert(create_user(A, "gone", "secret"));
+    share(A, "User:gone", USER_FIELDS);
+    meet(A, B);
+    ck_assert(delete_user(A, "gone") && delete_user(B, "gone"));
+    meet(A, B);
+    found_cluster(C, D, 8);
+    ck_assert(create_user(D, "tester", "secret") && put_quota(C, 5));
+    meet(C, D);
+    put_id(C, 7, 0, CATALOGUE_SHARDS);
+    pull(C, A);
+    ck_assert(!user_on(C, "gone"));
+    struct object_view quota = catalogue_view(state_catalogue(C->state), STR(OBJECT_QUOTA "Topic:T"), "c");
+    ck_assert_uint_gt(quota.count, 0);
+    view_clear(&quota);
+}
+END_TEST
+
 START_TEST(members_of_an_earlier_release_agree_on_the_older_id)
 {
     found_cluster(A, C, 0);
@@ -276,6 +296,94 @@ START_TEST(the_first_decision_counts_and_is_kept)
 }
 END_TEST
 
+static bool predates_ids(const struct member *g)
+{
+    struct group_claim claim = claim_of(g);
+    return relation_predates_ids(&claim);
+}
+
+static bool awaits_id(const struct member *g, const char *member)
+{
+    struct group_claim claim = claim_of(g);
+    return relation_awaits_id(&claim, member);
+}
+
+START_TEST(an_upgrade_lasts_until_each_member_was_seen_with_the_id)
+{
+    found_cluster(A, B, 0);
+    ck_assert(predates_ids(A));
+    upgrade(A);
+    put_id(A, 7, 100, 0);
+    ck_assert(predates_ids(A) && awaits_id(A, "b") && !awaits_id(A, "c"));
+    upgrade(B);
+    put_id(B, 8, 200, 0);
+    meet(A, B);
+    ck_assert(!predates_ids(A) && awaits_id(A, "b"));
+    put_id(B, 7, 100, 0);
+    meet(A, B);
+    ck_assert(!awaits_id(A, "b"));
+}
+END_TEST
+
+START_TEST(groups_without_an_id_join_unless_they_had_an_earlier_cluster)
+{
+    found_cluster(A, A, 7);
+    found_cluster(B, B, 0);
+    ck_assert(!predates_ids(B));
+    upgrade(B);
+    ck_assert_msg(judge(B, A) == RELATION_ADOPT, "b was alone");
+    for (struct member *g = C; g <= D; g++) {
+        found(g);
+        start(g, false);
+    }
+    meet(C, D);
+    ck_assert_msg(judge(C, A) == RELATION_ADOPT, "c and d have met only at the level of ids");
+}
+END_TEST
+
+START_TEST(only_members_may_still_agree_on_an_id)
+{
+    found_cluster(A, B, 7);
+    struct group_claim renamed = claim_of(A);
+    renamed.name = "x";
+    renamed.id = 8;
+    ck_assert_int_eq(judge_claims(renamed, claim_of(B)), RELATION_OTHER_CLUSTER);
+}
+END_TEST
+
+START_TEST(each_command_is_announced_and_saved)
+{
+    found_cluster(A, A, 7);
+    restore(A, A->place.index);
+    restart(A);
+    (void)state_take_changes(A->state);
+    if (_i == 0)
+        confirm(A);
+    else
+        add_nameserver(A, 1, false);
+    ck_assert(state_take_changes(A->state).catalogue);
+    restart(A);
+    ck_assert(_i == 0 ? !state_catalogue_is_unconfirmed(A->state)
+                      : state_identity_has_nameserver(A->state, 1));
+    ck_assert(!state_identity_has_nameserver(A->state, 0));
+}
+END_TEST
+
+START_TEST(the_id_is_saved_and_counts_in_the_digest)
+{
+    for (struct member *g = A; g <= C; g++) {
+        found(g);
+        (void)state_take_changes(g->state);
+        put_id(g, g == C ? 8 : 7, 100, 0);
+        ck_assert(state_take_changes(g->state).catalogue);
+        restart(g);
+    }
+    ck_assert_uint_eq(state_identity(C->state)->id, 8);
+    ck_assert_uint_eq(state_digest(A->state), state_digest(B->state));
+    ck_assert_uint_ne(state_digest(A->state), state_digest(C->state));
+}
+END_TEST
+
 /* ---- removed members ---- */
 
 START_TEST(a_removed_member_is_a_stranger_until_it_joins)
@@ -288,6 +396,8 @@ START_TEST(a_removed_member_is_a_stranger_until_it_joins)
     ck_assert(delete_user(A, "ann"));
     share_deletion(A, "User:ann");
     prune(A);
+    for (uint32_t id = 0; id < CATALOGUE_SHARDS; id++)
+        ck_assert_uint_eq(shard_object(&state_catalogue(A->state)->shards[id], STR("User:ann")).count, 0);
     ck_assert_int_eq(judge(A, C), RELATION_PEER_REMOVED);
     ck_assert_int_eq(judge(C, A), RELATION_SELF_REMOVED);
     ck_assert_int_eq(judge_by_name(A, "c"), RELATION_PEER_REMOVED);
@@ -312,6 +422,34 @@ START_TEST(below_the_level_a_removal_leaves_no_mark)
     ck_assert(!state_catalogue_is_unconfirmed(A->state));
     restore(A, A->place.index);
     ck_assert(!state_catalogue_is_unconfirmed(A->state));
+}
+END_TEST
+
+START_TEST(a_removed_member_does_not_return_from_an_older_backup)
+{
+    found_cluster(A, B, 7);
+    dl_index_t backup = B->place.index;
+    restore(B, backup);
+    meet(A, B);
+    share_deletion(A, "Member:b");
+    prune(A);
+    restore(B, backup);
+    ck_assert_int_eq(judge(B, A), RELATION_SELF_REMOVED);
+}
+END_TEST
+
+/* The mark has no room for all authors, and b has seen only its own, which is the newest. */
+START_TEST(a_removal_holds_after_many_histories)
+{
+    found_cluster(A, A, 7);
+    for (int i = 0; i < 20; i++)
+        restore(A, A->place.index);
+    found(B);
+    put_id(B, 7, 100, 0);
+    restore(B, B->place.index);
+    pull(A, B);
+    share_deletion(A, "Member:b");
+    ck_assert_int_eq(judge(B, A), RELATION_SELF_REMOVED);
 }
 END_TEST
 
@@ -393,6 +531,149 @@ START_TEST(the_original_takes_nothing_that_a_drill_did_in_its_name)
 }
 END_TEST
 
+START_TEST(a_removed_member_does_not_hide_a_drill)
+{
+    found_cluster(A, B, 7);
+    share_deletion(A, "Member:b");
+    drill(C, A);
+    confirm(C);
+    ck_assert_int_eq(judge(C, A), RELATION_SELF_IS_COPY);
+}
+END_TEST
+
+START_TEST(a_removal_before_a_restore_makes_no_copy)
+{
+    found_cluster(A, C, 7);
+    share_deletion(A, "Member:c");
+    restore(A, A->place.index);
+    ck_assert_int_eq(judge(A, B), RELATION_SAME_CLUSTER);
+}
+END_TEST
+
+START_TEST(a_removal_that_the_peer_has_seen_makes_no_copy)
+{
+    found_cluster(A, C, 7);
+    restore(A, A->place.index);
+    share_deletion(A, "Member:c");
+    pull(B, A);
+    put_id(C, 7, 0, MEMBER_SHARD + 1);
+    pull(B, C);
+    ck_assert_int_eq(judge(A, B), RELATION_SAME_CLUSTER);
+}
+END_TEST
+
+START_TEST(a_drill_stays_the_copy_when_a_member_is_restored_later)
+{
+    found_cluster(A, C, 7);
+    drill(D, A);
+    share_deletion(D, "Member:c");
+    restore(B, B->place.index);
+    confirm(B);
+    ck_assert_int_eq(judge(D, B), RELATION_SELF_IS_COPY);
+}
+END_TEST
+
+START_TEST(of_two_restores_that_left_each_other_out_the_later_is_the_copy)
+{
+    found_cluster(A, B, 7);
+    for (struct member *g = A; g <= B; g++) {
+        restore(g, g->place.index);
+        share_deletion(g, g == A ? "Member:b" : "Member:a");
+        confirm(g);
+    }
+    ck_assert_int_eq(judge(B, A), RELATION_SELF_IS_COPY);
+}
+END_TEST
+
+static uint32_t count_own_records(const struct member *g)
+{
+    const struct shard *shards = state_catalogue(g->state)->shards;
+    uint32_t count = 0;
+    for (const struct shard *shard = shards; shard < shards + CATALOGUE_SHARDS; shard++)
+        for (uint32_t i = 0; i < shard->count; i++)
+            count += str_is(shard->records[i]->member, g->name);
+    return count;
+}
+
+/* b has written the topic's records for a. New versions under b's author would hide b's next change. */
+START_TEST(the_original_renews_its_records_once_and_under_its_own_author)
+{
+    found_cluster(A, B, 7);
+    put_topic(B, 1, "");
+    share(B, "Topic:T", "*", FIELD_DEFINITION);
+    meet(A, B);
+    uint32_t count = count_own_records(A);
+    drill(C, A);
+    pull(B, C);
+    restart(A);
+    struct buf *members = shards_of(B, MEMBER_SHARD + 1);
+    ck_assert(merge(A, members));
+    ck_assert_uint_eq(count_own_records(A), count);
+    const struct shard *ours = state_catalogue(A->state)->shards, *theirs = state_catalogue(B->state)->shards;
+    uint64_t author = state_catalogue_author(B->state), digest = digest_of(A);
+    for (uint32_t id = 0; id < CATALOGUE_SHARDS; id++)
+        ck_assert_uint_eq(shard_seen(&ours[id], author), shard_seen(&theirs[id], author));
+    restart(A);
+    ck_assert(merge(A, members));
+    ck_assert_uint_eq(digest_of(A), digest);
+    buf_unref(members);
+}
+END_TEST
+
+START_TEST(the_original_takes_a_restored_members_topic_and_no_user_of_two_drills)
+{
+    found_cluster(A, B, 7);
+    drill(C, A);
+    ck_assert(create_user(C, "tester", "secret"));
+    pull(B, C);
+    restore(B, B->place.index);
+    put_topic(B, 1, "");
+    share(B, "Topic:T", "*", FIELD_DEFINITION);
+    drill(D, A);
+    pull(B, D);
+    meet(A, B);
+    ck_assert(topic_on(A) && !user_on(A, "tester"));
+}
+END_TEST
+
+START_TEST(the_original_takes_no_topic_that_a_drill_has_created)
+{
+    found_cluster(A, B, 7);
+    drill(C, A);
+    put_topic(C, 1, "");
+    pull(B, C);
+    meet(A, B);
+    ck_assert_ptr_null(topic_on(A));
+}
+END_TEST
+
+START_TEST(below_the_level_a_later_history_is_not_noted)
+{
+    found_cluster(A, B, 0);
+    drill(C, A);
+    pull(B, C);
+    pull(A, B);
+    ck_assert_uint_eq(state_identity(A->state)->other_epoch, 0);
+}
+END_TEST
+
+START_TEST(a_new_group_does_not_take_its_predecessor_for_a_drill)
+{
+    found_cluster(A, B, 7);
+    restore(A, A->place.index);
+    meet(A, B);
+    found(C);
+    C->name[0] = 'a';
+    put_id(C, 7, 100, 0);
+    start(C, true);
+    pull(C, B);
+    meet(B, C);
+    inherit(C);
+    meet(B, C);
+    ck_assert_uint_eq(state_identity(C->state)->other_epoch, 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("identity");
@@ -414,6 +695,24 @@ int main(void)
     tcase_add_test(tc, a_drill_of_all_groups_is_a_copy);
     tcase_add_test(tc, a_drill_that_removes_a_member_is_a_copy);
     tcase_add_loop_test(tc, the_original_takes_nothing_that_a_drill_did_in_its_name, 0, 2);
+    tcase_add_test(tc, an_upgrade_lasts_until_each_member_was_seen_with_the_id);
+    tcase_add_test(tc, groups_without_an_id_join_unless_they_had_an_earlier_cluster);
+    tcase_add_test(tc, only_members_may_still_agree_on_an_id);
+    tcase_add_loop_test(tc, each_command_is_announced_and_saved, 0, 2);
+    tcase_add_test(tc, the_id_is_saved_and_counts_in_the_digest);
+    tcase_add_test(tc, a_removed_member_does_not_return_from_an_older_backup);
+    tcase_add_test(tc, a_removal_holds_after_many_histories);
+    tcase_add_test(tc, a_removed_member_does_not_hide_a_drill);
+    tcase_add_test(tc, a_removal_before_a_restore_makes_no_copy);
+    tcase_add_test(tc, a_removal_that_the_peer_has_seen_makes_no_copy);
+    tcase_add_test(tc, a_drill_stays_the_copy_when_a_member_is_restored_later);
+    tcase_add_test(tc, of_two_restores_that_left_each_other_out_the_later_is_the_copy);
+    tcase_add_test(tc, the_original_renews_its_records_once_and_under_its_own_author);
+    tcase_add_test(tc, the_original_takes_a_restored_members_topic_and_no_user_of_two_drills);
+    tcase_add_test(tc, the_original_takes_no_topic_that_a_drill_has_created);
+    tcase_add_test(tc, below_the_level_a_later_history_is_not_noted);
+    tcase_add_test(tc, a_new_group_does_not_take_its_predecessor_for_a_drill);
+    tcase_add_test(tc, a_group_that_changes_clusters_keeps_its_quota_and_gets_no_revoked_access);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
 }
