@@ -1,4 +1,4 @@
-/* doctor_coverage.h - reports what could not be checked, so that a missing answer never lowers the exit status. Pure. */
+/* doctor_coverage.h - reports what could not be checked, so that silence never lowers the exit status. Pure. */
 #ifndef ADMIN_DOCTOR_COVERAGE_H
 #define ADMIN_DOCTOR_COVERAGE_H
 

@@ -5,9 +5,9 @@
  * in the store, so that a replica with another archiveUrl never puts objects where the others cannot see them.
  * A replica whose probe has failed at the start writes nothing until it passes.
  *
- * From LEVEL_IDENTITY on, a leader commits a writer before its first upload. If the origin has a second writer's object, it
- * begins a new origin, and leaves a notice in the old one so that the second writer does the same. Each then has an origin
- * to itself, and neither deletes what they share. Loop thread.
+ * From LEVEL_IDENTITY on, a leader commits a writer before its first upload. If the origin has a second writer's
+ * object, it begins a new origin, and leaves a notice in the old one so that the second writer does the same. Each then
+ * has an origin to itself, and neither deletes what they share. Loop thread.
  */
 #ifndef BROKER_ARCHIVE_ORIGIN_H
 #define BROKER_ARCHIVE_ORIGIN_H

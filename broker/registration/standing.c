@@ -89,7 +89,7 @@ static bool is_proven_copy(struct nameserver *ns, const struct remoting_cmd *res
     return ns->copy_since_ms != 0 && now_ms >= ns->copy_since_ms + COPY_PROVEN_MS;
 }
 
-/* The process remembers a refusal. Otherwise it would get in at the next restart of a nameserver, or of its original. */
+/* The process remembers a refusal. Otherwise it would get in when a nameserver, or its original, restarts. */
 void standing_on_response(struct nameserver *ns, const struct remoting_cmd *response)
 {
     struct registrar *r = ns->r;

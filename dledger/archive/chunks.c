@@ -175,7 +175,7 @@ static bool is_unreadable(int rc)
 }
 
 /* A leader may leave a chunk that has failed its read-back. Its successor ships those entries under other names.
- * A clone may ship them again under a key of its own. If they are nowhere else, `err` goes on naming the first chunk. */
+ * A clone may ship them again under a key of its own. If they are nowhere else, `err` still names the first chunk. */
 static int read_copies(const struct shipped_log *log, const struct chunk_name *damaged, struct reading *r,
                        struct err *err)
 {

@@ -71,8 +71,8 @@ void catalogue_delete(struct catalogue *c, struct str object);
 void catalogue_forget(struct catalogue *c, const char *member);
 /* Rewrites this member's records with new versions, so that a drill's deletions cannot remove them. */
 void catalogue_renew(struct catalogue *c);
-/* Removes the records that later histories of this member, up to `epoch`, have written for it in this shard. */
-void catalogue_disown(struct catalogue *c, uint32_t shard_id, uint64_t epoch);
+/* Removes the records that later histories of this member, up to the author `newest`, wrote for it in this shard. */
+void catalogue_disown(struct catalogue *c, uint32_t shard_id, uint64_t newest);
 
 /* ---- prune.c ---- */
 

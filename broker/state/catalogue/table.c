@@ -231,7 +231,7 @@ static bool check_shards(struct state *s, struct rd in)
     return has_lost_records;
 }
 
-/* A drill may have had this group's name while it was down. What the drill has changed for itself must not come here. */
+/* A drill may have had this group's name while it was down. Its own changes must not come here. */
 static void note_later_history(struct state *s, const struct shard *members)
 {
     struct catalogue_table *t = s->catalogue;
@@ -273,7 +273,7 @@ static void apply_merge(struct state *s, const struct entry *e, const ProtobufCM
         uint32_t authors = c->shards[id].version_count;
         shard_merge(&c->shards[id], &theirs, object_list_add, &changed);
         if (s->identity.other_epoch != 0)
-            catalogue_disown(c, id, s->identity.other_epoch);
+            catalogue_disown(c, id, s->identity.other_epoch << 32 | (uint32_t)s->catalogue->own_author);
         s->catalogue->has_seen_accounts |= id >= ACCOUNT_SHARD && c->shards[id].version_count > authors;
         shard_release(&theirs);
     }

@@ -246,19 +246,21 @@ void catalogue_renew(struct catalogue *c)
     }
 }
 
-/* Other members write a topic's records for this one too, and may have been restored in between. */
-static bool is_of_later_history(const struct catalogue *c, const struct catalogue_record *r, uint64_t epoch)
+/* Other members write a topic's records for this one too, and may have been restored in between. A group's histories
+ * share the low half of their authors. */
+static bool is_of_later_history(const struct catalogue *c, const struct catalogue_record *r, uint64_t newest)
 {
-    uint64_t written = author_epoch(r->author);
-    return str_is(r->member, c->self) && written > author_epoch(c->author) &&
-           (object_kind_of(r->object) == KIND_TOPIC ? written == epoch : written <= epoch);
+    uint64_t written = author_epoch(r->author), epoch = author_epoch(newest);
+    return str_is(r->member, c->self) && written > author_epoch(c->author) && written <= epoch &&
+           (object_kind_of(r->object) != KIND_TOPIC || written == epoch ||
+            (uint32_t)r->author == (uint32_t)newest);
 }
 
-void catalogue_disown(struct catalogue *c, uint32_t shard_id, uint64_t epoch)
+void catalogue_disown(struct catalogue *c, uint32_t shard_id, uint64_t newest)
 {
     struct shard *shard = &c->shards[shard_id];
     for (uint32_t i = shard->count; i-- > 0;)
-        if (is_of_later_history(c, shard->records[i], epoch)) {
+        if (is_of_later_history(c, shard->records[i], newest)) {
             shard_remove(shard, (struct record_span){shard->records + i, 1}, NULL);
             c->writes++;
         }

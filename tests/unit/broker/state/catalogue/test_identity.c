@@ -279,6 +279,23 @@ START_TEST(a_restore_from_before_the_ids_takes_the_clusters_id)
 }
 END_TEST
 
+START_TEST(the_topic_of_the_first_of_two_drills_stays_out)
+{
+    found_cluster(A, B, 7);
+    drill(C, A);
+    C->wall_ms += 1000;
+    put_topic(C, 1, "{\"reserve.time\":\"1\"}");
+    pull(B, C);
+    drill(D, A);
+    D->wall_ms += 2000;
+    pull(D, B);
+    pull(B, D);
+    A->wall_ms += 3000;
+    meet(A, B);
+    ck_assert_ptr_null(topic_on(A));
+}
+END_TEST
+
 START_TEST(the_first_decision_counts_and_is_kept)
 {
     found(A);
@@ -688,6 +705,7 @@ int main(void)
     tcase_add_test(tc, a_copy_that_was_upgraded_first_does_not_give_its_id);
     tcase_add_test(tc, copies_of_a_cluster_that_got_their_ids_apart_are_strangers);
     tcase_add_test(tc, a_restore_from_before_the_ids_takes_the_clusters_id);
+    tcase_add_test(tc, the_topic_of_the_first_of_two_drills_stays_out);
     tcase_add_test(tc, the_first_decision_counts_and_is_kept);
     tcase_add_test(tc, a_removed_member_is_a_stranger_until_it_joins);
     tcase_add_test(tc, below_the_level_a_removal_leaves_no_mark);
