@@ -18,7 +18,7 @@ def test_cluster_and_raft(root):
     group = start(root)
     table = rows(admin("clusterList"), "#Cluster Name #Broker Name #BID #Addr #Version #InTPS(LOAD) #OutTPS(LOAD) "
                  "#Timer(Progress) #PCWait(ms) #Hour #SPACE #ACTIVATED #Cluster Id")
-    assert len(table) == 3 and table[0][2] == "0" and table[0][-1] == "true", table
+    assert len(table) == 3 and table[0][2] == "0" and table[0][-2] == "true", table
     leader = group.leader()
     assert table[0][3] == f"127.0.0.1:{leader.port}", table
     states = value("raftStatus")
