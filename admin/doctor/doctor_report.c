@@ -63,7 +63,8 @@ static const struct {
         "Until that is corrected, repeat each change that the group has missed: docs/operate/cluster.md."},
     [CHECK_GROUPS_DIFFER] = {"groupsDiffer",
         "The broker groups differ in {object}, setting {setting}. {which}",
-        "Unless that is intended, run mqadmin equalizeGroups --from GROUP, which shows its plan first."},
+        "Unless that is intended, run mqadmin equalizeGroups --from GROUP, which shows its plan first. "
+        "For cleanup.policy, export the topic, delete it, create it again, and import the file."},
     [CHECK_USER_DISABLED] = {"userDisabled",
         "{object} was disabled when the changes of several groups were merged. {which}",
         "Set its password, roles and status again with mqadmin updateUser -c, or create the missing role."},

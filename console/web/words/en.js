@@ -1220,7 +1220,8 @@ export default {
     'fix.noCatalogue':
         'Until that is corrected, repeat each change that the group has missed: docs/operate/cluster.md.',
     'seen.groupsDiffer': 'The broker groups differ in {object}, setting {setting}. {which}',
-    'fix.groupsDiffer': 'Unless that is intended, run mqadmin equalizeGroups --from GROUP, which shows its plan first.',
+    'fix.groupsDiffer':
+        'Unless that is intended, run mqadmin equalizeGroups --from GROUP, which shows its plan first. For cleanup.policy, export the topic, delete it, create it again, and import the file.',
     'seen.userDisabled': '{object} was disabled when the changes of several groups were merged. {which}',
     'fix.userDisabled':
         'Set its password, roles and status again with mqadmin updateUser -c, or create the missing role.',

@@ -1174,7 +1174,8 @@ export default {
     'seen.noCatalogue': '该组不与其他组共享用户和配置：{cause}',
     'fix.noCatalogue': '在解决之前，请重新执行该组错过的每项变更：docs/operate/cluster.md。',
     'seen.groupsDiffer': '各 Broker 组的 {object} 在配置项 {setting} 上不一致。{which}',
-    'fix.groupsDiffer': '如果并非有意如此，请运行 mqadmin equalizeGroups --from GROUP，它会先显示计划。',
+    'fix.groupsDiffer':
+        '如果并非有意如此，请运行 mqadmin equalizeGroups --from GROUP，它会先显示计划。若差异是 cleanup.policy，请导出并删除该主题，重新创建后再导入。',
     'seen.userDisabled': '合并多个组的变更时，{object} 被禁用。{which}',
     'fix.userDisabled': '用 mqadmin updateUser -c 重新设置其密码、角色和状态，或创建缺少的角色。',
     'seen.moreDifferences': '此处未显示的 Broker 组间差异：{n} 项。',

@@ -41,6 +41,9 @@ def export_messages(run, topic):
 def remedies(run, finding):
     """The steps that a finding's fix names."""
     state, fix = run.state, finding["fix"]
+    if "For cleanup.policy, export" in fix and finding["values"]["setting"] == "attribute:cleanup.policy":
+        export_messages(run, topic := finding["values"]["object"].removeprefix("Topic:"))
+        return [topics.DeleteTopic(topic=topic), topics.CreateTopic(topic=topic, on="all")]
     if "equalizeGroups --from" in fix:
         return [scaling.EqualizeGroups(source=group) for group in state.groups]
     if "mqadmin exportMessages --complete" in fix:
