@@ -24,7 +24,8 @@ KV_PUT = 100
 OTHER_PORT, OTHER_HTTP = NAMESRV_PORT + 1, NAMESRV_PORT + 2
 OTHER = f"127.0.0.1:{OTHER_PORT}"
 ID = "00c0ffee00c0ffee"
-CHECKS = {"stranger", "twoClusters", "strangerRefused", "secondCopy", "clusterIdDiffers", "memberAbsent", "memberRefuses", "groupsDiffer"}
+CHECKS = {"stranger", "twoClusters", "strangerRefused", "secondCopy", "clusterIdDiffers",
+          "memberAbsent", "memberRefuses", "groupsDiffer"}
 TESTER = ("tester", "the tester's secret")
 
 
@@ -41,7 +42,8 @@ def doctor(namesrv=NAMESRV):
 
 
 def await_findings(*wanted, namesrv=NAMESRV):
-    until(lambda: sorted((f["check"], f["address"] or f["broker"]) for f in doctor(namesrv)) == sorted(wanted), f"doctor finds {wanted}")
+    until(lambda: sorted((f["check"], f["address"] or f["broker"]) for f in doctor(namesrv)) == sorted(wanted),
+          f"doctor finds {wanted}")
 
 
 def address(replica):
@@ -65,7 +67,8 @@ def neighbour(root, number, name, like=None, **settings):
     """A group of one replica that is not started yet. It uses the other nameserver."""
     folder = Path(root, f"neighbour{number}")
     folder.mkdir()
-    replica = Replica(str(folder), port=19800 + 60 * number, peer_port=32560 + number, brokerName=name, namesrvAddr=OTHER, **settings)
+    replica = Replica(str(folder), port=19800 + 60 * number, peer_port=32560 + number, brokerName=name, namesrvAddr=OTHER,
+                      **settings)
     if like:
         replica.settings = like.settings | replica.settings
         replica.key = like.key
@@ -104,7 +107,8 @@ def id_of(*replicas):
     """Waits until they have one id, and are each other's members."""
     def agreed():
         ids = {status(r)["clusterId"] for r in replicas}
-        have_met = len(replicas) == 1 or all(states(r).get(o.settings["brokerName"]) == "current" for r in replicas for o in replicas)
+        have_met = len(replicas) == 1 or all(states(r).get(o.settings["brokerName"]) == "current"
+                                             for r in replicas for o in replicas)
         return len(ids) == 1 and have_met and ids.pop()
 
     return until(agreed, "the groups have one id")
@@ -240,7 +244,8 @@ def the_nameserver_keeps_staging_out(root):
     a.kill()
     b.kill()
     launch(namesake, NAMESRV)
-    until(lambda: "the cluster of this name has another id" in Path(namesake.log).read_text(), "it is refused while production is down")
+    until(lambda: "the cluster of this name has another id" in Path(namesake.log).read_text(),
+          "it is refused while production is down")
     assert not is_routed(namesake)
     restart_nameserver(cluster, root)
     await_findings(("strangerRefused", address(s)), ("strangerRefused", address(namesake)))
@@ -280,7 +285,8 @@ def a_stranger_in_the_routes_changes_nothing(root):
     assert id_of(launch(a), launch(b)) == first
     until(lambda: is_routed(a) and is_routed(b), "production is never refused")
     until(lambda: states(a).get("s") == states(s).get("a") == "stranger", "both know")
-    assert f'ledgermq_catalogue_strangers{{cluster="DefaultCluster",broker="a",replica="n0",member="s",address="{address(s)}"}} 1' in a.get("/metrics")[1]
+    labels = f'cluster="DefaultCluster",broker="a",replica="n0",member="s",address="{address(s)}"'
+    assert f"ledgermq_catalogue_strangers{{{labels}}} 1" in a.get("/metrics")[1]
     assert ("stranger", "critical", address(s)) in [(f["check"], f["severity"], f["address"]) for f in doctor()]
     launch(s)
     until(lambda: is_routed(s), "clients may have sent to it, so its route stays")
@@ -565,7 +571,8 @@ def a_profile_refuses_another_cluster(root):
     assert "16 hexadecimal digits" in tool(f"profile create {root}/wrong/ --clusterId 12", 1)
     tool(f"topic create U {profile}", namesrv=None)
     tool(f"topicList {profile}", namesrv=OTHER)
-    for line, namesrv in ("topic delete T", OTHER), ("updateKvConfig -s n -k k -v v", OTHER), (f"updateTopic -b {address(s)} -t T", None):
+    for line, namesrv in (("topic delete T", OTHER), ("updateKvConfig -s n -k k -v v", OTHER),
+                          (f"updateTopic -b {address(s)} -t T", None)):
         said = tool(f"{line} {profile}", 1, namesrv)
         assert "nothing was changed" in said and id_of(s) in said, said
     assert permission(s) == 4
