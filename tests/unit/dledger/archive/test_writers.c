@@ -71,8 +71,8 @@ START_TEST(a_listing_loses_only_the_names_of_a_second_writer)
         rows_add(&chunks, &all[i]);
     ck_assert_uint_eq(writers_filter(&two_writers, ORIGIN, FOLDER_LOG, &chunks), reported[_i]);
     ck_assert_uint_eq(chunks.count, _i < 2 ? 2 : 3);
-    ck_assert_mem_eq(rows_at(&chunks, 0), &all[_i == 0], sizeof *all);
-    ck_assert_mem_eq(rows_last(&chunks), &all[2], sizeof *all);
+    ck_assert(memcmp(rows_at(&chunks, 0), &all[_i == 0], sizeof *all) == 0);
+    ck_assert(memcmp(rows_last(&chunks), &all[2], sizeof *all) == 0);
     rows_release(&chunks);
 }
 END_TEST
@@ -97,7 +97,9 @@ START_TEST(the_guard_and_other_files_are_no_snapshots)
     const struct layout *layout = vault_layout(vault);
     struct object_name name = layout_name(layout, ORIGIN, FOLDER_SNAPSHOTS, &(struct snapshot_name){1, 2, 0});
     put_name(name.text);
-    put_name(strcat(name.text, ".bak"));
+    char copy[sizeof name.text + sizeof ".bak"];
+    snprintf(copy, sizeof copy, "%s.bak", name.text);
+    put_name(copy);
     put_name(layout_name(layout, ORIGIN, FOLDER_GUARD, &(struct guard_name){GUARD_INDEX, 1}).text);
     ck_assert_uint_eq(count_names(ORIGIN, FOLDER_SNAPSHOTS), 1);
     ck_assert_uint_eq(count_names(ORIGIN, FOLDER_GUARD), 2);

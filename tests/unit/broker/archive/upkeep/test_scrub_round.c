@@ -187,7 +187,7 @@ START_TEST(notes_keep_the_writers_of_their_items)
     const struct item *noted = rows_last(&r.inventory.items[ITEM_PART]);
     ck_assert(manifest->fault == FAULT_MISSING && noted->fault == FAULT_NONE &&
               r.inventory.second_writer == 0);
-    ck_assert_mem_eq(manifest->name.numbers, &part.snapshot, sizeof part.snapshot);
+    ck_assert(memcmp(manifest->name.numbers, &part.snapshot, sizeof part.snapshot) == 0);
     ck_assert_mem_eq(noted->name.numbers, &part, sizeof part);
 }
 END_TEST
