@@ -1194,28 +1194,22 @@ export default {
     'fix.memberRefuses': 'Give all groups the same cluster key and the same access control.',
     'seen.stranger': 'The group is in the routes, but {group} exchanges nothing with it: {cause}',
     'fix.stranger':
-        'If it is meant to be a member, run mqadmin joinCluster -b {address}. Otherwise close it, let consumers '
-        + 'finish, and remove it: docs/operate/cluster-id.md.',
+        'If it is meant to be a member, run mqadmin joinCluster -b {address}. Otherwise close it, let consumers finish, and remove it: docs/operate/cluster-id.md.',
     'seen.twoClusters':
         'This group and {group} at {address} belong to two clusters with one name, and clients use both.',
     'fix.twoClusters':
-        'mqadmin clusterList shows their ids and addresses. Find out which one is the stranger, and remove or '
-        + 'join it: docs/operate/cluster-id.md.',
+        'mqadmin clusterList shows their ids and addresses. Find out which one is the stranger, and remove or join it: docs/operate/cluster-id.md.',
     'seen.strangerRefused':
-        'The broker belongs to another cluster of this name, with the id {id}. The nameservers keep it out of the '
-        + 'routes.',
+        'The broker belongs to another cluster of this name, with the id {id}. The nameservers keep it out of the routes.',
     'fix.strangerRefused':
         'Stop it, or correct its namesrvAddr. If it is meant to be a member, run mqadmin joinCluster -b {address}.',
     'seen.secondCopy':
-        'The broker has the name of another group, as a drill or a clone has. The nameservers keep it out of the '
-        + 'routes.',
+        'The broker has the name of another group, as a drill or a clone has. The nameservers keep it out of the routes.',
     'fix.secondCopy':
-        'Stop it, or give it other nameservers. If it is to replace that group, stop the group and restart this '
-        + 'broker.',
-    'seen.clusterIdDiffers': "The setting clusterId is {setting}, but the group's log has {id}, which counts.",
+        'Stop it, or give it other nameservers. If it is to replace that group, stop the group and restart this broker.',
+    'seen.clusterIdDiffers': 'The setting clusterId is {setting}, but the group’s log has {id}, which counts.',
     'fix.clusterIdDiffers':
-        "Set clusterId to {id}. To move the group to cluster {setting}, give it that cluster's namesrvAddr, and "
-        + 'run mqadmin joinCluster.',
+        'Set clusterId to {id}. To move the group to cluster {setting}, give it that cluster’s namesrvAddr, and run mqadmin joinCluster.',
     'seen.noCatalogue': 'The group shares no users or settings with the others: {cause}',
     'fix.noCatalogue':
         'Until that is corrected, repeat each change that the group has missed: docs/operate/cluster.md.',
