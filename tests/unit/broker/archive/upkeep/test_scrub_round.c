@@ -188,7 +188,7 @@ START_TEST(notes_keep_the_writers_of_their_items)
     ck_assert(manifest->fault == FAULT_MISSING && noted->fault == FAULT_NONE &&
               r.inventory.second_writer == 0);
     ck_assert(memcmp(manifest->name.numbers, &part.snapshot, sizeof part.snapshot) == 0);
-    ck_assert_mem_eq(noted->name.numbers, &part, sizeof part);
+    ck_assert(memcmp(noted->name.numbers, &part, sizeof part) == 0);
 }
 END_TEST
 
