@@ -10,6 +10,9 @@
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 
+#define MEET_ATTEMPTS 100
+#define MEET_PAUSE_MS 100u
+
 struct join {
     struct route *target;  /* It has one group, which is known by its address. */
     struct route *cluster; /* the running groups of its cluster's name */
@@ -170,6 +173,38 @@ static int show_plan(struct admin *a, const struct join *j, struct err *err)
     return rc != 0 ? rc : show_users(a, j, err);
 }
 
+/* ---- joining ---- */
+
+/* A group that cannot take part in the catalogue has nothing to wait for. */
+static bool has_met(struct admin *a, const struct route_broker *group, const char *other)
+{
+    struct json_doc *doc;
+    struct err why;
+    if (catalogue_status_load(admin_site(a), group, true, &doc, &why) != 0)
+        return false;
+    bool has = json_get_str(json_root(doc), "obstacle").len > 0;
+    for (const struct json *m = json_first(json_root(doc), "groups"); m; m = m->next) {
+        struct str state = json_get_str(m, "state");
+        has |= str_is(json_get_str(m, "name"), other) &&
+               (str_is(state, MEMBER_STATE_CURRENT) || str_is(state, MEMBER_STATE_BEHIND));
+    }
+    json_free(doc);
+    return has;
+}
+
+/* The group has dropped its list of members. Until it has met one, it would not miss any. */
+static int await_meeting(struct admin *a, const struct join *j, struct err *err)
+{
+    const struct route_broker *member = j->cluster->brokers;
+    for (int attempt = 0; attempt < MEET_ATTEMPTS; attempt++) {
+        if (has_met(a, j->target->brokers, member->name) && has_met(a, member, j->name))
+            return 0;
+        asker_pause(admin_site(a).asker, MEET_PAUSE_MS);
+    }
+    return err_set(err, ERR_TIMEOUT, "%s has the cluster's id, but has not met %s yet: run mqadmin doctor",
+                   j->name, member->name);
+}
+
 static int apply(struct admin *a, const struct join *j, struct err *err)
 {
     struct cluster_id_text id = cluster_id_text(j->id);
@@ -177,6 +212,7 @@ static int apply(struct admin *a, const struct join *j, struct err *err)
     remoting_request(&q, REMOTING_JSON, CLUSTER_JOIN, 0, false);
     remoting_put_str(&q, FIELD_CLUSTER_ID, str_of(id.text));
     int rc = admin_tell_group(a, j->target->brokers, &q, STR(""), err);
+    rc = rc != 0 ? rc : await_meeting(a, j, err);
     if (rc == 0)
         report_note(a, "Done. mqadmin doctor shows where the groups differ now.\n");
     return rc;
