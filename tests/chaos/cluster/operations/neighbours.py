@@ -229,7 +229,9 @@ class MisdirectNeighbour(Procedure):
         yield from neighbours.check_named(run.observer.findings(running_nameservers(run.state)))
         for server in run.neighbour.replicas if run.state.neighbour.kind == "drill" else ():
             if server.settings["namesrvAddr"] != OWN_NAMESERVER:
-                knows = "stays out of the routes" in server.log.read_text(errors="replace")
+                # A drill from a backup without an id chooses one, and remembers that it was refused for that.
+                log = server.log.read_text(errors="replace")
+                knows = "stays out of the routes" in log or "the cluster of this name has another id" in log
                 yield from check_read_back(f"{server.name} knows that it is a copy", knows, True)
 
 
