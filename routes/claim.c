@@ -215,12 +215,12 @@ static int check_clone(const struct member *leader, const struct routes_registra
                    reg->broker.p);
 }
 
-/* A new group of the same cluster may be a replacement, and gets the name when its holder goes. This one must not. */
-static bool is_namesake_of_other_cluster(const struct broker *b, const struct routes_registration *reg,
-                                         uint64_t now_ms)
+/* A new group that has led beside the holder of its name must not get the name when the holder stops. A follower of the
+ * same cluster may be a replica that waits to be added. */
+static bool is_namesake(const struct broker *b, const struct routes_registration *reg, uint64_t now_ms)
 {
     return living_leader(b, reg, now_ms) && b->was_accepted && !reg->was_accepted && reg->has_epoch &&
-           !str_is(reg->cluster, b->cluster);
+           (reg->id == ROUTES_LEADER || !str_is(reg->cluster, b->cluster));
 }
 
 static int check_strangers(const struct routes *r, struct broker *b, const struct routes_registration *reg,
@@ -259,7 +259,7 @@ int claim_check(const struct routes *r, struct broker *b, const struct routes_re
     if (rc != 0)
         return rc;
     rc = check_claim(b, reg, now_ms, err);
-    if (rc == ERR_FOREIGN && is_namesake_of_other_cluster(b, reg, now_ms))
+    if (rc == ERR_FOREIGN && is_namesake(b, reg, now_ms))
         *refusal = ROUTES_RESTORED_COPY;
     return rc != 0 ? rc : check_limits(r, b, reg, err);
 }

@@ -257,10 +257,9 @@ def the_nameserver_keeps_staging_out(root):
     await_findings()
 
 
-@long_case
-def a_namesake_under_another_cluster_name_never_gets_the_name(root):
+def a_namesake_never_gets_the_name(root, **settings):
     a, = replicas_of(production(root, "a"))
-    namesake = launch(neighbour(root, 0, "a", brokerClusterName="Staging"), NAMESRV)
+    namesake = launch(neighbour(root, 0, "a", **settings), NAMESRV)
     until(lambda: "stays out of the routes until it is restarted" in Path(namesake.log).read_text(), "the namesake knows")
     a.kill()
     until(lambda: not is_routed(a), "production is gone")
@@ -268,6 +267,16 @@ def a_namesake_under_another_cluster_name_never_gets_the_name(root):
     launch(a)
     until(lambda: is_routed(a), "production has its name")
     await_findings(("secondCopy", address(namesake)))
+
+
+@long_case
+def an_empty_namesake_never_gets_the_name(root):
+    a_namesake_never_gets_the_name(root)
+
+
+@long_case
+def a_namesake_under_another_cluster_name_never_gets_the_name(root):
+    a_namesake_never_gets_the_name(root, brokerClusterName="Staging")
 
 
 def a_stranger_in_the_routes_changes_nothing(root):
@@ -319,6 +328,14 @@ def a_stranger_joins_on_purpose(root):
     assert permission(a) == permission(b) == 6, "what its cluster had decided stays behind"
     assert "Nothing to do" in tool(f"joinCluster -b {address(s)} --yes")
     assert code_of(s.client().call, JOIN, {"clusterId": "x"}) == 29
+
+
+@long_case
+def a_join_without_the_clusters_nameservers_is_not_done(root):
+    production(root)
+    s, = staging(root, "s")
+    said = tool(f"joinCluster -b {address(s)} --yes", 1)
+    assert "has not met" in said and "Done." not in said, said
 
 
 def a_removed_member_is_a_stranger(root):
@@ -587,7 +604,8 @@ def a_profile_refuses_another_cluster(root):
 
 TESTS = (groups_that_start_together_agree, groups_agree_after_a_late_nameserver, new_groups_wait_for_one_that_is_down,
          the_setting_gives_the_id, an_upgrade_gives_one_id_while_a_group_is_down, the_nameserver_keeps_staging_out,
-         a_namesake_under_another_cluster_name_never_gets_the_name,
+         an_empty_namesake_never_gets_the_name, a_namesake_under_another_cluster_name_never_gets_the_name,
+         a_join_without_the_clusters_nameservers_is_not_done,
          a_stranger_in_the_routes_changes_nothing, a_stranger_joins_on_purpose, a_removed_member_is_a_stranger,
          a_drill_beside_its_original_stays_out, a_drill_in_place_of_its_original_leaves_no_trace,
          a_copy_of_the_disk_is_a_drill_too, the_operator_spreads_what_a_restored_group_has_decided,

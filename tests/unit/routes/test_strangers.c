@@ -114,7 +114,7 @@ START_TEST(a_restored_copy_does_not_replace_a_living_leader)
     struct routes_registration namesake = leader("a", 2, 0, false);
     namesake.epoch = 1;
     namesake.group = 78;
-    ck_assert(is_refused(namesake, ROUTES_NAME_TAKEN));
+    ck_assert(is_refused(namesake, ROUTES_RESTORED_COPY));
     now_ms++;
     copy.is_copy = true;
     ck_assert(is_refused(copy, ROUTES_RESTORED_COPY));
@@ -206,12 +206,19 @@ static const struct {
         uint64_t cluster_id;
         bool was_accepted;
     } holder, second;
-    bool is_later, has_other_cluster_name, lacks_epoch, is_holder_silent;
+    bool is_later, has_other_cluster_name, lacks_epoch, is_holder_silent, is_follower;
     enum routes_refusal refusal;
 } namesakes[] = {
     {{7, true}, {7, false}, .is_later = true, .refusal = ROUTES_RESTORED_COPY},
     {{7, true}, {0, true}, .is_later = true, .refusal = ROUTES_RESTORED_COPY},
-    {{0, true}, {0, false}, .is_later = true, .refusal = ROUTES_NAME_TAKEN},
+    {{0, true}, {0, false}, .is_later = true, .refusal = ROUTES_RESTORED_COPY},
+    {{7, true}, {0, false}, .refusal = ROUTES_RESTORED_COPY},
+    {{7, true}, {0, false}, .is_follower = true, .refusal = ROUTES_NAME_TAKEN},
+    {{7, true},
+     {0, false},
+     .has_other_cluster_name = true,
+     .is_follower = true,
+     .refusal = ROUTES_RESTORED_COPY},
     {{7, false}, {8, false}, .is_later = true, .refusal = ROUTES_NAME_TAKEN},
     {{7, true}, {8, false}, .has_other_cluster_name = true, .refusal = ROUTES_RESTORED_COPY},
     {{7, false}, {8, false}, .has_other_cluster_name = true, .refusal = ROUTES_NAME_TAKEN},
@@ -237,6 +244,8 @@ START_TEST(a_namesake_is_told_whether_it_is_a_copy)
     second.group = 78;
     second.epoch = namesakes[_i].is_later;
     second.has_epoch = !namesakes[_i].lacks_epoch;
+    if (namesakes[_i].is_follower)
+        second.id = ROUTES_LEADER + 1;
     if (namesakes[_i].has_other_cluster_name)
         second.cluster = STR("d");
     if (namesakes[_i].is_holder_silent)
