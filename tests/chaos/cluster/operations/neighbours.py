@@ -231,7 +231,8 @@ class MisdirectNeighbour(Procedure):
             if server.settings["namesrvAddr"] != OWN_NAMESERVER:
                 # A drill from a backup without an id chooses one, and remembers that it was refused for that.
                 log = server.log.read_text(errors="replace")
-                knows = "stays out of the routes" in log or "the cluster of this name has another id" in log
+                has_other_id = "upgrade" in run.state.features and "the cluster of this name has another id" in log
+                knows = "stays out of the routes" in log or has_other_id
                 yield from check_read_back(f"{server.name} knows that it is a copy", knows, True)
 
 
