@@ -327,6 +327,12 @@ static void visit_silent_nameservers(void *arg, void (*visit)(void *ctx, const c
     registrar_visit_silent(b->registrar, visit, ctx);
 }
 
+static bool is_unregistered(void *arg)
+{
+    const struct broker *b = arg;
+    return b->registrar && registrar_is_unknown(b->registrar);
+}
+
 static const char *nameserver_to_ask(void *arg)
 {
     const struct broker *b = arg;
@@ -374,6 +380,7 @@ static void make_front(struct broker *b, uint64_t seed)
     f->when_registered = when_registered;
     f->nameserver = nameserver_to_ask;
     f->visit_silent_nameservers = visit_silent_nameservers;
+    f->is_unregistered = is_unregistered;
     f->register_arg = b;
     f->backup = backup_ask;
     f->last_backup_ms = &b->copies.backup.last_ms;

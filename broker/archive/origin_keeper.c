@@ -15,6 +15,7 @@
 #include "proto/command.pb-c.h"
 
 #define LEVEL_WAIT_MS 5000u
+#define CLOCK_STEP_MS 2000 /* A longer step of the wall clock counts as a resumed machine. */
 #define NOTICE        "a copy has left this origin\n"
 
 /* Repeats the probe until it has passed once, and checks that the store has the origin which the state names. */
@@ -181,7 +182,8 @@ static void start_task(struct origin_keeper *k)
     k->origin = begins ? clock_wall_ms() / 1000 << 32 | (uint32_t)rng_entropy() : head->origin;
     k->left_origin = has_writers && archive_second_writer(a) != 0 ? head->ancestors[0] : 0;
     k->writers = state->writer_state.writers;
-    k->needs_writer = has_writers && (begins || archive_writers_last(&k->writers).term != k->term);
+    struct archive_writer last = archive_writers_last(&k->writers);
+    k->needs_writer = has_writers && (begins || last.term != k->term || last.id == k->retired_writer);
     if (k->needs_writer)
         archive_writers_add(&k->writers, new_writer(k));
     if (begins)
@@ -192,6 +194,15 @@ static void start_task(struct origin_keeper *k)
         task_start(&k->task, a->shippers, open_origin, on_opened);
 }
 
+/* A snapshot of a machine's memory has the original's writer. When it is resumed, its wall clock is stepped forward. */
+static void watch_clock(struct origin_keeper *k)
+{
+    int64_t offset_ms = (int64_t)(clock_wall_ms() - clock_mono_ms());
+    if (k->clock_offset_ms != 0 && offset_ms > k->clock_offset_ms + CLOCK_STEP_MS)
+        k->retired_writer = archive_writers_last(&state_archive(k->a->f->state)->writer_state.writers).id;
+    k->clock_offset_ms = offset_ms;
+}
+
 void origin_look(struct origin_keeper *k)
 {
     struct archive_context *a = k->a;
@@ -199,6 +210,7 @@ void origin_look(struct origin_keeper *k)
     const struct gate_role *role = gate_role(f->gate);
     const struct archive_head *head = &state_archive(f->state)->head;
     bool is_standby = standby_is_on(f->settings, f->state);
+    watch_clock(k);
     if (k->known_origin != head->origin || !role->serving || role->term != k->term)
         a->second_writer = 0;
     if (head->origin != 0 && (k->known_origin != head->origin || (role->serving && role->term != k->term))) {
@@ -207,7 +219,8 @@ void origin_look(struct origin_keeper *k)
         k->known_origin = head->origin;
     }
     if (!role->serving || role->term != a->writer.term || head->origin != a->origin || is_standby ||
-        (state_level(f->state) >= LEVEL_IDENTITY && (a->writer.id == 0 || a->second_writer != 0)))
+        (state_level(f->state) >= LEVEL_IDENTITY &&
+         (a->writer.id == 0 || a->writer.id == k->retired_writer || a->second_writer != 0)))
         a->generation = 0;
     if (a->generation != 0 || !role->serving || k->is_busy)
         return;

@@ -25,8 +25,10 @@ struct origin_keeper {
     uint64_t known_origin;          /* The vault has its lineage. */
     dl_index_t shipped;             /* The parent has the log up to here. */
     struct archive_writers writers; /* of the state, with the one that is being proposed */
-    uint64_t second_writer; /* The task has found this writer; or the new origin is begun because of it. */
-    uint64_t left_origin;   /* It gets a notice, unless this is 0. */
+    uint64_t second_writer;  /* The task has found this writer; or the new origin is begun because of it. */
+    uint64_t left_origin;    /* It gets a notice, unless this is 0. */
+    uint64_t retired_writer; /* Another copy of this process may have it, so it uploads nothing more. */
+    int64_t clock_offset_ms; /* of the wall clock from the monotonic one, at the last look */
     uint64_t generations;
     bool needs_writer, has_passed_probe, is_busy;
     uint64_t rest_until_ms;

@@ -241,6 +241,13 @@ static dl_index_t all_standbys_have(const struct front *f)
     return least;
 }
 
+/* If the nameservers refuse this group, another one may have been restored from it, and then reads these objects. */
+static bool may_collect(const struct snapshots *s, uint64_t now_ms)
+{
+    const struct front *f = s->a->f;
+    return now_ms >= s->collect_ms && !(f->is_unregistered && f->is_unregistered(f->register_arg));
+}
+
 static bool borrow_inventory(struct snapshots *s)
 {
     s->inventory = archive_scrubber_lend_inventory(s->scrubber);
@@ -291,7 +298,7 @@ void snapshots_look(struct snapshots *s)
         start(s, read_newest, on_newest_read);
     else if (s->stage == STAGE_AWAITS_LOG && shipper_confirmed(s->shipper).index >= s->base.name.index)
         start(s, put_manifest, on_manifest_put);
-    else if (s->stage == STAGE_IDLE && now_ms >= s->collect_ms && borrow_inventory(s))
+    else if (s->stage == STAGE_IDLE && may_collect(s, now_ms) && borrow_inventory(s))
         start_collection(s, now_ms);
     else if (s->stage == STAGE_IDLE && (is_due(s) || archive_scrubber_needs_snapshot(s->scrubber)))
         make(s);

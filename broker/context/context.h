@@ -45,6 +45,8 @@ struct front {
     const char *(*nameserver)(void *arg);
     /* Visits the nameservers that do not answer. The hook is NULL in tests. */
     void (*visit_silent_nameservers)(void *arg, void (*visit)(void *ctx, const char *address), void *ctx);
+    /* See registrar_is_unknown. The hook is NULL in tests. */
+    bool (*is_unregistered)(void *arg);
     void *register_arg;
     /* Answers BACKUP and BACKUP_EXPORT; and when the last completed backup began, or 0. Both are NULL in tests. */
     void (*backup)(void *arg, struct request *req);

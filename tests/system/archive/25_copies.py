@@ -11,6 +11,7 @@ from pathlib import Path
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from archives import TOPIC_DELETE, Archived, make_topic, read, write_keys
 from brokers import OFFSET_PUT, code_of, freeze, run, until
+from mqadmin import NAMESRV, await_registered, start_nameserver
 from recovery import fence, recover
 
 UPDATE_CONFIG, INVALID_PARAMETER, LEVEL_WITHOUT_WRITERS = 25, 29, 19
@@ -24,6 +25,8 @@ def start(root, count=1, **settings):
     group = Archived(root, count, **settings)
     group.start()
     make_topic(group.client, "T", "+reserve.time=forever")
+    if settings.get("levelMax") != LEVEL_WITHOUT_WRITERS:
+        until(lambda: group.info()["clusterId"], "the log has the cluster's id, and so gets no further entry")
     send(group, b"shared")
     return group
 
@@ -370,6 +373,45 @@ def without_writers_a_noticed_copy_deletes_nothing(root):
     assert names(shared) >= before and await_alert(clone) and origin_of(clone).name == shared.name
 
 
+def an_old_machine_deletes_nothing_that_its_restored_group_reads(root):
+    """The group was restored on another machine. The old one comes back, and there the topic is deleted."""
+    start_nameserver(root)
+    old = start(root, namesrvAddr=NAMESRV, **SHORT_WINDOW)
+    old.push_out()
+    old.await_backup()
+    shared = origin_of(old)
+    old.end()
+    group = neighbour(old, "restored")
+    group.restore()
+    await_registered(1, leaders=1)
+    before = names(shared)
+    old.replicas[0].start()  # It never gets ready, because the nameserver refuses it.
+    old.client.call(TOPIC_DELETE, {"topic": "T"})
+
+    def has_passed_two_windows():
+        old.client.put("other", b"x")
+        return len(set(shared.glob("snapshots/0*")) - before) >= 8 or not names(shared) >= before
+
+    until(has_passed_two_windows, "the old machine has made the snapshots of two restore windows")
+    assert names(shared) >= before and bodies(group) == [b"shared"]
+
+
+def a_resumed_machine_takes_a_new_writer(root):
+    """A snapshot with memory goes on in the same term. Only the step of its clock shows that it was resumed."""
+    group = Archived(root).with_settable_clock()
+    group.start()
+    make_topic(group.client, "T")
+    send(group, b"before")
+    own, writer, term = origin_of(group), group.info()["archiveWriter"], group.leader().status()["term"]
+    group.move_clock(1)
+    until(lambda: group.info()["archiveWriter"] not in ("", writer), "it has another writer")
+    send(group, b"after")
+    assert origin_of(group) == own and group.leader().status()["term"] == term and group.info()["archiveSecondWriter"] == ""
+    group.destroy()
+    group.restore()
+    assert bodies(group) == [b"before", b"after"]
+
+
 def upgrades_and_elections_raise_no_alert(root):
     group = start(root, levelMax=LEVEL_WITHOUT_WRITERS, **SHORT_WINDOW)
     group.push_out()
@@ -404,6 +446,7 @@ TESTS = (a_clone_deletes_nothing_that_production_needs, a_clone_notices_a_produc
          an_idle_clone_of_a_stopped_group_keeps_what_it_merges, a_clone_with_a_key_of_its_own_locks_nobody_out,
          a_restore_names_the_origin_that_goes_back_further, export_lost_leaves_out_a_clones_messages,
          export_lost_takes_nothing_from_a_mixed_log, without_writers_a_noticed_copy_deletes_nothing,
+         an_old_machine_deletes_nothing_that_its_restored_group_reads, a_resumed_machine_takes_a_new_writer,
          a_new_origin_is_restored_before_its_first_snapshot, upgrades_and_elections_raise_no_alert)
 
 if __name__ == "__main__":

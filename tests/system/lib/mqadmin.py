@@ -39,12 +39,16 @@ def nameserver_listens():
         return probe.connect_ex(("127.0.0.1", NAMESRV_PORT)) == 0
 
 
-def new_group(root, **settings):
-    """A nameserver, and three replicas that are not started yet."""
+def start_nameserver(root):
     with open(os.path.join(root, "namesrv.log"), "ab") as log:
         args = [MQNAMESRV, "-D", f"listenPort={NAMESRV_PORT}", "-D", "listenHost=127.0.0.1", "-D", f"kvConfigPath={root}/kv.json"]
         brokers.PROCESSES.append(subprocess.Popen(args, stderr=log, stdout=log))
     brokers.until(nameserver_listens, "the nameserver listens")
+
+
+def new_group(root, **settings):
+    """A nameserver, and three replicas that are not started yet."""
+    start_nameserver(root)
     return brokers.Group(root, 3, port=PORT, peer_port=PEER_PORT, namesrvAddr=NAMESRV, **brokers.STEADY | settings)
 
 
