@@ -11,7 +11,7 @@
 #include "common/base/libc.h"
 #include "common/files/volume.h"
 
-#define INTERVAL_MAX_MS 500 /* docs/guarantees.md promises it */
+#define INTERVAL_MAX_MS 500 /* docs/reference/guarantees.md promises it */
 
 static void on_time(void *arg)
 {

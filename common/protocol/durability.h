@@ -1,6 +1,6 @@
 /*
  * durability.h - what the sender of a message waits for, and the names for it in properties, attributes and answers.
- * docs/guarantees.md says what each class survives.
+ * docs/reference/guarantees.md says what each class survives.
  */
 #ifndef COMMON_DURABILITY_H
 #define COMMON_DURABILITY_H

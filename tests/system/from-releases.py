@@ -114,7 +114,7 @@ def rebuilt_again(root):
 
 
 def upgrade_page(root):
-    page = Path(TOP, "docs/operate/upgrading.md").read_text("utf-8")
+    page = Path(TOP, "docs/reference/oldest-releases.md").read_text("utf-8")
     [(command, shown)] = steps_of(page.replace("billing", "ahead").replace("Orders", "read"))
     site = Installation(root, 1, released(FIRST)).start()
     check = store(site, [stored.consumer_offsets])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The matrix of docs/guarantees.md, cell by cell, on real processes.
+"""The matrix of docs/reference/guarantees.md, cell by cell, on real processes.
 
 For each kind of group and each fault, one message of each class is acknowledged by a new group of three. Disk and network
 stall so that none gets further than it had to (lib/fragile.c). Then comes the fault, and the page must say what is left.
@@ -129,7 +129,7 @@ FAULTS = {
 
 def page():
     """{fault: its cells}"""
-    lines = pathlib.Path(TOP, "docs/guarantees.md").read_text().splitlines()
+    lines = pathlib.Path(TOP, "docs/reference/guarantees.md").read_text().splitlines()
     rows = [[cell.strip(" *") for cell in line.split("|")[1:-1]] for line in lines if line.startswith("| ")]
     return {row[0]: row[1:] for row in rows if row[-1] in ("kept", "may be lost", "refused")}
 

@@ -447,7 +447,7 @@ def only_an_undefended_nameserver_is_spared(_):
 
 
 def the_model_follows_only_the_manual(_):
-    section = (TOP / "docs/guarantees.md").read_text().partition("## What can still be lost")[2].partition("\n## ")[0]
+    section = (TOP / "docs/reference/guarantees.md").read_text().partition("## What can still be lost")[2].partition("\n## ")[0]
     assert not [loss for loss in messages.Loss if loss.value not in section]
     for path in (TOP / "tests/chaos/cluster/model").glob("*.py"):
         nodes = list(ast.walk(ast.parse(path.read_text())))

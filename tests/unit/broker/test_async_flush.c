@@ -23,7 +23,7 @@ START_TEST(the_clock_goes_on)
     struct async_flush a;
     async_flush_init(&a, loop);
     async_flush_start(&a, &settings, NULL);
-    ck_assert_uint_eq(a.interval_ms, 500); /* docs/guarantees.md */
+    ck_assert_uint_eq(a.interval_ms, 500); /* docs/reference/guarantees.md */
     settings.flush_interval_ms = 1;
     async_flush_start(&a, &settings, NULL);
     for (int turns = 0; syncs < 3; turns++) {

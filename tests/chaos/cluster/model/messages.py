@@ -9,7 +9,7 @@ from .state import DEFAULT_ARCHIVE_HOURS, FOREVER, HOUR, seconds
 
 
 class Loss(Enum):
-    """Each value is from a row of "What can still be lost" in docs/guarantees.md."""
+    """Each value is from a row of "What can still be lost" in docs/reference/guarantees.md."""
 
     DISKS = "A majority of disks is lost"
     RESTORED = "a backup is restored"
