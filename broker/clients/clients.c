@@ -343,6 +343,18 @@ struct client_group *clients_join(struct clients *c, enum client_kind kind, stru
     return &g->g;
 }
 
+struct client_group *clients_resume_heartbeat(struct clients *c, struct str group, struct str client_id,
+                                              uint64_t handle_id)
+{
+    struct online_group *g = group_find(c, CLIENT_CONSUMER, group);
+    const struct member *m = g ? member_find(g, client_id) : NULL;
+    struct link *k = m ? link_find(m, handle_id) : NULL;
+    if (!k)
+        return NULL;
+    g->speaker = k;
+    return &g->g;
+}
+
 void clients_set_model(struct client_group *g, const struct client_model *model)
 {
     g->model = *model;

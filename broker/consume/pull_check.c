@@ -1,6 +1,7 @@
 /* pull_check.c - decides whether a consumer may pull, and with which filter; see pull.h. */
 #include "broker/clients/member_copies.h"
 #include "broker/clients/remote_subscriptions.h"
+#include "broker/clients/subscription_query.h"
 #include "broker/clients/subscriptions.h"
 #include "broker/consume/gather.h"
 #include "broker/consume/guard.h"
@@ -61,15 +62,35 @@ static const struct subscription *remote_subscription(const struct check *c, con
     return s;
 }
 
-/* No heartbeat has told this replica of the subscription yet: it has just started, or lost the connection, and
- * heartbeats are 30 s apart. With errors until then the consumer would stand still, so the leader asks the others. */
+/* Returns true if the pull may get all messages, because its client compares tags again. No client evaluates an SQL
+ * condition again. `members` may be NULL; then only a commit shows that the pull is no forbidden broadcast. */
+static bool filters_itself(const struct check *c, const struct client_group *members)
+{
+    const struct pull_order *o = c->o;
+    bool is_clustering = members ? !members->model.broadcasting : o->commits || o->is_shared_elsewhere;
+    return (is_clustering || c->group->consume_broadcast_enable) && o->compares_tags &&
+           filters_is_by_tags(o->expression_type);
+}
+
+/* Returns true if the pull starts over after its sender has listed its subscriptions. */
+static bool asks_sender(const struct check *c)
+{
+    const struct pending *p = c->req->kept;
+    return c->members && !p->on_follower &&
+           subscription_query_start(c->f->subscription_queries, c->req, c->members);
+}
+
+/* No heartbeat has told this replica of the subscription yet: it has just started or lost the connection, or the client
+ * has skipped one, and heartbeats are 30 s apart. With errors until then the consumer would stand still, so the leader
+ * asks the consumer or the other replicas. */
 static bool unknown_subscription(struct check *c)
 {
-    /* No client evaluates an SQL condition again. And what a client drops is not counted as passed over. */
-    bool filters_itself = c->group->consume_broadcast_enable && c->o->compares_tags &&
-                          filters_is_by_tags(c->o->expression_type);
-    if (filters_itself && !member_copies_differing(c->f->member_copies, c->o->group, c->o->topic, NULL))
+    bool needs_filter = !filters_itself(c, c->members);
+    /* What a client drops is not counted as passed over, so members that differ get their own filters if possible. */
+    if (!needs_filter && !member_copies_differing(c->f->member_copies, c->o->group, c->o->topic, NULL))
         return true;
+    if (needs_filter && asks_sender(c))
+        return false;
     const struct pending *p = c->req->kept;
     const struct client_group *remote = NULL;
     if (!p->on_follower &&
@@ -81,8 +102,10 @@ static bool unknown_subscription(struct check *c)
         c->found.shared = pull_shares_queues(remote, c->o);
         return find_filter(c, str_of(s->type), str_of(s->expression));
     }
-    if (filters_itself && !p->on_follower)
+    if (!p->on_follower && filters_itself(c, remote ? remote : c->members)) {
+        c->found.shared |= pull_shares_queues(remote, c->o);
         return true;
+    }
     reply_code(&c->req->reply, RC_SUBSCRIPTION_NOT_EXIST,
                "the subscription of group %s is not known here yet", c->group->name);
     return false;
@@ -99,8 +122,9 @@ static bool find_subscription(struct check *c)
         return unknown_subscription(c);
     const struct subscription *s = clients_subscription(c->members, o->topic);
     if (!s) {
-        reply_code(&c->req->reply, RC_SUBSCRIPTION_NOT_EXIST, "group %s has no subscription to %.*s here",
-                   c->group->name, (int)o->topic.len, o->topic.p);
+        if (!asks_sender(c))
+            reply_code(&c->req->reply, RC_SUBSCRIPTION_NOT_EXIST, "group %s has no subscription to %.*s here",
+                       c->group->name, (int)o->topic.len, o->topic.p);
         return false;
     }
     if (c->members->model.broadcasting && !c->group->consume_broadcast_enable) {

@@ -11,6 +11,7 @@
 #include "broker/clients/peer_hints.h"
 #include "broker/clients/push.h"
 #include "broker/clients/remote_subscriptions.h"
+#include "broker/clients/subscription_query.h"
 #include "broker/cluster/cluster.h"
 #include "broker/config/live_settings.h"
 #include "broker/consume/finished.h"
@@ -250,6 +251,7 @@ void front_init(struct front *f)
     f->filters = filters_new(f->settings);
     f->gather = gather_new(f);
     f->remote_subscriptions = remote_subscriptions_new(f);
+    f->subscription_queries = subscription_queries_new(f);
     f->guard = guard_new(f);
     f->rewind = rewind_new(f);
     f->reset_notices = reset_notices_new(f);
@@ -332,6 +334,7 @@ void front_release(struct front *f)
     peer_hints_free(f->peer_hints);
     clients_free(f->clients);
     pushes_free(f->pushes);
+    subscription_queries_free(f->subscription_queries);
     watchers_free(f->watchers);
     questions_free(f->questions);
     admission_free(f->admission);

@@ -78,6 +78,7 @@ struct pending {
     bool traced;                   /* of a send: its TRACE_ON */
     bool charged;                  /* The send has been counted against its quotas. */
     bool reader_proposed;          /* This pull has waited for the record of its reader. */
+    bool subscription_queried;     /* This pull has waited for its sender to list its subscriptions. */
     bool flushed;                  /* The commits that came before this offset query are stored. */
     bool asked_earlier;            /* The earlier pieces of its static queue have been asked. */
     bool load_failed;              /* The index row that this offset query needs cannot be read. */

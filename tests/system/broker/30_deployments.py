@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Applications are deployed and rolled back: filters and membership belong to live connections."""
 
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -8,10 +9,10 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import mqadmin
-from brokers import OFFSET_GET, OFFSET_PUT, STEADY, Group, Refused, run, until
+from brokers import OFFSET_GET, OFFSET_PUT, STEADY, Group, Refused, frame, run, until
 from group_member import Member
 
-CONNECTIONS = 203
+CREATE_GROUP, CONNECTIONS, RUNNING_INFO = 200, 203, 307
 QUEUE = {"consumerGroup": "g", "topic": "T", "queueId": 0}
 PASSED_OVER = "ledgermq_messages_passed_over_total"
 
@@ -117,7 +118,34 @@ def what_is_passed_over_is_counted_and_can_be_read_again(root):
     assert old.offset == 2 and until(old.read, "the member follows the reset") == "AA" and backlog()["passedOver"] == 0
 
 
+def a_consumer_of_a_created_group_may_skip_a_heartbeat(root):
+    group = Group(root, 3, **STEADY, enablePropertyFilter="true")
+    leader = group.start()
+    follower = next(replica for replica in group.replicas if replica is not leader)
+    send(leader, "AB")
+    leader.client().call(CREATE_GROUP, body=b'{"groupName": "g", "consumeBroadcastEnable": false}')
+    for replica in leader, follower:
+        member = Member(leader, "tags", "A")
+        at_leader, member.client, member.version = member.client, replica.client(), 2
+        assert member.read() == "AB"  # Java's client compares the tags again.
+        member.client = at_leader
+        member.leave()
+
+    member = Member(leader, "sql", "TAGS = 'A'")
+    at_leader, member.client = member.client, follower.client()
+    member.beat()
+    member.version = 2
+    changed = {"topic": "T", "subString": "TAGS = 'B'", "expressionType": "SQL92", "subVersion": 2}
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        pull = pool.submit(member.read)
+        while (query := at_leader.receive()[0])["code"] != RUNNING_INFO:
+            pass
+        response = {"code": 0, "language": "JAVA", "version": 399, "opaque": query["opaque"], "flag": 1}
+        at_leader.sock.sendall(frame(response, json.dumps({"subscriptionSet": [changed]}).encode()))
+        assert pull.result() == "B"
+
+
 TESTS = (a_rolled_back_release_leaves_nothing, a_successor_with_the_same_id_stays, a_silent_connection_loses_its_filter,
          each_broadcasting_member_has_its_filter, old_members_save_the_messages_of_a_wider_condition,
-         what_is_passed_over_is_counted_and_can_be_read_again)
+         what_is_passed_over_is_counted_and_can_be_read_again, a_consumer_of_a_created_group_may_skip_a_heartbeat)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
