@@ -472,6 +472,7 @@ int broker_new(struct conf *conf, struct damage *damage, uint64_t seed, struct b
     async_flush_init(&b->async_flush, b->loop);
     stop_init(&b->stop, b->loop);
     drained_stop_init(&b->drained_stop, b->loop, hooks_stop, b);
+    boot_line_init(&b->boot_line, b->loop, &b->front);
     hooks_init(b);
     snprintf(b->state_dir, sizeof b->state_dir, "%s/state", settings->store_dir);
     int rc = build(b, seed, err);
@@ -510,6 +511,7 @@ int broker_run(struct broker *b, struct err *err)
     exposed_warn(b->settings);
     if (!b->settings->dev)
         store_folder_warn_if_relative(b->settings->store_dir);
+    boot_line_start(&b->boot_line);
     loop_run(b->loop);
     LOG_INFO("broker stopped", "name=%s self=n%u", b->settings->broker_name, b->id.self - 1);
     return 0;
@@ -531,6 +533,7 @@ bool broker_free(struct broker *b)
     first_admin_stop(b->first_admin);
     routing_stop(b->routing);
     copies_stop(&b->copies);
+    boot_line_release(&b->boot_line);
     if (b->health)
         health_close(b->health);
     b->health = NULL;

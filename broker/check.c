@@ -81,6 +81,8 @@ static int check_ports(const struct settings *s, const struct identity *id, stru
          s->fast_port ? s->listen_port - VIP_PORT_DISTANCE : 0},
         {"dLegerPeers", "listenHost", s->listen_host, own_raft_port(id)},
         {"httpPort", "httpHost", s->http_host, s->http_port},
+        {"metricsPromExporterPort", "metricsPromExporterHost", settings_exporter_host(s),
+         settings_exporter_port(s)},
     };
     return daemon_check_ports(ports, sizeof ports / sizeof ports[0], "routeListeners", s->route_listeners,
                               err);

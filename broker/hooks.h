@@ -6,6 +6,7 @@
 #define BROKER_HOOKS_H
 
 #include "broker/async_flush.h"
+#include "broker/boot_line.h"
 #include "broker/context/context.h"
 #include "broker/drained_stop.h"
 #include "broker/identity.h"
@@ -58,6 +59,7 @@ struct broker {
     bool removed;  /* from its group */
     struct stop stop;
     struct drained_stop drained_stop;
+    struct boot_line boot_line;
     struct copies copies;
     struct archive *archive; /* It is NULL without archiveUrl. */
     struct mirrors *mirrors;

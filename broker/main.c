@@ -9,6 +9,7 @@
 #include "broker/dev.h"
 #include "broker/monitor/health.h"
 #include "broker/privacy.h"
+#include "broker/proxy_options.h"
 #include "common/base/log.h"
 #include "common/base/rng.h"
 #include "common/daemon.h"
@@ -23,6 +24,7 @@ static const char usage[] =
     "given)\n"
     "  -D K=V    one setting, over the file, -n and variables such as MQBROKER_LISTEN_PORT\n"
     "  -p        print every setting with value, default and meaning, check them, and end\n"
+    "  --enable-proxy  also serve gRPC, on port 8081; -pc FILE names the rmq-proxy.json of RocketMQ's proxy\n"
     "  --dev           one broker for development and tests, which needs no nameserver and no file\n"
     "  --port N        its nameserver and remoting port (9876); 0 picks free ports, and prints them as JSON\n"
     "  --grpc-port N   its gRPC port (8081)\n"
@@ -31,6 +33,7 @@ static const char usage[] =
     "  -h, --help, -v, --version\n";
 
 static struct dev_options dev_options;
+static struct proxy_options proxy_options;
 
 static void on_stop_signal(void *loop)
 {
@@ -136,10 +139,16 @@ static int complete_settings(struct conf *conf, struct err *err)
     return rc != 0 ? rc : container_resolve_self_id(conf, err);
 }
 
+static int read_proxy_files(struct conf *conf, bool has_file, struct err *err)
+{
+    return proxy_options_read_files(&proxy_options, conf, has_file, err);
+}
+
 static const struct daemon program = {.name = "mqbroker",
                                       .usage = usage,
                                       .env_prefix = BROKER_ENV_PREFIX,
                                       .namesrv_key = "namesrvAddr",
+                                      .read_files = read_proxy_files,
                                       .complete = complete_settings,
                                       .memory_plan = container_memory_plan};
 
@@ -151,7 +160,8 @@ int main(int argc, char **argv)
     conf.check = check_settings;
     struct err err;
     int status = 2;
-    if (dev_options_take(&argc, argv, &dev_options, &conf, &err) == 0)
+    if (dev_options_take(&argc, argv, &dev_options, &conf, &err) == 0 &&
+        proxy_options_take(&argc, argv, &proxy_options, &err) == 0)
         status = daemon_start(&program, argc, argv, &conf);
     else
         fprintf(stderr, "mqbroker: %s\n%s", err.text, usage);

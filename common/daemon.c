@@ -1,6 +1,7 @@
 #include "common/daemon.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <getopt.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -14,6 +15,7 @@
 #include "common/base/mem.h"
 #include "common/base/version.h"
 #include "common/http/http_server.h"
+#include "common/log_file.h"
 #include "common/net/addr.h"
 #include "common/net/resolve.h"
 #include "common/runtime/cgroup.h"
@@ -27,13 +29,14 @@ struct command_line {
     int argc;
     char **argv;
     const char *env_prefix, *namesrv_key;
+    int (*read_files)(struct conf *conf, bool has_file, struct err *err);
     const char *tls_file; /* from -D */
     struct conf *conf;
     bool print, help, version, has_settings;
     bool misused; /* the usage is shown with the error */
 };
 
-static int set_pair(struct conf *conf, const char *text, struct err *err)
+static int set_pair(struct conf *conf, const char *where, const char *text, struct err *err)
 {
     const char *eq = strchr(text, '=');
     if (!eq)
@@ -41,10 +44,10 @@ static int set_pair(struct conf *conf, const char *text, struct err *err)
     struct str key = {text, (size_t)(eq - text)};
     if (conf_is_secret(conf, key))
         return err_set(err, ERR_INVALID,
-                       "-D: %.*s is a secret, and every user of this machine can read a command line. "
+                       "%s: %.*s is a secret, and every user of this machine can read a command line. "
                        "Put it into a file and name that with -c, which may be given several times",
-                       (int)key.len, key.p);
-    return conf_set_typed(conf, "-D", key, str_of(eq + 1), err);
+                       where, (int)key.len, key.p);
+    return conf_set_typed(conf, where, key, str_of(eq + 1), err);
 }
 
 static int take_option(struct command_line *c, int option, struct err *err)
@@ -53,10 +56,30 @@ static int take_option(struct command_line *c, int option, struct err *err)
     case 'c':
         return conf_read_file(c->conf, optarg, err);
     case 'n':
-        return c->namesrv_key ? conf_set(c->conf, "-n", str_of(c->namesrv_key), str_of(optarg), err) : 0;
+        if (c->namesrv_key)
+            return conf_set(c->conf, "-n", str_of(c->namesrv_key), str_of(optarg), err);
+        LOG_WARN("option without effect here", "option=-n");
+        return 0;
     default:
-        return set_pair(c->conf, optarg, err);
+        return set_pair(c->conf, "-D", optarg, err);
     }
+}
+
+/* RocketMQ skips arguments without a word, so its users' command lines have settings that their authors believe to be
+ * in force, and an & that no shell has seen. */
+static int take_argument(struct command_line *c, const char *text, struct err *err)
+{
+    if (strcmp(text, "&") == 0) {
+        LOG_WARN("argument without effect here", "argument=&");
+        return 0;
+    }
+    c->has_settings = true;
+    struct str key = {text, strcspn(text, "=")};
+    int rc = set_pair(c->conf, "argument", text, err);
+    if (rc == 0 && conf_check_key(c->conf, key, NULL) == 0)
+        LOG_WARN("an argument is applied as a setting, although RocketMQ ignores it",
+                 "key=%.*s cure=\"write -D before it, or remove it\"", (int)key.len, key.p);
+    return rc;
 }
 
 static int misuse(struct command_line *c, struct err *err, const char *what, const char *text)
@@ -68,21 +91,44 @@ static int misuse(struct command_line *c, struct err *err, const char *what, con
 static int bad_option(struct command_line *c, bool lacks_value, struct err *err)
 {
     char letter[] = {'-', (char)optopt, '\0'};
-    return misuse(c, err, lacks_value ? "no value behind option" : "unknown option",
-                  optopt != 0 ? letter : c->argv[optind - 1]);
+    const char *word = c->argv[optind - 1];
+    if (lacks_value)
+        return misuse(c, err, "no value behind option", str_starts(str_of(word), "--") ? word : letter);
+    return misuse(c, err, "unknown option", optopt != 0 ? letter : word);
+}
+
+/* They count in the pass of -D, and after it. */
+static int read_arguments(struct command_line *c, char pass, struct err *err)
+{
+    int rc = 0;
+    for (int i = optind; rc == 0 && i < c->argc; i++) {
+        const char *text = c->argv[i];
+        if (strcmp(text, "&") != 0 && (text[0] == '=' || !strchr(text, '=')))
+            return misuse(c, err, "unexpected argument", text);
+        if (str_starts(str_of(text), TLS_FILE_OPTION))
+            c->tls_file = text + strlen(TLS_FILE_OPTION);
+        if (pass == 'D')
+            rc = take_argument(c, text, err);
+    }
+    return rc;
 }
 
 /* The options that count in one pass over the command line: later passes win, wherever the option stands. */
 static int read_pass(struct command_line *c, char pass, struct err *err)
 {
-    static const struct option names[] = {
-        {"help", no_argument, NULL, 'h'}, {"version", no_argument, NULL, 'v'}, {NULL, 0, NULL, 0}};
+    static const struct option names[] = {{"help", no_argument, NULL, 'h'},
+                                          {"version", no_argument, NULL, 'v'},
+                                          {"configFile", required_argument, NULL, 'c'},
+                                          {"namesrvAddr", required_argument, NULL, 'n'},
+                                          {"printConfigItem", no_argument, NULL, 'p'},
+                                          {"printImportantConfig", no_argument, NULL, 'm'},
+                                          {NULL, 0, NULL, 0}};
     int option, rc = 0;
     optind = 0; /* glibc: from the start */
     opterr = 0;
-    while (rc == 0 && (option = getopt_long(c->argc, c->argv, ":c:n:D:phv", names, NULL)) != -1) {
+    while (rc == 0 && (option = getopt_long(c->argc, c->argv, ":c:n:D:pmhv", names, NULL)) != -1) {
         c->help |= option == 'h';
-        c->print |= option == 'p';
+        c->print |= option == 'p' || option == 'm';
         c->version |= option == 'v';
         c->has_settings |= option == pass;
         if (option == ':' || option == '?')
@@ -92,9 +138,7 @@ static int read_pass(struct command_line *c, char pass, struct err *err)
         if (option == pass)
             rc = take_option(c, option, err);
     }
-    if (rc == 0 && optind < c->argc)
-        rc = misuse(c, err, "unexpected argument", c->argv[optind]);
-    return rc;
+    return rc != 0 ? rc : read_arguments(c, pass, err);
 }
 
 static int read_tls_file(struct command_line *c, struct err *err)
@@ -126,6 +170,10 @@ static int read_all(struct command_line *c, struct err *err)
     if (rc == 0 && c->namesrv_key && env)
         rc = conf_set(c->conf, "NAMESRV_ADDR", str_of(c->namesrv_key), str_of(env), err);
     rc = rc != 0 ? rc : read_pass(c, 'c', err);
+    if (rc == 0 && c->read_files)
+        rc = c->read_files(c->conf, c->has_settings, err);
+    for (uint32_t i = 0; c->read_files && i < c->conf->count; i++)
+        c->has_settings |= c->conf->origins[i].where && strchr(c->conf->origins[i].where, ':');
     rc = rc != 0 ? rc : conf_read_variable(c->conf, c->env_prefix, TLS_CONFIG_FILE_KEY, err);
     rc = rc != 0 ? rc : read_tls_file(c, err);
     rc = rc != 0 ? rc : read_environment(c, err);
@@ -276,18 +324,40 @@ static void prepare_signals(void)
     }
 }
 
+/* A file or socket that took the number of a closed standard stream would get the lines that are meant for it. */
+static void occupy_standard_streams(void)
+{
+    int fd = open("/dev/null", O_RDWR);
+    while (fd >= 0 && fd <= STDERR_FILENO)
+        fd = open("/dev/null", O_RDWR);
+    if (fd >= 0)
+        close(fd);
+}
+
+static void start_log_file(const struct conf *conf)
+{
+    struct str path =
+        conf_row_of(conf, STR(DAEMON_LOG_FILE_KEY)) ? conf_given(conf, DAEMON_LOG_FILE_KEY) : STR("");
+    if (path.len > 0)
+        log_file_start(path.p);
+}
+
 int daemon_start(const struct daemon *daemon, int argc, char **argv, struct conf *conf)
 {
     struct command_line c = {.argc = argc,
                              .argv = argv,
                              .env_prefix = daemon->env_prefix,
                              .namesrv_key = daemon->namesrv_key,
+                             .read_files = daemon->read_files,
                              .conf = conf};
     struct err err;
+    occupy_standard_streams();
     secret_guard_process();
     log_recent_start();
     log_hold();
     int rc = read_all(&c, &err);
+    if (daemon->memory_plan && !c.print && !c.help && !c.version)
+        start_log_file(conf);
     log_set_format(daemon->memory_plan && !c.misused ? chosen_format(conf) : LOG_FORMAT_TEXT);
     if (rc != 0) {
         log_print(LOG_LEVEL_ERROR, "%s: %s", daemon->name, err.text);

@@ -20,19 +20,26 @@ struct tls_settings;
 #define DAEMON_LOG_LEVEL_ROW(field)                                                                        \
     {DAEMON_LOG_LEVEL_KEY,         CONF_ENUM, CONF_AT(field), "info", 0, 0, "debug|info|warn|error", NULL, \
      "lowest level that is logged"}
+#define DAEMON_LOG_FILE_KEY "logFile"
+#define DAEMON_LOG_FILE_ROW(field)                    \
+    CONF_STRING_ROW(DAEMON_LOG_FILE_KEY, field, NULL, \
+                    "a file that gets a copy of the log; at 64 MiB it is renamed with the ending .1")
 
 struct daemon {
     const char *name, *usage;
     const char *env_prefix;  /* Its variables begin with this, such as "MQBROKER_". */
     const char *namesrv_key; /* -n and NAMESRV_ADDR go into this setting. NULL ignores them. */
+    /* It reads further files after those of -c, and `has_file` says that there was one. May be NULL. */
+    int (*read_files)(struct conf *conf, bool has_file, struct err *err);
     /* It derives settings from others when all are read. May be NULL. */
     int (*complete)(struct conf *conf, struct err *err);
-    /* It is NULL for a tool that borrows a daemon's settings. A tool ignores the cgroup, logFormat and logLevel. */
+    /* It is NULL for a tool that borrows a daemon's settings. A tool ignores the cgroup and the log's settings. */
     struct memory_plan (*memory_plan)(const struct conf *conf);
 };
 
 /* Reads NAMESRV_ADDR, `-c FILE`, the file of tls.config.file, the environment, `-n LIST` and `-D key=value`. Later ones
- * in this list win, wherever the options stand. Then it fits the memory budgets to the cgroup.
+ * in this list win, wherever the options stand. Then it fits the memory budgets to the cgroup. The options have
+ * RocketMQ's long names too, and an argument `key=value` counts as -D.
  * -p prints all settings and calls conf->check, -h the usage, -v the version. Returns DAEMON_GO_ON, or the
  * status to exit with; what is wrong has been printed, with the usage after a bad option. Raises the limit of open
  * files, of which each connection needs one, and ignores SIGPIPE. A secret is refused behind -D, and once the process

@@ -1,6 +1,7 @@
 /*
  * main.c - mqnamesrv: options, settings, run.
  */
+#include "common/base/log_format.h"
 #include "common/daemon.h"
 #include "common/net/addr.h"
 #include "common/net/proxy_header.h"
@@ -36,6 +37,9 @@ static int run(struct conf *conf)
     struct err err;
     if (nameserver_new(conf, &ns, &err) != 0)
         return daemon_fail("mqnamesrv", conf, &err);
+    const struct settings *s = conf->settings;
+    log_announce("The Name Server boot success. serializeType=JSON, address %s:%u",
+                 s->listen_host ? s->listen_host : "0.0.0.0", nameserver_port(ns));
     nameserver_run(ns);
     nameserver_free(ns);
     return 0;

@@ -42,6 +42,7 @@ const struct conf_row settings_rows[] = {
                  "interval of the check for inactive brokers"),
     DAEMON_LOG_FORMAT_ROW(log_format),
     DAEMON_LOG_LEVEL_ROW(log_level),
+    DAEMON_LOG_FILE_ROW(log_file),
     CONF_INT_ROW("connectionsMax", conns_max, "16384", 1, 1000000, "connections", "connections at a time"),
     CONF_SIZE_ROW("connectionOutMaxBytes", conn_out_max_bytes, "64m", 1 * MIB, 1024 * MIB,
                   "unread responses at which a connection is closed"),

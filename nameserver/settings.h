@@ -28,6 +28,7 @@ struct settings {
     struct tls_settings tls;
     int64_t log_format; /* enum log_format */
     int64_t log_level;  /* enum log_level */
+    char *log_file;
 };
 
 extern const struct conf_row settings_rows[];

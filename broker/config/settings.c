@@ -76,10 +76,17 @@ const struct conf_row settings_rows[] = {
     CONF_INT_ROW("httpPort", http_port, "5557", 0, 65535, NULL,
                  "port of /livez /readyz /stopz /groupz /leaderz /metrics; 0: none"),
     CONF_WORDS_ROW("httpHost", http_host, NULL, "address of the HTTP port; unset: all"),
+    CONF_WORDS_ROW(
+        "metricsExporterType", exporter_type, "DISABLE",
+        "PROM: what httpPort serves is also on metricsPromExporterPort; OTLP_GRPC and LOG have no effect"),
+    CONF_INT_ROW("metricsPromExporterPort", exporter_port, "5557", 0, 65535, NULL,
+                 "second HTTP port, if metricsExporterType is PROM and this is not httpPort"),
+    CONF_WORDS_ROW("metricsPromExporterHost", exporter_host, NULL, "address of that port; unset: httpHost"),
     CONF_INT_ROW("metricsSeriesMax", metrics_series_max, "10000", 0, 100000, NULL,
                  "topic, group and queue series per metrics response; the least active are omitted"),
     DAEMON_LOG_FORMAT_ROW(log_format),
     DAEMON_LOG_LEVEL_ROW(log_level),
+    DAEMON_LOG_FILE_ROW(log_file),
     CONF_STRING_ROW("storePathRootDir", store_dir, "./store", "directory of log and state; one per replica"),
     CONF_STRING_ROW(
         "storePathBackup", backup_dir, NULL,
@@ -389,7 +396,18 @@ const struct conf_row settings_rows[] = {
     CONF_IGNORED_ROW("storePathConsumeQueue", "everything is below storePathRootDir"),
     CONF_IGNORED_ROW("storePathIndex", "everything is below storePathRootDir"),
     CONF_IGNORED_ROW("storePathDLedgerCommitLog", "everything is below storePathRootDir"),
+    CONF_IGNORED_ROW("storeCheckpoint", "everything is below storePathRootDir"),
+    CONF_IGNORED_ROW("abortFile", "everything is below storePathRootDir"),
     CONF_IGNORED_ROW("mappedFileSizeConsumeQueue", "index blocks of all queues share files"),
+    CONF_IGNORED_ROW("mapedFileSizeConsumeQueue", "index blocks of all queues share files"),
+    CONF_IGNORED_ROW("mapedFileSizeCommitLog",
+                     "RocketMQ 4.9 and 5 ignore this old spelling too; see mappedFileSizeCommitLog"),
+    CONF_IGNORED_ROW("destroyMapedFileIntervalForcibly", "no effect"),
+    CONF_IGNORED_ROW("redeleteHangedFileInterval", "no effect"),
+    CONF_IGNORED_ROW("timerWheelEnable", "always on"),
+    CONF_IGNORED_ROW("enableLmq", "always on"),
+    CONF_IGNORED_ROW("enableMultiDispatch", "always on"),
+    CONF_IGNORED_ROW("messageIndexEnable", "always on"),
     CONF_IGNORED_ROW("syncFlushTimeout", "a send is answered when its entry is committed"),
     CONF_IGNORED_ROW("slaveTimeout", "a send is answered when its entry is committed"),
     CONF_IGNORED_ROW("flushCommitLogTimed", "the log is flushed as messages arrive"),
@@ -410,6 +428,17 @@ const struct conf_row settings_rows[] = {
     CONF_IGNORED_ROW("authorizationMetadataProvider", "rules are kept in the replicated log"),
 };
 const uint32_t settings_row_count = sizeof settings_rows / sizeof settings_rows[0];
+
+uint16_t settings_exporter_port(const struct settings *s)
+{
+    bool is_on = strcmp(s->exporter_type, "PROM") == 0 && s->exporter_port != s->http_port;
+    return is_on ? (uint16_t)s->exporter_port : 0;
+}
+
+const char *settings_exporter_host(const struct settings *s)
+{
+    return str_of(s->exporter_host).len > 0 ? s->exporter_host : s->http_host;
+}
 
 enum replica_tls settings_replica_tls(const struct settings *s)
 {

@@ -50,8 +50,9 @@ struct settings {
     bool namesrv_by_dns, namesrv_by_server;
     int64_t listen_port;
     char *advertised_address;
-    bool dev;       /* It is set by --dev, and has no row. */
-    bool fast_port; /* listenPort - 2: what clients call the VIP channel */
+    bool dev;                 /* It is set by --dev, and has no row. */
+    bool stands_in_for_proxy; /* It is set by --enable-proxy, and has no row. */
+    bool fast_port;           /* listenPort - 2: what clients call the VIP channel */
     char *group_address, *group_advertised, *group_interface;
     int64_t group_address_mode; /* enum group_address_mode */
     int64_t grpc_port, grpc_delay_max_ms;
@@ -60,6 +61,8 @@ struct settings {
     int64_t grpc_placement; /* enum placement */
     int64_t http_port, metrics_series_max;
     char *http_host;
+    char *exporter_type, *exporter_host;
+    int64_t exporter_port;
     char *store_dir, *backup_dir;
     int64_t snapshot_bytes_per_s;
     /* the group */
@@ -124,10 +127,16 @@ struct settings {
     int64_t client_route_refresh_ms;
     int64_t log_format; /* enum log_format */
     int64_t log_level;  /* enum log_level */
+    char *log_file;
 };
 
 extern const struct conf_row settings_rows[];
 extern const uint32_t settings_row_count;
+
+/* Returns the second HTTP port that metricsExporterType=PROM asks for, or 0 if there is none. */
+uint16_t settings_exporter_port(const struct settings *s);
+/* Returns its address, lent. NULL means all addresses. */
+const char *settings_exporter_host(const struct settings *s);
 
 /* What the switches of access control come to. Rules are about users, so authorization includes authentication. */
 static inline bool settings_authorizes(const struct settings *s)

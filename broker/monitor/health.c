@@ -25,6 +25,7 @@
 #include "broker/stats/pulls.h"
 #include "broker/stats/send_stages.h"
 #include "common/base/clock.h"
+#include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/http/http.h"
 #include "common/rpc/namesrv_alarm.h"
@@ -43,7 +44,7 @@ struct stop_probe {
 
 struct health {
     struct health_parts parts;
-    struct http *http;
+    struct http *http, *exporter_http;
     struct scrapes scrapes;
     struct cluster_metrics *cluster_metrics;
     LIST_HEAD(, stop_probe) stop_probes;
@@ -438,10 +439,18 @@ int health_open(const struct health_parts *parts, struct health **out, struct er
     f->why_not_ready = why_not_ready;
     f->print_metrics = print_metrics;
     f->ready_arg = h;
-    if (f->settings->http_port == 0)
-        return 0;
-    return http_open(f->loop, f->settings->http_host, (uint16_t)f->settings->http_port, routes,
-                     sizeof routes / sizeof routes[0], h, &limits, &h->http, err);
+    const struct settings *s = f->settings;
+    if (strcmp(s->exporter_type, "PROM") != 0 && strcmp(s->exporter_type, "DISABLE") != 0)
+        LOG_WARN("setting without effect here",
+                 "key=metricsExporterType cure=\"scrape /metrics on httpPort\"");
+    int rc = s->http_port == 0 ? 0
+                               : http_open(f->loop, s->http_host, (uint16_t)s->http_port, routes,
+                                           sizeof routes / sizeof routes[0], h, &limits, &h->http, err);
+    if (rc != 0 || settings_exporter_port(s) == 0)
+        return rc;
+    rc = http_open(f->loop, settings_exporter_host(s), settings_exporter_port(s), routes,
+                   sizeof routes / sizeof routes[0], h, &limits, &h->exporter_http, err);
+    return rc == 0 ? 0 : err_set(err, rc, "metricsPromExporterPort: %s", err->text);
 }
 
 void health_close(struct health *h)
@@ -452,6 +461,7 @@ void health_close(struct health *h)
         answer_stop_probe(LIST_FIRST(&h->stop_probes), "this replica is stopping");
     scrapes_release(&h->scrapes, h->parts.front);
     http_close(h->http);
+    http_close(h->exporter_http);
     cluster_metrics_free(h->cluster_metrics);
     free(h);
 }

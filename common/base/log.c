@@ -34,6 +34,7 @@ static void (*custom_sink)(void *arg, enum log_level level, const char *line);
 static void *custom_sink_arg;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static uint64_t dropped; /* under lock */
+static void (*copy_line)(const char *line, size_t len);
 static enum log_format line_format;
 static bool is_holding;
 static struct bld held; /* It has a struct held_line and its text for each line since log_hold. */
@@ -61,9 +62,14 @@ void log_set_sink(void (*sink)(void *arg, enum log_level level, const char *line
     custom_sink_arg = arg;
 }
 
-static bool stderr_ready(void)
+void log_set_copy(void (*copy)(const char *line, size_t len))
 {
-    struct pollfd pfd = {.fd = STDERR_FILENO, .events = POLLOUT};
+    copy_line = copy;
+}
+
+static bool is_writable(int fd)
+{
+    struct pollfd pfd = {.fd = fd, .events = POLLOUT};
     return poll(&pfd, 1, 0) == 1 && (pfd.revents & POLLOUT) != 0;
 }
 
@@ -91,7 +97,9 @@ static void write_line(enum log_level level, const char *text, size_t event_len)
     }
     char line[LOG_JSON_SIZE];
     size_t len = format_line(level_names[level], text, event_len, line);
-    if (!stderr_ready() || write(STDERR_FILENO, line, len) != (ssize_t)len)
+    if (copy_line)
+        copy_line(line, len);
+    if (!is_writable(STDERR_FILENO) || write(STDERR_FILENO, line, len) != (ssize_t)len)
         dropped++;
 }
 
@@ -107,6 +115,14 @@ static void print_fatal(const char *text)
     print_json("FATAL", text);
 }
 
+static void copy_text(enum log_level level, const char *text)
+{
+    char shown[LINE_MAX_BYTES], line[LOG_JSON_SIZE];
+    escape_copy(str_of(text), shown, sizeof shown);
+    if (copy_line)
+        copy_line(line, format_line(level_names[level], shown, strlen(shown), line));
+}
+
 void log_print(enum log_level level, const char *fmt, ...)
 {
     char text[LINE_MAX_BYTES];
@@ -118,6 +134,25 @@ void log_print(enum log_level level, const char *fmt, ...)
         print_json(level_names[level], text);
     else
         escape_fprintf(stderr, "%s\n", text);
+    copy_text(level, text);
+}
+
+void log_announce(const char *fmt, ...)
+{
+    char text[LINE_MAX_BYTES], shown[LINE_MAX_BYTES], line[LOG_JSON_SIZE];
+    va_list args;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    escape_copy(str_of(text), shown, sizeof shown);
+    size_t len = line_format == LOG_FORMAT_JSON
+                     ? format_line(level_names[LOG_LEVEL_INFO], shown, strlen(shown), line)
+                     : (size_t)snprintf(line, sizeof line, "%s\n", shown);
+    pthread_mutex_lock(&lock);
+    copy_text(LOG_LEVEL_INFO, text);
+    if (is_writable(STDOUT_FILENO))
+        (void)!write(STDOUT_FILENO, line, len);
+    pthread_mutex_unlock(&lock);
 }
 
 void log_hold(void)
@@ -161,7 +196,7 @@ void log_write(enum log_level level, const char *event, const char *fmt, ...)
         return;
     }
     pthread_mutex_lock(&lock);
-    if (dropped > 0 && stderr_ready()) {
+    if (dropped > 0 && is_writable(STDERR_FILENO)) {
         char lost[64];
         snprintf(lost, sizeof lost, "log lines dropped count=%llu", (unsigned long long)dropped);
         dropped = 0;

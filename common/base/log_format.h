@@ -2,6 +2,8 @@
 #ifndef COMMON_LOG_FORMAT_H
 #define COMMON_LOG_FORMAT_H
 
+#include <stddef.h>
+
 #include "common/base/log.h"
 
 enum log_format { LOG_FORMAT_TEXT, LOG_FORMAT_JSON };
@@ -13,6 +15,14 @@ void log_set_format(enum log_format format);
 
 /* Prints a line that must not be dropped, and waits for stderr if need be. As text it has no time and no level. */
 void log_print(enum log_level level, const char *fmt, ...) PRINTF_LIKE(2, 3);
+
+/* Prints a line for which scripts wait on standard output, whatever the log level. As text it has no time and no level.
+ * It never waits, and drops the line if standard output cannot take it. */
+void log_announce(const char *fmt, ...) PRINTF_LIKE(1, 2);
+
+/* Lends `copy` every line with its line feed, on the thread that logs it. `copy` must neither wait nor log. Call this
+ * before other threads log. */
+void log_set_copy(void (*copy)(const char *line, size_t len));
 
 /* ensure.c passes its last message to this function instead of printing it. The function must not allocate. */
 void fatal_set_printer(void (*print)(const char *text));

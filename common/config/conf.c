@@ -258,9 +258,10 @@ int conf_set(struct conf *c, const char *where, struct str key, struct str value
         describe_range(row, range, sizeof range);
         if (row->kind == CONF_SECRET)
             value = STR("...");
+        const char *remark = row->kind == CONF_ENUM ? row->unit : NULL;
         int value_len = value.len < 80 ? (int)value.len : 80;
-        return err_set(err, ERR_INVALID, "%s: %s=%.*s is not allowed; allowed: %s", where, row->key,
-                       value_len, value.p, range);
+        return err_set(err, ERR_INVALID, "%s: %s=%.*s is not allowed; allowed: %s%s%s", where, row->key,
+                       value_len, value.p, range, remark ? "; " : "", remark ? remark : "");
     }
     struct conf_origin old = c->origins[i];
     c->origins[i].where = mem_copy(where, strlen(where));

@@ -39,7 +39,7 @@ struct conf_row {
     const char *def;     /* default as text; NULL for CONF_STRING means unset */
     int64_t min, max;    /* CONF_INT, CONF_SIZE: inclusive */
     const char *choices; /* CONF_ENUM: "A|B|C" */
-    const char *unit;    /* "ms", "bytes", ... or NULL */
+    const char *unit;    /* "ms", "bytes", ... or NULL; CONF_ENUM: a remark on a refused word */
     const char *meaning; /* one line */
 };
 

@@ -44,7 +44,7 @@ struct tls_settings {
     CONF_STRING_ROW("tls.server.keyPath", at.server.key_path, NULL, "its private key (PEM)"), \
     CONF_SECRET_ROW("tls.server.keyPassword", at.server.key_password, "password of an encrypted key"), \
     {"tls.server.need.client.auth", CONF_ENUM, CONF_AT(at.client_auth), "none", 0, 0, "none|optional|require", \
-     NULL, "whether clients are asked for a certificate"}, \
+     "RocketMQ reads any other word as none", "whether clients are asked for a certificate"}, \
     CONF_STRING_ROW("tls.server.trustCertPath", at.server.trust_path, NULL, \
                     "the authorities whose client certificates are accepted (PEM)"), \
     CONF_BOOL_ROW("tls.server.authClient", at.auth_client, "true", \

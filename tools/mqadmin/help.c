@@ -21,7 +21,7 @@ static const char *const description[] = {
     "RocketMQ's tools.yml. For TLS, pass `--tlsConfigFile FILE`, a tls.properties. The defaults are "
     "libledgermq's variables, such as `LEDGERMQ_ACCESS_KEY_FILE`, `LEDGERMQ_TLS_CONFIG_FILE` and "
     "`LEDGERMQ_TLS_TRUST_CERT_PATH`. `--profile NAME` or `LEDGERMQ_PROFILE` gives the nameservers and both "
-    "files.",
+    "files. Without any of these, the key in `$ROCKETMQ_HOME/conf/tools.yml` is used.",
     "Subcommands that only read take `--watch SECONDS`, which repeats them, even while the cluster does not "
     "answer; `--json` then prints one value per line.",
     "Subcommands that change something take `--dry-run`, which prints the plan or the requests. Servers may "

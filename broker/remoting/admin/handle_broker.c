@@ -291,8 +291,11 @@ void handle_runtime_info(struct request *req)
 
 /* ---- 26 ---- */
 
-/* Settings that we do not have. RocketMQ's `mqadmin exportConfigs` ends with a NullPointerException without them. */
-static const char settings_of_rocketmq[] = "filterServerNums=0\nuseTLS=false\n";
+/* Settings that we do not have, with the values that describe this broker. RocketMQ's `mqadmin exportConfigs` ends with
+ * a NullPointerException without the first two, and scripts check the others before they use a feature. */
+static const char settings_of_rocketmq[] =
+    "filterServerNums=0\nuseTLS=false\ntimerWheelEnable=true\nenableLmq=true\n"
+    "enableMultiDispatch=true\nmessageIndexEnable=true\nenableControllerMode=false\n";
 
 void handle_get_config(struct request *req)
 {

@@ -26,10 +26,10 @@ Settings have RocketMQ's names, and its `broker.conf` and `namesrv.conf` are acc
 [File syntax](../operate/files.md) covers comments, encodings and units such as `8m`. The first of these sources wins:
 
 1. `mqadmin updateBrokerConfig`
-2. `-D key=value`
+2. `-D key=value`, or `key=value` alone
 3. `-n`, for `namesrvAddr`
 4. [environment variables](../operate/containers.md) such as `MQBROKER_LISTEN_PORT`
-5. the file named by `tls.config.file`, then the file given with `-c`
+5. the file named by `tls.config.file`, then [the proxy's file](#rocketmqs-command-lines), then the file given with `-c`
 6. the environment variable `NAMESRV_ADDR`
 
 `updateBrokerConfig` changes the broker settings marked † on all replicas of a running group. The value is replicated and survives restarts,
@@ -42,6 +42,27 @@ Brokers replicate only as Raft groups, so a slave or controller configuration wi
 its slaves, give them the same `brokerName` and `dLegerPeers`, and each its own `dLegerSelfId`, as in [`deploy/conf`](../../deploy/conf).
 
 Settings without listed values are booleans or text. `22_configuration.py --write` generates this page from the programs.
+
+## RocketMQ's command lines
+
+| Argument | Effect |
+|---|---|
+| `--configFile`, `--namesrvAddr`, `--printConfigItem` | The same as `-c`, `-n` and `-p`. `-m` and `--printImportantConfig` also mean `-p`. |
+| `key=value` | Sets the setting, with a warning, because RocketMQ ignores such an argument. |
+| `--enable-proxy`, `-pm local` | The broker serves gRPC on port 8081, or on `grpcServerPort`. `-pm cluster` is refused. |
+| `-bc FILE`, with one of these | The same as `-c`. Without either, the proxy's `brokerConfigPath` or `$ROCKETMQ_HOME/conf/broker.conf` is read. |
+| `-pc FILE`, with one of these | The proxy's file, by default `$ROCKETMQ_HOME/conf/rmq-proxy.json`. |
+
+The proxy's file can set `namesrvAddr`, `grpcServerPort`, `maxDelayTimeMills`, `renewMaxTimeMillis`, `initAuthenticationUser` and, with `tlsTestModeEnable=false`, `tlsCertPath` and `tlsKeyPath`.
+Its `authenticationEnabled`, `authorizationEnabled` and `enableACL` turn access control on for all of the broker's ports, and never off. Other keys cause a warning.
+
+A server prints RocketMQ's line on standard output and into `logFile` when it is first ready. For a broker that means `/readyz`, so its group needs a leader.
+
+```text
+The Name Server boot success. serializeType=JSON, address 0.0.0.0:9876
+The broker[broker-a, 10.0.0.5:10911] boot success. serializeType=JSON and name server is 10.0.0.2:9876
+gRPC port 8081: rocketmq-proxy startup successfully
+```
 """
 
 

@@ -186,6 +186,27 @@ static int use_profile(struct admin *a, struct err *err)
     return use_current_profile(a, &profile, has_option, err);
 }
 
+/* ---- RocketMQ's key file ---- */
+
+/* As in RocketMQ, a tools.yml without a key leaves the requests unsigned. */
+static void use_tools_file(struct admin *a)
+{
+    static char path[LOGIN_PATH_MAX]; /* `a` borrows it. */
+    if (a->key_file || a->has_profile_nameservers || is_set("LEDGERMQ_ACCESS_KEY_FILE") ||
+        is_set("LEDGERMQ_ACCESS_KEY") || !is_set("ROCKETMQ_HOME"))
+        return;
+    if (snprintf(path, sizeof path, "%s/conf/tools.yml", getenv("ROCKETMQ_HOME")) >= (int)sizeof path)
+        return;
+    struct access_key key;
+    struct err why;
+    int rc = key_file_read(path, &key, &why);
+    explicit_bzero(&key, sizeof key);
+    if (rc == 0)
+        a->key_file = path;
+    else if (rc != ERR_NOT_FOUND)
+        escape_fprintf(stderr, "mqadmin: requests are not signed: %s\n", why.text);
+}
+
 /* ---- no address at all ---- */
 
 /* A real nameserver does not count, or a script that has lost its address would change production. */
@@ -211,6 +232,8 @@ int connection_choose(struct admin *a, struct err *err)
     int rc = is_local ? 0 : use_profile(a, err);
     if (rc != 0)
         return rc;
+    if (!is_local)
+        use_tools_file(a);
     if (!is_local && !a->namesrv_text && (needs_nameserver || !names_broker(a)) && has_development_broker())
         a->namesrv_text = DEVELOPMENT_ADDRESS;
     if (namesrv_list_check(a->namesrv_text, err) != 0)
