@@ -1,6 +1,6 @@
 /*
  * doctor_report.h - the findings of doctor.h, with their words and their JSON. The console has the same sentences in
- * its word files, under `seen.CODE` and `fix.CODE`, and docs/operate/doctor.md has a row for each check. Pure.
+ * its word files, under `seen.CODE` and `fix.CODE`, and docs/reference/limits.md has a row for each check. Pure.
  */
 #ifndef CLIENT_ADMIN_DOCTOR_REPORT_H
 #define CLIENT_ADMIN_DOCTOR_REPORT_H

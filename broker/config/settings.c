@@ -120,7 +120,7 @@ const struct conf_row settings_rows[] = {
         "nameservers remember the group on disk, and empty stores then wait instead of starting it anew"),
     CONF_BOOL_ROW("trustEmptyStore", trust_empty_store, "false",
                   "an empty replica counts toward the quorum at once, for a first start with a machine "
-                  "missing; can lose data, see docs/operate/recovery.md"),
+                  "missing; can lose data, see docs/reference/limits.md"),
     CONF_BOOL_ROW("acceptLostSegments", accept_lost_segments, "false",
                   "start although the oldest segments and their index files are lost, and skip those "
                   "messages; for one start, when no replica has them"),

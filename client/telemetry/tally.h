@@ -1,6 +1,6 @@
 /*
  * tally.h - a client with enableReconciliation counts what only it can know, for `mqadmin reconcile`
- * (docs/operate/tracing.md).
+ * (docs/operate/consumer-lag.md).
  *
  *   producers, consumers --> tally.c --> tally_table.c --> tally_reporter.c --> TOPIC_TALLIES
  *

@@ -1,4 +1,4 @@
-/* moment.h - a point in time as people type it in an option. docs/operate/files.md lists the forms. Any thread. */
+/* moment.h - a point in time as people type it in an option. docs/reference/files.md lists the forms. Any thread. */
 #ifndef COMMON_MOMENT_H
 #define COMMON_MOMENT_H
 

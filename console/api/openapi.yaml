@@ -401,7 +401,7 @@ paths:
         default: {$ref: '#/components/responses/Problem'}
   /messages/{id}/life:
     get:
-      summary: What has happened to it, as `mqadmin messageLife --json` tells it (docs/operate/tracing.md).
+      summary: What has happened to it, as `mqadmin messageLife --json` tells it (docs/reference/limits.md).
       parameters:
         - {name: id, in: path, required: true, schema: {type: string}, description: of either kind}
         - {name: topic, in: query, schema: {type: string}, description: 'where to look for it (all)'}
@@ -708,7 +708,7 @@ components:
       additionalProperties: false
       minProperties: 8
       properties:
-        check: {type: string}  # docs/operate/doctor.md lists them
+        check: {type: string}  # docs/reference/limits.md lists them
         severity: {enum: [critical, warning, note]}
         broker: {type: string, nullable: true}
         replica: {type: string, nullable: true}

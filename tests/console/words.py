@@ -49,7 +49,7 @@ def none_is_missing(_):
 def the_doctor_has_the_sentences_of_mqadmin(_):
     table = re.sub(r'"\s+"', "", (web / "../../admin/doctor/doctor_report.c").read_text())  # C joins adjacent literals.
     checks = re.findall(r'\[CHECK_\w+\] = \{"(\w+)",\s+"(.*)",\s+"(.*)"\}', table)
-    manual = (web / "../../docs/operate/doctor.md").read_text()
+    manual = (web / "../../docs/reference/limits.md").read_text().partition("### The checks of doctor")[2].partition("\n#")[0]
     listed = [name for row in manual.splitlines() if row.startswith("|") for name in re.findall(r"`(\w+)`", row)]
     assert checks and sorted(check for check, _, _ in checks) == sorted(listed)
     words = {key: text.strip()[1:-2].replace("\N{RIGHT SINGLE QUOTATION MARK}", "'") for key, text in en}

@@ -45,7 +45,7 @@ def assert_no_crashes(release):
 
 def documented_lines(page, words):
     """Returns the one block of the page that has these words."""
-    blocks = (TOP / "docs/operate" / page).read_text().split("```")[1::2]
+    blocks = (TOP / "docs" / page).read_text().split("```")[1::2]
     (lines,) = (block.removeprefix("sh\n") for block in blocks if words in block)
     return lines
 
@@ -69,7 +69,7 @@ def install_as_documented(release):
     node.ctr("images", "tag", f"{node.REPOSITORY}:current", f"registry.example.com/ledgermq:{version}")
     # The default anti-affinity needs three nodes, but does not apply to a node without this label.
     kubectl("label", "node/node", "kubernetes.io/hostname-")
-    shown = run_as_operator(release, documented_lines("install.md", "helm install"))
+    shown = run_as_operator(release, documented_lines("operate/install.md", "helm install"))
     assert all(f"{pod}.{release.namespace}.svc:10911" in shown for pod in REPLICAS), shown
     assert_no_crashes(release)
 
@@ -250,7 +250,7 @@ def two_volumes_lost_and_the_third_pod_away(release):
               "the empty replicas reach each other, and wait")
         refusal(release.execute, others[0], "mqadmin", "waitReady", "-b", f"{others[0]}.{release.namespace}.svc:10911", "-w", "5")
     until(lambda: all("waits for all replicas" in release.probe(pod, "/readyz") for pod in others), "they reach the survivor")
-    lines = documented_lines("kubernetes.md", "force-quorum").splitlines()
+    lines = documented_lines("operate/containers.md", "force-quorum").splitlines()
     run_as_operator(release, "\n".join(line for line in lines if "mqrecover restore" not in line))
     assert bodies(release) == ["first", "second"]
 
@@ -308,7 +308,7 @@ def add_a_standby_site(east):
     east.make_topic("Payments")
     send(east, "first")
     west = east.standby = RunningRelease("west")
-    lines = documented_lines("kubernetes.md", "site.firstReplica")
+    lines = documented_lines("reference/limits.md", "site.firstReplica")
     for zone, release in ("east", east), ("west", west):
         lines = lines.replace(f"-n {zone}", f"-n {release.namespace}").replace(f".{zone}.", f".{release.namespace}.")
         lines = lines.replace(f"site.zone={zone}", f"site.zone={zone},site.domain={release.namespace}.svc.cluster.local")

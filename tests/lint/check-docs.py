@@ -23,9 +23,12 @@ ORIGINALS = {
     "docs/zh-CN/install.md": "docs/operate/install.md",
     "docs/zh-CN/migration.md": "docs/operate/migration.md",
     "docs/zh-CN/runbook.md": "docs/operate/runbook.md",
-    "docs/zh-CN/scaling.md": "docs/operate/scaling.md",
     "docs/zh-CN/sites.md": "docs/operate/sites.md",
 }
+# The messages and sample files of released programs name these pages, so each stays, if only to point to its successor.
+RELEASED_PAGES = """clients/spool operate/archive operate/cluster operate/console operate/containers operate/doctor operate/group-address
+    operate/grpc operate/kubernetes operate/migration operate/monitoring operate/recovery operate/retention operate/runbook
+    operate/sites operate/tracing operate/upgrading security/README security/acl security/tls""".split()
 
 
 def anchors(name):
@@ -97,6 +100,7 @@ folders |= {os.path.dirname(n) for n in everything if n.endswith((".c", ".h", ".
 folders = {f for f in folders if f and not f.startswith((".", "tests/unit/"))}
 
 complaints = [f"{f}/: no README.md saying what lives here" for f in sorted(folders) if f + "/README.md" not in everything]
+complaints += [f"docs/{page}.md: a release names this page" for page in RELEASED_PAGES if f"docs/{page}.md" not in everything]
 for document in everything:
     if document.endswith(".md"):
         complaints += broken_links(document)

@@ -1,4 +1,4 @@
-# docs/operate/kubernetes.md has the procedures. RELEASE stands for the name of the Helm release.
+# docs/operate/containers.md has the procedures. RELEASE stands for the name of the Helm release.
 
 image:
   # Required. The image is in no public registry, so push it to your own.

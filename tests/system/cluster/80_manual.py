@@ -11,7 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from brokers import TOP, WAIT_S, code_of, run, until
 from catalogue import ADMIN, closed_cluster, share
 from closed import write_key
-from manual import expect_lines, steps_of
+from manual import expect_lines, section, steps_of
 from mqadmin import NAMESRV
 from selection import long_case
 
@@ -51,7 +51,9 @@ class Operator:
 @long_case
 def the_page_works_as_written(root):
     page = Path(TOP, "docs/operate/cluster.md").read_text("utf-8")
-    plan, equalize, extend, compare, delete, back_up, restore_table, (restore, restored) = steps_of(page)
+    titles = "Differences between groups", "Add a group", "Change the whole cluster", "Back up and restore"
+    steps = steps_of("".join(section(page, title) for title in titles))
+    plan, equalize, extend, compare, delete, back_up, restore_table, (restore, restored) = steps
     operator = Operator(root)
     cluster = operator.cluster
     operator.follow("""

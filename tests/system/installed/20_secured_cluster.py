@@ -83,7 +83,7 @@ def installation_page(root):
     until(lambda: "answered 16" in hosts.attempt(unsigned).stdout, "the new nameserver refuses a stranger")
     check_secrets(root)
 
-    [(renew, renewed)] = documented("security/tls.md", "mqinit renew")
+    [(renew, renewed)] = documented("security/README.md", "mqinit renew")
     expect_lines(renew, renewed, hosts.type(renew))
     assert hosts.type(first[1][0]).count("has a renewed certificate") == 9
     until(lambda: "TLS files read again" in Path(root, "mq-a.test-RaftNode01.log").read_text(), "the renewal")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Keeps a secured cluster's definitions in a file, with the commands of docs/operate/definitions.md."""
+"""Keeps a secured cluster's definitions in a file, with the commands of docs/operate/mqadmin.md."""
 
 import os
 import re
@@ -11,7 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from brokers import TOP, run
 from catalogue import ADMIN, closed_cluster, send_code
 from closed import write_secretly
-from manual import expect_lines, steps_of
+from manual import expect_lines, section, steps_of
 from mqadmin import NAMESRV, WAIT_S
 
 SHOP = "shop", "the shop's secret"
@@ -29,7 +29,7 @@ def definitions_in_git(root):
         assert done.returncode == want, done
         return done.stdout
 
-    page = Path(TOP, "docs/operate/definitions.md").read_text("utf-8")
+    page = section(Path(TOP, "docs/operate/mqadmin.md").read_text("utf-8"), "Keep definitions in git")
     Path(root, "cluster.yaml").write_text(re.search(r"```yaml\n(.*?)```", page, re.DOTALL)[1])
     shell("mqadmin diff -f cluster.yaml", want=3)
     for commands, shown in steps_of(page):

@@ -23,7 +23,7 @@ IGNORED = re.compile(r"^# (?P<key>[\w.]+) is accepted without effect: (?P<meanin
 HEAD = """# Configuration
 
 Settings have RocketMQ's names, and its `broker.conf` and `namesrv.conf` are accepted as they are: `mqbroker -c broker.conf`.
-[File syntax](../operate/files.md) covers comments, encodings and units such as `8m`. The first of these sources wins:
+[File syntax](files.md) covers comments, encodings and units such as `8m`. The first of these sources wins:
 
 1. `mqadmin updateBrokerConfig`
 2. `-D key=value`, or `key=value` alone

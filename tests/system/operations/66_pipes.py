@@ -16,7 +16,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from brokers import MAX_OFFSET, PROCESSES, PULL, WAIT_S, code_of, freeze, pull_fields, run, until
 from closed import Closed
-from manual import expect_lines, steps_of
+from manual import expect_lines, section, steps_of
 from mqadmin import MQADMIN, NAMESRV, admin
 from recovery import recover
 from scaling import create, ordinary, writable
@@ -24,7 +24,7 @@ from selection import long_case
 from static_topics import RELEASE, Cluster
 
 ALL_GROUPS, ALL_OFFSETS, MIN_OFFSET, BAN, NO_PERMISSION = 201, 43, 31, 353, 16
-PAGE = pathlib.Path(__file__).resolve().parents[3] / "docs/operate/tail-and-produce.md"
+PAGE = pathlib.Path(__file__).resolve().parents[3] / "docs/operate/mqadmin.md"
 os.environ |= {"NAMESRV_ADDR": NAMESRV, "PATH": os.path.abspath(os.environ["BIN"]) + ":" + os.environ["PATH"]}
 
 
@@ -74,7 +74,7 @@ def by_key(text):
 
 def the_page_is_true(root):
     Cluster(root, "a")
-    steps = steps_of(PAGE.read_text())
+    steps = steps_of(section(PAGE.read_text(), "Send and follow messages"))
     assert steps
     for commands, shown in steps:
         expect_lines(commands, shown, sh("exec 2>&1\n" + commands)[0].decode(), in_order=True)

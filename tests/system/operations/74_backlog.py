@@ -11,7 +11,8 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import mqadmin  # noqa: E402
-from brokers import MAX_OFFSET, OFFSET_GET, OFFSET_PUT, TOP, Refused, Replica, run, until  # noqa: E402
+from brokers import MAX_OFFSET, OFFSET_GET, OFFSET_PUT, Refused, Replica, run, until  # noqa: E402
+from manual import backlog_remedies  # noqa: E402
 from mqadmin import admin, value  # noqa: E402
 
 SEND_BATCH, LOCK, NO_PERMISSION, DRAIN_LIST = 320, 41, 16, 30021
@@ -151,8 +152,7 @@ def the_page(root):
         consume(client, "billing", topic, int(queues))
         fill(client, topic, range(1000))
     client.put("Clicks", b"x", queue=9)
-    with open(os.path.join(TOP, "docs/operate/consumer-lag.md")) as page:
-        commands = re.findall(r"^mqadmin ([^#\n]*)", page.read().replace("RaftCluster", CLUSTER[1]), re.M)
+    commands = re.findall(r"^mqadmin ([^#\n]*)", backlog_remedies().replace("RaftCluster", CLUSTER[1]), re.M)
     for command in commands:
         admin(*command.split())
         if "--fold" in command:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from brokers import TOP, WAIT_S, run, until
-from manual import expect_lines, steps_of
+from manual import expect_lines, section, steps_of
 from selection import long_case
 
 CLUSTER = f"{TOP}/deploy/cluster.sh"
@@ -46,7 +46,9 @@ def cluster_with(root, topics, options):
 
 
 def scaling(root):
-    create, add, (retire, retired) = steps_of(Path(TOP, "docs/operate/scaling.md").read_text("utf-8"))
+    page = Path(TOP, "docs/operate/cluster.md").read_text("utf-8")
+    create, (retire, retired) = steps_of(section(page, "Static topics") + section(page, "Retire a group"))
+    [add] = steps_of(section(Path(TOP, "docs/reference/limits.md").read_text("utf-8"), "Moving static queues"))
     with cluster_with(root, ["payments"], "-a +deduplicate=true"):
         follow(root, *create)
         shell(root, f"{CLUSTER} start --nodes 1 --groups 2")
@@ -68,7 +70,7 @@ def archive(root):
 def archive_restore(root):
     page = Path(TOP, "docs/operate/archive.md").read_text("utf-8").partition("## Restore\n")[2]
     page = page.replace("s3://bucket/prefix", f"file://{root}/archive").replace("broker.conf", f"{root}/run/g0-n0.conf")
-    (restore, restored), *_, (copy, _), _ = steps_of(page)
+    (restore, restored), *_, (copy, _) = steps_of(page)
     with cluster_with(root, ["Audit"], "-r 2 -w 2"):
         copy = f"{copy.strip()} --scratch {root}"
         until(lambda: "Messages copied: 1." in shell(root, copy, check=False), "the archive has the message")

@@ -11,7 +11,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from brokers import TOP, WAIT_S, run, until
-from manual import expect_lines, steps_of
+from manual import backlog_remedies, expect_lines, read_section, section, steps_of
 from s3_mock import S3Mock
 from selection import long_case
 
@@ -91,7 +91,7 @@ def topics(root):
     with started(root, settings=archive_in(root)) as operator:
         operator.fill("Audit", "-r 2 -w 2", count=5)
         operator.commit("Audit", 3)
-        operator.follow(*steps_of(page("operate/topics.md")))
+        operator.follow(*steps_of(read_section("operate/mqadmin.md", "Change topics and groups")))
 
 
 @long_case
@@ -100,12 +100,13 @@ def clients_and_monitoring(root):
         operator.fill("Orders")
         operator.commit("Orders", 1)
         # By default, the period ends before this test began.
-        [(reconcile, verdict)] = steps_of(page("operate/tracing.md"))
+        [(reconcile, verdict)] = steps_of(read_section("operate/consumer-lag.md", "Reconciliation"))
         operator.follow((f"{reconcile.strip()} -e $(date +%s)999", verdict))
-        operator.follow(*steps_of(page("operate/monitoring.md").replace(SECURED_METRICS, "http://127.0.0.1:25911")))
+        monitoring = page("operate/monitoring.md", (SECURED_METRICS, "http://127.0.0.1:25911"))
+        operator.follow(*steps_of(section(monitoring, "Set up Prometheus")))
         for name in "operate/retention.md", "clients/pop.md", "clients/lite.md", "clients/grpc.md":
             operator.follow(*steps_of(page(name)))
-        operator.follow(*steps_of(page("operate/grpc.md", ("192.0.2.10", "127.0.0.1"))))
+        operator.follow(*steps_of(section(page("operate/group-address.md", ("192.0.2.10", "127.0.0.1")), "The gRPC port")))
         assert "BODY: kept" in operator.type("mqadmin consumeMessage -t Orders")
 
 
@@ -123,28 +124,14 @@ def filters(root):
 
 
 @long_case
-def spool(root):
-    (start, logged), send = steps_of(page("clients/spool.md", ("10.0.0.1:9876;10.0.0.2:9876", "127.0.0.1:9876"),
-                                          ("/var/lib/ledgermq", root)))
-    with started(root) as operator:
-        operator.fill("Payments")
-        with subprocess.Popen(["bash", "-c", f"exec &>spool.log {start}"], cwd=root, env=operator.env) as process:
-            try:
-                operator.await_output("cat spool.log", "mqspool started.*\n")
-                expect_lines(start, logged, operator.type("cat spool.log"))
-                operator.await_output("mqadmin topicRoute -n 127.0.0.1:9700 -t Payments", "RaftNode00")
-                operator.follow(send)
-                operator.await_output("mqadmin consumeMessage -t Payments", "BODY: paid")
-            finally:
-                process.terminate()
-
-
-@long_case
 def encrypted_bucket_moves(root):
     with S3Mock(f"{root}/old") as old, S3Mock(f"{root}/new") as new, started(root) as operator:
         text = page("operate/archive.md", ("/etc/ledgermq", root), ("chown ledgermq", f"chown {os.getuid()}"),
-                    ("https://minio.example.com:9000", old.endpoint), ("https://new.example.com:9000", new.endpoint))
-        *_, (verify, _), create_key, (read_back, _), (copy, copied) = steps_of(text)
+                    ("https://minio.example.com:9000", old.endpoint))
+        titles = "Verify the backup", "Encryption", "When repair fails"
+        (verify, _), create_key, (read_back, _) = steps_of("".join(section(text, title) for title in titles))
+        limits = page("reference/limits.md", ("/etc/ledgermq", root), ("https://new.example.com:9000", new.endpoint))
+        [(copy, copied)] = steps_of(section(limits, "Moving to another bucket"))
         [settings] = [block for block in blocks_of(text, "properties") if old.endpoint in block]
         complete = re.escape(copied.splitlines()[-1])
         for name in "s3", "new":
@@ -180,7 +167,7 @@ def consumer_lag(root):
         for topic, queues in ("Orders", 4), ("Scores", 4), ("Clicks", 16):
             operator.fill(topic, f"-r {queues} -w {queues} -a +deduplicate=true", count=2)
             operator.commit(topic, 1)
-        for commands, shown in steps_of(page("operate/consumer-lag.md")):
+        for commands, shown in steps_of(backlog_remedies()):
             operator.follow((commands, shown))
             if "--fold" in commands:
                 operator.type("mqadmin skipAccumulatedMessage -g billing -t OrdersWide")
@@ -189,10 +176,11 @@ def consumer_lag(root):
 
 @long_case
 def doctor_and_group_address(root):
-    address = page("operate/group-address.md")
+    address = read_section("operate/group-address.md", "Set up a group address")
     with started(root, nodes=3) as operator:
         operator.fill("Orders")
-        operator.follow(*steps_of(page("operate/doctor.md")))
+        for title in "mqadmin doctor", "Make a support bundle":
+            operator.follow(*steps_of(read_section("operate/monitoring.md", title)))
         for node in range(3):
             Path(root, f"run/g0-n{node}.more").write_text(blocks_of(address, "properties")[0])
         operator.cluster("roll")
@@ -202,7 +190,8 @@ def doctor_and_group_address(root):
 
 @long_case
 def restore_topic(root):
-    text = page("operate/restore-topic.md").replace("broker.conf", "run/g0-n0.conf --scratch .")
+    text = read_section("operate/archive.md", "Restore one topic") + read_section("reference/limits.md", "Before queues are removed")
+    text = text.replace("broker.conf", "run/g0-n0.conf --scratch .")
     restore, (close, _), closed, carry, (remove, _), (late, _) = steps_of(text)
     with started(root, settings=archive_in(root)) as operator:
         operator.await_output(f"mqadmin verifyBackup -i file://{root}/archive", "is complete")
@@ -248,7 +237,7 @@ def security_and_quotas(root):
     text = page("security/README.md", ("192.0.2.10", "127.0.0.1"), ("/etc/ledgermq/RaftNode00.conf", "run/g0-n0.more"),
                 ("/etc/ledgermq/namesrv.conf", "run/namesrv.more"), ("/etc/ledgermq", root),
                 ("mqtls", f"{TOP}/deploy/tls.sh"), ("systemctl", "# systemctl"), ("prod/authority", "tls"))
-    users, read, certificates, settings, (doctor, _) = steps_of(text)
+    users, read, certificates, settings, (doctor, _), _ = steps_of(text)
     with started(root) as operator:
         for topic in "Payments", "orders":
             operator.fill(topic)
@@ -264,7 +253,7 @@ def security_and_quotas(root):
 
         operator.follow(*steps_of(page("security/acl.md").replace("=admin.key", "=tls/admin.key")))
         operator.type("mqadmin createUser -c RaftCluster -u billing -g -f billing.key")
-        operator.follow(*steps_of(page("operate/quotas.md")))
+        operator.follow(*steps_of(read_section("operate/mqadmin.md", "Set quotas")))
 
         operator.type("mqadmin deleteTopic -c RaftCluster -t orders")
         operator.type("mqadmin sendMessage -t Payments -p disabled --accessKeyFile invoicer.key", check=False)
@@ -275,10 +264,10 @@ def security_and_quotas(root):
 
         follow_console_page(operator)
         operator.type(f"{TOP}/deploy/tls.sh tls --renew")
-        operator.await_output("cat run/g0-n0.log", blocks_of(page("security/tls.md"), "text")[-1])
+        operator.await_output("cat run/g0-n0.log", blocks_of(section(text, "Renewing certificates"), "text")[-1])
 
 
 if __name__ == "__main__":
-    TESTS = (topics, clients_and_monitoring, filters, spool, encrypted_bucket_moves, consumer_lag,
+    TESTS = (topics, clients_and_monitoring, filters, encrypted_bucket_moves, consumer_lag,
              doctor_and_group_address, restore_topic, security_and_quotas)
     sys.exit(run([(test.__name__, test) for test in TESTS]))

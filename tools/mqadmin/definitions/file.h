@@ -1,4 +1,4 @@
-/* file.h - a file of definitions (docs/operate/definitions.md), checked as far as that needs no cluster. Any thread. */
+/* file.h - a file of definitions (docs/operate/mqadmin.md), checked as far as that needs no cluster. Any thread. */
 #ifndef TOOLS_MQADMIN_DEFINITIONS_FILE_H
 #define TOOLS_MQADMIN_DEFINITIONS_FILE_H
 
