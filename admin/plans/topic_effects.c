@@ -164,6 +164,9 @@ static int examine_messages(struct plan *p, struct step *s, struct err *err)
     struct json_doc *before = value_parse(s->before), *after = value_parse(s->after);
     const struct json *had = json_get(json_root(before), "attributes"),
                       *gets = json_get(json_root(after), "attributes");
+    if (str_is(json_get_str(gets, "queue.type"), "BatchCQ") &&
+        !str_is(json_get_str(had, "queue.type"), "BatchCQ"))
+        plan_warn(p, "batchQueue");
     int64_t queues = json_get_i64(json_root(after), "readQueueNums", 0);
     struct deletion whole = {.topic = str_of(s->topic), .has_policy = deletion_has_policy(had)};
     struct deletion list[] = {whole, whole};

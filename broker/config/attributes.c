@@ -3,12 +3,14 @@
 
 #include "broker/state/state.h"
 #include "common/base/cut.h"
+#include "common/base/log.h"
 #include "common/json/json_put.h"
 #include "common/protocol/lite.h"
 #include "common/protocol/retirement.h"
 #include "common/protocol/static_mapping.h"
 
-#define NODES_MAX 10000u
+#define NODES_MAX       10000u
+#define NOTICE_EVERY_MS 60000u
 
 /* Each check says why a value is refused, or returns NULL. */
 
@@ -27,9 +29,14 @@ static const char *check_trace(struct str value)
     return topic_trace_percent(value) < 0 ? "must be true, false, or 0% to 100%" : NULL;
 }
 
+/* BatchCQ only chooses the format of RocketMQ's index. Its producers and consumers see the same messages without it. */
 static const char *check_queue_type(struct str value)
 {
-    return str_is(value, "SimpleCQ") ? NULL : "must be SimpleCQ: this version has no batch queues";
+    if (!str_is(value, "BatchCQ"))
+        return str_is(value, "SimpleCQ") ? NULL : "must be SimpleCQ or BatchCQ";
+    LOG_WARN_EVERY(NOTICE_EVERY_MS, "attribute without effect here", "key=queue.type reason=\"%s\"",
+                   "every topic takes batches, and indexes each of their messages");
+    return NULL;
 }
 
 static const char *check_cleanup_policy(struct str value)

@@ -2,10 +2,12 @@
 #include "broker/config/group_attributes.h"
 
 #include "broker/state/base/names.h"
+#include "common/base/log.h"
 #include "common/json/json_fields.h"
 #include "common/protocol/lite.h"
 
 #define STORED_NODES_MAX 10000u
+#define NOTICE_EVERY_MS  60000u
 
 /* Apply reads only true and false, and must do so on every release. So other spellings are replaced before the log. */
 static const struct json_field fields[] = {{"consumeEnable", JSON_BOOL},
@@ -75,7 +77,11 @@ static const char *check_quota(struct str value)
 
 static const char *check_events(struct str value)
 {
-    return is_in_range(value, 10, INT64_MAX) ? NULL : "must be 10 or more";
+    if (!is_in_range(value, 10, INT64_MAX))
+        return "must be 10 or more";
+    LOG_WARN_EVERY(NOTICE_EVERY_MS, "attribute without effect here",
+                   "key=%s reason=\"no client's events are dropped\"", ATTR_LITE_MAX_EVENTS);
+    return NULL;
 }
 
 static const char *check_factor(struct str value)

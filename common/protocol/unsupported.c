@@ -63,7 +63,7 @@ const char *unsupported_property(struct str topic, const struct known_properties
 {
     const char *reason = NULL;
     if (known_has(properties, KNOWN_BATCH_QUEUE))
-        reason = "property INNER_NUM is not supported: this version has no batch queues (BatchCQ)";
+        reason = "property INNER_NUM is not supported: send an ordinary batch, which every topic takes";
     else if (known_has(properties, KNOWN_TIMER_CANCEL))
         reason = "property TIMER_DEL_UNIQKEY is not supported: cancel a timer with its recall handle";
     return reason && !str_starts(topic, RETRY_PREFIX) ? reason : NULL;

@@ -111,7 +111,7 @@ static void offer_values(const struct admin_verb *v, char **words, const char *p
     struct err ignored; /* The line is not complete yet. */
     (void)!admin_read_options(&a, words, &ignored);
     const struct admin_option *o = admin_find_option(v, str_of(previous));
-    if (!o || o->kind == OPT_FLAG)
+    if (!o || admin_option_is_flag(o))
         o = admin_name_option(v);
     if (!o || (o->kind == OPT_NAME && admin_has(&a, o->letter)))
         return;

@@ -49,7 +49,7 @@ static void zsh_options(const struct admin_verb *v)
     for (uint32_t i = 0; (o = admin_option_at(v, i)); i++) {
         printf(o->letter ? " \\\n    {--%s,-%c}'[" : " \\\n    '--%s[", o->name, o->letter);
         zsh_text(o->meaning);
-        printf("]%s'", o->kind == OPT_FLAG ? "" : ":value:_mqadmin_candidates");
+        printf("]%s'", admin_option_is_flag(o) ? "" : ":value:_mqadmin_candidates");
     }
     printf(" ;;\n");
 }

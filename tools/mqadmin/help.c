@@ -41,7 +41,7 @@ static const char *required(const struct admin_option *o)
 
 static const char *argument(const struct admin_option *o)
 {
-    return o->kind == OPT_FLAG ? "" : " VALUE";
+    return admin_option_is_flag(o) ? "" : " VALUE";
 }
 
 static const char *effect(const struct admin_verb *v)

@@ -60,7 +60,7 @@ char **lookup_skip_options(char **words)
         const struct admin_option *o = admin_find_option(&any, (struct str){*words, len});
         if (!o)
             break;
-        words += o->kind != OPT_FLAG && !(*words)[len] && words[1] ? 2 : 1;
+        words += !admin_option_is_flag(o) && !(*words)[len] && words[1] ? 2 : 1;
     }
     return words;
 }

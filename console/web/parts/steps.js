@@ -9,7 +9,8 @@ import {hasWord, t} from './words.js';
 const TONES = {done: 'good', unchanged: 'plain', notTried: 'plain', refused: 'bad', unknown: 'warn', partial: 'warn',
     following: 'warn'};
 // Warnings without a danger in them, and those that still matter next to a result.
-const REMARKS = ['newGroup', 'clientsOnline', 'differsNow', 'keepsOrder', 'retires', 'queueByQueue', 'groupFollows'];
+const REMARKS = ['newGroup', 'clientsOnline', 'differsNow', 'keepsOrder', 'retires', 'queueByQueue', 'groupFollows',
+    'batchQueue'];
 const AFTERWARDS = ['notConsumed', 'moreLetters', 'groupDown', 'notRecorded', 'differsNow', 'notReadBack',
     'nameserverNotTold', 'keepsOrder', 'retires', 'readTarget', 'subjectMissing', 'pausesSends', 'orderNotTold',
     'staysDeleted', 'readQueuesStay', 'offsetsStay', 'groupFollows'];

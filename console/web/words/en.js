@@ -639,6 +639,7 @@ export default {
     'warning.messagesExpire': 'Stored messages that are older than the new reserve.time are deleted.',
     'warning.keptDiscarded': 'Messages that reserve.time or compaction keeps are given up.',
     'warning.staysDeleted': 'Only the settings come back. For deleted messages, see mqrecover restore-topic.',
+    'warning.batchQueue': 'queue.type=BatchCQ is only a label here: every topic takes batches.',
     'warning.orderNotTold': 'A nameserver’s orderTopicConf may still have the old number of queues.',
     'warning.messagesLost': 'The messages are lost for good. An undo brings a topic back empty.',
     'warning.comesBackEmpty': 'A deleted topic comes back without its messages and offsets.',

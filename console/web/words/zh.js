@@ -620,6 +620,7 @@ export default {
     'warning.messagesExpire': '早于新 reserve.time 的已存消息将被删除。',
     'warning.keptDiscarded': '由 reserve.time 或压实保留的消息将被放弃。',
     'warning.staysDeleted': '只恢复设置。已删除的消息请参见 mqrecover restore-topic。',
+    'warning.batchQueue': 'queue.type=BatchCQ 在这里只是一个标记：每个 Topic 都接受批量消息。',
     'warning.orderNotTold': '有 NameServer 的 orderTopicConf 可能仍是旧的队列数。',
     'warning.messagesLost': '消息将永久丢失。撤销只能恢复空的主题。',
     'warning.comesBackEmpty': '已删除的主题恢复后没有原来的消息和位点。',

@@ -93,7 +93,7 @@ class Scene:
 def test_contents(root):
     scene = Scene(root)
     client = scene.client
-    scene.topic("T", attributes="+durability=strict")
+    scene.topic("T", attributes="+durability=strict,+queue.type=BatchCQ")
     client.put("T", b"delayed", 1, text_of(DELAY=18))
     sent = [("TU"[i % 2], i % 3, b"%d" % i * 50) for i in range(60)]
     for topic, queue, body in sent:
@@ -128,6 +128,8 @@ def test_contents(root):
     assert {path.stat().st_size for path in (scene.store / "commitlog").iterdir()} == {4096}
     assert sorted(os.listdir(scene.store)) == ["abort", "commitlog", "config", "consumequeue"]
     assert read_table(scene.store, "topics.json")["topicConfigTable"]["T"]["perm"] == 6
+    attributes = read_table(scene.store, "topics.json")["topicConfigTable"]["T"]["attributes"]
+    assert attributes == {"durability": "strict", "queue.type": "SimpleCQ"}, attributes
     assert read_table(scene.store, "consumerOffset.json")["offsetTable"] == {"T@readers": {"1": 7}}
     groups = read_table(scene.store, "subscriptionGroup.json")
     assert "readers" in groups["subscriptionGroupTable"] and "U" in groups["forbiddenTable"]["readers"]

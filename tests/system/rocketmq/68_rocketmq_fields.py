@@ -73,7 +73,7 @@ def only_known_groups_have_retries(root):
 def attributes_are_checked(root):
     client = Group(root, 1).start().client()
     wrong = "message.type=nonsense message.type=fifo"
-    wrong += " cleanup.policy=x queue.type=BatchCQ queue.type=x reserve.time=x lite.topic.expiration=-2"
+    wrong += " cleanup.policy=x queue.type=batchcq queue.type=x reserve.time=x lite.topic.expiration=-2"
     for attribute in [*wrong.split(), "deduplicate=yes"]:
         refused(INVALID, attribute, client.call, PUT_TOPIC, {"topic": "T", "attributes": "+" + attribute})
     for attribute in "+cleanup.policy=COMPACTION", "+reserve.time=72":

@@ -132,7 +132,7 @@ int change_run(struct admin *a, struct change *c, struct err *err)
 {
     static const char *const printed[] = {"queuesUnread",     "keysMove",     "keysChangeGroup",
                                           "retentionShorter", "orderNotTold", "topicNotThere",
-                                          "groupUnread"};
+                                          "groupUnread",      "batchQueue"};
     jw_end_object(&c->args.w);
     int rc = admin_targets(a, &c->groups, err);
     if (rc != 0)

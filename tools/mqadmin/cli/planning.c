@@ -24,6 +24,8 @@ static const struct {
      "Each key keeps its order: new messages wait until the groups have consumed the old ones."},
     {"retires", "The queues that go stay readable until every group has consumed them."},
     {"retentionShorter", "Messages may expire sooner. A longer reserve.time does not bring them back."},
+    {"batchQueue", "queue.type=BatchCQ is only a label here: "
+                   "every topic takes batches, and indexes each of their messages."},
     {"orderNotTold",
      "The topic's orderTopicConf may still have the old number of queues: see updateOrderConf."},
     {"topicNotThere", "Broker groups that lack the topic do not get it, because only attributes are named. "

@@ -56,6 +56,10 @@ const struct admin_option *admin_find_option(const struct admin_verb *v, struct 
         word = STR("--brokerName");
     if (str_is(word, "-qn"))
         word = STR("--totalQueueNum");
+    if (str_is(word, "-mf"))
+        word = STR("--mapFile");
+    if (str_is(word, "-fr"))
+        word = STR("--forceReplace");
     const struct admin_option *o;
     for (uint32_t i = 0; (o = admin_option_at(v, i)); i++)
         if ((word.len == 2 && word.p[0] == '-' && word.p[1] == o->letter) ||
@@ -116,6 +120,10 @@ static int take_option(struct admin *a, const struct admin_option *o, const char
                        admin_value(a, o->letter), value);
     if (o == &profile && a->verb->flags & VERB_LOCAL)
         return err_set(err, ERR_INVALID, "%s asks no cluster, so --profile has no effect", a->verb->name);
+    if (o->kind == OPT_REFUSED)
+        return err_set(err, ERR_INVALID, "--%s is %s", o->name, o->meaning);
+    if (o->kind == OPT_UNUSED || o->kind == OPT_UNUSED_FLAG)
+        escape_fprintf(stderr, "mqadmin: --%s is %s\n", o->name, o->meaning);
     if (o == &namesrv)
         a->namesrv_text = value;
     else if (o == &key_file)
@@ -156,7 +164,7 @@ int admin_read_options(struct admin *a, char **words, struct err *err)
         size_t len = strcspn(word, "="); /* --topic=T */
         const struct admin_option *o =
             is_name ? admin_name_option(a->verb) : admin_find_option(a->verb, (struct str){word, len});
-        if (!o || (o->kind == OPT_FLAG && word[len]))
+        if (!o || (admin_option_is_flag(o) && word[len]))
             return refuse_option(a->verb, word, err);
         if (o == &help) {
             a->help = true;
@@ -165,12 +173,12 @@ int admin_read_options(struct admin *a, char **words, struct err *err)
         bool bare_watch =
             o == &watch && (!*words || (**words == '-' && !isdigit((unsigned char)(*words)[1])));
         bool bare_boolean = o->kind == OPT_BOOLEAN && (!*words || **words == '-');
-        const char *value = is_name               ? word
-                            : o->kind == OPT_FLAG ? ""
-                            : word[len]           ? word + len + 1
-                            : bare_watch          ? "2"
-                            : bare_boolean        ? "true"
-                                                  : *words++;
+        const char *value = is_name                   ? word
+                            : admin_option_is_flag(o) ? ""
+                            : word[len]               ? word + len + 1
+                            : bare_watch              ? "2"
+                            : bare_boolean            ? "true"
+                                                      : *words++;
         /* `-v $EMPTY --dry-run` in a script must not become a real run with the value "--dry-run". */
         if (!value || strcmp(value, "--dry-run") == 0)
             return err_set(err, ERR_INVALID, "%s wants a value", word);

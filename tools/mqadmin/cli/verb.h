@@ -21,6 +21,9 @@ enum option_kind {
     OPT_NAME,     /* as OPT_REQUIRED, but its value may also stand alone; a verb has one at most */
     OPT_SECRET,   /* as OPT_VALUE, and its value is wiped from the process list */
     OPT_INTERVAL, /* RocketMQ's name for --watch */
+    OPT_UNUSED, /* as OPT_VALUE, for RocketMQ's scripts; it causes a notice, and `meaning` begins with NO_EFFECT */
+    OPT_UNUSED_FLAG, /* the same without a value */
+    OPT_REFUSED, /* RocketMQ's, with a value; `meaning` begins with "refused: " and says what to do instead */
 };
 
 struct admin_option {
@@ -29,6 +32,13 @@ struct admin_option {
     enum option_kind kind;
     const char *meaning; /* with the default in parentheses */
 };
+
+#define NO_EFFECT "without effect: "
+
+static inline bool admin_option_is_flag(const struct admin_option *o)
+{
+    return o->kind == OPT_FLAG || o->kind == OPT_UNUSED_FLAG;
+}
 
 enum verb_flags {
     VERB_READS = 0,   /* has --watch, and cannot change the cluster: dry_run.h */

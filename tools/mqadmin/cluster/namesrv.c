@@ -299,7 +299,7 @@ static const struct admin_verb clean_broker_metadata_verb = {
     VERB_CHANGES | VERB_NAMESRV,
     {{'g', "brokerName", OPT_REQUIRED, "name of the group; also -bn"},
      {'f', "force", OPT_FLAG, "also if no nameserver knows the group, or keys would lose their order"},
-     {'c', "clusterName", OPT_VALUE, "changes nothing: no two groups have one name"},
+     {'c', "clusterName", OPT_UNUSED, NO_EFFECT "no two groups have one name"},
      {'b', "brokerControllerIdsToClean", OPT_VALUE, "refused: see removeReplica"},
      {'l', "cleanLivingBroker", OPT_FLAG, "refused: see removeReplica"},
      CONTROLLER_OPTION}};

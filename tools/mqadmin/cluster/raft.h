@@ -4,7 +4,7 @@
 
 #include "tools/mqadmin/cli/verb.h"
 
-#define CONTROLLER_OPTION {'a', "controllerAddress", OPT_VALUE, "without effect: a group elects by itself"}
+#define CONTROLLER_OPTION {'a', "controllerAddress", OPT_UNUSED, NO_EFFECT "a group elects by itself"}
 
 /* The answer of one replica to RAFT_STATUS. json_free(*out). */
 int admin_raft_status(struct admin *a, const char *address, struct json_doc **out, struct err *err) MUSTCHECK;

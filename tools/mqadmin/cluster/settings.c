@@ -131,7 +131,7 @@ static const struct admin_verb update_broker_config_verb = {
     VERB_CHANGES | VERB_OF_CLUSTER,
     {TARGET_OPTIONS,
      SETTING_OPTIONS,
-     {'a', "updateAllBroker", OPT_VALUE, "without effect: the change reaches all replicas through the log"}}};
+     {'a', "updateAllBroker", OPT_UNUSED, NO_EFFECT "the change reaches all replicas through the log"}}};
 
 static int update_namesrv_config(struct admin *a, struct err *err)
 {

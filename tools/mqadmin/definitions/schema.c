@@ -29,7 +29,7 @@ static const struct setting topic_attributes[] = {
     {"durability", SETTING_WORD, .words = "strict, majority, async"},
     {"deduplicate", SETTING_SWITCH, .usual = "\"false\""},
     {"trace", .type = SETTING_SHARE},
-    {"queue.type", SETTING_WORD, "\"SimpleCQ\"", .words = "SimpleCQ"},
+    {"queue.type", SETTING_WORD, "\"SimpleCQ\"", .words = "SimpleCQ, BatchCQ"},
     {ATTR_LITE_EXPIRATION, SETTING_NUMBER, "\"-1\"", .min = -1, .max = LITE_EXPIRATION_MAX,
      .unit = "minutes"},
     {0},

@@ -20,6 +20,7 @@ struct tag_count {
 
 struct reading {
     const char *broker, *group, *tags; /* NULL: all, TOOLS_GROUP, all */
+    const char *parent;                /* the topic whose brokers have the light queue -t, or NULL */
     int64_t queue, offset;             /* queue -1: all */
     int64_t begin_ms, end_ms;          /* both included */
     int64_t left;                      /* messages still to be read; -1: one more was found */
@@ -205,17 +206,30 @@ static int list_pieces(struct reading *r, lmq_queue **queues, size_t *count, str
     return 0;
 }
 
+/* A light queue has no route. Each broker group of its parent has it, as queue 0. */
+static int turn_to_light_queue(struct reading *r, lmq_queue *queues, size_t count, struct err *err)
+{
+    r->queue = 0;
+    for (size_t i = 0; i < count; i++)
+        if (!str_copy(str_of(admin_value(r->a, 't')), queues[i].topic, sizeof queues[i].topic))
+            return err_set(err, ERR_INVALID, "-t: more than %zu bytes", sizeof queues[i].topic - 1);
+    return 0;
+}
+
 static int read_topic(struct reading *r, struct err *err)
 {
     lmq_queue *queues;
     size_t count;
     lmq_error e;
-    if (lmq_puller_queues(r->puller, admin_value(r->a, 't'), &queues, &count, &e) != LMQ_OK)
+    if (lmq_puller_queues(r->puller, r->parent ? r->parent : admin_value(r->a, 't'), &queues, &count, &e) !=
+        LMQ_OK)
         return admin_failed(&e, err);
     bool any = false;
     bool names_pieces = count > 0 && r->broker && str_starts(str_of(queues->broker), STATIC_BROKER_PREFIX) &&
                         strcmp(r->broker, queues->broker) != 0;
-    int rc = names_pieces ? list_pieces(r, &queues, &count, err) : 0;
+    int rc = names_pieces ? list_pieces(r, &queues, &count, err)
+             : r->parent  ? turn_to_light_queue(r, queues, count, err)
+                          : 0;
     for (size_t i = 0; rc == 0 && i < count; i++) {
         if ((r->broker && strcmp(r->broker, queues[i].broker) != 0) ||
             (r->queue >= 0 && r->queue != queues[i].id))
@@ -291,24 +305,31 @@ static const struct admin_verb consume_message_verb = {
     {'s', "subExpression", OPT_VALUE, "tags, as \"a || b\" (*)"},           \
         {'b', "beginTimestamp", OPT_VALUE, "stored at or after this time"}, \
         {'e', "endTimestamp", OPT_VALUE, "stored at or before this time"},  \
-        {'c', "charsetName", OPT_VALUE,                                     \
-         "has no effect: bodies are printed as UTF-8, with control characters escaped"}
+        {'c', "charsetName", OPT_UNUSED,                                    \
+         NO_EFFECT "bodies are printed as UTF-8, with control characters escaped"}
 
 static int print_msg(struct admin *a, struct err *err)
 {
-    struct reading r = {.a = a, .tags = admin_value(a, 's'), .queue = -1, .left = INT64_MAX, .prints = true};
+    struct reading r = {.a = a,
+                        .tags = admin_value(a, 's'),
+                        .parent = admin_value(a, 'l'),
+                        .queue = -1,
+                        .left = INT64_MAX,
+                        .prints = true};
     int rc = admin_bool(a, 'd', true, &r.prints_body, err);
     rc = rc != 0 ? rc : admin_period(a, 'b', &r.begin_ms, &r.end_ms, err);
     return rc != 0 ? rc : run(&r, err);
 }
 
-static const struct admin_verb print_msg_verb = {"printMsg",
-                                                 "Print the messages of a topic from a range of time",
-                                                 print_msg,
-                                                 VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
-                                                 {{'t', "topic", OPT_REQUIRED, "topic name"},
-                                                  {'d', "printBody", OPT_VALUE, "true or false (true)"},
-                                                  PRINT_OPTIONS}};
+static const struct admin_verb print_msg_verb = {
+    "printMsg",
+    "Print the messages of a topic from a range of time",
+    print_msg,
+    VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
+    {{'t', "topic", OPT_REQUIRED, "topic name"},
+     {'d', "printBody", OPT_VALUE, "true or false (true)"},
+     {'l', "lmqParentTopic", OPT_VALUE, "-t is a light queue, on the brokers of this topic"},
+     PRINT_OPTIONS}};
 
 static int print_msg_by_queue(struct admin *a, struct err *err)
 {

@@ -214,8 +214,9 @@ static int show_each(struct admin *a, const char *list, finder *find, struct err
     return rc;
 }
 
-#define BODY_OPTION    {'f', "bodyFormat", OPT_VALUE, "print the body as text (UTF-8)"}
-#define CLUSTER_OPTION {'c', "cluster", OPT_VALUE, "for scripts made for RocketMQ; has no effect"}
+#define BODY_OPTION {'f', "bodyFormat", OPT_VALUE, "print the body as text (UTF-8)"}
+#define CLUSTER_OPTION \
+    {'c', "cluster", OPT_UNUSED, NO_EFFECT "the topic or the id says which brokers are asked"}
 
 /* ---- queryMsgByUniqueKey, queryMsgById ---- */
 
@@ -308,6 +309,7 @@ static const struct admin_verb query_msg_by_id_verb = {
      {'s', "sendMessage", OPT_VALUE, "true: send a copy to its topic, with a new id (false)"},
      DIRECT_OPTIONS,
      BODY_OPTION,
+     {'u', "unitName", OPT_UNUSED, NO_EFFECT "it labels RocketMQ's client; name the nameservers with -n"},
      CLUSTER_OPTION}};
 
 /* ---- queryMsgByOffset ---- */
@@ -341,13 +343,14 @@ static int find_by_offset(struct admin *a, const char *offset, struct admin_out 
     if (!str_to_i64(str_of(offset), &pull.offset) || pull.offset < 0)
         return err_set(err, ERR_INVALID, "-o %s: an offset is a whole number from 0 on", offset);
     struct route *route;
+    const char *route_topic = admin_value(a, admin_has(a, 'r') ? 'r' : 't');
     int rc = admin_number(a, 'i', 0, 0, INT32_MAX, &pull.queue_id, err);
-    rc = rc != 0 ? rc : ask_route(a->asker, &a->namesrv, pull.topic, &route, err);
+    rc = rc != 0 ? rc : ask_route(a->asker, &a->namesrv, route_topic, &route, err);
     if (rc != 0)
         return rc;
     const struct route_broker *b = route_find(route, admin_value(a, 'b'));
     rc = b ? pull_one(a, b, &pull, json, err)
-           : err_set(err, ERR_NOT_FOUND, "topic %s is not at broker %s", pull.topic, admin_value(a, 'b'));
+           : err_set(err, ERR_NOT_FOUND, "topic %s is not at broker %s", route_topic, admin_value(a, 'b'));
     free(route);
     return rc;
 }
@@ -366,6 +369,7 @@ static const struct admin_verb query_msg_by_offset_verb = {
      {'b', "brokerName", OPT_REQUIRED, "broker name"},
      {'i', "queueId", OPT_REQUIRED, "queue"},
      {'o', "offset", OPT_REQUIRED, "offset in the queue; several with commas"},
+     {'r', "routeTopic", OPT_VALUE, "the topic whose route names the broker, for a light queue (-t)"},
      BODY_OPTION}};
 
 /* ---- queryMsgByKey ---- */
@@ -428,6 +432,8 @@ static const struct admin_verb query_msg_by_key_verb = {
      {'e', "endTimestamp", OPT_VALUE, "stored at or before this time"},
      {'m', "maxNum", OPT_VALUE, "maximum number (64)"},
      {'p', "keyType", OPT_VALUE, "K: a key; U: the sender's message id (K)"},
+     {'l', "lastKey", OPT_REFUSED,
+      "refused: it is a cursor in RocksDB; for older messages give -e, or a larger -m"},
      CLUSTER_OPTION}};
 
 const struct admin_subject query_verbs = {"Finding messages",

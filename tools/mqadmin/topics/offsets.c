@@ -127,15 +127,16 @@ static int reset(struct admin *a, struct err *err)
 }
 
 #define SKIP_OPTIONS {GROUP_OPTION, TOPIC_OPTION, FORCE_OPTION, CLUSTER_OPTION}
-#define RESET_OPTIONS                                                    \
-    {GROUP_OPTION,                                                       \
-     TOPIC_OPTION,                                                       \
-     {'s', "timestamp", OPT_VALUE, "a time, or now"},                    \
-     FORCE_OPTION,                                                       \
-     CLUSTER_OPTION,                                                     \
-     {'b', "broker", OPT_VALUE, "this broker only, by name or address"}, \
-     {'q', "queue", OPT_VALUE, "with -b: this queue only"},              \
-     {'o', "offset", OPT_VALUE, "with -q: this offset instead of a time"}}
+#define RESET_OPTIONS                                                      \
+    {GROUP_OPTION,                                                         \
+     TOPIC_OPTION,                                                         \
+     {'s', "timestamp", OPT_VALUE, "a time, or now"},                      \
+     FORCE_OPTION,                                                         \
+     CLUSTER_OPTION,                                                       \
+     {'b', "broker", OPT_VALUE, "this broker only, by name or address"},   \
+     {'q', "queue", OPT_VALUE, "with -b: this queue only"},                \
+     {'o', "offset", OPT_VALUE, "with -q: this offset instead of a time"}, \
+     {'C', "cplus", OPT_UNUSED_FLAG, NO_EFFECT "brokers know each consumer's language; 4.9 spells it -c"}}
 
 static const struct admin_verb reset_by_time_verb = {
     "resetOffsetByTime", "Reset a group's offsets to a time, or one queue to an offset", reset, MOVES,
@@ -163,7 +164,7 @@ static const struct admin_verb clone_verb = {
     {{'s', "srcGroup", OPT_REQUIRED, "the group that has them"},
      {'d', "destGroup", OPT_REQUIRED, "the group that gets them"},
      TOPIC_OPTION,
-     {'o', "offline", OPT_VALUE, "changes nothing: both groups may be online or not"}}};
+     {'o', "offline", OPT_UNUSED, NO_EFFECT "both groups may be online or not"}}};
 
 static int set_offsets(struct admin *a, struct err *err)
 {

@@ -27,6 +27,10 @@
 #define GROUP_OPTIONS                                                                 \
     {'b', "brokers", OPT_VALUE, "on these broker groups: names with commas between"}, \
         {'c', "clusters", OPT_VALUE, "on the groups of these clusters, with commas between"}
+#define MAP_FILE_OPTIONS                                                                     \
+    {'m', "mapFile", OPT_REFUSED,                                                            \
+     "refused: the brokers keep the mapping; name the groups with -b or -c instead of -mf"}, \
+        {'f', "forceReplace", OPT_UNUSED, NO_EFFECT "RocketMQ reads -fr only with a mapping file"}
 
 /* ---- showing ---- */
 
@@ -299,7 +303,8 @@ static const struct admin_verb update_static_topic_verb = {
      {'q', "totalQueueNum", OPT_REQUIRED, "queues of the whole topic; also -qn"},
      GROUP_OPTIONS,
      {'C', "convert", OPT_FLAG, "make an ordinary topic that lies on one group static, in place"},
-     WAIT_OPTION}};
+     WAIT_OPTION,
+     MAP_FILE_OPTIONS}};
 
 static int remap_static_topic(struct admin *a, struct err *err)
 {
@@ -311,7 +316,7 @@ static const struct admin_verb remap_static_topic_verb = {
     "Spread the queues of a static topic evenly over the given groups",
     remap_static_topic,
     PLANNING_FLAGS,
-    {{'t', "topic", OPT_REQUIRED, "topic name"}, GROUP_OPTIONS, WAIT_OPTION}};
+    {{'t', "topic", OPT_REQUIRED, "topic name"}, GROUP_OPTIONS, WAIT_OPTION, MAP_FILE_OPTIONS}};
 
 static int rebalance(struct admin *a, struct err *err)
 {

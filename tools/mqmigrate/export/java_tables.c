@@ -16,6 +16,30 @@ struct member {
     bool is_by_topic; /* Its keys are TOPIC or TOPIC@GROUP. */
 };
 
+/* Here BatchCQ is a label. RocketMQ would look for batch queues, and the export has ordinary ones. */
+static void put_row(struct jw *json, const struct json *row)
+{
+    const struct json *attributes = json_get(row, "attributes");
+    if (!str_is(json_get_str(attributes, "queue.type"), "BatchCQ")) {
+        jw_node(json, row);
+        return;
+    }
+    jw_object(json);
+    for (const struct json *n = row->first; n; n = n->next) {
+        if (n != attributes) {
+            jw_key_str(json, n->key);
+            jw_node(json, n);
+        }
+    }
+    jw_put_object(json, "attributes");
+    for (const struct json *n = attributes->first; n; n = n->next) {
+        jw_key_str(json, n->key);
+        jw_str(json, str_is(n->key, "queue.type") ? STR("SimpleCQ") : json_str(n));
+    }
+    jw_end_object(json);
+    jw_end_object(json);
+}
+
 static void put_member(struct jw *json, const struct member *member)
 {
     jw_put_object(json, member->name);
@@ -24,7 +48,7 @@ static void put_member(struct jw *json, const struct member *member)
         if (member->is_by_topic && group_reader_is_waiting_topic(str_cut(&key, '@')))
             continue;
         jw_key_str(json, row->key);
-        jw_node(json, row);
+        put_row(json, row);
     }
     jw_end_object(json);
 }
