@@ -11,7 +11,8 @@
 #define RANGES_MAX 200000u /* then the oldest goes, with the same effect as a change of leader */
 /* Java's push consumer sleeps for 10 s in each request 220, of one broker after the other. If a pull is answered with
  * "offset moved" meanwhile, it takes the queue anew for both reasons, and may read it twice from then on. */
-#define OBEYING_MS 35000u
+#define OBEYING_MS       35000u
+#define COMMIT_PERIOD_MS 6000u /* Push consumers commit every 5 s. */
 
 struct range {
     struct range_key {
@@ -24,6 +25,7 @@ struct range {
     uint64_t created_ms; /* loop time */
     uint64_t from, to;   /* offsets that may be committed, both included */
     uint64_t obeying_ms; /* loop time until which consumers may be busy with request 220 */
+    uint64_t behind_ms;  /* loop time of the last commit below `from`; 0: none */
     UT_hash_handle hh;
 };
 
@@ -121,6 +123,8 @@ bool guard_admits_commit(struct guard *g, const struct offset_name *q, uint64_t 
         return true;
     if (offset == at.committed && is_end_of_sealed_piece(g, q, offset))
         begin(g, q, &at);
+    if (offset < at.range->from)
+        at.range->behind_ms = loop_now_ms(g->f->loop);
     return at.range->begun && offset >= at.range->from && offset <= at.range->to;
 }
 
@@ -206,6 +210,13 @@ enum reset_progress guard_progress(struct guard *g, const struct offset_name *q,
     if (!find(g, q, &at) || at.range->key.reset != entry || at.range->begun)
         return RESET_STARTED;
     return at.range->redirects ? RESET_UNNOTICED : RESET_NOTICED;
+}
+
+bool guard_holds_skipped(struct guard *g, const struct offset_name *q, dl_index_t entry)
+{
+    struct guarded at;
+    return find(g, q, &at) && at.range->key.reset == entry && at.range->behind_ms > 0 &&
+           loop_now_ms(g->f->loop) < at.range->behind_ms + COMMIT_PERIOD_MS;
 }
 
 struct guard *guard_new(const struct front *f)

@@ -20,11 +20,13 @@
 /* Limits the queues of all resets that are followed. Beyond it consumers get request 220 at once. */
 #define FOLLOWED_QUEUES_MAX RESET_QUEUES_MAX
 
+enum client_family { FAMILY_JAVA = 1, FAMILY_CPP = 2, FAMILY_OTHER = 4, FAMILY_ALL = 7 };
+
 struct followed_reset {
     struct reset reset; /* It owns its queues and remote members; its request has ended. */
     dl_index_t entry;
     uint64_t began_ms;
-    bool has_pushed; /* Request 220 has been sent for the queues that were not pulled. */
+    uint32_t untold; /* These enum client_family bits have not been sent request 220 for what they missed. */
     LIST_ENTRY(followed_reset) link;
 };
 
@@ -45,6 +47,25 @@ static const struct client_group *push_consumers(const struct reset *r, const st
 {
     const struct client_group *members = clients_group(table, CLIENT_CONSUMER, str_of(r->group));
     return members && strcmp(members->model.consume_type, "CONSUME_PASSIVELY") == 0 ? members : NULL;
+}
+
+static enum client_family family_of(const struct client *c)
+{
+    return c->language == LANG_JAVA ? FAMILY_JAVA : c->language == LANG_CPP ? FAMILY_CPP : FAMILY_OTHER;
+}
+
+/* Returns the enum client_family bits of the members, who may be NULL. */
+static uint32_t families_of(struct clients *table, const struct client_group *members)
+{
+    if (!members)
+        return 0;
+    uint32_t families = 0;
+    struct walk walk;
+    clients_walk_members(table, members, &walk);
+    for (const struct client *c; (c = walk_next(&walk));)
+        families |= family_of(c);
+    walk_end(&walk);
+    return families;
 }
 
 static bool subscribes(const struct client_group *members, const struct reset_queue *q)
@@ -107,9 +128,9 @@ void reset_notice_write_table(const struct reset *r, struct jw *w)
     write_table(r, 0, r->count, false, false, w);
 }
 
-/* Request 220 about the queues from..to-1, which are of one topic, to the C++ members or to all others. */
+/* Request 220 about the queues from..to-1, which are of one topic, to the members of one family. */
 static void tell_members(const struct reset *r, struct clients *table, const struct client_group *members,
-                         uint32_t from, uint32_t to, bool cpp)
+                         uint32_t from, uint32_t to, enum client_family family)
 {
     const struct client_group *here = clients_group(r->f->clients, CLIENT_CONSUMER, str_of(r->group));
     struct buf *body = NULL;
@@ -117,12 +138,12 @@ static void tell_members(const struct reset *r, struct clients *table, const str
     clients_walk_members(table, members, &walk);
     for (const struct client *c; (c = walk_next(&walk));) {
         bool came_meanwhile = table == r->remote && here && clients_member(here, str_of(c->id));
-        if ((c->language == LANG_CPP) != cpp || came_meanwhile)
+        if (family_of(c) != family || came_meanwhile)
             continue;
         if (!body) {
             struct bld text = bld_of(FRONT_BODY_MAX);
             struct jw w = jw_of(&text);
-            write_table(r, from, to, cpp, true, &w);
+            write_table(r, from, to, family == FAMILY_CPP, true, &w);
             if (!(body = bld_take(&text)))
                 break;
         }
@@ -142,9 +163,12 @@ static void tell_members(const struct reset *r, struct clients *table, const str
     buf_unref(body);
 }
 
-static void push_to_table(const struct reset *r, struct clients *table)
+static void push_to_table(const struct reset *r, struct clients *table, uint32_t families)
 {
     const struct client_group *members = push_consumers(r, table);
+    families &= families_of(table, members);
+    if (families == 0)
+        return;
     for (uint32_t from = 0, i = 0; i < r->count; i++) {
         const struct reset_queue *q = &r->queues[i];
         struct offset_name name = name_of(r, q);
@@ -152,15 +176,14 @@ static void push_to_table(const struct reset *r, struct clients *table)
             guard_on_told(r->f->guard, &name);
         if (i + 1 < r->count && q[1].topic_uid == q->topic_uid)
             continue;
-        if (subscribes(members, q)) {
-            tell_members(r, table, members, from, i + 1, false);
-            tell_members(r, table, members, from, i + 1, true);
-        }
+        for (uint32_t family = FAMILY_JAVA; family < FAMILY_ALL; family <<= 1)
+            if (families & family && subscribes(members, q))
+                tell_members(r, table, members, from, i + 1, family);
         from = i + 1;
     }
 }
 
-static void push_offsets(const struct reset *r)
+static void push_offsets(const struct reset *r, uint32_t families)
 {
     struct reset told = *r;
     told.queues = mem_new(r->count, sizeof *told.queues);
@@ -168,8 +191,8 @@ static void push_offsets(const struct reset *r)
     for (uint32_t i = 0; i < r->count; i++)
         if (has_new_offset(r, &r->queues[i]))
             told.queues[told.count++] = r->queues[i];
-    push_to_table(&told, r->f->clients);
-    push_to_table(&told, r->remote);
+    push_to_table(&told, r->f->clients, families);
+    push_to_table(&told, r->remote, families);
     free(told.queues);
 }
 
@@ -182,15 +205,27 @@ static enum reset_progress progress_of(const struct followed_reset *n, uint32_t 
                                                           : RESET_STARTED;
 }
 
-static void push_unpulled(const struct followed_reset *n)
+static bool needs_request(const struct followed_reset *n, uint32_t i, enum client_family family)
 {
+    if (family == FAMILY_JAVA)
+        return progress_of(n, i) == RESET_UNNOTICED;
+    struct offset_name name = name_of(&n->reset, &n->reset.queues[i]);
+    return progress_of(n, i) != RESET_STARTED || guard_holds_skipped(n->reset.f->guard, &name, n->entry);
+}
+
+/* Sends one family request 220 for the queues on which the redirection has not worked. */
+static void push_missed(struct followed_reset *n, enum client_family family)
+{
+    if (!(n->untold & family))
+        return;
+    n->untold &= ~(uint32_t)family;
     struct reset rest = n->reset;
     rest.queues = mem_new(n->reset.count, sizeof *rest.queues);
     rest.count = 0;
     for (uint32_t i = 0; i < n->reset.count; i++)
-        if (progress_of(n, i) == RESET_UNNOTICED)
+        if (needs_request(n, i, family))
             rest.queues[rest.count++] = n->reset.queues[i];
-    push_offsets(&rest);
+    push_offsets(&rest, family);
     free(rest.queues);
 }
 
@@ -199,15 +234,15 @@ static bool follow(struct followed_reset *n)
 {
     const struct front *f = n->reset.f;
     uint64_t age_ms = loop_now_ms(f->loop) - n->began_ms;
+    if (age_ms >= RESET_CPP_WAIT_MS)
+        push_missed(n, FAMILY_CPP);
     uint32_t started = 0;
     while (started < n->reset.count && progress_of(n, started) == RESET_STARTED)
         started++;
     if (started == n->reset.count)
-        return false;
-    if (!n->has_pushed && age_ms >= RESET_PULL_WAIT_MS) {
-        push_unpulled(n);
-        n->has_pushed = true;
-    }
+        return n->untold & FAMILY_CPP;
+    if (age_ms >= RESET_PULL_WAIT_MS)
+        push_missed(n, FAMILY_JAVA);
     const struct client_group *members = push_consumers(&n->reset, f->clients);
     if (members && age_ms >= REBALANCE_FROM_MS)
         clients_request_rebalance(f->clients, members);
@@ -238,27 +273,20 @@ static void on_check(void *arg)
 }
 
 /* The pulls of a broadcasting consumer are never redirected. */
-static bool can_be_redirected(struct clients *table, const struct client_group *members)
+static bool broadcasts(const struct client_group *members)
 {
-    if (!members)
-        return true;
-    bool all_java = true;
-    struct walk walk;
-    clients_walk_members(table, members, &walk);
-    for (const struct client *c; all_java && (c = walk_next(&walk));)
-        all_java = c->language == LANG_JAVA;
-    walk_end(&walk);
-    return all_java && !members->model.broadcasting;
+    return members && members->model.broadcasting;
 }
 
 void reset_notices_add(struct reset_notices *notices, struct reset *r, dl_index_t entry)
 {
     const struct front *f = notices->f;
     const struct client_group *here = push_consumers(r, f->clients), *remote = push_consumers(r, r->remote);
-    bool redirects = (here || remote) && notices->queue_count + r->count <= FOLLOWED_QUEUES_MAX &&
-                     can_be_redirected(f->clients, here) && can_be_redirected(r->remote, remote);
+    uint32_t families = families_of(f->clients, here) | families_of(r->remote, remote);
+    bool redirects = families != 0 && !(families & FAMILY_OTHER) && !broadcasts(here) &&
+                     !broadcasts(remote) && notices->queue_count + r->count <= FOLLOWED_QUEUES_MAX;
     if (!redirects)
-        push_offsets(r);
+        push_offsets(r, FAMILY_ALL);
     for (uint32_t i = 0; i < r->count; i++) {
         const struct reset_queue *q = &r->queues[i];
         struct offset_name name = name_of(r, q);
@@ -269,7 +297,8 @@ void reset_notices_add(struct reset_notices *notices, struct reset *r, dl_index_
     if (!redirects)
         return;
     struct followed_reset *n = mem_new(1, sizeof *n);
-    *n = (struct followed_reset){.reset = *r, .entry = entry, .began_ms = loop_now_ms(f->loop)};
+    *n = (struct followed_reset){
+        .reset = *r, .entry = entry, .began_ms = loop_now_ms(f->loop), .untold = families};
     r->queues = NULL;
     r->remote = NULL;
     if (LIST_EMPTY(&notices->list))

@@ -4,7 +4,13 @@
  * There are two ways. Request 220 reaches every consumer, but Java's then pauses for 10 s for each broker group in
  * turn. "Offset moved" in response to a pull costs no such pause, but does not reach a consumer that is stuck and has
  * stopped pulling. So Java consumers are redirected at their next pull, and get request 220 only for the queues that
- * they have not pulled within RESET_PULL_WAIT_MS. All other consumers get request 220 at once. Loop thread.
+ * they have not pulled within RESET_PULL_WAIT_MS.
+ *
+ * After request 220, Apache's C++ consumer leaves the queue alone for two minutes. After "offset moved" it goes on at
+ * once, but keeps the messages that it has fetched. So it is redirected too, and gets request 220 only for the queues
+ * that it has not pulled after RESET_CPP_WAIT_MS, or on which it is still busy with a skipped message.
+ *
+ * A group that broadcasts or has other clients gets request 220 at once. Loop thread.
  */
 #ifndef BROKER_FRONT_RESET_NOTICE_H
 #define BROKER_FRONT_RESET_NOTICE_H
@@ -12,6 +18,8 @@
 #include "broker/consume/reset_plan.h"
 
 #define RESET_PULL_WAIT_MS 3000u
+/* An idle C++ consumer commits its old offset until its long poll of 15 s has ended. */
+#define RESET_CPP_WAIT_MS 30000u
 
 struct reset_notices *reset_notices_new(const struct front *f);
 void reset_notices_free(struct reset_notices *notices);

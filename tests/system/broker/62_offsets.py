@@ -88,12 +88,14 @@ def check_verbs(client):
 
 
 def check_members_are_told(leader):
-    java, cpp = join(leader, "JAVA"), join(leader, "CPP")
+    """With a Go member, all are told at once."""
+    java, cpp, go = join(leader, "JAVA"), join(leader, "CPP"), join(leader, "GO")
     assert value("resetOffsetByTime", *G, "-b", "broker-s", "-q", "0", "-o", "3")["repeated"] == 5
     assert told(java) == '{"offsetTable":{{"brokerName":"broker-s","queueId":0,"topic":"T"}:3}}'
     assert json.loads(told(cpp)) == {"offsetTable": [{"brokerName": "broker-s", "queueId": 0, "topic": "T", "offset": 3}]}
     java.close()
     cpp.close()
+    go.close()
 
 
 def check_members_of_followers(group):

@@ -70,6 +70,81 @@ START_TEST(a_group_with_other_clients_is_told_at_once)
 }
 END_TEST
 
+START_TEST(cpp_is_redirected_and_not_told)
+{
+    join(1, LANG_CPP, PUSHES);
+    if (_i)
+        join(2, LANG_JAVA, PUSHES);
+    rig.conn_id = 1;
+    reset_to_first();
+    moves_to(pull_at(8, 0), 0);
+    finds(pull_at(0, 0), 5);
+    pass_ms(RESET_PULL_WAIT_MS);
+    ck_assert_uint_eq(connections[2].received, (uint32_t)_i);
+    if (!_i) /* A slow consumer's pull is still redirected at once. */
+        moves_to(pull_with(8, 0, "queueId", "1"), 0);
+    finds(pull_with(0, 0, "queueId", "1"), 5);
+    pass_ms(40 * SECOND_MS);
+    ck_assert_uint_eq(connections[1].received, 0);
+}
+END_TEST
+
+START_TEST(cpp_is_told_of_a_queue_that_it_has_not_pulled_in_30_s)
+{
+    join(1, LANG_CPP, PUSHES);
+    reset_to_first();
+    moves_to(pull_at(8, 0), 0);
+    finds(pull_at(0, 0), 5);
+    pass_ms(RESET_CPP_WAIT_MS - 100);
+    ck_assert_uint_eq(connections[1].received, 0);
+    pass_ms(100);
+    expect_json(decoded(connections[1].last)->body, "{'offsetTable':[{" KEY(1) ",'offset':0}]}");
+    pass_ms(10 * SECOND_MS);
+    ck_assert_uint_eq(connections[1].received, 1);
+}
+END_TEST
+
+/* It has fetched offset 8, which the reset skips, and commits that until it has consumed it. */
+START_TEST(cpp_is_told_if_it_is_stuck_on_a_skipped_message)
+{
+    static const struct {
+        uint64_t last_commit_ms, offset;
+        uint32_t notices;
+    } rows[] = {{25000, 8, 1}, {23000, 8, 0}, {25000, 12, 0}, {25000, 19, 0}};
+    join(1, LANG_CPP, PUSHES);
+    reset_queue(0, 12);
+    moves_to(pull_at(10, 0), 12);
+    finds(pull_at(12, 0), 17);
+    pass_ms(rows[_i].last_commit_ms);
+    ck_assert_int_eq(commit_one_way(rows[_i].offset), 12);
+    pass_ms(15 * SECOND_MS);
+    ck_assert_uint_eq(connections[1].received, rows[_i].notices);
+}
+END_TEST
+
+START_TEST(a_broadcasting_cpp_consumer_is_told_at_once)
+{
+    join(1, LANG_CPP, BROADCASTS);
+    reset_to_first();
+    ck_assert_uint_eq(connections[1].received, 1);
+}
+END_TEST
+
+START_TEST(cpp_at_another_replica_is_redirected_too)
+{
+    add_other_replica();
+    ask_reset(NULL);
+    respond_as_other(RC_SUCCESS, formatted("{replica:2,consumeType:\"CONSUME_PASSIVELY\",members:{c:%d},"
+                                           "subscriptions:[{topic:\"T\",subString:\"*\"}]}",
+                                           LANG_CPP));
+    pass_ms(RESET_PULL_WAIT_MS);
+    ck_assert_uint_eq(relayed_count(RESET_CONSUMER_CLIENT_OFFSET), 0);
+    moves_to(pull_at(8, OWN_FILTER), 0);
+    pass_ms(RESET_CPP_WAIT_MS - RESET_PULL_WAIT_MS);
+    ck_assert_uint_eq(relayed_count(RESET_CONSUMER_CLIENT_OFFSET), 1);
+}
+END_TEST
+
 START_TEST(a_told_consumer_has_35_s_to_obey)
 {
     join(1, LANG_GO, PUSHES);
@@ -293,6 +368,11 @@ int main(void)
     TCase *tc = clocked_case(suite, begin);
     tcase_add_test(tc, java_is_told_only_of_the_queues_that_it_has_not_pulled);
     tcase_add_test(tc, a_group_with_other_clients_is_told_at_once);
+    tcase_add_loop_test(tc, cpp_is_redirected_and_not_told, 0, 2);
+    tcase_add_test(tc, cpp_is_told_of_a_queue_that_it_has_not_pulled_in_30_s);
+    tcase_add_loop_test(tc, cpp_is_told_if_it_is_stuck_on_a_skipped_message, 0, 4);
+    tcase_add_test(tc, a_broadcasting_cpp_consumer_is_told_at_once);
+    tcase_add_test(tc, cpp_at_another_replica_is_redirected_too);
     tcase_add_test(tc, a_told_consumer_has_35_s_to_obey);
     tcase_add_loop_test(tc, only_push_consumers_of_the_topic_are_told, 0, 3);
     tcase_add_loop_test(tc, each_topic_of_a_clone_has_its_own_notice, 0, 3);
