@@ -26,6 +26,7 @@
 #include "common/base/clock.h"
 #include "common/base/rng.h"
 #include "common/protocol/added_properties.h"
+#include "common/protocol/batch_properties.h"
 #include "common/protocol/compressed_batch.h"
 #include "common/protocol/copies.h"
 #include "common/protocol/internal_names.h"
@@ -45,6 +46,7 @@
 struct texts {
     uint8_t bound[MESSAGE_PROPERTIES_MAX], complete[MESSAGE_PROPERTIES_MAX], buried[MESSAGE_PROPERTIES_MAX];
     uint8_t cleaned[MESSAGE_PROPERTIES_MAX];
+    struct batch_properties inherited;  /* A batch's messages get these, and then lie in `buried`. */
     char dlq_topic[TOPIC_NAME_MAX + 1]; /* in.topic points here for a dead letter. */
 };
 
@@ -677,6 +679,16 @@ bool send_add_batch_scope(const struct send_request *in, struct str *properties,
     return rc == 0 && !w.full;
 }
 
+/* Reads the properties that count for a message of the batch. Returns false if they do not fit. */
+static inline bool read_part(struct send *s, struct str properties, struct known_properties *known)
+{
+    known_properties_read(known, properties);
+    clean_if_received(s, known);
+    /* Nothing that is inherited is a known property, so the values stay. */
+    return s->texts->inherited.count == 0 ||
+           batch_properties_add(&s->texts->inherited, &known->text, s->texts->buried);
+}
+
 /* Look at all elements; false when the request was answered: the body is malformed, or one asks for what cannot be. */
 static bool batch_is_good(struct send *s, bool was_compressed)
 {
@@ -689,8 +701,10 @@ static bool batch_is_good(struct send *s, bool was_compressed)
                           BATCH_MESSAGES_MAX, count);
         struct known_properties known;
         struct delay delay;
-        known_properties_read(&known, part.properties);
-        clean_if_received(s, &known);
+        if (!read_part(s, part.properties, &known)) {
+            refuse_size(s);
+            return false;
+        }
         if (was_compressed && known_has(&known, KNOWN_DISPATCH)) /* Access control has not seen the names. */
             return refuse(s, RC_MESSAGE_ILLEGAL,
                           "a batch that is compressed as a whole cannot have " PROP_DISPATCH);
@@ -723,8 +737,8 @@ static bool encode_batch(struct send *s, struct bld *out)
         if (is_first && !send_add_batch_scope(&s->in, &part.properties, s->texts->bound))
             return false;
         struct known_properties known;
-        known_properties_read(&known, part.properties);
-        clean_if_received(s, &known);
+        if (!read_part(s, part.properties, &known))
+            return false;
         s->m.flag = part.flag;
         s->m.sys_flag = (s->m.sys_flag & ~SYS_DISPATCH) | dispatch_flag(s, &known);
         s->m.body = part.body;
@@ -763,6 +777,12 @@ static void propose_batch(struct send *s, bool was_compressed)
 {
     if (str_starts(s->in.topic, RETRY_PREFIX)) {
         refuse(s, RC_MESSAGE_ILLEGAL, "a batch to a retry topic is not allowed");
+        return;
+    }
+    struct err err;
+    if (batch_properties_read(&s->texts->inherited, s->in.has_copies ? STR("") : s->in.properties, s->in.body,
+                              &err) != 0) {
+        refuse(s, RC_MESSAGE_ILLEGAL, "%s", err.text);
         return;
     }
     if ((s->in.has_copies && !prepare_copies(s)) || !batch_is_good(s, was_compressed))

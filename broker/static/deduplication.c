@@ -12,6 +12,7 @@
 #include "broker/state/migration/migration.h"
 #include "broker/static/private.h"
 #include "broker/transaction/transactions.h"
+#include "common/protocol/batch_properties.h"
 #include "common/protocol/send_header.h"
 
 #define ANSWER_MS          1000u  /* Clients wait 3 s. */
@@ -72,7 +73,12 @@ static struct buf *pack_messages(const struct front *f, const struct send_reques
 {
     struct bld out = bld_of(QUESTION_BYTES_MAX);
     struct rd left = rd_of(in->body.p, in->body.len);
-    uint8_t text[NEW_PROPERTIES_MAX];
+    uint8_t text[NEW_PROPERTIES_MAX], merged[MESSAGE_PROPERTIES_MAX];
+    struct batch_properties inherited;
+    struct err err;
+    if (batch_properties_read(&inherited, in->batch_next && !in->has_copies ? in->properties : STR(""),
+                              in->body, &err) != 0)
+        return NULL;
     do {
         bool begins_batch = in->batch_next && rd_left(&left) == in->body.len;
         struct message m = {.flag = in->flag, .properties = in->properties, .body = in->body};
@@ -82,7 +88,7 @@ static struct buf *pack_messages(const struct front *f, const struct send_reques
         m.sys_flag = (in->sys_flag & (MESSAGE_BY_BODY | MESSAGE_BY_CONTENT)) |
                      content_flags(in->sys_flag, state_level(f->state));
         if (rc != 0 || (begins_batch && !send_add_batch_scope(in, &m.properties, text)) ||
-            !add_message(&out, in, m)) {
+            !batch_properties_add(&inherited, &m.properties, merged) || !add_message(&out, in, m)) {
             bld_drop(&out);
             return NULL;
         }

@@ -17,6 +17,7 @@
 #include "common/base/mem.h"
 #include "common/base/rng.h"
 #include "common/protocol/added_properties.h"
+#include "common/protocol/batch_properties.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/compressed_batch.h"
 #include "common/protocol/send_header.h"
@@ -99,10 +100,12 @@ static int check_message(struct str topic, struct str properties, struct str bod
     return 0;
 }
 
-static int check_batch(struct str topic, struct str batch, struct err *err)
+static int check_batch(const struct send_fields *f, struct str batch, struct err *err)
 {
     struct rd left = rd_of(batch.p, batch.len);
-    int rc = 0;
+    struct batch_properties inherited;
+    uint8_t text[MESSAGE_PROPERTIES_MAX];
+    int rc = batch_properties_read(&inherited, f->properties, batch, err);
     for (uint32_t n = 1; rc == 0 && rd_left(&left) > 0; n++) {
         struct message part;
         if (message_batch_next(&left, &part) != 0 || n > BATCH_PARTS_MAX)
@@ -111,7 +114,10 @@ static int check_batch(struct str topic, struct str batch, struct err *err)
                            n);
         if (message_property(part.properties, PROP_PRIORITY).len > 0)
             return err_set(err, ERR_TOO_LARGE, UNSUPPORTED_BATCH_PRIORITY);
-        rc = check_message(topic, part.properties, part.body, err);
+        if (!batch_properties_add(&inherited, &part.properties, text))
+            return err_set(err, ERR_TOO_LARGE, "properties of message %u and of its batch are over %u bytes",
+                           n, MESSAGE_PROPERTIES_MAX);
+        rc = check_message(f->topic, part.properties, part.body, err);
     }
     return rc;
 }
@@ -153,7 +159,7 @@ static int check(const struct guest *g, const struct send_fields *f, struct str 
                        (long long)m->settings->message_max_bytes);
     int rc = check_static_queue(g, f, topic, err);
     rc = rc != 0 ? rc : check_message(f->topic, f->properties, body, err);
-    return rc == 0 && f->batch ? check_batch(f->topic, body, err) : rc;
+    return rc == 0 && f->batch ? check_batch(f, body, err) : rc;
 }
 
 /* ---- repetitions ---- */

@@ -135,10 +135,11 @@ def check_sends(follower, admin):
     assert (entry.text(2), entry.integer(4)) == ("id-1", 0)
     stored = admin.pull("orders", 0, 0, tags="red")[1]
     assert "UNIQ_KEY\1id-1\2TAGS\1red\2KEYS\1k1 k2\2colour\1grün\2".encode() in stored
-    batch = [message("orders", b"two"), message("orders", zlib.compress(b"three"), {ENCODING: 2})]
+    batch = [message("orders", b"two", None, {"only": "first"}), message("orders", zlib.compress(b"three"), {ENCODING: 2})]
     assert [e.integer(4) for e in sdk.call("SendMessage", {1: batch}).messages(2)] == [1, 2]
     assert code_in(sdk.call("SendMessage", {1: [*batch, message("fifo", b"x")]})) == CORRUPTED
     assert admin.read_all("orders") == [b"one", b"two", b"three"]
+    assert admin.pull("orders", 0, 0)[1].count(b"only\1first") == 1
 
     assert code_in(sdk.try_send("fifo")) == TYPE_CONFLICT
     until(lambda: follower.metrics()["ledgermq_level"] >= 9, "the group knows FIFO sends")

@@ -63,6 +63,22 @@ def batch_by_field(root):
     assert reader.read_all("T") == expected
 
 
+def batch_header_properties(root):
+    cluster = Cluster(root, replicas=3)
+    leader = cluster.leader()
+    follower = next(replica for replica in cluster.groups["a"].replicas if replica is not leader)
+    for port in (leader.port, follower.port, cluster.start_spool()):
+        client = LibraryClient(port)
+        fields = send_fields("T", TAGS="batch", traceparent="t") | {"m": "true"}
+        assert client.code(SEND, fields, batch_body(b"a", b"b", labels=b"TAGS\1own")) == 0
+        too_long = send_fields("T", baggage="x" * 20000) | {"m": "true"}
+        assert client.code(SEND, too_long, batch_body(b"c", labels=b"own\1" + b"x" * 20000)) == ILLEGAL
+    reader = leader.client()
+    until(lambda: len(reader.read_all("T")) == 6, "mqspool has passed its batch on")
+    stored = reader.pull("T", 0, 0)[1]
+    assert stored.count(b"TAGS\1own\2traceparent\1t\2") == stored.count(b"TAGS") == 6, stored
+
+
 def request_reply(root):
     cluster = Cluster(root, replicas=3, autoCreateTopicEnable="false")
     until(lambda: route(cluster.namesrv, REPLY_TOPIC), "the reply topic has a route")
@@ -300,7 +316,7 @@ def reset_without_a_pause(root):
 
 
 if __name__ == "__main__":
-    cases = [batch_by_field, request_reply, assignment, long_client_ids, impossible_names, no_automatic_groups]
+    cases = [batch_by_field, batch_header_properties, request_reply, assignment, long_client_ids, impossible_names, no_automatic_groups]
     cases += [start_at_a_time, dead_letters_of_orderly_consumers, the_largest_message_is_retried, large_messages]
     cases += [reset_without_a_pause, a_waiting_pull_is_checked_again]
     sys.exit(run([(case.__name__, case) for case in cases]))
