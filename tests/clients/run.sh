@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Runs unmodified RocketMQ clients against a live cluster and says what held.
 #
-#   tests/clients/run.sh [--build] [java49|java5|go|node|mqadmin|spool|closed|interop|quorum|absent|production|spring|guides]...
+#   tests/clients/run.sh [--build] [java49|java5|go|node|mqadmin|spool|closed|interop|quorum|absent|production|spring|tutorial]...
 #
 # Without a suite, all run. With --build they are only downloaded and compiled; a later run needs no network.
 # closed, quorum, absent, production and spring have clusters of their own, and run beside the others.
-# guides has one too, in a network namespace, and needs LEDGERMQ_BIN.
+# tutorial has one too, in a network namespace, and needs LEDGERMQ_BIN.
 #
 # Environment:
 #   NAMESRV_ADDR     nameservers of the cluster, host:port;host:port      (127.0.0.1:9876)
@@ -50,7 +50,7 @@ source "$here/../system/lib/hang_guard.sh"
 
 suite_limit_s=$(guard 600) first_program_limit_s=$(guard 120)
 readonly first_message="hello, ledger"
-readonly all_suites=(java49 java5 go node mqadmin spool closed interop quorum absent production spring guides)
+readonly all_suites=(java49 java5 go node mqadmin spool closed interop quorum absent production spring tutorial)
 readonly java_jobs=(NoNameserver ResetOffsets Frozen Widening OrderlyPush NewGroup SyncAsyncOnewaySend AutoCreateTopic Broadcasting Trace
     LitePull SqlFilter TagFilter Offsets ViewMessageById QueryMessage Delays DeadLetter OrderlySuspend FollowerReads
     RequestReply RequestReplyWithC RequestReplyReplicas Transactions LeaderKill)
@@ -72,7 +72,7 @@ readonly -A setting_of=([LeaderKill]=KILL_LEADER_CMD [Transactions]=KILL_LEADER_
     [AbsentMember]=LEDGERMQ_BIN)
 # The same for a suite.
 readonly -A setting_of_suite=([interop]=JAVA_PORT [spool]=SPOOL_ADDR [closed]=CLOSED_NAMESRV_ADDR [absent]=SIDE_CLUSTER_CMD
-    [quorum]=SIDE_CLUSTER_CMD [production]=SIDE_CLUSTER_CMD [spring]=SIDE_CLUSTER_CMD [guides]=LEDGERMQ_BIN)
+    [quorum]=SIDE_CLUSTER_CMD [production]=SIDE_CLUSTER_CMD [spring]=SIDE_CLUSTER_CMD [tutorial]=LEDGERMQ_BIN)
 
 # A word for each outcome. It is a file because suites run side by side.
 readonly outcomes=$B/outcomes-$RUN_ID
@@ -103,7 +103,7 @@ need() { # program, Debian package
 
 check_tools() {
     case $1 in
-    java49 | java5 | mqadmin | interop | spool | closed | quorum | production | spring | guides)
+    java49 | java5 | mqadmin | interop | spool | closed | quorum | production | spring | tutorial)
         need java default-jdk-headless
         need javac default-jdk-headless
         need mvn maven
@@ -161,7 +161,7 @@ build() { # suite
     mqadmin | spool | closed | quorum | production) build_java java49 && build_java java5 ;;
     spring) build_maven spring spring ;;
     interop) build_java java5 && rocketmq_fetch java49 java5 ;;
-    guides) build_java java5 ;;
+    tutorial) build_java java5 ;;
     go | absent) build_go ;;
     node) build_node ;;
     esac
@@ -215,14 +215,14 @@ first_program_job() { # suite, log directory
     fi
 }
 
-guides_job() { # log directory
+tutorial_job() { # log directory
     local apart=(unshare --net)
     ((EUID == 0)) || apart+=(--map-root-user)
-    if BIN=$LEDGERMQ_BIN JARS=$B/java5/lib PATH=$PATH:/usr/sbin:/sbin "${apart[@]}" \
-        sh -c 'ip link set lo up && exec python3 -B "$0"' "$here/guides.py" >"$1/Examples.log" 2>&1; then
-        echo "PASS guides Examples print what their pages show"
+    if BIN=$LEDGERMQ_BIN PATH=$PATH:/usr/sbin:/sbin "${apart[@]}" \
+        sh -c 'ip link set lo up && exec python3 -B "$0"' "$here/tutorial.py" >"$1/Examples.log" 2>&1; then
+        echo "PASS tutorial Examples print what their pages show"
     else
-        echo "FAIL guides Examples fail, or do not print what their pages show"
+        echo "FAIL tutorial Examples fail, or do not print what their pages show"
     fi
 }
 
@@ -230,7 +230,7 @@ run_jobs() { # suite, log directory, jobs: runs them; the runner's lines come ou
     local suite=$1 logs=$2
     shift 2
     case $suite in
-    guides) guides_job "$logs" ;;
+    tutorial) tutorial_job "$logs" ;;
     manual-*) first_program_job "$suite" "$logs" ;;
     java49 | mqadmin49 | *-java49) java_run java49 "$suite" "$logs" "$@" ;;
     java5 | mqadmin5 | *-java5 | interop-*) java_run java5 "$suite" "$logs" "$@" ;;
@@ -399,7 +399,7 @@ run_named() { # suite
             NAMESRV_ADDR=$SPOOL_ADDR run_suite "spool-$client" Outage
         done
         ;;
-    guides) run_suite guides Examples ;;
+    tutorial) run_suite tutorial Examples ;;
     closed) run_closed ;;
     interop) run_interop ;;
     quorum) run_quorum ;;

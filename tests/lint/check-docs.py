@@ -15,15 +15,13 @@ ORIGINALS = {
     "docs/zh-CN/archive.md": "docs/operate/archive.md",
     "docs/zh-CN/cluster.md": "docs/operate/cluster.md",
     "docs/zh-CN/concepts.md": "docs/concepts.md",
-    "docs/zh-CN/guides/README.md": "docs/guides/README.md",
-    "docs/zh-CN/guides/backlog.md": "docs/guides/backlog.md",
-    "docs/zh-CN/guides/find-message.md": "docs/guides/find-message.md",
-    "docs/zh-CN/guides/no-loss.md": "docs/guides/no-loss.md",
-    "docs/zh-CN/guides/order.md": "docs/guides/order.md",
+    "docs/zh-CN/faq.md": "docs/faq.md",
     "docs/zh-CN/install.md": "docs/operate/install.md",
+    "docs/zh-CN/java.md": "docs/clients/java.md",
     "docs/zh-CN/migration.md": "docs/operate/migration.md",
     "docs/zh-CN/runbook.md": "docs/operate/runbook.md",
     "docs/zh-CN/sites.md": "docs/operate/sites.md",
+    "docs/zh-CN/spring.md": "docs/clients/spring.md",
 }
 # The messages and sample files of released programs name these pages, so each stays, if only to point to its successor.
 RELEASED_PAGES = """clients/spool operate/archive operate/cluster operate/console operate/containers operate/doctor operate/group-address
@@ -80,7 +78,7 @@ def inline_commands(name):
 
 def translation_errors(name):
     """Tests run the commands of the English pages only, so a translation must have the same code blocks."""
-    original = ORIGINALS.get(name)
+    original = name.replace("zh-CN/", "") if "/tutorial/" in name else ORIGINALS.get(name)
     if not original:
         yield f"{name}: a translation needs a line in ORIGINALS of tests/lint/check-docs.py"
         return
