@@ -12,7 +12,8 @@ MQADMIN = "docs/reference/mqadmin.md"
 SETTINGS = "docs/reference/configuration.md"
 GENERATED = (MQADMIN, SETTINGS, "docs/reference/metrics.md", "docs/compatibility-reference.md")
 # These pages name the settings and options of other people's programs. Only "mqadmin ..." and metrics are checked there.
-FOREIGN_PAGES = ("docs/compatibility.md", *(f"docs/clients/{name}.md" for name in ("java", "spring", "grpc", "nodejs")))
+FOREIGN_PAGES = ("docs/compatibility.md", "docs/zh-CN/java.md", "docs/zh-CN/spring.md",
+                 *(f"docs/clients/{name}.md" for name in ("java", "spring", "grpc", "nodejs")))
 # Other pages may name Java's accessors, and these methods, settings and metrics of other people's programs.
 ACCESSOR = re.compile(r"[gs]et[A-Z]")
 FOREIGN_NAMES = {

@@ -190,7 +190,8 @@ def doctor_and_group_address(root):
 
 @long_case
 def restore_topic(root):
-    text = read_section("operate/archive.md", "Restore one topic") + read_section("reference/limits.md", "Before queues are removed")
+    text = read_section("operate/archive.md", "Restore one topic")
+    text += read_section("reference/limits.md", "Before queues are removed")
     text = text.replace("broker.conf", "run/g0-n0.conf --scratch .")
     restore, (close, _), closed, carry, (remove, _), (late, _) = steps_of(text)
     with started(root, settings=archive_in(root)) as operator:
