@@ -4,9 +4,11 @@
 
 #include "tools/mqmigrate/commands.h"
 #include "tools/mqmigrate/export/export.h"
+#include "tools/mqmigrate/store/store.h"
 #include "tools/mqmigrate/verify/compare_light.h"
 #include "tools/mqmigrate/verify/compare_pop.h"
 #include "tools/mqmigrate/verify/compare_queues.h"
+#include "tools/mqmigrate/verify/compare_store.h"
 #include "tools/mqmigrate/verify/compare_tables.h"
 #include "tools/mqmigrate/verify/compare_users.h"
 #include "tools/mqmigrate/verify/compare_waiting.h"
@@ -97,8 +99,29 @@ static int verify(const struct options *o, struct master *rocketmq, struct targe
     return rc;
 }
 
+static int verify_store(const struct options *o, struct err *err)
+{
+    struct source *store;
+    int rc = store_open(o->store, o->broker_conf, &store, err);
+    if (rc != 0)
+        return rc;
+    struct target *target = NULL;
+    rc = target_open(o->group, o->group_credentials, &target, err);
+    rc = rc != 0 ? rc : compare_store(store, target, err);
+    target_close(target);
+    store->ops->close(store);
+    return rc;
+}
+
 int command_verify(const struct options *o, struct err *err)
 {
+    if (!o->store == !o->broker)
+        return err_set(err, ERR_INVALID, "verify needs --broker HOST:PORT or --store DIR, and not both");
+    if (o->store)
+        return verify_store(o, err);
+    if (o->broker_conf)
+        return err_set(err, ERR_INVALID,
+                       "--brokerConf needs --store DIR; a running broker tells its settings");
     struct target *target;
     int rc = target_open(o->group, o->group_credentials, &target, err);
     if (rc != 0)

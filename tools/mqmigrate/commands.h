@@ -7,6 +7,6 @@
 typedef int command_fn(const struct options *o, struct err *err);
 
 command_fn command_plan, command_users, command_import, command_follow, command_status, command_switch,
-    command_abort, command_verify, command_export;
+    command_abort, command_verify, command_export, command_identify;
 
 #endif
