@@ -57,7 +57,6 @@ struct session {
 struct online_group {
     struct client_group g;
     struct member *members;
-    struct member *turn;  /* whom clients_next_member gives next; NULL: the first */
     struct link *speaker; /* of the heartbeat under way */
     struct group_topics topics;
     uint64_t offset_removals; /* of the state, when has_offsets was noted */
@@ -413,8 +412,6 @@ static void report_leave(const struct clients *c, const struct member *m)
 static void member_leave(struct clients *c, struct member *m)
 {
     walks_leave(&c->walks, m);
-    if (m->group->turn == m)
-        m->group->turn = m->hh.next;
     HASH_DEL(m->group->members, m);
     if (m->group->g.kind == CLIENT_PRODUCER)
         HASH_DELETE(by_id, c->producers, m);
@@ -527,12 +524,11 @@ struct claims *clients_claims(const struct client *member)
     return &((struct member *)(uintptr_t)member)->claims;
 }
 
-const struct client *clients_next_member(const struct client_group *g)
+void clients_each_link(const struct client_group *g, clients_link_fn fn, void *arg)
 {
-    struct online_group *group = group_of(g);
-    const struct member *m = group->turn ? group->turn : group->members;
-    group->turn = m->hh.next;
-    return &m->c;
+    for (const struct member *m = group_of(g)->members; m; m = m->hh.next)
+        for (const struct link *k = LIST_FIRST(&m->links); k; k = LIST_NEXT(k, of_member))
+            fn(arg, &m->c, &k->session->handle, &k->addr);
 }
 
 bool clients_subscribes(const struct client_group *g)

@@ -83,8 +83,10 @@ const struct client *clients_member(const struct client_group *g, struct str cli
 const struct client *clients_producer(const struct clients *c, struct str client_id);
 /* Which queues it has; for sharing.c to read and write. */
 struct claims *clients_claims(const struct client *member);
-/* One of its members, another one each time. */
-const struct client *clients_next_member(const struct client_group *g);
+/* Calls `fn`, which must not change the table, for each connection of each member. */
+typedef void (*clients_link_fn)(void *arg, const struct client *member, const struct client_handle *handle,
+                                const union addr *address);
+void clients_each_link(const struct client_group *g, clients_link_fn fn, void *arg);
 /* False: no heartbeat has said yet what this consumer group wants. */
 bool clients_subscribes(const struct client_group *g);
 /* Its members subscribe to different topics, or with different expressions. */

@@ -88,6 +88,7 @@ struct front {
     struct gather *gather;   /* gather.h: consumer offsets on their way into the log */
     struct remote_subscriptions *remote_subscriptions; /* that only other replicas know */
     struct subscription_queries *subscription_queries;
+    struct recipients *recipients;       /* of check-backs */
     struct guard *guard;                 /* guard.h: consumers must not undo an operator's reset */
     struct rewind *rewind;               /* rewind.h: consumers must not skip after a change of history */
     struct finished *finished;           /* finished.h: messages above an offset that must not come again */

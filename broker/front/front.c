@@ -59,6 +59,7 @@
 #include "broker/transaction/elsewhere.h"
 #include "broker/transaction/hasten.h"
 #include "broker/transaction/questions.h"
+#include "broker/transaction/recipients.h"
 #include "common/base/clock.h"
 #include "common/base/crc.h"
 #include "common/base/log.h"
@@ -244,6 +245,7 @@ void front_init(struct front *f)
     f->recent = recent_new(f->started_ms);
     f->trace_share = mem_new(1, sizeof *f->trace_share);
     f->questions = questions_new();
+    f->recipients = recipients_new(f);
     f->pulls = pulls_new();
     f->flows = flows_new(f);
     clients_on_topic(f->clients, on_subscribers_changed, f);
@@ -337,6 +339,7 @@ void front_release(struct front *f)
     subscription_queries_free(f->subscription_queries);
     watchers_free(f->watchers);
     questions_free(f->questions);
+    recipients_free(f->recipients);
     admission_free(f->admission);
     slots_free(f->slots);
     throttle_free(f->throttle);

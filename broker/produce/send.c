@@ -22,6 +22,7 @@
 #include "broker/state/base/content.h"
 #include "broker/state/migration/migration.h"
 #include "broker/state/tables/resizes.h"
+#include "broker/transaction/recipients.h"
 #include "broker/transaction/transactions.h"
 #include "common/base/clock.h"
 #include "common/base/rng.h"
@@ -658,10 +659,12 @@ static void send_one(struct send *s)
     }
     m->properties = complete_properties(s->req->kept, &known, s->texts->complete);
     pending_remake_fn remake = is_retry ? NULL : in->remake; /* See propose_plain. */
-    if (half)
+    if (half) {
+        recipients_on_send(s->f->recipients, s->req->kept, in->group, m);
         propose_entry(s, CMD_HALF_PUT, entry_of_half(s->f, m, in->group), remake);
-    else
+    } else {
         propose_entry(s, CMD_MESSAGE_LATER, entry_of_delayed(s->f, m, &delay), remake);
+    }
 }
 
 /* ---- a batch: one entry, all messages in one queue, consecutive offsets ---- */

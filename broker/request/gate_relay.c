@@ -116,6 +116,13 @@ void gate_end_pulls(struct gate *g)
     gate_try_soon(g);
 }
 
+/* The leader needs the client id for a pull, and for a half message, whose sender gets the check-backs. */
+static bool needs_client_id(const struct pending *p)
+{
+    return p->flags & ROW_LONG || (p->flags & ROW_SEND && memmem(p->frame->data, p->frame_len - p->body_len,
+                                                                 PROP_HALF, strlen(PROP_HALF)));
+}
+
 /* Send the frame to the leader. ERR_BUSY, ERR_CLOSED: not now. ERR_TOO_LARGE: never. */
 static int relay(struct pending *p)
 {
@@ -129,7 +136,7 @@ static int relay(struct pending *p)
         .connection = p->handle.id,
         .left_ms = p->deadline_ms > now_ms ? (uint32_t)(p->deadline_ms - now_ms) : 0,
         .repeated = p->repeated,
-        .client_id = str_of(p->flags & ROW_LONG ? g->opts.client_id(g->opts.clients, p->handle.id) : NULL),
+        .client_id = str_of(needs_client_id(p) ? g->opts.client_id(g->opts.clients, p->handle.id) : NULL),
         .frame = {(const char *)p->frame->data, p->frame->len},
     };
     uint32_t timeout_ms = p->flags & ROW_LONG ? RELAY_LONG_MS : r.left_ms + RELAY_SPARE_MS;

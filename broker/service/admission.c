@@ -18,7 +18,6 @@
 #define RETRY_MS            20u        /* for what no event announces: a leader, or a lease */
 #define TURN_MAX            256u       /* requests resumed, or strangers closed, in one turn of the loop */
 #define QUESTIONS_PER_STALE 5u         /* to the leader within aclStaleMs, so that some may fail */
-#define PRODUCERS_TRIED_MAX 64u
 
 /* A client that a listener has reported. */
 struct guest {
@@ -408,24 +407,16 @@ bool admission_allows(struct admission *a, const struct request *req, const stru
     return !a || !a->enforces || judge_allows_user(a->judge, req->identity.user, &req->client, need);
 }
 
-static bool may_send_to(struct admission *a, const struct client_handle *member, struct str topic)
-{
-    const struct guest *g = find_guest(a, member->id);
-    return g && judge_allows_user(a->judge, str_of(g->user), &g->peer,
-                                  &(struct need){RESOURCE_TOPIC, topic, ACTION_PUB, true});
-}
-
-const struct client_handle *admission_next_producer(const struct front *f, const struct client_group *g,
-                                                    struct str topic)
+bool admission_may_check(const struct front *f, const struct client_handle *producer, struct str topic)
 {
     struct admission *a = f->admission;
-    for (uint32_t n = 0; n < PRODUCERS_TRIED_MAX; n++) {
-        const struct client_handle *member = &clients_next_member(g)->handle;
-        bool is_open = client_handle_is_open(member);
-        if (!a || !a->enforces || (is_open && may_send_to(a, member, topic)))
-            return is_open ? member : NULL;
-    }
-    return NULL;
+    if (!client_handle_is_open(producer))
+        return false;
+    if (!a || !a->enforces)
+        return true;
+    const struct guest *g = find_guest(a, producer->id);
+    return g && judge_allows_user(a->judge, str_of(g->user), &g->peer,
+                                  &(struct need){RESOURCE_TOPIC, topic, ACTION_PUB, true});
 }
 
 const char *admission_user_of(const struct admission *a, uint64_t handle_id)

@@ -22,8 +22,6 @@
 
 #define STRANGER_MS 10000u
 
-struct client_group; /* clients.h */
-
 /* NULL when the settings leave the broker open. */
 struct admission *admission_new(const struct front *f);
 /* Those who wait are told that this broker ends. */
@@ -45,10 +43,9 @@ bool admission_allows_message(struct admission *a, struct pending *p, const stru
 bool admission_allows_still(struct admission *a, struct pending *p);
 /* Returns true if the user of an admitted request also meets `need`. The request is not answered. */
 bool admission_allows(struct admission *a, const struct request *req, const struct need *need);
-/* The handle of the producer to be asked next about a transaction of `topic`, or NULL. The question holds the
- * message, and any user can join any producer group, so only members are chosen that may send to the topic. */
-const struct client_handle *admission_next_producer(const struct front *f, const struct client_group *g,
-                                                    struct str topic);
+/* Returns true if this producer is connected and may get a check-back about `topic`. That holds the message, and any
+ * user can join any producer group, so it must be allowed to send to the topic. */
+bool admission_may_check(const struct front *f, const struct client_handle *producer, struct str topic);
 /* Returns the user who has signed the last heartbeat on this connection, or "" if it has closed. Returns NULL if the
  * connection needs no user, because rules are not enforced or its address is trusted. */
 const char *admission_user_of(const struct admission *a, uint64_t handle_id);

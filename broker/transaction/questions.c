@@ -34,6 +34,7 @@ struct asked {
 struct last {
     uint64_t position;
     enum last_answer answer;
+    uint32_t unanswered; /* check-backs since then */
     UT_hash_handle hh;
 };
 
@@ -148,6 +149,19 @@ void questions_note(struct questions *q, uint64_t position, enum last_answer ans
     l->position = position;
     l->answer = answer;
     HASH_ADD(hh, q->answers, position, sizeof l->position, l);
+}
+
+void questions_note_check(struct questions *q, uint64_t position)
+{
+    if (!find_last(q, position))
+        questions_note(q, position, ANSWER_NONE);
+    find_last(q, position)->unanswered++;
+}
+
+uint32_t questions_unanswered(const struct questions *q, uint64_t position)
+{
+    const struct last *l = find_last(q, position);
+    return l ? l->unanswered : 0;
 }
 
 enum last_answer questions_last(const struct questions *q, uint64_t position)

@@ -44,5 +44,9 @@ enum last_answer {
 /* position: of the half message. */
 void questions_note(struct questions *q, uint64_t position, enum last_answer answer);
 enum last_answer questions_last(const struct questions *q, uint64_t position);
+/* Counts a check-back that was sent about this half message. */
+void questions_note_check(struct questions *q, uint64_t position);
+/* Returns how many were sent since the last questions_note. */
+uint32_t questions_unanswered(const struct questions *q, uint64_t position);
 
 #endif

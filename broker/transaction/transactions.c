@@ -1,13 +1,14 @@
 /* transactions.c - see transactions.h. */
 #include "broker/transaction/transactions.h"
 
-#include "broker/clients/clients.h"
+#include <sys/param.h>
+
 #include "broker/clients/push.h"
 #include "broker/message/parking.h"
-#include "broker/service/admission.h"
 #include "broker/state/migration/migration.h"
 #include "broker/transaction/elsewhere.h"
 #include "broker/transaction/questions.h"
+#include "broker/transaction/recipients.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/protocol/codes.h"
@@ -89,40 +90,54 @@ static uint64_t absent_ms(const struct checks *c, const struct half *h, uint64_t
     return now_ms < c->term_began_ms + NEW_TERM_MS && wait_ms > NEW_TERM_WAIT ? NEW_TERM_WAIT : wait_ms;
 }
 
-/* A new leader may have much to ask at once. Who does not read it so fast must not be cut off for that. */
-static bool is_busy(const struct front *f, const struct client_handle *whom, const struct half *h)
+/* Questions are limited for each connection here, and for each other replica as a whole. */
+static uint64_t budget_id(const struct producer *whom)
 {
-    return client_handle_backlog(whom) > settings_backlog_max(f->settings) / 2 ||
-           !questions_ask(f->questions, whom->id, h->position, loop_now_ms(f->loop));
+    return whom->replica_id != 0 ? whom->replica_id : whom->handle.id;
 }
 
-/* The handle of a member, or else the id of the replica to which one is connected; id 0: nobody is there. */
-static struct client_handle whom_to_ask(const struct front *f, const struct half *h, const uint8_t *bytes)
+/* A new leader may have much to ask at once. Who does not read it so fast must not be cut off for that. */
+static bool is_busy(const struct front *f, const struct producer *whom, const struct half *h)
 {
-    struct str group = str_of(h->group);
+    return client_handle_backlog(&whom->handle) > settings_backlog_max(f->settings) / 2 ||
+           !questions_ask(f->questions, budget_id(whom), h->position, loop_now_ms(f->loop));
+}
+
+static struct recipient_choice whom_to_ask(const struct checks *c, const struct half *h, const uint8_t *bytes,
+                                           uint64_t now_ms)
+{
     struct message m = {0};
-    if (f->admission && message_decode(bytes, h->size, false, &m) == 0)
+    if (message_decode(bytes, h->size, false, &m) == 0)
         (void)unpark_message(&m);
-    const struct client_group *g = clients_group(f->clients, CLIENT_PRODUCER, group);
-    const struct client_handle *member = g ? admission_next_producer(f, g, m.topic) : NULL;
-    return member ? *member : (struct client_handle){.id = elsewhere_find(f->elsewhere, group)};
+    return recipients_choose(c->f->recipients, &(struct recipient_query){.half = h,
+                                                                         .message = &m,
+                                                                         .now_ms = now_ms,
+                                                                         .term_began_ms = c->term_began_ms,
+                                                                         .interval_ms = pause_ms(c->f, 0)});
 }
 
 void checks_add(struct checks *c, const struct half *h, const uint8_t *bytes, uint64_t now_ms)
 {
     const struct front *f = c->f;
-    struct client_handle nobody = {0}, whom = bytes ? whom_to_ask(f, h, bytes) : nobody;
-    bool busy = whom.id && is_busy(f, &whom, h);
-    uint64_t wait_ms = busy      ? questions_put_off(f->questions, whom.id, loop_now_ms(f->loop))
-                       : whom.id ? pause_ms(f, h->checks)
-                                 : absent_ms(c, h, now_ms);
+    struct recipient_choice choice = bytes ? whom_to_ask(c, h, bytes, now_ms) : (struct recipient_choice){0};
+    bool busy = choice.is_found && is_busy(f, &choice.producer, h);
+    uint64_t wait_ms;
+    if (busy)
+        wait_ms = questions_put_off(f->questions, budget_id(&choice.producer), loop_now_ms(f->loop));
+    else if (choice.is_found)
+        wait_ms = pause_ms(f, h->checks);
+    else if (choice.wait_ms > 0)
+        wait_ms = MIN(choice.wait_ms, MIN(pause_ms(f, h->checks), NEW_TERM_WAIT));
+    else
+        wait_ms = absent_ms(c, h, now_ms);
     c->items[c->count++] = (struct check){.position = h->position,
                                           .queue_offset = h->queue_offset,
                                           .next_ms = now_ms + wait_ms,
-                                          .whom = busy ? nobody : whom,
+                                          .whom = choice.producer,
                                           .bytes = bytes,
                                           .size = h->size,
-                                          .busy = busy};
+                                          .is_asked = choice.is_found && !busy,
+                                          .busy = busy || choice.wait_ms > 0};
 }
 
 void checks_propose(struct checks *c, struct proposals *proposals, proposed_fn done, void *ctx)
@@ -133,7 +148,7 @@ void checks_propose(struct checks *c, struct proposals *proposals, proposed_fn d
         ledgermq__command__half_check__init(&rows[i]);
         rows[i].position = c->items[i].position;
         rows[i].next_ms = c->items[i].next_ms;
-        rows[i].asked = c->items[i].whom.id != 0;
+        rows[i].asked = c->items[i].is_asked;
         rows[i].busy = c->items[i].busy;
         list[i] = &rows[i];
     }
@@ -167,6 +182,7 @@ static void ask(const struct front *f, const struct half *h, const struct check 
     message_id_format(&f->store_host, position, id);
     struct str name = message_property(m.properties, PROP_UNIQ_KEY);
     m.properties = properties_counted(m.properties, h->checks, properties);
+    m.prepared_offset = 0;
     struct buf *body = buf_new(message_size(&m));
     body->len = (uint32_t)message_size(&m);
     message_encode(&m, body->data);
@@ -181,10 +197,11 @@ static void ask(const struct front *f, const struct half *h, const struct check 
     remoting_put_str(&out, "offsetMsgId", str_of(id));
     remoting_put_str(&out, "bname", str_of(f->settings->broker_name));
     struct str bytes = {(const char *)body->data, body->len};
-    if (elsewhere_is_id(c->whom.id))
-        elsewhere_ask(f->elsewhere, c->whom.id, str_of(h->group), &out, bytes);
+    questions_note_check(f->questions, c->position);
+    if (c->whom.replica_id != 0)
+        elsewhere_ask(f->elsewhere, &c->whom, str_of(h->group), &out, bytes);
     else
-        push_oneway(f->pushes, &c->whom, &out, bytes);
+        push_oneway(f->pushes, &c->whom.handle, &out, bytes);
     buf_unref(body);
 }
 
@@ -192,7 +209,7 @@ void checks_ask(const struct checks *c)
 {
     for (uint32_t i = 0; i < c->count; i++) {
         const struct half *h = state_half(c->f->state, c->items[i].position);
-        if (c->items[i].whom.id != 0 && h)
+        if (c->items[i].is_asked && h)
             ask(c->f, h, &c->items[i]);
     }
 }

@@ -8,13 +8,14 @@
  *               --> asked transactionCheckMax times . given up: to TRANS_CHECK_MAX_TIME_TOPIC, for people to look at
  *
  * What is counted and when it is due again is in the log before anybody is asked, so the next leader goes on from
- * there. If all members are connected to other replicas, one is asked through its replica (elsewhere.h). The answer is
+ * there. recipients.h chooses the member; one at another replica is asked through it (elsewhere.h). The answer is
  * an ordinary END_TRANSACTION (handle_end.c). Used by deliver.c, which looks at the agenda. Loop thread.
  */
 #ifndef BROKER_FRONT_TRANSACTIONS_H
 #define BROKER_FRONT_TRANSACTIONS_H
 
 #include "broker/request/propose.h"
+#include "broker/transaction/producers.h"
 #include "common/protocol/known_properties.h"
 #include "common/rpc/client_handle.h"
 
@@ -37,10 +38,11 @@ struct checks {
     uint32_t count;
     struct check {
         uint64_t position, queue_offset, next_ms;
-        struct client_handle whom; /* a client, or the id of a replica (elsewhere.h); id 0: nobody is asked */
-        const uint8_t *bytes;      /* the half message, lent until it was asked */
+        struct producer whom; /* It counts if `is_asked` is set. */
+        const uint8_t *bytes; /* the half message, lent until it was asked */
         uint32_t size;
-        bool busy; /* somebody is there, but has too much to answer */
+        bool is_asked;
+        bool busy; /* somebody is there, but has too much to answer, or the sender is awaited */
     } items[CHECKS_AT_ONCE];
 };
 

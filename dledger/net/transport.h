@@ -34,7 +34,7 @@ struct dl_relay {
     uint64_t connection;  /* a number of the client's connection there: its writes keep their order */
     uint32_t left_ms;     /* for so long the client still waits; a write must not be stored later */
     bool repeated;        /* another leader may have handled it in part, see struct request in dispatch.h */
-    struct str client_id; /* of pulls: what its heartbeats call the client; may be empty */
+    struct str client_id; /* of pulls and half messages: what its heartbeats call the client; may be empty */
     struct str frame;     /* as the client sent it */
 };
 

@@ -16,13 +16,13 @@ HALVES = 200
 class Producer:
     """One connection of producer group "p"."""
 
-    def __init__(self, replica):
+    def __init__(self, replica, name="c"):
         self.client = replica.client()
-        self.client.call(HEARTBEAT, body=json.dumps({"clientID": "c", "producerDataSet": [{"groupName": "p"}]}).encode())
+        self.client.call(HEARTBEAT, body=json.dumps({"clientID": name, "producerDataSet": [{"groupName": "p"}]}).encode())
 
-    def half(self, body, properties=""):
+    def half(self, body, properties="", topic="T"):
         """Where the half message is, as END_TRANSACTION names it."""
-        fields = {"a": "p", "b": "T", "c": "TBW102", "d": 4, "e": 0, "f": 4, "g": 1, "h": 0, "j": 0}
+        fields = {"a": "p", "b": topic, "c": "TBW102", "d": 4, "e": 0, "f": 4, "g": 1, "h": 0, "j": 0}
         fields["i"] = "TRAN_MSG\x01true\x02PGROUP\x01p\x02" + properties
         answer, _ = self.client.call(SEND, fields, body)
         return {"commitLogOffset": int(answer["msgId"][16:], 16), "tranStateTableOffset": int(answer["queueOffset"])}
@@ -115,6 +115,31 @@ def asked_through_a_follower(root):
     until(lambda: bodies(leader) == [b"far"], "it is delivered")
 
 
+def the_sender_is_asked_through_a_follower_and_after_a_failover(root):
+    """Each service has a topic and ten messages. A stranger would be asked about some of them, whoever's turn it is."""
+    group, leader = begin(root, 3, transactionTimeOut=1000, transactionCheckInterval=2000)
+    follower = next(r for r in group.replicas if r is not leader)
+
+    def expect_own_checks(producer, halves):
+        for _ in halves:
+            half, _ = producer.asked()
+            assert half in halves, half
+
+    producers = {"near": Producer(leader, "near"), "far": Producer(follower, "far"), "beside": Producer(follower, "beside")}
+    later = "CHECK_IMMUNITY_TIME_IN_SECONDS\x013\x02"  # By then the follower has reported its producers.
+    halves = {name: [p.half(name.encode(), later, topic=name) for _ in range(10)] for name, p in producers.items()}
+    for name, p in producers.items():
+        expect_own_checks(p, halves[name])
+    leader.kill()
+    leader = until(group.leader, "another leader")
+    for p in producers.values():
+        p.client.close()
+    producers = {name: Producer(leader, name) for name in producers}
+    for name, p in producers.items():
+        expect_own_checks(p, halves[name])
+
+
 if __name__ == "__main__":
     sys.exit(run([(f.__name__, f) for f in (the_first_decision_counts, asked_until_given_up,
-                                             pending_halves_outlive_their_leader, asked_through_a_follower)]))
+                                             pending_halves_outlive_their_leader, asked_through_a_follower,
+                                             the_sender_is_asked_through_a_follower_and_after_a_failover)]))

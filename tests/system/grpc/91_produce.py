@@ -321,5 +321,21 @@ def two_groups_with_access_control(root):
     a.stop()
 
 
+def check_backs_reach_their_sender(root):
+    """The others are at the sender's replica and at the leader. No message is asked about twice."""
+    group = Group(root, 2, transactionTimeOut=4000, transactionCheckInterval=3600000, **brokers.STEADY)
+    with_grpc(*group.replicas)
+    leader = group.start()
+    follower = group.replicas[1 - leader.number]
+    put_topic(leader.client(), "pay")
+    sdks = [Sdk(replica, client_id=f"app@{n}") for n, replica in enumerate((follower, follower, leader))]
+    streams = [sdk.telemetry({1: 1, 5: {1: {2: "pay"}}}) for sdk in sdks]
+    for stream in streams:
+        stream.next()
+    sent = [{sdk.send("pay", system={TYPE: TRANSACTION}).text(3) for _ in range(3)} for sdk in sdks]
+    assert [{stream.next().message(5).text(2) for _ in range(3)} for stream in streams] == sent
+
+
 if __name__ == "__main__":
-    sys.exit(brokers.run([(test.__name__, test) for test in (on_a_follower, two_groups_with_access_control)]))
+    tests = on_a_follower, two_groups_with_access_control, check_backs_reach_their_sender
+    sys.exit(brokers.run([(test.__name__, test) for test in tests]))

@@ -142,27 +142,6 @@ START_TEST(join_tells_all_members)
 }
 END_TEST
 
-/* Who is asked about transactions: each in turn, and nobody who has left. */
-START_TEST(members_take_turns)
-{
-    const struct client_group *g = NULL;
-    struct client who = {.handle.id = 0};
-    for (uint64_t i = 1; i <= 3; i++) {
-        snprintf(who.id, sizeof who.id, "c%d", (int)i);
-        who.handle.id = i;
-        g = clients_join(rig.f.clients, CLIENT_PRODUCER, STR("p"), &who);
-    }
-    for (uint64_t i = 0; i < 6; i++)
-        ck_assert_uint_eq(clients_next_member(g)->handle.id, 1 + i % 3);
-    ck_assert_uint_eq(clients_next_member(g)->handle.id, 1);
-    clients_on_close(rig.f.clients, 2); /* its turn was next */
-    ck_assert_uint_eq(clients_next_member(g)->handle.id, 3);
-    clients_on_close(rig.f.clients, 1);
-    ck_assert_uint_eq(clients_next_member(g)->handle.id, 3);
-    ck_assert_uint_eq(clients_next_member(g)->handle.id, 3);
-}
-END_TEST
-
 /* Also when it has connected to a follower, which leads later. Who broadcasts gets nothing again. */
 START_TEST(group_and_retry_topic_are_made)
 {
@@ -560,7 +539,6 @@ int main(void)
     tcase_add_test(t, the_newest_subscription_counts);
     tcase_add_loop_test(t, nobody_is_told_where_that_is_forbidden, 0, 2);
     tcase_add_test(t, close_is_leaving);
-    tcase_add_test(t, members_take_turns);
     tcase_add_test(t, the_newest_connection_wins);
     tcase_add_loop_test(t, with_a_group_address_a_member_has_two_connections, 0, 2);
     tcase_add_test(t, who_comes_back_is_told);

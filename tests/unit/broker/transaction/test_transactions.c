@@ -664,7 +664,7 @@ START_TEST(asked_for_another_replica)
     rig_until(rig.relay_count > 0);
     read_relay(&cmd);
     ck_assert_int_eq(cmd.code, PRODUCERS_HERE);
-    ck_assert(str_is(cmd.body, "p\n"));
+    ck_assert(str_starts(cmd.body, "p\n ") && !memmem(cmd.body.p, cmd.body.len, "idle", 4));
     other_sends(CHECK_TRANSACTION_STATE, "q", STR("for nobody"));
     other_sends(CHECK_TRANSACTION_STATE, "p", STR("half"));
     rig_until(questions > 0);
@@ -797,7 +797,7 @@ static uint64_t next_after(struct checks *c, uint32_t checks, bool asked)
     const struct half h = {.group = asked ? "p" : "nobody", .checks = checks, .missed_ms = missed_ms};
     c->count = 0;
     checks_add(c, &h, (const uint8_t *)"", 1000000);
-    ck_assert_int_eq(c->items[0].whom.id != 0, asked);
+    ck_assert_int_eq(c->items[0].is_asked, asked);
     return c->items[0].next_ms - 1000000;
 }
 
@@ -837,7 +837,7 @@ static uint64_t put_off(struct checks *c)
 {
     c->count = 0;
     checks_add(c, &(struct half){.group = "p"}, (const uint8_t *)"", 1000000);
-    ck_assert_uint_eq(c->items[0].whom.id, 0);
+    ck_assert(!c->items[0].is_asked);
     return c->items[0].next_ms - 1000000;
 }
 
