@@ -548,6 +548,8 @@ install: all $(if $(CLIENT_HEADER),$(B)/lib/ledgermq.pc) ## DESTDIR= and prefix=
 	for f in $(MONITORING:deploy/%=%); do \
 	  install -D -m $$(test -x deploy/$$f && echo 755 || echo 644) deploy/$$f $(DESTDIR)$(datadir)/ledgermq/$$f || exit; \
 	done
+	tar -C deploy -c rocketmq-home | tar -x --no-same-owner -C $(DESTDIR)$(datadir)/ledgermq
+	chmod -R u=rwX,go=rX $(DESTDIR)$(datadir)/ledgermq/rocketmq-home
 ifneq ($(CLIENT_LIBRARIES),)
 	install -m 644 $(CLIENT_HEADER) $(DESTDIR)$(includedir)
 	install -m 644 $(CLIENT_STATIC) $(DESTDIR)$(libdir)

@@ -143,7 +143,7 @@ def table(scope: Scope) -> list[Step]:
              f"UNIT_SHARE={platform} SYSTEM_SHARE={platform} tests/system/bare-debian.sh root13 run13",
              needs="deps", packages="bare", turns=[0]),
         Step("long", ALONE, "TEST_JOBS=10 make check-long"),
-        Step("dist-x86", ALONE, dist("x86_64") + " && tests/system/containers.sh archive rpm image",
+        Step("dist-x86", ALONE, dist("x86_64") + " && tests/system/containers.sh archive rpm image rocketmq_image",
              needs="build x86-build", packages="engine deb", turns=[8]),
         Step("dist-arm", ALONE, dist("aarch64"), needs="build arm-build", turns=[10]),
         Step("arm-chaos", ALONE, "make CHAOS_SECONDS=20 check-arm64-chaos", needs="build arm-build", turns=[10]),

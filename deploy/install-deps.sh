@@ -49,6 +49,7 @@ check    clang-format-19        cmd clang-format-19
 check    python3                cmd python3
 check    curl                   cmd curl
 check    jq                     cmd jq
+check    socat                  cmd socat
 check    procps                 cmd ps
 check    util-linux             cmd setarch
 check    iproute2               cmd ip
@@ -105,6 +106,8 @@ peers    maven                  cmd mvn
 peers    golang-go              cmd go
 peers    librdkafka-dev         hdr librdkafka/rdkafka.h
 image    busybox                cmd busybox
+image    socat                  cmd socat
+image    netcat-openbsd         cmd nc.openbsd
 image    tzdata                 file /usr/share/zoneinfo/Asia/Shanghai
 image    ca-certificates        file /etc/ssl/certs/ca-certificates.crt
 image    libsqlite3-dev         hdr sqlite3.h

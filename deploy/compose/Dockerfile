@@ -4,6 +4,7 @@
 #
 # BASE is the Debian on which it is built. `--target ledgermq-orders` adds the example programs of orders.yaml and demo.sh.
 # `--target ledgermq-s3` adds libcurl, which an archive in a bucket needs.
+# `--target ledgermq-rocketmq` stands in for apache/rocketmq; see docs/operate/rocketmq-image.md.
 ARG BASE=debian:12-slim
 
 FROM ${BASE} AS build
@@ -25,6 +26,7 @@ RUN [ -n "$COMMIT" ] || unset COMMIT; bin=build/release/bin; \
         $bin/mqrecover $bin/mqmigrate $bin/order_payment $bin/till
 RUN cd build/release/bin && \
     /build/deploy/dist/image-root.sh /image mq* logdump && \
+    /build/deploy/dist/image-root.sh --rocketmq /rocketmq mq* logdump && \
     install -s -D -t /orders/usr/bin order_payment till && \
     ldd order_payment till | grep -o '=> /lib[^ ]*' | cut -c 4- | sort -u | xargs cp -L --parents -t /orders
 RUN lib=/lib/$(uname -m)-linux-gnu && install -D -t "/s3$lib" "$lib/libcurl.so.4" && \
@@ -49,6 +51,17 @@ FROM ledgermq AS ledgermq-s3
 COPY --from=build /s3/ /
 # A volume that is mounted here gets this owner.
 COPY --from=build --chown=999:999 /image/var/lib/ledgermq /archive
+
+# deploy/dist/rocketmq-image.json.in has the same settings. Like RocketMQ's image, it has no health check and no volume.
+FROM scratch AS ledgermq-rocketmq
+COPY --from=build /rocketmq/ /
+RUN chown -hR 3000:3000 /home/rocketmq
+USER 3000:3000
+ENV ROCKETMQ_VERSION=5.5.0 ROCKETMQ_HOME=/home/rocketmq/rocketmq-5.5.0 PATH=/home/rocketmq/rocketmq-5.5.0/bin:/usr/bin:/bin
+WORKDIR /home/rocketmq/rocketmq-5.5.0/bin
+EXPOSE 9876 10909 10911 10912
+ENTRYPOINT ["/home/rocketmq/rocketmq-5.5.0/bin/docker-entrypoint.sh"]
+CMD ["dummy"]
 
 # The load balancer that keeps a group's address: Debian's HAProxy.
 FROM ${BASE} AS ledgermq-balancer

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 COMPILED_IN, IMAGE_ONLY = "compiled in", "image only"
+ROCKETMQ_IMAGE_ONLY = "ledgermq-rocketmq image only, with the libraries of its /usr/share/doc"
 # Not all of Debian's copyright files are machine-readable, so this table names the licences.
 DEBIAN_PACKAGES = (
     ("lmdb", "liblmdb-dev", "OLDAP-2.8", COMPILED_IN),
@@ -25,9 +26,13 @@ DEBIAN_PACKAGES = (
     ("busybox", "busybox", "GPL-2.0-only", IMAGE_ONLY),
     ("tzdata", "tzdata", "LicenseRef-Public-Domain", IMAGE_ONLY),
     ("ca-certificates", "ca-certificates", "MPL-2.0", IMAGE_ONLY),
+    ("bash", "bash", "GPL-3.0-or-later", ROCKETMQ_IMAGE_ONLY),
+    ("coreutils", "coreutils", "GPL-3.0-or-later", ROCKETMQ_IMAGE_ONLY),
+    ("netcat-openbsd", "netcat-openbsd", "BSD-3-Clause", ROCKETMQ_IMAGE_ONLY),
+    ("socat", "socat", "GPL-2.0-only", ROCKETMQ_IMAGE_ONLY),
 )
 # The copyright files refer to these texts instead of quoting them.
-COMMON_LICENCES = {"LGPL-2.1-or-later": "LGPL-2.1", "GPL-2.0-only": "GPL-2"}
+COMMON_LICENCES = {"LGPL-2.1-or-later": "LGPL-2.1", "GPL-2.0-only": "GPL-2", "GPL-3.0-or-later": "GPL-3"}
 
 
 class Component(NamedTuple):

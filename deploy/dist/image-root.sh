@@ -1,14 +1,17 @@
 #!/usr/bin/env bash
 # Makes the image's root file system: the programs, the libraries that they load, BusyBox, time zones and CA certificates.
 #
-#   deploy/dist/image-root.sh ROOT PROGRAM...
+#   deploy/dist/image-root.sh [--rocketmq] ROOT PROGRAM...
 #
+# --rocketmq makes the image that stands in for apache/rocketmq. It adds bash, socat, nc, nohup and deploy/rocketmq-home.
 # All but the programs comes from this Debian (`deploy/install-deps.sh image`), unless these variables say otherwise:
 #   DEBIAN_ROOT    unpacked Debian packages       BUNDLED          libraries that replace Debian's
 #   IMAGE_ARCH     x86_64 or aarch64              CROSS_EMULATOR   the command that runs a program of that architecture
 set -euo pipefail
 umask 022
 here=$(dirname "$0")
+is_rocketmq=""
+[[ $1 != --rocketmq ]] || { is_rocketmq=1 && shift; }
 root=$1
 shift
 debian=${DEBIAN_ROOT:-}
@@ -55,12 +58,42 @@ add_data() {
 add_user() {
     echo 'ledgermq:x:999:999:LedgerMQ:/var/lib/ledgermq:/bin/sh' >"$root/etc/passwd"
     echo 'ledgermq:x:999:' >"$root/etc/group"
-    install -d -m 1777 "$root/tmp"
     mkdir -p "$root/var/lib/ledgermq"
     ((EUID != 0)) || chown 999:999 "$root/var/lib/ledgermq"
+}
+
+# Scripts for RocketMQ's image expect bash, also as sh, nohup, and an nc that knows -z.
+add_tools() {
+    local tools=("$base/bin/bash" "$base/bin/nc.openbsd" "$debian"/usr/bin/{nohup,socat})
+    install -t "$root/bin" "${tools[@]}"
+    "$here/copy-libraries.sh" "$base/lib/$triplet" "$root/lib/$triplet" "${tools[@]}"
+    ln -sf bash "$root/bin/sh"
+    ln -sf nc.openbsd "$root/bin/nc"
+    ln -s ../../bin/env ../../bin/bash "$root/usr/bin"
+    install "$here/../mqshutdown" "$root/usr/bin"
+}
+
+# Users' files name the home by RocketMQ's version, and older ones below /opt. All these names lead to the same folder.
+add_rocketmq_home() {
+    local user=$root/home/rocketmq version
+    mkdir -p "$user"/{store,logs/rocketmqlogs} "$root"/{opt,root}
+    cp -r "$here/../rocketmq-home" "$user/rocketmq-5.5.0"
+    for version in 4.{3..8}.{0..2} 4.9.{0..8} 5.0.0 5.1.{0..4} 5.2.0 5.3.{0..4} 5.4.0 5.5.{0..1}; do
+        [[ $version == 5.5.0 ]] || ln -s rocketmq-5.5.0 "$user/rocketmq-$version"
+        ln -s ../home/rocketmq/rocketmq-5.5.0 "$root/opt/rocketmq-$version"
+    done
+    printf '%s\n' root:x:0:0:root:/root:/bin/bash rocketmq:x:3000:3000::/home/rocketmq:/bin/bash >"$root/etc/passwd"
+    printf '%s\n' root:x:0: rocketmq:x:3000: >"$root/etc/group"
+    ((EUID != 0)) || chown -hR 3000:3000 "$user"
 }
 
 add_programs "$@"
 add_shell
 add_data
-add_user
+install -d -m 1777 "$root/tmp"
+if [[ -n $is_rocketmq ]]; then
+    add_tools
+    add_rocketmq_home
+else
+    add_user
+fi

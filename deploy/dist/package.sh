@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Adds the licences to DIR/tree, which `make install` has filled, and packs that tree as an archive, an RPM and an image.
+# Adds the licences to DIR/tree, which `make install` has filled, and packs that tree as an archive, an RPM and two images.
 #
 #   deploy/dist/package.sh ARCH VERSION DIR OUT
 set -euo pipefail
@@ -40,23 +40,28 @@ make_rpm() {
     mv "$work/rpm/RPMS/$arch"/*.rpm "$out"
 }
 
+# make_image REPOSITORY KIND UID HOME [OPTION]: KIND names the template and the file, and OPTION is for image-root.sh.
 # The format is that of `docker save`, so no engine is needed to write it.
 make_image() {
-    local root=$work/root layer image_arch=amd64
+    local repository=$1 kind=$2 uid=$3 home=.$4 root=$work/$2 layer image_arch=amd64
+    shift 4
     [[ $arch == x86_64 ]] || image_arch=arm64
     DEBIAN_ROOT=$tools/debian BUNDLED=$tree/usr/lib/ledgermq IMAGE_ARCH=$arch \
-        CROSS_EMULATOR=$(sed -n 's/^CROSS_EMULATOR *= *//p' "$dir/config.mk") "$here/image-root.sh" "$root" "${programs[@]}"
+        CROSS_EMULATOR=$(sed -n 's/^CROSS_EMULATOR *= *//p' "$dir/config.mk") "$here/image-root.sh" "$@" "$root" "${programs[@]}"
     (cd "$tree" && cp -r --parents usr/share/doc/ledgermq/{LICENSE,third-party} "$root")
-    tar_as 0 -C "$root" --exclude=./var/lib/ledgermq -cf "$work/layer.tar" .
-    tar_as 999 -C "$root" -rf "$work/layer.tar" ./var/lib/ledgermq
+    # The licences of the libraries that its further tools load.
+    [[ $kind == image ]] || (cd "$tools/debian" && cp --parents usr/share/doc/lib*/copyright "$root")
+    tar_as 0 -C "$root" --exclude="$home" -cf "$work/layer.tar" .
+    tar_as "$uid" -C "$root" -rf "$work/layer.tar" "$home"
     layer=$(sha256sum <"$work/layer.tar")
     sed -e "s/@arch@/$image_arch/; s/@version@/$version/; s/@layer@/${layer%% *}/" \
-        -e "s/@created@/$(date -u -d "@$SOURCE_DATE_EPOCH" +%FT%TZ)/" "$here/image.json.in" >"$work/config.json"
-    printf '[{"Config": "config.json", "RepoTags": ["ledgermq:%s"], "Layers": ["layer.tar"]}]\n' "$version" >"$work/manifest.json"
-    tar_as 0 -C "$work" -czf "$out/$name.image.tar.gz" manifest.json config.json layer.tar
+        -e "s/@created@/$(date -u -d "@$SOURCE_DATE_EPOCH" +%FT%TZ)/" "$here/$kind.json.in" >"$work/config.json"
+    printf '[{"Config": "config.json", "RepoTags": ["%s:%s"], "Layers": ["layer.tar"]}]\n' "$repository" "$version" >"$work/manifest.json"
+    tar_as 0 -C "$work" -czf "$out/$name.$kind.tar.gz" manifest.json config.json layer.tar
 }
 
 complete_tree
 make_archive
 make_rpm
-make_image
+make_image ledgermq image 999 /var/lib/ledgermq
+make_image ledgermq-rocketmq rocketmq-image 3000 /home/rocketmq --rocketmq

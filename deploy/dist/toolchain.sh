@@ -34,12 +34,17 @@ fetch_conda() {
 fetch_debian() {
     local package apt=(apt-get -qq -o "APT::Architecture=$debian_arch" -o "APT::Architectures=$debian_arch" -o "APT::Sandbox::User=$(id -un)"
         -o "Dir::State=$dir/apt" -o Dir::State::status=/dev/null -o "Dir::Cache=$dir/apt" -o Acquire::Languages=none)
-    mkdir -p "$dir/apt/lists/partial" "$dir/debs"
+    mkdir -p "$dir/apt/lists/partial" "$dir/debs/partial"
     "${apt[@]}" update
     (cd "$dir/debs" && "${apt[@]}" download liblmdb-dev libprotobuf-c-dev libcurl4-openssl-dev uthash-dev libjs-dygraphs check libsubunit-dev \
-        libc6 busybox tzdata ca-certificates)
+        libc6 busybox coreutils tzdata ca-certificates)
+    # The tools of the image for RocketMQ's users, with their libraries, whose names differ between Debian's releases.
+    "${apt[@]}" -o "Dir::Cache::archives=$dir/debs" install --download-only --no-install-recommends bash netcat-openbsd socat
     rm -r "$dir/apt"
-    for package in "$dir"/debs/*.deb; do dpkg-deb --extract "$package" "$dir/debian"; done
+    # Debian 12 has some libraries in /lib and others in /usr/lib.
+    mkdir -p "$dir"/debian/usr/{bin,lib}
+    ln -s usr/bin usr/lib "$dir/debian"
+    for package in "$dir"/debs/*.deb; do dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C "$dir/debian"; done
     mkdir -p "$dir/static/lib"
     cp -r "$dir/debian/usr/include" "$dir/static"
     # Only its headers are used: the programs load the system's libcurl.

@@ -13,7 +13,8 @@ OURS = re.compile(r"(broker|common|dledger|nameserver|routes|tools)/(?!base/mem\
 CODE = (".c", ".h", ".proto", ".sh", ".py", ".mk", ".ac", ".java", ".go", ".js", "Makefile")
 
 MACHINE = [
-    (re.compile(r"/(?<![\w.$}~-]/)(home|root|Users|work)/[\w.]"), "a path of one machine"),
+    # The home of the user rocketmq is the same in every copy of the image that stands in for RocketMQ's.
+    (re.compile(r"/(?<![\w.$}~-]/)(?!home/rocketmq\b)(home|root|Users|work)/[\w.]"), "a path of one machine"),
     (re.compile(r"https?://(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)"), "a private address"),
     (re.compile(r"https?://[\w.-]+\.(internal|local|lan|corp|intranet)\b"), "a host of one network"),
     (re.compile(r"index-url\b|<mirror>|GOPROXY="), "a package mirror"),

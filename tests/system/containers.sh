@@ -7,6 +7,7 @@
 #   dev        docs/clients/development.md: its container, and the JUnit example. Alone, it makes an image of the built programs
 #   console    console.yaml: the password in its log lets us in, and it sees the cluster; monitoring.yaml is well-formed
 #   archived   archive.yaml: a message reaches the shared volume, and the image can load libcurl
+#   rocketmq   the image that stands in for apache/rocketmq runs rocketmq-compose.yaml; its size and memory
 #   messages   deploy/compose/demo.sh, in short form
 #   orders     deploy/compose/demo.sh orders, in short form
 #   nameservers, outage   the demos of these names, in short form
@@ -16,6 +17,7 @@
 #
 #   archive, rpm   it is installed and runs as services; the RPM is upgraded and removed
 #   image          it is loaded, and runs a broker on a read-only root file system
+#   rocketmq_image   the case `rocketmq` with the released image
 #
 # The programs must be built. `.ci/run` runs this in one of its turns, `make check` does not: it needs Debian's packages, and 7 minutes.
 #
@@ -31,6 +33,8 @@ engine_s=$(guard 60)
 patience_s=$(guard 60)
 memory_max_mib=256
 image_max_mb=20
+rocketmq_memory_max_mib=30
+rocketmq_image_max_mb=40
 exposure_max=3
 
 fail() {
@@ -147,6 +151,12 @@ at_most() {
     awk -v value="$2" -v max="$3" 'BEGIN { exit !(value <= max) }'
 }
 
+# memory_mib [CONTAINER...]: what these, or all, use together.
+memory_mib() {
+    docker stats --no-stream --format '{{.MemUsage}}' "$@" |
+        awk '{ sum += $1 ~ /GiB/ ? $1 * 1024 : $1 ~ /MiB/ ? $1 : $1 / 1024 } END { print sum }'
+}
+
 # documented WORDS [PAGE]: the block of that page, or of the installation page, that has these words.
 documented() {
     awk -v words="$1" '/^```/ { if (inside && index(block, words)) { printf "%s", block; found = 1 } inside = !inside; block = ""; next }
@@ -161,8 +171,7 @@ readme() {
     at_most "image, MB" "$(docker image inspect -f '{{.Size}}' ledgermq | awk '{ print $1 / 1e6 }')" "$image_max_mb"
 
     documented 'docker compose' | bash -eux
-    at_most "memory of the cluster, MiB" "$(docker stats --no-stream --format '{{.MemUsage}}' |
-        awk '{ sum += $1 ~ /GiB/ ? $1 * 1024 : $1 ~ /MiB/ ? $1 : $1 / 1024 } END { print sum }')" $memory_max_mib
+    at_most "memory of the cluster, MiB" "$(memory_mib)" $memory_max_mib
     docker compose -f deploy/compose/one-group.yaml down -v
 
     docker compose -f deploy/compose/three-groups.yaml up -d --wait
@@ -237,6 +246,64 @@ archived() {
         mqadmin verifyBackup -i s3://bucket -e http://127.0.0.1:1 2>&1 | tee "$work/shown" || true
     must "cannot list the top folder"
     docker compose down -v
+}
+
+# eventually COMMAND: repeats a command line until it succeeds.
+eventually() { timeout $patience_s bash -c "until $1; do sleep 0.1; done"; }
+
+# Runs a Compose file with the habits of RocketMQ's users, on the image ledgermq-rocketmq.
+runs_rocketmq_compose() {
+    local admin="build/release/bin/mqadmin" store=$work/rocketmq-store
+    export COMPOSE_FILE=tests/system/lib/rocketmq-compose.yaml STORE=$store NAMESRV_ADDR=127.0.0.1:9876
+    at_most "image, compressed, MB" "$(docker save ledgermq-rocketmq | gzip | wc -c | awk '{ print $1 / 1e6 }')" $rocketmq_image_max_mb
+    test "$(docker run --rm ledgermq-rocketmq bash -c 'echo $(id) ~ $PWD $(nohup echo)')" = \
+        'uid=3000(rocketmq) gid=3000(rocketmq) groups=3000(rocketmq) /home/rocketmq /home/rocketmq/rocketmq-5.5.0/bin'
+    PYTHONPATH=tests/system/lib python3 -c 'import sys, rocketmq_store
+store = rocketmq_store.Store(sys.argv[1], 1 << 20)
+store.put("Orders", b"from RocketMQ")
+store.write()' "$store"
+    chown -R 3000:3000 "$store"
+    docker compose run --rm --no-deps -T broker 2>&1 | tee "$work/shown" || true
+    must "set LEDGERMQ_IMPORT=true"
+    must "the mounted file /opt/rocketmq-9.9.9/conf/broker.conf is not used"
+
+    IMPORT=true docker compose up -d
+    eventually "[ \$(docker ps -q -f name=rmq -f health=healthy | wc -l) = 3 ]"
+    test "$(docker wait rmqtopics)" = 0
+    eventually "echo 'from LedgerMQ' | $admin produce Orders"
+    PYTHONPATH=tests/system/lib python3 -c 'import grpc_client
+assert grpc_client.Connection(8081).unary("/grpc.health.v1.Health/Check", {}).integer(1) == 1'
+    docker exec rmqbroker grep 'broker.broker-s.*boot success' /home/rocketmq/logs/rocketmqlogs/broker.log
+    at_most "memory of nameserver and broker, MiB" "$(memory_mib rmqnamesrv rmqbroker)" $rocketmq_memory_max_mib
+    docker stop rmqproxy rmqbroker rmqnamesrv
+    test "$(docker wait rmqproxy rmqbroker rmqnamesrv | paste -sd' ')" = '0 0 0'
+    docker compose down
+
+    docker compose up -d
+    eventually "$admin tail Orders --exit >$work/shown"
+    must "from RocketMQ"
+    must "from LedgerMQ"
+    docker compose down -v
+
+    # Root's home is /root, and a new volume belongs to the image's user.
+    for user in 0 3000; do
+        docker run -d --name rmqalone -u $user -v "store$user:/home/rocketmq/store" -e NODE_ROLE=broker ledgermq-rocketmq
+        eventually "docker exec rmqalone test -d /home/rocketmq/store/log"
+        docker exec rmqalone sh mqshutdown broker || true # The container ends with its broker.
+        test "$(docker wait rmqalone)" = 0
+        docker rm rmqalone
+    done
+}
+
+rocketmq() {
+    documented 'docker build' docs/operate/rocketmq-image.md | sed "s/docker build/& --build-arg BASE=$BASE/" | bash -eux
+    runs_rocketmq_compose
+}
+
+rocketmq_image() {
+    documented 'docker load' docs/operate/rocketmq-image.md | bash -eux | tee "$work/shown"
+    docker tag "$(sed -n 's/^Loaded image: //p' "$work/shown")" ledgermq-rocketmq
+    runs_rocketmq_compose
 }
 
 messages() {
@@ -401,7 +468,7 @@ image() {
     docker rm -fv released
 }
 
-[ $# -gt 0 ] || set -- readme dev console archived messages orders nameservers outage services
+[ $# -gt 0 ] || set -- readme dev console archived rocketmq messages orders nameservers outage services
 passed=0 failed=0
 for name in "$@"; do
     from=$SECONDS status=0

@@ -58,7 +58,7 @@ def unpack(arch, folder):
 
 def checksums(_root):
     checked = re.findall(r"(.*): OK", output("sha256sum", "-c", "SHA256SUMS", cwd=DIST / "files"))
-    suffixes = "tar.gz", "rpm", "image.tar.gz", "libraries.tsv"
+    suffixes = "tar.gz", "rpm", "image.tar.gz", "rocketmq-image.tar.gz", "libraries.tsv"
     assert set(checked) == {release_file(arch, suffix).name for arch in ARCHS for suffix in suffixes}
 
 

@@ -32,7 +32,7 @@ static int print_names(struct source *source, struct err *err)
     job.cluster_name = job_setting(&job, "brokerClusterName", "DefaultCluster");
     for (const struct json *row = site_first(topics, "topicConfigTable"); row; row = row->next)
         if ((json_get_i64(row, "perm", 0) & PERMISSION_TEMPLATE) &&
-            json_get_i64(row, "writeQueueNums", 0) == 1 && job_classify(&job, row->key) != CLASS_SYSTEM)
+            json_get_i64(row, "writeQueueNums", 0) == 1 && job_classify(&job, row->key) == CLASS_ORDINARY)
             escape_printf("brokerName=%.*s\n", TEXT_OF(row->key));
     json_free(topics);
     return 0;

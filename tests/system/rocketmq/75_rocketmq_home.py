@@ -1,0 +1,286 @@
+#!/usr/bin/env python3
+"""The scripts of deploy/rocketmq-home start the servers as RocketMQ's do, forward a proxy's ports, and import a store."""
+
+import contextlib
+import fcntl
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import brokers
+from brokers import OFFSET_GET, OFFSET_PUT, TOP, WAIT_S, Client, until
+from grpc_client import Connection
+from rocketmq_store import Store
+
+SCRIPTS = Path(TOP, "deploy/rocketmq-home/bin")
+NAMESRV, ROUTE, DELETE_TOPIC = "127.0.0.1:9876", 105, 215
+STARTED = []
+
+
+def environment(root, variables):
+    return {"PATH": f"{SCRIPTS}:{os.environ['BIN']}:{os.environ['PATH']}", "HOME": root, "NAMESRV_ADDR": NAMESRV} | variables
+
+
+def spawn(root, script, *args, shell="dash", **variables):
+    log = Path(root, f"{len(STARTED)}-{script}.log")
+    with log.open("wb") as out:
+        process = subprocess.Popen([shell, SCRIPTS / script, *args], stdin=subprocess.DEVNULL, stdout=out, stderr=out, cwd=root,
+                                   env=environment(root, variables), start_new_session=True)
+    process.text = log.read_text
+    STARTED.append(process)
+    return process
+
+
+def booted(process):
+    until(lambda: " success" in process.text() or process.poll() is not None, "a start")
+    assert process.poll() is None, process.text()
+    return process
+
+
+def start(*args, **options):
+    return booted(spawn(*args, **options))
+
+
+def ends(status, *args, **options):
+    process = spawn(*args, **options)
+    assert process.wait(WAIT_S) == status, process.text()
+    return process.text()
+
+
+def stop(process):
+    process.terminate()
+    assert process.wait(WAIT_S) == 0, process.text()
+
+
+def serves_grpc(port):
+    with Connection(port) as connection:
+        return connection.unary("/grpc.health.v1.Health/Check", {}).integer(1) == 1
+
+
+def write(root, name, text, encoding="utf-8"):
+    Path(root, name).parent.mkdir(exist_ok=True)
+    Path(root, name).write_bytes(text.encode(encoding))
+    return f"{root}/{name}"
+
+
+def defaults(root):
+    for shell in "dash", "bash":
+        home = f"{root}/{shell} home"
+        java = {"JAVA_OPT_EXT": "-server -Xmx1g", "HEAP_OPTS": "-Xms1g", "HOME": home, "shell": shell}
+        broker = spawn(root, "mqbroker", **java)
+        nameserver = start(root, "mqnamesrv", **java)
+        booted(broker)
+        Client(10911).put("T", b"x")
+        assert serves_grpc(8081)
+        for process, name in (broker, "broker"), (nameserver, "namesrv"):
+            assert Path(f"/proc/{process.pid}/comm").read_text() == f"mq{name}\n"
+            assert process.text().count("Java's options are ignored: JAVA_OPT_EXT HEAP_OPTS\n") == 1
+            log = Path(home, f"logs/rocketmqlogs/{name}.log")
+            until(lambda log=log: "boot success" in log.read_text(), "the log file")
+        assert "DefaultCluster" in ends(0, root, "mqadmin", "clusterList", shell=shell)
+        stop(broker)
+        stop(nameserver)
+        assert os.listdir(f"{home}/store/log")
+
+
+def settings_win(root):
+    start(root, "mqnamesrv")
+    conf = write(root, "a.conf", f"brokerName=a\r\nstorePathRootDir={root}/own #1\r\ngrpcServerPort=0\r\n", "utf-8-sig")
+    start(root, "mqbroker", "-c", conf)
+    java = f"-Duser.home={root}/opt -Dtls.server.mode=disabled"
+    moved = start(root, "mqbroker", "listenPort=10921", "brokerName=b", JAVA_OPT=java)
+    assert "ignored" not in moved.text() and serves_grpc(8091)
+    assert Path(root, "own #1/log").exists() and Path(root, "opt/store/log").exists() and not Path(root, "store").exists()
+    for port, line in (10911, "grpcServerPort = 0"), (10921, "tls.server.mode = disabled"):
+        assert line in " ".join(ends(0, root, "mqadmin", "getBrokerConfig", "-b", f"127.0.0.1:{port}").split())
+    assert "missing.conf" in ends(2, root, "mqbroker", "-c", "missing.conf")
+    assert '"yes"' in ends(1, root, "mqbroker", LEDGERMQ_IMPORT="yes")
+
+
+def proxy(root):
+    text = '{\r\n  // "grpcServerPort": 1,\r\n  "grpcServerPort": 9081, "remotingListenPort":9080,\r\n  "grpcBossLoopNum": 2\r\n}'
+    forwarder = spawn(root, "mqproxy", "-pc", write(root, "proxy.json", text, "utf-16"))
+    start(root, "mqnamesrv")
+    broker = start(root, "mqbroker", "brokerName=a")
+    assert "ignored: grpcBossLoopNum" in booted(forwarder).text()
+    assert serves_grpc(9081) and serves_grpc(9080)
+    assert b"127.0.0.1:10911" in Client(9080).call(ROUTE, {"topic": "TBW102"})[1]
+    assert "serves port 8081 itself" in start(root, "mqproxy").text() and serves_grpc(8080)
+    stop(broker)
+    start(root, "mqbroker", "brokerName=a", "listenPort=10921", "grpcServerPort=7000")
+    assert serves_grpc(9081)
+    stop(forwarder)
+    for text, cause in ('{"enableACL": true}', "enableACL"), ('{"grpcServerPort": 65536}', "65536"), ("a=b", "JSON"):
+        assert cause in ends(1, root, "mqproxy", "-pc", write(root, "bad.json", text))
+
+
+def rocketmq_store(root, name="store", broker_name="0a1b2c3d4e5f"):
+    """RocketMQ has run without brokerName, in two containers."""
+    store = Store(f"{root}/{name}")
+    store.topic("DefaultCluster", 16, perm=7)
+    for template in f"rmq_sys_SYNC_BROKER_MEMBER_{broker_name}", broker_name, "9f8e7d6c5b4a":
+        store.topic(template, 1, perm=7)
+    store.put("T", b"first")
+    store.put("T", b"second")
+    store.put_delayed("T", b"later", 18)
+    store.commit("readers", "T", 0, 1)
+    return store.write()
+
+
+def files_of(store):
+    return {path: (path.read_bytes(), path.stat().st_mtime_ns) for path in Path(store.dir).rglob("*")
+            if path.is_file() and not path.relative_to(store.dir).parts[0].startswith("ledgermq")}
+
+
+def serves(root, bodies, **variables):
+    broker = start(root, "mqbroker", **variables)
+    assert Client(10911).read_all("T") == bodies
+    return broker
+
+
+def imports_once(root):
+    start(root, "mqnamesrv")
+    store = rocketmq_store(root)
+    before = files_of(store)
+    refusal = ends(1, root, "mqbroker")
+    assert "LEDGERMQ_IMPORT=true" in refusal and f"sh {SCRIPTS}/mqimport\n" in refusal
+    broker = serves(root, [b"first", b"second"], LEDGERMQ_IMPORT="true")
+    assert "The broker[0a1b2c3d4e5f," in broker.text()
+    assert "Compared 3 messages and 1 consumer offsets.\nNo differences." in broker.text()
+    assert Client(10911).call(OFFSET_GET, {"consumerGroup": "readers", "topic": "T", "queueId": 0})[0]["offset"] == "1"
+    Client(10911).put("T", b"ours")
+    stop(broker)
+    for variables in {"LEDGERMQ_IMPORT": "true"}, {}:
+        stop(serves(root, [b"first", b"second", b"ours"], **variables))
+    assert files_of(store) == before
+    for path in Path(store.dir).iterdir():
+        if path.name != "ledgermq":
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
+    serves(root, [b"first", b"second", b"ours"])
+
+
+def rocketmq_runs_again(root):
+    start(root, "mqnamesrv")
+    store = rocketmq_store(root)
+    ends(0, root, "mqimport")
+    with open(f"{store.dir}/lock", "w") as lock:
+        fcntl.lockf(lock, fcntl.LOCK_EX)
+        assert "in use" in ends(1, root, "mqbroker")
+    bodies = [b"first", b"second"]
+    for remedy in "mv", "rm":
+        store.put("T", remedy.encode())
+        store.write()
+        refusal = ends(1, root, "mqbroker", LEDGERMQ_IMPORT="true")
+        subprocess.run([remedy, *refusal.split(f": {remedy} ")[1].splitlines()[0].split()], check=True)
+        stop(serves(root, [*bodies, b"mv"], LEDGERMQ_IMPORT="true"))
+    store.put("T", b"once more")
+    store.write()
+    assert "since the import" in ends(1, root, "mqbroker")
+
+
+def before_step(root, step, command):
+    """Returns a PATH on which mqmigrate first runs this command."""
+    script = f'#!/bin/sh\n[ "$1" != {step} ] || {command}\nexec {os.environ["BIN"]}/mqmigrate "$@"\n'
+    os.chmod(write(root, "bin/mqmigrate", script), 0o755)
+    return f"{root}/bin:{environment(root, {})['PATH']}"
+
+
+def interrupted(root):
+    start(root, "mqnamesrv")
+    store = rocketmq_store(root)
+    for step in "import", "verify":
+        ends(-9, root, "mqbroker", LEDGERMQ_IMPORT="true", PATH=before_step(root, step, "kill -9 0"))
+        assert "has RocketMQ's data" in ends(1, root, "mqbroker")
+    shutil.copytree(store.dir, f"{root}/other/store")
+    stop(serves(root, [b"first", b"second"], LEDGERMQ_IMPORT="true"))
+    store.dir = f"{root}/other/store"
+    store.put("T", b"third")
+    store.write()
+    assert "the later messages are not in the group" in ends(1, root, "mqimport", HOME=f"{root}/other")
+    assert not Path(store.dir, "ledgermq").exists()
+
+
+def imported_brokers_join(root):
+    start(root, "mqnamesrv")
+    started = []
+    path = before_step(root, "verify", "sleep 2")  # A large store leaves each broker the time to choose an id of its own.
+    for name, port in ("a", 10911), ("b", 10921):
+        settings = f"brokerName={name}\nlistenPort={port}\nstorePathRootDir={rocketmq_store(root, name, name).dir}\n"
+        started.append(spawn(root, "mqbroker", "-c", write(root, f"{name}.conf", settings), LEDGERMQ_IMPORT="true", PATH=path))
+    for broker in started:
+        booted(broker)
+
+    def have_one_id():
+        ids = [line.split()[-1] for line in ends(0, root, "mqadmin", "clusterList").splitlines() if line.startswith("Default")]
+        return len(ids) == 2 and len(ids[0]) == 16 and ids[0] == ids[1]
+
+    until(have_one_id, "one cluster")
+
+
+def import_with_accounts(root):
+    start(root, "mqnamesrv")
+    rocketmq_store(root)
+    write(root, "conf/plain_acl.yml", "accounts:\n- accessKey: operator\n  secretKey: operator-secret\n  admin: true\n")
+    write(root, "conf/tools.yml", "accessKey: operator\nsecretKey: operator-secret\n")
+    start(root, "mqbroker", "-c", write(root, "acl.conf", "aclEnable=true\n"), LEDGERMQ_IMPORT="true", ROCKETMQ_HOME=root)
+    assert Client(10911, key=("operator", "operator-secret")).read_all("T") == [b"first", b"second"]
+    start(root, "mqproxy", "-pc", write(root, "proxy.json", '{"grpcServerPort": 9081}'))
+    assert serves_grpc(9081)
+
+
+def verify_finds_differences(root):
+    store = rocketmq_store(root, broker_name="broker-s")
+    store.put("Gone", b"x")
+
+    def migrate(step, status):
+        done = subprocess.run([f"{os.environ['BIN']}/mqmigrate", step, "--store", store.dir, "--brokerConf", store.conf,
+                               "--to", f"127.0.0.1:{replica.port}"], capture_output=True, text=True, timeout=WAIT_S, check=False)
+        assert done.returncode == status, done
+        return done.stdout + done.stderr
+
+    replica = brokers.Replica(root, awaitMigration="true")
+    replica.spawn()
+    until(lambda: "serving" in Path(root, "n0.log").read_text(), "the broker on standby")
+    store.write()
+    assert "no committed migration" in migrate("verify", 1)
+    migrate("import", 0)
+    migrate("verify", 0)
+    client = replica.client()
+    client.call(DELETE_TOPIC, {"topic": "Gone"})
+    client.call(OFFSET_PUT, {"consumerGroup": "readers", "topic": "T", "queueId": 0, "commitOffset": 2})
+    shutil.rmtree(store.dir)
+    other = Store(store.dir)
+    other.topics, other.offsets, other.groups = store.topics, store.offsets, store.groups
+    for record, body in zip(store.records[:2], (b"first", b"SECOND"), strict=True):
+        other.put("T", body, 0, record.properties, store_ms=record.store_ms)
+    other.put_delayed("T", b"LATER", 18)
+    other.put("Gone", b"x")
+    other.write()
+    until(lambda: "1 in RocketMQ, 2 in LedgerMQ" in migrate("verify", 1), "the offset")
+    text = migrate("verify", 1)
+    for difference in "topic Gone: missing", "Gone/0: LedgerMQ has 0 of its 1", "T/0: unequal messages", "offset 0: unequal":
+        assert difference in text, text
+
+
+def with_cleanup(case):
+    def run(root):
+        try:
+            case(root)
+        finally:
+            while STARTED:
+                process = STARTED.pop()
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)
+                process.wait()
+
+    return case.__name__, run
+
+
+if __name__ == "__main__":
+    cases = (defaults, settings_win, proxy, imports_once, rocketmq_runs_again, interrupted, imported_brokers_join,
+             import_with_accounts, verify_finds_differences)
+    sys.exit(brokers.run([with_cleanup(case) for case in cases]))
