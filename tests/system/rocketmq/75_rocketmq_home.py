@@ -102,7 +102,8 @@ def settings_win(root):
 
 
 def proxy(root):
-    text = '{\r\n  // "grpcServerPort": 1,\r\n  "grpcServerPort": 9081, "remotingListenPort":9080,\r\n  "grpcBossLoopNum": 2\r\n}'
+    text = '{\r\n  // "grpcServerPort": 1,\r\n  "grpcServerPort": 9081, "remotingListenPort":9080,\r\n  "grpcBossLoopNum": 2,'
+    text += '"rocketMQClusterName": " DefaultCluster ", "namesrvAddr": null\r\n}'
     forwarder = spawn(root, "mqproxy", "-pc", write(root, "proxy.json", text, "utf-16"))
     start(root, "mqnamesrv")
     broker = start(root, "mqbroker", "brokerName=a")
@@ -180,6 +181,16 @@ def rocketmq_runs_again(root):
     store.put("T", b"once more")
     store.write()
     assert "since the import" in ends(1, root, "mqbroker")
+
+
+def rocketmq_runs_on_our_store(root):
+    start(root, "mqnamesrv")
+    broker = start(root, "mqbroker")
+    Client(10911).put("T", b"ours")
+    stop(broker)
+    rocketmq_store(root)
+    assert "both" in ends(1, root, "mqbroker", LEDGERMQ_IMPORT="true")
+    assert "RocketMQ's messages, which are not served" in serves(root, [b"ours"]).text()
 
 
 def before_step(root, step, command):
@@ -281,6 +292,6 @@ def with_cleanup(case):
 
 
 if __name__ == "__main__":
-    cases = (defaults, settings_win, proxy, imports_once, rocketmq_runs_again, interrupted, imported_brokers_join,
-             import_with_accounts, verify_finds_differences)
+    cases = (defaults, settings_win, proxy, imports_once, rocketmq_runs_again, rocketmq_runs_on_our_store, interrupted,
+             imported_brokers_join, import_with_accounts, verify_finds_differences)
     sys.exit(brokers.run([with_cleanup(case) for case in cases]))
