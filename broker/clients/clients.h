@@ -128,8 +128,8 @@ bool clients_group_name_ok(enum client_kind kind, struct str name);
  * of the heartbeat comes clients_settle. NULL: not registered, because there is no room or the name is bad. */
 struct client_group *clients_join(struct clients *c, enum client_kind kind, struct str group,
                                   const struct client *who);
-/* Lets clients_subscribe and the calls after it speak for this connection of a consumer, as after its heartbeat. Returns
- * NULL if the consumer is not in the group over this connection. */
+/* Lets clients_subscribe and the calls after it speak for this connection of a consumer, as after its heartbeat.
+ * Returns NULL if the consumer is not in the group over this connection. */
 struct client_group *clients_resume_heartbeat(struct clients *c, struct str group, struct str client_id,
                                               uint64_t handle_id);
 void clients_set_model(struct client_group *g, const struct client_model *model);

@@ -70,7 +70,7 @@ enum reset_progress {
     RESET_STARTED,   /* It has, or the reset of log entry `entry` is no longer the queue's newest. */
 };
 enum reset_progress guard_progress(struct guard *g, const struct offset_name *q, dl_index_t entry);
-/* Returns true if a consumer still commits offsets before that of this reset, so it has not finished a skipped message. */
+/* Returns true if a consumer still commits offsets before this reset's, so it is busy with a skipped message. */
 bool guard_holds_skipped(struct guard *g, const struct offset_name *q, dl_index_t entry);
 
 #endif

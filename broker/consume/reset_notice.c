@@ -163,23 +163,31 @@ static void tell_members(const struct reset *r, struct clients *table, const str
     buf_unref(body);
 }
 
+/* Returns those of `families` that get request 220 about the topic of this queue. */
+static uint32_t families_to_tell(const struct reset *r, const struct client_group *members,
+                                 const struct reset_queue *q, uint32_t families)
+{
+    if (!subscribes(members, q))
+        return 0;
+    /* An orderly consumer of Apache's C++ client 2.2 would not read the queue again until it restarts. */
+    bool is_orderly = families & FAMILY_CPP && state_locked(r->f->state, str_of(q->topic), str_of(r->group));
+    return is_orderly ? families & ~(uint32_t)FAMILY_CPP : families;
+}
+
 static void push_to_table(const struct reset *r, struct clients *table, uint32_t families)
 {
     const struct client_group *members = push_consumers(r, table);
     families &= families_of(table, members);
-    if (families == 0)
-        return;
-    for (uint32_t from = 0, i = 0; i < r->count; i++) {
-        const struct reset_queue *q = &r->queues[i];
-        struct offset_name name = name_of(r, q);
-        if (subscribes(members, q))
-            guard_on_told(r->f->guard, &name);
-        if (i + 1 < r->count && q[1].topic_uid == q->topic_uid)
-            continue;
+    for (uint32_t from = 0, to = 0; from < r->count; from = to) {
+        uint32_t told = families_to_tell(r, members, &r->queues[from], families);
+        for (; to < r->count && r->queues[to].topic_uid == r->queues[from].topic_uid; to++) {
+            struct offset_name name = name_of(r, &r->queues[to]);
+            if (told != 0)
+                guard_on_told(r->f->guard, &name);
+        }
         for (uint32_t family = FAMILY_JAVA; family < FAMILY_ALL; family <<= 1)
-            if (families & family && subscribes(members, q))
-                tell_members(r, table, members, from, i + 1, family);
-        from = i + 1;
+            if (told & family)
+                tell_members(r, table, members, from, to, family);
     }
 }
 

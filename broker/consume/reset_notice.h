@@ -8,7 +8,8 @@
  *
  * After request 220, Apache's C++ consumer leaves the queue alone for two minutes. After "offset moved" it goes on at
  * once, but keeps the messages that it has fetched. So it is redirected too, and gets request 220 only for the queues
- * that it has not pulled after RESET_CPP_WAIT_MS, or on which it is still busy with a skipped message.
+ * that it has not pulled after RESET_CPP_WAIT_MS, or on which it is still busy with a skipped message. An orderly
+ * one never gets it.
  *
  * A group that broadcasts or has other clients gets request 220 at once. Loop thread.
  */

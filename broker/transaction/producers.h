@@ -3,7 +3,8 @@
  *
  * A half message stores digests of its sender's address and client id, in the field prepared_offset, which only a
  * decided message needs otherwise. So any later leader can recognize the sender: by its address while the connection
- * lasts, and by its id after it has reconnected. A half message of an earlier release has only its born host. Loop thread.
+ * lasts, and by its id after it has reconnected. A half message of an earlier release has only its born host.
+ * Loop thread.
  */
 #ifndef BROKER_TRANSACTION_PRODUCERS_H
 #define BROKER_TRANSACTION_PRODUCERS_H

@@ -122,6 +122,20 @@ START_TEST(cpp_is_told_if_it_is_stuck_on_a_skipped_message)
 }
 END_TEST
 
+START_TEST(an_orderly_cpp_consumer_is_never_told)
+{
+    join(1, LANG_CPP, PUSHES);
+    if (_i)
+        join(2, LANG_GO, PUSHES);
+    lock_queue("g", "T", 0);
+    reset_to_first();
+    pass_ms(RESET_CPP_WAIT_MS + (_i ? 5 : 1) * SECOND_MS);
+    ck_assert_uint_eq(connections[1].received, 0);
+    ck_assert_uint_eq(connections[2].received, (uint32_t)_i);
+    moves_to(pull_at(8, 0), 0);
+}
+END_TEST
+
 START_TEST(a_broadcasting_cpp_consumer_is_told_at_once)
 {
     join(1, LANG_CPP, BROADCASTS);
@@ -371,6 +385,7 @@ int main(void)
     tcase_add_loop_test(tc, cpp_is_redirected_and_not_told, 0, 2);
     tcase_add_test(tc, cpp_is_told_of_a_queue_that_it_has_not_pulled_in_30_s);
     tcase_add_loop_test(tc, cpp_is_told_if_it_is_stuck_on_a_skipped_message, 0, 4);
+    tcase_add_loop_test(tc, an_orderly_cpp_consumer_is_never_told, 0, 2);
     tcase_add_test(tc, a_broadcasting_cpp_consumer_is_told_at_once);
     tcase_add_test(tc, cpp_at_another_replica_is_redirected_too);
     tcase_add_test(tc, a_told_consumer_has_35_s_to_obey);
