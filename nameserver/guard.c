@@ -21,6 +21,7 @@ struct waiting {
     char peer[ADDR_TEXT_MAX];
     char brokers[GUARD_ASKED_MAX][ROUTES_NAME_MAX + 1];
     uint32_t broker_count, asked;
+    bool may_be_judged_later; /* A broker was out of reach, or not ready. */
     char frame[];
 };
 
@@ -70,6 +71,8 @@ static void on_answer(void *arg, int failed, const struct remoting_cmd *answer)
     struct waiting *w = arg;
     struct str words = failed ? str_of(err_text(failed)) : answer->remark;
     struct err fault;
+    w->may_be_judged_later |=
+        failed || answer->code == RC_SERVICE_NOT_AVAILABLE || answer->code == RC_SYSTEM_BUSY;
     if (!failed && answer->code == RC_SUCCESS && remoting_has(answer, FIELD_ALLOWED)) {
         char user[USER_MAX_BYTES];
         bool has_user =
@@ -81,7 +84,7 @@ static void on_answer(void *arg, int failed, const struct remoting_cmd *answer)
     } else if (w->asked < w->broker_count && !w->g->closed) {
         ask_next(w);
     } else {
-        err_set(&fault, ERR_NO_PERMISSION,
+        err_set(&fault, w->may_be_judged_later ? ERR_NOT_LEADER : ERR_NO_PERMISSION,
                 "no broker has said whether this is allowed; the last one asked, %s: %.*s",
                 w->brokers[w->asked - 1], (int)words.len, words.p);
         end_waiting(w, NULL, &fault);
@@ -127,8 +130,7 @@ static int ask_brokers(struct guard *g, const struct request *req, const struct 
     const char *brokers[GUARD_ASKED_MAX];
     uint32_t count = routes_some_addresses(g->routes, brokers, GUARD_ASKED_MAX);
     if (count == 0)
-        return err_set(err, ERR_NO_PERMISSION,
-                       "no broker is registered that could say whether this is allowed");
+        return err_set(err, ERR_NOT_LEADER, "no broker is registered that could say whether this is allowed");
     struct waiting *w = mem_new(1, sizeof *w + req->frame.len);
     *w = (struct waiting){.g = g, .row = row, .broker_count = count};
     w->req = *req;

@@ -4,7 +4,7 @@
  *
  * A nameserver has no users. It knows brokers by the cluster's key, and lets a registered broker judge what operators
  * send (JUDGE_REQUEST, docs/internals/formats/remoting.md). So RocketMQ's mqadmin needs only the keys that it has for
- * brokers. When no broker gives a verdict, the request is refused. Loop thread.
+ * brokers. When no broker gives a verdict, the request is refused: with code 14 if one may do so later. Loop thread.
  */
 #ifndef NAMESERVER_GUARD_H
 #define NAMESERVER_GUARD_H

@@ -6,7 +6,9 @@
 #include "broker/quota/slots.h"
 #include "broker/request/gate.h"
 #include "broker/service/freshness.h"
+#include "broker/service/level.h"
 #include "broker/service/thread_key.h"
+#include "broker/state/tables/accounts.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
@@ -37,6 +39,7 @@ struct guest {
         struct dispatch *dispatch;
         struct request request;
         uint64_t came_us, until_ms;
+        bool needs_admin; /* It also waits for the first Super user. */
         TAILQ_ENTRY(guest) link;
     } waiting;
     UT_hash_handle hh;
@@ -158,8 +161,9 @@ static void on_retry(void *arg)
         struct guest *g = TAILQ_FIRST(&a->waiting);
         if (!g)
             return;
-        if (!freshness_covers(a->f->freshness, g->waiting.came_us) &&
-            loop_now_ms(a->f->loop) < g->waiting.until_ms) {
+        bool is_ready = freshness_covers(a->f->freshness, g->waiting.came_us) &&
+                        !(g->waiting.needs_admin && state_supers(a->f->state) == 0);
+        if (!is_ready && loop_now_ms(a->f->loop) < g->waiting.until_ms) {
             timer_start(&a->retry, RETRY_MS);
             return;
         }
@@ -212,10 +216,26 @@ static bool is_recent(struct admission *a)
     return freshness_covers(a->f->freshness, now_ms > stale_ms ? (now_ms - stale_ms) * 1000 : 0);
 }
 
+/* Returns true while the leader has yet to create the group's first Super user (first_admin.h). */
+static bool awaits_first_admin(const struct admission *a)
+{
+    return state_supers(a->f->state) == 0 && level_offered(a->f->settings) >= LEVEL_ACCESS;
+}
+
+/* Returns true if the verdict refuses a key that may be the first Super user's. */
+static bool is_premature(const struct admission *a, const struct access_verdict *v)
+{
+    return v->finding == FOUND_STRANGER && v->by_table && awaits_first_admin(a);
+}
+
 /* The table is recent enough for this verdict: see admission.h. */
 static bool is_final(struct admission *a, const struct remoting_cmd *cmd, const struct access_verdict *v)
 {
     struct freshness *fr = a->f->freshness;
+    if (is_premature(a, v)) {
+        (void)is_recent(a); /* The time of the last confirmation decides how long the request may wait. */
+        return false;
+    }
     if (!v->by_table || (a->resumed && freshness_covers(fr, a->resumed->waiting.came_us)))
         return true;
     if (v->finding != FOUND_ALLOWED)
@@ -271,8 +291,10 @@ static bool carry_out(struct admission *a, const struct request *req, const unio
 static void refuse_unjudged(const struct admission *a, const struct request *req)
 {
     metric_add(&a->f->counters->unjudged, 1);
-    reply_code(&req->reply, RC_SERVICE_NOT_AVAILABLE,
-               "this replica cannot tell who may do what: no leader has confirmed its users and rules");
+    reply_code(&req->reply, RC_SERVICE_NOT_AVAILABLE, "this replica cannot tell who may do what: %s",
+               awaits_first_admin(a) && freshness_sure_us(a->f->freshness) > 0
+                   ? "the group has no Super user yet"
+                   : "no leader has confirmed its users and rules");
 }
 
 static void turn_away(struct admission *a, const struct request *req, const struct dispatch_row *row)
@@ -345,6 +367,7 @@ static bool admit(void *arg, struct dispatch *d, struct request *req, const stru
         if (passes && v.user && !v.user->super)
             passes = slots_admit(a->f->slots, &g->slot, req, row);
     } else if (begin_to_wait(a, g, d, req)) {
+        g->waiting.needs_admin = is_premature(a, &v);
         return false;
     } else {
         turn_away(a, req, row);
@@ -462,7 +485,7 @@ bool admission_sign_for(struct admission *a, struct request *req, struct remotin
     struct access_verdict v;
     judge_request_or_call(a->judge, req->cmd, &req->client, &v);
     /* This request cannot wait for a fresh table, so a recent one must do for a refusal too. */
-    if (a->enforces && !is_final(a, req->cmd, &v) && !is_recent(a)) {
+    if (a->enforces && !is_final(a, req->cmd, &v) && (is_premature(a, &v) || !is_recent(a))) {
         refuse_unjudged(a, req);
         return false;
     }

@@ -5,6 +5,7 @@
  *   allowed, by a table that was up to date within aclStaleMs ........ it goes on
  *   refused, by a table that was up to date after it came ............ code 16, which clients take as final
  *   the table may be older than that (freshness.h) ................... it waits; at last code 14, and clients try again
+ *   an unknown key, before the group has its first Super user ........ the same
  *
  * While a request waits its connection is not read. So requests keep their order, and a connection has one waiting.
  * A connection without a valid signature so far is a *stranger*. It is closed after STRANGER_MS, or sooner when many of

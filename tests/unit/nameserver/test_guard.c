@@ -27,7 +27,7 @@
         }                                                                 \
     } while (0)
 
-enum manner { ALLOWS, DENIES, IS_SILENT, IS_OLD, SAYS_ONLY_OK, HANGS_UP };
+enum manner { ALLOWS, DENIES, IS_SILENT, IS_OLD, SAYS_ONLY_OK, IS_STARTING, HANGS_UP };
 enum who { NOBODY, OPERATOR, CLUSTER };
 
 struct fake {
@@ -68,7 +68,8 @@ static void on_question(struct conn *conn, const uint8_t *frame, size_t len)
     fake->asked++;
     struct reply_to to = reply_to_conn(conn, &cmd);
     struct remoting_out out;
-    reply_begin(&to, &out, fake->manner == IS_OLD ? RC_NOT_SUPPORTED : RC_SUCCESS, STR("the broker's words"));
+    int32_t code = fake->manner == IS_STARTING ? RC_SERVICE_NOT_AVAILABLE : RC_SUCCESS;
+    reply_begin(&to, &out, fake->manner == IS_OLD ? RC_NOT_SUPPORTED : code, STR("the broker's words"));
     if (fake->manner != SAYS_ONLY_OK)
         remoting_put_bool(&out, FIELD_ALLOWED, fake->manner != DENIES);
     if (fake->manner == HANGS_UP)
@@ -239,12 +240,22 @@ END_TEST
 
 START_TEST(no_verdict_is_a_refusal)
 {
-    ck_assert_ptr_nonnull(strstr(change_as(OPERATOR).remark, "no broker is registered"));
+    struct answer a = change_as(OPERATOR);
+    ck_assert(a.code == RC_SERVICE_NOT_AVAILABLE && strstr(a.remark, "no broker is registered"));
     add_broker(1, (enum manner)_i);
-    ck_assert_int_eq(change_as(OPERATOR).code, RC_NO_PERMISSION);
+    bool is_lasting = _i == IS_OLD || _i == SAYS_ONLY_OK;
+    ck_assert_int_eq(change_as(OPERATOR).code, is_lasting ? RC_NO_PERMISSION : RC_SERVICE_NOT_AVAILABLE);
     add_broker(0, ALLOWS);
     ck_assert_int_eq(change_as(OPERATOR).code, RC_SUCCESS);
     ck_assert_uint_eq(fakes[1].asked, 2);
+}
+END_TEST
+
+START_TEST(one_broker_that_may_judge_later_makes_the_refusal_temporary)
+{
+    add_broker(_i, IS_STARTING);
+    add_broker(1 - _i, IS_OLD);
+    ck_assert_int_eq(change_as(OPERATOR).code, RC_SERVICE_NOT_AVAILABLE);
 }
 END_TEST
 
@@ -362,6 +373,7 @@ int main(void)
     tcase_add_test(tc, a_broker_poses_as_an_operator);
     tcase_add_test(tc, the_first_verdict_counts);
     tcase_add_loop_test(tc, no_verdict_is_a_refusal, IS_SILENT, HANGS_UP + 1);
+    tcase_add_loop_test(tc, one_broker_that_may_judge_later_makes_the_refusal_temporary, 0, 2);
     tcase_add_test(tc, only_some_brokers_are_asked);
     tcase_add_test(tc, an_oversized_request_is_not_passed_on);
     tcase_add_test(tc, a_flood_of_requests_that_need_a_verdict);

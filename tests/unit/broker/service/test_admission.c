@@ -59,7 +59,13 @@ static union addr address_of(uint64_t id)
     return address;
 }
 
-static void begin(bool closed)
+static void make_first_admin(void)
+{
+    front_propose_first_admin(&rig.f, (char[]){"admin"}, (char[]){"a long secret"}, false, rig_stored, NULL);
+    rig_settle();
+}
+
+static void begin_without_users(bool closed)
 {
     rig_open();
     rig.members_level = LEVEL_NEWEST;
@@ -69,15 +75,19 @@ static void begin(bool closed)
         rig.settings.authentication = true;
         rig.f.admission = admission_new(&rig.f);
         admission_guard(&rig.f, &rig.f.dispatch);
-        front_propose_first_admin(&rig.f, (char[]){"admin"}, (char[]){"a long secret"}, false, rig_stored,
-                                  NULL);
-        rig_settle();
     }
     for (uint64_t id = 1; id <= CLIENTS; id++) {
         union addr address = address_of(id);
         test_clients[id] = (struct test_client){.open = true};
         admission_on_open(rig.f.admission, handle_of(id), &address);
     }
+}
+
+static void begin(bool closed)
+{
+    begin_without_users(closed);
+    if (closed)
+        make_first_admin();
 }
 
 /* Client 0 has neither a handle nor an address. */
@@ -137,6 +147,54 @@ START_TEST(a_client_without_a_socket_must_authenticate)
     for (int i = 0; i < 2000 && !test_clients[2].closing; i++)
         heartbeat(2, false);
     ck_assert(test_clients[2].closing && !test_clients[1].closing);
+}
+END_TEST
+
+START_TEST(a_signed_request_waits_for_the_first_admin)
+{
+    begin_without_users(true);
+    rig.settings.park_read_ms = 3600000;
+    heartbeat(2, false);
+    rig_expect(1, RC_NO_PERMISSION);
+    heartbeat(1, true);
+    ck_assert(test_clients[1].paused && !rig_answered(1));
+    make_first_admin();
+    rig_settle_until(rig_answered(1));
+    rig_expect(1, RC_SUCCESS);
+}
+END_TEST
+
+START_TEST(without_a_first_admin_the_refusal_is_final_only_if_none_can_come)
+{
+    begin_without_users(true);
+    rig.settings.park_read_ms = 1;
+    rig.settings.level_max = _i == 0 ? 0 : _i == 1 ? LEVEL_ACCESS : LEVEL_ACCESS - 1;
+    heartbeat(1, true);
+    rig_settle_until(rig_answered(1));
+    rig_expect(1, _i < 2 ? RC_SERVICE_NOT_AVAILABLE : RC_NO_PERMISSION);
+}
+END_TEST
+
+START_TEST(a_nameserver_and_another_group_get_no_verdict_before_the_first_admin)
+{
+    begin_without_users(true);
+    struct remoting_cmd cmd = {
+        .code = GET_BROKER_CONFIG,
+        .field_count = 2,
+        .fields = {{STR("AccessKey"), STR("admin")}, {STR("Signature"), STR("wrong")}}};
+    union addr peer = address_of(1);
+    for (int has_admin = 0; has_admin < 2; has_admin++) {
+        struct access_verdict verdict;
+        ck_assert_int_eq(admission_verdict(rig.f.admission, &cmd, &peer, &verdict), has_admin);
+        struct request req = {.cmd = &cmd, .client = peer, .reply = {.send = rig_capture, .opaque = 1}};
+        struct remoting_out out;
+        char signature[SIGNATURE_CHARS + 1];
+        rig_again(1);
+        ck_assert(!admission_sign_for(rig.f.admission, &req, &out, signature));
+        rig_expect(1, has_admin ? RC_NO_PERMISSION : RC_SERVICE_NOT_AVAILABLE);
+        if (!has_admin)
+            make_first_admin();
+    }
 }
 END_TEST
 
@@ -306,6 +364,9 @@ int main(void)
     tcase_add_checked_fixture(tc, NULL, rig_end);
     tcase_add_loop_test(tc, a_request_without_a_client_is_refused, 0, 2);
     tcase_add_test(tc, a_client_without_a_socket_must_authenticate);
+    tcase_add_test(tc, a_signed_request_waits_for_the_first_admin);
+    tcase_add_loop_test(tc, without_a_first_admin_the_refusal_is_final_only_if_none_can_come, 0, 3);
+    tcase_add_test(tc, a_nameserver_and_another_group_get_no_verdict_before_the_first_admin);
     tcase_add_test(tc, a_client_is_paused_until_the_accounts_are_current);
     tcase_add_test(tc, the_identity_is_forwarded_and_outlasts_a_wait);
     tcase_add_loop_test(tc, members_are_notified_through_their_handles, 0, 2);
