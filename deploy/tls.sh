@@ -42,6 +42,9 @@ refuse()
     exit 2
 }
 
+((BASH_VERSINFO[0] * 100 + BASH_VERSINFO[1] >= 404)) ||
+    refuse "bash $BASH_VERSION is too old: install the package bash in version 4.4 or newer"
+
 # ---- What is wanted. All of it is checked before anything is written. ---------------------------------------------
 declare -A names_of # folder -> its subjectAltName
 
@@ -157,6 +160,7 @@ while [ $# -gt 0 ]; do
     shift $words
 done
 [[ $at =~ ^/[[:print:]]*$ && $at != *\\* ]] || refuse "\"$at\" cannot stand in tls.properties: give --at an absolute path in ASCII"
+now_s=$(date +%s)
 end_s=$(date -d "$until" +%s 2>/dev/null) || refuse "--until \"$until\" is no date"
 for file in "$dir"/*/names; do
     [ -e "$file" ] || continue
@@ -169,7 +173,9 @@ for file in "$dir"/*/names; do
     [ "${new%%,*}" = "${old%%,*}" ] || refuse "the folder $folder belongs to ${old%%,*} already"
 done
 [ ${#names_of[@]} -gt 0 ] || refuse "nothing to do; see --help"
-command -v openssl >/dev/null || refuse "the program openssl is not installed"
+[ -x "$(command -v openssl)" ] || refuse "the program openssl is missing: install the package openssl"
+[[ ! $(openssl version) =~ ^OpenSSL\ (0|1\.0|1\.1\.0) ]] ||
+    refuse "$(openssl version) is too old: install the package openssl in version 1.1.1 or newer"
 for folder in "${!names_of[@]}"; do # An interrupted run may have left our certificate without its names.
     [ ! -e "$dir/$folder/cert.pem" ] || [ -e "$dir/$folder/names" ] ||
         [[ $(openssl x509 -noout -subject -in "$dir/$folder/cert.pem" 2>/dev/null) == *"LedgerMQ ${folder:0:55}" ]] ||
@@ -209,7 +215,7 @@ make_key()
 # machine whose clock is behind takes it. Of OpenSSL 3.0's commands only `ca` can do that.
 sign()
 {
-    local begin_s=$(($3 < EPOCHSECONDS ? $3 - 86400 : EPOCHSECONDS - 86400))
+    local begin_s=$(($3 < now_s ? $3 - 86400 : now_s - 86400))
     : >"$work/index"
     cat - >"$work/conf" <(printf '%s\n' '[ca]' default_ca=ours '[ours]' "database=$work/index" "new_certs_dir=$work" \
         rand_serial=yes default_md=sha256 policy=policy '[policy]' commonName=supplied '[req]' distinguished_name=policy)

@@ -8,7 +8,8 @@ import urllib.parse
 import notice
 
 url = notice.setting("DINGTALK_URL")
-if secret := os.environ.get("DINGTALK_SECRET"):
+secret = os.environ.get("DINGTALK_SECRET")
+if secret:
     now_ms = int(time.time() * 1000)
     url += "&" + urllib.parse.urlencode({"timestamp": now_ms, "sign": notice.signature(secret, f"{now_ms}\n{secret}")})
 notice.post(url, {"msgtype": "text", "text": {"content": notice.text(4000)}}, "errcode")

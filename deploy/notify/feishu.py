@@ -8,7 +8,8 @@ import notice
 
 url = notice.setting("FEISHU_URL")
 body = {"msg_type": "text", "content": {"text": notice.text(4000).replace("<", "‹")}}  # <at> in a client's name would call everybody
-if secret := os.environ.get("FEISHU_SECRET"):
+secret = os.environ.get("FEISHU_SECRET")
+if secret:
     now_s = str(int(time.time()))
-    body |= {"timestamp": now_s, "sign": notice.signature(f"{now_s}\n{secret}", "")}
+    body.update(timestamp=now_s, sign=notice.signature(f"{now_s}\n{secret}", ""))
 notice.post(url, body, "code")

@@ -1,6 +1,7 @@
 """What the scripts for mqconsole's notifyCommand share: its JSON as text, and the call of a chat's webhook.
 
-Settings come from the environment, where `ps` does not show them. NOTIFY_LANGUAGE is zh or en; unset: both."""
+Settings come from the environment, where `ps` does not show them. NOTIFY_LANGUAGE is zh or en; unset: both.
+They run on Python 3.6, which RHEL 8 has."""
 
 import base64
 import hmac
@@ -79,7 +80,8 @@ UNITS = {"diskHigh": (1, " %"), "intakeDropped": (1, " %"), "diskSlow": (1, " ms
 
 
 def setting(name):
-    return os.environ.get(name) or sys.exit(f"{sys.argv[0]}: {name} is not set")
+    # Without a locale, as under systemd, Python 3.6 would read the environment as ASCII.
+    return os.environb.get(name.encode(), b"").decode(errors="replace") or sys.exit(f"{sys.argv[0]}: {name} is not set")
 
 
 def word(key):
@@ -119,7 +121,7 @@ def text(max_bytes):
 
 
 def signature(key, message):
-    return base64.b64encode(hmac.digest(key.encode(), message.encode(), "sha256")).decode()
+    return base64.b64encode(hmac.new(key.encode(), message.encode(), "sha256").digest()).decode()
 
 
 def post(url, body, code_key):

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """notifyCommand: what mqconsole tells it and when, and the scripts of deploy/notify against stand-ins for their services."""
 
+import ast
 import base64
 import email
 import email.policy
@@ -156,5 +157,12 @@ def each_alert_is_a_problem_with_words(_):
         assert set() < set(problems) <= kinds, alert
 
 
+def the_scripts_have_the_syntax_of_python_3_6(_):
+    """tests/system/old-system.py runs them with that Python."""
+    for script in Path(TOP, "deploy/notify").glob("*.py"):
+        ast.parse(script.read_text(), script, feature_version=(3, 6))
+
+
 if __name__ == "__main__":
-    sys.exit(run([(test.__name__, test) for test in (news, hanging_command, each_alert_is_a_problem_with_words)]))
+    sys.exit(run([(test.__name__, test) for test in (news, hanging_command, each_alert_is_a_problem_with_words,
+                                                       the_scripts_have_the_syntax_of_python_3_6)]))
