@@ -577,13 +577,15 @@ install-system: ## for systemd: units, their user, kernel settings, and the sett
 	install -m 644 deploy/systemd/*.service $(SYSTEM_DIR)/systemd/system
 	install -m 644 deploy/systemd/ledgermq-.service.d/*.conf $(SYSTEM_DIR)/systemd/system/ledgermq-.service.d
 	install -m 644 deploy/sysusers/*.conf $(SYSTEM_DIR)/sysusers.d
+	install -D -m 755 deploy/sysusers/separate-users.sh $(DESTDIR)$(datadir)/ledgermq/separate-users.sh
 	install -m 644 deploy/sysctl/*.conf $(SYSTEM_DIR)/sysctl.d
 	install -m 644 deploy/conf/broker-*.conf $(DESTDIR)$(prefix)/share/doc/ledgermq/examples
 	test -e $(DESTDIR)/etc/ledgermq/namesrv.conf || install -m 644 deploy/conf/namesrv.conf $(DESTDIR)/etc/ledgermq
 	test -e $(DESTDIR)/etc/ledgermq/console.conf || install -m 644 deploy/conf/console.conf $(DESTDIR)/etc/ledgermq
 	test -e $(DESTDIR)/etc/ledgermq/spool.conf || install -m 644 deploy/conf/spool.conf $(DESTDIR)/etc/ledgermq
 ifeq ($(DESTDIR),)
-	systemd-sysusers && systemctl daemon-reload && systemctl restart systemd-sysctl
+	systemd-sysusers && PATH=$(bindir):$$PATH deploy/sysusers/separate-users.sh
+	systemctl daemon-reload && systemctl restart systemd-sysctl
 endif
 
 # deploy/debian says what is in which package. They are made beside the tree's own build, of the same programs.

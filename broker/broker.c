@@ -47,6 +47,7 @@
 #include "common/net/listen.h"
 #include "common/net/net_threads.h"
 #include "common/runtime/loop_meters.h"
+#include "common/systemd.h"
 
 #define CLIENT_FRAME_MIN 8u
 
@@ -512,6 +513,7 @@ int broker_run(struct broker *b, struct err *err)
     if (!b->settings->dev)
         store_folder_warn_if_relative(b->settings->store_dir);
     boot_line_start(&b->boot_line);
+    systemd_ready("running"); /* It does not wait for a leader: the other replicas may start later. */
     loop_run(b->loop);
     LOG_INFO("broker stopped", "name=%s self=n%u", b->settings->broker_name, b->id.self - 1);
     return 0;

@@ -15,6 +15,7 @@
 #include "common/daemon.h"
 #include "common/http/startup_probes.h"
 #include "common/runtime/loop.h"
+#include "common/systemd.h"
 
 static const char usage[] =
     "usage: mqbroker [-c broker.conf] [-n host:port;host:port] [-D key=value]... [-p] [-h] [-v]\n"
@@ -62,6 +63,7 @@ static void wait_for_stop_signal(const struct settings *s)
                   &HTTP_LIMITS_DEFAULT(&s->tls), &http, &err) != 0)
         LOG_WARN("probes are not answered", "cause=\"%s\"", err.text);
     LOG_INFO("idle until it is stopped", "exitWhenRemoved=false");
+    systemd_ready("idle: this replica was removed from its group");
     loop_run(loop);
     http_close(http);
     loop_turn(loop, 0); /* This frees the connections. */
@@ -88,6 +90,7 @@ static bool close_broker(struct broker *broker)
 static int recover(struct conf *conf, struct damage *damage, struct broker **broker, struct err *err)
 {
     const struct settings *s = conf->settings;
+    systemd_status("recovering the store");
     struct startup_probes *probes = startup_probes_start(s->http_host, (uint16_t)s->http_port, &s->tls);
     bool goes_on = !*broker || close_broker(*broker);
     *broker = NULL;

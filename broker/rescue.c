@@ -7,6 +7,7 @@
 #include "broker/snapshot/install.h"
 #include "common/base/log.h"
 #include "common/http/http.h"
+#include "common/systemd.h"
 
 #define ASK_MS 20u /* pause before the next replica is asked */
 /* After so long a start is tried again: an operator may have helped, or the disk reads better the second time. */
@@ -200,8 +201,11 @@ int rescue_run(const struct rescue_opts *opts, struct err *err)
     r.rc = replicas_observe(&r.net, loop, opts->settings, opts->store,
                             (struct dl_transport_hooks){.on_message = on_message}, err);
     r.rc = r.rc != 0 ? r.rc : open_http(&r, &http);
-    if (r.rc == 0)
+    if (r.rc == 0) {
+        /* The repair needs the other replicas, so `systemctl start` must not wait for it. */
+        systemd_ready("too damaged to serve clients: waiting for the other replicas to repair it");
         loop_run(loop);
+    }
     if (loop_now_ms(loop) >= r.until_ms)
         LOG_WARN("stalled: too damaged to start, and no leader has allowed this replica to give up its log",
                  "self=n%u see=docs/operate/runbook.md", opts->store->self - 1);

@@ -19,6 +19,7 @@
 #include "common/net/addr.h"
 #include "common/net/resolve.h"
 #include "common/runtime/cgroup.h"
+#include "common/systemd.h"
 #include "common/text/secret.h"
 #include "common/tls/tls_file.h"
 #include "common/tls/tls_settings.h"
@@ -194,6 +195,7 @@ int daemon_fail(const char *name, const struct conf *conf, const struct err *err
 {
     const char *where = conf_locate(conf, err);
     log_print(LOG_LEVEL_ERROR, "%s: %s%s%s", name, where ? where : "", where ? ": " : "", err->text);
+    systemd_status(err->text);
     return 1;
 }
 
@@ -355,12 +357,14 @@ int daemon_start(const struct daemon *daemon, int argc, char **argv, struct conf
     secret_guard_process();
     log_recent_start();
     log_hold();
+    systemd_begin();
     int rc = read_all(&c, &err);
     if (daemon->memory_plan && !c.print && !c.help && !c.version)
         start_log_file(conf);
     log_set_format(daemon->memory_plan && !c.misused ? chosen_format(conf) : LOG_FORMAT_TEXT);
     if (rc != 0) {
         log_print(LOG_LEVEL_ERROR, "%s: %s", daemon->name, err.text);
+        systemd_status(err.text);
         fputs(c.misused ? daemon->usage : "", stderr);
         return 2;
     }

@@ -11,6 +11,7 @@
 #include "common/base/log_format.h"
 #include "common/base/mem.h"
 #include "common/daemon.h"
+#include "common/systemd.h"
 #include "common/text/secret.h"
 #include "common/text/user_file.h"
 #include "console/cache/mirror.h"
@@ -132,6 +133,7 @@ static int serve(const struct settings *s, struct err *err)
     if (rc == 0) {
         LOG_INFO("console started", "version=" LEDGERMQ_VERSION " host=%s port=%d nameservers=%s dir=%s",
                  s->listen_host ? s->listen_host : "*", (int)s->listen_port, s->namesrv_addr, s->data_dir);
+        systemd_ready("running");
         loop_run(c.loop);
     }
     close_parts(&c);

@@ -5,6 +5,7 @@
 #include "common/daemon.h"
 #include "common/net/addr.h"
 #include "common/net/proxy_header.h"
+#include "common/systemd.h"
 #include "nameserver/nameserver.h"
 
 static const char usage[] =
@@ -40,6 +41,7 @@ static int run(struct conf *conf)
     const struct settings *s = conf->settings;
     log_announce("The Name Server boot success. serializeType=JSON, address %s:%u",
                  s->listen_host ? s->listen_host : "0.0.0.0", nameserver_port(ns));
+    systemd_ready("running");
     nameserver_run(ns);
     nameserver_free(ns);
     return 0;

@@ -16,6 +16,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
@@ -36,7 +37,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static uint64_t dropped; /* under lock */
 static void (*copy_line)(const char *line, size_t len);
 static enum log_format line_format;
-static bool is_holding;
+static bool is_holding, has_priorities;
 static struct bld held; /* It has a struct held_line and its text for each line since log_hold. */
 
 struct held_line {
@@ -45,6 +46,7 @@ struct held_line {
 };
 
 static const char *const level_names[] = {"DEBUG", "INFO ", "WARN ", "ERROR"};
+static const char *const priorities[] = {"<7>", "<6>", "<4>", "<3>"};
 
 void log_set_level(enum log_level level)
 {
@@ -65,6 +67,16 @@ void log_set_sink(void (*sink)(void *arg, enum log_level level, const char *line
 void log_set_copy(void (*copy)(const char *line, size_t len))
 {
     copy_line = copy;
+}
+
+void log_use_priorities(void)
+{
+    has_priorities = true;
+}
+
+static const char *priority_of(enum log_level level)
+{
+    return has_priorities ? priorities[level] : "";
 }
 
 static bool is_writable(int fd)
@@ -99,20 +111,28 @@ static void write_line(enum log_level level, const char *text, size_t event_len)
     size_t len = format_line(level_names[level], text, event_len, line);
     if (copy_line)
         copy_line(line, len);
-    if (!is_writable(STDERR_FILENO) || write(STDERR_FILENO, line, len) != (ssize_t)len)
+    const struct iovec parts[] = {{(char *)priority_of(level), strlen(priority_of(level))}, {line, len}};
+    if (!is_writable(STDERR_FILENO) ||
+        (has_priorities ? writev(STDERR_FILENO, parts, 2) : write(STDERR_FILENO, line, len)) !=
+            (ssize_t)(parts[0].iov_len + len))
         dropped++;
 }
 
-static void print_json(const char *level, const char *text)
+static void print_json(const char *priority, const char *level, const char *text)
 {
     char shown[LINE_MAX_BYTES], line[LOG_JSON_SIZE];
     escape_copy(str_of(text), shown, sizeof shown);
-    fwrite(line, 1, format_line(level, shown, strlen(shown), line), stderr);
+    int len = (int)format_line(level, shown, strlen(shown), line);
+    fprintf(stderr, "%s%.*s", priority, len, line);
 }
 
 static void print_fatal(const char *text)
 {
-    print_json("FATAL", text);
+    const char *priority = has_priorities ? "<2>" : "";
+    if (line_format == LOG_FORMAT_JSON)
+        print_json(priority, "FATAL", text);
+    else
+        fprintf(stderr, "%sFATAL %s\n", priority, text);
 }
 
 static void copy_text(enum log_level level, const char *text)
@@ -131,9 +151,9 @@ void log_print(enum log_level level, const char *fmt, ...)
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
     if (line_format == LOG_FORMAT_JSON)
-        print_json(level_names[level], text);
+        print_json(priority_of(level), level_names[level], text);
     else
-        escape_fprintf(stderr, "%s\n", text);
+        escape_fprintf(stderr, "%s%s\n", priority_of(level), text);
     copy_text(level, text);
 }
 
@@ -164,7 +184,7 @@ void log_hold(void)
 void log_set_format(enum log_format format)
 {
     line_format = format;
-    fatal_set_printer(format == LOG_FORMAT_JSON ? print_fatal : NULL);
+    fatal_set_printer(format == LOG_FORMAT_JSON || has_priorities ? print_fatal : NULL);
     is_holding = false;
     struct str lines = buf_str(held.b);
     for (const char *p = lines.p; p < lines.p + lines.len; p += strlen(p) + 1) {

@@ -13,6 +13,10 @@ enum log_format { LOG_FORMAT_TEXT, LOG_FORMAT_JSON };
 void log_hold(void);
 void log_set_format(enum log_format format);
 
+/* Begins each line on stderr with its syslog priority, such as <4>, which the journal takes off. Call it before
+ * log_set_format. */
+void log_use_priorities(void);
+
 /* Prints a line that must not be dropped, and waits for stderr if need be. As text it has no time and no level. */
 void log_print(enum log_level level, const char *fmt, ...) PRINTF_LIKE(2, 3);
 

@@ -366,7 +366,7 @@ until busybox wget -q -O - http://127.0.0.1:8082/readyz && journalctl -u ledgerm
 sees_cluster "$(journalctl -u ledgermq-console)"
 grep ' /var/lib/ledgermq .* - tmpfs ' "/proc/$(pidof mqconsole)/mountinfo" # which hides the brokers' stores from it
 echo 'a long password' | mqconsole user ann viewer -c /etc/ledgermq/console.conf
-test "$(stat -c %U /var/lib/ledgermq/console/users)" = ledgermq
+test "$(stat -c %U /var/lib/ledgermq/console/users)" = ledgermq-console
 MACHINE
     # An address at which others reach it, though it was not told one.
     grep -qE '^RaftCluster +RaftNode01 +0 +172[.]' "$work/shown"

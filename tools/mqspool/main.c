@@ -10,6 +10,7 @@
 #include "common/daemon.h"
 #include "common/http/http_server.h"
 #include "common/rpc/namesrv_list.h"
+#include "common/systemd.h"
 #include "tools/mqspool/life.h"
 
 #define UNIQUE_KEY_BYTES 16 /* seen.c has two generations of digests, in tables that are half full. */
@@ -91,6 +92,7 @@ static int run(const struct conf *conf)
     daemon_warn_if_relative("dataDir", settings->data_dir);
     LOG_INFO("mqspool started", "host=%s port=%lld dir=%s", settings->listen_host,
              (long long)settings->listen_port, settings->data_dir);
+    systemd_ready("running");
     int signo;
     ENSURE(sigwait(&ending, &signo) == 0);
     life_end(m);

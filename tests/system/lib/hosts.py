@@ -34,8 +34,8 @@ for unit in "${{@:4}}"; do
     text=$(cat "$ROOT/units/${{unit/@*/@}}.service" /etc/systemd/system/"$unit".service.d/*.conf | sed "s/%i/$name/")
     value() {{ sed -n "s/^$1=//p" <<<"$text" | tail -n 1; }}
     for cap in $(value AmbientCapabilities); do cap=${{cap,,}} caps+=,+${{cap#cap_}}; done
-    [ {UID} = 0 ] || as=(setpriv --reuid {UID} --regid {UID} --clear-groups --inh-caps=$caps --ambient-caps=$caps)
-    install -d -o ledgermq "/var/lib/$(value StateDirectory)"
+    [ {UID} = 0 ] || as=(setpriv --reuid $(value User) --regid $(value User) --clear-groups --inh-caps=$caps --ambient-caps=$caps)
+    install -d -o "$(value User)" "/var/lib/$(value StateDirectory)"
     touch "/run/$unit"
     "${{as[@]}}" sh -c "exec $(value ExecStart)" </dev/null &>>"$ROOT/$(cat /etc/hostname)-$name.log" &
 done
@@ -73,11 +73,14 @@ class Hosts:
         home = self.root / "hosts" / name
         for folder in "etc/ledgermq", "etc/systemd/system", "lib":
             (home / folder).mkdir(parents=True)
-        shutil.copy(f"{TOP}/deploy/conf/namesrv.conf", home / "etc/ledgermq")
+        for file in "namesrv.conf", "console.conf":
+            shutil.copy(f"{TOP}/deploy/conf/{file}", home / "etc/ledgermq")
+        users = {"root": 0, "ledgermq": UID, "ledgermq-console": UID and UID + 1}
         # Debian gives a machine's own name a loopback address.
         known = [f"{'127.0.1.1' if x == name else address} {x}" for x, address in zip(NAMES, HOSTS, strict=False)]
         files = {"hostname": name, "hosts": "\n".join(known), "nsswitch.conf": "hosts: files",
-                 "passwd": f"root:x:0:0::/:\nledgermq:x:{UID}:{UID}::/:", "group": f"root:x:0:\nledgermq:x:{UID}:"}
+                 "passwd": "\n".join(f"{user}:x:{uid}:{uid}::/:" for user, uid in users.items()),
+                 "group": "\n".join(f"{user}:x:{uid}:" for user, uid in users.items())}
         for file, text in files.items():
             (home / "etc" / file).write_text(text + "\n")
         command = ["setpriv", "--pdeathsig", "KILL", "unshare", "--mount", *under, "sh", "-c", BOOT, BIN]
