@@ -137,6 +137,7 @@ def table(scope: Scope) -> list[Step]:
              packages="mutate", turns=[6]),
         Step("toolchains", HEAVY, "tests/system/toolchains.sh", needs="build x86-tools", locks="conda",
              packages="musl", turns=[8]),
+        Step("old-system", HEAVY, "tests/system/old-system.py", needs="build", locks="conda", turns=[8]),
         Step("bare12", HEAVY, "tests/system/bare-debian.sh user12 run12", needs="deps", packages="bare", turns=[6]),
         Step("containers", ALONE, "tests/system/containers.sh", packages="engine deb image junit", turns=[2]),
         Step("bare13", ALONE,

@@ -72,6 +72,10 @@ static int read_configured(const struct settings *s, struct access_key *out, str
         return 0;
     if (s->first_admin && has_path)
         return err_set(err, ERR_INVALID, SETTING ": set, and so is " SETTING "File; take one of them");
+    if (!s->creates_first_admin)
+        return err_set(err, ERR_INVALID,
+                       "createFirstAdmin: false, but " SETTING "%s names one; remove one of them",
+                       has_path ? "File" : "");
     int rc =
         has_path ? read_file(s->first_admin_path, out, err) : read_json(str_of(s->first_admin), out, err);
     if (rc == 0 && !account_name_ok(str_of(out->name)))
@@ -194,6 +198,14 @@ static void keep_key(struct first_admin *a)
 
 /* ---- life ---- */
 
+/* An admin that this group made up would keep out the cluster's admin of the same name. */
+static void await_inherited(struct first_admin *a)
+{
+    LOG_WARN_EVERY(60000, "there is no Super user: waiting for those of the other groups",
+                   "createFirstAdmin=%s", "false");
+    look_again(a, LOOK_MS);
+}
+
 static void look(void *arg)
 {
     struct first_admin *a = arg;
@@ -203,10 +215,12 @@ static void look(void *arg)
     /* A replica that replays its log may still have a secret that was changed since. */
     if (state_supers(f->state) > 0 && (status.serving || !status.replaying))
         keep_key(a);
-    else if (gate_can_write(f->gate) && gate_is_current(f->gate) && state_level(f->state) >= LEVEL_ACCESS)
+    else if (!gate_can_write(f->gate) || !gate_is_current(f->gate) || state_level(f->state) < LEVEL_ACCESS)
+        look_again(a, LOOK_MS);
+    else if (f->settings->creates_first_admin)
         propose_admin(a);
     else
-        look_again(a, LOOK_MS);
+        await_inherited(a);
 }
 
 /* The configured user is needed once, and operators remove its file afterwards. A replica that has no state, since it

@@ -21,6 +21,7 @@ usage: mqinit cluster DIR HOST... [--name NAME] [--groups N] [--floating IP | --
        mqinit add-group DIR HOST... [--floating IP | --balancer HOST:PORT]
        mqinit add-replica DIR GROUP HOST
        mqinit add-nameserver DIR HOST
+       mqinit add-console DIR HOST
        mqinit renew DIR
 
 Sets up a cluster with TLS and access control. It replaces no file, except for renewed certificates.
@@ -32,6 +33,7 @@ Commands:
   add-group       adds the files of another broker group, on old or new machines
   add-replica     adds the files of a replica that joins GROUP
   add-nameserver  adds the files of a nameserver
+  add-console     adds the files of the web console, with its own key and HTTPS
   renew           renews all certificates for two years; install each machine's folder again afterwards
 
 Options:
@@ -50,6 +52,15 @@ refuse()
 {
     echo "mqinit: ${*//[[:cntrl:]]/?}" >&2
     exit 2
+}
+
+# require PROGRAM:PACKAGE... Minimal installations lack even find and cmp.
+require()
+{
+    local pair
+    for pair; do
+        [ -x "$(command -v "${pair%:*}")" ] || refuse "the program ${pair%:*} is missing: install the package ${pair#*:}"
+    done
 }
 
 # ---- Adding files: all of them or none ----
@@ -236,6 +247,8 @@ write_replica()
     if [ "$command" = cluster ]; then
         cp authority/admin.key "$machine/tls/$name"
         grep ^initAuthenticationUserFile= "authority/$name/closed.conf" >>"$machine/$group.conf"
+    else
+        echo createFirstAdmin=false >>"$machine/$group.conf"
     fi
     if [ "$(setting "settings/$group.conf" groupAddressMode)" = floating ]; then
         mkdir -p "$machine/systemd/ledgermq-broker@$group.service.d"
@@ -341,7 +354,7 @@ add_group()
     ((number < groups_max)) || refuse "mqinit has ports for $groups_max groups, and all are taken"
     write_group $number "${addresses[0]:-}"
     save_cluster
-    echo "Added $(group_name $number). It gets its users from the other groups, so start it while they run."
+    echo "Added $(group_name $number). It gets its users from the other groups, once it meets one."
     print_install "$1" "${hosts[@]}"
     warn_without_address
 }
@@ -374,6 +387,34 @@ add_nameserver()
     echo "Then add $host:9876 to namesrvAddr of all brokers, clients and profiles, and of settings/cluster.conf."
 }
 
+# The package owns console.conf, so a drop-in names a second file.
+add_console()
+{
+    local host machine at=$settings_dir/tls/console any=0.0.0.0 secret
+    host=$(parse_host "$2")
+    machine=machines/$(folder_of "$host")
+    [[ $host != \[* ]] || any=::
+    open_cluster "$1"
+    [ ! -e authority/console ] || refuse "$1 has a console already, in authority/console"
+    run_mqtls --console "$host"
+    copy_tls console "$machine/tls/console"
+    secret=$(openssl rand -hex 24)
+    printf 'accessKey=console\nsecretKey=%s\n' "$secret" >"$machine/tls/console/console.key"
+    printf '%s\n' '# The console reads this file after console.conf, so these settings win.' \
+        "namesrvAddr=$(setting settings/cluster.conf namesrvAddr)" "accessKeyFile=$at/console.key" \
+        "tls.config.file=$at/tls.properties" tls.enable=true tls.server.mode=enforcing "listenHost=$any" \
+        "notifyUrl=https://$host:8082" >"$machine/tls/console/closed.conf"
+    [[ $host =~ ^([0-9.]+|\[.*\])$ ]] || echo "allowedHosts=$host" >>"$machine/tls/console/closed.conf"
+    mkdir -p "$machine/systemd/ledgermq-console.service.d"
+    printf '%s\n' '[Service]' ExecStart= "ExecStart=mqconsole -c $settings_dir/console.conf -c $at/closed.conf" \
+        >"$machine/systemd/ledgermq-console.service.d/with-tls.conf"
+    save_cluster
+    printf "Let the running cluster admit the console's key:\n  mqadmin createUser -c %q -u console -t Super -f %q\n" \
+        "$(setting settings/cluster.conf brokerClusterName)" "${1%/}/$machine/tls/console/console.key"
+    print_install "$1" "$host"
+    echo "Then open https://$host:8082. Its first password is in: journalctl -u ledgermq-console"
+}
+
 renew()
 {
     local folder
@@ -391,24 +432,35 @@ renew()
 # unit_of NAME prints the service that uses the folder tls/NAME.
 unit_of()
 {
-    if [[ $1 == namesrv-* ]]; then echo ledgermq-namesrv; else echo "ledgermq-broker@${1%-n*}"; fi
+    case $1 in
+    namesrv-*) echo ledgermq-namesrv ;;
+    console) echo ledgermq-console ;;
+    *) echo "ledgermq-broker@${1%-n*}" ;;
+    esac
 }
 
-# install_service NAME adds the files of one nameserver or replica.
+# install_service NAME adds the files of one nameserver, replica or console.
 install_service()
 {
-    local unit file group=${1%-n*} needed=("tls/$1"/{ca.pem,cert.pem,key.pem,tls.properties,cluster-key.json})
+    local unit file user=ledgermq group=${1%-n*} needed=("tls/$1"/{ca.pem,cert.pem,key.pem,tls.properties})
     unit=$(unit_of "$1")
-    if [ "$unit" = ledgermq-namesrv ]; then
-        needed+=("tls/$1/closed.conf" "systemd/$unit.service.d/with-tls.conf")
-    else
-        needed+=("$group.conf")
-    fi
+    case $unit in
+    ledgermq-namesrv) needed+=("tls/$1"/{cluster-key.json,closed.conf} "systemd/$unit.service.d/with-tls.conf") ;;
+    ledgermq-console)
+        needed+=("tls/$1"/{console.key,closed.conf} "systemd/$unit.service.d/with-tls.conf")
+        user=ledgermq-console
+        [[ -e $settings_dir/console.conf && $(getent passwd $user) ]] ||
+            refuse "install LedgerMQ again: $settings_dir/console.conf or the user $user is missing"
+        [ ! -e "$units_dir/$unit.service.d/00-shared-user.conf" ] ||
+            refuse "$unit still has the brokers' user; see $units_dir/$unit.service.d/00-shared-user.conf"
+        ;;
+    *) needed+=("tls/$1/cluster-key.json" "$group.conf") ;;
+    esac
     for file in "${needed[@]}"; do
         [ -s "$file" ] || refuse "the folder lacks $file; copy it again"
     done
     ! systemctl -q is-active "$unit" 2>/dev/null || refuse "$unit runs already, with other files; nothing was changed"
-    if [ "$unit" != ledgermq-namesrv ]; then
+    if [[ $unit == ledgermq-broker@* ]]; then
         [[ $start == no || -z $(ls -A "$data_dir/$group" 2>/dev/null) ]] ||
             refuse "$data_dir/$group holds a store already; if it is this replica's own, install with --no-start"
         add_file "$group.conf" "$settings_dir/$group.conf" -m 640 -g ledgermq
@@ -421,7 +473,7 @@ install_service()
     for file in "tls/$1"/*; do
         case ${file##*/} in
         ca.pem | cert.pem | tls.properties | closed.conf) add_file "$file" "$settings_dir/$file" -m 644 ;;
-        *) add_file "$file" "$settings_dir/$file" -m 600 -o ledgermq ;;
+        *) add_file "$file" "$settings_dir/$file" -m 600 -o "$user" ;;
         esac
     done
 }
@@ -465,9 +517,12 @@ install_machine()
     [ "$EUID" = 0 ] || refuse "install needs root"
     [[ -e $settings_dir/namesrv.conf && $(getent passwd ledgermq) ]] ||
         refuse "install LedgerMQ first: $settings_dir/namesrv.conf or the user ledgermq is missing"
+    require cmp:diffutils
+    [ "$1" != - ] || require tar:tar
+    [ "$start" = no ] || require systemctl:systemd
     lock $settings_dir
     open_machine "$1"
-    local folder name units=() installed=()
+    local folder name began_s units=() installed=()
     for folder in tls/*; do
         name=${folder#tls/}
         if cmp -s "$folder/key.pem" "$settings_dir/$folder/key.pem"; then
@@ -487,12 +542,14 @@ install_machine()
 
     # Without the reload, a later start could miss the drop-in that secures the nameserver.
     [ ! -d /run/systemd/system ] || systemctl daemon-reload
+    began_s=$(date +%s)
     if [ "$start" = no ]; then
         echo "Installed. To start: systemctl enable --now ${units[*]}"
     elif systemctl -q enable --now "${units[@]}"; then
         echo "Started ${units[*]}."
     else
         echo "mqinit: the files are installed, but this failed: systemctl enable --now ${units[*]}" >&2
+        journalctl -q -o cat -p err -n 5 --since "@$began_s" "${units[@]/#/--unit=}" >&2 || true
         exit 1
     fi
 }
@@ -504,7 +561,7 @@ case $command in
 -h | --help) usage && exit ;;
 --version) echo "mqinit $version" && exit ;;
 '') usage >&2 && exit 2 ;;
-cluster | install | add-group | add-replica | add-nameserver | renew) shift ;;
+cluster | install | add-group | add-replica | add-nameserver | add-console | renew) shift ;;
 *) refuse "\"$command\" is not a command; see --help" ;;
 esac
 
@@ -526,6 +583,12 @@ while (($# > 0)); do
     shift
 done
 
+((BASH_VERSINFO[0] * 100 + BASH_VERSINFO[1] >= 404)) ||
+    refuse "bash $BASH_VERSION is too old: install the package bash in version 4.4 or newer"
+require sed:sed grep:grep openssl:openssl
+[ "$command" = cluster ] || require flock:util-linux
+[[ $command != add-* ]] || require find:findutils
+
 self=$(realpath -- "$0")
 mqtls=${self%/*}/mqtls
 [[ $self != */init.sh ]] || mqtls=${self%/*}/tls.sh
@@ -538,6 +601,7 @@ cluster:[1-9]*) create_cluster "$@" ;;
 add-group:[1-9]*) add_group "$@" ;;
 add-replica:3) add_replica "$@" ;;
 add-nameserver:2) add_nameserver "$@" ;;
+add-console:2) add_console "$@" ;;
 renew:1) renew "$1" ;;
 install:1) install_machine "$1" ;;
 *) refuse "usage: $(usage | grep -o "mqinit $command .*")" ;;

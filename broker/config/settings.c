@@ -243,6 +243,9 @@ const struct conf_row settings_rows[] = {
         "admin with a random secret, see admin.key in the store"),
     CONF_STRING_ROW("initAuthenticationUserFile", first_admin_path, NULL,
                     "a file with that user, as JSON or as the lines accessKey=.. and secretKey=.."),
+    CONF_BOOL_ROW(
+        "createFirstAdmin", creates_first_admin, "true",
+        "false: a group without a Super user creates none, and waits for those of the other groups"),
     CLUSTER_KEY_ROWS(cluster_key),
     CONF_WORDS_ROW("authenticationWhitelist", authentication_whitelist, NULL,
                    "request codes, separated by commas, that anybody may send without a signature"),

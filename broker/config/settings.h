@@ -88,6 +88,7 @@ struct settings {
     bool authentication, authorization, acl_enable, acl_permissive;
     char *authentication_whitelist, *authorization_whitelist;
     char *first_admin, *first_admin_path;
+    bool creates_first_admin;
     int64_t acl_stale_ms;
     char *home, *acl_file;
     struct cluster_key_settings cluster_key;

@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "chaos"))
 from brokers import TOP, run, until
 from chaos_machines import HOSTS, Net, own_network
-from hosts import BIN, NAMES, Hosts
+from hosts import BIN, NAMES, UID, Hosts
 from manual import expect_lines, steps_of
 
 PACKAGE_INSTALLATIONS = 4  # The three servers and the administrator's machine need one command each.
@@ -52,9 +52,19 @@ def cluster_id(folder, replicas):
     return found
 
 
+def check_console(hosts):
+    log, url = Path(hosts.root, "mq-a.test-ledgermq-console.log"), f"https://{HOSTS[0]}:8082"
+    [password] = until(lambda: re.findall(r"password (\S+)", log.read_text()), "the first password")
+    curl = "curl -sSf --noproxy '*' --cacert prod/admin/ca.pem -b cookies -c cookies"
+    login = json.dumps({"user": "admin", "password": password})
+    hosts.await_success(f"{curl} -H 'Origin: {url}' -H 'Content-Type: application/json' -d '{login}' {url}/api/v1/session")
+    hosts.await_success(f"{curl} {url}/api/v1/topics | grep Payments")
+    assert Path(hosts.root, "hosts/mq-a.test/etc/ledgermq/tls/console/console.key").stat().st_uid == (UID and UID + 1)
+
+
 def installation_page(root):
     hosts = Hosts(root, NET)
-    *first, check, grow = documented("operate/install.md", r"mqinit |(^|\n)mqadmin ")
+    *first, check, grow, console = documented("operate/install.md", r"mqinit |(^|\n)mqadmin ")
     assert PACKAGE_INSTALLATIONS + sum(len(commands.splitlines()) for commands, _ in first) <= 12
     for commands, shown in first:
         expect_lines(commands, shown, hosts.type(commands))
@@ -81,11 +91,13 @@ def installation_page(root):
     assert {row["clusterId"] for row in json.loads(hosts.type("mqadmin clusterList --json"))} == {first_id}
     unsigned = f"env -u LEDGERMQ_PROFILE mqadmin getNamesrvConfig -n {HOSTS[3]}:9876 {tls}"
     until(lambda: "answered 16" in hosts.attempt(unsigned).stdout, "the new nameserver refuses a stranger")
+    hosts.type(advised(hosts.type(console[0])))
+    check_console(hosts)
     check_secrets(root)
 
     [(renew, renewed)] = documented("security/README.md", "mqinit renew")
     expect_lines(renew, renewed, hosts.type(renew))
-    assert hosts.type(first[1][0]).count("has a renewed certificate") == 9
+    assert hosts.type(first[1][0]).count("has a renewed certificate") == 10
     until(lambda: "TLS files read again" in Path(root, "mq-a.test-RaftNode01.log").read_text(), "the renewal")
     assert "SEND_OK" in hosts.type(f"{send} Payments {key} {tls}")
 
@@ -101,6 +113,20 @@ def several_groups_by_name(root):
     hosts.await_success("mqadmin doctor")
     hosts.await_success("mqadmin raftStatus | grep -E 'RaftNode01 +n1 .*leader'")
     hosts.await_success("mqadmin updateTopic -c Pay -t Orders && mqadmin sendMessage -t Orders -p x")
+
+
+def groups_that_start_apart_have_one_admin(root):
+    """The added group starts first, so it has a leader long before it meets the first one."""
+    hosts = Hosts(root, NET)
+    hosts.type("mqinit cluster prod mq-a.test\nmqinit add-group prod mq-b.test\nexport LEDGERMQ_PROFILE=$PWD/prod/admin")
+    hosts.type("tar -cC prod/machines/mq-b.test . | ssh mq-b.test mqinit install -")
+    until(lambda: "there is no Super user" in Path(root, "mq-b.test-RaftNode01.log").read_text(), "it lacks an admin")
+    hosts.type(INSTALL.removesuffix("--no-start"))
+    hosts.await_success("mqadmin listUser -b mq-a.test:30911 && mqadmin listUser -b mq-b.test:30921")
+    assert not list(Path(root).glob("hosts/*/lib/ledgermq/*/admin.key"))
+    done = hosts.attempt("ssh mq-a.test mqbroker -c /etc/ledgermq/RaftNode00.conf -p "
+                         "-D createFirstAdmin=false -D storePathRootDir=/new")
+    assert done.returncode == 1 and "remove one of them" in done.stdout, done.stdout
 
 
 def the_profile_works_without_a_leader(root):
@@ -152,6 +178,15 @@ def bad_input(root):
         ("add-nameserver prod mq-a.test", "already"), ("renew", "usage"), ("install prod", "one machine"),
     ):
         refused(hosts, f"mqinit {arguments}", cause)
+    hosts.type("mqinit add-console prod a")
+    refused(hosts, "mqinit add-console prod b", "has a console already")
+    for program, package, command in (
+        ("openssl", "openssl", "mqtls new --client a"), ("openssl", "openssl", "mqinit cluster new a"),
+        ("find", "findutils", "mqinit add-group prod b"), ("flock", "util-linux", "mqinit renew prod"),
+        ("cmp", "diffutils", "mqinit install prod/machines/a"), ("tar", "tar", "mqinit install -"),
+    ):
+        without = f"unshare -m sh -c 'mount --bind /dev/null $(command -v {program}) && exec {command}'"
+        refused(hosts, without, f"{program} is missing: install the package {package}")
     refused(hosts, "flock prod mqinit renew prod", "another mqinit")
     hosts.type("mkdir slow; printf '#!/bin/sh\\nkill $PPID' >slow/mqtls; chmod +x slow/*; cp /usr/local/bin/mqinit slow")
     refused(hosts, "slow/mqinit cluster interrupted a", "")
@@ -203,5 +238,5 @@ os.umask(0o022)
 NET = Net()
 NET.add()
 TESTS = (bad_input, edited_settings, machine_with_a_past, installation_page, several_groups_by_name,
-         the_profile_works_without_a_leader)
+         groups_that_start_apart_have_one_admin, the_profile_works_without_a_leader)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
