@@ -43,6 +43,8 @@ static void respond(uint64_t connection, int32_t code, const char *body)
 {
     const struct remoting_cmd *query = decoded(connections[connection].last);
     expect_field(query, "consumerGroup", "g");
+    expect_field(query, "jstackEnable", "false");
+    ck_assert(!(query->flag & REMOTING_FLAG_ONEWAY));
     struct remoting_cmd response = {.code = code, .opaque = query->opaque, .body = str_of(body)};
     pushes_on_response(&(struct request){.cmd = &response, .handle.id = connection, .user = &rig.f});
 }

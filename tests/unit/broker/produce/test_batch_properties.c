@@ -42,6 +42,7 @@ START_TEST(each_message_inherits_and_its_own_value_wins)
 {
     succeeds(send_batch("UNIQ_KEY\1BATCH\2" TRACE "empty\1\2tenant\1x\2tenant\1y", "tenant\1own\2", 2));
     pull_two();
+    ck_assert(str_starts(stored[0].properties, "UNIQ_KEY\1A\2tenant\1own\2" TRACE));
     for (int i = 0; i < 2; i++) {
         expect_text(message_property(stored[i].properties, "traceparent"), "t");
         expect_text(message_property(stored[i].properties, "tenant"), i ? "x" : "own");

@@ -1,5 +1,6 @@
 /* Who gets a check-back. The client on connection N is a member of the producer group p, and has the port 4321 + N. */
 #include "broker/remoting/peer_requests.h"
+#include "broker/transaction/elsewhere.h"
 #include "broker/transaction/recipients.h"
 #include "tests/unit/broker/front/clocked_rig.h"
 
@@ -236,6 +237,69 @@ START_TEST(a_group_that_is_named_like_the_topic_sends_to_it)
 }
 END_TEST
 
+/* ---- addresses and ids ---- */
+
+struct endpoint {
+    const char *id, *host;
+    uint16_t port;
+};
+
+static union addr address_of(struct endpoint e)
+{
+    union addr address;
+    ck_assert(addr_numeric(e.host, e.port, &address));
+    return address;
+}
+
+/* Returns a half message that was sent an hour ago. */
+static struct message half_from(struct endpoint e, const char *topic)
+{
+    struct pending send = {
+        .client = address_of(e), .relayed_here = true, .client_id = (char *)(uintptr_t)e.id};
+    struct message m = {
+        .topic = str_of(topic), .born = addr_v4(&send.client), .store_ms = clock_wall_ms() - HOUR_MS};
+    recipients_on_send(rig.f.recipients, &send, STR("p"), &m);
+    return m;
+}
+
+/* The wanted member is asked, whoever's turn it is. `used` has sent to `topic` before. */
+START_TEST(addresses_and_ids_tell_members_apart)
+{
+    static const struct {
+        struct endpoint sender, wanted, other, used;
+        const char *topic;
+    } rows[] = {
+        {{NULL, "2001:db8::1", 7}, {"a", "2001:db8::1", 7}, {"b", "2001:db8::2", 7}, {0}, NULL},
+        {{NULL, "10.0.0.1", 7}, {"a", "10.0.0.1", 7}, {"b", "10.0.0.2", 7}, {0}, NULL},
+        {{"s", "10.0.0.1", 7}, {"a", "10.0.0.1", 8}, {"b", "10.0.0.2", 8}, {0}, NULL},
+        {{"s", "10.0.0.1", 7}, {"a", "10.0.0.2", 8}, {"b", "10.0.0.1", 8}, {"a", "10.0.0.2", 9}, "T"},
+        {{"s", "10.0.0.1", 7}, {"a", "10.0.0.2", 8}, {"b", "10.0.0.1", 8}, {NULL, "10.0.0.2", 8}, "T"},
+        {{"s", "10.0.0.1", 7}, {"a", "10.0.0.2", 8}, {"b", "10.0.0.1", 8}, {"b", "10.0.0.1", 9}, "U"},
+        {{"s", "10.0.0.1", 7}, {"a", "10.0.0.2", 8}, {"b", "10.0.0.1", 8}, {NULL, "10.0.0.1", 8}, "U"},
+        {{NULL, "10.0.0.1", 7},
+         {"a", "10.0.0.1", 8},
+         {"rmq-proxy-producer-client", "10.0.0.2", 8},
+         {0},
+         NULL},
+    };
+    for (uint64_t id = 1; id <= 2; id++) {
+        struct endpoint e = id == 1 ? rows[_i].wanted : rows[_i].other;
+        struct client who = {.handle = {rig.client_ops, NULL, id}, .addr = address_of(e)};
+        snprintf(who.id, sizeof who.id, "%s", e.id);
+        ck_assert_ptr_nonnull(clients_join(rig.f.clients, CLIENT_PRODUCER, STR("p"), &who));
+    }
+    clients_settle(rig.f.clients);
+    if (rows[_i].topic)
+        (void)half_from(rows[_i].used, rows[_i].topic);
+    struct message m = half_from(rows[_i].sender, "T");
+    for (uint32_t turn = 0; turn < 2; turn++) {
+        struct recipient_query query = {
+            .half = &(struct half){.group = "p", .checks = turn}, .message = &m, .now_ms = clock_wall_ms()};
+        ck_assert_uint_eq(recipients_choose(rig.f.recipients, &query).producer.handle.id, 1);
+    }
+}
+END_TEST
+
 /* ---- other replicas ---- */
 
 static void other_sends(int32_t code, const char *link, struct str body)
@@ -285,6 +349,30 @@ START_TEST(a_sender_at_another_replica_comes_before_a_member_here)
     buf_unref(report);
     ck_assert_int_eq(last_relayed()->code, CHECK_TRANSACTION_STATE);
     expect_field(last_relayed(), "producerConnection", "2");
+}
+END_TEST
+
+static uint32_t reported_count(void)
+{
+    struct producer_list list = {0};
+    elsewhere_add_producers(rig.f.elsewhere, STR("p"), &list);
+    free(list.items);
+    return list.count;
+}
+
+START_TEST(a_report_replaces_the_last_one_and_expires)
+{
+    other_sends(PRODUCERS_HERE, NULL, STR("p\n 1 11 12 13\n 2 21 22 23\n 3 short\nbad name\n 4 41 42 43\n"));
+    ck_assert_uint_eq(reported_count(), 2);
+    other_sends(PRODUCERS_HERE, NULL, STR("p\n 2 21 22 23\n"));
+    ck_assert_uint_eq(reported_count(), 1);
+    skip_ms(3 * SECOND_MS - 1);
+    ck_assert_uint_eq(reported_count(), 1);
+    skip_ms(1);
+    other_sends(PRODUCERS_HERE, NULL, STR("q\n"));
+    ck_assert_uint_eq(reported_count(), 0);
+    other_sends(PRODUCERS_HERE, NULL, STR("p\n")); /* An older follower names only the group. */
+    ck_assert_uint_eq(reported_count(), 1);
 }
 END_TEST
 
@@ -338,6 +426,8 @@ int main(void)
     tcase_add_test(tc, a_proxy_is_asked_about_what_its_other_connection_has_sent);
     tcase_add_test(tc, a_group_that_is_named_like_the_topic_sends_to_it);
     tcase_add_test(tc, a_sender_at_another_replica_comes_before_a_member_here);
+    tcase_add_loop_test(tc, addresses_and_ids_tell_members_apart, 0, 8);
+    tcase_add_test(tc, a_report_replaces_the_last_one_and_expires);
     tcase_add_test(tc, a_follower_passes_a_check_back_only_to_the_named_connection);
     tcase_add_loop_test(tc, a_forwarded_sender_is_awaited_until_its_replica_has_reported, 0, 2);
     return rig_main(suite);
