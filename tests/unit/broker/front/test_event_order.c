@@ -2,6 +2,7 @@
 #include "broker/service/admission.h"
 #include "broker/service/create.h"
 #include "broker/service/freshness.h"
+#include "broker/service/level.h"
 #include "broker/state/internal.h"
 #include "tests/unit/broker/front/rig.h"
 
@@ -70,6 +71,11 @@ static void expect_for_unknown_user(int32_t code)
 
 START_TEST(a_stale_table_denies_no_call_for_another_group)
 {
+    rig.members_level = LEVEL_NEWEST;
+    level_look(&rig.f);
+    rig_settle();
+    front_propose_first_admin(&rig.f, (char[]){"admin"}, (char[]){"a long secret"}, false, rig_stored, NULL);
+    rig_settle();
     rig.settings.authentication = true;
     rig.f.admission = admission_new(&rig.f);
     rig_role(false, DL_NOBODY);
