@@ -5,6 +5,7 @@
 
 #include "broker/request/gate.h"
 #include "broker/request/standby.h"
+#include "broker/retention/elapsed.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/rng.h"
@@ -197,7 +198,7 @@ static void start_task(struct origin_keeper *k)
 /* A snapshot of a machine's memory has the original's writer. When it is resumed, its wall clock is stepped forward. */
 static void watch_clock(struct origin_keeper *k)
 {
-    int64_t offset_ms = (int64_t)(clock_wall_ms() - clock_mono_ms());
+    int64_t offset_ms = (int64_t)(clock_wall_ms() - elapsed_now_ms());
     if (k->clock_offset_ms != 0 && offset_ms > k->clock_offset_ms + CLOCK_STEP_MS)
         k->retired_writer = archive_writers_last(&state_archive(k->a->f->state)->writer_state.writers).id;
     k->clock_offset_ms = offset_ms;
