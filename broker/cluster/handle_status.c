@@ -47,6 +47,7 @@ static void reply_status(const struct front *f, const struct reply_to *to)
     jw_put_cstr(&w, "name", f->settings->broker_name);
     jw_put_cstr(&w, FIELD_CLUSTER_ID, cluster_id_text(identity_id(f)).text);
     jw_put_bool(&w, "excluded", peers_exclude_us(cluster_peers(f->cluster)));
+    jw_put_bool(&w, "unconfirmed", state_catalogue_is_unconfirmed(f->state));
     if (membership_obstacle(f))
         jw_put_cstr(&w, "obstacle", membership_obstacle(f));
     jw_put_array(&w, "groups");

@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import brokers
 import console
 from brokers import Client, code_of, run, until
-from catalogue import ADMIN, SHARE, closed_cluster, send_code
+from catalogue import ADMIN, SHARE, await_confirmed, closed_cluster, send_code
 from closed import write_secretly
 from mqadmin import MQADMIN, NAMESRV, NAMESRV_PORT, WAIT_S, admin, value
 from scaling import CLUSTER, STILL_WAITS, create, findings, ordinary, owners
@@ -50,6 +50,7 @@ def members(cluster, name="a"):
 
 def joined(cluster, names="ab"):
     until(lambda: all(members(cluster, name) == names for name in names), "the groups have met")
+    await_confirmed(*map(cluster.at, names))
     return cluster
 
 

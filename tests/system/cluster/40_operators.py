@@ -10,7 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import console
 from archives import Archived, make_topic
 from brokers import Client, code_of, refusal, run, until
-from catalogue import ADMIN, closed_cluster, cluster_key, send_code, share
+from catalogue import ADMIN, await_confirmed, closed_cluster, cluster_key, send_code, share
 from closed import Daemon, write_key
 from mqadmin import MQADMIN, NAMESRV, WAIT_S, admin, await_registered, new_group
 from scaling import ordinary
@@ -63,6 +63,7 @@ def joined(cluster, names="ab"):
         return "".join(group["name"] for group in groups if group["state"] == "current")
 
     until(lambda: all(members(name) == names for name in names if name in cluster.groups), "the groups have met")
+    await_confirmed(*(cluster.at(name) for name in names if name in cluster.groups))
     return cluster
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import brokers
 from brokers import WAIT_S, Client, Replica, code_of, run, until
-from catalogue import ADMIN, ANN, NO_PERMISSION, add_ann, closed_cluster, send_code, share
+from catalogue import ADMIN, ANN, NO_PERMISSION, add_ann, await_confirmed, closed_cluster, send_code, share
 from closed import write_key
 from mqadmin import MQADMIN, MQNAMESRV, NAMESRV, NAMESRV_PORT
 from scaling import create
@@ -126,6 +126,8 @@ def production(root, names="ab", **settings):
     cluster = Cluster(root, names, **settings)
     tool("topic create T --queues 1")
     id_of(*replicas_of(cluster))
+    if len(names) > 1:
+        await_confirmed(*map(cluster.at, names))
     return cluster
 
 

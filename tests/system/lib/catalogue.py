@@ -3,11 +3,11 @@
 import json
 import os
 
-from brokers import Client, code_of
+from brokers import Client, code_of, until
 from closed import write_secretly
 from static_topics import Cluster
 
-SHARE, CREATE_USER, DELETE_USER, CREATE_ACL, NO_PERMISSION = 30121, 3001, 3003, 3006, 16
+SHARE, STATUS, CREATE_USER, DELETE_USER, CREATE_ACL, NO_PERMISSION = 30121, 30122, 3001, 3003, 3006, 16
 ANN = ("ann", "ann's long secret")
 ADMIN = ("admin", "the admin's secret")
 
@@ -21,6 +21,12 @@ def closed_cluster(root, names="ab", **options):
     return Cluster(root, names, key=ADMIN, authenticationEnabled="true", authorizationEnabled="true",
                    initAuthenticationUserFile=first,
                    innerClientAuthenticationCredentialsFile=cluster_key(root + "/cluster.json"), **options)
+
+
+def await_confirmed(*clients):
+    """A group that is killed before it has recorded its first meeting returns as a possible drill."""
+    for client in clients:
+        until(lambda c=client: not json.loads(c.call(STATUS)[1])["unconfirmed"], "the group knows that it is no drill")
 
 
 def share(client, name, *fields):
