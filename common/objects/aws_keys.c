@@ -71,18 +71,38 @@ int aws_keys_from_file(struct str text, struct aws_keys *out, struct err *err)
     return aws_keys_set(out, id, secret, token, err);
 }
 
+static int two_digits(const char *p)
+{
+    return strspn(p, "0123456789") >= 2 ? (p[0] - '0') * 10 + p[1] - '0' : -1;
+}
+
+/* Reads Z, +08:00, +0800 or +08, which must end the text. musl's strptime has no %z. */
+static bool read_offset(const char *p, int64_t *seconds)
+{
+    *seconds = 0;
+    if (*p != '+' && *p != '-')
+        return strcmp(p, "Z") == 0;
+    size_t len = strlen(p);
+    if (len != 3 && len != 5 && (len != 6 || p[3] != ':'))
+        return false;
+    int hours = two_digits(p + 1), minutes = len == 3 ? 0 : two_digits(p + len - 2);
+    if (hours < 0 || hours > 23 || minutes < 0 || minutes > 59)
+        return false;
+    *seconds = (*p == '-' ? -60 : 60) * ((int64_t)hours * 60 + minutes);
+    return true;
+}
+
 /* RFC 3339, as in 2026-03-01T17:05:09.042+08:00. */
 static int read_expiration(struct str text, struct aws_keys *out, struct err *err)
 {
     char copy[64];
-    struct tm moment = {0}, zone = {0};
+    struct tm moment = {0};
     const char *p =
         text.len && str_copy(text, copy, sizeof copy) ? strptime(copy, "%Y-%m-%dT%T", &moment) : NULL;
     if (p && *p == '.')
         p += 1 + strspn(p + 1, "0123456789");
-    if (p)
-        p = strptime(p, "%z", &zone);
-    int64_t seconds = p && !*p ? (int64_t)timegm(&moment) - zone.tm_gmtoff : 0;
+    int64_t offset_s;
+    int64_t seconds = p && read_offset(p, &offset_s) ? (int64_t)timegm(&moment) - offset_s : 0;
     if (seconds <= 0)
         return err_set(err, ERR_NO_PERMISSION, "Expiration is not a time such as 2026-03-01T17:05:09Z");
     out->expires_ms = (uint64_t)seconds * 1000;

@@ -289,7 +289,7 @@ static int s3_put(struct object_store *s, const char *name, struct str data, str
     struct request r = request_for(s, OBJECT_PUT, name);
     uint8_t md5[MD5_BYTES];
     if (EVP_Digest(data.p, data.len, md5, NULL, EVP_md5(), NULL) != 1)
-        return err_set(err, ERR_IO, "OpenSSL offers no MD5, which uploads need");
+        return err_set(err, ERR_IO, "OpenSSL offers no MD5, which uploads need: FIPS mode is not supported");
     EVP_EncodeBlock((uint8_t *)r.md5, md5, MD5_BYTES);
     r.body = data;
     return perform(s, &r, err);

@@ -115,6 +115,29 @@ START_TEST(test_texts_with_keys)
 }
 END_TEST
 
+static uint64_t expiration_with_zone(const char *zone)
+{
+    char json[160];
+    snprintf(json, sizeof json,
+             "{\"Version\":1,\"AccessKeyId\":\"a\",\"SecretAccessKey\":\"b\",\"Expiration\":\"1970-01-02T00:"
+             "00:00%s\"}",
+             zone);
+    return aws_keys_from_process(str_of(json), &keys, &err) == 0 ? keys.expires_ms / 60000 : 0;
+}
+
+START_TEST(test_zones_of_an_expiration)
+{
+    const struct {
+        const char *zone;
+        uint64_t minute;
+    } cases[] = {{"Z", 1440},  {".042Z", 1440}, {"+00:00", 1440}, {"-03:30", 1650}, {"+0545", 1095},
+                 {"+08", 960}, {"+23:59", 1},   {"-24:00", 0},    {"+00:60", 0},    {"", 0},
+                 {"Zx", 0},    {"+8", 0},       {"+08-00", 0},    {"+0x:00", 0},    {"+08:0x", 0}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        ck_assert_msg(expiration_with_zone(cases[i].zone) == cases[i].minute, "%s", cases[i].zone);
+}
+END_TEST
+
 START_TEST(test_a_command_is_ended)
 {
     atomic_bool cancelled = false;
@@ -177,6 +200,7 @@ int main(void)
     tcase_add_test(tc, test_a_listing_is_whole_and_advances);
     tcase_add_test(tc, test_only_the_range_that_was_asked_for_is_taken);
     tcase_add_test(tc, test_texts_with_keys);
+    tcase_add_test(tc, test_zones_of_an_expiration);
     tcase_add_test(tc, test_a_command_is_ended);
     tcase_add_test(tc, test_a_command_inherits_no_descriptor);
     tcase_add_test(tc, test_the_hosts_of_a_containers_agent);
