@@ -55,6 +55,7 @@ check    util-linux             cmd setarch
 check    iproute2               cmd ip
 check    nftables               cmd nft
 check    e2fsprogs              cmd mkfs.ext4
+check    btrfs-progs            cmd mkfs.btrfs
 check    libsqlite3-dev         hdr sqlite3.h
 check    g++                    cmd g++
 check    python3-yaml           py  yaml

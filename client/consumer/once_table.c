@@ -25,6 +25,7 @@
 #include "common/base/mem.h"
 #include "common/files/folders.h"
 #include "common/files/format_version.h"
+#include "common/files/lmdb_lock_file.h"
 #include "common/files/lmdb_pages.h"
 
 #define TABLE_FORMAT   1u
@@ -278,6 +279,7 @@ static int open_env(struct once_table *t, int dir_fd, struct err *err)
     if (fstatat(dir_fd, "data.mdb", &file, 0) == 0 && (uint64_t)file.st_size > map_bytes)
         map_bytes = (uint64_t)file.st_size + SPARE_BYTES;
     MDB_txn *txn = NULL;
+    lmdb_lock_file_prepare(t->dir, 0600, false);
     int rc = mdb_env_create(&t->env);
     if (rc == 0 && (rc = mdb_env_set_mapsize(t->env, map_bytes)) == 0 &&
         (rc = mdb_env_open(t->env, t->dir, MDB_NOTLS | MDB_NORDAHEAD, 0600)) == 0 &&

@@ -33,6 +33,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/files/folders.h"
+#include "common/files/lmdb_lock_file.h"
 
 #define CHECKPOINT_FORMAT 3u
 #define FIRST_FORMAT      1u /* Of the first release. No release wrote format 2. */
@@ -417,6 +418,7 @@ static bool file_has_pages(const struct lmdb *l, size_t pages)
 static int env_open(struct lmdb *l, struct err *err)
 {
     MDB_txn *txn;
+    lmdb_lock_file_prepare(l->dir, 0644, true);
     int rc = mdb_env_create(&l->env);
     if (rc == 0)
         rc = mdb_env_set_mapsize(l->env, CHECKPOINT_BYTES_MAX);

@@ -5,12 +5,15 @@
 #include <signal.h>
 #include <stdbool.h>
 #include <string.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "common/base/ensure.h"
 
 static const int signals[] = {SIGSEGV, SIGBUS, SIGABRT};
 #define SIGNALS (sizeof signals / sizeof signals[0])
+
+#define FULL_BELOW_BYTES (4u << 20) /* A full Btrfs still shows some space. */
 
 static struct sigaction previous[SIGNALS];
 static _Thread_local const char *volatile watched_dir;
@@ -21,12 +24,23 @@ static bool say(const char *text)
     return write(STDERR_FILENO, text, strlen(text)) >= 0;
 }
 
+static bool is_full(const char *dir)
+{
+    struct statfs fs;
+    return statfs(dir, &fs) == 0 && fs.f_blocks > 0 &&
+           fs.f_bavail * (unsigned long long)fs.f_bsize < FULL_BELOW_BYTES;
+}
+
 static void on_signal(int number, siginfo_t *info, void *context)
 {
     (void)context;
     if (watched_dir && say(watched_dir)) {
-        say("/data.mdb: LMDB has crashed, so this file is probably damaged or cannot be read. "
-            "Start the broker again: it checks the file, and repairs it\n");
+        if (number == SIGBUS && is_full(watched_dir))
+            say("/lock.mdb: the disk is full, and its file system needs space even to overwrite this file. "
+                "Free some space, then start the broker again\n");
+        else
+            say("/data.mdb: LMDB has crashed, so this file is probably damaged or cannot be read. "
+                "Start the broker again: it checks the file, and repairs it\n");
         _exit(1);
     }
     for (size_t i = 0; i < SIGNALS; i++)

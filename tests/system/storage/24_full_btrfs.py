@@ -1,0 +1,72 @@
+#!/usr/bin/env python3
+"""Another program fills a Btrfs, which needs space even to overwrite a file. The broker must not die of SIGBUS."""
+
+import os
+import shutil
+import subprocess
+import sys
+from contextlib import contextmanager
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from brokers import WAIT_S, Group, run
+
+
+def shell(commands):
+    subprocess.run(["sh", "-ec", commands], check=True, capture_output=True)
+
+
+@contextmanager
+def broker_on_btrfs(root):
+    """Yields a restarted broker with 50 messages. Its first run has left a lock file as earlier releases made it."""
+    disk = f"{root}/disk"
+    shell(f"mkdir {disk}; truncate -s 320M {disk}.img; mkfs.btrfs -q {disk}.img; mount -o loop {disk}.img {disk}")
+    group = Group(root, 1, storePathRootDir=f"{disk}/store", checkpointMs=60000)
+    try:
+        client = group.start().client()
+        for _ in range(50):
+            client.put("T", b"x")
+        client.read_all("T")  # This creates the consumer group.
+        group.replicas[0].stop()
+        shell(f"cd {disk}/store/state; rm lock.mdb; head -c 8192 /dev/zero >lock.mdb")
+        group.start().client().put("U", b"for the next checkpoint")
+        yield group.replicas[0], disk
+    finally:
+        group.end()
+        shell(f"umount {disk}")
+
+
+def fill(disk):
+    shell(f"sync -f {disk}; dd if=/dev/zero of={disk}/a bs=1M || dd if=/dev/zero of={disk}/b bs=4k || sync -f {disk}")
+
+
+def stop_with_a_checkpoint(replica):
+    replica.process.terminate()
+    replica.process.wait(WAIT_S)
+    return Path(replica.log).read_text()
+
+
+def messages_can_be_read_and_a_checkpoint_only_fails(root):
+    with broker_on_btrfs(root) as (replica, disk):
+        fill(disk)
+        assert len(replica.client().read_all("T")) == 50
+        log = stop_with_a_checkpoint(replica)
+        assert "No space left" in log and ".mdb:" not in log
+
+
+def after_a_snapshot_the_last_line_names_the_full_disk(root):
+    """A snapshot shares even the blocks that Btrfs otherwise overwrites in place."""
+    with broker_on_btrfs(root) as (replica, disk):
+        shell(f"btrfs subvolume snapshot {disk} {disk}/snapshot")
+        fill(disk)
+        assert "lock.mdb: the disk is full" in stop_with_a_checkpoint(replica)
+
+
+if not os.environ.get("IN_OWN_MOUNTS"):
+    has_loop = subprocess.run(["unshare", "--mount", "losetup", "--find"], capture_output=True, check=False).returncode == 0
+    if not (has_loop and shutil.which("mkfs.btrfs") and "btrfs" in Path("/proc/filesystems").read_text()):
+        print("SKIP full Btrfs: it needs loop devices, the package btrfs-progs, and a kernel that has loaded btrfs")
+        sys.exit(0)
+    os.execvpe("unshare", ["unshare", "--mount", sys.executable, *sys.argv], os.environ | {"IN_OWN_MOUNTS": "1"})
+TESTS = messages_can_be_read_and_a_checkpoint_only_fails, after_a_snapshot_the_last_line_names_the_full_disk
+sys.exit(run([(test.__name__, test) for test in TESTS]))
