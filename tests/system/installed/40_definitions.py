@@ -37,6 +37,12 @@ def definitions_in_git(root):
     assert send_code(cluster.groups["broker-a"].replicas[0], SHOP, "orders") == 0
     shell("mqadmin exportDefinitions --yaml | mqadmin diff --prune -f -")
 
+    names = ["no", "ON", "y", "True", "NULL", "123", "007", "0x1F", "0o17", "1e3", "1_000", "2026-03-01", "7d"]
+    shell("".join(f"mqadmin topic create {name}\n" for name in names))
+    exported = shell("mqadmin exportDefinitions --yaml | tee all.yaml")
+    assert {*re.findall(r'(?m)^  - name: "([^:]*)"$', exported)} == {*names} - {"7d"}, exported
+    shell("mqadmin diff --prune -f all.yaml")
+
 
 if __name__ == "__main__":
     sys.exit(run([("definitions_in_git", definitions_in_git)]))

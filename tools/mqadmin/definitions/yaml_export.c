@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <strings.h>
 #include <sys/param.h>
 
 #include "admin/plans/accounts.h"
@@ -14,12 +15,27 @@
 
 /* ---- values ---- */
 
+/* Parsers of YAML 1.1 or 1.2 read these words as booleans, null, numbers or dates. Quoting too many does no harm. */
+static bool may_be_no_string(struct str word)
+{
+    static const char *const reserved[] = {"y", "n", "yes", "no", "on", "off", "true", "false", "null"};
+    for (size_t i = 0; i < sizeof reserved / sizeof *reserved; i++)
+        if (word.len == strlen(reserved[i]) && strncasecmp(word.p, reserved[i], word.len) == 0)
+            return true;
+    if (word.len > 2 && word.p[0] == '0' && strchr("xXoObB", word.p[1]))
+        return true;
+    for (size_t i = 0; i < word.len; i++)
+        if (!isdigit((uint8_t)word.p[i]) && (i == 0 || !strchr("_-.eE", word.p[i])))
+            return false;
+    return true;
+}
+
 static bool is_word(struct str text)
 {
     for (size_t i = 0; i < text.len; i++)
         if (!isalnum((uint8_t)text.p[i]) && (i == 0 || !strchr("_-.", text.p[i])))
             return false;
-    return text.len > 0 && !str_is(text, "null");
+    return text.len > 0 && !may_be_no_string(text);
 }
 
 static void write_text(struct bld *out, struct str text)
@@ -36,7 +52,12 @@ void yaml_export_inline(struct bld *out, const struct json *node)
 {
     bool is_object = node->type == JSON_OBJECT;
     if (!is_object && node->type != JSON_ARRAY) {
-        write_text(out, node->type == JSON_BOOL ? str_of(node->boolean ? "true" : "false") : node->text);
+        if (node->type == JSON_BOOL)
+            bld_str(out, str_of(node->boolean ? "true" : "false"));
+        else if (node->type == JSON_NUMBER)
+            bld_str(out, node->text);
+        else
+            write_text(out, node->text);
         return;
     }
     bld_fmt(out, "%c", is_object ? '{' : '[');
