@@ -520,7 +520,7 @@ groups:
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
 
       - alert: RoutesMissing
-        expr: 'ledgermq_nameserver_topics < on (job, namespace, cluster) group_left max by (job, namespace, cluster) (min_over_time(ledgermq_nameserver_topics[5m]))'
+        expr: 'label_replace(ledgermq_nameserver_topics, "helm_release", "$1", "instance", "(.+)-namesrv-[0-9]+") < on (job, namespace, cluster, helm_release) group_left max by (job, namespace, cluster, helm_release) (label_replace(min_over_time(ledgermq_nameserver_topics[5m]), "helm_release", "$1", "instance", "(.+)-namesrv-[0-9]+"))'
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -53,6 +53,11 @@ class Alert:
     zh: tuple
 
 
+def with_release(expr):
+    """A nameserver's metrics name no cluster, and Helm releases may share a namespace. Its pod's name tells them apart."""
+    return f'label_replace({expr}, "helm_release", "$1", "instance", "(.+)-namesrv-[0-9]+")'
+
+
 def replica_alerts(at):
     behind = "ledgermq_replica_behind_entries"
     yield Alert(
@@ -155,11 +160,12 @@ def cluster_alerts(at):
         "NameserverSilent", "warning", "5m", "/doctor", "max by (cluster, nameserver) (ledgermq_nameservers_silent)",
         ("Nameserver {{ $labels.nameserver }} does not answer the brokers", "Start it, or remove it from namesrvAddr."),
         ("NameServer {{ $labels.nameserver }} 不响应 Broker", "启动它，或把它从 namesrvAddr 中移除。"))
+    peers = "job, namespace, cluster, helm_release"
     yield Alert(
         "RoutesMissing", "warning", "5m", "/doctor",
         # The look back ignores the topics that were created between the scrapes of two nameservers.
-        f"{topics} < on (job, namespace, cluster) group_left "
-        f"max by (job, namespace, cluster) (min_over_time({topics}[{at.lately}]))",
+        f"{with_release(topics)} < on ({peers}) group_left "
+        f"max by ({peers}) ({with_release(f'min_over_time({topics}[{at.lately}])')})",
         ("Nameserver {{ $labels.instance }} has fewer routes than another",
          "mqadmin doctor names the groups. Name all nameservers in namesrvAddr of each replica."),
         ("NameServer {{ $labels.instance }} 的路由少于其他 NameServer",

@@ -102,7 +102,10 @@ CASES = {
     "IntakeDropped": ({"ledgermq_messages_in_total": "0+660x60 _x1379 50000+67x19 51273+0x19 52000+660x9"}, 1470, 1482),
 }
 # Alerts that have a second cause.
-SECOND_CASES = {"ArchiveDamaged": ({"ledgermq_archive_losses": fault(0, 1)}, 20, 41)}
+SECOND_CASES = {"ArchiveDamaged": ({"ledgermq_archive_losses": fault(0, 1)}, 20, 41),
+                "RoutesMissing": ({'ledgermq_nameserver_topics{namespace="mq",instance="a-namesrv-0"}': "50+0x50",
+                                   'ledgermq_nameserver_topics{namespace="mq",instance="b-namesrv-0"}': "20+0x50",
+                                   'ledgermq_nameserver_topics{namespace="mq",instance="b-namesrv-1"}': fault(20, 19)}, 25, 40)}
 
 
 def promtool_test(root, alert, cases=CASES, ending="test"):
