@@ -53,7 +53,7 @@ static const char usage[] =
     "  --carry         copy what lies in queues that take no more sends, before they are removed\n"
     "  --others-done   a static topic's other broker groups have been restored: copy what was sent to them\n"
     "  --trust-clocks  let store times decide between two broker groups' values of a compacted key\n"
-    "  --scratch DIR   room for a copy of the group's state ($TMPDIR, or /var/tmp)\n"
+    "  --scratch DIR   room for a copy of the group's state ($TMPDIR, /var/tmp, or the store)\n"
     "  --accessKeyFile FILE, --tlsConfigFile FILE   restore-topic: as for mqadmin\n"
     "  --yes           do it. Without this, the command only checks and says what would be lost\n"
     "  --peers LIST    all replicas of the group from now on, in the syntax of dLegerPeers\n"

@@ -440,7 +440,7 @@ int command_restore_topic(struct stopped_store *t, const struct command_options 
     r.options.to = options->to ? options->to : options->topic;
     t->group = t->settings->group ? t->settings->group : t->settings->broker_name;
     int rc = check_options(&r, err);
-    rc = rc != 0 ? rc : scratch_make(options->scratch, &r.scratch, err);
+    rc = rc != 0 ? rc : scratch_make(options->scratch, t->settings->store_dir, &r.scratch, err);
     if (rc != 0)
         return rc;
     rc = run(&r, t, err);

@@ -59,11 +59,19 @@ static void catch_signal(int number)
         ENSURE(sigaction(number, &action, NULL) == 0);
 }
 
-int scratch_make(const char *parent, const char **path, struct err *err)
+/* A container may have no /var/tmp and a small /tmp, but its volume has room for a group's state. */
+static const char *default_parent(const char *store_dir)
+{
+    if (access("/var/tmp", W_OK) == 0)
+        return "/var/tmp";
+    return store_dir && access(store_dir, W_OK) == 0 ? store_dir : "/tmp";
+}
+
+int scratch_make(const char *parent, const char *store_dir, const char **path, struct err *err)
 {
     ENSURE(scratch[0] == '\0');
     parent = parent ? parent : getenv("TMPDIR");
-    parent = parent && *parent ? parent : "/var/tmp";
+    parent = parent && *parent ? parent : default_parent(store_dir);
     if (strlen(parent) > SETTINGS_DIR_MAX)
         return err_set(err, ERR_INVALID, "--scratch: the path has more than %u bytes", SETTINGS_DIR_MAX);
     path_join(scratch, parent, "mqrecover-XXXXXX");

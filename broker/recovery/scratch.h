@@ -4,7 +4,8 @@
 
 #include "common/base/err.h"
 
-/* `parent` may be NULL. The path is lent for good. Only the main thread may create files there. */
-int scratch_make(const char *parent, const char **path, struct err *err) MUSTCHECK;
+/* Without `parent`, it is in $TMPDIR, or else in the first writable one of /var/tmp, `store_dir` and /tmp. The path is
+ * lent for good. Only the main thread may create files there. */
+int scratch_make(const char *parent, const char *store_dir, const char **path, struct err *err) MUSTCHECK;
 
 #endif

@@ -103,6 +103,17 @@ class Templates(unittest.TestCase):
             assert setting(pod, "SHUTDOWN_DRAIN_MS") == str(drain_s * 1000), name
             assert pod["terminationGracePeriodSeconds"] > wait_s + drain_s, name
 
+    def test_one_container_backs_up_all_groups(self):
+        job = of_kind("CronJob", render("NodePort"))["mq-backup"]["spec"]["jobTemplate"]
+        (container,) = job["spec"]["template"]["spec"]["containers"]
+        cluster = setting(pod_specs(render("NodePort"))["mq-a"], "BROKER_CLUSTER_NAME")
+        assert container["args"] == ["backup.sh", cluster, "/var/lib/ledgermq/mq", "7", "a", "b", "c"]
+
+    def test_the_tools_in_a_broker_pod_keep_temporary_files_on_its_volume(self):
+        container = pod_specs(render("NodePort"))["mq-a"]["containers"][0]
+        (folder,) = (entry["value"] for entry in container["env"] if entry["name"] == "TMPDIR")
+        assert {"name": "data", "mountPath": folder} in container["volumeMounts"]
+
     def test_a_pod_gets_only_the_credentials_that_it_needs(self):
         job = of_kind("CronJob", render("NodePort"))["mq-backup"]["spec"]["jobTemplate"]
         pods = pod_specs(render("NodePort")) | {"mq-backup": job["spec"]["template"]["spec"]}

@@ -197,11 +197,13 @@ archive:
   # The brokers' ServiceAccount, if your platform gives it a web identity instead of credentials.
   serviceAccountName: ""
 
-# A CronJob writes and verifies RELEASE-GROUP/TIME.tar for each group. Backups contain messages and users' secrets.
+# A CronJob backs up all groups at one moment, which holds requests back for up to 10 s. It writes and verifies
+# RELEASE-GROUP/TIME.tar, and RELEASE-namesrv/TIME.json with the nameservers' table. While a group is down the job fails,
+# and the others get RELEASE-GROUP/alone.tar. Backups contain messages and users' secrets.
 backup:
   enabled: false
   schedule: "0 2 * * *"
-  # Required: a PersistentVolumeClaim with room for `keep` + 1 backups of every group.
+  # Required: a PersistentVolumeClaim with room for `keep` + 3 backups of every group.
   existingClaim: ""
   # Older backups are deleted only after a new one has been verified.
   keep: 7

@@ -770,7 +770,20 @@ def a_young_origin_hides_no_earlier_loss(root):
     assert bodies(group.client) == [b"new", b"old"] and bodies(group.client, "Gone") == [b"old"]
 
 
-TESTS = (a_deleted_topic_comes_back_as_it_was, dead_letters_and_lite_topics_come_back, only_what_has_expired_comes_back,
+def the_store_serves_as_scratch_without_var_tmp(root):
+    """The image has no /var/tmp."""
+    group = start(root)
+    group.client.put("T", b"old")
+    group.await_backup()
+    replica, hide = group.replicas[0], 'mount -t tmpfs -o ro none /var/tmp && exec env -u TMPDIR "$@"'
+    line = command(replica, "restore-topic", "--topic", "T", "--to", "U", "--yes")
+    done = subprocess.run(["unshare", "-rm", "sh", "-c", hide, "sh", *line], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done
+    assert bodies(group.client, "U") == [b"old"] and not list(Path(replica.dir).glob("mqrecover-*"))
+
+
+TESTS = (the_store_serves_as_scratch_without_var_tmp,
+         a_deleted_topic_comes_back_as_it_was, dead_letters_and_lite_topics_come_back, only_what_has_expired_comes_back,
          faults_neither_lose_nor_double_nor_supersede, a_resize_keeps_every_key, a_retirement_keeps_every_message,
          a_static_queue_comes_back_in_order, messages_from_before_the_snapshot_come_back, an_older_level_takes_no_copies,
          what_an_outbox_has_dropped_comes_back, force_copies_all_that_the_archive_has, a_signal_leaves_no_files,

@@ -336,7 +336,34 @@ def the_whole_backup_is_verified(root):
         shutil.rmtree(copy)
 
 
-TESTS = (no_commit_comes_back_without_its_retry, a_pause_holds_requests_until_it_ends, a_new_leader_fails_the_backup,
+def the_charts_job_backs_up_at_one_moment(root):
+    scene, volume = Scene(root), Path(root, "volume")
+    script = Path(shutil.copy(f"{TOP}/deploy/helm/ledgermq/files/backup.sh", root))
+    job = f"sh {script} RaftCluster {volume}/mq 2 a b"
+    old = [f"mq-a/2001010{day}T000000Z.tar" for day in (1, 2)]
+    scene.follow(f"mkdir -p {volume}/mq-a; cd {volume}; touch {' '.join(old)}; mkdir mq.killed.partial\n"
+                 "touch -t 200101010000 mq.killed.partial")
+
+    def files():
+        return sorted(str(path.relative_to(volume)) for path in volume.rglob("*") if path.is_file() or "partial" in path.name)
+
+    scene.at("a").put("U", b"kept")
+    scene.follow(job)
+    time_of_all = next(volume.glob("mq-b/*")).stem
+    whole = [old[1], f"mq-a/{time_of_all}.tar", f"mq-b/{time_of_all}.tar", f"mq-namesrv/{time_of_all}.json"]
+    assert files() == whole
+    scene.groups["b"].replicas[0].kill()
+    script.write_text(script.read_text().replace("mqadmin backup", "mqadmin backup --wait 1"))
+    scene.follow(f"! {job}")
+    assert files() == sorted([*whole, "mq-a/alone.tar"])
+    scene.follow(f"mkdir -p /srv/monday; cp {volume}/{whole[1]} /srv/monday/a")
+    scene.restore("a")
+    scene.groups["a"].wait()
+    assert scene.groups["a"].replicas[0].client().read_all("U") == [b"kept"]
+
+
+TESTS = (the_charts_job_backs_up_at_one_moment,
+         no_commit_comes_back_without_its_retry, a_pause_holds_requests_until_it_ends, a_new_leader_fails_the_backup,
          a_pause_holds_both_protocols_on_all_replicas, only_a_super_user_pauses_a_group,
          a_group_that_joins_before_the_cut_is_in_the_backup, the_whole_backup_is_verified,
          a_group_is_retired_during_the_download, an_incomplete_backup_leaves_nothing,

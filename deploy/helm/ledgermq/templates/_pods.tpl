@@ -195,6 +195,8 @@ volumeMounts:
 env:
   - {name: TZ, value: {{ quote $values.timeZone }}}
   {{- if eq .role "broker" }}
+  {{- /* The tools' temporary files can be large, and a pod that exceeds the size of its /tmp is evicted. */}}
+  - {name: TMPDIR, value: /var/lib/ledgermq}
   - name: POD_NAME
     valueFrom:
       fieldRef: {fieldPath: "metadata.labels['statefulset.kubernetes.io/pod-name']"}

@@ -20,17 +20,15 @@ spec:
           {{- include "ledgermq.pod" $all.backup | nindent 10 }}
             - name: data
               persistentVolumeClaim: {claimName: {{ .Values.backup.existingClaim | quote }}}
-          {{- /* Each group has a container, so that only a backup that failed is repeated. */}}
           restartPolicy: OnFailure
           containers:
-            {{- range $all.groups }}
-            - name: {{ .name }}
+            - name: backup
               command:
                 - sh
                 - -c
                 - |
-                  {{- $.Files.Get "files/backup.sh" | replace "$" "$$" | trim | nindent 18 }}
-              args: {{ list "backup.sh" .group (print "/var/lib/ledgermq/" .name) (toJson $.Values.backup.keep) | toJson }}
+                  {{- .Files.Get "files/backup.sh" | replace "$" "$$" | trim | nindent 18 }}
+              {{- $args := list "backup.sh" .Values.clusterName (print "/var/lib/ledgermq/" .Release.Name) (toJson .Values.backup.keep) }}
+              args: {{ concat $args .Values.groups | toJson }}
               {{- include "ledgermq.container" $all.backup | nindent 14 }}
-            {{- end }}
 {{- end }}
