@@ -293,6 +293,15 @@ assert grpc_client.Connection(8081).unary("/grpc.health.v1.Health/Check", {}).in
         test "$(docker wait rmqalone)" = 0
         docker rm rmqalone
     done
+
+    # The settings name another folder than the volume. A new container still has the first one's message.
+    for command in "sendMessage -t Kept -p kept" "consumeMessage -t Kept"; do
+        docker run -d --name rmqalone -v linked:/home/rocketmq/store ledgermq-rocketmq \
+            sh -c 'sh mqnamesrv & sh mqbroker -n 127.0.0.1:9876 -D brokerName=a -D storePathRootDir=/tmp/rmqstore/node00'
+        eventually "docker exec rmqalone sh mqadmin $command -n 127.0.0.1:9876 >$work/shown"
+        docker rm -f rmqalone
+    done
+    must "BODY: kept"
 }
 
 rocketmq() {
