@@ -34,7 +34,7 @@ struct asked {
 struct last {
     uint64_t position;
     enum last_answer answer;
-    uint32_t unanswered; /* check-backs since then */
+    struct unanswered unanswered;
     UT_hash_handle hh;
 };
 
@@ -151,17 +151,17 @@ void questions_note(struct questions *q, uint64_t position, enum last_answer ans
     HASH_ADD(hh, q->answers, position, sizeof l->position, l);
 }
 
-void questions_note_check(struct questions *q, uint64_t position)
+void questions_note_check(struct questions *q, uint64_t position, uint32_t class_index)
 {
     if (!find_last(q, position))
         questions_note(q, position, ANSWER_NONE);
-    find_last(q, position)->unanswered++;
+    find_last(q, position)->unanswered.by_class[class_index]++;
 }
 
-uint32_t questions_unanswered(const struct questions *q, uint64_t position)
+struct unanswered questions_unanswered(const struct questions *q, uint64_t position)
 {
     const struct last *l = find_last(q, position);
-    return l ? l->unanswered : 0;
+    return l ? l->unanswered : (struct unanswered){0};
 }
 
 enum last_answer questions_last(const struct questions *q, uint64_t position)

@@ -44,9 +44,15 @@ enum last_answer {
 /* position: of the half message. */
 void questions_note(struct questions *q, uint64_t position, enum last_answer answer);
 enum last_answer questions_last(const struct questions *q, uint64_t position);
+
+/* The check-backs about one half message since the last questions_note, for each class of recipients.h. */
+#define QUESTIONS_CLASSES 5u
+struct unanswered {
+    uint32_t by_class[QUESTIONS_CLASSES];
+};
+
 /* Counts a check-back that was sent about this half message. */
-void questions_note_check(struct questions *q, uint64_t position);
-/* Returns how many were sent since the last questions_note. */
-uint32_t questions_unanswered(const struct questions *q, uint64_t position);
+void questions_note_check(struct questions *q, uint64_t position, uint32_t class_index);
+struct unanswered questions_unanswered(const struct questions *q, uint64_t position);
 
 #endif

@@ -17,11 +17,19 @@
 
 /* From the best to the worst. */
 enum rank { SAME_CONNECTION, SAME_CLIENT, SAME_TOPIC, SAME_HOST, UNRELATED, OTHER_TOPICS };
-enum recipient_class { CLASS_SENDER, CLASS_TOPIC, CLASS_UNKNOWN, CLASS_OTHER_TOPICS, CLASSES };
+enum recipient_class {
+    CLASS_CONNECTION,
+    CLASS_CLIENT,
+    CLASS_TOPIC,
+    CLASS_UNKNOWN,
+    CLASS_OTHER_TOPICS,
+    CLASSES
+};
+_Static_assert(CLASSES == QUESTIONS_CLASSES, "unanswered check-backs are counted for each class");
 
 static const enum recipient_class class_of[] = {
-    [SAME_CONNECTION] = CLASS_SENDER, [SAME_CLIENT] = CLASS_SENDER, [SAME_TOPIC] = CLASS_TOPIC,
-    [SAME_HOST] = CLASS_UNKNOWN,      [UNRELATED] = CLASS_UNKNOWN,  [OTHER_TOPICS] = CLASS_OTHER_TOPICS};
+    [SAME_CONNECTION] = CLASS_CONNECTION, [SAME_CLIENT] = CLASS_CLIENT, [SAME_TOPIC] = CLASS_TOPIC,
+    [SAME_HOST] = CLASS_UNKNOWN,          [UNRELATED] = CLASS_UNKNOWN,  [OTHER_TOPICS] = CLASS_OTHER_TOPICS};
 
 /* Says that an address or a client id has sent half messages of a group: to one topic, or to any. */
 struct note {
@@ -141,19 +149,19 @@ static void rank_candidates(struct recipients *r, const struct recipient_query *
 
 /* ---- the choice ---- */
 
-/* Returns the class that is left after passing over so many that have a candidate. There is at least one. */
-static enum recipient_class class_after(const struct recipients *r, uint32_t passed)
+/* Returns the best of the candidates' classes that have used up their tries least often. */
+static enum recipient_class class_to_ask(const struct recipients *r, const struct unanswered *unanswered)
 {
-    bool is_present[CLASSES] = {false};
-    for (uint32_t i = 0; i < r->candidates.count; i++)
-        is_present[class_of[r->ranks[i]]] = true;
-    enum recipient_class present[CLASSES];
-    uint32_t count = 0;
-    for (uint32_t each = 0; each < CLASSES; each++)
-        if (is_present[each])
-            present[count++] = each;
-    ENSURE(count > 0);
-    return present[passed % count];
+    uint32_t tries = (uint32_t)MAX(1, MIN(RECIPIENT_TRIES, r->f->settings->check_max / CLASSES));
+    enum recipient_class best = class_of[r->ranks[0]];
+    for (uint32_t i = 1; i < r->candidates.count; i++) {
+        enum recipient_class each = class_of[r->ranks[i]];
+        uint32_t rounds = unanswered->by_class[each] / tries,
+                 best_rounds = unanswered->by_class[best] / tries;
+        if (rounds < best_rounds || (rounds == best_rounds && each < best))
+            best = each;
+    }
+    return best;
 }
 
 /* Lower is better. Of equals, one that is connected here comes first: only here can its rights be checked. */
@@ -163,12 +171,13 @@ static uint32_t score_of(const struct recipients *r, uint32_t i)
 }
 
 /* Returns the index of a candidate. The best of a class take turns; after a silence, all of it do. */
-static uint32_t pick(const struct recipients *r, uint32_t silent_rounds, uint64_t turn)
+static uint32_t pick(const struct recipients *r, const struct unanswered *unanswered, uint64_t turn)
 {
-    enum recipient_class wanted = class_after(r, silent_rounds);
+    enum recipient_class wanted = class_to_ask(r, unanswered);
     uint32_t worst_score = UINT32_MAX, count = 0;
-    for (uint32_t i = 0; i < r->candidates.count && silent_rounds == 0; i++)
-        worst_score = MIN(worst_score, score_of(r, i));
+    for (uint32_t i = 0; i < r->candidates.count && unanswered->by_class[wanted] == 0; i++)
+        if (class_of[r->ranks[i]] == wanted)
+            worst_score = MIN(worst_score, score_of(r, i));
     for (uint32_t i = 0; i < r->candidates.count; i++)
         count += class_of[r->ranks[i]] == wanted && score_of(r, i) <= worst_score;
     ENSURE(count > 0);
@@ -200,17 +209,18 @@ struct recipient_choice recipients_choose(struct recipients *r, const struct rec
     const struct front *f = r->f;
     struct sender sender = producers_read_mark(q->message);
     rank_candidates(r, q, &sender);
-    uint32_t tries = (uint32_t)MAX(1, MIN(RECIPIENT_TRIES, f->settings->check_max / CLASSES));
-    uint32_t silent_rounds = questions_unanswered(f->questions, q->half->position) / tries;
+    struct unanswered unanswered = questions_unanswered(f->questions, q->half->position);
     for (uint32_t rejected = 0; rejected < REJECTED_MAX && r->candidates.count > 0; rejected++) {
-        uint32_t i = pick(r, silent_rounds, q->half->queue_offset + q->half->checks);
+        uint32_t i = pick(r, &unanswered, q->half->queue_offset + q->half->checks);
         struct producer chosen = r->candidates.items[i];
         if (chosen.replica_id != 0 || admission_may_check(f, &chosen.handle, q->message->topic)) {
             /* A follower of an earlier release does not say who its producers are, so one may be the sender. */
-            bool may_wait = silent_rounds == 0 && chosen.identity.address != 0;
+            bool may_wait = chosen.identity.address != 0;
             uint64_t ends_ms = may_wait ? patience_ends_ms(q, &sender, r->ranks[i]) : 0;
             return q->now_ms < ends_ms ? (struct recipient_choice){.wait_ms = ends_ms - q->now_ms}
-                                       : (struct recipient_choice){.is_found = true, .producer = chosen};
+                                       : (struct recipient_choice){.is_found = true,
+                                                                   .producer = chosen,
+                                                                   .class_index = class_of[r->ranks[i]]};
         }
         r->candidates.items[i] = r->candidates.items[--r->candidates.count];
         r->ranks[i] = r->ranks[r->candidates.count];

@@ -3,14 +3,16 @@
  *
  * Services share a producer group by mistake, and each rolls back what it does not know. So the order is:
  *
- *   1. the sender (producers.h)
- *   2. a member that has sent a half message to the same topic
- *   3. a member that has sent none, first those on the sender's host
- *   4. a member that has sent them only to other topics
+ *   1. the sender's connection (producers.h)
+ *   2. another connection with the sender's client id
+ *   3. a member that has sent a half message to the same topic
+ *   4. a member that has sent none, first those on the sender's host
+ *   5. a member that has sent them only to other topics
  *
- * The first of these classes that is connected to any replica is asked. After RECIPIENT_TRIES check-backs in a row
- * without an answer, the next class is, and after the last one the first again. Classes 3 and 4 are not asked while the
- * sender's heartbeat may still be on its way. Who has sent to which topic is only in the leader's memory. Loop thread.
+ * The first of these classes that is connected to any replica is asked. After RECIPIENT_TRIES check-backs without an
+ * answer, the next class is, and after the last one the first again. Each class has its own count, so none is passed
+ * over for the silence of another that has left since. Classes 4 and 5 are not asked while the sender's heartbeat may
+ * still be on its way. Who has sent to which topic is only in the leader's memory. Loop thread.
  */
 #ifndef BROKER_TRANSACTION_RECIPIENTS_H
 #define BROKER_TRANSACTION_RECIPIENTS_H
@@ -31,6 +33,7 @@ struct recipient_query {
 struct recipient_choice {
     bool is_found;
     struct producer producer;
+    uint32_t class_index; /* for questions_note_check */
     uint64_t wait_ms; /* If it is not 0, nobody is asked yet, since the sender may appear within this time. */
 };
 

@@ -136,6 +136,7 @@ void checks_add(struct checks *c, const struct half *h, const uint8_t *bytes, ui
                                           .whom = choice.producer,
                                           .bytes = bytes,
                                           .size = h->size,
+                                          .class_index = choice.class_index,
                                           .is_asked = choice.is_found && !busy,
                                           .busy = busy || choice.wait_ms > 0};
 }
@@ -197,7 +198,7 @@ static void ask(const struct front *f, const struct half *h, const struct check 
     remoting_put_str(&out, "offsetMsgId", str_of(id));
     remoting_put_str(&out, "bname", str_of(f->settings->broker_name));
     struct str bytes = {(const char *)body->data, body->len};
-    questions_note_check(f->questions, c->position);
+    questions_note_check(f->questions, c->position, c->class_index);
     if (c->whom.replica_id != 0)
         elsewhere_ask(f->elsewhere, &c->whom, str_of(h->group), &out, bytes);
     else

@@ -40,7 +40,7 @@ struct checks {
         uint64_t position, queue_offset, next_ms;
         struct producer whom; /* It counts if `is_asked` is set. */
         const uint8_t *bytes; /* the half message, lent until it was asked */
-        uint32_t size;
+        uint32_t size, class_index;
         bool is_asked;
         bool busy; /* somebody is there, but has too much to answer, or the sender is awaited */
     } items[CHECKS_AT_ONCE];

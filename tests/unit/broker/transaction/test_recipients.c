@@ -161,6 +161,36 @@ START_TEST(silence_passes_the_check_back_on)
 }
 END_TEST
 
+/* The connection of a machine that has died stays open for about as long as three check-backs take. */
+START_TEST(the_silence_of_a_dead_connection_passes_nobody_else_over)
+{
+    join_and_use(1, "stranger", "U");
+    join_and_use(3, "peer", "T");
+    join(4, "sender");
+    send_half(4, "T");
+    for (int i = 0; i < 3; i++)
+        ck_assert_int_eq(asked_within(i == 0 ? FIRST_MS : INTERVAL_MS), 4);
+    if (_i != 1)
+        close_connection(4);
+    if (_i != 0)
+        join(2, "sender");
+    ck_assert_int_eq(asked_within(INTERVAL_MS), _i == 0 ? 3 : 2);
+}
+END_TEST
+
+START_TEST(a_sender_that_returns_is_asked_however_long_others_were_silent)
+{
+    join(1, "idle");
+    join(2, "sender");
+    send_half(2, "T");
+    close_connection(2);
+    for (int i = 0; i < 3; i++)
+        ck_assert_int_eq(asked_within(i == 0 ? FIRST_MS : INTERVAL_MS), 1);
+    join(3, "sender");
+    ck_assert_int_eq(asked_within(INTERVAL_MS), 3);
+}
+END_TEST
+
 START_TEST(a_senders_first_heartbeat_is_awaited)
 {
     join(1, "idle");
@@ -419,6 +449,8 @@ int main(void)
     tcase_add_test(tc, without_the_sender_each_class_comes_before_the_next);
     tcase_add_test(tc, equal_members_take_turns);
     tcase_add_loop_test(tc, silence_passes_the_check_back_on, 0, 2);
+    tcase_add_loop_test(tc, the_silence_of_a_dead_connection_passes_nobody_else_over, 0, 3);
+    tcase_add_test(tc, a_sender_that_returns_is_asked_however_long_others_were_silent);
     tcase_add_loop_test(tc, a_senders_first_heartbeat_is_awaited, 0, 2);
     tcase_add_loop_test(tc, a_member_with_other_topics_is_asked_only_when_the_sender_stays_away, 0, 2);
     tcase_add_loop_test(tc, a_new_leader_waits_a_minute_for_the_sender, 0, 2);
