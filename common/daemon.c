@@ -26,6 +26,8 @@
 
 #define TLS_FILE_OPTION TLS_CONFIG_FILE_KEY "="
 
+#define PASS_ARGUMENTS '=' /* The other passes over the command line are named by their option. */
+
 struct command_line {
     int argc;
     char **argv;
@@ -98,7 +100,7 @@ static int bad_option(struct command_line *c, bool lacks_value, struct err *err)
     return misuse(c, err, "unknown option", optopt != 0 ? letter : word);
 }
 
-/* They count in the pass of -D, and after it. */
+/* They count in a pass before that of -D, which lets a script override them. */
 static int read_arguments(struct command_line *c, char pass, struct err *err)
 {
     int rc = 0;
@@ -108,7 +110,7 @@ static int read_arguments(struct command_line *c, char pass, struct err *err)
             return misuse(c, err, "unexpected argument", text);
         if (str_starts(str_of(text), TLS_FILE_OPTION))
             c->tls_file = text + strlen(TLS_FILE_OPTION);
-        if (pass == 'D')
+        if (pass == PASS_ARGUMENTS)
             rc = take_argument(c, text, err);
     }
     return rc;
@@ -179,6 +181,7 @@ static int read_all(struct command_line *c, struct err *err)
     rc = rc != 0 ? rc : read_tls_file(c, err);
     rc = rc != 0 ? rc : read_environment(c, err);
     rc = rc != 0 ? rc : read_pass(c, 'n', err);
+    rc = rc != 0 ? rc : read_pass(c, PASS_ARGUMENTS, err);
     return rc != 0 ? rc : read_pass(c, 'D', err);
 }
 

@@ -39,7 +39,7 @@ struct daemon {
 
 /* Reads NAMESRV_ADDR, `-c FILE`, the file of tls.config.file, the environment, `-n LIST` and `-D key=value`. Later ones
  * in this list win, wherever the options stand. Then it fits the memory budgets to the cgroup. The options have
- * RocketMQ's long names too, and an argument `key=value` counts as -D.
+ * RocketMQ's long names too, and an argument `key=value` counts just below -D.
  * -p prints all settings and calls conf->check, -h the usage, -v the version. Returns DAEMON_GO_ON, or the
  * status to exit with; what is wrong has been printed, with the usage after a bad option. Raises the limit of open
  * files, of which each connection needs one, and ignores SIGPIPE. A secret is refused behind -D, and once the process

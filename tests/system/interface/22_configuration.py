@@ -26,7 +26,7 @@ Settings have RocketMQ's names, and its `broker.conf` and `namesrv.conf` are acc
 [File syntax](files.md) covers comments, encodings and units such as `8m`. The first of these sources wins:
 
 1. `mqadmin updateBrokerConfig`
-2. `-D key=value`, or `key=value` alone
+2. `-D key=value`, then `key=value` alone
 3. `-n`, for `namesrvAddr`
 4. [environment variables](../operate/containers.md) such as `MQBROKER_LISTEN_PORT`
 5. the file named by `tls.config.file`, then [the proxy's file](#rocketmqs-command-lines), then the file given with `-c`

@@ -49,6 +49,7 @@ def long_names_and_arguments(root):
         done = call(program, "connectionsMax=7", "--configFile", conf, "--printConfigItem", "&")
         expect(done, listenPort="1234", connectionsMax="7")
         assert "RocketMQ ignores it key=connectionsMax" in done.stderr and "argument=&" in done.stderr, done.stderr
+    expect(call("mqbroker", "-p", "-D", "listenPort=1234", "listenPort=4321"), listenPort="1234")
     expect(call("mqbroker", "-m", "--namesrvAddr", NAMESERVER), namesrvAddr=NAMESERVER)
     expect(call("mqbroker", "-pc", conf), listenPort="1234", grpcServerPort="0")
     assert "without effect here option=-n" in call("mqnamesrv", "-p", "-n", NAMESERVER).stderr

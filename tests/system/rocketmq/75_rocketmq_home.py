@@ -164,6 +164,13 @@ def imports_once(root):
     serves(root, [b"first", b"second", b"ours"])
 
 
+def imports_with_settings_as_arguments(root):
+    start(root, "mqnamesrv")
+    store = rocketmq_store(root, "data")
+    broker = start(root, "mqbroker", f"storePathRootDir={store.dir}", "listenPort=10921", LEDGERMQ_IMPORT="true")
+    assert Client(10921).read_all("T") == [b"first", b"second"], broker.text()
+
+
 def rocketmq_runs_again(root):
     start(root, "mqnamesrv")
     store = rocketmq_store(root)
@@ -292,6 +299,6 @@ def with_cleanup(case):
 
 
 if __name__ == "__main__":
-    cases = (defaults, settings_win, proxy, imports_once, rocketmq_runs_again, rocketmq_runs_on_our_store, interrupted,
-             imported_brokers_join, import_with_accounts, verify_finds_differences)
+    cases = (defaults, settings_win, proxy, imports_once, imports_with_settings_as_arguments, rocketmq_runs_again,
+             rocketmq_runs_on_our_store, interrupted, imported_brokers_join, import_with_accounts, verify_finds_differences)
     sys.exit(brokers.run([with_cleanup(case) for case in cases]))
