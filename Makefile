@@ -530,8 +530,6 @@ install_help = install -D -m 644 /dev/null $(DESTDIR)$2 && $(CROSS_EMULATOR) $(B
 
 SCRIPTS    := mqinit mqshutdown mqtls
 # The pages keep their places, so that the links between them work.
-MANUAL     := LICENSE README.md README.zh-CN.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs deploy/compose/README.md \
-  client/ledgermq.h client/examples client/python/README.md bench/peers/README.md bench/peers/results deploy/helm/ledgermq/values.yaml
 MONITORING := $(wildcard $(addprefix deploy/,prometheus/*.* grafana/*.* grafana/provisioning/*/*.yml notify/*.py))
 install: all $(if $(CLIENT_HEADER),$(B)/lib/ledgermq.pc) ## DESTDIR= and prefix= as usual
 	install -d $(DESTDIR)$(bindir) $(DESTDIR)$(libdir)/pkgconfig $(DESTDIR)$(includedir)
@@ -540,9 +538,7 @@ install: all $(if $(CLIENT_HEADER),$(B)/lib/ledgermq.pc) ## DESTDIR= and prefix=
 	install -m 755 deploy/tls.sh $(DESTDIR)$(bindir)/mqtls
 	sed -i "s/^version=.*/version='$$($(CROSS_EMULATOR) $(B)/bin/mqadmin --version | cut -d' ' -f2-)'/" $(SCRIPTS:%=$(DESTDIR)$(bindir)/%)
 	deploy/man-pages.sh $(DESTDIR)$(bindir) $(DESTDIR)$(mandir)/man1 $(notdir $(PROGRAMS)) $(SCRIPTS)
-	install -d $(DESTDIR)$(docdir)
-	tar -c $(MANUAL) | tar -x --no-same-owner -C $(DESTDIR)$(docdir)
-	chmod -R u=rwX,go=rX $(DESTDIR)$(docdir)
+	deploy/install-manual.sh $(DESTDIR)$(docdir)
 	$(call install_help,bash,$(bashdir)/mqadmin)
 	$(call install_help,zsh,$(zshdir)/_mqadmin)
 	for f in $(MONITORING:deploy/%=%); do \
