@@ -14,6 +14,7 @@
 
 #include "common/base/ensure.h"
 #include "common/base/libc.h"
+#include "common/files/btrfs.h"
 #include "common/files/folders.h"
 #include "common/files/volume.h"
 #include "dledger/store/disk.h"
@@ -36,7 +37,10 @@ static int open_with(struct disk *d, const char *path, int flags)
 {
     char full[PATH_BYTES];
     int rc = full_path(d, path, full);
-    return rc != 0 ? rc : result(open(full, O_RDWR | O_CLOEXEC | flags, 0644));
+    int fd = rc != 0 ? rc : result(open(full, O_RDWR | O_CLOEXEC | flags, 0644));
+    if (fd >= 0 && flags & O_CREAT) /* The space that a segment has reserved must be usable on a full disk. */
+        btrfs_disable_copy_on_write(fd);
+    return fd;
 }
 
 static int posix_open(struct disk *d, const char *path, bool create)

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from brokers import WAIT_S, Group, run
+from brokers import OFFSET_PUT, WAIT_S, Group, run
 
 
 def shell(commands):
@@ -50,6 +50,7 @@ def messages_can_be_read_and_a_checkpoint_only_fails(root):
     with broker_on_btrfs(root) as (replica, disk):
         fill(disk)
         assert len(replica.client().read_all("T")) == 50
+        replica.client().call(OFFSET_PUT, {"consumerGroup": "new", "topic": "T", "queueId": 0, "commitOffset": 50})
         log = stop_with_a_checkpoint(replica)
         assert "No space left" in log and ".mdb:" not in log
 
