@@ -222,6 +222,38 @@ def interrupted(root):
     assert not Path(store.dir, "ledgermq").exists()
 
 
+def two_imports_at_once(root):
+    """The second one runs when the first one's broker has begun to serve, before its script has seen that."""
+    store, grep = rocketmq_store(root), shutil.which("grep")
+    script = f"""#!/bin/sh
+        if [ "${{2#*serving}}" != "$2" ] && [ ! -e {root}/second ]; then
+            until {grep} "$@"; do sleep 0.01; done
+            sh {SCRIPTS}/mqimport >{root}/second 2>&1
+        fi
+        exec {grep} "$@"
+    """
+    os.chmod(write(root, "bin/grep", script), 0o755)
+    assert "No differences" in ends(0, root, "mqimport", PATH=f"{root}/bin:{environment(root, {})['PATH']}")
+    assert "another import is running" in Path(root, "second").read_text()
+    assert [path.name for path in Path(store.dir).glob("ledgermq*")] == ["ledgermq"]
+
+
+def import_on_a_full_volume(root):
+    work = f"{rocketmq_store(root).dir}/ledgermq.importing"
+    os.mkdir(work)
+    script = f'#!/bin/sh\nexec unshare -rm sh -c \'mount -t tmpfs -o size=8m full {work} && exec sh "$0"\' "$1"\n'
+    os.chmod(shell := write(root, "full-sh", script), 0o755)
+    assert "the volume is too full" in ends(1, root, "mqimport", shell=shell)
+    ends(0, root, "mqimport")
+
+
+def import_without_messages(root):
+    store = rocketmq_store(root)
+    for folder in "commitlog", "consumequeue":
+        shutil.rmtree(f"{store.dir}/{folder}")
+    assert "no messages to import" in ends(1, root, "mqbroker", LEDGERMQ_IMPORT="true")
+
+
 def imported_brokers_join(root):
     start(root, "mqnamesrv")
     started = []
@@ -300,5 +332,6 @@ def with_cleanup(case):
 
 if __name__ == "__main__":
     cases = (defaults, settings_win, proxy, imports_once, imports_with_settings_as_arguments, rocketmq_runs_again,
-             rocketmq_runs_on_our_store, interrupted, imported_brokers_join, import_with_accounts, verify_finds_differences)
+             rocketmq_runs_on_our_store, interrupted, two_imports_at_once, import_on_a_full_volume, import_without_messages,
+             imported_brokers_join, import_with_accounts, verify_finds_differences)
     sys.exit(brokers.run([with_cleanup(case) for case in cases]))
