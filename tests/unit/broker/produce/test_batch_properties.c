@@ -79,6 +79,17 @@ START_TEST(a_header_that_repeats_the_first_message_gives_nothing)
 }
 END_TEST
 
+START_TEST(a_retry_with_a_new_trace_is_stored_once_and_a_changed_batch_twice)
+{
+    create_topic("T", 4, "+deduplicate=true");
+    succeeds(send_batch(TRACE "tenant\1x\2", "", 2));
+    succeeds(send_batch("tenant\1x\2traceparent\1second\2", "", 2));
+    ck_assert_uint_eq(rig_end_of("T", 0), 2);
+    succeeds(send_batch(TRACE "tenant\1y\2", "", 2));
+    ck_assert_uint_eq(rig_end_of("T", 0), 4);
+}
+END_TEST
+
 /* Returns one property of so many bytes. */
 static const char *property_of(size_t bytes, char *out)
 {
@@ -125,6 +136,7 @@ int main(void)
     tcase_add_test(tc, each_message_inherits_and_its_own_value_wins);
     tcase_add_loop_test(tc, system_properties_are_not_inherited, 0, COUNT(system_names));
     tcase_add_test(tc, a_header_that_repeats_the_first_message_gives_nothing);
+    tcase_add_test(tc, a_retry_with_a_new_trace_is_stored_once_and_a_changed_batch_twice);
     tcase_add_test(tc, inherited_properties_count_towards_a_messages_limit);
     tcase_add_test(tc, their_bytes_in_all_messages_are_limited);
     tcase_add_test(tc, their_number_is_limited);
