@@ -267,6 +267,28 @@ START_TEST(a_group_that_is_named_like_the_topic_sends_to_it)
 }
 END_TEST
 
+START_TEST(a_member_of_one_group_is_never_asked_for_another)
+{
+    join_group(1, "foreign", "q");
+    succeeds(call(SEND_MESSAGE, SEND_FIELDS_OF("q", "T", "0", HALF)));
+    ck_assert_int_eq(asked_within(FIRST_MS), 1);
+    join(2, "idle");
+    send_half(1, "T");
+    ck_assert_int_eq(asked_within(FIRST_MS), 2);
+}
+END_TEST
+
+START_TEST(a_connection_that_is_closing_is_passed_over)
+{
+    if (_i)
+        join_and_use(1, "peer", "T");
+    join(2, "sender");
+    send_half(2, "T");
+    connections[2].is_closed = true;
+    ck_assert_int_eq(asked_within(FIRST_MS), _i ? 1 : NOBODY);
+}
+END_TEST
+
 /* ---- addresses and ids ---- */
 
 struct endpoint {
@@ -406,6 +428,15 @@ START_TEST(a_report_replaces_the_last_one_and_expires)
 }
 END_TEST
 
+START_TEST(a_report_leaves_those_of_other_replicas)
+{
+    other_sends(PRODUCERS_HERE, NULL, STR("p\n 1 11 12 13\n 2 21 22 23\n"));
+    struct remoting_cmd third = {.code = PRODUCERS_HERE, .body = STR("p\n 3 31 32 33\n")};
+    ck_assert(elsewhere_take(rig.f.elsewhere, OTHER + 1, &third, STR("")));
+    ck_assert_uint_eq(reported_count(), 2); /* The third replica is not up. */
+}
+END_TEST
+
 START_TEST(a_follower_passes_a_check_back_only_to_the_named_connection)
 {
     join(1, "idle");
@@ -457,9 +488,12 @@ int main(void)
     tcase_add_loop_test(tc, a_clock_that_was_ahead_does_not_prolong_the_wait, 0, 2);
     tcase_add_test(tc, a_proxy_is_asked_about_what_its_other_connection_has_sent);
     tcase_add_test(tc, a_group_that_is_named_like_the_topic_sends_to_it);
+    tcase_add_test(tc, a_member_of_one_group_is_never_asked_for_another);
+    tcase_add_loop_test(tc, a_connection_that_is_closing_is_passed_over, 0, 2);
     tcase_add_test(tc, a_sender_at_another_replica_comes_before_a_member_here);
     tcase_add_loop_test(tc, addresses_and_ids_tell_members_apart, 0, 8);
     tcase_add_test(tc, a_report_replaces_the_last_one_and_expires);
+    tcase_add_test(tc, a_report_leaves_those_of_other_replicas);
     tcase_add_test(tc, a_follower_passes_a_check_back_only_to_the_named_connection);
     tcase_add_loop_test(tc, a_forwarded_sender_is_awaited_until_its_replica_has_reported, 0, 2);
     return rig_main(suite);
