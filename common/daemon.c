@@ -68,8 +68,8 @@ static int take_option(struct command_line *c, int option, struct err *err)
     }
 }
 
-/* RocketMQ skips arguments without a word, so its users' command lines have settings that their authors believe to be
- * in force, and an & that no shell has seen. */
+/* RocketMQ silently ignores arguments that are no options. So its users' command lines often end in a key=value that
+ * was meant as a setting, or in a literal & from a Compose file. */
 static int take_argument(struct command_line *c, const char *text, struct err *err)
 {
     if (strcmp(text, "&") == 0) {
@@ -100,7 +100,7 @@ static int bad_option(struct command_line *c, bool lacks_value, struct err *err)
     return misuse(c, err, "unknown option", optopt != 0 ? letter : word);
 }
 
-/* They count in a pass before that of -D, which lets a script override them. */
+/* Checks the arguments that are no options. They are applied before -D, so that a script can override them. */
 static int read_arguments(struct command_line *c, char pass, struct err *err)
 {
     int rc = 0;
@@ -165,6 +165,22 @@ static int read_environment(struct command_line *c, struct err *err)
     return rc;
 }
 
+static uint32_t count_given(const struct conf *conf)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < conf->count; i++)
+        count += conf->origins[i].where != NULL;
+    return count;
+}
+
+static int read_further_files(struct command_line *c, struct err *err)
+{
+    uint32_t before = count_given(c->conf);
+    int rc = c->read_files ? c->read_files(c->conf, c->has_settings, err) : 0;
+    c->has_settings |= count_given(c->conf) > before;
+    return rc;
+}
+
 static int read_all(struct command_line *c, struct err *err)
 {
     const char *env = getenv("NAMESRV_ADDR");
@@ -173,10 +189,7 @@ static int read_all(struct command_line *c, struct err *err)
     if (rc == 0 && c->namesrv_key && env)
         rc = conf_set(c->conf, "NAMESRV_ADDR", str_of(c->namesrv_key), str_of(env), err);
     rc = rc != 0 ? rc : read_pass(c, 'c', err);
-    if (rc == 0 && c->read_files)
-        rc = c->read_files(c->conf, c->has_settings, err);
-    for (uint32_t i = 0; c->read_files && i < c->conf->count; i++)
-        c->has_settings |= c->conf->origins[i].where && strchr(c->conf->origins[i].where, ':');
+    rc = rc != 0 ? rc : read_further_files(c, err);
     rc = rc != 0 ? rc : conf_read_variable(c->conf, c->env_prefix, TLS_CONFIG_FILE_KEY, err);
     rc = rc != 0 ? rc : read_tls_file(c, err);
     rc = rc != 0 ? rc : read_environment(c, err);

@@ -80,6 +80,9 @@ def the_proxys_options_and_files(root):
                        (("-pc", write(root, "y.json", '{"enableACL": "yes"}')), "y.json: aclEnable")):
         done = call("mqbroker", "-p", "--enable-proxy", *args)
         assert done.returncode == 2 and said in done.stderr.splitlines()[0], done.stderr
+    tls = {"tlsTestModeEnable": False, "tlsCertPath": f"{root}/absent.crt", "tlsKeyPath": f"{root}/absent.key"}
+    done = call("mqbroker", "-p", "--enable-proxy", "-pc", write(root, "z.json", json.dumps(tls)))
+    assert done.returncode == 1 and "absent." in done.stderr, done.stderr
 
 
 def boot_success_means_ready(root):
