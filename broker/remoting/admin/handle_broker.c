@@ -2,6 +2,9 @@
  * handle_broker.c - figures (28) and settings (26) of this broker, and an operator's wish to forget old messages now
  * (306, 316, 329). Follows RocketMQ's AdminBrokerProcessor.
  */
+#include <arpa/inet.h>
+#include <unistd.h>
+
 #include "broker/clients/address_clients.h"
 #include "broker/clients/clients.h"
 #include "broker/clients/forms.h"
@@ -297,6 +300,23 @@ static const char settings_of_rocketmq[] =
     "filterServerNums=0\nuseTLS=false\ntimerWheelEnable=true\nenableLmq=true\n"
     "enableMultiDispatch=true\nmessageIndexEnable=true\nenableControllerMode=false\n";
 
+/* Adds brokerIP2, this machine's own IPv4 address towards the client. In a container, brokerIP1 is often the host's
+ * address, where the gRPC port is not published, so mqproxy needs this one. */
+static void put_local_address(const union addr *client, struct bld *text)
+{
+    int fd = client->any.sa_family == AF_INET ? socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+    if (fd < 0)
+        return;
+    union addr local;
+    socklen_t len = sizeof local;
+    char host[INET_ADDRSTRLEN];
+    /* Connecting a UDP socket sends nothing. It only chooses the route. */
+    if (connect(fd, &client->any, addr_len(client)) == 0 && getsockname(fd, &local.any, &len) == 0 &&
+        inet_ntop(AF_INET, &local.v4.sin_addr, host, sizeof host))
+        bld_fmt(text, "brokerIP2=%s\n", host);
+    close(fd);
+}
+
 void handle_get_config(struct request *req)
 {
     const struct front *f = req->user;
@@ -311,6 +331,8 @@ void handle_get_config(struct request *req)
     bld_bytes(&text, properties->data, properties->len);
     bld_fmt(&text, "brokerId=%lld\nbrokerRole=%s\n", serving ? 0ll : (long long)f->self,
             serving ? "SYNC_MASTER" : "SLAVE");
+    if (f->settings->broker_ip1 && f->settings->grpc_port != 0)
+        put_local_address(&req->client, &text);
     bld_bytes(&text, settings_of_rocketmq, sizeof settings_of_rocketmq - 1);
     buf_unref(properties);
     struct jw w = jw_of(&version);

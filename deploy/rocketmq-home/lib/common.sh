@@ -71,7 +71,7 @@ translate_java() {
     [ "${HOME:-/}" != / ] || export HOME="${home%/*}"
 }
 
-# read_settings PROGRAM ARGUMENT...: keeps the settings that the program would run with, and its verdict on them.
+# read_settings PROGRAM ARGUMENT...: sets `settings` to the output of its -p, error messages included.
 read_settings() { settings=$("$@" -p 2>&1) || true; }
 
 # setting KEY: prints its value.

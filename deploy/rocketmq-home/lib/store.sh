@@ -3,26 +3,26 @@
 
 is_mounted() { grep -qsF " $1 " /proc/self/mountinfo; }
 
-# read_broker ARGUMENT...: sets `broker` (the program), `conf` (the last settings file, if any), `store` and `imported`.
+# read_broker ARGUMENT...: sets `broker` (the program), `conf` (the last settings file, if any), `has_proxy`, `store`,
+# and `imported` (the folder of an import).
 read_broker() {
     broker=$(program mqbroker)
     read_settings "$broker" "$@"
-    conf="" previous=""
+    conf="" previous="" default_conf=${RMQ_PROXY_HOME:-$ROCKETMQ_HOME}/conf/broker.conf
     for argument; do
-        case $previous in -c | --configFile | -bc) conf=$argument ;; esac
+        case $previous in -c | --configFile | -bc | --brokerConfigPath) conf=$argument ;; esac
         case $argument in
-        --configFile=*) conf=${argument#*=} ;;
+        --configFile=* | -bc=* | --brokerConfigPath=*) conf=${argument#*=} ;;
         -c?*) conf=${argument#-c} ;;
-        --enable-proxy) has_proxy=1 ;;
-        local | LOCAL) [ "$previous" != -pm ] || has_proxy=1 ;;
+        --enable-proxy | -pm | -pm=* | --proxyMode | --proxyMode=*) has_proxy=1 ;; # The broker refuses any mode but local.
         esac
         previous=$argument
     done
-    if [ -z "$conf" ] && [ -n "${has_proxy:-}" ] && [ -f "$ROCKETMQ_HOME/conf/broker.conf" ]; then
-        conf=$ROCKETMQ_HOME/conf/broker.conf
+    if [ -z "$conf" ] && [ -n "${has_proxy:-}" ] && [ -f "$default_conf" ]; then
+        conf=$default_conf
     fi
     store=$HOME/store
-    # RocketMQ would leave this volume empty when it runs as root.
+    # root's home is /root, but Compose files still mount the volume here.
     if [ ! -e "$store" ] && is_mounted /home/rocketmq/store; then store=/home/rocketmq/store; fi
     if is_set storePathRootDir; then store=$(setting storePathRootDir); fi
     # It lies inside RocketMQ's folder, because that is what a volume holds.

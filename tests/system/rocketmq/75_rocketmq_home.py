@@ -4,8 +4,10 @@
 import contextlib
 import fcntl
 import os
+import select
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -115,8 +117,57 @@ def proxy(root):
     start(root, "mqbroker", "brokerName=a", "listenPort=10921", "grpcServerPort=7000")
     assert serves_grpc(9081)
     stop(forwarder)
-    for text, cause in ('{"enableACL": true}', "enableACL"), ('{"grpcServerPort": 65536}', "65536"), ("a=b", "JSON"):
+
+
+def proxy_refuses(root):
+    for text, cause in (('{"enableACL": true}', "enableACL"), ("{enableACL: true}", "enableACL"), ("a=b", "JSON"),
+                        ("{'enableACL': true}", "JSON"), ('{"grpcServerPort": 9081', "JSON"),
+                        ('{"grpcServerPort": 65536}', "65536"), ('{"remotingListenPort": 65536}', "65536")):
         assert cause in ends(1, root, "mqproxy", "-pc", write(root, "bad.json", text))
+    write(root, "conf/rmq-proxy.json", '{"enableACL": true}')
+    assert "enableACL" in ends(1, root, "mqproxy", RMQ_PROXY_HOME=root)
+    assert "enableACL" in ends(1, root, "mqproxy", f"--proxyConfigPath={root}/conf/rmq-proxy.json")
+    assert "usage" in ends(0, root, "mqproxy", "-h")
+
+
+def proxy_is_no_broker(root):
+    """The broker's gRPC address leads to the proxy, as when brokerIP1 is the host on which the proxy's port is published."""
+    start(root, "mqnamesrv")
+    broker = start(root, "mqbroker", "listenHost=127.0.0.1", "brokerIP1=127.0.0.1")
+    forwarder = start(root, "mqproxy", "-pc", write(root, "proxy.json", '{"grpcServerPort": 9081}'))
+    stop(broker)
+    # A forwarder that connects to itself would start processes without end, so this relay passes on only probes.
+    with socket.create_server(("127.0.0.1", 8081)) as relay:
+        start(root, "mqbroker", "listenHost=127.0.0.1", "brokerIP1=127.0.0.1", "grpcServerPort=0", "aclEnable=true")
+        with socket.create_connection(("127.0.0.1", 9081)) as client:
+            client.sendall(b"P")
+
+            def has_given_up():
+                if select.select([relay], [], [], 0)[0]:
+                    with relay.accept()[0] as caller, socket.create_connection(("127.0.0.1", 9081)) as back:
+                        assert caller.recv(1) == b"", "the proxy has forwarded to itself"
+                        back.shutdown(socket.SHUT_WR)
+                        with contextlib.suppress(ConnectionError):
+                            caller.sendall(back.recv(100))
+                return "no broker takes gRPC connections" in forwarder.text()
+
+            until(has_given_up, "the refusal")
+
+
+def proxy_finds_the_container(root):
+    """Of the broker's ports, only listenPort is published at brokerIP1."""
+    relay = ["socat", "TCP-LISTEN:10911,bind=127.0.0.2,fork,reuseaddr", "TCP:127.0.0.1:10911"]
+    STARTED.append(subprocess.Popen(relay, start_new_session=True))
+    start(root, "mqnamesrv")
+    start(root, "mqbroker", "listenHost=127.0.0.1", "brokerIP1=127.0.0.2")
+    start(root, "mqproxy", "-pc", write(root, "proxy.json", '{"grpcServerPort": 9081}'))
+    assert serves_grpc(9081)
+
+
+def local_proxy_keeps_its_port(root):
+    start(root, "mqnamesrv")
+    start(root, "mqproxy", "--proxyMode=local", "--brokerConfigPath", write(root, "a.conf", "listenPort=10921\n"))
+    assert serves_grpc(8081) and Path(root, "logs/rocketmqlogs/proxy.log").is_symlink()
 
 
 def rocketmq_store(root, name="store", broker_name="0a1b2c3d4e5f"):
@@ -331,7 +382,8 @@ def with_cleanup(case):
 
 
 if __name__ == "__main__":
-    cases = (defaults, settings_win, proxy, imports_once, imports_with_settings_as_arguments, rocketmq_runs_again,
+    cases = (defaults, settings_win, proxy, proxy_refuses, proxy_is_no_broker, proxy_finds_the_container,
+             local_proxy_keeps_its_port, imports_once, imports_with_settings_as_arguments, rocketmq_runs_again,
              rocketmq_runs_on_our_store, interrupted, two_imports_at_once, import_on_a_full_volume, import_without_messages,
              imported_brokers_join, import_with_accounts, verify_finds_differences)
     sys.exit(brokers.run([with_cleanup(case) for case in cases]))
