@@ -13,6 +13,7 @@ from systemd_machine import Machine, control_groups
 BROKER = "ledgermq-broker@A"
 PORTS = {"ledgermq-namesrv": 9876, BROKER: 10911, "ledgermq-console": 8082, "ledgermq-spool": 9700}
 SETTINGS = "printf '%s\\n' brokerName=A brokerIP1=127.0.0.1 storePathRootDir=/var/lib/ledgermq/A {} >/etc/ledgermq/A.conf"
+UPGRADE = "/usr/local/lib/sysusers.d/separate-users.sh; systemctl daemon-reload; systemctl restart ledgermq-{console,spool}"
 
 
 def drop_in(machine, unit, *lines):
@@ -93,18 +94,78 @@ def an_upgrade_separates_the_users(root):
         machine.type(SETTINGS.format("authenticationEnabled=true") + f"\nsystemctl start {BROKER} ledgermq-{{console,spool}}")
         machine.await_success("test -s /var/lib/ledgermq/A/admin.key")
         users = machine.type("cat /var/lib/ledgermq/console/users")
-        upgrade = ("/usr/local/lib/sysusers.d/separate-users.sh\n"
-                   "systemctl daemon-reload; systemctl restart ledgermq-{console,spool}")
-        said = machine.type(f"rm -r /etc/systemd/system/ledgermq-*; {upgrade}")
+        said = machine.type(f"rm -r /etc/systemd/system/ledgermq-*; {UPGRADE}")
         assert said.startswith("ledgermq-spool keeps"), said
         assert (user_of(machine, "mqconsole"), user_of(machine, "mqspool")) == ("ledgermq-console", "ledgermq")
         assert machine.type("chroot --userspec=ledgermq-console / cat /var/lib/ledgermq/console/users") == users
-        assert machine.type(upgrade) == ""
-        machine.type(f"chown ledgermq-spool /etc/ledgermq/shop.key; rm -r /etc/systemd/system/ledgermq-*; {upgrade}")
+        assert machine.type(UPGRADE) == ""
+        machine.type(f"chown ledgermq-spool /etc/ledgermq/shop.key; rm -r /etc/systemd/system/ledgermq-*; {UPGRADE}")
         assert user_of(machine, "mqspool") == "ledgermq-spool"
         for user in "ledgermq-console", "ledgermq-spool":
             done = machine.attempt(f"chroot --userspec={user}:{user} / ls /var/lib/ledgermq/A/admin.key")
             assert "Permission denied" in done.stdout
+
+
+def run_as_before(machine):
+    """Starts the console and the spool as 0.7.0 did."""
+    for name in "console", "spool":
+        drop_in(machine, f"ledgermq-{name}", "User=ledgermq")
+    machine.type("systemctl restart ledgermq-{console,spool}; rm -r /etc/systemd/system/ledgermq-*.d")
+
+
+def give_keys_to_the_old_user(machine):
+    machine.type("""cd /etc/ledgermq; umask 077; for name in console spool; do
+        printf 'accessKey=a\\nsecretKey=12345678\\n' >$name.key; echo accessKeyFile=$PWD/$name.key >>$name.conf; done
+        chown ledgermq *.key""")
+
+
+def a_rollback_can_read_the_keys(root):
+    with Machine(root) as machine:
+        give_keys_to_the_old_user(machine)
+        run_as_before(machine)
+        for _ in range(2):
+            assert machine.type(UPGRADE) == ""
+            assert (user_of(machine, "mqconsole"), user_of(machine, "mqspool")) == ("ledgermq-console", "ledgermq-spool")
+            run_as_before(machine)
+
+
+def an_interrupted_upgrade_is_completed(root):
+    """The new units start before the script has run, as after a power cut."""
+    with Machine(root) as machine:
+        give_keys_to_the_old_user(machine)
+        run_as_before(machine)
+        assert machine.attempt("systemctl daemon-reload; systemctl restart ledgermq-{console,spool}").returncode != 0
+        assert machine.type(UPGRADE) == ""
+
+
+def an_upgrade_shares_no_other_file(root):
+    with Machine(root) as machine:
+        give_keys_to_the_old_user(machine)
+        machine.type("""cd /etc/ledgermq; install -m 600 -o ledgermq /dev/null /var/lib/admin.key; install -do ledgermq tls/console
+            ln -s /var/lib/admin.key tls/console/link; ln /var/lib/admin.key tls/console/hard; ln -s /var/lib tls/client-spool
+            chown -h ledgermq tls/console/link tls/client-spool; chgrp 4242 spool.key; chmod 640 spool.key""")
+        run_as_before(machine)
+        assert machine.type(UPGRADE).startswith("ledgermq-spool keeps")
+        shown = machine.type("stat -c '%U %g %a' /var/lib/admin.key /etc/ledgermq/spool.key")
+        assert shown == "ledgermq 0 600\nledgermq 4242 640\n", shown
+
+
+def a_spool_below_a_private_folder_keeps_its_user(root):
+    with Machine(root) as machine:
+        machine.type("install -d -m 750 -o ledgermq -g ledgermq /var/lib/ledgermq")
+        run_as_before(machine)
+        machine.type(UPGRADE)
+        assert user_of(machine, "mqspool") == "ledgermq"
+
+
+def copies_of_the_old_units_do_not_run_as_root(root):
+    """`systemctl edit --full` made them when the common drop-in named the user."""
+    with Machine(root) as machine:
+        machine.type(SETTINGS.format("") + """; cd /usr/local/lib/systemd/system
+            for unit in ledgermq-{namesrv,broker@}.service; do grep -v ^User= $unit >/etc/systemd/system/$unit; done""")
+        machine.type(f"{UPGRADE} ledgermq-namesrv {BROKER}")
+        assert (user_of(machine, "mqnamesrv"), user_of(machine, "mqbroker")) == ("ledgermq", "ledgermq")
+        assert machine.type(UPGRADE) == ""
 
 
 if not control_groups():
@@ -112,5 +173,7 @@ if not control_groups():
     sys.exit(0)
 os.umask(0o022)
 TESTS = (started_means_that_the_port_answers, a_failed_start_says_why_and_is_repeated, the_journal_has_priorities,
-         commands_do_not_inherit_the_socket, a_broker_starts_while_its_share_is_away, an_upgrade_separates_the_users)
+         commands_do_not_inherit_the_socket, a_broker_starts_while_its_share_is_away, an_upgrade_separates_the_users,
+         a_rollback_can_read_the_keys, an_interrupted_upgrade_is_completed, an_upgrade_shares_no_other_file,
+         a_spool_below_a_private_folder_keeps_its_user, copies_of_the_old_units_do_not_run_as_root)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
