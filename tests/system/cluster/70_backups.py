@@ -352,8 +352,12 @@ def the_charts_job_backs_up_at_one_moment(root):
     time_of_all = next(volume.glob("mq-b/*")).stem
     whole = [old[1], f"mq-a/{time_of_all}.tar", f"mq-b/{time_of_all}.tar", f"mq-namesrv/{time_of_all}.json"]
     assert files() == whole
+    script.write_text(script.read_text().replace("mqadmin backup -g", "mqadmin backup --wait 1 -g"))
+    scene.follow(f"if {job} c 2>/srv/said; then exit 1; fi; grep 'no nameserver knows the group c' /srv/said")
+    assert files() == sorted([*whole, "mq-a/alone.tar", "mq-b/alone.tar"])
+    Path(volume, "mq-b/alone.tar").unlink()
     scene.groups["b"].replicas[0].kill()
-    script.write_text(script.read_text().replace("mqadmin backup", "mqadmin backup --wait 1"))
+    script.write_text(script.read_text().replace("mqadmin backup -c", "mqadmin backup --wait 1 -c"))
     scene.follow(f"! {job}")
     assert files() == sorted([*whole, "mq-a/alone.tar"])
     scene.follow(f"mkdir -p /srv/monday; cp {volume}/{whole[1]} /srv/monday/a")

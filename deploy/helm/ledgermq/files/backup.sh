@@ -22,7 +22,15 @@ publish() {
     sync "$2"
 }
 
-if ! mqadmin backup -c "$cluster" -o "$work/all"; then
+# mqadmin cannot miss a group that the nameservers have forgotten, or have never seen.
+has_all() {
+    for group; do
+        [ -d "$work/all/$group" ] || { echo "backup.sh: no nameserver knows the group $group" >&2 && return 1; }
+    done
+}
+
+if ! mqadmin backup -c "$cluster" -o "$work/all" || ! has_all "$@"; then
+    rm -rf "$work/all"
     # A group that is down must not leave the others without a backup.
     for group; do
         if mqadmin backup -g "$group" -o - >"$work/alone" && mqadmin verifyBackup -i "$work/alone"; then
