@@ -9,11 +9,11 @@
 #include "admin/plans/fields.h"
 #include "admin/plans/member_index.h"
 #include "admin/plans/named.h"
+#include "admin/plans/reserve_spelling.h"
 #include "admin/plans/topic_effects.h"
 #include "admin/queue_order.h"
 #include "common/json/json_put.h"
 #include "common/protocol/queue_places.h"
-#include "common/protocol/reserve_spelling.h"
 
 #define TOPIC_NAME_BYTES 127u
 #define TOPICS_AT_ONCE   1000u

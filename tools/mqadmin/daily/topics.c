@@ -6,11 +6,11 @@
 
 #include "admin/plans/fields.h"
 #include "admin/plans/named.h"
+#include "admin/plans/reserve_spelling.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/internal_names.h"
-#include "common/protocol/reserve_spelling.h"
 #include "common/protocol/reserve_time.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/daily/names.h"

@@ -3,12 +3,12 @@
 
 #include <strings.h>
 
+#include "admin/plans/reserve_spelling.h"
 #include "admin/plans/value.h"
 #include "common/base/cut.h"
 #include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
-#include "common/protocol/reserve_spelling.h"
 #include "common/protocol/reserve_time.h"
 #include "common/text/nearest.h"
 #include "common/text/spelling.h"

@@ -5,13 +5,13 @@
 #include <stdlib.h>
 
 #include "admin/operations.h"
+#include "admin/plans/reserve_spelling.h"
 #include "admin/plans/topics.h"
 #include "admin/queue_order.h"
 #include "admin/resize.h"
 #include "common/base/cut.h"
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
-#include "common/protocol/reserve_spelling.h"
 #include "tools/mqadmin/cli/change.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/files.h"

@@ -1,5 +1,5 @@
 /* reserve_spelling.c - rewrites a duration with the largest of the units d, h and m that divides it. */
-#include "common/protocol/reserve_spelling.h"
+#include "admin/plans/reserve_spelling.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 /* reserve_spelling.h - lets tools take any duration for the topic attribute reserve.time. Pure; any thread. */
-#ifndef COMMON_RESERVE_SPELLING_H
-#define COMMON_RESERVE_SPELLING_H
+#ifndef ADMIN_PLANS_RESERVE_SPELLING_H
+#define ADMIN_PLANS_RESERVE_SPELLING_H
 
 #include "common/base/bytes.h"
 
