@@ -6,7 +6,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from brokers import HEARTBEAT, PULL, pull_fields, refusal, run, until
+from brokers import HEARTBEAT, PULL, code_of, pull_fields, refusal, run, until
 from grpc_consumer import FIFO, OK, Consumer, code_in
 from mqadmin import NAMESRV_PORT
 from static_topics import LOGICAL_BROKER, Cluster, Java5
@@ -29,7 +29,7 @@ def routes_follow_a_move(root):
     cluster.move(2, "a", "b")
     moved = {"a": {"0": 0}, "b": {"1": 0, "2": 1}}
     assert owners(nameserver) == moved
-    until(lambda: owners(a) == moved, "a broker tells the same")
+    until(lambda: code_of(owners, a) == 0 and owners(a) == moved, "a broker tells the same")
     assert json.loads(a.call(ALL_TOPICS)[1])["topicQueueMappingDetailMap"]["T"] == cluster.config("a")["mappingDetail"]
 
     member = {"groupName": "g", "consumeType": "CONSUME_PASSIVELY", "messageModel": "CLUSTERING"}
