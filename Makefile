@@ -284,8 +284,9 @@ $(B)/lib/client-pic.list: FORCE
 	$(call remember,$(CLIENT_OBJECTS))
 
 # nodelete: a thread that waits for DNS may outlive its client, and dlclose must not take its code away.
+# `make dist` sets CLIENT_LDFLAGS to folders of static libraries, whose names the version script then hides.
 $(CLIENT_SHARED): $(CLIENT_OBJECTS) $(B)/gen/ledgermq.map $(B)/lib/client-pic.list
-	$(call say,LINK,$@) $(CC) $(ALL_LDFLAGS) -shared -Wl,-soname,$(CLIENT_SONAME) -Wl,-z,defs,-z,nodelete -Wl,--gc-sections \
+	$(call say,LINK,$@) $(CC) $(CLIENT_LDFLAGS) $(ALL_LDFLAGS) -shared -Wl,-soname,$(CLIENT_SONAME) -Wl,-z,defs,-z,nodelete -Wl,--gc-sections \
 	  -Wl,--version-script,$(B)/gen/ledgermq.map -o $@ $(CLIENT_OBJECTS) $(CLIENT_LIBS) && \
 	ln -sf $(@F) $(@D)/$(CLIENT_SONAME) && ln -sf $(CLIENT_SONAME) $(@D)/libledgermq.so
 

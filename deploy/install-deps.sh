@@ -121,6 +121,7 @@ deb      debhelper              cmd dh
 deb      dpkg-dev               cmd dpkg-buildpackage
 dist     gcc-aarch64-linux-gnu  cmd aarch64-linux-gnu-gcc
 dist     rpm                    cmd rpmbuild
+dist     dpkg-dev               cmd dpkg-source
 dist     python3                cmd python3
 musl     musl-tools             cmd musl-gcc
 engine   docker.io            cmd dockerd

@@ -15,6 +15,7 @@
 #include "common/base/mem.h"
 #include "common/objects/libcurl.h"
 #include "common/text/secret.h"
+#include "common/tls/tls_authorities.h"
 
 #define IDLE_MAX              64u
 #define CONNECT_TIMEOUT_S     5L
@@ -26,6 +27,7 @@
 
 struct http_pool {
     const struct libcurl *curl;
+    const char *system_ca_file; /* NULL leaves the choice to libcurl */
     char *ca_file;
     const atomic_bool *cancelled;
     pthread_mutex_t lock; /* for what follows */
@@ -54,6 +56,7 @@ int http_pool_open(const char *ca_file, const atomic_bool *cancelled, struct htt
     struct http_pool *pool = *out = mem_new(1, sizeof *pool);
     pool->curl = curl;
     pool->ca_file = has_ca ? mem_copy(ca_file, strlen(ca_file)) : NULL;
+    pool->system_ca_file = tls_authorities_file();
     pool->cancelled = cancelled;
     pthread_mutex_init(&pool->lock, NULL);
     return 0;
@@ -273,6 +276,8 @@ static void set_connection(const struct http_pool *pool, CURL *handle)
     if (pool->ca_file) {
         curl->easy_setopt(handle, CURLOPT_CAINFO, pool->ca_file);
         curl->easy_setopt(handle, CURLOPT_CAPATH, (char *)NULL);
+    } else if (pool->system_ca_file) {
+        curl->easy_setopt(handle, CURLOPT_CAINFO, pool->system_ca_file);
     }
 }
 

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "common/text/secret.h"
+#include "common/tls/tls_authorities.h"
 
 #define TLS_SECURITY_LEVEL  2           /* OpenSSL's: no RSA below 2048 bits, no signatures with SHA-1 */
 #define TLS_CHAIN_MAX_BYTES (32 * 1024) /* of the certificates that a peer shows */
@@ -254,21 +254,10 @@ static int verify_mode(const struct tls_options *o)
     return o->client_auth == TLS_CLIENT_AUTH_OPTIONAL ? SSL_VERIFY_PEER : SSL_VERIFY_NONE;
 }
 
-/* The OpenSSL that `make dist` bundles does not know where this distribution keeps its CA certificates. */
 static bool use_system_authorities(SSL_CTX *ctx)
 {
-    static const char *const bundles[] = {
-        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* the RHEL family */
-        "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Ubuntu, Arch */
-        "/etc/ssl/ca-bundle.pem",                            /* SUSE */
-    };
-    if (!secure_getenv(X509_get_default_cert_file_env()) && access(X509_get_default_cert_file(), F_OK) != 0) {
-        for (size_t i = 0; i < sizeof bundles / sizeof bundles[0]; i++)
-            if (SSL_CTX_load_verify_file(ctx, bundles[i]))
-                break;
-        ERR_clear_error();
-    }
-    return SSL_CTX_set_default_verify_file(ctx);
+    const char *bundle = tls_authorities_file();
+    return bundle ? SSL_CTX_load_verify_file(ctx, bundle) : SSL_CTX_set_default_verify_file(ctx);
 }
 
 static int set_trust(SSL_CTX *ctx, const struct tls_options *o, const struct buf *text,

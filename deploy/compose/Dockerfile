@@ -3,7 +3,7 @@
 #   docker build -t ledgermq -f deploy/compose/Dockerfile .     in the top directory of this tree
 #
 # BASE is the Debian on which it is built. `--target ledgermq-orders` adds the example programs of orders.yaml and demo.sh.
-# `--target ledgermq-s3` adds libcurl, which an archive in a bucket needs.
+# `--target ledgermq-s3` adds Debian's libcurl, which an archive in a bucket needs. The images of `make dist` have a small one.
 # `--target ledgermq-rocketmq` stands in for apache/rocketmq; see docs/operate/rocketmq-image.md.
 ARG BASE=debian:12-slim
 
@@ -55,6 +55,7 @@ COPY --from=build --chown=999:999 /image/var/lib/ledgermq /archive
 # deploy/dist/rocketmq-image.json.in has the same settings. Like RocketMQ's image, it has no health check and no volume.
 FROM scratch AS ledgermq-rocketmq
 COPY --from=build /rocketmq/ /
+COPY --from=build /s3/ /
 RUN chown -hR 3000:3000 /home/rocketmq
 USER 3000:3000
 ENV ROCKETMQ_VERSION=5.5.0 ROCKETMQ_HOME=/home/rocketmq/rocketmq-5.5.0 PATH=/home/rocketmq/rocketmq-5.5.0/bin:/usr/bin:/bin

@@ -2,7 +2,8 @@
 ARCHS ?= x86_64 aarch64
 DIST  := build/dist
 # $(call dist_build,ARCH): the arguments of make that select that build.
-dist_build = --no-print-directory FLAVOUR=release B=$(DIST)/$1 CONFIG=$(DIST)/$1/config.mk
+dist_build = --no-print-directory FLAVOUR=release B=$(DIST)/$1 CONFIG=$(DIST)/$1/config.mk \
+  CLIENT_LDFLAGS='-L$(DIST)/$1/toolchain/built/lib -L$(DIST)/$1/toolchain/static/lib -Wl,--no-as-needed -ldl'
 
 .PHONY: dist check-arm64-unit check-arm64-chaos
 dist: $(ARCHS:%=$(DIST)/%/tree) ## archives, RPMs and images for ARCHS="x86_64 aarch64", in build/dist/files
@@ -25,11 +26,16 @@ $(DIST)/%/toolchain/complete: deploy/dist/toolchain.sh | packages
 $(DIST)/%/config.mk: deploy/dist/configure.sh configure config.mk.in $(DIST)/%/toolchain/complete
 	$< $* $(@D) && touch $@
 
-$(DIST)/%/programs: $(DIST)/%/config.mk FORCE
+# The client library has these libraries in it, and is linked again.
+$(DIST)/%/toolchain/built/complete: deploy/dist/build-libraries.sh $(DIST)/%/toolchain/complete
+	$< $* $(DIST)/$*/toolchain && rm -f $(DIST)/$*/lib/libledgermq.so* && touch $@
+
+$(DIST)/%/programs: $(DIST)/%/config.mk $(DIST)/%/toolchain/built/complete FORCE
 	+$(MAKE) $(call dist_build,$*) all
 
 # The libraries come first, because the installed programs are run for their manual pages.
 $(DIST)/%/tree: $(DIST)/%/programs FORCE
 	rm -rf $@
-	deploy/dist/copy-libraries.sh $(@D)/lib/ledgermq $@/usr/lib/ledgermq $(patsubst $(B)/%,$(@D)/%,$(PROGRAMS) $(CLIENT_SHARED))
+	install -D -t $@/usr/lib/ledgermq $(@D)/toolchain/built/lib/libcurl.so.4
+	deploy/dist/copy-libraries.sh $(@D)/lib/ledgermq $@/usr/lib/ledgermq $@/usr/lib/ledgermq/libcurl.so.4 $(PROGRAMS:$(B)/%=$(@D)/%)
 	+$(MAKE) $(call dist_build,$*) -s DESTDIR=$(CURDIR)/$@ prefix=/usr install install-system

@@ -21,7 +21,7 @@ AutoReqProv: no
 Provides: libledgermq.so.0()(64bit), libledgermq.so.0(LEDGERMQ_0)(64bit)
 Requires: glibc >= 2.28
 Requires(post): systemd >= 239
-Recommends: openssl, libcurl
+Recommends: openssl
 
 %description
 Programs written for Apache RocketMQ connect to LedgerMQ unchanged. The bundled

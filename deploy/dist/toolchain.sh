@@ -5,7 +5,8 @@
 #
 #   DIR/sysroot   glibc 2.28 and the kernel headers of the RHEL 8 family, from conda-forge
 #   DIR/conda     the shared libraries, which conda-forge builds for a glibc that old
-#   DIR/static    the small libraries that are linked statically, from Debian; their archives name no version of glibc
+#   DIR/static    Debian's static libraries, whose archives name no version of glibc: small ones, and those of the client library
+#   DIR/sources   Debian's source packages, which build-libraries.sh compiles into DIR/built
 #   DIR/debian    Debian's unpacked packages: those libraries, and the system files of the image
 #   DIR/qemu      for ARM64, the emulator; that of Debian 12 cannot map the 64 GiB that LMDB reserves
 set -euo pipefail
@@ -37,7 +38,7 @@ fetch_debian() {
     mkdir -p "$dir/apt/lists/partial" "$dir/debs/partial"
     "${apt[@]}" update
     (cd "$dir/debs" && "${apt[@]}" download liblmdb-dev libprotobuf-c-dev libcurl4-openssl-dev uthash-dev libjs-dygraphs check libsubunit-dev \
-        libc6 busybox coreutils tzdata ca-certificates)
+        libssl-dev zlib1g-dev libdeflate-dev liblz4-dev libzstd-dev libyaml-dev libc6 busybox coreutils tzdata ca-certificates)
     # The tools of the image for RocketMQ's users, with their libraries, whose names differ between Debian's releases.
     "${apt[@]}" -o "Dir::Cache::archives=$dir/debs" install --download-only --no-install-recommends bash netcat-openbsd socat
     rm -r "$dir/apt"
@@ -47,12 +48,25 @@ fetch_debian() {
     for package in "$dir"/debs/*.deb; do dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C "$dir/debian"; done
     mkdir -p "$dir/static/lib"
     cp -r "$dir/debian/usr/include" "$dir/static"
-    # Only its headers are used: the programs load the system's libcurl.
     mv "$dir/static/include/$arch-linux-gnu/curl" "$dir/static/include"
     cp "$dir/debian/usr/lib/$arch-linux-gnu"/*.a "$dir/static/lib"
 }
 
-rm -rf "${dir:?}"/{sysroot,conda,static,debian,debs,qemu}
+# Few machines list source packages, so this asks the mirrors that they have for Debian's binary ones.
+fetch_sources() {
+    local apt=(apt-get -qq -o "APT::Sandbox::User=$(id -un)" -o "Dir::State=$dir/apt" -o Dir::State::status=/dev/null -o "Dir::Cache=$dir/apt"
+        -o "Dir::Etc::SourceList=$dir/apt/sources.list" -o Dir::Etc::SourceParts=/dev/null)
+    mkdir -p "$dir/apt/lists/partial" "$dir/sources"
+    # shellcheck disable=SC2016 # apt expands these fields.
+    apt-get indextargets --format 'deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $(REPO_URI) $(RELEASE) main' \
+        'Created-By: Packages' 'Origin: Debian' | grep -v -- -backports | sort -u >"$dir/apt/sources.list"
+    "${apt[@]}" update
+    (cd "$dir/sources" && "${apt[@]}" source --download-only curl libevent lmdb)
+    rm -r "$dir/apt"
+}
+
+rm -rf "${dir:?}"/{sysroot,conda,static,debian,debs,sources,built,qemu}
 fetch_conda
 fetch_debian
+fetch_sources
 [[ $arch == x86_64 ]] || "${create[@]}" --prefix "$dir/qemu" "qemu-execve-$arch>=9"

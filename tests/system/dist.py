@@ -27,13 +27,16 @@ from certificates import Authority
 from closed import Daemon
 from hang_guard import guard
 from installation import TODAY, Installation, Version
+from s3_mock import S3Mock
 
 DIST = Path(TOP, "build/dist")
 HELPERS = Path(TOP, "tests/system/lib")
 X86, ARM = "x86_64", "aarch64"
 ARCHS = os.environ.get("ARCHS", f"{X86} {ARM}").split()
 PROGRAMS = {"logdump", "mqadmin", "mqbroker", "mqconsole", "mqmigrate", "mqnamesrv", "mqperf", "mqrecover", "mqspool"}
-GLIBC = "ld-linux*", "libc.so.6", "libm.so.6", "libdl.so.2", "libpthread.so.0", "libnss_files.so.2"
+GLIBC = "ld-linux*", "libc.so.6", "libm.so.6", "libdl.so.2", "libpthread.so.0", "librt.so.1", "libnss_files.so.2"
+# Where RHEL, Debian and SUSE keep their certificate authorities.
+CA_BUNDLES = "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "etc/ssl/certs/ca-certificates.crt", "etc/ssl/ca-bundle.pem"
 # These load the client library into Python, which only the native one allows.
 OF_THE_LIBRARY = stored.broadcast_offsets, stored.idempotence_table, stored.spool_and_route_cache
 
@@ -80,6 +83,20 @@ def contents(arch, root):
     assert set(output(*query, "[%{FILEDIGESTS} ]").split()) == {hashlib.sha256(data).hexdigest() for data in files.values()}
 
 
+def private_libraries(arch, root):
+    tree = unpack(arch, Path(root, "tree"))
+    library, bundled = tree / "lib/libledgermq.so.0", list((tree / "lib/ledgermq").iterdir())
+
+    def beyond_glibc(*files):
+        needed = re.findall(r"NEEDED.*\[(.*)]", output("readelf", "-d", *files))
+        return {name for name in needed if not re.match(r"(ld-linux.*|lib(c|m|dl|rt|pthread))\.so", name)}
+
+    assert beyond_glibc(*bundled, *(tree / "bin" / name for name in PROGRAMS)) <= {path.name for path in bundled}
+    assert not beyond_glibc(library)
+    exported = output(f"{arch}-linux-gnu-nm", "-Dj", "--defined-only", library).split()
+    assert {name for name in exported if not name.startswith("lmq_")} == {"LEDGERMQ_0"} and len(exported) > 1
+
+
 def write(path, text):
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text)
@@ -103,8 +120,8 @@ def confine(arch, machine, bindir):
     return scripts
 
 
-def serve(root, machine, programs, ca_bundle):
-    """Sends and reads a message, with the machine's host names, CA certificates and time zones."""
+def serve(root, machine, programs, ca_bundles):
+    """Sends, reads and archives a message, with the machine's host names, CA certificates and time zones."""
     for name, script in programs.items():
         assert output(script, "--version").startswith(f"{name} ")
     write(machine / "etc/hosts", "127.0.0.1 mq.test\n")
@@ -128,9 +145,22 @@ def serve(root, machine, programs, ca_bundle):
     write(machine / "tls.properties", "tls.client.authServer=true\n")
     with_tls = functools.partial(admin, "topicList", "--tlsConfigFile", "/tls.properties")
     assert "certificate" in with_tls(status=1)
-    write(machine / ca_bundle, Path(authority.cert).read_text())
-    assert "Hello" in with_tls()
-    assert "certificate" in with_tls(status=1, SSL_CERT_FILE="/none")
+    with S3Mock(f"{root}/bucket", authority.console().context(server=True)) as store, mock.patch.dict(os.environ, store.env()):
+        verify = functools.partial(admin, "verifyBackup", "-i", "s3://bucket")
+        assert "not trusted" in verify(status=1)
+        write(machine / ca_bundles[0], Path(authority.cert).read_text())
+        broker.stop()
+        broker.settings |= {"archiveUrl": "s3://bucket", "archiveEndpoint": store.endpoint}
+        until(broker.start().ready, "the broker is ready with a bucket")
+        until(lambda: subprocess.run([programs["mqadmin"], "verifyBackup", "-i", "s3://bucket"], capture_output=True,
+                                     check=False).returncode == 0, "the bucket has a backup")
+        for bundle in ca_bundles:
+            write(machine / bundle, Path(authority.cert).read_text())
+            with_tls()
+            verify()
+            assert "certificate" in with_tls(status=1, SSL_CERT_FILE="/none")
+            assert "not trusted" in verify(status=1, SSL_CERT_FILE="/none")
+            (machine / bundle).unlink()
 
 
 def empty_root(arch, root):
@@ -145,7 +175,7 @@ def empty_root(arch, root):
     zone = "usr/share/zoneinfo/Asia/Shanghai"
     output("install", "-D", DIST / arch / "toolchain/debian" / zone, machine / zone)
     output("install", "-d", "-o", "999", machine / "var/lib/ledgermq")
-    serve(root, machine, confine(arch, machine, "/opt/any folder/bin"), "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem")
+    serve(root, machine, confine(arch, machine, "/opt/any folder/bin"), CA_BUNDLES)
 
 
 def image(arch, root):
@@ -164,7 +194,27 @@ def image(arch, root):
     programs = confine(arch, machine, "/usr/bin")
     (machine / "windows.conf").write_text("brokerName=from-notepad\n", encoding="utf-16")
     assert "brokerName=from-notepad" in output(programs["mqbroker"], "-c", "/windows.conf", "-p")
-    serve(root, machine, programs, bundle)
+    serve(root, machine, programs, [bundle])
+
+
+def beside_system_openssl(root):
+    """An application loads its own OpenSSL before or after the client library, and both speak TLS."""
+    tree = unpack(X86, Path(root, "tree"))
+    authority = Authority(root)
+    folder = authority.namesrv().path
+    tls = {"tls.server.mode": "enforcing", "tls.server.certPath": f"{folder}/cert.pem", "tls.server.keyPath": f"{folder}/key.pem"}
+    broker = Replica(root)
+    broker.settings |= tls | {"namesrvAddr": "127.0.0.1:19460", "tls.enable": "true", "tls.client.trustCertPath": authority.cert}
+    Daemon(root, "mqnamesrv", 19460, **tls).start()
+    until(broker.start().ready, "the broker is ready")
+    write(Path(root, "tls.properties"), f"tls.client.authServer=true\ntls.client.trustCertPath={authority.cert}\n")
+    program = """
+with ledgermq.Client("127.0.0.1:19460", tlsConfigFile="tls.properties") as client:
+    client.send("Hello", hashlib.sha256().hexdigest())
+assert ssl.create_default_context().cert_store_stats()["x509_ca"] > 100"""
+    for modules in "hashlib, ssl, ledgermq", "ledgermq, hashlib, ssl":
+        output("/usr/bin/python3", "-Bc", f"import {modules}{program}", cwd=root, PYTHONPATH=f"{TOP}/client/python",
+               LEDGERMQ_LIBRARY=str(tree / "lib/libledgermq.so.0"))
 
 
 def version(arch, root):
@@ -210,7 +260,10 @@ if __name__ == "__main__":
     os.environ.pop("SSL_CERT_FILE", None)
     cases = [("checksums", checksums)]
     for arch in ARCHS:
-        cases += [(f"{case.__name__}_{arch}", functools.partial(case, arch)) for case in (contents, empty_root, image)]
+        cases += [(f"{case.__name__}_{arch}", functools.partial(case, arch))
+                  for case in (contents, private_libraries, empty_root, image)]
+    if X86 in ARCHS:
+        cases += [("beside_system_openssl", beside_system_openssl)]
     if ARM in ARCHS:
         cases += [("crc_instructions", crc_instructions)]
         cases += [(f"store_from_{pair[0]}", functools.partial(store_moves, *pair)) for pair in ((X86, ARM), (ARM, X86))]

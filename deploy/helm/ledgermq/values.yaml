@@ -185,8 +185,8 @@ monitoring:
   # Labels by which your Prometheus selects these objects.
   labels: {}
 
-# Old messages and a continuous backup in a bucket: docs/operate/archive.md. The image needs libcurl, so build it with
-# `--target ledgermq-s3`. The other archive settings, such as archiveEndpoint, go under broker.settings.
+# Old messages and a continuous backup in a bucket: docs/operate/archive.md. The released image can do that; with the
+# Dockerfile, build `--target ledgermq-s3`. The other archive settings, such as archiveEndpoint, go under broker.settings.
 archive:
   # s3://bucket/prefix, or file:///path on a ReadWriteMany volume in broker.extraVolumes.
   url: ""
