@@ -64,7 +64,7 @@ ifneq ($(filter check-clients check-conformance check-migration demo-migrate cha
 PACKAGES += clients
 endif
 PACKAGES += $(if $(filter check-sdks,$(ALL_GOALS)),sdks)
-PACKAGES += $(if $(filter dist,$(ALL_GOALS)),dist) $(if $(filter check-arm64-%,$(ALL_GOALS)),dist check)
+PACKAGES += $(if $(filter dist,$(ALL_GOALS)),dist docs) $(if $(filter check-arm64-%,$(ALL_GOALS)),dist check)
 PACKAGES += $(if $(filter bench-peers,$(ALL_GOALS)),peers)
 # Without it one test is skipped, which CI does not allow. Its package starts a service, so it is installed only there.
 ifeq ($(CI),true)

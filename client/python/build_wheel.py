@@ -1,7 +1,8 @@
 """Builds the wheel, which is the package with libledgermq.so in it, and the sdist, which has the library's sources.
 
 Called by pip (PEP 517), or by hand: build_wheel.py [--sdist] DIRECTORY. The wheel takes the library of LEDGERMQ_LIBRARY,
-else the one that `make` has built, and else compiles it (build_library.py).
+else the one that `make` has built, and else compiles it (build_library.py). LEDGERMQ_PLATFORM is the platform tag of a
+library that was built for other machines than this one, and LEDGERMQ_LICENCES a folder with the licences of what is in it.
 """
 
 import base64
@@ -76,6 +77,9 @@ def files(version, tag):
     yield from package_files().items()
     yield "ledgermq/libledgermq.so", library_bytes(version)
     yield info + "/LICENSE", read(TOP, "LICENSE")
+    if licences := os.environ.get("LEDGERMQ_LICENCES"):
+        for path in sorted(filter(Path.is_file, Path(licences).rglob("*"))):
+            yield f"{info}/third-party/{path.relative_to(licences)}", path.read_bytes()
     yield info + "/METADATA", metadata(version)
     yield info + "/WHEEL", WHEEL.format(tag=tag).encode()
 
@@ -99,7 +103,7 @@ def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
 def build_wheel(wheel_directory, config_settings=None, metadata_directory=None):
     version = package_version()
     # The library is the machine's, but of no version of Python: ctypes loads it.
-    tag = "py3-none-" + re.sub(r"[-.]", "_", sysconfig.get_platform())
+    tag = "py3-none-" + re.sub(r"[-.]", "_", os.environ.get("LEDGERMQ_PLATFORM") or sysconfig.get_platform())
     name, record = f"ledgermq-{version}-{tag}.whl", f"ledgermq-{version}.dist-info/RECORD"
     lines, content = [], list(files(version, tag))
     os.makedirs(wheel_directory, exist_ok=True)

@@ -6,9 +6,10 @@ dist_build = --no-print-directory FLAVOUR=release B=$(DIST)/$1 CONFIG=$(DIST)/$1
   CLIENT_LDFLAGS='-L$(DIST)/$1/toolchain/built/lib -L$(DIST)/$1/toolchain/static/lib -Wl,--no-as-needed -ldl'
 
 .PHONY: dist check-arm64-unit check-arm64-chaos
-dist: $(ARCHS:%=$(DIST)/%/tree) ## archives, RPMs and images for ARCHS="x86_64 aarch64", in build/dist/files
+dist: $(ARCHS:%=$(DIST)/%/tree) docs ## archives, RPMs, images, wheels, chart and manual for ARCHS="x86_64 aarch64", in build/dist/files
 	rm -rf $(DIST)/files
 	for arch in $(ARCHS); do deploy/dist/package.sh $$arch $(PACKAGE_VERSION) $(DIST)/$$arch $(DIST)/files || exit; done
+	deploy/dist/package-common.sh $(PACKAGE_VERSION) build/docs/site $(DIST)/files
 	cd $(DIST)/files && sha256sum ledgermq-* >SHA256SUMS && cat SHA256SUMS
 
 # Without optimization the tests' own code compiles in a fraction of the time. The product's is that of the release.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Adds the licences to DIR/tree, which `make install` has filled, and packs that tree as an archive, an RPM and two images.
+# Adds the licences to DIR/tree, which `make install` has filled, and packs that tree as an archive, an RPM, two images and a wheel.
 #
 #   deploy/dist/package.sh ARCH VERSION DIR OUT
 set -euo pipefail
@@ -10,11 +10,9 @@ arch=$1 version=$2 dir=$(realpath "$3") out=$(realpath "$4")
 tree=$dir/tree tools=$dir/toolchain name=ledgermq-$version-linux-$arch
 work=$(mktemp -d "$dir/package.XXXXXX")
 trap 'rm -rf "$work"' EXIT
-export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$here" log -1 --format=%ct 2>/dev/null || date +%s)}
+# shellcheck source=deploy/dist/reproducible.sh
+source "$here/reproducible.sh"
 mapfile -t programs < <(grep -LI '^#!' "$tree"/usr/bin/*)
-
-# tar_as UID ARGUMENT...: the result depends neither on who runs it nor on when.
-tar_as() { tar --sort=name --mtime="@$SOURCE_DATE_EPOCH" --numeric-owner --owner="$1" --group="$1" "${@:2}"; }
 
 complete_tree() {
     local lib=$tree/usr/lib
@@ -60,8 +58,19 @@ make_image() {
     tar_as 0 -C "$work" -czf "$out/$name.$kind.tar.gz" manifest.json config.json layer.tar
 }
 
+# The library needs nothing but glibc 2.28, which is what this tag promises.
+make_wheel() {
+    mkdir "$work/licences"
+    awk -F '\t' '$5 ~ /libledgermq/ || $1 == "uthash" { print $1 }' "$out/$name.libraries.tsv" |
+        (cd "$tree/usr/share/doc/ledgermq/third-party" && xargs cp -r -t "$work/licences")
+    LEDGERMQ_LIBRARY=$tree/usr/lib/libledgermq.so.$version LEDGERMQ_PLATFORM=manylinux_2_28_$arch \
+        LEDGERMQ_LICENCES=$work/licences python3 -B "$here/../../client/python/build_wheel.py" "$out" >/dev/null
+}
+
 complete_tree
 make_archive
 make_rpm
 make_image ledgermq image 999 /var/lib/ledgermq
 make_image ledgermq-rocketmq rocketmq-image 3000 /home/rocketmq --rocketmq
+make_wheel
+python3 -B "$here/sbom.py" "$version" "$arch" "$dir" "$work/rocketmq-image" >"$out/$name.cdx.json"

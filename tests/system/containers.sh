@@ -310,7 +310,7 @@ rocketmq() {
 }
 
 rocketmq_image() {
-    documented 'docker load' docs/operate/rocketmq-image.md | bash -eux | tee "$work/shown"
+    documented 'docker load' docs/operate/rocketmq-image.md | env -C build/dist/files bash -eux | tee "$work/shown"
     docker tag "$(sed -n 's/^Loaded image: //p' "$work/shown")" ledgermq-rocketmq
     runs_rocketmq_compose
 }
@@ -465,7 +465,7 @@ MACHINE
 
 image() {
     local name
-    documented 'docker load' | bash -eux | tee "$work/shown"
+    documented 'docker load' | env -C build/dist/files bash -eux | tee "$work/shown"
     name=$(sed -n 's/^Loaded image: //p' "$work/shown")
     docker run -d --name released --read-only --cap-drop ALL -e NAMESRV_ADDR=localhost:9876 -e TZ=Asia/Shanghai "$name"
     docker exec -d released mqnamesrv

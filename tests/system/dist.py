@@ -17,6 +17,7 @@ import struct
 import subprocess
 import sys
 import tarfile
+import zipfile
 from pathlib import Path
 from unittest import mock
 
@@ -33,6 +34,7 @@ DIST = Path(TOP, "build/dist")
 HELPERS = Path(TOP, "tests/system/lib")
 X86, ARM = "x86_64", "aarch64"
 ARCHS = os.environ.get("ARCHS", f"{X86} {ARM}").split()
+VERSION = re.search(r"AC_INIT\(\[ledgermq], \[(.*)]\)", Path(TOP, "configure.ac").read_text())[1]
 PROGRAMS = {"logdump", "mqadmin", "mqbroker", "mqconsole", "mqmigrate", "mqnamesrv", "mqperf", "mqrecover", "mqspool"}
 GLIBC = "ld-linux*", "libc.so.6", "libm.so.6", "libdl.so.2", "libpthread.so.0", "librt.so.1", "libnss_files.so.2"
 # Where RHEL, Debian and SUSE keep their certificate authorities.
@@ -61,8 +63,17 @@ def unpack(arch, folder):
 
 def checksums(_root):
     checked = re.findall(r"(.*): OK", output("sha256sum", "-c", "SHA256SUMS", cwd=DIST / "files"))
-    suffixes = "tar.gz", "rpm", "image.tar.gz", "rocketmq-image.tar.gz", "libraries.tsv"
-    assert set(checked) == {release_file(arch, suffix).name for arch in ARCHS for suffix in suffixes}
+    suffixes = "tar.gz", "rpm", "image.tar.gz", "rocketmq-image.tar.gz", "libraries.tsv", "cdx.json", "whl"
+    common = {f"ledgermq-{VERSION}.tgz", f"ledgermq-{VERSION}-manual.tar.gz"}
+    assert set(checked) == common | {release_file(arch, suffix).name for arch in ARCHS for suffix in suffixes}
+
+
+def chart_and_manual(root):
+    for name in f"ledgermq-{VERSION}.tgz", f"ledgermq-{VERSION}-manual.tar.gz":
+        output("tar", "-xf", DIST / "files" / name, "-C", root)
+    assert not any(path.is_symlink() for path in Path(root).rglob("*"))
+    output("diff", "-r", "-x*.py", "-x__pycache__", "-xprovisioning", f"{TOP}/deploy/helm/ledgermq", f"{root}/ledgermq")
+    assert list(Path(root, f"ledgermq-{VERSION}-manual").glob("docs/operate/install*"))
 
 
 def contents(arch, root):
@@ -78,6 +89,11 @@ def contents(arch, root):
     assert {"openssl", "lmdb", "protobuf-c", "busybox"} < {row["name"] for row in rows}
     for row in rows:
         assert all(row.values()) and os.listdir(tree / "share/doc/ledgermq/third-party" / row["name"]), row
+    sbom = json.loads(release_file(arch, "cdx.json").read_text())["components"]
+    assert {(row["name"], row["version"]) for row in rows} < {(part["name"], part["version"]) for part in sbom}
+    assert len({part["bom-ref"] for part in sbom}) == len(sbom)
+    with zipfile.ZipFile(release_file(arch, "whl")) as wheel:
+        assert wheel.read("ledgermq/libledgermq.so") == (tree / "lib/libledgermq.so").read_bytes()
     query = "rpm", "--dbpath", f"{root}/rpmdb", "-qp", release_file(arch, "rpm"), "--queryformat"
     assert output(*query, "%{ARCH}") == arch
     assert set(output(*query, "[%{FILEDIGESTS} ]").split()) == {hashlib.sha256(data).hexdigest() for data in files.values()}
@@ -93,6 +109,7 @@ def private_libraries(arch, root):
 
     assert beyond_glibc(*bundled, *(tree / "bin" / name for name in PROGRAMS)) <= {path.name for path in bundled}
     assert not beyond_glibc(library)
+    assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", output("readelf", "-V", library)))) <= 28
     exported = output(f"{arch}-linux-gnu-nm", "-Dj", "--defined-only", library).split()
     assert {name for name in exported if not name.startswith("lmq_")} == {"LEDGERMQ_0"} and len(exported) > 1
 
@@ -198,8 +215,9 @@ def image(arch, root):
 
 
 def beside_system_openssl(root):
-    """An application loads its own OpenSSL before or after the client library, and both speak TLS."""
-    tree = unpack(X86, Path(root, "tree"))
+    """An application loads its own OpenSSL before or after the wheel's client library, and both work."""
+    output("/usr/bin/python3", "-m", "venv", f"{root}/venv")
+    output(f"{root}/venv/bin/pip", "install", "--no-index", release_file(X86, "whl"))
     authority = Authority(root)
     folder = authority.namesrv().path
     tls = {"tls.server.mode": "enforcing", "tls.server.certPath": f"{folder}/cert.pem", "tls.server.keyPath": f"{folder}/key.pem"}
@@ -213,8 +231,7 @@ with ledgermq.Client("127.0.0.1:19460", tlsConfigFile="tls.properties") as clien
     client.send("Hello", hashlib.sha256().hexdigest())
 assert ssl.create_default_context().cert_store_stats()["x509_ca"] > 100"""
     for modules in "hashlib, ssl, ledgermq", "ledgermq, hashlib, ssl":
-        output("/usr/bin/python3", "-Bc", f"import {modules}{program}", cwd=root, PYTHONPATH=f"{TOP}/client/python",
-               LEDGERMQ_LIBRARY=str(tree / "lib/libledgermq.so.0"))
+        output(f"{root}/venv/bin/python", "-Ic", f"import {modules}{program}", cwd=root, LEDGERMQ_LIBRARY="")
 
 
 def version(arch, root):
@@ -258,7 +275,7 @@ def crc_instructions(root):
 
 if __name__ == "__main__":
     os.environ.pop("SSL_CERT_FILE", None)
-    cases = [("checksums", checksums)]
+    cases = [("checksums", checksums), ("chart_and_manual", chart_and_manual)]
     for arch in ARCHS:
         cases += [(f"{case.__name__}_{arch}", functools.partial(case, arch))
                   for case in (contents, private_libraries, empty_root, image)]
