@@ -202,7 +202,9 @@ static void keep_key(struct first_admin *a)
 static void await_inherited(struct first_admin *a)
 {
     LOG_WARN_EVERY(60000, "there is no Super user: waiting for those of the other groups",
-                   "createFirstAdmin=%s", "false");
+                   "createFirstAdmin=%s cure=\"start another group; if none is left, restart this group's "
+                   "replicas with createFirstAdmin=true\"",
+                   "false");
     look_again(a, LOOK_MS);
 }
 

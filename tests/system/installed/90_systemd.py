@@ -80,6 +80,16 @@ def a_broker_starts_while_its_share_is_away(root):
         machine.type(f"{mount}; nsenter -m -t $(pidof mqbroker) touch /mnt/shared/ledgermq/it-is-writable-when-it-returns")
 
 
+def the_journal_says_how_a_lone_group_gets_an_admin(root):
+    with Machine(root) as machine:
+        machine.type(SETTINGS.format("authenticationEnabled=true createFirstAdmin=false") + f"\nsystemctl start {BROKER}")
+        warning = "journalctl -p warning -o cat | grep 'no Super user'"
+        machine.await_success(warning)
+        [setting] = re.findall(r"restart this group's replicas with (\S+)\"", machine.type(warning))
+        machine.type(f"sed -i s/^createFirstAdmin=.*/{setting}/ /etc/ledgermq/A.conf; systemctl restart {BROKER}")
+        machine.await_success("mqadmin listUser -b 127.0.0.1:10911 --accessKeyFile /var/lib/ledgermq/A/admin.key")
+
+
 def user_of(machine, program):
     return machine.type(f"ps -o user:32= $(pidof {program})").strip()
 
@@ -175,5 +185,6 @@ os.umask(0o022)
 TESTS = (started_means_that_the_port_answers, a_failed_start_says_why_and_is_repeated, the_journal_has_priorities,
          commands_do_not_inherit_the_socket, a_broker_starts_while_its_share_is_away, an_upgrade_separates_the_users,
          a_rollback_can_read_the_keys, an_interrupted_upgrade_is_completed, an_upgrade_shares_no_other_file,
-         a_spool_below_a_private_folder_keeps_its_user, copies_of_the_old_units_do_not_run_as_root)
+         a_spool_below_a_private_folder_keeps_its_user, copies_of_the_old_units_do_not_run_as_root,
+         the_journal_says_how_a_lone_group_gets_an_admin)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
