@@ -13,7 +13,7 @@
 #define SET_FLAGS    _IOW('f', 2, long)
 #define FLAG_NO_COPY 0x00800000
 
-static bool is_copied_on_write(int fd)
+bool btrfs_fd_copies_on_write(int fd)
 {
     struct statfs fs;
     int flags = 0;
@@ -23,7 +23,7 @@ static bool is_copied_on_write(int fd)
 
 void btrfs_disable_copy_on_write(int fd)
 {
-    if (is_copied_on_write(fd))
+    if (btrfs_fd_copies_on_write(fd))
         (void)syscall(SYS_ioctl, fd, SET_FLAGS, &(int){FLAG_NO_COPY});
 }
 
@@ -32,7 +32,7 @@ bool btrfs_copies_on_write(const char *path)
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return false;
-    bool copies = is_copied_on_write(fd);
+    bool copies = btrfs_fd_copies_on_write(fd);
     close(fd);
     return copies;
 }

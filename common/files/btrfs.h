@@ -13,5 +13,6 @@
 void btrfs_disable_copy_on_write(int fd);
 /* Returns true if the file exists, lies on Btrfs, and is not overwritten in place. It opens and closes the file. */
 bool btrfs_copies_on_write(const char *path);
+bool btrfs_fd_copies_on_write(int fd);
 
 #endif

@@ -63,6 +63,8 @@ struct disk_ops {
     int (*space)(struct disk *d, struct disk_space *space);
     /* How many names the file has. With more than one a snapshot has it as well, and its bytes must stay. */
     int (*links)(struct disk *d, int fd);
+    /* Returns true if the file cannot be overwritten on a full disk, although a new one could. It may be NULL. */
+    bool (*copies_on_write)(struct disk *d, int fd);
     /* Forget what memory holds of the (synced) file, so that the next read comes from the medium: after a
      * failed fsync the two differ. */
     int (*drop_cache)(struct disk *d, int fd);

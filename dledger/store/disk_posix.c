@@ -257,6 +257,12 @@ static int posix_space(struct disk *d, struct disk_space *space)
     return volume_space(d->root, &space->used, &space->available) ? 0 : -errno;
 }
 
+static bool posix_copies_on_write(struct disk *d, int fd)
+{
+    (void)d;
+    return btrfs_fd_copies_on_write(fd);
+}
+
 static int posix_links(struct disk *d, int fd)
 {
     struct stat st;
@@ -291,6 +297,7 @@ static const struct disk_ops posix_ops = {
     .allocate = posix_allocate,
     .space = posix_space,
     .links = posix_links,
+    .copies_on_write = posix_copies_on_write,
     .drop_cache = posix_drop_cache,
 };
 

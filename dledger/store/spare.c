@@ -172,8 +172,9 @@ static int recycle(struct dl_store *s, const char *path)
     pthread_mutex_unlock(&s->shared.mutex);
     spare.fd = wanted ? ops->open_direct(s->disk, path, false) : -1;
     int64_t size = spare.fd >= 0 ? ops->size(s->disk, spare.fd) : -1;
-    /* A file made for one large record is too much to keep. */
+    /* A file made for one large record is too much to keep. One that is copied on write reserves nothing. */
     bool keep = size >= 0 && (uint64_t)size <= 2 * s->opts.segment_bytes &&
+                !(ops->copies_on_write && ops->copies_on_write(s->disk, spare.fd)) &&
                 ops->allocate(s->disk, spare.fd, s->opts.segment_bytes) == 0;
     char spare_path[SEGMENT_PATH_MAX];
     segment_spare_path(spare_path, spare.id);

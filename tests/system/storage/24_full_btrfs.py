@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from brokers import OFFSET_PUT, WAIT_S, Group, run
+from brokers import OFFSET_PUT, WAIT_S, Group, run, until
 
 
 def shell(commands):
@@ -17,11 +17,11 @@ def shell(commands):
 
 
 @contextmanager
-def broker_on_btrfs(root):
+def broker_on_btrfs(root, **settings):
     """Yields a restarted broker with 50 messages. Its first run has left a lock file as earlier releases made it."""
     disk = f"{root}/disk"
     shell(f"mkdir {disk}; truncate -s 320M {disk}.img; mkfs.btrfs -q {disk}.img; mount -o loop {disk}.img {disk}")
-    group = Group(root, 1, storePathRootDir=f"{disk}/store", checkpointMs=60000)
+    group = Group(root, 1, storePathRootDir=f"{disk}/store", **{"checkpointMs": 60000} | settings)
     try:
         client = group.start().client()
         for _ in range(50):
@@ -63,11 +63,31 @@ def after_a_snapshot_the_last_line_names_the_full_disk(root):
         assert "lock.mdb: the disk is full" in stop_with_a_checkpoint(replica)
 
 
+def segments_of_an_earlier_release_are_not_reused(root):
+    """Only an empty file can stop being copied on write."""
+    short_log = {"mappedFileSizeCommitLog": "1m", "logMaxBytes": "4m", "cleanResourceInterval": 200, "checkpointMs": 100}
+    with broker_on_btrfs(root, **short_log) as (replica, disk):
+        replica.stop()
+        shell(f"cd {disk}; cp -a --reflink=never store copy; rm -r store; mv copy store")
+
+        def copied_files():
+            listed = subprocess.run(["lsattr", f"{disk}/store/log"], capture_output=True, text=True, check=False).stdout
+            assert listed
+            return [line for line in listed.splitlines() if "C" not in line.split()[0]]
+
+        assert copied_files()
+        replica.start()
+        until(replica.ready, "it serves")
+        client = replica.client()
+        until(lambda: client.put("T", os.urandom(200000)) and not copied_files(), "the old files are gone")
+
+
 if not os.environ.get("IN_OWN_MOUNTS"):
     has_loop = subprocess.run(["unshare", "--mount", "losetup", "--find"], capture_output=True, check=False).returncode == 0
     if not (has_loop and shutil.which("mkfs.btrfs") and "btrfs" in Path("/proc/filesystems").read_text()):
         print("SKIP full Btrfs: it needs loop devices, the package btrfs-progs, and a kernel that has loaded btrfs")
         sys.exit(0)
     os.execvpe("unshare", ["unshare", "--mount", sys.executable, *sys.argv], os.environ | {"IN_OWN_MOUNTS": "1"})
-TESTS = messages_can_be_read_and_a_checkpoint_only_fails, after_a_snapshot_the_last_line_names_the_full_disk
+TESTS = (messages_can_be_read_and_a_checkpoint_only_fails, after_a_snapshot_the_last_line_names_the_full_disk,
+         segments_of_an_earlier_release_are_not_reused)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
