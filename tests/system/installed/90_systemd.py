@@ -151,7 +151,8 @@ def an_interrupted_upgrade_is_completed(root):
 def an_upgrade_shares_no_other_file(root):
     with Machine(root) as machine:
         give_keys_to_the_old_user(machine)
-        machine.type("""cd /etc/ledgermq; install -m 600 -o ledgermq /dev/null /var/lib/admin.key; install -do ledgermq tls/console
+        machine.type("""cd /etc/ledgermq; install -m 600 -o ledgermq /dev/null /var/lib/admin.key
+            install -do ledgermq tls/console
             ln -s /var/lib/admin.key tls/console/link; ln /var/lib/admin.key tls/console/hard; ln -s /var/lib tls/client-spool
             chown -h ledgermq tls/console/link tls/client-spool; chgrp 4242 spool.key; chmod 640 spool.key""")
         run_as_before(machine)

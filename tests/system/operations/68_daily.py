@@ -2,15 +2,14 @@
 """mqadmin topic, group and user: create changes nothing that exists, and alter changes only what is named."""
 
 import os
-import pathlib
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from brokers import TOP, run, until
+from brokers import run, until
 from catalogue import ADMIN, closed_cluster, send_code
 from closed import Daemon, write_key
 from dev_broker import announcement, spawn
-from manual import expect_lines, section, steps_of
+from manual import expect_lines, read_section, steps_of
 from mqadmin import NAMESRV
 from selection import long_case
 from shell_user import ShellUser
@@ -38,7 +37,7 @@ def kill(cluster, name):
 
 def the_page_works(root):
     Cluster(root, "a", of={"a": {"brokerName": "broker-a"}})
-    steps = steps_of(section(pathlib.Path(TOP, "docs/operate/mqadmin.md").read_text(), "First steps").replace("mq1:9876", NAMESRV))
+    steps = steps_of(read_section("operate/mqadmin.md", "First steps").replace("mq1:9876", NAMESRV))
     assert steps
     for commands, shown in steps:
         expect_lines(commands, shown, ShellUser(root).run(["sh", "-ec", commands]).stdout)

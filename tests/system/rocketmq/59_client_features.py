@@ -316,7 +316,8 @@ def reset_without_a_pause(root):
 
 
 if __name__ == "__main__":
-    cases = [batch_by_field, batch_header_properties, request_reply, assignment, long_client_ids, impossible_names, no_automatic_groups]
+    cases = [batch_by_field, batch_header_properties, request_reply, assignment, long_client_ids, impossible_names,
+             no_automatic_groups]
     cases += [start_at_a_time, dead_letters_of_orderly_consumers, the_largest_message_is_retried, large_messages]
     cases += [reset_without_a_pause, a_waiting_pull_is_checked_again]
     sys.exit(run([(case.__name__, case) for case in cases]))
