@@ -58,7 +58,7 @@ def migrate(subjects: str) -> str:
 
 
 def dist(arch: str) -> str:
-    return f"make dist ARCHS={arch} && ARCHS={arch} .ci/isolated tests/system/dist.py"
+    return f"make dist ARCHS={arch} && ARCHS={arch} tests/acceptance/run.sh"
 
 
 def table(scope: Scope) -> list[Step]:
@@ -132,21 +132,20 @@ def table(scope: Scope) -> list[Step]:
 
         # Steps that have deadlines and also compute. They leave few gaps, so they come late.
         Step("tsan-system", HEAVY, f"{THREADS} {tsan} check-system", needs="tsan-build", locks="tsan"),
-        Step("packages", HEAVY, ".ci/isolated tests/system/packages.py", locks="install", packages="deb", turns=[1]),
+        Step("packages", HEAVY, ".ci/isolated tests/system/packages.py", locks="install", turns=[1]),
         Step("mutation", HEAVY, "BIN=build/release/bin /usr/bin/python3 -B tests/mutation/test_tool.py",
              packages="mutate", turns=[6]),
         Step("toolchains", HEAVY, "tests/system/toolchains.sh", needs="build x86-tools", locks="conda",
              packages="musl", turns=[8]),
-        Step("old-system", HEAVY, "tests/system/old-system.py", needs="build", locks="conda", turns=[8]),
         Step("bare12", HEAVY, "tests/system/bare-debian.sh user12 run12", needs="deps", packages="bare", turns=[6]),
-        Step("containers", ALONE, "tests/system/containers.sh", packages="engine deb image junit", turns=[2]),
+        Step("containers", ALONE, "tests/system/containers.sh", packages="engine image junit", turns=[2]),
         Step("bare13", ALONE,
              f"UNIT_SHARE={platform} SYSTEM_SHARE={platform} tests/system/bare-debian.sh root13 run13",
              needs="deps", packages="bare", turns=[0]),
         Step("long", ALONE, "TEST_JOBS=10 make check-long"),
-        Step("dist-x86", ALONE, dist("x86_64") + " && tests/system/containers.sh archive rpm image rocketmq_image",
-             needs="build x86-build", packages="engine deb", turns=[8]),
-        Step("dist-arm", ALONE, dist("aarch64"), needs="build arm-build", turns=[10]),
+        Step("dist-x86", ALONE, dist("x86_64"), needs="build x86-build", locks="docs", packages="engine deb docs",
+             turns=[8]),
+        Step("dist-arm", ALONE, dist("aarch64"), needs="build arm-build", locks="docs", packages="docs", turns=[10]),
         Step("arm-chaos", ALONE, "make CHAOS_SECONDS=20 check-arm64-chaos", needs="build arm-build", turns=[10]),
         Step("asan-system", ALONE, f"{THREADS} make FLAVOUR=asan SYSTEM_SHARE={share} check-system",
              needs="asan-build"),
@@ -154,7 +153,7 @@ def table(scope: Scope) -> list[Step]:
         # Nothing waits for these, so they fill the last gaps.
         Step("lint", IDLE, f"make B=build/lint DEEP_SHARE={scope.deep_share} ANALYZE_SINCE={scope.analyze_since} lint",
              needs="deps"),
-        Step("docs", IDLE, "make docs", needs="deps", packages="docs"),
+        Step("docs", IDLE, "make docs", needs="deps", locks="docs", packages="docs"),
         # The warnings of clang do not depend on optimization.
         Step("clang", IDLE, "make CC=clang B=build/clang CFLAGS=-O0 tests", needs="deps", turns=[6]),
         # These are the seeds that the steps check and long leave out. One hang guard covers them all.

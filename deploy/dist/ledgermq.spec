@@ -20,7 +20,7 @@ License: Apache-2.0
 AutoReqProv: no
 Provides: libledgermq.so.0()(64bit), libledgermq.so.0(LEDGERMQ_0)(64bit)
 Requires: glibc >= 2.28
-Requires(post): systemd >= 239
+Requires(post): systemd >= 239, findutils
 Recommends: openssl
 
 %description

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Installs each kind of package outside the source tree, and sends and receives a message with it.
+"""Installs what a user builds, with make or pip, outside the source tree, and sends and receives a message with it.
 
 It compiles the client library twice, so it is a step of .ci/run and no part of `make check`.
-The Debian packages are only unpacked here; containers.sh installs them under systemd."""
+tests/acceptance installs the release files and the Debian packages."""
 
 import os
 import re
@@ -91,17 +91,6 @@ def make_install(root):
         assert output("./hello", cwd=root, LD_LIBRARY_PATH=library_path) == "hello, ledger\n"
 
 
-def daily_jobs(root):
-    """Runs the tests in installed/ with the files of the Debian packages, in a folder outside the source tree."""
-    output("make", "-s", "-C", TOP, "deb", cwd=root)
-    for package in Path(os.environ["BIN"]).resolve().parent.glob("deb/*.deb"):
-        output("dpkg-deb", "--extract", package, "installed", cwd=root)
-    jobs = sorted(Path(TOP, "tests/system/installed").glob("[0-9]*.py"))
-    env = ENV | {"BIN": f"{root}/installed/usr/bin"}
-    failed = [job.name for job in jobs if subprocess.run([job], cwd=root, env=env, check=False).returncode != 0]
-    assert jobs and not failed, failed
-
-
 if __name__ == "__main__":
-    cases = make_install, daily_jobs, pip_names_what_is_missing, pip_from_wheel, pip_from_sdist, pip_from_git
+    cases = make_install, pip_names_what_is_missing, pip_from_wheel, pip_from_sdist, pip_from_git
     sys.exit(run([(case.__name__, case) for case in cases]))

@@ -40,7 +40,9 @@ for unit in "${{@:4}}"; do
     "${{as[@]}}" sh -c "exec $(value ExecStart)" </dev/null &>>"$ROOT/$(cat /etc/hostname)-$name.log" &
 done
 """
-BOOT = """mount --bind "$0" /usr/local/bin && mount --bind lib /var/lib && mount -t tmpfs run /run &&
+# The released programs bring their libraries.
+BOOT = """{ [ ! -d "$0/../lib/ledgermq/" ] || mount --bind "$0/../lib" /usr/local/lib; } &&
+mount --bind "$0" /usr/local/bin && mount --bind lib /var/lib && mount -t tmpfs run /run &&
 mount --bind etc /etc && touch up && exec sleep infinity"""
 
 

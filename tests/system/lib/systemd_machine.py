@@ -55,6 +55,8 @@ class Machine:
             if link.is_symlink() and os.readlink(link).startswith("usr/"):
                 (root / link.name).symlink_to(os.readlink(link))
         shutil.copytree(os.environ["BIN"], root / "local/bin")
+        if (bundled := Path(os.environ["BIN"], "../lib/ledgermq")).exists():
+            shutil.copytree(bundled, root / "local/lib/ledgermq")
         shutil.copytree(deploy / "systemd", units)
         shutil.copytree(deploy / "sysusers", root / "local/lib/sysusers.d")
         shutil.copytree(deploy / "conf", root / "etc/ledgermq", ignore=shutil.ignore_patterns("broker-*"))

@@ -52,10 +52,10 @@ def serve(handler):
     return server, "127.0.0.1:%d" % server.server_address[1]
 
 
-def scripts(news):
+def scripts(news, folder=f"{TOP}/deploy/notify"):
     """`news`: of a real console, about more groups without consumers than fit into a message."""
     def call(name, want=0, **env):
-        done = subprocess.run([f"{TOP}/deploy/notify/{name}.py"], input=json.dumps(news), text=True, capture_output=True,
+        done = subprocess.run([f"{folder}/{name}.py"], input=json.dumps(news), text=True, capture_output=True,
                               env={"PATH": os.environ["PATH"], "PYTHONDONTWRITEBYTECODE": "1"} | env)
         assert done.returncode == want and "Traceback" not in done.stderr, done.stderr
         return done.stderr
@@ -158,7 +158,7 @@ def each_alert_is_a_problem_with_words(_):
 
 
 def the_scripts_have_the_syntax_of_python_3_6(_):
-    """tests/system/old-system.py runs them with that Python."""
+    """tests/acceptance/rhel8.py runs them with that Python."""
     for script in Path(TOP, "deploy/notify").glob("*.py"):
         ast.parse(script.read_text(), script, feature_version=(3, 6))
 

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Runs the installed scripts with what RHEL 8 has: bash 4.4, OpenSSL 1.1.1 and Python 3.6, which micromamba fetches."""
+"""Runs the scripts of the installation in BIN with what RHEL 8 has: bash 4.4, OpenSSL 1.1.1 and Python 3.6.
+
+micromamba downloads them. The argument `fetch` does only that.
+"""
 
 import importlib
 import json
@@ -9,20 +12,21 @@ import subprocess
 import sys
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "operations"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system/lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system/operations"))
 from brokers import TOP, Group, run
 from hang_guard import guard
 
 PREFIX = Path(TOP, "build/old-system")
+NOTIFIERS = Path(os.environ["BIN"], "../share/ledgermq/notify")
 
 
 def shell(root, commands):
     """Runs commands in `root`, where the old programs come first, also as the scripts' interpreter."""
     tools = Path(root, "tools")
     tools.mkdir(exist_ok=True)
-    for name, source in ("mqinit", "init.sh"), ("mqtls", "tls.sh"), ("mqshutdown", "mqshutdown"):
-        (tools / name).write_text(f"#!{PREFIX}/bin/bash\n" + Path(TOP, "deploy", source).read_text().partition("\n")[2])
+    for name in "mqinit", "mqtls", "mqshutdown":
+        (tools / name).write_text(f"#!{PREFIX}/bin/bash\n" + Path(os.environ["BIN"], name).read_text().partition("\n")[2])
         (tools / name).chmod(0o755)
     done = subprocess.run([PREFIX / "bin/bash", "-eo", "pipefail", "-c", commands], cwd=root, capture_output=True, text=True,
                           env={"PATH": f"{tools}:{PREFIX}/bin:{os.environ['BIN']}:/usr/bin:/bin"}, check=False)
@@ -57,9 +61,9 @@ def notifications(_):
     problem = {"kind": "nobody", "severity": "critical", "value": 1, "group": "g", "since": 0, "link": "/groups/g"}
     news = {"console": "https://mq.example", "more": 1, "events": [{"news": "began", "problem": problem}] * 100}
     os.environ["PATH"] = f"{PREFIX}/bin:{os.environ['PATH']}"
-    notify.scripts(news)
+    notify.scripts(news, NOTIFIERS)
     post, address = notify.serve(notify.Mail)
-    subprocess.run([PREFIX / "bin/python3", "-B", f"{TOP}/deploy/notify/mail.py"], input=json.dumps(news).encode(), check=True,
+    subprocess.run([PREFIX / "bin/python3", "-B", NOTIFIERS / "mail.py"], input=json.dumps(news).encode(), check=True,
                    env={"MAIL_SERVER": f"smtp://{address}", "MAIL_FROM": "运维 <mq@example.com>", "MAIL_TO": "a@example.com"})
     assert post.got["From"] == "运维 <mq@example.com>"
 
@@ -68,4 +72,5 @@ if not (PREFIX / "bin/python3.6").exists():
     shutil.rmtree(PREFIX, ignore_errors=True)
     subprocess.run(["micromamba", "create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge",
                     "--prefix", PREFIX, "bash=4.4", "openssl=1.1.1", "python=3.6"], check=True, timeout=guard(900))
-sys.exit(run([(test.__name__, test) for test in (certificates_and_settings, completion_and_shutdown, notifications)]))
+if sys.argv[1:] != ["fetch"]:
+    sys.exit(run([(test.__name__, test) for test in (certificates_and_settings, completion_and_shutdown, notifications)]))

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """The files of `make dist` are complete, run with nothing but glibc 2.28, and open the stores of the other architecture.
 
-    tests/system/dist.py [TEST...]      as root, after `make dist` with the same ARCHS
+    tests/acceptance/files.py [TEST...]      as root, after `make dist` with the same ARCHS
 
 ARM64 runs under QEMU. With ARCHS=aarch64, it exchanges stores with the programs of `make`.
-containers.sh installs the same files under systemd and Docker."""
+machines.sh installs the same files under systemd and Docker."""
 
 import csv
 import functools
@@ -21,7 +21,7 @@ import zipfile
 from pathlib import Path
 from unittest import mock
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system/lib"))
 import stored
 from brokers import TOP, Replica, run, until
 from certificates import Authority

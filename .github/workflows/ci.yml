@@ -1,0 +1,61 @@
+# Runs .ci/run on each push. On a tag, it builds the release files, accepts them, and publishes them with the images.
+# This workflow has NOT RUN yet: it was only checked with actionlint. All logic is in the scripts that it calls.
+name: CI
+on: push
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    # The tests make namespaces and start Docker's engine, whose data cannot lie on the container's own file system.
+    container:
+      image: debian:12
+      options: --privileged --init
+      volumes: [/var/tmp]
+    steps:
+      - run: apt-get update && apt-get install -y bzip2 ca-certificates git make && git config --global safe.directory '*'
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # The tests build earlier releases.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: .ci/run
+      - if: github.ref_type == 'tag'
+        run: make tests dist && test -e "build/dist/files/ledgermq-${GITHUB_REF_NAME#v}.tgz" && tests/acceptance/run.sh
+      - if: github.ref_type == 'tag'
+        uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: build/dist/files
+
+  publish:
+    if: github.ref_type == 'tag'
+    needs: test
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      - name: Publish the images
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          for kind in image rocketmq-image; do
+            for arch in x86_64 aarch64; do
+              name=$(docker load -i ledgermq-*-"$arch.$kind.tar.gz" | sed -n 's/^Loaded image: //p')
+              target=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/$name
+              docker tag "$name" "$target-$arch"
+              docker push "$target-$arch"
+            done
+            docker buildx imagetools create --tag "$target" "$target-x86_64" "$target-aarch64"
+          done
+      - name: Publish the files
+        run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --notes 'See CHANGELOG.md.' ./*
