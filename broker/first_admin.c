@@ -217,12 +217,14 @@ static void look(void *arg)
     /* A replica that replays its log may still have a secret that was changed since. */
     if (state_supers(f->state) > 0 && (status.serving || !status.replaying))
         keep_key(a);
-    else if (!gate_can_write(f->gate) || !gate_is_current(f->gate) || state_level(f->state) < LEVEL_ACCESS)
+    else if (!gate_can_write(f->gate) || state_level(f->state) < LEVEL_ACCESS)
         look_again(a, LOOK_MS);
-    else if (f->settings->creates_first_admin)
+    else if (!f->settings->creates_first_admin)
+        await_inherited(a);
+    else if (gate_is_current(f->gate))
         propose_admin(a);
     else
-        await_inherited(a);
+        look_again(a, LOOK_MS);
 }
 
 /* The configured user is needed once, and operators remove its file afterwards. A replica that has no state, since it

@@ -183,7 +183,8 @@ static void on_pulled(void *arg)
 {
     struct cluster *c = arg;
     Ledgermq__Command__CatalogueInherit m = LEDGERMQ__COMMAND__CATALOGUE_INHERIT__INIT;
-    if (!c->f->stopped && gate_can_write(c->f->gate) && membership_is_joining(c->f))
+    if (!c->f->stopped && gate_can_write(c->f->gate) && membership_is_joining(c->f) &&
+        !membership_awaits_admin(c->f))
         propose_command(c->f->proposals, CMD_CATALOGUE_INHERIT, &m.base, on_inherited, c);
     else
         end_round(c);
@@ -242,7 +243,8 @@ static void on_tick(void *arg)
     if (waits && c->has_run && !c->is_current)
         shorten_catch_up(c);
     c->is_round_requested |= c->contact.needs_round;
-    if (c->is_in_round || (!waits && !c->is_round_requested && now_ms(c) < c->round_due_ms))
+    bool is_urgent = waits && !membership_awaits_admin(f);
+    if (c->is_in_round || (!is_urgent && !c->is_round_requested && now_ms(c) < c->round_due_ms))
         return;
     c->is_in_round = true;
     c->is_round_requested = !can_find_others(f);

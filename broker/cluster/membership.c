@@ -112,6 +112,18 @@ bool membership_is_joining(const struct front *f)
     return self && self->is_joining;
 }
 
+bool membership_awaits_admin(const struct front *f)
+{
+    if (f->settings->creates_first_admin || !is_protected(f) || !membership_is_joining(f))
+        return false;
+    const struct catalogue *c = state_catalogue(f->state);
+    for (uint32_t id = ACCOUNT_SHARD; id < CATALOGUE_SHARDS; id++)
+        for (uint32_t i = 0; i < c->shards[id].count; i++)
+            if (object_kind_of(c->shards[id].records[i]->object) == KIND_USER)
+                return false;
+    return true;
+}
+
 static bool is_read_only(const struct front *f)
 {
     return !(f->settings->broker_permission & PERM_WRITE);

@@ -27,6 +27,9 @@ bool membership_is_new(const struct front *f);
 bool membership_is_empty(const struct front *f);
 bool membership_is_started(const struct front *f);
 bool membership_is_joining(const struct front *f);
+/* Returns true while this group joins, creates no first admin, and knows of no other group's user. A group inherits
+ * only once, so it must not do so yet. */
+bool membership_awaits_admin(const struct front *f);
 void membership_start(const struct front *f, proposed_fn done, void *arg);
 /* Returns true if the catalogue lacks this leader's zone or brokerPermission. membership_start records them. */
 bool membership_is_outdated(const struct front *f);

@@ -178,6 +178,21 @@ def groups_agree_after_a_late_nameserver(root):
     id_of(*replicas_of(cluster))
 
 
+def a_group_inherits_an_admin_who_is_created_after_they_have_met(root):
+    cluster = closed_cluster(root, running="-")
+    a, b = replicas_of(cluster)
+    with_admin = dict(a.settings)
+    for replica in a, b:
+        del replica.settings["initAuthenticationUserFile"]
+        replica.settings["createFirstAdmin"] = "false"
+        replica.start()
+    for replica in a, b:
+        until(lambda r=replica: "the cluster has an id" in Path(r.log).read_text(), "they have met")
+    a.settings = with_admin
+    launch(a)
+    until(lambda: serves(b), "the admin's key works on b")
+
+
 def new_groups_wait_for_one_that_is_down(root):
     cluster = Cluster(root, "abc", running="a")
     a, b, c = replicas_of(cluster)
@@ -605,6 +620,7 @@ def a_profile_refuses_another_cluster(root):
 
 
 TESTS = (groups_that_start_together_agree, groups_agree_after_a_late_nameserver, new_groups_wait_for_one_that_is_down,
+         a_group_inherits_an_admin_who_is_created_after_they_have_met,
          the_setting_gives_the_id, an_upgrade_gives_one_id_while_a_group_is_down, the_nameserver_keeps_staging_out,
          an_empty_namesake_never_gets_the_name, a_namesake_under_another_cluster_name_never_gets_the_name,
          a_join_without_the_clusters_nameservers_is_not_done,
