@@ -15,6 +15,8 @@ static const char *const description[] = {
     "`spool list` is `spoolList`. Defaults are in parentheses. " TIME_FORMS,
     "Durations and sizes may have a unit, as in `30s` or `8MB`. A required topic, group, user or profile "
     "needs no option where `-h` shows NAME: `topic describe Orders`.",
+    "The values of a repeatable option add up. If another option is repeated, its last value counts, with a "
+    "notice. That includes `-n`, so that two clusters are never mixed. A second NAME is refused.",
     "Every subcommand takes `-h`, `--json`, and the nameservers as `-n host:port;host:port` or "
     "`NAMESRV_ADDR`; `file:/path`, `dns:name:port` and `http://host/path` may replace addresses.",
     "For authentication, pass `--accessKeyFile FILE`, with the lines `accessKey=` and `secretKey=` or "
@@ -36,7 +38,9 @@ static const char *const description[] = {
 
 static const char *required(const struct admin_option *o)
 {
-    return o->kind == OPT_REQUIRED || o->kind == OPT_NAME ? " (required)" : "";
+    if (o->kind & LIST_MASK)
+        return admin_option_is_required(o) ? " (required) (repeatable)" : " (repeatable)";
+    return admin_option_is_required(o) ? " (required)" : "";
 }
 
 static const char *argument(const struct admin_option *o)

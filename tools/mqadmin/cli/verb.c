@@ -8,6 +8,7 @@
 #include "common/base/escape.h"
 #include "common/text/moment.h"
 #include "common/text/nearest.h"
+#include "common/text/option.h"
 #include "common/text/secret.h"
 #include "common/text/spelling.h"
 
@@ -113,6 +114,58 @@ static const char *hide(const char *word)
     return copy;
 }
 
+static const char **slot_of(struct admin *a, const struct admin_option *o)
+{
+    return o == &namesrv             ? &a->namesrv_text
+           : o == &key_file          ? &a->key_file
+           : o == &tls_file          ? &a->tls_file
+           : o == &profile           ? &a->profile
+           : o->kind == OPT_INTERVAL ? &a->interval
+                                     : &a->values[o - a->verb->options];
+}
+
+/* Returns the list that has the items of both. */
+static const char *add_up(const struct admin *a, const struct admin_option *o, const char *first,
+                          const char *second)
+{
+    static char *lists[ADMIN_OPTIONS_MAX]; /* They live as long as the command line. */
+    unsigned list = o->kind & LIST_MASK;
+    if (list == LIST_TAGS && (!*first || !*second || strcmp(first, "*") == 0 || strcmp(second, "*") == 0))
+        return "*";
+    if (!*first || !*second)
+        return *first ? first : second;
+    const char *between = list == LIST_COMMAS       ? ","
+                          : list == LIST_SEMICOLONS ? ";"
+                          : list == LIST_TAGS       ? " || "
+                                                    : " ";
+    char *both, **kept = &lists[o - a->verb->options];
+    ENSURE(asprintf(&both, "%s%s%s", first, between, second) >= 0);
+    free(*kept);
+    return *kept = both;
+}
+
+static int take_value(struct admin *a, const struct admin_option *o, const char *value, struct err *err)
+{
+    const char **slot = slot_of(a, o);
+    char name[GUESS_SIZE];
+    snprintf(name, sizeof name, "--%s", o->name);
+    if ((o->kind & LIST_MASK) == LIST_FILES) {
+        if (a->file_count == ADMIN_FILES_MAX)
+            return err_set(err, ERR_INVALID, "%s may be given %u times at most", name, ADMIN_FILES_MAX);
+        *slot = a->files[a->file_count++] = value;
+    } else if (o->kind & LIST_MASK) {
+        *slot = *slot ? add_up(a, o, *slot, value) : value;
+    } else {
+        option_set(slot, value, "mqadmin", str_of(name));
+    }
+    if (o->kind == OPT_SECRET)
+        *slot = hide(value);
+    if (o->kind == OPT_INTERVAL && (!spelling_number(str_of(value), "seconds", &a->watch_s) ||
+                                    a->watch_s < 1 || a->watch_s > WATCH_MAX_S))
+        return err_set(err, ERR_INVALID, "%s %s: seconds from 1 to %d are wanted", name, value, WATCH_MAX_S);
+    return 0;
+}
+
 static int take_option(struct admin *a, const struct admin_option *o, const char *value, struct err *err)
 {
     if (o->kind == OPT_NAME && admin_has(a, o->letter))
@@ -124,32 +177,16 @@ static int take_option(struct admin *a, const struct admin_option *o, const char
         return err_set(err, ERR_INVALID, "--%s is %s", o->name, o->meaning);
     if (o->kind == OPT_UNUSED || o->kind == OPT_UNUSED_FLAG)
         escape_fprintf(stderr, "mqadmin: --%s is %s\n", o->name, o->meaning);
-    if (o == &namesrv)
-        a->namesrv_text = value;
-    else if (o == &key_file)
-        a->key_file = value;
-    else if (o == &tls_file)
-        a->tls_file = value;
-    else if (o == &profile)
-        a->profile = value;
-    else if (o == &json)
-        a->json = true;
-    else if (o == &dry_run)
-        a->dry_run = true;
-    else if (o->kind != OPT_INTERVAL)
-        a->values[o - a->verb->options] = o->kind == OPT_SECRET ? hide(value) : value;
-    else if (!spelling_number(str_of(value), "seconds", &a->watch_s) || a->watch_s < 1 ||
-             a->watch_s > WATCH_MAX_S)
-        return err_set(err, ERR_INVALID, "--%s %s: seconds from 1 to %d are wanted", o->name, value,
-                       WATCH_MAX_S);
-    return 0;
+    a->json |= o == &json;
+    a->dry_run |= o == &dry_run;
+    return o == &json || o == &dry_run ? 0 : take_value(a, o, value, err);
 }
 
 static int check_complete(struct admin *a, struct err *err)
 {
     const struct admin_verb *v = a->verb;
     for (const struct admin_option *o = v->options; o->name; o++)
-        if (o->kind == OPT_REQUIRED && !admin_has(a, o->letter))
+        if (o->kind != OPT_NAME && admin_option_is_required(o) && !admin_has(a, o->letter))
             return err_set(err, ERR_INVALID, "%s: -%c (%s) is missing", v->name, o->letter, o->name);
     const struct admin_option *name = admin_name_option(v);
     if (name && str_of(admin_value(a, name->letter)).len == 0)

@@ -12,6 +12,7 @@
 
 #define ADMIN_OPTIONS_MAX 16u /* of a verb, and the empty one that ends them */
 #define ADMIN_VERBS_MAX   16u /* of a subject, and the NULL that ends them */
+#define ADMIN_FILES_MAX   256u
 
 enum option_kind {
     OPT_FLAG,     /* has no value */
@@ -24,12 +25,19 @@ enum option_kind {
     OPT_UNUSED, /* as OPT_VALUE, for RocketMQ's scripts; it causes a notice, and `meaning` begins with NO_EFFECT */
     OPT_UNUSED_FLAG, /* the same without a value */
     OPT_REFUSED, /* RocketMQ's, with a value; `meaning` begins with "refused: " and says what to do instead */
+    /* One of these may be added to OPT_VALUE or OPT_REQUIRED. The values of a repeated option then add up. */
+    LIST_COMMAS = 0x10,
+    LIST_SEMICOLONS = 0x20,
+    LIST_BLANKS = 0x30,
+    LIST_TAGS = 0x40,  /* "a || b" */
+    LIST_FILES = 0x50, /* They are in `files` of struct admin; a verb has one such option at most. */
+    LIST_MASK = 0x70,
 };
 
 struct admin_option {
     char letter; /* by which the verb asks for it; not n or h */
     const char *name;
-    enum option_kind kind;
+    unsigned kind;       /* enum option_kind */
     const char *meaning; /* with the default in parentheses */
 };
 
@@ -38,6 +46,11 @@ struct admin_option {
 static inline bool admin_option_is_flag(const struct admin_option *o)
 {
     return o->kind == OPT_FLAG || o->kind == OPT_UNUSED_FLAG;
+}
+
+static inline bool admin_option_is_required(const struct admin_option *o)
+{
+    return (o->kind & ~LIST_MASK) == OPT_REQUIRED || o->kind == OPT_NAME;
 }
 
 enum verb_flags {
@@ -60,6 +73,9 @@ enum verb_flags {
 struct admin {
     const struct admin_verb *verb;
     const char *values[ADMIN_OPTIONS_MAX]; /* by position among the verb's options */
+    const char *files[ADMIN_FILES_MAX];
+    uint32_t file_count;
+    const char *interval; /* of --watch, as typed */
     struct addresses namesrv;
     const char *namesrv_text;
     struct namesrv_list *namesrv_list; /* or NULL; first_ping.h takes `namesrv` from it */

@@ -102,13 +102,13 @@ static const struct admin_verb copy_user_verb = {
     "Copy users with their passwords and roles to another broker group; takes the key of a Super user",
     copy_users,
     VERB_CHANGES,
-    {COPY_OPTIONS, {'u', "usernames", OPT_VALUE, "only these, with commas between (all)"}}};
+    {COPY_OPTIONS, {'u', "usernames", OPT_VALUE | LIST_COMMAS, "only these, with commas between (all)"}}};
 static const struct admin_verb copy_acl_verb = {
     "copyAcl",
     "Copy rules to another broker group, which has their users",
     copy_acls,
     VERB_CHANGES,
-    {COPY_OPTIONS, {'s', "subjects", OPT_VALUE, "only of these, with commas between (all)"}}};
+    {COPY_OPTIONS, {'s', "subjects", OPT_VALUE | LIST_COMMAS, "only of these, with commas between (all)"}}};
 
 const struct admin_subject accounts_copy_verbs = {"Copying users and rules",
                                                   {&copy_user_verb, &copy_acl_verb}};

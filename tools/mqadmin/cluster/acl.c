@@ -88,11 +88,14 @@ static int delete_acl(struct admin *a, struct err *err)
     TARGET_OPTIONS, {'s', "subject", OPT_REQUIRED, "User:NAME or Role:NAME"}, \
         {'p', "policyType", OPT_VALUE,                                        \
          "Custom, or Default for rules that count where no Custom one does (Custom)"}
-#define RULE_OPTIONS                                                                                        \
-    SUBJECT_OPTIONS,                                                                                        \
-        {'r', "resources", OPT_REQUIRED, "such as Topic:orders,Group:billing*,Cluster:*; a rule for each"}, \
-        {'a', "actions", OPT_REQUIRED, "some of Pub,Sub,Create,Update,Delete,Get,List; or All"},            \
-        {'i', "sourceIp", OPT_VALUE, "only from these addresses or ranges, such as 10.1.0.0/16,::1 (all)"}, \
+#define RULE_OPTIONS                                                            \
+    SUBJECT_OPTIONS,                                                            \
+        {'r', "resources", OPT_REQUIRED | LIST_COMMAS,                          \
+         "such as Topic:orders,Group:billing*,Cluster:*; a rule for each"},     \
+        {'a', "actions", OPT_REQUIRED | LIST_COMMAS,                            \
+         "some of Pub,Sub,Create,Update,Delete,Get,List; or All"},              \
+        {'i', "sourceIp", OPT_VALUE | LIST_COMMAS,                              \
+         "only from these addresses or ranges, such as 10.1.0.0/16,::1 (all)"}, \
         {'d', "decision", OPT_REQUIRED, "Allow or Deny"}
 
 static const struct admin_verb create_acl_verb = {
@@ -108,7 +111,7 @@ static const struct admin_verb delete_acl_verb = {
     "Delete rules of a user or a role; a role goes with its last rule",
     delete_acl,
     ACCOUNTS_CHANGES | VERB_ONE_CLUSTER,
-    {SUBJECT_OPTIONS, {'r', "resources", OPT_VALUE, "only the rules for these (all)"}}};
+    {SUBJECT_OPTIONS, {'r', "resources", OPT_VALUE | LIST_COMMAS, "only the rules for these (all)"}}};
 
 /* ---- showing rules ---- */
 

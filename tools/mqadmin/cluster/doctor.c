@@ -93,7 +93,7 @@ static const struct admin_verb doctor_verb = {
     VERB_READS,
     {{'c', "clusterName", OPT_VALUE, "the groups of this cluster only"},
      {'B', "backupHours", OPT_VALUE, "how old the last backup of a group may be (48)"},
-     {'i', "ignore", OPT_VALUE, "checks to leave out, such as noBackup,clearText"}}};
+     {'i', "ignore", OPT_VALUE | LIST_COMMAS, "checks to leave out, such as noBackup,clearText"}}};
 
 static void print_gap(const char *server, const char *cause)
 {

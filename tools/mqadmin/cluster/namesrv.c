@@ -139,7 +139,7 @@ static const struct admin_verb update_order_conf_verb = {
     VERB_CHANGES | VERB_NAMESRV,
     {{'t', "topic", OPT_REQUIRED, "topic name"},
      {'m', "method", OPT_REQUIRED, "get, put or delete"},
-     {'v', "orderConf", OPT_VALUE, "with put: broker-a:8;broker-b:8"}}};
+     {'v', "orderConf", OPT_VALUE | LIST_SEMICOLONS, "with put: broker-a:8;broker-b:8"}}};
 
 /* ---- wipeWritePerm, addWritePerm ---- */
 

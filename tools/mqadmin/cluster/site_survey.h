@@ -10,9 +10,9 @@
 
 #define SITE_TEXT_MAX 128u /* "n3,n4,n5" */
 
-#define SITE_OPTIONS                                                                \
-    {'z', "zones", OPT_REQUIRED, "the zone of the site, or its zones with commas"}, \
-        {'c', "clusterName", OPT_VALUE, "this cluster only"},                       \
+#define SITE_OPTIONS                                                                              \
+    {'z', "zones", OPT_REQUIRED | LIST_COMMAS, "the zone of the site, or its zones with commas"}, \
+        {'c', "clusterName", OPT_VALUE, "this cluster only"},                                     \
         {'g', "brokerName", OPT_VALUE, "this group only"}
 
 struct surveyed_replica {

@@ -10,7 +10,8 @@
          "take the password from this key file; -: from a line of standard input"},                     \
         {'g', "generate", OPT_FLAG,                                                                     \
          "make up a password and print it; with -f write it to that new key file instead"}
-#define ROLES_OPTION {'r', "roles", OPT_VALUE, "all roles that it has, with commas between; \"\": none"}
+#define ROLES_OPTION \
+    {'r', "roles", OPT_VALUE | LIST_COMMAS, "all roles that it has, with commas between; \"\": none"}
 
 /* Creates the user with those options and the type -t. */
 int create_user(struct admin *a, struct err *err) MUSTCHECK;

@@ -288,7 +288,7 @@ static const struct admin_verb create_verb = {
      RETENTION_OPTION,
      {'C', "compacted", OPT_FLAG, "keep the newest message of each key; it needs an archive"},
      ACCESS_OPTION,
-     {'a', "attributes", OPT_VALUE, "key=value,key=value"},
+     {'a', "attributes", OPT_VALUE | LIST_COMMAS, "key=value,key=value"},
      IF_NOT_EXISTS_OPTION}};
 
 static int preview_alter(struct plan *p, struct err *err)
@@ -315,7 +315,7 @@ static const struct admin_verb alter_verb = {
      TYPE_OPTION,
      RETENTION_OPTION,
      ACCESS_OPTION,
-     {'a', "attributes", OPT_VALUE, "key=value,-key"},
+     {'a', "attributes", OPT_VALUE | LIST_COMMAS, "key=value,-key"},
      {'K', "keepOrder", OPT_FLAG, "preserve key order even if no orderly consumer is online"},
      DISCARD_OPTION}};
 

@@ -265,7 +265,7 @@ static const struct admin_verb dlq_resend_verb = {
     dlq_resend,
     VERB_CHANGES | VERB_NAMESRV | VERB_OF_CLUSTER,
     {{'g', "consumerGroup", OPT_REQUIRED, "consumer group"},
-     {'i', "msgId", OPT_REQUIRED,
+     {'i', "msgId", OPT_REQUIRED | LIST_COMMAS,
       "offset message ids with commas; or all, except those that an unfiltered \"all\" has resent"},
      FILTER_OPTIONS("dead"),
      {'t', "topic", OPT_VALUE, "to a topic instead, for all groups that read it"},

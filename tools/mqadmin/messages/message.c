@@ -100,7 +100,7 @@ static const struct admin_verb send_message_verb = {
     VERB_CHANGES | VERB_NAMESRV,
     {{'t', "topic", OPT_REQUIRED, "topic name"},
      {'p', "body", OPT_REQUIRED, "body, UTF-8"},
-     {'k', "key", OPT_VALUE, "keys, separated by blanks"},
+     {'k', "key", OPT_VALUE | LIST_BLANKS, "keys, separated by blanks"},
      {'c', "tags", OPT_VALUE, "tag"},
      {'b', "broker", OPT_VALUE, "broker name"},
      {'i', "qid", OPT_VALUE, "with -b: queue"},

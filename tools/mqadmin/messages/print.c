@@ -301,11 +301,11 @@ static const struct admin_verb consume_message_verb = {
 
 /* ---- printMsg, printMsgByQueue ---- */
 
-#define PRINT_OPTIONS                                                       \
-    {'s', "subExpression", OPT_VALUE, "tags, as \"a || b\" (*)"},           \
-        {'b', "beginTimestamp", OPT_VALUE, "stored at or after this time"}, \
-        {'e', "endTimestamp", OPT_VALUE, "stored at or before this time"},  \
-        {'c', "charsetName", OPT_UNUSED,                                    \
+#define PRINT_OPTIONS                                                         \
+    {'s', "subExpression", OPT_VALUE | LIST_TAGS, "tags, as \"a || b\" (*)"}, \
+        {'b', "beginTimestamp", OPT_VALUE, "stored at or after this time"},   \
+        {'e', "endTimestamp", OPT_VALUE, "stored at or before this time"},    \
+        {'c', "charsetName", OPT_UNUSED,                                      \
          NO_EFFECT "bodies are printed as UTF-8, with control characters escaped"}
 
 static int print_msg(struct admin *a, struct err *err)

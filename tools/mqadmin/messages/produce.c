@@ -401,7 +401,7 @@ static const struct admin_verb produce_verb = {
      {'k', "key", OPT_VALUE, "key of all messages, which keeps them in order"},
      {'K', "keySeparator", OPT_VALUE, "each line begins with its key and this text; \\t is a tab"},
      {'T', "tag", OPT_VALUE, "tag of all messages"},
-     {'p', "properties", OPT_VALUE, "properties of all messages: name=value,name=value"},
+     {'p', "properties", OPT_VALUE | LIST_COMMAS, "properties of all messages: name=value,name=value"},
      {'r', "raw", OPT_FLAG, "end lines at LF only, and change no byte"},
      {'l', "firstLine", OPT_VALUE, "begin with this line (1)"},
      {'m', "maxInFlight", OPT_VALUE, "messages that may wait for their acknowledgement (1024)"},

@@ -258,7 +258,7 @@ static const struct admin_verb query_msg_by_unique_key_verb = {
     query_msg_by_unique_key,
     VERB_CHANGES | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'t', "topic", OPT_REQUIRED, "topic name"},
-     {'i', "msgId", OPT_REQUIRED, "the sender's message id; several with commas"},
+     {'i', "msgId", OPT_REQUIRED | LIST_COMMAS, "the sender's message id; several with commas"},
      {'a', "showAll", OPT_FLAG, "all that have this id, not only the first"},
      {'s', "startTime", OPT_VALUE, "stored at or after this time"},
      {'e', "endTime", OPT_VALUE, "stored at or before this time"},
@@ -304,7 +304,7 @@ static const struct admin_verb query_msg_by_id_verb = {
     "Show the message with an id that a broker or its sender gave",
     query_msg_by_id,
     VERB_CHANGES,
-    {{'i', "msgId", OPT_REQUIRED, "message id of either kind; several with commas"},
+    {{'i', "msgId", OPT_REQUIRED | LIST_COMMAS, "message id of either kind; several with commas"},
      {'t', "topic", OPT_VALUE, "topic name; needed for an id that the sender made"},
      {'s', "sendMessage", OPT_VALUE, "true: send a copy to its topic, with a new id (false)"},
      DIRECT_OPTIONS,
@@ -368,7 +368,7 @@ static const struct admin_verb query_msg_by_offset_verb = {
     {{'t', "topic", OPT_REQUIRED, "topic name"},
      {'b', "brokerName", OPT_REQUIRED, "broker name"},
      {'i', "queueId", OPT_REQUIRED, "queue"},
-     {'o', "offset", OPT_REQUIRED, "offset in the queue; several with commas"},
+     {'o', "offset", OPT_REQUIRED | LIST_COMMAS, "offset in the queue; several with commas"},
      {'r', "routeTopic", OPT_VALUE, "the topic whose route names the broker, for a light queue (-t)"},
      BODY_OPTION}};
 

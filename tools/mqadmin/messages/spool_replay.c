@@ -304,6 +304,7 @@ const struct admin_verb spool_replay_verb = {
     {SPOOL_DIR_OPTION,
      {'a', "setAside", OPT_FLAG,
       "also what is set aside, in any slot: with the same ids, to the same queues"},
-     {'g', "giveUp", OPT_VALUE, "set aside what waits for these broker groups or topics, a;b"},
+     {'g', "giveUp", OPT_VALUE | LIST_SEMICOLONS,
+      "set aside what waits for these broker groups or topics, a;b"},
      {'r', "rate", OPT_VALUE, "messages a second (0: as many as brokers take)"},
      {'w', "waitSeconds", OPT_VALUE, "fail after this many seconds without progress (30)"}}};

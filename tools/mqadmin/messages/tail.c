@@ -181,7 +181,7 @@ static const struct admin_verb tail_verb = {
      {'s', "since", OPT_VALUE, "start at this time, such as 10m for ten minutes ago"},
      {'e', "exit", OPT_FLAG, "stop at the present end of the topic"},
      {'c', "count", OPT_VALUE, "stop after so many messages"},
-     {'T', "tag", OPT_VALUE, "with these tags only: \"a || b\""},
+     {'T', "tag", OPT_VALUE | LIST_TAGS, "with these tags only: \"a || b\""},
      {'k', "key", OPT_VALUE, "with this key or sharding key only"},
      {'q', "sql", OPT_VALUE, "only those that pass this SQL92 condition"},
      {'b', "brokerName", OPT_VALUE, "of this broker group only"},

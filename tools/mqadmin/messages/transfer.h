@@ -9,9 +9,9 @@
 #include "tools/mqadmin/cli/files.h"
 
 /* The options for transfer_filter; `stored` is the word for what happened at that time. */
-#define FILTER_OPTIONS(stored)                                               \
-    {'s', "subExpression", OPT_VALUE, "with these tags only: \"a || b\""},   \
-        {'b', "beginTimestamp", OPT_VALUE, stored " at or after this time"}, \
+#define FILTER_OPTIONS(stored)                                                         \
+    {'s', "subExpression", OPT_VALUE | LIST_TAGS, "with these tags only: \"a || b\""}, \
+        {'b', "beginTimestamp", OPT_VALUE, stored " at or after this time"},           \
         {'e', "endTimestamp", OPT_VALUE, stored " before this time"}
 
 int transfer_filter(const struct admin *a, const char *topic, struct scan_filter *out,

@@ -129,7 +129,7 @@ static const struct admin_verb equalize_groups_verb = {
     equalize_groups,
     PLANNING_FLAGS,
     {{'f', "from", OPT_REQUIRED, "the broker group whose settings are right"},
-     {'N', "names", OPT_VALUE, "these objects only, such as Topic:orders,Group:billing,User:*"},
+     {'N', "names", OPT_VALUE | LIST_COMMAS, "these objects only, such as Topic:orders,Group:billing,User:*"},
      {'y', "yes", OPT_FLAG, "apply the plan; otherwise it is only shown"},
      {'D', "discard", OPT_FLAG, "give up the messages that expire by a shorter retention"}}};
 

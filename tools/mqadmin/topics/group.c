@@ -143,7 +143,7 @@ static const struct admin_verb update_sub_group_verb = {
       NO_EFFECT "it is stored, but consumers that keep up read from the leader (0)"},
      {'w', "whichBrokerWhenConsumeSlowly", OPT_VALUE, "replica to read from when it is far behind (1)"},
      {'a', "notifyConsumerIdsChanged", OPT_VALUE, "tell members when one comes or goes (true)"},
-     {'A', "attributes", OPT_VALUE, "+key=value,-key"}}};
+     {'A', "attributes", OPT_VALUE | LIST_COMMAS, "+key=value,-key"}}};
 
 /* ---- updateSubGroupList ---- */
 

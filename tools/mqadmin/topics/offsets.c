@@ -181,7 +181,7 @@ static const struct admin_verb set_offsets_verb = {
     MOVES,
     {GROUP_OPTION,
      TOPIC_OPTION,
-     {'o', "offsets", OPT_REQUIRED,
+     {'o', "offsets", OPT_REQUIRED | LIST_SEMICOLONS,
       "broker-a:0=17,1=4;broker-b:0=9 with queues ascending; -1 is no offset"}}};
 
 /* ---- getConsumerStatus ---- */

@@ -58,7 +58,7 @@ static const struct admin_verb allocate_mq_verb = {
     allocate_mq,
     VERB_READS | VERB_NAMESRV,
     {{'t', "topic", OPT_REQUIRED, "topic name"},
-     {'i', "ipList", OPT_REQUIRED, "the consumers in their order, with commas"}}};
+     {'i', "ipList", OPT_REQUIRED | LIST_COMMAS, "the consumers in their order, with commas"}}};
 
 /* ---- queryCq ---- */
 

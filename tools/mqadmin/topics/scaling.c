@@ -24,9 +24,9 @@
 #define EXIT_WAITS   3
 
 #define WAIT_OPTION {'w', "wait", OPT_VALUE, "seconds to go on for; the same command continues later (3600)"}
-#define GROUP_OPTIONS                                                                 \
-    {'b', "brokers", OPT_VALUE, "on these broker groups: names with commas between"}, \
-        {'c', "clusters", OPT_VALUE, "on the groups of these clusters, with commas between"}
+#define GROUP_OPTIONS                                                                               \
+    {'b', "brokers", OPT_VALUE | LIST_COMMAS, "on these broker groups: names with commas between"}, \
+        {'c', "clusters", OPT_VALUE | LIST_COMMAS, "on the groups of these clusters, with commas between"}
 #define MAP_FILE_OPTIONS                                                                     \
     {'m', "mapFile", OPT_REFUSED,                                                            \
      "refused: the brokers keep the mapping; name the groups with -b or -c instead of -mf"}, \
@@ -418,7 +418,8 @@ static const struct admin_verb retire_group_verb = {
     PLANNING_FLAGS,
     {{'g', "brokerName", OPT_REQUIRED, "name of the group; also -bn"},
      {'P', "pauseSends", OPT_FLAG, "allow a pause of the ordinary topics that are consumed in order"},
-     {'o', "ordered", OPT_VALUE, "topics whose orderly consumers are offline, with commas between"},
+     {'o', "ordered", OPT_VALUE | LIST_COMMAS,
+      "topics whose orderly consumers are offline, with commas between"},
      {'D', "discard", OPT_FLAG,
       "give up dead letters, and messages that no group reads or that a policy keeps"},
      {'K', "keep", OPT_FLAG, "begin although a policy keeps messages there, and stop before the last step"},
