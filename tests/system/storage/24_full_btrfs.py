@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""Another program fills a Btrfs, which needs space even to overwrite a file. The broker must not die of SIGBUS."""
+"""Another program fills a Btrfs, which needs space even to overwrite a file. No program may die of SIGBUS."""
 
 import os
+import select
 import shutil
+import socket
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -10,6 +12,8 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from brokers import OFFSET_PUT, WAIT_S, Group, run, until
+
+UPDATE_CONFIG = 25
 
 
 def shell(commands):
@@ -82,6 +86,40 @@ def segments_of_an_earlier_release_are_not_reused(root):
         until(lambda: client.put("T", os.urandom(200000)) and not copied_files(), "the old files are gone")
 
 
+def relay(listener, port, before_request):
+    """Passes one connection on to the port, until either side closes it."""
+    with listener.accept()[0] as client, socket.create_connection(("127.0.0.1", port)) as server:
+        while ready := select.select([client, server], [], [], WAIT_S)[0]:
+            if not (data := ready[0].recv(1 << 16)):
+                return
+            if ready[0] is client:
+                before_request()
+            (server if ready[0] is client else client).sendall(data)
+
+
+def an_export_names_the_full_disk(root):
+    """The disk fills after the waiting messages are listed, and before their mapped heap changes."""
+    with (broker_on_btrfs(root, listenHost="127.0.0.1", brokerIP1="127.0.0.2") as (replica, disk),
+          socket.create_server(("127.0.0.2", replica.port)) as listener):
+        client = replica.client()
+        for _ in range(3):
+            client.put("T", b"waits", properties="DELAY\x0118\x02")
+        client.put("T", b"younger")
+        client.call(UPDATE_CONFIG, body=b"brokerPermission=4")
+
+        def fill_once():
+            if Path(disk, "exported/config/messageRequestMode.json").exists() and not Path(disk, "a").exists():
+                fill(disk)
+
+        command = [Path(os.environ["BIN"], "mqmigrate"), "export", "--store", f"{disk}/exported",
+                   "--from", f"127.0.0.2:{replica.port}"]
+        listener.settimeout(WAIT_S)
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as export:
+            relay(listener, replica.port, fill_once)
+            said = export.communicate(timeout=WAIT_S)[1]
+        assert export.returncode == 1 and "No space left" in said, (export.returncode, said)
+
+
 if not os.environ.get("IN_OWN_MOUNTS"):
     has_loop = subprocess.run(["unshare", "--mount", "losetup", "--find"], capture_output=True, check=False).returncode == 0
     if not (has_loop and shutil.which("mkfs.btrfs") and "btrfs" in Path("/proc/filesystems").read_text()):
@@ -89,5 +127,5 @@ if not os.environ.get("IN_OWN_MOUNTS"):
         sys.exit(0)
     os.execvpe("unshare", ["unshare", "--mount", sys.executable, *sys.argv], os.environ | {"IN_OWN_MOUNTS": "1"})
 TESTS = (messages_can_be_read_and_a_checkpoint_only_fails, after_a_snapshot_the_last_line_names_the_full_disk,
-         segments_of_an_earlier_release_are_not_reused)
+         segments_of_an_earlier_release_are_not_reused, an_export_names_the_full_disk)
 sys.exit(run([(test.__name__, test) for test in TESTS]))

@@ -10,6 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
+#include "common/files/btrfs.h"
 #include "tools/mqmigrate/export/age_heap.h"
 #include "tools/mqmigrate/store/store_path.h"
 
@@ -181,6 +182,8 @@ int waiting_spool_load(struct target *t, const char *directory, const struct lev
     spool->levels = levels;
     int rc = open_unnamed(directory, &spool->records, err);
     rc = rc != 0 ? rc : open_unnamed(directory, &spool->ages, err);
+    if (rc == 0) /* On a full disk, a write to the mapping that needs a new block would raise SIGBUS. */
+        btrfs_disable_copy_on_write(fileno(spool->ages));
     rc = rc != 0 ? rc : target_pending(t, add_waiting, spool, err);
     return rc != 0 || spool->count == 0 ? rc : build_heap(spool, err);
 }
