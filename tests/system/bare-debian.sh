@@ -23,10 +23,8 @@ slirp_dns=10.0.2.3    # it forwards to this machine's name server,
 slirp_host=10.0.2.2   # and this address to this machine's loopback
 mib_needed=6000
 
-fail() {
-    echo "bare-debian.sh: $*" >&2
-    exit 1
-}
+# shellcheck source=tests/system/lib/cases.sh
+source "$top/tests/system/lib/cases.sh"
 
 # ---- Outside: the namespaces, the way out, and the end of it all ---------------------------------------------
 
@@ -75,11 +73,7 @@ hostname bare
 read -r -t $net_s -n 1 _ <"$work/net-ready" || fail "no network: $(cat "$work/slirp.log")"
 
 declare -A codename=([12]=bookworm [13]=trixie)
-mirror=$(apt-get indextargets --format '$(RELEASE) $(REPO_URI)' 'Created-By: Packages' |
-    awk -v release="$(. /etc/os-release && echo "${VERSION_CODENAME:-}")" '$1 == release { print $2; exit }')
-[ -n "$mirror" ] || fail "apt names no Debian mirror on this machine"
-proxy=${http_proxy:-}
-[ -n "$proxy" ] || eval "$(apt-config shell proxy Acquire::http::Proxy)"
+find_mirror
 proxy=$(sed -E "s/127\.0\.0\.1|localhost/$slirp_host/" <<<"$proxy")
 
 # make_root VERSION: a minimal Debian, as an image of it would be: its package lists are empty.
@@ -146,9 +140,6 @@ quick_start() {
     echo 'kill $! && wait $!'
 }
 
-# must WORDS LOG: what was shown has a line with these words.
-must() { grep -qF -- "$1" "$2" || { echo "not shown: $1"; return 1; }; }
-
 root13() {
     machine 13
     # The address in README.md leads to what is committed here.
@@ -156,18 +147,18 @@ root13() {
     chown -R root:root "$root/srv/ledgermq"
     environment="GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=url.file:///srv/ledgermq.insteadOf GIT_CONFIG_VALUE_0=https://example.org/ledgermq.git"
     quick_start 1 | as root | tee "$work/shown"
-    must "demo: all held" "$work/shown"
-    must "console: http://127.0.0.1:8082" "$work/shown"
-    must "BODY: hello, ledger" "$work/shown"
-    must "LedgerMQ is ready for development" "$work/shown"
+    must "demo: all held"
+    must "console: http://127.0.0.1:8082"
+    must "BODY: hello, ledger"
+    must "LedgerMQ is ready for development"
     # Its text names two more demos. Here they are shorter.
     {
         echo "cd ledgermq"
         echo "ORDERS=200 PAY_SECONDS=5 AWAY_SECONDS=3 make demo-orders"
         echo "USERS=2000 KILLS=2 make demo-scores"
     } | as root | tee "$work/shown"
-    must "demo-orders: all held" "$work/shown"
-    must "demo-scores: all held" "$work/shown"
+    must "demo-orders: all held"
+    must "demo-scores: all held"
     # The first program in C
     committed docs/clients/c/README.md | blocks c 1 1 >"$root/root/hello.c"
     {
@@ -175,7 +166,7 @@ root13() {
         committed docs/clients/c/README.md | blocks sh 1 1
         echo "ledgermq/deploy/fast-try.sh wipe"
     } | as root | tee "$work/shown"
-    must "hello, ledger" "$work/shown"
+    must "hello, ledger"
     stage 13
     # Root runs the lints in a clone that belongs to somebody else. That also installs the packages for the newcomer's `make check`.
     echo "useradd -m -s /bin/bash newcomer && chown -R newcomer: ledgermq && cd ledgermq && make check-lint" | as root
@@ -195,12 +186,12 @@ user12() {
     git -C "$top" -c safe.directory='*' archive HEAD | tar -x -C "$root/home/newcomer/ledgermq"
     chroot "$root" sh -c "chown -R newcomer: ~newcomer"
     echo 'cd ledgermq && make demo' | as newcomer | tee "$work/shown" && { echo "it was built without packages"; return 1; }
-    must "apt-get update && apt-get install -y --no-install-recommends autoconf" "$work/shown"
+    must "apt-get update && apt-get install -y --no-install-recommends autoconf"
     echo 'apt-get install -y --no-install-recommends sudo && echo "newcomer ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/newcomer' | as root
     quick_start 2 | as newcomer | tee "$work/shown"
-    must "demo: all held" "$work/shown"
-    must "console: http://127.0.0.1:8082" "$work/shown"
-    must "BODY: hello, ledger" "$work/shown"
+    must "demo: all held"
+    must "console: http://127.0.0.1:8082"
+    must "BODY: hello, ledger"
     stage 12
     echo "cd ledgermq && make check-lint" | as newcomer
 }
@@ -235,20 +226,11 @@ for version in 12 13; do
         making[$version]=$!
     fi
 done
-passed=0 failed=0
 for name in "$@"; do
-    version=${name##*[a-z]} from=$SECONDS status=0
+    version=${name##*[a-z]}
     [ -z "${making[$version]}" ] || wait "${making[$version]}" || { tail -n 20 "$work/debootstrap$version.log"; fail "no root of Debian $version"; }
     making[$version]=""
-    # Not in a list with || itself: bash would go on after a command that fails.
-    "$name" &
-    wait $! || status=$?
-    if [ $status = 0 ]; then
-        passed=$((passed + 1)) verdict=PASS
-    else
-        failed=$((failed + 1)) verdict=FAIL
-    fi
-    printf '%s bare Debian, %s (%d s)\n' $verdict "$name" $((SECONDS - from))
+    run_case "bare Debian" "$name"
 done
 echo "$passed passed, $failed failed, $(grep -s '^SKIP' "$work/checked" | sort -u | wc -l) skipped"
 [ $failed = 0 ]

@@ -9,29 +9,22 @@ top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 cd "$top" || exit
 # shellcheck source=tests/system/lib/hang_guard.sh
 source tests/system/lib/hang_guard.sh
+# shellcheck source=tests/system/lib/cases.sh
+source tests/system/lib/cases.sh
 engine_s=$(guard 60)
 patience_s=$(guard 60)
 rocketmq_memory_max_mib=30
 rocketmq_image_max_mb=40
 
-fail() {
-    echo "${0##*/}: $*" >&2
-    exit 1
-}
-
 # ---- Outside: the base image, and the end of it all ---------------------------------------------
 
 # make_base FILE: a Debian like this machine's, with all that is needed to build and to be a machine with services.
-# shellcheck disable=SC2016 # apt and mmdebstrap expand these.
+# shellcheck disable=SC2016 # mmdebstrap expands the hook.
 make_base() {
-    local release mirror proxy packages
-    release=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
-    mirror=$(apt-get indextargets --format '$(RELEASE) $(REPO_URI)' 'Created-By: Packages' |
-        awk -v release="$release" '$1 == release { print $2; exit }')
-    [ -n "$mirror" ] || fail "apt names no Debian mirror on this machine"
-    eval "$(apt-config shell proxy Acquire::http::Proxy)"
+    local packages
+    find_mirror
     packages=$(awk '/^(build|image|balancer) / { print $2 }' deploy/install-deps.sh | paste -sd,)
-    http_proxy=${http_proxy:-${proxy:-}} mmdebstrap --variant=minbase --include="$packages,systemd,systemd-sysv,dbus,rpm" \
+    http_proxy=$proxy mmdebstrap --variant=minbase --include="$packages,systemd,systemd-sysv,dbus,rpm" \
         --customize-hook='chroot "$1" systemctl disable haproxy' \
         --aptopt='Acquire::Check-Valid-Until "false"' "$release" "$work/base.tar" "$mirror" && mv "$work/base.tar" "$1"
 }
@@ -114,8 +107,6 @@ SHIM
 chmod +x "$work/bin/docker"
 export PATH=$work/bin:$PATH
 
-# must WORDS: the last thing that was shown has a line with these words.
-must() { grep -qF -- "$1" "$work/shown" || { echo "not shown: $1"; return 1; }; }
 # at_most WHAT VALUE MAX
 at_most() {
     echo "$1: $2 (at most $3)"
@@ -219,19 +210,8 @@ start_machine() {
 
 # run_cases NAME...
 run_cases() {
-    local name from status verdict passed=0 failed=0
-    for name in "$@"; do
-        from=$SECONDS status=0
-        # Not in a list with || itself: bash would go on after a command that fails.
-        "$name" &
-        wait $! || status=$?
-        if [ $status = 0 ]; then
-            passed=$((passed + 1)) verdict=PASS
-        else
-            failed=$((failed + 1)) verdict=FAIL
-        fi
-        printf '%s %s, %s (%d s)\n' $verdict "$(basename "$0" .sh)" "$name" $((SECONDS - from))
-    done
+    local name
+    for name in "$@"; do run_case "$(basename "$0" .sh)" "$name"; done
     echo "$passed passed, $failed failed, 0 skipped"
     [ $failed = 0 ]
 }

@@ -1,0 +1,36 @@
+# shellcheck shell=bash
+# What the scripts that make whole Debian machines share: this machine's mirror, and the running and counting of cases.
+passed=0 failed=0
+
+fail() {
+    echo "${0##*/}: $*" >&2
+    exit 1
+}
+
+# Sets `release`, `mirror` and `proxy` to what apt uses on this machine.
+# shellcheck disable=SC2016 # apt expands these fields.
+find_mirror() {
+    release=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
+    mirror=$(apt-get indextargets --format '$(RELEASE) $(REPO_URI)' 'Created-By: Packages' |
+        awk -v release="$release" '$1 == release { print $2; exit }')
+    [ -n "$mirror" ] || fail "apt names no Debian mirror on this machine"
+    proxy=${http_proxy:-}
+    [ -n "$proxy" ] || eval "$(apt-config shell proxy Acquire::http::Proxy)"
+}
+
+# must WORDS: the last thing that was shown has a line with these words.
+must() { grep -qF -- "$1" "${work:?}/shown" || { echo "not shown: $1"; return 1; }; }
+
+# run_case SUITE NAME: runs that function, prints its verdict, and counts it in `passed` or `failed`.
+run_case() {
+    local from=$SECONDS status=0 verdict
+    # Not in a list with || itself: bash would go on after a command that fails.
+    "$2" &
+    wait $! || status=$?
+    if [ $status = 0 ]; then
+        passed=$((passed + 1)) verdict=PASS
+    else
+        failed=$((failed + 1)) verdict=FAIL
+    fi
+    printf '%s %s, %s (%d s)\n' $verdict "$1" "$2" $((SECONDS - from))
+}
