@@ -9,7 +9,8 @@ PATH=$PATH:/usr/sbin:/sbin
 etc=/etc/ledgermq units=/etc/systemd/system
 
 # share GROUP PATH... lets the group read what ledgermq owns there. The owner stays, so a rollback can read it too.
-# A file with a second name, or that another group reads, is left alone. This does not run as root, because of links.
+# A file with a second name, or that another group reads, is left alone.
+# Unlike the rest of this script, its find runs as ledgermq, so a link cannot lead it to another user's file.
 share()
 {
     group=$1
